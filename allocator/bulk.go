@@ -44,7 +44,7 @@ func (c *AppendBulkEntry) codeFields(x *coder) {
 }
 
 // RequiredRules implements VersionedCommand.
-func (*AppendBulkEntry) RequiredRules() Rules { return Rules6 }
+func (*AppendBulkEntry) RequiredRules() RulesVersion { return Rules6 }
 
 // BulkEntry is a stored entry of a bulk job.
 type BulkEntry struct {
@@ -84,11 +84,11 @@ func (c *SealKey) codeFields(x *coder) {
 	x.bytes(c.Key[:])
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.sku(&c.SKU)
-	codeNumber(x, &c.Since, 1, MaxMoment)
+	codeNumber(x, &c.Since, 1, MaxLogTime)
 }
 
 // RequiredRules implements VersionedCommand.
-func (*SealKey) RequiredRules() Rules { return Rules6 }
+func (*SealKey) RequiredRules() RulesVersion { return Rules6 }
 
 // PauseChange describes the last pause or resume of a SKU. It is the zero value if there was none since format 6.
 type PauseChange struct {
@@ -97,4 +97,4 @@ type PauseChange struct {
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *SetPaused) RequiredRules() Rules { return rules6If(c.IfMatch != 0) }
+func (c *SetPaused) RequiredRules() RulesVersion { return rules6If(c.IfMatch != 0) }

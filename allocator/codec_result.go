@@ -7,7 +7,7 @@ import (
 )
 
 // ErrMalformedResult is wrapped with a reason when bytes cannot be decoded as a result.
-var ErrResult = errors.New("allocator: malformed result")
+var ErrMalformedResult = errors.New("allocator: malformed result")
 
 // resultVersion is the first byte of an encoded result. The code, the flags and the log time follow. After them
 // come the optional parts that the flags announce, in the order of the flags.
@@ -18,7 +18,7 @@ const resultVersion = 1
 const (
 	resultFlagReplayed = 1 << iota
 	resultFlagCreated
-	HasReservation
+	ResultFlagReservation
 	resultFlagRejection
 	resultFlagShortages
 	resultFlagVersion
@@ -46,7 +46,7 @@ func AppendResult(b []byte, r *Result) []byte {
 		flags |= resultFlagCreated
 	}
 	if r.Reservation.Status != 0 || !r.Reservation.isZero() {
-		flags |= HasReservation
+		flags |= ResultFlagReservation
 		b = r.Reservation.appendTo(b)
 	}
 	if r.SKU != "" || r.Limit|r.Requested|r.Available != 0 {
@@ -76,7 +76,7 @@ func AppendResult(b []byte, r *Result) []byte {
 	if r.Stock != (SKUStock{}) || r.InternalChanges != 0 {
 		b = appendQuantity(b, r.Stock.OnHand)
 		b = binary.AppendVarint(b, int64(r.Stock.Booked))
-		b = appendQuantity(b, r.Stock.Short)
+		b = appendQuantity(b, r.Stock.Shortfall)
 	}
 	if r.InternalChanges != 0 {
 		b = binary.AppendUvarint(b, r.InternalChanges)
@@ -92,7 +92,7 @@ func appendShortages(b []byte, shortages []Shortage) []byte {
 		b = appendText(b, s.SKU)
 		b = appendQuantity(b, s.Requested)
 		b = appendQuantity(b, s.Available)
-		b = appendBits(b, s.Known)
+		b = appendBits(b, s.HasBucket)
 	}
 	return b
 }
@@ -112,8 +112,8 @@ const statusHasRevision = 8
 // appendTo appends the encoded reservation to b. Large numbers have a fixed size, which is faster to encode than a
 // varint and hardly longer. Status and CurrentStatus share one byte.
 func (r *Reservation) appendTo(b []byte) []byte {
-	statuses := byte(r.Status | r.StatusNow<<4)
-	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0 {
+	statuses := byte(r.Status | r.CurrentStatus<<4)
+	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0 {
 		statuses |= statusHasProgress
 	}
 	if r.Revision != 0 {
@@ -130,8 +130,8 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	if statuses&statusHasProgress != 0 {
 		b = appendLines(b, r.Shipped)
 		b = appendLines(b, r.Returned)
-		if r.Ready != 0 {
-			b = appendMillis(append(b, filledAtMarker), r.Ready)
+		if r.PreorderFilledAt != 0 {
+			b = appendMillis(append(b, filledAtMarker), r.PreorderFilledAt)
 		} else {
 			b = appendLines(b, r.Backordered)
 		}
@@ -152,8 +152,8 @@ func appendLines(b []byte, lines []Line) []byte {
 }
 
 func (r *Reservation) isZero() bool {
-	return r.ID == ReservationID{} && r.Status == 0 && r.StatusNow == 0 &&
-		r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.Ready == 0 &&
+	return r.ID == ReservationID{} && r.Status == 0 && r.CurrentStatus == 0 &&
+		r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.PreorderFilledAt == 0 &&
 		len(r.Lines)+len(r.BuyerID)+len(r.Reference)+len(r.Shipped)+len(r.Returned)+len(r.Backordered) == 0
 }
 
@@ -171,7 +171,7 @@ func DecodeResult(b []byte, r *Result) error {
 	r.Replayed = flags&resultFlagReplayed != 0
 	r.Created = flags&resultFlagCreated != 0
 	r.At = Millis(c.u64())
-	if flags&HasReservation != 0 {
+	if flags&ResultFlagReservation != 0 {
 		c.readReservation(&r.Reservation)
 	}
 	if flags&resultFlagRejection != 0 {
@@ -194,14 +194,14 @@ func DecodeResult(b []byte, r *Result) error {
 		r.Through = c.nonzeroUvarint()
 	}
 	if c.offset < len(b) && c.failure == "" {
-		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signedQuantity(), Short: Quantity(c.uvarint())}
+		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signedQuantity(), Shortfall: Quantity(c.uvarint())}
 		if c.offset < len(b) {
 			r.InternalChanges = c.nonzeroUvarint()
 		}
 		c.check(r.Stock != SKUStock{} || r.InternalChanges != 0, "empty part")
 	}
 	if reason := c.finish(); reason != "" {
-		return fmt.Errorf("%w: %s", ErrResult, reason)
+		return fmt.Errorf("%w: %s", ErrMalformedResult, reason)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (c *byteReader) nonzeroUvarint() uint64 {
 func (c *byteReader) readReservation(r *Reservation) {
 	statuses := c.u8()
 	r.Status = Status(statuses & (statusHasRevision - 1))
-	r.StatusNow = Status(statuses &^ statusHasProgress >> 4)
+	r.CurrentStatus = Status(statuses &^ statusHasProgress >> 4)
 	id := c.u64()
 	r.ID = ReservationID{Shard: ShardID(id >> 48), Seq: id & MaxSeq}
 	r.Created = Millis(c.u64())
@@ -231,11 +231,11 @@ func (c *byteReader) readReservation(r *Reservation) {
 		r.Returned = c.resultLines()
 		if c.offset < len(c.buf) && c.buf[c.offset] == filledAtMarker {
 			c.u8()
-			r.Ready = Millis(c.nonzeroUvarint())
+			r.PreorderFilledAt = Millis(c.nonzeroUvarint())
 		} else {
 			r.Backordered = c.resultLines()
 		}
-		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.Ready != 0, "empty part")
+		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0, "empty part")
 	}
 	if statuses&statusHasRevision != 0 {
 		r.Revision = c.nonzeroUvarint()
@@ -265,7 +265,7 @@ func (c *byteReader) readShortages() []Shortage {
 		s.SKU = SKU(c.text(MaxSKULen, "SKU too long"))
 		s.Requested = Quantity(c.uvarint())
 		s.Available = Quantity(c.uvarint())
-		s.Known = c.bits(1) != 0
+		s.HasBucket = c.bits(1) != 0
 	}
 	return all
 }

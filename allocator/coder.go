@@ -10,27 +10,27 @@ import (
 
 // ErrMalformedCommand is wrapped with a reason when bytes cannot be decoded as a command, or when the command
 // exceeds a limit.
-var ErrCommand = errors.New("allocator: malformed command")
+var ErrMalformedCommand = errors.New("allocator: malformed command")
 
 // CommandDecoder decodes a sequence of commands without allocating, by reusing the same memory for each command.
-type Decoder struct {
+type CommandDecoder struct {
 	coder
 	reusable [len(commandFactories)]Command // The last decoded command of each kind.
 }
 
 // Decode decodes the command in b. The command is valid until the next call, and only while b is unchanged.
-func (r *Decoder) Read(b []byte) (Command, error) {
+func (r *CommandDecoder) Decode(b []byte) (Command, error) {
 	r.byteReader = byteReader{buf: b}
 	kind := Kind(r.u8())
 	r.check(len(b) <= MaxCommandLen, "too long")
 	if int(kind) >= len(commandFactories) || commandFactories[kind] == nil {
-		return nil, fmt.Errorf("%w: unknown kind %d", ErrCommand, kind)
+		return nil, fmt.Errorf("%w: unknown kind %d", ErrMalformedCommand, kind)
 	}
 	c := commandFactories[kind](r.reusable[kind])
 	r.reusable[kind] = c
 	c.codeFields(&r.coder)
 	if reason := r.finish(); reason != "" {
-		return nil, fmt.Errorf("%w: kind %d: %s", ErrCommand, kind, reason)
+		return nil, fmt.Errorf("%w: kind %d: %s", ErrMalformedCommand, kind, reason)
 	}
 	return c, nil
 }
@@ -40,8 +40,8 @@ func (r *Decoder) Read(b []byte) (Command, error) {
 // It rejects non-canonical encodings, values beyond the limits, and unsorted lines. Errors wrap
 // ErrMalformedCommand.
 func DecodeCommand(b []byte) (Command, error) {
-	r := Decoder{coder: coder{copyStrings: true}}
-	return r.Read(b)
+	r := CommandDecoder{coder: coder{copyStrings: true}}
+	return r.Decode(b)
 }
 
 // newEncoder returns a coder that appends a command of the given kind to b.
@@ -169,5 +169,5 @@ func (x *coder) toString(b []byte) string {
 	if x.copyStrings {
 		return string(b)
 	}
-	return container.Shared(b)
+	return container.UnsafeString(b)
 }

@@ -17,24 +17,24 @@ const (
 	KindTransferOut
 	KindTransferIn
 	KindTransferAck
-	KindAudit
-	KindCountBuyer
+	KindVerifyStateHash
+	KindCountBuyerUnits
 	// Since format 4.
-	KindKeepReceipts
+	KindSetReturnWindow
 	KindShip
-	KindShipSold
-	KindCount
+	KindShipSoldBefore
+	KindInventoryCount
 	KindChange
 	KindDeleteSKU
-	KindWait
-	KindNoteSupply
+	KindJoinWaitlist
+	KindReportStockLevel
 	KindEraseBuyer
 	KindMoveStock
 	// Since format 5.
-	KindBeginFacts
-	KindTurn
+	KindEnableFormat5
+	KindActivateWaitlistEntry
 	KindExchange
-	KindSetSales
+	KindSetSalesState
 	// Since format 6.
 	KindRaiseRules
 	KindAppendBulkEntry
@@ -53,35 +53,35 @@ type Command interface {
 // Reserve reserves units of one or more SKUs atomically.
 type Reserve struct {
 	// Key is the idempotency key. It is never zero, because the router generates one if the client sends none.
-	Key       Key
-	Body      Fingerprint // The hash of the client's whole request.
-	KeyTime   Millis      // The creation time embedded in a UUIDv7 or ULID key, or zero for other keys.
-	TTL       Millis      // Zero selects the smallest DefaultTTL of the SKUs.
-	Buyer     Buyer       // The hash of BuyerID, or zero if the request has no buyer.
-	BuyerID   string
-	Reference string
-	Lines     []Line // From 1 to MaxLines lines, sorted by SKU, with each SKU at most once.
+	Key         Key
+	Fingerprint Fingerprint // The hash of the client's whole request.
+	KeyTime     Millis      // The creation time embedded in a UUIDv7 or ULID key, or zero for other keys.
+	TTL         Millis      // Zero selects the smallest DefaultTTL of the SKUs.
+	Buyer       BuyerHash   // The hash of BuyerID, or zero if the request has no buyer.
+	BuyerID     string
+	Reference   string
+	Lines       []Line // From 1 to MaxLines lines, sorted by SKU, with each SKU at most once.
 	// HasPurchaseToken means that the router has verified the key as a purchase token. The token is valid for this
 	// buyer or for any buyer. It covers the SKU of the only line or, since format 5, a bundle of the lines' SKUs.
-	Token bool
+	HasPurchaseToken bool
 	// HasAlternatives means that the request allows other lines (any_of), which the router tries if these lines are out
 	// of stock. Insufficient stock then takes precedence over the limits of lines that would not be reserved anyway.
 	// Since format 4.
-	Choice bool
+	HasAlternatives bool
 	// InStockMask has bit i set if line i must not be backordered. It requires HasAlternatives. Since format 5.
-	InStock uint32
+	InStockMask uint32
 	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry gets
 	// no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
-	Behind Millis
+	EligibleAt Millis
 }
 
 // JoinWaitlist adds a buyer to the waitlist of the SKU in the only line. The result is a reservation without units.
 // When units are offered to it, it reserves them for TTL. Both TTL and Buyer are required.
-type Wait Reserve
+type JoinWaitlist Reserve
 
 // ActivateWaitlistEntry makes a waitlist entry eligible for units before its EligibleAt time. The leader proposes
 // it when all requests that arrived before the entry have left the wait queue.
-type Turn struct {
+type ActivateWaitlistEntry struct {
 	ID ReservationID
 }
 
@@ -90,8 +90,8 @@ type Turn struct {
 type Confirm struct {
 	ID ReservationID
 	// Lines lists the units to sell, sorted by SKU with each SKU at most once. An empty list sells all units.
-	Lines []Line
-	Left  Left
+	Lines            []Line
+	ClusterAvailable ClusterAvailable
 
 	// IfMatch is the revision that the reservation must have. Zero accepts any revision. Since format 5.
 	IfMatch uint64
@@ -111,59 +111,59 @@ type Extend struct {
 // Change replaces the lines, the buyer or the reference of an open reservation, or extends its TTL. The reservation
 // keeps its ID and all values that the command does not set.
 type Change struct {
-	Key     Key
-	Body    Fingerprint
-	KeyTime Millis // See Reserve.KeyTime.
-	ID      ReservationID
+	Key         Key
+	Fingerprint Fingerprint
+	KeyTime     Millis // See Reserve.KeyTime.
+	ID          ReservationID
 	// IfMatch is the revision that the reservation must have, which is 1 before the first change. Zero accepts any
 	// revision.
 	IfMatch uint64
 	// TTL moves the expiry to this long from now, if that is later. Zero keeps the expiry.
 	TTL          Millis
-	Buyer        Buyer // Zero keeps the buyer.
+	Buyer        BuyerHash // Zero keeps the buyer.
 	BuyerID      string
 	HasReference bool
 	Reference    string
 	Lines        []Line // The complete new cart. An empty list keeps the lines.
 	// HasAlternatives works as in Reserve. A rejection is not stored under the key, because the router makes its
 	// last attempt without this flag.
-	Choice  bool
-	InStock uint32 // See Reserve.InStockMask.
-	Left    Left
+	HasAlternatives  bool
+	InStockMask      uint32 // See Reserve.InStockMask.
+	ClusterAvailable ClusterAvailable
 }
 
 // Exchange replaces unshipped units of a confirmed reservation with other units. It can also only add units, or
 // only remove units.
 type Exchange struct {
-	Key       Key
-	Body      Fingerprint
-	KeyTime   Millis // See Reserve.KeyTime.
-	ID        ReservationID
-	Lines     []Line // The units to add to the reservation.
-	InsteadOf []Line // The units to remove. Their SKUs must not appear in Lines.
-	Choice    bool   // See Change.HasAlternatives.
-	InStock   uint32 // See Reserve.InStockMask.
-	Left      Left
+	Key              Key
+	Fingerprint      Fingerprint
+	KeyTime          Millis // See Reserve.KeyTime.
+	ID               ReservationID
+	Lines            []Line // The units to add to the reservation.
+	InsteadOf        []Line // The units to remove. Their SKUs must not appear in Lines.
+	HasAlternatives  bool   // See Change.HasAlternatives.
+	InStockMask      uint32 // See Reserve.InStockMask.
+	ClusterAvailable ClusterAvailable
 }
 
 // Return makes units of a confirmed reservation available again. It has an idempotency key, because a retry of a
 // partial return would otherwise return more units.
 type Return struct {
-	Key   Key
-	Body  Fingerprint
-	ID    ReservationID
-	Lines []Line // The units to return. An empty list returns all remaining units.
+	Key         Key
+	Fingerprint Fingerprint
+	ID          ReservationID
+	Lines       []Line // The units to return. An empty list returns all remaining units.
 
 	// AllowPurged also accepts a reservation whose record has been purged. Lines is required if the reservation has no
 	// receipt either. The following fields are encoded only if AllowPurged is set.
-	Late    bool
-	KeyTime Millis // See Reserve.KeyTime.
-	Buyer   Buyer  // The buyer whose limit counted the units, or zero if there is none.
+	AllowPurged bool
+	KeyTime     Millis    // See Reserve.KeyTime.
+	Buyer       BuyerHash // The buyer whose limit counted the units, or zero if there is none.
 	// WithoutClientKey means that the client sent no idempotency key, so that only a receipt can prevent a duplicate
 	// return. This field and the next two exist since format 4.
-	Unkeyed  bool
-	From     ReturnFrom // Whether shipped or unshipped units are returned.
-	WriteOff bool       // The units do not become available again.
+	WithoutClientKey bool
+	From             ReturnSource // Whether shipped or unshipped units are returned.
+	WriteOff         bool         // The units do not become available again.
 
 	// At is the time of the return, or zero for now. This field and the At fields of Ship, ShipSoldBefore, Restock and
 	// Adjust exist since format 5.
@@ -171,12 +171,12 @@ type Return struct {
 }
 
 // ReturnSource selects the units to return from a partially shipped reservation.
-type ReturnFrom uint8
+type ReturnSource uint8
 
 const (
 	// FromEither leaves the choice to the ledger. It is accepted if only one source is possible, or if all units
 	// are returned.
-	FromEither ReturnFrom = iota
+	FromEither ReturnSource = iota
 	// FromUnshipped selects units that have not shipped, which cancels that part of the order.
 	FromUnshipped
 	// FromShipped selects units that the buyer has sent back.
@@ -186,16 +186,16 @@ const (
 // Ship records the shipment of units of a confirmed reservation. It has an idempotency key, because a retry of a
 // partial shipment would otherwise ship more units.
 type Ship struct {
-	Key     Key // Zero if the request has no idempotency key.
-	Body    Fingerprint
-	KeyTime Millis // See Reserve.KeyTime.
-	ID      ReservationID
-	Lines   []Line // The shipped units. An empty list ships all remaining units.
-	At      Millis // The time of the shipment, or zero for now.
+	Key         Key // Zero if the request has no idempotency key.
+	Fingerprint Fingerprint
+	KeyTime     Millis // See Reserve.KeyTime.
+	ID          ReservationID
+	Lines       []Line // The shipped units. An empty list ships all remaining units.
+	At          Millis // The time of the shipment, or zero for now.
 }
 
 // ShipSoldBefore marks as shipped all units of a SKU that this shard sold before the time Before.
-type ShipSold struct {
+type ShipSoldBefore struct {
 	SKU    SKU
 	Before Millis
 	At     Millis // The time of the shipment, or zero for now.
@@ -203,18 +203,18 @@ type ShipSold struct {
 
 // PutSKU creates a SKU or replaces its policy. It is applied at the SKU's anchor, and ignores Policy.Version.
 type PutSKU struct {
-	Key    Key
-	Body   Fingerprint
-	SKU    SKU
-	Policy Policy
+	Key         Key
+	Fingerprint Fingerprint
+	SKU         SKU
+	Policy      Policy
 	// HasOnHand creates the SKU with OnHand units. The command is then rejected if the SKU exists.
-	HasOnHand   bool
-	OnHand      Quantity
-	IfNoneMatch bool   // The command is rejected if the SKU exists.
-	Paused      bool   // A newly created SKU starts paused. Since format 5.
-	IfMatch     uint64 // The public version that the SKU must have, or zero for any.
-	Metadata    []byte // Opaque data that only the anchor stores.
-	Left        Left
+	HasOnHand        bool
+	OnHand           Quantity
+	IfNoneMatch      bool   // The command is rejected if the SKU exists.
+	Paused           bool   // A newly created SKU starts paused. Since format 5.
+	IfMatch          uint64 // The public version that the SKU must have, or zero for any.
+	Metadata         []byte // Opaque data that only the anchor stores.
+	ClusterAvailable ClusterAvailable
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It is applied at the SKU's anchor.
@@ -229,25 +229,25 @@ type SetPaused struct {
 
 // Restock adds received units to a SKU. It is applied at the SKU's anchor.
 type Restock struct {
-	Key       Key
-	Body      Fingerprint
-	SKU       SKU
-	Quantity  Quantity
-	Reference string
-	At        Millis // The time at which the units arrived, or zero for now.
-	KeyTime   Millis // See Reserve.KeyTime. Since format 6.
+	Key         Key
+	Fingerprint Fingerprint
+	SKU         SKU
+	Quantity    Quantity
+	Reference   string
+	At          Millis // The time at which the units arrived, or zero for now.
+	KeyTime     Millis // See Reserve.KeyTime. Since format 6.
 }
 
 // Adjust changes a SKU's stock by Delta. It is applied at the SKU's anchor. A negative Delta can remove only
 // available units.
 type Adjust struct {
-	Key    Key
-	Body   Fingerprint
-	SKU    SKU
-	Delta  Quantity // Not zero, and between -MaxQuantity and MaxQuantity.
-	Reason string   // At most MaxReferenceLen bytes.
-	Left   Left
-	At     Millis // The time at which the stock changed, or zero for now.
+	Key              Key
+	Fingerprint      Fingerprint
+	SKU              SKU
+	Delta            Quantity // Not zero, and between -MaxQuantity and MaxQuantity.
+	Reason           string   // At most MaxReferenceLen bytes.
+	ClusterAvailable ClusterAvailable
+	At               Millis // The time at which the stock changed, or zero for now.
 
 	KeyTime Millis // See Reserve.KeyTime. Since format 6.
 	// UndoSince marks an adjustment that reverts the movement at At, and is the time of the first attempt to do so.
@@ -258,19 +258,19 @@ type Adjust struct {
 // InventoryCount corrects a SKU's stock on hand to the result of a physical count. It is applied at the SKU's
 // anchor. It removes only available units. Any further missing units become a shortfall, which freed or incoming
 // units cover later.
-type Count struct {
-	Key     Key
-	Body    Fingerprint
-	KeyTime Millis // See Reserve.KeyTime.
-	SKU     SKU
-	Counted Quantity
-	At      Millis   // The time of the count. If it is zero, Booked is used instead.
-	Booked  Quantity // The book inventory at the time of the count.
-	Reason  string   // At most MaxReferenceLen bytes.
+type InventoryCount struct {
+	Key         Key
+	Fingerprint Fingerprint
+	KeyTime     Millis // See Reserve.KeyTime.
+	SKU         SKU
+	Counted     Quantity
+	At          Millis   // The time of the count. If it is zero, Booked is used instead.
+	Booked      Quantity // The book inventory at the time of the count.
+	Reason      string   // At most MaxReferenceLen bytes.
 	// ReplayOnly only replays the result that is stored under Key. If there is no such result, the command is
 	// rejected with CodePreconditionFailed.
-	Repeat bool
-	Left   Left
+	ReplayOnly       bool
+	ClusterAvailable ClusterAvailable
 }
 
 // DeleteSKU deletes a SKU. It is applied at the SKU's anchor. It is rejected while the SKU is on sale or has
@@ -282,56 +282,56 @@ type DeleteSKU struct {
 
 // ReportStockLevel reports a SKU's cluster-wide unsold stock to its anchor. The anchor emits an event if the SKU
 // has run low, has sold out or is back in stock.
-type NoteSupply struct {
-	SKU  SKU
-	Left Quantity // The unsold units in all shards together.
+type ReportStockLevel struct {
+	SKU    SKU
+	Unsold Quantity // The unsold units in all shards together.
 }
 
 // MoveStock moves units from SKU to the SKU To, permanently or as a temporary allocation. It is applied at the
 // anchor of the source SKU.
 type MoveStock struct {
-	Key      Key
-	Body     Fingerprint
-	SKU      SKU
-	To       SKU
-	Policy   Policy // The policy of the SKU To.
-	Quantity Quantity
+	Key         Key
+	Fingerprint Fingerprint
+	SKU         SKU
+	To          SKU
+	Policy      Policy // The policy of the SKU To.
+	Quantity    Quantity
 	// BackAt is the time at which unsold units move back, in whole seconds. Zero makes the move permanent.
-	BackAt  Millis
-	Repeat  bool   // See InventoryCount.ReplayOnly.
-	KeyTime Millis // See Reserve.KeyTime. Since format 6.
+	BackAt     Millis
+	ReplayOnly bool   // See InventoryCount.ReplayOnly.
+	KeyTime    Millis // See Reserve.KeyTime. Since format 6.
 
 	// EndsAllocation ends the allocation that SKU received from To and that is due at BackAt, regardless of
 	// Quantity. ClusterAvailable then contains the unsold units of SKU in all shards. Policy.Deleted is set if To
 	// no longer exists.
-	Back bool
-	Left Left
+	EndsAllocation   bool
+	ClusterAvailable ClusterAvailable
 }
 
 // ClusterAvailable is the stock of a SKU in all shards together, if that is less than a command needs. The leader
 // appends it to the command after it has searched the other shards for units. The rejection is then final and has
 // no Shortages. The zero value means that the total is unknown.
-type Left struct {
+type ClusterAvailable struct {
 	SKU   SKU
 	Units Quantity
 }
 
 // CountBuyerUnits returns the number of units of a SKU that count towards a buyer's limit. It is a command because
 // a linearizable read needs a log entry anyway.
-type CountBuyer struct {
+type CountBuyerUnits struct {
 	SKU   SKU
-	Buyer Buyer
+	Buyer BuyerHash
 	Reset bool // Reset sets the buyer's count to zero.
 	// LimitGroup is the SKU's limit group. The command carries it because this shard may not know the SKU. Since
 	// format 5.
-	Group Group
+	LimitGroup LimitGroup
 }
 
 // EraseBuyer erases a buyer's identity from a shard. To bound the work of one command, the shard's data is divided
 // into parts, and each command processes one part. The command is rejected if the buyer has an open reservation or
 // a waitlist entry in that part.
 type EraseBuyer struct {
-	Buyer   Buyer
+	Buyer   BuyerHash
 	BuyerID string
 	Part    uint64 // The part to process, from zero. The last part emits an event.
 	// Parts is the number of parts. The first command passes zero and receives the number in Result.Through.
@@ -347,40 +347,40 @@ type TransferOut struct {
 	// OpenBucket.
 	Quantity Quantity
 	// OpenBucket sends the policy even if no units are sent, so that the destination creates a bucket for the SKU.
-	Open bool
+	OpenBucket bool
 }
 
 // TransferIn is the second step of a transfer, in which the destination accepts messages. The messages are numbered
 // consecutively from FirstSeq. Each is accepted exactly once, in order.
 type TransferIn struct {
 	From     ShardID
-	First    uint64
+	FirstSeq uint64
 	Messages []Message // From 1 to MaxMessages messages.
 }
 
 // TransferAck is the last step of a transfer. The source removes the messages up to ThroughSeq from its outbox,
 // because the destination has accepted them.
 type TransferAck struct {
-	To      ShardID
-	Through uint64
+	To         ShardID
+	ThroughSeq uint64
 }
 
 // VerifyStateHash carries the leader's state hash after AppliedCommands commands. If a replica's own hash differs,
 // applying the command returns an error, which stops the replica.
-type Audit struct {
-	Applied uint64
-	Hash    uint64
+type VerifyStateHash struct {
+	AppliedCommands uint64
+	Hash            uint64
 }
 
 // SetReturnWindow sets how long sold units can be returned. The first such command also enables receipts (format
 // 4). From then on, every sale leaves a receipt when its record is purged, and returns are validated against
 // receipts.
-type KeepReceipts struct {
-	For Millis // From 1 to MaxReturnWindow.
+type SetReturnWindow struct {
+	Window Millis // From 1 to MaxReturnWindow.
 }
 
 // EnableFormat5 switches the shard to the rules of format 5, which package ledger lists.
-type BeginFacts struct{}
+type EnableFormat5 struct{}
 
 // SetSalesState stops or resumes all sales in the shard.
-type SetSales struct{ Turn SalesTurn }
+type SetSalesState struct{ Generation SalesGeneration }

@@ -3,37 +3,37 @@ package allocator
 // kindNames contains the name of each kind. The command "stockade inspect" prints these names, so they must not change
 // when a Go type is renamed.
 var kindNames = [len(commandFactories)]string{
-	KindReserve:         "Reserve",
-	KindConfirm:         "Confirm",
-	KindCancel:          "Cancel",
-	KindExtend:          "Extend",
-	KindReturn:          "Return",
-	KindPutSKU:          "PutSKU",
-	KindSetPaused:       "SetPaused",
-	KindRestock:         "Restock",
-	KindAdjust:          "Adjust",
-	KindTransferOut:     "TransferOut",
-	KindTransferIn:      "TransferIn",
-	KindTransferAck:     "TransferAck",
-	KindAudit:           "Audit",
-	KindCountBuyer:      "CountBuyer",
-	KindKeepReceipts:    "KeepReceipts",
-	KindShip:            "Ship",
-	KindShipSold:        "ShipSold",
-	KindCount:           "Count",
-	KindChange:          "Change",
-	KindDeleteSKU:       "DeleteSKU",
-	KindWait:            "Wait",
-	KindNoteSupply:      "NoteSupply",
-	KindEraseBuyer:      "EraseBuyer",
-	KindMoveStock:       "MoveStock",
-	KindBeginFacts:      "BeginFacts",
-	KindTurn:            "Turn",
-	KindExchange:        "Exchange",
-	KindSetSales:        "SetSales",
-	KindRaiseRules:      "RaiseRules",
-	KindAppendBulkEntry: "AppendBulkEntry",
-	KindSealKey:         "SealKey",
+	KindReserve:               "Reserve",
+	KindConfirm:               "Confirm",
+	KindCancel:                "Cancel",
+	KindExtend:                "Extend",
+	KindReturn:                "Return",
+	KindPutSKU:                "PutSKU",
+	KindSetPaused:             "SetPaused",
+	KindRestock:               "Restock",
+	KindAdjust:                "Adjust",
+	KindTransferOut:           "TransferOut",
+	KindTransferIn:            "TransferIn",
+	KindTransferAck:           "TransferAck",
+	KindVerifyStateHash:       "Audit",
+	KindCountBuyerUnits:       "CountBuyer",
+	KindSetReturnWindow:       "KeepReceipts",
+	KindShip:                  "Ship",
+	KindShipSoldBefore:        "ShipSold",
+	KindInventoryCount:        "Count",
+	KindChange:                "Change",
+	KindDeleteSKU:             "DeleteSKU",
+	KindJoinWaitlist:          "Wait",
+	KindReportStockLevel:      "NoteSupply",
+	KindEraseBuyer:            "EraseBuyer",
+	KindMoveStock:             "MoveStock",
+	KindEnableFormat5:         "BeginFacts",
+	KindActivateWaitlistEntry: "Turn",
+	KindExchange:              "Exchange",
+	KindSetSalesState:         "SetSales",
+	KindRaiseRules:            "RaiseRules",
+	KindAppendBulkEntry:       "AppendBulkEntry",
+	KindSealKey:               "SealKey",
 }
 
 // Name returns the name under which "stockade inspect" lists commands of this kind. It returns an empty string for an
@@ -56,10 +56,10 @@ func (c Reserve) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*Wait) Kind() Kind { return KindWait }
+func (*JoinWaitlist) Kind() Kind { return KindJoinWaitlist }
 
 // AppendTo implements Command.
-func (c Wait) AppendTo(b []byte) []byte {
+func (c JoinWaitlist) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
@@ -186,20 +186,20 @@ func (c TransferAck) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*Audit) Kind() Kind { return KindAudit }
+func (*VerifyStateHash) Kind() Kind { return KindVerifyStateHash }
 
 // AppendTo implements Command.
-func (c Audit) AppendTo(b []byte) []byte {
+func (c VerifyStateHash) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
 }
 
 // Kind implements Command.
-func (*CountBuyer) Kind() Kind { return KindCountBuyer }
+func (*CountBuyerUnits) Kind() Kind { return KindCountBuyerUnits }
 
 // AppendTo implements Command.
-func (c CountBuyer) AppendTo(b []byte) []byte {
+func (c CountBuyerUnits) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
@@ -216,10 +216,10 @@ func (c EraseBuyer) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*KeepReceipts) Kind() Kind { return KindKeepReceipts }
+func (*SetReturnWindow) Kind() Kind { return KindSetReturnWindow }
 
 // AppendTo implements Command.
-func (c KeepReceipts) AppendTo(b []byte) []byte {
+func (c SetReturnWindow) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
@@ -236,20 +236,20 @@ func (c Ship) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*ShipSold) Kind() Kind { return KindShipSold }
+func (*ShipSoldBefore) Kind() Kind { return KindShipSoldBefore }
 
 // AppendTo implements Command.
-func (c ShipSold) AppendTo(b []byte) []byte {
+func (c ShipSoldBefore) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
 }
 
 // Kind implements Command.
-func (*Count) Kind() Kind { return KindCount }
+func (*InventoryCount) Kind() Kind { return KindInventoryCount }
 
 // AppendTo implements Command.
-func (c Count) AppendTo(b []byte) []byte {
+func (c InventoryCount) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
@@ -266,10 +266,10 @@ func (c DeleteSKU) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*NoteSupply) Kind() Kind { return KindNoteSupply }
+func (*ReportStockLevel) Kind() Kind { return KindReportStockLevel }
 
 // AppendTo implements Command.
-func (c NoteSupply) AppendTo(b []byte) []byte {
+func (c ReportStockLevel) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
@@ -286,20 +286,20 @@ func (c MoveStock) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*BeginFacts) Kind() Kind { return KindBeginFacts }
+func (*EnableFormat5) Kind() Kind { return KindEnableFormat5 }
 
 // AppendTo implements Command.
-func (c BeginFacts) AppendTo(b []byte) []byte {
+func (c EnableFormat5) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
 }
 
 // Kind implements Command.
-func (*Turn) Kind() Kind { return KindTurn }
+func (*ActivateWaitlistEntry) Kind() Kind { return KindActivateWaitlistEntry }
 
 // AppendTo implements Command.
-func (c Turn) AppendTo(b []byte) []byte {
+func (c ActivateWaitlistEntry) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out
@@ -316,10 +316,10 @@ func (c Exchange) AppendTo(b []byte) []byte {
 }
 
 // Kind implements Command.
-func (*SetSales) Kind() Kind { return KindSetSales }
+func (*SetSalesState) Kind() Kind { return KindSetSalesState }
 
 // AppendTo implements Command.
-func (c SetSales) AppendTo(b []byte) []byte {
+func (c SetSalesState) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out

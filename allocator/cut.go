@@ -39,9 +39,9 @@ type Cut []BucketReport
 const MaxCutAge = 50
 
 // IsComplete reports whether the cut has exactly one report from each of the given number of shards, in order.
-func (c Cut) Complete(shards int) bool {
+func (c Cut) IsComplete(shards int) bool {
 	for i := range c {
-		if c[i].Shard != ShardID(i) || c[i].Shards != shards {
+		if c[i].Shard != ShardID(i) || c[i].ActiveShards != shards {
 			return false
 		}
 	}
@@ -50,27 +50,27 @@ func (c Cut) Complete(shards int) bool {
 
 // IsConsistent reports whether the cut includes every unit that was in the cluster while the reports were
 // collected.
-func (c Cut) Consistent() bool {
-	return c.Complete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
+func (c Cut) IsConsistent() bool {
+	return c.IsComplete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
 }
 
 // CanJustifyRejection reports whether a request for more than SellableUnits can be rejected for insufficient stock.
 // That requires a consistent cut of a SKU that exists and is not paused in any shard.
-func (c Cut) Final() bool {
+func (c Cut) CanJustifyRejection() bool {
 	known := false
 	for i := range c {
-		if c[i].Known && c[i].Policy.Paused {
+		if c[i].HasBucket && c[i].Policy.Paused {
 			return false
 		}
-		known = known || c[i].Known
+		known = known || c[i].HasBucket
 	}
-	return known && c.Consistent()
+	return known && c.IsConsistent()
 }
 
 // IsExact reports whether the cut counts every unit exactly once. Sums over a cut that is only consistent are upper
 // bounds.
-func (c Cut) Exact() bool {
-	return c.Complete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool {
+func (c Cut) IsExact() bool {
+	return c.IsComplete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool {
 		return p.acked <= p.received && p.received <= p.sent
 	})
 }
@@ -88,7 +88,7 @@ func (c Cut) allPairs(predicate func(s, d int, p pairFlow) bool) bool {
 			if d >= len(c) {
 				continue
 			}
-			reverse := c[d].With(ShardID(s))
+			reverse := c[d].FlowWith(ShardID(s))
 			if f.Sent != 0 && !predicate(s, d, pairFlow{f.Sent, f.Acked, reverse.Received}) {
 				return false
 			}
@@ -102,16 +102,16 @@ func (c Cut) allPairs(predicate func(s, d int, p pairFlow) bool) bool {
 }
 
 // FlowWith returns the transfer totals with a peer, or the zero value if there were no transfers.
-func (r *BucketReport) With(peer ShardID) Flow {
-	at, ok := slices.BinarySearchFunc(r.Flows, peer, func(f Flow, p ShardID) int { return cmp.Compare(f.Peer, p) })
+func (r *BucketReport) FlowWith(peer ShardID) TransferFlow {
+	at, ok := slices.BinarySearchFunc(r.Flows, peer, func(f TransferFlow, p ShardID) int { return cmp.Compare(f.Peer, p) })
 	if !ok {
-		return Flow{}
+		return TransferFlow{}
 	}
 	return r.Flows[at]
 }
 
 // ReportOf returns the report of a shard, or nil if the cut has none.
-func (c Cut) Of(shard ShardID) *BucketReport {
+func (c Cut) ReportOf(shard ShardID) *BucketReport {
 	for i := range c {
 		if c[i].Shard == shard {
 			return &c[i]
@@ -121,9 +121,9 @@ func (c Cut) Of(shard ShardID) *BucketReport {
 }
 
 // HasBucket reports whether any shard has a bucket for the SKU.
-func (c Cut) Known() bool {
+func (c Cut) HasBucket() bool {
 	for i := range c {
-		if c[i].Known {
+		if c[i].HasBucket {
 			return true
 		}
 	}
@@ -148,7 +148,7 @@ func (c Cut) Reserved() (sum Quantity) {
 
 // InTransit returns the units that have been sent but not yet received.
 func (c Cut) InTransit() (sum Quantity) {
-	if !c.Complete(len(c)) {
+	if !c.IsComplete(len(c)) {
 		return 0
 	}
 	c.allPairs(func(_, _ int, p pairFlow) bool {
@@ -161,31 +161,31 @@ func (c Cut) InTransit() (sum Quantity) {
 // FlowInTransit returns how many units of flow f, sent by shard from, the peer has not received yet. It returns
 // zero if the cut has no report from the peer. The cut may be incomplete, but its reports must be in order,
 // starting at shard 0.
-func (c Cut) UnderWay(from ShardID, f Flow) Quantity {
+func (c Cut) FlowInTransit(from ShardID, f TransferFlow) Quantity {
 	if int(f.Peer) >= len(c) {
 		return 0
 	}
-	return pairFlow{sent: f.Sent, received: c[f.Peer].With(from).Received}.inTransit()
+	return pairFlow{sent: f.Sent, received: c[f.Peer].FlowWith(from).Received}.inTransit()
 }
 
 func (p pairFlow) inTransit() Quantity { return max(0, p.sent-p.received) }
 
 // SellableUnits returns the units that are available or in transit. If the cut is consistent, no other units can be
 // sold.
-func (c Cut) Units() Quantity { return c.Available() + c.InTransit() }
+func (c Cut) SellableUnits() Quantity { return c.Available() + c.InTransit() }
 
 // OnHand returns all units in buckets and in transit. In an exact cut, this equals the stock received minus the
 // stock removed.
 func (c Cut) OnHand() Quantity {
 	sum := c.InTransit()
 	for i := range c {
-		sum += c[i].Held()
+		sum += c[i].TotalUnits()
 	}
 	return sum
 }
 
 // Reconciliation is the result of checking that no unit of a SKU was lost or duplicated.
-type Balance struct {
+type Reconciliation struct {
 	// Exact is true if the reports fit together. Otherwise, Pairs and the totals are meaningless, and the caller
 	// should fetch the reports again.
 	Exact bool
@@ -193,16 +193,16 @@ type Balance struct {
 	Balanced bool
 	// ExpectedOnHand is the total of deposits and adjustments minus shipments. OnHand is the number of units that
 	// the reports contain. The two are equal if Balanced is true.
-	Stocked Quantity
-	OnHand  Quantity
+	ExpectedOnHand Quantity
+	OnHand         Quantity
 	// Pairs lists the totals for each pair of shards that have ever transferred units of the SKU.
-	Pairs []PairBalance
+	Pairs []TransferBalance
 	// Problems describes each difference in a sentence.
 	Problems []string
 }
 
 // TransferBalance compares the units that one shard sent with the units that another shard received.
-type PairBalance struct {
+type TransferBalance struct {
 	From      ShardID
 	To        ShardID
 	Sent      Quantity // The total sent by From.
@@ -211,17 +211,17 @@ type PairBalance struct {
 }
 
 // Reconcile checks each bucket and each pair of shards, and compares the expected stock with the units on hand.
-func (c Cut) Balance() Balance {
-	b := Balance{Exact: c.Exact(), OnHand: c.OnHand()}
+func (c Cut) Reconcile() Reconciliation {
+	b := Reconciliation{Exact: c.IsExact(), OnHand: c.OnHand()}
 	for i := range c {
-		b.Stocked += c[i].Stocked()
+		b.ExpectedOnHand += c[i].NetInflow()
 		b.checkBucket(&c[i])
 	}
 	if b.Exact {
 		c.addPairs(&b)
-		if b.Stocked != b.OnHand {
+		if b.ExpectedOnHand != b.OnHand {
 			b.addProblem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d",
-				b.Stocked, b.OnHand)
+				b.ExpectedOnHand, b.OnHand)
 		}
 	} else {
 		c.explainInexact(&b)
@@ -230,18 +230,18 @@ func (c Cut) Balance() Balance {
 	return b
 }
 
-func (b *Balance) addProblem(format string, args ...any) {
+func (b *Reconciliation) addProblem(format string, args ...any) {
 	b.Problems = append(b.Problems, fmt.Sprintf(format, args...))
 }
 
 // checkBucket records a problem unless every unit that entered the bucket is still there, was shipped or was sent.
 // It also checks that the outbox contains exactly the unacknowledged units.
-func (b *Balance) checkBucket(r *BucketReport) {
-	in, out := r.Deposited+r.Adjusted, r.Held()+r.Gone
+func (b *Reconciliation) checkBucket(r *BucketReport) {
+	in, out := r.Deposited+r.Adjusted, r.TotalUnits()+r.Shipped
 	for _, f := range r.Flows {
 		in += f.Received
 		out += f.Sent
-		if int(f.Peer) >= r.Shards {
+		if int(f.Peer) >= r.ActiveShards {
 			b.addProblem("shard %d has transfers with shard %d, which does not exist", r.Shard, f.Peer)
 		}
 		if inOutbox := r.outboxUnitsTo(f.Peer); f.Sent-f.Acked != inOutbox {
@@ -252,9 +252,9 @@ func (b *Balance) checkBucket(r *BucketReport) {
 	if in != out {
 		b.addProblem("shard %d: inflow is %d units, but current stock plus outflow is %d", r.Shard, in, out)
 	}
-	if min(r.Available, r.Reserved, r.Committed, r.Safety) < 0 {
+	if min(r.Available, r.Reserved, r.Committed, r.SafetyStock) < 0 {
 		b.addProblem("shard %d has a negative quantity: available %d, reserved %d, committed %d, safety stock %d",
-			r.Shard, r.Available, r.Reserved, r.Committed, r.Safety)
+			r.Shard, r.Available, r.Reserved, r.Committed, r.SafetyStock)
 	}
 }
 
@@ -268,21 +268,21 @@ func (r *BucketReport) outboxUnitsTo(peer ShardID) (sum Quantity) {
 }
 
 // addPairs adds the transfer totals of each pair of shards to b. The totals always match in an exact cut.
-func (c Cut) addPairs(b *Balance) {
+func (c Cut) addPairs(b *Reconciliation) {
 	c.allPairs(func(s, d int, p pairFlow) bool {
-		b.Pairs = append(b.Pairs, PairBalance{
+		b.Pairs = append(b.Pairs, TransferBalance{
 			From: ShardID(s), To: ShardID(d), Sent: p.sent, InTransit: p.inTransit(), Received: p.received,
 		})
 		return true
 	})
-	slices.SortFunc(b.Pairs, func(x, y PairBalance) int {
+	slices.SortFunc(b.Pairs, func(x, y TransferBalance) int {
 		return cmp.Or(cmp.Compare(x.From, y.From), cmp.Compare(x.To, y.To))
 	})
 }
 
 // explainInexact adds the reasons why the cut is not exact to the problems of b.
-func (c Cut) explainInexact(b *Balance) {
-	if !c.Complete(len(c)) {
+func (c Cut) explainInexact(b *Reconciliation) {
+	if !c.IsComplete(len(c)) {
 		b.addProblem("expected exactly one report from each shard")
 		return
 	}

@@ -22,9 +22,9 @@ const (
 	EventReturned
 	// EventReturnedAfterPurge is EventReturned for a reservation whose record has been purged. Its Reservation
 	// contains only the ID, the units of this return as Lines, and the totals in Shipped and Returned.
-	EventReturnedLate
+	EventReturnedAfterPurge
 	// EventReservationSnapshot describes the current state of a reservation. It does not represent a change.
-	EventReservation
+	EventReservationSnapshot
 	// EventSKUCreated means that a SKU was created. Like all events about a SKU, it is emitted by the SKU's anchor.
 	EventSKUCreated
 	// EventSKUChanged means that a SKU's policy was changed, or that the SKU was paused or resumed.
@@ -34,42 +34,42 @@ const (
 	// EventAdjusted means that the stock was changed by an adjustment.
 	EventAdjusted
 	// EventSKUSnapshot describes the current state of a SKU. It does not represent a change.
-	EventSKU
+	EventSKUSnapshot
 
 	// EventShipped means that units of a confirmed reservation were shipped.
 	EventShipped
 	// EventShippedAfterPurge is EventShipped for a reservation whose record has been purged. Its Reservation has
 	// the same fields as for EventReturnedAfterPurge, with the units of this shipment as Lines.
-	EventShippedLate
+	EventShippedAfterPurge
 	// EventSKUShipped means that a SKU's stock on hand changed because units were shipped, or shipped units were
 	// returned.
 	EventSKUShipped
 	// EventStockCounted means that an inventory count changed a SKU's stock on hand.
-	EventCounted
+	EventStockCounted
 	// EventChanged means that the lines, buyer, reference or expiry of an open reservation were changed.
 	EventChanged
 	// EventSKUDeleted means that a SKU was deleted.
 	EventSKUDeleted
 	// EventWaitlisted means that a buyer joined a waitlist.
-	EventWaiting
+	EventWaitlisted
 	// EventOffered means that units were reserved for a waitlist entry.
 	EventOffered
 	// EventLeftWaitlist means that a waitlist entry ended without an offer.
-	EventUnlisted
+	EventLeftWaitlist
 	// EventSKULow means that a SKU's unsold stock fell to Policy.LowAt or below. Change is the remaining stock.
 	EventSKULow
 	// EventSKUSoldOut means that the last unit of a SKU was sold.
 	EventSKUSoldOut
 	// EventSKUBackInStock means that a sold-out SKU has units again. Change is the number of units.
-	EventSKUBack
+	EventSKUBackInStock
 	// EventBuyerErased means that a buyer's identity was erased, and that consumers should erase it too. Its
 	// Reservation contains only the BuyerID.
 	EventBuyerErased
 	// EventStockMoved means that units were moved to or from another SKU, whose name is in Reference.
-	EventMoved
+	EventStockMoved
 	// EventPreorderReady means that the last backordered unit of a pre-order arrived. Its Reservation may be a
 	// receipt.
-	EventReady
+	EventPreorderReady
 	// EventExchanged means that units of a confirmed reservation were exchanged. Its Reservation may be a receipt.
 	EventExchanged
 
@@ -97,37 +97,37 @@ const (
 
 // eventClasses must list every kind.
 var eventClasses = [eventKindCount]eventClass{
-	EventReserved:     classReservation,
-	EventConfirmed:    classReservation,
-	EventCanceled:     classReservation,
-	EventExpired:      classReservation,
-	EventExtended:     classReservation,
-	EventReturned:     classReservation,
-	EventReturnedLate: classReservation,
-	EventReservation:  classReservation,
-	EventShipped:      classReservation,
-	EventShippedLate:  classReservation,
-	EventChanged:      classReservation,
-	EventWaiting:      classReservation,
-	EventOffered:      classReservation,
-	EventUnlisted:     classReservation,
-	EventBuyerErased:  classReservation,
-	EventReady:        classReservation,
-	EventExchanged:    classReservation,
+	EventReserved:            classReservation,
+	EventConfirmed:           classReservation,
+	EventCanceled:            classReservation,
+	EventExpired:             classReservation,
+	EventExtended:            classReservation,
+	EventReturned:            classReservation,
+	EventReturnedAfterPurge:  classReservation,
+	EventReservationSnapshot: classReservation,
+	EventShipped:             classReservation,
+	EventShippedAfterPurge:   classReservation,
+	EventChanged:             classReservation,
+	EventWaitlisted:          classReservation,
+	EventOffered:             classReservation,
+	EventLeftWaitlist:        classReservation,
+	EventBuyerErased:         classReservation,
+	EventPreorderReady:       classReservation,
+	EventExchanged:           classReservation,
 
-	EventSKUCreated: classSKU,
-	EventSKUChanged: classSKU,
-	EventSKU:        classSKU,
-	EventSKUDeleted: classSKU,
-	EventSKULow:     classSKU,
-	EventSKUSoldOut: classSKU,
-	EventSKUBack:    classSKU,
+	EventSKUCreated:     classSKU,
+	EventSKUChanged:     classSKU,
+	EventSKUSnapshot:    classSKU,
+	EventSKUDeleted:     classSKU,
+	EventSKULow:         classSKU,
+	EventSKUSoldOut:     classSKU,
+	EventSKUBackInStock: classSKU,
 
-	EventRestocked:  classOnHand,
-	EventAdjusted:   classOnHand,
-	EventSKUShipped: classOnHand,
-	EventCounted:    classOnHand,
-	EventMoved:      classOnHand,
+	EventRestocked:    classOnHand,
+	EventAdjusted:     classOnHand,
+	EventSKUShipped:   classOnHand,
+	EventStockCounted: classOnHand,
+	EventStockMoved:   classOnHand,
 }
 
 func (k EventKind) class() eventClass {
@@ -138,13 +138,13 @@ func (k EventKind) class() eventClass {
 }
 
 // IsSKUEvent reports whether the event describes a SKU instead of a reservation.
-func (k EventKind) OfSKU() bool { return k.class() == classSKU || k.class() == classOnHand }
+func (k EventKind) IsSKUEvent() bool { return k.class() == classSKU || k.class() == classOnHand }
 
 // ChangesOnHand reports whether the event's Change is a change of the stock on hand of an existing SKU.
 func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHand }
 
 // ErrMalformedEvent is wrapped with a reason when bytes cannot be decoded as events.
-var ErrEvent = errors.New("allocator: malformed event")
+var ErrMalformedEvent = errors.New("allocator: malformed event")
 
 // eventHeaderLen is the length of an encoded event's header: the kind (1 byte) and the length of the body (4
 // bytes). The body is an encoded Result for a reservation event. AppendSKUEvent defines the body of a SKU event.
@@ -152,7 +152,7 @@ const eventHeaderLen = 1 + 4
 
 // AppendReservationEvent appends an event to b. The argument result is an encoded Result that contains the
 // reservation.
-func AppendEvent(b []byte, kind EventKind, result []byte) []byte {
+func AppendReservationEvent(b []byte, kind EventKind, result []byte) []byte {
 	b = append(b, byte(kind))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(result)))
 	return append(b, result...)
@@ -168,18 +168,18 @@ func AppendSKUEvent(b []byte, e *Event) []byte {
 	for _, v := range fixed {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	b = policy.AppendFixed(b)
+	b = policy.AppendFixedFields(b)
 	b = appendText(b, sku.SKU)
 	b = appendText(b, e.Reference)
-	needsFormat4Part := sku.Booked != sku.OnHand || sku.Short != 0 || policy.BackorderLimit|policy.LowAt != 0
-	if needsFormat4Part || policy.NeedsFacts() {
+	needsFormat4Part := sku.Booked != sku.OnHand || sku.Shortfall != 0 || policy.BackorderLimit|policy.LowAt != 0
+	if needsFormat4Part || policy.RequiresFormat5() {
 		b = binary.AppendVarint(b, int64(sku.Booked))
-		b = appendQuantity(b, sku.Short)
+		b = appendQuantity(b, sku.Shortfall)
 		b = appendQuantity(b, policy.BackorderLimit)
 		b = appendQuantity(b, policy.LowAt)
 	}
-	if policy.NeedsFacts() {
-		b = policy.AppendNewer(b)
+	if policy.RequiresFormat5() {
+		b = policy.AppendFormat5Fields(b)
 	}
 	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
 	return b
@@ -197,12 +197,12 @@ func (c *byteReader) readSKUEvent(e *Event) {
 	e.SKU.Booked = e.SKU.OnHand
 	if c.offset < len(c.buf) {
 		e.SKU.Booked = c.signedQuantity()
-		e.SKU.Short = Quantity(c.uvarint())
+		e.SKU.Shortfall = Quantity(c.uvarint())
 		e.SKU.Policy.BackorderLimit = Quantity(c.uvarint())
 		e.SKU.Policy.LowAt = Quantity(c.uvarint())
 	}
 	if c.offset < len(c.buf) {
-		c.check(e.SKU.Policy.ReadNewer(c.buf[c.offset:]), "bad policy")
+		c.check(e.SKU.Policy.ReadFormat5Fields(c.buf[c.offset:]), "bad policy")
 		c.offset = len(c.buf)
 	}
 }
@@ -219,7 +219,7 @@ func DecodeEvents(b []byte) iter.Seq2[Event, error] {
 				n = binary.LittleEndian.Uint32(b[1:])
 			}
 			if len(b) < eventHeaderLen || uint64(n) > uint64(len(b)-eventHeaderLen) {
-				yield(e, fmt.Errorf("%w: too short", ErrEvent))
+				yield(e, fmt.Errorf("%w: too short", ErrMalformedEvent))
 				return
 			}
 			kind, body := EventKind(b[0]), b[eventHeaderLen:eventHeaderLen+n]
@@ -239,16 +239,16 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 	switch {
 	case kind == 0 || kind >= eventKindCount: // A newer node emitted the event.
 		return nil
-	case kind.OfSKU():
+	case kind.IsSKUEvent():
 		c := byteReader{buf: b}
 		c.readSKUEvent(e)
 		if reason := c.finish(); reason != "" {
-			return fmt.Errorf("%w: %s", ErrEvent, reason)
+			return fmt.Errorf("%w: %s", ErrMalformedEvent, reason)
 		}
 	default:
 		var r Result
 		if err := DecodeResult(b, &r); err != nil {
-			return fmt.Errorf("%w: %w", ErrEvent, err)
+			return fmt.Errorf("%w: %w", ErrMalformedEvent, err)
 		}
 		e.At, e.Reservation = r.At, r.Reservation
 	}
@@ -270,7 +270,7 @@ func ErasedBuyers(events []byte) iter.Seq[string] {
 
 // AppendEventsWithoutBuyer appends the encoded events to b, and removes the given buyer ID from them. Only
 // EventBuyerErased events keep the ID.
-func EventsWithout(b, events []byte, buyerID string) []byte {
+func AppendEventsWithoutBuyer(b, events []byte, buyerID string) []byte {
 	for kind, event := range eachEvent(events) {
 		start := len(b) + eventHeaderLen
 		b = append(b, byte(kind), 0, 0, 0, 0)

@@ -8,37 +8,37 @@ import "slices"
 
 // commandFactories has a function for each kind that returns a zeroed command of that kind.
 var commandFactories = [...]func(old Command) Command{
-	KindReserve:         zeroCommand[Reserve],
-	KindConfirm:         zeroCommand[Confirm],
-	KindCancel:          zeroCommand[Cancel],
-	KindExtend:          zeroCommand[Extend],
-	KindReturn:          zeroCommand[Return],
-	KindPutSKU:          zeroCommand[PutSKU],
-	KindSetPaused:       zeroCommand[SetPaused],
-	KindRestock:         zeroCommand[Restock],
-	KindAdjust:          zeroCommand[Adjust],
-	KindTransferOut:     zeroCommand[TransferOut],
-	KindTransferIn:      zeroCommand[TransferIn],
-	KindTransferAck:     zeroCommand[TransferAck],
-	KindAudit:           zeroCommand[Audit],
-	KindCountBuyer:      zeroCommand[CountBuyer],
-	KindKeepReceipts:    zeroCommand[KeepReceipts],
-	KindShip:            zeroCommand[Ship],
-	KindShipSold:        zeroCommand[ShipSold],
-	KindCount:           zeroCommand[Count],
-	KindChange:          zeroCommand[Change],
-	KindDeleteSKU:       zeroCommand[DeleteSKU],
-	KindWait:            zeroCommand[Wait],
-	KindNoteSupply:      zeroCommand[NoteSupply],
-	KindEraseBuyer:      zeroCommand[EraseBuyer],
-	KindMoveStock:       zeroCommand[MoveStock],
-	KindBeginFacts:      zeroCommand[BeginFacts],
-	KindTurn:            zeroCommand[Turn],
-	KindExchange:        zeroCommand[Exchange],
-	KindSetSales:        zeroCommand[SetSales],
-	KindRaiseRules:      zeroCommand[RaiseRules],
-	KindAppendBulkEntry: zeroCommand[AppendBulkEntry],
-	KindSealKey:         zeroCommand[SealKey],
+	KindReserve:               zeroCommand[Reserve],
+	KindConfirm:               zeroCommand[Confirm],
+	KindCancel:                zeroCommand[Cancel],
+	KindExtend:                zeroCommand[Extend],
+	KindReturn:                zeroCommand[Return],
+	KindPutSKU:                zeroCommand[PutSKU],
+	KindSetPaused:             zeroCommand[SetPaused],
+	KindRestock:               zeroCommand[Restock],
+	KindAdjust:                zeroCommand[Adjust],
+	KindTransferOut:           zeroCommand[TransferOut],
+	KindTransferIn:            zeroCommand[TransferIn],
+	KindTransferAck:           zeroCommand[TransferAck],
+	KindVerifyStateHash:       zeroCommand[VerifyStateHash],
+	KindCountBuyerUnits:       zeroCommand[CountBuyerUnits],
+	KindSetReturnWindow:       zeroCommand[SetReturnWindow],
+	KindShip:                  zeroCommand[Ship],
+	KindShipSoldBefore:        zeroCommand[ShipSoldBefore],
+	KindInventoryCount:        zeroCommand[InventoryCount],
+	KindChange:                zeroCommand[Change],
+	KindDeleteSKU:             zeroCommand[DeleteSKU],
+	KindJoinWaitlist:          zeroCommand[JoinWaitlist],
+	KindReportStockLevel:      zeroCommand[ReportStockLevel],
+	KindEraseBuyer:            zeroCommand[EraseBuyer],
+	KindMoveStock:             zeroCommand[MoveStock],
+	KindEnableFormat5:         zeroCommand[EnableFormat5],
+	KindActivateWaitlistEntry: zeroCommand[ActivateWaitlistEntry],
+	KindExchange:              zeroCommand[Exchange],
+	KindSetSalesState:         zeroCommand[SetSalesState],
+	KindRaiseRules:            zeroCommand[RaiseRules],
+	KindAppendBulkEntry:       zeroCommand[AppendBulkEntry],
+	KindSealKey:               zeroCommand[SealKey],
 }
 
 // zeroCommand returns a zeroed command of type T. It reuses the memory of old if old has that type.
@@ -68,11 +68,11 @@ const (
 )
 
 func (c *Reserve) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
-	has := x.presenceBits(c.KeyTime != 0, c.TTL != 0, c.Buyer != Buyer{}, c.BuyerID != "", c.Reference != "",
-		c.Token, c.Choice, c.InStock != 0)
-	codeOptionalNumber(x, has&reserveFlagKeyTime, &c.KeyTime, MaxMoment)
+	has := x.presenceBits(c.KeyTime != 0, c.TTL != 0, c.Buyer != BuyerHash{}, c.BuyerID != "", c.Reference != "",
+		c.HasPurchaseToken, c.HasAlternatives, c.InStockMask != 0)
+	codeOptionalNumber(x, has&reserveFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&reserveFlagTTL, &c.TTL, MaxTTL)
 	if has&reserveFlagBuyer != 0 {
 		x.buyer(&c.Buyer)
@@ -83,25 +83,25 @@ func (c *Reserve) codeFields(x *coder) {
 	if has&reserveFlagReference != 0 {
 		x.text(&c.Reference, 1, MaxReferenceLen)
 	}
-	c.Token = has&reserveFlagPurchaseToken != 0
-	c.Choice = has&reserveFlagAlternatives != 0
-	codeOptionalNumber(x, has&reserveFlagInStockMask, &c.InStock, 1<<MaxLines-1)
+	c.HasPurchaseToken = has&reserveFlagPurchaseToken != 0
+	c.HasAlternatives = has&reserveFlagAlternatives != 0
+	codeOptionalNumber(x, has&reserveFlagInStockMask, &c.InStockMask, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
 	// A purchase token for several lines requires an extra byte. Routers before format 5 do not write it, so their
 	// command is rejected here instead of reaching a replica of their release, which could not apply it.
-	if c.Token && len(c.Lines) > 1 {
+	if c.HasPurchaseToken && len(c.Lines) > 1 {
 		x.check(x.presenceBits(true) == 1, "purchase token used with multiple SKUs")
 	}
 }
 
-func (c *Wait) codeFields(x *coder) {
+func (c *JoinWaitlist) codeFields(x *coder) {
 	(*Reserve)(c).codeFields(x)
-	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != Buyer{} && !c.Choice && c.InStock == 0, "incomplete")
-	x.trailingTime(&c.Behind)
+	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != BuyerHash{} && !c.HasAlternatives && c.InStockMask == 0, "incomplete")
+	x.trailingTime(&c.EligibleAt)
 }
 
-func (c *Turn) codeFields(x *coder) { x.reservationID(&c.ID) }
+func (c *ActivateWaitlistEntry) codeFields(x *coder) { x.reservationID(&c.ID) }
 
 func (c *Confirm) codeFields(x *coder) {
 	x.reservationID(&c.ID)
@@ -109,7 +109,7 @@ func (c *Confirm) codeFields(x *coder) {
 	if x.hasMarkedPart(c.IfMatch != 0) {
 		codeNumber(x, &c.IfMatch, 1, 1<<64-1)
 	}
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
 func (c *Cancel) codeFields(x *coder) { x.reservationID(&c.ID) }
@@ -131,12 +131,12 @@ const (
 )
 
 func (c *Change) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.reservationID(&c.ID)
-	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != Buyer{},
-		c.HasReference, c.Choice, c.InStock != 0)
-	codeOptionalNumber(x, has&changeFlagKeyTime, &c.KeyTime, MaxMoment)
+	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != BuyerHash{},
+		c.HasReference, c.HasAlternatives, c.InStockMask != 0)
+	codeOptionalNumber(x, has&changeFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&changeFlagIfMatch, &c.IfMatch, 1<<64-1)
 	codeOptionalNumber(x, has&changeFlagTTL, &c.TTL, MaxTTL)
 	if has&changeFlagBuyer != 0 {
@@ -147,19 +147,19 @@ func (c *Change) codeFields(x *coder) {
 	if c.HasReference {
 		x.text(&c.Reference, 0, MaxReferenceLen)
 	}
-	c.Choice = has&changeFlagAlternatives != 0
-	codeOptionalNumber(x, has&changeFlagInStockMask, &c.InStock, 1<<MaxLines-1)
+	c.HasAlternatives = has&changeFlagAlternatives != 0
+	codeOptionalNumber(x, has&changeFlagInStockMask, &c.InStockMask, 1<<MaxLines-1)
 	x.lines(&c.Lines)
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
 func (c *Exchange) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.reservationID(&c.ID)
-	codeNumber(x, &c.KeyTime, 0, MaxMoment)
-	x.boolFlags(&c.Choice)
-	codeNumber(x, &c.InStock, 0, 1<<MaxLines-1)
+	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
+	x.boolFlags(&c.HasAlternatives)
+	codeNumber(x, &c.InStockMask, 0, 1<<MaxLines-1)
 	x.lines(&c.InsteadOf)
 	x.lineBuf, x.secondLineBuf = x.secondLineBuf, x.lineBuf // The second list must not overwrite the first.
 	x.lines(&c.Lines)
@@ -167,55 +167,55 @@ func (c *Exchange) codeFields(x *coder) {
 	for _, l := range c.Lines {
 		x.check(!slices.ContainsFunc(c.InsteadOf, func(o Line) bool { return o.SKU == l.SKU }), "SKU exchanged for itself")
 	}
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
 func (c *Return) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.reservationID(&c.ID)
 	x.lines(&c.Lines)
-	c.Late = x.hasTrailingPart(c.Late)
-	if !c.Late {
+	c.AllowPurged = x.hasTrailingPart(c.AllowPurged)
+	if !c.AllowPurged {
 		return
 	}
-	codeNumber(x, &c.KeyTime, 0, MaxMoment)
+	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	x.bytes(c.Buyer[:])
-	if x.hasTrailingPart(c.Unkeyed || c.From != FromEither || c.WriteOff || c.At != 0) {
-		has := x.presenceBits(c.Unkeyed, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
-		c.Unkeyed = has&1 != 0
-		c.From = ReturnFrom(has >> 1 & 3)
+	if x.hasTrailingPart(c.WithoutClientKey || c.From != FromEither || c.WriteOff || c.At != 0) {
+		has := x.presenceBits(c.WithoutClientKey, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
+		c.WithoutClientKey = has&1 != 0
+		c.From = ReturnSource(has >> 1 & 3)
 		c.WriteOff = has&8 != 0
 		x.check(has != 0 && c.From <= FromShipped, "unknown flag")
-		codeOptionalNumber(x, has&16, &c.At, MaxMoment)
+		codeOptionalNumber(x, has&16, &c.At, MaxLogTime)
 	}
 }
 
 func (c *Ship) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.reservationID(&c.ID)
 	x.lines(&c.Lines)
-	codeNumber(x, &c.KeyTime, 0, MaxMoment)
+	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	x.trailingTime(&c.At)
 }
 
-func (c *ShipSold) codeFields(x *coder) {
+func (c *ShipSoldBefore) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	codeNumber(x, &c.Before, 0, MaxMoment)
+	codeNumber(x, &c.Before, 0, MaxLogTime)
 	x.trailingTime(&c.At)
 }
 
 func (c *PutSKU) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.sku(&c.SKU)
 	x.policy(&c.Policy)
 	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
 	codeNumber(x, &c.OnHand, 0, MaxQuantity)
 	x.check(c.HasOnHand || c.OnHand == 0, "quantity set without the on-hand flag")
 	hasNoStock := c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0
-	x.check(!c.Policy.Composed || hasNoStock, "stock set on a SKU with components")
+	x.check(!c.Policy.IsBundle || hasNoStock, "stock set on a SKU with components")
 	codeNumber(x, &c.IfMatch, 0, 1<<64-1)
 	x.blob(&c.Metadata, MaxMetadataLen, "metadata too long")
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
 func (c *SetPaused) codeFields(x *coder) {
@@ -228,48 +228,48 @@ func (c *SetPaused) codeFields(x *coder) {
 }
 
 func (c *Restock) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.sku(&c.SKU)
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.text(&c.Reference, 0, MaxReferenceLen)
 	if x.hasTrailingPart(c.At|c.KeyTime != 0) {
-		codeNumber(x, &c.At, 0, MaxMoment)
+		codeNumber(x, &c.At, 0, MaxLogTime)
 		x.trailingTime(&c.KeyTime)
 		x.check(c.At|c.KeyTime != 0, "empty part")
 	}
 }
 
 func (c *Adjust) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.sku(&c.SKU)
 	x.signedDelta(&c.Delta)
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
 	if x.hasMarkedPart(c.At|c.KeyTime|c.UndoSince != 0) {
-		codeNumber(x, &c.At, 0, MaxMoment)
+		codeNumber(x, &c.At, 0, MaxLogTime)
 		if x.hasMarkedPart(c.KeyTime|c.UndoSince != 0) {
-			codeNumber(x, &c.KeyTime, 0, MaxMoment)
-			codeNumber(x, &c.UndoSince, 0, MaxMoment)
+			codeNumber(x, &c.KeyTime, 0, MaxLogTime)
+			codeNumber(x, &c.UndoSince, 0, MaxLogTime)
 			x.check(c.KeyTime|c.UndoSince != 0, "empty part")
 		}
 		x.check(c.At|c.KeyTime|c.UndoSince != 0, "empty part")
 	}
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
-func (c *Count) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+func (c *InventoryCount) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.sku(&c.SKU)
 	codeNumber(x, &c.Counted, 0, MaxOnHand)
 	x.signedDelta(&c.Booked)
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	codeNumber(x, &c.KeyTime, 0, MaxMoment)
+	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	hasTime := c.At != 0
-	x.boolFlags(&c.Repeat, &hasTime)
+	x.boolFlags(&c.ReplayOnly, &hasTime)
 	if hasTime {
-		codeNumber(x, &c.At, 1, MaxMoment)
+		codeNumber(x, &c.At, 1, MaxLogTime)
 	}
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
 func (c *DeleteSKU) codeFields(x *coder) {
@@ -277,13 +277,13 @@ func (c *DeleteSKU) codeFields(x *coder) {
 	codeNumber(x, &c.IfMatch, 0, 1<<64-1)
 }
 
-func (c *NoteSupply) codeFields(x *coder) {
+func (c *ReportStockLevel) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	codeNumber(x, &c.Left, 0, 2*MaxOnHand)
+	codeNumber(x, &c.Unsold, 0, 2*MaxOnHand)
 }
 
 func (c *MoveStock) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Body)
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.sku(&c.SKU)
 	x.sku(&c.To)
 	x.check(c.SKU != c.To, "move to the same SKU")
@@ -291,23 +291,23 @@ func (c *MoveStock) codeFields(x *coder) {
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.backAt(&c.BackAt)
 	hasKeyTime := c.KeyTime != 0
-	x.boolFlags(&c.Back, &c.Repeat, &hasKeyTime)
+	x.boolFlags(&c.EndsAllocation, &c.ReplayOnly, &hasKeyTime)
 	if hasKeyTime {
-		codeNumber(x, &c.KeyTime, 1, MaxMoment)
+		codeNumber(x, &c.KeyTime, 1, MaxLogTime)
 	}
-	x.clusterAvailable(&c.Left)
+	x.clusterAvailable(&c.ClusterAvailable)
 }
 
 func (c *TransferOut) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	codeNumber(x, &c.To, 0, MaxShards-1)
 	codeNumber(x, &c.Quantity, 0, MaxOnHand)
-	x.boolFlags(&c.Open)
+	x.boolFlags(&c.OpenBucket)
 }
 
 func (c *TransferIn) codeFields(x *coder) {
 	codeNumber(x, &c.From, 0, MaxShards-1)
-	codeNumber(x, &c.First, 1, MaxSeq)
+	codeNumber(x, &c.FirstSeq, 1, MaxSeq)
 	n := len(c.Messages)
 	codeNumber(x, &n, 1, MaxMessages)
 	if !x.encoding {
@@ -337,30 +337,30 @@ func (m *Message) codeFields(x *coder) {
 	codeNumber(x, &m.Kind, MessageUnits, messageKindCount-1)
 	x.sku(&m.SKU)
 	switch m.Kind {
-	case MessageGone, MessageLeft, MessagePromised:
+	case MessageShipped, MessageShippedAt, MessageBackorderTotalChanged:
 		x.signedDelta(&m.Quantity)
 		x.check(m.Quantity != 0, "quantity out of range")
-		codeNumber(x, &m.Policy.Born, 0, MaxMoment)
-		if m.Kind == MessageLeft {
-			codeNumber(x, &m.Ticket, 1, uint64(MaxMoment))
+		codeNumber(x, &m.Policy.Incarnation, 0, MaxLogTime)
+		if m.Kind == MessageShippedAt {
+			codeNumber(x, &m.Ticket, 1, uint64(MaxLogTime))
 		}
 		return
-	case MessageWaits, MessageOffer, MessageOfferAhead, MessageHeldAhead, MessageSoldAhead, MessageCame:
+	case MessageWaitlisted, MessageWaitlistOffer, MessageBackorderOffer, MessageBackorderReserved, MessageBackorderSold, MessageBackorderFilled:
 		codeNumber(x, &m.Quantity, 0, MaxQuantity)
 		codeNumber(x, &m.Ticket, 1, 1<<64-1)
-		x.check(m.Quantity > 0 || !m.Kind.Ahead(), "quantity out of range")
-		if m.Kind.Word() {
-			codeNumber(x, &m.Policy.Born, 0, MaxMoment)
+		x.check(m.Quantity > 0 || !m.Kind.ConcernsBackorders(), "quantity out of range")
+		if m.Kind.IsNotification() {
+			codeNumber(x, &m.Policy.Incarnation, 0, MaxLogTime)
 			return
 		}
-	case MessageMoved:
+	case MessageStockMoved:
 		codeNumber(x, &m.Quantity, 1, MaxOnHand)
-		x.sku(&m.From)
-		codeNumber(x, &m.Ticket, 0, uint64(MaxMoment))
+		x.sku(&m.SourceSKU)
+		codeNumber(x, &m.Ticket, 0, uint64(MaxLogTime))
 		x.backAt(&m.BackAt)
 	case MessageReturned:
 		codeNumber(x, &m.Quantity, 1, MaxQuantity)
-		codeNumber(x, &m.Ticket, 1, uint64(MaxMoment))
+		codeNumber(x, &m.Ticket, 1, uint64(MaxLogTime))
 	case MessagePolicy:
 		codeNumber(x, &m.Quantity, 0, 0)
 	default:
@@ -371,21 +371,21 @@ func (m *Message) codeFields(x *coder) {
 
 func (c *TransferAck) codeFields(x *coder) {
 	codeNumber(x, &c.To, 0, MaxShards-1)
-	codeNumber(x, &c.Through, 0, 1<<64-1)
+	codeNumber(x, &c.ThroughSeq, 0, 1<<64-1)
 }
 
-func (c *Audit) codeFields(x *coder) {
-	codeNumber(x, &c.Applied, 0, 1<<64-1)
+func (c *VerifyStateHash) codeFields(x *coder) {
+	codeNumber(x, &c.AppliedCommands, 0, 1<<64-1)
 	x.fixedUint64(&c.Hash)
 }
 
-func (c *CountBuyer) codeFields(x *coder) {
+func (c *CountBuyerUnits) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	x.buyer(&c.Buyer)
 	x.boolFlags(&c.Reset)
-	if x.hasTrailingPart(c.Group[0] != 0) {
-		x.limitGroup(&c.Group)
-		x.check(c.Group[0] != 0, "empty part")
+	if x.hasTrailingPart(c.LimitGroup[0] != 0) {
+		x.limitGroup(&c.LimitGroup)
+		x.check(c.LimitGroup[0] != 0, "empty part")
 	}
 }
 
@@ -397,11 +397,11 @@ func (c *EraseBuyer) codeFields(x *coder) {
 	x.check(c.Part < max(c.Parts, 1), "no such part")
 }
 
-func (c *KeepReceipts) codeFields(x *coder) { codeNumber(x, &c.For, 1, MaxReturnsFor) }
+func (c *SetReturnWindow) codeFields(x *coder) { codeNumber(x, &c.Window, 1, MaxReturnWindow) }
 
-func (c *BeginFacts) codeFields(*coder) {}
+func (c *EnableFormat5) codeFields(*coder) {}
 
-func (c *SetSales) codeFields(x *coder) { codeNumber(x, &c.Turn, 0, 1<<32-1) }
+func (c *SetSalesState) codeFields(x *coder) { codeNumber(x, &c.Generation, 0, 1<<32-1) }
 
 // The following methods encode or decode parts that several commands share.
 
@@ -415,9 +415,9 @@ func (x *coder) reservationID(id *ReservationID) {
 	codeNumber(x, &id.Seq, 1, MaxSeq)
 }
 
-func (x *coder) buyer(b *Buyer) {
+func (x *coder) buyer(b *BuyerHash) {
 	x.bytes(b[:])
-	x.check(*b != Buyer{}, "empty buyer")
+	x.check(*b != BuyerHash{}, "empty buyer")
 }
 
 // lines encodes or decodes a list of lines, which must be sorted by SKU.
@@ -445,7 +445,7 @@ func (x *coder) lines(list *[]Line) {
 }
 
 // clusterAvailable encodes or decodes an optional ClusterAvailable at the end of a command.
-func (x *coder) clusterAvailable(l *Left) {
+func (x *coder) clusterAvailable(l *ClusterAvailable) {
 	if x.hasTrailingPart(l.SKU != "") {
 		x.sku(&l.SKU)
 		codeNumber(x, &l.Units, 0, MaxOnHand)
@@ -469,7 +469,7 @@ func (x *coder) hasMarkedPart(present bool) bool {
 // trailingTime encodes or decodes an optional time at the end of a command. A time of zero is omitted.
 func (x *coder) trailingTime(v *Millis) {
 	if x.hasTrailingPart(*v != 0) {
-		codeNumber(x, v, 1, MaxMoment)
+		codeNumber(x, v, 1, MaxLogTime)
 	}
 }
 
@@ -497,24 +497,24 @@ func (x *coder) policy(p *Policy) {
 	}
 	codeNumber(x, &p.DefaultTTL, 0, MaxTTL)
 	codeNumber(x, &p.MaxTTL, 0, MaxTTL)
-	codeNumber(x, &p.SaleStarts, 0, MaxMoment)
-	codeNumber(x, &p.SaleEnds, 0, MaxMoment)
+	codeNumber(x, &p.SaleStarts, 0, MaxLogTime)
+	codeNumber(x, &p.SaleEnds, 0, MaxLogTime)
 	reject := p.LateConfirm == LateConfirmReject
-	hasIncarnation := p.Born != 0
+	hasIncarnation := p.Incarnation != 0
 	hasBackorderOrLowAt := p.BackorderLimit|p.LowAt != 0
-	hasFormat5Fields := p.NeedsFacts()
-	x.boolFlags(&reject, &p.Composed, &hasFormat5Fields)
+	hasFormat5Fields := p.RequiresFormat5()
+	x.boolFlags(&reject, &p.IsBundle, &hasFormat5Fields)
 	if hasFormat5Fields {
 		x.format5Policy(p)
-		x.check(p.NeedsFacts(), "empty part")
+		x.check(p.RequiresFormat5(), "empty part")
 	}
-	x.boolFlags(&p.Paused, &p.Watch, &p.RequireToken, &p.Short, &p.BuyerRequired, &p.Deleted,
+	x.boolFlags(&p.Paused, &p.Watch, &p.RequireToken, &p.AnchorNeedsStock, &p.BuyerRequired, &p.Deleted,
 		&hasIncarnation, &hasBackorderOrLowAt)
 	if reject && !x.encoding {
 		p.LateConfirm = LateConfirmReject
 	}
 	if hasIncarnation {
-		codeNumber(x, &p.Born, 1, MaxMoment)
+		codeNumber(x, &p.Incarnation, 1, MaxLogTime)
 	}
 	if hasBackorderOrLowAt {
 		codeNumber(x, &p.BackorderLimit, 0, MaxOnHand)
@@ -525,17 +525,17 @@ func (x *coder) policy(p *Policy) {
 
 // format5Policy encodes or decodes the policy fields that format 5 introduced.
 func (x *coder) format5Policy(p *Policy) {
-	codeNumber(x, &p.ExpectedAt, 0, MaxMoment)
+	codeNumber(x, &p.ExpectedAt, 0, MaxLogTime)
 	codeNumber(x, &p.MaxHold, 0, MaxTTL)
-	x.limitGroup(&p.Group)
+	x.limitGroup(&p.LimitGroup)
 }
 
-func (x *coder) limitGroup(g *Group) {
+func (x *coder) limitGroup(g *LimitGroup) {
 	if x.encoding {
 		x.out = appendText(x.out, g.name())
 		return
 	}
-	name := x.byteReader.text(MaxGroupLen, "group name too long")
+	name := x.byteReader.text(MaxLimitGroupLen, "group name too long")
 	x.check(!slices.Contains(name, 0), "malformed group name")
 	copy(g[:], name)
 }
@@ -543,7 +543,7 @@ func (x *coder) limitGroup(g *Group) {
 // AppendTo appends l to an encoded Confirm, Change, Exchange, PutSKU, Adjust, InventoryCount or MoveStock that does
 // not contain a ClusterAvailable yet. The field is always the last part of those commands. A zero value appends
 // nothing.
-func (l Left) AppendTo(command []byte) []byte {
+func (l ClusterAvailable) AppendTo(command []byte) []byte {
 	x := coder{encoding: true, out: command}
 	x.clusterAvailable(&l)
 	return x.out

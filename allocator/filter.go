@@ -7,51 +7,51 @@ import (
 
 // ReservationFilter selects reservations in a search. By default it matches only open reservations. A field with
 // the zero value does not restrict the search.
-type OpenFilter struct {
-	SKU     SKU    `json:"SKU"`
-	BuyerID string `json:"BuyerID"`
-	Buyer   Buyer  `json:"Buyer"`  // The hash of BuyerID. It matches receipts, which store no buyer ID.
-	Key     Key    `json:"Key"`    // The idempotency key of the reserve request.
-	Before  Millis `json:"Before"` // The latest log time of creation, inclusive.
-	After   uint64 `json:"After"`  // Only higher sequence numbers match.
+type ReservationFilter struct {
+	SKU          SKU       `json:"SKU"`
+	BuyerID      string    `json:"BuyerID"`
+	Buyer        BuyerHash `json:"Buyer"`  // The hash of BuyerID. It matches receipts, which store no buyer ID.
+	Key          Key       `json:"Key"`    // The idempotency key of the reserve request.
+	CreatedUntil Millis    `json:"Before"` // The latest log time of creation, inclusive.
+	AfterSeq     uint64    `json:"After"`  // Only higher sequence numbers match.
 
 	Reference string `json:"Reference"`
 	// IncludeSold also matches confirmed reservations until their return window ends. A search by Reference finds
 	// them only until their record is purged.
-	Sold bool `json:"Sold"`
+	IncludeSold bool `json:"Sold"`
 	// IncludeEnded also matches all ended reservations that still have a record or a receipt.
-	Ended bool `json:"Ended"`
+	IncludeEnded bool `json:"Ended"`
 
 	// Preorders restricts the search to pre-orders. It is used with IncludeSold. Since format 5.
-	Preorders Preorders `json:"Preorders"`
+	Preorders PreorderFilter `json:"Preorders"`
 	// MatchMode applies to BuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
-	Spelling Spelling `json:"Spelling,omitzero"`
+	MatchMode MatchMode `json:"Spelling,omitzero"`
 }
 
 // MatchMode selects how a search compares texts. The zero value requires an exact match. Receipts store no texts,
 // so they match only by the exact buyer.
-type Spelling uint8
+type MatchMode uint8
 
 const (
 	// MatchIgnoreCase ignores letter case and a leading #.
-	AnySpelling Spelling = iota + 1
+	MatchIgnoreCase MatchMode = iota + 1
 	// MatchWords matches a text that contains every word of the query. It ignores letter case, separators and
 	// accents.
-	AnyPart
+	MatchWords
 )
 
 // Matches reports whether text matches query. An empty query matches every text.
-func (s Spelling) Takes(text, query string) bool {
+func (s MatchMode) Matches(text, query string) bool {
 	switch {
 	case query == "" || text == query:
 		return true
-	case s == AnyPart:
+	case s == MatchWords:
 		words := normalizedWords(query)
 		joined := strings.Join(normalizedWords(text), "")
 		isMissing := func(word string) bool { return !strings.Contains(joined, word) }
 		return len(words) > 0 && !slices.ContainsFunc(words, isMissing)
 	}
-	return s == AnySpelling && text != "" &&
+	return s == MatchIgnoreCase && text != "" &&
 		strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(query, "#"))
 }
 
@@ -68,11 +68,11 @@ func normalizedWords(text string) []string {
 }
 
 // PreorderFilter selects pre-orders by their state.
-type Preorders uint8
+type PreorderFilter uint8
 
 const (
 	// PreordersWaiting selects pre-orders that still have backordered units.
-	PreordersWaiting Preorders = iota + 1
+	PreordersWaiting PreorderFilter = iota + 1
 	// PreordersReady selects pre-orders whose units have all arrived and that have not shipped completely.
 	PreordersReady
 )

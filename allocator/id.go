@@ -16,7 +16,7 @@ type ReservationID struct {
 // IDSalt distinguishes the reservation IDs of one cluster from those of others. It is mixed into the checksum of an
 // ID's text form, so that an ID from another cluster is rejected, except in one of 65,536 cases. Every cluster
 // counts from one, so without the salt a foreign ID could refer to another buyer's reservation.
-type IDMark uint16
+type IDSalt uint16
 
 // Errors of IDSalt.Parse.
 var (
@@ -53,16 +53,16 @@ var idValues = func() (t [256]uint8) {
 }()
 
 // String formats the ID without a salt, for logs and tests.
-func (id ReservationID) String() string { return IDMark(0).Format(id) }
+func (id ReservationID) String() string { return IDSalt(0).Format(id) }
 
 // Format returns the ID as clients see it: "r-" followed by 16 characters.
-func (m IDMark) Format(id ReservationID) string {
+func (m IDSalt) Format(id ReservationID) string {
 	var text [len(idPrefix) + idChars]byte
 	return string(m.AppendFormat(text[:0], id))
 }
 
 // AppendFormat appends the text that Format returns to b.
-func (m IDMark) AppendFormat(b []byte, id ReservationID) []byte {
+func (m IDSalt) AppendFormat(b []byte, id ReservationID) []byte {
 	var text [len(idPrefix) + idChars]byte
 	copy(text[:], idPrefix)
 	raw := id.pack(m)
@@ -81,7 +81,7 @@ func (m IDMark) AppendFormat(b []byte, id ReservationID) []byte {
 
 // Parse is the inverse of Format, and also accepts upper case. It fails with ErrReservationIDForm or
 // ErrReservationIDCheck.
-func (m IDMark) Parse(text string) (ReservationID, error) {
+func (m IDSalt) Parse(text string) (ReservationID, error) {
 	if len(text) != len(idPrefix)+idChars || text[0]|0x20 != 'r' || text[1] != '-' {
 		return ReservationID{}, ErrReservationIDForm
 	}
@@ -105,7 +105,7 @@ func (m IDMark) Parse(text string) (ReservationID, error) {
 }
 
 // unpack decodes the binary form of an ID and verifies its checksum.
-func (m IDMark) unpack(raw [idBytes]byte) (ReservationID, error) {
+func (m IDSalt) unpack(raw [idBytes]byte) (ReservationID, error) {
 	var id ReservationID
 	id.Shard = ShardID(raw[0])<<8 | ShardID(raw[1])
 	for _, c := range raw[2:8] {
@@ -126,7 +126,7 @@ func (id ReservationID) valid() bool {
 
 // pack returns the binary form of the ID, including its checksum. The salt is XORed into the checksum, which does
 // not affect the errors that the checksum detects.
-func (id ReservationID) pack(m IDMark) (raw [idBytes]byte) {
+func (id ReservationID) pack(m IDSalt) (raw [idBytes]byte) {
 	raw[0], raw[1] = byte(id.Shard>>8), byte(id.Shard)
 	for i := range 6 {
 		raw[2+i] = byte(id.Seq >> (40 - 8*i))

@@ -17,7 +17,7 @@ func TestReservationIDText(t *testing.T) {
 			t.Errorf("ID %v is formatted as %q, want r- and 16 lower-case characters", [2]any{id.Shard, id.Seq}, text)
 		}
 		for _, spelled := range []string{text, strings.ToUpper(text)} {
-			if back, err := IDMark(0).Parse(spelled); err != nil || back != id {
+			if back, err := IDSalt(0).Parse(spelled); err != nil || back != id {
 				t.Errorf("Parse(%q) = %v, %v, want %v and no error", spelled, back, err, id)
 			}
 		}
@@ -48,7 +48,7 @@ func TestReservationIDTypos(t *testing.T) {
 
 func expectMistyped(t *testing.T, text string) {
 	t.Helper()
-	if id, err := IDMark(0).Parse(text); !errors.Is(err, ErrReservationIDCheck) {
+	if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrReservationIDCheck) {
 		t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDCheck", text, id, err)
 	}
 }
@@ -59,7 +59,7 @@ func TestReservationIDForm(t *testing.T) {
 		"", "r-", good[1:], good + "0", good[:len(good)-1], "x" + good[1:], "r_" + good[2:], good[:5] + "u" + good[6:],
 		good[:5] + "é" + good[7:], ReservationID{}.String(), ReservationID{MaxShards, 1}.String(),
 	} {
-		if id, err := IDMark(0).Parse(text); !errors.Is(err, ErrReservationIDForm) {
+		if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrReservationIDForm) {
 			t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDForm", text, id, err)
 		}
 	}
@@ -67,7 +67,7 @@ func TestReservationIDForm(t *testing.T) {
 
 // TestIDSalt checks that an ID can be parsed only with the salt that it was formatted with.
 func TestIDSalt(t *testing.T) {
-	salts := []IDMark{0, 1, 0x8000, 0xbeef, 0xffff}
+	salts := []IDSalt{0, 1, 0x8000, 0xbeef, 0xffff}
 	for _, id := range sampleIDs {
 		for _, written := range salts {
 			text := written.Format(id)

@@ -10,43 +10,43 @@ const (
 	MessagePolicy
 	// MessageShipped reports to a SKU's anchor that another shard has shipped units, or that shipped units were
 	// returned there.
-	MessageGone
+	MessageShipped
 	// MessageBackorderUnitsFormat4 transfers units that can be backordered but are not in stock. From format 5 on,
 	// MessageBackorderUnits replaces it.
-	MessageBackordered
+	MessageBackorderUnitsFormat4
 	// MessageWaitlisted reports to a SKU's anchor that the reservation in Ticket has joined the waitlist. A
 	// Quantity of zero means that the reservation has left the waitlist.
-	MessageWaits
+	MessageWaitlisted
 	// MessageWaitlistOffer transfers units for the waitlist entry in Ticket. A Quantity of zero means that the
 	// entry will never get an offer.
-	MessageOffer
+	MessageWaitlistOffer
 	// MessageStockMoved transfers units that were moved from SourceSKU. They move back at BackAt if that is not
 	// zero, or immediately if the target SKU has been deleted.
-	MessageMoved
+	MessageStockMoved
 	// MessageShippedAt is MessageShipped with the time of the shipment in Ticket.
-	MessageLeft
+	MessageShippedAt
 	// MessageBackorderUnits transfers units that are not in stock and that the anchor includes in its backorder
 	// total. This kind and the following ones exist since format 5.
-	MessageAhead
+	MessageBackorderUnits
 	// MessageBackorderOffer is MessageWaitlistOffer for units that are not in stock.
-	MessageOfferAhead
+	MessageBackorderOffer
 	// MessageBackorderReserved reports to a SKU's anchor that the reservation in Ticket has reserved backordered
 	// units.
-	MessageHeldAhead
+	MessageBackorderReserved
 	// MessageBackorderSold reports to a SKU's anchor that the reservation in Ticket was confirmed with backordered
 	// units.
-	MessageSoldAhead
+	MessageBackorderSold
 	// MessageBackorderFilled reports from the anchor that Quantity backordered units of the reservation in Ticket
 	// have arrived.
-	MessageCame
+	MessageBackorderFilled
 	// MessageBackorderTotalChanged changes the anchor's backorder total by Quantity. The total counts the units
 	// that the anchor has issued although they are not in stock.
-	MessagePromised
+	MessageBackorderTotalChanged
 	// MessageFreed is MessageUnits for units that a reservation has just released. This kind and the following ones
 	// exist since format 6.
 	MessageFreed
 	// MessageFreedBackorder is MessageBackorderUnits for units that a reservation has just released.
-	MessageFreedAhead
+	MessageFreedBackorder
 	// MessageReturned is MessageUnits for shipped units that were returned. Its Ticket is the time of the return.
 	MessageReturned
 
@@ -57,32 +57,32 @@ const (
 func (k MessageKind) Valid() bool { return k < messageKindCount }
 
 // ConcernsBackorders reports whether messages of this kind concern units in the anchor's backorder total.
-func (k MessageKind) Ahead() bool {
-	return k >= MessageAhead && k <= MessagePromised || k == MessageFreedAhead
+func (k MessageKind) ConcernsBackorders() bool {
+	return k >= MessageBackorderUnits && k <= MessageBackorderTotalChanged || k == MessageFreedBackorder
 }
 
 // IsNotification reports whether messages of this kind carry only information, and neither units nor a policy.
-func (k MessageKind) Word() bool {
-	return k.Gone() || k == MessageWaits || k >= MessageHeldAhead && k <= MessagePromised
+func (k MessageKind) IsNotification() bool {
+	return k.ReportsShipment() || k == MessageWaitlisted || k >= MessageBackorderReserved && k <= MessageBackorderTotalChanged
 }
 
 // ReportsShipment reports whether messages of this kind report shipped units to the anchor.
-func (k MessageKind) Gone() bool { return k == MessageGone || k == MessageLeft }
+func (k MessageKind) ReportsShipment() bool { return k == MessageShipped || k == MessageShippedAt }
 
 // CarriesUnits reports whether messages of this kind transfer units that are not meant for a particular waitlist
 // entry.
-func (k MessageKind) Units() bool {
-	return k.Unsold() || k == MessageMoved || k == MessageFreed || k == MessageFreedAhead || k == MessageReturned
+func (k MessageKind) CarriesUnits() bool {
+	return k.CarriesAvailableUnits() || k == MessageStockMoved || k == MessageFreed || k == MessageFreedBackorder || k == MessageReturned
 }
 
 // CarriesAvailableUnits reports whether messages of this kind transfer units that were available at the sending
 // shard.
-func (k MessageKind) Unsold() bool {
-	return k == MessageUnits || k == MessageBackordered || k == MessageAhead
+func (k MessageKind) CarriesAvailableUnits() bool {
+	return k == MessageUnits || k == MessageBackorderUnitsFormat4 || k == MessageBackorderUnits
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *TransferIn) RequiredRules() Rules {
+func (c *TransferIn) RequiredRules() RulesVersion {
 	for i := range c.Messages {
 		if c.Messages[i].Kind >= MessageFreed {
 			return Rules6
@@ -101,9 +101,9 @@ type Message struct {
 	Policy Policy
 	// Ticket is normally the sequence number of a reservation. For MessageStockMoved it is the Policy.Incarnation
 	// of SourceSKU. For MessageShippedAt and MessageReturned it is a time.
-	Ticket uint64
-	From   SKU
-	BackAt Millis
+	Ticket    uint64
+	SourceSKU SKU
+	BackAt    Millis
 }
 
 // Outboxes store BackAt as a 32-bit number of seconds, which determines its resolution and its maximum.

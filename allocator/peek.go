@@ -17,7 +17,7 @@ func CommandKind(encoded []byte) Kind {
 // ReserveKey returns the idempotency key of an encoded Reserve or JoinWaitlist, without validating the command. It
 // returns false for other commands.
 func ReserveKey(cmd []byte) (key Key, ok bool) {
-	if k := CommandKind(cmd); k != KindReserve && k != KindWait || len(cmd) < 1+len(key) {
+	if k := CommandKind(cmd); k != KindReserve && k != KindJoinWaitlist || len(cmd) < 1+len(key) {
 		return key, false
 	}
 	return Key(cmd[1 : 1+len(key)]), true
@@ -25,7 +25,7 @@ func ReserveKey(cmd []byte) (key Key, ok bool) {
 
 // ReserveKeyIfAlternatives returns the idempotency key of an encoded Reserve that has HasAlternatives set.
 // Otherwise it returns false.
-func ChoiceKey(cmd []byte) (key Key, ok bool) {
+func ReserveKeyIfAlternatives(cmd []byte) (key Key, ok bool) {
 	const flagsOffset = 1 + 16 + 8 // The flags follow the kind, the key and the fingerprint.
 	if len(cmd) <= flagsOffset || cmd[flagsOffset]&reserveFlagAlternatives == 0 {
 		return key, false
@@ -35,8 +35,8 @@ func ChoiceKey(cmd []byte) (key Key, ok bool) {
 
 // CartAttemptKey works like ReserveKey, but derives a separate key for each cart of a request that has
 // alternatives. The carts can then be in the wait queue at the same time.
-func AttemptKey(cmd []byte) (key Key, ok bool) {
-	key, ok = ChoiceKey(cmd)
+func CartAttemptKey(cmd []byte) (key Key, ok bool) {
+	key, ok = ReserveKeyIfAlternatives(cmd)
 	if !ok {
 		return ReserveKey(cmd)
 	}
@@ -55,17 +55,17 @@ func SameRequest(a, b []byte) bool {
 }
 
 // SplitCanChangeHome reports whether a split of the cluster can route the encoded command to another home shard.
-func Moves(cmd []byte) bool {
+func SplitCanChangeHome(cmd []byte) bool {
 	kind := CommandKind(cmd)
-	return kind == KindReserve || kind == KindWait || kind == KindCountBuyer
+	return kind == KindReserve || kind == KindJoinWaitlist || kind == KindCountBuyerUnits
 }
 
 // KeyAndBuyerOf returns the key and the buyer that determine the home shard of an encoded Reserve, JoinWaitlist or
 // CountBuyerUnits. It returns false for other commands and for malformed input.
-func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
+func KeyAndBuyerOf(cmd []byte) (key Key, buyer BuyerHash, ok bool) {
 	c := byteReader{buf: cmd}
 	switch Kind(c.u8()) {
-	case KindReserve, KindWait:
+	case KindReserve, KindJoinWaitlist:
 		key = c.bytes16()
 		c.u64() // Skip the fingerprint.
 		flags := c.u8()
@@ -78,7 +78,7 @@ func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
 		if flags&reserveFlagBuyer != 0 {
 			buyer = c.bytes16()
 		}
-	case KindCountBuyer:
+	case KindCountBuyerUnits:
 		c.sku()
 		buyer = c.bytes16()
 	default:
@@ -89,7 +89,7 @@ func Origin(cmd []byte) (key Key, buyer Buyer, ok bool) {
 
 // IdempotencyKeyOf returns a pointer to the key inside an encoded command, without validating the command. It
 // returns nil if the command has no key.
-func KeyOf(cmd []byte) *Key {
+func IdempotencyKeyOf(cmd []byte) *Key {
 	if len(cmd) <= len(Key{}) || !Kind(cmd[0]).hasIdempotencyKey() {
 		return nil
 	}
@@ -98,12 +98,12 @@ func KeyOf(cmd []byte) *Key {
 
 func (k Kind) hasIdempotencyKey() bool {
 	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindExchange ||
-		k == KindCount || k == KindMoveStock || k == KindPutSKU || k == KindRestock || k == KindAdjust
+		k == KindInventoryCount || k == KindMoveStock || k == KindPutSKU || k == KindRestock || k == KindAdjust
 }
 
 // ReservationSeqOf returns the sequence number of the reservation in an encoded Confirm, Cancel or Extend. It
 // returns zero for other commands.
-func SeqOf(cmd []byte) uint64 {
+func ReservationSeqOf(cmd []byte) uint64 {
 	if k := CommandKind(cmd); k < KindConfirm || k > KindExtend {
 		return 0
 	}

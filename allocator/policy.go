@@ -42,15 +42,15 @@ type Policy struct {
 	LowAt Quantity `json:"LowAt"`
 	// AnchorNeedsStock is set by the anchor while the SKU has a shortfall, a waitlist or unfilled backorders. Other shards
 	// then send the units that become available to the anchor.
-	Short   bool `json:"Short"`
-	Deleted bool `json:"Deleted"`
+	AnchorNeedsStock bool `json:"Short"`
+	Deleted          bool `json:"Deleted"`
 	// IsBundle means that the SKU consists of other SKUs and has no stock. Only routers interpret its components.
-	Composed bool `json:"Composed"`
+	IsBundle bool `json:"Composed"`
 	// Incarnation distinguishes this SKU from deleted SKUs with the same name. It is zero if no SKU had been deleted when
 	// this one was created.
-	Born Millis `json:"Born"`
+	Incarnation Millis `json:"Born"`
 	// LimitGroup names the group of SKUs that share MaxPerBuyer. Since format 5.
-	Group Group `json:"Group,omitzero"`
+	LimitGroup LimitGroup `json:"Group,omitzero"`
 
 	// InternalChanges counts the versions that changed only AnchorNeedsStock. Only the anchor keeps the count.
 	// Since format 6.
@@ -63,37 +63,37 @@ func (p *Policy) PublicVersion() uint64 { return p.Version - p.InternalChanges }
 
 // KeepsStockAtAnchor reports whether the SKU's available units belong at its anchor shard, because their status depends
 // on the stock of all shards. See ledger/anchor_stock.go.
-func (p *Policy) KeepsStockAtAnchor() bool { return p.Short || p.BackorderLimit > 0 }
+func (p *Policy) KeepsStockAtAnchor() bool { return p.AnchorNeedsStock || p.BackorderLimit > 0 }
 
 // RequiresFormat5 reports whether the policy sets a field that format 5 introduced.
-func (p *Policy) NeedsFacts() bool { return p.ExpectedAt|p.MaxHold != 0 || p.Group[0] != 0 }
+func (p *Policy) RequiresFormat5() bool { return p.ExpectedAt|p.MaxHold != 0 || p.LimitGroup[0] != 0 }
 
 // HasSaleEnded reports whether the sale window has ended at the given time.
-func (p *Policy) Ended(now Millis) bool { return p.SaleEnds != 0 && now >= p.SaleEnds }
+func (p *Policy) HasSaleEnded(now Millis) bool { return p.SaleEnds != 0 && now >= p.SaleEnds }
 
 // LimitGroup is the zero-padded name of a group of SKUs that share a per-buyer limit. The zero value means no
 // group.
-type Group [MaxGroupLen]byte
+type LimitGroup [MaxLimitGroupLen]byte
 
 // String returns the name without its padding.
-func (g Group) String() string { return string(g.name()) }
+func (g LimitGroup) String() string { return string(g.name()) }
 
-func (g *Group) name() []byte { return bytes.TrimRight(g[:], "\x00") }
+func (g *LimitGroup) name() []byte { return bytes.TrimRight(g[:], "\x00") }
 
 // MarshalText implements encoding.TextMarshaler.
-func (g Group) MarshalText() ([]byte, error) { return g.name(), nil }
+func (g LimitGroup) MarshalText() ([]byte, error) { return g.name(), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (g *Group) UnmarshalText(name []byte) error {
+func (g *LimitGroup) UnmarshalText(name []byte) error {
 	if len(name) > len(g) {
 		return fmt.Errorf("invalid group name length: %d bytes", len(name))
 	}
-	*g = GroupOf(string(name))
+	*g = NewLimitGroup(string(name))
 	return nil
 }
 
 // NewLimitGroup returns the limit group with the given name, which must have at most MaxLimitGroupLen bytes.
-func GroupOf(name string) (g Group) {
+func NewLimitGroup(name string) (g LimitGroup) {
 	copy(g[:], name)
 	return g
 }
@@ -101,17 +101,17 @@ func GroupOf(name string) (g Group) {
 // SalesGeneration counts how often all sales of the cluster have been stopped or resumed. An odd value means that
 // sales are stopped. The cluster configuration stores the value, and each shard uses the highest value that it has
 // seen. A delayed or retried command therefore cannot undo a later one.
-type SalesTurn uint32
+type SalesGeneration uint32
 
 // Stopped reports whether all sales are stopped. Every SKU then behaves as if it were paused.
-func (t SalesTurn) Stopped() bool { return t%2 == 1 }
+func (t SalesGeneration) Stopped() bool { return t%2 == 1 }
 
 // FixedPolicyLen is the number of bytes that AppendFixedFields appends.
-const PolicyBytes = 8*8 + 3
+const FixedPolicyLen = 8*8 + 3
 
 // AppendFixedFields appends the fixed-size encoding of the policy that snapshots and events use. It contains the
 // numbers of format 3 and all flags.
-func (p *Policy) AppendFixed(b []byte) []byte {
+func (p *Policy) AppendFixedFields(b []byte) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint64(b, p.Version)
 	b = le.AppendUint64(b, uint64(p.SafetyStock))
@@ -122,12 +122,12 @@ func (p *Policy) AppendFixed(b []byte) []byte {
 	b = le.AppendUint64(b, uint64(p.SaleStarts))
 	b = le.AppendUint64(b, uint64(p.SaleEnds))
 	b = append(b, byte(p.LateConfirm))
-	b = appendBits(b, p.Paused, p.RequireToken, p.Short, p.Deleted)
-	return appendBits(b, p.Watch, p.BuyerRequired, p.Composed)
+	b = appendBits(b, p.Paused, p.RequireToken, p.AnchorNeedsStock, p.Deleted)
+	return appendBits(b, p.Watch, p.BuyerRequired, p.IsBundle)
 }
 
 // ReadFixedFields decodes the output of AppendFixedFields into p, and reports whether it is valid.
-func (p *Policy) ReadFixed(b []byte) bool {
+func (p *Policy) ReadFixedFields(b []byte) bool {
 	c := byteReader{buf: b}
 	c.fixedPolicy(p)
 	return c.finish() == ""
@@ -148,13 +148,13 @@ func (c *byteReader) fixedPolicy(p *Policy) {
 	bits := c.bits(4)
 	p.Paused = bits&1 != 0
 	p.RequireToken = bits&2 != 0
-	p.Short = bits&4 != 0
+	p.AnchorNeedsStock = bits&4 != 0
 	p.Deleted = bits&8 != 0
 
 	bits = c.bits(3)
 	p.Watch = bits&1 != 0
 	p.BuyerRequired = bits&2 != 0
-	p.Composed = bits&4 != 0
+	p.IsBundle = bits&4 != 0
 
 	ok := p.SafetyStock >= 0 && p.MaxPerReservation >= 0 && p.MaxPerBuyer >= 0 && p.DefaultTTL >= 0 &&
 		p.MaxTTL >= 0 && max(p.DefaultTTL, p.MaxTTL) <= MaxTTL && p.LateConfirm <= LateConfirmReject
@@ -162,14 +162,14 @@ func (c *byteReader) fixedPolicy(p *Policy) {
 }
 
 // AppendFormat5Fields appends the policy fields that format 5 introduced. AppendFixedFields omits those fields.
-func (p *Policy) AppendNewer(b []byte) []byte {
+func (p *Policy) AppendFormat5Fields(b []byte) []byte {
 	x := coder{encoding: true, out: b}
 	x.format5Policy(p)
 	return x.out
 }
 
 // ReadFormat5Fields decodes the output of AppendFormat5Fields into p, and reports whether it is valid.
-func (p *Policy) ReadNewer(b []byte) bool {
+func (p *Policy) ReadFormat5Fields(b []byte) bool {
 	x := coder{byteReader: byteReader{buf: b}}
 	x.format5Policy(p)
 	return x.finish() == ""

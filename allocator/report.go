@@ -2,14 +2,14 @@ package allocator
 
 // TransferVector contains the sequence numbers of the last messages that a shard exchanged with each other shard.
 // The slices are indexed by ShardID. Sequence numbers start at 1, so zero means that there was no message.
-type Vector struct {
+type TransferVector struct {
 	Sent     []uint64 `json:"Sent"`     // The last message sent to each shard.
 	Acked    []uint64 `json:"Acked"`    // The last message that each shard acknowledged.
 	Received []uint64 `json:"Received"` // The last message accepted from each shard.
 }
 
 // TransferFlow contains the total units of one SKU that a shard has transferred to and from one peer.
-type Flow struct {
+type TransferFlow struct {
 	Peer     ShardID  `json:"Peer"`
 	Sent     Quantity `json:"Sent"`     // The total sent to Peer.
 	Acked    Quantity `json:"Acked"`    // The part of Sent that Peer has acknowledged.
@@ -26,14 +26,14 @@ type InTransit struct {
 // BucketReport is one shard's state of one SKU, together with the shard's transfer vector at the same log index. If
 // the shard has no bucket for the SKU, HasBucket is false and only the fields that describe the shard are set.
 type BucketReport struct {
-	Shard   ShardID `json:"Shard"`
-	Shards  int     `json:"Shards"` // The number of active shards in the cluster.
-	SKU     SKU     `json:"SKU"`
-	Known   bool    `json:"Known"`
-	Anchor  bool    `json:"Anchor"` // This shard is the SKU's anchor.
-	Policy  Policy  `json:"Policy"`
-	Created Millis  `json:"Created"`
-	Updated Millis  `json:"Updated"`
+	Shard        ShardID `json:"Shard"`
+	ActiveShards int     `json:"Shards"` // The number of active shards in the cluster.
+	SKU          SKU     `json:"SKU"`
+	HasBucket    bool    `json:"Known"`
+	IsAnchor     bool    `json:"Anchor"` // This shard is the SKU's anchor.
+	Policy       Policy  `json:"Policy"`
+	Created      Millis  `json:"Created"`
+	Updated      Millis  `json:"Updated"`
 
 	LastPause PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
 
@@ -43,66 +43,66 @@ type BucketReport struct {
 	Adjusted Quantity `json:"Adjusted"`
 	// CountCorrection is the amount that inventory counts have added to the book inventory. It may be negative. Only the
 	// anchor sets it.
-	Counted Quantity `json:"Counted"`
+	CountCorrection Quantity `json:"Counted"`
 	// NotInStock is the number of available, reserved or committed units that are not in the warehouse, because of the
 	// backorder limit or a shortfall.
-	Short Quantity `json:"Short"`
+	NotInStock Quantity `json:"Short"`
 	// TrackedShortfall is the part of NotInStock that is not due to backorders. Only an anchor with Format5 sets it, so use
 	// the Shortfall method instead.
-	Missing Quantity `json:"Missing"`
-	Facts   bool     `json:"Facts"` // The shard applies the rules of format 5.
-	Gone    Quantity `json:"Gone"`  // The units that this shard has shipped, net of returns.
+	TrackedShortfall Quantity `json:"Missing"`
+	Format5          bool     `json:"Facts"` // The shard applies the rules of format 5.
+	Shipped          Quantity `json:"Gone"`  // The units that this shard has shipped, net of returns.
 	// ShippedElsewhere is the sum of Shipped that the other shards have reported so far. Only the anchor sets it.
-	Elsewhere Quantity `json:"Elsewhere"`
-	Shipping  bool     `json:"Shipping"` // A client has reported a shipment of the SKU.
-	Waiting   int      `json:"Waiting"`  // The number of waitlist entries whose home is this shard.
-	Available Quantity `json:"Available"`
-	Reserved  Quantity `json:"Reserved"`
-	Committed Quantity `json:"Committed"`
-	Safety    Quantity `json:"Safety"` // Only the anchor has safety stock.
+	ShippedElsewhere  Quantity `json:"Elsewhere"`
+	ShipmentsReported bool     `json:"Shipping"` // A client has reported a shipment of the SKU.
+	Waitlisted        int      `json:"Waiting"`  // The number of waitlist entries whose home is this shard.
+	Available         Quantity `json:"Available"`
+	Reserved          Quantity `json:"Reserved"`
+	Committed         Quantity `json:"Committed"`
+	SafetyStock       Quantity `json:"Safety"` // Only the anchor has safety stock.
 
-	Flows  []Flow      `json:"Flows"`  // The peers that have transferred the SKU, sorted by Peer.
-	Outbox []InTransit `json:"Outbox"` // The messages for this SKU, sorted by To and Seq.
+	Flows  []TransferFlow `json:"Flows"`  // The peers that have transferred the SKU, sorted by Peer.
+	Outbox []InTransit    `json:"Outbox"` // The messages for this SKU, sorted by To and Seq.
 
 	// Allocations lists the units that the SKU has received from other SKUs and must move back. Only the anchor sets it.
-	Loans []Loan `json:"Loans"`
+	Allocations []Allocation `json:"Loans"`
 
 	// LimitBackfillRunning means that the SKU has a per-buyer limit and that the shard is still counting the reservations
 	// from before the limit was set.
-	Counting bool `json:"Counting"`
+	LimitBackfillRunning bool `json:"Counting"`
 
 	Metadata []byte `json:"Metadata"` // Only the anchor stores the metadata.
 
 	// DemandRate is the number of units per second that were recently requested from this shard. It is not part of the
 	// replicated state. The shard's leader fills it in.
-	Rate float64 `json:"Rate"`
+	DemandRate float64 `json:"Rate"`
 	// RequestedUnits is the number of units that were requested from this shard during the leader's term. The leader fills
 	// it in, like DemandRate.
-	Asked int64 `json:"Asked"`
+	RequestedUnits int64 `json:"Asked"`
 
-	Vector  Vector `json:"Vector"`
-	Stamp   Millis `json:"Stamp"`   // The shard's log time.
-	Applied uint64 `json:"Applied"` // The number of commands that the shard has applied.
-	Hash    uint64 `json:"Hash"`    // The state hash after those commands.
+	Vector          TransferVector `json:"Vector"`
+	Stamp           Millis         `json:"Stamp"`   // The shard's log time.
+	AppliedCommands uint64         `json:"Applied"` // The number of commands that the shard has applied.
+	StateHash       uint64         `json:"Hash"`    // The state hash after those commands.
 }
 
 // TotalUnits returns the sum of the bucket's available, reserved and committed units and its safety stock.
-func (r *BucketReport) Held() Quantity {
-	return r.Available + r.Reserved + r.Committed + r.Safety
+func (r *BucketReport) TotalUnits() Quantity {
+	return r.Available + r.Reserved + r.Committed + r.SafetyStock
 }
 
 // Shortfall returns the number of units that should be in the warehouse but are missing. It is meaningful only in
 // the anchor's report.
-func (r *BucketReport) Lost() Quantity {
-	if r.Facts {
-		return r.Missing
+func (r *BucketReport) Shortfall() Quantity {
+	if r.Format5 {
+		return r.TrackedShortfall
 	}
-	return max(0, r.Short-r.Policy.BackorderLimit)
+	return max(0, r.NotInStock-r.Policy.BackorderLimit)
 }
 
 // NetInflow returns the stock that this shard has added by deposits and adjustments, minus the units that it has
 // shipped.
-func (r *BucketReport) Stocked() Quantity { return r.Deposited + r.Adjusted - r.Gone }
+func (r *BucketReport) NetInflow() Quantity { return r.Deposited + r.Adjusted - r.Shipped }
 
 // Received returns the total units received from other shards.
 func (r *BucketReport) Received() (sum Quantity) {
@@ -125,48 +125,48 @@ type SKUSummary struct {
 
 // Stats contains the totals of a shard, for metrics.
 type Stats struct {
-	SKUs      int // The number of buckets.
-	Available Quantity
-	Reserved  Quantity
-	Committed Quantity
-	Safety    Quantity
-	InTransit Quantity
-	Live      int                       // Reservations with the status reserved.
-	Waiting   int                       // Reservations with the status waiting.
-	Records   int                       // Records of reservations and idempotent operations.
-	Receipts  int                       // Sales without a record that can still be returned.
-	Bytes     int64                     // The estimated memory of records, receipts, indexes and buckets.
-	EndedBy   [StatusExpired + 1]uint64 // The total of ended reservations, by final status.
-	Retaken   uint64                    // The total of expired reservations that were confirmed.
-	Transfers uint64                    // The total of TransferOut commands that sent units.
-	UnitsSent Quantity
-	OutboxLen int
-	ExpiryLag Millis // The age of the most overdue expiry.
-	Purchases int    // The number of per-buyer limit counters in memory.
+	SKUs             int // The number of buckets.
+	Available        Quantity
+	Reserved         Quantity
+	Committed        Quantity
+	SafetyStock      Quantity
+	InTransit        Quantity
+	OpenReservations int                       // Reservations with the status reserved.
+	Waitlisted       int                       // Reservations with the status waiting.
+	Records          int                       // Records of reservations and idempotent operations.
+	Receipts         int                       // Sales without a record that can still be returned.
+	Bytes            int64                     // The estimated memory of records, receipts, indexes and buckets.
+	EndedByStatus    [StatusExpired + 1]uint64 // The total of ended reservations, by final status.
+	LateConfirms     uint64                    // The total of expired reservations that were confirmed.
+	Transfers        uint64                    // The total of TransferOut commands that sent units.
+	UnitsSent        Quantity
+	OutboxLen        int
+	ExpiryLag        Millis // The age of the most overdue expiry.
+	BuyerCounters    int    // The number of per-buyer limit counters in memory.
 }
 
 // Allocation describes units that SKU has temporarily received from SourceSKU. Unsold units move back at BackAt.
-type Loan struct {
-	SKU   SKU      `json:"SKU"`
-	Home  SKU      `json:"Home"`
-	At    Millis   `json:"At"`
-	Units Quantity `json:"Units"`
+type Allocation struct {
+	SKU       SKU      `json:"SKU"`
+	SourceSKU SKU      `json:"Home"`
+	BackAt    Millis   `json:"At"`
+	Units     Quantity `json:"Units"`
 }
 
 // ShipmentState describes whether one shard's sales of a SKU have been shipped.
-type Sales struct {
-	Unshipped bool `json:"Unshipped"` // Some sold units have not been reported as shipped.
-	Shipping  bool `json:"Shipping"`  // A client has reported a shipment of the SKU.
+type ShipmentState struct {
+	HasUnshipped      bool `json:"Unshipped"` // Some sold units have not been reported as shipped.
+	ShipmentsReported bool `json:"Shipping"`  // A client has reported a shipment of the SKU.
 }
 
 // CountedStock is the quantity and the time of an inventory count.
-type Counted struct {
+type CountedStock struct {
 	Units Quantity `json:"Units"`
 	At    Millis   `json:"At"`
 }
 
 // WatchedSKUStock contains one shard's stock levels of a SKU that has its own metric series. See Policy.Watch.
-type Watched struct {
-	SKU                                                  SKU
-	Available, Reserved, Committed, SafetyStock, Transit Quantity
+type WatchedSKUStock struct {
+	SKU                                                    SKU
+	Available, Reserved, Committed, SafetyStock, InTransit Quantity
 }

@@ -11,7 +11,7 @@ const (
 	CodeKeyReused
 	// CodeHomeShardChanged means that another shard processes this request since the cluster was split. It is
 	// internal.
-	CodeMoved
+	CodeHomeShardChanged
 	// CodeKeyExpired means that the time embedded in the idempotency key is older than the retained keys or than a
 	// restore. The shard cannot know whether the key was used before.
 	CodeKeyExpired
@@ -32,7 +32,7 @@ const (
 	CodeLinesExceedReservation
 	// CodeReturnSourceRequired means that the reservation is partially shipped, and that the return does not say
 	// whether it concerns shipped or unshipped units.
-	CodeFromRequired
+	CodeReturnSourceRequired
 	// CodeReservationBackordered means that the whole reservation cannot ship, because some units have not arrived.
 	CodeReservationBackordered
 	// CodeReservationShipped means that the reservation cannot be exchanged, because it has no unshipped units.
@@ -46,7 +46,7 @@ const (
 	CodeSKUNotFound
 	// CodeNoBucket means that this shard has no bucket for the SKU and is not its anchor. The result always has
 	// Shortages. It is internal.
-	CodeSKUUnknown
+	CodeNoBucket
 	// CodePreconditionFailed means that a precondition, such as If-Match or If-None-Match, is not met.
 	CodePreconditionFailed
 	// CodeBookedTooHigh means that an inventory count states a higher book inventory than the SKU has ever had.
@@ -68,7 +68,7 @@ const (
 	CodeSaleNotOpen
 	// CodeNotInStock means that a line in InStockMask would have to be backordered. The router then tries the next
 	// alternative. It is internal.
-	CodeNotThere
+	CodeNotInStock
 	// CodeQuantityLimitExceeded means that a line exceeds MaxPerReservation, or that added stock would exceed
 	// MaxOnHand.
 	CodeQuantityLimitExceeded
@@ -78,12 +78,12 @@ const (
 	CodeBuyerLimitExceeded
 	// CodeBuyerCountedElsewhere means that the per-buyer limit cannot be checked. The reservation is assigned to a
 	// buyer whose purchases another shard may have counted.
-	CodeBuyerElsewhere
+	CodeBuyerCountedElsewhere
 	// CodeWaitlistFull means that the SKU's waitlist has reached its maximum length.
 	CodeWaitlistFull
 	// CodeSKUHasComponents means that the SKU is a bundle and has no stock of its own. The router reserves its
 	// components instead.
-	CodeSKUComposed
+	CodeSKUHasComponents
 	// CodeInsufficientStock means that this shard has too few available units. The result has Shortages unless the
 	// command contained a ClusterAvailable for the SKU.
 	CodeInsufficientStock
@@ -91,7 +91,7 @@ const (
 	// committed. If the result has Shortages, a retry after a transfer may succeed.
 	CodeBelowReserved
 	// CodeBuyerHasReservations means that a buyer cannot be erased, because the buyer has open reservations.
-	CodeBuyerHolds
+	CodeBuyerHasReservations
 	// CodeTransferGap means that messages before the first one in a TransferIn are missing. It is internal.
 	CodeTransferGap
 	// CodeOutboxFull means that the outbox for the destination shard is full. It is internal.
@@ -104,7 +104,7 @@ const (
 var codeNames = [codeEnd]string{
 	CodeOK:                      "ok",
 	CodeKeyReused:               "idempotency-key-reused",
-	CodeMoved:                   "moved",
+	CodeHomeShardChanged:        "moved",
 	CodeKeyExpired:              "idempotency-key-expired",
 	CodeReservationNotFound:     "reservation-not-found",
 	CodeReservationCanceled:     "reservation-canceled",
@@ -113,13 +113,13 @@ var codeNames = [codeEnd]string{
 	CodeReservationNotConfirmed: "reservation-not-confirmed",
 	CodeReturnPeriodOver:        "return-period-over",
 	CodeLinesExceedReservation:  "lines-exceed-reservation",
-	CodeFromRequired:            "from-required",
+	CodeReturnSourceRequired:    "from-required",
 	CodeReservationBackordered:  "reservation-backordered",
 	CodeReservationShipped:      "reservation-shipped",
 	CodeReservationFull:         "reservation-full",
 	CodeReservationExpired:      "reservation-expired",
 	CodeSKUNotFound:             "sku-not-found",
-	CodeSKUUnknown:              "sku-unknown",
+	CodeNoBucket:                "sku-unknown",
 	CodePreconditionFailed:      "precondition-failed",
 	CodeBookedTooHigh:           "booked-too-high",
 	CodeCountTooOld:             "count-too-old",
@@ -129,16 +129,16 @@ var codeNames = [codeEnd]string{
 	CodeBuyerRequired:           "buyer-required",
 	CodeSKUPaused:               "sku-paused",
 	CodeSaleNotOpen:             "sale-not-open",
-	CodeNotThere:                "not-there",
+	CodeNotInStock:              "not-there",
 	CodeQuantityLimitExceeded:   "quantity-limit-exceeded",
 	CodeTTLLimitExceeded:        "ttl-limit-exceeded",
 	CodeBuyerLimitExceeded:      "buyer-limit-exceeded",
-	CodeBuyerElsewhere:          "buyer-counted-elsewhere",
+	CodeBuyerCountedElsewhere:   "buyer-counted-elsewhere",
 	CodeWaitlistFull:            "waitlist-full",
-	CodeSKUComposed:             "sku-has-components",
+	CodeSKUHasComponents:        "sku-has-components",
 	CodeInsufficientStock:       "insufficient-stock",
 	CodeBelowReserved:           "below-reserved",
-	CodeBuyerHolds:              "buyer-has-reservations",
+	CodeBuyerHasReservations:    "buyer-has-reservations",
 	CodeTransferGap:             "transfer-gap",
 	CodeOutboxFull:              "outbox-full",
 }
@@ -147,13 +147,13 @@ var codeNames = [codeEnd]string{
 // the end, so that stored data keeps its meaning.
 var encodedCodes = [codeEnd]Code{
 	CodeOK, CodeKeyReused, CodeKeyExpired, CodeReservationNotFound, CodeReservationCanceled, CodeReservationConfirmed,
-	CodeReservationNotConfirmed, CodeLinesExceedReservation, CodeReservationExpired, CodeSKUNotFound, CodeSKUUnknown,
+	CodeReservationNotConfirmed, CodeLinesExceedReservation, CodeReservationExpired, CodeSKUNotFound, CodeNoBucket,
 	CodePreconditionFailed, CodeSKUExists, CodeSKUPaused, CodeSaleNotOpen, CodeQuantityLimitExceeded, CodeTTLLimitExceeded,
 	CodeBuyerLimitExceeded, CodeInsufficientStock, CodeBelowReserved, CodeTransferGap, CodeOutboxFull, CodeTokenRequired,
-	CodeReturnPeriodOver, CodeFromRequired, CodeBuyerRequired, CodeSKUOnSale,
-	CodeMoved, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHolds, CodeSKUComposed,
-	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerElsewhere,
-	CodeReservationBackordered, CodeNotThere, CodeReservationShipped, CodeReservationFull,
+	CodeReturnPeriodOver, CodeReturnSourceRequired, CodeBuyerRequired, CodeSKUOnSale,
+	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasReservations, CodeSKUHasComponents,
+	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerCountedElsewhere,
+	CodeReservationBackordered, CodeNotInStock, CodeReservationShipped, CodeReservationFull,
 }
 
 // codeBytes is the inverse of encodedCodes.
@@ -231,9 +231,9 @@ func (r *Result) PublicVersion() uint64 { return r.Version - r.InternalChanges }
 
 // SKUStock contains the physical stock levels of a SKU.
 type SKUStock struct {
-	OnHand Quantity `json:"OnHand"`
-	Booked Quantity `json:"Booked"` // The book inventory, which inventory counts do not change.
-	Short  Quantity `json:"Short"`  // The units that should be in the warehouse but are missing.
+	OnHand    Quantity `json:"OnHand"`
+	Booked    Quantity `json:"Booked"` // The book inventory, which inventory counts do not change.
+	Shortfall Quantity `json:"Short"`  // The units that should be in the warehouse but are missing.
 }
 
 // Shortage describes a SKU of which a command needs more units than this shard's bucket has.
@@ -241,5 +241,5 @@ type Shortage struct {
 	SKU       SKU
 	Requested Quantity
 	Available Quantity
-	Known     bool // This shard has a bucket for the SKU.
+	HasBucket bool // This shard has a bucket for the SKU.
 }

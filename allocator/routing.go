@@ -9,22 +9,22 @@ import (
 
 // AnchorShard returns the shard that owns a SKU's policy and receives its new stock. The result depends only on the
 // arguments. The argument shards is the number of shards that anchor SKUs, and must be at least 1.
-func Anchor(sku SKU, shards int) ShardID {
-	shard, _ := bits.Mul64(container.HashBytes(container.HashSecond, []byte(sku)), uint64(max(shards, 1)))
+func AnchorShard(sku SKU, shards int) ShardID {
+	shard, _ := bits.Mul64(container.HashBytes(container.HashConstant2, []byte(sku)), uint64(max(shards, 1)))
 	return ShardID(shard)
 }
 
 // HomeShard returns the shard that processes a request in a cluster that has been split. The choice depends on the
 // buyer, or on the idempotency key if the request has no buyer.
-func Home(key Key, buyer Buyer, shards int) ShardID {
-	if buyer != (Buyer{}) {
+func HomeShard(key Key, buyer BuyerHash, shards int) ShardID {
+	if buyer != (BuyerHash{}) {
 		key = Key(buyer)
 	}
 	return ShardID(keyPrefixUint64(key) % uint64(shards))
 }
 
 // KeyForShard modifies a random key so that HomeShard maps it to home.
-func KeyAt(key Key, home ShardID, shards int) Key {
+func KeyForShard(key Key, home ShardID, shards int) Key {
 	n := keyPrefixUint64(key) >> 1 // The shift prevents an overflow in the next line.
 	binary.LittleEndian.PutUint64(key[:], n-n%uint64(shards)+uint64(home))
 	return key

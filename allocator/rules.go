@@ -5,18 +5,18 @@ package allocator
 //
 // Replicas of two releases apply the same log, and a new release replays the log of an old one. A changed rule must
 // therefore take effect at a fixed position in the log, which is where the version is raised.
-type Rules uint8
+type RulesVersion uint8
 
 const (
 	// Rules6 is the rules version of format 6. The file ledger/rules.go lists its changes.
-	Rules6 Rules = 6
+	Rules6 RulesVersion = 6
 	// NewestRules is the highest version that this release can apply.
 	NewestRules = Rules6
 )
 
 // RaiseRules raises the rules version of a shard. It has no effect if the shard already uses that version or a higher one.
 type RaiseRules struct {
-	To Rules
+	To RulesVersion
 }
 
 // Kind implements Command.
@@ -32,26 +32,26 @@ func (c RaiseRules) AppendTo(b []byte) []byte {
 func (c *RaiseRules) codeFields(x *coder) { codeNumber(x, &c.To, Rules6, NewestRules) }
 
 // RequiredRules implements VersionedCommand.
-func (c *RaiseRules) RequiredRules() Rules { return c.To }
+func (c *RaiseRules) RequiredRules() RulesVersion { return c.To }
 
 // VersionedCommand is implemented by commands that can use a feature of format 6 or later. Such a command raises
 // the rules version of its shard before it is applied, because its sender may learn of an upgrade before the
 // shard's leader does.
-type Versioned interface {
+type VersionedCommand interface {
 	// RequiredRules returns the lowest rules version that supports the command, or zero if every version does.
-	RequiredRules() Rules
+	RequiredRules() RulesVersion
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *Restock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
+func (c *Restock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }
 
 // RequiredRules implements VersionedCommand.
-func (c *Adjust) RequiredRules() Rules { return rules6If(c.KeyTime != 0 || c.UndoSince != 0) }
+func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0 || c.UndoSince != 0) }
 
 // RequiredRules implements VersionedCommand.
-func (c *MoveStock) RequiredRules() Rules { return rules6If(c.KeyTime != 0) }
+func (c *MoveStock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }
 
-func rules6If(required bool) Rules {
+func rules6If(required bool) RulesVersion {
 	if required {
 		return Rules6
 	}

@@ -4,35 +4,37 @@ import "encoding/binary"
 
 // StoredResult is an encoded Result without its log time. A shard stores it under an idempotency key, so that it
 // can replay the result to a retry.
-type Kept struct {
+type StoredResult struct {
 	Code, Flags byte
-	Parts       []byte
+	Payload     []byte
 }
 
 // NewStoredResult returns the parts of an encoded Result that are stored for replay. The value shares memory with
 // encoded.
-func Keep(encoded []byte) Kept { return Kept{encoded[1], encoded[2], encoded[resultHeaderLen:]} }
+func NewStoredResult(encoded []byte) StoredResult {
+	return StoredResult{encoded[1], encoded[2], encoded[resultHeaderLen:]}
+}
 
 // Valid reports whether this release knows the result's code.
-func (k Kept) Valid() bool { return decodeCode(k.Code) < codeEnd }
+func (k StoredResult) Valid() bool { return decodeCode(k.Code) < codeEnd }
 
 // OK reports whether the code is CodeOK.
-func (k Kept) OK() bool { return decodeCode(k.Code) == CodeOK }
+func (k StoredResult) OK() bool { return decodeCode(k.Code) == CodeOK }
 
 // AppendReplayed appends the stored result to b as an encoded Result, with Replayed set and the given log time.
-func (k Kept) AppendReplayed(b []byte, at Millis) []byte {
+func (k StoredResult) AppendReplayed(b []byte, at Millis) []byte {
 	b = append(b, resultVersion, k.Code, k.Flags|resultFlagReplayed)
 	b = binary.LittleEndian.AppendUint64(b, uint64(at))
-	return append(b, k.Parts...)
+	return append(b, k.Payload...)
 }
 
 // EncodeBuyerID returns a buyer ID as it appears in the Payload of a StoredResult.
-func KeptBuyer(id string) []byte { return appendText(nil, id) }
+func EncodeBuyerID(id string) []byte { return appendText(nil, id) }
 
 // WithoutBuyer returns the result with the given buyer ID removed from its reservation.
-func (k Kept) Without(buyerID string) Kept {
-	if k.Flags&HasReservation != 0 {
-		k.Parts = appendWithoutBuyer(nil, k.Parts, buyerID)
+func (k StoredResult) WithoutBuyer(buyerID string) StoredResult {
+	if k.Flags&ResultFlagReservation != 0 {
+		k.Payload = appendWithoutBuyer(nil, k.Payload, buyerID)
 	}
 	return k
 }

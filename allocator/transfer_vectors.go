@@ -10,7 +10,7 @@ import "slices"
 //     lost.
 //
 // A message that was sent but not accepted is in the sender's outbox, and is delivered later.
-func Behind(vectors []Vector) (stale []ShardID) {
+func StaleShards(vectors []TransferVector) (stale []ShardID) {
 	for shard := range vectors {
 		for peer := range vectors {
 			if vectors[peer].isAheadOf(peer, &vectors[shard], shard) {
@@ -24,19 +24,19 @@ func Behind(vectors []Vector) (stale []ShardID) {
 
 // isAheadOf reports whether v, the vector of shard self, includes a message or an acknowledgement that is missing
 // from other, the vector of shard peer.
-func (v *Vector) isAheadOf(self int, other *Vector, peer int) bool {
+func (v *TransferVector) isAheadOf(self int, other *TransferVector, peer int) bool {
 	return v.Received[peer] > other.Sent[self] || v.Acked[peer] > other.Received[self]
 }
 
 // Equal reports whether two vectors are the same.
-func (v *Vector) Equal(w *Vector) bool {
+func (v *TransferVector) Equal(w *TransferVector) bool {
 	return slices.Equal(v.Sent, w.Sent) && slices.Equal(v.Acked, w.Acked) && slices.Equal(v.Received, w.Received)
 }
 
 // NewestConsistentStates chooses one state per shard so that no shard is stale (see StaleShards), and prefers the
 // newest states. For each shard, candidates lists the vectors of its states, oldest first. The result contains the
 // index of the chosen state for each shard. It returns false if no combination is consistent.
-func Newest(candidates [][]Vector) (chosen []int, ok bool) {
+func NewestConsistentStates(candidates [][]TransferVector) (chosen []int, ok bool) {
 	for shard := range candidates {
 		chosen = append(chosen, len(candidates[shard])-1)
 	}

@@ -27,7 +27,7 @@ type Millis int64
 type Key [16]byte
 
 // BuyerHash is a 128-bit keyed hash of a buyer ID. The zero value means that there is no buyer.
-type Buyer [16]byte
+type BuyerHash [16]byte
 
 // Fingerprint is a 64-bit hash of a request's body. It distinguishes a retry
 // from another request with the same key.
@@ -36,19 +36,19 @@ type Fingerprint uint64
 // Limits of the state machine. They bound the memory of a command, and keep sums
 // far from overflow.
 const (
-	MaxSKULen       = 128                                 // Bytes in a SKU's name, which must fit a fixed-size record.
-	MaxLines        = 32                                  // Lines in one cart.
-	MaxQuantity     = 1_000_000_000                       // Units in one line, restock or adjustment.
-	MaxOnHand       = 1_000_000_000_000                   // Units of one SKU. This allows 1,000 maximal restocks.
-	MaxBuyerLen     = 128                                 // Bytes in a buyer ID.
-	MaxReferenceLen = 255                                 // Bytes in a reference, whose length is stored in one byte.
-	MaxGroupLen     = 48                                  // Bytes in the name of a limit group.
-	MaxMetadataLen  = 4096                                // Bytes in a SKU's metadata, as canonical JSON.
-	MaxTTL          = Millis(30 * 24 * 3600 * 1000)       // The longest TTL, which must fit 32 bits.
-	MaxReturnsFor   = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
-	MaxMessages     = 512                                 // Messages in one TransferIn.
-	MaxShards       = 1024                                // Shards in a cluster.
-	MaxCommandLen   = 256 * 1024                          // Bytes in one encoded command.
+	MaxSKULen        = 128                                 // Bytes in a SKU's name, which must fit a fixed-size record.
+	MaxLines         = 32                                  // Lines in one cart.
+	MaxQuantity      = 1_000_000_000                       // Units in one line, restock or adjustment.
+	MaxOnHand        = 1_000_000_000_000                   // Units of one SKU. This allows 1,000 maximal restocks.
+	MaxBuyerLen      = 128                                 // Bytes in a buyer ID.
+	MaxReferenceLen  = 255                                 // Bytes in a reference, whose length is stored in one byte.
+	MaxLimitGroupLen = 48                                  // Bytes in the name of a limit group.
+	MaxMetadataLen   = 4096                                // Bytes in a SKU's metadata, as canonical JSON.
+	MaxTTL           = Millis(30 * 24 * 3600 * 1000)       // The longest TTL, which must fit 32 bits.
+	MaxReturnWindow  = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
+	MaxMessages      = 512                                 // Messages in one TransferIn.
+	MaxShards        = 1024                                // Shards in a cluster.
+	MaxCommandLen    = 256 * 1024                          // Bytes in one encoded command.
 )
 
 // maxQuantityDelta bounds signed quantities. It is far above the stock that a SKU can have, and far below an
@@ -57,7 +57,7 @@ const maxQuantityDelta = Quantity(1) << 50
 
 // MaxLogTime is the highest log time, which is in the year 37,648. The sum of a time and a duration always fits an
 // int64.
-const MaxMoment = Millis(1) << 50
+const MaxLogTime = Millis(1) << 50
 
 // DefaultTTL is the lifetime of a reservation if neither the request nor the SKU
 // has one.
@@ -120,7 +120,7 @@ const (
 )
 
 // IsOpen reports whether the status is reserved or waiting.
-func (s Status) Open() bool { return s == StatusReserved || s == StatusWaiting }
+func (s Status) IsOpen() bool { return s == StatusReserved || s == StatusWaiting }
 
 // String returns the name of the status in the HTTP API.
 func (s Status) String() string {
@@ -167,23 +167,23 @@ type Reservation struct {
 	Backordered []Line `json:"Backordered"`
 	// PreorderFilledAt is the time at which the last backordered unit of a pre-order arrived. It is zero for other
 	// reservations. See also ReadyAt.
-	Ready Millis `json:"Ready"`
+	PreorderFilledAt Millis `json:"Ready"`
 
 	// WaitlistPosition is the reservation's position on the SKU's waitlist, starting at 1. The home shard does not
 	// know it, so the router fills it in.
-	Place int `json:"Place"`
+	WaitlistPosition int `json:"Place"`
 
 	// CurrentStatus is set only in the replay of a Reserve, where Status is the status from the original result.
-	StatusNow Status `json:"StatusNow"`
+	CurrentStatus Status `json:"StatusNow"`
 }
 
 // ReadyAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled entirely
 // before any unit shipped. Such an order stops waiting, which sets PreorderFilledAt, but it has nothing to ship.
 func (r *Reservation) ReadyAt() Millis {
-	if r.Ready == 0 || len(r.Shipped) == 0 && !r.HasUnits() {
+	if r.PreorderFilledAt == 0 || len(r.Shipped) == 0 && !r.HasUnits() {
 		return 0
 	}
-	return r.Ready
+	return r.PreorderFilledAt
 }
 
 // HasUnits reports whether any line has units that were not removed or returned.
@@ -198,13 +198,13 @@ func (r *Reservation) HasUnits() bool {
 
 // IsReceipt reports whether the reservation was rebuilt from a receipt, because its record has been purged. It then
 // has no buyer ID or reference, and Expires is the time of the sale.
-func (r *Reservation) Receipt() bool {
+func (r *Reservation) IsReceipt() bool {
 	return r.Created == 0 || r.Status == StatusConfirmed && r.Expires == r.Ended
 }
 
 // MaxAllocations is the maximum number of temporary allocations that one SKU can have received at a time.
-const MaxLoans = 100
+const MaxAllocations = 100
 
 // MaxInventoryCountAge is how far in the past an inventory count may be dated. An anchor retains stock movements
 // for this long.
-const CountableFor = Millis(3 * 24 * 3600 * 1000)
+const MaxInventoryCountAge = Millis(3 * 24 * 3600 * 1000)

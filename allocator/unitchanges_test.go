@@ -20,15 +20,15 @@ func entryWithChanges() ([]byte, []UnitChange) {
 	r := Reservation{ID: ReservationID{Seq: 1}, Status: StatusReserved, BuyerID: "ann", Lines: []Line{{"hat", 1}}}
 	changes := []UnitChange{
 		{SKU: []byte("hat"), At: 9, Reserved: 1},
-		{SKU: []byte("ann"), At: 9, Reserved: 1, Sold: 2, Released: 3, Returned: 4, Settled: 5, SetAside: -6, OnHand: -MaxOnHand},
+		{SKU: []byte("ann"), At: 9, Reserved: 1, Sold: 2, Released: 3, Returned: 4, RemovedFromCommitted: 5, SetAside: -6, OnHand: -MaxOnHand},
 	}
-	event := AppendEvent(nil, EventReserved, Result{At: 9, Reservation: r}.AppendTo(nil))
+	event := AppendReservationEvent(nil, EventReserved, Result{At: 9, Reservation: r}.AppendTo(nil))
 	return AppendUnitChanges(event, 9, changes), changes
 }
 
 func TestUnitChangesSurviveEncodingAndErasure(t *testing.T) {
 	events, want := entryWithChanges()
-	erased := EventsWithout(nil, events, "ann")
+	erased := AppendEventsWithoutBuyer(nil, events, "ann")
 	for _, encoded := range [][]byte{events, erased} {
 		if got := slices.Collect(UnitChanges(encoded)); !reflect.DeepEqual(got, want) {
 			t.Errorf("decoded %+v, want %+v", got, want)

@@ -40,7 +40,7 @@ func finalTimeout(skus int) time.Duration {
 
 func newAdminClient(c *Config) *adminClient {
 	transport := &http.Transport{MaxIdleConnsPerHost: adminConcurrency, TLSClientConfig: c.TLS}
-	return &adminClient{baseURL: c.Ops, token: c.Token, http: &http.Client{Timeout: adminTimeout, Transport: transport}}
+	return &adminClient{baseURL: c.AdminURL, token: c.Token, http: &http.Client{Timeout: adminTimeout, Transport: transport}}
 }
 
 func (o *adminClient) close() { o.http.CloseIdleConnections() }

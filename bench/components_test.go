@@ -95,7 +95,7 @@ func TestParseBatchOutcomes(t *testing.T) {
 	}
 	var c conn
 	got := c.parseBatchOutcomes(responseBody(reserved, refused(409, "insufficient-stock"), refused(409, "sku-paused"), refused(503, "overloaded"), refused(504, "outcome-unknown")), 5)
-	if want := []Outcome{Accepted, SoldOut, Rejected, NotDone, Unknown}; !slices.Equal(got.outcomes, want) {
+	if want := []Outcome{Accepted, SoldOut, Rejected, NotExecuted, Unknown}; !slices.Equal(got.outcomes, want) {
 		t.Errorf("got the outcomes %v, want %v", got.outcomes, want)
 	}
 	for _, body := range [][]byte{nil, []byte(`{"results":[]}`), responseBody(reserved), []byte(`{"results":[{"status":`), []byte(`{"status":x}{"status":201`)} {
@@ -116,7 +116,7 @@ func TestProofComparesAccountWithAudit(t *testing.T) {
 	}{
 		{"right", func(a *skuAccount) { a.accepted.Store(7); a.released.Store(2); a.confirmed.Store(1) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 4, Committed: 1}, Proof{OnHand: 10, Sold: 5}},
-		{"over", func(a *skuAccount) { a.accepted.Store(11) }, api.Sums{OnHand: 10, Reserved: 11}, Proof{OnHand: 10, Sold: 11, Over: 1}},
+		{"over", func(a *skuAccount) { a.accepted.Store(11) }, api.Sums{OnHand: 10, Reserved: 11}, Proof{OnHand: 10, Sold: 11, Oversold: 1}},
 		{"lost", func(a *skuAccount) { a.accepted.Store(5) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Lost: 1}},
 		{"a lost confirmation", func(a *skuAccount) { a.accepted.Store(5); a.confirmed.Store(3) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 3, Committed: 2}, Proof{OnHand: 10, Sold: 5, Lost: 1}},
@@ -136,8 +136,8 @@ func TestProofComparesAccountWithAudit(t *testing.T) {
 		row.books(&a)
 		var p Proof
 		p.addSKU(&a, &api.Audit{SKU: "s", Balanced: true, Sums: row.sums})
-		holds := row.want.Over+row.want.Lost+row.want.Duplicates+row.want.Stranded == 0
-		if p.Over != row.want.Over || p.Lost != row.want.Lost || p.Duplicates != row.want.Duplicates || p.Stranded != row.want.Stranded ||
+		holds := row.want.Oversold+row.want.Lost+row.want.Duplicates+row.want.Stranded == 0
+		if p.Oversold != row.want.Oversold || p.Lost != row.want.Lost || p.Duplicates != row.want.Duplicates || p.Stranded != row.want.Stranded ||
 			p.Sold != row.want.Sold || p.OnHand != row.want.OnHand || p.Unknown != row.want.Unknown || p.Holds() != holds {
 			t.Errorf("%s: got the proof %+v, want %+v", row.name, p, row.want)
 		}

@@ -26,23 +26,23 @@ const (
 	// Constant makes requests at regular intervals.
 	Constant Arrivals = "constant"
 	// ClosedLoop makes each connection send its next request as soon as it has received the previous response.
-	Closed Arrivals = "closed"
+	ClosedLoop Arrivals = "closed"
 )
 
 // Config configures a run. Run copies it. If Stock, SKUs, Cart or Batch is 0, the workload's default applies.
 type Config struct {
 	Target
 	Workload string
-	Pace
+	LoadConfig
 
-	Stock  int64   // The initial units of each SKU.
-	SKUs   int     // The number of SKUs.
-	Cart   int     // The number of SKUs in each reservation.
-	Batch  int     // The number of reservations per request. 1 disables batching.
-	Keyed  bool    // Whether every request has an idempotency key.
-	Client bool    // Whether to use the Go client, which batches requests itself.
-	Repeat float64 // The fraction of reservations sent twice with the same key.
-	Seed   uint64  // The seed of all random choices. If it is 0, Run chooses one.
+	Stock              int64   // The initial units of each SKU.
+	SKUs               int     // The number of SKUs.
+	CartSize           int     // The number of SKUs in each reservation.
+	BatchSize          int     // The number of reservations per request. 1 disables batching.
+	UseIdempotencyKeys bool    // Whether every request has an idempotency key.
+	UseGoClient        bool    // Whether to use the Go client, which batches requests itself.
+	RetryFraction      float64 // The fraction of reservations sent twice with the same key.
+	Seed               uint64  // The seed of all random choices. If it is 0, Run chooses one.
 }
 
 // Target is the cluster that is measured.
@@ -50,15 +50,15 @@ type Target struct {
 	// Nodes lists the data ports to connect to, as HOST:PORT. If it is empty, the run uses all live nodes.
 	Nodes []string
 	// AdminURL is the URL of an admin port, through which the run creates its SKUs and reconciles their stock.
-	Ops   string
-	TLS   *tls.Config // TLS configures all connections if AdminURL uses https. It may be nil.
-	Token string      // Token is the API token for all requests. It may be empty.
+	AdminURL string
+	TLS      *tls.Config // TLS configures all connections if AdminURL uses https. It may be nil.
+	Token    string      // Token is the API token for all requests. It may be empty.
 
 	fallback []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
 }
 
 // LoadConfig specifies when requests are sent, and for how long.
-type Pace struct {
+type LoadConfig struct {
 	Arrivals Arrivals
 	// Rate is the number of reservations per second in an open loop. If the workload varies the rate, it is the
 	// peak.
@@ -68,23 +68,23 @@ type Pace struct {
 	Warmup      time.Duration // The length of the unmeasured phase before it.
 	Timeout     time.Duration // The timeout of a request, counted from when it is due.
 	// MaxConnectionWait is how long a request may wait for an idle connection. If it is 0, Timeout applies.
-	Patience time.Duration
+	MaxConnectionWait time.Duration
 }
 
 // DefaultConfig returns the configuration for a cluster on the local machine.
-func Default() Config {
+func DefaultConfig() Config {
 	return Config{
-		Target:   Target{Ops: "http://127.0.0.1:8401"},
+		Target:   Target{AdminURL: "http://127.0.0.1:8401"},
 		Workload: "hot",
-		Pace: Pace{
-			Arrivals:    Closed,
+		LoadConfig: LoadConfig{
+			Arrivals:    ClosedLoop,
 			Connections: 64,
 			Duration:    10 * time.Second,
 			Warmup:      2 * time.Second,
 			Timeout:     2 * time.Second,
 		},
-		Keyed:  true,
-		Repeat: 0.01,
+		UseIdempotencyKeys: true,
+		RetryFraction:      0.01,
 	}
 }
 
@@ -94,13 +94,13 @@ func (c *Config) Validate() error {
 	switch {
 	case err != nil:
 		return err
-	case c.Arrivals != Poisson && c.Arrivals != Constant && c.Arrivals != Closed:
-		return fmt.Errorf("invalid --arrivals %q: use %s, %s or %s", c.Arrivals, Poisson, Constant, Closed)
-	case c.Arrivals != Closed && (c.Rate <= 0 || c.Rate > MaxRate):
+	case c.Arrivals != Poisson && c.Arrivals != Constant && c.Arrivals != ClosedLoop:
+		return fmt.Errorf("invalid --arrivals %q: use %s, %s or %s", c.Arrivals, Poisson, Constant, ClosedLoop)
+	case c.Arrivals != ClosedLoop && (c.Rate <= 0 || c.Rate > MaxRate):
 		return fmt.Errorf("an open loop requires a --rate greater than 0 and at most %d", MaxRate)
-	case c.Arrivals == Closed && c.Rate != 0:
+	case c.Arrivals == ClosedLoop && c.Rate != 0:
 		return errors.New("--rate cannot be used with --arrivals closed, because a closed loop has no fixed rate")
-	case c.Arrivals == Closed && w.profile != nil:
+	case c.Arrivals == ClosedLoop && w.profile != nil:
 		return fmt.Errorf("the %s workload varies the request rate: set its peak with --rate", w.Name)
 	case c.Connections < 1 || c.Connections > MaxConnections:
 		return fmt.Errorf("--connections must be from 1 to %d, got %d", MaxConnections, c.Connections)
@@ -108,9 +108,9 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("--duration must be positive, --warmup must not be negative, and their sum must be at most %v", MaxDuration)
 	case c.Timeout < time.Millisecond || c.Timeout > 30*time.Second:
 		return errors.New("--timeout must be from 1ms to 30s")
-	case c.Patience < 0 || c.Patience > c.Timeout:
+	case c.MaxConnectionWait < 0 || c.MaxConnectionWait > c.Timeout:
 		return errors.New("--patience must be from 0 to the value of --timeout")
-	case c.Repeat < 0 || c.Repeat > 1:
+	case c.RetryFraction < 0 || c.RetryFraction > 1:
 		return errors.New("--repeat must be from 0 to 1")
 	}
 	for _, addr := range c.Nodes {
@@ -123,21 +123,21 @@ func (c *Config) Validate() error {
 
 // urlScheme returns "http://" or "https://". The data ports use the same scheme as the admin port.
 func (c *Config) urlScheme() string {
-	scheme, _, _ := strings.Cut(c.Ops, "//")
+	scheme, _, _ := strings.Cut(c.AdminURL, "//")
 	return scheme + "//"
 }
 
 func (c *Config) validateSizes(w *Workload) error {
 	switch {
-	case c.Repeat > 0 && !c.Keyed:
+	case c.RetryFraction > 0 && !c.UseIdempotencyKeys:
 		return errors.New("--repeat requires idempotency keys: use --repeat 0 with --keyed=false")
-	case c.Batch < 0 || c.Batch > MaxBatch:
-		return fmt.Errorf("--batch must be from 1 to %d, got %d", MaxBatch, c.Batch)
-	case c.Batch > 1 && w.hasFollowUps:
+	case c.BatchSize < 0 || c.BatchSize > MaxBatch:
+		return fmt.Errorf("--batch must be from 1 to %d, got %d", MaxBatch, c.BatchSize)
+	case c.BatchSize > 1 && w.hasFollowUps:
 		return fmt.Errorf("--batch cannot be used with the %s workload, which confirms and cancels individual reservations", w.Name)
-	case c.Batch > 1 && c.Client:
+	case c.BatchSize > 1 && c.UseGoClient:
 		return errors.New("--batch cannot be used with --client, because the Go client batches requests automatically")
-	case c.Cart < 0 || c.Cart > maxCartLines || c.Cart > 0 && w.defaultCartSize == 0:
+	case c.CartSize < 0 || c.CartSize > maxCartLines || c.CartSize > 0 && w.defaultCartSize == 0:
 		return fmt.Errorf("--cart must be from 1 to %d, and applies only to the carts and catalogue workloads", maxCartLines)
 	case c.Stock < 0 || c.Stock > maxUnits:
 		return fmt.Errorf("--stock must be from 1 to %d", maxUnits)

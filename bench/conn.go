@@ -145,7 +145,7 @@ func outcomeOfStatus(status int) Outcome {
 	case status/100 == 2:
 		return Accepted
 	case status == fasthttp.StatusTooManyRequests || status == fasthttp.StatusServiceUnavailable:
-		return NotDone
+		return NotExecuted
 	case status >= 500:
 		return Unknown
 	default:

@@ -28,7 +28,7 @@ func TestConnTakesFastPath(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AddCert(node.Certificate())
 	cfg := new(Config)
-	cfg.Ops = node.URL
+	cfg.AdminURL = node.URL
 	cfg.Nodes = []string{node.Listener.Addr().String()}
 	cfg.TLS = &tls.Config{RootCAs: roots}
 	c := newConn(cfg, 0)

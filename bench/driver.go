@@ -35,7 +35,7 @@ type driver struct {
 // followUp is a scheduled confirm or cancel request for a reservation.
 type followUp struct {
 	id     string
-	action Fate
+	action BuyerAction
 	skus   []int
 	due    time.Time
 }
@@ -74,7 +74,7 @@ type worker struct {
 
 func (d *driver) newWorker(index int) *worker {
 	w := &worker{driver: d, index: index, rand: rand.New(rand.NewPCG(d.seed, uint64(index))), conn: newConn(d.cfg, index)}
-	w.catalog = catalog{skuCount: len(d.unitLines), cartSize: d.cfg.Cart, pickZipf: newZipfPicker(w.rand, len(d.unitLines))}
+	w.catalog = catalog{skuCount: len(d.unitLines), cartSize: d.cfg.CartSize, pickZipf: newZipfPicker(w.rand, len(d.unitLines))}
 	return w
 }
 
@@ -96,7 +96,7 @@ func (w *worker) run() {
 		}
 		w.recorder.offered.Add(int64(w.batchSize))
 		switch waited := time.Since(w.startedAt) - a.due; {
-		case waited > w.cfg.Patience: // The simulated buyer has given up.
+		case waited > w.cfg.MaxConnectionWait: // The simulated buyer has given up.
 			w.recorder.record(w.index, opReserve, GaveUp, waited, int64(w.batchSize))
 		case w.batchSize > 1:
 			w.sendBatch(a)
@@ -110,7 +110,7 @@ func (w *worker) run() {
 func (w *worker) waitUntilDue(a arrival) bool {
 	early := a.due - time.Since(w.startedAt)
 	if early <= 0 {
-		if w.cfg.Arrivals != Closed {
+		if w.cfg.Arrivals != ClosedLoop {
 			w.recorder.noIdleConnection.Add(1)
 		}
 		return true
@@ -130,7 +130,7 @@ func (w *worker) sendSingle(a arrival) {
 	picked := w.workload.pickSKUs(w.rand, &w.catalog)
 	action, think := w.workload.pickAction(w.rand)
 	ttl := longTTL
-	if action == Expire {
+	if action == LetExpire {
 		ttl = shortTTL
 	}
 	key := w.idempotencyKey(a.sequence, -1)
@@ -142,11 +142,11 @@ func (w *worker) sendSingle(a arrival) {
 	if o != Accepted {
 		return
 	}
-	if w.cfg.Repeat > 0 && r.id != "" && w.rand.Float64() < w.cfg.Repeat {
+	if w.cfg.RetryFraction > 0 && r.id != "" && w.rand.Float64() < w.cfg.RetryFraction {
 		w.retryAccepted(key, picked, ttl, r.id)
 	}
 	switch action {
-	case Expire:
+	case LetExpire:
 		w.accounts.recordAbandoned(picked, time.Now().Add(shortTTL))
 	case Confirm, Cancel:
 		w.scheduleFollowUp(followUp{id: r.id, action: action, skus: picked, due: time.Now().Add(think)})
@@ -195,7 +195,7 @@ func (w *worker) reserveWithClient(key string, lines []api.Line, ttl, timeout ti
 	case errors.Is(err, client.InsufficientStock):
 		return w.conn.uniformResponse(1, SoldOut)
 	case errors.Is(err, client.ErrNothingDone):
-		return w.conn.uniformResponse(1, NotDone)
+		return w.conn.uniformResponse(1, NotExecuted)
 	case errors.Is(err, client.ErrUnknown):
 		return w.conn.uniformResponse(1, Unknown)
 	default:
@@ -236,7 +236,7 @@ func (w *worker) sendBatch(a arrival) {
 // idempotencyKey returns the key of an item in request n. The item is -1 if the request is not a batch. The key is
 // empty if the run uses no keys.
 func (w *worker) idempotencyKey(n int64, item int) string {
-	if !w.cfg.Keyed {
+	if !w.cfg.UseIdempotencyKeys {
 		return ""
 	}
 	b := append(make([]byte, 0, 48), w.keyPrefix...)

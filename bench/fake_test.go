@@ -184,13 +184,13 @@ func writeJSON(w http.ResponseWriter, status int, document any) {
 
 // config returns the configuration of a short run against the fake cluster.
 func (f *fakeCluster) config(workload string) Config {
-	c := Default()
-	c.Ops = f.URL
+	c := DefaultConfig()
+	c.AdminURL = f.URL
 	c.Workload = workload
 	c.Connections = 4
 	c.Warmup = 0
 	c.Duration = 300 * time.Millisecond
-	c.Repeat = 0.2
+	c.RetryFraction = 0.2
 	c.Seed = 7
 	return c
 }

@@ -20,7 +20,7 @@ func FuzzReadItems(f *testing.F) {
 		c := new(conn)
 		var r response
 		// The outcomes take one byte each in a growing slice, and each item takes at least ten bytes of input.
-		fuzzing.InProportion(t, body, 8, 64<<10, func() { r = c.parseBatchOutcomes(body, n) })
+		fuzzing.CheckAllocationBound(t, body, 8, 64<<10, func() { r = c.parseBatchOutcomes(body, n) })
 		if len(r.outcomes) != n || r.id != "" {
 			t.Fatalf("got %d outcomes for %d items and the ID %q, want one outcome per item and no ID", len(r.outcomes), n, r.id)
 		}

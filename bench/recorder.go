@@ -14,12 +14,12 @@ type Outcome uint8
 
 // These constants are the outcomes of a request. A batch has one outcome per item.
 const (
-	Accepted Outcome = iota // 2xx
-	SoldOut                 // 409: there are not enough units
-	Rejected                // any other 4xx
-	NotDone                 // 429 or 503: the request had no effect
-	Unknown                 // any other 5xx, a timeout or a broken connection
-	GaveUp                  // not sent, because no connection became idle in time
+	Accepted    Outcome = iota // 2xx
+	SoldOut                    // 409: there are not enough units
+	Rejected                   // any other 4xx
+	NotExecuted                // 429 or 503: the request had no effect
+	Unknown                    // any other 5xx, a timeout or a broken connection
+	GaveUp                     // not sent, because no connection became idle in time
 	outcomeCount
 )
 

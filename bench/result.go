@@ -31,21 +31,21 @@ type Result struct {
 
 // Settings are the settings of the run, including chosen defaults.
 type Settings struct {
-	Workload    string   `json:"workload"`
-	Arrivals    Arrivals `json:"arrivals"`
-	Rate        float64  `json:"rate,omitempty"`
-	Connections int      `json:"connections"`
-	Duration    float64  `json:"duration_seconds"`
-	Warmup      float64  `json:"warmup_seconds"`
-	Timeout     float64  `json:"timeout_seconds"`
-	Patience    float64  `json:"patience_seconds"`
-	Stock       int64    `json:"stock"`
-	SKUs        int      `json:"skus"`
-	Batch       int      `json:"batch"`
-	Keyed       bool     `json:"keyed"`
-	Client      bool     `json:"client"`
-	Repeat      float64  `json:"repeat"`
-	Seed        uint64   `json:"seed"`
+	Workload          string   `json:"workload"`
+	Arrivals          Arrivals `json:"arrivals"`
+	Rate              float64  `json:"rate,omitempty"`
+	Connections       int      `json:"connections"`
+	Duration          float64  `json:"duration_seconds"`
+	Warmup            float64  `json:"warmup_seconds"`
+	Timeout           float64  `json:"timeout_seconds"`
+	MaxConnectionWait float64  `json:"patience_seconds"`
+	Stock             int64    `json:"stock"`
+	SKUs              int      `json:"skus"`
+	Batch             int      `json:"batch"`
+	Keyed             bool     `json:"keyed"`
+	Client            bool     `json:"client"`
+	Repeat            float64  `json:"repeat"`
+	Seed              uint64   `json:"seed"`
 }
 
 // Rates contains reservations per second over the measured phase, which ends with the last response.

@@ -24,7 +24,7 @@ const (
 )
 
 // Progress describes a run that is in progress.
-type Live struct {
+type Progress struct {
 	Phase   string        // "warm-up" or "run"
 	Elapsed time.Duration // since the start of the phase
 	Length  time.Duration
@@ -37,7 +37,7 @@ type benchmarkRun struct {
 	workload      *Workload
 	admin         *adminClient
 	client        *client.Client
-	onProgress    func(Live)
+	onProgress    func(Progress)
 	namePrefix    string // The prefix of the run's SKUs and idempotency keys.
 	result        Result
 	skus          []string
@@ -48,7 +48,7 @@ type benchmarkRun struct {
 
 // Run measures a cluster under load. It calls onProgress once per second, unless onProgress is nil. If ctx ends
 // early, Run returns the partial result. It returns an error only if the run could not start.
-func Run(ctx context.Context, cfg Config, version string, onProgress func(Live)) (*Result, error) {
+func Run(ctx context.Context, cfg Config, version string, onProgress func(Progress)) (*Result, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Live))
 func (r *benchmarkRun) prepare(ctx context.Context) error {
 	cluster, err := r.admin.getCluster(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot list the cluster's nodes through the admin port at %s (set the address with --ops-url): %w", r.cfg.Ops, err)
+		return fmt.Errorf("cannot list the cluster's nodes through the admin port at %s (set the address with --ops-url): %w", r.cfg.AdminURL, err)
 	}
 	r.result.Cluster = Cluster{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
 	var alive []string
@@ -116,7 +116,7 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	if err := r.createSKUs(ctx, r.skus, r.unitsPerSKU); err != nil {
 		return fmt.Errorf("create the benchmark SKUs: %w", err)
 	}
-	if r.cfg.Client {
+	if r.cfg.UseGoClient {
 		var nodes []string
 		for _, addr := range r.cfg.Nodes {
 			nodes = append(nodes, r.cfg.urlScheme()+addr)
@@ -154,24 +154,24 @@ func (r *benchmarkRun) verifyCertificates(ctx context.Context) error {
 func (r *benchmarkRun) applyDefaults() {
 	c, w := &r.cfg, r.workload
 	c.SKUs = cmp.Or(c.SKUs, w.defaultSKUCount)
-	c.Cart = cmp.Or(c.Cart, w.defaultCartSize)
-	c.Batch = cmp.Or(c.Batch, w.defaultBatchSize, 1)
-	c.Patience = cmp.Or(c.Patience, c.Timeout)
-	if c.Client {
-		c.Batch = 1
+	c.CartSize = cmp.Or(c.CartSize, w.defaultCartSize)
+	c.BatchSize = cmp.Or(c.BatchSize, w.defaultBatchSize, 1)
+	c.MaxConnectionWait = cmp.Or(c.MaxConnectionWait, c.Timeout)
+	if c.UseGoClient {
+		c.BatchSize = 1
 	}
 	r.unitsPerSKU = c.Stock
 	if r.unitsPerSKU == 0 {
 		rate := c.Rate
-		if c.Arrivals == Closed {
+		if c.Arrivals == ClosedLoop {
 			rate = assumedClosedLoopRate
 		}
-		r.unitsPerSKU = w.defaultStock(expectedRequests(rate, c.Duration, w.profile) * float64(c.Batch) / float64(c.SKUs))
+		r.unitsPerSKU = w.defaultStock(expectedRequests(rate, c.Duration, w.profile) * float64(c.BatchSize) / float64(c.SKUs))
 	}
 	r.result.Settings = Settings{
 		Workload: w.Name, Arrivals: c.Arrivals, Rate: c.Rate, Connections: c.Connections, Duration: c.Duration.Seconds(),
-		Warmup: c.Warmup.Seconds(), Timeout: c.Timeout.Seconds(), Patience: c.Patience.Seconds(), Stock: r.unitsPerSKU,
-		SKUs: c.SKUs, Batch: c.Batch, Keyed: c.Keyed, Client: c.Client, Repeat: c.Repeat, Seed: c.Seed,
+		Warmup: c.Warmup.Seconds(), Timeout: c.Timeout.Seconds(), MaxConnectionWait: c.MaxConnectionWait.Seconds(), Stock: r.unitsPerSKU,
+		SKUs: c.SKUs, Batch: c.BatchSize, Keyed: c.UseIdempotencyKeys, Client: c.UseGoClient, Repeat: c.RetryFraction, Seed: c.Seed,
 	}
 }
 
@@ -226,18 +226,18 @@ func (r *benchmarkRun) newDriver(
 		workload:  r.workload,
 		keyPrefix: r.namePrefix + "-" + phase + "-",
 		unitLines: oneUnitLines(skus),
-		batchSize: r.cfg.Batch,
+		batchSize: r.cfg.BatchSize,
 		recorder:  newRecorder(),
 		accounts:  accounts,
 		client:    r.client,
 		seed:      r.cfg.Seed,
 		startedAt: time.Now(),
 	}
-	if r.cfg.Arrivals == Closed {
+	if r.cfg.Arrivals == ClosedLoop {
 		d.schedule = &closedLoop{duration: length}
 	} else {
 		random := rand.New(rand.NewPCG(r.cfg.Seed, 0))
-		d.schedule = newOpenLoop(random, r.cfg.Arrivals, r.cfg.Rate/float64(r.cfg.Batch), length, p)
+		d.schedule = newOpenLoop(random, r.cfg.Arrivals, r.cfg.Rate/float64(r.cfg.BatchSize), length, p)
 	}
 	return d
 }
@@ -245,7 +245,7 @@ func (r *benchmarkRun) newDriver(
 // measure runs the measured phase and stores its statistics in the result.
 func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Started = time.Now().UTC()
-	cpu := platform.ProcessorTime()
+	cpu := platform.CPUTime()
 	d := r.newDriver("run", r.skus, r.accounts, r.cfg.Duration, r.workload.profile)
 	stopRestock := r.scheduleRestock(d)
 	collector := r.startWindowCollector(d, "run", r.cfg.Duration)
@@ -259,7 +259,7 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Operations = summarizeOperations(&collector.total)
 	r.computeRates(d, collector)
 	r.result.Driver = Driver{
-		CPU:     (platform.ProcessorTime() - cpu).Seconds() / took.Seconds(),
+		CPU:     (platform.CPUTime() - cpu).Seconds() / took.Seconds(),
 		CPUs:    runtime.NumCPU(),
 		WakeP99: microsToMillis(d.recorder.wakeDelay.h.ValueAtPercentile(99)),
 		Crowded: float64(d.recorder.noIdleConnection.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offered.Load())),
@@ -294,7 +294,7 @@ func (r *benchmarkRun) scheduleRestock(d *driver) (stop func()) {
 		ctx, cancel := context.WithTimeout(context.Background(), adminTimeout)
 		defer cancel()
 		if err := r.admin.restock(ctx, r.skus, r.unitsPerSKU, r.namePrefix+"-restock"); err != nil {
-			r.result.Proof.Failed = "restock: " + err.Error()
+			r.result.Proof.FailureReason = "restock: " + err.Error()
 		}
 		d.accounts.recordRestock(time.Now())
 	})
@@ -316,13 +316,13 @@ func (r *benchmarkRun) verifyStock() {
 	p := &r.result.Proof
 	audits, err := r.admin.getAudits(ctx, r.skus)
 	if err != nil {
-		p.Failed = err.Error()
+		p.FailureReason = err.Error()
 		return
 	}
 	for i := range audits {
 		p.addSKU(&r.accounts.skus[i], &audits[i])
 	}
-	p.Repeats = r.accounts.acceptedRetries.Load()
+	p.AcceptedRetries = r.accounts.acceptedRetries.Load()
 	p.Duplicates += r.accounts.duplicates.Load()
-	slices.Sort(p.Unbalanced)
+	slices.Sort(p.UnbalancedSKUs)
 }

@@ -33,7 +33,7 @@ func TestEveryWorkload(t *testing.T) {
 			if (w.Name == "mix") != (names["confirm accepted"] > 0 && names["cancel accepted"] > 0) {
 				t.Errorf("got the outcomes %v, want confirms and cancels in exactly the mix workload", names)
 			}
-			if w.defaultBatchSize == 0 && w.Name != "sellout" && r.Proof.Repeats == 0 {
+			if w.defaultBatchSize == 0 && w.Name != "sellout" && r.Proof.AcceptedRetries == 0 {
 				t.Error("no reservation was retried, want some")
 			}
 		})
@@ -59,13 +59,13 @@ func TestProofNotices(t *testing.T) {
 		stock           int64
 		noticed         func(p *Proof) bool
 	}{
-		{"oversell", "hot", 20, func(p *Proof) bool { return p.Over > 0 }},
+		{"oversell", "hot", 20, func(p *Proof) bool { return p.Oversold > 0 }},
 		{"forget", "hot", 0, func(p *Proof) bool { return p.Lost > 0 }},
 		{"duplicate", "hot", 0, func(p *Proof) bool { return p.Duplicates > 0 }},
 		{"strand", "hot", 20, func(p *Proof) bool { return p.Stranded == 3 }},
-		{"unbalanced", "hot", 0, func(p *Proof) bool { return len(p.Unbalanced) == 1 }},
+		{"unbalanced", "hot", 0, func(p *Proof) bool { return len(p.UnbalancedSKUs) == 1 }},
 		{"forget", "batch", 0, func(p *Proof) bool { return p.Lost > 0 }},
-		{"oversell", "restock", 20, func(p *Proof) bool { return p.Over > 0 }},
+		{"oversell", "restock", 20, func(p *Proof) bool { return p.Oversold > 0 }},
 	} {
 		f := newFakeCluster(t, row.fault)
 		cfg := f.config(row.workload)
@@ -113,7 +113,7 @@ func TestOverdueRequestsAreNotSent(t *testing.T) {
 	cfg.Connections = 1
 	cfg.Duration = time.Second
 	cfg.Timeout = 100 * time.Millisecond
-	cfg.Repeat = 0
+	cfg.RetryFraction = 0
 	f.stall = make(chan struct{})
 	time.AfterFunc(400*time.Millisecond, func() { close(f.stall) })
 	r := runOnce(t, &cfg)
@@ -138,8 +138,8 @@ func TestDeadlinesCountFromWhenRequestsAreDue(t *testing.T) {
 	cfg.Rate = 500
 	cfg.Connections = 1
 	cfg.Duration = time.Second
-	cfg.Repeat = 0
-	cfg.Timeout, cfg.Patience = 10*time.Second, 200*time.Millisecond
+	cfg.RetryFraction = 0
+	cfg.Timeout, cfg.MaxConnectionWait = 10*time.Second, 200*time.Millisecond
 	f.stall = make(chan struct{})
 	time.AfterFunc(400*time.Millisecond, func() { close(f.stall) })
 	r := runOnce(t, &cfg)
@@ -149,7 +149,7 @@ func TestDeadlinesCountFromWhenRequestsAreDue(t *testing.T) {
 			gaveUp = o.Count
 		}
 	}
-	if gaveUp < 50 || r.Settings.Patience != 0.2 {
+	if gaveUp < 50 || r.Settings.MaxConnectionWait != 0.2 {
 		t.Errorf("%d requests were dropped with the settings %+v, want at least 50 and a maximum wait of 0.2 s", gaveUp, r.Settings)
 	}
 	if least := f.shortestTimeout(); least > 9950*time.Millisecond || least < 9*time.Second {
@@ -166,7 +166,7 @@ func TestInterruptedRun(t *testing.T) {
 	cfg.Duration = time.Hour
 	cfg.Timeout = 30 * time.Second
 	ctx, stop := context.WithCancel(t.Context())
-	r, err := Run(ctx, cfg, "test", func(l Live) {
+	r, err := Run(ctx, cfg, "test", func(l Progress) {
 		if l.Phase == "run" {
 			stop()
 		}
@@ -179,8 +179,8 @@ func TestInterruptedRun(t *testing.T) {
 // TestUnreachableCluster checks that an unreachable admin port is an error, and that an unreachable data port gives
 // unknown outcomes.
 func TestUnreachableCluster(t *testing.T) {
-	cfg := Default()
-	cfg.Ops = "http://127.0.0.1:1"
+	cfg := DefaultConfig()
+	cfg.AdminURL = "http://127.0.0.1:1"
 	if _, err := Run(t.Context(), cfg, "test", nil); err == nil {
 		t.Error("Run succeeded with an unreachable admin port, want an error")
 	}
@@ -200,7 +200,7 @@ func TestCertificateForAnotherName(t *testing.T) {
 	secure := httptest.NewTLSServer(f.Config.Handler) // its certificate has 127.0.0.1, and not localhost
 	defer secure.Close()
 	cfg := f.config("hot")
-	cfg.Ops, cfg.TLS = secure.URL, secure.Client().Transport.(*http.Transport).TLSClientConfig
+	cfg.AdminURL, cfg.TLS = secure.URL, secure.Client().Transport.(*http.Transport).TLSClientConfig
 	cfg.Nodes = []string{strings.Replace(secure.Listener.Addr().String(), "127.0.0.1", "localhost", 1)}
 	if _, err := Run(t.Context(), cfg, "test", nil); err == nil || !strings.Contains(err.Error(), cfg.Nodes[0]) || !strings.Contains(err.Error(), "certificate is valid for") {
 		t.Errorf("Run returned %v, want a certificate error that names the node", err)
@@ -211,8 +211,8 @@ func TestCertificateForAnotherName(t *testing.T) {
 func TestRunWithGoClient(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("carts")
-	cfg.Client, cfg.Connections = true, 32
-	if r := runOnce(t, &cfg); !r.Proof.Holds() || r.Proof.Repeats == 0 {
+	cfg.UseGoClient, cfg.Connections = true, 32
+	if r := runOnce(t, &cfg); !r.Proof.Holds() || r.Proof.AcceptedRetries == 0 {
 		t.Errorf("got %+v, want a passing proof with retries", r.Proof)
 	}
 }
@@ -230,21 +230,21 @@ func TestValidateConfig(t *testing.T) {
 		"connections": func(c *Config) { c.Connections = 0 },
 		"duration":    func(c *Config) { c.Duration = 0 },
 		"timeout":     func(c *Config) { c.Timeout = time.Hour },
-		"repeat":      func(c *Config) { c.Repeat = 2 },
-		"no key":      func(c *Config) { c.Keyed = false },
-		"batch":       func(c *Config) { c.Batch = MaxBatch + 1 },
-		"fates":       func(c *Config) { c.Workload, c.Batch = "mix", 2 },
-		"both":        func(c *Config) { c.Batch, c.Client = 2, true },
+		"repeat":      func(c *Config) { c.RetryFraction = 2 },
+		"no key":      func(c *Config) { c.UseIdempotencyKeys = false },
+		"batch":       func(c *Config) { c.BatchSize = MaxBatch + 1 },
+		"fates":       func(c *Config) { c.Workload, c.BatchSize = "mix", 2 },
+		"both":        func(c *Config) { c.BatchSize, c.UseGoClient = 2, true },
 		"stock":       func(c *Config) { c.Stock = -1 },
 		"skus":        func(c *Config) { c.SKUs = maxSKUs + 1 },
 	} {
-		c := Default()
+		c := DefaultConfig()
 		change(&c)
 		if c.Validate() == nil {
 			t.Errorf("%s: Validate accepted %+v, want an error", name, c)
 		}
 	}
-	if c := Default(); c.Validate() != nil {
+	if c := DefaultConfig(); c.Validate() != nil {
 		t.Errorf("Validate returned %v for the default configuration, want nil", c.Validate())
 	}
 }

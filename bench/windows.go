@@ -9,7 +9,7 @@ const windowLength = time.Second
 // stop is called.
 type windowCollector struct {
 	driver        *driver
-	onProgress    func(Live)
+	onProgress    func(Progress)
 	phase         string
 	length        time.Duration
 	windows       []Window
@@ -56,7 +56,7 @@ func (w *windowCollector) finishWindow() {
 	w.windowStart = now
 	w.windows = append(w.windows, window)
 	if w.onProgress != nil {
-		w.onProgress(Live{w.phase, now, w.length, window})
+		w.onProgress(Progress{w.phase, now, w.length, window})
 	}
 }
 

@@ -21,21 +21,21 @@ const (
 )
 
 // BuyerAction is what a simulated buyer does with a reservation.
-type Fate uint8
+type BuyerAction uint8
 
 // These constants are the actions of a simulated buyer.
 const (
-	Keep    Fate = iota // The reservation stays open.
-	Confirm             // The buyer confirms the reservation.
-	Cancel              // The buyer cancels the reservation.
-	Expire              // The buyer lets the reservation expire.
+	KeepReserved BuyerAction = iota // The reservation stays open.
+	Confirm                         // The buyer confirms the reservation.
+	Cancel                          // The buyer cancels the reservation.
+	LetExpire                       // The buyer lets the reservation expire.
 )
 
 // Workload describes a type of load. Its functions use only the random source that they are given, so that a seed
 // reproduces the requests of a run.
 type Workload struct {
-	Name  string
-	About string // one sentence
+	Name        string
+	Description string // one sentence
 
 	defaultSKUCount int
 	// defaultStock returns the units of each SKU, given the units that the run is expected to request of that SKU.
@@ -46,7 +46,7 @@ type Workload struct {
 
 	// pickSKUs returns the indexes of the SKUs of one reservation, which has one unit of each.
 	pickSKUs   func(r *rand.Rand, m *catalog) []int
-	pickAction func(r *rand.Rand) (Fate, time.Duration)
+	pickAction func(r *rand.Rand) (BuyerAction, time.Duration)
 	// hasFollowUps is true if some reservations are confirmed or canceled.
 	hasFollowUps bool
 	profile      rateProfile // If it is nil, the rate is constant.
@@ -68,7 +68,7 @@ type catalog struct {
 var workloads = []Workload{
 	{
 		Name:            "hot",
-		About:           "one SKU that never sells out",
+		Description:     "one SKU that never sells out",
 		defaultSKUCount: 1,
 		defaultStock:    alwaysUnlimitedStock,
 		pickSKUs:        pickFirstSKU,
@@ -76,7 +76,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:            "zipf",
-		About:           "1,000 SKUs that never sell out, with skewed demand (Zipf, exponent 1.1)",
+		Description:     "1,000 SKUs that never sell out, with skewed demand (Zipf, exponent 1.1)",
 		defaultSKUCount: 1000,
 		defaultStock:    alwaysUnlimitedStock,
 		pickSKUs:        pickZipfSKU,
@@ -84,7 +84,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:            "carts",
-		About:           "carts of three SKUs, chosen at random from 200",
+		Description:     "carts of three SKUs, chosen at random from 200",
 		defaultSKUCount: 200,
 		defaultStock:    alwaysUnlimitedStock,
 		defaultCartSize: 3,
@@ -93,7 +93,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:            "catalogue",
-		About:           "20,000 SKUs with 30 units each and uniform demand",
+		Description:     "20,000 SKUs with 30 units each and uniform demand",
 		defaultSKUCount: 20_000,
 		defaultStock:    func(float64) int64 { return 30 },
 		defaultCartSize: 1,
@@ -102,7 +102,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:            "sellout",
-		About:           "one SKU with 100 times as many requests as units",
+		Description:     "one SKU with 100 times as many requests as units",
 		defaultSKUCount: 1,
 		defaultStock:    func(requested float64) int64 { return max(1, int64(requested/100)) },
 		pickSKUs:        pickFirstSKU,
@@ -110,7 +110,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:            "opening",
-		About:           "the start of a flash sale: the request rate rises 122-fold within a second (requires --rate)",
+		Description:     "the start of a flash sale: the request rate rises 122-fold within a second (requires --rate)",
 		defaultSKUCount: 1,
 		defaultStock:    alwaysUnlimitedStock,
 		pickSKUs:        pickFirstSKU,
@@ -119,7 +119,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:            "mix",
-		About:           "10 SKUs whose reservations are confirmed (50%), canceled (30%) or left to expire (20%)",
+		Description:     "10 SKUs whose reservations are confirmed (50%), canceled (30%) or left to expire (20%)",
 		defaultSKUCount: 10,
 		defaultStock:    alwaysUnlimitedStock,
 		pickSKUs:        pickUniformSKU,
@@ -128,7 +128,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:              "restock",
-		About:             "one SKU that sells out and is restocked halfway through the run",
+		Description:       "one SKU that sells out and is restocked halfway through the run",
 		defaultSKUCount:   1,
 		defaultStock:      func(requested float64) int64 { return max(1, int64(requested/4)) },
 		pickSKUs:          pickFirstSKU,
@@ -137,7 +137,7 @@ var workloads = []Workload{
 	},
 	{
 		Name:             "batch",
-		About:            "one SKU that never sells out, with 100 reservations per request",
+		Description:      "one SKU that never sells out, with 100 reservations per request",
 		defaultSKUCount:  1,
 		defaultStock:     alwaysUnlimitedStock,
 		defaultBatchSize: 100,
@@ -187,10 +187,10 @@ func pickCart(r *rand.Rand, m *catalog) []int {
 	return picked
 }
 
-func alwaysKeepReserved(*rand.Rand) (Fate, time.Duration) { return Keep, 0 }
+func alwaysKeepReserved(*rand.Rand) (BuyerAction, time.Duration) { return KeepReserved, 0 }
 
 // pickMixedAction returns a random action for a buyer, and the think time before the buyer takes it.
-func pickMixedAction(r *rand.Rand) (Fate, time.Duration) {
+func pickMixedAction(r *rand.Rand) (BuyerAction, time.Duration) {
 	think := time.Duration(r.Int64N(int64(time.Second)))
 	switch n := r.IntN(10); {
 	case n < 5:
@@ -198,7 +198,7 @@ func pickMixedAction(r *rand.Rand) (Fate, time.Duration) {
 	case n < 8:
 		return Cancel, think
 	default:
-		return Expire, 0
+		return LetExpire, 0
 	}
 }
 

@@ -45,25 +45,25 @@ var ErrBackupDamaged = errors.New("the backup is corrupt")
 // BackupHeader describes the cluster from which a backup was taken. It is confidential, because it contains
 // HashSecret.
 type BackupHeader struct {
-	Format      format.Version `json:"format"`
-	Number      uint64         `json:"number"` // A random number that is never zero.
-	ClusterID   string         `json:"cluster_id"`
-	Version     string         `json:"version"` // The version of the program that took the backup.
-	Taken       time.Time      `json:"taken"`
-	RetentionMS int64          `json:"retention_ms"`
-	HashSecret  []byte         `json:"hash_secret"`      // Keys and reservation IDs are valid only with this secret.
-	InUse       int            `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
-	Split       bool           `json:"split,omitempty"`  // The cluster was split, so all shards are active.
-	Shards      []BackupOfOne  `json:"shards"`
+	Format      format.Version    `json:"format"`
+	BackupID    uint64            `json:"number"` // A random number that is never zero.
+	ClusterID   string            `json:"cluster_id"`
+	Version     string            `json:"version"` // The version of the program that took the backup.
+	Taken       time.Time         `json:"taken"`
+	RetentionMS int64             `json:"retention_ms"`
+	HashSecret  []byte            `json:"hash_secret"`      // Keys and reservation IDs are valid only with this secret.
+	InUse       int               `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
+	Split       bool              `json:"split,omitempty"`  // The cluster was split, so all shards are active.
+	Shards      []ShardBackupInfo `json:"shards"`
 }
 
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.
-func (h *BackupHeader) Used() int { return cmp.Or(h.InUse, len(h.Shards)) }
+func (h *BackupHeader) AnchorShards() int { return cmp.Or(h.InUse, len(h.Shards)) }
 
 // ShardBackupInfo describes the state of one shard in a BackupHeader.
-type BackupOfOne struct {
-	Time   allocator.Millis `json:"time"` // The shard's log time.
-	Vector allocator.Vector `json:"vector"`
+type ShardBackupInfo struct {
+	Time   allocator.Millis         `json:"time"` // The shard's log time.
+	Vector allocator.TransferVector `json:"vector"`
 }
 
 // BackupWriter writes a backup. Call WriteShard once for each shard in order, and then call Close.
@@ -87,7 +87,7 @@ func NewBackupWriter(w io.Writer, h BackupHeader) (*BackupWriter, error) {
 }
 
 // WriteShard appends the compressed snapshot of the next shard.
-func (b *BackupWriter) Shard(snapshot io.Reader) error {
+func (b *BackupWriter) WriteShard(snapshot io.Reader) error {
 	blocks := NewBlockWriter(b.frames)
 	if _, err := io.Copy(blocks, snapshot); err != nil {
 		return err
@@ -114,7 +114,7 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 		return nil, fmt.Errorf("%w: the file does not start with a backup header", ErrBackupDamaged)
 	}
 	b := &BackupReader{frames: &frameReader{src: &offsetReader{r: r, offset: int64(len(magic))}}}
-	header, err := io.ReadAll(io.LimitReader(b.Shard(), maxBackupHeaderLen))
+	header, err := io.ReadAll(io.LimitReader(b.NextShard(), maxBackupHeaderLen))
 	if err != nil {
 		return nil, wrapBackupError(err)
 	}
@@ -127,10 +127,10 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 // validate checks the header values that a reader relies on. Checksums prove only that the bytes are unchanged.
 func (h *BackupHeader) validate() error {
 	n := len(h.Shards)
-	if err := h.Format.Check(format.Newest); err != nil {
+	if err := h.Format.CheckReadable(format.Newest); err != nil {
 		return fmt.Errorf("cannot read the backup: %w", err)
 	}
-	bad := n == 0 || n > allocator.MaxShards || h.Number == 0 ||
+	bad := n == 0 || n > allocator.MaxShards || h.BackupID == 0 ||
 		len(h.HashSecret) != hashSecretLen || h.InUse < 0 || h.InUse > n
 	for _, s := range h.Shards {
 		bad = bad || len(s.Vector.Sent) != n || len(s.Vector.Acked) != n || len(s.Vector.Received) != n
@@ -142,7 +142,7 @@ func (h *BackupHeader) validate() error {
 }
 
 // NextShard returns the next shard's compressed snapshot. The caller must read it to its end.
-func (b *BackupReader) Shard() io.Reader { return NewBlockReader(b.frames) }
+func (b *BackupReader) NextShard() io.Reader { return NewBlockReader(b.frames) }
 
 // Close checks that the backup is complete.
 func (b *BackupReader) Close() error {
@@ -176,22 +176,22 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 	if err != nil {
 		return h, totals, err
 	}
-	vectors := make([]allocator.Vector, len(b.Header.Shards))
+	vectors := make([]allocator.TransferVector, len(b.Header.Shards))
 	for i, s := range b.Header.Shards {
 		vectors[i] = s.Vector
 	}
-	if stale := allocator.Behind(vectors); len(stale) > 0 {
+	if stale := allocator.StaleShards(vectors); len(stale) > 0 {
 		return h, totals, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, stale)
 	}
 	sums := newTransferSums(vectors)
 	for i := range vectors {
-		header, state, err := ReadCompressed(b.Shard())
+		header, state, err := ReadCompressedSnapshot(b.NextShard())
 		if err != nil {
 			return h, totals, wrapBackupError(fmt.Errorf("shard %d: %w", i, err))
 		}
 		c := state.Config()
 		isExpectedShard := int(header.Shard) == i && int(c.Shard) == i
-		matchesHeader := c.Shards == len(vectors) && c.InUse == b.Header.Used() && int64(c.Retention) == b.Header.RetentionMS
+		matchesHeader := c.Shards == len(vectors) && c.InUse == b.Header.AnchorShards() && int64(c.Retention) == b.Header.RetentionMS
 		if !isExpectedShard || !matchesHeader {
 			return h, totals, fmt.Errorf("%w: unexpected data in place of shard %d of %d", ErrBackupDamaged, i, len(vectors))
 		}
@@ -208,22 +208,22 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 }
 
 func (t *BackupTotals) add(s *ledger.State) {
-	skus, units := s.Anchored()
+	skus, units := s.AnchoredTotals()
 	t.SKUs += skus
 	t.Units += int64(units)
-	t.Reservations += s.Stats().Live
+	t.Reservations += s.Stats().OpenReservations
 }
 
 // transferSums compares the units that each shard has sent with the units that the other shards have received, for
 // all SKUs at once. Each unit adds the hash of its SKU to a sum. The sums therefore match only if they match for
 // every SKU, except for a collision with probability 2^-64. The memory does not depend on the number of SKUs.
 type transferSums struct {
-	vectors     []allocator.Vector
+	vectors     []allocator.TransferVector
 	seed        maphash.Seed
 	differences map[[2]allocator.ShardID]uint64 // Sent minus received, for each sender and receiver.
 }
 
-func newTransferSums(vectors []allocator.Vector) *transferSums {
+func newTransferSums(vectors []allocator.TransferVector) *transferSums {
 	return &transferSums{vectors, maphash.MakeSeed(), make(map[[2]allocator.ShardID]uint64)}
 }
 
@@ -232,7 +232,7 @@ func (b *transferSums) addShard(shard allocator.ShardID, s *ledger.State) {
 	for peer, v := range b.vectors {
 		accepted[peer] = v.Received[shard]
 	}
-	s.Exchanged(accepted, func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity) {
+	s.VisitTransferTotals(accepted, func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity) {
 		unit := maphash.String(b.seed, string(sku))
 		b.differences[[2]allocator.ShardID{shard, peer}] += unit * uint64(sent)
 		b.differences[[2]allocator.ShardID{peer, shard}] -= unit * uint64(received)
@@ -249,14 +249,14 @@ func (b *transferSums) verify() error {
 }
 
 // WriteCompressedSnapshot writes a snapshot in the compressed form that backups contain. It starts no goroutine.
-func WriteCompressed(w io.Writer, h SnapshotHeader, view *ledger.View) error {
+func WriteCompressedSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) error {
 	z, err := zstd.NewWriter(w,
 		zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(compressionWindow))
 	if err != nil {
 		return err
 	}
 	// The meta record and the terms describe the source cluster and its log, not the inventory.
-	h.Record = Record{}
+	h.MetaRecord = MetaRecord{}
 	h.Terms = nil
 	if _, err := WriteSnapshot(z, h, view); err != nil {
 		return errors.Join(err, z.Close())
@@ -265,7 +265,7 @@ func WriteCompressed(w io.Writer, h SnapshotHeader, view *ledger.View) error {
 }
 
 // ReadCompressedSnapshot reads the output of WriteCompressedSnapshot. See ReadSnapshot.
-func ReadCompressed(r io.Reader) (SnapshotHeader, *ledger.State, error) {
+func ReadCompressedSnapshot(r io.Reader) (SnapshotHeader, *ledger.State, error) {
 	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(compressionWindow))
 	if err != nil {
 		return SnapshotHeader{}, nil, err

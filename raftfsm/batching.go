@@ -52,7 +52,7 @@ func (p *Proposer) proposeNext() bool {
 	// Read the progress before locking, so that submitters do not wait for the state machine.
 	progress := p.fsm.Progress()
 	f, expired := p.nextEntry(progress)
-	p.pending.failItems(expired, outcome.NotApplied, outcome.Deadline)
+	p.pending.failItems(expired, outcome.NotApplied, outcome.DeadlineExceeded)
 	if f == nil {
 		return false
 	}
@@ -96,10 +96,10 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 		own = append(own, raise.AppendTo(nil))
 	}
 	if generation := p.missedSalesGeneration(progress); generation != 0 {
-		own = append(own, (&allocator.SetSales{Turn: generation}).AppendTo(nil))
+		own = append(own, (&allocator.SetSalesState{Generation: generation}).AppendTo(nil))
 	}
-	if window := p.wantedReturnWindow(progress.ReturnsFor); window != progress.ReturnsFor && inFlight == 0 {
-		own = append(own, (&allocator.KeepReceipts{For: window}).AppendTo(nil))
+	if window := p.wantedReturnWindow(progress.ReturnWindow); window != progress.ReturnWindow && inFlight == 0 {
+		own = append(own, (&allocator.SetReturnWindow{Window: window}).AppendTo(nil))
 	}
 	return own
 }
@@ -109,12 +109,12 @@ func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
 // the window, or replaces the ledger's placeholder value. The code that shortens the window proposes that change
 // itself.
 func (p *Proposer) wantedReturnWindow(current allocator.Millis) allocator.Millis {
-	const placeholder = allocator.MaxReturnsFor
-	if p.fsm.cfg.Format() < format.Receipts {
+	const placeholder = allocator.MaxReturnWindow
+	if p.fsm.cfg.Format() < format.Version4 {
 		return current
 	}
 	minimum := p.minReturnWindow
-	if configured := p.fsm.cfg.ReturnsFor; configured != nil && configured() != 0 {
+	if configured := p.fsm.cfg.ReturnWindow; configured != nil && configured() != 0 {
 		minimum = configured()
 	}
 	return max(min(minimum, placeholder-1), current%placeholder)
@@ -124,20 +124,20 @@ func (p *Proposer) wantedReturnWindow(current allocator.Millis) allocator.Millis
 // if the rules are up to date.
 func (p *Proposer) rulesUpgradeCommand(progress Progress) allocator.Command {
 	clusterFormat := p.fsm.cfg.Format()
-	rules := min(allocator.Rules(clusterFormat), allocator.NewestRules)
+	rules := min(allocator.RulesVersion(clusterFormat), allocator.NewestRules)
 	switch {
-	case clusterFormat >= format.Rules && progress.Rules < rules:
+	case clusterFormat >= format.Version6 && progress.Rules < rules:
 		return &allocator.RaiseRules{To: rules}
-	case clusterFormat >= format.Facts && !progress.Facts:
-		return &allocator.BeginFacts{}
+	case clusterFormat >= format.Version5 && !progress.Format5:
+		return &allocator.EnableFormat5{}
 	}
 	return nil
 }
 
 // missedSalesGeneration returns the cluster's sales generation if it is newer than the shard's. Otherwise it
 // returns zero.
-func (p *Proposer) missedSalesGeneration(progress Progress) allocator.SalesTurn {
-	if current := p.fsm.cfg.SalesTurn; current != nil && current() > progress.SalesTurn {
+func (p *Proposer) missedSalesGeneration(progress Progress) allocator.SalesGeneration {
+	if current := p.fsm.cfg.SalesGeneration; current != nil && current() > progress.SalesGeneration {
 		return current()
 	}
 	return 0
@@ -151,7 +151,7 @@ func (p *Proposer) stateHashCommand(progress Progress) []byte {
 		return nil
 	}
 	p.term.verifiedCheckpoint = progress.Checkpoint
-	verify := allocator.Audit{Applied: progress.Checkpoint, Hash: progress.CheckpointHash}
+	verify := allocator.VerifyStateHash{AppliedCommands: progress.Checkpoint, Hash: progress.CheckpointHash}
 	return verify.AppendTo(nil)
 }
 
@@ -224,7 +224,7 @@ func (p *Proposer) isTickDue(progress Progress, now time.Time, inFlight int) boo
 		return true
 	}
 	// A longer return window must reach the shard before the current one purges any receipts.
-	windowGrew := progress.ReturnsFor != 0 && p.wantedReturnWindow(progress.ReturnsFor) > progress.ReturnsFor
+	windowGrew := progress.ReturnWindow != 0 && p.wantedReturnWindow(progress.ReturnWindow) > progress.ReturnWindow
 	if inFlight != 0 {
 		return false
 	}
@@ -237,14 +237,14 @@ func (p *Proposer) isTickDue(progress Progress, now time.Time, inFlight int) boo
 // nextTickTime returns the earliest useful timestamp for a tick. It is later than the current log time, because the
 // state does only a limited amount of work per timestamp.
 func nextTickTime(progress Progress) allocator.Millis {
-	return max(progress.Due, progress.Now+1)
+	return max(progress.NextDue, progress.Now+1)
 }
 
 // armTick sets or stops the timer for the next tick. Until the shard uses the newest rules, the timer also polls
 // for a newer cluster format. While sales are stopped, it polls for their resumption. The caller holds mu.
 func (p *Proposer) armTick(progress Progress, now time.Time, inFlight int) {
 	p.tickTimer.Stop()
-	needsPolling := progress.Rules != allocator.NewestRules || progress.SalesTurn.Stopped()
+	needsPolling := progress.Rules != allocator.NewestRules || progress.SalesGeneration.Stopped()
 	needsTick := progress.HasDue || needsPolling || p.term.needsFirstEntry
 	if p.draining || inFlight > 0 || !needsTick {
 		return

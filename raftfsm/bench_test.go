@@ -35,7 +35,7 @@ func BenchmarkProposer(b *testing.B) {
 	m := newBenchFSM(b)
 	m.cfg.Clock.ColdStart(testEpoch)
 	idle := &fakeRaft{fsm: m, term: 1, index: 1, autoCommit: true}
-	p, err := NewProposer(ProposerConfig{Raft: idle, FSM: m, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
+	p, err := NewProposer(ProposerConfig{Raft: idle, FSM: m, Limits: DefaultLimits(), ReturnWindow: testReturnWindow})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func newBenchFSM(b *testing.B) *FSM {
 	b.Helper()
 	clock := NewLogClock(SystemClock{})
 	f, err := NewFSM(FSMConfig{
-		ClusterID: testCluster, Allocator: testConfig, Clock: clock, Format: newestFormat, Newest: format.Newest,
+		ClusterID: testCluster, Ledger: testConfig, Clock: clock, Format: newestFormat, NewestFormat: format.Newest,
 		Metrics: NewMetrics(nil, 0), Fatal: func(err error) { b.Fatal(err) },
 	})
 	if err != nil {

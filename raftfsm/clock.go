@@ -125,7 +125,7 @@ func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 func (c *LogClock) ColdStart(wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.warm || !Plausible(wall) {
+	if c.warm || !IsPlausibleWallTime(wall) {
 		return false
 	}
 	c.warm = true
@@ -164,7 +164,7 @@ func (c *LogClock) Until(t allocator.Millis) time.Duration {
 
 // BecomeLeader makes the clock run at the leader's rate. It returns false and does nothing if the clock has neither
 // observed a stamp nor done a cold start.
-func (c *LogClock) Lead() bool {
+func (c *LogClock) BecomeLeader() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.initialized && !c.leading {
@@ -174,7 +174,7 @@ func (c *LogClock) Lead() bool {
 }
 
 // BecomeFollower makes the clock run at a follower's rate again.
-func (c *LogClock) Follow() {
+func (c *LogClock) BecomeFollower() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leading {
@@ -216,7 +216,7 @@ func (c *LogClock) readAt(at time.Duration) time.Duration {
 func (c *LogClock) slewedReadingAt(at time.Duration) time.Duration {
 	now := c.readAt(at)
 	wall := c.clock.Wall()
-	if !Plausible(wall) {
+	if !IsPlausibleWallTime(wall) {
 		return now
 	}
 	ahead := time.Duration(wall.UnixNano()) - now
@@ -225,7 +225,7 @@ func (c *LogClock) slewedReadingAt(at time.Duration) time.Duration {
 
 // IsPlausibleWallTime reports whether a wall clock seems to have been set, because its year is in the accepted
 // range.
-func Plausible(wall time.Time) bool {
+func IsPlausibleWallTime(wall time.Time) bool {
 	year := wall.UTC().Year()
 	return year >= minPlausibleYear && year < endPlausibleYear
 }

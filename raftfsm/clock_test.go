@@ -42,7 +42,7 @@ func newLeaderClock(t *testing.T) (*LogClock, *fakeClock) {
 	t.Helper()
 	machine := newFakeClock()
 	c := NewLogClock(machine)
-	if !c.ColdStart(machine.wall) || !c.Lead() {
+	if !c.ColdStart(machine.wall) || !c.BecomeLeader() {
 		t.Fatal("ColdStart or BecomeLeader returned false for a new clock, want true")
 	}
 	return c, machine
@@ -162,11 +162,11 @@ func TestClockColdStart(t *testing.T) {
 			if got := c.ColdStart(test.wall); got != test.jumps {
 				t.Errorf("ColdStart returned %v, want %v", got, test.jumps)
 			}
-			c.Lead()
+			c.BecomeLeader()
 			if got := c.Stamp(); got != test.want {
 				t.Errorf("stamp is %d, want %d", got, test.want)
 			}
-			if _, warm := c.Reading(); warm != Plausible(test.wall) {
+			if _, warm := c.Reading(); warm != IsPlausibleWallTime(test.wall) {
 				t.Errorf("Reading reports warm as %v, want %v", warm, !warm)
 			}
 		})
@@ -177,11 +177,11 @@ func TestClockCannotLeadUninitialized(t *testing.T) {
 	c := NewLogClock(newFakeClock())
 	c.Observe(0, false)           // The stamp of an empty state.
 	c.ColdStart(time.Unix(10, 0)) // The wall clock of a machine without a battery.
-	if c.Lead() {
+	if c.BecomeLeader() {
 		t.Fatal("BecomeLeader returned true for a clock without a stamp, want false")
 	}
 	c.Observe(1, false)
-	if !c.Lead() {
+	if !c.BecomeLeader() {
 		t.Fatal("BecomeLeader returned false for a clock with a stamp, want true")
 	}
 }
@@ -232,7 +232,7 @@ func TestClockFollowerStaysBehindTheLeader(t *testing.T) {
 		}
 	}
 	before, _ := follower.Reading()
-	follower.Lead()
+	follower.BecomeLeader()
 	if got := follower.Stamp(); got != before {
 		t.Fatalf("BecomeLeader moved the reading by %d ms, want 0", got-before)
 	}
@@ -242,7 +242,7 @@ func TestClockFollowKeepsTheReading(t *testing.T) {
 	c, machine := newLeaderClock(t)
 	machine.advance(time.Hour)
 	stamp := c.Stamp()
-	c.Follow()
+	c.BecomeFollower()
 	if got, _ := c.Reading(); got != stamp {
 		t.Fatalf("BecomeFollower changed the reading from %d to %d, want no change", stamp, got)
 	}
@@ -293,7 +293,7 @@ func TestClockNeverShortensReservations(t *testing.T) {
 			s.clocks = append(s.clocks, NewLogClock(machine))
 		}
 		s.clocks[0].ColdStart(testEpoch)
-		s.clocks[0].Lead()
+		s.clocks[0].BecomeLeader()
 		for range 2000 {
 			s.step()
 		}
@@ -309,11 +309,11 @@ func (s *expirySim) step() {
 	case 0:
 		s.machines[s.random.IntN(3)].shiftWall(time.Duration(s.random.Int64N(int64(48*time.Hour))) - 24*time.Hour)
 	case 1:
-		s.clocks[s.leader].Follow()
+		s.clocks[s.leader].BecomeFollower()
 		s.leader = s.random.IntN(3)
 		// This call must have no effect, or reservations would expire early.
 		s.clocks[s.leader].ColdStart(s.machines[s.leader].wall)
-		s.clocks[s.leader].Lead()
+		s.clocks[s.leader].BecomeLeader()
 	default:
 		s.propose()
 	}

@@ -109,7 +109,7 @@ func (c *cluster) newNode(name string, members raft.Configuration, skew time.Dur
 		c.t.Fatal(err)
 	}
 	n.raft = r
-	n.proposer, err = NewProposer(ProposerConfig{Raft: r, FSM: n.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
+	n.proposer, err = NewProposer(ProposerConfig{Raft: r, FSM: n.FSM, Limits: DefaultLimits(), ReturnWindow: testReturnWindow})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -272,8 +272,8 @@ func (c *cluster) verify(sold int) {
 		n.requireHealthy(c.t)
 		n.checkInvariants(c.t)
 		n.Read(func(s *ledger.State) {
-			if got := s.Stats(); got.Reserved != allocator.Quantity(sold) || got.Live != sold {
-				c.t.Errorf("%s: %d units in %d reservations, want %d of each", n.name, got.Reserved, got.Live, sold)
+			if got := s.Stats(); got.Reserved != allocator.Quantity(sold) || got.OpenReservations != sold {
+				c.t.Errorf("%s: %d units in %d reservations, want %d of each", n.name, got.Reserved, got.OpenReservations, sold)
 			}
 			// Failovers lose at most ten seconds.
 			if behind := time.Since(time.UnixMilli(int64(s.Now()))); behind < -time.Second || behind > 10*time.Second {

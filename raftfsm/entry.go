@@ -109,7 +109,7 @@ func checkEntry(b []byte, newest format.Version) error {
 	if want, got := binary.LittleEndian.Uint32(b[entryChecksumOffset:]), entryChecksum(b); want != got {
 		return fmt.Errorf("%w: checksum is %08x, computed %08x", ErrEntryDamaged, want, got)
 	}
-	return format.Version(b[1]).Check(newest)
+	return format.Version(b[1]).CheckReadable(newest)
 }
 
 // Entry is a decoded log entry. It points into the bytes it was decoded from.

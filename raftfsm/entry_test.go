@@ -152,26 +152,26 @@ func TestEntryFormat(t *testing.T) {
 func TestEntryFixtures(t *testing.T) {
 	const stamp = 1_767_225_600_123
 	all := [][]byte{
-		(&allocator.Audit{Applied: 3, Hash: 4}).AppendTo(nil),
+		(&allocator.VerifyStateHash{AppliedCommands: 3, Hash: 4}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-black-m", Paused: true}).AppendTo(nil),
-		(&allocator.BeginFacts{}).AppendTo(nil),
-		(&allocator.Count{Key: testKey(1), Body: 1, SKU: "tee-black-m", Counted: 5, At: stamp - 1000, Reason: "shelf 3"}).AppendTo(nil),
-		(&allocator.Restock{Key: testKey(2), Body: 1, SKU: "tee-black-m", Quantity: 5, Reference: "truck", At: stamp - 2000}).AppendTo(nil),
+		(&allocator.EnableFormat5{}).AppendTo(nil),
+		(&allocator.InventoryCount{Key: testKey(1), Fingerprint: 1, SKU: "tee-black-m", Counted: 5, At: stamp - 1000, Reason: "shelf 3"}).AppendTo(nil),
+		(&allocator.Restock{Key: testKey(2), Fingerprint: 1, SKU: "tee-black-m", Quantity: 5, Reference: "truck", At: stamp - 2000}).AppendTo(nil),
 		(&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil),
 		(&allocator.AppendBulkEntry{Job: testKey(3), Index: 1, Entry: []byte("entry")}).AppendTo(nil),
 		(&allocator.SealKey{Key: testKey(4), SKU: "tee-black-m", Since: stamp}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-black-m", IfMatch: 2, Job: 7}).AppendTo(nil),
 		(&allocator.Adjust{Key: testKey(5), SKU: "tee-black-m", Delta: -1, At: stamp - 3, KeyTime: stamp - 2, UndoSince: stamp - 1}).AppendTo(nil),
-		(&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
+		(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
 			{Kind: allocator.MessageFreed, SKU: "tee-black-m", Quantity: 1},
 			{Kind: allocator.MessageReturned, SKU: "tee-black-m", Quantity: 1, Ticket: stamp},
 		}}).AppendTo(nil),
 	}
-	formattest.Fixtures(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
+	formattest.RunFixtures(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
-		if written < format.Facts {
+		if written < format.Version5 {
 			commands = all[:2]
-		} else if written < format.Rules {
+		} else if written < format.Version6 {
 			commands = all[:5]
 		}
 		got, decoded := decodeAll(t, b)
@@ -182,7 +182,7 @@ func TestEntryFixtures(t *testing.T) {
 			if !bytes.Equal(decoded[i], commands[i]) {
 				t.Errorf("command %d is %x, want %x", i, decoded[i], commands[i])
 			}
-			if _, err := new(ledger.Preview).Inspect(decoded[i]); err != nil {
+			if _, err := new(ledger.Preview).ValidateCommand(decoded[i]); err != nil {
 				t.Errorf("command %d is invalid: %v", i, err)
 			}
 		}
@@ -208,7 +208,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		}
 		var err error
 		// Commands point into the entry, so only errors allocate.
-		fuzzing.InProportion(t, b, 0, 32<<10, func() { err = walkEntry(b) })
+		fuzzing.CheckAllocationBound(t, b, 0, 32<<10, func() { err = walkEntry(b) })
 		if err != nil {
 			if !errors.Is(err, ErrEntryDamaged) && !errors.Is(err, format.ErrUnknown) {
 				t.Fatalf("got %v, want ErrEntryDamaged or format.ErrUnknown", err)

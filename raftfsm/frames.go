@@ -38,14 +38,14 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 }
 
 // writeMetaRecord writes a frame with the meta record, which must be the first frame.
-func (f *frameWriter) writeMetaRecord(r Record) error {
+func (f *frameWriter) writeMetaRecord(r MetaRecord) error {
 	f.buf = binary.LittleEndian.AppendUint64(f.buf, r.Revision)
 	f.buf = append(f.buf, r.Content...)
 	return f.flush(frameKindMetaRecord)
 }
 
 // writeTerms writes a frame with the log terms. Only the meta record may precede that frame.
-func (f *frameWriter) writeTerms(t Terms) error {
+func (f *frameWriter) writeTerms(t LogTerms) error {
 	f.buf = t.appendTo(f.buf)
 	return f.flush(frameKindTerms)
 }
@@ -116,8 +116,8 @@ type frameReader struct {
 	payload      []byte // The unread part of the current frame.
 	frameCount   uint64
 	payloadBytes uint64
-	metaRecord   Record
-	terms        Terms
+	metaRecord   MetaRecord
+	terms        LogTerms
 	ended        bool  // The end frame was verified, and nothing follows it.
 	err          error // The first error, which all later reads return.
 }
@@ -169,7 +169,7 @@ func (f *frameReader) readFrame() error {
 	case kind == frameKindData && len(payload) > 0:
 		f.payload = payload
 	case kind == frameKindMetaRecord && f.frameCount == 0 && len(payload) >= 8:
-		f.metaRecord = Record{binary.LittleEndian.Uint64(payload), string(payload[8:])}
+		f.metaRecord = MetaRecord{binary.LittleEndian.Uint64(payload), string(payload[8:])}
 	case kind == frameKindTerms && f.frameCount <= 1 && len(payload)%termSpanLen == 0:
 		f.terms = decodeTerms(payload)
 	case kind == frameKindEnd && len(payload) == endPayloadLen:

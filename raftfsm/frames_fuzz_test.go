@@ -21,7 +21,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var content []byte
 		var err error
-		fuzzing.InProportion(t, data, frameMemoryPerByte, frameMemoryFixed, func() { content, err = decodeFrames(bytes.NewReader(data)) })
+		fuzzing.CheckAllocationBound(t, data, frameMemoryPerByte, frameMemoryFixed, func() { content, err = decodeFrames(bytes.NewReader(data)) })
 		if err != nil {
 			return
 		}

@@ -22,7 +22,7 @@ var (
 	// ErrSnapshotForeign means that a snapshot belongs to another cluster or shard, or has incompatible settings.
 	ErrSnapshotForeign = errors.New("snapshot does not match this shard")
 	// ErrFSMFailed means that the state machine has stopped after an error, which it reported to FSMConfig.Fatal.
-	ErrFailed = errors.New("state machine has failed")
+	ErrFSMFailed = errors.New("state machine has failed")
 )
 
 // errLogDiverged means that a log entry's term contradicts the entries that the state has already applied.
@@ -30,28 +30,28 @@ var errLogDiverged = errors.New("log does not follow on from the state")
 
 // FSMConfig configures an FSM. It must not change afterwards.
 type FSMConfig struct {
-	ClusterID string                // Stored in snapshots. Snapshots of other clusters are rejected.
-	Allocator ledger.Config         // The shard's settings. A snapshot's settings must be compatible.
-	Format    func() format.Version // Returns the format that the cluster currently uses.
-	Newest    format.Version        // The newest format that this node can read.
-	Clock     *LogClock             // Observes the stamp of each applied entry.
-	Metrics   *Metrics
+	ClusterID    string                // Stored in snapshots. Snapshots of other clusters are rejected.
+	Ledger       ledger.Config         // The shard's settings. A snapshot's settings must be compatible.
+	Format       func() format.Version // Returns the format that the cluster currently uses.
+	NewestFormat format.Version        // The newest format that this node can read.
+	Clock        *LogClock             // Observes the stamp of each applied entry.
+	Metrics      *Metrics
 	// Events receives the events of each applied entry. Optional.
 	Events *events.Log
 	// OnApplied is called with the last applied index after each applied batch and each restored snapshot. It runs
 	// on Raft's goroutine and must not block. Optional.
 	OnApplied func(index uint64)
-	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.Split. Optional.
-	Selling func(Record) int
+	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.SetHomeShardCount. Optional.
+	ActiveShards func(MetaRecord) int
 	// SalesGeneration returns the cluster's current sales generation. The leader writes a newer generation to the
 	// log before any client command. Optional.
-	SalesTurn func() allocator.SalesTurn
+	SalesGeneration func() allocator.SalesGeneration
 	// ReturnWindow returns the return window that an operator has set for the cluster, or zero if none is set.
 	// Optional.
-	ReturnsFor func() allocator.Millis
+	ReturnWindow func() allocator.Millis
 	// OnMetaRecord is called whenever the meta record may have changed. It runs on Raft's goroutine and must not
 	// block. Optional.
-	OnRecord func(Record)
+	OnMetaRecord func(MetaRecord)
 
 	// Fatal is called at most once, when the state becomes unusable because of a bug, a corrupt log, or a state
 	// hash that differs from the leader's. In production it exits the process. If it returns, the FSM applies no
@@ -72,15 +72,15 @@ type FSM struct {
 	// OnApplied, OnMetaRecord or Fatal while holding it.
 	mu               sync.RWMutex
 	state            *ledger.State
-	metaRecord       Record
+	metaRecord       MetaRecord
 	restore          activeRestore
 	index            uint64 // The index of the last applied command or configuration entry.
 	term             uint64
-	terms            Terms // The terms of the entries up to index.
+	terms            LogTerms // The terms of the entries up to index.
 	failed           bool
-	discardedResults []byte                   // A reusable buffer for results that no caller awaits.
-	commandBuf       [ledger.WarmBatch][]byte // A reusable buffer for commands of the current entry.
-	resultsSizeHint  int                      // The size of the last results that were returned to a caller.
+	discardedResults []byte                           // A reusable buffer for results that no caller awaits.
+	commandBuf       [ledger.PrefetchBatchSize][]byte // A reusable buffer for commands of the current entry.
+	resultsSizeHint  int                              // The size of the last results that were returned to a caller.
 
 	cached progressCache
 }
@@ -101,21 +101,21 @@ type Progress struct {
 
 	Now allocator.Millis // The log time.
 
-	Due    allocator.Millis // The log time of the next scheduled work, if HasDue is set.
-	HasDue bool
+	NextDue allocator.Millis // The log time of the next scheduled work, if HasDue is set.
+	HasDue  bool
 
-	Commands uint64 // The number of commands applied since the shard was created.
-	Hash     uint64 // The state hash after those commands.
+	Commands  uint64 // The number of commands applied since the shard was created.
+	StateHash uint64 // The state hash after those commands.
 
 	// Checkpoint is the value of Commands at the last state hash checkpoint, if HasCheckpoint is set.
 	Checkpoint     uint64
 	CheckpointHash uint64 // The state hash at that checkpoint.
 	HasCheckpoint  bool
 
-	ReturnsFor allocator.Millis // Zero until the first allocator.SetReturnWindow command.
-	Facts      bool             // The shard applies the rules of format 5.
-	Rules      allocator.Rules
-	SalesTurn  allocator.SalesTurn
+	ReturnWindow    allocator.Millis // Zero until the first allocator.SetReturnWindow command.
+	Format5         bool             // The shard applies the rules of format 5.
+	Rules           allocator.RulesVersion
+	SalesGeneration allocator.SalesGeneration
 }
 
 // NewFSM returns an FSM with an empty state.
@@ -127,7 +127,7 @@ func NewFSM(cfg FSMConfig) (*FSM, error) {
 		return nil, fmt.Errorf("new state machine: cluster ID has %d bytes, must have 1 to %d",
 			len(cfg.ClusterID), MaxClusterIDLen)
 	}
-	state, err := ledger.New(cfg.Allocator)
+	state, err := ledger.New(cfg.Ledger)
 	if err != nil {
 		return nil, fmt.Errorf("new state machine: %w", err)
 	}
@@ -179,7 +179,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	for i, log := range logs {
 		response, err := f.applyEntry(log)
 		if err != nil {
-			shard := f.cfg.Allocator.Shard
+			shard := f.cfg.Ledger.Shard
 			f.fail(fmt.Errorf("shard %d: apply log entry %d of term %d: %w", shard, log.Index, log.Term, err))
 			return responses
 		}
@@ -195,8 +195,8 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 }
 
 func (f *FSM) notifyMetaRecord() {
-	if f.cfg.OnRecord != nil {
-		f.cfg.OnRecord(f.Record())
+	if f.cfg.OnMetaRecord != nil {
+		f.cfg.OnMetaRecord(f.MetaRecord())
 	}
 }
 
@@ -225,7 +225,7 @@ func (f *FSM) applyEntry(log *raft.Log) (response any, err error) {
 // applyEntryData verifies the data of a Raft command entry and applies it according to its kind. The caller holds
 // mu.
 func (f *FSM) applyEntryData(log *raft.Log) (response any, err error) {
-	if err := checkEntry(log.Data, f.cfg.Newest); err != nil {
+	if err := checkEntry(log.Data, f.cfg.NewestFormat); err != nil {
 		return nil, err
 	}
 	switch {
@@ -273,7 +273,7 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 		results, ends = make([]byte, 0, f.resultsSizeHint), make([]uint32, 0, entry.Count)
 	}
 	for commands := entry.nextCommands(f.commandBuf[:0]); len(commands) > 0; commands = entry.nextCommands(f.commandBuf[:0]) {
-		f.state.Warm(commands)
+		f.state.Prefetch(commands)
 		for _, command := range commands {
 			results, err = f.state.Apply(command, results)
 			if err != nil {
@@ -302,12 +302,12 @@ func (f *FSM) publishProgress() {
 	f.mu.RLock()
 	p := Progress{Index: f.index, Term: f.term, Now: f.state.Now()}
 	p.Commands = f.state.Applied()
-	p.Hash = f.state.Hash()
-	p.Due, p.HasDue = f.state.NextDue()
-	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.Checkpoint()
-	p.ReturnsFor = f.state.ReturnsFor()
-	p.Facts = f.state.Facts()
-	p.SalesTurn = f.state.SalesTurn()
+	p.StateHash = f.state.Hash()
+	p.NextDue, p.HasDue = f.state.NextDueTime()
+	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.LatestHashCheckpoint()
+	p.ReturnWindow = f.state.ReturnWindow()
+	p.Format5 = f.state.UsesFormat5()
+	p.SalesGeneration = f.state.SalesGeneration()
 	p.Rules = f.state.Rules()
 	f.mu.RUnlock()
 
@@ -351,7 +351,7 @@ func (f *FSM) Progress() Progress {
 }
 
 // Terms returns a copy of the terms of the applied entries.
-func (f *FSM) Terms() Terms {
+func (f *FSM) Terms() LogTerms {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return slices.Clone(f.terms)
@@ -369,14 +369,14 @@ func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
 // snapshotHeader returns the header for a snapshot of the current state. The caller holds mu.
 func (f *FSM) snapshotHeader(clusterFormat format.Version) SnapshotHeader {
 	return SnapshotHeader{
-		Format:    clusterFormat,
-		ClusterID: f.cfg.ClusterID,
-		Shard:     f.cfg.Allocator.Shard,
-		Index:     f.index,
-		Term:      f.term,
-		Stamp:     f.state.Now(),
-		Record:    f.metaRecord,
-		Terms:     slices.Clone(f.terms),
+		Format:     clusterFormat,
+		ClusterID:  f.cfg.ClusterID,
+		Shard:      f.cfg.Ledger.Shard,
+		Index:      f.index,
+		Term:       f.term,
+		Stamp:      f.state.Now(),
+		MetaRecord: f.metaRecord,
+		Terms:      slices.Clone(f.terms),
 	}
 }
 
@@ -388,7 +388,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	defer f.mu.Unlock()
 	switch {
 	case f.failed:
-		return nil, fmt.Errorf("take snapshot: %w", ErrFailed)
+		return nil, fmt.Errorf("take snapshot: %w", ErrFSMFailed)
 	case f.restore.backupID != 0:
 		return nil, fmt.Errorf("take snapshot: %w", errRestoring)
 	}
@@ -402,13 +402,13 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 func (f *FSM) Restore(r io.ReadCloser) error {
 	err := f.restoreSnapshot(r)
 	if err != nil {
-		err = fmt.Errorf("shard %d: %w", f.cfg.Allocator.Shard, err)
+		err = fmt.Errorf("shard %d: %w", f.cfg.Ledger.Shard, err)
 	}
 	return err
 }
 
 func (f *FSM) restoreSnapshot(r io.Reader) error {
-	header, state, err := readSnapshot(r, f.cfg.Newest)
+	header, state, err := readSnapshot(r, f.cfg.NewestFormat)
 	if err != nil {
 		return err
 	}
@@ -427,24 +427,24 @@ func (f *FSM) installState(h SnapshotHeader, state *ledger.State) error {
 		return fmt.Errorf("%w: it belongs to cluster %q, but this node belongs to %q",
 			ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
 	}
-	if h.Shard != f.cfg.Allocator.Shard {
+	if h.Shard != f.cfg.Ledger.Shard {
 		return fmt.Errorf("%w: it belongs to shard %d", ErrSnapshotForeign, h.Shard)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failed {
-		return fmt.Errorf("restore snapshot: %w", ErrFailed)
+		return fmt.Errorf("restore snapshot: %w", ErrFSMFailed)
 	}
-	if want, got := f.state.Config(), state.Config(); !got.Fits(want) {
+	if want, got := f.state.Config(), state.Config(); !got.CompatibleWith(want) {
 		return fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
 	f.state = state
-	f.metaRecord = h.Record
+	f.metaRecord = h.MetaRecord
 	f.index = h.Index
 	f.term = h.Term
 	f.terms = h.Terms
 	if len(f.terms) == 0 && h.Index > 0 {
-		f.terms = Terms{{h.Term, h.Index, h.Index}} // Snapshots before format 4 contain no terms.
+		f.terms = LogTerms{{h.Term, h.Index, h.Index}} // Snapshots before format 4 contain no terms.
 	}
 	f.syncActiveShards()
 	f.restore = activeRestore{}

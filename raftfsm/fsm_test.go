@@ -110,17 +110,17 @@ func TestFSMStopsPermanentlyAfterAnError(t *testing.T) {
 	damaged.Data[len(damaged.Data)-1] ^= 1
 	newer := commandLog(2, 1, 1, reserveCommand(1))
 	newer.Data = resealEntry(newer.Data, func(b []byte) { b[1]++ })
-	audit := (&allocator.Audit{Applied: 1, Hash: 42}).AppendTo(nil)
+	audit := (&allocator.VerifyStateHash{AppliedCommands: 1, Hash: 42}).AppendTo(nil)
 	for name, test := range map[string]struct {
 		log  *raft.Log
 		want error
 	}{
 		"a damaged entry":         {damaged, ErrEntryDamaged},
 		"a newer format":          {newer, format.ErrUnknown},
-		"an unknown command":      {commandLog(2, 1, 1, []byte{0xff}), allocator.ErrCommand},
+		"an unknown command":      {commandLog(2, 1, 1, []byte{0xff}), allocator.ErrMalformedCommand},
 		"an entry of an old term": {commandLog(2, 0, 1, reserveCommand(1)), errLogDiverged},
 		"a diverged log":          {commandLog(1, 2, 1, reserveCommand(1)), errLogDiverged},
-		"a state hash mismatch":   {commandLog(2, 1, 1, audit), ledger.ErrAudit},
+		"a state hash mismatch":   {commandLog(2, 1, 1, audit), ledger.ErrHashMismatch},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newTestFSM(t, nil)
@@ -149,11 +149,11 @@ func checkStopped(t *testing.T, m *testFSM) {
 	if h, n := m.hash(); h != hash || n != count {
 		t.Error("a failed FSM applied an entry")
 	}
-	if _, err := m.Snapshot(); !errors.Is(err, ErrFailed) {
+	if _, err := m.Snapshot(); !errors.Is(err, ErrFSMFailed) {
 		t.Errorf("Snapshot of a failed FSM returned %v, want ErrFSMFailed", err)
 	}
 	good := snapshotOf(t, fsmWithReservations(t, 1))
-	if err := m.Restore(io.NopCloser(bytes.NewReader(good))); !errors.Is(err, ErrFailed) {
+	if err := m.Restore(io.NopCloser(bytes.NewReader(good))); !errors.Is(err, ErrFSMFailed) {
 		t.Errorf("Restore of a failed FSM returned %v, want ErrFSMFailed", err)
 	}
 	if n := len(m.failures()); n != 1 {
@@ -165,10 +165,10 @@ func TestFSMRejectsForeignSnapshots(t *testing.T) {
 	snapshot := snapshotOf(t, fsmWithReservations(t, 1))
 	for name, change := range map[string]func(*FSMConfig){
 		"another cluster":   func(c *FSMConfig) { c.ClusterID = "elsewhere" },
-		"another shard":     func(c *FSMConfig) { c.Allocator = ledger.Config{Shard: 1, Shards: 2} },
-		"other settings":    func(c *FSMConfig) { c.Allocator.Retention = 1000 },
-		"more shards":       func(c *FSMConfig) { c.Allocator.Shards = 2 },
-		"another expiry":    func(c *FSMConfig) { c.Allocator.ExpiryPerStamp = 1 },
+		"another shard":     func(c *FSMConfig) { c.Ledger = ledger.Config{Shard: 1, Shards: 2} },
+		"other settings":    func(c *FSMConfig) { c.Ledger.Retention = 1000 },
+		"more shards":       func(c *FSMConfig) { c.Ledger.Shards = 2 },
+		"another expiry":    func(c *FSMConfig) { c.Ledger.ExpiryPerStamp = 1 },
 		"none of the above": nil,
 	} {
 		m := newTestFSM(t, change)
@@ -378,8 +378,8 @@ func randomLog(n int) []*raft.Log {
 
 func TestNewFSMChecksItsConfiguration(t *testing.T) {
 	good := FSMConfig{
-		ClusterID: testCluster, Allocator: testConfig, Clock: NewLogClock(simtime.Clock{}),
-		Format: newestFormat, Newest: format.Newest, Metrics: NewMetrics(nil, 0), Fatal: func(error) {},
+		ClusterID: testCluster, Ledger: testConfig, Clock: NewLogClock(simtime.Clock{}),
+		Format: newestFormat, NewestFormat: format.Newest, Metrics: NewMetrics(nil, 0), Fatal: func(error) {},
 	}
 	for name, change := range map[string]func(*FSMConfig){
 		"no format":     func(c *FSMConfig) { c.Format = nil },
@@ -388,7 +388,7 @@ func TestNewFSMChecksItsConfiguration(t *testing.T) {
 		"no fatal":      func(c *FSMConfig) { c.Fatal = nil },
 		"no cluster":    func(c *FSMConfig) { c.ClusterID = "" },
 		"a long id":     func(c *FSMConfig) { c.ClusterID = strings.Repeat("x", MaxClusterIDLen+1) },
-		"no such shard": func(c *FSMConfig) { c.Allocator.Shard = 1 },
+		"no such shard": func(c *FSMConfig) { c.Ledger.Shard = 1 },
 	} {
 		cfg := good
 		change(&cfg)

@@ -39,7 +39,7 @@ func testKey(n int) (k allocator.Key) {
 // putSKUCommand returns an encoded command that creates testSKU.
 func putSKUCommand() []byte {
 	return (&allocator.PutSKU{
-		Key: allocator.Key{15: 1}, Body: 1, SKU: testSKU, HasOnHand: true, OnHand: testStock,
+		Key: allocator.Key{15: 1}, Fingerprint: 1, SKU: testSKU, HasOnHand: true, OnHand: testStock,
 		Policy: allocator.Policy{DefaultTTL: allocator.DefaultTTL, MaxTTL: allocator.MaxTTL},
 	}).AppendTo(nil)
 }
@@ -50,7 +50,7 @@ func reserveCommand(n int) []byte { return reserveCommandWithTTL(n, allocator.De
 // reserveCommandWithTTL is reserveCommand with the given TTL.
 func reserveCommandWithTTL(n int, ttl allocator.Millis) []byte {
 	return (&allocator.Reserve{
-		Key: testKey(n), Body: 1, TTL: ttl,
+		Key: testKey(n), Fingerprint: 1, TTL: ttl,
 		Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}},
 	}).AppendTo(nil)
 }
@@ -80,12 +80,12 @@ func newTestFSM(t *testing.T, change func(*FSMConfig)) *testFSM {
 	t.Helper()
 	m := &testFSM{registry: prometheus.NewRegistry()}
 	cfg := FSMConfig{
-		ClusterID: testCluster,
-		Allocator: testConfig,
-		Format:    newestFormat,
-		Newest:    format.Newest,
-		Clock:     NewLogClock(simtime.Clock{}),
-		Metrics:   NewMetrics(m.registry, testConfig.Shard),
+		ClusterID:    testCluster,
+		Ledger:       testConfig,
+		Format:       newestFormat,
+		NewestFormat: format.Newest,
+		Clock:        NewLogClock(simtime.Clock{}),
+		Metrics:      NewMetrics(m.registry, testConfig.Shard),
 		OnApplied: func(index uint64) {
 			m.mu.Lock()
 			defer m.mu.Unlock()

@@ -13,7 +13,7 @@ type sortedSKUCache struct {
 	// Take mu before FSM.mu, so that views update names in the order of their creation.
 	mu    sync.Mutex
 	state weak.Pointer[ledger.State]
-	names ledger.Names
+	names ledger.SKUIndex
 }
 
 // ListSKUs calls read with a view of the state and its sorted SKU names.
@@ -21,20 +21,20 @@ type sortedSKUCache struct {
 // If brief is set and the cached names are current, read runs on the live state under the read lock. That avoids
 // freezing the state, whose cost grows with the number of SKUs. Otherwise read gets a frozen view, so that neither
 // sorting nor a long read delays the application of entries.
-func (f *FSM) List(brief bool, read func(*ledger.View, ledger.Names)) {
+func (f *FSM) ListSKUs(brief bool, read func(*ledger.View, ledger.SKUIndex)) {
 	if !brief || !f.tryListLive(read) {
 		read(f.freezeWithNames())
 	}
 }
 
 // tryListLive calls read on the live state and returns true, if the cached names are current.
-func (f *FSM) tryListLive(read func(*ledger.View, ledger.Names)) bool {
+func (f *FSM) tryListLive(read func(*ledger.View, ledger.SKUIndex)) bool {
 	f.sortedSKUs.mu.Lock()
 	state, names := f.sortedSKUs.state, f.sortedSKUs.names
 	f.sortedSKUs.mu.Unlock()
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	view, known := f.state.Peek(names)
+	view, known := f.state.UnfrozenView(names)
 	known = known && state.Value() == f.state
 	if known {
 		read(view, names)
@@ -43,7 +43,7 @@ func (f *FSM) tryListLive(read func(*ledger.View, ledger.Names)) bool {
 }
 
 // freezeWithNames returns a frozen view of the state, and brings the cached names up to date with that view.
-func (f *FSM) freezeWithNames() (*ledger.View, ledger.Names) {
+func (f *FSM) freezeWithNames() (*ledger.View, ledger.SKUIndex) {
 	l := &f.sortedSKUs
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,8 +51,8 @@ func (f *FSM) freezeWithNames() (*ledger.View, ledger.Names) {
 	view, state := f.state.Freeze(), weak.Make(f.state)
 	f.mu.Unlock()
 	if state != l.state {
-		l.state, l.names = state, ledger.Names{}
+		l.state, l.names = state, ledger.SKUIndex{}
 	}
-	l.names = l.names.Of(view)
+	l.names = l.names.ExtendedTo(view)
 	return view, l.names
 }

@@ -13,13 +13,13 @@ import (
 //
 // A log entry replaces the whole record, and only if the entry has the next revision. One of two concurrent changes
 // is therefore rejected, and a duplicate entry has no effect.
-type Record struct {
+type MetaRecord struct {
 	Revision uint64 // The number of changes. Zero means that there is no record yet.
 	Content  string
 }
 
 // MaxMetaRecordLen limits the length of the content, which must fit into one snapshot frame.
-const MaxRecordLen = maxFramePayload - metaRecordHeaderLen
+const MaxMetaRecordLen = maxFramePayload - metaRecordHeaderLen
 
 // metaRecordHeaderLen is the offset of the content in a log entry that changes the meta record. These fields follow
 // the entry's header:
@@ -29,28 +29,28 @@ const MaxRecordLen = maxFramePayload - metaRecordHeaderLen
 const metaRecordHeaderLen = 14
 
 // ErrMetaRecordChanged is returned by SetMetaRecord if the record has changed since the caller read it.
-var ErrRecordChanged = errors.New("the record was changed concurrently")
+var ErrMetaRecordChanged = errors.New("the record was changed concurrently")
 
 // SetMetaRecord replaces the meta record by proposing an entry in the given format to the shard's leader. It
 // returns after this node has applied the entry. The revision of r must be one more than the revision from which r
 // was derived.
 //
 // After a Raft error the outcome may be unknown, and the caller should read the record again.
-func SetRecord(leader Applier, f format.Version, r Record) error {
-	if len(r.Content) > MaxRecordLen {
-		return fmt.Errorf("a record of %d bytes is too long; the limit is %d", len(r.Content), MaxRecordLen)
+func SetMetaRecord(leader Applier, f format.Version, r MetaRecord) error {
+	if len(r.Content) > MaxMetaRecordLen {
+		return fmt.Errorf("a record of %d bytes is too long; the limit is %d", len(r.Content), MaxMetaRecordLen)
 	}
 	future := leader.Apply(r.encode(f), DefaultLimits().EnqueueTimeout)
 	if err := future.Error(); err != nil {
 		return err
 	}
-	if current, ok := future.Response().(Record); !ok || current != r {
-		return ErrRecordChanged
+	if current, ok := future.Response().(MetaRecord); !ok || current != r {
+		return ErrMetaRecordChanged
 	}
 	return nil
 }
 
-func (r Record) encode(f format.Version) []byte {
+func (r MetaRecord) encode(f format.Version) []byte {
 	b := appendEntryHeader(make([]byte, 0, metaRecordHeaderLen+len(r.Content)), kindMetaRecord, f)
 	b = binary.LittleEndian.AppendUint64(b, r.Revision)
 	return sealEntry(append(b, r.Content...))
@@ -60,17 +60,17 @@ func (r Record) encode(f format.Version) []byte {
 func isMetaRecordEntry(entry []byte) bool { return len(entry) > 0 && entry[0] == kindMetaRecord }
 
 // decodeMetaRecord decodes an entry that checkEntry has verified.
-func decodeMetaRecord(b []byte) (Record, error) {
+func decodeMetaRecord(b []byte) (MetaRecord, error) {
 	if len(b) < metaRecordHeaderLen {
-		return Record{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
+		return MetaRecord{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
 			ErrEntryDamaged, len(b), metaRecordHeaderLen)
 	}
-	return Record{binary.LittleEndian.Uint64(b[entryHeaderLen:]), string(b[metaRecordHeaderLen:])}, nil
+	return MetaRecord{binary.LittleEndian.Uint64(b[entryHeaderLen:]), string(b[metaRecordHeaderLen:])}, nil
 }
 
 // applyMetaRecord replaces the meta record if the entry has the next revision, and returns the current record. The
 // caller holds mu.
-func (f *FSM) applyMetaRecord(entry []byte) (Record, error) {
+func (f *FSM) applyMetaRecord(entry []byte) (MetaRecord, error) {
 	r, err := decodeMetaRecord(entry)
 	if err == nil && r.Revision == f.metaRecord.Revision+1 {
 		f.metaRecord = r
@@ -81,13 +81,13 @@ func (f *FSM) applyMetaRecord(entry []byte) (Record, error) {
 
 // syncActiveShards passes the number of active shards in the meta record to the ledger. The caller holds mu.
 func (f *FSM) syncActiveShards() {
-	if f.cfg.Selling != nil && f.metaRecord.Revision > 0 {
-		f.state.Split(f.cfg.Selling(f.metaRecord))
+	if f.cfg.ActiveShards != nil && f.metaRecord.Revision > 0 {
+		f.state.SetHomeShardCount(f.cfg.ActiveShards(f.metaRecord))
 	}
 }
 
 // MetaRecord returns the shard's current meta record.
-func (f *FSM) Record() Record {
+func (f *FSM) MetaRecord() MetaRecord {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.metaRecord

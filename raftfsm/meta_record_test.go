@@ -11,9 +11,9 @@ import (
 )
 
 // changeMetaRecord applies an entry that replaces the meta record, and returns the current record.
-func changeMetaRecord(t *testing.T, m *testFSM, index uint64, r Record) Record {
+func changeMetaRecord(t *testing.T, m *testFSM, index uint64, r MetaRecord) MetaRecord {
 	t.Helper()
-	now, ok := m.Apply(&raft.Log{Index: index, Term: 2, Data: r.encode(format.Newest)}).(Record)
+	now, ok := m.Apply(&raft.Log{Index: index, Term: 2, Data: r.encode(format.Newest)}).(MetaRecord)
 	if !ok {
 		t.Fatal("the response to a meta record entry is not a MetaRecord")
 	}
@@ -24,14 +24,14 @@ func changeMetaRecord(t *testing.T, m *testFSM, index uint64, r Record) Record {
 // no effect. Snapshots must include the record, and OnMetaRecord must report the changes.
 func TestMetaRecord(t *testing.T) {
 	m := fsmWithReservations(t, 3)
-	var reported []Record
-	m.FSM.cfg.OnRecord = func(r Record) { reported = append(reported, r) }
-	first, second := Record{1, "a"}, Record{2, "a, b"}
+	var reported []MetaRecord
+	m.FSM.cfg.OnMetaRecord = func(r MetaRecord) { reported = append(reported, r) }
+	first, second := MetaRecord{1, "a"}, MetaRecord{2, "a, b"}
 	index := m.Progress().Index
-	for i, step := range []struct{ change, want Record }{
+	for i, step := range []struct{ change, want MetaRecord }{
 		{first, first},
-		{Record{1, "z"}, first},
-		{Record{3, "z"}, first},
+		{MetaRecord{1, "z"}, first},
+		{MetaRecord{3, "z"}, first},
 		{second, second},
 		{second, second},
 	} {
@@ -39,13 +39,13 @@ func TestMetaRecord(t *testing.T) {
 			t.Errorf("step %d: the record is %v, want %v", i, got, step.want)
 		}
 	}
-	if last := reported[len(reported)-1]; last != second || m.Record() != second {
-		t.Errorf("the callback got %v and the FSM has %v, want %v for both", last, m.Record(), second)
+	if last := reported[len(reported)-1]; last != second || m.MetaRecord() != second {
+		t.Errorf("the callback got %v and the FSM has %v, want %v for both", last, m.MetaRecord(), second)
 	}
 	snapshot := snapshotOf(t, m)
 	header, _, err := ReadSnapshot(bytes.NewReader(snapshot))
-	if err != nil || header.Record != second {
-		t.Errorf("the snapshot has record %v and error %v, want %v", header.Record, err, second)
+	if err != nil || header.MetaRecord != second {
+		t.Errorf("the snapshot has record %v and error %v, want %v", header.MetaRecord, err, second)
 	}
 	for i := range snapshot {
 		bad := bytes.Clone(snapshot)
@@ -56,7 +56,7 @@ func TestMetaRecord(t *testing.T) {
 }
 
 func TestMetaRecordDamageIsDetected(t *testing.T) {
-	good := Record{1, "content"}.encode(format.Newest)
+	good := MetaRecord{1, "content"}.encode(format.Newest)
 	for i := range good[1:] {
 		bad := bytes.Clone(good)
 		bad[i+1] ^= 1

@@ -53,18 +53,18 @@ var errorClasses = []errorClass{
 	{raft.ErrRaftShutdown, outcome.Unknown, outcome.Stopping},
 
 	// Errors of the log store. Others have no exported variable.
-	{raft.ErrLogNotFound, outcome.Unknown, outcome.Store},
-	{raft.ErrIncompatibleLogStore, outcome.Unknown, outcome.Store},
+	{raft.ErrLogNotFound, outcome.Unknown, outcome.StoreError},
+	{raft.ErrIncompatibleLogStore, outcome.Unknown, outcome.StoreError},
 
 	// Raft.Apply never returns these, but a later version might.
-	{raft.ErrLeader, outcome.Unknown, outcome.Store},
-	{raft.ErrNotVoter, outcome.Unknown, outcome.Store},
-	{raft.ErrNothingNewToSnapshot, outcome.Unknown, outcome.Store},
-	{raft.ErrUnsupportedProtocol, outcome.Unknown, outcome.Store},
-	{raft.ErrCantBootstrap, outcome.Unknown, outcome.Store},
-	{raft.ErrTransportShutdown, outcome.Unknown, outcome.Store},
-	{raft.ErrPipelineShutdown, outcome.Unknown, outcome.Store},
-	{raft.ErrPipelineReplicationNotSupported, outcome.Unknown, outcome.Store},
+	{raft.ErrLeader, outcome.Unknown, outcome.StoreError},
+	{raft.ErrNotVoter, outcome.Unknown, outcome.StoreError},
+	{raft.ErrNothingNewToSnapshot, outcome.Unknown, outcome.StoreError},
+	{raft.ErrUnsupportedProtocol, outcome.Unknown, outcome.StoreError},
+	{raft.ErrCantBootstrap, outcome.Unknown, outcome.StoreError},
+	{raft.ErrTransportShutdown, outcome.Unknown, outcome.StoreError},
+	{raft.ErrPipelineShutdown, outcome.Unknown, outcome.StoreError},
+	{raft.ErrPipelineReplicationNotSupported, outcome.Unknown, outcome.StoreError},
 
 	{errNoResult, outcome.Unknown, outcome.Stopping},
 	{errRestoring, outcome.NotApplied, outcome.Restoring}, // Every replica skips the entry.
@@ -78,5 +78,5 @@ func classify(err error) Completion {
 			return Completion{Outcome: errorClasses[i].outcome, Reason: errorClasses[i].reason}
 		}
 	}
-	return Completion{Outcome: outcome.Unknown, Reason: outcome.Store}
+	return Completion{Outcome: outcome.Unknown, Reason: outcome.StoreError}
 }

@@ -32,12 +32,12 @@ func TestClassify(t *testing.T) {
 		{raft.ErrLeadershipLost, outcome.Unknown, outcome.LeadershipLost},
 		{raft.ErrAbortedByRestore, outcome.Unknown, outcome.LeadershipLost},
 		{raft.ErrRaftShutdown, outcome.Unknown, outcome.Stopping},
-		{raft.ErrLogNotFound, outcome.Unknown, outcome.Store},
+		{raft.ErrLogNotFound, outcome.Unknown, outcome.StoreError},
 		{errNoResult, outcome.Unknown, outcome.Stopping},
-		{disk, outcome.Unknown, outcome.Store},
+		{disk, outcome.Unknown, outcome.StoreError},
 		// An error that only wraps a Raft error comes from the log store.
-		{fmt.Errorf("append: %w", raft.ErrNotLeader), outcome.Unknown, outcome.Store},
-		{fmt.Errorf("append: %w", raft.ErrEnqueueTimeout), outcome.Unknown, outcome.Store},
+		{fmt.Errorf("append: %w", raft.ErrNotLeader), outcome.Unknown, outcome.StoreError},
+		{fmt.Errorf("append: %w", raft.ErrEnqueueTimeout), outcome.Unknown, outcome.StoreError},
 	} {
 		if got := classify(test.err); got.Outcome != test.want || got.Reason != test.why {
 			t.Errorf("classify(%v) = %v %v, want %v %v", test.err, got.Outcome, got.Reason, test.want, test.why)

@@ -141,7 +141,7 @@ func percentile(took []time.Duration, p int) time.Duration {
 // reserveCommandForSKU returns an encoded command that reserves one unit of a SKU with the key number n. The SKU
 // need not exist, because a rejection takes space in an entry too.
 func reserveCommandForSKU(n int, sku allocator.SKU) []byte {
-	return (&allocator.Reserve{Key: testKey(n), Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}).AppendTo(nil)
+	return (&allocator.Reserve{Key: testKey(n), Fingerprint: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}).AppendTo(nil)
 }
 
 // TestTenTimesTheLoad sends ten times what the disk can handle for eight seconds. Throughput must stay at its

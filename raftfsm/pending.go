@@ -75,7 +75,7 @@ func (s *pendingSet) rejectAndDrain(reason outcome.Reason) []*Item {
 func (s *pendingSet) admit(item *Item) (rejected []*Item) {
 	// Decode before locking, so that submitters do that work concurrently.
 	item.inspect()
-	for _, other := range item.With {
+	for _, other := range item.BatchWith {
 		other.inspect()
 	}
 	s.mu.Lock()
@@ -83,7 +83,7 @@ func (s *pendingSet) admit(item *Item) (rejected []*Item) {
 	if !s.enqueue(item) {
 		rejected = append(rejected, item)
 	}
-	for _, other := range item.With {
+	for _, other := range item.BatchWith {
 		if !s.enqueue(other) {
 			rejected = append(rejected, other)
 		}
@@ -150,7 +150,7 @@ type inflightEntry struct {
 	items       []*Item  // Never modified.
 	ownCommands [][]byte // The proposer's own commands, which precede the items.
 	startsTerm  bool     // This is the first entry of the leader's term.
-	times       Times
+	times       EntryTimes
 }
 
 // inFlightCount returns the number of entries in flight.
@@ -291,7 +291,7 @@ func (s *pendingSet) sweep() {
 	}
 	s.updateGauges()
 	s.mu.Unlock()
-	s.failItems(expired, outcome.NotApplied, outcome.Deadline)
+	s.failItems(expired, outcome.NotApplied, outcome.DeadlineExceeded)
 }
 
 // armSweep sets the timer for the next sweep. The caller holds mu.

@@ -26,7 +26,7 @@ type Item struct {
 	Done func(Completion)
 	// BatchWith lists further items to put into the same log entry, if the entry has room. Commands other than
 	// reservations come first in the entry.
-	With []*Item
+	BatchWith []*Item
 
 	flow         int            // The item's flow in the queue. Submit sets it.
 	rejectReason outcome.Reason // The reason why the item was not queued.
@@ -40,11 +40,11 @@ type Completion struct {
 	// with the other results of the entry, so copy it if you keep it.
 	Result []byte
 	// Times contains the entry's timing if the outcome is Applied, and is nil otherwise.
-	Times *Times
+	Times *EntryTimes
 }
 
 // EntryTimes records when a log entry passed each stage in this process.
-type Times struct {
+type EntryTimes struct {
 	Proposed time.Time // The items were taken from the queue, to be passed to Raft.
 	Applying time.Time // The entry was committed, and the state machine started to apply it.
 	Applied  time.Time
@@ -115,10 +115,10 @@ var ErrClockNotSet = errors.New("log clock is not set")
 
 // ProposerConfig configures a Proposer. All fields are required.
 type ProposerConfig struct {
-	Raft       Applier
-	FSM        *FSM // The same replica's FSM. The proposer also uses its clock and metrics.
-	Limits     Limits
-	ReturnsFor allocator.Millis // The minimum return window, unless FSMConfig.ReturnWindow returns one.
+	Raft         Applier
+	FSM          *FSM // The same replica's FSM. The proposer also uses its clock and metrics.
+	Limits       Limits
+	ReturnWindow allocator.Millis // The minimum return window, unless FSMConfig.ReturnWindow returns one.
 }
 
 // Proposer implements group commit for one replica. It collects commands for the next log entry while earlier
@@ -170,8 +170,8 @@ func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 	if err := cfg.Limits.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.ReturnsFor < 1 || cfg.ReturnsFor > allocator.MaxReturnsFor {
-		return nil, fmt.Errorf("new proposer: invalid return window of %d ms", cfg.ReturnsFor)
+	if cfg.ReturnWindow < 1 || cfg.ReturnWindow > allocator.MaxReturnWindow {
+		return nil, fmt.Errorf("new proposer: invalid return window of %d ms", cfg.ReturnWindow)
 	}
 	p := &Proposer{
 		raft:    cfg.Raft,
@@ -179,7 +179,7 @@ func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 		clock:   cfg.FSM.cfg.Clock,
 		metrics: cfg.FSM.cfg.Metrics,
 
-		minReturnWindow: cfg.ReturnsFor,
+		minReturnWindow: cfg.ReturnWindow,
 
 		wake:    make(chan struct{}, 1),
 		closing: make(chan struct{}),
@@ -215,7 +215,7 @@ func (p *Proposer) Start(term uint64) error {
 	if p.draining || p.leading && p.term.number == term {
 		return nil
 	}
-	if !p.clock.Lead() {
+	if !p.clock.BecomeLeader() {
 		return ErrClockNotSet
 	}
 	p.leading = true
@@ -232,7 +232,7 @@ func (p *Proposer) Stop(reason outcome.Reason) {
 	p.mu.Lock()
 	p.leading = false
 	p.tickTimer.Stop()
-	p.clock.Follow()
+	p.clock.BecomeFollower()
 	rejectReason := reason
 	if p.draining {
 		rejectReason = outcome.Stopping

@@ -52,7 +52,7 @@ func newProposerHarness(t *testing.T, changeFSM func(*FSMConfig), change func(*L
 		change(&limits)
 	}
 	r := &proposerHarness{t: t, machine: m, raft: &fakeRaft{fsm: m.FSM, term: 1}}
-	p, err := NewProposer(ProposerConfig{Raft: r.raft, FSM: m.FSM, Limits: limits, ReturnsFor: testReturnWindow})
+	p, err := NewProposer(ProposerConfig{Raft: r.raft, FSM: m.FSM, Limits: limits, ReturnWindow: testReturnWindow})
 	if err != nil {
 		t.Fatal(err)
 	}

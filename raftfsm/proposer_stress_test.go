@@ -94,7 +94,7 @@ func (s *stressTest) recordOutcome(n int, c Completion, late time.Duration) {
 		s.duplicates++
 	}
 	s.outcomes[n] = c.Outcome
-	if c.Reason == outcome.Deadline {
+	if c.Reason == outcome.DeadlineExceeded {
 		s.maxDropDelay = max(s.maxDropDelay, late)
 	}
 }

@@ -68,11 +68,11 @@ func TestProposerKeepsItemsTogether(t *testing.T) {
 			return &Item{Command: command, Done: func(c Completion) { done[i] = c }}
 		}
 		it := item(0, reserveCommand(0))
-		it.With = []*Item{item(1, []byte{0xff}), item(2, reserveCommand(2))}
+		it.BatchWith = []*Item{item(1, []byte{0xff}), item(2, reserveCommand(2))}
 		r.Submit(it)
 		r.expectEntries(2)
 		r.commit(1)
-		if done[0].Outcome != outcome.Applied || done[1].Reason != outcome.Invalid || done[2].Outcome != outcome.Applied {
+		if done[0].Outcome != outcome.Applied || done[1].Reason != outcome.InvalidCommand || done[2].Outcome != outcome.Applied {
 			t.Errorf("the completions are %+v, want applied, invalid and applied", done)
 		}
 	})
@@ -109,7 +109,7 @@ func bigCommand() []byte {
 	for i := range messages {
 		messages[i] = allocator.Message{Kind: allocator.MessagePolicy, SKU: testSKU}
 	}
-	return (&allocator.TransferIn{From: 0, First: 1, Messages: messages}).AppendTo(nil)
+	return (&allocator.TransferIn{From: 0, FirstSeq: 1, Messages: messages}).AppendTo(nil)
 }
 
 func TestProposerRejectsWhenQueueIsFull(t *testing.T) {
@@ -139,10 +139,10 @@ func TestProposerRejectsWhenQueueIsFull(t *testing.T) {
 
 func TestProposerRejectsInvalidCommands(t *testing.T) {
 	withProposer(t, nil, func(r *proposerHarness) {
-		r.submit(nil, 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
-		r.submit([]byte{0xff, 1, 2}, 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
-		r.submit(append(reserveCommand(1), 0), 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
-		r.submit((&allocator.Audit{Applied: 1, Hash: 1}).AppendTo(nil), 0).expectOutcome(outcome.NotApplied, outcome.Invalid)
+		r.submit(nil, 0).expectOutcome(outcome.NotApplied, outcome.InvalidCommand)
+		r.submit([]byte{0xff, 1, 2}, 0).expectOutcome(outcome.NotApplied, outcome.InvalidCommand)
+		r.submit(append(reserveCommand(1), 0), 0).expectOutcome(outcome.NotApplied, outcome.InvalidCommand)
+		r.submit((&allocator.VerifyStateHash{AppliedCommands: 1, Hash: 1}).AppendTo(nil), 0).expectOutcome(outcome.NotApplied, outcome.InvalidCommand)
 		r.expectEntries()
 	})
 }
@@ -156,14 +156,14 @@ func TestProposerDropsExpiredQueuedItems(t *testing.T) {
 		time.Sleep(time.Second - 1)
 		short.expectPending()
 		time.Sleep(time.Nanosecond)
-		short.expectOutcome(outcome.NotApplied, outcome.Deadline)
+		short.expectOutcome(outcome.NotApplied, outcome.DeadlineExceeded)
 		long.expectPending()
 		r.commit(1)
 		r.expectEntries(1, 2)
 		r.commit(1)
 		long.expectOutcome(outcome.Applied, outcome.None)
 		forever.expectOutcome(outcome.Applied, outcome.None)
-		r.submit(reserveCommand(4), -time.Second).expectOutcome(outcome.NotApplied, outcome.Deadline)
+		r.submit(reserveCommand(4), -time.Second).expectOutcome(outcome.NotApplied, outcome.DeadlineExceeded)
 		r.expectEntries(1, 2)
 	})
 }
@@ -214,7 +214,7 @@ func TestProposerClassifiesRaftErrors(t *testing.T) {
 	}{
 		{raft.ErrLeadershipLost, outcome.Unknown, outcome.LeadershipLost},
 		{raft.ErrRaftShutdown, outcome.Unknown, outcome.Stopping},
-		{errors.New("disk on fire"), outcome.Unknown, outcome.Store},
+		{errors.New("disk on fire"), outcome.Unknown, outcome.StoreError},
 		{raft.ErrNotLeader, outcome.NotApplied, outcome.NotLeader},
 		{raft.ErrLeadershipTransferInProgress, outcome.NotApplied, outcome.NotLeader},
 	} {
@@ -238,7 +238,7 @@ func TestProposerWhenRaftIsBlocked(t *testing.T) {
 		queued := r.submit(reserveCommand(3), 200*time.Millisecond)
 		time.Sleep(200 * time.Millisecond)
 		short.expectPending() // Raft may still accept its entry.
-		queued.expectOutcome(outcome.NotApplied, outcome.Deadline)
+		queued.expectOutcome(outcome.NotApplied, outcome.DeadlineExceeded)
 		long.expectPending()
 		time.Sleep(DefaultLimits().EnqueueTimeout)
 		short.expectOutcome(outcome.NotApplied, outcome.Overloaded)
@@ -295,7 +295,7 @@ func TestProposerCountsEntriesOfEarlierTerms(t *testing.T) {
 // reservation.
 func TestIDsAreNotReusedAfterLogLoss(t *testing.T) {
 	newest := func(c *FSMConfig) {
-		c.Format, c.Newest = func() format.Version { return firstFormatWithTermStart }, firstFormatWithTermStart
+		c.Format, c.NewestFormat = func() format.Version { return firstFormatWithTermStart }, firstFormatWithTermStart
 	}
 	given := make(map[allocator.ReservationID]bool)
 	for term := range uint64(2) {
@@ -318,7 +318,7 @@ func TestIDsAreNotReusedAfterLogLoss(t *testing.T) {
 // format 3 cannot apply that command.
 func TestReceiptsStartWithFormat4(t *testing.T) {
 	var used atomic.Uint32
-	used.Store(uint32(format.Receipts) - 1)
+	used.Store(uint32(format.Version4) - 1)
 	withProposerAndFSM(t, func(c *FSMConfig) { c.Format = func() format.Version { return format.Version(used.Load()) } }, nil, func(r *proposerHarness) {
 		r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 		r.start(1)
@@ -326,10 +326,10 @@ func TestReceiptsStartWithFormat4(t *testing.T) {
 			for _, sub := range r.submitReserves(0, 2) {
 				sub.wait()
 			}
-			if got := r.machine.Progress().ReturnsFor; got != want {
+			if got := r.machine.Progress().ReturnWindow; got != want {
 				t.Errorf("the return window is %d ms, want %d", got, want)
 			}
-			used.Store(uint32(format.Receipts))
+			used.Store(uint32(format.Version4))
 		}
 	})
 }
@@ -338,7 +338,7 @@ func TestReceiptsStartWithFormat4(t *testing.T) {
 // setting and its copy of the cluster configuration may be stale.
 func TestLeaderOnlyLengthensReturnWindow(t *testing.T) {
 	var set atomic.Int64
-	withProposerAndFSM(t, func(c *FSMConfig) { c.ReturnsFor = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *proposerHarness) {
+	withProposerAndFSM(t, func(c *FSMConfig) { c.ReturnWindow = func() allocator.Millis { return allocator.Millis(set.Load()) } }, nil, func(r *proposerHarness) {
 		r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 		r.start(1)
 		for i, step := range [][2]allocator.Millis{{0, testReturnWindow}, {2 * testReturnWindow, 2 * testReturnWindow}, {0, 2 * testReturnWindow}, {1000, 2 * testReturnWindow}} {
@@ -346,7 +346,7 @@ func TestLeaderOnlyLengthensReturnWindow(t *testing.T) {
 			for _, sub := range r.submitReserves(2*i, 2*i+2) {
 				sub.wait()
 			}
-			if got := r.machine.Progress().ReturnsFor; got != step[1] {
+			if got := r.machine.Progress().ReturnWindow; got != step[1] {
 				t.Errorf("step %d: the return window is %d ms, want %d", i, got, step[1])
 			}
 		}
@@ -366,7 +366,7 @@ func TestProposerStartIsIdempotentWithinATerm(t *testing.T) {
 func TestProposerNeedsAClock(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		m := newTestFSM(t, nil)
-		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{fsm: m.FSM}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
+		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{fsm: m.FSM}, FSM: m.FSM, Limits: DefaultLimits(), ReturnWindow: testReturnWindow})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -478,7 +478,7 @@ func TestProposerCloses(t *testing.T) {
 
 func TestNewProposerChecksItsConfiguration(t *testing.T) {
 	m := newTestFSM(t, nil)
-	good := ProposerConfig{Raft: &fakeRaft{}, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow}
+	good := ProposerConfig{Raft: &fakeRaft{}, FSM: m.FSM, Limits: DefaultLimits(), ReturnWindow: testReturnWindow}
 	for name, change := range map[string]func(*ProposerConfig){
 		"no raft":         func(c *ProposerConfig) { c.Raft = nil },
 		"no fsm":          func(c *ProposerConfig) { c.FSM = nil },

@@ -226,9 +226,9 @@ var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 func (item *Item) inspect() {
 	preview := previewPool.Get().(*ledger.Preview)
 	defer previewPool.Put(preview)
-	sku, err := preview.Inspect(item.Command)
-	if err != nil || allocator.Kind(item.Command[0]) == allocator.KindAudit {
-		item.rejectReason = outcome.Invalid
+	sku, err := preview.ValidateCommand(item.Command)
+	if err != nil || allocator.Kind(item.Command[0]) == allocator.KindVerifyStateHash {
+		item.rejectReason = outcome.InvalidCommand
 		return
 	}
 	item.flow = flowOf(sku)

@@ -219,7 +219,7 @@ func TestQueueClearsRemovedItems(t *testing.T) {
 // TestFlows checks that the first SKU determines the flow of a reserve command, and that other commands are urgent.
 func TestFlows(t *testing.T) {
 	reserveOf := func(skus ...allocator.SKU) []byte {
-		r := allocator.Reserve{Key: testKey(1), Body: 1}
+		r := allocator.Reserve{Key: testKey(1), Fingerprint: 1}
 		for _, sku := range skus {
 			r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: 1})
 		}
@@ -236,7 +236,7 @@ func TestFlows(t *testing.T) {
 		t.Errorf("commands with the same first SKU have flows %d and %d, want the same valid flow", a, again)
 	}
 	for _, c := range []allocator.Command{
-		&allocator.Confirm{ID: allocator.ReservationID{Seq: 1}}, &allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}, &allocator.TransferAck{To: 1, Through: 1},
+		&allocator.Confirm{ID: allocator.ReservationID{Seq: 1}}, &allocator.Cancel{ID: allocator.ReservationID{Seq: 1}}, &allocator.TransferAck{To: 1, ThroughSeq: 1},
 	} {
 		if flow, ok := inspect(c.AppendTo(nil)); !ok || flow != urgentFlow {
 			t.Errorf("%T has flow %d and validity %v, want the urgent flow and true", c, flow, ok)

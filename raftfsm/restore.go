@@ -49,7 +49,7 @@ const (
 // Errors of a ShardRestore.
 var (
 	// ErrShardNotEmpty means that the shard contains SKUs or records, which a restore would destroy.
-	ErrNotEmpty = errors.New("the shard is not empty")
+	ErrShardNotEmpty = errors.New("the shard is not empty")
 	// ErrRestoreReplaced means that a restore of another backup has started in the shard.
 	ErrRestoreReplaced = errors.New("another restore has started")
 	// errRestoring is the state machine's response to commands while the shard is being restored.
@@ -58,26 +58,26 @@ var (
 
 // ShardRestore restores a backup into one shard through that shard's leader. Call CloseShard, Load and OpenShard in
 // that order. An error may leave the shard closed. The caller can then repeat the restore or start another one.
-type Restore struct {
-	Leader Applier
-	Format format.Version // The format of the log entries.
-	Number uint64         // The ID from the backup's header. It must not be zero.
+type ShardRestore struct {
+	Leader   Applier
+	Format   format.Version // The format of the log entries.
+	BackupID uint64         // The ID from the backup's header. It must not be zero.
 	// Now is the current log time. Changes between the backup and this time are lost.
 	Now allocator.Millis
 }
 
 // RestoreState describes the progress of a restore in one shard.
 type RestoreState struct {
-	Empty  bool   `json:"Empty"`  // The shard has no SKUs and no records.
-	Number uint64 `json:"Number"` // The backup that is being restored, or zero if the shard is open.
-	Loaded bool   `json:"Loaded"` // The shard has loaded the state from the backup.
+	Empty    bool   `json:"Empty"`  // The shard has no SKUs and no records.
+	BackupID uint64 `json:"Number"` // The backup that is being restored, or zero if the shard is open.
+	Loaded   bool   `json:"Loaded"` // The shard has loaded the state from the backup.
 }
 
 // CloseShard stops the shard from applying commands. It returns ErrShardNotEmpty if a restore would destroy data.
-func (r Restore) Close() error { return r.runStep(stepClose) }
+func (r ShardRestore) CloseShard() error { return r.runStep(stepClose) }
 
 // Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
-func (r Restore) Load(snapshot io.Reader) error {
+func (r ShardRestore) Load(snapshot io.Reader) error {
 	var inFlight []raft.ApplyFuture
 	for part := uint32(0); ; part++ {
 		b := make([]byte, restorePartSize)
@@ -102,14 +102,14 @@ func (r Restore) Load(snapshot io.Reader) error {
 }
 
 // OpenShard makes the shard apply commands again.
-func (r Restore) Open() error { return r.runStep(stepOpen) }
+func (r ShardRestore) OpenShard() error { return r.runStep(stepOpen) }
 
-func (r Restore) runStep(step byte) error { return awaitStep(r.proposeStep(step, 0, nil)) }
+func (r ShardRestore) runStep(step byte) error { return awaitStep(r.proposeStep(step, 0, nil)) }
 
-func (r Restore) proposeStep(step byte, part uint32, content []byte) raft.ApplyFuture {
+func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) raft.ApplyFuture {
 	b := appendEntryHeader(make([]byte, 0, restoreHeaderLen+len(content)), kindRestore, r.Format)
 	b = append(b, step)
-	b = binary.LittleEndian.AppendUint64(b, r.Number)
+	b = binary.LittleEndian.AppendUint64(b, r.BackupID)
 	b = binary.LittleEndian.AppendUint32(b, part)
 	b = append(b, content...)
 	return r.Leader.Apply(sealEntry(b), DefaultLimits().EnqueueTimeout)
@@ -132,13 +132,13 @@ func awaitStep(f raft.ApplyFuture) error {
 type restoreStepResult struct{ err error }
 
 // IsRestoring reports whether the shard is closed for a restore.
-func (f *FSM) Restoring() bool { return f.closedForRestore.Load() }
+func (f *FSM) IsRestoring() bool { return f.closedForRestore.Load() }
 
 // RestoreState returns the progress of the shard's current restore.
 func (f *FSM) RestoreState() RestoreState {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return RestoreState{Empty: isEmpty(f.state), Number: f.restore.backupID, Loaded: f.restore.loaded}
+	return RestoreState{Empty: isEmpty(f.state), BackupID: f.restore.backupID, Loaded: f.restore.loaded}
 }
 
 // applyRestore applies a restore entry that checkEntry has verified. A rejected step is reported in the result. An
@@ -205,7 +205,7 @@ func (r *activeRestore) applyStep(
 func (r *activeRestore) begin(state *ledger.State, backupID uint64) (*ledger.State, error) {
 	switch {
 	case r.backupID == 0 && !isEmpty(state):
-		return nil, ErrNotEmpty
+		return nil, ErrShardNotEmpty
 	case r.backupID == backupID && r.loaded:
 		return state, nil
 	}
@@ -220,14 +220,14 @@ func (r *activeRestore) load(old *ledger.State, at allocator.Millis) (*ledger.St
 		parts[i] = bytes.NewReader(part)
 	}
 	r.parts = nil
-	_, state, err := ReadCompressed(io.MultiReader(parts...))
+	_, state, err := ReadCompressedSnapshot(io.MultiReader(parts...))
 	if err != nil {
 		return nil, err
 	}
-	if want, got := old.Config(), state.Config(); !got.Fits(want) {
+	if want, got := old.Config(), state.Config(); !got.CompatibleWith(want) {
 		return nil, fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
-	state.Restored(at)
+	state.MarkRestored(at)
 	r.loaded = true
 	return state, nil
 }

@@ -21,13 +21,13 @@ func backupOf(t *testing.T, m *testFSM) []byte {
 	header, view := m.Freeze()
 	var all, snapshot bytes.Buffer
 	b, err := NewBackupWriter(&all, BackupHeader{
-		Format: header.Format, Number: 7, HashSecret: make([]byte, hashSecretLen), RetentionMS: int64(allocator.DefaultRetention),
-		Shards: []BackupOfOne{{header.Stamp, view.Vector()}},
+		Format: header.Format, BackupID: 7, HashSecret: make([]byte, hashSecretLen), RetentionMS: int64(allocator.DefaultRetention),
+		Shards: []ShardBackupInfo{{header.Stamp, view.TransferVector()}},
 	})
 	for _, step := range []func() error{
 		func() error { return err },
-		func() error { return WriteCompressed(&snapshot, header, view) },
-		func() error { return b.Shard(&snapshot) },
+		func() error { return WriteCompressedSnapshot(&snapshot, header, view) },
+		func() error { return b.WriteShard(&snapshot) },
 		b.Close,
 	} {
 		if err := step(); err != nil {
@@ -38,10 +38,10 @@ func backupOf(t *testing.T, m *testFSM) []byte {
 }
 
 func TestBackupFixtures(t *testing.T) {
-	formattest.Fixtures(t, "backup", func() []byte { return backupOf(t, fsmWithReservations(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
+	formattest.RunFixtures(t, "backup", func() []byte { return backupOf(t, fsmWithReservations(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
 		h, totals, err := VerifyBackup(bytes.NewReader(b), nil)
-		if want := (BackupTotals{SKUs: 1, Units: testStock, Reservations: 3}); err != nil || totals != want || h.Number != 7 {
-			t.Errorf("got totals %+v, backup ID %d and error %v, want %+v and ID 7", totals, h.Number, err, want)
+		if want := (BackupTotals{SKUs: 1, Units: testStock, Reservations: 3}); err != nil || totals != want || h.BackupID != 7 {
+			t.Errorf("got totals %+v, backup ID %d and error %v, want %+v and ID 7", totals, h.BackupID, err, want)
 		}
 	})
 }
@@ -71,12 +71,12 @@ func TestRestore(t *testing.T) {
 	log := &fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}
 	var snapshot bytes.Buffer
 	header, view := old.Freeze()
-	if err := WriteCompressed(&snapshot, header, view); err != nil {
+	if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
 		t.Fatal(err)
 	}
 	propose := func(command []byte) Completion {
 		done := make(chan Completion, 1)
-		p, err := NewProposer(ProposerConfig{Raft: log, FSM: m.FSM, Limits: DefaultLimits(), ReturnsFor: testReturnWindow})
+		p, err := NewProposer(ProposerConfig{Raft: log, FSM: m.FSM, Limits: DefaultLimits(), ReturnWindow: testReturnWindow})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,20 +89,20 @@ func TestRestore(t *testing.T) {
 		return <-done
 	}
 	now := millis(time.Now())
-	abandoned, restore := Restore{log, format.Newest, 1, now}, Restore{log, format.Newest, 2, now}
+	abandoned, restore := ShardRestore{log, format.Newest, 1, now}, ShardRestore{log, format.Newest, 2, now}
 	for i, step := range []struct {
 		do   func() error
 		want error
 	}{
-		{restore.Open, nil}, // The shard is already open.
-		{abandoned.Close, nil},
+		{restore.OpenShard, nil}, // The shard is already open.
+		{abandoned.CloseShard, nil},
 		{func() error { return abandoned.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
-		{restore.Close, nil},
-		{abandoned.Open, ErrRestoreReplaced},
+		{restore.CloseShard, nil},
+		{abandoned.OpenShard, ErrRestoreReplaced},
 		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes()[:snapshot.Len()/2])) }, ErrSnapshotDamaged},
-		{restore.Close, nil},
+		{restore.CloseShard, nil},
 		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
-		{restore.Close, nil}, // The loaded state is kept.
+		{restore.CloseShard, nil}, // The loaded state is kept.
 	} {
 		if err := step.do(); !errors.Is(err, step.want) {
 			t.Fatalf("step %d returned %v, want %v", i, err, step.want)
@@ -118,7 +118,7 @@ func TestRestore(t *testing.T) {
 	if h, a := m.hash(); h != hash || a != applied {
 		t.Errorf("the restored state has %d commands with hash %x, want %d with %x", a, h, applied, hash)
 	}
-	if err := restore.Open(); err != nil {
+	if err := restore.OpenShard(); err != nil {
 		t.Fatal(err)
 	}
 	if r := decodeResult(t, propose(reserveCommand(1)).Result); !r.Replayed {
@@ -128,7 +128,7 @@ func TestRestore(t *testing.T) {
 	// second round checks that a snapshot preserves this.
 	for range 2 {
 		for keyTime, want := range map[allocator.Millis]allocator.Code{now - 1: allocator.CodeKeyExpired, now + 1: allocator.CodeOK} {
-			c := &allocator.Reserve{Key: testKey(1000), Body: 1, KeyTime: keyTime, Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}}}
+			c := &allocator.Reserve{Key: testKey(1000), Fingerprint: 1, KeyTime: keyTime, Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}}}
 			if want == allocator.CodeOK {
 				c.Key = testKey(1001)
 			}
@@ -140,7 +140,7 @@ func TestRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := abandoned.Close(); !errors.Is(err, ErrNotEmpty) {
+	if err := abandoned.CloseShard(); !errors.Is(err, ErrShardNotEmpty) {
 		t.Errorf("closing the restored shard returned %v, want ErrShardNotEmpty", err)
 	}
 	m.requireHealthy(t)
@@ -150,7 +150,7 @@ func TestRestore(t *testing.T) {
 func TestRestoreEntryDamageIsFound(t *testing.T) {
 	m := newTestFSM(t, nil)
 	log := &fakeRaft{fsm: m.FSM, term: 1, autoCommit: true}
-	if err := (Restore{Leader: log, Format: format.Newest, Number: 1}).Close(); err != nil {
+	if err := (ShardRestore{Leader: log, Format: format.Newest, BackupID: 1}).CloseShard(); err != nil {
 		t.Fatal(err)
 	}
 	good := log.entries[0]
@@ -159,7 +159,7 @@ func TestRestoreEntryDamageIsFound(t *testing.T) {
 		bad := bytes.Clone(good)
 		bad[i+1] ^= 1
 		m.Apply(&raft.Log{Index: 1, Term: 1, Data: bad})
-		if len(m.failures()) == 0 || m.Restoring() {
+		if len(m.failures()) == 0 || m.IsRestoring() {
 			t.Errorf("the entry was applied although byte %d is corrupt", i+1)
 		}
 	}

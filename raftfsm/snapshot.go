@@ -75,14 +75,14 @@ var ErrSnapshotDamaged = errors.New("snapshot is corrupt")
 
 // SnapshotHeader identifies a snapshot.
 type SnapshotHeader struct {
-	Format    format.Version
-	ClusterID string // From 1 to MaxClusterIDLen bytes.
-	Shard     allocator.ShardID
-	Index     uint64 // The index of the last log entry that the snapshot includes.
-	Term      uint64 // The term of that entry.
-	Stamp     allocator.Millis
-	Record    Record // Stored in a separate frame after the header.
-	Terms     Terms  // The terms up to Index, also stored in a separate frame.
+	Format     format.Version
+	ClusterID  string // From 1 to MaxClusterIDLen bytes.
+	Shard      allocator.ShardID
+	Index      uint64 // The index of the last log entry that the snapshot includes.
+	Term       uint64 // The term of that entry.
+	Stamp      allocator.Millis
+	MetaRecord MetaRecord // Stored in a separate frame after the header.
+	Terms      LogTerms   // The terms up to Index, also stored in a separate frame.
 }
 
 // WriteSnapshot writes a snapshot of view and returns its size. It does not
@@ -96,8 +96,8 @@ func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, err
 		return 0, fmt.Errorf("write snapshot header: %w", err)
 	}
 	fw := newFrameWriter(w)
-	if h.Record.Revision > 0 {
-		if err := fw.writeMetaRecord(h.Record); err != nil {
+	if h.MetaRecord.Revision > 0 {
+		if err := fw.writeMetaRecord(h.MetaRecord); err != nil {
 			return 0, fmt.Errorf("write snapshot: %w", err)
 		}
 	}
@@ -144,7 +144,7 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 		return SnapshotHeader{}, nil, fmt.Errorf("%w: the header has timestamp %d, but the state has %d",
 			ErrSnapshotDamaged, h.Stamp, state.Now())
 	}
-	h.Record, h.Terms = frames.metaRecord, frames.terms
+	h.MetaRecord, h.Terms = frames.metaRecord, frames.terms
 	return h, state, nil
 }
 
@@ -157,7 +157,7 @@ func PeekSnapshot(r io.Reader) (SnapshotHeader, io.Reader, error) {
 	if err == nil {
 		frames := &frameReader{src: src}
 		err = frames.fill()
-		h.Record, h.Terms = frames.metaRecord, frames.terms
+		h.MetaRecord, h.Terms = frames.metaRecord, frames.terms
 	}
 	return h, io.MultiReader(&read, r), err
 }
@@ -222,7 +222,7 @@ func readSnapshotHeader(src *offsetReader, newest format.Version) (SnapshotHeade
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte %d: header checksum is %08x, computed %08x",
 			ErrSnapshotDamaged, snapshotChecksumOffset, want, got)
 	}
-	if err := snapshotFormat(b).Check(newest); err != nil {
+	if err := snapshotFormat(b).CheckReadable(newest); err != nil {
 		return SnapshotHeader{}, err
 	}
 	return decodeSnapshotHeader(b)

@@ -198,9 +198,9 @@ func TestSnapshotTrailingDataAfterState(t *testing.T) {
 func TestSnapshotFixtures(t *testing.T) {
 	const commands = 8
 	m := fsmWithReservations(t, commands-1)
-	m.metaRecord = Record{1, "a record"}
-	m.state.Restored(millis(testEpoch))
-	formattest.Fixtures(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
+	m.metaRecord = MetaRecord{1, "a record"}
+	m.state.MarkRestored(millis(testEpoch))
+	formattest.RunFixtures(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
 		header, state, err := ReadSnapshot(bytes.NewReader(b))
 		if err != nil {
 			t.Fatal(err)
@@ -210,7 +210,7 @@ func TestSnapshotFixtures(t *testing.T) {
 			Index: commands, Term: 2, Stamp: millis(testEpoch) + (commands-2)*1000,
 		}
 		if written > 1 {
-			want.Record = m.metaRecord
+			want.MetaRecord = m.metaRecord
 		}
 		if written >= firstFormatWithTerms {
 			want.Terms = m.Terms()
@@ -233,13 +233,13 @@ func TestSnapshotFixtures(t *testing.T) {
 func TestReceiptFixtures(t *testing.T) {
 	sale := allocator.ReservationID{Seq: 1}
 	first, dropped := millis(testEpoch), millis(testEpoch)+allocator.DefaultRetention+1
-	restock := (&allocator.Restock{Key: testKey(1), Body: 1, SKU: testSKU, Quantity: 5, At: first - 1000}).AppendTo(nil)
-	count := (&allocator.Count{Key: testKey(2), Body: 1, SKU: testSKU, Counted: testStock, At: dropped - 2000}).AppendTo(nil)
+	restock := (&allocator.Restock{Key: testKey(1), Fingerprint: 1, SKU: testSKU, Quantity: 5, At: first - 1000}).AppendTo(nil)
+	count := (&allocator.InventoryCount{Key: testKey(2), Fingerprint: 1, SKU: testSKU, Counted: testStock, At: dropped - 2000}).AppendTo(nil)
 	write := func() []byte {
 		m := newTestFSM(t, nil)
 		m.Apply(commandLog(1, 1, first,
-			(&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil),
-			(&allocator.BeginFacts{}).AppendTo(nil),
+			(&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}).AppendTo(nil),
+			(&allocator.EnableFormat5{}).AppendTo(nil),
 			(&allocator.PutSKU{SKU: testSKU, HasOnHand: true, OnHand: testStock}).AppendTo(nil),
 			reserveCommand(0),
 			(&allocator.Confirm{ID: sale}).AppendTo(nil),
@@ -249,7 +249,7 @@ func TestReceiptFixtures(t *testing.T) {
 		m.requireHealthy(t)
 		return snapshotOf(t, m)
 	}
-	formattest.Fixtures(t, "receipts", write, func(t *testing.T, written format.Version, b []byte) {
+	formattest.RunFixtures(t, "receipts", write, func(t *testing.T, written format.Version, b []byte) {
 		_, state, err := ReadSnapshot(bytes.NewReader(b))
 		if err != nil {
 			t.Fatal(err)
@@ -262,17 +262,17 @@ func TestReceiptFixtures(t *testing.T) {
 			}
 			return decodeResult(t, out)
 		}
-		if job := state.BulkJob(testKey(3), 0); written >= format.Rules && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
+		if job := state.BulkJob(testKey(3), 0); written >= format.Version6 && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
 			t.Errorf("expected the rules of format 6 and a bulk job with one entry, got rules %d and %+v", state.Rules(), job)
 		}
-		if written >= format.Facts {
+		if written >= format.Version5 {
 			for i, again := range [][]byte{reserveCommand(0), restock, count} {
 				if r := apply(again); r.Code != allocator.CodeOK || !r.Replayed {
 					t.Errorf("a retry of command %d returned %+v, want a successful replay", i, r)
 				}
 			}
 		}
-		r := apply((&allocator.Return{ID: sale, Late: true}).AppendTo(nil))
+		r := apply((&allocator.Return{ID: sale, AllowPurged: true}).AppendTo(nil))
 		if state.Stats().Receipts != 1 || state.Bucket(testSKU).Available != testStock {
 			t.Errorf("the bucket is %+v after a return with result %+v, want one receipt and all stock available", state.Bucket(testSKU), r)
 		}
@@ -299,7 +299,7 @@ func FuzzReadSnapshot(f *testing.F) {
 		}
 		var state *ledger.State
 		var err error
-		fuzzing.InProportion(t, b, snapshotMemoryPerByte, snapshotMemoryFixed, func() { _, state, err = ReadSnapshot(bytes.NewReader(b)) })
+		fuzzing.CheckAllocationBound(t, b, snapshotMemoryPerByte, snapshotMemoryFixed, func() { _, state, err = ReadSnapshot(bytes.NewReader(b)) })
 		if err != nil {
 			if !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, format.ErrUnknown) {
 				t.Fatalf("got %v, want ErrSnapshotDamaged or format.ErrUnknown", err)

@@ -114,7 +114,7 @@ func TestTicksAreFew(t *testing.T) {
 // TestTicksFollowEachOtherWhileMoreIsDue covers more due expiries than one stamp may process. The proposer must
 // propose one tick per millisecond for the rest, without busy waiting.
 func TestTicksFollowEachOtherWhileMoreIsDue(t *testing.T) {
-	few := func(c *FSMConfig) { c.Allocator.ExpiryPerStamp = 10 }
+	few := func(c *FSMConfig) { c.Ledger.ExpiryPerStamp = 10 }
 	withProposerAndFSM(t, few, nil, func(r *proposerHarness) {
 		r.applyReserves(1000, 100)
 		start := time.Now()
@@ -245,7 +245,7 @@ func (r *proposerHarness) expectStateHashChecks(want int) {
 	for _, data := range r.raft.entries {
 		_, commands := decodeAll(r.t, data)
 		for i, c := range commands {
-			if allocator.Kind(c[0]) != allocator.KindAudit {
+			if allocator.Kind(c[0]) != allocator.KindVerifyStateHash {
 				continue
 			}
 			got++

@@ -49,7 +49,7 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	case api.ActionConfirm:
 		cmd = &allocator.Confirm{ID: id, Lines: lines, IfMatch: uint64(a.Revision)}
 		if a.Revision != 0 {
-			err = r.requireFormat(format.Facts)
+			err = r.requireFormat(format.Version5)
 		}
 	case api.ActionCancel:
 		cmd = &allocator.Cancel{ID: id}
@@ -94,14 +94,14 @@ func (r *reservationOps) changeCommand(
 		Lines:        lines,
 	}
 	if search != nil {
-		cmd.Choice = true
-		cmd.InStock = search.inStockMask(lines)
+		cmd.HasAlternatives = true
+		cmd.InStockMask = search.inStockMask(lines)
 		search.isChange = true
 	}
 	if cmd.HasReference {
 		cmd.Reference = *a.Reference
 	}
-	cmd.Body = r.hasher.fingerprint(newBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.BuyerID).
+	cmd.Fingerprint = r.hasher.fingerprint(newBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.BuyerID).
 		flags(cmd.HasReference).text(cmd.Reference).lines(lines).flexibleLines(search))
 	return cmd, nil
 }
@@ -127,11 +127,11 @@ func (r *reservationOps) exchangeCommand(
 		ID:        id,
 		Lines:     lines,
 		InsteadOf: returned,
-		Body: r.hasher.fingerprint(
+		Fingerprint: r.hasher.fingerprint(
 			newBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)),
 	}
 	if search != nil {
-		cmd.Choice, cmd.InStock = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.InStockMask = true, search.inStockMask(lines)
 	}
 	for _, l := range returned {
 		mayUseSKU := func(line cartLine) bool { return search.lineMayUse(&line, string(l.SKU)) }
@@ -139,7 +139,7 @@ func (r *reservationOps) exchangeCommand(
 			return nil, sameSKUExchangeError(l.SKU)
 		}
 	}
-	return cmd, cmp.Or(err, checkExchange(cmd), r.requireFormat(format.Facts))
+	return cmd, cmp.Or(err, checkExchange(cmd), r.requireFormat(format.Version5))
 }
 
 // checkExchange returns an *Invalid if an exchange both reserves and returns the same SKU.
@@ -177,16 +177,16 @@ func (r *reservationOps) returnCommand(
 		body = newBody(domainReturn).lines(lines).text(a.BuyerID).text(string(a.From)).text(string(a.Disposition))
 	}
 	cmd := &allocator.Return{
-		Key:   r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey),
-		Body:  r.hasher.fingerprint(body),
-		ID:    id,
-		Lines: lines,
+		Key:         r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey),
+		Fingerprint: r.hasher.fingerprint(body),
+		ID:          id,
+		Lines:       lines,
 	}
-	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Receipts {
-		cmd.Late = true
+	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Version4 {
+		cmd.AllowPurged = true
 		cmd.KeyTime = partialKeyTime(a, lines)
 		cmd.Buyer = r.hasher.buyerHash(a.BuyerID)
-		cmd.Unkeyed = a.IdempotencyKey == ""
+		cmd.WithoutClientKey = a.IdempotencyKey == ""
 		cmd.From, cmd.WriteOff = returnSources[a.From], a.Disposition == api.DispositionWriteOff
 		cmd.At = allocator.Millis(a.HappenedAt)
 	}
@@ -203,7 +203,7 @@ func partialKeyTime(a *api.Action, lines []allocator.Line) allocator.Millis {
 	return keyTime(a.IdempotencyKey)
 }
 
-var returnSources = map[api.ReturnFrom]allocator.ReturnFrom{
+var returnSources = map[api.ReturnFrom]allocator.ReturnSource{
 	api.FromUnshipped: allocator.FromUnshipped, api.FromShipped: allocator.FromShipped,
 }
 
@@ -215,7 +215,7 @@ func (r *reservationOps) shipCommand(
 	cmd := &allocator.Ship{ID: id, Lines: lines, At: allocator.Millis(a.HappenedAt)}
 	if a.IdempotencyKey != "" {
 		cmd.Key, cmd.KeyTime = r.hasher.commandKey(domainShip, id.String(), a.IdempotencyKey), partialKeyTime(a, lines)
-		cmd.Body = r.hasher.fingerprint(newBody(domainShip).lines(lines))
+		cmd.Fingerprint = r.hasher.fingerprint(newBody(domainShip).lines(lines))
 	}
 	return cmd
 }

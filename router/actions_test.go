@@ -29,7 +29,7 @@ func TestActions(t *testing.T) {
 		t.Errorf("confirm returned %+v, %v, want 3 confirmed units", got, err)
 	}
 	_, err = r.act(ctx, id, api.Action{Op: api.ActionCancel})
-	if rejection, _ := errors.AsType[*Refusal](err); rejection == nil || rejection.Code != allocator.CodeReservationConfirmed || rejection.Reservation.ID != id {
+	if rejection, _ := errors.AsType[*Rejection](err); rejection == nil || rejection.Code != allocator.CodeReservationConfirmed || rejection.Reservation.ID != id {
 		t.Errorf("cancel after confirm returned %+v, want CodeReservationConfirmed with the reservation", err)
 	}
 	returnUnits := func(units int64) (allocator.Result, error) {
@@ -55,7 +55,7 @@ func TestUnknownReservation(t *testing.T) {
 		if _, err := r.Confirm(t.Context(), id); !isRejectedWith(err, allocator.CodeReservationNotFound) {
 			t.Errorf("confirming %s returned %v, want CodeReservationNotFound", id, err)
 		}
-		if _, err := r.Reservation(t.Context(), r.IDs().Format(id)); !isRejectedWith(err, allocator.CodeReservationNotFound) {
+		if _, err := r.Reservation(t.Context(), r.IDMark().Format(id)); !isRejectedWith(err, allocator.CodeReservationNotFound) {
 			t.Errorf("reading %s returned %v, want CodeReservationNotFound", id, err)
 		}
 	}
@@ -95,12 +95,12 @@ func TestBatchOutcomesKeepOrder(t *testing.T) {
 			if o.Err != nil || o.Reservation.Reference != fmt.Sprint(i) {
 				t.Fatalf("item %d returned %+v, want a reservation with its index as the reference", i, o)
 			}
-			cancels = append(cancels, api.Action{Op: api.ActionCancel, ID: r.IDs().Format(o.Reservation.ID)})
+			cancels = append(cancels, api.Action{Op: api.ActionCancel, ID: r.IDMark().Format(o.Reservation.ID)})
 		}
 	}
-	ended, _ := r.Actions(t.Context(), cancels)
+	ended, _ := r.ActBatch(t.Context(), cancels)
 	for i, o := range ended {
-		if o.Err != nil || r.IDs().Format(o.Reservation.ID) != cancels[i].ID || o.Reservation.Status != allocator.StatusCanceled {
+		if o.Err != nil || r.IDMark().Format(o.Reservation.ID) != cancels[i].ID || o.Reservation.Status != allocator.StatusCanceled {
 			t.Errorf("cancel %d returned %+v, want reservation %s canceled", i, o, cancels[i].ID)
 		}
 	}
@@ -127,7 +127,7 @@ func TestBatchEndsWithItsContext(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
 				mustCreateSKU(t, r, "a", 10)
-				c.Misbehave(fakeshards.Sequence(fakeshards.Fine, fakeshards.Hold))
+				c.InjectFaults(fakeshards.Sequence(fakeshards.NoFault, fakeshards.Hold))
 				ctx, cancel := release(t.Context())
 				defer cancel()
 				began := time.Now()
@@ -139,7 +139,7 @@ func TestBatchEndsWithItsContext(t *testing.T) {
 				if d := time.Since(began); d > 120*time.Millisecond {
 					t.Errorf("the batch took %v, want at most 120ms", d)
 				}
-				c.Release()
+				c.ReleaseHeld()
 			})
 		})
 	}
@@ -154,7 +154,7 @@ func TestBuyerUsage(t *testing.T) {
 	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
 	counted := func(buyer string, want int64) {
 		t.Helper()
-		if got, err := r.Buyer(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
+		if got, err := r.BuyerUsage(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
 			t.Errorf("the usage of %s is %+v (error %v), want a count of %d", buyer, got, err, want)
 		}
 	}
@@ -163,7 +163,7 @@ func TestBuyerUsage(t *testing.T) {
 		counted(buyer, 0)
 		id := mustReserve(t, r, withBuyer(buyer, singleRequest("a", 1, ""))).Reservation.ID
 		counted(buyer, 1)
-		_, err := r.Buyer(ctx, "a", buyer, true)
+		_, err := r.BuyerUsage(ctx, "a", buyer, true)
 		if err != nil {
 			t.Error(err)
 		}
@@ -173,7 +173,7 @@ func TestBuyerUsage(t *testing.T) {
 			t.Errorf("a return with the wrong buyer returned %v, want an *Invalid for /buyer_id", err)
 		}
 	}
-	if _, err := r.Buyer(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.BuyerUsage(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }

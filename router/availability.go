@@ -68,7 +68,7 @@ func (r *stockOps) Availabilities(
 	defer release()
 	known, unknown = make([]api.Availability, 0, len(skus)), []string{}
 	var bundles bundleList // The entries point into known, whose capacity prevents a reallocation.
-	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.Gathered, asOf time.Time) {
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.CutResult, asOf time.Time) {
 		cut.Waiting = nil // Only a strong read takes waiting requests into account.
 		a, err := r.computeAvailability(sku, 1, cut, asOf)
 		if err != nil {
@@ -89,15 +89,15 @@ func (r *stockOps) Availabilities(
 
 // AvailableUnits returns the available units of each listed SKU, even if its sale is paused or closed. The result
 // omits deleted SKUs.
-func (r *stockOps) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allocator.SKU]int64, error) {
+func (r *stockOps) AvailableUnits(ctx context.Context, skus []allocator.SKU) (map[allocator.SKU]int64, error) {
 	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	available, bundles := make(map[allocator.SKU]int64, len(skus)), bundleList(nil)
-	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.Gathered, _ time.Time) {
-		if cut.Known() {
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.CutResult, _ time.Time) {
+		if cut.HasBucket() {
 			available[sku] = int64(availableWithoutDuplicates(cut.Cut))
 		}
 		bundles = bundles.appendIfBundle(cut.Cut, &api.Availability{SKU: string(sku), Status: api.SaleOn})
@@ -115,7 +115,7 @@ func (r *stockOps) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[a
 // one.
 func (r *stockOps) readTimeoutError() error {
 	for shard := range allocator.ShardID(r.activeShards()) {
-		if reason, since := r.dispatcher.Directory().Trouble(shard); !since.IsZero() {
+		if reason, since := r.dispatcher.Directory().Outage(shard); !since.IsZero() {
 			return shardUnavailable(shard, reason, since)
 		}
 	}
@@ -137,10 +137,10 @@ func (r *stockOps) strongAvailability(ctx context.Context, sku allocator.SKU) (a
 	for i := range cut.Cut {
 		b := &cut.Cut[i]
 		shard := api.AvailabilityShard{
-			Shard: int(b.Shard), Applied: b.Applied, Available: int64(b.Available), Waiting: cut.Waiting[i],
+			Shard: int(b.Shard), Applied: b.AppliedCommands, Available: int64(b.Available), Waiting: cut.Waiting[i],
 		}
 		for _, f := range b.Flows { // Add the units that the shard has sent and that have not arrived.
-			shard.InTransit += int64(cut.UnderWay(b.Shard, f))
+			shard.InTransit += int64(cut.FlowInTransit(b.Shard, f))
 		}
 		a.Shards = append(a.Shards, shard)
 	}
@@ -154,14 +154,14 @@ func (r *stockOps) availabilityFromLevels(sku allocator.SKU) (a api.Availability
 	if !ok || time.Since(asOf) > levels.MaxAge {
 		return a, false
 	}
-	a, err := r.computeAvailability(sku, 1, shardrpc.Gathered{Cut: cut}, r.now().Add(-time.Since(asOf)))
+	a, err := r.computeAvailability(sku, 1, shardrpc.CutResult{Cut: cut}, r.now().Add(-time.Since(asOf)))
 	return a, err == nil && len(bundleList{}.appendIfBundle(cut, &a)) == 0
 }
 
 // computeAvailability sums up the shards' reports on a SKU. The result counts sets of the given number of units, as a
 // bundle needs them. It returns a *Rejection if the SKU does not exist.
 func (r *stockOps) computeAvailability(
-	sku allocator.SKU, units allocator.Quantity, cut shardrpc.Gathered, asOf time.Time,
+	sku allocator.SKU, units allocator.Quantity, cut shardrpc.CutResult, asOf time.Time,
 ) (api.Availability, error) {
 	s, err := stockOf(sku, cut, asOf)
 	if err != nil {
@@ -172,11 +172,11 @@ func (r *stockOps) computeAvailability(
 		SKU:       string(sku),
 		Status:    saleStatus(p, now),
 		SoldOut:   s.isSoldOutFor(units),
-		MayReturn: s.Units() < units && s.Units()+s.Reserved() >= units,
+		MayReturn: s.SellableUnits() < units && s.SellableUnits()+s.Reserved() >= units,
 		EndsAt:    api.Time(p.SaleEnds),
 		AsOf:      api.TimeOf(asOf),
 	}
-	if r.members.Cluster().Sales.Turn.Stopped() {
+	if r.members.Cluster().Sales.Generation.Stopped() {
 		a.Status = api.SalePaused
 	}
 	if p.SaleStarts > now {
@@ -186,12 +186,12 @@ func (r *stockOps) computeAvailability(
 		a.ExpectedAt = api.Time(p.ExpectedAt)
 	}
 	switch {
-	case a.Status != api.SaleOn, p.Composed:
+	case a.Status != api.SaleOn, p.IsBundle:
 	case a.SoldOut:
 		a.Status = api.SaleSoldOut
 	default:
 		a.Available = int64(availableWithoutDuplicates(s.Cut) / units)
-		a.InStock = min(a.Available, int64(max(0, s.Units()-unitsCountedTwice(s.Cut)-s.Anchor.Short)/units))
+		a.InStock = min(a.Available, int64(max(0, s.SellableUnits()-unitsCountedTwice(s.Cut)-s.Anchor.NotInStock)/units))
 	}
 	return a, nil
 }

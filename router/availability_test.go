@@ -19,7 +19,7 @@ func TestSoldOutIsProven(t *testing.T) {
 	r := c.router(t)
 	ctx := t.Context()
 	mustCreateSKU(t, r, "a", 3)
-	anchor := allocator.Anchor("a", shards)
+	anchor := allocator.AnchorShard("a", shards)
 	other := (anchor + 1) % shards
 	check := func(what string, available int64, soldOut bool) api.Availability {
 		t.Helper()
@@ -35,7 +35,7 @@ func TestSoldOutIsProven(t *testing.T) {
 	}
 	a := check("stocked", 3, false)
 	for i, s := range a.Shards {
-		if s.Shard != i || s.Applied != c.States[i].Bucket("a").Applied || (s.Available == 3) != (s.Shard == int(anchor)) {
+		if s.Shard != i || s.Applied != c.States[i].Bucket("a").AppliedCommands || (s.Available == 3) != (s.Shard == int(anchor)) {
 			t.Errorf("shard %d reports %+v, want its applied count, and 3 units only on the anchor shard", i, s)
 		}
 	}
@@ -49,13 +49,13 @@ func TestSoldOutIsProven(t *testing.T) {
 	}
 	to := (home + 1) % shards
 	out := allocator.TransferOut{SKU: "a", To: to, Quantity: 1}
-	c.Must(home, out.AppendTo(nil))
+	c.MustApply(home, out.AppendTo(nil))
 	c.Mu.Unlock()
 	if a = check("in transit", 0, false); a.Shards[home].InTransit != 1 || a.Shards[to].InTransit != 0 {
 		t.Errorf("the shards report %+v, want 1 unit in transit from shard %d", a.Shards, home)
 	}
 	c.Mu.Lock()
-	c.Deliver()
+	c.DeliverAll()
 	c.Mu.Unlock()
 	mustReserve(t, r, singleRequest("a", 1, "l"))
 	c.Waiting = map[allocator.ShardID]int{other: 2}
@@ -79,22 +79,22 @@ func TestAvailabilityFromLevels(t *testing.T) {
 	check := func(age time.Duration, readsShards bool) {
 		t.Helper()
 		known.age = age
-		before := c.Reads
+		before := c.BucketReads
 		r := c.router(t, known.install) // Use a fresh router, so that no state carries over.
 		a, err := r.Availability(t.Context(), "a", false)
 		if err != nil || a.SKU != "a" || a.Available != 3 || a.SoldOut {
 			t.Errorf("Availability returned %+v, %v, want 3 units of SKU a", a, err)
 		}
-		if (c.Reads > before) != readsShards {
-			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.Reads > before, readsShards)
+		if (c.BucketReads > before) != readsShards {
+			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.BucketReads > before, readsShards)
 		}
 		if old := r.now().Sub(a.AsOf.Time()); !readsShards && (old < age || old > age+10*time.Second) {
 			t.Errorf("the result is %v old, want the age of the levels, %v", old, age)
 		}
 	}
 	check(0, true) // The levels are not subscribed yet.
-	known.Want("a")
-	known.Want("nowhere")
+	known.RecordUse("a")
+	known.RecordUse("nowhere")
 	check(20*time.Millisecond, false)
 	check(levels.MaxAge+time.Second, true)
 	if _, err := r.Availability(t.Context(), "nowhere", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
@@ -154,7 +154,7 @@ func TestSaleStatus(t *testing.T) {
 		"halted": {Status: api.SalePaused, SoldOut: true},
 	} {
 		want.SKU = sku
-		known.Want(allocator.SKU(sku))
+		known.RecordUse(allocator.SKU(sku))
 		for name, r := range map[string]*Router{"from shards": c.router(t, clock), "by levels": c.router(t, clock, known.install)} {
 			got, err := r.Availability(t.Context(), sku, false)
 			got.AsOf = 0

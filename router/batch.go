@@ -11,7 +11,7 @@ import (
 
 // ReserveBatch creates independent reservations and returns their outcomes in the order of the requests. It blocks
 // until all requests have ended, including those that wait for units. If it returns an error, nothing was applied.
-func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem) ([]Outcome, error) {
+func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem) ([]BatchOutcome, error) {
 	var needed permits
 	for i := range reqs {
 		needed.addRequest(time.Duration(reqs[i].WaitMS) * time.Millisecond)
@@ -24,7 +24,7 @@ func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBat
 
 // ActBatch applies independent actions and returns their outcomes in the same order. Actions on the same
 // reservation may take effect in any order. If it returns an error, nothing was applied.
-func (r *reservationOps) Actions(ctx context.Context, actions []api.Action) ([]Outcome, error) {
+func (r *reservationOps) ActBatch(ctx context.Context, actions []api.Action) ([]BatchOutcome, error) {
 	needed := permits{inFlight: int64(len(actions))}
 	return r.runBatch(ctx, priorityHighest, needed, func(i int) (*proposal, error) {
 		return r.actionProposal(&actions[i])
@@ -35,12 +35,12 @@ func (r *reservationOps) Actions(ctx context.Context, actions []api.Action) ([]O
 // each in-flight or waiting permit in needed.
 func (r *reservationOps) runBatch(
 	ctx context.Context, prio priority, needed permits, item func(int) (*proposal, error),
-) ([]Outcome, error) {
+) ([]BatchOutcome, error) {
 	if err := r.acquirePermits(ctx, prio, needed); err != nil {
 		return nil, err
 	}
 	defer r.releasePermits(needed)
-	out, sent := make([]Outcome, needed.inFlight+needed.waiting), []*proposal(nil)
+	out, sent := make([]BatchOutcome, needed.inFlight+needed.waiting), []*proposal(nil)
 	var pending sync.WaitGroup
 	for i := range out {
 		p, err := item(i)
@@ -50,7 +50,7 @@ func (r *reservationOps) runBatch(
 		}
 		pending.Add(1)
 		p.prepare(ctx, r.core, func(res allocator.Result, err error) {
-			out[i] = Outcome{res, err}
+			out[i] = BatchOutcome{res, err}
 			pending.Done()
 		})
 		sent = append(sent, p)

@@ -17,7 +17,7 @@ func (r *skuOps) BulkJob(ctx context.Context, id string, from int) (allocator.Bu
 		return allocator.BulkJobPage{}, err
 	}
 	defer release()
-	page, err := r.dispatcher.BulkJob(ctx, shardrpc.BulkJobRequest{Job: r.hasher.sum(domainBulkJob, id), From: from})
+	page, err := r.dispatcher.ReadBulkJob(ctx, shardrpc.BulkJobRequest{Job: r.hasher.sum(domainBulkJob, id), From: from})
 	return page, asUnavailable(err)
 }
 
@@ -34,7 +34,7 @@ func (r *skuOps) AppendBulkEntry(ctx context.Context, id string, index int, entr
 // version that its anchor has reported.
 func (r *skuOps) SetPausedByJob(
 	ctx context.Context, anchor *allocator.BucketReport, paused bool, job string,
-) (Changed, error) {
+) (SKUChange, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{
 		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job),
 	})
@@ -66,7 +66,7 @@ func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Ki
 		SKU:   allocator.SKU(sku),
 		Since: allocator.Millis(since),
 	}
-	result, err := r.propose(ctx, allocator.Anchor(command.SKU, r.anchorShards), command)
+	result, err := r.propose(ctx, allocator.AnchorShard(command.SKU, r.anchorShards), command)
 	return api.Time(result.Through), err
 }
 
@@ -75,7 +75,7 @@ func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Ki
 // and with CodeKeyExpired if the key of the first attempt may have been purged.
 func (r *skuOps) UndoMovement(
 	ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time,
-) (Changed, error) {
+) (SKUChange, error) {
 	command := r.adjustCommand(sku, key, req)
 	command.UndoSince = allocator.Millis(since)
 	result, err := r.proposeAtAnchor(ctx, sku, command)

@@ -39,8 +39,8 @@ func encodeMetadata(want *api.PatchSKURequest) ([]byte, error) {
 
 // ComponentsAndMetadata decodes the metadata in an anchor shard's report. components is nil unless the SKU is a
 // bundle.
-func Described(anchor *allocator.BucketReport) (components []api.Component, metadata json.RawMessage) {
-	if !anchor.Policy.Composed {
+func ComponentsAndMetadata(anchor *allocator.BucketReport) (components []api.Component, metadata json.RawMessage) {
+	if !anchor.Policy.IsBundle {
 		return nil, anchor.Metadata
 	}
 	var d bundleMetadata
@@ -49,10 +49,10 @@ func Described(anchor *allocator.BucketReport) (components []api.Component, meta
 }
 
 // AsPatch returns the current settings of a SKU as a PATCH request.
-func Wanted(anchor *allocator.BucketReport) api.PatchSKURequest {
+func AsPatch(anchor *allocator.BucketReport) api.PatchSKURequest {
 	p := &anchor.Policy
-	want := api.PatchSKURequest{SafetyStock: int64(p.SafetyStock), PolicyRequest: api.PolicyRequest(Policy(p))}
-	want.Components, want.Metadata = Described(anchor)
+	want := api.PatchSKURequest{SafetyStock: int64(p.SafetyStock), PolicyRequest: api.PolicyRequest(PolicyDocument(p))}
+	want.Components, want.Metadata = ComponentsAndMetadata(anchor)
 	return want
 }
 
@@ -60,13 +60,13 @@ func Wanted(anchor *allocator.BucketReport) api.PatchSKURequest {
 func (r *core) checkComponents(ctx context.Context, components []api.Component) error {
 	for i, c := range components {
 		sku := allocator.SKU(c.SKU)
-		anchor, err := r.dispatcher.Bucket(ctx, allocator.Anchor(sku, r.anchorShards), sku, true)
+		anchor, err := r.dispatcher.ReadBucket(ctx, allocator.AnchorShard(sku, r.anchorShards), sku, true)
 		switch {
 		case err != nil:
 			return asUnavailable(err)
-		case !anchor.Known:
+		case !anchor.HasBucket:
 			return invalidField(api.FieldAt(fmt.Sprintf("/components/%d/sku", i), "must be an existing SKU"))
-		case anchor.Policy.Composed:
+		case anchor.Policy.IsBundle:
 			return invalidField(api.FieldAt(fmt.Sprintf("/components/%d/sku", i), "must not be a bundle itself"))
 		}
 	}
@@ -80,16 +80,16 @@ func (r *core) checkNotComponent(ctx context.Context, sku allocator.SKU) error {
 		return err
 	}
 	var bundleSKU allocator.SKU
-	err = r.forEachCut(ctx, bundles, func(bundle allocator.SKU, cut shardrpc.Gathered, _ time.Time) {
+	err = r.forEachCut(ctx, bundles, func(bundle allocator.SKU, cut shardrpc.CutResult, _ time.Time) {
 		for i := range cut.Cut {
-			components, _ := Described(&cut.Cut[i]) // Only the anchor shard's report has components.
+			components, _ := ComponentsAndMetadata(&cut.Cut[i]) // Only the anchor shard's report has components.
 			if slices.ContainsFunc(components, func(c api.Component) bool { return c.SKU == string(sku) }) {
 				bundleSKU = bundle
 			}
 		}
 	})
 	if err == nil && bundleSKU != "" {
-		err = &ComponentOf{SKU: sku, Whole: bundleSKU}
+		err = &ComponentInUse{SKU: sku, Bundle: bundleSKU}
 	}
 	return err
 }
@@ -97,9 +97,9 @@ func (r *core) checkNotComponent(ctx context.Context, sku allocator.SKU) error {
 // listBundles returns the names of all bundles in the cluster.
 func (r *core) listBundles(ctx context.Context) (all []allocator.SKU, err error) {
 	for anchor := range allocator.ShardID(r.anchorShards) {
-		request := shardrpc.SKUsRequest{Shard: anchor, Composed: true, Limit: shardrpc.MaxSKUsPerRequest}
+		request := shardrpc.ListSKUsRequest{Shard: anchor, OnlyBundles: true, Limit: shardrpc.MaxSKUsPerRequest}
 		for more := true; more; {
-			a, err := r.dispatcher.SKUs(ctx, request)
+			a, err := r.dispatcher.ListSKUs(ctx, request)
 			rows := a.SKUs
 			if err != nil {
 				return nil, asUnavailable(err)
@@ -128,8 +128,8 @@ type bundleList []bundleAvailability
 // appendIfBundle appends the SKU of a cut to the list if that SKU is a bundle.
 func (b bundleList) appendIfBundle(cut allocator.Cut, result *api.Availability) bundleList {
 	for i := range cut {
-		if anchor := &cut[i]; anchor.Known && anchor.Anchor && anchor.Policy.Composed {
-			components, _ := Described(anchor)
+		if anchor := &cut[i]; anchor.HasBucket && anchor.IsAnchor && anchor.Policy.IsBundle {
+			components, _ := ComponentsAndMetadata(anchor)
 			b = append(b, bundleAvailability{components: components, result: result})
 		}
 	}
@@ -140,17 +140,17 @@ type componentCheckKey struct{}
 
 // WithComponentCheck returns a context whose requests may reserve a bundle only if check returns nil for each
 // component.
-func WithParts(ctx context.Context, check func(sku string) error) context.Context {
+func WithComponentCheck(ctx context.Context, check func(sku string) error) context.Context {
 	return context.WithValue(ctx, componentCheckKey{}, check)
 }
 
 // fillBundleAvailability reads the components of the bundles, and limits each bundle's availability to what its
 // components allow.
 func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleList, strong bool) (err error) {
-	parts := make(map[allocator.SKU]shardrpc.Gathered)
+	parts := make(map[allocator.SKU]shardrpc.CutResult)
 	for _, b := range bundles {
 		for _, c := range b.components {
-			parts[allocator.SKU(c.SKU)] = shardrpc.Gathered{}
+			parts[allocator.SKU(c.SKU)] = shardrpc.CutResult{}
 		}
 	}
 	asOf := r.now()
@@ -163,7 +163,7 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		}
 	} else {
 		skus := slices.Collect(maps.Keys(parts))
-		err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.Gathered, _ time.Time) {
+		err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.CutResult, _ time.Time) {
 			cut.Waiting = nil
 			parts[sku] = cut
 		})

@@ -46,7 +46,7 @@ func TestBundles(t *testing.T) {
 	} {
 		got, err := r.Reserve(t.Context(), step.req)
 		text := fmt.Sprint(got.Reservation.Lines)
-		if rejection, ok := errors.AsType[*Refusal](err); ok {
+		if rejection, ok := errors.AsType[*Rejection](err); ok {
 			text = fmt.Sprint(rejection.Code, " ", rejection.SKU)
 		} else if got.Replayed {
 			text = "again " + text
@@ -59,10 +59,10 @@ func TestBundles(t *testing.T) {
 	if a, err := r.Availability(t.Context(), "big", true); err != nil || a.Available != 1 || a.Status != api.SaleOn {
 		t.Errorf("a strong read returned %+v, %v, want 1 bundle on sale", a, err)
 	}
-	if s, err := r.Stock(t.Context(), "big", true); err != nil || s.SKU().Available != 1 || len(s.SKU().Components) != 1 {
-		t.Errorf("the SKU document is %+v (error %v), want 1 available bundle with 1 component", s.SKU(), err)
+	if s, err := r.Stock(t.Context(), "big", true); err != nil || s.Document().Available != 1 || len(s.Document().Components) != 1 {
+		t.Errorf("the SKU document is %+v (error %v), want 1 available bundle with 1 component", s.Document(), err)
 	}
-	if all, err := r.AvailableOf(t.Context(), []allocator.SKU{"lamp", "big"}); err != nil || all["lamp"] != 5 || all["big"] != 1 {
+	if all, err := r.AvailableUnits(t.Context(), []allocator.SKU{"lamp", "big"}); err != nil || all["lamp"] != 5 || all["big"] != 1 {
 		t.Errorf("the available units are %v (error %v), want 5 of lamp and 1 of big", all, err)
 	}
 }
@@ -110,7 +110,7 @@ func TestBundleRules(t *testing.T) {
 			t.Errorf("a bundle with the component %s returned %v, want an *Invalid", sku, err)
 		}
 	}
-	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUComposed) {
+	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUHasComponents) {
 		t.Errorf("restocking a bundle returned %v, want CodeSKUComposed", err)
 	}
 	got, err := r.PatchSKU(t.Context(), "bundle", 0, func(p *api.PatchSKURequest) error { p.MaxPerReservation = 1; return nil })

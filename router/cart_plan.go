@@ -77,7 +77,7 @@ func (c *cartSearch) requestedUnits(sku string) (units int64) {
 
 // recordRejection lowers the known bounds of the rejected SKU. A change requests only the units that it does not
 // hold yet, so the bound is derived from the number of missing units and not from the available ones.
-func (c *cartSearch) recordRejection(rejection *Refusal) {
+func (c *cartSearch) recordRejection(rejection *Rejection) {
 	sku := string(rejection.SKU)
 	requested := c.requestedUnits(sku)
 	s, known := c.stockBySKU[sku]
@@ -86,7 +86,7 @@ func (c *cartSearch) recordRejection(rejection *Refusal) {
 	}
 	limit := requested - max(1, int64(rejection.Requested-rejection.Available))
 	switch rejection.Code {
-	case allocator.CodeNotThere:
+	case allocator.CodeNotInStock:
 		s.maxInStock = limit
 	case allocator.CodeInsufficientStock:
 		s.maxWithBackorders = limit

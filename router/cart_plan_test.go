@@ -39,7 +39,7 @@ func TestSplitAndPartialLines(t *testing.T) {
 			for range 2 { // A retry must get the same result.
 				res, err := r.Reserve(t.Context(), cartRequest("k", l))
 				got := fmt.Sprint(res.Reservation.Lines, res.Reservation.Backordered)
-				if rejection, rejected := errors.AsType[*Refusal](err); rejected && rejection.Code == allocator.CodeInsufficientStock {
+				if rejection, rejected := errors.AsType[*Rejection](err); rejected && rejection.Code == allocator.CodeInsufficientStock {
 					got = fmt.Sprint(rejection.Shortages)
 				}
 				if got != tc.want {

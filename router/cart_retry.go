@@ -15,12 +15,12 @@ import (
 // retryCart sends the next attempt for a cart with flexible lines or bundles, after the shard has rejected the
 // previous one. It returns false if resp is the final response to the request.
 func (p *proposal) retryCart(resp shardrpc.Response) bool {
-	isBundle := allocator.ResultCode(resp.Result) == allocator.CodeSKUComposed
+	isBundle := allocator.ResultCode(resp.Result) == allocator.CodeSKUHasComponents
 	if p.search == nil && !isBundle {
 		return false
 	}
 	res, err := decodeResponse(resp)
-	rejection, rejected := errors.AsType[*Refusal](err)
+	rejection, rejected := errors.AsType[*Rejection](err)
 	if !rejected || res.Replayed || p.finished.Load() {
 		return false
 	}
@@ -78,15 +78,15 @@ func (p *proposal) startCartSearch(command allocator.Command) bool {
 func (p *proposal) expandBundle(sku string, command allocator.Command) {
 	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
 	defer cancel()
-	anchorShard := allocator.Anchor(allocator.SKU(sku), p.router.anchorShards)
-	anchor, err := p.router.dispatcher.Bucket(ctx, anchorShard, allocator.SKU(sku), false)
-	components, _ := Described(&anchor)
+	anchorShard := allocator.AnchorShard(allocator.SKU(sku), p.router.anchorShards)
+	anchor, err := p.router.dispatcher.ReadBucket(ctx, anchorShard, allocator.SKU(sku), false)
+	components, _ := ComponentsAndMetadata(&anchor)
 	switch {
 	case err != nil:
 		p.fail(asUnavailable(err))
 		return
 	case len(components) == 0: // The bundle was deleted after the rejection.
-		p.fail(&Refusal{Code: allocator.CodeSKUNotFound, SKU: allocator.SKU(sku)})
+		p.fail(&Rejection{Code: allocator.CodeSKUNotFound, SKU: allocator.SKU(sku)})
 		return
 	}
 	for i := 0; i < len(components) && p.checkSKUAccess != nil; i++ {
@@ -117,23 +117,23 @@ func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, 
 	case *allocator.Reserve:
 		next := *cmd
 		next.Lines = lines
-		next.Choice = true
-		next.InStock = p.search.inStockMask(lines)
+		next.HasAlternatives = true
+		next.InStockMask = p.search.inStockMask(lines)
 		// A purchase token is valid only for the first candidate SKU and its components.
 		isUsed := func(option candidate) bool { return option.plannedUnits > 0 }
-		next.Token = next.Token && !slices.ContainsFunc(p.search.cartLines[0].candidates[1:], isUsed)
-		if next.Token && len(lines) > 1 {
-			err = cmp.Or(err, p.router.requireFormat(format.Facts))
+		next.HasPurchaseToken = next.HasPurchaseToken && !slices.ContainsFunc(p.search.cartLines[0].candidates[1:], isUsed)
+		if next.HasPurchaseToken && len(lines) > 1 {
+			err = cmp.Or(err, p.router.requireFormat(format.Version5))
 		}
 		command = &next
 	case *allocator.Change:
 		cmd.Lines = lines
-		cmd.Choice = !p.search.sentFinalAttempt
-		cmd.InStock = p.search.inStockMask(lines)
+		cmd.HasAlternatives = !p.search.sentFinalAttempt
+		cmd.InStockMask = p.search.inStockMask(lines)
 	case *allocator.Exchange:
 		cmd.Lines = lines
-		cmd.Choice = !p.search.sentFinalAttempt
-		cmd.InStock = p.search.inStockMask(lines)
+		cmd.HasAlternatives = !p.search.sentFinalAttempt
+		cmd.InStockMask = p.search.inStockMask(lines)
 		err = cmp.Or(err, checkExchange(cmd))
 	}
 	return &shardrpc.Proposal{

@@ -151,7 +151,7 @@ func (b canonicalBody) flexibleLines(c *cartSearch) canonicalBody {
 func allowsNextCandidate(code allocator.Code) bool {
 	switch code {
 	case allocator.CodeSKUNotFound, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen,
-		allocator.CodeNotThere, allocator.CodeInsufficientStock:
+		allocator.CodeNotInStock, allocator.CodeInsufficientStock:
 		return true
 	}
 	return false
@@ -159,7 +159,7 @@ func allowsNextCandidate(code allocator.Code) bool {
 
 // replan plans the next attempt after a rejection. retry is false if no other cart is possible. In that case,
 // unfilled is a line that cannot be filled and has a candidate that is merely out of stock, or nil.
-func (c *cartSearch) replan(rejection *Refusal) (unfilled *cartLine, retry bool) {
+func (c *cartSearch) replan(rejection *Rejection) (unfilled *cartLine, retry bool) {
 	if sku := string(rejection.SKU); c.requestedUnits(sku) == 0 {
 		// A leader that uses format 4 can respond with the result of another attempt, which tried another candidate.
 		return nil, slices.ContainsFunc(c.cartLines, func(line cartLine) bool { return c.lineMayUse(&line, sku) })
@@ -178,7 +178,7 @@ func (c *cartSearch) replan(rejection *Refusal) (unfilled *cartLine, retry bool)
 // explainRejection extends the final rejection of a flexible line to cover all its candidates. If any candidate is
 // merely out of stock, the code becomes CodeInsufficientStock, because a later request may succeed.
 func (c *cartSearch) explainRejection(err error) {
-	rejection, rejected := errors.AsType[*Refusal](err)
+	rejection, rejected := errors.AsType[*Rejection](err)
 	if !rejected || !allowsNextCandidate(rejection.Code) {
 		return
 	}

@@ -50,7 +50,7 @@ func TestAnyOf(t *testing.T) {
 	} {
 		got, err := r.Reserve(t.Context(), withBuyer("ann", cartRequest(step.key, step.lines...)))
 		text := fmt.Sprint(got.Reservation.Lines)
-		if rejection, ok := errors.AsType[*Refusal](err); ok {
+		if rejection, ok := errors.AsType[*Rejection](err); ok {
 			text = fmt.Sprint(rejection.Code, " ", rejection.SKU, " ", rejection.AnyOf)
 			if rejection.Code == allocator.CodeKeyReused {
 				text = rejection.Code.String()
@@ -68,7 +68,7 @@ func TestAnyOf(t *testing.T) {
 // locations.
 func TestAnyOfTakesStockFirst(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Facts })
+	r := c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Version5 })
 	mustCreateSKU(t, r, "empty", 0)
 	mustCreateSKU(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
 	mustCreateSKU(t, r, "there", 1)
@@ -94,16 +94,16 @@ func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 		mustCreateSKU(t, r, "a", 0)
 		mustCreateSKU(t, r, "b", 0)
 		waiting := make(chan struct{}, 2)
-		c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+		c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 			if p.WaitUntil.IsZero() {
-				return fakeshards.Fine
+				return fakeshards.NoFault
 			}
 			waiting <- struct{}{}
 			return fakeshards.Hold
 		})
-		req, answer := cartRequest("k", anyOf(1, "a", "nowhere", "b")), make(chan Outcome, 1)
+		req, answer := cartRequest("k", anyOf(1, "a", "nowhere", "b")), make(chan BatchOutcome, 1)
 		req.WaitMS = 20_000
-		r.ReserveAsync(t.Context(), &req, func(res allocator.Result, err error) { answer <- Outcome{res, err} })
+		r.ReserveAsync(t.Context(), &req, func(res allocator.Result, err error) { answer <- BatchOutcome{res, err} })
 		<-waiting
 		<-waiting
 		if delivered != "" {
@@ -111,7 +111,7 @@ func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.Release()
+		c.ReleaseHeld()
 		got := <-answer
 		if delivered != "" && (got.Err != nil || c.Reserved("b") != 1) || delivered == "" && !isRejectedWith(got.Err, allocator.CodeInsufficientStock) {
 			t.Errorf("with a restock of %q, got %+v, want a unit of that SKU, or CodeInsufficientStock without a restock", delivered, got)
@@ -153,7 +153,7 @@ func TestAnyOfWithLostResponses(t *testing.T) {
 	r := c.routerWithNewestFormat(t)
 	mustCreateSKU(t, r, "a", 0)
 	mustCreateSKU(t, r, "b", 2)
-	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer, fakeshards.LostAnswer, fakeshards.LostRequest))
+	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse, fakeshards.LostResponse, fakeshards.LostRequest))
 	first := mustReserve(t, r, cartRequest("k", anyOf(1, "a", "b")))
 	if _, err := r.Restock(t.Context(), "a", "more", &api.RestockRequest{Quantity: 5}); err != nil {
 		t.Fatal(err)

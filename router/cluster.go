@@ -69,9 +69,9 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),
 	}
 	status.WayBackUntil = api.TimeOf(rollbackWindowEnd(statuses, r.now()))
-	status.SalesVersion = SalesOf(config).Version
-	if config.Sales.Turn.Stopped() {
-		status.SalesStopped = new(SalesOf(config))
+	status.SalesVersion = SalesState(config).Version
+	if config.Sales.Generation.Stopped() {
+		status.SalesStopped = new(SalesState(config))
 	}
 	for i, m := range statuses {
 		member, _ := config.Member(m.Node)
@@ -81,9 +81,9 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 			Ops:        m.Status.Ops,
 			Peer:       m.Status.Peer,
 			Alive:      m.Err == nil,
-			MemoryUsed: m.Status.Memory,
+			MemoryUsed: m.Status.MemoryUsage,
 			Version:    m.Status.Version,
-			Format:     int(m.Status.Newest),
+			Format:     int(m.Status.NewestFormat),
 			Zone:       member.Zone,
 			State:      cmp.Or(string(member.State), "serving"),
 		}
@@ -91,7 +91,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 			status.Nodes[i].Seen = api.TimeOf(unreachableSince(statuses, m.Node))
 		}
 		if f := faultOf(statuses, &statuses[i]); f != nil {
-			status.Nodes[i].Fault = &api.Fault{At: api.TimeOf(f.At), Reason: f.Reason, Data: f.Data}
+			status.Nodes[i].Fault = &api.Fault{At: api.TimeOf(f.At), Reason: f.Reason, Data: f.IsStorageFault}
 			if f.Shard != nil {
 				shard := int(*f.Shard)
 				status.Nodes[i].Fault.Shard = &shard
@@ -104,12 +104,12 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 	}
 	markFallbackNodes(&status)
 	status.FailureTolerance = failureTolerance(&status)
-	status.ReturnsForSeconds = config.ReturnsMS / 1000
+	status.ReturnsForSeconds = config.ReturnWindowMS / 1000
 	// A shard's return window can be longer than the configured one, if its leader has raised it or not lowered it yet.
 	for shard := 0; shard < r.activeShards(); shard++ {
 		if list := shardReports(allocator.ShardID(shard), statuses); len(list) > 0 {
 			// Shards store the maximum window as one millisecond less.
-			status.ReturnsForSeconds = max(status.ReturnsForSeconds, (int64(list[0].ReturnsFor)+1)/1000)
+			status.ReturnsForSeconds = max(status.ReturnsForSeconds, (int64(list[0].ReturnWindow)+1)/1000)
 		}
 	}
 	return status
@@ -119,7 +119,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 // returns nil if there is none.
 func faultOf(statuses []shardrpc.MemberStatus, m *shardrpc.MemberStatus) *shardrpc.Fault {
 	for i := range statuses {
-		if f := statuses[i].Status.Ended[m.Node]; f != nil && statuses[i].Err == nil && m.Err != nil {
+		if f := statuses[i].Status.PeerFaults[m.Node]; f != nil && statuses[i].Err == nil && m.Err != nil {
 			return f
 		}
 	}
@@ -130,7 +130,7 @@ func faultOf(statuses []shardrpc.MemberStatus, m *shardrpc.MemberStatus) *shardr
 // rounded to the minute. It returns the zero time if no switch is scheduled.
 func rollbackWindowEnd(statuses []shardrpc.MemberStatus, now time.Time) (until time.Time) {
 	for i := range statuses {
-		left := time.Duration(statuses[i].Status.WayBack) * time.Millisecond
+		left := time.Duration(statuses[i].Status.RollbackWindowLeft) * time.Millisecond
 		if at := now.Add(left); statuses[i].Err == nil && left > 0 && (until.IsZero() || at.Before(until)) {
 			until = at
 		}
@@ -143,7 +143,7 @@ func rollbackWindowEnd(statuses []shardrpc.MemberStatus, now time.Time) (until t
 // time without one.
 func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (since time.Time) {
 	for i := range statuses {
-		at := statuses[i].Status.Lost[id]
+		at := statuses[i].Status.DisconnectedSince[id]
 		if statuses[i].Err == nil && !at.IsZero() && (since.IsZero() || at.Before(since)) {
 			since = at
 		}
@@ -159,7 +159,7 @@ func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (sin
 func failureTolerance(status *api.Cluster) int {
 	least := len(status.Nodes)
 	for i := range status.Shards {
-		least = min(least, diagnose.Spare(status, &status.Shards[i]))
+		least = min(least, diagnose.SpareVoters(status, &status.Shards[i]))
 	}
 	return max(least, 0)
 }
@@ -212,7 +212,7 @@ func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus
 			Node:         string(c.node),
 			AppliedIndex: c.AppliedIndex,
 			Rebuilding:   c.Rebuilding,
-			Applied:      c.Commands,
+			Applied:      c.AppliedCommands,
 			Hash:         fmt.Sprintf("%016x", c.StateHash),
 		})
 		if c.node == best.Leader {

@@ -28,14 +28,14 @@ type SalesRequest struct {
 // The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have
 // sent the opposite request since then.
 func (r *clusterOps) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, err error) {
-	if err := r.requireFormat(format.Facts); err != nil {
+	if err := r.requireFormat(format.Version5); err != nil {
 		return s, err
 	}
 	change := clusterconfig.Change{
 		Op:             clusterconfig.SetSales,
-		Stop:           req.Stop,
-		Sales:          clusterconfig.Sales{Since: r.now().UTC().Truncate(time.Millisecond), By: req.By},
-		Key:            req.Key,
+		StopSales:      req.Stop,
+		Sales:          clusterconfig.SalesState{Since: r.now().UTC().Truncate(time.Millisecond), By: req.By},
+		IdempotencyKey: req.Key,
 		IfSalesVersion: req.IfVersion,
 	}
 	if err := r.ChangeCluster(ctx, change); err != nil {
@@ -43,10 +43,10 @@ func (r *clusterOps) SetSales(ctx context.Context, req SalesRequest) (s api.Sale
 	}
 	ctx = context.WithoutCancel(ctx)
 	config := r.members.Cluster()
-	s = SalesOf(config)
+	s = SalesState(config)
 	var mu sync.Mutex
-	_ = InParallel(config.Selling(), config.Selling(), func(shard int) error {
-		if _, err := r.propose(ctx, allocator.ShardID(shard), &allocator.SetSales{Turn: config.Sales.Turn}); err != nil {
+	_ = InParallel(config.ActiveShards(), config.ActiveShards(), func(shard int) error {
+		if _, err := r.propose(ctx, allocator.ShardID(shard), &allocator.SetSalesState{Generation: config.Sales.Generation}); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			s.PendingShards = append(s.PendingShards, shard)
@@ -61,9 +61,9 @@ func (r *clusterOps) SetSales(ctx context.Context, req SalesRequest) (s api.Sale
 }
 
 // SalesState returns whether all sales are stopped in a cluster configuration, since when and by whom.
-func SalesOf(c *clusterconfig.Cluster) api.Sales {
-	sales := api.Sales{Stopped: c.Sales.Turn.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
-	if c.Format >= format.Rules {
+func SalesState(c *clusterconfig.Cluster) api.Sales {
+	sales := api.Sales{Stopped: c.Sales.Generation.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
+	if c.Format >= format.Version6 {
 		sales.Version = c.Sales.Version()
 	}
 	return sales
@@ -71,10 +71,10 @@ func SalesOf(c *clusterconfig.Cluster) api.Sales {
 
 // SetReturnWindow sets the return window, overriding the nodes' settings. The result includes the number of sales
 // that the change purges. With dryRun, it only computes the result.
-func (r *clusterOps) SetReturnsFor(
+func (r *clusterOps) SetReturnWindow(
 	ctx context.Context, window time.Duration, key string, dryRun bool,
 ) (s api.ReturnsFor, err error) {
-	if err := r.requireFormat(format.Facts); err != nil {
+	if err := r.requireFormat(format.Version5); err != nil {
 		return s, err
 	}
 	bounded, release, err := r.admitBlocking(ctx, priorityHighest)
@@ -83,24 +83,24 @@ func (r *clusterOps) SetReturnsFor(
 	}
 	s = api.ReturnsFor{Seconds: int64(window / time.Second), WasSeconds: r.readStatus(bounded).ReturnsForSeconds}
 	for shard := 0; shard < r.activeShards() && err == nil; shard++ {
-		var a shardrpc.OpenAnswer
+		var a shardrpc.SearchResponse
 		soldBefore := allocator.Millis(r.now().Add(-window).UnixMilli())
-		a, err = r.dispatcher.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: soldBefore})
-		s.Forgets += a.Sales
+		a, err = r.dispatcher.SearchReservations(bounded, shardrpc.SearchRequest{Shard: allocator.ShardID(shard), CountSoldBefore: soldBefore})
+		s.Forgets += a.SoldCount
 	}
 	release()
 	if err != nil || dryRun {
 		return s, asUnavailable(err)
 	}
 	windowMS := allocator.Millis(window.Milliseconds())
-	change := clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: windowMS, Key: key}
+	change := clusterconfig.Change{Op: clusterconfig.SetReturnWindow, ReturnWindow: windowMS, IdempotencyKey: key}
 	if err := r.ChangeCluster(ctx, change); err != nil {
 		return s, err
 	}
 	// Leaders never shorten the window by themselves, so each shard needs a command. A leader that has not seen the
 	// configuration change yet raises the window again, which the check below detects.
 	err = InParallel(r.shardCount, r.shardCount, func(shard int) error {
-		cmd := &allocator.KeepReceipts{For: min(windowMS, allocator.MaxReturnsFor-1)}
+		cmd := &allocator.SetReturnWindow{Window: min(windowMS, allocator.MaxReturnWindow-1)}
 		_, err := r.propose(ctx, allocator.ShardID(shard), cmd)
 		return err
 	})

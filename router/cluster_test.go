@@ -32,7 +32,7 @@ func TestCluster(t *testing.T) {
 		if want == "n2" {
 			want = ""
 		}
-		if leaderOf(&s) != string(want) || diagnose.Spare(&v, &s) != 0 || len(s.Voters) != 3 {
+		if leaderOf(&s) != string(want) || diagnose.SpareVoters(&v, &s) != 0 || len(s.Voters) != 3 {
 			t.Errorf("shard %d: %+v, want the leader %q", i, s, want)
 		}
 	}
@@ -142,7 +142,7 @@ func TestOutageStartTime(t *testing.T) {
 	at := time.UnixMilli(1_000_000)
 	report := func(id shardrpc.NodeID, lost time.Duration) shardrpc.MemberStatus {
 		return shardrpc.MemberStatus{Node: id, Status: shardrpc.Status{
-			Lost: map[shardrpc.NodeID]time.Time{"b": at.Add(lost)}, Shards: []shardrpc.ShardStatus{{Leader: "b", LeaderSince: at.Add(-time.Hour)}},
+			DisconnectedSince: map[shardrpc.NodeID]time.Time{"b": at.Add(lost)}, Shards: []shardrpc.ShardStatus{{Leader: "b", LeaderSince: at.Add(-time.Hour)}},
 		}}
 	}
 	all := []shardrpc.MemberStatus{report("a", time.Second), {Node: "b", Err: errors.New("down"), Status: shardrpc.Status{WallClock: at.Add(-time.Minute)}}, report("c", 0)}
@@ -157,8 +157,8 @@ func TestShardReplicas(t *testing.T) {
 		return shardrpc.MemberStatus{Node: shardrpc.NodeID(id), Status: shardrpc.Status{Shards: []shardrpc.ShardStatus{s}}}
 	}
 	v := mergeShardReports(0, []shardrpc.MemberStatus{
-		report("c", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 9, Commands: 7, StateHash: 70}),
-		report("a", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 8, Commands: 6, StateHash: 60}),
+		report("c", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 9, AppliedCommands: 7, StateHash: 70}),
+		report("a", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 8, AppliedCommands: 6, StateHash: 60}),
 		{Node: "b", Err: errors.New("down")},
 	})
 	want := []api.Replica{{Node: "a", AppliedIndex: 8, Applied: 6, Hash: "000000000000003c"}, {Node: "c", AppliedIndex: 9, Applied: 7, Hash: "0000000000000046"}}
@@ -171,17 +171,17 @@ func TestInternalCodesAreHidden(t *testing.T) {
 	for _, code := range allocator.Codes() {
 		result := allocator.Result{Code: code}.AppendTo(nil)
 		_, err := decodeResponse(shardrpc.Response{Outcome: shardrpc.Applied, Result: result})
-		var rejection *Refusal
+		var rejection *Rejection
 		switch code {
 		case allocator.CodeOK:
 			if err != nil {
 				t.Errorf("code %v returned %v, want nil", code, err)
 			}
-		case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull:
+		case allocator.CodeHomeShardChanged, allocator.CodeTransferGap, allocator.CodeOutboxFull:
 			if err == nil || errors.As(err, &rejection) {
 				t.Errorf("code %v returned %v, want an error that is not a rejection", code, err)
 			}
-		case allocator.CodeSKUUnknown:
+		case allocator.CodeNoBucket:
 			if !isRejectedWith(err, allocator.CodeSKUNotFound) {
 				t.Errorf("code %v returned %v, want CodeSKUNotFound", code, err)
 			}

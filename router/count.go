@@ -25,7 +25,7 @@ type CountItem struct {
 }
 
 // CountOutcome is the outcome of one inventory count.
-type Counted struct {
+type CountOutcome struct {
 	api.CountedSKU
 	Replayed bool // The idempotency key was used before, and this is the stored result.
 	Err      error
@@ -38,7 +38,7 @@ type Counted struct {
 //
 // An item can fail with ShippingUnknown, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
 // CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
-func (r *skuOps) Counts(ctx context.Context, items []CountItem) ([]Counted, error) {
+func (r *skuOps) RecordCounts(ctx context.Context, items []CountItem) ([]CountOutcome, error) {
 	if err := r.requireFormat4(); err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (r *skuOps) Counts(ctx context.Context, items []CountItem) ([]Counted, erro
 	if err != nil {
 		return nil, err
 	}
-	all := make([]Counted, len(items))
+	all := make([]CountOutcome, len(items))
 	_ = InParallel(maxParallelCounts, len(items), func(i int) error {
 		all[i] = r.proposeCount(ctx, &items[i], unknown[i])
 		return nil
@@ -56,13 +56,13 @@ func (r *skuOps) Counts(ctx context.Context, items []CountItem) ([]Counted, erro
 
 // PreviewCounts returns the on-hand level that each SKU would have after its count. Each item must have the time of
 // the count.
-func (r *skuOps) AfterCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
+func (r *skuOps) PreviewCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
 	after := make([]int64, len(items))
 	skuAt := func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }
 	query := func(ctx context.Context, group anchorGroup) error {
-		counts := make([]allocator.Counted, len(group.indexes))
+		counts := make([]allocator.CountedStock, len(group.indexes))
 		for n, i := range group.indexes {
-			counts[n] = allocator.Counted{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)}
+			counts[n] = allocator.CountedStock{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)}
 		}
 		onHand, err := r.dispatcher.PreviewCounts(ctx, group.anchor, group.skus, counts)
 		if err != nil {
@@ -87,7 +87,7 @@ type anchorGroup struct {
 func (r *skuOps) queryAnchors(
 	ctx context.Context, n int, skuAt func(int) allocator.SKU, query func(context.Context, anchorGroup) error,
 ) error {
-	if err := r.requireFormat(format.Facts); err != nil {
+	if err := r.requireFormat(format.Version5); err != nil {
 		return err
 	}
 	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
@@ -97,7 +97,7 @@ func (r *skuOps) queryAnchors(
 	defer release()
 	indexesByAnchor := make(map[allocator.ShardID][]int)
 	for i := range n {
-		anchor := allocator.Anchor(skuAt(i), r.anchorShards)
+		anchor := allocator.AnchorShard(skuAt(i), r.anchorShards)
 		indexesByAnchor[anchor] = append(indexesByAnchor[anchor], i)
 	}
 	for anchor, all := range indexesByAnchor {
@@ -116,37 +116,37 @@ func (r *skuOps) queryAnchors(
 
 // proposeCount proposes one inventory count to the SKU's anchor shard. If shippingUnknown is set, the shard only
 // replays an earlier count with the same key, and a first attempt fails with ShippingUnknown.
-func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnknown bool) Counted {
+func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnknown bool) CountOutcome {
 	if err := r.checkEventTime("/counted_at", item.CountedAt); err != nil {
-		return Counted{CountedSKU: api.CountedSKU{SKU: item.SKU}, Err: err}
+		return CountOutcome{CountedSKU: api.CountedSKU{SKU: item.SKU}, Err: err}
 	}
 	body := newBody(domainCount).text(item.SKU).number(item.Counted).number(item.Booked).text(item.Reason)
 	if item.CountedAt != 0 {
 		body = body.number(int64(cmp.Or(item.WrittenAt, item.CountedAt)))
 	}
-	cmd := &allocator.Count{
-		Key:     r.hasher.commandKey(domainCount, item.SKU, item.IdempotencyKey),
-		KeyTime: keyTime(item.IdempotencyKey),
-		Body:    r.hasher.fingerprint(body),
-		SKU:     allocator.SKU(item.SKU),
-		Counted: allocator.Quantity(item.Counted),
-		Booked:  allocator.Quantity(item.Booked),
-		Reason:  item.Reason,
-		At:      allocator.Millis(item.CountedAt),
-		Repeat:  shippingUnknown,
+	cmd := &allocator.InventoryCount{
+		Key:         r.hasher.commandKey(domainCount, item.SKU, item.IdempotencyKey),
+		KeyTime:     keyTime(item.IdempotencyKey),
+		Fingerprint: r.hasher.fingerprint(body),
+		SKU:         allocator.SKU(item.SKU),
+		Counted:     allocator.Quantity(item.Counted),
+		Booked:      allocator.Quantity(item.Booked),
+		Reason:      item.Reason,
+		At:          allocator.Millis(item.CountedAt),
+		ReplayOnly:  shippingUnknown,
 	}
-	res, err := r.propose(ctx, allocator.Anchor(cmd.SKU, r.anchorShards), cmd)
+	res, err := r.propose(ctx, allocator.AnchorShard(cmd.SKU, r.anchorShards), cmd)
 	counted := api.CountedSKU{
 		SKU:     item.SKU,
 		Version: res.PublicVersion(),
 		OnHand:  int64(res.Stock.OnHand),
 		Booked:  int64(res.Stock.Booked),
-		Short:   int64(res.Stock.Short),
+		Short:   int64(res.Stock.Shortfall),
 	}
-	if rejection, ok := errors.AsType[*Refusal](err); ok && rejection.Code == allocator.CodePreconditionFailed {
+	if rejection, ok := errors.AsType[*Rejection](err); ok && rejection.Code == allocator.CodePreconditionFailed {
 		err = ShippingUnknown(item.SKU)
 	}
-	return Counted{CountedSKU: counted, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
+	return CountOutcome{CountedSKU: counted, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
 }
 
 // findUnknownShipping reports for each item whether its SKU has sold units although no shipment of it was ever
@@ -161,34 +161,34 @@ func (r *skuOps) findUnknownShipping(ctx context.Context, items []CountItem) ([]
 	for i := range items {
 		names[i] = allocator.SKU(items[i].SKU)
 	}
-	shards := make([][]allocator.Sales, r.activeShards())
+	shards := make([][]allocator.ShipmentState, r.activeShards())
 	err = InParallel(len(shards), len(shards), func(shard int) (err error) {
-		shards[shard], err = r.dispatcher.Sales(ctx, allocator.ShardID(shard), names)
+		shards[shard], err = r.dispatcher.ReadShipmentStates(ctx, allocator.ShardID(shard), names)
 		return err
 	})
 	unknown := make([]bool, len(items))
 	for i := range unknown {
-		var all allocator.Sales
+		var all allocator.ShipmentState
 		for _, s := range shards {
 			if err == nil {
-				all.Unshipped, all.Shipping = all.Unshipped || s[i].Unshipped, all.Shipping || s[i].Shipping
+				all.HasUnshipped, all.ShipmentsReported = all.HasUnshipped || s[i].HasUnshipped, all.ShipmentsReported || s[i].ShipmentsReported
 			}
 		}
-		unknown[i] = all.Unshipped && !all.Shipping
+		unknown[i] = all.HasUnshipped && !all.ShipmentsReported
 	}
 	return unknown, asUnavailable(err)
 }
 
 // RecordCount records the inventory count of one SKU. If the count causes a shortfall, it waits until all shards
 // know about it. It can be rejected with the same codes as an item of RecordCounts.
-func (r *skuOps) Count(ctx context.Context, item CountItem) (Changed, error) {
+func (r *skuOps) RecordCount(ctx context.Context, item CountItem) (SKUChange, error) {
 	sku := item.SKU
-	all, err := r.Counts(ctx, []CountItem{item})
+	all, err := r.RecordCounts(ctx, []CountItem{item})
 	if err != nil {
-		return Changed{}, err
+		return SKUChange{}, err
 	}
 	c := &all[0]
-	res := Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
+	res := SKUChange{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
 	if c.Err == nil && c.Short > 0 {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(sku), c.policyVersion)
 	}

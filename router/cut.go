@@ -20,13 +20,13 @@ const (
 
 // readExactCut reads a SKU from all active shards until their reports are consistent, as if they were read at the
 // same instant. On failure, it returns an *Unavailable that names a shard.
-func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.Gathered, error) {
+func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.CutResult, error) {
 	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
 		cut, err := r.readCut(ctx, sku, strong)
 		if err != nil {
 			return cut, err
 		}
-		if cut.Exact() {
+		if cut.IsExact() {
 			return cut, nil
 		}
 		if err := r.pauseBeforeCut(ctx, sku, pause); err != nil {
@@ -39,7 +39,7 @@ func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool)
 // that names the SKU's anchor shard.
 func (r *core) pauseBeforeCut(ctx context.Context, sku allocator.SKU, pause time.Duration) error {
 	if !sleep.For(ctx, pause/2+rand.N(pause/2)) {
-		return shardUnavailable(allocator.Anchor(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
+		return shardUnavailable(allocator.AnchorShard(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
 	}
 	return nil
 }
@@ -49,8 +49,8 @@ func (r *core) pauseBeforeCut(ctx context.Context, sku allocator.SKU, pause time
 func unitsCountedTwice(cut allocator.Cut) (units allocator.Quantity) {
 	for i := range cut {
 		for _, flow := range cut[i].Flows {
-			if sender := cut.Of(flow.Peer); sender != nil {
-				units += max(0, flow.Received-sender.With(cut[i].Shard).Sent)
+			if sender := cut.ReportOf(flow.Peer); sender != nil {
+				units += max(0, flow.Received-sender.FlowWith(cut[i].Shard).Sent)
 			}
 		}
 	}
@@ -63,19 +63,19 @@ func availableWithoutDuplicates(cut allocator.Cut) allocator.Quantity {
 }
 
 // readCut reads a SKU once from all active shards. The reports may be inconsistent with each other.
-func (r *core) readCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.Gathered, error) {
+func (r *core) readCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.CutResult, error) {
 	r.metrics.cutRounds.Inc()
-	cut := r.dispatcher.Buckets(ctx, sku, strong)
+	cut := r.dispatcher.ReadBuckets(ctx, sku, strong)
 	return cut, r.requireAllShards(cut)
 }
 
 // requireAllShards returns an *Unavailable that names the first shard without a report, or nil if all shards have
 // responded.
-func (r *core) requireAllShards(cut shardrpc.Gathered) error {
+func (r *core) requireAllShards(cut shardrpc.CutResult) error {
 	if len(cut.Missing) == 0 {
 		return nil
 	}
-	reason, since := r.dispatcher.Directory().Trouble(cut.Missing[0])
+	reason, since := r.dispatcher.Directory().Outage(cut.Missing[0])
 	if reason == shardrpc.ReasonNone {
 		reason = shardrpc.ReasonDeadline
 	}

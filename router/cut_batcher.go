@@ -10,19 +10,19 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// readCuts reads the stock levels of up to shardrpc.MaxLook SKUs from all active shards, in one round. The cuts may
+// readCuts reads the stock levels of up to shardrpc.MaxSKUsPerRead SKUs from all active shards, in one round. The cuts may
 // be inexact.
-func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
 	r.metrics.cutRounds.Inc()
-	return r.dispatcher.Look(ctx, skus, false)
+	return r.dispatcher.ReadLevels(ctx, skus, false)
 }
 
 // forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard
 // does not respond.
 func (r *core) forEachCut(
-	ctx context.Context, skus []allocator.SKU, visit func(sku allocator.SKU, cut shardrpc.Gathered, asOf time.Time),
+	ctx context.Context, skus []allocator.SKU, visit func(sku allocator.SKU, cut shardrpc.CutResult, asOf time.Time),
 ) error {
-	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
+	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerRead) {
 		asOf := r.now()
 		for i, cut := range r.readCuts(ctx, part) {
 			if err := r.requireAllShards(cut); err != nil {
@@ -41,7 +41,7 @@ const maxConcurrentBatches = 2
 // cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
 // grows. It is safe for concurrent use.
 type cutBatcher struct {
-	fetch func(context.Context, []allocator.SKU) []shardrpc.Gathered
+	fetch func(context.Context, []allocator.SKU) []shardrpc.CutResult
 
 	mu      sync.Mutex
 	queued  []*cutBatch // The batches that have not started.
@@ -53,14 +53,14 @@ type cutBatch struct {
 	skus       []allocator.SKU
 	indexBySKU map[allocator.SKU]int // The index of each SKU in skus and cuts.
 	done       chan struct{}
-	cuts       []shardrpc.Gathered // It is set before done is closed.
+	cuts       []shardrpc.CutResult // It is set before done is closed.
 
 	readers int // The number of callers that still wait. cutBatcher.mu guards it.
 }
 
 // read returns the shards' reports on a SKU, from a read that starts after the call. It returns false if ctx ends
 // first.
-func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.Gathered, ok bool) {
+func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.CutResult, ok bool) {
 	batch, index := b.enqueue(sku)
 	select {
 	case <-batch.done:
@@ -78,7 +78,7 @@ func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.
 func (b *cutBatcher) enqueue(sku allocator.SKU) (batch *cutBatch, index int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n := len(b.queued); n == 0 || len(b.queued[n-1].skus) == shardrpc.MaxLook {
+	if n := len(b.queued); n == 0 || len(b.queued[n-1].skus) == shardrpc.MaxSKUsPerRead {
 		b.queued = append(b.queued, &cutBatch{indexBySKU: make(map[allocator.SKU]int), done: make(chan struct{})})
 	}
 	batch = b.queued[len(b.queued)-1]

@@ -30,7 +30,7 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 			return err
 		}
 		_, err = r.proposeAtAnchor(ctx, sku, &allocator.DeleteSKU{SKU: allocator.SKU(sku), IfMatch: version})
-		rejection, _ := errors.AsType[*Refusal](err)
+		rejection, _ := errors.AsType[*Rejection](err)
 		if rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
 			return err
 		}
@@ -40,12 +40,12 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 // prepareDelete checks on all shards that a SKU can be deleted, and returns its temporarily allocated units to
 // their sources. It returns the public version for which the check holds.
 func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch uint64) (version uint64, err error) {
-	anchor, err := r.AtAnchor(ctx, string(sku))
+	anchor, err := r.ReadAtAnchor(ctx, string(sku))
 	if err != nil {
 		return 0, err
 	}
 	if version = anchor.Policy.PublicVersion(); ifMatch != 0 && ifMatch != version {
-		return 0, &Refusal{Code: allocator.CodePreconditionFailed, SKU: sku}
+		return 0, &Rejection{Code: allocator.CodePreconditionFailed, SKU: sku}
 	}
 	if e := r.awaitPolicyVersion(ctx, sku, anchor.Policy.Version); len(e.PendingShards) > 0 {
 		return 0, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
@@ -69,14 +69,14 @@ func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch u
 
 // awaitTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to an
 // allocation that must be returned, and would be lost.
-func (r *skuOps) awaitTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.Gathered, error) {
+func (r *skuOps) awaitTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.CutResult, error) {
 	for {
 		cut, err := r.readExactCut(ctx, sku, true)
 		if err != nil || cut.InTransit() == 0 {
 			return cut, err
 		}
 		if !sleep.For(ctx, maxCutBackoff) {
-			return cut, shardUnavailable(allocator.Anchor(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
+			return cut, shardUnavailable(allocator.AnchorShard(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
 		}
 	}
 }
@@ -87,16 +87,16 @@ func (s *Stock) checkDeletable() error {
 	now := allocator.Millis(s.AsOf.UnixMilli())
 	for i := range s.Cut {
 		b := &s.Cut[i]
-		if p := &b.Policy; b.Known && !p.Paused && (p.SaleEnds == 0 || now < p.SaleEnds) {
-			return &Refusal{Code: allocator.CodeSKUOnSale, SKU: b.SKU}
+		if p := &b.Policy; b.HasBucket && !p.Paused && (p.SaleEnds == 0 || now < p.SaleEnds) {
+			return &Rejection{Code: allocator.CodeSKUOnSale, SKU: b.SKU}
 		}
 	}
 	held, sums := s.Reserved(), s.Sums()
-	if s.Shipping() || sums.Backordered > 0 {
+	if s.HasShipments() || sums.Backordered > 0 {
 		held += allocator.Quantity(sums.Committed) // These units have yet to be shipped.
 	}
 	if held > 0 {
-		return &Refusal{Code: allocator.CodeBelowReserved, SKU: s.Anchor.SKU, Requested: held}
+		return &Rejection{Code: allocator.CodeBelowReserved, SKU: s.Anchor.SKU, Requested: held}
 	}
 	return nil
 }

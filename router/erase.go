@@ -14,9 +14,9 @@ func (r *stockOps) EraseBuyer(ctx context.Context, buyerID string) (erased int64
 		return 0, err
 	}
 	// Check all shards first, so that no shard erases the buyer while another has an open reservation.
-	held, _, err := r.OpenReservations(ctx, OpenQuery{BuyerID: buyerID, Limit: 1})
+	held, _, err := r.SearchReservations(ctx, ReservationQuery{BuyerID: buyerID, Limit: 1})
 	if err == nil && len(held) > 0 {
-		err = &Refusal{Code: allocator.CodeBuyerHolds}
+		err = &Rejection{Code: allocator.CodeBuyerHasReservations}
 	}
 	if err != nil {
 		return 0, err

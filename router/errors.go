@@ -10,7 +10,7 @@ import (
 )
 
 // Rejection is a business decision against a request, such as insufficient stock. Nothing was changed.
-type Refusal struct {
+type Rejection struct {
 	Code allocator.Code // It is never CodeOK or an internal code.
 
 	// SKU, Requested, Available and Limit give details for the codes to which they apply.
@@ -27,14 +27,14 @@ type Refusal struct {
 	Split bool // The line allowed a split, and the SKUs together had too few units.
 
 	// DifferingFields lists the known fields in which the request differs from the first one with the same key.
-	Differs []string
+	DifferingFields []string
 
 	// Reservation is set if the rejection concerns an existing reservation.
 	Reservation allocator.Reservation
 }
 
 // Error names the code. Package router/httpapi/problems has the texts that users see for this package's errors.
-func (e *Refusal) Error() string { return "rejected: " + e.Code.String() }
+func (e *Rejection) Error() string { return "rejected: " + e.Code.String() }
 
 // Unavailable means that nothing was applied, because a shard was unreachable or a queue was full. A retry may
 // succeed.
@@ -48,7 +48,7 @@ type Unavailable struct {
 	// are not affected.
 	Waiting bool
 	// UnreachableNodes lists the nodes that do not respond, if they are the cause.
-	Silent []string
+	UnreachableNodes []string
 }
 
 // Error gives the reason.
@@ -86,11 +86,11 @@ func (e ShippingUnknown) Error() string {
 }
 
 // ComponentInUse is the error for deleting a SKU that is a component of a bundle.
-type ComponentOf struct{ SKU, Whole allocator.SKU }
+type ComponentInUse struct{ SKU, Bundle allocator.SKU }
 
 // Error names the component and the bundle.
-func (e *ComponentOf) Error() string {
-	return fmt.Sprintf("SKU %s is a component of SKU %s", e.SKU, e.Whole)
+func (e *ComponentInUse) Error() string {
+	return fmt.Sprintf("SKU %s is a component of SKU %s", e.SKU, e.Bundle)
 }
 
 // UnknownID is the error for a reservation ID that cannot be parsed, and therefore does not belong to this cluster.
@@ -107,10 +107,10 @@ func shardUnavailable(shard allocator.ShardID, reason shardrpc.Reason, since tim
 // never reach a router.
 func publicCode(c allocator.Code) (allocator.Code, error) {
 	switch c {
-	case allocator.CodeSKUUnknown:
+	case allocator.CodeNoBucket:
 		return allocator.CodeSKUNotFound, nil
 	// decodeResponse handles CodeOutboxFull first.
-	case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull:
+	case allocator.CodeHomeShardChanged, allocator.CodeTransferGap, allocator.CodeOutboxFull:
 		return c, fmt.Errorf("shard returned internal code %s", c)
 	default:
 		return c, nil
@@ -123,7 +123,7 @@ func decodeResponse(r shardrpc.Response) (allocator.Result, error) {
 	switch r.Outcome {
 	case shardrpc.Applied:
 	case shardrpc.NotApplied:
-		return res, shardUnavailable(r.Shard, r.Reason, r.Since)
+		return res, shardUnavailable(r.Shard, r.Reason, r.UnavailableSince)
 	default:
 		return res, &UnknownOutcome{Shard: r.Shard, Reason: r.Reason}
 	}
@@ -141,7 +141,7 @@ func decodeResponse(r shardrpc.Response) (allocator.Result, error) {
 	if err != nil {
 		return res, err
 	}
-	return res, &Refusal{
+	return res, &Rejection{
 		Code: code, SKU: res.SKU, Requested: res.Requested, Available: res.Available, Limit: res.Limit,
 		Shortages: res.Shortages, Reservation: res.Reservation,
 	}

@@ -26,7 +26,7 @@ const (
 	maxEventReaders = 256
 	// SnapshotCursor is the cursor that starts a stream with a snapshot of the current state, followed by all
 	// changes.
-	FromPresent = "0"
+	SnapshotCursor = "0"
 )
 
 // eventFeed serves the event stream of all shards. Readers at the same position share one read from the shard and
@@ -61,7 +61,7 @@ type EventPage struct {
 
 // Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
 // result.
-func (p *EventPage) Texts(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {
+func (p *EventPage) Encoded(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {
 	p.encodeOnce.Do(func() {
 		for i := range p.Events {
 			p.encodedEvents = append(p.encodedEvents, encode(p.shard, &p.Events[i]))
@@ -73,7 +73,7 @@ func (p *EventPage) Texts(encode func(shard allocator.ShardID, e *events.Event) 
 // appendEntries decodes entries of a shard's event log and appends their events to the page.
 func (p *EventPage) appendEntries(entries []byte) error {
 	p.size += len(entries)
-	for e, err := range events.Read(entries, p.from) {
+	for e, err := range events.Decode(entries, p.from) {
 		if err != nil {
 			return err
 		}
@@ -85,25 +85,25 @@ func (p *EventPage) appendEntries(entries []byte) error {
 // EventCursor holds a reader's position in the event stream of each shard.
 type EventCursor struct {
 	// A checksum of the cluster ID, to detect a cursor from another cluster.
-	Cluster   uint32
-	positions []events.Position
+	ClusterChecksum uint32
+	positions       []events.Position
 }
 
 // Advance moves the cursor past an event of a page. Events of the initial snapshot have no position, so a reader
 // that disconnects during a shard's snapshot receives that snapshot again.
-func (c *EventCursor) Pass(p *EventPage, e *events.Event) {
+func (c *EventCursor) Advance(p *EventPage, e *events.Event) {
 	if p.from != (events.Position{}) {
-		c.positions[p.shard] = events.Position{Index: e.At.Index, Number: e.At.Number + 1}
+		c.positions[p.shard] = events.Position{Index: e.Position.Index, Number: e.Position.Number + 1}
 	}
 }
 
 // IsPastSnapshot reports whether the reader has received the initial snapshot of every shard, or needs none.
-func (c *EventCursor) Follows() bool { return !slices.Contains(c.positions, events.Position{}) }
+func (c *EventCursor) IsPastSnapshot() bool { return !slices.Contains(c.positions, events.Position{}) }
 
 // AppendText appends the cursor in the form that Router.Events accepts. It never fails.
 func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 	var buf [512]byte
-	raw := binary.LittleEndian.AppendUint32(append(buf[:0], eventCursorVersion), c.Cluster)
+	raw := binary.LittleEndian.AppendUint32(append(buf[:0], eventCursorVersion), c.ClusterChecksum)
 	for _, at := range c.positions {
 		raw = binary.AppendUvarint(binary.AppendUvarint(raw, at.Index), uint64(at.Number))
 	}
@@ -112,28 +112,28 @@ func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 
 const eventCursorVersion = 1
 
-// parseCursor decodes a cursor. It returns events.ErrGone for a cursor from another cluster.
+// parseCursor decodes a cursor. It returns events.ErrNotRetained for a cursor from another cluster.
 func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	c := &EventCursor{
-		Cluster:   crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)),
-		positions: make([]events.Position, f.shardCount),
+		ClusterChecksum: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)),
+		positions:       make([]events.Position, f.shardCount),
 	}
 	switch text {
-	case FromPresent:
+	case SnapshotCursor:
 		return c, nil
 	case "":
 		for i := range c.positions {
-			c.positions[i] = events.Now
+			c.positions[i] = events.EndOfLog
 		}
 		return c, nil
 	}
-	invalid := invalidField(api.FieldError{Parameter: "after", Detail: "must be the cursor of an earlier event, or " + FromPresent})
+	invalid := invalidField(api.FieldError{Parameter: "after", Detail: "must be the cursor of an earlier event, or " + SnapshotCursor})
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) < 5 || raw[0] != eventCursorVersion {
 		return nil, invalid
 	}
-	if binary.LittleEndian.Uint32(raw[1:]) != c.Cluster {
-		return nil, events.ErrGone
+	if binary.LittleEndian.Uint32(raw[1:]) != c.ClusterChecksum {
+		return nil, events.ErrNotRetained
 	}
 	raw = raw[5:]
 	for i := range c.positions {
@@ -156,7 +156,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 // It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
 // cursor past each event, and can end the stream by returning an error.
 //
-// Events returns events.ErrGone if the events after the cursor are no longer retained. An unavailable shard
+// Events returns events.ErrNotRetained if the events after the cursor are no longer retained. An unavailable shard
 // contributes no events until it recovers.
 func (f *eventFeed) Events(ctx context.Context, after string, deliver func(*EventCursor, []*EventPage) error) error {
 	cursor, err := f.parseCursor(after)
@@ -195,14 +195,14 @@ type eventReader struct {
 	deliver func(*EventCursor, []*EventPage) error
 }
 
-// resolveStartPositions replaces each events.Now in the cursor with the shard's current position.
+// resolveStartPositions replaces each events.EndOfLog in the cursor with the shard's current position.
 func (r *eventReader) resolveStartPositions() error {
 	ctx, cancel := context.WithTimeout(r.ctx, shardrpc.DefaultTimeout)
 	defer cancel()
 	for shard := range r.cursor.positions {
-		for r.cursor.positions[shard] == events.Now {
-			request := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.Now}
-			next, err := r.dispatcher.Events(ctx, request, nil)
+		for r.cursor.positions[shard] == events.EndOfLog {
+			request := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.EndOfLog}
+			next, err := r.dispatcher.ReadEvents(ctx, request, nil)
 			if err == nil {
 				r.cursor.positions[shard] = next
 			} else if !sleep.For(ctx, eventPollInterval) {
@@ -229,12 +229,12 @@ func (r *eventReader) deliverNewEvents() (due time.Time, err error) {
 	var newPages []*EventPage
 	for _, p := range pages {
 		switch {
-		case p == nil || p.err != nil && !errors.Is(p.err, events.ErrGone):
+		case p == nil || p.err != nil && !errors.Is(p.err, events.ErrNotRetained):
 		case p.err != nil:
 			return due, p.err
 		default:
 			newPages = append(newPages, p)
-			behind = behind || p.size >= events.FullPage
+			behind = behind || p.size >= events.FullPageBytes
 			if p.readAt.Before(oldestRead) {
 				oldestRead = p.readAt
 			}
@@ -257,7 +257,7 @@ func (r *eventReader) deliverNewEvents() (due time.Time, err error) {
 func (r *eventReader) deliverSnapshot(shard allocator.ShardID) error {
 	var deliverErr error
 	last := time.Now()
-	next, err := r.dispatcher.Events(r.ctx, shardrpc.EventsRequest{Shard: shard}, func(entries []byte) error {
+	next, err := r.dispatcher.ReadEvents(r.ctx, shardrpc.EventsRequest{Shard: shard}, func(entries []byte) error {
 		p := &EventPage{pageKey: pageKey{shard: shard}}
 		deliverErr = p.appendEntries(entries)
 		if deliverErr == nil {
@@ -293,7 +293,7 @@ func (f *eventFeed) readPage(ctx context.Context, key pageKey) *EventPage {
 			return &EventPage{err: ctx.Err()}
 		}
 	}
-	p.next, p.err = f.dispatcher.Events(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.appendEntries)
+	p.next, p.err = f.dispatcher.ReadEvents(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.appendEntries)
 	close(p.ready)
 	if p.err != nil || p.next == key.from { // Do not cache a failed or empty read.
 		f.mu.Lock()

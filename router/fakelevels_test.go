@@ -27,7 +27,7 @@ func newFakeLevels(c *fakeCluster) *fakeLevels {
 // install makes a router use the levels. It is an option for fakeCluster.router.
 func (l *fakeLevels) install(r *Router) { r.levels = l }
 
-func (l *fakeLevels) Want(sku allocator.SKU) bool {
+func (l *fakeLevels) RecordUse(sku allocator.SKU) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.subscriptions[sku]++
@@ -52,17 +52,17 @@ func (l *fakeLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, 
 	return cut, time.Now().Add(-l.age), true
 }
 
-func (l *fakeLevels) Left(sku allocator.SKU) (allocator.Quantity, bool) {
+func (l *fakeLevels) AvailableUnits(sku allocator.SKU) (allocator.Quantity, bool) {
 	cut, _, ok := l.Cut(sku)
-	return cut.Units(), ok
+	return cut.SellableUnits(), ok
 }
 
 func (l *fakeLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, _, ok := l.Cut(sku)
-	return ok && cut.Known() && cut.Units() < units
+	return ok && cut.HasBucket() && cut.SellableUnits() < units
 }
 
-func (l *fakeLevels) Stocked(sku allocator.SKU) (all []levels.ShardStock) {
+func (l *fakeLevels) ShardsWithStock(sku allocator.SKU) (all []levels.ShardStock) {
 	cut, _, _ := l.Cut(sku)
 	for i := range cut {
 		if cut[i].Available > 0 {

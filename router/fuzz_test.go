@@ -26,7 +26,7 @@ func FuzzCursor(f *testing.F) {
 	f.Fuzz(func(t *testing.T, cursor string) {
 		var after allocator.SKU
 		var err error
-		fuzzing.InProportion(t, []byte(cursor), maxAllocPerInputByte, maxAllocOverhead, func() { after, err = decodeCursor(cursor) })
+		fuzzing.CheckAllocationBound(t, []byte(cursor), maxAllocPerInputByte, maxAllocOverhead, func() { after, err = decodeCursor(cursor) })
 		switch {
 		case err != nil || cursor == "":
 			if after != "" {
@@ -50,7 +50,7 @@ func FuzzKeyTime(f *testing.F) {
 	f.Add("zzzzzzzzzzzzzzzzzzzzzzzzzz")
 	f.Fuzz(func(t *testing.T, key string) {
 		var at allocator.Millis
-		fuzzing.InProportion(t, []byte(key), maxAllocPerInputByte, maxAllocOverhead, func() { at = keyTime(key) })
+		fuzzing.CheckAllocationBound(t, []byte(key), maxAllocPerInputByte, maxAllocOverhead, func() { at = keyTime(key) })
 		if at == 0 {
 			return
 		}

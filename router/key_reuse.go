@@ -11,9 +11,9 @@ import (
 // with the same key, as far as the reservation still shows them. A caller that may not access all SKUs of that
 // reservation gets only the field names, without the reservation.
 func (p *proposal) explainKeyReuse(err error) {
-	rejection, ok := errors.AsType[*Refusal](err)
+	rejection, ok := errors.AsType[*Rejection](err)
 	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
-	if wait, ok := command.(*allocator.Wait); ok {
+	if wait, ok := command.(*allocator.JoinWaitlist); ok {
 		command = (*allocator.Reserve)(wait)
 	}
 	requested, isReserve := command.(*allocator.Reserve)
@@ -27,13 +27,13 @@ func (p *proposal) explainKeyReuse(err error) {
 	if slices.ContainsFunc(first.Lines, isForbidden) {
 		rejection.Reservation = allocator.Reservation{}
 	}
-	if first.ID == (allocator.ReservationID{}) || first.Receipt() { // The details of the first request were purged.
+	if first.ID == (allocator.ReservationID{}) || first.IsReceipt() { // The details of the first request were purged.
 		return
 	}
 	if first.Revision != 0 { // The cart has changed since, so the request may have the changed cart.
-		rejection.Differs = []string{"/lines"}
+		rejection.DifferingFields = []string{"/lines"}
 		if !p.usesLinesField {
-			rejection.Differs = []string{"/quantity"}
+			rejection.DifferingFields = []string{"/quantity"}
 		}
 		return
 	}
@@ -41,13 +41,13 @@ func (p *proposal) explainKeyReuse(err error) {
 	if p.search == nil {
 		lines, certain = differingLineFields(requested.Lines, &first, p.usesLinesField)
 	}
-	rejection.Differs = lines
+	rejection.DifferingFields = lines
 	if requested.Reference != first.Reference {
-		rejection.Differs = append(rejection.Differs, "/reference")
+		rejection.DifferingFields = append(rejection.DifferingFields, "/reference")
 	}
 	// A request without ttl_seconds uses the SKU's default. Its TTL is blamed only if nothing else differs.
-	if requested.TTL != 0 && requested.TTL != first.Expires-first.Created || certain && len(rejection.Differs) == 0 {
-		rejection.Differs = append(rejection.Differs, "/ttl_seconds")
+	if requested.TTL != 0 && requested.TTL != first.Expires-first.Created || certain && len(rejection.DifferingFields) == 0 {
+		rejection.DifferingFields = append(rejection.DifferingFields, "/ttl_seconds")
 	}
 }
 

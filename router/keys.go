@@ -83,16 +83,16 @@ func (h hasher) commandKey(d hashDomain, scope, key string) allocator.Key {
 }
 
 // idMark returns the value that distinguishes this cluster's reservation IDs from those of other clusters.
-func (h hasher) idMark() allocator.IDMark {
+func (h hasher) idMark() allocator.IDSalt {
 	sum := h.sum(domainIDs)
-	return allocator.IDMark(binary.LittleEndian.Uint16(sum[:2]))
+	return allocator.IDSalt(binary.LittleEndian.Uint16(sum[:2]))
 }
 
-func (h hasher) buyerHash(id string) allocator.Buyer {
+func (h hasher) buyerHash(id string) allocator.BuyerHash {
 	if id == "" {
-		return allocator.Buyer{}
+		return allocator.BuyerHash{}
 	}
-	return allocator.Buyer(h.sum(domainBuyer, id))
+	return allocator.BuyerHash(h.sum(domainBuyer, id))
 }
 
 // fingerprint hashes a body in its canonical encoding.

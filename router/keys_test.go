@@ -90,7 +90,7 @@ func TestReserveFingerprint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return command.(*allocator.Reserve).Body
+		return command.(*allocator.Reserve).Fingerprint
 	}
 	same := fingerprint(func(*api.ReserveBatchItem) {})
 	for name, change := range map[string]func(*api.ReserveBatchItem){
@@ -132,7 +132,7 @@ func TestReserveFingerprint(t *testing.T) {
 func TestPutBodyCoversAllPolicyFields(t *testing.T) {
 	bodies := map[string]string{string(canonicalPutBody(&allocator.PutSKU{SKU: "a"})): "nothing"}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[allocator.Policy]()) {
-		if slices.Contains([]string{"Version", "Paused", "Short", "Deleted", "Born", "InternalChanges"}, f.Name) {
+		if slices.Contains([]string{"Version", "Paused", "AnchorNeedsStock", "Deleted", "Incarnation", "InternalChanges"}, f.Name) {
 			continue
 		}
 		c := allocator.PutSKU{SKU: "a"}

@@ -43,7 +43,7 @@ func keyTime(key string) allocator.Millis {
 // stockKeyTime is keyTime for a restock, an adjustment or a move. It returns 0 before format 6, where these commands
 // cannot carry the time.
 func (r *core) stockKeyTime(key string) allocator.Millis {
-	if r.requireFormat(format.Rules) != nil {
+	if r.requireFormat(format.Version6) != nil {
 		return 0
 	}
 	return keyTime(key)

@@ -6,7 +6,7 @@ import (
 )
 
 // requireFormat4 is requireFormat for the commands and fields that format 4 introduced.
-func (r *core) requireFormat4() error { return r.requireFormat(format.Receipts) }
+func (r *core) requireFormat4() error { return r.requireFormat(format.Version4) }
 
 // requireFormat returns an *Unavailable if the cluster uses a format older than the given one. Shards cannot apply the
 // commands of a newer format until the upgrade is finalized.

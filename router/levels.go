@@ -22,16 +22,16 @@ import (
 // nil.
 type Levels interface {
 	// Want keeps the levels of a SKU up to date for a while. It returns false if the cache is full.
-	Want(sku allocator.SKU) bool
+	RecordUse(sku allocator.SKU) bool
 	// Cut returns the levels of all shards if they are cached. They include every change before asOf.
 	Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool)
 	// Left returns the number of units that are available or in transit, according to the cached levels.
-	Left(sku allocator.SKU) (units allocator.Quantity, ok bool)
+	AvailableUnits(sku allocator.SKU) (units allocator.Quantity, ok bool)
 	// SoldOut reports whether fresh levels prove that fewer than the given units are available or in transit on all
 	// shards together.
 	SoldOut(sku allocator.SKU, units allocator.Quantity) bool
 	// Stocked returns the shards that have available units, in descending order of units.
-	Stocked(sku allocator.SKU) []levels.ShardStock
+	ShardsWithStock(sku allocator.SKU) []levels.ShardStock
 }
 
 var _ Levels = (*levels.Table)(nil)
@@ -50,7 +50,7 @@ func (r *reservationOps) rejectFromLevels(cmd *allocator.Reserve) error {
 	}
 	r.metrics.levelRejections.Inc()
 	r.subscribeLevels(cmd.Lines)
-	rejection := &Refusal{
+	rejection := &Rejection{
 		Code:      allocator.CodeInsufficientStock,
 		SKU:       shortages[0].SKU,
 		Requested: shortages[0].Requested,
@@ -65,7 +65,7 @@ func (r *reservationOps) rejectFromLevels(cmd *allocator.Reserve) error {
 // shortagesFromLevels returns the lines that have too few units according to the cached levels.
 func (r *reservationOps) shortagesFromLevels(lines []allocator.Line) (shortages []allocator.Shortage) {
 	for _, l := range lines {
-		if units, ok := r.levels.Left(l.SKU); ok && units < l.Quantity {
+		if units, ok := r.levels.AvailableUnits(l.SKU); ok && units < l.Quantity {
 			shortages = append(shortages, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: max(0, units)})
 		}
 	}
@@ -79,13 +79,13 @@ func (r *reservationOps) policyAllowsLine(ttl allocator.Millis, l *allocator.Lin
 	if !ok {
 		return false
 	}
-	anchor := int(allocator.Anchor(l.SKU, r.anchorShards))
-	if anchor >= len(cut) || !cut[anchor].Known {
+	anchor := int(allocator.AnchorShard(l.SKU, r.anchorShards))
+	if anchor >= len(cut) || !cut[anchor].HasBucket {
 		return false
 	}
 	p := &cut[anchor].Policy
 	return saleStatus(p, allocator.Millis(r.now().UnixMilli())) == api.SaleOn &&
-		!p.RequireToken && !p.BuyerRequired && !p.Composed &&
+		!p.RequireToken && !p.BuyerRequired && !p.IsBundle &&
 		(p.MaxPerReservation == 0 || l.Quantity <= p.MaxPerReservation) &&
 		(p.MaxTTL == 0 || ttl <= p.MaxTTL)
 }
@@ -94,7 +94,7 @@ func (r *reservationOps) policyAllowsLine(ttl allocator.Millis, l *allocator.Lin
 // the given code. It returns false for SKUs that do not exist, because clients can invent any number of them.
 func (r *core) levelsWouldHelp(code allocator.Code) bool {
 	switch code {
-	case allocator.CodeSKUNotFound, allocator.CodeSKUUnknown:
+	case allocator.CodeSKUNotFound, allocator.CodeNoBucket:
 		return false
 	case allocator.CodeInsufficientStock:
 		return true
@@ -105,7 +105,7 @@ func (r *core) levelsWouldHelp(code allocator.Code) bool {
 // subscribeLevels keeps the cached levels of the lines' SKUs up to date.
 func (r *core) subscribeLevels(lines []allocator.Line) {
 	for i := range lines {
-		r.levels.Want(lines[i].SKU)
+		r.levels.RecordUse(lines[i].SKU)
 	}
 }
 
@@ -120,7 +120,7 @@ func (r *reservationOps) pickShardByStock(lines []allocator.Line) (allocator.Sha
 	var stocked []levels.ShardStock
 	var need, scarcest allocator.Quantity
 	for i := range lines {
-		all := r.levels.Stocked(lines[i].SKU)
+		all := r.levels.ShardsWithStock(lines[i].SKU)
 		if sum := sumStock(all); sum > 0 && (stocked == nil || sum < scarcest) {
 			stocked = all
 			need = lines[i].Quantity

@@ -18,8 +18,8 @@ func TestRejectFromLevels(t *testing.T) {
 	r := c.router(t, levels.install)
 	mustCreateSKU(t, r, "a", 3)
 	mustCreateSKU(t, r, "b", 100)
-	levels.Want("a")
-	levels.Want("b")
+	levels.RecordUse("a")
+	levels.RecordUse("b")
 	many := cartRequest("", api.Line{SKU: "b", Quantity: 1}, api.Line{SKU: "a", Quantity: 2}, api.Line{SKU: "a", Quantity: 2})
 	waiting := singleRequest("a", 4, "")
 	waiting.WaitMS = 1
@@ -33,23 +33,23 @@ func TestRejectFromLevels(t *testing.T) {
 		"a buyer":          {withBuyer("b", singleRequest("a", 4, "")), false},
 		"may wait":         {waiting, false},
 	} {
-		before, rejected := c.Commands(), metricValue(r.metrics.levelRejections)
+		before, rejected := c.CommandCount(), metricValue(r.metrics.levelRejections)
 		_, err := r.Reserve(t.Context(), row.req)
-		var rejection *Refusal
+		var rejection *Rejection
 		if !errors.As(err, &rejection) || rejection.Code != allocator.CodeInsufficientStock || rejection.SKU != "a" || rejection.Requested != 4 || rejection.Available != 3 {
 			t.Errorf("%s: got %v, want CodeInsufficientStock with 4 units of a requested and 3 available", name, err)
 		}
-		if asked := c.Commands() > before; asked == row.fromLevels {
+		if asked := c.CommandCount() > before; asked == row.fromLevels {
 			t.Errorf("%s: a shard got a command: %v, want %v", name, asked, !row.fromLevels)
 		}
 		if fromLevels := metricValue(r.metrics.levelRejections) > rejected; fromLevels != row.fromLevels {
 			t.Errorf("%s: the metric counted a rejection from levels: %v, want %v", name, fromLevels, row.fromLevels)
 		}
 	}
-	before := c.Commands()
+	before := c.CommandCount()
 	out, _ := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{singleRequest("a", 4, ""), singleRequest("a", 1, "")})
-	if !isRejectedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.Commands() != before+1 {
-		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.Commands()-before)
+	if !isRejectedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.CommandCount() != before+1 {
+		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.CommandCount()-before)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestLevelsLeaveOtherRejectionsToShard(t *testing.T) {
 		"paused":  func(*api.PatchSKURequest) {},
 	} {
 		mustCreateSKU(t, r, sku, 0, change)
-		levels.Want(allocator.SKU(sku))
+		levels.RecordUse(allocator.SKU(sku))
 	}
 	if _, err := r.SetPaused(t.Context(), "paused", true); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestLevelsLeaveOtherRejectionsToShard(t *testing.T) {
 	}
 	// A cart is left to the shard if one of its SKUs has no fresh levels.
 	mustCreateSKU(t, r, "empty", 0)
-	levels.Want("empty")
+	levels.RecordUse("empty")
 	if _, err := r.Reserve(t.Context(), cartRequest("", api.Line{SKU: "empty", Quantity: 1}, api.Line{SKU: "nowhere", Quantity: 1})); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("a cart with an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
@@ -182,7 +182,7 @@ type fixedLevels struct {
 	stock map[allocator.SKU][]levels.ShardStock
 }
 
-func (l fixedLevels) Stocked(sku allocator.SKU) []levels.ShardStock { return l.stock[sku] }
+func (l fixedLevels) ShardsWithStock(sku allocator.SKU) []levels.ShardStock { return l.stock[sku] }
 
 // TestKeyedRequestsIgnoreLevels checks that a key or a buyer determines the home shard, whatever the levels are.
 func TestKeyedRequestsIgnoreLevels(t *testing.T) {
@@ -190,7 +190,7 @@ func TestKeyedRequestsIgnoreLevels(t *testing.T) {
 	levels := newFakeLevels(c)
 	r := c.router(t, levels.install)
 	mustCreateSKU(t, r, "a", 100)
-	levels.Want("a")
+	levels.RecordUse("a")
 	plain := c.router(t)
 	for _, req := range []api.ReserveBatchItem{singleRequest("a", 1, "k1"), singleRequest("a", 1, "k2"), withBuyer("b", singleRequest("a", 1, ""))} {
 		with, err := r.reserveProposal(&req)
@@ -199,7 +199,7 @@ func TestKeyedRequestsIgnoreLevels(t *testing.T) {
 			t.Errorf("%+v goes to shard %d with levels and to %d without (error %v), want the same shard and no subscription", req, with.Shard, without.Shard, err)
 		}
 	}
-	anchor := allocator.Anchor("a", 8) // It has all units.
+	anchor := allocator.AnchorShard("a", 8) // It has all units.
 	req := singleRequest("a", 1, "")
 	if got, err := r.reserveProposal(&req); err != nil || got.Shard != anchor {
 		t.Errorf("a request without a key goes to shard %d (error %v), want shard %d, which has the units", got.Shard, err, anchor)

@@ -18,15 +18,15 @@ func invalidCursorError() error {
 }
 
 // SKUSelection selects SKUs by prefix and filter. The zero value selects all SKUs.
-type Selection struct {
+type SKUSelection struct {
 	Prefix string
-	shardrpc.Filter
+	shardrpc.SKUFilter
 }
 
 // SKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor is
 // empty for the first page and after the last. SKUs that are created between two pages may be missing.
 func (r *stockOps) SKUs(
-	ctx context.Context, s Selection, cursor string, limit int,
+	ctx context.Context, s SKUSelection, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
 	after, err := decodeCursor(cursor)
 	if err != nil {
@@ -54,30 +54,30 @@ func (r *stockOps) SKUs(
 	return rows, next, asUnavailable(err)
 }
 
-func (r *stockOps) listRequest(s Selection) shardrpc.SKUsRequest {
-	if (s.With|s.Without)&shardrpc.Opens != 0 {
+func (r *stockOps) listRequest(s SKUSelection) shardrpc.ListSKUsRequest {
+	if (s.RequiredFlags|s.ExcludedFlags)&shardrpc.FlagSaleNotStarted != 0 {
 		s.Now = allocator.Millis(r.now().UnixMilli())
 	}
-	return shardrpc.SKUsRequest{Prefix: s.Prefix, Filter: s.Filter}
+	return shardrpc.ListSKUsRequest{Prefix: s.Prefix, Filter: s.SKUFilter}
 }
 
 // applyFilter removes the rows that do not match a filter. The anchor shards filter too, but nodes of earlier releases
 // ignore filters, and an anchor shard alone cannot determine whether a SKU is sold out.
 func (r *stockOps) applyFilter(
-	ctx context.Context, f *shardrpc.Filter, rows []allocator.SKUSummary,
+	ctx context.Context, f *shardrpc.SKUFilter, rows []allocator.SKUSummary,
 ) ([]allocator.SKUSummary, error) {
 	rows = slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool {
-		return !f.Takes(s.SKU, &s.Policy, func() string { return s.Name })
+		return !f.Matches(s.SKU, &s.Policy, func() string { return s.Name })
 	})
-	if (f.With|f.Without)&shardrpc.SoldOut == 0 || len(rows) == 0 {
+	if (f.RequiredFlags|f.ExcludedFlags)&shardrpc.FlagSoldOut == 0 || len(rows) == 0 {
 		return rows, nil
 	}
-	available, err := r.AvailableOf(ctx, NamesOf(rows))
+	available, err := r.AvailableUnits(ctx, NamesOf(rows))
 	return slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool {
 		if available[s.SKU] == 0 {
-			return f.Without&shardrpc.SoldOut != 0
+			return f.ExcludedFlags&shardrpc.FlagSoldOut != 0
 		}
-		return f.With&shardrpc.SoldOut != 0
+		return f.RequiredFlags&shardrpc.FlagSoldOut != 0
 	}), err
 }
 
@@ -91,7 +91,7 @@ func NamesOf(rows []allocator.SKUSummary) []allocator.SKU {
 }
 
 // ForEachSKUPage calls visit for all selected SKUs, in pages of a thousand.
-func (r *stockOps) EachPage(ctx context.Context, s Selection, visit func([]allocator.SKUSummary) error) error {
+func (r *stockOps) ForEachSKUPage(ctx context.Context, s SKUSelection, visit func([]allocator.SKUSummary) error) error {
 	for cursor := ""; ; {
 		rows, next, err := r.SKUs(ctx, s, cursor, 1000)
 		if err == nil {
@@ -106,10 +106,10 @@ func (r *stockOps) EachPage(ctx context.Context, s Selection, visit func([]alloc
 
 // CountSKUs returns the number of selected SKUs. The anchor shards count them if they can, and otherwise the router
 // pages through the list.
-func (r *stockOps) Total(ctx context.Context, s Selection) (int, error) {
+func (r *stockOps) CountSKUs(ctx context.Context, s SKUSelection) (int, error) {
 	var total atomic.Int64
-	if r.requireFormat(format.Facts) != nil || (s.With|s.Without)&shardrpc.SoldOut != 0 {
-		err := r.EachPage(ctx, s, func(rows []allocator.SKUSummary) error {
+	if r.requireFormat(format.Version5) != nil || (s.RequiredFlags|s.ExcludedFlags)&shardrpc.FlagSoldOut != 0 {
+		err := r.ForEachSKUPage(ctx, s, func(rows []allocator.SKUSummary) error {
 			total.Add(int64(len(rows)))
 			return nil
 		})
@@ -122,8 +122,8 @@ func (r *stockOps) Total(ctx context.Context, s Selection) (int, error) {
 	defer release()
 	err = InParallel(maxParallelShardReads, r.anchorShards, func(shard int) error {
 		request := r.listRequest(s)
-		request.Shard, request.Count = allocator.ShardID(shard), true
-		a, err := r.dispatcher.SKUs(ctx, request)
+		request.Shard, request.CountOnly = allocator.ShardID(shard), true
+		a, err := r.dispatcher.ListSKUs(ctx, request)
 		total.Add(int64(a.Count))
 		return err
 	})
@@ -156,7 +156,7 @@ func decodeCursor(cursor string) (allocator.SKU, error) {
 // After that, only one goroutine uses the merger.
 type skuListMerger struct {
 	router  *core
-	request shardrpc.SKUsRequest // The template for requests, without Shard and After.
+	request shardrpc.ListSKUsRequest // The template for requests, without Shard and After.
 	sources []anchorList
 }
 
@@ -172,7 +172,7 @@ type anchorList struct {
 // shards.
 const extraRowsPerFetch = 8
 
-func newSKUListMerger(r *core, request shardrpc.SKUsRequest, after allocator.SKU, limit int) *skuListMerger {
+func newSKUListMerger(r *core, request shardrpc.ListSKUsRequest, after allocator.SKU, limit int) *skuListMerger {
 	request.Limit = min(2*limit/r.anchorShards+extraRowsPerFetch, limit+1, shardrpc.MaxSKUsPerRequest)
 	m := &skuListMerger{router: r, request: request}
 	for shard := range r.anchorShards {
@@ -188,7 +188,7 @@ const maxParallelShardReads = 32
 func (m *skuListMerger) fetchRows(ctx context.Context, s *anchorList) error {
 	request := m.request
 	request.Shard, request.After = s.shard, s.after
-	a, err := m.router.dispatcher.SKUs(ctx, request)
+	a, err := m.router.dispatcher.ListSKUs(ctx, request)
 	if err != nil {
 		return err
 	}

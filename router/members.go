@@ -34,7 +34,7 @@ const (
 	opReplaceLostNode    = "missing" // The node has lost its data, and no replacement has joined.
 )
 
-// ChangeCluster applies a change to the cluster configuration. It returns a *clusterconfig.RefusedError if the
+// ChangeCluster applies a change to the cluster configuration. It returns a *clusterconfig.RejectedError if the
 // change is not possible. Shard 0 stores the configuration. The change is sent only while that shard has a leader,
 // so an *Unavailable guarantees that nothing was applied.
 func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Change) error {
@@ -52,7 +52,7 @@ func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Cha
 			}
 			sent = true
 			_, err := r.members.Change(ctx, change)
-			if _, rejected := errors.AsType[*clusterconfig.RefusedError](err); err == nil || rejected {
+			if _, rejected := errors.AsType[*clusterconfig.RejectedError](err); err == nil || rejected {
 				return err
 			}
 		} else if err := r.checkQuorum(&status, 0); err != nil && !sent {
@@ -71,11 +71,11 @@ func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Cha
 // checkChangeIsSafe rejects draining, removing or replacing a node if the reachable nodes cannot take over its
 // work. It also rejects an upgrade while any node does not support the new format.
 func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, change clusterconfig.Change) error {
-	if blockers := diagnose.AwaitsFormat(status); change.Op == clusterconfig.Upgrade && blockers != "" {
-		return clusterconfig.Refuse("%s", blockers)
+	if blockers := diagnose.UpgradeBlockers(status); change.Op == clusterconfig.Upgrade && blockers != "" {
+		return clusterconfig.Reject("%s", blockers)
 	}
-	change.Key = ""                   // Recording a key does not affect any node.
-	next, _ := config.Changed(change) // The leader of shard 0 reports why a change is invalid.
+	change.IdempotencyKey = ""            // Recording a key does not affect any node.
+	next, _ := config.ApplyChange(change) // The leader of shard 0 reports why a change is invalid.
 	if next == nil || next == config {
 		return nil
 	}
@@ -88,25 +88,25 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 	switch change.Op {
 	case clusterconfig.Drain: // A drained node is about to be stopped.
 		isVoter := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
-		losesQuorum := func(s *api.Shard) bool { return isVoter(s) && diagnose.Spare(&withoutNode, s) < 0 }
+		losesQuorum := func(s *api.Shard) bool { return isVoter(s) && diagnose.SpareVoters(&withoutNode, s) < 0 }
 		if lost := shardsWhere(status, losesQuorum); lost != nil {
-			return clusterconfig.Refuse("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), advice)
+			return clusterconfig.Reject("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), advice)
 		}
 		hasNoSuccessor := func(s *api.Shard) bool { return isVoter(s) && preferredLeader(next, &withoutNode, s) == "" }
 		if lost := shardsWhere(status, hasNoSuccessor); lost != nil {
-			return clusterconfig.Refuse("no other node can lead %s: the other replicas are on drained or unreachable nodes", api.ShardList(lost))
+			return clusterconfig.Reject("no other node can lead %s: the other replicas are on drained or unreachable nodes", api.ShardList(lost))
 		}
 	case clusterconfig.Remove, clusterconfig.Replace:
 		lacksQuorum := func(s *api.Shard) bool {
-			return slices.Contains(config.Hosts[s.Shard], node) && diagnose.Spare(status, s) < 0
+			return slices.Contains(config.Hosts[s.Shard], node) && diagnose.SpareVoters(status, s) < 0
 		}
 		if lost := shardsWhere(status, lacksQuorum); lost != nil {
-			return clusterconfig.Refuse("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), advice)
+			return clusterconfig.Reject("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), advice)
 		}
 		for shard, hosts := range next.Hosts {
 			for _, h := range hosts {
 				if h != node && !slices.Contains(config.Hosts[shard], h) && !isNodeAlive(status, h) {
-					return clusterconfig.Refuse("node %s must receive a replica of shard %d: %s", h, shard, advice)
+					return clusterconfig.Reject("node %s must receive a replica of shard %d: %s", h, shard, advice)
 				}
 			}
 		}
@@ -149,7 +149,7 @@ func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.
 }
 
 // CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable.
-func (r *clusterOps) Majorities(ctx context.Context) error {
+func (r *clusterOps) CheckQuorums(ctx context.Context) error {
 	status, err := r.Cluster(ctx)
 	for i := 0; err == nil && i < len(status.Shards); i++ {
 		err = r.checkQuorum(&status, allocator.ShardID(i))
@@ -161,22 +161,22 @@ func (r *clusterOps) Majorities(ctx context.Context) error {
 // the outage in the directory.
 func (r *clusterOps) checkQuorum(status *api.Cluster, shard allocator.ShardID) error {
 	unreachable := unreachableNodes(status)
-	if len(unreachable) == 0 || diagnose.Spare(status, &status.Shards[shard]) >= 0 {
+	if len(unreachable) == 0 || diagnose.SpareVoters(status, &status.Shards[shard]) >= 0 {
 		return nil
 	}
-	r.dispatcher.Directory().Failed(shard, shardrpc.ReasonNotLeader, time.Time{})
-	_, since := r.dispatcher.Directory().Trouble(shard)
+	r.dispatcher.Directory().RecordFailure(shard, shardrpc.ReasonNotLeader, time.Time{})
+	_, since := r.dispatcher.Directory().Outage(shard)
 	unavailable := shardUnavailable(shard, shardrpc.ReasonNotLeader, since)
-	unavailable.Silent = unreachable
+	unavailable.UnreachableNodes = unreachable
 	return unavailable
 }
 
 // ClusterConfig returns the replicated cluster configuration, which includes the nodes' states and the API tokens.
-func (r *clusterOps) Agreed() *clusterconfig.Cluster { return r.members.Cluster() }
+func (r *clusterOps) ClusterConfig() *clusterconfig.Cluster { return r.members.Cluster() }
 
 // PreviewRemoval returns the operations that removing a node would cause, and the failure tolerance afterward. If
 // the removal is not possible, it returns the error that the change would get.
-func (r *clusterOps) Removal(ctx context.Context, node shardrpc.NodeID) (ops api.Operations, err error) {
+func (r *clusterOps) PreviewRemoval(ctx context.Context, node shardrpc.NodeID) (ops api.Operations, err error) {
 	status, err := r.Cluster(ctx)
 	if err != nil {
 		return ops, err
@@ -188,7 +188,7 @@ func previewRemoval(
 	config *clusterconfig.Cluster, status api.Cluster, node shardrpc.NodeID,
 ) (ops api.Operations, err error) {
 	change := clusterconfig.Change{Op: clusterconfig.Remove, Node: node}
-	next, err := config.Changed(change)
+	next, err := config.ApplyChange(change)
 	if err == nil {
 		err = checkChangeIsSafe(config, &status, change)
 	}
@@ -206,7 +206,7 @@ func previewRemoval(
 
 // PendingOperations returns the steps that the cluster, in the given status, still has to take to match its
 // configuration.
-func (r *clusterOps) Operations(status *api.Cluster) api.Operations {
+func (r *clusterOps) PendingOperations(status *api.Cluster) api.Operations {
 	return pendingOperations(r.members.Cluster(), status)
 }
 
@@ -230,7 +230,7 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 
 func shardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
 	hosts := config.Hosts[s.Shard]
-	if diagnose.Spare(status, s) < 0 {
+	if diagnose.SpareVoters(status, s) < 0 {
 		for _, h := range hosts {
 			if !isNodeAlive(status, h) {
 				ops = append(ops, api.Operation{Kind: opAwaitNode, Node: h, Shard: &s.Shard})

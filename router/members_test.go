@@ -21,7 +21,7 @@ func TestClusterChangeIsRetried(t *testing.T) {
 		if err := change(&fakeMembers{resultsToLose: 2}); err != nil {
 			t.Errorf("a change whose result was lost twice returned %v, want nil", err)
 		}
-		rejected := clusterconfig.Refuse("no")
+		rejected := clusterconfig.Reject("no")
 		if err := change(&fakeMembers{resultsToLose: 1, rejection: rejected}); !errors.Is(err, rejected) {
 			t.Errorf("a rejected change returned %v, want the rejection", err)
 		}
@@ -37,9 +37,9 @@ func TestChangeWithoutQuorum(t *testing.T) {
 	r := c.router(t, func(r *Router) { r.members = members })
 	c.SetDown("n1", true)
 	c.SetDown("n3", true)
-	for _, err := range []error{r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"}), r.Majorities(t.Context())} {
+	for _, err := range []error{r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"}), r.CheckQuorums(t.Context())} {
 		gone, _ := errors.AsType[*Unavailable](err)
-		if gone == nil || gone.Shard != 0 || gone.Since.IsZero() || !slices.Equal(gone.Silent, []string{"n1", "n3"}) || members.changeCalls > 0 {
+		if gone == nil || gone.Shard != 0 || gone.Since.IsZero() || !slices.Equal(gone.UnreachableNodes, []string{"n1", "n3"}) || members.changeCalls > 0 {
 			t.Errorf("got %+v after %d attempts, want an *Unavailable for shard 0 that names n1 and n3, and no attempt", err, members.changeCalls)
 		}
 	}
@@ -123,7 +123,7 @@ func TestPreviewRemoval(t *testing.T) {
 	}
 	c.Members = c.Members[:3]
 	_, err = previewRemoval(c, v, "b")
-	if rejected, _ := errors.AsType[*clusterconfig.RefusedError](err); rejected == nil {
+	if rejected, _ := errors.AsType[*clusterconfig.RejectedError](err); rejected == nil {
 		t.Errorf("removing one of the last three nodes returned %v, want a rejection", err)
 	}
 }

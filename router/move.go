@@ -11,26 +11,26 @@ import (
 
 // Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. It can be
 // rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUComposed, CodeBelowReserved or CodeQuantityLimitExceeded.
-func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (Changed, error) {
+func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (SKUChange, error) {
 	switch {
 	case req.ToSKU == sku:
-		return Changed{}, invalidField(api.FieldAt("/to_sku", "must differ from the source SKU"))
+		return SKUChange{}, invalidField(api.FieldAt("/to_sku", "must differ from the source SKU"))
 	case roundUpToSecond(req.BackAt) > allocator.MaxBackAt:
-		return Changed{}, invalidField(api.FieldAt("/back_at", "must be before 2106"))
+		return SKUChange{}, invalidField(api.FieldAt("/back_at", "must be before 2106"))
 	}
 	if err := r.requireFormat4(); err != nil {
-		return Changed{}, err
+		return SKUChange{}, err
 	}
-	target, targetErr := r.AtAnchor(ctx, req.ToSKU)
-	if _, rejected := errors.AsType[*Refusal](targetErr); targetErr != nil && !rejected {
-		return Changed{}, targetErr
+	target, targetErr := r.ReadAtAnchor(ctx, req.ToSKU)
+	if _, rejected := errors.AsType[*Rejection](targetErr); targetErr != nil && !rejected {
+		return SKUChange{}, targetErr
 	}
 	if targetErr == nil {
 		targetErr = r.checkMoveTarget(&target, req)
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, &allocator.MoveStock{
 		Key: r.hasher.commandKey(domainMove, sku, key),
-		Body: r.hasher.fingerprint(newBody(domainMove).
+		Fingerprint: r.hasher.fingerprint(newBody(domainMove).
 			text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
 		SKU:      allocator.SKU(sku),
 		To:       allocator.SKU(req.ToSKU),
@@ -39,9 +39,9 @@ func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest
 		BackAt:   roundUpToSecond(req.BackAt),
 		KeyTime:  r.stockKeyTime(key),
 		// A retry of an applied move is replayed even if the target is now invalid.
-		Repeat: targetErr != nil,
+		ReplayOnly: targetErr != nil,
 	})
-	if rejection, ok := errors.AsType[*Refusal](err); ok && rejection.Code == allocator.CodePreconditionFailed {
+	if rejection, ok := errors.AsType[*Rejection](err); ok && rejection.Code == allocator.CodePreconditionFailed {
 		err = targetErr
 	}
 	if err == nil {
@@ -55,14 +55,14 @@ func roundUpToSecond(at api.Time) allocator.Millis { return (allocator.Millis(at
 
 // checkMoveTarget returns an error if the target SKU cannot receive the units of a move.
 func (r *skuOps) checkMoveTarget(target *allocator.BucketReport, req *api.MoveRequest) error {
-	onHand := target.Stocked() - target.Elsewhere - target.Short
+	onHand := target.NetInflow() - target.ShippedElsewhere - target.NotInStock
 	switch at := roundUpToSecond(req.BackAt); {
 	case at != 0 && int64(at) <= r.now().UnixMilli():
 		return invalidField(api.FieldAt("/back_at", "must be in the future"))
-	case at != 0 && len(target.Loans) >= allocator.MaxLoans:
-		return invalidField(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxLoans)))
+	case at != 0 && len(target.Allocations) >= allocator.MaxAllocations:
+		return invalidField(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxAllocations)))
 	case onHand+allocator.Quantity(req.Quantity) > allocator.MaxOnHand:
-		return &Refusal{
+		return &Rejection{
 			Code:      allocator.CodeQuantityLimitExceeded,
 			SKU:       target.SKU,
 			Limit:     allocator.MaxOnHand,
@@ -76,22 +76,22 @@ func (r *skuOps) checkMoveTarget(target *allocator.BucketReport, req *api.MoveRe
 // returnAllocations moves the temporarily allocated units of a SKU back to their source SKUs, before the SKU is
 // deleted. The SKU must have no reserved units.
 func (r *skuOps) returnAllocations(ctx context.Context, stock *Stock) error {
-	remaining := stock.Available() - stock.Anchor.Short
-	for _, l := range stock.Anchor.Loans {
+	remaining := stock.Available() - stock.Anchor.NotInStock
+	for _, l := range stock.Anchor.Allocations {
 		units := min(l.Units, remaining)
-		source, err := r.AtAnchor(ctx, string(l.Home))
+		source, err := r.ReadAtAnchor(ctx, string(l.SourceSKU))
 		cmd := &allocator.MoveStock{
 			Key:      r.hasher.commandKey(domainMove, string(l.SKU), ""),
 			SKU:      l.SKU,
-			To:       l.Home,
+			To:       l.SourceSKU,
 			Policy:   source.Policy,
 			Quantity: units,
 		}
-		if _, rejected := errors.AsType[*Refusal](err); rejected || source.Policy.Composed {
+		if _, rejected := errors.AsType[*Rejection](err); rejected || source.Policy.IsBundle {
 			// The source SKU was deleted, so the units have nowhere to return to.
 			cmd.Policy = allocator.Policy{Deleted: true}
-			cmd.Back = true
-			cmd.BackAt = l.At
+			cmd.EndsAllocation = true
+			cmd.BackAt = l.BackAt
 			err = nil
 		}
 		if err == nil && units > 0 {

@@ -11,11 +11,11 @@ import (
 // FillDefaults sets the omitted fields of a policy to their defaults, so that it can be compared with a stored
 // policy.
 func FillDefaults(want *api.PatchSKURequest) {
-	want.PolicyRequest = api.PolicyRequest(Policy(new(policyOf(want))))
+	want.PolicyRequest = api.PolicyRequest(PolicyDocument(new(policyOf(want))))
 }
 
 // PolicyDiff returns the JSON merge patch that turns one policy into another. It returns "" if they are equal.
-func Difference(from, to *api.PatchSKURequest) api.MergePatch {
+func PolicyDiff(from, to *api.PatchSKURequest) api.MergePatch {
 	if reflect.DeepEqual(from, to) {
 		return ""
 	}

@@ -74,11 +74,11 @@ func (r *skuOps) awaitPolicyVersion(ctx context.Context, sku allocator.SKU, vers
 //   - Version 1 is not sent, but it has no older version.
 //   - A shard that a split activated was not sent the versions from before the split, and has no messages in
 //     transit.
-func shardsBehindVersion(g *shardrpc.Gathered, version uint64) (behind []int) {
+func shardsBehindVersion(g *shardrpc.CutResult, version uint64) (behind []int) {
 	for i := range g.Cut {
 		b := &g.Cut[i]
-		outdated := b.Known && (b.Policy.Version < version || b.Counting)
-		mayGetOldPolicy := !b.Known && version > 1 && hasMessagesInTransit(g.Cut, b)
+		outdated := b.HasBucket && (b.Policy.Version < version || b.LimitBackfillRunning)
+		mayGetOldPolicy := !b.HasBucket && version > 1 && hasMessagesInTransit(g.Cut, b)
 		if outdated || mayGetOldPolicy {
 			behind = append(behind, int(b.Shard))
 		}
@@ -91,14 +91,14 @@ func shardsBehindVersion(g *shardrpc.Gathered, version uint64) (behind []int) {
 }
 
 // readCutUntil reads one SKU from all active shards without batching, and gives up at the given time.
-func (r *core) readCutUntil(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.Gathered {
+func (r *core) readCutUntil(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.CutResult {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	return r.dispatcher.Buckets(ctx, sku, false)
+	return r.dispatcher.ReadBuckets(ctx, sku, false)
 }
 
 // readPolicyVersions is readCuts with a short timeout. Shards that do not respond in time are listed as missing.
-func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
 	ctx, cancel := context.WithTimeout(ctx, policyReadTimeout)
 	defer cancel()
 	return r.readCuts(ctx, skus)

@@ -38,7 +38,7 @@ func TestPauseReportsEffectiveTime(t *testing.T) {
 			t.Errorf("SetPaused(%v) returned %+v, %v, want an effective time and no pending shards", paused, got, err)
 		}
 		for shard, s := range c.States {
-			if b := s.Bucket("a"); !b.Known || b.Policy.Paused != paused {
+			if b := s.Bucket("a"); !b.HasBucket || b.Policy.Paused != paused {
 				t.Errorf("SetPaused(%v) returned before it reached shard %d", paused, shard)
 			}
 		}
@@ -49,11 +49,11 @@ func TestPauseReportsEffectiveTime(t *testing.T) {
 	}
 	// Version 1 needs no confirmation, because there is no older version.
 	mustCreateSKU(t, r, "fresh", 10)
-	reads := c.Reads
+	reads := c.BucketReads
 	if got, err := r.SetPaused(ctx, "fresh", false); err != nil || got.Version != 1 || got.EffectiveAt == 0 {
 		t.Errorf("resuming a SKU that was never paused returned %+v, %v, want version 1 with an effective time", got, err)
 	}
-	if c.Reads == reads {
+	if c.BucketReads == reads {
 		t.Error("SetPaused read no shard, want at least one read")
 	}
 }
@@ -65,9 +65,9 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.Undelivered = true
+		c.HoldMessages = true
 		began := r.now()
-		done := make(chan Changed, 1)
+		done := make(chan SKUChange, 1)
 		go func() {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
@@ -77,7 +77,7 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 			t.Fatal("SetPaused returned before its messages were delivered")
 		}
 		c.Mu.Lock()
-		c.Deliver()
+		c.DeliverAll()
 		c.Mu.Unlock()
 		if got := <-done; got.EffectiveAt.Time().Sub(began) < 300*time.Millisecond || got.EffectiveAt.Time().Sub(began) > 350*time.Millisecond {
 			t.Errorf("the pause took effect after %v, want 300ms to 350ms", got.EffectiveAt.Time().Sub(began))
@@ -95,9 +95,9 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 		for i := range changes {
 			mustCreateSKU(t, r, fmt.Sprint(i), 1)
 		}
-		c.Undelivered = true
-		before, ask := c.Reads, r.policyReads.fetch
-		r.policyReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+		c.HoldMessages = true
+		before, ask := c.BucketReads, r.policyReads.fetch
+		r.policyReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
 			<-time.After(2 * time.Millisecond) // Simulate network latency.
 			return ask(ctx, skus)
 		}
@@ -111,11 +111,11 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 		}
 		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
-		c.Undelivered = false
-		c.Deliver()
+		c.HoldMessages = false
+		c.DeliverAll()
 		c.Mu.Unlock()
 		changing.Wait()
-		if reads := c.Reads - before; reads > changes {
+		if reads := c.BucketReads - before; reads > changes {
 			t.Errorf("the nodes served %d reads, want at most %d", reads, changes)
 		}
 	})
@@ -128,7 +128,7 @@ func TestPauseListsPendingShards(t *testing.T) {
 		c := newFakeCluster(t, 6)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		anchor := allocator.Anchor("a", 6)
+		anchor := allocator.AnchorShard("a", 6)
 		c.SetDown(c.Leader(anchor+1), true) // That node leads two of the six shards.
 		down := []int{int(anchor+1) % 6, int(anchor+4) % 6}
 		slices.Sort(down)
@@ -148,7 +148,7 @@ func TestPauseListsPendingShards(t *testing.T) {
 			}
 		}
 		c.SetDown(c.Leader(anchor+1), false)
-		c.Undelivered = true
+		c.HoldMessages = true
 		got, err := r.SetPaused(t.Context(), "a", false)
 		if want := shardsExcept(6, anchor); err != nil || !slices.Equal(got.PendingShards, want) {
 			t.Errorf("with undelivered messages, got %+v (error %v), want the shards %v pending", got.Effect, err, want)
@@ -163,37 +163,37 @@ func TestOldPolicyInTransit(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		anchor := allocator.Anchor("a", 3)
+		anchor := allocator.AnchorShard("a", 3)
 		giver, taker := (anchor+1)%3, (anchor+2)%3
 		c.Mu.Lock()
 		out := allocator.TransferOut{SKU: "a", To: giver, Quantity: 5}
-		c.Must(anchor, out.AppendTo(nil))
-		c.Carry(anchor, giver)
+		c.MustApply(anchor, out.AppendTo(nil))
+		c.DeliverBetween(anchor, giver)
 		out = allocator.TransferOut{SKU: "a", To: taker, Quantity: 3}
-		c.Must(giver, out.AppendTo(nil))
+		c.MustApply(giver, out.AppendTo(nil))
 		messages, first := c.States[giver].Outbox(taker, 0, allocator.MaxMessages) // They carry the unpaused policy.
-		c.Undelivered = true
+		c.HoldMessages = true
 		c.Mu.Unlock()
 
-		done := make(chan Changed, 1)
+		done := make(chan SKUChange, 1)
 		go func() {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
 		}()
 		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
-		c.Carry(anchor, giver)
+		c.DeliverBetween(anchor, giver)
 		c.Mu.Unlock()
 		<-time.After(100 * time.Millisecond)
 		if len(done) != 0 {
 			t.Fatal("SetPaused returned while a transfer with the old policy was in transit")
 		}
 		c.Mu.Lock()
-		in := allocator.TransferIn{From: giver, First: first, Messages: messages}
-		c.Must(taker, in.AppendTo(nil))
+		in := allocator.TransferIn{From: giver, FirstSeq: first, Messages: messages}
+		c.MustApply(taker, in.AppendTo(nil))
 		opened := c.States[taker].Bucket("a")
 		c.Mu.Unlock()
-		if !opened.Known || opened.Policy.Paused || opened.Available != 3 {
+		if !opened.HasBucket || opened.Policy.Paused || opened.Available != 3 {
 			t.Fatalf("test setup: the transfer created the bucket %+v, want 3 unpaused units", opened)
 		}
 		<-time.After(100 * time.Millisecond)
@@ -201,7 +201,7 @@ func TestOldPolicyInTransit(t *testing.T) {
 			t.Fatal("SetPaused returned while a shard was still selling")
 		}
 		c.Mu.Lock()
-		c.Carry(anchor, taker)
+		c.DeliverBetween(anchor, taker)
 		paused := c.States[taker].Bucket("a").Policy.Paused
 		c.Mu.Unlock()
 		if got := <-done; got.EffectiveAt == 0 || !paused {

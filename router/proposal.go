@@ -77,8 +77,8 @@ func (r *core) submit(ctx context.Context, prio priority, p *proposal, done func
 // submitAndWait admits a proposal, sends it and waits for its result. It returns an unknown outcome at once if ctx is
 // canceled.
 func (r *core) submitAndWait(ctx context.Context, prio priority, p *proposal) (allocator.Result, error) {
-	ended := make(chan Outcome, 1)
-	pending := r.submit(ctx, prio, p, func(res allocator.Result, err error) { ended <- Outcome{res, err} })
+	ended := make(chan BatchOutcome, 1)
+	pending := r.submit(ctx, prio, p, func(res allocator.Result, err error) { ended <- BatchOutcome{res, err} })
 	stop := context.AfterFunc(ctx, func() { pending.AbandonIfCanceled(ctx) })
 	defer stop()
 	outcome := <-ended
@@ -91,7 +91,7 @@ func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Res
 	p.checkSKUAccess, _ = ctx.Value(componentCheckKey{}).(func(string) error)
 	p.Abandoned = &p.finished
 	p.Done = p.onResponse
-	p.Span = trace.From(ctx)
+	p.Span = trace.FromContext(ctx)
 	p.Deadline, p.WaitUntil = proposalDeadlines(ctx, time.Now(), p.maxWait)
 	if p.search != nil {
 		// A cart search waits only after it has tried all candidates.

@@ -58,7 +58,7 @@ func (r *stockOps) PurchaseTokenAsync(
 // checkCanSellBefore returns a *Rejection if the SKU cannot be reserved before the given time, because its sale is
 // closed or it is sold out with no reserved units that could come back.
 func checkCanSellBefore(a *api.Availability, until api.Time) error {
-	rejection := Refusal{SKU: allocator.SKU(a.SKU)}
+	rejection := Rejection{SKU: allocator.SKU(a.SKU)}
 	switch {
 	case a.Status == api.SaleEnded || a.OpensAt >= until:
 		rejection.Code = allocator.CodeSaleNotOpen
@@ -84,10 +84,10 @@ func (r *core) applyPurchaseToken(cmd *allocator.Reserve, key string) error {
 	}
 	issued, ok := r.hasher.tokenSigner.verify(key, cmd.Lines[0].SKU, cmd.BuyerID)
 	if !ok || len(cmd.Lines) > 1 {
-		return &Refusal{Code: allocator.CodeTokenRequired, SKU: cmd.Lines[0].SKU}
+		return &Rejection{Code: allocator.CodeTokenRequired, SKU: cmd.Lines[0].SKU}
 	}
 	cmd.KeyTime = allocator.Millis(issued.UnixMilli())
-	cmd.Token = r.now().Before(issued.Add(r.hasher.tokenSigner.ttl))
+	cmd.HasPurchaseToken = r.now().Before(issued.Add(r.hasher.tokenSigner.ttl))
 	return nil
 }
 

@@ -38,7 +38,7 @@ func TestPurchaseTokens(t *testing.T) {
 	if again := mustReserve(t, c.router(t), singleRequest("a", 1, nobodys)); again.Reservation.ID != first.Reservation.ID {
 		t.Error("a token created a second reservation, want a replay of the first")
 	}
-	commands, reserved := c.Commands(), c.Reserved("a")
+	commands, reserved := c.CommandCount(), c.Reserved("a")
 	forged := []byte(mustIssueToken(t, r, "a", ""))
 	forged[20] ^= 1
 	for name, req := range map[string]api.ReserveBatchItem{
@@ -53,7 +53,7 @@ func TestPurchaseTokens(t *testing.T) {
 			t.Errorf("%s: Reserve returned %v, want CodeTokenRequired", name, err)
 		}
 	}
-	if c.Commands() != commands {
+	if c.CommandCount() != commands {
 		t.Error("a request with an invalid token reached a shard, want the router to reject it")
 	}
 	for name, req := range map[string]api.ReserveBatchItem{"without a key": singleRequest("a", 1, ""), "with a key": singleRequest("a", 1, "k")} {
@@ -77,7 +77,7 @@ func TestPurchaseTokenExpiry(t *testing.T) {
 	first := mustReserve(t, r, singleRequest("a", 1, used))
 	pass := func(d time.Duration) {
 		*now = now.Add(d)
-		c.Pass(allocator.Millis(d.Milliseconds()))
+		c.AdvanceTime(allocator.Millis(d.Milliseconds()))
 	}
 	pass(10 * time.Minute)
 	if again := mustReserve(t, r, singleRequest("a", 1, used)); !again.Replayed || again.Reservation.ID != first.Reservation.ID {

@@ -19,7 +19,7 @@ import (
 type reservationOps struct{ *core }
 
 // BatchOutcome is the outcome of one item of a batch. Err is the error that the item would get as a single request.
-type Outcome struct {
+type BatchOutcome struct {
 	allocator.Result
 	Err error
 }
@@ -58,7 +58,7 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 		Lines:     lines,
 	}
 	if search != nil {
-		cmd.Choice, cmd.InStock = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.InStockMask = true, search.inStockMask(lines)
 	}
 	p := &proposal{
 		maxWait:        time.Duration(req.WaitMS) * time.Millisecond,
@@ -82,7 +82,7 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 	cmd.Buyer = r.hasher.buyerHash(req.BuyerID)
 	// Append any further field at the end, and only when it is set. A retry must keep its fingerprint across an
 	// upgrade.
-	cmd.Body = r.hasher.fingerprint(newBody(domainIdempotency).
+	cmd.Fingerprint = r.hasher.fingerprint(newBody(domainIdempotency).
 		text(cmd.BuyerID).text(cmd.Reference).number(int64(cmd.TTL)).lines(cmd.Lines).flexibleLines(search))
 	p.Shard = r.chooseHomeShard(req, &cmd)
 	var buf [commandBufferSize]byte
@@ -100,7 +100,7 @@ func (r *reservationOps) chooseHomeShard(req *api.ReserveBatchItem, cmd *allocat
 	}
 	if shard, ok := r.pickShardByStock(cmd.Lines); ok {
 		if r.isSplit() {
-			cmd.Key = allocator.KeyAt(cmd.Key, shard, r.activeShards())
+			cmd.Key = allocator.KeyForShard(cmd.Key, shard, r.activeShards())
 		}
 		return shard
 	}
@@ -113,9 +113,9 @@ func (r *core) isSplit() bool { return r.activeShards() != r.anchorShards }
 // homeShardOf returns the home shard of a buyer, or of a key if there is no buyer. routingKey is that buyer ID or
 // key as the client sent it. After a split, the home depends only on the hashes key and buyer, because shards must
 // be able to compute it from a command.
-func (r *core) homeShardOf(routingKey string, key allocator.Key, buyer allocator.Buyer) allocator.ShardID {
+func (r *core) homeShardOf(routingKey string, key allocator.Key, buyer allocator.BuyerHash) allocator.ShardID {
 	if r.isSplit() {
-		return allocator.Home(key, buyer, r.activeShards())
+		return allocator.HomeShard(key, buyer, r.activeShards())
 	}
 	return r.hasher.homeShard(routingKey, r.anchorShards)
 }
@@ -127,7 +127,7 @@ func (r *reservationOps) Reservation(ctx context.Context, id string) (res alloca
 
 // ReservationOrReceipt is like Reservation, but also finds a confirmed reservation after its retention period. The
 // receipt that remains then has little more than the lines.
-func (r *reservationOps) Sale(ctx context.Context, id string) (res allocator.Reservation, err error) {
+func (r *reservationOps) ReservationOrReceipt(ctx context.Context, id string) (res allocator.Reservation, err error) {
 	return r.readReservation(ctx, id, true)
 }
 
@@ -143,9 +143,9 @@ func (r *reservationOps) readReservation(
 		return res, err
 	}
 	defer release()
-	res, found, err := r.dispatcher.Reservation(ctx, shardrpc.ReservationRequest{ID: parsedID, Late: includeReceipt})
+	res, found, err := r.dispatcher.ReadReservation(ctx, shardrpc.ReservationRequest{ID: parsedID, IncludeReceipts: includeReceipt})
 	if err == nil && !found {
-		err = &Refusal{Code: allocator.CodeReservationNotFound}
+		err = &Rejection{Code: allocator.CodeReservationNotFound}
 	}
 	if err == nil {
 		r.fillWaitlistPosition(ctx, &res)
@@ -161,13 +161,13 @@ func (r *core) parseID(text string) (allocator.ReservationID, error) {
 	case err != nil:
 		return id, UnknownID(text)
 	case int(id.Shard) >= r.shardCount:
-		return id, &Refusal{Code: allocator.CodeReservationNotFound}
+		return id, &Rejection{Code: allocator.CodeReservationNotFound}
 	}
 	return id, nil
 }
 
 // ReservationDocument converts a reservation to its API representation.
-func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
+func ReservationDocument(ids allocator.IDSalt, r *allocator.Reservation) api.Reservation {
 	view := api.Reservation{
 		ID:        ids.Format(r.ID),
 		Status:    api.Status(r.Status.String()),
@@ -182,7 +182,7 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 		view.Lines[i] = api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)}
 	}
 	view.Revision = int64(r.Revision)
-	view.Place = int64(r.Place)
+	view.Place = int64(r.WaitlistPosition)
 	view.ReadyAt = api.Time(r.ReadyAt())
 	for _, l := range r.Shipped {
 		view.Shipped = append(view.Shipped, api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
@@ -193,8 +193,8 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 	for _, l := range r.Backordered {
 		view.Backordered = append(view.Backordered, api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
 	}
-	if r.StatusNow != 0 {
-		view.StatusNow = api.Status(r.StatusNow.String())
+	if r.CurrentStatus != 0 {
+		view.StatusNow = api.Status(r.CurrentStatus.String())
 	}
 	return view
 }
@@ -216,7 +216,7 @@ func (r *core) parseCart(lines []api.Line) ([]allocator.Line, *cartSearch, error
 	if err := r.requireFormat4(); err != nil {
 		return nil, nil, err
 	}
-	c.supportsInStockMask = r.requireFormat(format.Facts) == nil
+	c.supportsInStockMask = r.requireFormat(format.Version5) == nil
 	merged, err := c.commandLines()
 	return merged, c, err
 }

@@ -20,7 +20,7 @@ import (
 
 // isRejectedWith reports whether err is a rejection with the given code.
 func isRejectedWith(err error, code allocator.Code) bool {
-	var r *Refusal
+	var r *Rejection
 	return errors.As(err, &r) && r.Code == code
 }
 
@@ -37,7 +37,7 @@ func TestReserve(t *testing.T) {
 		res.Expires-res.Created != 60_000 || fmt.Sprint(res.Lines) != "[{a 1} {b 5}]" {
 		t.Errorf("Reserve returned %+v, want a new reservation of 1 a and 5 b with the request's buyer, reference and TTL", got)
 	}
-	again, err := r.Reservation(t.Context(), r.IDs().Format(res.ID))
+	again, err := r.Reservation(t.Context(), r.IDMark().Format(res.ID))
 	if err != nil || fmt.Sprint(again) != fmt.Sprint(res) {
 		t.Errorf("Reservation returned %+v, %v, want %+v", again, err, res)
 	}
@@ -105,7 +105,7 @@ func TestRejectionDetails(t *testing.T) {
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 3)
 	_, err := r.Reserve(t.Context(), singleRequest("a", 5, "k"))
-	var rejection *Refusal
+	var rejection *Rejection
 	if !errors.As(err, &rejection) || rejection.Code != allocator.CodeInsufficientStock || rejection.SKU != "a" ||
 		rejection.Requested != 5 || rejection.Available != 3 {
 		t.Errorf("Reserve returned %+v, want CodeInsufficientStock with 5 units of a requested and 3 available", err)
@@ -119,14 +119,14 @@ func TestRejectionDetails(t *testing.T) {
 // once whether or not the first attempt was applied.
 func TestUnknownOutcomesAreRetried(t *testing.T) {
 	for name, faults := range map[string][]fakeshards.Fault{
-		"response lost": {fakeshards.LostAnswer},
+		"response lost": {fakeshards.LostResponse},
 		"request lost":  {fakeshards.LostRequest},
-		"several times": {fakeshards.LostAnswer, fakeshards.LostRequest, fakeshards.LostAnswer},
+		"several times": {fakeshards.LostResponse, fakeshards.LostRequest, fakeshards.LostResponse},
 	} {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.Misbehave(fakeshards.Sequence(faults...))
+		c.InjectFaults(fakeshards.Sequence(faults...))
 		for _, key := range []string{"k", ""} {
 			mustReserve(t, r, singleRequest("a", 1, key))
 		}
@@ -139,13 +139,13 @@ func TestUnknownOutcomesAreRetried(t *testing.T) {
 func TestUnkeyedAdminWritesApplyOnce(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer))
+	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
 	mustCreateSKU(t, r, "a", 10)
-	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer))
+	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
 	if _, err := r.Restock(t.Context(), "a", "", &api.RestockRequest{Quantity: 5}); err != nil {
 		t.Fatal(err)
 	}
-	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer))
+	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
 	if _, err := r.Adjust(t.Context(), "a", "", &api.AdjustRequest{Delta: -2, Reason: "broken"}); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestUnknownOutcomeIsReported(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.Misbehave(fakeshards.Always(fakeshards.LostRequest))
+		c.InjectFaults(fakeshards.Always(fakeshards.LostRequest))
 		began := time.Now()
 		_, err := r.Reserve(t.Context(), singleRequest("a", 1, "k"))
 		var unknown *UnknownOutcome
@@ -201,7 +201,7 @@ func TestShardOverloadIsNotRetried(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
-	c.Misbehave(fakeshards.Always(fakeshards.Overload))
+	c.InjectFaults(fakeshards.Always(fakeshards.Overload))
 	_, err := r.Reserve(t.Context(), singleRequest("a", 1, "k"))
 	var u *Unavailable
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || u.Local {
@@ -214,7 +214,7 @@ func TestInFlightLimit(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t, func(r *Router) { r.inFlightLimit = 2 })
 		mustCreateSKU(t, r, "a", 10)
-		c.Misbehave(fakeshards.Always(fakeshards.Hold))
+		c.InjectFaults(fakeshards.Always(fakeshards.Hold))
 		var wait sync.WaitGroup
 		for i := range 2 {
 			wait.Go(func() { mustReserve(t, r, singleRequest("a", 1, fmt.Sprint(i))) })
@@ -225,8 +225,8 @@ func TestInFlightLimit(t *testing.T) {
 		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
 			t.Errorf("a request above the limit returned %v, want a local overload error", err)
 		}
-		c.Misbehave(nil)
-		c.Release()
+		c.InjectFaults(nil)
+		c.ReleaseHeld()
 		wait.Wait()
 		mustReserve(t, r, singleRequest("a", 1, "too many"))
 	})
@@ -240,7 +240,7 @@ func TestReadsAreRejectedFirst(t *testing.T) {
 		r := c.router(t, func(r *Router) { r.inFlightLimit = 16 })
 		mustCreateSKU(t, r, "a", 100)
 		id := mustReserve(t, r, singleRequest("a", 1, "first")).Reservation.ID
-		c.Misbehave(fakeshards.Always(fakeshards.Hold))
+		c.InjectFaults(fakeshards.Always(fakeshards.Hold))
 		var wait sync.WaitGroup
 		occupy := func(n int, keys string) {
 			for i := range n {
@@ -274,8 +274,8 @@ func TestReadsAreRejectedFirst(t *testing.T) {
 			}
 		})
 		synctest.Wait()
-		c.Misbehave(nil)
-		c.Release()
+		c.InjectFaults(nil)
+		c.ReleaseHeld()
 		wait.Wait()
 	})
 }
@@ -293,7 +293,7 @@ func TestExpiredRequestsAreNotSent(t *testing.T) {
 	if _, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
 		t.Errorf("ReserveBatch after the deadline returned %v, want an *Unavailable", err)
 	}
-	if n := c.Commands(); n != 0 {
+	if n := c.CommandCount(); n != 0 {
 		t.Errorf("%d commands were sent, want 0", n)
 	}
 }
@@ -310,8 +310,8 @@ func TestRetriesNeverReserveTwice(t *testing.T) {
 	}
 	t.Logf("%s=%d", testseed.Env, seed)
 	rng := rand.New(rand.NewPCG(seed, 2))
-	c.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault { // The cluster's lock guards rng.
-		return []fakeshards.Fault{fakeshards.Fine, fakeshards.Fine, fakeshards.LostAnswer, fakeshards.LostRequest, fakeshards.Overload}[rng.IntN(5)]
+	c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault { // The cluster's lock guards rng.
+		return []fakeshards.Fault{fakeshards.NoFault, fakeshards.NoFault, fakeshards.LostResponse, fakeshards.LostRequest, fakeshards.Overload}[rng.IntN(5)]
 	})
 	var mu sync.Mutex
 	ids := make(map[allocator.ReservationID]string)
@@ -342,8 +342,8 @@ func TestRetriesNeverReserveTwice(t *testing.T) {
 	if len(ids) != 100 || rejected != 50 || c.Reserved("a") != 100 {
 		t.Errorf("got %d reservations, %d rejections and %d reserved units, want 100, 50 and 100", len(ids), rejected, c.Reserved("a"))
 	}
-	c.Misbehave(nil)
-	if s, err := routers[0].Stock(t.Context(), "a", true); err != nil || !s.Balance().Balanced || s.Cut.Reserved() != 100 {
+	c.InjectFaults(nil)
+	if s, err := routers[0].Stock(t.Context(), "a", true); err != nil || !s.Reconcile().Balanced || s.Cut.Reserved() != 100 {
 		t.Errorf("Stock returned %+v, %v, want it balanced with 100 reserved units", s, err)
 	}
 }
@@ -360,7 +360,7 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		cart := func(key string) api.ReserveBatchItem {
 			return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{Lines: lines}}
 		}
-		c.Misbehave(fakeshards.Always(fakeshards.Hold))
+		c.InjectFaults(fakeshards.Always(fakeshards.Hold))
 		var wait sync.WaitGroup
 		var batch []api.ReserveBatchItem
 		for i := range 3 {
@@ -375,8 +375,8 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
 			t.Errorf("with 12 of 14 permits taken, a cart of 4 lines returned %v, want a local overload error", err)
 		}
-		c.Misbehave(nil)
-		c.Release()
+		c.InjectFaults(nil)
+		c.ReleaseHeld()
 		wait.Wait()
 		if _, err := r.ReserveBatch(t.Context(), batch); err != nil {
 			t.Errorf("an idle router rejected a batch with more lines than permits: %v", err)

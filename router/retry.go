@@ -17,7 +17,7 @@ const (
 
 // IsTransient reports whether a retry may soon succeed after the error. An error that waits for a cluster upgrade
 // is not transient.
-func Passing(err error) bool {
+func IsTransient(err error) bool {
 	unavailableErr, unavailable := errors.AsType[*Unavailable](err)
 	_, unknown := errors.AsType[*UnknownOutcome](err)
 	needsUpgrade := unavailable && unavailableErr.Local && unavailableErr.Reason == shardrpc.ReasonNotReady
@@ -26,9 +26,9 @@ func Passing(err error) bool {
 
 // Retry calls try, and repeats the call a few times while the error is transient. Operations on many SKUs use it,
 // because their client cannot retry individual SKUs.
-func Insist(ctx context.Context, try func() error) error {
+func Retry(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
-		if err := try(); n == maxRetryAttempts || !Passing(err) || !sleep.For(ctx, retryInterval) {
+		if err := try(); n == maxRetryAttempts || !IsTransient(err) || !sleep.For(ctx, retryInterval) {
 			return err
 		}
 	}

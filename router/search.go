@@ -14,32 +14,32 @@ import (
 )
 
 // ReservationQuery selects reservations, by default only open ones. All fields except Limit are optional.
-type OpenQuery struct {
-	SKU       string
-	BuyerID   string
-	Key       string // The request's idempotency key. BuyerID must be the one sent with it.
-	Reference string
-	Sold      bool                // Include confirmed reservations.
-	Ended     bool                // Include reservations that have ended in any way.
-	Preorders allocator.Preorders // Restrict confirmed reservations to these pre-orders.
-	Spelling  allocator.Spelling  // How BuyerID and Reference are compared.
-	Age       time.Duration       // Select only reservations that are at least this old.
-	Cursor    string              // The cursor from the previous page.
-	Limit     int
+type ReservationQuery struct {
+	SKU          string
+	BuyerID      string
+	Key          string // The request's idempotency key. BuyerID must be the one sent with it.
+	Reference    string
+	IncludeSold  bool                     // Include confirmed reservations.
+	IncludeEnded bool                     // Include reservations that have ended in any way.
+	Preorders    allocator.PreorderFilter // Restrict confirmed reservations to these pre-orders.
+	MatchMode    allocator.MatchMode      // How BuyerID and Reference are compared.
+	MinAge       time.Duration            // Select only reservations that are at least this old.
+	Cursor       string                   // The cursor from the previous page.
+	Limit        int
 }
 
 // SearchReservations returns the reservations that match a query, the oldest first, and the cursor of the next
 // page. The cursor is empty after the last page. A query by key reads only the key's home shard, and other queries
 // read all active shards.
-func (r *stockOps) OpenReservations(
-	ctx context.Context, query OpenQuery,
+func (r *stockOps) SearchReservations(
+	ctx context.Context, query ReservationQuery,
 ) (found []allocator.Reservation, next string, err error) {
 	after, err := decodeSearchCursor(query.Cursor, r.shardCount)
-	if err == nil && (query.Sold || query.Ended) {
+	if err == nil && (query.IncludeSold || query.IncludeEnded) {
 		err = r.requireFormat4()
 	}
 	if err == nil && query.Preorders != 0 {
-		err = r.requireFormat(format.Facts)
+		err = r.requireFormat(format.Version5)
 	}
 	if err != nil {
 		return nil, "", err
@@ -49,24 +49,24 @@ func (r *stockOps) OpenReservations(
 		return nil, "", err
 	}
 	defer release()
-	filter := allocator.OpenFilter{
-		SKU:       allocator.SKU(query.SKU),
-		BuyerID:   query.BuyerID,
-		Buyer:     r.hasher.buyerHash(query.BuyerID),
-		Reference: query.Reference,
-		Sold:      query.Sold,
-		Ended:     query.Ended,
-		Preorders: query.Preorders,
-		Spelling:  query.Spelling,
+	filter := allocator.ReservationFilter{
+		SKU:          allocator.SKU(query.SKU),
+		BuyerID:      query.BuyerID,
+		Buyer:        r.hasher.buyerHash(query.BuyerID),
+		Reference:    query.Reference,
+		IncludeSold:  query.IncludeSold,
+		IncludeEnded: query.IncludeEnded,
+		Preorders:    query.Preorders,
+		MatchMode:    query.MatchMode,
 	}
-	if query.Age > 0 {
-		filter.Before = allocator.Millis(r.now().Add(-query.Age).UnixMilli())
+	if query.MinAge > 0 {
+		filter.CreatedUntil = allocator.Millis(r.now().Add(-query.MinAge).UnixMilli())
 	}
 	if query.Key != "" {
 		filter.Key = r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
-		filter.BuyerID, filter.Buyer = "", allocator.Buyer{} // The reservation may have another buyer by now.
+		filter.BuyerID, filter.Buyer = "", allocator.BuyerHash{} // The reservation may have another buyer by now.
 	}
-	query.Limit = min(query.Limit, shardrpc.MaxOpenPerRequest-1)
+	query.Limit = min(query.Limit, shardrpc.MaxSearchResults-1)
 	// One extra result shows whether there is another page.
 	found, err = r.searchShards(ctx, r.shardsToSearch(&query), filter, after, query.Limit+1)
 	if err != nil {
@@ -91,7 +91,7 @@ func (r *stockOps) OpenReservations(
 
 // shardsToSearch returns the shards that can have matches for a query. A query by buyer needs all active shards,
 // because a reservation that got its buyer later stays on the home shard of its key.
-func (r *stockOps) shardsToSearch(query *OpenQuery) (homes []allocator.ShardID) {
+func (r *stockOps) shardsToSearch(query *ReservationQuery) (homes []allocator.ShardID) {
 	if query.Key != "" {
 		key := r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
 		homes = append(homes, r.homeShardOf(cmp.Or(query.BuyerID, query.Key), key, r.hasher.buyerHash(query.BuyerID)))
@@ -109,13 +109,13 @@ func (r *stockOps) shardsToSearch(query *OpenQuery) (homes []allocator.ShardID) 
 // searchShards returns up to limit matching reservations from each shard. after holds, for each shard, the sequence
 // number after which to start.
 func (r *stockOps) searchShards(
-	ctx context.Context, shards []allocator.ShardID, f allocator.OpenFilter, after []uint64, limit int,
+	ctx context.Context, shards []allocator.ShardID, f allocator.ReservationFilter, after []uint64, limit int,
 ) ([]allocator.Reservation, error) {
 	results := make([][]allocator.Reservation, len(shards))
 	err := InParallel(maxParallelShardReads, len(shards), func(i int) error {
 		f := f
-		f.After = after[shards[i]]
-		a, err := r.dispatcher.Open(ctx, shardrpc.OpenRequest{Shard: shards[i], Filter: f, Limit: limit})
+		f.AfterSeq = after[shards[i]]
+		a, err := r.dispatcher.SearchReservations(ctx, shardrpc.SearchRequest{Shard: shards[i], Filter: f, Limit: limit})
 		results[i] = a.Reservations
 		return err
 	})

@@ -21,13 +21,13 @@ func TestSearchReservations(t *testing.T) {
 	mustReserve(t, r, singleRequest("b", 1, "other"))
 	seen := make(map[string]bool)
 	pages := 0
-	for ask := (OpenQuery{SKU: "a", Limit: 4}); pages == 0 || ask.Cursor != ""; pages++ {
-		page, next, err := r.OpenReservations(t.Context(), ask)
+	for ask := (ReservationQuery{SKU: "a", Limit: 4}); pages == 0 || ask.Cursor != ""; pages++ {
+		page, next, err := r.SearchReservations(t.Context(), ask)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, held := range page {
-			seen[r.IDs().Format(held.ID)] = true
+			seen[r.IDMark().Format(held.ID)] = true
 		}
 		ask.Cursor = next
 	}
@@ -35,21 +35,21 @@ func TestSearchReservations(t *testing.T) {
 		t.Errorf("got %d reservations on %d pages, want 9 on 3", len(seen), pages)
 	}
 	for name, c := range map[string]struct {
-		ask  OpenQuery
+		ask  ReservationQuery
 		want int
 	}{
-		"buyer":            {OpenQuery{BuyerID: "ann"}, 3},
-		"key":              {OpenQuery{Key: "b"}, 1},
-		"key of a buyer":   {OpenQuery{Key: "a", BuyerID: "ann"}, 1},
-		"key, buyer wrong": {OpenQuery{Key: "a"}, 0},
-		"age":              {OpenQuery{Age: time.Hour}, 0},
+		"buyer":            {ReservationQuery{BuyerID: "ann"}, 3},
+		"key":              {ReservationQuery{Key: "b"}, 1},
+		"key of a buyer":   {ReservationQuery{Key: "a", BuyerID: "ann"}, 1},
+		"key, buyer wrong": {ReservationQuery{Key: "a"}, 0},
+		"age":              {ReservationQuery{MinAge: time.Hour}, 0},
 	} {
 		c.ask.SKU, c.ask.Limit = "a", 10
-		if page, _, err := r.OpenReservations(t.Context(), c.ask); err != nil || len(page) != c.want {
+		if page, _, err := r.SearchReservations(t.Context(), c.ask); err != nil || len(page) != c.want {
 			t.Errorf("the search by %s found %d reservations (error %v), want %d", name, len(page), err, c.want)
 		}
 	}
-	if _, _, err := r.OpenReservations(t.Context(), OpenQuery{SKU: "a", Limit: 1, Cursor: "?"}); err == nil {
+	if _, _, err := r.SearchReservations(t.Context(), ReservationQuery{SKU: "a", Limit: 1, Cursor: "?"}); err == nil {
 		t.Error("an invalid cursor was accepted, want an error")
 	}
 }

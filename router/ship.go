@@ -15,7 +15,7 @@ const maxShipSoldInFlight = 64
 
 // proposeShipSold proposes a command to a shard as soon as fewer than maxShipSoldInFlight are pending there. It waits
 // no longer than the request's timeout.
-func (r *skuOps) proposeShipSold(ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSold) error {
+func (r *skuOps) proposeShipSold(ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSoldBefore) error {
 	waiting, cancel := withDeadlineTimer(ctx)
 	defer cancel()
 	select {

@@ -22,7 +22,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 			mustCreateSKU(t, r, fmt.Sprint("sku-", i), 1)
 		}
 		pending := 0
-		c.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {
+		c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
 			pending++
 			return fakeshards.Hold
 		})
@@ -35,11 +35,11 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		c.Misbehave(nil)
+		c.InjectFaults(nil)
 		if pending != maxShipSoldInFlight {
 			t.Errorf("%d commands are pending, want %d", pending, maxShipSoldInFlight)
 		}
-		c.Release()
+		c.ReleaseHeld()
 		requests.Wait()
 	})
 }

@@ -55,7 +55,7 @@ type PutSKURequest struct {
 
 // SKUChange is the result of a change to a SKU. Its Effect is set if the router waited for the change to reach all
 // shards.
-type Changed struct {
+type SKUChange struct {
 	api.SKUVersion
 	Created  bool
 	Replayed bool // The idempotency key was used before, and this is the stored result.
@@ -69,7 +69,7 @@ type Changed struct {
 //   - CodeSKUExists, for an existing SKU with OnHand
 //   - CodeBelowReserved, for a safety stock that is too high
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
-func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
+func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
 	res, err := r.StoreSKU(ctx, req)
 	if err == nil && !res.Created {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.policyVersion)
@@ -80,16 +80,16 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 
 // StoreSKU is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
-func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
+func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
 	if req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0 {
 		if err := r.requireFormat4(); err != nil {
-			return Changed{}, err
+			return SKUChange{}, err
 		}
 	}
 	policy := policyOf(&req.PatchSKURequest)
-	if policy.NeedsFacts() || req.Paused {
-		if err := r.requireFormat(format.Facts); err != nil {
-			return Changed{}, err
+	if policy.RequiresFormat5() || req.Paused {
+		if err := r.requireFormat(format.Version5); err != nil {
+			return SKUChange{}, err
 		}
 	}
 	metadata, err := encodeMetadata(&req.PatchSKURequest)
@@ -97,7 +97,7 @@ func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, err
 		err = r.checkComponents(ctx, req.Components)
 	}
 	if err != nil {
-		return Changed{}, err
+		return SKUChange{}, err
 	}
 	cmd := &allocator.PutSKU{
 		Key:         r.hasher.commandKey(domainPut, req.SKU, req.Key),
@@ -112,7 +112,7 @@ func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, err
 	if req.OnHand != nil {
 		cmd.OnHand = allocator.Quantity(*req.OnHand)
 	}
-	cmd.Body = r.hasher.fingerprint(canonicalPutBody(cmd))
+	cmd.Fingerprint = r.hasher.fingerprint(canonicalPutBody(cmd))
 	return r.proposeAtAnchor(ctx, req.SKU, cmd)
 }
 
@@ -130,7 +130,7 @@ func policyOf(want *api.PatchSKURequest) allocator.Policy {
 		LowAt:             allocator.Quantity(want.LowAt),
 		MaxPerReservation: allocator.Quantity(want.MaxPerReservation),
 		MaxPerBuyer:       allocator.Quantity(want.MaxPerBuyer),
-		Group:             allocator.GroupOf(want.LimitGroup),
+		LimitGroup:        allocator.NewLimitGroup(want.LimitGroup),
 		MaxHold:           allocator.Millis(want.MaxHoldSeconds) * 1000,
 		DefaultTTL:        cmp.Or(allocator.Millis(want.DefaultTTLSeconds)*1000, min(allocator.DefaultTTL, maxTTL)),
 		MaxTTL:            maxTTL,
@@ -140,7 +140,7 @@ func policyOf(want *api.PatchSKURequest) allocator.Policy {
 		Watch:             want.Watch,
 		RequireToken:      want.RequireToken,
 		BuyerRequired:     want.BuyerRequired,
-		Composed:          len(want.Components) > 0,
+		IsBundle:          len(want.Components) > 0,
 	}
 }
 
@@ -154,11 +154,11 @@ func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 	if p.RequireToken || p.BuyerRequired || p.BackorderLimit|p.LowAt != 0 { // See reserveProposal on adding fields.
 		b = b.flags(p.BuyerRequired, p.RequireToken).number(int64(p.BackorderLimit)).number(int64(p.LowAt))
 	}
-	if p.Composed {
+	if p.IsBundle {
 		b = b.flags(true)
 	}
-	if p.NeedsFacts() {
-		b = b.number(int64(p.ExpectedAt)).number(int64(p.MaxHold)).text(p.Group.String())
+	if p.RequiresFormat5() {
+		b = b.number(int64(p.ExpectedAt)).number(int64(p.MaxHold)).text(p.LimitGroup.String())
 	}
 	return b
 }
@@ -169,26 +169,26 @@ func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 // ifMatch is the required version, or 0 for any version. PatchSKU is idempotent, and can be rejected like PutSKU.
 func (r *skuOps) PatchSKU(
 	ctx context.Context, sku string, ifMatch uint64, change func(*api.PatchSKURequest) error,
-) (Changed, error) {
+) (SKUChange, error) {
 	for {
-		anchor, err := r.AtAnchor(ctx, sku)
+		anchor, err := r.ReadAtAnchor(ctx, sku)
 		if err != nil {
-			return Changed{}, err
+			return SKUChange{}, err
 		}
 		p := &anchor.Policy
 		if ifMatch != 0 && ifMatch != p.PublicVersion() {
-			return Changed{}, &Refusal{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
+			return SKUChange{}, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
 		}
 		req := PutSKURequest{SKU: sku, IfMatch: p.PublicVersion()}
-		req.PatchSKURequest = Wanted(&anchor)
+		req.PatchSKURequest = AsPatch(&anchor)
 		if err := change(&req.PatchSKURequest); err != nil {
-			return Changed{}, err
+			return SKUChange{}, err
 		}
 		if errs := req.Validate(); len(errs) > 0 { // Some errors show only in the complete policy.
-			return Changed{}, &Invalid{errs}
+			return SKUChange{}, &Invalid{errs}
 		}
 		res, err := r.PutSKU(ctx, &req)
-		rejection, _ := errors.AsType[*Refusal](err)
+		rejection, _ := errors.AsType[*Rejection](err)
 		if ifMatch != 0 || rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
 			return res, err
 		}
@@ -197,32 +197,32 @@ func (r *skuOps) PatchSKU(
 
 // ReadAtAnchor reads a SKU linearizably from its anchor shard, which has the current policy and receives all new
 // stock. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) AtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
+func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
 	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return b, err
 	}
 	defer release()
 	name := allocator.SKU(sku)
-	anchor := allocator.Anchor(name, r.anchorShards)
+	anchor := allocator.AnchorShard(name, r.anchorShards)
 	select {
 	case r.anchorReadSlots[anchor] <- struct{}{}:
 		defer func() { <-r.anchorReadSlots[anchor] }()
 	case <-ctx.Done():
 		return b, shardUnavailable(anchor, shardrpc.ReasonDeadline, time.Time{})
 	}
-	b, err = r.dispatcher.Bucket(ctx, anchor, name, true)
-	if err == nil && !b.Known {
-		err = &Refusal{Code: allocator.CodeSKUNotFound, SKU: name}
+	b, err = r.dispatcher.ReadBucket(ctx, anchor, name, true)
+	if err == nil && !b.HasBucket {
+		err = &Rejection{Code: allocator.CodeSKUNotFound, SKU: name}
 	}
 	return b, asUnavailable(err)
 }
 
 // Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound or
 // CodeQuantityLimitExceeded.
-func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (Changed, error) {
+func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (SKUChange, error) {
 	if err := r.checkEventTime("/happened_at", req.HappenedAt); err != nil {
-		return Changed{}, err
+		return SKUChange{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.restockCommand(sku, key, req))
 	if err == nil {
@@ -233,19 +233,19 @@ func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockR
 
 func (r *skuOps) restockCommand(sku, key string, req *api.RestockRequest) *allocator.Restock {
 	return &allocator.Restock{
-		Key:       r.hasher.commandKey(domainRestock, sku, key),
-		Body:      r.hasher.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
-		SKU:       allocator.SKU(sku),
-		Quantity:  allocator.Quantity(req.Quantity),
-		Reference: req.Reference,
-		At:        allocator.Millis(req.HappenedAt),
-		KeyTime:   r.stockKeyTime(key),
+		Key:         r.hasher.commandKey(domainRestock, sku, key),
+		Fingerprint: r.hasher.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
+		SKU:         allocator.SKU(sku),
+		Quantity:    allocator.Quantity(req.Quantity),
+		Reference:   req.Reference,
+		At:          allocator.Millis(req.HappenedAt),
+		KeyTime:     r.stockKeyTime(key),
 	}
 }
 
 // CheckRestocked reports for each line of a goods receipt whether its SKU was already restocked with reference as
 // the idempotency key, and whether that restock had the same quantity.
-func (r *skuOps) Delivered(
+func (r *skuOps) CheckRestocked(
 	ctx context.Context, reference string, lines []allocator.Line,
 ) (restocked, sameQuantity []bool, err error) {
 	restocked, sameQuantity = make([]bool, len(lines)), make([]bool, len(lines))
@@ -257,7 +257,7 @@ func (r *skuOps) Delivered(
 			restock := &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference}
 			cmd := r.restockCommand(string(lines[i].SKU), reference, restock)
 			keys[n] = cmd.Key
-			expected[n] = cmd.Body
+			expected[n] = cmd.Fingerprint
 		}
 		applied, err := r.dispatcher.ReadFingerprints(ctx, group.anchor, group.skus, keys)
 		if err != nil {
@@ -285,7 +285,7 @@ func (r *core) checkEventTime(field string, at api.Time) error {
 	case at.Time().After(r.now().Add(maxClientClockSkew)):
 		return invalidField(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.now()).String()))
 	}
-	return r.requireFormat(format.Facts)
+	return r.requireFormat(format.Version5)
 }
 
 // waitForLevelsToExpire sleeps until cached levels from before a stock increase are too old to cause a rejection. A
@@ -294,12 +294,12 @@ func waitForLevelsToExpire(ctx context.Context) { sleep.For(ctx, allocator.MaxCu
 
 // Adjust corrects the stock of a SKU by a delta on its anchor shard. It can be rejected with CodeKeyReused,
 // CodeSKUNotFound, CodeBelowReserved or CodeQuantityLimitExceeded.
-func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (Changed, error) {
+func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (SKUChange, error) {
 	if req.Delta == 0 {
-		return Changed{}, invalidField(api.FieldAt("/delta", "must not be 0"))
+		return SKUChange{}, invalidField(api.FieldAt("/delta", "must not be 0"))
 	}
 	if err := r.checkEventTime("/happened_at", req.HappenedAt); err != nil {
-		return Changed{}, err
+		return SKUChange{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.adjustCommand(sku, key, req))
 	if err == nil && req.Delta > 0 {
@@ -310,41 +310,41 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 
 func (r *skuOps) adjustCommand(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
 	return &allocator.Adjust{
-		Key:     r.hasher.commandKey(domainAdjust, sku, key),
-		Body:    r.hasher.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
-		SKU:     allocator.SKU(sku),
-		Delta:   allocator.Quantity(req.Delta),
-		Reason:  req.Reason,
-		At:      allocator.Millis(req.HappenedAt),
-		KeyTime: r.stockKeyTime(key),
+		Key:         r.hasher.commandKey(domainAdjust, sku, key),
+		Fingerprint: r.hasher.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
+		SKU:         allocator.SKU(sku),
+		Delta:       allocator.Quantity(req.Delta),
+		Reason:      req.Reason,
+		At:          allocator.Millis(req.HappenedAt),
+		KeyTime:     r.stockKeyTime(key),
 	}
 }
 
 // ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. It is
 // idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (Changed, error) {
+func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (SKUChange, error) {
 	if err := cmp.Or(r.requireFormat4(), r.checkEventTime("/happened_at", req.HappenedAt)); err != nil {
-		return Changed{}, err
+		return SKUChange{}, err
 	}
-	anchor, err := r.AtAnchor(ctx, sku)
+	anchor, err := r.ReadAtAnchor(ctx, sku)
 	if err == nil {
 		err = InParallel(r.shardCount, r.shardCount, func(i int) error {
-			cmd := &allocator.ShipSold{
+			cmd := &allocator.ShipSoldBefore{
 				SKU: anchor.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
 			}
 			return r.proposeShipSold(ctx, allocator.ShardID(i), cmd)
 		})
 	}
-	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()}}, err
+	return SKUChange{SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()}}, err
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
 // that have not yet. It is idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (Changed, error) {
+func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUChange, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
 }
 
-func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (Changed, error) {
+func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (SKUChange, error) {
 	res, err := r.proposeAtAnchor(ctx, string(cmd.SKU), cmd)
 	if err == nil {
 		res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.policyVersion)
@@ -353,9 +353,9 @@ func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (Chang
 }
 
 // proposeAtAnchor applies a command on a SKU's anchor shard and waits for the result.
-func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.Command) (Changed, error) {
-	res, err := r.propose(ctx, allocator.Anchor(allocator.SKU(sku), r.anchorShards), cmd)
-	return Changed{
+func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.Command) (SKUChange, error) {
+	res, err := r.propose(ctx, allocator.AnchorShard(allocator.SKU(sku), r.anchorShards), cmd)
+	return SKUChange{
 		SKUVersion: api.SKUVersion{SKU: sku, Version: res.PublicVersion()},
 		Created:    res.Created, Replayed: res.Replayed, policyVersion: res.Version,
 	}, err
@@ -366,13 +366,13 @@ func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.
 //
 // The buyer's home shard has the count, but may not know the SKU, so the anchor shard is read first. It can be
 // rejected with CodeSKUNotFound.
-func (r *skuOps) Buyer(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
-	anchor, err := r.AtAnchor(ctx, sku)
+func (r *skuOps) BuyerUsage(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
+	anchor, err := r.ReadAtAnchor(ctx, sku)
 	if err != nil {
 		return b, err
 	}
 	buyer := r.hasher.buyerHash(buyerID)
-	cmd := &allocator.CountBuyer{SKU: anchor.SKU, Buyer: buyer, Reset: reset, Group: anchor.Policy.Group}
+	cmd := &allocator.CountBuyerUnits{SKU: anchor.SKU, Buyer: buyer, Reset: reset, LimitGroup: anchor.Policy.LimitGroup}
 	res, err := r.propose(ctx, r.homeShardOf(buyerID, allocator.Key{}, buyer), cmd)
 	return api.Buyer{
 		SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer),

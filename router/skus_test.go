@@ -48,7 +48,7 @@ func TestPutSKU(t *testing.T) {
 		t.Errorf("replacing the policy returned %+v, %v, want version 2", got, err)
 	}
 	stock, err := r.Stock(ctx, "a", true)
-	if v := stock.SKU(); err != nil || v.OnHand != 10 || v.Available != 8 || v.SafetyStock != 2 || v.Version != 2 ||
+	if v := stock.Document(); err != nil || v.OnHand != 10 || v.Available != 8 || v.SafetyStock != 2 || v.Version != 2 ||
 		string(v.Metadata) != `{"x":1}` || v.CreatedAt != api.Time(c.Now) {
 		t.Errorf("the SKU is %+v (error %v), want version 2 with 10 on hand, 8 available, and its metadata and creation time", v, err)
 	}
@@ -77,8 +77,8 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 			t.Errorf("a patch for version %d returned %v, want nil for version 0 and CodePreconditionFailed otherwise", version, err)
 		}
 	}
-	c.SetDown(c.Leader((allocator.Anchor("a", 4)+1)%4), true) // The read needs only the anchor shard.
-	now, err := r.AtAnchor(ctx, "a")
+	c.SetDown(c.Leader((allocator.AnchorShard("a", 4)+1)%4), true) // The read needs only the anchor shard.
+	now, err := r.ReadAtAnchor(ctx, "a")
 	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != c.Now+1 {
 		t.Errorf("the policy is %+v (error %v), want version 4 with all three changes and the original sale start", p, err)
 	}
@@ -131,7 +131,7 @@ func TestReadsSumAllShards(t *testing.T) {
 		}
 	}
 	stock, err := r.Stock(ctx, "a", false)
-	v := stock.SKU()
+	v := stock.Document()
 	if err != nil || v.OnHand != 100 || v.Reserved != 20 || v.Committed != 10 || v.Available+v.InTransit != 70 || len(v.Buckets) < 2 {
 		t.Fatalf("the SKU is %+v (error %v), want 100 on hand, 20 reserved and 10 committed in several buckets", v, err)
 	}
@@ -158,8 +158,8 @@ func TestAuditFindsImbalance(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
-	c.Bend = func(b *allocator.BucketReport) {
-		if b.Anchor {
+	c.AlterReport = func(b *allocator.BucketReport) {
+		if b.IsAnchor {
 			b.Available++ // Report one unit too many.
 		}
 	}
@@ -195,10 +195,10 @@ func TestInexactCutsAreReadAgain(t *testing.T) {
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
 		inconsistent := 6
-		c.Bend = func(b *allocator.BucketReport) {
+		c.AlterReport = func(b *allocator.BucketReport) {
 			if b.Shard == 0 && inconsistent > 0 {
 				inconsistent--
-				b.Flows = append(b.Flows, allocator.Flow{Peer: 1, Received: 5}) // Shard 1 never sent these units.
+				b.Flows = append(b.Flows, allocator.TransferFlow{Peer: 1, Received: 5}) // Shard 1 never sent these units.
 			}
 		}
 		if s, err := r.Stock(t.Context(), "a", true); err != nil || s.OnHand() != 10 || inconsistent != 0 {
@@ -207,7 +207,7 @@ func TestInexactCutsAreReadAgain(t *testing.T) {
 		inconsistent = 1 << 30
 		_, err := r.Stock(t.Context(), "a", true)
 		var u *Unavailable
-		if !errors.As(err, &u) || u.Shard != allocator.Anchor("a", 2) || u.Reason != shardrpc.ReasonDeadline {
+		if !errors.As(err, &u) || u.Shard != allocator.AnchorShard("a", 2) || u.Reason != shardrpc.ReasonDeadline {
 			t.Errorf("with reports that stay inconsistent, Stock returned %v, want a deadline error for the anchor shard", err)
 		}
 	})
@@ -224,9 +224,9 @@ func TestReadsNameUnavailableShard(t *testing.T) {
 			"stock":        func(ctx context.Context) error { return errorOf(r.Stock(ctx, "a", true)) },
 			"strong":       func(ctx context.Context) error { return errorOf(r.Availability(ctx, "a", true)) },
 			"availability": func(ctx context.Context) error { return errorOf(r.Availability(ctx, "a", false)) },
-			"list":         func(ctx context.Context) error { _, _, err := r.SKUs(ctx, Selection{}, "", 10); return err },
+			"list":         func(ctx context.Context) error { _, _, err := r.SKUs(ctx, SKUSelection{}, "", 10); return err },
 			"reservation": func(ctx context.Context) error {
-				return errorOf(r.Reservation(ctx, r.IDs().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
+				return errorOf(r.Reservation(ctx, r.IDMark().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
 			},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -248,14 +248,14 @@ func TestAvailableUnits(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		skus, want := []allocator.SKU{"gone"}, map[allocator.SKU]int64{}
-		for i := range shardrpc.MaxLook + 10 {
+		for i := range shardrpc.MaxSKUsPerRead + 10 {
 			sku := fmt.Sprintf("s-%03d", i)
 			mustCreateSKU(t, r, sku, int64(i))
 			skus, want[allocator.SKU(sku)] = append(skus, allocator.SKU(sku)), int64(i)
 		}
 		mustReserve(t, r, singleRequest("s-007", 5, "k")) // This may transfer the units to another shard.
 		want["s-007"] = 2
-		got, err := r.AvailableOf(t.Context(), skus)
+		got, err := r.AvailableUnits(t.Context(), skus)
 		if err != nil || !maps.Equal(got, want) {
 			t.Errorf("got %v (%v), want %v", got, err, want)
 		}
@@ -266,7 +266,7 @@ func TestAvailableUnits(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		var u *Unavailable
-		if _, err := r.AvailableOf(ctx, skus); !errors.As(err, &u) || u.Shard != 1 {
+		if _, err := r.AvailableUnits(ctx, skus); !errors.As(err, &u) || u.Shard != 1 {
 			t.Errorf("with shard 1 down, got %v, want an *Unavailable for that shard", err)
 		}
 	})
@@ -287,7 +287,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 		var got []string
 		pages := 0
 		for cursor := ""; ; pages++ {
-			page, next, err := r.SKUs(t.Context(), Selection{Prefix: "s-"}, cursor, limit)
+			page, next, err := r.SKUs(t.Context(), SKUSelection{Prefix: "s-"}, cursor, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -310,7 +310,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 func TestBadCursors(t *testing.T) {
 	r := newFakeCluster(t, 2).router(t)
 	for _, cursor := range []string{"?", "MmE"} { // "MmE" decodes to "2a", which has an unknown version.
-		if _, _, err := r.SKUs(t.Context(), Selection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
+		if _, _, err := r.SKUs(t.Context(), SKUSelection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
 			t.Errorf("the cursor %s returned %v, want an *Invalid", cursor, err)
 		}
 	}
@@ -320,9 +320,9 @@ func TestBadCursors(t *testing.T) {
 // since before the end.
 func TestDeleteAfterSaleEnds(t *testing.T) {
 	const ends = 10_000
-	b := allocator.BucketReport{Known: true, Anchor: true, Stamp: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
+	b := allocator.BucketReport{HasBucket: true, IsAnchor: true, Stamp: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
 	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
-		s := Stock{Gathered: shardrpc.Gathered{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
+		s := Stock{CutResult: shardrpc.CutResult{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
 		if err := s.checkDeletable(); (err == nil) != want {
 			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
 		}

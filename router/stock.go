@@ -19,7 +19,7 @@ type stockOps struct {
 
 // Stock holds the reports of all active shards on one SKU at one point in time.
 type Stock struct {
-	shardrpc.Gathered
+	shardrpc.CutResult
 	Anchor *allocator.BucketReport // The report of the anchor shard, which owns the policy.
 	AsOf   time.Time               // The log time before which all changes are included.
 
@@ -49,8 +49,8 @@ func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock,
 
 // ForEachStock reads many SKUs, and calls visit for each one that exists, in order. The reports of each SKU count
 // every unit exactly once.
-func (r *stockOps) Look(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error {
-	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
+func (r *stockOps) ForEachStock(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error {
+	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerRead) {
 		asOf := r.now()
 		all, err := r.readExactCuts(ctx, part)
 		if err != nil {
@@ -65,24 +65,24 @@ func (r *stockOps) Look(ctx context.Context, skus []allocator.SKU, visit func(*S
 	return nil
 }
 
-// readExactCuts reads up to shardrpc.MaxLook SKUs in one batch. The shards respond at different times, so the batch can
+// readExactCuts reads up to shardrpc.MaxSKUsPerRead SKUs in one batch. The shards respond at different times, so the batch can
 // count units twice that moved in between. All such SKUs are read again together, because a restock puts many SKUs
 // in transit at the same time.
-func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.Gathered, error) {
+func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.CutResult, error) {
 	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	exact := make(map[allocator.SKU]shardrpc.Gathered, len(skus))
+	exact := make(map[allocator.SKU]shardrpc.CutResult, len(skus))
 	pending := skus
 	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
 		var inexact []allocator.SKU
-		for i, cut := range r.dispatcher.Look(ctx, pending, true) {
+		for i, cut := range r.dispatcher.ReadLevels(ctx, pending, true) {
 			if err := r.requireAllShards(cut); err != nil {
 				return nil, err
 			}
-			if cut.Exact() {
+			if cut.IsExact() {
 				exact[pending[i]] = cut
 			} else {
 				inexact = append(inexact, pending[i])
@@ -96,7 +96,7 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 			return nil, err
 		}
 	}
-	all := make([]shardrpc.Gathered, len(skus))
+	all := make([]shardrpc.CutResult, len(skus))
 	for i, sku := range skus {
 		all[i] = exact[sku]
 	}
@@ -105,18 +105,18 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 
 // SKUDocuments returns the API representation of each listed SKU that exists. The available quantity of a bundle is
 // computed from its components.
-func (r *stockOps) Documents(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
+func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
 	all, composed := []api.SKU{}, []allocator.SKU(nil)
-	err := r.Look(ctx, skus, func(s *Stock) {
-		all = append(all, s.SKU())
-		if s.Anchor.Policy.Composed {
+	err := r.ForEachStock(ctx, skus, func(s *Stock) {
+		all = append(all, s.Document())
+		if s.Anchor.Policy.IsBundle {
 			composed = append(composed, s.Anchor.SKU)
 		}
 	})
 	if err != nil || composed == nil {
 		return all, err
 	}
-	available, err := r.AvailableOf(ctx, composed)
+	available, err := r.AvailableUnits(ctx, composed)
 	for i := range all {
 		all[i].Available += available[allocator.SKU(all[i].SKU)]
 	}
@@ -124,13 +124,13 @@ func (r *stockOps) Documents(ctx context.Context, skus []allocator.SKU) ([]api.S
 }
 
 // stockOf builds a Stock from the shards' reports. It returns a *Rejection if no anchor shard knows the SKU.
-func stockOf(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) (Stock, error) {
+func stockOf(sku allocator.SKU, all shardrpc.CutResult, asOf time.Time) (Stock, error) {
 	for i := range all.Cut {
-		if all.Cut[i].Known && all.Cut[i].Anchor {
-			return Stock{Gathered: all, Anchor: &all.Cut[i], AsOf: asOf}, nil
+		if all.Cut[i].HasBucket && all.Cut[i].IsAnchor {
+			return Stock{CutResult: all, Anchor: &all.Cut[i], AsOf: asOf}, nil
 		}
 	}
-	return Stock{}, &Refusal{Code: allocator.CodeSKUNotFound, SKU: sku}
+	return Stock{}, &Rejection{Code: allocator.CodeSKUNotFound, SKU: sku}
 }
 
 // SoldOut reports whether a new request certainly gets no unit. That requires that no unit is in any bucket or in
@@ -138,8 +138,8 @@ func stockOf(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) (Stock, e
 func (s *Stock) SoldOut() bool { return s.isSoldOutFor(1) }
 
 // HasShipments reports whether any shipment of the SKU was ever reported.
-func (s *Stock) Shipping() bool {
-	return slices.ContainsFunc(s.Cut, func(b allocator.BucketReport) bool { return b.Shipping })
+func (s *Stock) HasShipments() bool {
+	return slices.ContainsFunc(s.Cut, func(b allocator.BucketReport) bool { return b.ShipmentsReported })
 }
 
 // isSoldOutFor is like SoldOut, for a request for the given number of units.
@@ -149,19 +149,19 @@ func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
 			return false
 		}
 	}
-	return s.Consistent() && s.Units() < units
+	return s.IsConsistent() && s.SellableUnits() < units
 }
 
 // Sums returns the SKU's stock levels, summed over all shards.
 func (s *Stock) Sums() api.Sums {
 	a := s.Anchor
 	// It is negative if a wrong count let more units ship than were on hand.
-	onHand := int64(s.OnHand() - a.Short)
-	missing := max(0, a.Short-s.Units())
-	short := min(a.Lost(), missing) // The anchor shard does not know yet about units in transit to it.
+	onHand := int64(s.OnHand() - a.NotInStock)
+	missing := max(0, a.NotInStock-s.SellableUnits())
+	short := min(a.Shortfall(), missing) // The anchor shard does not know yet about units in transit to it.
 	sums := api.Sums{
 		OnHand:      max(0, onHand),
-		Booked:      onHand - int64(a.Counted),
+		Booked:      onHand - int64(a.CountCorrection),
 		Short:       int64(short),
 		Available:   int64(s.Available()),
 		Reserved:    int64(s.Reserved()),
@@ -170,37 +170,37 @@ func (s *Stock) Sums() api.Sums {
 	}
 	for i := range s.Cut {
 		sums.Committed += int64(s.Cut[i].Committed)
-		sums.SafetyStock += int64(s.Cut[i].Safety)
+		sums.SafetyStock += int64(s.Cut[i].SafetyStock)
 	}
 	return sums
 }
 
 // Document returns the API representation of the SKU.
-func (s *Stock) SKU() api.SKU {
+func (s *Stock) Document() api.SKU {
 	a := s.Anchor
 	v := api.SKU{
 		SKU:       string(a.SKU),
 		Version:   a.Policy.PublicVersion(),
 		Paused:    a.Policy.Paused,
 		Sums:      s.Sums(),
-		Policy:    Policy(&a.Policy),
+		Policy:    PolicyDocument(&a.Policy),
 		Buckets:   []api.Bucket{},
 		CreatedAt: api.Time(a.Created),
 		UpdatedAt: api.Time(a.Updated),
 		AsOf:      api.TimeOf(s.AsOf),
 	}
-	v.Components, v.Metadata = Described(a)
-	if a.Policy.Composed {
+	v.Components, v.Metadata = ComponentsAndMetadata(a)
+	if a.Policy.IsBundle {
 		v.Available = s.bundleAvailable
 	}
-	for _, l := range a.Loans {
+	for _, l := range a.Allocations {
 		v.Borrowed = append(v.Borrowed, api.Borrowed{
-			From: string(l.Home), Quantity: int64(l.Units), BackAt: api.Time(l.At),
+			From: string(l.SourceSKU), Quantity: int64(l.Units), BackAt: api.Time(l.BackAt),
 		})
 	}
 	for i := range s.Cut {
-		v.Waiting += int64(s.Cut[i].Waiting)
-		if b := &s.Cut[i]; b.Known {
+		v.Waiting += int64(s.Cut[i].Waitlisted)
+		if b := &s.Cut[i]; b.HasBucket {
 			v.Buckets = append(v.Buckets, api.Bucket{
 				Shard:     int(b.Shard),
 				Available: int64(b.Available),
@@ -214,7 +214,7 @@ func (s *Stock) SKU() api.SKU {
 
 // Audit returns the stock reconciliation, which shows whether every unit of the SKU is accounted for.
 func (s *Stock) Audit() api.Audit {
-	balance := s.Balance()
+	balance := s.Reconcile()
 	audit := api.Audit{
 		SKU:      string(s.Anchor.SKU),
 		Balanced: balance.Balanced,
@@ -234,23 +234,23 @@ func (s *Stock) Audit() api.Audit {
 // auditShard returns one shard's part of a stock reconciliation.
 func auditShard(r *allocator.BucketReport) api.AuditShard {
 	s := api.AuditShard{
-		Shard: int(r.Shard), Anchor: r.Anchor,
+		Shard: int(r.Shard), Anchor: r.IsAnchor,
 		Books: api.Books{
 			In:          int64(r.Deposited + r.Adjusted),
-			Out:         int64(r.Gone),
-			Held:        int64(r.Available + r.Reserved + r.Safety),
+			Out:         int64(r.Shipped),
+			Held:        int64(r.Available + r.Reserved + r.SafetyStock),
 			Sold:        int64(r.Committed),
 			Deposited:   int64(r.Deposited),
 			Adjusted:    int64(r.Adjusted),
-			Shipped:     int64(r.Gone),
+			Shipped:     int64(r.Shipped),
 			Available:   int64(r.Available),
 			Reserved:    int64(r.Reserved),
 			Committed:   int64(r.Committed),
-			SafetyStock: int64(r.Safety),
+			SafetyStock: int64(r.SafetyStock),
 		},
 		Flows: []api.Flow{}, Outbox: []api.Message{},
 		Vector:  api.Vector{Sent: r.Vector.Sent, Acked: r.Vector.Acked, Received: r.Vector.Received},
-		Applied: r.Applied, Hash: fmt.Sprintf("%016x", r.Hash), AsOf: api.Time(r.Stamp),
+		Applied: r.AppliedCommands, Hash: fmt.Sprintf("%016x", r.StateHash), AsOf: api.Time(r.Stamp),
 	}
 	for _, f := range r.Flows {
 		s.In += int64(f.Received)
@@ -266,7 +266,7 @@ func auditShard(r *allocator.BucketReport) api.AuditShard {
 }
 
 // PolicyDocument converts a policy to its API representation, which does not include the safety stock.
-func Policy(p *allocator.Policy) api.Policy {
+func PolicyDocument(p *allocator.Policy) api.Policy {
 	late := api.LateConfirmRetake
 	if p.LateConfirm == allocator.LateConfirmReject {
 		late = api.LateConfirmReject
@@ -277,7 +277,7 @@ func Policy(p *allocator.Policy) api.Policy {
 		LowAt:             int64(p.LowAt),
 		MaxPerReservation: int64(p.MaxPerReservation),
 		MaxPerBuyer:       int64(p.MaxPerBuyer),
-		LimitGroup:        p.Group.String(),
+		LimitGroup:        p.LimitGroup.String(),
 		MaxHoldSeconds:    int64(p.MaxHold / 1000),
 		DefaultTTLSeconds: int64(p.DefaultTTL / 1000),
 		MaxTTLSeconds:     int64(p.MaxTTL / 1000),
@@ -291,7 +291,7 @@ func Policy(p *allocator.Policy) api.Policy {
 }
 
 // SummaryDocument converts a row of a SKU list to its API representation.
-func Summary(s *allocator.SKUSummary) api.SKUSummary {
+func SummaryDocument(s *allocator.SKUSummary) api.SKUSummary {
 	return api.SKUSummary{
 		SKU:         string(s.SKU),
 		Name:        s.Name,
@@ -299,9 +299,9 @@ func Summary(s *allocator.SKUSummary) api.SKUSummary {
 		Paused:      s.Policy.Paused,
 		OnHand:      int64(s.OnHand),
 		Booked:      int64(s.Booked),
-		Short:       int64(s.Short),
+		Short:       int64(s.Shortfall),
 		SafetyStock: int64(s.Policy.SafetyStock),
-		Policy:      Policy(&s.Policy),
+		Policy:      PolicyDocument(&s.Policy),
 		CreatedAt:   api.Time(s.Created),
 		UpdatedAt:   api.Time(s.Updated),
 	}

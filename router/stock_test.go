@@ -14,11 +14,11 @@ func TestForEachStockCountsMovingUnitsOnce(t *testing.T) {
 	c := newFakeCluster(t, 2)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
-	anchor := allocator.Anchor("a", 2)
+	anchor := allocator.AnchorShard("a", 2)
 	beforeTransfer := c.States[anchor].Bucket("a")
 	c.Pull(1-anchor, "a")
 	stale := true
-	c.Bend = func(report *allocator.BucketReport) {
+	c.AlterReport = func(report *allocator.BucketReport) {
 		if report.Shard == anchor && stale {
 			*report = beforeTransfer
 			stale = false
@@ -26,7 +26,7 @@ func TestForEachStockCountsMovingUnitsOnce(t *testing.T) {
 	}
 
 	var onHand int64
-	err := r.Look(t.Context(), []allocator.SKU{"a"}, func(s *Stock) { onHand = s.Sums().OnHand })
+	err := r.ForEachStock(t.Context(), []allocator.SKU{"a"}, func(s *Stock) { onHand = s.Sums().OnHand })
 	if err != nil || onHand != 10 {
 		t.Errorf("expected 10 units on hand, got %d and error %v", onHand, err)
 	}
@@ -44,13 +44,13 @@ func TestForEachStockRepeatsInexactReadsTogether(t *testing.T) {
 			sku := allocator.SKU(fmt.Sprint("sku-", i))
 			skus = append(skus, sku)
 			mustCreateSKU(t, r, string(sku), 10)
-			anchor := allocator.Anchor(sku, 2)
+			anchor := allocator.AnchorShard(sku, 2)
 			beforeTransfer[sku] = c.States[anchor].Bucket(sku)
 			c.Pull(1-anchor, sku)
 		}
 		reads := make(map[allocator.SKU]int)
-		c.Bend = func(report *allocator.BucketReport) {
-			if report.Anchor && reads[report.SKU] < staleReads {
+		c.AlterReport = func(report *allocator.BucketReport) {
+			if report.IsAnchor && reads[report.SKU] < staleReads {
 				reads[report.SKU]++
 				*report = beforeTransfer[report.SKU]
 			}
@@ -58,7 +58,7 @@ func TestForEachStockRepeatsInexactReadsTogether(t *testing.T) {
 
 		start := time.Now()
 		var onHand int64
-		err := r.Look(t.Context(), skus, func(s *Stock) { onHand += s.Sums().OnHand })
+		err := r.ForEachStock(t.Context(), skus, func(s *Stock) { onHand += s.Sums().OnHand })
 		if err != nil || onHand != 500 {
 			t.Errorf("expected 500 units on hand, got %d and error %v", onHand, err)
 		}
@@ -73,10 +73,10 @@ func TestAvailabilityCountsMovingUnitsOnce(t *testing.T) {
 	c := newFakeCluster(t, 2)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
-	anchor := allocator.Anchor("a", 2)
+	anchor := allocator.AnchorShard("a", 2)
 	beforeTransfer := c.States[anchor].Bucket("a")
 	c.Pull(1-anchor, "a")
-	c.Bend = func(report *allocator.BucketReport) {
+	c.AlterReport = func(report *allocator.BucketReport) {
 		if report.Shard == anchor {
 			*report = beforeTransfer
 		}
@@ -86,7 +86,7 @@ func TestAvailabilityCountsMovingUnitsOnce(t *testing.T) {
 	if err != nil || single.Available != 10 || single.InStock != 10 {
 		t.Errorf("Availability: expected 10 units, got %+v and error %v", single, err)
 	}
-	available, err := r.AvailableOf(t.Context(), []allocator.SKU{"a"})
+	available, err := r.AvailableUnits(t.Context(), []allocator.SKU{"a"})
 	if err != nil || available["a"] != 10 {
 		t.Errorf("AvailableOf: expected 10 units, got %v and error %v", available, err)
 	}

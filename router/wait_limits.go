@@ -15,7 +15,7 @@ const (
 
 	// maxWaitingRequests limits the requests that wait for units. They have their own limit because they stay for
 	// up to MaxWait, and would soon use up maxInFlight. The value equals the limit of one shard
-	// (waitqueue.MaxPatient), and is more than released units can serve in time. Each request takes a connection
+	// (waitqueue.MaxLongWaitEntries), and is more than released units can serve in time. Each request takes a connection
 	// and about 30 KB, or 250 MB in total.
 	maxWaitingRequests = 8192
 

@@ -46,9 +46,9 @@ func TestWaitAndDeadline(t *testing.T) {
 				synctest.Wait()
 				began := time.Now()
 				var got *shardrpc.Proposal
-				c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+				c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 					got = p
-					return fakeshards.Fine
+					return fakeshards.NoFault
 				})
 				ctx := t.Context()
 				if row.timeout != 0 {
@@ -59,7 +59,7 @@ func TestWaitAndDeadline(t *testing.T) {
 				var err error
 				if batch {
 					// Items of a batch have separate waits.
-					var out []Outcome
+					var out []BatchOutcome
 					out, err = r.ReserveBatch(ctx, []api.ReserveBatchItem{waitingRequest(MaxWait, "other"), waitingRequest(row.wait, "k")})
 					err = errors.Join(err, out[1].Err)
 				} else {
@@ -100,9 +100,9 @@ func TestRetryMayChangeWait(t *testing.T) {
 // requests have reached their shards. The channel receives each request's error.
 func startWaitingRequests(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys ...string) chan error {
 	t.Helper()
-	c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+	c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 		if p.WaitUntil.IsZero() {
-			return fakeshards.Fine
+			return fakeshards.NoFault
 		}
 		return fakeshards.Hold
 	})
@@ -145,13 +145,13 @@ func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 		if got := metricValue(r.metrics.waiting); got != 3 {
 			t.Errorf("the metric reports %v waiting requests, want 3", got)
 		}
-		c.Release()
+		c.ReleaseHeld()
 		for range 3 {
 			if err := <-ended; err != nil {
 				t.Error(err)
 			}
 		}
-		c.Misbehave(nil)
+		c.InjectFaults(nil)
 		mustReserve(t, r, waitingRequest(time.Second, "8"))
 		if requests, open := r.waiting.requests.Load(), r.waiting.proposals.Load(); requests != 0 || open != 0 || metricValue(r.metrics.waiting) != 0 {
 			t.Errorf("%d requests and %d proposals are still waiting, want 0 in both counters and in the metric", requests, open)
@@ -197,7 +197,7 @@ func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 		t.Errorf("%d requests and %d proposals are waiting, want 0 and 1", requests, open)
 	}
 	next := startWaitingRequests(t.Context(), t, c, r, "next") // The permit is free again.
-	c.Release()
+	c.ReleaseHeld()
 	if err := <-next; err != nil {
 		t.Errorf("the next waiting request returned %v, want nil", err)
 	}
@@ -238,7 +238,7 @@ func TestAbandonedProposalsAreLimited(t *testing.T) {
 		if admitted != 2*limit {
 			t.Errorf("%d proposals were left in the wait queues, want %d", admitted, 2*limit)
 		}
-		c.Release()
+		c.ReleaseHeld()
 	})
 }
 
@@ -251,7 +251,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 		mustCreateSKU(t, r, "a", 10)
 		startWaitingRequests(t.Context(), t, c, r)
 		ctx, leave := context.WithCancel(t.Context())
-		got := make(chan []Outcome, 1)
+		got := make(chan []BatchOutcome, 1)
 		go func() {
 			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "now"), waitingRequest(MaxWait, "later")})
 			got <- out
@@ -263,7 +263,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 		if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
 			t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)
 		}
-		c.Release()
+		c.ReleaseHeld()
 	})
 }
 
@@ -274,9 +274,9 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.Misbehave(fakeshards.Always(fakeshards.LostRequest))
+		c.InjectFaults(fakeshards.Always(fakeshards.LostRequest))
 		ctx, leave := context.WithCancel(t.Context())
-		got := make(chan []Outcome, 1)
+		got := make(chan []BatchOutcome, 1)
 		go func() {
 			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "k")})
 			got <- out
@@ -287,10 +287,10 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 		if out := <-got; !errors.As(out[0].Err, &unknown) {
 			t.Errorf("the abandoned item returned %v, want an *UnknownOutcome", out[0].Err)
 		}
-		before := c.Commands()
-		c.Misbehave(fakeshards.Always(fakeshards.Fine))
+		before := c.CommandCount()
+		c.InjectFaults(fakeshards.Always(fakeshards.NoFault))
 		<-time.After(5 * time.Second)
-		if after := c.Commands(); after != before {
+		if after := c.CommandCount(); after != before {
 			t.Errorf("%d commands were applied after the client disconnected, want 0", after-before)
 		}
 	})

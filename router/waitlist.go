@@ -17,7 +17,7 @@ const defaultOfferTTL = allocator.Millis(24 * 3600 * 1000)
 // JoinWaitlist adds a buyer to the waitlist of a SKU. The result is a reservation that holds no units until some
 // are offered. If units are available, it reserves them immediately. It can be rejected like ReserveAsync, and with
 // CodeWaitlistFull.
-func (r *reservationOps) Wait(
+func (r *reservationOps) JoinWaitlist(
 	ctx context.Context, key string, req *api.WaitlistRequest,
 ) (res allocator.Result, err error) {
 	if err := r.requireFormat4(); err != nil {
@@ -33,9 +33,9 @@ func (r *reservationOps) Wait(
 	if err != nil {
 		return res, err
 	}
-	wait := allocator.Wait(*cmd.(*allocator.Reserve))
+	wait := allocator.JoinWaitlist(*cmd.(*allocator.Reserve))
 	wait.TTL = cmp.Or(wait.TTL, defaultOfferTTL)
-	wait.Body = r.hasher.fingerprint(newBody(domainWait).
+	wait.Fingerprint = r.hasher.fingerprint(newBody(domainWait).
 		text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
 	p.Command = wait.AppendTo(nil)
 	res, err = r.submitAndWait(ctx, priorityReservation, p)
@@ -55,7 +55,7 @@ const (
 // fillWaitlistPosition sets the position of a reservation that is on a waitlist. The position stays 0 if it cannot
 // be read.
 func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservation) {
-	if cmp.Or(res.StatusNow, res.Status) != allocator.StatusWaiting {
+	if cmp.Or(res.CurrentStatus, res.Status) != allocator.StatusWaiting {
 		return
 	}
 	ctx, release, err := r.admitBlocking(ctx, priorityRead)
@@ -65,8 +65,8 @@ func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservat
 	defer release()
 	sku := res.Lines[0].SKU
 	for range maxPositionReads {
-		res.Place, err = r.dispatcher.Place(ctx, allocator.Anchor(sku, r.anchorShards), sku, res.ID)
-		if err != nil || res.Place > 0 || !sleep.For(ctx, positionRetryInterval) {
+		res.WaitlistPosition, err = r.dispatcher.WaitlistPosition(ctx, allocator.AnchorShard(sku, r.anchorShards), sku, res.ID)
+		if err != nil || res.WaitlistPosition > 0 || !sleep.For(ctx, positionRetryInterval) {
 			return
 		}
 	}

@@ -49,7 +49,7 @@ func TestStuckFollowerRaisesAlarm(t *testing.T) {
 			}
 		}
 		stuck, gone := followers[0], followers[1]
-		c.net.Swallow(string(stuck.ID()), 3000)
+		c.net.DropLargeWrites(string(stuck.ID()), 3000)
 		c.net.Isolate(string(gone.ID()), true)
 		c.createLargeSKU(leader, 0, "large")
 		start := time.Now()
@@ -67,7 +67,7 @@ func TestStuckFollowerRaisesAlarm(t *testing.T) {
 		if n := countAlarms(t, leader, gone, "stuck"); n != 0 {
 			t.Errorf("got %v alarms about a node that is down, want 0", n)
 		}
-		c.net.Swallow(string(stuck.ID()), 0)
+		c.net.DropLargeWrites(string(stuck.ID()), 0)
 		eventually(t, "the follower has caught up", func() bool { return hasSKU(stuck, 0, "large") })
 	})
 }

@@ -31,7 +31,7 @@ const notifyPeersTimeout = 500 * time.Millisecond
 
 // clusterManager changes the cluster configuration, and applies new revisions of it to this node.
 type clusterManager struct {
-	clusterConfig  *clusterconfig.Formation
+	clusterConfig  *clusterconfig.Manager
 	network        peerport.Network
 	newestFormat   format.Version    // The newest format that this node supports.
 	rollbackWindow rollbackWindow    // Times the automatic upgrade to newestFormat.
@@ -55,10 +55,10 @@ func (m *clusterManager) Cluster() *clusterconfig.Cluster { return m.clusterConf
 // the change to the other nodes. The error is a clusterconfig.RejectedError if the change is invalid.
 func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	c, err := m.changeAsLeader(ctx, change)
-	if !errors.Is(err, clusterconfig.ErrNotHere) {
+	if !errors.Is(err, clusterconfig.ErrNotLeader) {
 		return c, err
 	}
-	if c, err = clusterconfig.Ask(ctx, m.network, m.peers.Addresses(), change); err == nil {
+	if c, err = clusterconfig.RequestChange(ctx, m.network, m.peers.Addresses(), change); err == nil {
 		err = m.adoptConfig(c)
 	}
 	return c, err
@@ -74,8 +74,8 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 		return nil, fmt.Errorf("another cluster change is in progress: %w", context.Cause(ctx))
 	}
 	r := m.replicas.get(0)
-	if r == nil || !r.group.Leading() || r.group.Barrier(ctx) != nil {
-		return nil, clusterconfig.ErrNotHere
+	if r == nil || !r.group.IsLeader() || r.group.Barrier(ctx) != nil {
+		return nil, clusterconfig.ErrNotLeader
 	}
 	current, err := m.committedConfig(r)
 	if err == nil {
@@ -84,14 +84,14 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 	if err != nil {
 		return nil, err
 	}
-	next, err := current.Changed(change)
+	next, err := current.ApplyChange(change)
 	if err != nil || next == current {
 		return next, err
 	}
-	record := raftfsm.Record{Revision: next.Revision, Content: string(next.Record())}
+	record := raftfsm.MetaRecord{Revision: next.Revision, Content: string(next.Encode())}
 	changed := make(chan error, 1)
 	// The goroutine exits at the latest when the term ends or Raft shuts down.
-	go func() { changed <- raftfsm.SetRecord(r.group.Raft, current.Format, record) }()
+	go func() { changed <- raftfsm.SetMetaRecord(r.group.Raft, current.Format, record) }()
 	select {
 	case err = <-changed:
 	case <-ctx.Done():
@@ -115,17 +115,17 @@ func (m *clusterManager) notifyPeers(ctx context.Context) {
 	defer cancel()
 	var connected []clusterconfig.Peer
 	for _, p := range m.peers.list() {
-		if p.client.Down().IsZero() {
+		if p.client.DisconnectedSince().IsZero() {
 			connected = append(connected, p.Peer)
 		}
 	}
-	m.clusterConfig.Tell(ctx, connected)
+	m.clusterConfig.NotifyPeers(ctx, connected)
 }
 
 // committedConfig returns the configuration in the state of r, a replica of shard 0. The log contains no
 // configuration before the first change, so committedConfig then returns the node's own copy.
 func (m *clusterManager) committedConfig(r *replica) (*clusterconfig.Cluster, error) {
-	if record := r.fsm.Record(); record.Revision > 0 {
+	if record := r.fsm.MetaRecord(); record.Revision > 0 {
 		return clusterconfig.Parse([]byte(record.Content), "the cluster configuration in shard 0")
 	}
 	return m.Cluster(), nil
@@ -136,21 +136,21 @@ func (m *clusterManager) checkChange(
 	ctx context.Context, current *clusterconfig.Cluster, change clusterconfig.Change,
 ) error {
 	if change.Op == clusterconfig.Replace && m.isReachable(change.Node) {
-		return clusterconfig.Refuse("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
+		return clusterconfig.Reject("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
 	}
 	if change.Format > current.Format && m.commonFormat(ctx, current) < change.Format {
-		return clusterconfig.Refuse("not all nodes support format %d", change.Format)
+		return clusterconfig.Reject("not all nodes support format %d", change.Format)
 	}
 	known, _ := current.Member(change.Member.ID)
 	if change.Op == clusterconfig.Join && known.Incarnation != change.Member.Incarnation {
-		if err := clusterconfig.Meet(ctx, m.network, change.Member); err != nil {
+		if err := clusterconfig.CheckMemberAddress(ctx, m.network, change.Member); err != nil {
 			return err
 		}
 	}
 	// A node with a revision above 0 does not bootstrap its Raft groups, so every shard must have a leader before
 	// the first change. A split also needs leaders, which take over from shard 0. A restore needs no check, because
 	// it has already closed all shards through their leaders.
-	if current.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.NewSecret {
+	if current.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.SetHashSecret {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -174,7 +174,7 @@ func (m *clusterManager) isReachable(id shardrpc.NodeID) bool {
 	if id == m.clusterConfig.Self().ID {
 		return true
 	}
-	return slices.ContainsFunc(m.peers.list(), func(p peer) bool { return p.ID == id && p.client.Down().IsZero() })
+	return slices.ContainsFunc(m.peers.list(), func(p peer) bool { return p.ID == id && p.client.DisconnectedSince().IsZero() })
 }
 
 // collectStatuses returns the statuses of this node and of all connected nodes that respond.
@@ -184,8 +184,8 @@ func (m *clusterManager) collectStatuses(ctx context.Context) []shardrpc.Status 
 }
 
 // SetPeerAddress records a new address for another node's peer port. Working connections stay open.
-func (m *clusterManager) Relocate(id shardrpc.NodeID, addr string) {
-	if m.peers.Relocate(id, addr) {
+func (m *clusterManager) SetPeerAddress(id shardrpc.NodeID, addr string) {
+	if m.peers.SetAddress(id, addr) {
 		m.log.Info("node address changed", "peer", string(id), "address", addr)
 	}
 }
@@ -201,7 +201,7 @@ func (m *clusterManager) fetchConfigByID(ctx context.Context, from shardrpc.Node
 
 // fetchConfig fetches and adopts the configuration of a node that has announced a newer revision.
 func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Peer) {
-	c, err := clusterconfig.LookUp(ctx, m.network, []clusterconfig.Peer{from}, 0)
+	c, err := clusterconfig.FetchCluster(ctx, m.network, []clusterconfig.Peer{from}, 0)
 	if err == nil {
 		err = m.adoptConfig(c)
 	}
@@ -218,7 +218,7 @@ func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	oldFormat := m.Cluster().Format
 	adopted, err := m.clusterConfig.Adopt(c)
 	if err == nil && adopted {
-		m.peers.Follow(c, nil)
+		m.peers.SyncMembers(c, nil)
 	}
 	if err == nil && c.Format > oldFormat {
 		m.log.Info("cluster format upgraded; rollback to older versions is no longer possible", "format", c.Format)
@@ -245,7 +245,7 @@ func (m *clusterManager) run(ctx context.Context) {
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
 	for {
-		if r := m.replicas.get(0); r != nil && r.fsm.Record().Revision > m.Cluster().Revision {
+		if r := m.replicas.get(0); r != nil && r.fsm.MetaRecord().Revision > m.Cluster().Revision {
 			if c, err := m.committedConfig(r); err != nil {
 				m.fatal(err)
 			} else {
@@ -310,7 +310,7 @@ func (m *clusterManager) closeUnusedConnections() {
 	defer m.adoptMu.Unlock()
 	wanted := make(map[string]bool)
 	for _, member := range m.Cluster().Members {
-		wanted[member.Server()] = true
+		wanted[member.ServerID()] = true
 	}
 	for _, r := range m.replicas.all() {
 		servers, _ := r.group.Servers()
@@ -318,7 +318,7 @@ func (m *clusterManager) closeUnusedConnections() {
 			wanted[s.Name] = true
 		}
 	}
-	m.streams.Retain(func(name string) bool { return wanted[name] })
+	m.streams.RetainPeers(func(name string) bool { return wanted[name] })
 }
 
 // hasLeftGroup reports whether the group's leader confirms that r is no longer a member. The leader's Raft
@@ -332,8 +332,8 @@ func (m *clusterManager) hasLeftGroup(ctx context.Context, r *replica) bool {
 		for i := range s.Shards {
 			shardStatus := &s.Shards[i]
 			isCurrent := shardStatus.Shard == r.shard && len(shardStatus.Servers) > 0 &&
-				shardStatus.Configuration >= ownConfigIndex
-			if isCurrent && !slices.Contains(shardStatus.Servers, m.clusterConfig.Self().Server()) {
+				shardStatus.ConfigurationIndex >= ownConfigIndex
+			if isCurrent && !slices.Contains(shardStatus.Servers, m.clusterConfig.Self().ServerID()) {
 				return true
 			}
 		}
@@ -370,8 +370,8 @@ func (m *clusterManager) finishRemovals(ctx context.Context) {
 	statusCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	leaving := cluster.Members[i]
-	if isAbsentFromAllGroups(m.collectStatuses(statusCtx), cluster.Shards, leaving.Server()) {
-		if _, err := m.changeAsLeader(ctx, clusterconfig.Forget(leaving.ID)); err != nil {
+	if isAbsentFromAllGroups(m.collectStatuses(statusCtx), cluster.Shards, leaving.ServerID()) {
+		if _, err := m.changeAsLeader(ctx, clusterconfig.FinishRemovalChange(leaving.ID)); err != nil {
 			m.log.Info("cannot complete node removal yet", "of", string(leaving.ID), "error", err)
 		}
 	}

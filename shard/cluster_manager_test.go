@@ -64,7 +64,7 @@ func (c *testCluster) describeMisplacement() string {
 			slices.Sort(voters)
 			want := slices.Clone(hosts)
 			slices.Sort(want)
-			if fmt.Sprint(voters) != fmt.Sprint(want) || r.group.Rebuilding() {
+			if fmt.Sprint(voters) != fmt.Sprint(want) || r.group.IsRebuilding() {
 				return fmt.Sprintf("shard %d has the voters %v on %s; the assigned hosts are %v", shard, voters, name, hosts)
 			}
 			if leads := string(n.ID()) == hosts[0]; leads != r.isReadyLeader() {

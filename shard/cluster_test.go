@@ -26,7 +26,7 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 		delete(c.nodes, string(first.ID()))
 		second := c.waitForLeader(0)
 		c.createSKU(second, 0, "between")
-		eventually(t, "the isolated leader steps down", func() bool { return !lost.replica(0).group.Leading() })
+		eventually(t, "the isolated leader steps down", func() bool { return !lost.replica(0).group.IsLeader() })
 		c.net.Isolate(string(first.ID()), false)
 		c.nodes[string(first.ID())] = lost
 		eventually(t, "the former leader catches up", func() bool { return hasSKU(lost, 0, "between") })

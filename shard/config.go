@@ -35,31 +35,31 @@ type Config struct {
 	Storage Storage
 
 	// ReturnWindow applies until a return window is set for the whole cluster.
-	ReturnsFor time.Duration
+	ReturnWindow time.Duration
 
-	Version, HTTP, Ops string // The node reports these in its shardrpc.Status.
+	Version, DataAddr, AdminAddr string // The node reports these in its shardrpc.Status.
 
 	// ConsoleSamples returns the encoded per-second statistics of this process that are newer than after. See
 	// shardrpc.Node. It may be nil.
-	Samples func(after int64) []byte
+	ConsoleSamples func(after int64) []byte
 
 	// SalesHistory handles an encoded request for this node's part of the sales history. See shardrpc.Node. It is
 	// nil if the node stores no sales history.
-	History func(ctx context.Context, request []byte) ([]byte, error)
+	SalesHistory func(ctx context.Context, request []byte) ([]byte, error)
 
 	// MemoryUsage returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
 	// replica on this node reject new reservations. If MemoryUsage is nil, there is no limit.
-	Memory func() float64
+	MemoryUsage func() float64
 
 	// GossipsAddress is true if the other nodes learn this node's address through gossip (Node.SetPeerAddress).
 	// Listen may then differ from the address in their configuration.
-	Movable bool
-	Network peerport.Network      // Defaults to TCP.
-	Files   wal.Files             // Stores the WAL segments. Defaults to real files.
-	Clock   raftfsm.Clock         // Defaults to the system clock.
-	Logger  *slog.Logger          // Defaults to slog.Default().
-	Metrics prometheus.Registerer // For this node only. If nil, no metrics are registered.
-	Traces  *trace.Exporter       // If nil, tracing is off.
+	GossipsAddress bool
+	Network        peerport.Network      // Defaults to TCP.
+	Files          wal.Files             // Stores the WAL segments. Defaults to real files.
+	Clock          raftfsm.Clock         // Defaults to the system clock.
+	Logger         *slog.Logger          // Defaults to slog.Default().
+	Metrics        prometheus.Registerer // For this node only. If nil, no metrics are registered.
+	Traces         *trace.Exporter       // If nil, tracing is off.
 }
 
 // Timing holds the timeouts of a node. They may differ between nodes, but should not differ much.
@@ -98,11 +98,11 @@ type Storage struct {
 func DefaultConfig() Config {
 	return Config{
 		Config: clusterconfig.Config{
-			Shards:    DefaultShards,
-			Retention: time.Duration(allocator.DefaultRetention) * time.Millisecond,
-			Newest:    format.Newest,
+			Shards:       DefaultShards,
+			Retention:    time.Duration(allocator.DefaultRetention) * time.Millisecond,
+			NewestFormat: format.Newest,
 		},
-		ReturnsFor: 60 * 24 * time.Hour,
+		ReturnWindow: 60 * 24 * time.Hour,
 		Timing: Timing{
 			Election: 500 * time.Millisecond,
 			Lease:    500 * time.Millisecond,

@@ -20,15 +20,15 @@ const (
 
 // Events implements shardrpc.Node. Any replica may respond, because it applies only committed entries. A replica
 // that knows no leader rejects the request, because it may be partitioned and miss newer events.
-func (srv rpcServer) Events(
+func (srv rpcServer) ReadEvents(
 	ctx context.Context, req shardrpc.EventsRequest, emit func(entries []byte) error,
-) (resp shardrpc.EventsAnswer, err error) {
+) (resp shardrpc.EventsResponse, err error) {
 	r := srv.node.replicas.get(req.Shard)
 	if r == nil {
 		resp.Reason = shardrpc.ReasonNoReplica
 		return resp, nil
 	}
-	if leader, _ := r.group.Leader(); leader == "" || r.fsm.Restoring() || r.group.Rebuilding() || !r.events.Reached(req.From) {
+	if leader, _ := r.group.Leader(); leader == "" || r.fsm.IsRestoring() || r.group.IsRebuilding() || !r.events.HasReached(req.From) {
 		resp.Reason = shardrpc.ReasonNotReady
 		return resp, nil
 	}
@@ -45,9 +45,9 @@ func (srv rpcServer) Events(
 		resp.Next, err = r.emitCurrentState(ctx, emit)
 		return resp, err
 	}
-	entries, next, err := r.events.From(req.From)
-	if errors.Is(err, events.ErrGone) {
-		resp.Gone = true
+	entries, next, err := r.events.EntriesFrom(req.From)
+	if errors.Is(err, events.ErrNotRetained) {
+		resp.Truncated = true
 		resp.Next = next
 		return resp, nil
 	}
@@ -60,7 +60,7 @@ func (srv rpcServer) Events(
 
 // awaitPosition reports whether the replica applies all entries before a position within catchUpTimeout.
 func (r *replica) awaitPosition(ctx context.Context, position events.Position) bool {
-	for waited := time.Duration(0); !r.events.Reached(position); waited += catchUpPoll {
+	for waited := time.Duration(0); !r.events.HasReached(position); waited += catchUpPoll {
 		if waited >= catchUpTimeout || !sleep.For(ctx, catchUpPoll) {
 			return false
 		}
@@ -74,7 +74,7 @@ func (r *replica) emitCurrentState(ctx context.Context, emit func(entries []byte
 	header, view := r.fsm.Freeze()
 	position := events.Position{Index: header.Index}
 	var entries []byte
-	for encoded, n := range view.Events() {
+	for encoded, n := range view.CurrentStateEvents() {
 		entries = events.AppendEntry(entries[:0], position, encoded)
 		if err := errors.Join(ctx.Err(), emit(entries)); err != nil {
 			return position, err

@@ -35,9 +35,9 @@ func (e *stateMachineError) Unwrap() error { return e.error }
 
 // RequiresOperator reports whether a node that exited with err would fail again after a restart. This is the case
 // if its data is corrupt or has diverged from the other nodes, or if it is a copy of a running node.
-func NeedsHelp(err error) bool {
+func RequiresOperator(err error) bool {
 	var damage *wal.DamageError
-	return errors.As(err, &damage) || errors.Is(err, peernet.ErrTwin)
+	return errors.As(err, &damage) || errors.Is(err, peernet.ErrDuplicateNode)
 }
 
 // saveFault records err in the data directory if it is data corruption or a failure of a state machine. It ignores
@@ -48,14 +48,14 @@ func (n *Node) saveFault(err error) {
 	var broken *stateMachineError
 	var damage *wal.DamageError
 	switch {
-	case errors.Is(err, format.ErrUnknown), wal.Unread(err): // The wrong version or user started the node.
+	case errors.Is(err, format.ErrUnknown), wal.IsAccessError(err): // The wrong version or user started the node.
 		return
 	case errors.As(err, &broken):
 		f.Shard = &broken.shard
 	case !errors.As(err, &damage):
 		return
 	default:
-		f.Data = true
+		f.IsStorageFault = true
 	}
 	for i := range cfg.Shards {
 		if damage != nil && strings.HasPrefix(damage.Path, clusterconfig.ReplicaDir(cfg.DataDir, i)) {
@@ -64,10 +64,10 @@ func (n *Node) saveFault(err error) {
 		}
 	}
 	n.shutdown.fault.Store(&f)
-	if previous := clusterconfig.Fault(cfg.DataDir); previous != nil && !previous.Data && f.Data {
+	if previous := clusterconfig.LoadFault(cfg.DataDir); previous != nil && !previous.IsStorageFault && f.IsStorageFault {
 		return // Keep the unresolved state machine failure, which is more serious.
 	}
-	if err := clusterconfig.KeepFault(cfg.DataDir, &f); err != nil {
+	if err := clusterconfig.SaveFault(cfg.DataDir, &f); err != nil {
 		cfg.Logger.Error("cannot save the exit reason to the data directory", "error", err)
 	}
 }
@@ -75,7 +75,7 @@ func (n *Node) saveFault(err error) {
 // clearDataFault deletes a saved corruption fault. It is called after the node has opened all its data
 // successfully.
 func (n *Node) clearDataFault() error {
-	if f := clusterconfig.Fault(n.cfg.DataDir); f != nil && f.Data {
+	if f := clusterconfig.LoadFault(n.cfg.DataDir); f != nil && f.IsStorageFault {
 		n.log.Info("previous data fault is resolved", "was", f.Reason)
 		return os.Remove(filepath.Join(n.cfg.DataDir, clusterconfig.FaultFile))
 	}
@@ -117,7 +117,7 @@ func (n *Node) sendFaultReport() {
 
 // handleFaultReport stores the fault that another member of the cluster reports.
 func (n *Node) handleFaultReport(ctx context.Context, report faultReport) (struct{}, error) {
-	if err := clusterconfig.CallerOf(ctx).CheckNode(string(report.Node)); err != nil {
+	if err := clusterconfig.PeerConnFromContext(ctx).CheckNode(string(report.Node)); err != nil {
 		return struct{}{}, err
 	}
 	if c := n.Cluster(); c != nil && c.ID == report.Cluster {
@@ -146,7 +146,7 @@ func (p *peerFaults) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
 // clearRecovered removes the faults of nodes that run replicas again and report no corruption.
 func (p *peerFaults) clearRecovered(others []shardrpc.Status) {
 	for i := range others {
-		if s := &others[i]; len(s.Shards) > 0 && (s.Fault == nil || !s.Fault.Data) {
+		if s := &others[i]; len(s.Shards) > 0 && (s.Fault == nil || !s.Fault.IsStorageFault) {
 			p.Delete(s.Node)
 		}
 	}
@@ -171,10 +171,10 @@ func (c *faultCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.desc }
 
 // Collect implements prometheus.Collector.
 func (c *faultCollector) Collect(ch chan<- prometheus.Metric) {
-	f := clusterconfig.Fault(c.dataDir)
+	f := clusterconfig.LoadFault(c.dataDir)
 	for i := range c.shards {
 		shard := allocator.ShardID(i)
-		violated := f != nil && !f.Data && (f.Shard == nil || *f.Shard == shard)
+		violated := f != nil && !f.IsStorageFault && (f.Shard == nil || *f.Shard == shard)
 		ch <- prometheus.MustNewConstMetric(c.desc, prometheus.CounterValue, float64(oneIf(violated)), shardLabel(shard))
 	}
 }

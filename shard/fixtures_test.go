@@ -19,7 +19,7 @@ import (
 // also runs without the snapshot, so that all entries are replayed. The cluster must then upgrade to the newest
 // format.
 func TestDataDirFixtures(t *testing.T) {
-	formattest.Fixtures(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
+	formattest.RunFixtures(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
 		for _, snapshots := range []bool{true, false} {
 			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 1, 1, nil)

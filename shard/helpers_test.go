@@ -68,7 +68,7 @@ func newTestCluster(t testing.TB, size, shards int, change func(*Config)) *testC
 	}
 	for i := range size {
 		name := fmt.Sprintf("n%d", i+1)
-		c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
+		c.base.InitialPeers = append(c.base.InitialPeers, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
 		c.disks[name] = simdisk.New(1, func() time.Duration { return 0 })
 	}
 	c.base.Shards = shards
@@ -135,7 +135,7 @@ func (c *testCluster) start(names ...string) {
 func (c *testCluster) startAll() {
 	c.t.Helper()
 	var names []string
-	for _, p := range c.base.Initial {
+	for _, p := range c.base.InitialPeers {
 		names = append(names, string(p.ID))
 	}
 	c.start(names...)
@@ -151,7 +151,7 @@ func (c *testCluster) stop(name string) {
 }
 
 func (c *testCluster) stopAll() {
-	if wires := c.net.Wires(); wires != nil {
+	if wires := c.net.Links(); wires != nil {
 		wires.Resume()
 		defer wires.Wait()
 	}
@@ -233,7 +233,7 @@ func (c *testCluster) apply(via *Node, shard allocator.ShardID, command []byte) 
 func skuAnchoredOn(shard allocator.ShardID, shards int, name string) string {
 	for i := 0; ; i++ {
 		sku := fmt.Sprintf("%s-%d", name, i)
-		if allocator.Anchor(allocator.SKU(sku), shards) == shard {
+		if allocator.AnchorShard(allocator.SKU(sku), shards) == shard {
 			return sku
 		}
 	}
@@ -243,7 +243,7 @@ func putSKU(sku string, units allocator.Quantity) *allocator.PutSKU {
 	var key allocator.Key
 	copy(key[:], sku+" key")
 	return &allocator.PutSKU{
-		Key: key, Body: 1, SKU: allocator.SKU(sku), HasOnHand: true, OnHand: units,
+		Key: key, Fingerprint: 1, SKU: allocator.SKU(sku), HasOnHand: true, OnHand: units,
 		Policy: allocator.Policy{DefaultTTL: 1000, MaxTTL: 1000},
 	}
 }
@@ -256,13 +256,13 @@ func (r *replica) server() raft.ServerID { return r.env.group.Self }
 
 // status returns the node's own status.
 func (n *Node) status() shardrpc.Status {
-	s, _ := n.Local().Status(context.Background()) // The local call never fails.
+	s, _ := n.LocalRPC().Status(context.Background()) // The local call never fails.
 	return s
 }
 
 // hasSKU reports whether a SKU exists in the applied state of a node's replica.
 func hasSKU(n *Node, shard allocator.ShardID, sku string) (known bool) {
-	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.Bucket(allocator.SKU(sku)).Known })
+	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.Bucket(allocator.SKU(sku)).HasBucket })
 	return known
 }
 
@@ -310,5 +310,5 @@ func (c *shiftedClock) Wall() time.Time { return c.Clock.Wall().Add(time.Duratio
 // slowNetwork returns a network on which each packet takes delay. Its peernet streams, which carry Raft, can be
 // paused separately.
 func slowNetwork(delay time.Duration) *memnet.Network {
-	return memnet.NewOver(memnet.NewWires(func() time.Duration { return delay }, []byte(peernet.Magic)))
+	return memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return delay }, []byte(peernet.Magic)))
 }

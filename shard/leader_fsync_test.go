@@ -22,8 +22,8 @@ func TestCommitWaitsForLeaderFsync(t *testing.T) {
 				defer c.stopAll()
 				leader := c.waitForLeader(0)
 				disk := c.disks[string(leader.ID())]
-				disk.Stall(true)
-				defer disk.Stall(false)
+				disk.StallSyncs(true)
+				defer disk.StallSyncs(false)
 				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 				defer cancel()
 				answer := make(chan shardrpc.Response, 1)
@@ -39,7 +39,7 @@ func TestCommitWaitsForLeaderFsync(t *testing.T) {
 				if len(answer) > 0 || hasSKU(leader, 0, "a") {
 					t.Error("the entry was committed before the leader's fsync, want it to wait")
 				}
-				disk.Stall(false)
+				disk.StallSyncs(false)
 				if r := <-answer; r.Outcome != shardrpc.Applied {
 					t.Errorf("the proposal has outcome %v with reason %v, want Applied", r.Outcome, r.Reason)
 				}

@@ -120,7 +120,7 @@ func (r *replica) leadTerm(ctx context.Context) {
 	defer background.Wait()
 	background.Go(func() {
 		defer end() // The watchdog also returns when it stops the node.
-		r.group.Watch(ctx)
+		r.group.RunWatchdog(ctx)
 	})
 	if !r.prepareToLead(ctx, term) {
 		return
@@ -144,7 +144,7 @@ func (r *replica) prepareToLead(ctx context.Context, term uint64) bool {
 			r.log.Warn("elected leader but not ready; the shard is unavailable", "term", term, "why", err)
 			nextWarning = now.Add(10 * notReadyWarnAfter)
 			if errors.Is(err, errLogTimeUnknown) {
-				_ = r.group.HandOver(ctx, "") // Another replica may be able to reach more nodes.
+				_ = r.group.TransferLeadership(ctx, "") // Another replica may be able to reach more nodes.
 			}
 		}
 		timer := time.NewTimer(readyRetryInterval)
@@ -162,7 +162,7 @@ var errRestoring = errors.New("a restore is in progress or was interrupted (if i
 
 // notReadyReason returns the reason to give to clients while the leader is not ready.
 func (r *replica) notReadyReason() shardrpc.Reason {
-	if r.fsm.Restoring() {
+	if r.fsm.IsRestoring() {
 		return shardrpc.ReasonRestoring
 	}
 	return shardrpc.ReasonNotReady

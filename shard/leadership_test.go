@@ -26,11 +26,11 @@ import (
 // also starts a write.
 func stallDisk(r *replica) (release func()) {
 	disk := r.env.cfg.Files.(*simdisk.Disk)
-	disk.Stall(true)
-	if r.group.Leading() {
+	disk.StallSyncs(true)
+	if r.group.IsLeader() {
 		r.group.Raft.Barrier(0)
 	}
-	return sync.OnceFunc(func() { disk.Stall(false) })
+	return sync.OnceFunc(func() { disk.StallSyncs(false) })
 }
 
 // TestLeaderWithAHungDisk covers a hazard of hashicorp/raft (issues 503 and 666): a leader with a hung disk never
@@ -51,7 +51,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			if r := leader.Dispatcher().Do(ctx, 0, command); r.Outcome == shardrpc.Applied {
 				t.Fatal("the command was applied while the disk hung, want it to fail")
 			}
-			if !leader.replica(0).group.Leading() {
+			if !leader.replica(0).group.IsLeader() {
 				t.Fatal("the leader stepped down, want it to stay; if Raft now handles a hung disk, the write timeout may be unnecessary")
 			}
 			release()
@@ -141,7 +141,7 @@ func TestReadyMeansApplied(t *testing.T) {
 	defer c.stopAll()
 	r := c.nodes["n1"].replica(0)
 	for !r.isReadyLeader() { // Spin, to observe the first moment of readiness.
-		if r.group.Leading() && r.proposer == nil {
+		if r.group.IsLeader() && r.proposer == nil {
 			t.Fatal("the replica leads without a proposer, want the proposer to exist first")
 		}
 	}
@@ -310,7 +310,7 @@ func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		eventually(t, "the first host leads", func() bool { return c.waitForLeader(0).ID() == "n1" })
-		must(t, c.waitForLeader(0).replica(0).group.HandOver(t.Context(), ""))
+		must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), ""))
 		slow.Store(true)
 		<-time.After(5 * time.Minute)
 		if n := strings.Count(log.take(), "leadership transfer failed"); n == 0 || n > 8 {

@@ -99,8 +99,8 @@ func TestMovedNodeIsLoggedAsUnreachable(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		c.waitForLeader(0)
-		c.nodes["n1"].peers.Relocate("n2", "old")
-		c.net.Break("n1", "n2")
+		c.nodes["n1"].peers.SetAddress("n2", "old")
+		c.net.BreakConnections("n1", "n2")
 		eventually(t, "n1 logs that n2 is unreachable", func() bool {
 			return strings.Contains(log.take(), `msg="n2 cannot be reached; start the nodes that are down, or, if addresses have changed`)
 		})

@@ -121,7 +121,7 @@ func quorumWallTime(walls []time.Time, voters int) (agreed time.Time, err error)
 	}
 	var plausible []time.Time
 	for _, w := range walls {
-		if raftfsm.Plausible(w) {
+		if raftfsm.IsPlausibleWallTime(w) {
 			plausible = append(plausible, w)
 		}
 	}

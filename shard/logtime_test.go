@@ -23,7 +23,7 @@ func TestLogTimeOutlivesRestarts(t *testing.T) {
 		first := c.waitForLeader(0)
 		c.createSKU(first, 0, "sku")
 		<-time.After(2 * time.Minute)
-		for _, p := range c.base.Initial {
+		for _, p := range c.base.InitialPeers {
 			if p.ID != first.ID() {
 				c.stop(string(p.ID))
 				c.start(string(p.ID))
@@ -52,7 +52,7 @@ func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
 		c.createSKU(c.waitForLeader(0), 0, "sku")
 		asked := c.nodes["n2"].replica(0)
 		eventually(t, "n2 knows log time", func() bool { return asked.logTime.now() != 0 })
-		c.net.Wires().Pause("n3", true)
+		c.net.Links().Pause("n3", true)
 		start, ctx := time.Now(), t.Context()
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
@@ -108,8 +108,8 @@ func TestLeaderWithoutLogTimeTransfersLeadership(t *testing.T) {
 		c.stopAll()
 		c.configureNode = func(cfg *Config) {
 			if cfg.NodeID == "n1" {
-				cfg.Initial = slices.Clone(cfg.Initial)
-				cfg.Initial[1].Addr = "old"
+				cfg.InitialPeers = slices.Clone(cfg.InitialPeers)
+				cfg.InitialPeers[1].Addr = "old"
 			}
 		}
 		c.start("n1", "n2")

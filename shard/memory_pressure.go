@@ -15,7 +15,7 @@ type memoryPressure struct {
 }
 
 func newMemoryPressure(cfg *Config) *memoryPressure {
-	m := &memoryPressure{localUsage: cfg.Memory}
+	m := &memoryPressure{localUsage: cfg.MemoryUsage}
 	if m.localUsage == nil {
 		m.localUsage = func() float64 { return 0 }
 	}

@@ -19,7 +19,7 @@ func TestFullFollowerStopsNewReservations(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.configureNode = func(cfg *Config) {
 			if cfg.NodeID == "n3" {
-				cfg.Memory = func() float64 { return math.Float64frombits(used.Load()) }
+				cfg.MemoryUsage = func() float64 { return math.Float64frombits(used.Load()) }
 			}
 		}
 		c.startAll()

@@ -41,7 +41,7 @@ import (
 type Node struct {
 	cfg           Config
 	log           *slog.Logger
-	clusterConfig *clusterconfig.Formation
+	clusterConfig *clusterconfig.Manager
 
 	port       *peerport.Port
 	server     *http.Server
@@ -51,7 +51,7 @@ type Node struct {
 	dispatcher *shardrpc.Dispatcher
 	levels     *levels.Table
 
-	wal          *wal.Journal
+	wal          *wal.WAL
 	replicas     replicaSet
 	metrics      *metrics
 	memory       *memoryPressure
@@ -64,7 +64,7 @@ type Node struct {
 	peerFaults     peerFaults
 
 	*clusterManager // Provides Cluster, Change and SetPeerAddress.
-	*backup.Backups // Provides Backup, Restore and OnSecretChange.
+	*backup.Service // Provides Backup, Restore and OnSecretChange.
 }
 
 // Open starts a node. On the first start, it waits for the other initial nodes until ctx ends, and forms the
@@ -117,8 +117,8 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openPort(); err != nil {
 		return err
 	}
-	if !n.clusterConfig.Formed() || !n.cfg.Movable {
-		if err := n.clusterConfig.CheckReach(ctx, n.port.Requests().Addr().String()); err != nil {
+	if !n.clusterConfig.WasFormedAtStart() || !n.cfg.GossipsAddress {
+		if err := n.clusterConfig.CheckReachable(ctx, n.port.HTTPListener().Addr().String()); err != nil {
 			return err
 		}
 	}
@@ -153,8 +153,8 @@ func (n *Node) openPort() (err error) {
 	n.clusterManager = &clusterManager{
 		clusterConfig:  n.clusterConfig,
 		network:        n.cfg.Network,
-		newestFormat:   n.cfg.Newest,
-		rollbackWindow: rollbackWindow{newestFormat: n.cfg.Newest},
+		newestFormat:   n.cfg.NewestFormat,
+		rollbackWindow: rollbackWindow{newestFormat: n.cfg.NewestFormat},
 		replicas:       &n.replicas,
 		localStatus:    rpcServer{n}.Status,
 		fatal:          n.fatal,
@@ -163,16 +163,16 @@ func (n *Node) openPort() (err error) {
 		changePermit:   make(chan struct{}, 1),
 	}
 	mux := http.NewServeMux()
-	n.clusterConfig.OnChange(n.clusterManager.changeAsLeader)
-	n.clusterConfig.Register(mux)
-	shardrpc.Register(mux, rpcServer{n})
+	n.clusterConfig.SetChangeHandler(n.clusterManager.changeAsLeader)
+	n.clusterConfig.RegisterHandlers(mux)
+	shardrpc.RegisterHTTPHandlers(mux, rpcServer{n})
 	peerhttp.Handle(mux, faultReportPath, n.handleFaultReport)
 	n.server = peerhttp.NewServer(mux, n.log)
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return clusterconfig.WithCaller(ctx, c.(clusterconfig.Caller))
+		return clusterconfig.WithPeerConn(ctx, c.(clusterconfig.PeerConn))
 	}
 	// Serve returns when the server is closed.
-	n.tasks.run(func(context.Context) { _ = n.server.Serve(n.port.Requests()) })
+	n.tasks.run(func(context.Context) { _ = n.server.Serve(n.port.HTTPListener()) })
 	return nil
 }
 
@@ -191,42 +191,42 @@ func (n *Node) drainPeerServer() {
 func (n *Node) connectPeers() {
 	cluster, metrics := n.Cluster(), shardrpc.NewMetrics(n.cfg.Metrics)
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{
-		Shards: cluster.Shards, Metrics: metrics, Leaderless: n.replicas.leaderlessSince,
+		Shards: cluster.Shards, Metrics: metrics, LeaderlessSince: n.replicas.leaderlessSince,
 	})
 	n.dispatcher = shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
 	n.peers = NewPeers(n.cfg.NodeID, directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {
 		return shardrpc.NewClient(shardrpc.ClientConfig{
-			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: n.port.Dial, Peer: n.streams.Peer(m.Server()),
+			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: n.port.Dial, Peer: n.streams.Peer(m.ServerID()),
 		})
 	})
 	n.openStreams(metrics)
 	n.clusterManager.peers, n.clusterManager.streams = n.peers, n.streams
-	n.Backups = backup.New(backup.Config{
-		Node:      n.cfg.NodeID,
-		DataDir:   n.cfg.DataDir,
-		Version:   n.cfg.Version,
-		Clock:     n.cfg.Clock,
-		Directory: directory,
-		Streams:   n.streams,
-		Cluster:   n.Cluster,
-		Change:    n.clusterManager.changeAsLeader,
-		Adopt:     n.clusterManager.adoptConfig,
-		Replica:   n.replicas.forBackup,
-		Metrics:   n.cfg.Metrics,
-		Log:       n.log,
+	n.Service = backup.New(backup.Config{
+		Node:          n.cfg.NodeID,
+		DataDir:       n.cfg.DataDir,
+		Version:       n.cfg.Version,
+		Clock:         n.cfg.Clock,
+		Directory:     directory,
+		Streams:       n.streams,
+		Cluster:       n.Cluster,
+		ChangeCluster: n.clusterManager.changeAsLeader,
+		AdoptCluster:  n.clusterManager.adoptConfig,
+		Replica:       n.replicas.forBackup,
+		Metrics:       n.cfg.Metrics,
+		Log:           n.log,
 	})
-	n.port.Admit(cluster.ID, n.streams)
-	n.peers.Follow(cluster, n.cfg.Initial)
+	n.port.JoinCluster(cluster.ID, n.streams)
+	n.peers.SyncMembers(cluster, n.cfg.InitialPeers)
 	n.publishedPeers.Store(n.peers)
 	directory.SetMember(n.cfg.NodeID, rpcServer{n})
 	n.levels = levels.NewTable(levels.Config{
 		Directory: directory,
-		Changed:   n.replicas.levelsChanged,
+		OnChange:  n.replicas.levelsChanged,
 		Metrics:   n.cfg.Metrics,
 		Log:       n.log,
 	})
 	n.tasks.run(func(ctx context.Context) {
-		if err := n.clusterConfig.Confirm(ctx); err != nil {
+		if err := n.clusterConfig.ConfirmMembership(ctx); err != nil {
 			n.fatal(err)
 		}
 	})
@@ -250,18 +250,18 @@ func (n *Node) connectPeers() {
 
 // openStreams creates the node's peernet endpoint, and registers the handlers for shard requests and Raft messages.
 func (n *Node) openStreams(metrics *shardrpc.Metrics) {
-	cluster, self := n.Cluster(), n.clusterConfig.Self().Server()
+	cluster, self := n.Cluster(), n.clusterConfig.Self().ServerID()
 	n.streams = peernet.New(peernet.Config{
-		Cluster: cluster.ID,
-		Self:    self,
-		Format:  func() format.Version { return n.Cluster().Format },
-		Newest:  n.cfg.Newest,
-		Dial:    n.dial, Check: func(c net.Conn, server string) error {
-			return c.(clusterconfig.Caller).CheckNode(string(clusterconfig.NodeOf(server)))
+		Cluster:      cluster.ID,
+		Self:         self,
+		Format:       func() format.Version { return n.Cluster().Format },
+		NewestFormat: n.cfg.NewestFormat,
+		Dial:         n.dial, CheckIdentity: func(c net.Conn, server string) error {
+			return c.(clusterconfig.PeerConn).CheckNode(string(clusterconfig.NodeOf(server)))
 		},
-		Count: metrics.Connect,
-		Twin:  n.fatal,
-		Log:   n.log,
+		CountEvent:      metrics.CountConnectionEvent,
+		OnDuplicateNode: n.fatal,
+		Log:             n.log,
 	})
 	shardrpc.Serve(n.streams, rpcServer{n}, n.cfg.Traces)
 	n.raftNet = raftnet.New(n.streams, raftnet.Config{
@@ -287,15 +287,15 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 // missing, the log was lost and the replicas must be rebuilt.
 func (n *Node) openWAL() (err error) {
 	n.wal, err = wal.Open(wal.Config{
-		Dir:         filepath.Join(n.cfg.DataDir, clusterconfig.JournalDir),
-		Shards:      n.Cluster().Shards,
-		Rebuild:     n.clusterConfig.Bootstrapped(),
-		SegmentSize: n.cfg.Storage.SegmentSize,
-		Recent:      n.cfg.Storage.CacheSize,
-		Deadline:    n.cfg.Timing.Write,
-		Files:       n.cfg.Files,
-		Fatal:       n.fatal,
-		Wrote: func(all, sync time.Duration) {
+		Dir:           filepath.Join(n.cfg.DataDir, clusterconfig.WALDir),
+		Shards:        n.Cluster().Shards,
+		Rebuild:       n.clusterConfig.Bootstrapped(),
+		SegmentSize:   n.cfg.Storage.SegmentSize,
+		CachedEntries: n.cfg.Storage.CacheSize,
+		WriteTimeout:  n.cfg.Timing.Write,
+		Files:         n.cfg.Files,
+		Fatal:         n.fatal,
+		OnWrite: func(all, sync time.Duration) {
 			n.metrics.walWrite.Observe(all.Seconds())
 			n.metrics.walFsync.Observe(sync.Seconds())
 		},
@@ -312,7 +312,7 @@ func (n *Node) openReplicas() error {
 	if err := n.replicas.start(n.newReplicaEnv(), n.clusterConfig); err != nil {
 		return err
 	}
-	n.clusterConfig.OnNews(n.clusterManager.fetchConfigByID)
+	n.clusterConfig.OnNewerRevision(n.clusterManager.fetchConfigByID)
 	n.clusterManager.running.Go(func() { n.clusterManager.run(n.tasks.ctx) })
 	if n.cfg.Metrics != nil {
 		return errors.Join(
@@ -330,24 +330,24 @@ func (n *Node) newReplicaEnv() *replicaEnv {
 		cfg: n.cfg, cluster: n.Cluster, memory: n.memory, reachability: &n.reachability,
 		onConfigApplied: n.clusterManager.wake,
 		group: raftgroup.Config{
-			Self:    raft.ServerID(n.clusterConfig.Self().Server()),
-			Formed:  n.clusterConfig.Bootstrapped(),
-			Journal: n.wal,
-			Net:     n.raftNet,
-			Raft:    n.cfg.raftConfig(),
-			Before:  n.fetchStartupStatuses(),
-			Wall:    n.cfg.Clock.Wall,
-			Metrics: raftgroup.NewMetrics(n.cfg.Metrics),
-			Fatal:   n.fatal,
+			Self:            raft.ServerID(n.clusterConfig.Self().ServerID()),
+			Bootstrapped:    n.clusterConfig.Bootstrapped(),
+			WAL:             n.wal,
+			Net:             n.raftNet,
+			Raft:            n.cfg.raftConfig(),
+			StartupStatuses: n.fetchStartupStatuses(),
+			WallClock:       n.cfg.Clock.Wall,
+			Metrics:         raftgroup.NewMetrics(n.cfg.Metrics),
+			Fatal:           n.fatal,
 		},
 		stock: leader.Config{
-			Selling: n.dispatcher.Directory().Selling,
-			Anchors: func() int { return n.Cluster().Used() },
-			Former:  n.replicas.readPreSplitState,
-			Cluster: n.dispatcher,
-			Levels:  n.levels,
-			Metrics: leader.NewMetrics(n.cfg.Metrics),
-			Reader:  leader.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
+			ActiveShards: n.dispatcher.Directory().ActiveShards,
+			AnchorShards: func() int { return n.Cluster().AnchorShards() },
+			ReadShard0:   n.replicas.readPreSplitState,
+			Cluster:      n.dispatcher,
+			Levels:       n.levels,
+			Metrics:      leader.NewMetrics(n.cfg.Metrics),
+			Reader:       leader.NewBatchReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().ActiveShards),
 		},
 		fetchStatuses: n.peers.fetchStatuses, onLeaderReady: n.replicas.notifyLeaderReady,
 	}
@@ -382,7 +382,7 @@ func (n *Node) fetchStartupStatuses() func(context.Context) []shardrpc.Status {
 func (n *Node) ID() shardrpc.NodeID { return n.cfg.NodeID }
 
 // LocalRPC returns the node's RPC interface, for calls from the same process.
-func (n *Node) Local() shardrpc.Node { return rpcServer{n} }
+func (n *Node) LocalRPC() shardrpc.Node { return rpcServer{n} }
 
 // Dispatcher returns the dispatcher that sends commands to the leader of their shard, on this node or another.
 func (n *Node) Dispatcher() *shardrpc.Dispatcher { return n.dispatcher }
@@ -391,15 +391,15 @@ func (n *Node) Dispatcher() *shardrpc.Dispatcher { return n.dispatcher }
 func (n *Node) LevelTable() *levels.Table { return n.levels }
 
 // BusySKUs returns the recently requested SKUs whose anchor shard this node leads, by descending request rate.
-func (n *Node) Busy() (all []allocator.SKU) {
+func (n *Node) BusySKUs() (all []allocator.SKU) {
 	type rated struct {
 		sku  allocator.SKU
 		rate float64
 	}
 	var busy []rated // This can include the whole catalog.
 	for _, s := range n.replicas.stocks() {
-		for _, sku := range s.Busy() {
-			busy = append(busy, rated{sku, s.Rate(sku)})
+		for _, sku := range s.RecentlyRequestedSKUs() {
+			busy = append(busy, rated{sku, s.DemandRate(sku)})
 		}
 	}
 	slices.SortFunc(busy, func(a, b rated) int { return cmp.Or(cmp.Compare(b.rate, a.rate), cmp.Compare(a.sku, b.sku)) })
@@ -411,4 +411,6 @@ func (n *Node) Busy() (all []allocator.SKU) {
 
 // OnLeaderReady calls f for each shard that this node leads now, and again whenever the node becomes the ready
 // leader of a shard. f must not block.
-func (n *Node) OnLead(f func(shard allocator.ShardID, term uint64)) { n.replicas.setLeaderCallback(f) }
+func (n *Node) OnLeaderReady(f func(shard allocator.ShardID, term uint64)) {
+	n.replicas.setLeaderCallback(f)
+}

@@ -26,12 +26,12 @@ import (
 func TestNodesOnTCP(t *testing.T) {
 	c := newTestCluster(t, 3, 2, func(cfg *Config) { cfg.Clock = nil })
 	taken := &reservedPorts{}
-	for i := range c.base.Initial {
-		c.base.Initial[i].Addr = taken.listen(t)
+	for i := range c.base.InitialPeers {
+		c.base.InitialPeers[i].Addr = taken.listen(t)
 	}
 	var wg sync.WaitGroup
 	nodes := make([]*Node, 3)
-	for i, p := range c.base.Initial {
+	for i, p := range c.base.InitialPeers {
 		wg.Go(func() {
 			cfg := c.config(string(p.ID))
 			cfg.Network = taken
@@ -46,7 +46,7 @@ func TestNodesOnTCP(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	for i, p := range c.base.Initial {
+	for i, p := range c.base.InitialPeers {
 		if nodes[i] == nil {
 			t.FailNow()
 		}
@@ -143,15 +143,15 @@ func TestConfigIsValidated(t *testing.T) {
 		"node id":     {func(c *Config) { c.NodeID = "a.b" }, `node ID "a.b"`},
 		"directory":   {func(c *Config) { c.DataDir = "" }, "no data directory"},
 		"shards":      {func(c *Config) { c.Shards = 5000 }, "number of shards 5000"},
-		"twice":       {func(c *Config) { c.Initial = append(c.Initial, c.Initial[0]) }, "listed twice"},
+		"twice":       {func(c *Config) { c.InitialPeers = append(c.InitialPeers, c.InitialPeers[0]) }, "listed twice"},
 		"lease":       {func(c *Config) { c.Timing.Lease = time.Hour }, "two leaders"},
 		"segment":     {func(c *Config) { c.Storage.SegmentSize = 1 }, "segment"},
 		"no address":  {func(c *Config) { c.Listen = "" }, "no peer address"},
-		"bad address": {func(c *Config) { c.Initial = []clusterconfig.Peer{{ID: "n1"}} }, "and an address"},
+		"bad address": {func(c *Config) { c.InitialPeers = []clusterconfig.Peer{{ID: "n1"}} }, "and an address"},
 	}
 	for name, tt := range tests {
 		cfg := good
-		cfg.Initial = append([]clusterconfig.Peer{}, good.Initial...)
+		cfg.InitialPeers = append([]clusterconfig.Peer{}, good.InitialPeers...)
 		tt.change(&cfg)
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: Validate returned %v, want an error containing %q", name, err, tt.want)
@@ -249,22 +249,22 @@ func TestCorruptWAL(t *testing.T) {
 			c.createSKU(c.waitForLeader(1), 1, skuAnchoredOn(1, 2, fmt.Sprint(i)))
 		}
 		c.stop("n1")
-		dir := filepath.Join(c.config("n1").DataDir, clusterconfig.JournalDir)
+		dir := filepath.Join(c.config("n1").DataDir, clusterconfig.WALDir)
 		corruptByte(t, filepath.Join(dir, "000001.log"), 0.0002)
 		assertContains(t, mustRejectCorruptNode(t, c.config("n1")), "000001.log", "at offset", "followed by a valid one", "move the directory "+dir)
 
 		status := func(name string) shardrpc.Status {
-			s, err := c.nodes[name].Local().Status(t.Context())
+			s, err := c.nodes[name].LocalRPC().Status(t.Context())
 			must(t, err)
 			return s
 		}
-		if f := status("n2").Ended["n1"]; f == nil || f.Shard != nil || !f.Data || !strings.Contains(f.Reason, "000001.log") {
+		if f := status("n2").PeerFaults["n1"]; f == nil || f.Shard != nil || !f.IsStorageFault || !strings.Contains(f.Reason, "000001.log") {
 			t.Errorf("n2 reports the fault %+v for n1, want corruption in 000001.log", f)
 		}
 
 		must(t, os.Rename(dir, dir+"-damaged"))
 		c.start("n1")
-		eventually(t, "no node reports the repaired fault", func() bool { return status("n1").Fault == nil && status("n2").Ended == nil })
+		eventually(t, "no node reports the repaired fault", func() bool { return status("n1").Fault == nil && status("n2").PeerFaults == nil })
 		for shard := range allocator.ShardID(2) {
 			eventually(t, "the replica votes again", func() bool { return !c.nodes["n1"].wal.Log(int(shard)).Votes().Withheld() })
 		}
@@ -288,7 +288,7 @@ func TestFatalIsReportedOnce(t *testing.T) {
 		if len(leader.Fatal()) != 0 {
 			t.Error("Fatal delivered a second error, want only the first")
 		}
-		if f := clusterconfig.Fault(c.config(string(leader.ID())).DataDir); f == nil || f.Shard == nil || f.Reason != "replicas differ" {
+		if f := clusterconfig.LoadFault(c.config(string(leader.ID())).DataDir); f == nil || f.Shard == nil || f.Reason != "replicas differ" {
 			t.Errorf("the saved fault is %+v, want the first error with its shard", f)
 		}
 		delete(c.nodes, string(leader.ID()))
@@ -308,7 +308,7 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 		defer c.stopAll()
 		leader := c.waitForLeader(0)
 		delete(c.nodes, string(leader.ID()))
-		c.disks[string(leader.ID())].Fill(true)
+		c.disks[string(leader.ID())].SetFull(true)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		if got := leader.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)); got.Outcome == shardrpc.Applied {

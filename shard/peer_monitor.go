@@ -59,10 +59,10 @@ func (w *peerMonitor) run(ctx context.Context) {
 			if s.Node != "" {
 				statuses = append(statuses, s)
 			}
-			if s.Memory >= 1 {
+			if s.MemoryUsage >= 1 {
 				fullNodes = append(fullNodes, string(p.ID))
 			}
-			connected[p.ID] = s.Reaches
+			connected[p.ID] = s.ConnectedPeers
 		}
 		w.memory.setFullPeers(fullNodes)
 		w.reachability.update(connected)
@@ -129,11 +129,11 @@ func (w *peerMonitor) logUnreachableNodes(lastLogged string) string {
 	var disconnected []string // The nodes without a connection in either direction.
 	var since time.Time       // When the last of the nodes became unreachable.
 	for _, p := range w.peers.list() {
-		down := p.client.Down()
+		down := p.client.DisconnectedSince()
 		if !down.IsZero() {
 			disconnected = append(disconnected, string(p.ID))
 		} else {
-			down = p.client.Refused()
+			down = p.client.DialFailingSince()
 		}
 		if down.IsZero() || time.Since(down) < unreachableWarnAfter {
 			continue

@@ -40,12 +40,12 @@ type peer struct {
 
 // SyncMembers creates clients for the new members of c, and closes the clients of removed or replaced members. New
 // clients start to connect immediately. An address in known takes precedence over the address in c.
-func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
+func (p *Peers) SyncMembers(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.directory.SetSelling(c.Selling())
+	p.directory.SetActiveShards(c.ActiveShards())
 	for id, old := range p.byID {
-		if m, ok := c.Member(id); !ok || m.Server() != old.server {
+		if m, ok := c.Member(id); !ok || m.ServerID() != old.server {
 			delete(p.byID, id)
 			p.directory.RemoveMember(id)
 			old.client.Close()
@@ -57,7 +57,7 @@ func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 		}
 		m, _ := c.Member(target.ID)
 		client := p.connect(m, target.Addr)
-		p.byID[target.ID] = peer{target, m.Server(), client}
+		p.byID[target.ID] = peer{target, m.ServerID(), client}
 		p.directory.SetMember(target.ID, client)
 	}
 }
@@ -71,7 +71,7 @@ func (p *Peers) addr(id shardrpc.NodeID) (string, bool) {
 }
 
 // SetAddress updates the address of a node, and reports whether it changed. Working connections stay open.
-func (p *Peers) Relocate(id shardrpc.NodeID, addr string) bool {
+func (p *Peers) SetAddress(id shardrpc.NodeID, addr string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	peer, ok := p.byID[id]
@@ -103,7 +103,7 @@ func (p *Peers) connectedIDs() []shardrpc.NodeID {
 	}
 	all := []shardrpc.NodeID{}
 	for _, peer := range p.list() {
-		if peer.client.Down().IsZero() {
+		if peer.client.DisconnectedSince().IsZero() {
 			all = append(all, peer.ID)
 		}
 	}
@@ -117,7 +117,7 @@ func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	}
 	all := make(map[shardrpc.NodeID]time.Time)
 	for _, peer := range p.list() {
-		if down := peer.client.Down(); !down.IsZero() {
+		if down := peer.client.DisconnectedSince(); !down.IsZero() {
 			all[peer.ID] = down
 		}
 	}
@@ -128,7 +128,7 @@ func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 // waits for its timeout.
 func (p *Peers) Addresses() (all []clusterconfig.Peer) {
 	others := p.list()
-	slices.SortStableFunc(others, func(a, b peer) int { return a.client.Down().Compare(b.client.Down()) })
+	slices.SortStableFunc(others, func(a, b peer) int { return a.client.DisconnectedSince().Compare(b.client.DisconnectedSince()) })
 	for _, peer := range others {
 		all = append(all, peer.Peer)
 	}

@@ -69,9 +69,9 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	for i, s := range have {
 		have[i].CaughtUp = !s.Voter && slices.Contains(want, s.Name) && p.isReadyToVote(ctx, s.Name)
 	}
-	action, server := placement.Next(have, want, p.self)
+	action, server := placement.NextAction(have, want, p.self)
 	switch action {
-	case placement.HandOver:
+	case placement.TransferLeadership:
 		p.maybeTransferLeadership(ctx, server)
 		return false
 	case placement.Wait:
@@ -83,7 +83,7 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 		return false
 	}
 	description := actionDescriptions[action]
-	if err := p.group.Change(ctx, action, server, index); err != nil {
+	if err := p.group.ChangeMembership(ctx, action, server, index); err != nil {
 		p.replica.log.Info("cannot change Raft group membership yet", "change", description, "replica", server, "error", err)
 		return false
 	}
@@ -93,18 +93,18 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 
 // actionDescriptions contains the log message for each membership change.
 var actionDescriptions = map[placement.Action]string{
-	placement.Learn:   "adding replica as a non-voter",
-	placement.Promote: "promoting replica to voter",
-	placement.Remove:  "removing replica",
+	placement.AddNonvoter: "adding replica as a non-voter",
+	placement.Promote:     "promoting replica to voter",
+	placement.Remove:      "removing replica",
 }
 
 // wantedServers returns the server IDs that c assigns to the shard, with the best candidate for leadership first.
 func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
-	servers := c.Servers(p.replica.shard)
+	servers := c.ServerIDs(p.replica.shard)
 	penalty := func(server string) int {
 		node := clusterconfig.NodeOf(server)
 		switch m, _ := c.Member(node); {
-		case !p.group.KeepsUp(server):
+		case !p.group.IsCaughtUp(server):
 			return 3
 		case m.State != clusterconfig.Serving:
 			return 2
@@ -120,7 +120,7 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 // isReadyToVote reports whether a replica has caught up and would vote. A replica that is being rebuilt does not
 // vote.
 func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
-	if !p.group.KeepsUp(server) {
+	if !p.group.IsCaughtUp(server) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -150,7 +150,7 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 	p.replica.proposer.Stop(shardrpc.ReasonNotReady)
 	err := p.group.Barrier(ctx)
 	if err == nil {
-		err = p.group.HandOver(ctx, to)
+		err = p.group.TransferLeadership(ctx, to)
 	}
 	if err == nil || ctx.Err() != nil {
 		return

@@ -85,12 +85,12 @@ func runPowerLossTest(t *testing.T) {
 			`begin sync .*/n%d/journal/votes\.db`,
 		} {
 			pattern = fmt.Sprintf(pattern, i+1)
-			if !recording.Find(regexp.MustCompile(pattern)) {
+			if !recording.HasStep(regexp.MustCompile(pattern)) {
 				t.Errorf("no step of the recording matches %q, want the workload to cover it", pattern)
 			}
 		}
 	}
-	p.crashAtRandomPoints(recording.Disk(), recording, p.crashPoints/2)
+	p.crashAtRandomPoints(recording.NewDisk(), recording, p.crashPoints/2)
 	for range max(1, p.crashPoints/60) {
 		p.crashDuringRecovery(recording)
 	}
@@ -109,23 +109,23 @@ func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 	if p.t.Failed() {
 		return
 	}
-	before := first.Disk()
+	before := first.NewDisk()
 	at := p.random.IntN(first.Len() + 1)
-	must(p.t, before.Go(at))
-	l, root := crashdisk.Draw(p.random), p.t.TempDir()
-	must(p.t, before.Leave(root, l, p.random))
+	must(p.t, before.ReplayTo(at))
+	l, root := crashdisk.RandomCrashMode(p.random), p.t.TempDir()
+	must(p.t, before.WriteCrashImage(root, l, p.random))
 	clientLog := filepath.Join(root, clientLogFile)
 	must(p.t, os.WriteFile(clientLog, before.Content(clientLogFile), atomicfile.FileMode)) // The clients do not lose power.
 	found := p.t.TempDir()
 	copyDir(p.t, root, found)
 	second := p.record(root)
 	p.t.Logf("crashed at step %d in mode %s", at, l)
-	if l == crashdisk.Everything { // After a process kill, some data is still not on disk.
-		before.Continue(second)
+	if l == crashdisk.KeepEverything { // After a process kill, some data is still not on disk.
+		before.ContinueWith(second)
 		p.crashAtRandomPoints(before, second, 30)
 		return
 	}
-	disk, err := second.DiskOn(found)
+	disk, err := second.NewDiskFrom(found)
 	must(p.t, err)
 	p.crashAtRandomPoints(disk, second, 30)
 }
@@ -134,15 +134,15 @@ func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 func (p *powerLoss) crashAtRandomPoints(disk *crashdisk.Disk, recording *crashdisk.Recording, count int) {
 	moments := make([]int, count)
 	for i := range moments {
-		moments[i] = recording.Moment(p.random)
+		moments[i] = recording.RandomCrashPoint(p.random)
 	}
 	slices.Sort(moments)
 	p.t.Logf("testing %d of %d crash points", count, recording.Len())
 	for _, at := range moments {
-		must(p.t, disk.Go(at))
+		must(p.t, disk.ReplayTo(at))
 		if !p.checkRecovery(disk, at) {
 			for i := max(0, at-30); i < at; i++ {
-				p.t.Log(recording.Step(i))
+				p.t.Log(recording.DescribeStep(i))
 			}
 			return
 		}
@@ -175,10 +175,10 @@ func (p *powerLoss) checkRecovery(disk *crashdisk.Disk, at int) bool {
 // a description of the modes.
 func (p *powerLoss) writeCrashImage(disk *crashdisk.Disk, dir string) (what string, err error) {
 	if p.random.IntN(3) == 0 {
-		return disk.LeaveEach(dir, p.random)
+		return disk.WriteCrashImagePerHost(dir, p.random)
 	}
-	l := crashdisk.Draw(p.random)
-	return l.String(), disk.Leave(dir, l, p.random)
+	l := crashdisk.RandomCrashMode(p.random)
+	return l.String(), disk.WriteCrashImage(dir, l, p.random)
 }
 
 // record runs this test's workload in a child process, and returns a recording of its system calls.
@@ -307,7 +307,7 @@ func (l *powerLossCluster) sell(units int) {
 // reserve returns a command for one unit, with an idempotency key that is derived from no.
 func (l *powerLossCluster) reserve(no uint32) *allocator.Reserve {
 	sku := l.sku[(no-1)%powerLossShards]
-	cmd := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: allocator.SKU(sku), Quantity: 1}}}
+	cmd := &allocator.Reserve{Fingerprint: 1, Lines: []allocator.Line{{SKU: allocator.SKU(sku), Quantity: 1}}}
 	cmd.Key[0] = 9
 	binary.LittleEndian.PutUint32(cmd.Key[4:], no)
 	return cmd
@@ -358,12 +358,12 @@ func (l *powerLossCluster) waitForConvergence() {
 				n.replica(shard).fsm.Read(func(s *ledger.State) { all = append(all, s.Bucket(allocator.SKU(l.sku[shard]))) })
 			}
 			for _, b := range all {
-				if b.Applied == all[0].Applied && b.Hash != all[0].Hash {
+				if b.AppliedCommands == all[0].AppliedCommands && b.StateHash != all[0].StateHash {
 					l.t.Fatalf("the replicas of shard %d have different state hashes after command %d, want the same",
-						shard, b.Applied)
+						shard, b.AppliedCommands)
 				}
 			}
-			return !slices.ContainsFunc(all, func(b allocator.BucketReport) bool { return b.Applied != all[0].Applied })
+			return !slices.ContainsFunc(all, func(b allocator.BucketReport) bool { return b.AppliedCommands != all[0].AppliedCommands })
 		})
 	}
 }
@@ -443,8 +443,8 @@ func (l *powerLossCluster) restartAndVerify(clientLog []byte) {
 func (l *powerLossCluster) checkBalance(shard int, k clientKnowledge) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	all := l.c.nodes["n1"].Dispatcher().Buckets(ctx, allocator.SKU(l.sku[shard]), true)
-	if b := all.Cut.Balance(); len(all.Missing) > 0 || !b.Balanced || b.OnHand != powerLossStock {
+	all := l.c.nodes["n1"].Dispatcher().ReadBuckets(ctx, allocator.SKU(l.sku[shard]), true)
+	if b := all.Cut.Reconcile(); len(all.Missing) > 0 || !b.Balanced || b.OnHand != powerLossStock {
 		l.t.Errorf("the balance is %+v with missing shards %v, want %d balanced units", b, all.Missing, powerLossStock)
 	}
 	var taken, reserved, canceled int

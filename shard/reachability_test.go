@@ -17,11 +17,11 @@ func TestFullyConnectedNodeLeadsDuringPartialPartition(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		c.waitForPlacement()
-		cut := func(wires *memnet.Wires, stop bool) {
+		cut := func(wires *memnet.Links, stop bool) {
 			wires.Cut("n1", "n2", stop)
 			wires.Cut("n2", "n1", stop)
 		}
-		cut(c.net.Wires(), true)
+		cut(c.net.Links(), true)
 		eventually(t, "n3 leads all shards", func() bool {
 			for shard := range allocator.ShardID(3) {
 				if !c.nodes["n3"].replica(shard).isReadyLeader() {
@@ -30,7 +30,7 @@ func TestFullyConnectedNodeLeadsDuringPartialPartition(t *testing.T) {
 			}
 			return true
 		})
-		cut(c.net.Wires(), false)
+		cut(c.net.Links(), false)
 		c.waitForPlacement()
 	})
 }

@@ -98,7 +98,7 @@ func TestEmptyReplicaDoesNotVote(t *testing.T) {
 		defer tick.Stop()
 		for time.Now().Before(never) {
 			for name, n := range c.nodes {
-				if n.replica(0).group.Leading() {
+				if n.replica(0).group.IsLeader() {
 					t.Fatalf("%s leads without an acknowledged write, want no leader", name)
 				}
 			}

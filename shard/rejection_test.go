@@ -18,7 +18,7 @@ import (
 
 // reserve returns a command for one line, with an idempotency key that is derived from n.
 func reserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reserve {
-	r := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: q}}}
+	r := &allocator.Reserve{Fingerprint: 1, Lines: []allocator.Line{{SKU: sku, Quantity: q}}}
 	r.Key[0] = 1
 	binary.LittleEndian.PutUint64(r.Key[8:], uint64(n))
 	return r
@@ -85,7 +85,7 @@ func TestRetryIsNotRejectedWhileOriginalIsInLog(t *testing.T) {
 		}
 		again := propose(reserve(5, "hot", 1), time.Minute)
 		foreign := reserve(5, "hot", 2)
-		foreign.Body++
+		foreign.Fingerprint++
 		if r := resultOf(t, <-propose(foreign, time.Minute)); r.Code != allocator.CodeKeyReused {
 			t.Errorf("a different request with the same key returned %v, want CodeKeyReused", r.Code)
 		}
@@ -121,7 +121,7 @@ func newLocalProposer(t *testing.T, n *Node) func(cmd allocator.Command) allocat
 	return func(cmd allocator.Command) allocator.Result {
 		t.Helper()
 		answer := make(chan shardrpc.Response, 1)
-		n.Local().Propose(&shardrpc.Proposal{
+		n.LocalRPC().Propose(&shardrpc.Proposal{
 			Command: cmd.AppendTo(nil), Deadline: time.Now().Add(time.Minute), Done: func(r shardrpc.Response) { answer <- r },
 		})
 		return resultOf(t, <-answer)
@@ -137,7 +137,7 @@ func TestRejectedConfirmStaysRejected(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		sku := allocator.SKU("hot")
-		shard := allocator.Anchor(sku, 2)
+		shard := allocator.AnchorShard(sku, 2)
 		n := c.waitForLeader(shard)
 		ask := func(cmd allocator.Command) allocator.Result {
 			t.Helper()
@@ -254,7 +254,7 @@ func TestUnreachableStockNamesItsShard(t *testing.T) {
 		c.waitForLeader(0)
 		<-time.After(3 * time.Second)
 		for i := range 5 {
-			cmd := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
+			cmd := &allocator.Reserve{Fingerprint: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 			cmd.Key[0], cmd.Key[1] = 7, byte(i)
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 			r := c.nodes["n2"].Dispatcher().Do(ctx, 0, cmd.AppendTo(nil))
@@ -275,15 +275,15 @@ func TestDeposedAnchorDoesNotDenySKU(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		old := c.waitForLeader(0)
-		ask := func(n *Node) shardrpc.ExistAnswer {
+		ask := func(n *Node) shardrpc.SKULookupResponse {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
-			a, err := n.Local().Exist(ctx, shardrpc.ExistRequest{SKUs: []allocator.SKU{"a", "b"}})
+			a, err := n.LocalRPC().LookupSKUs(ctx, shardrpc.SKULookupRequest{SKUs: []allocator.SKU{"a", "b"}})
 			must(t, err)
 			return a
 		}
 		c.createSKU(old, 0, "a")
-		if a := ask(old); a.Reason != shardrpc.ReasonNone || !a.Exist[0] || a.Exist[1] {
+		if a := ask(old); a.Reason != shardrpc.ReasonNone || !a.Exists[0] || a.Exists[1] {
 			t.Fatalf("the lookup returned %+v, want a to exist and b not to exist", a)
 		}
 		c.net.Isolate(string(old.ID()), true)
@@ -291,7 +291,7 @@ func TestDeposedAnchorDoesNotDenySKU(t *testing.T) {
 			t.Fatal("the isolated leader has already stepped down, want it to still lead for the next check")
 		}
 		if a := ask(old); a.Reason == shardrpc.ReasonNone {
-			t.Errorf("the isolated leader returned %v, want it to reject the lookup", a.Exist)
+			t.Errorf("the isolated leader returned %v, want it to reject the lookup", a.Exists)
 		}
 		c.net.Isolate(string(old.ID()), false)
 	})

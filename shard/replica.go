@@ -33,7 +33,7 @@ type replica struct {
 	logTime    *logTimeSync
 	proposer   *raftfsm.Proposer
 	leadership *leadership
-	stock      *leader.Stock
+	stock      *leader.Frontend
 	// appliedSignal fires after a batch is applied or a snapshot is restored. To miss no change, call nextSignal
 	// before reading the state.
 	appliedSignal broadcast
@@ -66,8 +66,8 @@ const eventBufferBytes = 32 << 20
 // shardEventBufferBytes returns the size of one shard's event buffer. An inactive shard gets the share that it
 // needs after a split. It has no events before then.
 func shardEventBufferBytes(c *clusterconfig.Cluster, shard allocator.ShardID) int {
-	if int(shard) < c.Used() {
-		return eventBufferBytes / c.Used()
+	if int(shard) < c.AnchorShards() {
+		return eventBufferBytes / c.AnchorShards()
 	}
 	return eventBufferBytes / c.Shards
 }
@@ -107,37 +107,37 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 	cluster := r.env.cluster()
 	r.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-		ClusterID:  cluster.ID,
-		Allocator:  cluster.Allocator(r.shard),
-		Format:     func() format.Version { return r.env.cluster().Format },
-		ReturnsFor: func() allocator.Millis { return allocator.Millis(r.env.cluster().ReturnsMS) },
-		SalesTurn:  func() allocator.SalesTurn { return r.env.cluster().Sales.Turn },
-		Newest:     r.env.cfg.Newest,
-		Clock:      r.logTime.clock,
-		Metrics:    metrics,
-		Events:     r.events,
-		OnApplied:  r.onApplied,
-		OnRecord:   func(raftfsm.Record) { r.env.onConfigApplied() },
-		Selling:    activeShardsInRecord,
-		Fatal:      func(err error) { r.env.group.Fatal(&stateMachineError{r.shard, err}) },
+		ClusterID:       cluster.ID,
+		Ledger:          cluster.LedgerConfig(r.shard),
+		Format:          func() format.Version { return r.env.cluster().Format },
+		ReturnWindow:    func() allocator.Millis { return allocator.Millis(r.env.cluster().ReturnWindowMS) },
+		SalesGeneration: func() allocator.SalesGeneration { return r.env.cluster().Sales.Generation },
+		NewestFormat:    r.env.cfg.NewestFormat,
+		Clock:           r.logTime.clock,
+		Metrics:         metrics,
+		Events:          r.events,
+		OnApplied:       r.onApplied,
+		OnMetaRecord:    func(raftfsm.MetaRecord) { r.env.onConfigApplied() },
+		ActiveShards:    activeShardsInRecord,
+		Fatal:           func(err error) { r.env.group.Fatal(&stateMachineError{r.shard, err}) },
 	})
 	return err
 }
 
 // activeShardsInRecord returns the number of active shards in an encoded cluster configuration, or 0 if the
 // configuration is invalid.
-func activeShardsInRecord(r raftfsm.Record) int {
+func activeShardsInRecord(r raftfsm.MetaRecord) int {
 	c, err := clusterconfig.Parse([]byte(r.Content), "the cluster configuration in shard 0")
 	if err != nil {
 		return 0 // clusterManager.run reports the error.
 	}
-	return c.Selling()
+	return c.ActiveShards()
 }
 
 // onApplied is called by the state machine after it has applied entries.
 func (r *replica) onApplied(uint64) {
 	r.appliedSignal.wakeAll()
-	if r.fsm.Restoring() {
+	if r.fsm.IsRestoring() {
 		r.leadership.restartTerm() // Stop managing stock that the restore is replacing.
 	}
 }
@@ -148,10 +148,10 @@ func (r *replica) start() (err error) {
 	r.tasks.run(func(ctx context.Context) { r.leadership.watchNotifications(ctx, notifications) })
 	if err = r.group.Start(r.fsm, notifications); err == nil {
 		r.proposer, err = raftfsm.NewProposer(raftfsm.ProposerConfig{
-			Raft:       r.group.Raft,
-			FSM:        r.fsm,
-			Limits:     raftfsm.DefaultLimits(),
-			ReturnsFor: allocator.Millis(r.env.cfg.ReturnsFor.Milliseconds()),
+			Raft:         r.group.Raft,
+			FSM:          r.fsm,
+			Limits:       raftfsm.DefaultLimits(),
+			ReturnWindow: allocator.Millis(r.env.cfg.ReturnWindow.Milliseconds()),
 		})
 	}
 	if err != nil {
@@ -172,7 +172,7 @@ func (r *replica) start() (err error) {
 // applied all entries of earlier terms, and is not being restored.
 func (r *replica) ServingTerm() (term uint64, ok bool) {
 	term = r.group.Raft.CurrentTerm()
-	return term, r.leadership.readyTerm.Load() == term && r.group.Leading() && !r.fsm.Restoring()
+	return term, r.leadership.readyTerm.Load() == term && r.group.IsLeader() && !r.fsm.IsRestoring()
 }
 
 // isReadyLeader reports whether this replica is the leader and can serve requests. See ServingTerm.
@@ -204,7 +204,7 @@ func (r *replica) checkLeader() (shardrpc.Reason, shardrpc.NodeID) {
 	switch leader, _ := r.group.Leader(); {
 	case r.isReadyLeader():
 		return shardrpc.ReasonNone, ""
-	case r.group.Leading():
+	case r.group.IsLeader():
 		return r.notReadyReason(), ""
 	case leader == r.env.cfg.NodeID: // This replica has just lost leadership.
 		return shardrpc.ReasonNotLeader, ""
@@ -223,7 +223,7 @@ func (r *replica) Voters() (nodes []shardrpc.NodeID) {
 			continue
 		}
 		node := clusterconfig.NodeOf(s.Name)
-		if m, ok := cluster.Member(node); !ok || m.Server() != s.Name {
+		if m, ok := cluster.Member(node); !ok || m.ServerID() != s.Name {
 			node = shardrpc.NodeID(s.Name)
 		}
 		nodes = append(nodes, node)
@@ -236,24 +236,24 @@ func (r *replica) status() shardrpc.ShardStatus {
 	leader, since := r.group.Leader()
 	progress := r.fsm.Progress()
 	status := shardrpc.ShardStatus{
-		Shard:        r.shard,
-		Leader:       leader,
-		LeaderSince:  since,
-		Ready:        r.isReadyLeader(),
-		Term:         r.group.Raft.CurrentTerm(),
-		CommitIndex:  r.group.Committed(),
-		AppliedIndex: r.group.Raft.AppliedIndex(),
-		Voters:       r.Voters(),
-		LogTime:      r.logTime.now(),
-		Rebuilding:   r.group.Rebuilding(),
-		Restoring:    r.fsm.Restoring(),
-		Commands:     progress.Commands,
-		StateHash:    progress.Hash,
-		ReturnsFor:   progress.ReturnsFor,
-		Had:          r.group.Had(),
+		Shard:           r.shard,
+		Leader:          leader,
+		LeaderSince:     since,
+		Ready:           r.isReadyLeader(),
+		Term:            r.group.Raft.CurrentTerm(),
+		CommitIndex:     r.group.CommitIndex(),
+		AppliedIndex:    r.group.Raft.AppliedIndex(),
+		Voters:          r.Voters(),
+		LogTime:         r.logTime.now(),
+		Rebuilding:      r.group.IsRebuilding(),
+		Restoring:       r.fsm.IsRestoring(),
+		AppliedCommands: progress.Commands,
+		StateHash:       progress.StateHash,
+		ReturnWindow:    progress.ReturnWindow,
+		PeerAcks:        r.group.PeerAcks(),
 	}
 	if servers, index := r.group.Servers(); status.Ready && status.CommitIndex >= index {
-		status.Configuration = index
+		status.ConfigurationIndex = index
 		for _, s := range servers {
 			status.Servers = append(status.Servers, s.Name)
 		}
@@ -280,7 +280,7 @@ func (r *replica) close(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		err := fmt.Errorf("shard %d did not shut down: %w", r.shard, context.Cause(ctx))
-		if hung := r.env.group.Journal.Slow(); hung != nil {
+		if hung := r.env.group.WAL.CheckSlowWrite(); hung != nil {
 			err = fmt.Errorf("%w: %w", err, hung)
 		}
 		return err

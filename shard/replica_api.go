@@ -25,11 +25,11 @@ func (r *replica) Shard() allocator.ShardID { return r.shard }
 // VotingTerm returns the current term. The result ok is true if the replica is sure that it has not voted in a
 // later term. A replica that is being rebuilt cannot be sure.
 func (r *replica) VotingTerm() (term uint64, ok bool) {
-	return r.group.Raft.CurrentTerm(), !r.group.Rebuilding()
+	return r.group.Raft.CurrentTerm(), !r.group.IsRebuilding()
 }
 
 // Rate returns the recent demand for a SKU on this shard, in units per second.
-func (r *replica) Rate(sku allocator.SKU) float64 { return r.stock.Rate(sku) }
+func (r *replica) DemandRate(sku allocator.SKU) float64 { return r.stock.DemandRate(sku) }
 
 // Read calls read with the applied state.
 func (r *replica) Read(read func(*ledger.State)) { r.fsm.Read(read) }
@@ -38,7 +38,7 @@ func (r *replica) Read(read func(*ledger.State)) { r.fsm.Read(read) }
 func (r *replica) AppliedIndex() uint64 { return r.fsm.Progress().Index }
 
 // Applied returns a channel that is closed when the next log entry has been applied.
-func (r *replica) Applied() <-chan struct{} { return r.appliedSignal.nextSignal() }
+func (r *replica) NextApply() <-chan struct{} { return r.appliedSignal.nextSignal() }
 
 // Now implements leader.Replica.
 func (r *replica) Now() allocator.Millis {
@@ -61,7 +61,7 @@ func (r *replica) Response(c raftfsm.Completion) shardrpc.Response {
 		resp.Leader = leader
 	}
 	if leader == "" {
-		resp.Since = since
+		resp.UnavailableSince = since
 	}
 	return resp
 }
@@ -71,7 +71,7 @@ const memoryFullFormat format.Version = 4
 
 // NoRoom implements leader.Replica. It returns the reason to reject new reservations if a node with a replica of
 // the shard has reached its memory limit, and otherwise ReasonNone. It takes no lock while no node is full.
-func (r *replica) NoRoom() shardrpc.Reason {
+func (r *replica) CapacityRejection() shardrpc.Reason {
 	memory := r.env.memory
 	localFull, fullPeers := memory.localUsage() >= 1, memory.fullPeers.Load()
 	if !localFull && fullPeers == nil {

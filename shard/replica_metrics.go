@@ -50,17 +50,17 @@ func (c *stateCollector) collectReplica(ch chan<- prometheus.Metric, r *replica)
 	gauge := func(d *prometheus.Desc, v uint64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), append([]string{shard}, labels...)...)
 	}
-	leading := r.group.Leading()
+	leading := r.group.IsLeader()
 	gauge(c.leader, oneIf(leading))
 	gauge(c.ready, oneIf(r.isReadyLeader()))
-	gauge(c.salesStopped, oneIf(r.fsm.Progress().SalesTurn.Stopped()))
+	gauge(c.salesStopped, oneIf(r.fsm.Progress().SalesGeneration.Stopped()))
 	gauge(c.term, r.group.Raft.CurrentTerm())
 	gauge(c.commit, r.group.Raft.CommitIndex())
 	gauge(c.applied, r.group.Raft.AppliedIndex())
 	if leading {
 		// A node that is being replaced has two server IDs, the old and the new incarnation.
 		nodes := make(map[shardrpc.NodeID]uint64)
-		for server, lag := range r.group.Lags() {
+		for server, lag := range r.group.FollowerLags() {
 			node := clusterconfig.NodeOf(server)
 			nodes[node] = max(nodes[node], lag)
 		}

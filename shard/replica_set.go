@@ -44,7 +44,7 @@ type replicaList struct {
 
 // start opens the replicas that belong on this node. In a new cluster, it writes their first log entries. It starts
 // the replicas only when all of them have that entry on disk.
-func (s *replicaSet) start(env *replicaEnv, f *clusterconfig.Formation) error {
+func (s *replicaSet) start(env *replicaEnv, f *clusterconfig.Manager) error {
 	s.env, s.metrics = env, make(map[allocator.ShardID]*raftfsm.Metrics)
 	cluster := env.cluster()
 	for i, hosts := range cluster.Hosts {
@@ -87,16 +87,16 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err == nil, err
 	}
-	log := s.env.group.Journal.Log(int(shard))
+	log := s.env.group.WAL.Log(int(shard))
 	if last, err := log.LastIndex(); last == 0 {
 		return false, err
 	}
-	return false, s.env.group.Journal.Try(log.Reset)
+	return false, s.env.group.WAL.RunGuarded(log.Reset)
 }
 
 // openOne opens the replica of a shard and adds it to s.opened.
 func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica, error) {
-	s.env.group.Metrics.NoAlarms(shard, hosts, s.env.cfg.NodeID)
+	s.env.group.Metrics.InitAlarmCounters(shard, hosts, s.env.cfg.NodeID)
 	if s.metrics[shard] == nil {
 		s.metrics[shard] = raftfsm.NewMetrics(s.env.cfg.Metrics, shard)
 	}
@@ -110,12 +110,12 @@ func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica,
 // bootstrap writes the first log entry of each replica of a new cluster, and then records that the node is
 // bootstrapped. After a crash in between, it is repeated for the replicas without an entry. That is safe because no
 // replica has voted yet.
-func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.Formation) error {
+func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.Manager) error {
 	if f.Bootstrapped() {
 		return nil
 	}
 	for _, r := range s.opened {
-		if err := r.group.Bootstrap(cluster.Servers(r.shard)); err != nil {
+		if err := r.group.Bootstrap(cluster.ServerIDs(r.shard)); err != nil {
 			return err
 		}
 	}
@@ -166,7 +166,7 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 		return fmt.Errorf("delete relocated replica: %w", err)
 	}
 	r.log.Info("deleted local copy of relocated replica")
-	return s.env.group.Journal.Try(s.env.group.Journal.Log(int(r.shard)).Reset)
+	return s.env.group.WAL.RunGuarded(s.env.group.WAL.Log(int(r.shard)).Reset)
 }
 
 // publish makes the opened replicas visible to other goroutines. All of them must be running.
@@ -222,7 +222,7 @@ func (s *replicaSet) forBackup(shard allocator.ShardID) *backup.Replica {
 	if r == nil {
 		return nil
 	}
-	return &backup.Replica{Group: r.group, FSM: r.fsm, Now: r.logTime.now, Serves: r.checkServing}
+	return &backup.Replica{Group: r.group, FSM: r.fsm, LogTime: r.logTime.now, CheckServing: r.checkServing}
 }
 
 // readPreSplitState implements leader.Former. It calls read with the state of shard 0 if the node has a replica of
@@ -251,8 +251,8 @@ func (s *replicaSet) leaderlessSince(shard allocator.ShardID) time.Time {
 	return time.Time{}
 }
 
-// stocks returns the leader.Stock of each running replica.
-func (s *replicaSet) stocks() (all []*leader.Stock) {
+// stocks returns the leader.Frontend of each running replica.
+func (s *replicaSet) stocks() (all []*leader.Frontend) {
 	for _, r := range s.all() {
 		all = append(all, r.stock)
 	}
@@ -263,7 +263,7 @@ func (s *replicaSet) stocks() (all []*leader.Stock) {
 // queues may now proceed.
 func (s *replicaSet) levelsChanged(skus []allocator.SKU) {
 	for _, r := range s.all() {
-		r.stock.LevelsChanged(skus)
+		r.stock.OnLevelsChanged(skus)
 	}
 }
 
@@ -302,7 +302,7 @@ func (s *replicaSet) drain(ctx context.Context, log *slog.Logger) {
 		if err := r.proposer.Drain(ctx); err != nil {
 			log.Warn("some in-flight proposals were aborted", "shard", int(r.shard), "error", err)
 		}
-		if err := r.group.HandOver(ctx, ""); err != nil {
+		if err := r.group.TransferLeadership(ctx, ""); err != nil {
 			log.Info("leadership transfer failed; the remaining replicas will elect a leader",
 				"shard", int(r.shard), "error", err)
 		}

@@ -44,17 +44,17 @@ func TestInterruptedRestore(t *testing.T) {
 		}
 		reader, err := raftfsm.NewBackupReader(bytes.NewReader(saved.Bytes()))
 		must(t, err)
-		restore := func(s allocator.ShardID) raftfsm.Restore {
+		restore := func(s allocator.ShardID) raftfsm.ShardRestore {
 			var r *replica
 			eventually(t, "there is a leader", func() bool {
 				for _, n := range c.nodes {
-					if r = n.replica(s); r.group.Leading() {
+					if r = n.replica(s); r.group.IsLeader() {
 						return true
 					}
 				}
 				return false
 			})
-			return raftfsm.Restore{Leader: r.group.Raft, Format: reader.Header.Format, Number: reader.Header.Number}
+			return raftfsm.ShardRestore{Leader: r.group.Raft, Format: reader.Header.Format, BackupID: reader.Header.BackupID}
 		}
 		refused := func(when string, s allocator.ShardID) {
 			t.Helper()
@@ -68,13 +68,13 @@ func TestInterruptedRestore(t *testing.T) {
 				}
 			}
 		}
-		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.Rekey([16]byte(reader.Header.HashSecret), reader.Header.Used(), false))
+		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.HashSecretChange([16]byte(reader.Header.HashSecret), reader.Header.AnchorShards(), false))
 		must(t, err)
 		c.waitForLeader(1)
 		for s := range allocator.ShardID(shards) {
-			must(t, restore(s).Close())
+			must(t, restore(s).CloseShard())
 			refused("closed", s)
-			must(t, restore(s).Load(reader.Shard()))
+			must(t, restore(s).Load(reader.NextShard()))
 			refused("loaded", s)
 		}
 		c.stop("n1")
@@ -86,7 +86,7 @@ func TestInterruptedRestore(t *testing.T) {
 			t.Errorf("Restore with a stopped node returned %v, want ErrNodeMissing for n1", err)
 		}
 		c.start("n1")
-		must(t, restore(0).Open()) // Simulate a restore that fails after opening one shard.
+		must(t, restore(0).OpenShard()) // Simulate a restore that fails after opening one shard.
 		c.waitForLeader(0)
 		_, err = c.nodes["n1"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
 		must(t, err)
@@ -97,9 +97,9 @@ func TestInterruptedRestore(t *testing.T) {
 		}
 		c.stopAll()
 		c.startAll()
-		if n := c.waitForLeader(1); n.Cluster().Used() != shards || !hasSKU(n, 1, skus[1]) {
+		if n := c.waitForLeader(1); n.Cluster().AnchorShards() != shards || !hasSKU(n, 1, skus[1]) {
 			t.Errorf("after a restart, the cluster has %d anchor shards, want %d with their SKUs",
-				n.Cluster().Used(), shards)
+				n.Cluster().AnchorShards(), shards)
 		}
 	})
 }

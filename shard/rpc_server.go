@@ -32,8 +32,8 @@ func (srv rpcServer) Propose(p *shardrpc.Proposal) {
 
 // Buckets implements shardrpc.Node. Linearizable reads of several shards run in parallel, because each waits for a
 // barrier to commit.
-func (srv rpcServer) Buckets(ctx context.Context, req shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
-	all := make([]shardrpc.BucketAnswer, len(req.Shards))
+func (srv rpcServer) ReadBuckets(ctx context.Context, req shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
+	all := make([]shardrpc.BucketResponse, len(req.Shards))
 	var wg sync.WaitGroup
 	for i, shard := range req.Shards {
 		if !req.Strong {
@@ -49,38 +49,38 @@ func (srv rpcServer) Buckets(ctx context.Context, req shardrpc.BucketsRequest) (
 // readBucket reads the requested stock levels from one shard.
 func (srv rpcServer) readBucket(
 	ctx context.Context, shard allocator.ShardID, req shardrpc.BucketsRequest,
-) shardrpc.BucketAnswer {
-	resp := shardrpc.BucketAnswer{Shard: shard}
+) shardrpc.BucketResponse {
+	resp := shardrpc.BucketResponse{Shard: shard}
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, shard, req.Strong)
 	resp.Reason, resp.Leader = reason, leader
 	if r == nil {
 		return resp
 	}
-	report, waiting := r.stock.Report(req.SKU)
+	report, waiting := r.stock.ReportBucket(req.SKU)
 	resp.Report, resp.Waiting = &report, waiting
 	if req.Packed {
-		r.fsm.Read(func(st *ledger.State) { resp.Packed = shardrpc.PackStock(req.More, st.Level) })
+		r.fsm.Read(func(st *ledger.State) { resp.Packed = shardrpc.PackStock(req.ExtraSKUs, st.Level) })
 		return resp
 	}
-	if len(req.More) > 0 {
-		resp.Levels = make([]allocator.BucketReport, len(req.More))
+	if len(req.ExtraSKUs) > 0 {
+		resp.Levels = make([]allocator.BucketReport, len(req.ExtraSKUs))
 		r.fsm.Read(func(st *ledger.State) {
-			for i, sku := range req.More {
+			for i, sku := range req.ExtraSKUs {
 				resp.Levels[i] = st.Level(sku)
-				if req.Described || resp.Levels[i].Policy.Composed {
+				if req.WithMetadata || resp.Levels[i].Policy.IsBundle {
 					resp.Levels[i].Metadata = st.Metadata(sku)
 				}
 			}
-			resp.Levels[0].Vector = st.Vector()
+			resp.Levels[0].Vector = st.TransferVector()
 		})
 	}
 	return resp
 }
 
 // Reservation implements shardrpc.Node.
-func (srv rpcServer) Reservation(
+func (srv rpcServer) ReadReservation(
 	ctx context.Context, req shardrpc.ReservationRequest,
-) (resp shardrpc.ReservationAnswer, err error) {
+) (resp shardrpc.ReservationResponse, err error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.ID.Shard, true)
 	resp.Reason, resp.Leader = reason, leader
 	if r == nil {
@@ -88,8 +88,8 @@ func (srv rpcServer) Reservation(
 	}
 	r.fsm.Read(func(st *ledger.State) {
 		read := st.Reservation
-		if req.Late {
-			read = st.Sale
+		if req.IncludeReceipts {
+			read = st.ReservationOrReceipt
 		}
 		resp.Reservation, resp.Found = read(req.ID)
 	})
@@ -98,49 +98,49 @@ func (srv rpcServer) Reservation(
 
 // SKUs implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
 // machine.
-func (srv rpcServer) SKUs(ctx context.Context, req shardrpc.SKUsRequest) (resp shardrpc.SKUsAnswer, err error) {
+func (srv rpcServer) ListSKUs(ctx context.Context, req shardrpc.ListSKUsRequest) (resp shardrpc.ListSKUsResponse, err error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, false)
 	resp.Reason, resp.Leader = reason, leader
 	if r == nil {
 		return resp, nil
 	}
-	r.fsm.List(req.Brief(), func(view *ledger.View, names ledger.Names) { resp = req.Of(view, names) })
+	r.fsm.ListSKUs(req.IsUnfiltered(), func(view *ledger.View, names ledger.SKUIndex) { resp = req.Evaluate(view, names) })
 	return resp, nil
 }
 
 // Exist implements shardrpc.Node.
-func (srv rpcServer) Exist(ctx context.Context, req shardrpc.ExistRequest) (resp shardrpc.ExistAnswer, err error) {
+func (srv rpcServer) LookupSKUs(ctx context.Context, req shardrpc.SKULookupRequest) (resp shardrpc.SKULookupResponse, err error) {
 	// The read must be linearizable. Callers treat a missing SKU as final, so a deposed leader must not report one.
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, true)
 	resp.Reason, resp.Leader = reason, leader
 	if r == nil {
 		return resp, nil
 	}
-	resp.Exist = make([]bool, len(req.SKUs))
+	resp.Exists = make([]bool, len(req.SKUs))
 	r.fsm.Read(func(st *ledger.State) {
 		for i, sku := range req.SKUs {
-			resp.Exist[i] = st.Knows(sku)
-			if req.Sales {
-				resp.Sales = append(resp.Sales, st.Sales(sku))
+			resp.Exists[i] = st.HasBucket(sku)
+			if req.WithShipmentState {
+				resp.ShipmentStates = append(resp.ShipmentStates, st.ShipmentState(sku))
 			}
-			if req.Counts != nil {
-				resp.OnHand = append(resp.OnHand, st.AfterCount(sku, req.Counts[i]))
+			if req.PreviewCounts != nil {
+				resp.OnHandAfterCounts = append(resp.OnHandAfterCounts, st.OnHandAfterCount(sku, req.PreviewCounts[i]))
 			}
 		}
-		for _, key := range req.Keys {
-			resp.Bodies = append(resp.Bodies, st.DoneWith(key))
+		for _, key := range req.IdempotencyKeys {
+			resp.Fingerprints = append(resp.Fingerprints, st.FingerprintForKey(key))
 		}
-		if req.Waits != nil {
-			resp.Place = st.Place(req.SKUs[0], *req.Waits)
+		if req.WaitlistEntryID != nil {
+			resp.WaitlistPosition = st.WaitlistPosition(req.SKUs[0], *req.WaitlistEntryID)
 		}
 	})
 	return resp, nil
 }
 
 // BulkJob implements shardrpc.Node.
-func (srv rpcServer) BulkJob(ctx context.Context, req shardrpc.BulkJobRequest) (shardrpc.BulkJobAnswer, error) {
+func (srv rpcServer) ReadBulkJob(ctx context.Context, req shardrpc.BulkJobRequest) (shardrpc.BulkJobResponse, error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, allocator.BulkJobShard, true)
-	resp := shardrpc.BulkJobAnswer{Reason: reason, Leader: leader}
+	resp := shardrpc.BulkJobResponse{Reason: reason, Leader: leader}
 	if r != nil {
 		r.fsm.Read(func(st *ledger.State) { resp.Page = st.BulkJob(req.Job, req.From) })
 	}
@@ -148,7 +148,7 @@ func (srv rpcServer) BulkJob(ctx context.Context, req shardrpc.BulkJobRequest) (
 }
 
 // Levels implements shardrpc.Node.
-func (srv rpcServer) Levels(context.Context) (shardrpc.LevelStream, error) {
+func (srv rpcServer) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 	if !srv.node.replicas.isStarted() {
 		return nil, errOpening
 	}
@@ -158,7 +158,7 @@ func (srv rpcServer) Levels(context.Context) (shardrpc.LevelStream, error) {
 		}
 		return local
 	}
-	return srv.node.levels.Stream(srv.node.cfg.NodeID, local, srv.node.metrics.levelsSent), nil
+	return srv.node.levels.OpenStream(srv.node.cfg.NodeID, local, srv.node.metrics.levelsSent), nil
 }
 
 var errOpening = errors.New("the node is still opening its replicas")
@@ -167,20 +167,20 @@ var errOpening = errors.New("the node is still opening its replicas")
 func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
 	n := srv.node
 	s := shardrpc.Status{
-		Node:      n.cfg.NodeID,
-		ClusterID: n.port.Cluster(),
-		Version:   n.cfg.Version,
-		HTTP:      n.cfg.HTTP,
-		Ops:       n.cfg.Ops,
-		Peer:      srv.advertisedAddress(),
-		WallClock: n.cfg.Clock.Wall(),
-		Newest:    n.cfg.Newest,
-		WayBack:   n.clusterManager.rollbackTimeLeft(),
-		Memory:    n.memory.localUsage(),
-		Reaches:   n.publishedPeers.Load().connectedIDs(),
-		Lost:      n.publishedPeers.Load().disconnectedSince(),
-		Fault:     clusterconfig.Fault(n.cfg.DataDir),
-		Ended:     n.peerFaults.all(),
+		Node:               n.cfg.NodeID,
+		ClusterID:          n.port.ClusterID(),
+		Version:            n.cfg.Version,
+		HTTP:               n.cfg.DataAddr,
+		Ops:                n.cfg.AdminAddr,
+		Peer:               srv.advertisedAddress(),
+		WallClock:          n.cfg.Clock.Wall(),
+		NewestFormat:       n.cfg.NewestFormat,
+		RollbackWindowLeft: n.clusterManager.rollbackTimeLeft(),
+		MemoryUsage:        n.memory.localUsage(),
+		ConnectedPeers:     n.publishedPeers.Load().connectedIDs(),
+		DisconnectedSince:  n.publishedPeers.Load().disconnectedSince(),
+		Fault:              clusterconfig.LoadFault(n.cfg.DataDir),
+		PeerFaults:         n.peerFaults.all(),
 	}
 	if c := n.Cluster(); c != nil {
 		s.Revision = c.Revision
@@ -192,40 +192,40 @@ func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
 }
 
 // Samples implements shardrpc.Node.
-func (srv rpcServer) Samples(_ context.Context, after int64) ([]byte, error) {
-	if srv.node.cfg.Samples == nil {
+func (srv rpcServer) ReadConsoleSamples(_ context.Context, after int64) ([]byte, error) {
+	if srv.node.cfg.ConsoleSamples == nil {
 		return nil, nil
 	}
-	return srv.node.cfg.Samples(after), nil
+	return srv.node.cfg.ConsoleSamples(after), nil
 }
 
 var errNoHistory = errors.New("the node does not record history")
 
 // History implements shardrpc.Node.
-func (srv rpcServer) History(ctx context.Context, request []byte) ([]byte, error) {
-	if srv.node.cfg.History == nil {
+func (srv rpcServer) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
+	if srv.node.cfg.SalesHistory == nil {
 		return nil, errNoHistory
 	}
-	return srv.node.cfg.History(ctx, request)
+	return srv.node.cfg.SalesHistory(ctx, request)
 }
 
 // Open implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
 // machine.
-func (srv rpcServer) Open(ctx context.Context, req shardrpc.OpenRequest) (resp shardrpc.OpenAnswer, err error) {
+func (srv rpcServer) SearchReservations(ctx context.Context, req shardrpc.SearchRequest) (resp shardrpc.SearchResponse, err error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, true)
 	resp.Reason, resp.Leader = reason, leader
 	if r == nil {
 		return resp, nil
 	}
 	if req.Filter.Key != (allocator.Key{}) {
-		r.fsm.Read(func(st *ledger.State) { resp.Reservations = st.OfKey(req.Filter) })
+		r.fsm.Read(func(st *ledger.State) { resp.Reservations = st.FindReservationByKey(req.Filter) })
 		return resp, nil
 	}
 	_, view := r.fsm.Freeze()
-	if req.SoldBefore != 0 {
-		resp.Sales = view.Outlived(req.SoldBefore)
+	if req.CountSoldBefore != 0 {
+		resp.SoldCount = view.CountSalesBefore(req.CountSoldBefore)
 	} else {
-		resp.Reservations = view.Open(req.Filter, req.Limit)
+		resp.Reservations = view.SearchReservations(req.Filter, req.Limit)
 	}
 	return resp, nil
 }
@@ -235,7 +235,7 @@ func (srv rpcServer) Open(ctx context.Context, req shardrpc.OpenRequest) (resp s
 // that is a wildcard.
 func (srv rpcServer) advertisedAddress() string {
 	cfg := &srv.node.cfg
-	useListenAddr := cfg.Movable && srv.node.port.Cluster() != "" && !isWildcardAddress(cfg.Listen)
+	useListenAddr := cfg.GossipsAddress && srv.node.port.ClusterID() != "" && !isWildcardAddress(cfg.Listen)
 	if known := srv.node.clusterConfig.Address(); known != "" && !useListenAddr {
 		return known
 	}

@@ -16,15 +16,15 @@ import (
 func TestCloseDoesNotWaitForDials(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
-		c.net = memnet.NewOver(memnet.NewWires(func() time.Duration { return time.Millisecond }, nil))
+		c.net = memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil))
 		c.startAll()
 		defer c.stopAll()
 		old := c.waitForLeader(0)
 		name := string(old.ID())
 		for _, other := range []string{"n1", "n2", "n3"} {
 			if other != name {
-				c.net.Wires().Cut(name, other, true)
-				c.net.Break(name, other)
+				c.net.Links().Cut(name, other, true)
+				c.net.BreakConnections(name, other)
 			}
 		}
 		<-time.After(time.Second) // The node's heartbeats are dialing by now.
@@ -48,8 +48,8 @@ func TestCloseReportsHungDisk(t *testing.T) {
 		old := c.waitForLeader(0)
 		delete(c.nodes, string(old.ID()))
 		disk := c.disks[string(old.ID())]
-		disk.Stall(true)
-		defer disk.Stall(false)
+		disk.StallSyncs(true)
+		defer disk.StallSyncs(false)
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 		defer cancel()
 		go old.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)) // Close waits for this proposal.

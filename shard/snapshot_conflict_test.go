@@ -46,7 +46,7 @@ func (k conflictCase) createConflict(t *testing.T, c *testCluster) (follower, le
 	for range lost {
 		_ = r.group.Raft.Apply([]byte("never committed"), time.Second)
 	}
-	eventually(t, "the leader loses its term", func() bool { return !r.group.Leading() })
+	eventually(t, "the leader loses its term", func() bool { return !r.group.IsLeader() })
 	last := r.group.Raft.LastIndex()
 
 	leader = c.waitForLeader(0)

@@ -128,6 +128,6 @@ func TestStaleDiskIsDetectedByPeer(t *testing.T) {
 		if leader := c.waitForLeader(0); !hasSKU(leader, 0, "sold") {
 			t.Errorf("%s leads without an acknowledged write, want the write to survive", leader.ID())
 		}
-		eventually(t, "n3 votes again", func() bool { return !c.nodes["n3"].replica(0).group.Rebuilding() })
+		eventually(t, "n3 votes again", func() bool { return !c.nodes["n3"].replica(0).group.IsRebuilding() })
 	})
 }

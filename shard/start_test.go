@@ -96,14 +96,14 @@ func TestRestartWithChangedAddresses(t *testing.T) {
 		c.createSKU(c.waitForLeader(0), 0, "a")
 		c.stopAll()
 
-		full := c.base.Initial
-		c.base.Initial = nil
+		full := c.base.InitialPeers
+		c.base.InitialPeers = nil
 		c.start("n1", "n2", "n3")
 		c.createSKU(c.waitForLeader(0), 0, "b")
 		c.stopAll()
 
 		for _, p := range full {
-			c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: p.ID, Addr: "new-" + p.Addr})
+			c.base.InitialPeers = append(c.base.InitialPeers, clusterconfig.Peer{ID: p.ID, Addr: "new-" + p.Addr})
 		}
 		c.addrPrefix = "new-"
 		c.startAll()
@@ -135,7 +135,7 @@ func TestNodeBehindNAT(t *testing.T) {
 		defer c.stopAll()
 		c.stop("n1")
 		cfg := c.config("n1")
-		cfg.Initial, cfg.Listen = nil, "behind"
+		cfg.InitialPeers, cfg.Listen = nil, "behind"
 		cfg.Network = natNetwork{cfg.Network, "n1", "behind"}
 		n, err := Open(t.Context(), cfg)
 		must(t, err)

@@ -19,7 +19,7 @@ func TestShardsFollowSalesStateInConfig(t *testing.T) {
 		sku := skuAnchoredOn(1, 2, "cup")
 		c.createSKU(c.waitForLeader(1), 1, sku)
 		change := func(stop bool) {
-			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.SetSales, Stop: stop}); err != nil {
+			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.SetSales, StopSales: stop}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -29,6 +29,6 @@ func TestShardsFollowSalesStateInConfig(t *testing.T) {
 			t.Errorf("Reserve returned %v while sales were stopped, want CodeSKUPaused", res.Code)
 		}
 		change(false)
-		eventually(t, "shard 1 resumes", func() bool { return c.waitForLeader(1).replicas.get(1).fsm.Progress().SalesTurn == 2 })
+		eventually(t, "shard 1 resumes", func() bool { return c.waitForLeader(1).replicas.get(1).fsm.Progress().SalesGeneration == 2 })
 	})
 }

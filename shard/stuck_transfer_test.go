@@ -87,7 +87,7 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 	c.createSKU(leader, 0, "before")
 	to := target.replica(0).server()
 	eventually(t, "the target has everything", func() bool {
-		lag, heard := r.group.Lags()[to]
+		lag, heard := r.group.FollowerLags()[to]
 		return heard && lag == 0
 	})
 
@@ -105,7 +105,7 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 		}
 	}
 	c.net.Isolate(string(third.ID()), true)
-	eventually(t, "the leader loses its term", func() bool { return !r.group.Leading() })
+	eventually(t, "the leader loses its term", func() bool { return !r.group.IsLeader() })
 	synctest.Wait() // Let the goroutines of the term exit.
 	release()
 	eventually(t, "the target has answered", func() bool {
@@ -119,7 +119,7 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 				_ = n.replica(0).group.Raft.LeadershipTransferToServer(r.server(), raft.ServerAddress(r.server())).Error()
 			}
 		}
-		return r.group.Leading()
+		return r.group.IsLeader()
 	})
 	return leader
 }
@@ -143,7 +143,7 @@ func checkTransferStaysStuck(t *testing.T, c *testCluster) {
 		}
 		done()
 	}
-	if !r.group.Leading() {
+	if !r.group.IsLeader() {
 		t.Error("the stuck leader stepped down by itself, want it to remain the leader")
 	}
 }

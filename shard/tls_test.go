@@ -34,7 +34,7 @@ func (s tlsNetwork) Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.certs.Listen(l, certs.Peers, func(net.Addr, error) {}), nil
+	return s.certs.Listen(l, certs.PeerPort, func(net.Addr, error) {}), nil
 }
 
 // Dial implements Network.
@@ -43,7 +43,7 @@ func (s tlsNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	return s.certs.Secure(ctx, c, node)
+	return s.certs.ClientHandshake(ctx, c, node)
 }
 
 // peerRequests maps paths of the peer port to sample requests. Only a node may send /hello.
@@ -54,9 +54,9 @@ var peerRequests = map[string]any{
 	"/status":      struct{}{},
 	"/samples":     0,
 	"/buckets":     shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}},
-	"/skus":        shardrpc.SKUsRequest{Limit: 1},
-	"/exist":       shardrpc.ExistRequest{},
-	"/open":        shardrpc.OpenRequest{Limit: 1},
+	"/skus":        shardrpc.ListSKUsRequest{Limit: 1},
+	"/exist":       shardrpc.SKULookupRequest{},
+	"/open":        shardrpc.SearchRequest{Limit: 1},
 	"/reservation": shardrpc.ReservationRequest{},
 	"/events":      shardrpc.EventsRequest{},
 }
@@ -103,7 +103,7 @@ func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 		must(t, err)
 		certsByName := make(map[string]*certs.Certs)
 		for _, m := range []certs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "r", Router: true}} {
-			_, err := ca.Make(m, time.Hour)
+			_, err := ca.Issue(m, time.Hour)
 			must(t, err)
 			certsByName[m.Name], err = certs.Open(filepath.Join(dir, m.Name), false)
 			must(t, err)
@@ -127,10 +127,10 @@ func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 		for _, serverID := range []string{"n2.00000000", ""} {
 			router := peernet.New(peernet.Config{
 				Cluster: leader.Cluster().ID, Self: serverID, Log: testLogger(t),
-				Format: func() format.Version { return format.Newest }, Newest: format.Newest,
+				Format: func() format.Version { return format.Newest }, NewestFormat: format.Newest,
 				Dial: func(ctx context.Context, to string) (net.Conn, error) { return network.Dial(ctx, to, to) },
 			})
-			_, err := router.Open(t.Context(), "n1", peernet.Backups, 0)
+			_, err := router.OpenStream(t.Context(), "n1", peernet.PurposeBackup, 0)
 			if err == nil {
 				t.Fatalf("a router opened a backup stream as %q, want an error", serverID)
 			}

@@ -34,7 +34,7 @@ type rollbackWindow struct {
 func (w *rollbackWindow) update(others []shardrpc.Status, someMissing bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if slices.ContainsFunc(others, func(s shardrpc.Status) bool { return s.Newest != w.newestFormat }) {
+	if slices.ContainsFunc(others, func(s shardrpc.Status) bool { return s.NewestFormat != w.newestFormat }) {
 		w.endsAt = time.Time{}
 		return
 	}
@@ -42,8 +42,8 @@ func (w *rollbackWindow) update(others []shardrpc.Status, someMissing bool) {
 		w.endsAt = time.Now().Add(autoUpgradeDelay)
 	}
 	for _, s := range others {
-		ends := time.Now().Add(time.Duration(s.WayBack) * time.Millisecond)
-		if s.WayBack > 0 && (w.endsAt.IsZero() || ends.Before(w.endsAt)) {
+		ends := time.Now().Add(time.Duration(s.RollbackWindowLeft) * time.Millisecond)
+		if s.RollbackWindowLeft > 0 && (w.endsAt.IsZero() || ends.Before(w.endsAt)) {
 			w.endsAt = ends
 		}
 	}
@@ -91,7 +91,7 @@ func (m *clusterManager) commonFormat(ctx context.Context, c *clusterconfig.Clus
 	defer cancel()
 	newestByNode := make(map[shardrpc.NodeID]format.Version)
 	for _, s := range m.collectStatuses(ctx) {
-		newestByNode[s.Node] = s.Newest
+		newestByNode[s.Node] = s.NewestFormat
 	}
 	common := m.newestFormat
 	for i := range c.Members {

@@ -22,7 +22,7 @@ func TestAutomaticUpgrade(t *testing.T) {
 		defer c.stopAll()
 		c.waitForLeader(0)
 		c.stop("n1")
-		c.base.Newest = newFormat
+		c.base.NewestFormat = newFormat
 		c.start("n1")
 		<-time.After(autoUpgradeDelay - time.Minute)
 		if now := c.nodes["n1"].Cluster().Format; now != oldFormat {
@@ -42,7 +42,7 @@ func TestUpgradeByCommand(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		c.base.Newest = newFormat
+		c.base.NewestFormat = newFormat
 		for _, name := range []string{"n1", "n2", "n3"} {
 			c.waitForLeader(0)
 			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat}); err == nil {
@@ -127,9 +127,9 @@ func statusesSeenBy(nodes []*rollbackWindow, to int) (others []shardrpc.Status, 
 		case n == nil:
 			silent = true
 		default:
-			s := shardrpc.Status{Newest: n.newestFormat}
+			s := shardrpc.Status{NewestFormat: n.newestFormat}
 			if ends := n.deadline(); !ends.IsZero() {
-				s.WayBack = allocator.Millis(time.Until(ends).Milliseconds())
+				s.RollbackWindowLeft = allocator.Millis(time.Until(ends).Milliseconds())
 			}
 			others = append(others, s)
 		}

@@ -13,10 +13,10 @@ import (
 func TestApplyAllocatesNothing(t *testing.T) {
 	c := newTestShard(t)
 	c.mustApply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: allocator.MaxQuantity, Policy: allocator.Policy{MaxPerBuyer: allocator.MaxOnHand}})
-	c.mustApply(&allocator.BeginFacts{})
+	c.mustApply(&allocator.EnableFormat5{})
 	old := c.reserve(50)
 	c.mustApply(&allocator.Confirm{ID: old})
-	for range records.PerPage {
+	for range records.RecordsPerPage {
 		c.reserve(1)
 	}
 	c.begin(c.Now() + 50)
@@ -27,7 +27,7 @@ func TestApplyAllocatesNothing(t *testing.T) {
 	commands := map[string]allocator.Command{
 		"reserve one line": &allocator.Reserve{Key: allocator.Key{15: 1}, TTL: 10, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}},
 		"reserve a cart": &allocator.Reserve{
-			Key: allocator.Key{14: 1}, TTL: 10, Buyer: allocator.Buyer{1}, BuyerID: "ann", Reference: "order", Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
+			Key: allocator.Key{14: 1}, TTL: 10, Buyer: allocator.BuyerHash{1}, BuyerID: "ann", Reference: "order", Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
 		},
 		"rejected":          &allocator.Reserve{Key: allocator.Key{13: 1}, Lines: []allocator.Line{{SKU: "a", Quantity: allocator.MaxQuantity}, {SKU: "b", Quantity: allocator.MaxQuantity}}},
 		"unknown":           &allocator.Cancel{ID: allocator.ReservationID{Shard: 0, Seq: 1 << 40}},
@@ -44,7 +44,7 @@ func TestApplyAllocatesNothing(t *testing.T) {
 				n++
 				cmd[1], cmd[2] = cmd[1]+1, cmd[2]+n/255
 			}
-			c.Warm(batch)
+			c.Prefetch(batch)
 			var err error
 			if out, err = c.Apply(cmd, out[:0]); err != nil {
 				t.Fatal(err)
@@ -72,8 +72,8 @@ func TestPrefetchChangesNothing(t *testing.T) {
 	}
 	batch = append(batch, nil, []byte{}, (&allocator.Confirm{ID: id}).AppendTo(nil), (&allocator.Cancel{ID: allocator.ReservationID{Shard: 0, Seq: 99}}).AppendTo(nil))
 	for len(batch) > 0 {
-		n := min(len(batch), records.WarmBatch+1)
-		c.Warm(batch[:n])
+		n := min(len(batch), records.PrefetchBatchSize+1)
+		c.Prefetch(batch[:n])
 		batch = batch[n:]
 	}
 	if !bytes.Equal(before, c.snapshotBytes(c.Freeze())) {

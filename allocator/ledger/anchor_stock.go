@@ -20,7 +20,7 @@ func (s *persistentState) keepsStockAtAnchor(b *bucket) bool {
 	if s.usesRules6() {
 		return b.policy.KeepsStockAtAnchor()
 	}
-	return b.policy.Short
+	return b.policy.AnchorNeedsStock
 }
 
 // transferMessageKinds names the two kinds of message that carry the in-stock and the backordered units of one
@@ -34,9 +34,9 @@ type transferMessageKinds struct {
 // outbox, kind 0 means allocator.MessageUnits.
 func (s *persistentState) messageKindsForUnsoldUnits() transferMessageKinds {
 	if s.format5Since == 0 {
-		return transferMessageKinds{backordered: allocator.MessageBackordered}
+		return transferMessageKinds{backordered: allocator.MessageBackorderUnitsFormat4}
 	}
-	return transferMessageKinds{backordered: allocator.MessageAhead}
+	return transferMessageKinds{backordered: allocator.MessageBackorderUnits}
 }
 
 // messageKindsForFreedUnits returns the message kinds for units that a reservation has just freed.
@@ -44,7 +44,7 @@ func (s *persistentState) messageKindsForFreedUnits() transferMessageKinds {
 	if !s.usesRules6() {
 		return s.messageKindsForUnsoldUnits()
 	}
-	return transferMessageKinds{inStock: allocator.MessageFreed, backordered: allocator.MessageFreedAhead}
+	return transferMessageKinds{inStock: allocator.MessageFreed, backordered: allocator.MessageFreedBackorder}
 }
 
 // sendSurplusToAnchor sends the available units of a bucket to the anchor if they belong there. It keeps the units
@@ -53,7 +53,7 @@ func (s *State) sendSurplusToAnchor(bucketNo uint32, kinds transferMessageKinds)
 	b := s.stock.at(bucketNo)
 	surplus := b.accounts[accountAvailable] - b.pulledUnits
 	if surplus > 0 && s.keepsStockAtAnchor(b) && !s.outboxToAnchor(b).isFull() {
-		s.sendUnits(bucketNo, allocator.Anchor(b.sku(), s.cfg.InUse), surplus, kinds)
+		s.sendUnits(bucketNo, allocator.AnchorShard(b.sku(), s.cfg.InUse), surplus, kinds)
 	}
 }
 
@@ -67,7 +67,7 @@ func (s *State) onUnsoldUnitsReceived(bucketNo uint32, m *allocator.Message) {
 		s.sendSurplusToAnchor(bucketNo, s.messageKindsForUnsoldUnits())
 		return
 	}
-	if at, listed := s.waitlists.find(bucketNo); listed && m.Kind.Unsold() {
+	if at, listed := s.waitlists.find(bucketNo); listed && m.Kind.CarriesAvailableUnits() {
 		s.waitlists.lists[at].setsAsideUnits = false
 	}
 }
@@ -81,7 +81,7 @@ func (s *State) recordReturnedUnits(
 	b := s.stock.edit(bucketNo)
 	if s.usesRules6() && shipped > 0 && !writeOff && !b.isAnchor && !b.policy.Deleted {
 		b.shippedReported -= shipped // The message below reports these units.
-		s.stock.sendToPeer(bucketNo, allocator.Anchor(b.sku(), s.cfg.InUse), shipped)
+		s.stock.sendToPeer(bucketNo, allocator.AnchorShard(b.sku(), s.cfg.InUse), shipped)
 		returnedAt := max(1, s.effectiveTime(at))
 		s.outboxToAnchor(b).push(outboxEntry{
 			kind:     allocator.MessageReturned,
@@ -96,7 +96,7 @@ func (s *State) recordReturnedUnits(
 // UnitsToReturnToAnchor lists the available units in this shard that belong at their anchors. It examines limit
 // buckets, starting at from, and returns the bucket to continue with. It skips an anchor that has not acknowledged
 // all messages, because units in transit are available nowhere.
-func (s *persistentState) UnitsToReturn(from, limit int) (lines []allocator.Line, next int) {
+func (s *persistentState) UnitsToReturnToAnchor(from, limit int) (lines []allocator.Line, next int) {
 	next = min(from+limit, s.stock.buckets.Len())
 	for bucketNo := from; bucketNo < next; bucketNo++ {
 		b := s.stock.at(uint32(bucketNo))

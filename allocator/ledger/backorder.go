@@ -101,14 +101,14 @@ func (s *State) adjustIssuedBackorders(bucketNo uint32, change allocator.Quantit
 	case b.isAnchor:
 		s.stock.edit(bucketNo).issuedBackorders += change
 	default:
-		s.outboxToAnchor(b).push(outboxEntry{kind: allocator.MessagePromised, bucket: bucketNo, quantity: change})
+		s.outboxToAnchor(b).push(outboxEntry{kind: allocator.MessageBackorderTotalChanged, bucket: bucketNo, quantity: change})
 	}
 }
 
 // setLineBackordered stores the number of backordered units of a line, and returns by how much that number has
 // decreased.
 func (s *State) setLineBackordered(
-	progress *records.Moves, indexInPage uint8, line int, units allocator.Quantity,
+	progress *records.ProgressList, indexInPage uint8, line int, units allocator.Quantity,
 ) (reduction allocator.Quantity) {
 	at, ok := progress.Search(indexInPage, line)
 	if !ok && units == 0 {
@@ -118,10 +118,10 @@ func (s *State) setLineBackordered(
 	m := progress.Edit(indexInPage, line)
 	reduction = allocator.Quantity(m.Backordered) - units
 	m.Backordered = uint32(units)
-	if *m == (records.Move{Place: indexInPage, Line: uint8(line)}) {
+	if *m == (records.LineProgress{RecordIndex: indexInPage, Line: uint8(line)}) {
 		*progress = slices.Delete(*progress, at, at+1)
 	}
-	s.records.Receipts.Moves += len(*progress) - before
+	s.records.Receipts.ProgressCount += len(*progress) - before
 	return reduction
 }
 
@@ -139,9 +139,9 @@ func (s *persistentState) backorderedAfterReduction(
 // reduceLineBackordered updates the backordered units of a line that releases some units and keeps the rest. It
 // returns how many of the released units were backordered.
 func (s *State) reduceLineBackordered(
-	progress *records.Moves, indexInPage uint8, line int, reduction, remaining allocator.Quantity,
+	progress *records.ProgressList, indexInPage uint8, line int, reduction, remaining allocator.Quantity,
 ) allocator.Quantity {
-	if backordered := allocator.Quantity(progress.Of(indexInPage, line).Backordered); backordered > 0 {
+	if backordered := allocator.Quantity(progress.Get(indexInPage, line).Backordered); backordered > 0 {
 		stillBackordered := s.backorderedAfterReduction(backordered, reduction, remaining)
 		return s.setLineBackordered(progress, indexInPage, line, stillBackordered)
 	}
@@ -150,10 +150,10 @@ func (s *State) reduceLineBackordered(
 
 // rewriteBackorderedLines stores the backordered units of all lines of a reservation after a change, which may have
 // reordered the lines.
-func (s *State) rewriteBackorderedLines(progress *records.Moves, indexInPage uint8, lines []changeLine) {
+func (s *State) rewriteBackorderedLines(progress *records.ProgressList, indexInPage uint8, lines []changeLine) {
 	before := len(*progress)
-	*progress = slices.DeleteFunc(*progress, func(m records.Move) bool { return m.Place == indexInPage })
-	s.records.Receipts.Moves += len(*progress) - before
+	*progress = slices.DeleteFunc(*progress, func(m records.LineProgress) bool { return m.RecordIndex == indexInPage })
+	s.records.Receipts.ProgressCount += len(*progress) - before
 	for i := range lines {
 		s.setLineBackordered(progress, indexInPage, i, lines[i].backordered)
 	}

@@ -67,7 +67,7 @@ func (s *stock) hasBackorderTickets(b *bucket) bool {
 }
 
 // requestBackorderTicket gives a line a ticket for its backordered units at the SKU's anchor. kind is
-// allocator.MessageHeldAhead for an open reservation and allocator.MessageSoldAhead for a confirmed one. An open
+// allocator.MessageBackorderReserved for an open reservation and allocator.MessageBackorderSold for a confirmed one. An open
 // reservation can do without a ticket, so it gets none if the outbox is half full.
 func (s *State) requestBackorderTicket(
 	kind allocator.MessageKind, bucketNo uint32, seq uint64, units allocator.Quantity,
@@ -76,7 +76,7 @@ func (s *State) requestBackorderTicket(
 	case units == 0 || s.format5Since == 0 || b.policy.Deleted:
 	case b.isAnchor:
 		s.enqueueBackorderTicket(kind, bucketNo, ticket{seq: seq, units: uint32(units), homeShard: s.cfg.Shard})
-	case kind == allocator.MessageSoldAhead || !s.outboxToAnchor(b).isHalfFull():
+	case kind == allocator.MessageBackorderSold || !s.outboxToAnchor(b).isHalfFull():
 		s.outboxToAnchor(b).push(outboxEntry{kind: kind, bucket: bucketNo, quantity: units, ticket: seq})
 	}
 }
@@ -85,12 +85,12 @@ func (s *State) requestBackorderTicket(
 // obsolete quickly, so their queue keeps only the newest MaxWaitlistEntries tickets.
 func (s *State) enqueueBackorderTicket(kind allocator.MessageKind, bucketNo uint32, t ticket) {
 	queues := s.stock.editBackorderQueues(bucketNo)
-	if kind == allocator.MessageSoldAhead {
+	if kind == allocator.MessageBackorderSold {
 		queues.confirmed.tickets = append(queues.confirmed.tickets, t)
 		return
 	}
 	queues.reserved.tickets = append(queues.reserved.tickets, t)
-	if len(queues.reserved.tickets) > MaxWaiting {
+	if len(queues.reserved.tickets) > MaxWaitlistEntries {
 		queues.reserved.pop()
 	}
 }
@@ -115,7 +115,7 @@ func (s *State) serveBackorderTickets(bucketNo uint32) {
 		if t.homeShard == s.cfg.Shard {
 			used = s.fillBackorder(bucketNo, t.seq, units)
 		} else {
-			entry := outboxEntry{kind: allocator.MessageCame, bucket: bucketNo, quantity: units, ticket: t.seq}
+			entry := outboxEntry{kind: allocator.MessageBackorderFilled, bucket: bucketNo, quantity: units, ticket: t.seq}
 			s.outboxes[t.homeShard].push(entry)
 		}
 		s.adjustIssuedBackorders(bucketNo, -used)
@@ -145,10 +145,10 @@ func (s *State) serveDeferredTickets() error {
 func (s *State) onBackorderMessage(bucketNo uint32, from allocator.ShardID, m *allocator.Message) {
 	switch b := s.stock.at(bucketNo); {
 	case b.policy.Deleted:
-	case m.Kind == allocator.MessageCame:
+	case m.Kind == allocator.MessageBackorderFilled:
 		s.adjustIssuedBackorders(bucketNo, m.Quantity-s.fillBackorder(bucketNo, m.Ticket, m.Quantity))
 	case !b.isAnchor:
-	case m.Kind == allocator.MessagePromised:
+	case m.Kind == allocator.MessageBackorderTotalChanged:
 		s.adjustIssuedBackorders(bucketNo, m.Quantity)
 	default:
 		s.enqueueBackorderTicket(m.Kind, bucketNo, ticket{seq: m.Ticket, units: uint32(m.Quantity), homeShard: from})

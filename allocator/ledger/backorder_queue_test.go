@@ -13,7 +13,7 @@ import (
 func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 	const orders = 5000
 	s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
-	s.mustApply(&allocator.BeginFacts{})
+	s.mustApply(&allocator.EnableFormat5{})
 	s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: orders}})
 	for range orders {
 		id := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}).Reservation.ID
@@ -27,7 +27,7 @@ func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if e.Kind != allocator.EventReady {
+			if e.Kind != allocator.EventPreorderReady {
 				continue
 			}
 			ready++
@@ -35,7 +35,7 @@ func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 				t.Fatalf("reservation %d became ready, want reservation %d next", e.Reservation.ID.Seq, ready)
 			}
 		}
-		if due, _ := s.NextDue(); due > s.Now()+1 {
+		if due, _ := s.NextDueTime(); due > s.Now()+1 {
 			break
 		}
 		var image bytes.Buffer

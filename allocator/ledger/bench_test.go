@@ -64,7 +64,7 @@ func newBenchState(b *testing.B) *benchState {
 		f.want = benchOpenReservationsShort
 	}
 	var err error
-	f.s, err = New(Config{Shards: 16, Shard: allocator.Anchor("demo", 16), Retention: benchRetention})
+	f.s, err = New(Config{Shards: 16, Shard: allocator.AnchorShard("demo", 16), Retention: benchRetention})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -98,9 +98,9 @@ func residentBytes(b *testing.B) float64 {
 // fill creates reservations until the target number is open.
 func (f *benchState) fill(b *testing.B) {
 	b.Helper()
-	for f.s.Stats().Live < f.want {
+	for f.s.Stats().OpenReservations < f.want {
 		f.begin(b, f.s.Now()+1)
-		f.reserveBatch(b, min(reservesPerTimestamp, f.want-f.s.Stats().Live))
+		f.reserveBatch(b, min(reservesPerTimestamp, f.want-f.s.Stats().OpenReservations))
 	}
 }
 
@@ -121,9 +121,9 @@ func (f *benchState) assignNewKeys(n int) {
 // applies the commands one by one.
 func (f *benchState) applyInBatches(b *testing.B, n int) {
 	for cmds := f.cmds[:n]; len(cmds) > 0; {
-		batch := cmds[:min(len(cmds), records.WarmBatch)]
+		batch := cmds[:min(len(cmds), records.PrefetchBatchSize)]
 		cmds = cmds[len(batch):]
-		f.s.Warm(batch)
+		f.s.Prefetch(batch)
 		for _, cmd := range batch {
 			f.mustApply(b, cmd)
 		}
@@ -133,8 +133,8 @@ func (f *benchState) applyInBatches(b *testing.B, n int) {
 // setKey writes the n-th key into an encoded command. The keys are distributed as evenly as those from a keyed
 // hash.
 func setKey(cmd []byte, n uint64) []byte {
-	binary.LittleEndian.PutUint64(cmd[1:], container.Fold(n*container.HashSeed, container.HashFirst))
-	binary.LittleEndian.PutUint64(cmd[9:], container.Fold(n*container.HashSeed, container.HashSecond))
+	binary.LittleEndian.PutUint64(cmd[1:], container.MultiplyFold(n*container.HashSeed, container.HashConstant1))
+	binary.LittleEndian.PutUint64(cmd[9:], container.MultiplyFold(n*container.HashSeed, container.HashConstant2))
 	return cmd
 }
 
@@ -173,10 +173,10 @@ func BenchmarkExpire(b *testing.B) {
 // expiry.
 func (f *benchState) runSteadyState(b *testing.B) (reserve, expire float64) {
 	var selling, expiring time.Duration
-	if due, _ := f.s.NextDue(); due > f.s.Now()+1 {
+	if due, _ := f.s.NextDueTime(); due > f.s.Now()+1 {
 		f.begin(b, due-1)
 	}
-	sold, expired := 0, f.s.records.EndedBy[allocator.StatusExpired]
+	sold, expired := 0, f.s.records.EndedByStatus[allocator.StatusExpired]
 	b.ResetTimer()
 	for ; sold < b.N; sold += reservesPerTimestamp {
 		f.assignNewKeys(reservesPerTimestamp)
@@ -187,7 +187,7 @@ func (f *benchState) runSteadyState(b *testing.B) (reserve, expire float64) {
 		selling += time.Since(middle)
 		expiring += middle.Sub(start)
 	}
-	expired = f.s.records.EndedBy[allocator.StatusExpired] - expired
+	expired = f.s.records.EndedByStatus[allocator.StatusExpired] - expired
 	return float64(selling) / float64(sold), float64(expiring) / float64(max(expired, 1))
 }
 
@@ -195,8 +195,8 @@ func (f *benchState) runSteadyState(b *testing.B) (reserve, expire float64) {
 func BenchmarkReserveGrowing(b *testing.B) {
 	f := filledBenchState(b)
 	for n := 0; b.Loop(); n++ {
-		if n%records.WarmBatch == 0 {
-			f.reserveBatch(b, records.WarmBatch)
+		if n%records.PrefetchBatchSize == 0 {
+			f.reserveBatch(b, records.PrefetchBatchSize)
 		}
 	}
 }
@@ -241,13 +241,13 @@ func BenchmarkCancel(b *testing.B) {
 func benchmarkEndReservations(b *testing.B, command func(b []byte, id allocator.ReservationID) []byte) {
 	f := filledBenchState(b)
 	ids := f.sampleOpenReservations()
-	cmds := make([][]byte, records.WarmBatch)
+	cmds := make([][]byte, records.PrefetchBatchSize)
 	b.ResetTimer()
 	for n := 0; b.Loop(); n++ {
-		if n%records.WarmBatch != 0 {
+		if n%records.PrefetchBatchSize != 0 {
 			continue
 		}
-		if len(ids) < records.WarmBatch {
+		if len(ids) < records.PrefetchBatchSize {
 			b.StopTimer()
 			f.fill(b)
 			ids = f.sampleOpenReservations()
@@ -256,9 +256,9 @@ func benchmarkEndReservations(b *testing.B, command func(b []byte, id allocator.
 		for i := range cmds {
 			cmds[i] = command(cmds[i][:0], ids[i])
 		}
-		ids = ids[records.WarmBatch:]
+		ids = ids[records.PrefetchBatchSize:]
 		f.begin(b, f.s.Now()) // Each batch is one log entry.
-		f.s.Warm(cmds)
+		f.s.Prefetch(cmds)
 		for _, cmd := range cmds {
 			f.mustApply(b, cmd)
 		}
@@ -267,12 +267,12 @@ func benchmarkEndReservations(b *testing.B, command func(b []byte, id allocator.
 
 // sampleOpenReservations picks a tenth of the open reservations in random order.
 func (f *benchState) sampleOpenReservations() []allocator.ReservationID {
-	picked := make([]bool, f.s.records.Last()+1)
+	picked := make([]bool, f.s.records.LastSeq()+1)
 	ids := make([]allocator.ReservationID, 0, f.want/10)
 	for len(ids) < cap(ids) {
 		f.drawn++
-		seq := f.s.records.Last() - container.Fold(f.drawn*container.HashSeed, container.HashSecond)%uint64(f.want)
-		h, ok := f.s.records.ByID(seq)
+		seq := f.s.records.LastSeq() - container.MultiplyFold(f.drawn*container.HashSeed, container.HashConstant2)%uint64(f.want)
+		h, ok := f.s.records.FindBySeq(seq)
 		if !ok || picked[seq] {
 			continue
 		}
@@ -300,13 +300,13 @@ func BenchmarkFreeze(b *testing.B) {
 func BenchmarkReserveAfterFreeze(b *testing.B) {
 	f := filledBenchState(b)
 	for n := 0; b.Loop(); n++ {
-		if n%(1024*records.WarmBatch) == 0 {
+		if n%(1024*records.PrefetchBatchSize) == 0 {
 			b.StopTimer()
 			f.s.Freeze()
 			b.StartTimer()
 		}
-		if n%records.WarmBatch == 0 {
-			f.reserveBatch(b, records.WarmBatch)
+		if n%records.PrefetchBatchSize == 0 {
+			f.reserveBatch(b, records.PrefetchBatchSize)
 		}
 	}
 }
@@ -333,8 +333,8 @@ func BenchmarkReceipts(b *testing.B) {
 	f := &benchState{}
 	f.s, _ = New(Config{Shards: 1, Retention: benchRetention})
 	f.begin(b, 1_700_000_000_000)
-	f.mustApply(b, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil))
-	f.mustApply(b, (&allocator.BeginFacts{}).AppendTo(nil))
+	f.mustApply(b, (&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}).AppendTo(nil))
+	f.mustApply(b, (&allocator.EnableFormat5{}).AppendTo(nil))
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}, {SKU: "c", Quantity: 1}}
 	for _, l := range lines {
 		f.mustApply(b, (&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
@@ -344,9 +344,9 @@ func BenchmarkReceipts(b *testing.B) {
 		if n%reservesPerTimestamp == 0 {
 			f.begin(b, f.s.Now()+1)
 		}
-		c := allocator.Reserve{Buyer: allocator.Buyer(setKey(make([]byte, 17), n)[1:]), BuyerID: "b", Lines: lines[:1+n%3/2*2]}
+		c := allocator.Reserve{Buyer: allocator.BuyerHash(setKey(make([]byte, 17), n)[1:]), BuyerID: "b", Lines: lines[:1+n%3/2*2]}
 		f.mustApply(b, setKey(c.AppendTo(nil), 2*n+1))
-		id := allocator.ReservationID{Shard: 0, Seq: f.s.records.Last()}
+		id := allocator.ReservationID{Shard: 0, Seq: f.s.records.LastSeq()}
 		f.mustApply(b, (&allocator.Confirm{ID: id}).AppendTo(nil))
 		f.mustApply(b, (&allocator.Ship{ID: id, Key: allocator.Key(setKey(make([]byte, 17), 2*n+2)[1:])}).AppendTo(nil))
 	}

@@ -97,7 +97,9 @@ type transferFlow struct {
 
 // sku returns the SKU's name without copying it. The name shares the bucket's memory, so a caller that retains it
 // must clone it.
-func (b *bucket) sku() allocator.SKU { return allocator.SKU(container.Shared(b.name[:b.nameLen])) }
+func (b *bucket) sku() allocator.SKU {
+	return allocator.SKU(container.UnsafeString(b.name[:b.nameLen]))
+}
 
 // onHand returns the on-hand stock of all shards, as far as the anchor knows it. The result is never negative,
 // although a unit that was returned at another shard can arrive before the message that reports the return.
@@ -109,7 +111,7 @@ func (b *bucket) onHand() allocator.Quantity {
 }
 
 func (s *persistentState) stockLevelsOf(b *bucket) allocator.SKUStock {
-	return allocator.SKUStock{OnHand: b.onHand(), Booked: b.bookInventory(), Short: s.shortfall(b)}
+	return allocator.SKUStock{OnHand: b.onHand(), Booked: b.bookInventory(), Shortfall: s.shortfall(b)}
 }
 
 // bookInventory returns the units that came in minus the units that went out, without the corrections of inventory
@@ -140,32 +142,32 @@ func (b *bucket) checkInvariant() error {
 // totals and record which buckets to check. A bucket is identified by its bucket number, which is its index in
 // buckets and never changes.
 type stock struct {
-	buckets         container.Paged[bucket]
-	flows           container.Paged[transferFlow]
-	metadata        container.Paged[[]byte]
-	movementLogs    container.Paged[movementLog]
-	backorderQueues container.Paged[backorderQueues]
+	buckets         container.PagedArray[bucket]
+	flows           container.PagedArray[transferFlow]
+	metadata        container.PagedArray[[]byte]
+	movementLogs    container.PagedArray[movementLog]
+	backorderQueues container.PagedArray[backorderQueues]
 	byName          container.Index
 	epoch           uint64                          // The copy-on-write epoch. See State.setEpoch.
 	accounts        [numAccounts]allocator.Quantity // The totals over all buckets.
 	inTransit       allocator.Quantity
-	waitlistEntries int                          // Waitlist entries whose home is this shard.
-	transfersSent   uint64                       // The number of transfers to other shards.
-	unitsSent       allocator.Quantity           // The total units in those transfers.
-	metadataBytes   int64                        // The size of all metadata.
-	lastFoundBucket uint32                       // The cache of findCached.
-	touchedBuckets  []uint32                     // The buckets changed since checkTouched.
-	watchedBuckets  []uint32                     // The buckets of watched SKUs, sorted.
-	limitGroups     map[allocator.Group][]uint32 // The buckets of each limit group, sorted.
-	deletedMaxima   deletedSKUMaxima             // Covers only the SKUs anchored here.
-	unitChanges     unitChanges                  // The changes of the current log entry.
+	waitlistEntries int                               // Waitlist entries whose home is this shard.
+	transfersSent   uint64                            // The number of transfers to other shards.
+	unitsSent       allocator.Quantity                // The total units in those transfers.
+	metadataBytes   int64                             // The size of all metadata.
+	lastFoundBucket uint32                            // The cache of findCached.
+	touchedBuckets  []uint32                          // The buckets changed since checkTouched.
+	watchedBuckets  []uint32                          // The buckets of watched SKUs, sorted.
+	limitGroups     map[allocator.LimitGroup][]uint32 // The buckets of each limit group, sorted.
+	deletedMaxima   deletedSKUMaxima                  // Covers only the SKUs anchored here.
+	unitChanges     unitChanges                       // The changes of the current log entry.
 
 	// numAnchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
 	numAnchoredFlows int
 }
 
 func newStock() stock {
-	return stock{byName: container.NewIndex(), limitGroups: make(map[allocator.Group][]uint32)}
+	return stock{byName: container.NewIndex(), limitGroups: make(map[allocator.LimitGroup][]uint32)}
 }
 
 // freeze returns a read-only copy for a View. The copy omits the indexes and totals that views do not need.
@@ -187,7 +189,7 @@ func (b *bucket) indexHash() uint64 {
 	if !b.policy.Deleted {
 		return hashSKU(b.sku())
 	}
-	return hashDeletedSKU(b.sku(), b.policy.Born)
+	return hashDeletedSKU(b.sku(), b.policy.Incarnation)
 }
 
 // find returns the bucket number of a SKU that is not deleted.
@@ -203,12 +205,12 @@ func (s *stock) find(sku allocator.SKU) (uint32, bool) {
 
 // findIncarnation returns the bucket number of one incarnation of a SKU, even if that incarnation was deleted.
 func (s *stock) findIncarnation(sku allocator.SKU, incarnation allocator.Millis) (uint32, bool) {
-	if bucketNo, ok := s.find(sku); ok && s.buckets.At(bucketNo).policy.Born == incarnation {
+	if bucketNo, ok := s.find(sku); ok && s.buckets.At(bucketNo).policy.Incarnation == incarnation {
 		return bucketNo, true
 	}
 	p := s.byName.Probe(hashDeletedSKU(sku, incarnation))
 	for bucketNo, ok := p.Next(); ok; bucketNo, ok = p.Next() {
-		if b := s.buckets.At(bucketNo); b.policy.Deleted && b.policy.Born == incarnation && b.sku() == sku {
+		if b := s.buckets.At(bucketNo); b.policy.Deleted && b.policy.Incarnation == incarnation && b.sku() == sku {
 			return bucketNo, true
 		}
 	}
@@ -275,7 +277,7 @@ func (s *stock) markShipped(bucketNo uint32, from account, q allocator.Quantity)
 	s.accounts[from] -= q
 	b.shipped += q
 	if from == accountCommitted {
-		s.editUnitChange(bucketNo).Settled += q
+		s.editUnitChange(bucketNo).RemovedFromCommitted += q
 	}
 }
 
@@ -419,7 +421,7 @@ func (s *stock) estimateMemory() int64 {
 	}
 	return queueBytes + int64(s.buckets.Cap())*bucketSize + int64(s.flows.Cap())*flowSize +
 		int64(s.metadata.Cap())*sliceSize + int64(s.movementLogs.Cap())*movementLogSize +
-		s.metadataBytes + s.byName.Bytes()
+		s.metadataBytes + s.byName.MemoryBytes()
 }
 
 func hashSKU(name allocator.SKU) uint64 { return container.HashBytes(container.HashSeed, []byte(name)) }

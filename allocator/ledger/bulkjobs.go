@@ -168,13 +168,13 @@ func (s *persistentState) BulkJob(id allocator.Key, from int) allocator.BulkJobP
 	}
 }
 
-func (j *bulkJobs) writeTo(w *container.Writer) {
-	w.Words(uint64(len(j.all)))
+func (j *bulkJobs) writeTo(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(len(j.all)))
 	for _, job := range j.all {
 		w.Bytes(job.id[:])
-		w.Words(uint64(job.created), uint64(len(job.entries)))
+		w.Uint64s(uint64(job.created), uint64(len(job.entries)))
 		for _, entry := range job.entries {
-			w.Words(uint64(entry.At), uint64(len(entry.Data)))
+			w.Uint64s(uint64(entry.At), uint64(len(entry.Data)))
 			w.Bytes(entry.Data)
 		}
 	}
@@ -182,11 +182,11 @@ func (j *bulkJobs) writeTo(w *container.Writer) {
 
 func (r snapshotReader) readBulkJobs(s *State) {
 	jobs := &s.bulkJobs
-	for n := r.UpTo(allocator.MaxBulkJobs, "bulk jobs"); n > 0 && r.Err == nil; n-- {
+	for n := r.U64AtMost(allocator.MaxBulkJobs, "bulk jobs"); n > 0 && r.Err == nil; n-- {
 		job := &bulkJob{id: r.Bytes16(), created: r.readTime("bulk job creation time")}
-		for m := r.UpTo(allocator.BulkJobBudget/bulkEntryOverhead, "bulk entries"); m > 0 && r.Err == nil; m-- {
+		for m := r.U64AtMost(allocator.BulkJobBudget/bulkEntryOverhead, "bulk entries"); m > 0 && r.Err == nil; m-- {
 			at := r.readTime("bulk entry time")
-			length := r.UpTo(allocator.MaxBulkEntryLen, "bulk entry length")
+			length := r.U64AtMost(allocator.MaxBulkEntryLen, "bulk entry length")
 			job.append(allocator.BulkEntry{At: at, Data: r.Bytes(int(length))})
 		}
 		if len(job.entries) == 0 {

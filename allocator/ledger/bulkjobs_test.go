@@ -143,7 +143,7 @@ func TestRestoreKeepsBulkJobsOnlyWithOneAnchorShard(t *testing.T) {
 	for shards, entries := range map[int]int{1: 1, 2: 0} {
 		s := newJobShard(t, shards)
 		s.append(1, 0, []byte("x"), allocator.CodeOK)
-		s.Restored(2000)
+		s.MarkRestored(2000)
 		s.wantJob(1, entries, entries == 0)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // outlives the records of the reservations, because the limit applies to the whole sale. A counter is freed when it
 // reaches zero.
 type buyerCounter struct {
-	buyer       allocator.Buyer // Zero after a reset. See buyerCounters.reset.
+	buyer       allocator.BuyerHash // Zero after a reset. See buyerCounters.reset.
 	units       allocator.Quantity
 	purgedUnits allocator.Quantity // The part of units whose records were purged.
 	bucket      uint32
@@ -21,14 +21,14 @@ type buyerCounter struct {
 // buyerCounters contains a counter for each pair of a buyer and a SKU with a per-buyer limit. Its methods identify
 // a counter by a reference, which is the counter's index plus one. Zero means that there is no counter.
 type buyerCounters struct {
-	entries          container.Paged[buyerCounter]
+	entries          container.PagedArray[buyerCounter]
 	byBuyerAndBucket container.Index
 	firstFreeRef     uint32 // The head of the list of free counters.
 	epoch            uint64
 
 	// skuCountByBuyer contains the number of SKUs of which each buyer has units. It is nil unless the cluster was
 	// split.
-	skuCountByBuyer map[allocator.Buyer]uint32
+	skuCountByBuyer map[allocator.BuyerHash]uint32
 }
 
 func newBuyerCounters() buyerCounters { return buyerCounters{byBuyerAndBucket: container.NewIndex()} }
@@ -37,12 +37,12 @@ func (c *buyerCounters) freeze() buyerCounters {
 	return buyerCounters{entries: c.entries.Freeze(), firstFreeRef: c.firstFreeRef}
 }
 
-func hashBuyerAndBucket(buyer *allocator.Buyer, bucket uint32) uint64 {
-	return container.HashKey(buyer) ^ container.Fold(uint64(bucket)+container.HashSeed, container.HashFirst)
+func hashBuyerAndBucket(buyer *allocator.BuyerHash, bucket uint32) uint64 {
+	return container.HashKey(buyer) ^ container.MultiplyFold(uint64(bucket)+container.HashSeed, container.HashConstant1)
 }
 
 // find returns the reference of the counter for a buyer and a bucket, or 0 if there is none.
-func (c *buyerCounters) find(buyer *allocator.Buyer, bucket uint32) uint32 {
+func (c *buyerCounters) find(buyer *allocator.BuyerHash, bucket uint32) uint32 {
 	probe := c.byBuyerAndBucket.Probe(hashBuyerAndBucket(buyer, bucket))
 	for index, ok := probe.Next(); ok; index, ok = probe.Next() {
 		if e := c.entries.At(index); e.bucket == bucket && e.buyer == *buyer {
@@ -61,11 +61,11 @@ func (c *buyerCounters) units(ref uint32) allocator.Quantity {
 
 // isActive reports whether ref refers to a counter that has not been reset.
 func (c *buyerCounters) isActive(ref uint32) bool {
-	return ref != 0 && c.entries.At(ref-1).buyer != (allocator.Buyer{})
+	return ref != 0 && c.entries.At(ref-1).buyer != (allocator.BuyerHash{})
 }
 
 // add adds units to a counter and returns its reference. It creates the counter if ref is 0.
-func (c *buyerCounters) add(ref uint32, buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) uint32 {
+func (c *buyerCounters) add(ref uint32, buyer *allocator.BuyerHash, bucket uint32, q allocator.Quantity) uint32 {
 	if ref == 0 {
 		ref = c.createCounter(buyer, bucket)
 	}
@@ -73,7 +73,7 @@ func (c *buyerCounters) add(ref uint32, buyer *allocator.Buyer, bucket uint32, q
 	return ref
 }
 
-func (c *buyerCounters) createCounter(buyer *allocator.Buyer, bucket uint32) uint32 {
+func (c *buyerCounters) createCounter(buyer *allocator.BuyerHash, bucket uint32) uint32 {
 	index := c.firstFreeRef - 1
 	if c.firstFreeRef == 0 {
 		index = c.entries.Grow(c.epoch)
@@ -93,7 +93,7 @@ func (c *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
 	if e.units > 0 {
 		return
 	}
-	if e.buyer != (allocator.Buyer{}) {
+	if e.buyer != (allocator.BuyerHash{}) {
 		c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
 		c.adjustSKUCount(&e.buyer, ^uint32(0))
 	}
@@ -105,7 +105,7 @@ func (c *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
 // units instead.
 func (c *buyerCounters) markPurged(ref uint32, q allocator.Quantity) {
 	e := c.entries.Edit(ref-1, c.epoch)
-	if e.buyer == (allocator.Buyer{}) {
+	if e.buyer == (allocator.BuyerHash{}) {
 		c.subtract(ref, q)
 		return
 	}
@@ -114,7 +114,7 @@ func (c *buyerCounters) markPurged(ref uint32, q allocator.Quantity) {
 
 // subtractPurgedUnits removes up to q purged units from a buyer's counter, for the return of a sale that has no
 // record.
-func (c *buyerCounters) subtractPurgedUnits(buyer *allocator.Buyer, bucket uint32, q allocator.Quantity) {
+func (c *buyerCounters) subtractPurgedUnits(buyer *allocator.BuyerHash, bucket uint32, q allocator.Quantity) {
 	ref := c.find(buyer, bucket)
 	if ref == 0 {
 		return
@@ -132,7 +132,7 @@ func (c *buyerCounters) reset(ref uint32) {
 	c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
 	c.adjustSKUCount(&e.buyer, ^uint32(0))
 	q := e.purgedUnits
-	e.buyer = allocator.Buyer{}
+	e.buyer = allocator.BuyerHash{}
 	e.purgedUnits = 0
 	c.subtract(ref, q)
 }
@@ -140,17 +140,17 @@ func (c *buyerCounters) reset(ref uint32) {
 // estimateMemory returns the approximate number of bytes that the counters use.
 func (c *buyerCounters) estimateMemory() int64 {
 	const entryBytes = 40
-	return int64(c.entries.Cap())*entryBytes + c.byBuyerAndBucket.Bytes()
+	return int64(c.entries.Cap())*entryBytes + c.byBuyerAndBucket.MemoryBytes()
 }
 
 // readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
 // group. It also resets the counters if the command asks for that.
-func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyer) {
+func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyerUnits) {
 	if s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
-		s.result.Code = allocator.CodeMoved
+		s.result.Code = allocator.CodeHomeShardChanged
 		return
 	}
-	buckets := s.stock.limitGroups[cmd.Group]
+	buckets := s.stock.limitGroups[cmd.LimitGroup]
 	counted := allocator.Quantity(0)
 	// If this shard has no bucket of the SKU, it has never sold any of its units.
 	if bucketNo, known := s.stock.find(cmd.SKU); known && !slices.Contains(buckets, bucketNo) {

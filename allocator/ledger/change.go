@@ -26,11 +26,11 @@ func (s *State) change(cmd *allocator.Change) (final bool) {
 		s.rejectWithReservation(allocator.CodePreconditionFailed, h)
 		return false
 	}
-	plan := s.planChange(p, r, h.At, cmd)
+	plan := s.planChange(p, r, h.RecordIndex, cmd)
 	if code, lineIndex := s.validateChange(&plan); code != allocator.CodeOK {
 		s.rejectWithReservation(code, h)
 		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
-		return s.finalizeResult(cmd.Left) && !cmd.Choice && code != allocator.CodeSKUComposed
+		return s.finalizeResult(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
 	s.capExpiryToTTLLimits(h, &plan)
 	s.writeLines(h, s.applyLineChanges(&plan, cmd.ID.Seq))
@@ -52,8 +52,8 @@ func (s *State) capExpiryToTTLLimits(h records.Handle, plan *changePlan) {
 			limit = min(limit, maxTTL(&s.stock.at(l.bucket).policy))
 		}
 	}
-	if s.usesRules6() && s.records.Page(h.Slot).Expires(h.At) > s.clock.now+limit {
-		s.records.Expire(h, s.clock.now+limit)
+	if s.usesRules6() && s.records.Page(h.Slot).Expires(h.RecordIndex) > s.clock.now+limit {
+		s.records.SetExpiry(h, s.clock.now+limit)
 	}
 }
 
@@ -79,7 +79,7 @@ type changePlan struct {
 // changeLine is one line of a changePlan. Its Quantity is the number of additional units that the line needs.
 type changeLine struct {
 	linePlan
-	recordLine        records.Held // The stored line, which is zero for a new line.
+	recordLine        records.RecordLine // The stored line, which is zero for a new line.
 	newQuantity       allocator.Quantity
 	oldIndexPlusOne   int  // Exchange only: the line's index in the sale plus one, or zero for a new line.
 	limitOnOtherShard bool // The line is rejected because another shard enforces the buyer's limit.
@@ -88,20 +88,20 @@ type changeLine struct {
 // planChange compares a reservation with a change command. The lines of the plan are sorted by SKU.
 func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allocator.Change) (plan changePlan) {
 	plan.requestedTTL = cmd.TTL
-	plan.buyerCountedElsewhere = r.Flags&records.FlagAway != 0
+	plan.buyerCountedElsewhere = r.Flags&records.FlagBuyerOnOtherShard != 0
 	plan.asReserve.Buyer = p.BuyerOf(r)
 	plan.asReserve.TTL = max(p.Expires(at)-s.clock.now, cmd.TTL)
-	plan.asReserve.Choice = cmd.Choice
+	plan.asReserve.HasAlternatives = cmd.HasAlternatives
 	if s.usesRules6() {
 		plan.asReserve.TTL = cmd.TTL // The remaining time is shortened instead of validated.
 	}
-	if cmd.Buyer != (allocator.Buyer{}) && cmd.Buyer != plan.asReserve.Buyer {
+	if cmd.Buyer != (allocator.BuyerHash{}) && cmd.Buyer != plan.asReserve.Buyer {
 		plan.asReserve.Buyer = cmd.Buyer
 		plan.changesBuyer = true
 	}
 	plan.buyerCountedHere = s.countsAllUnitsOfBuyer(&plan.asReserve.Buyer)
 	plan.buyerCountedElsewhere = plan.buyerCountedElsewhere && !plan.buyerCountedHere
-	plan.lines = s.changeLineBuf[:r.Lines]
+	plan.lines = s.changeLineBuf[:r.LineCount]
 	for i := range plan.lines {
 		l := &plan.lines[i]
 		*l = changeLine{recordLine: *p.Line(r, i)}
@@ -109,7 +109,7 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 		l.hasBucket = true
 		l.oldQuantity = allocator.Quantity(l.recordLine.Units)
 		l.SKU = s.stock.at(l.bucket).sku()
-		l.backordered = allocator.Quantity(p.Moves.Of(uint8(at), i).Backordered)
+		l.backordered = allocator.Quantity(p.Progress.Get(uint8(at), i).Backordered)
 		if l.oldQuantity == 0 {
 			// An earlier change removed the line, and the SKU may have been deleted and recreated since.
 			l.bucket, l.hasBucket = s.stock.findCached(l.SKU)
@@ -122,7 +122,7 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 		l := s.findOrAddPlanLine(&plan, line.SKU)
 		l.newQuantity = line.Quantity
 		l.Quantity = max(0, line.Quantity-l.oldQuantity)
-		l.requireInStock = cmd.InStock>>n&1 != 0
+		l.requireInStock = cmd.InStockMask>>n&1 != 0
 	}
 	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
@@ -144,7 +144,7 @@ func (s *State) findOrAddPlanLine(plan *changePlan, sku allocator.SKU) *changeLi
 // result can be negative.
 func (s *persistentState) buyerCounterDelta(plan *changePlan, l *changeLine) allocator.Quantity {
 	switch {
-	case l.recordLine.Purchase != 0 && l.recordLine.Purchase == s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket):
+	case l.recordLine.BuyerCounter != 0 && l.recordLine.BuyerCounter == s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket):
 		return l.newQuantity - l.oldQuantity
 	case l.Quantity > 0 || plan.changesBuyer && plan.buyerCountedHere:
 		return l.newQuantity
@@ -180,7 +180,7 @@ func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.
 // shard, a line with such a limit cannot go to that buyer, and cannot grow after the buyer has changed.
 func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (code allocator.Code) {
 	if l.Quantity > 0 {
-		if l.recordLine.Purchase == 0 || l.recordLine.Purchase != s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket) {
+		if l.recordLine.BuyerCounter == 0 || l.recordLine.BuyerCounter != s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket) {
 			l.uncountedForBuyer = l.oldQuantity
 		}
 		code = s.validateLine(&plan.asReserve, &l.linePlan)
@@ -188,7 +188,7 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 		code = allocator.CodeTTLLimitExceeded
 	}
 	outranksBuyerLimit := code < allocator.CodeBuyerLimitExceeded ||
-		plan.asReserve.Choice && code == allocator.CodeInsufficientStock
+		plan.asReserve.HasAlternatives && code == allocator.CodeInsufficientStock
 	if !l.hasBucket || code != allocator.CodeOK && outranksBuyerLimit {
 		return code
 	}
@@ -196,7 +196,7 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 	switch {
 	case code == allocator.CodeBuyerLimitExceeded && s.usesRules6() &&
 		s.belongsToOtherHome(&allocator.Key{}, &plan.asReserve.Buyer):
-		return allocator.CodeBuyerElsewhere // A split has given the buyer another home shard.
+		return allocator.CodeBuyerCountedElsewhere // A split has given the buyer another home shard.
 	case b.policy.MaxPerBuyer == 0 || !plan.changesBuyer && !(plan.buyerCountedElsewhere && l.Quantity > 0):
 		return code
 	case plan.buyerCountedHere:
@@ -208,7 +208,7 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 		}
 		return code
 	case s.format5Since != 0:
-		return allocator.CodeBuyerElsewhere
+		return allocator.CodeBuyerCountedElsewhere
 	}
 	l.limitOnOtherShard = true
 	return allocator.CodeBuyerLimitExceeded
@@ -216,7 +216,7 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 
 // countsAllUnitsOfBuyer reports whether this shard's per-buyer counters include all units of a buyer. That is the
 // case if the shard was the only active shard from the start, and no split has moved the buyer to another shard.
-func (s *persistentState) countsAllUnitsOfBuyer(buyer *allocator.Buyer) bool {
+func (s *persistentState) countsAllUnitsOfBuyer(buyer *allocator.BuyerHash) bool {
 	return s.format5Since != 0 && s.cfg.InUse == 1 && s.cfg.Shard == 0 && !s.belongsToOtherHome(&allocator.Key{}, buyer)
 }
 
@@ -232,7 +232,7 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 		result.Requested = l.newQuantity
 		result.Available = max(0, result.Limit-s.unitsAlreadyCountedForLimit(&l.linePlan, &plan.asReserve.Buyer))
 	}
-	if code == allocator.CodeSKUUnknown || code == allocator.CodeInsufficientStock {
+	if code == allocator.CodeNoBucket || code == allocator.CodeInsufficientStock {
 		for i := range plan.lines {
 			s.addShortage(&plan.lines[i].linePlan)
 		}
@@ -252,9 +252,9 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 			l.backordered = backordered
 		}
 		// The old buyer's counter includes the line if the SKU had a limit when the line was reserved.
-		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.Purchase != 0 {
-			s.buyerCounters.subtract(l.Purchase, allocator.Quantity(l.Units))
-			l.Purchase = 0
+		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.BuyerCounter != 0 {
+			s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
+			l.BuyerCounter = 0
 		}
 	}
 	for i := range plan.lines {
@@ -264,7 +264,7 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 			s.reserveAdditionalUnits(l, &plan.asReserve.Buyer, seq)
 		case plan.changesBuyer && plan.buyerCountedHere && l.newQuantity > 0 &&
 			s.stock.at(l.bucket).policy.MaxPerBuyer != 0:
-			l.recordLine.Purchase = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
+			l.recordLine.BuyerCounter = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
 		}
 	}
 	kept := plan.lines
@@ -277,45 +277,45 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 }
 
 // reserveAdditionalUnits reserves the units by which a line grows.
-func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.Buyer, seq uint64) {
+func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.BuyerHash, seq uint64) {
 	backordered := s.issueBackorderedUnits(l.bucket, l.Quantity)
 	l.backordered += backordered
-	s.requestBackorderTicket(allocator.MessageHeldAhead, l.bucket, seq, backordered)
+	s.requestBackorderTicket(allocator.MessageBackorderReserved, l.bucket, seq, backordered)
 	s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountReserved, l.Quantity)
 	l.recordLine.Bucket = l.bucket
 	counterRef := s.countGrownLineForBuyer(buyer, l.recordLine, l.Quantity)
 	l.recordLine.Units = uint32(l.newQuantity)
-	l.recordLine.Purchase = counterRef
+	l.recordLine.BuyerCounter = counterRef
 }
 
 // countGrownLineForBuyer adds the additional units of a line to the per-buyer counter, and returns the reference of
 // that counter. If the SKU has a limit and the counter did not include the line before, it adds the line's existing
 // units too.
-func (s *State) countGrownLineForBuyer(buyer *allocator.Buyer, l records.Held, added allocator.Quantity) uint32 {
-	limited := s.stock.at(l.Bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.Buyer{})
+func (s *State) countGrownLineForBuyer(buyer *allocator.BuyerHash, l records.RecordLine, added allocator.Quantity) uint32 {
+	limited := s.stock.at(l.Bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.BuyerHash{})
 	switch {
-	case limited && (l.Purchase == 0 || l.Purchase != s.buyerCounters.find(buyer, l.Bucket)):
+	case limited && (l.BuyerCounter == 0 || l.BuyerCounter != s.buyerCounters.find(buyer, l.Bucket)):
 		counter := s.addToBuyerCounter(buyer, l.Bucket, allocator.Quantity(l.Units)+added)
-		if l.Purchase != 0 {
-			s.buyerCounters.subtract(l.Purchase, allocator.Quantity(l.Units))
+		if l.BuyerCounter != 0 {
+			s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
 		}
 		return counter
-	case l.Purchase != 0:
-		s.buyerCounters.add(l.Purchase, buyer, l.Bucket, added)
+	case l.BuyerCounter != 0:
+		s.buyerCounters.add(l.BuyerCounter, buyer, l.Bucket, added)
 	}
-	return l.Purchase
+	return l.BuyerCounter
 }
 
 // writeLines stores the lines of a reservation and increments its revision.
 func (s *State) writeLines(h records.Handle, lines []changeLine) {
-	var recordLines [allocator.MaxLines]records.Held
+	var recordLines [allocator.MaxLines]records.RecordLine
 	for i := range lines {
 		recordLines[i] = lines[i].recordLine
 	}
 	p := s.records.Edit(h.Slot)
-	r := &p.Records[h.At]
+	r := &p.Records[h.RecordIndex]
 	s.records.ReplaceLines(p, r, recordLines[:len(lines)], max(1, p.Revision(r))+1)
-	s.rewriteBackorderedLines(&p.Moves, uint8(h.At), lines)
+	s.rewriteBackorderedLines(&p.Progress, uint8(h.RecordIndex), lines)
 }
 
 // writeBuyerAndReference stores the buyer and the reference of a reservation, if a change replaces either of them.
@@ -324,19 +324,19 @@ func (s *State) writeBuyerAndReference(h records.Handle, cmd *allocator.Change, 
 		return
 	}
 	p := s.records.Edit(h.Slot)
-	r := &p.Records[h.At]
+	r := &p.Records[h.RecordIndex]
 	buyer := p.BuyerOf(r)
-	buyerID, reference := p.TextsOf(r)
+	buyerID, reference := p.BuyerIDAndReference(r)
 	if plan.changesBuyer {
 		buyer, buyerID = cmd.Buyer, cmd.BuyerID
-		r.Flags |= records.FlagAway
+		r.Flags |= records.FlagBuyerOnOtherShard
 		if plan.buyerCountedHere {
-			r.Flags &^= records.FlagAway
+			r.Flags &^= records.FlagBuyerOnOtherShard
 		}
 	}
 	if cmd.HasReference {
 		reference = cmd.Reference
 	}
 	s.records.WriteTexts(p, r, &buyer, buyerID, reference)
-	s.records.PackTexts(p)
+	s.records.CompactTexts(p)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 var reserveCodes = []allocator.Code{
-	allocator.CodeKeyReused, allocator.CodeKeyExpired, allocator.CodeSKUNotFound, allocator.CodeSKUUnknown,
+	allocator.CodeKeyReused, allocator.CodeKeyExpired, allocator.CodeSKUNotFound, allocator.CodeNoBucket,
 	allocator.CodeTokenRequired, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen, allocator.CodeQuantityLimitExceeded,
 	allocator.CodeTTLLimitExceeded, allocator.CodeBuyerLimitExceeded, allocator.CodeInsufficientStock,
 }
@@ -54,9 +54,9 @@ func (s *shardFixture) createRejectingSKU(name string, holds reasonSet) allocato
 // rejectedReserve returns a command that is rejected for those of the given reasons that do not depend on a SKU's
 // policy or stock.
 func (s *shardFixture) rejectedReserve(holds reasonSet) *allocator.Reserve {
-	c := &allocator.Reserve{Key: s.nextKey(), Body: 1, TTL: 50, Buyer: allocator.Buyer{1}, BuyerID: "b"}
+	c := &allocator.Reserve{Key: s.nextKey(), Fingerprint: 1, TTL: 50, Buyer: allocator.BuyerHash{1}, BuyerID: "b"}
 	if holds(allocator.CodeKeyReused) {
-		first := &allocator.Reserve{Key: c.Key, Body: 2, Lines: []allocator.Line{{SKU: s.createSKU("other", 5, unrestrictedPolicy()), Quantity: 1}}}
+		first := &allocator.Reserve{Key: c.Key, Fingerprint: 2, Lines: []allocator.Line{{SKU: s.createSKU("other", 5, unrestrictedPolicy()), Quantity: 1}}}
 		s.mustApply(first)
 	}
 	if holds(allocator.CodeKeyExpired) {
@@ -65,7 +65,7 @@ func (s *shardFixture) rejectedReserve(holds reasonSet) *allocator.Reserve {
 	if holds(allocator.CodeSKUNotFound) {
 		c.Lines = append(c.Lines, allocator.Line{SKU: skuAnchoredAt("nowhere", 0), Quantity: 2})
 	}
-	if holds(allocator.CodeSKUUnknown) {
+	if holds(allocator.CodeNoBucket) {
 		c.Lines = append(c.Lines, allocator.Line{SKU: skuAnchoredAt("foreign", 1), Quantity: 2})
 	}
 	return c
@@ -85,8 +85,8 @@ func sortLines(lines []allocator.Line) {
 func checkShortages(t *testing.T, r allocator.Result, holds reasonSet) {
 	t.Helper()
 	want := 0
-	if r.Code == allocator.CodeSKUUnknown || r.Code == allocator.CodeInsufficientStock {
-		for _, c := range []allocator.Code{allocator.CodeSKUUnknown, allocator.CodeInsufficientStock} {
+	if r.Code == allocator.CodeNoBucket || r.Code == allocator.CodeInsufficientStock {
+		for _, c := range []allocator.Code{allocator.CodeNoBucket, allocator.CodeInsufficientStock} {
 			if holds(c) {
 				want++
 			}
@@ -201,9 +201,9 @@ func TestPrecedenceByStatus(t *testing.T) {
 		try(allocator.CodeKeyReused, func(s *shardFixture, id id, l lines) allocator.Command { // The key check comes first.
 			other := s.reserveUnits(s.createSKU("other", 5, unrestrictedPolicy()), 1, 0)
 			s.mustApply(&allocator.Confirm{ID: other})
-			c := &allocator.Return{Key: s.nextKey(), Body: 1, ID: other}
+			c := &allocator.Return{Key: s.nextKey(), Fingerprint: 1, ID: other}
 			s.mustApply(c)
-			return &allocator.Return{Key: c.Key, Body: 2, ID: id, Lines: l}
+			return &allocator.Return{Key: c.Key, Fingerprint: 2, ID: id, Lines: l}
 		})
 	}
 }
@@ -266,7 +266,7 @@ func TestPutSKUPrecedence(t *testing.T) {
 			s = crowded
 		}
 		target := fmt.Sprintf("target%d", set)
-		c := &allocator.PutSKU{Key: s.nextKey(), Body: 1, SKU: skuAnchoredAt(target, 0), Policy: unrestrictedPolicy(), HasOnHand: has(create), IfNoneMatch: has(noneMatch)}
+		c := &allocator.PutSKU{Key: s.nextKey(), Fingerprint: 1, SKU: skuAnchoredAt(target, 0), Policy: unrestrictedPolicy(), HasOnHand: has(create), IfNoneMatch: has(noneMatch)}
 		if has(exists) {
 			s.createSKU(target, 5, unrestrictedPolicy())
 		}
@@ -322,16 +322,16 @@ func TestDepositPrecedence(t *testing.T) {
 		{s.nextKey(), brimful, 1, allocator.CodeQuantityLimitExceeded},
 		{s.nextKey(), brimful, -allocator.MaxQuantity, allocator.CodeBelowReserved},
 	} {
-		s.expectCode(&allocator.Adjust{Key: row.key, Body: 9, SKU: row.sku, Delta: row.qty, Reason: "x"}, row.want)
+		s.expectCode(&allocator.Adjust{Key: row.key, Fingerprint: 9, SKU: row.sku, Delta: row.qty, Reason: "x"}, row.want)
 		if row.key != used {
 			row.key = s.nextKey()
 		}
 		if row.qty > 0 {
-			s.expectCode(&allocator.Restock{Key: row.key, Body: 9, SKU: row.sku, Quantity: row.qty}, row.want)
+			s.expectCode(&allocator.Restock{Key: row.key, Fingerprint: 9, SKU: row.sku, Quantity: row.qty}, row.want)
 		}
 	}
 	// The count would add a unit to the maximum.
-	s.expectCode(&allocator.Count{Key: s.nextKey(), SKU: brimful, Counted: 1}, allocator.CodeQuantityLimitExceeded)
+	s.expectCode(&allocator.InventoryCount{Key: s.nextKey(), SKU: brimful, Counted: 1}, allocator.CodeQuantityLimitExceeded)
 	s.expectCode(&allocator.SetPaused{SKU: nowhere, Paused: true}, allocator.CodeSKUNotFound)
 }
 
@@ -354,11 +354,11 @@ func TestTransferPrecedence(t *testing.T) {
 	s.expectCode(out, allocator.CodeOutboxFull)
 	s.expectCode(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)
 	s.expectCode(&allocator.TransferOut{SKU: skuAnchoredAt("none", 0), To: 1, Quantity: 1}, allocator.CodeSKUNotFound)
-	s.expectCode(&allocator.TransferOut{SKU: skuAnchoredAt("none", 1), To: 1, Quantity: 1}, allocator.CodeSKUUnknown)
+	s.expectCode(&allocator.TransferOut{SKU: skuAnchoredAt("none", 1), To: 1, Quantity: 1}, allocator.CodeNoBucket)
 	s.expectCode(&allocator.SetPaused{SKU: last, Paused: true}, allocator.CodeOutboxFull)
 	s.mustApply(&allocator.SetPaused{SKU: last, Paused: false})         // Nothing changes, so no message is sent.
 	s.mustApply(&allocator.TransferOut{SKU: empty, To: 1, Quantity: 1}) // There are no units to send.
-	s.mustApply(&allocator.TransferAck{To: 1, Through: 1})
+	s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: 1})
 	if r := s.mustApply(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}); r.Granted != 1 {
 		t.Errorf("after an acknowledgment, TransferOut returned %+v, want 1 granted unit", r)
 	}

@@ -101,17 +101,17 @@ func (s *shardFixture) observableState() any {
 	var all []any
 	for _, sku := range listAnchoredSKUs(s.State) {
 		b := s.Bucket(sku.SKU)
-		b.Applied, b.Hash = 0, 0
+		b.AppliedCommands, b.StateHash = 0, 0
 		all = append(all, b)
 	}
-	return append(all, stats, s.Vector())
+	return append(all, stats, s.TransferVector())
 }
 
 // checkShortagesMatchCode checks that a result lists shortages exactly if its code requires them.
 func (s *shardFixture) checkShortagesMatchCode(r allocator.Result) {
 	s.Helper()
 	switch r.Code {
-	case allocator.CodeSKUUnknown, allocator.CodeInsufficientStock, allocator.CodeBelowReserved:
+	case allocator.CodeNoBucket, allocator.CodeInsufficientStock, allocator.CodeBelowReserved:
 		if len(r.Shortages) == 0 {
 			s.Fatalf("the %v result has no shortages, want at least one", r.Code)
 		}
@@ -138,7 +138,7 @@ func (s *shardFixture) nextKey() allocator.Key {
 // skuAnchoredAt returns a SKU name with the given prefix that the given shard of two anchors.
 func skuAnchoredAt(prefix string, shard allocator.ShardID) allocator.SKU {
 	for i := range 1000 {
-		if name := allocator.SKU(fmt.Sprintf("%s-%d", prefix, i)); allocator.Anchor(name, 2) == shard {
+		if name := allocator.SKU(fmt.Sprintf("%s-%d", prefix, i)); allocator.AnchorShard(name, 2) == shard {
 			return name
 		}
 	}
@@ -162,7 +162,7 @@ func (s *shardFixture) reserveUnits(id allocator.SKU, qty allocator.Quantity, bu
 	s.Helper()
 	c := &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: id, Quantity: qty}}}
 	if buyer != 0 {
-		c.Buyer, c.BuyerID = allocator.Buyer{buyer}, fmt.Sprint("buyer-", buyer)
+		c.Buyer, c.BuyerID = allocator.BuyerHash{buyer}, fmt.Sprint("buyer-", buyer)
 	}
 	return s.mustApply(c).Reservation.ID
 }
@@ -201,7 +201,7 @@ var codeCases = []struct {
 	{allocator.CodeKeyReused, "reserve with another body", func(s *shardFixture) allocator.Command {
 		c := allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 		s.mustApply(&c)
-		c.Body = 7
+		c.Fingerprint = 7
 		return &c
 	}},
 	{allocator.CodeKeyReused, "a reserve's key with the same body for a return", func(s *shardFixture) allocator.Command {
@@ -246,7 +246,7 @@ var codeCases = []struct {
 		return &allocator.Return{Key: s.nextKey(), ID: s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 0)}
 	}},
 	{allocator.CodeReturnPeriodOver, "return", func(s *shardFixture) allocator.Command {
-		s.mustApply(&allocator.KeepReceipts{For: 10})
+		s.mustApply(&allocator.SetReturnWindow{Window: 10})
 		id := s.sell(s.createSKU("a", 5, unrestrictedPolicy()), 1, 0)
 		s.begin(s.Now() + 11)
 		return s.returnCommand(id)
@@ -255,7 +255,7 @@ var codeCases = []struct {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
 		return &allocator.Confirm{ID: s.reserveUnits(a, 2, 0), Lines: []allocator.Line{{SKU: a, Quantity: 3}}}
 	}},
-	{allocator.CodeFromRequired, "return", func(s *shardFixture) allocator.Command {
+	{allocator.CodeReturnSourceRequired, "return", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
 		id := s.sell(a, 3, 0)
 		s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 2}}})
@@ -269,7 +269,7 @@ var codeCases = []struct {
 	{allocator.CodeSKUNotFound, "reserve", func(s *shardFixture) allocator.Command {
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: skuAnchoredAt("none", 0), Quantity: 1}}}
 	}},
-	{allocator.CodeSKUUnknown, "reserve", func(s *shardFixture) allocator.Command {
+	{allocator.CodeNoBucket, "reserve", func(s *shardFixture) allocator.Command {
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: skuAnchoredAt("none", 1), Quantity: 1}}}
 	}},
 	{allocator.CodePreconditionFailed, "create only", func(s *shardFixture) allocator.Command {
@@ -277,21 +277,21 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeBookedTooHigh, "count", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
-		s.mustApply(&allocator.BeginFacts{})
-		return &allocator.Count{Key: s.nextKey(), SKU: a, Counted: 5, Booked: 6}
+		s.mustApply(&allocator.EnableFormat5{})
+		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, Booked: 6}
 	}},
 	{allocator.CodeCountTooOld, "a count from before the movement log starts", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
 		s.begin(s.Now() + 5000)
-		s.mustApply(&allocator.BeginFacts{})
-		return &allocator.Count{Key: s.nextKey(), SKU: a, Counted: 5, At: s.Now() - 2000}
+		s.mustApply(&allocator.EnableFormat5{})
+		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, At: s.Now() - 2000}
 	}},
 	{allocator.CodeSKUExists, "create again", func(s *shardFixture) allocator.Command {
 		return &allocator.PutSKU{SKU: s.createSKU("a", 5, unrestrictedPolicy()), HasOnHand: true, OnHand: 1, Policy: unrestrictedPolicy()}
 	}},
-	{allocator.CodeSKUComposed, "restock", func(s *shardFixture) allocator.Command {
+	{allocator.CodeSKUHasComponents, "restock", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
-		p.Composed = true
+		p.IsBundle = true
 		return &allocator.Restock{SKU: s.createSKU("a", 0, p), Quantity: 1}
 	}},
 	{allocator.CodeSKUOnSale, "delete", func(s *shardFixture) allocator.Command {
@@ -305,7 +305,7 @@ var codeCases = []struct {
 	{allocator.CodeOK, "reserve with a token", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.RequireToken = true
-		return &allocator.Reserve{Key: s.nextKey(), Token: true, Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
+		return &allocator.Reserve{Key: s.nextKey(), HasPurchaseToken: true, Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
 	}},
 	{allocator.CodeBuyerRequired, "reserve", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
@@ -327,21 +327,21 @@ var codeCases = []struct {
 		p.SaleStarts, p.SaleEnds = s.Now(), s.Now()+1
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
 	}},
-	{allocator.CodeNotThere, "reserve only units in stock", func(s *shardFixture) allocator.Command {
+	{allocator.CodeNotInStock, "reserve only units in stock", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.BackorderLimit = 1
-		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, Choice: true, InStock: 1}
+		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, InStockMask: 1}
 	}},
 	{allocator.CodeReservationBackordered, "ship all of a pre-order", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.BackorderLimit = 1
-		s.mustApply(&allocator.BeginFacts{})
+		s.mustApply(&allocator.EnableFormat5{})
 		id := s.reserveUnits(s.createSKU("a", 0, p), 1, 9)
 		s.mustApply(&allocator.Confirm{ID: id})
 		return &allocator.Ship{ID: id}
 	}},
 	{allocator.CodeReservationShipped, "exchange shipped units", func(s *shardFixture) allocator.Command {
-		s.mustApply(&allocator.BeginFacts{})
+		s.mustApply(&allocator.EnableFormat5{})
 		sku := s.createSKU("a", 5, unrestrictedPolicy())
 		id := s.reserveUnits(sku, 1, 9)
 		s.mustApply(&allocator.Confirm{ID: id})
@@ -349,7 +349,7 @@ var codeCases = []struct {
 		return &allocator.Exchange{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 	}},
 	{allocator.CodeReservationFull, "exchange for too many SKUs", func(s *shardFixture) allocator.Command {
-		s.mustApply(&allocator.BeginFacts{})
+		s.mustApply(&allocator.EnableFormat5{})
 		c := &allocator.Exchange{Key: s.nextKey(), ID: s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 9)}
 		s.mustApply(&allocator.Confirm{ID: c.ID})
 		for i := range allocator.MaxLines {
@@ -370,18 +370,18 @@ var codeCases = []struct {
 		p.MaxPerBuyer = 2
 		a := s.createSKU("a", 5, p)
 		s.reserveUnits(a, 2, 9)
-		return &allocator.Reserve{Key: s.nextKey(), Buyer: allocator.Buyer{9}, BuyerID: "buyer-9", Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+		return &allocator.Reserve{Key: s.nextKey(), Buyer: allocator.BuyerHash{9}, BuyerID: "buyer-9", Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 	}},
-	{allocator.CodeBuyerElsewhere, "change", func(s *shardFixture) allocator.Command {
+	{allocator.CodeBuyerCountedElsewhere, "change", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.MaxPerBuyer = 2
 		id := s.reserveUnits(s.createSKU("a", 5, p), 1, 9)
-		s.mustApply(&allocator.BeginFacts{})
-		return &allocator.Change{Key: s.nextKey(), ID: id, Buyer: allocator.Buyer{8}, BuyerID: "buyer-8"}
+		s.mustApply(&allocator.EnableFormat5{})
+		return &allocator.Change{Key: s.nextKey(), ID: id, Buyer: allocator.BuyerHash{8}, BuyerID: "buyer-8"}
 	}},
 	{allocator.CodeWaitlistFull, "wait", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 0, unrestrictedPolicy())
-		for range ledger.MaxWaiting / 2 { // This is one shard's share of the waitlist.
+		for range ledger.MaxWaitlistEntries / 2 { // This is one shard's share of the waitlist.
 			s.mustApply(s.waitCommand(a, 1))
 		}
 		return s.waitCommand(a, 1)
@@ -394,16 +394,16 @@ var codeCases = []struct {
 		s.reserveUnits(a, 3, 0)
 		return &allocator.Adjust{SKU: a, Key: s.nextKey(), Delta: -3, Reason: "lost"}
 	}},
-	{allocator.CodeBuyerHolds, "erase", func(s *shardFixture) allocator.Command {
+	{allocator.CodeBuyerHasReservations, "erase", func(s *shardFixture) allocator.Command {
 		s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 9)
-		return &allocator.EraseBuyer{Buyer: allocator.Buyer{9}, BuyerID: "buyer-9"}
+		return &allocator.EraseBuyer{Buyer: allocator.BuyerHash{9}, BuyerID: "buyer-9"}
 	}},
-	{allocator.CodeMoved, "reserve", func(s *shardFixture) allocator.Command {
+	{allocator.CodeHomeShardChanged, "reserve", func(s *shardFixture) allocator.Command {
 		s.resetToSplitCluster()
-		return &allocator.Reserve{Key: allocator.KeyAt(s.nextKey(), 1, 2), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
+		return &allocator.Reserve{Key: allocator.KeyForShard(s.nextKey(), 1, 2), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
 	{allocator.CodeTransferGap, "transfer in", func(s *shardFixture) allocator.Command {
-		return &allocator.TransferIn{From: 1, First: 2, Messages: transferMessages(skuAnchoredAt("b", 1), 3)}
+		return &allocator.TransferIn{From: 1, FirstSeq: 2, Messages: transferMessages(skuAnchoredAt("b", 1), 3)}
 	}},
 	{allocator.CodeOutboxFull, "transfer out", func(s *shardFixture) allocator.Command {
 		return s.fillOutbox(s.createSKU("a", 0, unrestrictedPolicy()))
@@ -412,7 +412,7 @@ var codeCases = []struct {
 
 // waitCommand returns a command that joins the waitlist of a SKU.
 func (s *shardFixture) waitCommand(id allocator.SKU, qty allocator.Quantity) allocator.Command {
-	return &allocator.Wait{Key: s.nextKey(), TTL: 100, Buyer: allocator.Buyer{9}, BuyerID: "buyer-9", Lines: []allocator.Line{{SKU: id, Quantity: qty}}}
+	return &allocator.JoinWaitlist{Key: s.nextKey(), TTL: 100, Buyer: allocator.BuyerHash{9}, BuyerID: "buyer-9", Lines: []allocator.Line{{SKU: id, Quantity: qty}}}
 }
 
 // resetToSplitCluster replaces the state with shard 0 of a cluster that has just been split.
@@ -423,7 +423,7 @@ func (s *shardFixture) resetToSplitCluster() {
 	}
 	s.State = state
 	s.begin(10_000)
-	s.Split(2)
+	s.SetHomeShardCount(2)
 }
 
 func transferMessages(id allocator.SKU, qty allocator.Quantity) []allocator.Message {
@@ -435,7 +435,7 @@ func transferMessages(id allocator.SKU, qty allocator.Quantity) []allocator.Mess
 // fillOutbox fills the outbox to shard 1 with policy messages of an empty SKU. It returns the command that it used.
 func (s *shardFixture) fillOutbox(id allocator.SKU) allocator.Command {
 	s.Helper()
-	wire := (&allocator.TransferOut{SKU: id, To: 1, Quantity: 1, Open: true}).AppendTo(nil)
+	wire := (&allocator.TransferOut{SKU: id, To: 1, Quantity: 1, OpenBucket: true}).AppendTo(nil)
 	var out []byte
 	var r allocator.Result
 	for range 1 << 21 {
@@ -447,7 +447,7 @@ func (s *shardFixture) fillOutbox(id allocator.SKU) allocator.Command {
 			s.Fatal(err)
 		}
 		if r.Code == allocator.CodeOutboxFull {
-			return &allocator.TransferOut{SKU: id, To: 1, Quantity: 1, Open: true}
+			return &allocator.TransferOut{SKU: id, To: 1, Quantity: 1, OpenBucket: true}
 		}
 	}
 	s.Fatal("the outbox accepted two million messages, want it to become full")

@@ -13,7 +13,7 @@ func (s *State) findReservationOrReject(
 	id allocator.ReservationID,
 ) (h records.Handle, p *records.Page, r *records.Record, ok bool) {
 	if id.Shard == s.cfg.Shard {
-		h, ok = s.records.ByID(id.Seq)
+		h, ok = s.records.FindBySeq(id.Seq)
 	}
 	if ok {
 		p, r = s.records.At(h)
@@ -44,30 +44,30 @@ func (s *State) setReservationResult(h records.Handle) {
 	p, r := s.records.At(h)
 	reservation := &s.result.Reservation
 	*reservation = allocator.Reservation{
-		ID:       allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)},
+		ID:       allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.RecordIndex)},
 		Status:   r.Status,
 		Lines:    s.linesOf(p, r),
 		Created:  p.Created(r),
-		Expires:  p.Expires(h.At),
+		Expires:  p.Expires(h.RecordIndex),
 		Ended:    r.Ended,
 		Revision: p.Revision(r),
 	}
-	reservation.BuyerID, reservation.Reference = p.TextsOf(r)
-	s.addLineProgressToResult(p.Moves, uint8(h.At), reservation.Lines)
+	reservation.BuyerID, reservation.Reference = p.BuyerIDAndReference(r)
+	s.addLineProgressToResult(p.Progress, uint8(h.RecordIndex), reservation.Lines)
 	if s.format5Since == 0 || r.Status != allocator.StatusConfirmed {
 		return
 	}
 	reservation.Shipped = s.progressLineBufs[0][:0]
 	for i, line := range reservation.Lines {
 		l := p.Line(r, i)
-		shipped := s.stock.grossShippedUnits(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(h.At), i))
+		shipped := s.stock.grossShippedUnits(l.Bucket, l.Units, r.Ended, p.Progress.Get(uint8(h.RecordIndex), i))
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, line.SKU, shipped)
 	}
 }
 
 // linesOf returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
 func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
-	lines := s.lineBuf[:r.Lines]
+	lines := s.lineBuf[:r.LineCount]
 	for i := range lines {
 		l := p.Line(r, i)
 		lines[i] = allocator.Line{SKU: s.stock.at(l.Bucket).sku(), Quantity: allocator.Quantity(l.Units)}
@@ -173,18 +173,18 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 		return
 	}
 	if r.Status == allocator.StatusExpired {
-		s.confirmExpired(h, lines, cmd.Left)
+		s.confirmExpired(h, lines, cmd.ClusterAvailable)
 		return
 	}
 	page := s.records.Edit(h.Slot)
-	r = &page.Records[h.At]
+	r = &page.Records[h.RecordIndex]
 	s.flagPartialConfirm(page, r, lines)
 	for i := range lines {
 		l := page.Line(r, i)
 		sold := lines[i].Quantity
 		s.stock.moveBetweenAccounts(l.Bucket, accountReserved, accountCommitted, sold)
 		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units)-sold, sold)
-		backordered := s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units)-sold, sold)
+		backordered := s.reduceLineBackordered(&page.Progress, uint8(h.RecordIndex), i, allocator.Quantity(l.Units)-sold, sold)
 		s.releaseBackorderedUnits(l.Bucket, backordered)
 		l.Units = uint32(sold)
 	}
@@ -203,9 +203,9 @@ func (s *State) replayConfirm(sale *saleRef, cmd *allocator.Confirm) {
 	hasUnits := false
 	numMatched := 0
 	differs := sale.partiallyConfirmed && len(requested) == 0
-	neverExchanged := sale.orderFlags()&records.OrderExchanged == 0
+	neverExchanged := sale.orderFlags()&records.OrderFlagExchanged == 0
 	for i, l := range sale.lines() {
-		sold := allocator.Quantity(*l.units + sale.lineProgress.Of(sale.indexInPage, i).Returned)
+		sold := allocator.Quantity(*l.units + sale.lineProgress.Get(sale.indexInPage, i).Returned)
 		at := slices.IndexFunc(requested, func(a allocator.Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
 		hasUnits = hasUnits || *l.units > 0
 		if at >= 0 {
@@ -226,11 +226,11 @@ func (s *State) replayConfirm(sale *saleRef, cmd *allocator.Confirm) {
 	}
 }
 
-// flagPartialConfirm sets records.FlagPart if a confirmation commits fewer units than the reservation has.
+// flagPartialConfirm sets records.FlagPartiallySold if a confirmation commits fewer units than the reservation has.
 func (s *State) flagPartialConfirm(p *records.Page, r *records.Record, sold []linePlan) {
 	for i := range sold {
 		if s.format5Since != 0 && sold[i].Quantity < allocator.Quantity(p.Line(r, i).Units) {
-			r.Flags |= records.FlagPart
+			r.Flags |= records.FlagPartiallySold
 		}
 	}
 }
@@ -238,9 +238,9 @@ func (s *State) flagPartialConfirm(p *records.Page, r *records.Record, sold []li
 // endReservation gives a reservation its final status and adds the reservation to the result. A confirmed
 // reservation with backordered units becomes a pre-order.
 func (s *State) endReservation(h records.Handle, status allocator.Status) {
-	s.records.Finish(h, status, s.clock.now)
-	if p := s.records.Page(h.Slot); status == allocator.StatusConfirmed && len(p.Moves) > 0 && s.format5Since != 0 {
-		s.createPreorder(s.saleFromRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h))
+	s.records.EndReservation(h, status, s.clock.now)
+	if p := s.records.Page(h.Slot); status == allocator.StatusConfirmed && len(p.Progress) > 0 && s.format5Since != 0 {
+		s.createPreorder(s.saleFromRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.RecordIndex)}, h))
 	}
 	s.commandEvent = allocator.EventKind(status)
 	s.setReservationResult(h)
@@ -248,25 +248,25 @@ func (s *State) endReservation(h records.Handle, status allocator.Status) {
 
 // releaseLineUnits makes q units of a line available again, and subtracts them from the per-buyer counter.
 // remaining is the number of the line's units that still count for the buyer.
-func (s *State) releaseLineUnits(l *records.Held, from account, q, remaining allocator.Quantity) {
+func (s *State) releaseLineUnits(l *records.RecordLine, from account, q, remaining allocator.Quantity) {
 	if q != 0 {
 		s.stock.moveBetweenAccounts(l.Bucket, from, accountAvailable, q)
-		if l.Purchase != 0 {
-			s.buyerCounters.subtract(l.Purchase, q)
+		if l.BuyerCounter != 0 {
+			s.buyerCounters.subtract(l.BuyerCounter, q)
 		}
 	}
 	if remaining == 0 {
-		l.Purchase = 0
+		l.BuyerCounter = 0
 	}
 }
 
 // confirmExpired confirms an expired reservation by taking its units again, if the policies and limits allow that.
 // If only units are missing, the result lists them, because a transfer may bring them. A final rejection is stored
 // in the record, so that a delayed duplicate cannot sell units after the client has seen a failure.
-func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvailable allocator.Left) {
+func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvailable allocator.ClusterAvailable) {
 	p, r := s.records.At(h)
 	buyer := p.BuyerOf(r)
-	allowed := r.Flags&records.FlagRefused == 0
+	allowed := r.Flags&records.FlagLateConfirmRejected == 0
 	var paused *linePlan
 	for i := range lines {
 		if l := &lines[i]; l.Quantity != 0 {
@@ -292,22 +292,22 @@ func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvaila
 	if !allowed || len(s.result.Shortages) > 0 {
 		s.rejectWithReservation(allocator.CodeReservationExpired, h)
 		if s.finalizeResult(clusterAvailable) {
-			s.records.Edit(h.Slot).Records[h.At].Flags |= records.FlagRefused
+			s.records.Edit(h.Slot).Records[h.RecordIndex].Flags |= records.FlagLateConfirmRejected
 		}
 		return
 	}
 	p = s.records.Edit(h.Slot)
-	r = &p.Records[h.At]
+	r = &p.Records[h.RecordIndex]
 	s.flagPartialConfirm(p, r, lines)
 	for i := range lines {
 		l := p.Line(r, i)
-		*l = records.Held{Bucket: l.Bucket}
+		*l = records.RecordLine{Bucket: l.Bucket}
 		if lines[i].Quantity != 0 {
 			*l = s.takeAvailableUnits(&lines[i], &buyer, accountCommitted)
-			s.setLineBackordered(&p.Moves, uint8(h.At), i, lines[i].backordered)
+			s.setLineBackordered(&p.Progress, uint8(h.RecordIndex), i, lines[i].backordered)
 		}
 	}
-	s.records.Retaken++
+	s.records.LateConfirms++
 	s.endReservation(h, allocator.StatusConfirmed)
 }
 
@@ -322,13 +322,13 @@ func (s *State) cancel(id allocator.ReservationID) {
 	case r.Status == allocator.StatusExpired && s.format5Since != 0:
 		// Cancel the expired reservation, because a late confirmation could otherwise still sell its units.
 		s.endReservation(h, allocator.StatusCanceled)
-		s.records.EndedBy[allocator.StatusCanceled]-- // It already counts as expired.
+		s.records.EndedByStatus[allocator.StatusCanceled]-- // It already counts as expired.
 		s.result.Replayed = true
 	case r.Status == allocator.StatusCanceled, r.Status == allocator.StatusExpired:
 		s.setReplayResult(h)
 	case r.Status == allocator.StatusWaiting:
 		s.endWaitlistEntry(h, allocator.StatusCanceled)
-		s.commandEvent = allocator.EventUnlisted
+		s.commandEvent = allocator.EventLeftWaitlist
 		s.setReservationResult(h)
 	default:
 		s.releaseAllUnits(h)
@@ -340,11 +340,11 @@ func (s *State) cancel(id allocator.ReservationID) {
 // display and for a late confirmation.
 func (s *State) releaseAllUnits(h records.Handle) {
 	page := s.records.Edit(h.Slot)
-	r := &page.Records[h.At]
-	for i := range int(r.Lines) {
+	r := &page.Records[h.RecordIndex]
+	for i := range int(r.LineCount) {
 		l := page.Line(r, i)
 		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units), 0)
-		backordered := s.reduceLineBackordered(&page.Moves, uint8(h.At), i, allocator.Quantity(l.Units), 0)
+		backordered := s.reduceLineBackordered(&page.Progress, uint8(h.RecordIndex), i, allocator.Quantity(l.Units), 0)
 		s.releaseBackorderedUnits(l.Bucket, backordered)
 	}
 }
@@ -358,7 +358,7 @@ func (s *State) extend(cmd *allocator.Extend) {
 		s.rejectWithReservation(rejectionByStatus[r.Status], h)
 		return
 	}
-	for i := range int(r.Lines) {
+	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
 		b := s.stock.at(l.Bucket)
 		if limit := maxExtensionTTL(&b.policy); l.Units != 0 && cmd.TTL > limit {
@@ -380,12 +380,12 @@ func (s *State) extend(cmd *allocator.Extend) {
 func (s *State) extendExpiry(h records.Handle, ttl allocator.Millis) bool {
 	p, r := s.records.At(h)
 	until := s.clock.now + ttl
-	for i := range int(r.Lines) {
+	for i := range int(r.LineCount) {
 		if l := p.Line(r, i); l.Units != 0 && s.stock.at(l.Bucket).policy.MaxHold != 0 {
 			until = min(until, p.Created(r)+s.stock.at(l.Bucket).policy.MaxHold)
 		}
 	}
-	if until <= p.Expires(h.At) {
+	if until <= p.Expires(h.RecordIndex) {
 		return false
 	}
 	s.records.Extend(h, until)

@@ -9,18 +9,18 @@ import "stockade/allocator"
 //	on hand == book inventory + bucket.countCorrection
 //
 // If a count finds fewer units than are reserved and committed, it removes all available units, and the remainder is
-// a shortfall. allocator.Policy.Short then makes all shards send freed units to the anchor, where the units cover
+// a shortfall. allocator.Policy.AnchorNeedsStock then makes all shards send freed units to the anchor, where the units cover
 // the shortfall before anything is sold.
 
-// applyInventoryCount applies an allocator.Count. It ignores a count that is older than the last one.
-func (s *State) applyInventoryCount(cmd *allocator.Count) {
+// applyInventoryCount applies an allocator.InventoryCount. It ignores a count that is older than the last one.
+func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
 	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
 	s.ensureReceiptsEnabled()
 	at := s.countTime(bucketNo, cmd.At)
-	if cmd.At != 0 && (at < s.format5Since || at < s.clock.now-allocator.CountableFor) {
+	if cmd.At != 0 && (at < s.format5Since || at < s.clock.now-allocator.MaxInventoryCountAge) {
 		s.rejectWithSKU(allocator.CodeCountTooOld, cmd.SKU)
 		return
 	}
@@ -38,17 +38,17 @@ func (s *State) applyInventoryCount(cmd *allocator.Count) {
 		s.recallPulledUnits(bucketNo)
 		s.reconcileBucket(bucketNo)
 		if change != 0 {
-			s.emitSKUEvent(allocator.EventCounted, bucketNo, change, cmd.Reason)
+			s.emitSKUEvent(allocator.EventStockCounted, bucketNo, change, cmd.Reason)
 		}
 	}
 	s.setCountResult(bucketNo)
 }
 
 // recallPulledUnits makes other shards send their pulled units back when a count leaves a shortfall. It is needed
-// only if allocator.Policy.Short is already set, because setting that flag sends the policy anyway.
+// only if allocator.Policy.AnchorNeedsStock is already set, because setting that flag sends the policy anyway.
 func (s *State) recallPulledUnits(bucketNo uint32) {
 	b := s.stock.at(bucketNo)
-	if s.format5Since == 0 || s.numHomeShards == 1 || !b.policy.Short || s.shortfall(b) == 0 || s.anyOutboxFull() {
+	if s.format5Since == 0 || s.numHomeShards == 1 || !b.policy.AnchorNeedsStock || s.shortfall(b) == 0 || s.anyOutboxFull() {
 		return
 	}
 	if s.usesRules6() {
@@ -59,7 +59,7 @@ func (s *State) recallPulledUnits(bucketNo uint32) {
 }
 
 // OnHandAfterCount predicts how many units of a SKU would be on hand after an inventory count that states its time.
-func (s *persistentState) AfterCount(sku allocator.SKU, c allocator.Counted) allocator.Quantity {
+func (s *persistentState) OnHandAfterCount(sku allocator.SKU, c allocator.CountedStock) allocator.Quantity {
 	bucketNo, known := s.stock.find(sku)
 	if !known {
 		return c.Units
@@ -80,7 +80,7 @@ func (s *State) setCountResult(bucketNo uint32) {
 // computeCountCorrection returns by how many units an inventory count at the given time changes the on-hand stock. If
 // the count cannot be applied, it sets a rejection and returns false.
 func (s *State) computeCountCorrection(
-	bucketNo uint32, cmd *allocator.Count, at allocator.Millis,
+	bucketNo uint32, cmd *allocator.InventoryCount, at allocator.Millis,
 ) (change allocator.Quantity, ok bool) {
 	booked := cmd.Booked
 	switch {
@@ -101,8 +101,8 @@ func (s *State) computeCountCorrection(
 	}
 	deficit := b.notInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
-	if deficit > available && cmd.Left.SKU != cmd.SKU { // Other shards may have the units.
-		s.rejectBelowReserved(allocator.Shortage{SKU: cmd.SKU, Requested: deficit, Available: available, Known: true})
+	if deficit > available && cmd.ClusterAvailable.SKU != cmd.SKU { // Other shards may have the units.
+		s.rejectBelowReserved(allocator.Shortage{SKU: cmd.SKU, Requested: deficit, Available: available, HasBucket: true})
 		return 0, false
 	}
 	return change, true
@@ -122,7 +122,7 @@ func (s *State) applyCountCorrection(bucketNo uint32, change allocator.Quantity)
 
 // reconcileBucket decides where the available units of a bucket go after a change. At the anchor, it covers the
 // shortfall, applies the backorder limit, serves the waitlist and the backorder tickets, and updates
-// allocator.Policy.Short. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
+// allocator.Policy.AnchorNeedsStock. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
 func (s *State) reconcileBucket(bucketNo uint32) {
 	s.releaseSetAsideUnits(bucketNo)
 	b := s.stock.at(bucketNo)
@@ -142,7 +142,7 @@ func (s *State) reconcileBucket(bucketNo uint32) {
 	b = s.stock.at(bucketNo)
 	anchorNeedsStock := b.deficitBeyondBackorderLimit() > 0 ||
 		s.numHomeShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
-	if b.policy.Short != anchorNeedsStock && !s.anyOutboxFull() {
+	if b.policy.AnchorNeedsStock != anchorNeedsStock && !s.anyOutboxFull() {
 		s.setAnchorNeedsStock(bucketNo, anchorNeedsStock)
 	}
 }
@@ -165,7 +165,7 @@ func (s *State) reconcileNonAnchorBucket(bucketNo uint32) {
 func (s *State) reconcileTouchedBuckets() {
 	for _, bucketNo := range s.stock.touchedBuckets {
 		b := s.stock.at(bucketNo)
-		if b.policy.Short || b.policy.Deleted || b.notInStock != 0 || b.policy.BackorderLimit != 0 ||
+		if b.policy.AnchorNeedsStock || b.policy.Deleted || b.notInStock != 0 || b.policy.BackorderLimit != 0 ||
 			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 {
 			s.reconcileBucket(bucketNo)
 		}

@@ -32,7 +32,7 @@ func (ch *transferCluster) mustApply(shard int, c allocator.Command) allocator.R
 	r := ch.shards[shard].mustApply(c)
 	for i, s := range ch.shards {
 		report := s.Bucket("a")
-		if n := len(ch.reports[i]); n == 0 || ch.reports[i][n-1].Applied != report.Applied {
+		if n := len(ch.reports[i]); n == 0 || ch.reports[i][n-1].AppliedCommands != report.AppliedCommands {
 			ch.reports[i] = append(ch.reports[i], report)
 		}
 	}
@@ -45,16 +45,16 @@ func (ch *transferCluster) transferOut(from, to int, units allocator.Quantity) {
 
 func (ch *transferCluster) transferIn(from, to int) {
 	messages, first := ch.shards[from].Outbox(allocator.ShardID(to), 0, allocator.MaxMessages)
-	ch.mustApply(to, &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
+	ch.mustApply(to, &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
 }
 
 func (ch *transferCluster) acknowledge(from, to int) {
-	ch.mustApply(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: ch.shards[to].Vector().Received[from]})
+	ch.mustApply(from, &allocator.TransferAck{To: allocator.ShardID(to), ThroughSeq: ch.shards[to].TransferVector().Received[from]})
 }
 
 // transferInCircle transfers units from shard to shard in a circle, and reserves some of them.
 func (ch *transferCluster) transferInCircle() {
-	anchor := int(allocator.Anchor("a", 3))
+	anchor := int(allocator.AnchorShard("a", 3))
 	b, c := (anchor+1)%3, (anchor+2)%3
 	ch.mustApply(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100})
 	ch.transferOut(anchor, b, 40)
@@ -86,18 +86,18 @@ func TestCutsOfAllMoments(t *testing.T) {
 				if c.OnHand() < deposited {
 					t.Fatalf("a cut has %d units, want at least %d: %+v", c.OnHand(), deposited, c)
 				}
-				if c.Consistent() {
+				if c.IsConsistent() {
 					consistent++
 				}
-				b := c.Balance()
-				if b.Exact != c.Exact() || b.Balanced != c.Exact() || b.Balanced != (len(b.Problems) == 0) {
-					t.Fatalf("Exact returned %v, but the balance is %+v; want them to agree", c.Exact(), b)
+				b := c.Reconcile()
+				if b.Exact != c.IsExact() || b.Balanced != c.IsExact() || b.Balanced != (len(b.Problems) == 0) {
+					t.Fatalf("Exact returned %v, but the balance is %+v; want them to agree", c.IsExact(), b)
 				}
-				if c.Exact() {
+				if c.IsExact() {
 					exact++
 				}
-				if behind := allocator.Behind([]allocator.Vector{r0.Vector, r1.Vector, r2.Vector}); c.Exact() != (len(behind) == 0) {
-					t.Fatalf("Exact returned %v, but the shards %v are behind; want them to agree", c.Exact(), behind)
+				if behind := allocator.StaleShards([]allocator.TransferVector{r0.Vector, r1.Vector, r2.Vector}); c.IsExact() != (len(behind) == 0) {
+					t.Fatalf("Exact returned %v, but the shards %v are behind; want them to agree", c.IsExact(), behind)
 				}
 			}
 		}
@@ -108,12 +108,12 @@ func TestCutsOfAllMoments(t *testing.T) {
 	}
 }
 
-// TestNewestCut truncates the sequence of states of each shard. For each shard, allocator.Newest must choose the
+// TestNewestCut truncates the sequence of states of each shard. For each shard, allocator.NewestConsistentStates must choose the
 // newest state that is part of any exact cut.
 func TestNewestCut(t *testing.T) {
 	ch := newTransferCluster(t)
 	ch.transferInCircle()
-	vectors := func(shard, n int) (all []allocator.Vector) {
+	vectors := func(shard, n int) (all []allocator.TransferVector) {
 		for _, r := range ch.reports[shard][:n] {
 			all = append(all, r.Vector)
 		}
@@ -123,18 +123,18 @@ func TestNewestCut(t *testing.T) {
 	for a := range len(ch.reports[0]) {
 		for b := range len(ch.reports[1]) {
 			for c := range len(ch.reports[2]) {
-				had := [][]allocator.Vector{vectors(0, a+1), vectors(1, b+1), vectors(2, c+1)}
+				had := [][]allocator.TransferVector{vectors(0, a+1), vectors(1, b+1), vectors(2, c+1)}
 				want := make([]int, 3)
 				for i := range had[0] {
 					for j := range had[1] {
 						for k := range had[2] {
-							if len(allocator.Behind([]allocator.Vector{had[0][i], had[1][j], had[2][k]})) == 0 {
+							if len(allocator.StaleShards([]allocator.TransferVector{had[0][i], had[1][j], had[2][k]})) == 0 {
 								want = []int{max(want[0], i), max(want[1], j), max(want[2], k)}
 							}
 						}
 					}
 				}
-				got, ok := allocator.Newest(had)
+				got, ok := allocator.NewestConsistentStates(had)
 				if !ok || !slices.Equal(got, want) {
 					t.Fatalf("with %d, %d and %d states, Newest chose %v, want %v", a+1, b+1, c+1, got, want)
 				}
@@ -147,7 +147,7 @@ func TestNewestCut(t *testing.T) {
 	if older == 0 {
 		t.Error("Newest always chose the last states, want some cases in which it must go back")
 	}
-	if _, ok := allocator.Newest([][]allocator.Vector{vectors(0, 1), vectors(1, len(ch.reports[1]))[len(ch.reports[1])-1:], vectors(2, 1)}); ok {
+	if _, ok := allocator.NewestConsistentStates([][]allocator.TransferVector{vectors(0, 1), vectors(1, len(ch.reports[1]))[len(ch.reports[1])-1:], vectors(2, 1)}); ok {
 		t.Error("Newest chose states that form no exact cut, want it to fail")
 	}
 }
@@ -162,17 +162,17 @@ func (ch *transferCluster) currentCut() allocator.Cut {
 
 func TestCutSums(t *testing.T) {
 	ch := newTransferCluster(t)
-	anchor := int(allocator.Anchor("a", 3))
+	anchor := int(allocator.AnchorShard("a", 3))
 	to := (anchor + 1) % 3
-	if c := ch.currentCut(); c.Known() || !c.Complete(3) || c.Units() != 0 || !c.Balance().Balanced {
-		t.Errorf("the cut of an unknown SKU has the balance %+v, want an empty, complete and balanced cut", c.Balance())
+	if c := ch.currentCut(); c.HasBucket() || !c.IsComplete(3) || c.SellableUnits() != 0 || !c.Reconcile().Balanced {
+		t.Errorf("the cut of an unknown SKU has the balance %+v, want an empty, complete and balanced cut", c.Reconcile())
 	}
 	ch.mustApply(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100, Policy: allocator.Policy{SafetyStock: 10}})
 	ch.transferOut(anchor, to, 40)
 	expect := func(available, moving allocator.Quantity) {
 		t.Helper()
 		c := ch.currentCut()
-		if !c.Known() || c.Available() != available || c.InTransit() != moving || c.Units() != available+moving || c.OnHand() != 100 {
+		if !c.HasBucket() || c.Available() != available || c.InTransit() != moving || c.SellableUnits() != available+moving || c.OnHand() != 100 {
 			t.Errorf("available %d, in transit %d, on hand %d; want %d, %d", c.Available(), c.InTransit(), c.OnHand(), available, moving)
 		}
 	}
@@ -181,8 +181,8 @@ func TestCutSums(t *testing.T) {
 	expect(90, 0)
 	ch.acknowledge(anchor, to)
 	expect(90, 0)
-	want := allocator.PairBalance{From: allocator.ShardID(anchor), To: allocator.ShardID(to), Sent: 40, Received: 40}
-	if pairs := ch.currentCut().Balance().Pairs; !slices.Equal(pairs, []allocator.PairBalance{want}) {
+	want := allocator.TransferBalance{From: allocator.ShardID(anchor), To: allocator.ShardID(to), Sent: 40, Received: 40}
+	if pairs := ch.currentCut().Reconcile().Pairs; !slices.Equal(pairs, []allocator.TransferBalance{want}) {
 		t.Errorf("the balance has the pairs %+v, want %+v", pairs, want)
 	}
 }
@@ -194,16 +194,16 @@ func TestIncompleteCut(t *testing.T) {
 	for name, bad := range map[string]allocator.Cut{
 		"nothing": {}, "one missing": c[:2], "out of order": {c[1], c[0], c[2]}, "one twice": {c[0], c[0], c[2]},
 	} {
-		b := bad.Balance()
-		if bad.Complete(3) || bad.Consistent() || bad.Exact() || b.Balanced || len(b.Problems) == 0 {
+		b := bad.Reconcile()
+		if bad.IsComplete(3) || bad.IsConsistent() || bad.IsExact() || b.Balanced || len(b.Problems) == 0 {
 			t.Errorf("%s: the balance is %+v, want an incomplete cut with problems", name, b)
 		}
-		bad.Units() // This must not panic.
+		bad.SellableUnits() // This must not panic.
 	}
 }
 
-func flowTo(r *allocator.BucketReport, peer int) *allocator.Flow {
-	at := slices.IndexFunc(r.Flows, func(f allocator.Flow) bool { return f.Peer == allocator.ShardID(peer) })
+func flowTo(r *allocator.BucketReport, peer int) *allocator.TransferFlow {
+	at := slices.IndexFunc(r.Flows, func(f allocator.TransferFlow) bool { return f.Peer == allocator.ShardID(peer) })
 	return &r.Flows[at]
 }
 
@@ -211,8 +211,8 @@ func flowTo(r *allocator.BucketReport, peer int) *allocator.Flow {
 func TestBalanceDescribesMismatches(t *testing.T) {
 	ch := newTransferCluster(t)
 	ch.transferInCircle()
-	ch.transferOut(int(allocator.Anchor("a", 3)), (int(allocator.Anchor("a", 3))+1)%3, 3)
-	anchor := int(allocator.Anchor("a", 3))
+	ch.transferOut(int(allocator.AnchorShard("a", 3)), (int(allocator.AnchorShard("a", 3))+1)%3, 3)
+	anchor := int(allocator.AnchorShard("a", 3))
 	for want, damage := range map[string]func(r *allocator.BucketReport){
 		"inflow is":                  func(r *allocator.BucketReport) { r.Available++ },
 		"has a negative quantity":    func(r *allocator.BucketReport) { r.Reserved--; r.Committed++ },
@@ -225,7 +225,7 @@ func TestBalanceDescribesMismatches(t *testing.T) {
 	} {
 		c := ch.currentCut()
 		damage(&c[anchor])
-		if b := c.Balance(); b.Balanced || !strings.Contains(strings.Join(b.Problems, "\n"), want) {
+		if b := c.Reconcile(); b.Balanced || !strings.Contains(strings.Join(b.Problems, "\n"), want) {
 			t.Errorf("the problems are %q, want one that contains %q", b.Problems, want)
 		}
 	}

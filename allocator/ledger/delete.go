@@ -11,7 +11,7 @@ import (
 //
 // A recreated SKU of the same name is a new incarnation. It gets another bucket and inherits nothing. A message
 // between shards can be older than the deletion, so it identifies its SKU by the name and by the incarnation, which
-// is allocator.Policy.Born.
+// is allocator.Policy.Incarnation.
 
 // deletedSKUMaxima contains the highest versions and the highest incarnation of the SKUs that were deleted at this
 // anchor. A new SKU starts above them, so that it cannot be confused with a deleted SKU of the same name.
@@ -33,7 +33,7 @@ func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
 	case cmd.IfMatch != 0 && cmd.IfMatch != policy.PublicVersion():
 		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
-	case !policy.Paused && !policy.Ended(s.clock.now):
+	case !policy.Paused && !policy.HasSaleEnded(s.clock.now):
 		s.rejectWithSKU(allocator.CodeSKUOnSale, cmd.SKU)
 		return
 	case first < end && s.stock.at(bucketNo).availableInStock() > 0: // Units must move back to another SKU.
@@ -56,7 +56,7 @@ func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
 // observe raises the maxima to include the policy of a deleted SKU.
 func (m *deletedSKUMaxima) observe(p allocator.Policy) {
 	m.maxVersion = max(m.maxVersion, p.Version)
-	m.maxIncarnation = max(m.maxIncarnation, p.Born)
+	m.maxIncarnation = max(m.maxIncarnation, p.Incarnation)
 	m.maxPublicVersion = max(m.maxPublicVersion, p.PublicVersion())
 }
 
@@ -77,14 +77,14 @@ func markedDeleted(p allocator.Policy) allocator.Policy {
 	p.Paused = true
 	p.Deleted = true
 	p.Watch = false
-	p.Short = false
+	p.AnchorNeedsStock = false
 	return p
 }
 
 // findOrCreateBucket returns the bucket of the SKU incarnation that a message or command names, and creates the
 // bucket if needed. It also adopts the given policy if that is newer.
 func (s *State) findOrCreateBucket(sku allocator.SKU, policy allocator.Policy) uint32 {
-	bucketNo, known := s.stock.findIncarnation(sku, policy.Born)
+	bucketNo, known := s.stock.findIncarnation(sku, policy.Incarnation)
 	if !known {
 		bucketNo = s.createBucketFromMessage(sku, policy)
 	}
@@ -96,11 +96,11 @@ func (s *State) findOrCreateBucket(sku allocator.SKU, policy allocator.Policy) u
 // incarnation of the SKU has a bucket, it marks the older of the two as deleted.
 func (s *State) createBucketFromMessage(sku allocator.SKU, policy allocator.Policy) uint32 {
 	current, nameInUse := s.stock.find(sku)
-	bucketNo := s.stock.createBucket(sku, allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
+	bucketNo := s.stock.createBucket(sku, allocator.AnchorShard(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
 	s.stock.setPolicy(bucketNo, policy)
 	if nameInUse {
 		older := current
-		if policy.Born < s.stock.at(current).policy.Born {
+		if policy.Incarnation < s.stock.at(current).policy.Incarnation {
 			older = bucketNo
 		}
 		s.stock.setPolicy(older, markedDeleted(s.stock.at(older).policy))

@@ -6,10 +6,10 @@ import "stockade/allocator"
 
 // RemoteBucketCount returns the number of buckets in other shards that have exchanged units with the SKUs that this
 // shard anchors. The number never decreases, because buckets are never freed.
-func (s *State) RemoteBuckets() int { return s.stock.numAnchoredFlows }
+func (s *State) RemoteBucketCount() int { return s.stock.numAnchoredFlows }
 
 // HasTransferredWith reports whether this shard has ever sent units of a SKU to a peer, or received any from it.
-func (s *State) HasExchanged(sku allocator.SKU, peer allocator.ShardID) bool {
+func (s *State) HasTransferredWith(sku allocator.SKU, peer allocator.ShardID) bool {
 	bucketNo, known := s.stock.find(sku)
 	if !known {
 		return false
@@ -25,4 +25,4 @@ func (s *State) HasExchanged(sku allocator.SKU, peer allocator.ShardID) bool {
 }
 
 // UnacknowledgedMessages returns the number of messages in the outbox for a shard.
-func (s *State) Unacknowledged(to allocator.ShardID) int { return s.outboxes[to].len() }
+func (s *State) UnacknowledgedMessages(to allocator.ShardID) int { return s.outboxes[to].len() }

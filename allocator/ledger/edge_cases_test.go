@@ -42,7 +42,7 @@ func TestReadsWithOddArguments(t *testing.T) {
 		}
 	}
 	for _, odd := range []allocator.SKU{"", "nobody", "with space", allocator.SKU(strings.Repeat("x", 1000))} {
-		if b := s.Bucket(odd); b.Known || b.Stamp != s.Now() {
+		if b := s.Bucket(odd); b.HasBucket || b.Stamp != s.Now() {
 			t.Errorf("Bucket(%q) returned %+v, want an unknown SKU at the current time", odd, b)
 		}
 	}
@@ -55,7 +55,7 @@ func TestReadsShareNoMemory(t *testing.T) {
 	id := s.reserveUnits(a, 2, 1)
 	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
 	r, _ := s.Reservation(id)
-	b, v := s.Bucket(a), s.Vector()
+	b, v := s.Bucket(a), s.TransferVector()
 	r.Lines[0].Quantity = 99
 	b.Vector.Sent[1] = 99
 	b.Outbox[0].Quantity = 99
@@ -66,7 +66,7 @@ func TestReadsShareNoMemory(t *testing.T) {
 	if err := s.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
-	if again, _ := s.Reservation(id); again.Lines[0].Quantity != 2 || s.Vector().Sent[1] != 1 || s.Bucket(a).Flows[0].Sent != 1 {
+	if again, _ := s.Reservation(id); again.Lines[0].Quantity != 2 || s.TransferVector().Sent[1] != 1 || s.Bucket(a).Flows[0].Sent != 1 {
 		t.Error("modifying a read result changed the state, want the state unchanged")
 	}
 }
@@ -75,20 +75,20 @@ func TestListing(t *testing.T) {
 	s := newFixture(t)
 	units := map[allocator.SKU]allocator.Quantity{}
 	var names []allocator.SKU
-	var order ledger.Names
+	var order ledger.SKUIndex
 	for i := range 300 {
 		id := s.createSKU(fmt.Sprintf("%c%d", "xyz"[i%3], i*7919%1000), allocator.Quantity(i+1), unrestrictedPolicy())
 		units[id] = allocator.Quantity(i + 1)
 		names = append(names, id)
 		if i%70 == 0 { // Extend the index while SKUs are being added.
-			order = order.Of(s.Freeze())
+			order = order.ExtendedTo(s.Freeze())
 		}
 	}
 	slices.Sort(names)
 	s.mustApply(&allocator.Adjust{SKU: names[0], Delta: 5, Key: s.nextKey(), Reason: "found"})
 	units[names[0]] += 5
 	view := s.Freeze()
-	order = order.Of(view)
+	order = order.ExtendedTo(view)
 	list := func(prefix string, after allocator.SKU, limit int) (rows []allocator.SKUSummary) {
 		for sku := range view.SKUs(order, prefix, after) {
 			rows = append(rows, sku.Summary())
@@ -150,7 +150,7 @@ func TestConfigIsChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := s.Config(); c.Retention != allocator.DefaultRetention || c.ExpiryPerStamp != ledger.DefaultExpiryPerStamp {
+	if c := s.Config(); c.Retention != allocator.DefaultRetention || c.ExpiryPerStamp != ledger.DefaultExpiriesPerTimestamp {
 		t.Errorf("Config returned %+v, want the default retention period and expiry limit", c)
 	}
 }
@@ -161,7 +161,7 @@ func TestAnchorsAreEvenlyDistributed(t *testing.T) {
 		count := make([]int, shards)
 		const perShard = 64
 		for i := range perShard * shards {
-			count[allocator.Anchor(allocator.SKU(fmt.Sprint("sku-", i)), shards)]++
+			count[allocator.AnchorShard(allocator.SKU(fmt.Sprint("sku-", i)), shards)]++
 		}
 		if least, most := slices.Min(count), slices.Max(count); least < perShard/4 || most > perShard*2 {
 			t.Errorf("%d shards anchor from %d to %d SKUs each, want about %d", shards, least, most, perShard)
@@ -180,13 +180,13 @@ func TestInactiveShardsGetNoMessages(t *testing.T) {
 		sku := allocator.SKU(fmt.Sprint("sku-", i))
 		for _, c := range []allocator.Command{
 			&allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 5}, &allocator.SetPaused{SKU: sku, Paused: true},
-			&allocator.Count{SKU: sku, Counted: 4, Booked: 5},
+			&allocator.InventoryCount{SKU: sku, Counted: 4, Booked: 5},
 		} {
 			if _, err := s.Apply(c.AppendTo(nil), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if b := s.Bucket(sku); !b.Anchor || !b.Policy.Paused || !(allocator.Cut{b}).Exact() {
+		if b := s.Bucket(sku); !b.IsAnchor || !b.Policy.Paused || !(allocator.Cut{b}).IsExact() {
 			t.Errorf("the report of %s is %+v, want a paused SKU at its anchor and an exact cut", sku, b)
 		}
 	}
@@ -210,8 +210,8 @@ func TestTransfersWithInvalidPeers(t *testing.T) {
 	for _, peer := range []allocator.ShardID{0, 2, allocator.MaxShards - 1} {
 		for _, c := range []allocator.Command{
 			&allocator.TransferOut{SKU: a, To: peer, Quantity: 1},
-			&allocator.TransferIn{From: peer, First: 1, Messages: transferMessages(a, 1)},
-			&allocator.TransferAck{To: peer, Through: 1},
+			&allocator.TransferIn{From: peer, FirstSeq: 1, Messages: transferMessages(a, 1)},
+			&allocator.TransferAck{To: peer, ThroughSeq: 1},
 		} {
 			if _, err := s.Apply(c.AppendTo(nil), nil); err != nil {
 				t.Logf("%T with shard %d: %v", c, peer, err)
@@ -232,7 +232,7 @@ func TestPolicyNeverGoesBack(t *testing.T) {
 		msg := transferMessages(foreign, 1)
 		msg[0].Policy.Version = version
 		msg[0].Policy.MaxPerReservation = allocator.Quantity(10*version + uint64(i))
-		s.mustApply(&allocator.TransferIn{From: 1, First: uint64(i + 1), Messages: msg})
+		s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: uint64(i + 1), Messages: msg})
 		want := []allocator.Quantity{20, 51, 51, 51, 51, 65}[i]
 		if b := s.Bucket(foreign); b.Policy.MaxPerReservation != want || b.Available != allocator.Quantity(i+1) {
 			t.Errorf("after version %d, the bucket is %+v, want the limit %d and %d available units", version, b, want, i+1)
@@ -250,7 +250,7 @@ func TestAcknowledgementsAreClamped(t *testing.T) {
 	send()
 	send()
 	for _, c := range []struct{ through, want uint64 }{{0, 0}, {2, 2}, {1, 2}, {100, 3}, {1 << 48, 3}, {0, 3}} {
-		if r := s.mustApply(&allocator.TransferAck{To: 1, Through: c.through}); r.Through != c.want || s.Vector().Acked[1] != c.want {
+		if r := s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: c.through}); r.Through != c.want || s.TransferVector().Acked[1] != c.want {
 			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.Through, c.want)
 		}
 	}
@@ -274,7 +274,7 @@ func TestLongOutbox(t *testing.T) {
 			s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: sent[len(sent)-1]})
 		}
 		acked = min(acked+uint64(rnd.IntN(34)), uint64(len(sent)))
-		s.mustApply(&allocator.TransferAck{To: 1, Through: acked})
+		s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: acked})
 		after, most := acked+rnd.Uint64N(uint64(len(sent))-acked+1), 1+rnd.IntN(600)
 		want := sent[after:min(len(sent), int(after)+most)]
 		got, first := s.Outbox(1, after, most)
@@ -319,7 +319,7 @@ func TestIDsAfterARestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		back.Restored(1_798_000_000_000 + life*60_000) // This time is in the year 2026.
+		back.MarkRestored(1_798_000_000_000 + life*60_000) // This time is in the year 2026.
 		s.State = back
 		s.reserveUnits(a, 1, 0)
 		s.restart()
@@ -339,7 +339,7 @@ func TestIDsAfterARestore(t *testing.T) {
 func TestOnlyAnchorAcceptsSKUChanges(t *testing.T) {
 	s := newFixture(t)
 	foreign := skuAnchoredAt("foreign", 1)
-	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: transferMessages(foreign, 7)})
+	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: transferMessages(foreign, 7)})
 	for _, c := range []allocator.Command{
 		&allocator.PutSKU{SKU: foreign, Policy: unrestrictedPolicy()},
 		&allocator.PutSKU{SKU: skuAnchoredAt("new", 1), HasOnHand: true, OnHand: 5, Policy: unrestrictedPolicy()},
@@ -348,7 +348,7 @@ func TestOnlyAnchorAcceptsSKUChanges(t *testing.T) {
 		&allocator.Adjust{Key: s.nextKey(), SKU: foreign, Delta: -1, Reason: "x"},
 	} {
 		s.expectCode(c, allocator.CodeSKUNotFound)
-		if b := s.Bucket(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.Bucket(skuAnchoredAt("new", 1)).Known {
+		if b := s.Bucket(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.Bucket(skuAnchoredAt("new", 1)).HasBucket {
 			t.Errorf("after %T, the bucket is %+v, want it unchanged", c, b)
 		}
 	}
@@ -415,29 +415,29 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 	from1 := transferMessages(foreign, 5)
 	from1[0].Policy = watch
 	from1[0].Policy.Version = 1
-	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: from1})
-	want := []allocator.Watched{{SKU: a, Available: 4, Reserved: 2, Transit: 3}, {SKU: foreign, Available: 5}}
-	check := func(want []allocator.Watched) {
+	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: from1})
+	want := []allocator.WatchedSKUStock{{SKU: a, Available: 4, Reserved: 2, InTransit: 3}, {SKU: foreign, Available: 5}}
+	check := func(want []allocator.WatchedSKUStock) {
 		t.Helper()
-		if got := s.Watched(10); !slices.Equal(got, want) {
+		if got := s.WatchedSKUs(10); !slices.Equal(got, want) {
 			t.Errorf("the watched SKUs are %+v, want %+v", got, want)
 		}
 	}
 	check(want)
 	s.restart()
 	check(want)
-	if got := s.Watched(1); !slices.Equal(got, want[:1]) {
+	if got := s.WatchedSKUs(1); !slices.Equal(got, want[:1]) {
 		t.Errorf("with a limit of 1, the watched SKUs are %+v, want %+v", got, want[:1])
 	}
 	s.mustApply(&allocator.PutSKU{SKU: a, Policy: unrestrictedPolicy()})
 	s.mustApply(&allocator.PutSKU{SKU: b, Policy: watch})
-	check([]allocator.Watched{{SKU: b, Available: 9}, want[1]})
+	check([]allocator.WatchedSKUStock{{SKU: b, Available: 9}, want[1]})
 }
 
 // listAnchoredSKUs returns the SKUs that a shard anchors.
 func listAnchoredSKUs(s *ledger.State) (all []allocator.SKUSummary) {
 	view := s.Freeze()
-	for sku := range view.SKUs(ledger.Names{}.Of(view), "", "") {
+	for sku := range view.SKUs(ledger.SKUIndex{}.ExtendedTo(view), "", "") {
 		all = append(all, sku.Summary())
 	}
 	return all

@@ -13,12 +13,12 @@ const pagesPerEraseCommand = 128
 // so that other commands are not delayed for long.
 func (s *State) eraseBuyer(cmd *allocator.EraseBuyer) {
 	if cmd.Parts == 0 {
-		pages := max(s.records.Pages(), len(s.records.Receipts.Pages), s.buyerCounters.entries.Len()/records.PerPage)
+		pages := max(s.records.PageCount(), len(s.records.Receipts.Pages), s.buyerCounters.entries.Len()/records.RecordsPerPage)
 		cmd.Parts = uint64(pages/pagesPerEraseCommand + 1)
 	}
-	erased, hasOpenReservations := s.records.Erase(cmd)
+	erased, hasOpenReservations := s.records.EraseBuyer(cmd)
 	if hasOpenReservations {
-		s.result.Code = allocator.CodeBuyerHolds
+		s.result.Code = allocator.CodeBuyerHasReservations
 		return
 	}
 	s.eraseBuyerCounters(cmd)
@@ -33,8 +33,8 @@ func (s *State) eraseBuyer(cmd *allocator.EraseBuyer) {
 // eraseBuyerCounters resets the buyer's per-buyer counters in the part of the data that the command selects.
 func (s *State) eraseBuyerCounters(cmd *allocator.EraseBuyer) {
 	numCounters := s.buyerCounters.entries.Len()
-	for first := int(cmd.Part) * records.PerPage; first < numCounters; first += int(cmd.Parts) * records.PerPage {
-		for index := first; index < min(first+records.PerPage, numCounters); index++ {
+	for first := int(cmd.Part) * records.RecordsPerPage; first < numCounters; first += int(cmd.Parts) * records.RecordsPerPage {
+		for index := first; index < min(first+records.RecordsPerPage, numCounters); index++ {
 			if s.buyerCounters.entries.At(uint32(index)).buyer == cmd.Buyer {
 				s.buyerCounters.reset(uint32(index) + 1)
 			}

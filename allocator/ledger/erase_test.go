@@ -11,18 +11,18 @@ import (
 // only the last part emits an event.
 func TestEraseInParts(t *testing.T) {
 	s := newFixture(t)
-	ann, name := allocator.Buyer([]byte("the hash of ann.")), "ann@example.org"
+	ann, name := allocator.BuyerHash([]byte("the hash of ann.")), "ann@example.org"
 	limited := unrestrictedPolicy()
 	limited.MaxPerBuyer = 9
 	a, b := s.createSKU("a", 5000, limited), s.createSKU("b", 5000, unrestrictedPolicy())
-	s.mustApply(&allocator.KeepReceipts{For: fixtureReturnWindow})
+	s.mustApply(&allocator.SetReturnWindow{Window: fixtureReturnWindow})
 	for range 3 {
 		id := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Buyer: ann, BuyerID: name, Lines: []allocator.Line{{SKU: a, Quantity: 2}}}).Reservation.ID
 		s.mustApply(&allocator.Confirm{ID: id})
 		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 		login := s.reserveUnits(b, 1, 0)
 		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, Buyer: ann, BuyerID: name})
-		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, Buyer: allocator.Buyer{7}, BuyerID: "bob"})
+		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, Buyer: allocator.BuyerHash{7}, BuyerID: "bob"})
 		s.purgeRecords()
 		s.reserveUnits(b, 1, 7)
 	}

@@ -16,7 +16,7 @@ type eventBuffer struct {
 // emitCommandEvent emits the event of the current command, which contains the command's encoded result.
 func (s *State) emitCommandEvent(result []byte) {
 	if s.commandEvent != 0 {
-		s.events = allocator.AppendEvent(s.events, s.commandEvent, result)
+		s.events = allocator.AppendReservationEvent(s.events, s.commandEvent, result)
 	}
 }
 
@@ -45,7 +45,7 @@ func (s *State) emitReservationEvent(kind allocator.EventKind, h records.Handle)
 // emitResultAsEvent emits an event with the reservation in s.result.
 func (s *State) emitResultAsEvent(kind allocator.EventKind) {
 	s.encodeBuf = allocator.AppendResult(s.encodeBuf[:0], &s.result)
-	s.events = allocator.AppendEvent(s.events, kind, s.encodeBuf)
+	s.events = allocator.AppendReservationEvent(s.events, kind, s.encodeBuf)
 }
 
 // emitEventForPurgedSale emits the event for a return or a shipment of a sale that has no record. The event
@@ -55,9 +55,9 @@ func (s *State) emitEventForPurgedSale(kind allocator.EventKind, id allocator.Re
 	result := allocator.Result{At: s.clock.now}
 	result.Reservation = allocator.Reservation{
 		ID: id, Status: allocator.StatusConfirmed, Lines: lines,
-		Shipped: current.Shipped, Returned: current.Returned, Backordered: current.Backordered, Ready: current.Ready,
+		Shipped: current.Shipped, Returned: current.Returned, Backordered: current.Backordered, PreorderFilledAt: current.PreorderFilledAt,
 	}
-	s.events = allocator.AppendEvent(s.events, kind, result.AppendTo(nil))
+	s.events = allocator.AppendReservationEvent(s.events, kind, result.AppendTo(nil))
 }
 
 // emitSKUEvent emits an event with the current state of a SKU.
@@ -78,10 +78,10 @@ func (s *State) emitSKUEvent(kind allocator.EventKind, bucketNo uint32, change a
 	s.events = allocator.AppendSKUEvent(s.events, &event)
 }
 
-// CurrentStateEvents iterates over encoded events that describe the current state. There is one allocator.EventSKU
-// for each SKU that this shard anchors, and one allocator.EventReservation for each reservation that has a record.
+// CurrentStateEvents iterates over encoded events that describe the current state. There is one allocator.EventSKUSnapshot
+// for each SKU that this shard anchors, and one allocator.EventReservationSnapshot for each reservation that has a record.
 // It yields the events in chunks, each with its number of events. A chunk is valid until the next iteration.
-func (v *View) Events() iter.Seq2[[]byte, int] {
+func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		s := State{persistentState: persistentState{
 			cfg:          v.cfg,
@@ -104,17 +104,17 @@ func (v *View) Events() iter.Seq2[[]byte, int] {
 		}
 		for bucketNo := range uint32(v.stock.buckets.Len()) {
 			if b := v.stock.buckets.At(bucketNo); b.isAnchor && !b.policy.Deleted {
-				s.emitSKUEvent(allocator.EventSKU, bucketNo, 0, "")
+				s.emitSKUEvent(allocator.EventSKUSnapshot, bucketNo, 0, "")
 				n++
 			}
-			if !flushIf(n == records.PerPage) {
+			if !flushIf(n == records.RecordsPerPage) {
 				return
 			}
 		}
-		for slot, p := range v.records.Sorted() {
+		for slot, p := range v.records.SortedPages() {
 			for i := range p.Count {
 				if p.Records[i].Kind == allocator.KindReserve {
-					s.emitReservationEvent(allocator.EventReservation, records.Handle{Slot: slot, At: i})
+					s.emitReservationEvent(allocator.EventReservationSnapshot, records.Handle{Slot: slot, RecordIndex: i})
 					n++
 				}
 			}

@@ -32,7 +32,7 @@ func (f *eventTables) applyEvents(t *testing.T, events []byte) {
 		switch {
 		case e.Kind == allocator.EventSKUDeleted:
 			delete(f.skus, e.SKU.SKU)
-		case e.Kind.OfSKU():
+		case e.Kind.IsSKUEvent():
 			f.skus[e.SKU.SKU] = e.SKU
 		case e.Kind == allocator.EventBuyerErased:
 			for id, r := range f.reservations {
@@ -41,7 +41,7 @@ func (f *eventTables) applyEvents(t *testing.T, events []byte) {
 					f.reservations[id] = r
 				}
 			}
-		case e.Kind != allocator.EventReturnedLate && e.Kind != allocator.EventShippedLate:
+		case e.Kind != allocator.EventReturnedAfterPurge && e.Kind != allocator.EventShippedAfterPurge:
 			f.reservations[e.Reservation.ID] = e.Reservation
 		case e.Reservation.Created != 0 || len(e.Reservation.Lines) == 0:
 			t.Errorf("the event of a purged sale contains %+v, want lines and no creation time", e.Reservation)
@@ -72,7 +72,7 @@ func TestEventsTellEverything(t *testing.T) {
 			again = restoreView(t, again.Freeze())
 		}
 	}
-	for events := range state.Freeze().Events() {
+	for events := range state.Freeze().CurrentStateEvents() {
 		now.applyEvents(t, events)
 	}
 	if len(now.reservations) == 0 || len(now.skus) == 0 {
@@ -89,8 +89,8 @@ func TestEventsTellEverything(t *testing.T) {
 		t.Errorf("SKUs built from events:\n got %+v\nwant %+v", consumer.skus, now.skus)
 	}
 	elsewhere := []allocator.EventKind{
-		allocator.EventReservation, allocator.EventSKU, allocator.EventReturnedLate, allocator.EventShippedLate,
-		allocator.EventSKULow, allocator.EventSKUSoldOut, allocator.EventSKUBack,
+		allocator.EventReservationSnapshot, allocator.EventSKUSnapshot, allocator.EventReturnedAfterPurge, allocator.EventShippedAfterPurge,
+		allocator.EventSKULow, allocator.EventSKUSoldOut, allocator.EventSKUBackInStock,
 	}
 	for kind := allocator.EventReserved; kind <= allocator.EventBuyerErased; kind++ {
 		if consumer.kinds[kind] == 0 && !slices.Contains(elsewhere, kind) {
@@ -117,8 +117,8 @@ func TestDecodeEventsRejectsTruncation(t *testing.T) {
 		for _, err := range allocator.DecodeEvents(events[:len(events)-1]) {
 			last = err
 		}
-		if !errors.Is(last, allocator.ErrEvent) {
-			t.Errorf("decoding truncated events returned %v, want %v", last, allocator.ErrEvent)
+		if !errors.Is(last, allocator.ErrMalformedEvent) {
+			t.Errorf("decoding truncated events returned %v, want %v", last, allocator.ErrMalformedEvent)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func TestEventOfReturnAfterPurge(t *testing.T) {
 	s := newFixtureWithConfig(t, replayConfig)
 	do := s.mustApply
 	sku := allocator.SKU("mug")
-	for allocator.Anchor(sku, replayShards) != replayConfig.Shard {
+	for allocator.AnchorShard(sku, replayShards) != replayConfig.Shard {
 		sku += "s"
 	}
 	do(&allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 1000})
@@ -158,9 +158,9 @@ func TestEventOfReturnAfterPurge(t *testing.T) {
 		do(&allocator.Confirm{ID: sold})
 	}
 	s.begin(s.Now() + replayConfig.Retention + 1)
-	do(&allocator.Return{Key: allocator.Key{2}, ID: sold, Lines: lines, Late: true})
+	do(&allocator.Return{Key: allocator.Key{2}, ID: sold, Lines: lines, AllowPurged: true})
 	for e, err := range allocator.DecodeEvents(s.Events()) {
-		if err != nil || e.Kind != allocator.EventReturnedLate || e.Reservation.ID != sold || !reflect.DeepEqual(e.Reservation.Lines, lines) {
+		if err != nil || e.Kind != allocator.EventReturnedAfterPurge || e.Reservation.ID != sold || !reflect.DeepEqual(e.Reservation.Lines, lines) {
 			t.Errorf("got the event %+v and the error %v, want a late return with the returned lines", e, err)
 		}
 	}

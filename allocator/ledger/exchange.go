@@ -17,7 +17,7 @@ import (
 // exchange applies an allocator.Exchange, and reports whether the outcome is final. Rejections are stored under the
 // idempotency key for the same reason as in change.
 func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
-	if s.recordWasPurged(cmd.ID) && s.records.Receipts.Dropped(cmd.ID.Seq) {
+	if s.recordWasPurged(cmd.ID) && s.records.Receipts.IsPastReturnWindow(cmd.ID.Seq) {
 		s.result.Code = allocator.CodeReturnPeriodOver
 		return false
 	}
@@ -34,7 +34,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		s.setSaleResult(sale)
 		s.result.Code = code
 		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
-		return s.finalizeResult(cmd.Left) && !cmd.Choice && code != allocator.CodeSKUComposed
+		return s.finalizeResult(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
 	s.returnSelectedUnits(sale, false, 0)
 	sale = s.sellAdditionalUnits(s.rewriteSaleLines(sale, plan.lines), &plan)
@@ -58,7 +58,7 @@ func (s *State) selectExchangedUnits(sale *saleRef, requested []allocator.Line) 
 // lines keep their relative order.
 func (s *State) planExchange(sale *saleRef, cmd *allocator.Exchange) (plan changePlan) {
 	plan.asReserve.Buyer = sale.buyer
-	plan.asReserve.Choice = cmd.Choice
+	plan.asReserve.HasAlternatives = cmd.HasAlternatives
 	plan.buyerCountedHere = s.countsAllUnitsOfBuyer(&sale.buyer)
 	plan.buyerCountedElsewhere = sale.buyerCountedElsewhere && !plan.buyerCountedHere
 	plan.lines = s.changeLineBuf[:sale.numLines]
@@ -73,21 +73,21 @@ func (s *State) planExchange(sale *saleRef, cmd *allocator.Exchange) (plan chang
 			l.bucket, l.hasBucket = s.stock.findCached(l.SKU)
 		}
 		if sold.counterRef != nil {
-			l.recordLine.Purchase = *sold.counterRef
+			l.recordLine.BuyerCounter = *sold.counterRef
 			continue
 		}
 		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after
 		// the sale.
 		counterRef := s.buyerCounters.find(&sale.buyer, sold.bucket)
 		if counterRef != 0 && s.buyerCounters.entries.At(counterRef-1).purgedUnits >= l.oldQuantity {
-			l.recordLine.Purchase = counterRef
+			l.recordLine.BuyerCounter = counterRef
 		}
 	}
 	for n, line := range cmd.Lines {
 		l := s.findOrAddPlanLine(&plan, line.SKU)
 		l.newQuantity += line.Quantity
 		l.Quantity = line.Quantity
-		l.requireInStock = cmd.InStock>>n&1 != 0
+		l.requireInStock = cmd.InStockMask>>n&1 != 0
 	}
 	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
@@ -111,7 +111,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 // rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
 // lines keep their units, and new lines start with zero units.
 func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
-	var recordLines [allocator.MaxLines]records.Held
+	var recordLines [allocator.MaxLines]records.RecordLine
 	first, _ := sale.lineProgress.Search(sale.indexInPage, 0)
 	for i := range lines {
 		recordLines[i].Bucket = lines[i].bucket
@@ -121,13 +121,13 @@ func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
 		old := &sale.lineBuf[lines[i].oldIndexPlusOne-1]
 		recordLines[i].Units = *old.units
 		if old.counterRef != nil {
-			recordLines[i].Purchase = *old.counterRef
+			recordLines[i].BuyerCounter = *old.counterRef
 		}
 		if lines[i].Quantity == 0 {
 			recordLines[i].Bucket = old.bucket
 		}
 	}
-	for at := first; at < len(*sale.lineProgress) && (*sale.lineProgress)[at].Place == sale.indexInPage; at++ {
+	for at := first; at < len(*sale.lineProgress) && (*sale.lineProgress)[at].RecordIndex == sale.indexInPage; at++ {
 		m := &(*sale.lineProgress)[at]
 		m.Line = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.Line)+1 }))
 	}
@@ -136,7 +136,7 @@ func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
 		return s.saleFromReceipt(sale.id)
 	}
 	p := s.records.Edit(sale.record.Slot)
-	r := &p.Records[sale.record.At]
+	r := &p.Records[sale.record.RecordIndex]
 	s.records.ReplaceLines(p, r, recordLines[:len(lines)], p.Revision(r))
 	return s.saleFromRecord(sale.id, sale.record)
 }
@@ -148,21 +148,21 @@ func (s *State) sellAdditionalUnits(sale *saleRef, plan *changePlan) *saleRef {
 		l := &sale.lineBuf[i]
 		added := plan.lines[i].Quantity
 		m := s.editLineProgress(sale, i)
-		if m.Waits() {
+		if m.AwaitsUnits() {
 			s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= allocator.Quantity(*l.units) - l.shipped
 		}
-		m.Order = orderFlags | records.OrderExchanged
+		m.OrderFlags = orderFlags | records.OrderFlagExchanged
 		if added == 0 {
 			continue
 		}
 		s.stock.editBackorderQueues(l.bucket) // The queues are part of the replicated state, even if they stay empty.
 		backordered := s.issueBackorderedUnits(l.bucket, added)
-		m.All = false
-		m.Ready = max(s.clock.now, 1)
-		m.Shipped = uint32(l.shipped) + m.Back
+		m.BulkShipped = false
+		m.ReadyAt = max(s.clock.now, 1)
+		m.Shipped = uint32(l.shipped) + m.ReturnedAfterShipment
 		m.Backordered += uint32(backordered)
 		s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountCommitted, added)
-		s.requestBackorderTicket(allocator.MessageSoldAhead, l.bucket, sale.id.Seq, backordered)
+		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, backordered)
 		s.countAddedSaleUnitsForBuyer(sale, l, added)
 		*l.units += uint32(added)
 	}
@@ -176,11 +176,11 @@ func (s *State) sellAdditionalUnits(sale *saleRef, plan *changePlan) *saleRef {
 // countAddedSaleUnitsForBuyer adds the units that a sale's line is about to gain to the per-buyer counter. It skips
 // a receipt that the limit backfill has yet to count.
 func (s *State) countAddedSaleUnitsForBuyer(sale *saleRef, l *saleLine, added allocator.Quantity) {
-	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && sale.buyer != (allocator.Buyer{})
+	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && sale.buyer != (allocator.BuyerHash{})
 	if l.counterRef != nil {
-		line := records.Held{Bucket: l.bucket, Units: *l.units, Purchase: *l.counterRef}
+		line := records.RecordLine{Bucket: l.bucket, Units: *l.units, BuyerCounter: *l.counterRef}
 		*l.counterRef = s.countGrownLineForBuyer(&sale.buyer, line, added)
-	} else if limited && !s.limitBackfill.willVisitReceiptPage(l.bucket, (sale.id.Seq-1)/records.PerPage) {
+	} else if limited && !s.limitBackfill.willVisitReceiptPage(l.bucket, (sale.id.Seq-1)/records.RecordsPerPage) {
 		s.addPurgedUnitsToBuyerCounter(&sale.buyer, l.bucket, added)
 	}
 }

@@ -20,10 +20,10 @@ func (s *shardFixture) purgeAllRecords() {
 // TestExchangeAfterPurgeEnforcesBuyerLimit checks that an exchange still enforces the per-buyer limit when the sale
 // has only a receipt.
 func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
-	ann := allocator.Buyer{7}
+	ann := allocator.BuyerHash{7}
 	for want, before := range map[allocator.Code]func(*shardFixture, *allocator.Reserve) allocator.ReservationID{
 		// The buyer logs in after reserving, in a cluster with several active shards.
-		allocator.CodeBuyerElsewhere: func(s *shardFixture, c *allocator.Reserve) allocator.ReservationID {
+		allocator.CodeBuyerCountedElsewhere: func(s *shardFixture, c *allocator.Reserve) allocator.ReservationID {
 			id := s.mustApply(c).Reservation.ID
 			s.mustApply(&allocator.Change{Key: s.nextKey(), ID: id, Buyer: ann, BuyerID: "ann", Lines: []allocator.Line{{SKU: s.createSKU("sock", 1, unrestrictedPolicy()), Quantity: 1}}})
 			s.mustApply(&allocator.Confirm{ID: id})
@@ -36,21 +36,21 @@ func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
 			id := s.mustApply(c).Reservation.ID
 			s.mustApply(&allocator.Confirm{ID: id})
 			s.purgeAllRecords()
-			s.mustApply(&allocator.CountBuyer{SKU: c.Lines[0].SKU, Buyer: ann, Reset: true})
+			s.mustApply(&allocator.CountBuyerUnits{SKU: c.Lines[0].SKU, Buyer: ann, Reset: true})
 			c.Key = s.nextKey()
 			s.mustApply(c)
 			return id
 		},
 	} {
 		s, p := newFixture(t), unrestrictedPolicy()
-		s.mustApply(&allocator.BeginFacts{})
-		p.MaxPerBuyer, p.Group = 2, allocator.GroupOf("tee")
+		s.mustApply(&allocator.EnableFormat5{})
+		p.MaxPerBuyer, p.LimitGroup = 2, allocator.NewLimitGroup("tee")
 		small, medium := []allocator.Line{{SKU: s.createSKU("s", 9, p), Quantity: 2}}, []allocator.Line{{SKU: s.createSKU("m", 9, p), Quantity: 2}}
 		c := &allocator.Exchange{ID: before(s, &allocator.Reserve{Key: s.nextKey(), Lines: small}), Key: s.nextKey(), Lines: medium}
 		if want == allocator.CodeBuyerLimitExceeded {
 			c.InsteadOf = small
 		}
-		if r := s.apply(c); r.Code != want || !r.Reservation.Receipt() {
+		if r := s.apply(c); r.Code != want || !r.Reservation.IsReceipt() {
 			t.Errorf("Exchange returned %+v, want %v for a receipt", r, want)
 		}
 	}

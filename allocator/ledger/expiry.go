@@ -26,12 +26,12 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	kind := allocator.EventExpired
 	if _, r := s.records.At(h); r.Status == allocator.StatusWaiting {
 		s.endWaitlistEntry(h, allocator.StatusExpired)
-		kind = allocator.EventUnlisted
+		kind = allocator.EventLeftWaitlist
 	} else {
 		s.releaseAllUnits(h)
-		s.records.Finish(h, allocator.StatusExpired, s.clock.now)
+		s.records.EndReservation(h, allocator.StatusExpired, s.clock.now)
 	}
-	s.stateHash.addExpiry(at, s.records.Page(h.Slot).Seq(h.At))
+	s.stateHash.addExpiry(at, s.records.Page(h.Slot).Seq(h.RecordIndex))
 	s.emitReservationEvent(kind, h)
 	s.reconcileTouchedBuckets()
 	s.emitReadyAndOfferEvents()
@@ -43,7 +43,7 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 // pre-order.
 func (s *State) purgeExpiredPages() {
 	for s.clock.numPagesPurged < maxPagePurgesPerTimestamp {
-		slot, at, ok := s.records.NextRelease()
+		slot, at, ok := s.records.NextPurge()
 		if !ok || at > s.clock.now {
 			break
 		}
@@ -51,13 +51,13 @@ func (s *State) purgeExpiredPages() {
 		s.clock.numPagesPurged++
 	}
 	for s.clock.numPagesPurged < maxPagePurgesPerTimestamp {
-		if at, ok := s.records.Receipts.Due(); !ok || at > s.clock.now {
+		if at, ok := s.records.Receipts.NextPurgeAt(); !ok || at > s.clock.now {
 			return
 		}
-		if receipts := &s.records.Receipts; s.hasUnfilledPreorder(receipts.Pages[receipts.Spared]) {
-			receipts.Spared++
+		if receipts := &s.records.Receipts; s.hasUnfilledPreorder(receipts.Pages[receipts.OverduePages]) {
+			receipts.OverduePages++
 		} else {
-			s.purgeReceiptPage(receipts.Spared)
+			s.purgeReceiptPage(receipts.OverduePages)
 		}
 		s.clock.numPagesPurged++
 	}
@@ -65,18 +65,18 @@ func (s *State) purgeExpiredPages() {
 
 // NextDueTime returns the next time at which Begin has work to do, which is always later than Now. It returns false
 // if no work is scheduled.
-func (s *persistentState) NextDue() (allocator.Millis, bool) {
-	due := allocator.MaxMoment
+func (s *persistentState) NextDueTime() (allocator.Millis, bool) {
+	due := allocator.MaxLogTime
 	if _, at, ok := s.records.NextExpiry(); ok {
 		due = min(due, at)
 	}
-	if _, at, ok := s.records.NextRelease(); ok {
+	if _, at, ok := s.records.NextPurge(); ok {
 		due = min(due, at)
 	}
-	if at, ok := s.records.CloseDue(); ok && s.usesRules6() {
+	if at, ok := s.records.PageCloseTime(); ok && s.usesRules6() {
 		due = min(due, at)
 	}
-	if at, ok := s.records.Receipts.Due(); ok {
+	if at, ok := s.records.Receipts.NextPurgeAt(); ok {
 		due = min(due, at)
 	}
 	if s.waitlists.nextDueAt != 0 {
@@ -86,5 +86,5 @@ func (s *persistentState) NextDue() (allocator.Millis, bool) {
 	if backfillPending || s.hasDeferredTickets && s.clock.numTicketsServed == maxTicketsPerTimestamp {
 		due = s.clock.now
 	}
-	return max(due, s.clock.now+1), due != allocator.MaxMoment
+	return max(due, s.clock.now+1), due != allocator.MaxLogTime
 }

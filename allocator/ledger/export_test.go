@@ -8,6 +8,6 @@ var previews = sync.Pool{New: func() any { return new(Preview) }}
 func ValidateCommand(b []byte) error {
 	p := previews.Get().(*Preview)
 	defer previews.Put(p)
-	_, err := p.Inspect(b)
+	_, err := p.ValidateCommand(b)
 	return err
 }

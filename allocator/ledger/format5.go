@@ -41,12 +41,12 @@ func (s *State) enableFormat5() {
 }
 
 // requiresFormat5 reports whether a command uses a feature of format 5, such as the time of a physical event. Such
-// a command can arrive before allocator.BeginFacts.
+// a command can arrive before allocator.EnableFormat5.
 func requiresFormat5(c allocator.Command) bool {
 	switch c := c.(type) {
 	case *allocator.Ship:
 		return c.At != 0
-	case *allocator.ShipSold:
+	case *allocator.ShipSoldBefore:
 		return c.At != 0
 	case *allocator.Return:
 		return c.At != 0
@@ -54,28 +54,28 @@ func requiresFormat5(c allocator.Command) bool {
 		return c.At != 0
 	case *allocator.Adjust:
 		return c.At != 0
-	case *allocator.Count:
+	case *allocator.InventoryCount:
 		return c.At != 0
-	case *allocator.Wait:
-		return c.Behind != 0
-	case *allocator.Exchange, *allocator.SetSales:
+	case *allocator.JoinWaitlist:
+		return c.EligibleAt != 0
+	case *allocator.Exchange, *allocator.SetSalesState:
 		return true
 	case *allocator.PutSKU:
-		return c.Policy.NeedsFacts()
+		return c.Policy.RequiresFormat5()
 	case *allocator.MoveStock:
-		return c.Policy.NeedsFacts()
+		return c.Policy.RequiresFormat5()
 	}
 	return false
 }
 
 // UsesFormat5 reports whether the shard applies the rules of format 5 or a later format.
-func (s *persistentState) Facts() bool { return s.format5Since != 0 }
+func (s *persistentState) UsesFormat5() bool { return s.format5Since != 0 }
 
 // reportsPhysicalEvent reports whether commands of a kind describe an event that has already happened in the
 // warehouse.
 func reportsPhysicalEvent(k allocator.Kind) bool {
 	return k == allocator.KindReturn || k == allocator.KindShip || k == allocator.KindRestock ||
-		k == allocator.KindAdjust || k == allocator.KindCount
+		k == allocator.KindAdjust || k == allocator.KindInventoryCount
 }
 
 // keyMayHaveBeenPurged reports whether an unknown idempotency key is so old that it may have been used and purged.

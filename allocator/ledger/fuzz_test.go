@@ -34,82 +34,82 @@ func sampleCommands() []allocator.Command {
 		SaleStarts: 5, SaleEnds: 6, LateConfirm: allocator.LateConfirmReject, Paused: true, Watch: true, RequireToken: true, BuyerRequired: true,
 	}
 	bundle := policy
-	bundle.SafetyStock, bundle.BackorderLimit, bundle.Composed = 0, 0, true
+	bundle.SafetyStock, bundle.BackorderLimit, bundle.IsBundle = 0, 0, true
 	many := make([]allocator.Message, allocator.MaxMessages)
 	for i := range many {
 		many[i] = allocator.Message{Kind: allocator.MessageUnits, SKU: "a", Quantity: allocator.Quantity(i + 1), Policy: policy}
 	}
 	return []allocator.Command{
 		&allocator.Reserve{Key: allocator.Key{1}, Lines: lines[:1]},
-		&allocator.Reserve{Key: allocator.Key{1}, Token: true, Lines: lines[:1]},
-		&allocator.Reserve{Key: allocator.Key{1}, Choice: true, Lines: lines},
-		&allocator.Reserve{Key: allocator.Key{1}, Body: 1 << 63, KeyTime: 1, TTL: allocator.MaxTTL, Buyer: allocator.Buyer{2},
+		&allocator.Reserve{Key: allocator.Key{1}, HasPurchaseToken: true, Lines: lines[:1]},
+		&allocator.Reserve{Key: allocator.Key{1}, HasAlternatives: true, Lines: lines},
+		&allocator.Reserve{Key: allocator.Key{1}, Fingerprint: 1 << 63, KeyTime: 1, TTL: allocator.MaxTTL, Buyer: allocator.BuyerHash{2},
 			BuyerID: strings.Repeat("b", allocator.MaxBuyerLen), Reference: strings.Repeat("r", allocator.MaxReferenceLen), Lines: lines},
-		&allocator.Wait{Key: allocator.Key{1}, TTL: 1, Buyer: allocator.Buyer{2}, BuyerID: "b", Lines: lines[:1]},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
-			{Kind: allocator.MessageWaits, SKU: "a", Quantity: 2, Ticket: 7}, {Kind: allocator.MessageOffer, SKU: "a", Quantity: 2, Ticket: 7, Policy: policy},
+		&allocator.JoinWaitlist{Key: allocator.Key{1}, TTL: 1, Buyer: allocator.BuyerHash{2}, BuyerID: "b", Lines: lines[:1]},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
+			{Kind: allocator.MessageWaitlisted, SKU: "a", Quantity: 2, Ticket: 7}, {Kind: allocator.MessageWaitlistOffer, SKU: "a", Quantity: 2, Ticket: 7, Policy: policy},
 		}},
 		&allocator.Confirm{ID: id}, &allocator.Confirm{ID: id, Lines: lines},
 		&allocator.Cancel{ID: id},
 		&allocator.Extend{ID: id, TTL: 1},
 		&allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines[:1]},
-		&allocator.Change{Key: allocator.Key{3}, Body: 4, KeyTime: 1, ID: id, IfMatch: 1, TTL: 1, Buyer: allocator.Buyer{2}, BuyerID: "b",
-			HasReference: true, Choice: true, Left: allocator.Left{SKU: "b"}},
-		&allocator.Return{ID: id}, &allocator.Return{Key: allocator.Key{3}, Body: 4, ID: id, Lines: lines},
-		&allocator.Return{Key: allocator.Key{3}, ID: id, Lines: lines, Late: true},
-		&allocator.Return{Key: allocator.Key{3}, ID: id, Lines: lines, Late: true, KeyTime: 1, Buyer: allocator.Buyer{2}},
-		&allocator.Return{Key: allocator.Key{3}, ID: id, Late: true, Unkeyed: true},
-		&allocator.CountBuyer{SKU: "a", Buyer: allocator.Buyer{2}}, &allocator.CountBuyer{SKU: "a", Buyer: allocator.Buyer{2}, Reset: true},
+		&allocator.Change{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 1, ID: id, IfMatch: 1, TTL: 1, Buyer: allocator.BuyerHash{2}, BuyerID: "b",
+			HasReference: true, HasAlternatives: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "b"}},
+		&allocator.Return{ID: id}, &allocator.Return{Key: allocator.Key{3}, Fingerprint: 4, ID: id, Lines: lines},
+		&allocator.Return{Key: allocator.Key{3}, ID: id, Lines: lines, AllowPurged: true},
+		&allocator.Return{Key: allocator.Key{3}, ID: id, Lines: lines, AllowPurged: true, KeyTime: 1, Buyer: allocator.BuyerHash{2}},
+		&allocator.Return{Key: allocator.Key{3}, ID: id, AllowPurged: true, WithoutClientKey: true},
+		&allocator.CountBuyerUnits{SKU: "a", Buyer: allocator.BuyerHash{2}}, &allocator.CountBuyerUnits{SKU: "a", Buyer: allocator.BuyerHash{2}, Reset: true},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}},
-		&allocator.PutSKU{Key: allocator.Key{3}, Body: 4, SKU: allocator.SKU(strings.Repeat("s", allocator.MaxSKULen)), Policy: policy,
+		&allocator.PutSKU{Key: allocator.Key{3}, Fingerprint: 4, SKU: allocator.SKU(strings.Repeat("s", allocator.MaxSKULen)), Policy: policy,
 			HasOnHand: true, OnHand: allocator.MaxQuantity, IfNoneMatch: true, Metadata: bytes.Repeat([]byte("m"), allocator.MaxMetadataLen)},
 		&allocator.PutSKU{SKU: "a", Policy: policy, IfMatch: 1 << 62}, &allocator.PutSKU{SKU: "a", Policy: bundle},
 		&allocator.SetPaused{SKU: "a", Paused: true}, &allocator.SetPaused{SKU: "a"},
 		&allocator.Restock{Key: allocator.Key{3}, SKU: "a", Quantity: 1, Reference: "x"},
 		&allocator.Adjust{Key: allocator.Key{3}, SKU: "a", Delta: -allocator.MaxQuantity, Reason: "x"},
 		&allocator.Adjust{SKU: "a", Delta: allocator.MaxQuantity},
-		&allocator.Adjust{SKU: "a", Delta: -5, Left: allocator.Left{SKU: "a", Units: 4}},
-		&allocator.Confirm{ID: id, Lines: lines, Left: allocator.Left{SKU: "b"}},
-		&allocator.PutSKU{SKU: "a", Policy: policy, Left: allocator.Left{SKU: "a", Units: allocator.MaxOnHand}},
-		&allocator.TransferOut{SKU: "a", To: 1, Quantity: 1, Open: true},
-		&allocator.TransferIn{From: 1, First: 1, Messages: many}, &allocator.TransferIn{From: 1, First: 1, Messages: many[:1]},
-		&allocator.TransferAck{To: 1, Through: 1 << 40},
-		&allocator.Audit{Applied: 1 << 63, Hash: 1<<64 - 1},
-		&allocator.KeepReceipts{For: allocator.MaxReturnsFor}, &allocator.EraseBuyer{Buyer: allocator.Buyer{2}, BuyerID: "b", Part: 2, Parts: 3},
-		&allocator.Return{ID: id, Late: true, Unkeyed: true, From: allocator.FromShipped}, &allocator.Return{ID: id, Late: true, From: allocator.FromUnshipped, WriteOff: true},
-		&allocator.Ship{ID: id}, &allocator.Ship{Key: allocator.Key{3}, Body: 4, KeyTime: 5, ID: id, Lines: lines},
-		&allocator.ShipSold{SKU: "a", Before: 7}, &allocator.DeleteSKU{SKU: "a"}, &allocator.DeleteSKU{SKU: "a", IfMatch: 7},
-		&allocator.NoteSupply{SKU: "a"}, &allocator.NoteSupply{SKU: "a", Left: 9}, &allocator.PutSKU{SKU: "a", Policy: allocator.Policy{BackorderLimit: 3, LowAt: 4}},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessagePolicy, SKU: "a", Policy: allocator.Policy{Born: 5, Deleted: true}}}},
-		&allocator.Count{SKU: "a", Booked: -3}, &allocator.Count{Key: allocator.Key{3}, KeyTime: 5, SKU: "a", Counted: 7, Booked: 9, Reason: "night", Repeat: true, Left: allocator.Left{SKU: "a"}},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageGone, SKU: "a", Quantity: -2}}},
-		&allocator.MoveStock{Key: allocator.Key{3}, SKU: "a", To: "b", Policy: policy, Quantity: 4, BackAt: 5000, Left: allocator.Left{SKU: "a"}}, &allocator.MoveStock{SKU: "a", To: "b", Policy: policy, Quantity: 1, BackAt: 1000, Back: true}, &allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, Repeat: true},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageMoved, SKU: "a", Quantity: 2, From: "b", BackAt: 1000}}},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageBackordered, SKU: "a", Quantity: 2}}},
+		&allocator.Adjust{SKU: "a", Delta: -5, ClusterAvailable: allocator.ClusterAvailable{SKU: "a", Units: 4}},
+		&allocator.Confirm{ID: id, Lines: lines, ClusterAvailable: allocator.ClusterAvailable{SKU: "b"}},
+		&allocator.PutSKU{SKU: "a", Policy: policy, ClusterAvailable: allocator.ClusterAvailable{SKU: "a", Units: allocator.MaxOnHand}},
+		&allocator.TransferOut{SKU: "a", To: 1, Quantity: 1, OpenBucket: true},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: many}, &allocator.TransferIn{From: 1, FirstSeq: 1, Messages: many[:1]},
+		&allocator.TransferAck{To: 1, ThroughSeq: 1 << 40},
+		&allocator.VerifyStateHash{AppliedCommands: 1 << 63, Hash: 1<<64 - 1},
+		&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}, &allocator.EraseBuyer{Buyer: allocator.BuyerHash{2}, BuyerID: "b", Part: 2, Parts: 3},
+		&allocator.Return{ID: id, AllowPurged: true, WithoutClientKey: true, From: allocator.FromShipped}, &allocator.Return{ID: id, AllowPurged: true, From: allocator.FromUnshipped, WriteOff: true},
+		&allocator.Ship{ID: id}, &allocator.Ship{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, ID: id, Lines: lines},
+		&allocator.ShipSoldBefore{SKU: "a", Before: 7}, &allocator.DeleteSKU{SKU: "a"}, &allocator.DeleteSKU{SKU: "a", IfMatch: 7},
+		&allocator.ReportStockLevel{SKU: "a"}, &allocator.ReportStockLevel{SKU: "a", Unsold: 9}, &allocator.PutSKU{SKU: "a", Policy: allocator.Policy{BackorderLimit: 3, LowAt: 4}},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessagePolicy, SKU: "a", Policy: allocator.Policy{Incarnation: 5, Deleted: true}}}},
+		&allocator.InventoryCount{SKU: "a", Booked: -3}, &allocator.InventoryCount{Key: allocator.Key{3}, KeyTime: 5, SKU: "a", Counted: 7, Booked: 9, Reason: "night", ReplayOnly: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageShipped, SKU: "a", Quantity: -2}}},
+		&allocator.MoveStock{Key: allocator.Key{3}, SKU: "a", To: "b", Policy: policy, Quantity: 4, BackAt: 5000, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}}, &allocator.MoveStock{SKU: "a", To: "b", Policy: policy, Quantity: 1, BackAt: 1000, EndsAllocation: true}, &allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, ReplayOnly: true},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageStockMoved, SKU: "a", Quantity: 2, SourceSKU: "b", BackAt: 1000}}},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageBackorderUnitsFormat4, SKU: "a", Quantity: 2}}},
 		&allocator.AppendBulkEntry{Job: allocator.Key{3}, Entry: []byte("x")},
 		&allocator.AppendBulkEntry{Index: 1<<32 - 1, Entry: []byte("entry")},
 		&allocator.SealKey{Key: allocator.Key{3}, SKU: "a", Since: 1}, &allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8},
 		&allocator.Adjust{SKU: "a", Delta: -5, At: 9000, UndoSince: 9001},
-		&allocator.BeginFacts{}, &allocator.SetSales{Turn: 7}, &allocator.RaiseRules{To: allocator.Rules6},
-		&allocator.Confirm{ID: id, IfMatch: 1}, &allocator.Confirm{ID: id, Lines: lines, IfMatch: 1<<64 - 1, Left: allocator.Left{SKU: "b", Units: 3}},
-		&allocator.Return{ID: id, Late: true, At: 1}, &allocator.Return{Key: allocator.Key{3}, ID: id, Late: true, From: allocator.FromShipped, WriteOff: true, At: 1 << 50},
-		&allocator.Ship{ID: id, At: 1}, &allocator.ShipSold{SKU: "a", Before: 7, At: 9999}, &allocator.Restock{SKU: "a", Quantity: 1, At: 9000},
-		&allocator.Adjust{SKU: "a", Delta: 1, At: 1}, &allocator.Adjust{SKU: "a", Delta: -5, At: 9000, Left: allocator.Left{SKU: "a", Units: 4}},
-		&allocator.Count{SKU: "a", Counted: 7, At: 9000}, &allocator.Count{SKU: "a", At: 1, Left: allocator.Left{SKU: "a"}},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageLeft, SKU: "a", Quantity: -2, Ticket: 9999}}},
+		&allocator.EnableFormat5{}, &allocator.SetSalesState{Generation: 7}, &allocator.RaiseRules{To: allocator.Rules6},
+		&allocator.Confirm{ID: id, IfMatch: 1}, &allocator.Confirm{ID: id, Lines: lines, IfMatch: 1<<64 - 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "b", Units: 3}},
+		&allocator.Return{ID: id, AllowPurged: true, At: 1}, &allocator.Return{Key: allocator.Key{3}, ID: id, AllowPurged: true, From: allocator.FromShipped, WriteOff: true, At: 1 << 50},
+		&allocator.Ship{ID: id, At: 1}, &allocator.ShipSoldBefore{SKU: "a", Before: 7, At: 9999}, &allocator.Restock{SKU: "a", Quantity: 1, At: 9000},
+		&allocator.Adjust{SKU: "a", Delta: 1, At: 1}, &allocator.Adjust{SKU: "a", Delta: -5, At: 9000, ClusterAvailable: allocator.ClusterAvailable{SKU: "a", Units: 4}},
+		&allocator.InventoryCount{SKU: "a", Counted: 7, At: 9000}, &allocator.InventoryCount{SKU: "a", At: 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageShippedAt, SKU: "a", Quantity: -2, Ticket: 9999}}},
 		&allocator.Restock{SKU: "a", Quantity: 1, KeyTime: 9}, &allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9},
-		&allocator.Adjust{SKU: "a", Delta: 1, KeyTime: 9}, &allocator.Adjust{SKU: "a", Delta: 1, At: 8, KeyTime: 9, Left: allocator.Left{SKU: "a"}},
+		&allocator.Adjust{SKU: "a", Delta: 1, KeyTime: 9}, &allocator.Adjust{SKU: "a", Delta: 1, At: 8, KeyTime: 9, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
-		&allocator.Turn{ID: id}, &allocator.Wait{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.Buyer{2}, Lines: lines[:1], Behind: 9999},
-		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, Choice: true, InStock: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, Choice: true, InStock: 1},
+		&allocator.ActivateWaitlistEntry{ID: id}, &allocator.JoinWaitlist{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.BuyerHash{2}, Lines: lines[:1], EligibleAt: 9999},
+		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasAlternatives: true, InStockMask: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, HasAlternatives: true, InStockMask: 1},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{ExpectedAt: 9999}},
-		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, Group: allocator.GroupOf("tees"), MaxHold: 9}},
-		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], InsteadOf: lines[1:], Choice: true, InStock: 1},
-		&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{
-			{Kind: allocator.MessageAhead, SKU: "a", Quantity: 2}, {Kind: allocator.MessageOfferAhead, SKU: "a", Quantity: 2, Ticket: 1},
-			{Kind: allocator.MessageHeldAhead, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageSoldAhead, SKU: "a", Quantity: 2, Ticket: 1},
-			{Kind: allocator.MessageCame, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessagePromised, SKU: "a", Quantity: -2},
-			{Kind: allocator.MessageFreed, SKU: "a", Quantity: 2}, {Kind: allocator.MessageFreedAhead, SKU: "a", Quantity: 2},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, LimitGroup: allocator.NewLimitGroup("tees"), MaxHold: 9}},
+		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], InsteadOf: lines[1:], HasAlternatives: true, InStockMask: 1},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
+			{Kind: allocator.MessageBackorderUnits, SKU: "a", Quantity: 2}, {Kind: allocator.MessageBackorderOffer, SKU: "a", Quantity: 2, Ticket: 1},
+			{Kind: allocator.MessageBackorderReserved, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageBackorderSold, SKU: "a", Quantity: 2, Ticket: 1},
+			{Kind: allocator.MessageBackorderFilled, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageBackorderTotalChanged, SKU: "a", Quantity: -2},
+			{Kind: allocator.MessageFreed, SKU: "a", Quantity: 2}, {Kind: allocator.MessageFreedBackorder, SKU: "a", Quantity: 2},
 			{Kind: allocator.MessageReturned, SKU: "a", Quantity: 2, Ticket: 1},
 		}},
 	}
@@ -122,7 +122,7 @@ func checkCommand(t *testing.T, data []byte) allocator.Command {
 	original := bytes.Clone(data)
 	var cmd allocator.Command
 	var invalid, undecoded error
-	fuzzing.InProportion(t, data, decodePerByte, decodeFixedBytes, func() {
+	fuzzing.CheckAllocationBound(t, data, decodePerByte, decodeFixedBytes, func() {
 		invalid = ledger.ValidateCommand(data)
 		cmd, undecoded = allocator.DecodeCommand(data)
 	})
@@ -185,12 +185,12 @@ func TestCommandRoundTrip(t *testing.T) {
 
 // TestAppendLeft checks that a leader can append the cluster-wide stock to an encoded command.
 func TestAppendLeft(t *testing.T) {
-	left := allocator.Left{SKU: "a", Units: 4}
+	left := allocator.ClusterAvailable{SKU: "a", Units: 4}
 	for _, c := range []struct{ short, final allocator.Command }{
-		{&allocator.Confirm{ID: allocator.ReservationID{Seq: 1}, IfMatch: 2}, &allocator.Confirm{ID: allocator.ReservationID{Seq: 1}, IfMatch: 2, Left: left}},
-		{&allocator.Adjust{SKU: "a", Delta: -5, At: 3}, &allocator.Adjust{SKU: "a", Delta: -5, At: 3, Left: left}},
-		{&allocator.Adjust{SKU: "a", Delta: -5}, &allocator.Adjust{SKU: "a", Delta: -5, Left: left}},
-		{&allocator.Count{SKU: "a", At: 3}, &allocator.Count{SKU: "a", At: 3, Left: left}},
+		{&allocator.Confirm{ID: allocator.ReservationID{Seq: 1}, IfMatch: 2}, &allocator.Confirm{ID: allocator.ReservationID{Seq: 1}, IfMatch: 2, ClusterAvailable: left}},
+		{&allocator.Adjust{SKU: "a", Delta: -5, At: 3}, &allocator.Adjust{SKU: "a", Delta: -5, At: 3, ClusterAvailable: left}},
+		{&allocator.Adjust{SKU: "a", Delta: -5}, &allocator.Adjust{SKU: "a", Delta: -5, ClusterAvailable: left}},
+		{&allocator.InventoryCount{SKU: "a", At: 3}, &allocator.InventoryCount{SKU: "a", At: 3, ClusterAvailable: left}},
 	} {
 		if got, want := left.AppendTo(c.short.AppendTo(nil)), c.final.AppendTo(nil); !bytes.Equal(got, want) {
 			t.Errorf("appending the stock to %T gave %x, want %x", c.short, got, want)
@@ -203,7 +203,7 @@ func TestValidateCommandAllocatesNothing(t *testing.T) {
 	for _, c := range sampleCommands() {
 		wire := c.AppendTo(nil)
 		n := testing.AllocsPerRun(10, func() {
-			if _, err := p.Inspect(wire); err != nil {
+			if _, err := p.ValidateCommand(wire); err != nil {
 				t.Errorf("validating %T returned %v, want no error", c, err)
 			}
 		})
@@ -258,17 +258,17 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 		"negative limit":        put(func(c *allocator.PutSKU) { c.Policy.MaxPerBuyer = -1 }),
 		"long default hold":     put(func(c *allocator.PutSKU) { c.Policy.DefaultTTL = allocator.MaxTTL + 1 }),
 		"long metadata":         put(func(c *allocator.PutSKU) { c.Metadata = make([]byte, allocator.MaxMetadataLen+1) }),
-		"no time for returns":   &allocator.KeepReceipts{},
-		"long time for returns": &allocator.KeepReceipts{For: allocator.MaxReturnsFor + 1},
-		"count of no buyer":     &allocator.CountBuyer{SKU: "a"},
+		"no time for returns":   &allocator.SetReturnWindow{},
+		"long time for returns": &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow + 1},
+		"count of no buyer":     &allocator.CountBuyerUnits{SKU: "a"},
 		"empty restock":         &allocator.Restock{Key: allocator.Key{1}, SKU: "a"},
 		"negative restock":      &allocator.Restock{Key: allocator.Key{1}, SKU: "a", Quantity: -5},
 		"empty adjustment":      &allocator.Adjust{SKU: "a"},
 		"large adjustment":      &allocator.Adjust{SKU: "a", Delta: -allocator.MaxQuantity - 1},
-		"no messages":           &allocator.TransferIn{First: 1},
+		"no messages":           &allocator.TransferIn{FirstSeq: 1},
 		"message zero":          &allocator.TransferIn{Messages: transferMessages("a", 1)},
-		"message of no units":   &allocator.TransferIn{First: 1, Messages: transferMessages("a", 0)},
-		"too many messages":     &allocator.TransferIn{First: 1, Messages: make([]allocator.Message, allocator.MaxMessages+1)},
+		"message of no units":   &allocator.TransferIn{FirstSeq: 1, Messages: transferMessages("a", 0)},
+		"too many messages":     &allocator.TransferIn{FirstSeq: 1, Messages: make([]allocator.Message, allocator.MaxMessages+1)},
 	} {
 		if err := ledger.ValidateCommand(c.AppendTo(nil)); err == nil {
 			t.Errorf("%s: ValidateCommand accepted the command, want an error", name)
@@ -297,9 +297,9 @@ func checkApply(t *testing.T, image, data []byte) {
 	}
 	begin(t, s, s.Now()+1)
 	var answer []byte
-	fuzzing.InProportion(t, data, applyPerByte, applyFixedBytes, func() { answer, err = s.Apply(data, nil) })
+	fuzzing.CheckAllocationBound(t, data, applyPerByte, applyFixedBytes, func() { answer, err = s.Apply(data, nil) })
 	if err != nil {
-		if cmd, _ := allocator.DecodeCommand(data); cmd.Kind() != allocator.KindAudit {
+		if cmd, _ := allocator.DecodeCommand(data); cmd.Kind() != allocator.KindVerifyStateHash {
 			t.Fatalf("%T%+v passed ValidateCommand but stopped the replica with %v, want no error", cmd, cmd, err)
 		}
 		return
@@ -332,7 +332,7 @@ func sampleSnapshot(t testing.TB) []byte {
 	s.mustApply(&allocator.Reserve{Key: s.nextKey(), Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 2}, {SKU: b, Quantity: 3}}})
 	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 5})
 	s.mustApply(&allocator.SetPaused{SKU: b, Paused: true})
-	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: transferMessages(skuAnchoredAt("c", 1), 9)})
+	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: transferMessages(skuAnchoredAt("c", 1), 9)})
 	s.mustApply(&allocator.PutSKU{Key: s.nextKey(), SKU: skuAnchoredAt("d", 0), HasOnHand: true, OnHand: 3, Policy: p, Metadata: []byte(`{"x":1}`)})
 	return snapshotBytes(t, s.Freeze())
 }
@@ -341,16 +341,16 @@ func sampleSnapshot(t testing.TB) []byte {
 // and movements that are not yet sent to the anchor.
 func sampleFormat5Snapshot(t testing.TB) []byte {
 	s := newFixture(t)
-	s.mustApply(&allocator.BeginFacts{})
+	s.mustApply(&allocator.EnableFormat5{})
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 10
 	a, c := s.createSKU("a", 50, p), skuAnchoredAt("c", 1)
-	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: transferMessages(c, 9)})
+	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: transferMessages(c, 9)})
 	old := s.sell(a, 3, 1)
 	s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: old, Lines: []allocator.Line{{SKU: a, Quantity: 1}}, At: 9000})
 	s.purgeRecords()
 	s.mustApply(&allocator.Restock{Key: s.nextKey(), SKU: a, Quantity: 5, At: 9000})
-	s.mustApply(&allocator.Count{Key: s.nextKey(), SKU: a, Counted: 40, At: 10_000})
+	s.mustApply(&allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 40, At: 10_000})
 	away := s.sell(c, 3, 2)
 	for at := range allocator.Millis(3) {
 		s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: away, Lines: []allocator.Line{{SKU: c, Quantity: 1}}, At: 8000 + 1000*at})
@@ -380,7 +380,7 @@ func checkResult(t *testing.T, data []byte) {
 	original := bytes.Clone(data)
 	r := allocator.Result{Shortages: make([]allocator.Shortage, 3), Version: 99, Reservation: allocator.Reservation{Ended: 5}}
 	var err error
-	fuzzing.InProportion(t, data, decodePerByte, decodeFixedBytes, func() { err = allocator.DecodeResult(data, &r) })
+	fuzzing.CheckAllocationBound(t, data, decodePerByte, decodeFixedBytes, func() { err = allocator.DecodeResult(data, &r) })
 	if err != nil {
 		return
 	}
@@ -416,7 +416,7 @@ func FuzzReservationID(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var id allocator.ReservationID
 		var err error
-		fuzzing.InProportion(t, []byte(text), decodePerByte, decodeFixedBytes, func() { id, err = allocator.IDMark(0).Parse(text) })
+		fuzzing.CheckAllocationBound(t, []byte(text), decodePerByte, decodeFixedBytes, func() { id, err = allocator.IDSalt(0).Parse(text) })
 		if err != nil {
 			return
 		}
@@ -436,7 +436,7 @@ func TestReservationIDTypingErrors(t *testing.T) {
 	for range 50 {
 		id := allocator.ReservationID{Shard: allocator.ShardID(rnd.IntN(allocator.MaxShards)), Seq: 1 + rnd.Uint64N(allocator.MaxSeq)}
 		text := id.String()
-		if back, err := allocator.IDMark(0).Parse(strings.ToUpper(text)); err != nil || back != id {
+		if back, err := allocator.IDSalt(0).Parse(strings.ToUpper(text)); err != nil || back != id {
 			t.Fatalf("parsing %q in upper case returned %v and %v, want %v", text, back, err, id)
 		}
 		for i := 2; i < len(text); i++ {
@@ -453,7 +453,7 @@ func TestReservationIDTypingErrors(t *testing.T) {
 
 func mustNotParse(t *testing.T, wrong, text string) {
 	t.Helper()
-	if id, err := allocator.IDMark(0).Parse(wrong); err == nil && wrong != text {
+	if id, err := allocator.IDSalt(0).Parse(wrong); err == nil && wrong != text {
 		t.Errorf("%q, mistyped as %q, was parsed as %v, want an error", text, wrong, id)
 	}
 }
@@ -463,7 +463,7 @@ func checkRestore(t *testing.T, data []byte) bool {
 	t.Helper()
 	var s *ledger.State
 	var err error
-	fuzzing.InProportion(t, data, restorePerByte, restoreFixedBytes, func() { s, err = ledger.Restore(bytes.NewReader(data)) })
+	fuzzing.CheckAllocationBound(t, data, restorePerByte, restoreFixedBytes, func() { s, err = ledger.Restore(bytes.NewReader(data)) })
 	if err != nil {
 		return false
 	}
@@ -482,9 +482,9 @@ func checkRestore(t *testing.T, data []byte) bool {
 // panic.
 func exerciseState(t *testing.T, s *ledger.State) {
 	t.Helper()
-	_, _ = s.NextDue()
+	_, _ = s.NextDueTime()
 	_ = s.Stats()
-	for _, to := range s.Destinations() {
+	for _, to := range s.OutboxDestinations() {
 		s.Outbox(to, 0, 10)
 	}
 	for _, row := range listAnchoredSKUs(s) {
@@ -498,7 +498,7 @@ func exerciseState(t *testing.T, s *ledger.State) {
 		_, _ = s.Apply((&allocator.Confirm{ID: id}).AppendTo(nil), nil)
 	}
 	for range 5 {
-		if due, ok := s.NextDue(); !ok || s.Begin(max(due, s.Now()+1)) != nil {
+		if due, ok := s.NextDueTime(); !ok || s.Begin(max(due, s.Now()+1)) != nil {
 			break
 		}
 	}

@@ -60,7 +60,7 @@ func (s *State) applyIdempotently(op idempotentOp, apply func() (final bool)) er
 // transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in clusterAvailable,
 // no transfer can help. finalizeResult then removes the shortages from the result, which makes it final. A
 // rejection for a full outbox is never final.
-func (s *State) finalizeResult(clusterAvailable allocator.Left) bool {
+func (s *State) finalizeResult(clusterAvailable allocator.ClusterAvailable) bool {
 	result := &s.result
 	at := slices.IndexFunc(result.Shortages, func(shortage allocator.Shortage) bool {
 		return shortage.SKU == clusterAvailable.SKU
@@ -84,7 +84,7 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 	if op.key == (allocator.Key{}) {
 		return false
 	}
-	h, _, seen := s.records.Find(&op.key)
+	h, _, seen := s.records.FindByKey(&op.key)
 	if !seen {
 		return false
 	}
@@ -92,16 +92,16 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 		return s.replayFromOperationReceipt(op, h)
 	}
 	p, r := s.records.At(h)
-	bucketRef := r.First.Bucket
+	bucketRef := r.FirstLine.Bucket
 	if r.Kind != allocator.KindReserve && bucketRef != 0 && s.stock.at(bucketRef-1).policy.Deleted {
-		s.records.Disown(h)
+		s.records.ReleaseKey(h)
 		return false
 	}
-	if r.Kind != op.kind || r.Body != op.fingerprint {
+	if r.Kind != op.kind || r.Fingerprint != op.fingerprint {
 		s.result.Code = allocator.CodeKeyReused
 		return true
 	}
-	s.storedResult = p.AnswerOf(r)
+	s.storedResult = p.StoredResultOf(r)
 	s.replaysStoredResult = true
 	return true
 }
@@ -109,13 +109,13 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 // replayFromOperationReceipt is like replayIfKeyKnown for a key that has only a receipt. A receipt does not store
 // the result, so the replay shows the current state.
 func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) bool {
-	receipt := s.records.DoneAt(h)
+	receipt := s.records.OperationReceiptAt(h)
 	switch {
 	case receipt == nil: // The key belongs to a sale.
 	case receipt.Bucket != 0 && s.stock.at(receipt.Bucket-1).policy.Deleted:
-		s.records.DisownDone(h)
+		s.records.ReleaseReceiptKey(h)
 		return false
-	case receipt.Kind == op.kind && receipt.Body == op.fingerprint:
+	case receipt.Kind == op.kind && receipt.Fingerprint == op.fingerprint:
 		s.result.Replayed = true
 		s.setResultFromCurrentState(op)
 		return true
@@ -126,16 +126,16 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 
 // FingerprintForKey returns the request fingerprint of the SKU operation that used a key. It returns 0 if there is
 // no such operation, or if the SKU was deleted.
-func (s *persistentState) DoneWith(key allocator.Key) allocator.Fingerprint {
-	h, _, seen := s.records.Find(&key)
+func (s *persistentState) FingerprintForKey(key allocator.Key) allocator.Fingerprint {
+	h, _, seen := s.records.FindByKey(&key)
 	var bucketRef uint32
 	var fingerprint allocator.Fingerprint
 	if seen && s.records.Page(h.Slot) != nil {
 		_, r := s.records.At(h)
-		bucketRef, fingerprint = r.First.Bucket, r.Body
+		bucketRef, fingerprint = r.FirstLine.Bucket, r.Fingerprint
 	} else if seen {
-		if receipt := s.records.DoneAt(h); receipt != nil {
-			bucketRef, fingerprint = receipt.Bucket, receipt.Body
+		if receipt := s.records.OperationReceiptAt(h); receipt != nil {
+			bucketRef, fingerprint = receipt.Bucket, receipt.Fingerprint
 		}
 	}
 	if bucketRef == 0 || s.stock.at(bucketRef-1).policy.Deleted {
@@ -147,7 +147,7 @@ func (s *persistentState) DoneWith(key allocator.Key) allocator.Fingerprint {
 // setResultFromCurrentState adds the current state of the operation's SKU or reservation to the result.
 func (s *State) setResultFromCurrentState(op *idempotentOp) {
 	if op.sku != "" {
-		if bucketNo, ok := s.stock.find(op.sku); ok && op.kind == allocator.KindCount {
+		if bucketNo, ok := s.stock.find(op.sku); ok && op.kind == allocator.KindInventoryCount {
 			s.setCountResult(bucketNo)
 		} else if ok {
 			s.setVersionResult(bucketNo)
@@ -173,15 +173,15 @@ func (s *State) storeResultUnderKey(op *idempotentOp) error {
 	if err := s.checkRecordCapacity(); err != nil {
 		return err
 	}
-	_, probe, _ := s.records.Find(&op.key)
+	_, probe, _ := s.records.FindByKey(&op.key)
 	h, _, r := s.records.Add(&probe, &op.key, op.fingerprint, s.clock.now)
 	r.Kind = op.kind
-	if s.records.Receipts.Keep != 0 && op.sku != "" {
+	if s.records.Receipts.ReturnWindow != 0 && op.sku != "" {
 		if bucketNo, ok := s.stock.find(op.sku); ok {
-			r.First.Bucket = bucketNo + 1
+			r.FirstLine.Bucket = bucketNo + 1
 		}
 	}
 	s.encodeBuf = allocator.AppendResult(s.encodeBuf[:0], &s.result)
-	s.records.Closed(h, allocator.Keep(s.encodeBuf), s.clock.now)
+	s.records.StoreResult(h, allocator.NewStoredResult(s.encodeBuf), s.clock.now)
 	return nil
 }

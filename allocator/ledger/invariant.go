@@ -11,7 +11,7 @@ import (
 // indexes with their targets, and the queues with the due times. It reads the whole state, which takes about a
 // second for ten million reservations. It returns ErrInvariant if it finds a mismatch.
 func (s *persistentState) CheckInvariants() error {
-	if err := s.records.Check(); err != nil {
+	if err := s.records.CheckInvariants(); err != nil {
 		return invariantErrorf("%v", err)
 	}
 	sums := s.sumRecords()
@@ -54,7 +54,7 @@ func (s *persistentState) sumRecords() recordSums {
 		backordered:       make([]allocator.Quantity, s.stock.buckets.Len()),
 		buyerUnits:        make([]allocator.Quantity, s.buyerCounters.entries.Len()),
 	}
-	for _, p := range s.records.All() {
+	for _, p := range s.records.AllPages() {
 		for i := range p.Count {
 			if p.Records[i].Kind == allocator.KindReserve {
 				sums.addRecord(p, i)
@@ -78,11 +78,11 @@ func (s *persistentState) checkBuckets() error {
 		if err := b.checkInvariant(); err != nil {
 			return err
 		}
-		if found, ok := s.stock.findIncarnation(b.sku(), b.policy.Born); !ok || found != bucketNo {
+		if found, ok := s.stock.findIncarnation(b.sku(), b.policy.Incarnation); !ok || found != bucketNo {
 			return invariantErrorf("SKU %s is in bucket %d, but the index points to bucket %d (found: %v)",
 				b.sku(), bucketNo, found, ok)
 		}
-		if b.isAnchor != (allocator.Anchor(b.sku(), s.cfg.InUse) == s.cfg.Shard) {
+		if b.isAnchor != (allocator.AnchorShard(b.sku(), s.cfg.InUse) == s.cfg.Shard) {
 			return invariantErrorf("bucket for SKU %s: anchor flag is wrong (%v)", b.sku(), b.isAnchor)
 		}
 		if b.notInStock < 0 ||
@@ -168,21 +168,21 @@ func (s *persistentState) checkOutboxes() error {
 }
 
 // addReceipts adds the sold lines of all receipts to the sums.
-func (sums *recordSums) addReceipts(receipts *records.Receipts) {
+func (sums *recordSums) addReceipts(receipts *records.ReceiptTable) {
 	for _, p := range receipts.Pages {
 		for i := range p.Receipts {
 			r := &p.Receipts[i]
 			for j, l := range p.LinesOf(r) {
-				sums.addSoldLine(l.Bucket, l.Units, p.EndedAt(r), p.Moves.Of(r.Place, j))
+				sums.addSoldLine(l.Bucket, l.Units, p.EndedAt(r), p.Progress.Get(r.RecordIndex, j))
 			}
 		}
 	}
 }
 
 // addSoldLine adds one line of a sale to the sums.
-func (sums *recordSums) addSoldLine(bucket, units uint32, soldAt allocator.Millis, progress records.Move) {
+func (sums *recordSums) addSoldLine(bucket, units uint32, soldAt allocator.Millis, progress records.LineProgress) {
 	shipped := sums.stock.netShippedUnits(bucket, units, soldAt, progress)
-	if progress.Waits() {
+	if progress.AwaitsUnits() {
 		sums.preorderUnshipped[bucket] += allocator.Quantity(units) - shipped
 		tooManyBackordered := allocator.Quantity(progress.Backordered) > allocator.Quantity(units)-shipped
 		lacksQueues := sums.stock.at(bucket).backorderQueuesRef == 0
@@ -196,17 +196,17 @@ func (sums *recordSums) addSoldLine(bucket, units uint32, soldAt allocator.Milli
 
 func (sums *recordSums) addRecord(p *records.Page, at int) {
 	r := &p.Records[at]
-	for i := range int(r.Lines) {
+	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
 		switch r.Status {
 		case allocator.StatusReserved:
 			sums.reserved[l.Bucket] += allocator.Quantity(l.Units)
-			sums.backordered[l.Bucket] += allocator.Quantity(p.Moves.Of(uint8(at), i).Backordered)
+			sums.backordered[l.Bucket] += allocator.Quantity(p.Progress.Get(uint8(at), i).Backordered)
 		case allocator.StatusConfirmed:
-			sums.addSoldLine(l.Bucket, l.Units, r.Ended, p.Moves.Of(uint8(at), i))
+			sums.addSoldLine(l.Bucket, l.Units, r.Ended, p.Progress.Get(uint8(at), i))
 		}
-		if l.Purchase != 0 {
-			sums.buyerUnits[l.Purchase-1] += allocator.Quantity(l.Units)
+		if l.BuyerCounter != 0 {
+			sums.buyerUnits[l.BuyerCounter-1] += allocator.Quantity(l.Units)
 		}
 	}
 }
@@ -254,7 +254,7 @@ func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 		if e.units == 0 {
 			continue
 		}
-		if e.buyer == (allocator.Buyer{}) {
+		if e.buyer == (allocator.BuyerHash{}) {
 			reset++
 			continue
 		}
@@ -322,15 +322,15 @@ func (s *persistentState) checkWaitlists() error {
 			listed[t.ticket] = t.homeShard == s.cfg.Shard
 		}
 	}
-	for _, p := range s.records.All() {
+	for _, p := range s.records.AllPages() {
 		for i := range p.Count {
 			r := &p.Records[i]
 			if r.Status != allocator.StatusWaiting {
 				continue
 			}
 			total++
-			waiting[r.First.Bucket]++
-			if t := (ticket{p.Seq(i), r.First.Units, s.cfg.Shard}); s.stock.at(r.First.Bucket).isAnchor && !listed[t] {
+			waiting[r.FirstLine.Bucket]++
+			if t := (ticket{p.Seq(i), r.FirstLine.Units, s.cfg.Shard}); s.stock.at(r.FirstLine.Bucket).isAnchor && !listed[t] {
 				return invariantErrorf("reservation %d is waiting but is not on the waitlist", t.seq)
 			}
 		}

@@ -21,11 +21,11 @@ const (
 
 // v3MessageKindBits maps each message kind to its bit in snapshot version 3.
 var v3MessageKindBits = [...]uint32{
-	allocator.MessageGone:        v3KindBitShipped,
-	allocator.MessageBackordered: v3KindBitBackordered,
-	allocator.MessageWaits:       v3KindBitWaitlisted,
-	allocator.MessageOffer:       v3KindBitOffer,
-	allocator.MessageMoved:       v3KindBitMoved,
+	allocator.MessageShipped:               v3KindBitShipped,
+	allocator.MessageBackorderUnitsFormat4: v3KindBitBackordered,
+	allocator.MessageWaitlisted:            v3KindBitWaitlisted,
+	allocator.MessageWaitlistOffer:         v3KindBitOffer,
+	allocator.MessageStockMoved:            v3KindBitMoved,
 }
 
 // returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled, and reports whether the
@@ -58,7 +58,7 @@ func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool
 		s.recordReturnedUnits(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
 	}
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
-	s.emitEventForPurgedSale(allocator.EventReturnedLate, cmd.ID, cmd.Lines)
+	s.emitEventForPurgedSale(allocator.EventReturnedAfterPurge, cmd.ID, cmd.Lines)
 	return true
 }
 
@@ -78,8 +78,8 @@ func (s *State) issueTicketsForLegacyBackorders() {
 	for _, l := range s.listBackorderedLines() {
 		sale, i := s.findLineForTicket(l.bucket, l.seq)
 		if !l.confirmed {
-			s.requestBackorderTicket(allocator.MessageHeldAhead, l.bucket, l.seq, sale.backorderedUnits(i))
-		} else if !sale.lineProgress.Of(sale.indexInPage, i).Waits() {
+			s.requestBackorderTicket(allocator.MessageBackorderReserved, l.bucket, l.seq, sale.backorderedUnits(i))
+		} else if !sale.lineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
 			for j, line := range sale.lines() {
 				unshipped := allocator.Quantity(*line.units) - line.shipped
 				s.setLineBackordered(sale.lineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), unshipped))
@@ -98,19 +98,19 @@ func (s *State) issueTicketsForLegacyBackorders() {
 
 // listBackorderedLines returns all lines with backordered units, sorted by the time of their sale.
 func (s *persistentState) listBackorderedLines() (all []backorderedLine) {
-	for _, p := range s.records.All() {
-		for i := range p.Moves {
-			if m := p.Moves[i]; m.Backordered > 0 {
-				r := &p.Records[m.Place]
+	for _, p := range s.records.AllPages() {
+		for i := range p.Progress {
+			if m := p.Progress[i]; m.Backordered > 0 {
+				r := &p.Records[m.RecordIndex]
 				bucketNo := p.Line(r, int(m.Line)).Bucket
-				all = append(all, backorderedLine{p.Seq(int(m.Place)), r.Sold(), r.Ended, bucketNo})
+				all = append(all, backorderedLine{p.Seq(int(m.RecordIndex)), r.IsSold(), r.Ended, bucketNo})
 			}
 		}
 	}
 	for _, p := range s.records.Receipts.Pages {
-		for _, m := range p.Moves {
+		for _, m := range p.Progress {
 			if m.Backordered > 0 {
-				at, _ := p.Search(m.Place)
+				at, _ := p.Search(m.RecordIndex)
 				r := &p.Receipts[at]
 				all = append(all, backorderedLine{p.Seq(r), true, p.EndedAt(r), p.LinesOf(r)[m.Line].Bucket})
 			}

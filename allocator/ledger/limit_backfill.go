@@ -45,7 +45,7 @@ const (
 // are batched.
 func (s *State) scheduleLimitBackfill(bucketNo uint32, oldLimit allocator.Quantity) {
 	p := &s.stock.at(bucketNo).policy
-	if oldLimit != 0 && !p.Deleted || p.MaxPerBuyer == 0 || s.records.Receipts.Keep == 0 {
+	if oldLimit != 0 && !p.Deleted || p.MaxPerBuyer == 0 || s.records.Receipts.ReturnWindow == 0 {
 		return
 	}
 	if at, found := slices.BinarySearch(s.limitBackfill.pendingBuckets, bucketNo); !found {
@@ -70,7 +70,7 @@ func (s *State) advanceLimitBackfill() bool {
 			if len(backfill.pendingBuckets) == 0 {
 				return true
 			}
-			endPage := (s.records.Last() + records.PerPage - 1) / records.PerPage
+			endPage := (s.records.LastSeq() + records.RecordsPerPage - 1) / records.RecordsPerPage
 			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endPage: endPage}
 		}
 		more := false
@@ -115,11 +115,11 @@ func (lb *limitBackfill) willVisitReceiptPage(bucket uint32, page uint64) bool {
 // receipts again. It resets the counters of deleted SKUs. It returns false if no page was left.
 func (s *State) backfillClearCounterPage(backfill *limitBackfill) (more bool) {
 	counters := &s.buyerCounters
-	from := int(backfill.nextPage) * records.PerPage
-	for index := from; index < min(from+records.PerPage, counters.entries.Len()); index++ {
+	from := int(backfill.nextPage) * records.RecordsPerPage
+	for index := from; index < min(from+records.RecordsPerPage, counters.entries.Len()); index++ {
 		e := counters.entries.At(uint32(index))
 		switch {
-		case e.buyer == (allocator.Buyer{}) || !backfill.includesBucket(e.bucket):
+		case e.buyer == (allocator.BuyerHash{}) || !backfill.includesBucket(e.bucket):
 		case s.stock.at(e.bucket).policy.Deleted:
 			counters.reset(uint32(index) + 1)
 		case e.purgedUnits != 0:
@@ -143,7 +143,7 @@ func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
 	p := s.records.Receipts.Pages[at]
 	for i := range p.Receipts {
 		r := &p.Receipts[i]
-		if r.Buyer == (allocator.Buyer{}) || s.belongsToOtherHome(&allocator.Key{}, &r.Buyer) {
+		if r.Buyer == (allocator.BuyerHash{}) || s.belongsToOtherHome(&allocator.Key{}, &r.Buyer) {
 			continue
 		}
 		for _, l := range p.LinesOf(r) {
@@ -160,7 +160,7 @@ func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
 // already. It returns false if no page was left.
 func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 	if backfill.remainingRecordPages == nil {
-		backfill.remainingRecordPages = s.records.Numbers(backfill.nextPage, backfill.endPage)
+		backfill.remainingRecordPages = s.records.PageNumbers(backfill.nextPage, backfill.endPage)
 	}
 	if len(backfill.remainingRecordPages) == 0 {
 		return false
@@ -172,39 +172,39 @@ func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 	p := s.records.Page(slot)
 	for i := range p.Count {
 		r := &p.Records[i]
-		countsForBuyer := r.Kind == allocator.KindReserve && (r.Status.Open() || r.Status == allocator.StatusConfirmed)
+		countsForBuyer := r.Kind == allocator.KindReserve && (r.Status.IsOpen() || r.Status == allocator.StatusConfirmed)
 		if !countsForBuyer || r.Flags&records.FlagHasBuyer == 0 {
 			continue
 		}
 		buyer := p.BuyerOf(r)
-		if r.Flags&records.FlagAway != 0 && !s.countsAllUnitsOfBuyer(&buyer) ||
+		if r.Flags&records.FlagBuyerOnOtherShard != 0 && !s.countsAllUnitsOfBuyer(&buyer) ||
 			s.belongsToOtherHome(&allocator.Key{}, &buyer) {
 			continue
 		}
-		for j := range int(r.Lines) {
-			if l := p.Line(r, j); s.buyerCounters.isActive(l.Purchase) || l.Units == 0 ||
+		for j := range int(r.LineCount) {
+			if l := p.Line(r, j); s.buyerCounters.isActive(l.BuyerCounter) || l.Units == 0 ||
 				!backfill.includesBucket(l.Bucket) {
 				continue
 			}
 			p = s.records.Edit(slot)
 			r = &p.Records[i]
 			l := p.Line(r, j)
-			if l.Purchase != 0 { // The line refers to a counter that was reset.
-				s.buyerCounters.subtract(l.Purchase, allocator.Quantity(l.Units))
+			if l.BuyerCounter != 0 { // The line refers to a counter that was reset.
+				s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
 			}
-			l.Purchase = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
+			l.BuyerCounter = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
 		}
 	}
 	return true
 }
 
 // addToBuyerCounter adds units to a buyer's counter for a bucket, and returns the counter's reference.
-func (s *State) addToBuyerCounter(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) uint32 {
+func (s *State) addToBuyerCounter(buyer *allocator.BuyerHash, bucket uint32, units allocator.Quantity) uint32 {
 	return s.buyerCounters.add(s.buyerCounters.find(buyer, bucket), buyer, bucket, units)
 }
 
 // addPurgedUnitsToBuyerCounter is like addToBuyerCounter for units of a sale that has only a receipt.
-func (s *State) addPurgedUnitsToBuyerCounter(buyer *allocator.Buyer, bucket uint32, units allocator.Quantity) {
+func (s *State) addPurgedUnitsToBuyerCounter(buyer *allocator.BuyerHash, bucket uint32, units allocator.Quantity) {
 	ref := s.addToBuyerCounter(buyer, bucket, units)
 	s.buyerCounters.entries.Edit(ref-1, s.buyerCounters.epoch).purgedUnits += units
 }
@@ -218,25 +218,25 @@ func (lb *limitBackfill) freeze() limitBackfill {
 	return frozen
 }
 
-func (lb *limitBackfill) writeTo(w *container.Writer, pagesThisTimestamp int) {
-	w.Words(uint64(pagesThisTimestamp), lb.phase, lb.nextPage, lb.endPage)
+func (lb *limitBackfill) writeTo(w *container.SnapshotWriter, pagesThisTimestamp int) {
+	w.Uint64s(uint64(pagesThisTimestamp), lb.phase, lb.nextPage, lb.endPage)
 	for _, list := range [...][]uint32{lb.activeBuckets, lb.pendingBuckets} {
-		w.Words(uint64(len(list)))
+		w.Uint64s(uint64(len(list)))
 		for _, bucketNo := range list {
-			w.Words(uint64(bucketNo))
+			w.Uint64s(uint64(bucketNo))
 		}
 	}
 }
 
 func (r snapshotReader) readLimitBackfill(s *State) {
 	backfill := &s.limitBackfill
-	s.clock.numPagesBackfilled = int(r.UpTo(maxBackfillPagesPerTimestamp, "recounts"))
-	backfill.phase = r.UpTo(numBackfillPhases-1, "recount phase")
-	backfill.nextPage = r.UpTo(allocator.MaxSeq, "page number")
-	backfill.endPage = r.UpTo(allocator.MaxSeq, "page number")
+	s.clock.numPagesBackfilled = int(r.U64AtMost(maxBackfillPagesPerTimestamp, "recounts"))
+	backfill.phase = r.U64AtMost(numBackfillPhases-1, "recount phase")
+	backfill.nextPage = r.U64AtMost(allocator.MaxSeq, "page number")
+	backfill.endPage = r.U64AtMost(allocator.MaxSeq, "page number")
 	for _, list := range [...]*[]uint32{&backfill.activeBuckets, &backfill.pendingBuckets} {
-		for n := r.UpTo(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
-			bucketNo := uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket"))
+		for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
+			bucketNo := uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket"))
 			r.Check(len(*list) == 0 || bucketNo > (*list)[len(*list)-1], "recount out of order")
 			*list = append(*list, bucketNo)
 		}

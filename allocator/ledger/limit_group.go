@@ -6,34 +6,34 @@ import (
 	"stockade/allocator"
 )
 
-// SKUs with the same allocator.Policy.Group form a limit group and share one per-buyer limit. Examples are the
+// SKUs with the same allocator.Policy.LimitGroup form a limit group and share one per-buyer limit. Examples are the
 // sizes or the locations of one product. Each SKU keeps its own counters (buyer_counters.go), and validation adds
 // them up. A group therefore takes effect as soon as it is set, and a reservation costs one lookup for each SKU in
 // the group.
 
 // inLimitGroup reports whether a SKU shares its per-buyer limit with a group.
 func inLimitGroup(p *allocator.Policy) bool {
-	return p.MaxPerBuyer != 0 && p.Group[0] != 0 && !p.Deleted
+	return p.MaxPerBuyer != 0 && p.LimitGroup[0] != 0 && !p.Deleted
 }
 
 // updateLimitGroups updates the bucket lists of the limit groups when a bucket's policy changes. The lists are
 // derived from the policies, and are not part of a snapshot.
 func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Policy) {
-	if inLimitGroup(before) == inLimitGroup(after) && before.Group == after.Group {
+	if inLimitGroup(before) == inLimitGroup(after) && before.LimitGroup == after.LimitGroup {
 		return
 	}
 	if inLimitGroup(before) {
-		members := slices.DeleteFunc(s.limitGroups[before.Group], func(member uint32) bool {
+		members := slices.DeleteFunc(s.limitGroups[before.LimitGroup], func(member uint32) bool {
 			return member == bucketNo
 		})
-		s.limitGroups[before.Group] = members
+		s.limitGroups[before.LimitGroup] = members
 		if len(members) == 0 {
-			delete(s.limitGroups, before.Group)
+			delete(s.limitGroups, before.LimitGroup)
 		}
 	}
 	if inLimitGroup(after) {
-		at, _ := slices.BinarySearch(s.limitGroups[after.Group], bucketNo)
-		s.limitGroups[after.Group] = slices.Insert(s.limitGroups[after.Group], at, bucketNo)
+		at, _ := slices.BinarySearch(s.limitGroups[after.LimitGroup], bucketNo)
+		s.limitGroups[after.LimitGroup] = slices.Insert(s.limitGroups[after.LimitGroup], at, bucketNo)
 	}
 }
 
@@ -43,7 +43,7 @@ func (s *stock) inSameLimitGroup(l, other *linePlan) bool {
 		return false
 	}
 	p, o := &s.at(l.bucket).policy, &s.at(other.bucket).policy
-	return inLimitGroup(p) && inLimitGroup(o) && p.Group == o.Group
+	return inLimitGroup(p) && inLimitGroup(o) && p.LimitGroup == o.LimitGroup
 }
 
 // sumOtherLinesInGroup sets l.groupUnitsInOtherLines to the units that the other lines of the request take from the
@@ -59,12 +59,12 @@ func (s *stock) sumOtherLinesInGroup(l *linePlan, all []linePlan) {
 
 // buyerUnitsInRestOfGroup returns how many units a buyer has reserved or bought of the other SKUs in a bucket's
 // limit group.
-func (s *persistentState) buyerUnitsInRestOfGroup(buyer *allocator.Buyer, bucketNo uint32) (units allocator.Quantity) {
+func (s *persistentState) buyerUnitsInRestOfGroup(buyer *allocator.BuyerHash, bucketNo uint32) (units allocator.Quantity) {
 	p := &s.stock.at(bucketNo).policy
 	if !inLimitGroup(p) {
 		return 0
 	}
-	for _, other := range s.stock.limitGroups[p.Group] {
+	for _, other := range s.stock.limitGroups[p.LimitGroup] {
 		if other != bucketNo {
 			units += s.buyerCounters.units(s.buyerCounters.find(buyer, other))
 		}

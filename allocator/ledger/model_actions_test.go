@@ -27,7 +27,7 @@ func (w *modelCluster) drawDuration(label string) allocator.Millis {
 }
 
 func (w *modelCluster) anchor(sku allocator.SKU) int {
-	return int(allocator.Anchor(sku, len(w.shards)))
+	return int(allocator.AnchorShard(sku, len(w.shards)))
 }
 
 // shardOf returns the shard of a reservation ID. It maps the ID of a nonexistent shard to an existing one.
@@ -74,7 +74,7 @@ func (w *modelCluster) drawLines(atMost int, qty allocator.Quantity) []allocator
 
 func (w *modelCluster) reserve() {
 	shard := w.pick(len(w.shards), "shard")
-	c := &allocator.Reserve{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body"))}
+	c := &allocator.Reserve{Key: w.newKey(), Fingerprint: allocator.Fingerprint(w.pick(2, "body"))}
 	c.Lines = w.drawLines(3, 8)
 	if len(c.Lines) == 0 {
 		c.Lines = []allocator.Line{{SKU: w.drawSKU(), Quantity: 1}}
@@ -83,7 +83,7 @@ func (w *modelCluster) reserve() {
 		c.TTL = w.drawDuration("ttl")
 	}
 	if who := w.pick(3, "buyer"); who > 0 {
-		c.Buyer, c.BuyerID = allocator.Buyer{byte(who)}, string([]byte{'b', byte('0' + who)})
+		c.Buyer, c.BuyerID = allocator.BuyerHash{byte(who)}, string([]byte{'b', byte('0' + who)})
 	}
 	if w.pick(3, "reference") > 0 {
 		c.Reference = "order-" + string(c.Lines[0].SKU)
@@ -91,10 +91,10 @@ func (w *modelCluster) reserve() {
 	if w.pick(4, "keyTells") == 3 {
 		c.KeyTime = w.drawKeyTime(shard)
 	}
-	c.Token = len(c.Lines) == 1 && w.pick(4, "token") > 0
-	c.Choice = w.pick(4, "choice") == 3
-	if c.Choice {
-		c.InStock = uint32(w.pick(4, "inStock"))
+	c.HasPurchaseToken = len(c.Lines) == 1 && w.pick(4, "token") > 0
+	c.HasAlternatives = w.pick(4, "choice") == 3
+	if c.HasAlternatives {
+		c.InStockMask = uint32(w.pick(4, "inStock"))
 	}
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(shard, c)
@@ -103,13 +103,13 @@ func (w *modelCluster) reserve() {
 // joinWaitlist puts a buyer on a waitlist.
 func (w *modelCluster) joinWaitlist() {
 	shard, who := w.pick(len(w.shards), "shard"), 1+w.pick(2, "buyer")
-	c := &allocator.Wait{
-		Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), TTL: w.drawDuration("ttl"), Token: w.pick(4, "token") > 0,
-		Buyer: allocator.Buyer{byte(who)}, BuyerID: string([]byte{'b', byte('0' + who)}),
+	c := &allocator.JoinWaitlist{
+		Key: w.newKey(), Fingerprint: allocator.Fingerprint(w.pick(2, "body")), TTL: w.drawDuration("ttl"), HasPurchaseToken: w.pick(4, "token") > 0,
+		Buyer: allocator.BuyerHash{byte(who)}, BuyerID: string([]byte{'b', byte('0' + who)}),
 		Lines: []allocator.Line{{SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(4, "quantity"))}},
 	}
 	if m := w.shards[shard].model; m.format5Since != 0 && w.pick(3, "inLine") == 2 {
-		c.Behind = m.now + w.drawDuration("behind")
+		c.EligibleAt = m.now + w.drawDuration("behind")
 	}
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(shard, c)
@@ -117,7 +117,7 @@ func (w *modelCluster) joinWaitlist() {
 
 func (w *modelCluster) unblockWaitlistEntry() {
 	id := w.drawID(allocator.StatusWaiting)
-	w.applyAndCheck(w.shardOf(id), &allocator.Turn{ID: id})
+	w.applyAndCheck(w.shardOf(id), &allocator.ActivateWaitlistEntry{ID: id})
 }
 
 // preorder reserves more units of a SKU than a shard has in stock, if the SKU allows backorders, and usually
@@ -128,7 +128,7 @@ func (w *modelCluster) preorder() {
 	if b == nil || b.Available == 0 {
 		return
 	}
-	qty := min(b.Available, max(0, b.Available-b.Short)+allocator.Quantity(1+w.pick(4, "ahead")))
+	qty := min(b.Available, max(0, b.Available-b.NotInStock)+allocator.Quantity(1+w.pick(4, "ahead")))
 	r := w.applyAndCheck(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
 	if r.Code == allocator.CodeOK && w.pick(4, "buys") > 0 {
 		w.applyAndCheck(shard, &allocator.Confirm{ID: r.Reservation.ID})
@@ -170,7 +170,7 @@ func (w *modelCluster) confirm() {
 	if w.pick(4, "again") == 3 {
 		id = w.drawID(allocator.StatusConfirmed)
 	}
-	c := &allocator.Confirm{ID: id, Lines: w.drawPartOfReservation(id), Left: w.drawClusterAvailable(w.drawSKU())}
+	c := &allocator.Confirm{ID: id, Lines: w.drawPartOfReservation(id), ClusterAvailable: w.drawClusterAvailable(w.drawSKU())}
 	if h := w.shards[w.shardOf(id)].model.findReservation(id); h != nil && w.pick(4, "ifMatch") == 3 {
 		c.IfMatch = max(1, h.Revision) + uint64(w.pick(3, "stale")/2)
 	}
@@ -185,19 +185,19 @@ func (w *modelCluster) extend() {
 // change replaces the cart of a reservation, and sometimes its TTL, buyer or reference.
 func (w *modelCluster) change() {
 	id := w.drawID(allocator.StatusReserved)
-	c := &allocator.Change{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Left: w.drawClusterAvailable(w.drawSKU())}
+	c := &allocator.Change{Key: w.newKey(), Fingerprint: allocator.Fingerprint(w.pick(2, "body")), ID: id, ClusterAvailable: w.drawClusterAvailable(w.drawSKU())}
 	if w.pick(4, "lines") > 0 {
 		c.Lines = w.drawLines(4, 9)
-		c.Choice = w.pick(4, "choice") == 3
-		if c.Choice && len(c.Lines) > 0 {
-			c.InStock = uint32(w.pick(4, "inStock"))
+		c.HasAlternatives = w.pick(4, "choice") == 3
+		if c.HasAlternatives && len(c.Lines) > 0 {
+			c.InStockMask = uint32(w.pick(4, "inStock"))
 		}
 	}
 	if w.pick(4, "ownTTL") == 3 {
 		c.TTL = w.drawDuration("ttl")
 	}
 	if who := w.pick(6, "buyer"); who > 3 {
-		c.Buyer, c.BuyerID = allocator.Buyer{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
+		c.Buyer, c.BuyerID = allocator.BuyerHash{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
 	}
 	c.HasReference = w.pick(4, "reference") == 3
 	if c.HasReference {
@@ -215,9 +215,9 @@ func (w *modelCluster) change() {
 
 func (w *modelCluster) returnUnits() {
 	id := w.drawID(allocator.StatusConfirmed)
-	c := &allocator.Return{Key: w.newKey(), Body: allocator.Fingerprint(w.pick(2, "body")), ID: id, Lines: w.drawPartOfReservation(id)}
+	c := &allocator.Return{Key: w.newKey(), Fingerprint: allocator.Fingerprint(w.pick(2, "body")), ID: id, Lines: w.drawPartOfReservation(id)}
 	if w.pick(2, "late") > 0 {
-		c.Late = true
+		c.AllowPurged = true
 		w.drawReturnOptions(c)
 	}
 	w.keyedCommands = append(w.keyedCommands, c)
@@ -226,7 +226,7 @@ func (w *modelCluster) returnUnits() {
 
 // drawReturnOptions draws which units a return takes, whether they are written off, and the time of the return.
 func (w *modelCluster) drawReturnOptions(c *allocator.Return) {
-	c.From = allocator.ReturnFrom(w.pick(3, "from"))
+	c.From = allocator.ReturnSource(w.pick(3, "from"))
 	c.WriteOff = w.pick(3, "writeOff") == 2
 	c.At = w.drawEventTime(w.shardOf(c.ID))
 }
@@ -264,7 +264,7 @@ func (w *modelCluster) shipSoldBefore() {
 			return
 		}
 	}
-	w.applyAndCheck(shard, &allocator.ShipSold{SKU: sku, Before: before, At: w.drawEventTime(shard)})
+	w.applyAndCheck(shard, &allocator.ShipSoldBefore{SKU: sku, Before: before, At: w.drawEventTime(shard)})
 }
 
 // returnOldSale returns units of an old reservation, whose record may have been purged.
@@ -273,13 +273,13 @@ func (w *modelCluster) returnOldSale() {
 		return
 	}
 	id := w.ids[w.pick(len(w.ids), "id")]
-	c := &allocator.Return{Key: w.newKey(), ID: id, Late: true, Lines: w.drawLines(2, 4), Unkeyed: w.pick(4, "unkeyed") == 3}
+	c := &allocator.Return{Key: w.newKey(), ID: id, AllowPurged: true, Lines: w.drawLines(2, 4), WithoutClientKey: w.pick(4, "unkeyed") == 3}
 	if h := w.shards[w.shardOf(id)].model.receipts[id]; h != nil && w.pick(2, "ofReceipt") > 0 {
 		c.Lines = h.Lines[:w.pick(len(h.Lines), "lines")] // No lines means all remaining units.
 		c.Lines = slices.DeleteFunc(slices.Clone(c.Lines), func(l allocator.Line) bool { return l.Quantity == 0 })
 	}
 	if who := w.pick(3, "buyer"); who > 0 {
-		c.Buyer = allocator.Buyer{byte(who)}
+		c.Buyer = allocator.BuyerHash{byte(who)}
 	}
 	if w.pick(4, "keyTells") == 3 {
 		c.KeyTime = w.drawKeyTime(w.shardOf(id))
@@ -292,17 +292,17 @@ func (w *modelCluster) returnOldSale() {
 // setReturnWindow enables receipts, or changes the return window.
 func (w *modelCluster) setReturnWindow() {
 	span := rapid.SampledFrom([]allocator.Millis{60_000, 3000, 1}).Draw(w.T, "returnsFor")
-	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.KeepReceipts{For: span})
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.SetReturnWindow{Window: span})
 }
 
 func (w *modelCluster) countBuyer() {
-	c := &allocator.CountBuyer{SKU: w.drawSKU(), Buyer: allocator.Buyer{byte(1 + w.pick(2, "buyer"))}, Reset: w.pick(3, "reset") == 2}
+	c := &allocator.CountBuyerUnits{SKU: w.drawSKU(), Buyer: allocator.BuyerHash{byte(1 + w.pick(2, "buyer"))}, Reset: w.pick(3, "reset") == 2}
 	w.applyAndCheck(w.pick(len(w.shards), "shard"), c)
 }
 
 func (w *modelCluster) eraseBuyer() {
 	who := byte(1 + w.pick(2, "buyer"))
-	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.EraseBuyer{Buyer: allocator.Buyer{who}, BuyerID: string([]byte{'b', '0' + who})})
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.EraseBuyer{Buyer: allocator.BuyerHash{who}, BuyerID: string([]byte{'b', '0' + who})})
 }
 
 // retry sends an earlier command with an idempotency key again, sometimes with another fingerprint.
@@ -324,43 +324,43 @@ func (w *modelCluster) retryOneOfLast(last int) {
 	switch c := cmd.(type) {
 	case *allocator.Reserve:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.pick(len(w.shards), "shard"), &again)
-	case *allocator.Wait:
+	case *allocator.JoinWaitlist:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.pick(len(w.shards), "shard"), &again)
 	case *allocator.Change:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.shardOf(c.ID), &again)
 	case *allocator.Return:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.shardOf(c.ID), &again)
 	case *allocator.Ship:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.shardOf(c.ID), &again)
 	case *allocator.PutSKU:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.Restock:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.anchor(c.SKU), &again)
-	case *allocator.Count:
+	case *allocator.InventoryCount:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.MoveStock:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.anchor(c.SKU), &again)
 	case *allocator.Adjust:
 		again := *c
-		again.Body += allocator.Fingerprint(other)
+		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.anchor(c.SKU), &again)
 	}
 }
@@ -391,12 +391,12 @@ func (w *modelCluster) createInitialSKUs() {
 		}
 		for to := range w.shards {
 			if to != from && w.pick(4, "spread") > 0 {
-				w.applyAndCheck(from, &allocator.TransferOut{SKU: sku, To: allocator.ShardID(to), Quantity: c.OnHand / 4, Open: true})
+				w.applyAndCheck(from, &allocator.TransferOut{SKU: sku, To: allocator.ShardID(to), Quantity: c.OnHand / 4, OpenBucket: true})
 			}
 		}
 	}
 	for from, m := range w.shards {
-		for _, to := range m.real.Destinations() {
+		for _, to := range m.real.OutboxDestinations() {
 			w.drainOutbox(from, to)
 		}
 	}
@@ -413,8 +413,8 @@ func (w *modelCluster) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU
 		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1}).Draw(w.T, "onHand"))
 		c.Paused = w.pick(16, "beginsPaused") == 15
 	}
-	if b := m.buckets[sku]; w.pick(12, "composed") == 11 || b != nil && b.Policy.Composed && w.pick(4, "still") > 0 {
-		c.Policy.Composed, c.Policy.SafetyStock, c.Policy.BackorderLimit, c.OnHand = true, 0, 0, 0
+	if b := m.buckets[sku]; w.pick(12, "composed") == 11 || b != nil && b.Policy.IsBundle && w.pick(4, "still") > 0 {
+		c.Policy.IsBundle, c.Policy.SafetyStock, c.Policy.BackorderLimit, c.OnHand = true, 0, 0, 0
 	}
 	if w.pick(2, "metadata") > 0 {
 		c.Metadata = []byte(`{"colour":"red"}`)
@@ -456,7 +456,7 @@ func (w *modelCluster) putSKU() {
 	if !c.IfNoneMatch && w.pick(3, "ifMatch") == 2 {
 		c.IfMatch = uint64(rapid.IntRange(1, 4).Draw(w.T, "version"))
 	}
-	c.Left = w.drawClusterAvailable(sku)
+	c.ClusterAvailable = w.drawClusterAvailable(sku)
 	if c.Key != (allocator.Key{}) {
 		w.keyedCommands = append(w.keyedCommands, c)
 	}
@@ -472,13 +472,13 @@ func (w *modelCluster) pause() {
 func (w *modelCluster) updateStockAlerts() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
-	turned, _ := m.real.Turned(0, 100, 100, m.real.Now())
+	turned, _ := m.real.PendingStockAlerts(0, 100, 100, m.real.Now())
 	for _, l := range turned {
 		b := m.model.buckets[l.SKU]
 		if b == nil || l.Quantity != b.Available+b.Reserved || alertLevelFor(b.Policy, l.Quantity) == b.alertLevel {
 			w.Fatalf("shard %d: the pending stock alert %+v does not match the model's bucket %+v", shard, l, b)
 		}
-		w.applyAndCheck(shard, &allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})
+		w.applyAndCheck(shard, &allocator.ReportStockLevel{SKU: l.SKU, Unsold: l.Quantity + allocator.Quantity(w.pick(3, "elsewhere"))})
 	}
 }
 
@@ -494,18 +494,18 @@ func (w *modelCluster) adjust() {
 	if c.Delta == 0 {
 		c.Delta = 1
 	}
-	c.Left, c.At = w.drawClusterAvailable(c.SKU), w.drawEventTime(w.anchor(c.SKU))
+	c.ClusterAvailable, c.At = w.drawClusterAvailable(c.SKU), w.drawEventTime(w.anchor(c.SKU))
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(w.anchor(c.SKU), c)
 }
 
 func (w *modelCluster) count() {
-	c := &allocator.Count{Key: w.newKey(), SKU: w.drawSKU(), Counted: allocator.Quantity(w.pick(60, "counted")), Reason: "night"}
+	c := &allocator.InventoryCount{Key: w.newKey(), SKU: w.drawSKU(), Counted: allocator.Quantity(w.pick(60, "counted")), Reason: "night"}
 	if b := w.shards[w.anchor(c.SKU)].model.buckets[c.SKU]; b != nil && w.pick(4, "near") > 0 {
 		c.Booked = b.stock().Booked
 		c.Counted = max(0, b.stock().OnHand-allocator.Quantity(w.pick(12, "lost"))+allocator.Quantity(w.pick(6, "found")))
 	}
-	c.Left, c.Repeat = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
+	c.ClusterAvailable, c.ReplayOnly = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
 	c.At = w.drawEventTime(w.anchor(c.SKU))
 	if c.At != 0 {
 		c.Booked = 0
@@ -526,7 +526,7 @@ func (w *modelCluster) deleteSKU() {
 	// Routers ensure that no units are reserved and that no other shard sells the SKU.
 	for _, m := range w.shards {
 		b := m.model.buckets[sku]
-		if b != nil && (b.Reserved > 0 || !b.Anchor && !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.model.now < b.Policy.SaleEnds)) {
+		if b != nil && (b.Reserved > 0 || !b.IsAnchor && !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.model.now < b.Policy.SaleEnds)) {
 			return
 		}
 	}
@@ -552,7 +552,7 @@ func (w *modelCluster) transfer() {
 	to := (from + 1 + w.pick(len(w.shards)-1, "to")) % len(w.shards)
 	w.applyAndCheck(from, &allocator.TransferOut{
 		SKU: w.drawSKU(), To: allocator.ShardID(to), Quantity: allocator.Quantity(1 + w.pick(12, "quantity")),
-		Open: w.pick(2, "open") > 0,
+		OpenBucket: w.pick(2, "open") > 0,
 	})
 }
 
@@ -568,7 +568,7 @@ func (w *modelCluster) sendMessages() {
 		w.Fatalf("outbox %d to %d after %d, %d at most:\n got %d: %+v\nwant %+v", from, to, after, most, first, got, want)
 	}
 	if len(got) > 0 {
-		w.network = append(w.network, packet{to, &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: slices.Clone(got)}})
+		w.network = append(w.network, packet{to, &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: slices.Clone(got)}})
 	}
 }
 
@@ -581,7 +581,7 @@ func (w *modelCluster) deliverPacket() {
 	r := w.applyAndCheck(p.to, p.cmd)
 	in, ok := p.cmd.(*allocator.TransferIn)
 	if ok && w.pick(3, "loseAnswer") < 2 {
-		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), Through: r.Through}})
+		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.Through}})
 	}
 }
 
@@ -593,7 +593,7 @@ func (w *modelCluster) acknowledge() {
 	}
 	through := w.shards[to].model.vector.Received[from]
 	through -= min(through, uint64(w.pick(3, "late")))
-	w.applyAndCheck(from, &allocator.TransferAck{To: allocator.ShardID(to), Through: through})
+	w.applyAndCheck(from, &allocator.TransferAck{To: allocator.ShardID(to), ThroughSeq: through})
 }
 
 // restart replaces a state by its restored snapshot.
@@ -635,5 +635,5 @@ func (w *modelCluster) freeze() {
 func (w *modelCluster) verifyHash() {
 	shard := w.pick(len(w.shards), "shard")
 	s := w.shards[shard].real
-	w.applyAndCheck(shard, &allocator.Audit{Applied: s.Applied(), Hash: s.Hash()})
+	w.applyAndCheck(shard, &allocator.VerifyStateHash{AppliedCommands: s.Applied(), Hash: s.Hash()})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func (w *modelCluster) enableFormat5() {
-	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.BeginFacts{})
+	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.EnableFormat5{})
 }
 
 // drawEventTime draws the time of a physical event, which is often zero for now. A non-zero time enables format 5,
@@ -23,9 +23,9 @@ func (w *modelCluster) drawEventTime(shard int) allocator.Millis {
 }
 
 // drawClusterAvailable sometimes returns the statement that all shards together have at most one unit of a SKU.
-func (w *modelCluster) drawClusterAvailable(sku allocator.SKU) (l allocator.Left) {
+func (w *modelCluster) drawClusterAvailable(sku allocator.SKU) (l allocator.ClusterAvailable) {
 	if w.pick(4, "left") == 3 {
-		l = allocator.Left{SKU: sku, Units: allocator.Quantity(w.pick(2, "units"))}
+		l = allocator.ClusterAvailable{SKU: sku, Units: allocator.Quantity(w.pick(2, "units"))}
 	}
 	return l
 }

@@ -13,7 +13,7 @@ import (
 // issueBackorderedUnits returns how many of the units that were just taken are not in stock. In-stock units are
 // taken first.
 func (m *model) issueBackorderedUnits(b *modelBucket, taken allocator.Quantity) allocator.Quantity {
-	backordered := min(taken, max(0, b.Short-b.Available))
+	backordered := min(taken, max(0, b.NotInStock-b.Available))
 	if m.format5Since != 0 {
 		m.releaseBackorderedUnits(b, -backordered)
 	}
@@ -21,8 +21,8 @@ func (m *model) issueBackorderedUnits(b *modelBucket, taken allocator.Quantity) 
 }
 
 func (m *model) releaseBackorderedUnits(b *modelBucket, backordered allocator.Quantity) {
-	if !b.Anchor {
-		b.Short += backordered
+	if !b.IsAnchor {
+		b.NotInStock += backordered
 	} else if m.format5Since != 0 {
 		b.issuedBackorders -= backordered
 	}
@@ -30,28 +30,28 @@ func (m *model) releaseBackorderedUnits(b *modelBucket, backordered allocator.Qu
 
 // notifyAnchor sends a message without units to the anchor.
 func (m *model) notifyAnchor(b *modelBucket, kind allocator.MessageKind, qty allocator.Quantity, seq uint64) {
-	m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: kind, sku: m.modelNameOf(b), name: b.SKU, qty: qty, ticket: seq})
+	m.send(int(allocator.AnchorShard(b.SKU, m.cfg.Shards)), modelMessage{kind: kind, sku: m.modelNameOf(b), name: b.SKU, qty: qty, ticket: seq})
 }
 
 func (m *model) adjustIssuedBackorders(b *modelBucket, qty allocator.Quantity) {
-	if b.Anchor {
+	if b.IsAnchor {
 		b.issuedBackorders += qty
 	} else if qty != 0 && !b.Policy.Deleted {
-		m.notifyAnchor(b, allocator.MessagePromised, qty, 0)
+		m.notifyAnchor(b, allocator.MessageBackorderTotalChanged, qty, 0)
 	}
 }
 
 // unassignedInStock returns the units that are in stock and belong to no reservation.
 func (b *modelBucket) unassignedInStock() allocator.Quantity {
-	return b.Available + b.setAsideUnits + b.issuedBackorders - b.Short
+	return b.Available + b.setAsideUnits + b.issuedBackorders - b.NotInStock
 }
 
 func (b *modelBucket) shortfall() allocator.Quantity {
 	switch {
-	case !b.Anchor:
+	case !b.IsAnchor:
 		return 0
 	case b.m.format5Since == 0:
-		return max(0, b.Short-b.Policy.BackorderLimit)
+		return max(0, b.NotInStock-b.Policy.BackorderLimit)
 	}
 	return max(0, -b.unassignedInStock())
 }
@@ -94,7 +94,7 @@ func (m *model) requestBackorderTicket(
 ) {
 	switch b := m.buckets[h.modelSKU(sku)]; {
 	case qty == 0 || m.format5Since == 0 || b.Policy.Deleted:
-	case b.Anchor:
+	case b.IsAnchor:
 		b.tickets[kind] = append(b.tickets[kind], modelTicket{id: h.ID, qty: qty})
 	default:
 		m.notifyAnchor(b, kind, qty, h.ID.Seq)
@@ -105,13 +105,13 @@ func (m *model) requestBackorderTicket(
 func (m *model) createPreorder(h *modelReservation) {
 	_, h.isUnfilledPreorder = h.firstBackorderedLine()
 	for _, l := range h.Lines {
-		m.requestBackorderTicket(allocator.MessageSoldAhead, h, l.SKU, h.backordered[l.SKU])
+		m.requestBackorderTicket(allocator.MessageBackorderSold, h, l.SKU, h.backordered[l.SKU])
 	}
 }
 
 // serveBackorderTickets gives the unassigned in-stock units first to confirmed reservations, and then to open ones.
 func (m *model) serveBackorderTickets(b *modelBucket) {
-	for _, kind := range []allocator.MessageKind{allocator.MessageSoldAhead, allocator.MessageHeldAhead} {
+	for _, kind := range []allocator.MessageKind{allocator.MessageBackorderSold, allocator.MessageBackorderReserved} {
 		for len(b.tickets[kind]) > 0 && b.unassignedInStock() > 0 {
 			t := &b.tickets[kind][0]
 			qty := min(t.qty, b.unassignedInStock())
@@ -119,7 +119,7 @@ func (m *model) serveBackorderTickets(b *modelBucket) {
 			if t.id.Shard == m.cfg.Shard {
 				got = m.fillBackorder(b, t.id.Seq, qty)
 			} else {
-				m.send(int(t.id.Shard), modelMessage{kind: allocator.MessageCame, sku: b.SKU, name: b.SKU, qty: qty, ticket: t.id.Seq})
+				m.send(int(t.id.Shard), modelMessage{kind: allocator.MessageBackorderFilled, sku: b.SKU, name: b.SKU, qty: qty, ticket: t.id.Seq})
 			}
 			b.issuedBackorders -= got
 			t.qty -= qty
@@ -143,9 +143,9 @@ func (m *model) fillBackorder(b *modelBucket, seq uint64, qty allocator.Quantity
 func (m *model) onBackorderMessage(b *modelBucket, from allocator.ShardID, msg allocator.Message) {
 	switch {
 	case b.Policy.Deleted:
-	case msg.Kind == allocator.MessageCame:
+	case msg.Kind == allocator.MessageBackorderFilled:
 		m.adjustIssuedBackorders(b, msg.Quantity-m.fillBackorder(b, msg.Ticket, msg.Quantity))
-	case msg.Kind == allocator.MessagePromised:
+	case msg.Kind == allocator.MessageBackorderTotalChanged:
 		b.issuedBackorders += msg.Quantity
 	default:
 		b.tickets[msg.Kind] = append(b.tickets[msg.Kind], modelTicket{id: allocator.ReservationID{Shard: from, Seq: msg.Ticket}, qty: msg.Quantity})
@@ -171,7 +171,7 @@ func (m *model) issueTicketsForLegacyBackorders() {
 			if h.Status == allocator.StatusConfirmed {
 				h.backordered[l.SKU] = min(h.backordered[l.SKU], l.Quantity-h.netShipped(l.SKU))
 			} else {
-				m.requestBackorderTicket(allocator.MessageHeldAhead, h, l.SKU, h.backordered[l.SKU])
+				m.requestBackorderTicket(allocator.MessageBackorderReserved, h, l.SKU, h.backordered[l.SKU])
 			}
 			promised[m.buckets[h.modelSKU(l.SKU)]] += h.backordered[l.SKU]
 		}
@@ -180,8 +180,8 @@ func (m *model) issueTicketsForLegacyBackorders() {
 		}
 	}
 	for _, b := range m.bucketsInCreationOrder() {
-		if !b.Anchor {
-			promised[b] += b.Short
+		if !b.IsAnchor {
+			promised[b] += b.NotInStock
 		}
 		m.adjustIssuedBackorders(b, promised[b])
 	}
@@ -202,12 +202,12 @@ func (w *modelCluster) checkIssuedBackorders(sku allocator.SKU) {
 		}
 		if b := s.model.buckets[sku]; b != nil {
 			for _, h := range slices.Concat(s.model.reservations, slices.Collect(maps.Values(s.model.receipts))) {
-				if got, _ := s.real.Sale(h.ID); h.modelSKU(sku) == sku {
+				if got, _ := s.real.ReservationOrReceipt(h.ID); h.modelSKU(sku) == sku {
 					lacking += quantityOf(got.Backordered, sku)
 				}
 			}
-			if !b.Anchor {
-				lacking += b.Short
+			if !b.IsAnchor {
+				lacking += b.NotInStock
 			}
 		}
 	}

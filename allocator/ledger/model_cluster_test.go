@@ -20,9 +20,9 @@ func (w *modelCluster) checkCluster() {
 			now[i] = m.real.Bucket(sku)
 		}
 		w.checkCut(now)
-		if n := len(w.shards); !now.Complete(n) || now.Complete(n+1) || !now.Exact() {
+		if n := len(w.shards); !now.IsComplete(n) || now.IsComplete(n+1) || !now.IsExact() {
 			w.Fatalf("reports of one moment: complete %v, complete for one more shard %v, exact %v; want true, false, true",
-				now.Complete(n), now.Complete(n+1), now.Exact())
+				now.IsComplete(n), now.IsComplete(n+1), now.IsExact())
 		}
 		w.checkTampered(now)
 		if !w.deleted[sku] {
@@ -45,13 +45,13 @@ func (w *modelCluster) checkPastCut(sku allocator.SKU) {
 // checkCut compares the results of a cut's methods with independently computed sums.
 func (w *modelCluster) checkCut(cut allocator.Cut) {
 	consistent, exact := classifyCut(cut)
-	if cut.Consistent() != consistent || cut.Exact() != exact {
-		w.Fatalf("consistent %v, exact %v; want %v, %v: %+v", cut.Consistent(), cut.Exact(), consistent, exact, cut)
+	if cut.IsConsistent() != consistent || cut.IsExact() != exact {
+		w.Fatalf("consistent %v, exact %v; want %v, %v: %+v", cut.IsConsistent(), cut.IsExact(), consistent, exact, cut)
 	}
 	var deposited, held, moving, boxed, free allocator.Quantity
 	for _, r := range cut {
-		deposited += r.Deposited + r.Adjusted - r.Gone
-		held += r.Held()
+		deposited += r.Deposited + r.Adjusted - r.Shipped
+		held += r.TotalUnits()
 		free += r.Available
 		for _, o := range r.Outbox {
 			if o.Seq > cut[o.To].Vector.Received[r.Shard] {
@@ -65,15 +65,15 @@ func (w *modelCluster) checkCut(cut allocator.Cut) {
 	if consistent && moving != boxed {
 		w.Fatalf("%d units are in transit, want %d as in the outboxes: %+v", moving, boxed, cut)
 	}
-	got := [...]allocator.Quantity{cut.Available(), cut.InTransit(), cut.Units(), cut.OnHand()}
+	got := [...]allocator.Quantity{cut.Available(), cut.InTransit(), cut.SellableUnits(), cut.OnHand()}
 	if want := [...]allocator.Quantity{free, moving, free + moving, held + moving}; got != want {
 		w.Fatalf("available, in transit, units and on hand are %d, want %d", got, want)
 	}
 	if consistent && held+moving < deposited || exact && held+moving != deposited {
 		w.Fatalf("%d units are in buckets and %d in transit, want a total of %d (exact cut: %v): %+v", held, moving, deposited, exact, cut)
 	}
-	b := cut.Balance()
-	if b.Exact != exact || b.Balanced != exact || b.Stocked != deposited || b.OnHand != held+moving || b.Balanced != (len(b.Problems) == 0) {
+	b := cut.Reconcile()
+	if b.Exact != exact || b.Balanced != exact || b.ExpectedOnHand != deposited || b.OnHand != held+moving || b.Balanced != (len(b.Problems) == 0) {
 		w.Fatalf("the balance does not match the sums (exact cut: %v): %+v of %+v", exact, b, cut)
 	}
 }
@@ -82,10 +82,10 @@ func (w *modelCluster) checkCut(cut allocator.Cut) {
 func (w *modelCluster) checkTampered(cut allocator.Cut) {
 	shard := w.pick(len(cut), "tampered")
 	r := &cut[shard]
-	if !r.Known {
+	if !r.HasBucket {
 		return
 	}
-	fields := []*allocator.Quantity{&r.Available, &r.Reserved, &r.Committed, &r.Safety, &r.Deposited, &r.Adjusted, &r.Gone}
+	fields := []*allocator.Quantity{&r.Available, &r.Reserved, &r.Committed, &r.SafetyStock, &r.Deposited, &r.Adjusted, &r.Shipped}
 	r.Flows, r.Outbox = slices.Clone(r.Flows), slices.Clone(r.Outbox)
 	for i := range r.Flows {
 		fields = append(fields, &r.Flows[i].Sent, &r.Flows[i].Acked, &r.Flows[i].Received)
@@ -95,7 +95,7 @@ func (w *modelCluster) checkTampered(cut allocator.Cut) {
 	}
 	which := w.pick(len(fields), "field")
 	*fields[which]++
-	if b := cut.Balance(); b.Balanced || len(b.Problems) == 0 {
+	if b := cut.Reconcile(); b.Balanced || len(b.Problems) == 0 {
 		w.Fatalf("field %d of shard %d was changed, but the balance is %+v; want a problem", which, shard, b)
 	}
 }
@@ -114,7 +114,7 @@ func classifyCut(cut allocator.Cut) (consistent, exact bool) {
 }
 
 // flowOf returns a report's flow with a peer. It does not use the implementation's search.
-func flowOf(r *allocator.BucketReport, peer int) (f allocator.Flow) {
+func flowOf(r *allocator.BucketReport, peer int) (f allocator.TransferFlow) {
 	for i := range r.Flows {
 		if int(r.Flows[i].Peer) == peer {
 			f = r.Flows[i]
@@ -140,7 +140,7 @@ func (w *modelCluster) deliverAll() {
 	for more := true; more; {
 		more = false
 		for from, m := range w.shards {
-			for _, to := range m.real.Destinations() {
+			for _, to := range m.real.OutboxDestinations() {
 				w.drainOutbox(from, to)
 				more = true
 			}
@@ -157,9 +157,9 @@ func (w *modelCluster) checkStock() {
 			var held allocator.Quantity
 			for _, other := range w.shards {
 				r := other.real.Bucket(sku)
-				held += r.Held()
+				held += r.TotalUnits()
 			}
-			if now := b.stock(); now.OnHand != max(0, held-b.Short) {
+			if now := b.stock(); now.OnHand != max(0, held-b.NotInStock) {
 				w.Fatalf("%s: the anchor reports %+v, but all shards together have %d units", sku, now, held)
 			}
 		}
@@ -173,8 +173,8 @@ func (w *modelCluster) drainOutbox(from int, to allocator.ShardID) {
 		if len(got) == 0 {
 			return
 		}
-		r := w.applyAndCheck(int(to), &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: got})
-		w.applyAndCheck(from, &allocator.TransferAck{To: to, Through: r.Through})
+		r := w.applyAndCheck(int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: got})
+		w.applyAndCheck(from, &allocator.TransferAck{To: to, ThroughSeq: r.Through})
 	}
 	w.Fatalf("the outbox of %d to %d does not become empty", from, to)
 }
@@ -183,14 +183,14 @@ func (w *modelCluster) drainOutbox(from int, to allocator.ShardID) {
 // reservation is open.
 func (w *modelCluster) expireAllReservations(shard int, m *shardPair) {
 	for range 10_000 {
-		if s := m.real.Stats(); s.Live+s.Waiting == 0 {
+		if s := m.real.Stats(); s.OpenReservations+s.Waitlisted == 0 {
 			return
 		}
-		due, ok := m.real.NextDue()
+		due, ok := m.real.NextDueTime()
 		if !ok {
 			break
 		}
 		w.begin(shard, max(due, m.model.now+1))
 	}
-	w.Fatalf("shard %d: %d reservations never expire", shard, m.real.Stats().Live)
+	w.Fatalf("shard %d: %d reservations never expire", shard, m.real.Stats().OpenReservations)
 }

@@ -16,13 +16,13 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	if m.keyMayHaveBeenPurged(c.Kind(), c.KeyTime) {
 		return allocator.Result{Code: allocator.CodeKeyExpired}
 	}
-	v := m.newRejectionSet(c.Choice, c.Lines, nil)
+	v := m.newRejectionSet(c.HasAlternatives, c.Lines, nil)
 	ttl := m.ttl(c)
 	for i, l := range c.Lines {
 		m.validateLine(v, c.Buyer, l)
 		m.validateTTL(v, l.SKU, ttl)
-		m.validateInStock(v, l, c.InStock>>i&1 != 0)
-		if b := m.buckets[l.SKU]; b != nil && b.Policy.RequireToken && (!c.Token || c.KeyTime+1000 < b.Policy.Born) {
+		m.validateInStock(v, l, c.InStockMask>>i&1 != 0)
+		if b := m.buckets[l.SKU]; b != nil && b.Policy.RequireToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
 			v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 		}
 	}
@@ -32,7 +32,7 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	h := m.newReservation(c, id, allocator.StatusReserved, ttl)
 	for _, l := range c.Lines {
 		m.takeUnits(h, l)
-		m.requestBackorderTicket(allocator.MessageHeldAhead, h, l.SKU, h.backordered[l.SKU])
+		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, l.SKU, h.backordered[l.SKU])
 	}
 	return allocator.Result{Reservation: h.asResult()}
 }
@@ -44,7 +44,7 @@ func (m *model) newReservation(
 		m:   m,
 		key: c.Key, buyer: c.Buyer, firstBuyer: c.Buyer, counted: map[allocator.SKU]bool{}, shipped: map[allocator.SKU]allocator.Quantity{},
 		returned: map[allocator.SKU]allocator.Quantity{}, returnedShipped: map[allocator.SKU]allocator.Quantity{},
-		shippedByCutoff: map[allocator.SKU]bool{}, deletedSKUNames: map[allocator.SKU]allocator.SKU{}, hadAlternatives: c.Choice,
+		shippedByCutoff: map[allocator.SKU]bool{}, deletedSKUNames: map[allocator.SKU]allocator.SKU{}, hadAlternatives: c.HasAlternatives,
 		backordered: map[allocator.SKU]allocator.Quantity{},
 	}
 	h.Reservation = allocator.Reservation{
@@ -60,7 +60,7 @@ func (m *model) newRejectionSet(choice bool, lines, has []allocator.Line) *rejec
 	v := &rejectionSet{lacksUnits: map[allocator.SKU]bool{}}
 	for _, l := range lines {
 		b := m.buckets[l.SKU]
-		v.lacksUnits[l.SKU] = choice && b != nil && !b.Policy.Composed && l.Quantity-quantityOf(has, l.SKU) > b.Available
+		v.lacksUnits[l.SKU] = choice && b != nil && !b.Policy.IsBundle && l.Quantity-quantityOf(has, l.SKU) > b.Available
 	}
 	return v
 }
@@ -76,7 +76,7 @@ func (m *model) ttl(c *allocator.Reserve) allocator.Millis {
 }
 
 // validateLine collects the reasons to reject one line.
-func (m *model) validateLine(v *rejectionSet, buyer allocator.Buyer, l allocator.Line) {
+func (m *model) validateLine(v *rejectionSet, buyer allocator.BuyerHash, l allocator.Line) {
 	b := m.buckets[l.SKU]
 	if b == nil {
 		m.rejectUnknownSKU(v, l)
@@ -88,8 +88,8 @@ func (m *model) validateLine(v *rejectionSet, buyer allocator.Buyer, l allocator
 }
 
 // validatePolicy checks the rules of a policy that do not depend on other reservations.
-func (m *model) validatePolicy(v *rejectionSet, buyer allocator.Buyer, l allocator.Line, p allocator.Policy) {
-	if p.BuyerRequired && buyer == (allocator.Buyer{}) {
+func (m *model) validatePolicy(v *rejectionSet, buyer allocator.BuyerHash, l allocator.Line, p allocator.Policy) {
+	if p.BuyerRequired && buyer == (allocator.BuyerHash{}) {
 		v.reject(allocator.Result{Code: allocator.CodeBuyerRequired, SKU: l.SKU})
 	}
 	if p.Paused {
@@ -105,7 +105,7 @@ func (m *model) validatePolicy(v *rejectionSet, buyer allocator.Buyer, l allocat
 }
 
 func (m *model) rejectUnknownSKU(v *rejectionSet, l allocator.Line) {
-	code := allocator.CodeSKUUnknown
+	code := allocator.CodeNoBucket
 	if m.anchors(l.SKU) {
 		code = allocator.CodeSKUNotFound
 	}
@@ -115,8 +115,8 @@ func (m *model) rejectUnknownSKU(v *rejectionSet, l allocator.Line) {
 
 // validateInStock rejects a line that must not be backordered if too few units are in stock.
 func (m *model) validateInStock(v *rejectionSet, l allocator.Line, only bool) {
-	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.Short && l.Quantity <= b.Available {
-		v.reject(allocator.Result{Code: allocator.CodeNotThere, SKU: l.SKU, Requested: l.Quantity, Available: max(0, b.Available-b.Short)})
+	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.NotInStock && l.Quantity <= b.Available {
+		v.reject(allocator.Result{Code: allocator.CodeNotInStock, SKU: l.SKU, Requested: l.Quantity, Available: max(0, b.Available-b.NotInStock)})
 	}
 }
 
@@ -130,10 +130,10 @@ func (m *model) validateTTL(v *rejectionSet, sku allocator.SKU, ttl allocator.Mi
 // validateBuyerLimit checks a line against the per-buyer limit. uncounted is the number of the buyer's units that
 // the counter does not include yet.
 func (m *model) validateBuyerLimit(
-	v *rejectionSet, buyer allocator.Buyer, l allocator.Line, uncounted allocator.Quantity,
+	v *rejectionSet, buyer allocator.BuyerHash, l allocator.Line, uncounted allocator.Quantity,
 ) {
 	limit := m.buckets[l.SKU].Policy.MaxPerBuyer
-	if limit == 0 || buyer == (allocator.Buyer{}) {
+	if limit == 0 || buyer == (allocator.BuyerHash{}) {
 		return
 	}
 	has := m.bought[buyerAndSKU{buyer, l.SKU}] + uncounted
@@ -148,12 +148,12 @@ func (m *model) validateAvailable(v *rejectionSet, l allocator.Line) {
 	if l.Quantity <= has {
 		return
 	}
-	if m.buckets[l.SKU].Policy.Composed {
+	if m.buckets[l.SKU].Policy.IsBundle {
 		v.reject(bundleRejection(l.SKU))
 		return
 	}
 	v.reject(allocator.Result{Code: allocator.CodeInsufficientStock, SKU: l.SKU, Requested: l.Quantity, Available: has})
-	v.shortages = append(v.shortages, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: has, Known: true})
+	v.shortages = append(v.shortages, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: has, HasBucket: true})
 }
 
 // takeUnits moves the units of one line from available to reserved.
@@ -166,7 +166,7 @@ func (m *model) takeUnits(h *modelReservation, l allocator.Line) {
 }
 
 func (m *model) countLine(h *modelReservation, l allocator.Line) {
-	h.counted[l.SKU] = h.buyer != (allocator.Buyer{}) && m.buckets[l.SKU].Policy.MaxPerBuyer > 0
+	h.counted[l.SKU] = h.buyer != (allocator.BuyerHash{}) && m.buckets[l.SKU].Policy.MaxPerBuyer > 0
 	if h.counted[l.SKU] {
 		m.bought[buyerAndSKU{h.buyer, l.SKU}] += l.Quantity
 	}
@@ -230,7 +230,7 @@ func (m *model) confirm(c *allocator.Confirm) allocator.Result {
 	held, _ := h.selectUnits(nil)
 	if h.Status == allocator.StatusExpired {
 		if refusal = m.confirmExpired(h, sold); refusal != nil {
-			r := finalizeResult(*refusal, c.Left)
+			r := finalizeResult(*refusal, c.ClusterAvailable)
 			h.lateConfirmRejected = len(r.Shortages) == 0 && r.Code != allocator.CodeSKUPaused
 			return r
 		}
@@ -289,7 +289,7 @@ func (m *model) confirmExpired(h *modelReservation, sold map[allocator.SKU]alloc
 			m.takeUnits(h, h.Lines[i])
 		}
 	}
-	m.stats.Retaken++
+	m.stats.LateConfirms++
 	return nil
 }
 
@@ -311,7 +311,7 @@ func (m *model) cancel(c *allocator.Cancel) allocator.Result {
 	over := h.Status == allocator.StatusExpired
 	m.end(h, allocator.StatusCanceled)
 	if over {
-		m.stats.EndedBy[allocator.StatusCanceled]--
+		m.stats.EndedByStatus[allocator.StatusCanceled]--
 	}
 	return allocator.Result{Replayed: over, Reservation: h.asResult()}
 }
@@ -366,7 +366,7 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 	if len(lines) == 0 {
 		lines = slices.DeleteFunc(slices.Clone(h.Lines), func(l allocator.Line) bool { return l.Quantity == 0 })
 	}
-	moves := c.Buyer != (allocator.Buyer{}) && c.Buyer != h.buyer
+	moves := c.Buyer != (allocator.BuyerHash{}) && c.Buyer != h.buyer
 	if refusal := m.validateChange(h, c, lines, moves); refusal.Code != allocator.CodeOK {
 		refusal.Reservation = h.asResult()
 		return refusal
@@ -400,7 +400,7 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 func (m *model) validateChange(
 	h *modelReservation, c *allocator.Change, lines []allocator.Line, moves bool,
 ) allocator.Result {
-	v, buyer := m.newRejectionSet(c.Choice, lines, h.Lines), h.buyer
+	v, buyer := m.newRejectionSet(c.HasAlternatives, lines, h.Lines), h.buyer
 	if moves {
 		buyer = c.Buyer
 	}
@@ -423,7 +423,7 @@ func (m *model) validateChange(
 		case unknown && m.format5Since == 0:
 			v.reject(allocator.Result{Code: allocator.CodeBuyerLimitExceeded, SKU: l.SKU, Limit: b.Policy.MaxPerBuyer, Requested: l.Quantity})
 		case unknown:
-			v.reject(allocator.Result{Code: allocator.CodeBuyerElsewhere, SKU: l.SKU})
+			v.reject(allocator.Result{Code: allocator.CodeBuyerCountedElsewhere, SKU: l.SKU})
 		case moves && more.Quantity <= 0:
 			m.validateBuyerLimit(v, buyer, l, 0)
 		}
@@ -446,7 +446,7 @@ func (m *model) validateChange(
 		if !unknown {
 			m.validateBuyerLimit(v, buyer, more, uncounted)
 		}
-		m.validateInStock(v, more, c.InStock>>i&1 != 0)
+		m.validateInStock(v, more, c.InStockMask>>i&1 != 0)
 		m.validateAvailable(v, more)
 	}
 	return v.result()
@@ -493,11 +493,11 @@ func (m *model) growLines(h *modelReservation, lines []allocator.Line) {
 		b.Reserved += l.Quantity - has
 		backordered := m.issueBackorderedUnits(b, l.Quantity-has)
 		h.backordered[l.SKU] += backordered
-		m.requestBackorderTicket(allocator.MessageHeldAhead, h, l.SKU, backordered)
+		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, l.SKU, backordered)
 		switch who := (buyerAndSKU{h.buyer, l.SKU}); {
 		case h.counted[l.SKU]:
 			m.bought[who] += l.Quantity - has
-		case h.buyer != (allocator.Buyer{}) && b.Policy.MaxPerBuyer > 0:
+		case h.buyer != (allocator.BuyerHash{}) && b.Policy.MaxPerBuyer > 0:
 			h.counted[l.SKU] = true
 			m.bought[who] += l.Quantity
 		}
@@ -514,7 +514,7 @@ func (m *model) uncountPurgedUnits(who buyerAndSKU, qty allocator.Quantity) {
 	m.bought[who] -= counted
 }
 
-func (m *model) countBuyer(c *allocator.CountBuyer) allocator.Result {
+func (m *model) countBuyer(c *allocator.CountBuyerUnits) allocator.Result {
 	who := buyerAndSKU{c.Buyer, c.SKU}
 	r := allocator.Result{Granted: m.bought[who]}
 	if c.Reset {
@@ -533,7 +533,7 @@ func (m *model) countBuyer(c *allocator.CountBuyer) allocator.Result {
 func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) allocator.Result {
 	for _, h := range m.reservations {
 		if h.isOpen() && h.buyer == c.Buyer {
-			return allocator.Result{Code: allocator.CodeBuyerHolds}
+			return allocator.Result{Code: allocator.CodeBuyerHasReservations}
 		}
 	}
 	for _, sku := range slices.Collect(maps.Keys(m.buckets)) {
@@ -542,7 +542,7 @@ func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) alloca
 	}
 	for _, h := range slices.Concat(m.reservations, slices.Collect(maps.Values(m.receipts))) {
 		if h.buyer == c.Buyer {
-			h.buyer, h.BuyerID = allocator.Buyer{}, ""
+			h.buyer, h.BuyerID = allocator.BuyerHash{}, ""
 			clear(h.counted)
 		}
 	}

@@ -23,20 +23,20 @@ func sameResult(a, b allocator.Result) bool {
 func sameReservation(a, b allocator.Reservation) bool {
 	return a.ID == b.ID && a.Status == b.Status && slices.Equal(a.Lines, b.Lines) &&
 		a.BuyerID == b.BuyerID && a.Reference == b.Reference &&
-		a.Created == b.Created && a.Expires == b.Expires && a.Ended == b.Ended && a.Revision == b.Revision && a.Ready == b.Ready && a.StatusNow == b.StatusNow && a.Place == b.Place &&
+		a.Created == b.Created && a.Expires == b.Expires && a.Ended == b.Ended && a.Revision == b.Revision && a.PreorderFilledAt == b.PreorderFilledAt && a.CurrentStatus == b.CurrentStatus && a.WaitlistPosition == b.WaitlistPosition &&
 		slices.Equal(a.Shipped, b.Shipped) && slices.Equal(a.Returned, b.Returned) && slices.Equal(a.Backordered, b.Backordered)
 }
 
 func sameReport(a, b *allocator.BucketReport) bool {
-	return a.Shard == b.Shard && a.Shards == b.Shards && a.SKU == b.SKU && a.Known == b.Known && a.Anchor == b.Anchor &&
-		a.Policy == b.Policy && a.LastPause == b.LastPause && a.Counting == b.Counting && a.Facts == b.Facts && a.Missing == b.Missing && a.Created == b.Created && a.Updated == b.Updated &&
-		a.Deposited == b.Deposited && a.Adjusted == b.Adjusted && a.Gone == b.Gone && a.Elsewhere == b.Elsewhere && a.Counted == b.Counted && a.Short == b.Short && a.Waiting == b.Waiting && a.Shipping == b.Shipping && a.Available == b.Available &&
-		a.Reserved == b.Reserved && a.Committed == b.Committed && a.Safety == b.Safety &&
-		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.Loans, b.Loans) && bytes.Equal(a.Metadata, b.Metadata) &&
-		sameVector(a.Vector, b.Vector) && a.Stamp == b.Stamp && a.Applied == b.Applied && a.Hash == b.Hash && a.Rate == b.Rate && a.Asked == b.Asked
+	return a.Shard == b.Shard && a.ActiveShards == b.ActiveShards && a.SKU == b.SKU && a.HasBucket == b.HasBucket && a.IsAnchor == b.IsAnchor &&
+		a.Policy == b.Policy && a.LastPause == b.LastPause && a.LimitBackfillRunning == b.LimitBackfillRunning && a.Format5 == b.Format5 && a.TrackedShortfall == b.TrackedShortfall && a.Created == b.Created && a.Updated == b.Updated &&
+		a.Deposited == b.Deposited && a.Adjusted == b.Adjusted && a.Shipped == b.Shipped && a.ShippedElsewhere == b.ShippedElsewhere && a.CountCorrection == b.CountCorrection && a.NotInStock == b.NotInStock && a.Waitlisted == b.Waitlisted && a.ShipmentsReported == b.ShipmentsReported && a.Available == b.Available &&
+		a.Reserved == b.Reserved && a.Committed == b.Committed && a.SafetyStock == b.SafetyStock &&
+		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.Allocations, b.Allocations) && bytes.Equal(a.Metadata, b.Metadata) &&
+		sameVector(a.Vector, b.Vector) && a.Stamp == b.Stamp && a.AppliedCommands == b.AppliedCommands && a.StateHash == b.StateHash && a.DemandRate == b.DemandRate && a.RequestedUnits == b.RequestedUnits
 }
 
-func sameVector(a, b allocator.Vector) bool {
+func sameVector(a, b allocator.TransferVector) bool {
 	return slices.Equal(a.Sent, b.Sent) && slices.Equal(a.Acked, b.Acked) && slices.Equal(a.Received, b.Received)
 }
 

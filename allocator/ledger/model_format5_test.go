@@ -31,7 +31,7 @@ func (m *model) enableFormat5() {
 	}
 	m.issueTicketsForLegacyBackorders()
 	for _, b := range m.bucketsInCreationOrder() {
-		if b.Anchor && !b.Policy.Deleted && (len(b.waitlist)+len(b.tickets) > 0 || b.Short != 0) {
+		if b.IsAnchor && !b.Policy.Deleted && (len(b.waitlist)+len(b.tickets) > 0 || b.NotInStock != 0) {
 			m.reconcileBucket(b)
 		}
 	}
@@ -39,7 +39,7 @@ func (m *model) enableFormat5() {
 
 // reportsPhysicalEvent contains the kinds of commands that describe an event in the warehouse.
 var reportsPhysicalEvent = map[allocator.Kind]bool{
-	allocator.KindReturn: true, allocator.KindShip: true, allocator.KindRestock: true, allocator.KindAdjust: true, allocator.KindCount: true,
+	allocator.KindReturn: true, allocator.KindShip: true, allocator.KindRestock: true, allocator.KindAdjust: true, allocator.KindInventoryCount: true,
 }
 
 // requiresFormat5 reports whether a command uses a feature of format 5.
@@ -48,7 +48,7 @@ func requiresFormat5(cmd allocator.Command) bool {
 	switch c := cmd.(type) {
 	case *allocator.Ship:
 		at = c.At
-	case *allocator.ShipSold:
+	case *allocator.ShipSoldBefore:
 		at = c.At
 	case *allocator.Return:
 		at = c.At
@@ -56,10 +56,10 @@ func requiresFormat5(cmd allocator.Command) bool {
 		at = c.At
 	case *allocator.Adjust:
 		at = c.At
-	case *allocator.Count:
+	case *allocator.InventoryCount:
 		at = c.At
-	case *allocator.Wait:
-		at = c.Behind
+	case *allocator.JoinWaitlist:
+		at = c.EligibleAt
 	case *allocator.PutSKU:
 		at = c.Policy.ExpectedAt
 	case *allocator.MoveStock:
@@ -100,7 +100,7 @@ func (m *model) replayFromReceipt(rec *modelRecord, k modelOp, got allocator.Res
 		}
 		r = m.withReceipt(h, r)
 		r.Reservation.Status = allocator.StatusReserved
-		r.Reservation.StatusNow = allocator.StatusConfirmed
+		r.Reservation.CurrentStatus = allocator.StatusConfirmed
 		r.Reservation.Ended = 0
 		if h.waited {
 			r.Reservation.Status = allocator.StatusWaiting
@@ -119,7 +119,7 @@ func (m *model) replayFromReceipt(rec *modelRecord, k modelOp, got allocator.Res
 	if k.sku != "" {
 		if b := m.buckets[k.sku]; b != nil {
 			r.Version = b.Policy.Version
-			if k.kind == allocator.KindCount {
+			if k.kind == allocator.KindInventoryCount {
 				r.Stock = b.stock()
 			}
 		}
@@ -139,7 +139,7 @@ func (m *model) withReceipt(h *modelReservation, r allocator.Result) allocator.R
 	if m.format5Since == 0 {
 		return r
 	}
-	r.Reservation.Backordered, r.Reservation.Ready = now.Backordered, now.Ready
+	r.Reservation.Backordered, r.Reservation.PreorderFilledAt = now.Backordered, now.PreorderFilledAt
 	r.Reservation.Created = h.Created
 	r.Reservation.Expires = h.soldAt
 	r.Reservation.Ended = h.soldAt
@@ -222,9 +222,9 @@ func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at
 		return
 	}
 	b.logMovement(m.secondOf(at), units)
-	if before := max(0, b.Available-b.Short-units); permanent && units > 0 {
-		for i := range b.Loans {
-			if l := &b.Loans[i]; l.At <= m.now {
+	if before := max(0, b.Available-b.NotInStock-units); permanent && units > 0 {
+		for i := range b.Allocations {
+			if l := &b.Allocations[i]; l.BackAt <= m.now {
 				l.Units = min(l.Units, before)
 				before -= l.Units
 			}
@@ -262,7 +262,7 @@ func (m *model) sendOldestMovement(b *modelBucket) {
 		}
 		if units != 0 {
 			b.shipmentReportInFlight = true
-			m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageLeft, sku: b.SKU, name: b.SKU, qty: units, ticket: uint64(second*1000 + 999)})
+			m.send(int(allocator.AnchorShard(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageShippedAt, sku: b.SKU, name: b.SKU, qty: units, ticket: uint64(second*1000 + 999)})
 		}
 	}
 }
@@ -271,7 +271,7 @@ func (m *model) sendOldestMovement(b *modelBucket) {
 // rejected, and a value that was reached recently must be accepted. In between, the model follows the
 // implementation.
 func (m *model) validateBookInventory(
-	b *modelBucket, c *allocator.Count, got allocator.Result,
+	b *modelBucket, c *allocator.InventoryCount, got allocator.Result,
 ) (r allocator.Result, refused bool) {
 	lately := b.stock().Booked
 	for _, change := range b.movements {

@@ -11,33 +11,33 @@ import (
 )
 
 func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
-	if c.Repeat {
+	if c.ReplayOnly {
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	}
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
-	if b.Policy.Composed {
+	if b.Policy.IsBundle {
 		return bundleRejection(c.SKU)
 	}
 	m.ensureReceiptsEnabled()
-	if c.Back {
+	if c.EndsAllocation {
 		return m.endAllocation(b, c)
 	}
 	to := m.resolveMoveTarget(c)
 	switch {
 	case to == nil:
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
-	case to.Policy.Composed:
+	case to.Policy.IsBundle:
 		return bundleRejection(c.To)
-	case c.Quantity > b.Available+b.setAsideUnits-b.Short:
+	case c.Quantity > b.Available+b.setAsideUnits-b.NotInStock:
 		return b.notEnoughInStockResult(c.Quantity)
 	}
 	m.moveUnitsToSKU(b, to, c.Quantity, c.BackAt)
 	units := c.Quantity
-	for i := range b.Loans {
-		if l := &b.Loans[i]; l.Home == c.To {
+	for i := range b.Allocations {
+		if l := &b.Allocations[i]; l.SourceSKU == c.To {
 			paid := min(l.Units, units)
 			l.Units, units = l.Units-paid, units-paid
 		}
@@ -66,22 +66,22 @@ func (m *model) moveUnitsToSKU(from, to *modelBucket, units allocator.Quantity, 
 	if !from.Policy.Deleted {
 		m.recordStockMovement(from, -units, 0, true)
 	}
-	if to.Anchor {
+	if to.IsAnchor {
 		to.Available += units
 		m.onMovedUnitsReceived(to, units, from.SKU, backAt)
 		return
 	}
-	peer := allocator.Anchor(to.SKU, m.cfg.Shards)
+	peer := allocator.AnchorShard(to.SKU, m.cfg.Shards)
 	to.sent[peer] += units
 	m.stats.Transfers++
 	m.stats.UnitsSent += units
 	m.send(int(peer), modelMessage{kind: allocator.MessagePolicy, sku: from.modelName(), name: from.SKU})
-	m.send(int(peer), modelMessage{kind: allocator.MessageMoved, sku: to.SKU, name: to.SKU, qty: units, from: from.SKU, ticket: uint64(from.Policy.Born), backAt: backAt})
+	m.send(int(peer), modelMessage{kind: allocator.MessageStockMoved, sku: to.SKU, name: to.SKU, qty: units, from: from.SKU, ticket: uint64(from.Policy.Incarnation), backAt: backAt})
 }
 
 // returnMovedUnitsToSource sends moved units back if their target SKU was deleted while they were in transit.
 func (m *model) returnMovedUnitsToSource(b *modelBucket, msg allocator.Message) {
-	if home := m.buckets[msg.From]; home != nil && home.Policy.Born == allocator.Millis(msg.Ticket) {
+	if home := m.buckets[msg.SourceSKU]; home != nil && home.Policy.Incarnation == allocator.Millis(msg.Ticket) {
 		m.moveUnitsToSKU(b, home, msg.Quantity, 0)
 	}
 }
@@ -93,27 +93,27 @@ func (m *model) onMovedUnitsReceived(
 	if backAt == 0 {
 		return
 	}
-	for i := range b.Loans {
-		if l := &b.Loans[i]; l.Home == from && l.At == backAt {
+	for i := range b.Allocations {
+		if l := &b.Allocations[i]; l.SourceSKU == from && l.BackAt == backAt {
 			l.Units += units
 			return
 		}
 	}
-	b.Loans = append(b.Loans, allocator.Loan{SKU: b.SKU, Home: from, At: backAt, Units: units})
+	b.Allocations = append(b.Allocations, allocator.Allocation{SKU: b.SKU, SourceSKU: from, BackAt: backAt, Units: units})
 }
 
 func (b *modelBucket) removeEmptyAllocations() {
-	b.Loans = slices.DeleteFunc(slices.Clone(b.Loans), func(l allocator.Loan) bool { return l.Units == 0 })
+	b.Allocations = slices.DeleteFunc(slices.Clone(b.Allocations), func(l allocator.Allocation) bool { return l.Units == 0 })
 }
 
 func (m *model) endAllocation(b *modelBucket, c *allocator.MoveStock) allocator.Result {
-	for i := range b.Loans {
-		l := &b.Loans[i]
-		if l.Home != c.To || l.At != c.BackAt {
+	for i := range b.Allocations {
+		l := &b.Allocations[i]
+		if l.SourceSKU != c.To || l.BackAt != c.BackAt {
 			continue
 		}
-		unsold := min(l.Units, c.Left.Units)
-		goes := min(unsold, max(0, b.Available-b.Short))
+		unsold := min(l.Units, c.ClusterAvailable.Units)
+		goes := min(unsold, max(0, b.Available-b.NotInStock))
 		if c.Policy.Deleted {
 			unsold, goes = 0, 0
 		}
@@ -122,7 +122,7 @@ func (m *model) endAllocation(b *modelBucket, c *allocator.MoveStock) allocator.
 			if to == nil {
 				return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
 			}
-			if to.Policy.Composed {
+			if to.Policy.IsBundle {
 				return bundleRejection(c.To)
 			}
 			m.moveUnitsToSKU(b, to, goes, 0)
@@ -159,7 +159,7 @@ func (w *modelCluster) move() {
 		return
 	}
 	c.BackAt = allocator.Millis(rapid.SampledFrom([]int{2000, 1000, 0}).Draw(w.T, "backAt"))
-	c.Left, c.Repeat = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
+	c.ClusterAvailable, c.ReplayOnly = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(w.anchor(c.SKU), c)
 }
@@ -169,12 +169,12 @@ func (w *modelCluster) move() {
 func (w *modelCluster) endDueAllocations() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
-	for _, l := range m.real.Loans("", 2000) {
+	for _, l := range m.real.Allocations("", 2000) {
 		b := m.model.buckets[l.SKU]
-		c := &allocator.MoveStock{SKU: l.SKU, To: l.Home, Quantity: l.Units, BackAt: l.At, Back: true}
-		c.Left = allocator.Left{SKU: l.SKU, Units: b.Available + b.Reserved + allocator.Quantity(w.pick(3, "elsewhere"))}
+		c := &allocator.MoveStock{SKU: l.SKU, To: l.SourceSKU, Quantity: l.Units, BackAt: l.BackAt, EndsAllocation: true}
+		c.ClusterAvailable = allocator.ClusterAvailable{SKU: l.SKU, Units: b.Available + b.Reserved + allocator.Quantity(w.pick(3, "elsewhere"))}
 		var ok bool
-		c.Policy, ok = w.drawKnownPolicy(l.Home)
+		c.Policy, ok = w.drawKnownPolicy(l.SourceSKU)
 		if !ok {
 			c.Policy.Deleted = true
 		}

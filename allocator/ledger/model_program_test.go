@@ -66,12 +66,12 @@ func TestModelCluster(t *testing.T) {
 func runRandomProgram(t *rapid.T, shards int) {
 	w := newModelCluster(t, shards)
 	if w.pick(3, "facts") > 0 {
-		w.applyAndCheck(w.pick(shards, "shard"), &allocator.BeginFacts{})
+		w.applyAndCheck(w.pick(shards, "shard"), &allocator.EnableFormat5{})
 	}
 	w.createInitialSKUs()
 	if w.pick(3, "facts") == 2 {
 		for i := range w.shards {
-			w.applyAndCheck(i, &allocator.BeginFacts{})
+			w.applyAndCheck(i, &allocator.EnableFormat5{})
 		}
 	}
 	actions := w.actions()
@@ -176,10 +176,10 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 	}
 	prefix := []byte("before")
 	var preview ledger.Preview
-	var outlook ledger.Outlook
-	previewed := preview.Read(wire)
+	var outlook ledger.Prediction
+	previewed := preview.DecodeReserve(wire)
 	if previewed {
-		outlook = preview.Reserve(s, s.Now())
+		outlook = preview.Predict(s, s.Now())
 	}
 	out, err := s.Apply(wire, prefix)
 	if err != nil {
@@ -203,8 +203,8 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 }
 
 // predictionMatches reports whether a prediction agrees with the actual result.
-func predictionMatches(o ledger.Outlook, r allocator.Result) bool {
-	if o.Seen {
+func predictionMatches(o ledger.Prediction, r allocator.Result) bool {
+	if o.KeySeen {
 		return r.Replayed || r.Code == allocator.CodeKeyReused
 	}
 	return !r.Replayed && r.Code == o.Code
@@ -212,14 +212,14 @@ func predictionMatches(o ledger.Outlook, r allocator.Result) bool {
 
 // checkID checks that the ID of a new reservation has the shard's number and a higher sequence number than before.
 func (w *modelCluster) checkID(shard int, cmd allocator.Command, got allocator.Result) {
-	if k := cmd.Kind(); k != allocator.KindReserve && k != allocator.KindWait || got.Code != allocator.CodeOK || got.Replayed {
+	if k := cmd.Kind(); k != allocator.KindReserve && k != allocator.KindJoinWaitlist || got.Code != allocator.CodeOK || got.Replayed {
 		return
 	}
 	id := got.Reservation.ID
 	if id.Shard != allocator.ShardID(shard) || id.Seq <= w.lastSeq[shard] && len(w.shards[shard].model.reservations) > 0 {
 		w.Fatalf("shard %d issued the ID %v, want its own shard and a sequence number above %d", shard, id, w.lastSeq[shard])
 	}
-	if back, err := allocator.IDMark(0).Parse(id.String()); err != nil || back != id {
+	if back, err := allocator.IDSalt(0).Parse(id.String()); err != nil || back != id {
 		w.Fatalf("Parse(%q) = %v, %v; want the same ID", id, back, err)
 	}
 	w.lastSeq[shard] = id.Seq
@@ -231,7 +231,7 @@ func (w *modelCluster) begin(shard int, stamp allocator.Millis) {
 	m := w.shards[shard]
 	receipts := map[allocator.ReservationID]bool{}
 	for id := range m.model.receipts {
-		_, receipts[id] = m.real.Sale(id)
+		_, receipts[id] = m.real.ReservationOrReceipt(id)
 	}
 	if err := m.real.Begin(stamp); err != nil {
 		w.Fatalf("Begin(%d): %v", stamp, err)
@@ -242,7 +242,7 @@ func (w *modelCluster) begin(shard int, stamp allocator.Millis) {
 		w.Fatalf("shard %d at %d: reservation %v was purged before its retention period ended", shard, m.real.Now(), early)
 	}
 	for id, h := range m.model.receipts {
-		if sale, there := m.real.Sale(id); there {
+		if sale, there := m.real.ReservationOrReceipt(id); there {
 			h.soldAt = sale.Ended
 		} else if !h.receiptPurged {
 			h.receiptPurged = true
@@ -282,7 +282,7 @@ func (w *modelCluster) check(shard int) {
 
 // checkSale compares a sale that has only a receipt with the model.
 func (w *modelCluster) checkSale(m *shardPair, h *modelReservation) {
-	got, ok := m.real.Sale(h.ID)
+	got, ok := m.real.ReservationOrReceipt(h.ID)
 	want := h.asRead()
 	if m.model.format5Since == 0 {
 		want.Backordered = nil
@@ -303,20 +303,20 @@ func (w *modelCluster) checkSale(m *shardPair, h *modelReservation) {
 
 func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
 	got, want := m.real.Bucket(sku), m.model.report(sku)
-	if got.Hash != m.real.Hash() || got.Updated < got.Created || got.Updated > m.model.now {
+	if got.StateHash != m.real.Hash() || got.Updated < got.Created || got.Updated > m.model.now {
 		w.Fatalf("bucket %s: hash %x, want %x; created %d, updated %d, want them in order and not in the future",
-			sku, got.Hash, m.real.Hash(), got.Created, got.Updated)
+			sku, got.StateHash, m.real.Hash(), got.Created, got.Updated)
 	}
-	want.SKU, want.Hash, want.Updated = sku, got.Hash, got.Updated
-	if !want.Known {
+	want.SKU, want.StateHash, want.Updated = sku, got.StateHash, got.Updated
+	if !want.HasBucket {
 		want.SKU = got.SKU // The report of an unknown SKU need not contain the name.
 	}
 	level := m.real.Level(sku)
 	lean := want
 	lean.Outbox = nil
-	lean.Loans = nil
+	lean.Allocations = nil
 	lean.Metadata = nil
-	lean.Vector = allocator.Vector{}
+	lean.Vector = allocator.TransferVector{}
 	lean.SKU = sku
 	if !sameReport(&level, &lean) {
 		w.Fatalf("level of %s:\n got %+v\nwant %+v", sku, level, lean)
@@ -324,7 +324,7 @@ func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
 	if !sameReport(&got, &want) {
 		w.Fatalf("bucket %s:\n got %+v\nwant %+v", sku, got, want)
 	}
-	if past := m.pastReports[sku]; len(past) == 0 || past[len(past)-1].Applied != got.Applied {
+	if past := m.pastReports[sku]; len(past) == 0 || past[len(past)-1].AppliedCommands != got.AppliedCommands {
 		m.pastReports[sku] = append(past, got)
 	}
 }
@@ -342,10 +342,10 @@ func (w *modelCluster) checkOutbox(m *shardPair) {
 			pending = append(pending, to)
 		}
 	}
-	if got := m.real.Destinations(); !slices.Equal(got, pending) {
+	if got := m.real.OutboxDestinations(); !slices.Equal(got, pending) {
 		w.Fatalf("destinations %v, want %v", got, pending)
 	}
-	if got := m.real.Vector(); !sameVector(got, m.model.vector) {
+	if got := m.real.TransferVector(); !sameVector(got, m.model.vector) {
 		w.Fatalf("vector %+v, want %+v", got, m.model.vector)
 	}
 }
@@ -375,7 +375,7 @@ func (w *modelCluster) checkNextDue(m *shardPair) {
 	if next == 0 {
 		return
 	}
-	if due, ok := m.real.NextDue(); !ok || due > max(next, m.model.now+1) {
+	if due, ok := m.real.NextDueTime(); !ok || due > max(next, m.model.now+1) {
 		w.Fatalf("the next due time is %d, %v; want no later than the expiry at %d", due, ok, next)
 	}
 }

@@ -15,7 +15,7 @@ func (m *model) setReturnWindow(span allocator.Millis) {
 	if m.returnWindow == 0 {
 		m.lastSeqBeforeReceipts = m.lastSeq
 		for _, b := range m.buckets {
-			if b.Anchor && b.Available+b.Reserved == 0 {
+			if b.IsAnchor && b.Available+b.Reserved == 0 {
 				b.alertLevel = 2
 				if m.cfg.Shards > 1 {
 					b.alertLevel = 3
@@ -73,7 +73,7 @@ func (m *model) applyReturn(c *allocator.Return, got allocator.Result) allocator
 		m.ensureReceiptsEnabled()
 	}
 	h, show := m.findSale(c.ID)
-	if !c.Late && m.findReservation(c.ID) == nil && (m.format5Since == 0 || h == nil) {
+	if !c.AllowPurged && m.findReservation(c.ID) == nil && (m.format5Since == 0 || h == nil) {
 		return allocator.Result{Code: allocator.CodeReservationNotFound}
 	}
 	if r, gone := m.resultIfReceiptPurged(h, got); gone {
@@ -130,7 +130,7 @@ func (h *modelReservation) selectReturnedUnits(
 			shipped[l.SKU] = min(sent, qty)
 			unshipped[l.SKU] = qty - shipped[l.SKU]
 		default:
-			return nil, nil, &allocator.Result{Code: allocator.CodeFromRequired, SKU: l.SKU}
+			return nil, nil, &allocator.Result{Code: allocator.CodeReturnSourceRequired, SKU: l.SKU}
 		}
 	}
 	return unshipped, shipped, nil
@@ -170,7 +170,7 @@ func (m *model) restoreReturnedUnits(
 		b.markShipped(unshipped)
 	} else {
 		b.Committed -= unshipped
-		b.Gone -= shipped
+		b.Shipped -= shipped
 		b.Available += unshipped + shipped
 	}
 	m.reportShippedUnits(b, at)
@@ -178,7 +178,7 @@ func (m *model) restoreReturnedUnits(
 
 // returnUnitsSoldBeforeReceipts returns units that were sold before receipts were enabled.
 func (m *model) returnUnitsSoldBeforeReceipts(c *allocator.Return) allocator.Result {
-	if len(c.Lines) == 0 || c.Unkeyed {
+	if len(c.Lines) == 0 || c.WithoutClientKey {
 		return allocator.Result{Code: allocator.CodeReservationNotFound}
 	}
 	old := m.returnWindow == 0 || c.ID.Seq <= m.lastSeqBeforeReceipts
@@ -274,7 +274,7 @@ func (m *model) shipWithoutReceipt(c *allocator.Ship, got allocator.Result) allo
 		}
 		b := m.buckets[l.SKU]
 		b.markShipped(l.Quantity)
-		b.Shipping = true
+		b.ShipmentsReported = true
 		m.reportShippedUnits(b, c.At)
 	}
 	return allocator.Result{Reservation: allocator.Reservation{ID: c.ID, Status: allocator.StatusConfirmed}}
@@ -282,7 +282,7 @@ func (m *model) shipWithoutReceipt(c *allocator.Ship, got allocator.Result) allo
 
 func (m *model) ensureReceiptsEnabled() {
 	if m.returnWindow == 0 {
-		m.setReturnWindow(allocator.MaxReturnsFor)
+		m.setReturnWindow(allocator.MaxReturnWindow)
 	}
 }
 
@@ -290,7 +290,7 @@ func (m *model) ensureReceiptsEnabled() {
 func (m *model) shipLine(h *modelReservation, sku allocator.SKU, qty allocator.Quantity, at allocator.Millis) {
 	b := m.buckets[h.modelSKU(sku)]
 	b.markShipped(qty)
-	b.Shipping = true
+	b.ShipmentsReported = true
 	h.shipped[sku] += qty
 	h.shippedAt = m.now
 	m.capBackorderedAfterShipment(h, sku, quantityOf(h.Lines, sku)-h.netShipped(sku))
@@ -299,14 +299,14 @@ func (m *model) shipLine(h *modelReservation, sku allocator.SKU, qty allocator.Q
 
 // shipUnitsSoldBefore applies a shipment cutoff. The cutoff must not be within a second of a sale that has only a
 // receipt, because a receipt stores its time only to the second.
-func (m *model) shipUnitsSoldBefore(c *allocator.ShipSold) allocator.Result {
+func (m *model) shipUnitsSoldBefore(c *allocator.ShipSoldBefore) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{}
 	}
 	m.ensureReceiptsEnabled()
 	before := min(c.Before, m.now)
-	b.Shipping = true
+	b.ShipmentsReported = true
 	for _, h := range slices.Concat(m.reservations, slices.Collect(maps.Values(m.receipts))) {
 		for _, l := range h.Lines {
 			switch {
@@ -329,39 +329,39 @@ func (m *model) shipUnitsSoldBefore(c *allocator.ShipSold) allocator.Result {
 // markShipped moves committed units to the shipped total.
 func (b *modelBucket) markShipped(qty allocator.Quantity) {
 	b.Committed -= qty
-	b.Gone += qty
+	b.Shipped += qty
 }
 
 // reportShippedUnits reports the change of the shipped total to the anchor. A zero time means now.
 func (m *model) reportShippedUnits(b *modelBucket, at allocator.Millis) {
-	units := b.Gone - b.shippedReported
+	units := b.Shipped - b.shippedReported
 	switch {
 	case b.Policy.Deleted || m.format5Since == 0 && b.shipmentReportInFlight:
 		return
-	case b.Anchor:
+	case b.IsAnchor:
 		m.recordStockMovement(b, -units, at, false)
 	case m.format5Since != 0:
 		b.logMovement(m.secondOf(at), units)
 		m.sendOldestMovement(b)
 	case units != 0:
 		b.shipmentReportInFlight = true
-		m.send(int(allocator.Anchor(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageGone, sku: b.SKU, name: b.SKU, qty: units})
+		m.send(int(allocator.AnchorShard(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageShipped, sku: b.SKU, name: b.SKU, qty: units})
 	}
-	b.shippedReported = b.Gone
+	b.shippedReported = b.Shipped
 }
 
 // applyInventoryCount corrects the on-hand stock to the counted units. Missing units reduce the available units
 // first.
-func (m *model) applyInventoryCount(c *allocator.Count, got allocator.Result) allocator.Result {
+func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.Result) allocator.Result {
 	b := m.buckets[c.SKU]
 	switch {
 	case m.keyMayHaveBeenPurged(c.Kind(), c.KeyTime):
 		return allocator.Result{Code: allocator.CodeKeyExpired}
-	case c.Repeat:
+	case c.ReplayOnly:
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	case b == nil:
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
-	case b.Policy.Composed:
+	case b.Policy.IsBundle:
 		return bundleRejection(c.SKU)
 	}
 	m.ensureReceiptsEnabled()
@@ -378,16 +378,16 @@ func (m *model) applyInventoryCount(c *allocator.Count, got allocator.Result) al
 	default:
 		booked = b.bookInventoryAt(second)
 	}
-	change := c.Counted - booked - b.Counted
-	missing := b.Short - b.Policy.BackorderLimit - change
-	if missing > b.Available && c.Left.SKU != c.SKU { // Another shard may have the units.
-		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: missing, Available: b.Available, Known: true})
+	change := c.Counted - booked - b.CountCorrection
+	missing := b.NotInStock - b.Policy.BackorderLimit - change
+	if missing > b.Available && c.ClusterAvailable.SKU != c.SKU { // Another shard may have the units.
+		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: missing, Available: b.Available, HasBucket: true})
 	}
 	b.applyCountCorrection(change)
 	if c.At != 0 {
 		b.lastCountAt = allocator.Millis(second*1000 + 999)
 	}
-	if m.format5Since != 0 && m.cfg.Shards > 1 && b.Policy.Short && b.shortfall() > 0 {
+	if m.format5Since != 0 && m.cfg.Shards > 1 && b.Policy.AnchorNeedsStock && b.shortfall() > 0 {
 		b.Updated = m.now
 		m.broadcastPolicy(c.SKU)
 	}
@@ -398,16 +398,16 @@ func (m *model) applyInventoryCount(c *allocator.Count, got allocator.Result) al
 // applyCountCorrection changes the on-hand stock without changing the book inventory.
 func (b *modelBucket) applyCountCorrection(change allocator.Quantity) {
 	limit := b.Policy.BackorderLimit
-	missing := b.Short - limit - change
+	missing := b.NotInStock - limit - change
 	taken := min(missing, b.Available)
 	b.Available -= taken
 	b.Adjusted -= taken
-	b.Counted, b.Short = b.Counted+change, limit+max(0, missing-taken)
+	b.CountCorrection, b.NotInStock = b.CountCorrection+change, limit+max(0, missing-taken)
 }
 
 func (b *modelBucket) stock() allocator.SKUStock {
-	booked := b.Deposited + b.Adjusted - b.Counted - b.Short - b.Gone - b.Elsewhere
-	return allocator.SKUStock{OnHand: max(0, booked+b.Counted), Booked: booked, Short: b.shortfall()}
+	booked := b.Deposited + b.Adjusted - b.CountCorrection - b.NotInStock - b.Shipped - b.ShippedElsewhere
+	return allocator.SKUStock{OnHand: max(0, booked+b.CountCorrection), Booked: booked, Shortfall: b.shortfall()}
 }
 
 // reconcile decides where the available units of the given SKUs go after a change.
@@ -416,12 +416,12 @@ func (m *model) reconcile(skus []allocator.SKU) {
 		if b.Policy.Deleted {
 			m.writeOffDeletedStock(b)
 		}
-		if !b.Anchor {
-			b.Short, b.pulled = min(b.Short, b.Available), min(b.pulled, b.Available)
+		if !b.IsAnchor {
+			b.NotInStock, b.pulled = min(b.NotInStock, b.Available), min(b.pulled, b.Available)
 		}
 	}
 	for _, sku := range skus {
-		if b := m.buckets[sku]; b != nil && !b.Policy.Deleted && (b.Anchor || b.Policy.Short) {
+		if b := m.buckets[sku]; b != nil && !b.Policy.Deleted && (b.IsAnchor || b.Policy.AnchorNeedsStock) {
 			m.reconcileBucket(b)
 		}
 	}
@@ -430,23 +430,23 @@ func (m *model) reconcile(skus []allocator.SKU) {
 // reconcileBucket covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
 // it sends the surplus to the anchor.
 func (m *model) reconcileBucket(b *modelBucket) {
-	if !b.Anchor {
-		if free := b.Available - b.pulled; b.Policy.Short && free > 0 {
-			m.transferOut(&allocator.TransferOut{SKU: b.SKU, To: allocator.Anchor(b.SKU, m.cfg.Shards), Quantity: free})
-			b.Short = min(b.Short, b.Available)
+	if !b.IsAnchor {
+		if free := b.Available - b.pulled; b.Policy.AnchorNeedsStock && free > 0 {
+			m.transferOut(&allocator.TransferOut{SKU: b.SKU, To: allocator.AnchorShard(b.SKU, m.cfg.Shards), Quantity: free})
+			b.NotInStock = min(b.NotInStock, b.Available)
 		}
 		return
 	}
 	b.releaseSetAsideUnits()
-	more := max(b.Policy.BackorderLimit-b.Short, -b.Available)
-	b.Short += more
+	more := max(b.Policy.BackorderLimit-b.NotInStock, -b.Available)
+	b.NotInStock += more
 	b.Available += more
 	b.Adjusted += more
 	m.serveWaitlist(b)
 	m.serveBackorderTickets(b)
-	waits := len(b.waitlist)+len(b.tickets[allocator.MessageSoldAhead])+len(b.tickets[allocator.MessageHeldAhead]) > 0
-	if short := b.Short > b.Policy.BackorderLimit || (waits || b.shortfall() > 0) && m.cfg.Shards > 1; b.Policy.Short != short {
-		b.Policy.Short = short
+	waits := len(b.waitlist)+len(b.tickets[allocator.MessageBackorderSold])+len(b.tickets[allocator.MessageBackorderReserved]) > 0
+	if short := b.NotInStock > b.Policy.BackorderLimit || (waits || b.shortfall() > 0) && m.cfg.Shards > 1; b.Policy.AnchorNeedsStock != short {
+		b.Policy.AnchorNeedsStock = short
 		b.Policy.Version++
 		m.broadcastPolicy(b.SKU)
 	}
@@ -461,15 +461,15 @@ func (m *model) deleteSKU(c *allocator.DeleteSKU) allocator.Result {
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	case !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.now < b.Policy.SaleEnds):
 		return allocator.Result{Code: allocator.CodeSKUOnSale, SKU: c.SKU}
-	case len(b.Loans) > 0 && b.Available > b.Short:
+	case len(b.Allocations) > 0 && b.Available > b.NotInStock:
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	}
 	m.ensureReceiptsEnabled()
 	b.Policy.Version++
 	m.closeWaitlist(b)
-	b.Loans = nil
+	b.Allocations = nil
 	m.broadcastPolicy(c.SKU)
-	m.maxDeletedVersion, m.maxDeletedIncarnation = max(m.maxDeletedVersion, b.Policy.Version), max(m.maxDeletedIncarnation, b.Policy.Born)
+	m.maxDeletedVersion, m.maxDeletedIncarnation = max(m.maxDeletedVersion, b.Policy.Version), max(m.maxDeletedIncarnation, b.Policy.Incarnation)
 	m.retireBucket(b)
 	m.scheduleLimitBackfill(b, b.Policy.MaxPerBuyer)
 	return allocator.Result{Version: b.Policy.Version}
@@ -512,8 +512,8 @@ func (b *modelBucket) markDeleted() allocator.SKU {
 	b.Policy.Paused = true
 	b.Policy.Deleted = true
 	b.Policy.Watch = false
-	b.Policy.Short = false
-	return allocator.SKU(fmt.Sprint(b.SKU, " of ", b.Policy.Born))
+	b.Policy.AnchorNeedsStock = false
+	return allocator.SKU(fmt.Sprint(b.SKU, " of ", b.Policy.Incarnation))
 }
 
 // modelName returns the name under which the model stores a bucket.
@@ -535,15 +535,15 @@ func (h *modelReservation) modelSKU(name allocator.SKU) allocator.SKU {
 // writeOffDeletedStock removes the available units and the safety stock of a deleted SKU.
 func (m *model) writeOffDeletedStock(b *modelBucket) {
 	b.releaseSetAsideUnits()
-	b.Gone += b.Available + b.Safety
-	b.Available, b.Safety = 0, 0
+	b.Shipped += b.Available + b.SafetyStock
+	b.Available, b.SafetyStock = 0, 0
 }
 
 // findOrCreateBucket returns the bucket that a message is for. It creates a missing bucket, unless the message is a
 // notification. Of two incarnations of a SKU, the older one is deleted.
 func (m *model) findOrCreateBucket(msg allocator.Message) *modelBucket {
 	for _, b := range m.buckets {
-		if b.SKU == msg.SKU && b.Policy.Born == msg.Policy.Born {
+		if b.SKU == msg.SKU && b.Policy.Incarnation == msg.Policy.Incarnation {
 			return b
 		}
 	}
@@ -552,7 +552,7 @@ func (m *model) findOrCreateBucket(msg allocator.Message) *modelBucket {
 	}
 	live := m.buckets[msg.SKU]
 	switch {
-	case live != nil && live.Policy.Born < msg.Policy.Born:
+	case live != nil && live.Policy.Incarnation < msg.Policy.Incarnation:
 		m.retireBucket(live)
 	case live != nil:
 		b := m.createBucket(msg.SKU, msg.Policy) // Nothing in this shard refers to the older incarnation.

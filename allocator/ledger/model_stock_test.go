@@ -9,7 +9,7 @@ import (
 )
 
 func (m *model) anchors(sku allocator.SKU) bool {
-	return allocator.Anchor(sku, m.cfg.Shards) == m.cfg.Shard
+	return allocator.AnchorShard(sku, m.cfg.Shards) == m.cfg.Shard
 }
 
 // createBucket adds an empty bucket.
@@ -21,7 +21,7 @@ func (m *model) createBucket(sku allocator.SKU, p allocator.Policy) *modelBucket
 		received: map[allocator.ShardID]allocator.Quantity{},
 	}
 	b.BucketReport = allocator.BucketReport{
-		Shard: m.cfg.Shard, SKU: sku, Known: true, Anchor: m.anchors(sku), Policy: p, Created: m.now,
+		Shard: m.cfg.Shard, SKU: sku, HasBucket: true, IsAnchor: m.anchors(sku), Policy: p, Created: m.now,
 	}
 	m.buckets[sku] = b
 	return b
@@ -30,7 +30,7 @@ func (m *model) createBucket(sku allocator.SKU, p allocator.Policy) *modelBucket
 func (m *model) putSKU(c *allocator.PutSKU) allocator.Result {
 	b := m.buckets[c.SKU]
 	v := &rejectionSet{}
-	if b == nil && !c.HasOnHand && !c.Policy.Composed {
+	if b == nil && !c.HasOnHand && !c.Policy.IsBundle {
 		v.reject(allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU})
 	}
 	if c.IfNoneMatch && b != nil || c.IfMatch != 0 && (b == nil || b.Policy.Version != c.IfMatch) {
@@ -39,7 +39,7 @@ func (m *model) putSKU(c *allocator.PutSKU) allocator.Result {
 	if b != nil && c.HasOnHand {
 		v.reject(allocator.Result{Code: allocator.CodeSKUExists, SKU: c.SKU})
 	}
-	if b != nil && b.Policy.Composed != c.Policy.Composed {
+	if b != nil && b.Policy.IsBundle != c.Policy.IsBundle {
 		v.reject(bundleRejection(c.SKU))
 	}
 	if v.Code != allocator.CodeOK {
@@ -58,18 +58,18 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	}
 	p.Version = 1 + m.maxDeletedVersion
 	p.Paused = c.Paused
-	p.Short = false
+	p.AnchorNeedsStock = false
 	p.Deleted = false
-	p.Born = 0
+	p.Incarnation = 0
 	if m.maxDeletedVersion > 0 {
-		p.Born = max(m.now, m.maxDeletedIncarnation+1)
+		p.Incarnation = max(m.now, m.maxDeletedIncarnation+1)
 	}
 	b := m.createBucket(c.SKU, p)
-	if p.Born != 0 {
+	if p.Incarnation != 0 {
 		m.broadcastPolicy(c.SKU)
 	}
 	b.Deposited, b.cameIn = c.OnHand, c.OnHand
-	b.Safety = p.SafetyStock
+	b.SafetyStock = p.SafetyStock
 	b.Available = c.OnHand - p.SafetyStock
 	b.Metadata = slices.Clone(c.Metadata)
 	if p.BackorderLimit+p.LowAt > 0 {
@@ -83,23 +83,23 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 
 func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result {
 	p := c.Policy
-	more := p.SafetyStock - b.Safety
-	if more > 0 && more > b.Available+b.setAsideUnits-b.Short {
+	more := p.SafetyStock - b.SafetyStock
+	if more > 0 && more > b.Available+b.setAsideUnits-b.NotInStock {
 		return b.notEnoughInStockResult(more)
 	}
 	p.Version = b.Policy.Version + 1
 	p.Paused = b.Policy.Paused
-	p.Short = b.Policy.Short
+	p.AnchorNeedsStock = b.Policy.AnchorNeedsStock
 	p.Deleted = false
-	p.Born = b.Policy.Born
+	p.Incarnation = b.Policy.Incarnation
 	before := b.Policy.MaxPerBuyer
 	b.Policy = p
 	m.scheduleLimitBackfill(b, before)
-	b.Safety += more
+	b.SafetyStock += more
 	b.Available -= more
 	b.Metadata = slices.Clone(c.Metadata)
 	m.broadcastPolicy(c.SKU)
-	if p.BackorderLimit+p.LowAt+b.Short > 0 {
+	if p.BackorderLimit+p.LowAt+b.NotInStock > 0 {
 		m.ensureReceiptsEnabled()
 	}
 	m.reconcile([]allocator.SKU{c.SKU})
@@ -108,8 +108,8 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 
 // notEnoughInStockResult returns the rejection for removing more available units than are in stock.
 func (b *modelBucket) notEnoughInStockResult(qty allocator.Quantity) allocator.Result {
-	r := belowReservedResult(allocator.Shortage{SKU: b.SKU, Requested: qty + b.Short, Available: b.Available + b.setAsideUnits, Known: true})
-	r.Requested, r.Available = qty, max(0, b.Available+b.setAsideUnits-b.Short)
+	r := belowReservedResult(allocator.Shortage{SKU: b.SKU, Requested: qty + b.NotInStock, Available: b.Available + b.setAsideUnits, HasBucket: true})
+	r.Requested, r.Available = qty, max(0, b.Available+b.setAsideUnits-b.NotInStock)
 	return r
 }
 
@@ -160,13 +160,13 @@ func alertLevelFor(p allocator.Policy, left allocator.Quantity) int {
 	return 0
 }
 
-func (m *model) updateStockAlertLevel(c *allocator.NoteSupply) allocator.Result {
+func (m *model) updateStockAlertLevel(c *allocator.ReportStockLevel) allocator.Result {
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
 	m.ensureReceiptsEnabled()
-	if now := alertLevelFor(b.Policy, max(c.Left, b.Available+b.Reserved)); now > b.alertLevel || now < b.alertLevel && m.now >= b.alertQuietUntil {
+	if now := alertLevelFor(b.Policy, max(c.Unsold, b.Available+b.Reserved)); now > b.alertLevel || now < b.alertLevel && m.now >= b.alertQuietUntil {
 		if b.alertLevel != 3 {
 			b.alertQuietUntil = m.now + 60_000
 		}
@@ -177,7 +177,7 @@ func (m *model) updateStockAlertLevel(c *allocator.NoteSupply) allocator.Result 
 
 // bundleRejection returns the rejection for a command that needs a SKU with its own stock.
 func bundleRejection(sku allocator.SKU) allocator.Result {
-	return allocator.Result{Code: allocator.CodeSKUComposed, SKU: sku}
+	return allocator.Result{Code: allocator.CodeSKUHasComponents, SKU: sku}
 }
 
 func (m *model) restock(c *allocator.Restock) allocator.Result {
@@ -185,7 +185,7 @@ func (m *model) restock(c *allocator.Restock) allocator.Result {
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
-	if b.Policy.Composed {
+	if b.Policy.IsBundle {
 		return bundleRejection(c.SKU)
 	}
 	b.Deposited += c.Quantity
@@ -200,10 +200,10 @@ func (m *model) adjust(c *allocator.Adjust) allocator.Result {
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
-	if b.Policy.Composed {
+	if b.Policy.IsBundle {
 		return bundleRejection(c.SKU)
 	}
-	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.Short && !m.includedInLastCount(b, c.At) {
+	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.NotInStock && !m.includedInLastCount(b, c.At) {
 		return b.notEnoughInStockResult(-c.Delta)
 	}
 	b.Adjusted += c.Delta
@@ -224,9 +224,9 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	case grant > 0:
 		b.Available -= grant
 		b.sent[c.To] += grant
-		backordered, kind := m.issueBackorderedUnits(b, grant), allocator.MessageAhead
+		backordered, kind := m.issueBackorderedUnits(b, grant), allocator.MessageBackorderUnits
 		if m.format5Since == 0 {
-			kind = allocator.MessageBackordered
+			kind = allocator.MessageBackorderUnitsFormat4
 		}
 		if grant > backordered {
 			m.send(int(c.To), modelMessage{kind: allocator.MessageUnits, sku: c.SKU, name: c.SKU, qty: grant - backordered})
@@ -236,7 +236,7 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 		}
 		m.stats.Transfers++
 		m.stats.UnitsSent += grant
-	case c.Open:
+	case c.OpenBucket:
 		m.send(int(c.To), modelMessage{kind: allocator.MessagePolicy, sku: c.SKU, name: c.SKU})
 	}
 	return allocator.Result{Granted: grant}
@@ -244,11 +244,11 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 
 func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 	last := &m.vector.Received[c.From]
-	if c.First > *last+1 {
+	if c.FirstSeq > *last+1 {
 		return allocator.Result{Code: allocator.CodeTransferGap, Through: *last}
 	}
 	for i, msg := range c.Messages {
-		if c.First+uint64(i) == *last+1 {
+		if c.FirstSeq+uint64(i) == *last+1 {
 			m.receive(c.From, msg)
 			*last++
 		}
@@ -257,53 +257,53 @@ func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 }
 
 func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
-	if msg.Kind >= allocator.MessageAhead || msg.Policy.ExpectedAt != 0 {
+	if msg.Kind >= allocator.MessageBackorderUnits || msg.Policy.ExpectedAt != 0 {
 		m.enableFormat5()
 	}
 	b := m.findOrCreateBucket(msg)
-	if b != nil && msg.Kind == allocator.MessageWaits {
+	if b != nil && msg.Kind == allocator.MessageWaitlisted {
 		m.onWaitlistMessage(b, from, msg)
 		return
 	}
-	if b != nil && msg.Kind >= allocator.MessageHeldAhead {
+	if b != nil && msg.Kind >= allocator.MessageBackorderReserved {
 		m.onBackorderMessage(b, from, msg)
 		return
 	}
-	left := msg.Kind == allocator.MessageGone || msg.Kind == allocator.MessageLeft
+	left := msg.Kind == allocator.MessageShipped || msg.Kind == allocator.MessageShippedAt
 	if b == nil || left && b.Policy.Deleted {
 		return
 	}
 	if left {
-		if m.ensureReceiptsEnabled(); msg.Kind == allocator.MessageLeft {
+		if m.ensureReceiptsEnabled(); msg.Kind == allocator.MessageShippedAt {
 			m.enableFormat5()
 		}
-		b.Shipping, b.Elsewhere = true, b.Elsewhere+msg.Quantity
+		b.ShipmentsReported, b.ShippedElsewhere = true, b.ShippedElsewhere+msg.Quantity
 		m.recordStockMovement(b, -msg.Quantity, allocator.Millis(msg.Ticket), false)
 		return
 	}
-	if msg.Policy.Deleted || msg.Policy.Born != 0 || msg.Policy.BackorderLimit+msg.Policy.LowAt != 0 || msg.Kind == allocator.MessageOffer || msg.Kind == allocator.MessageMoved {
+	if msg.Policy.Deleted || msg.Policy.Incarnation != 0 || msg.Policy.BackorderLimit+msg.Policy.LowAt != 0 || msg.Kind == allocator.MessageWaitlistOffer || msg.Kind == allocator.MessageStockMoved {
 		m.ensureReceiptsEnabled()
 	}
 	m.adoptPolicyIfNewer(b, msg.Policy)
 	b.Available += msg.Quantity
 	b.received[from] += msg.Quantity
-	if msg.Kind == allocator.MessageBackordered && m.format5Since != 0 {
+	if msg.Kind == allocator.MessageBackorderUnitsFormat4 && m.format5Since != 0 {
 		m.adjustIssuedBackorders(b, msg.Quantity)
 	}
-	if msg.Kind == allocator.MessageBackordered || msg.Kind >= allocator.MessageAhead {
+	if msg.Kind == allocator.MessageBackorderUnitsFormat4 || msg.Kind >= allocator.MessageBackorderUnits {
 		m.releaseBackorderedUnits(b, msg.Quantity)
 	}
 	switch {
-	case msg.Kind == allocator.MessageMoved && b.Policy.Deleted:
+	case msg.Kind == allocator.MessageStockMoved && b.Policy.Deleted:
 		m.returnMovedUnitsToSource(b, msg)
-	case msg.Kind == allocator.MessageMoved:
-		b.Elsewhere -= msg.Quantity
-		m.onMovedUnitsReceived(b, msg.Quantity, msg.From, msg.BackAt)
+	case msg.Kind == allocator.MessageStockMoved:
+		b.ShippedElsewhere -= msg.Quantity
+		m.onMovedUnitsReceived(b, msg.Quantity, msg.SourceSKU, msg.BackAt)
 	case msg.Kind == allocator.MessagePolicy:
 		b.pulled = 0
-	case msg.Kind == allocator.MessageOffer, msg.Kind == allocator.MessageOfferAhead:
+	case msg.Kind == allocator.MessageWaitlistOffer, msg.Kind == allocator.MessageBackorderOffer:
 		m.applyWaitlistOffer(b, msg.Ticket, msg.Quantity)
-	case b.Policy.Short && !b.Anchor && from == allocator.Anchor(msg.SKU, m.cfg.Shards):
+	case b.Policy.AnchorNeedsStock && !b.IsAnchor && from == allocator.AnchorShard(msg.SKU, m.cfg.Shards):
 		b.pulled += msg.Quantity
 	}
 	if b.Policy.Deleted {
@@ -313,7 +313,7 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 
 // adoptPolicyIfNewer stores a policy from another shard if its version is higher.
 func (m *model) adoptPolicyIfNewer(b *modelBucket, p allocator.Policy) {
-	if b.Anchor || p.Version <= b.Policy.Version {
+	if b.IsAnchor || p.Version <= b.Policy.Version {
 		return
 	}
 	dies, before := p.Deleted && !b.Policy.Deleted, b.Policy.MaxPerBuyer
@@ -325,7 +325,7 @@ func (m *model) adoptPolicyIfNewer(b *modelBucket, p allocator.Policy) {
 }
 
 func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
-	acked := max(m.vector.Acked[c.To], min(c.Through, m.vector.Sent[c.To]))
+	acked := max(m.vector.Acked[c.To], min(c.ThroughSeq, m.vector.Sent[c.To]))
 	m.vector.Acked[c.To] = acked
 	box := m.outbox[c.To]
 	gone := countMessagesThrough(box, acked)
@@ -352,12 +352,12 @@ func (msg *modelMessage) units() allocator.Quantity {
 
 // isNotification reports whether messages of a kind carry neither units nor a policy.
 func isNotification(k allocator.MessageKind) bool {
-	return k == allocator.MessageGone || k == allocator.MessageLeft || k == allocator.MessageWaits || k >= allocator.MessageHeldAhead
+	return k == allocator.MessageShipped || k == allocator.MessageShippedAt || k == allocator.MessageWaitlisted || k >= allocator.MessageBackorderReserved
 }
 
 // reportsShipment reports whether the message informs the anchor of shipped units.
 func (msg *modelMessage) reportsShipment() bool {
-	return msg.kind == allocator.MessageGone || msg.kind == allocator.MessageLeft
+	return msg.kind == allocator.MessageShipped || msg.kind == allocator.MessageShippedAt
 }
 
 // countMessagesThrough counts the messages of an outbox up to and including seq.
@@ -374,16 +374,16 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	r := allocator.BucketReport{}
 	if b := m.buckets[sku]; b != nil {
 		r = b.BucketReport
-		r.Facts, r.Missing = m.format5Since != 0, b.shortfall()
+		r.Format5, r.TrackedShortfall = m.format5Since != 0, b.shortfall()
 		for peer := range allocator.ShardID(m.cfg.Shards) {
-			if f := (allocator.Flow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {
+			if f := (allocator.TransferFlow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {
 				r.Flows = append(r.Flows, f)
 			}
 		}
 		r.Outbox = m.inTransit(sku)
 	}
-	r.Shard, r.Shards = m.cfg.Shard, m.cfg.Shards
-	r.Vector, r.Stamp, r.Applied = m.vector, m.now, m.applied
+	r.Shard, r.ActiveShards = m.cfg.Shard, m.cfg.Shards
+	r.Vector, r.Stamp, r.AppliedCommands = m.vector, m.now, m.applied
 	return r
 }
 
@@ -404,10 +404,10 @@ func (m *model) messages(to allocator.ShardID, after uint64, most int) []allocat
 	var all []allocator.Message
 	for _, msg := range m.outbox[to] {
 		if msg.seq > after && len(all) < most {
-			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, Ticket: msg.ticket, From: msg.from, BackAt: msg.backAt}
+			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, Ticket: msg.ticket, SourceSKU: msg.from, BackAt: msg.backAt}
 			next.Policy = m.buckets[msg.sku].Policy
 			if isNotification(msg.kind) {
-				next.Policy = allocator.Policy{Born: next.Policy.Born}
+				next.Policy = allocator.Policy{Incarnation: next.Policy.Incarnation}
 			}
 			all = append(all, next)
 		}
@@ -423,7 +423,7 @@ func (m *model) totals() allocator.Stats {
 		s.Available += b.Available
 		s.Reserved += b.Reserved
 		s.Committed += b.Committed
-		s.Safety += b.Safety
+		s.SafetyStock += b.SafetyStock
 	}
 	for _, box := range m.outbox {
 		s.OutboxLen += len(box)
@@ -433,15 +433,15 @@ func (m *model) totals() allocator.Stats {
 	}
 	for _, h := range m.reservations {
 		if h.Status == allocator.StatusReserved {
-			s.Live++
+			s.OpenReservations++
 		}
 		if h.Status == allocator.StatusWaiting {
-			s.Waiting++
+			s.Waitlisted++
 		}
 	}
 	for _, n := range m.bought {
 		if n != 0 {
-			s.Purchases++
+			s.BuyerCounters++
 		}
 	}
 	return s

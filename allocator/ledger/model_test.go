@@ -17,7 +17,7 @@ import (
 
 // buyerAndSKU identifies a per-buyer counter.
 type buyerAndSKU struct {
-	buyer allocator.Buyer
+	buyer allocator.BuyerHash
 	sku   allocator.SKU
 }
 
@@ -48,7 +48,7 @@ type modelReservation struct {
 	allocator.Reservation
 	m                   *model
 	key                 allocator.Key
-	buyer               allocator.Buyer
+	buyer               allocator.BuyerHash
 	counted             map[allocator.SKU]bool // The lines that count against the per-buyer limit.
 	lateConfirmRejected bool                   // A late confirmation was rejected.
 	buyerOnOtherShard   bool                   // A change replaced the buyer with one whom another shard counts.
@@ -58,8 +58,8 @@ type modelReservation struct {
 	soldAt              allocator.Millis // A receipt rounds this time up by at most a second.
 	hadAlternatives     bool             // The request allowed alternative SKUs.
 
-	firstBuyer        allocator.Buyer // The buyer in the original request.
-	returnWindowEnded bool            // The return window has ended once, even if it was extended later.
+	firstBuyer        allocator.BuyerHash // The buyer in the original request.
+	returnWindowEnded bool                // The return window has ended once, even if it was extended later.
 
 	// returnedShipped is the part of returned that had been shipped.
 	shipped, returned, returnedShipped map[allocator.SKU]allocator.Quantity
@@ -119,7 +119,7 @@ type model struct {
 	outbox                [][]modelMessage // Indexed by destination.
 	format5Since          allocator.Millis // Zero until format 5 is enabled.
 	keysUncertainUntil    allocator.Millis // Keys up to this time may have been used.
-	vector                allocator.Vector
+	vector                allocator.TransferVector
 	applied               uint64
 	stats                 allocator.Stats // Only the cumulative counters.
 }
@@ -136,7 +136,7 @@ func newModel(cfg ledger.Config) *model {
 		purgedBought:  map[buyerAndSKU]allocator.Quantity{},
 		receipts:      map[allocator.ReservationID]*modelReservation{},
 		outbox:        make([][]modelMessage, cfg.Shards),
-		vector: allocator.Vector{
+		vector: allocator.TransferVector{
 			Sent:     make([]uint64, cfg.Shards),
 			Acked:    make([]uint64, cfg.Shards),
 			Received: make([]uint64, cfg.Shards),
@@ -166,8 +166,8 @@ func (m *model) begin(stamp allocator.Millis, hasReceipt func(allocator.Reservat
 	}
 	m.serveAllWaitlists()
 	for sku, b := range m.buckets {
-		if advanced && b.Counting {
-			b.Counting = false
+		if advanced && b.LimitBackfillRunning {
+			b.LimitBackfillRunning = false
 			m.backfillLimit(sku, hasReceipt)
 		}
 	}
@@ -192,14 +192,14 @@ func (m *model) backfillLimit(sku allocator.SKU, hasReceipt func(allocator.Reser
 		}
 	}
 	for id, h := range m.receipts {
-		if units := quantityOf(h.Lines, sku); h.buyer != (allocator.Buyer{}) && h.modelSKU(sku) == sku && hasReceipt(id) {
+		if units := quantityOf(h.Lines, sku); h.buyer != (allocator.BuyerHash{}) && h.modelSKU(sku) == sku && hasReceipt(id) {
 			m.bought[buyerAndSKU{h.buyer, sku}] += units
 			m.purgedBought[buyerAndSKU{h.buyer, sku}] += units
 		}
 	}
 	for _, h := range m.reservations {
 		open := h.isOpen() || h.Status == allocator.StatusConfirmed
-		if units := quantityOf(h.Lines, sku); open && units > 0 && h.modelSKU(sku) == sku && h.buyer != (allocator.Buyer{}) && !h.counted[sku] && !m.buyerCountedElsewhere(h) {
+		if units := quantityOf(h.Lines, sku); open && units > 0 && h.modelSKU(sku) == sku && h.buyer != (allocator.BuyerHash{}) && !h.counted[sku] && !m.buyerCountedElsewhere(h) {
 			h.counted[sku] = true
 			m.bought[buyerAndSKU{h.buyer, sku}] += units
 		}
@@ -209,7 +209,7 @@ func (m *model) backfillLimit(sku allocator.SKU, hasReceipt func(allocator.Reser
 // scheduleLimitBackfill schedules a backfill for the next timestamp if a SKU has just received a limit, or was
 // deleted with one.
 func (m *model) scheduleLimitBackfill(b *modelBucket, before allocator.Quantity) {
-	b.Counting = b.Counting || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnWindow != 0
+	b.LimitBackfillRunning = b.LimitBackfillRunning || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnWindow != 0
 }
 
 // overdueReservations returns the overdue reservations, sorted by expiry time and ID.
@@ -228,7 +228,7 @@ func (m *model) end(h *modelReservation, s allocator.Status) {
 	h.Status = s
 	h.Ended = m.now
 	h.soldAt = m.now
-	m.stats.EndedBy[s]++
+	m.stats.EndedByStatus[s]++
 }
 
 // release makes all units of an open reservation available again. The lines keep their quantities, for display.
@@ -257,7 +257,7 @@ func (m *model) apply(cmd allocator.Command, got allocator.Result) allocator.Res
 	switch c := cmd.(type) { // Reconcile the SKUs in the same order as the implementation.
 	case *allocator.TransferIn:
 		for i, msg := range c.Messages {
-			if c.First+uint64(i) > known[c.From] {
+			if c.FirstSeq+uint64(i) > known[c.From] {
 				m.reconcile([]allocator.SKU{msg.SKU})
 			}
 		}
@@ -274,36 +274,36 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 	}
 	switch c := cmd.(type) {
 	case *allocator.Reserve:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.reserve(c, got.Reservation.ID) })
-	case *allocator.Wait:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.joinWaitlist(c, got.Reservation.ID) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.reserve(c, got.Reservation.ID) })
+	case *allocator.JoinWaitlist:
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.joinWaitlist(c, got.Reservation.ID) })
 	case *allocator.Return:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.applyReturn(c, got) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.applyReturn(c, got) })
 	case *allocator.Change:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.change(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.change(c), c.ClusterAvailable) })
 	case *allocator.PutSKU:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.putSKU(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.putSKU(c), c.ClusterAvailable) })
 	case *allocator.Restock:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.restock(c) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.restock(c) })
 	case *allocator.Adjust:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.adjust(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.adjust(c), c.ClusterAvailable) })
 	case *allocator.MoveStock:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return finalizeResult(m.moveStock(c), c.Left) })
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.moveStock(c), c.ClusterAvailable) })
 	case *allocator.Ship:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.ship(c, got) })
-	case *allocator.ShipSold:
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.ship(c, got) })
+	case *allocator.ShipSoldBefore:
 		return m.shipUnitsSoldBefore(c)
-	case *allocator.Count:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Body), got, func() allocator.Result { return m.applyInventoryCount(c, got) })
-	case *allocator.KeepReceipts:
-		m.setReturnWindow(c.For)
+	case *allocator.InventoryCount:
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.applyInventoryCount(c, got) })
+	case *allocator.SetReturnWindow:
+		m.setReturnWindow(c.Window)
 		return allocator.Result{}
-	case *allocator.BeginFacts:
+	case *allocator.EnableFormat5:
 		m.enableFormat5()
 		return allocator.Result{}
-	case *allocator.Turn:
+	case *allocator.ActivateWaitlistEntry:
 		m.unblockWaitlistEntry(c.ID)
-	case *allocator.CountBuyer:
+	case *allocator.CountBuyerUnits:
 		return m.countBuyer(c)
 	case *allocator.EraseBuyer:
 		return m.eraseBuyer(c, got)
@@ -317,7 +317,7 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 		return m.deleteSKU(c)
 	case *allocator.SetPaused:
 		return m.setPaused(c)
-	case *allocator.NoteSupply:
+	case *allocator.ReportStockLevel:
 		return m.updateStockAlertLevel(c)
 	case *allocator.TransferOut:
 		return m.transferOut(c)
@@ -346,7 +346,7 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 	r := modelOp{key: k, kind: c.Kind(), body: b}
 	switch c := c.(type) {
 	case *allocator.Change:
-		r.hasAlternatives, r.id = c.Choice, c.ID
+		r.hasAlternatives, r.id = c.HasAlternatives, c.ID
 	case *allocator.PutSKU:
 		r.sku = c.SKU
 	case *allocator.Restock:
@@ -354,9 +354,9 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 	case *allocator.Adjust:
 		r.sku = c.SKU
 	case *allocator.MoveStock:
-		r.sku, r.replayOnly = c.SKU, c.Repeat
-	case *allocator.Count:
-		r.sku, r.replayOnly = c.SKU, c.Repeat
+		r.sku, r.replayOnly = c.SKU, c.ReplayOnly
+	case *allocator.InventoryCount:
+		r.sku, r.replayOnly = c.SKU, c.ReplayOnly
 	case *allocator.Return:
 		r.fromShipped, r.id = c.From == allocator.FromShipped, c.ID
 	case *allocator.Ship:
@@ -366,7 +366,7 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 }
 
 // finalizeResult makes a rejection for missing units final if left contains the cluster-wide stock of the SKU.
-func finalizeResult(r allocator.Result, left allocator.Left) allocator.Result {
+func finalizeResult(r allocator.Result, left allocator.ClusterAvailable) allocator.Result {
 	for _, s := range r.Shortages {
 		if s.SKU == left.SKU {
 			ahead := allocator.Quantity(0) // Available units that are not in stock.
@@ -406,8 +406,8 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 			if rec.reservation.waited {
 				first.Reservation.Status = allocator.StatusWaiting
 			}
-			first.Reservation.StatusNow, first.Reservation.Backordered = rec.reservation.Status, rec.reservation.asResult().Backordered
-			first.Reservation.Ready = rec.reservation.asResult().Ready
+			first.Reservation.CurrentStatus, first.Reservation.Backordered = rec.reservation.Status, rec.reservation.asResult().Backordered
+			first.Reservation.PreorderFilledAt = rec.reservation.asResult().PreorderFilledAt
 		}
 		return first
 	}
@@ -416,9 +416,9 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 	switch k.kind {
 	case allocator.KindReturn:
 		keep = keep || k.fromShipped && r.Code == allocator.CodeLinesExceedReservation
-	case allocator.KindReserve, allocator.KindWait, allocator.KindShip:
+	case allocator.KindReserve, allocator.KindJoinWaitlist, allocator.KindShip:
 	case allocator.KindChange: // Store the rejections that a later attempt might not get.
-		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUComposed && len(r.Shortages) == 0 && !k.hasAlternatives
+		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUHasComponents && len(r.Shortages) == 0 && !k.hasAlternatives
 	default:
 		keep = len(r.Shortages) == 0 && !k.replayOnly
 	}
@@ -429,7 +429,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 		if m.returnWindow != 0 {
 			rec.bucket = m.buckets[k.sku]
 		}
-		if k.kind == allocator.KindReserve || k.kind == allocator.KindWait {
+		if k.kind == allocator.KindReserve || k.kind == allocator.KindJoinWaitlist {
 			rec.reservation = m.reservations[len(m.reservations)-1]
 		}
 		m.keys[k.key] = rec
@@ -520,7 +520,7 @@ func (h *modelReservation) asRead() allocator.Reservation {
 	r.Returned = h.toLines(h.returned)
 	r.Backordered = h.toLines(h.backordered)
 	if len(r.Backordered) == 0 {
-		r.Ready = h.readyAt
+		r.PreorderFilledAt = h.readyAt
 	}
 	return r
 }
@@ -570,7 +570,7 @@ func (v *rejectionSet) reject(r allocator.Result) {
 // result returns the rejection, with the shortages if a transfer could resolve it.
 func (v *rejectionSet) result() allocator.Result {
 	r := v.Result
-	if r.Code == allocator.CodeSKUUnknown || r.Code == allocator.CodeInsufficientStock {
+	if r.Code == allocator.CodeNoBucket || r.Code == allocator.CodeInsufficientStock {
 		r.Shortages = v.shortages
 	}
 	return r

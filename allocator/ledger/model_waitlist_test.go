@@ -21,36 +21,36 @@ func (h *modelReservation) isOpen() bool {
 	return h.Status == allocator.StatusReserved || h.Status == allocator.StatusWaiting
 }
 
-func (m *model) joinWaitlist(c *allocator.Wait, id allocator.ReservationID) allocator.Result {
+func (m *model) joinWaitlist(c *allocator.JoinWaitlist, id allocator.ReservationID) allocator.Result {
 	if m.keyMayHaveBeenPurged(c.Kind(), c.KeyTime) {
 		return allocator.Result{Code: allocator.CodeKeyExpired}
 	}
 	v, l := &rejectionSet{}, c.Lines[0]
 	m.validateLine(v, c.Buyer, l)
 	b := m.buckets[l.SKU]
-	if b != nil && b.Policy.RequireToken && (!c.Token || c.KeyTime+1000 < b.Policy.Born) {
+	if b != nil && b.Policy.RequireToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
 		v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 	}
 	if v.Code != allocator.CodeOK && v.Code != allocator.CodeInsufficientStock {
 		return v.result()
 	}
 	m.ensureReceiptsEnabled()
-	h := m.newReservation((*allocator.Reserve)(c), id, allocator.StatusWaiting, ledger.MaxWait)
+	h := m.newReservation((*allocator.Reserve)(c), id, allocator.StatusWaiting, ledger.MaxWaitlistTime)
 	h.waited, h.offerTTL = true, c.TTL
 	m.countLine(h, l)
-	b.Waiting++
-	m.updateWaitlistAtAnchor(b, modelTicket{id, l.Quantity, c.Behind})
+	b.Waitlisted++
+	m.updateWaitlistAtAnchor(b, modelTicket{id, l.Quantity, c.EligibleAt})
 	m.reconcileBucket(b)
 	return allocator.Result{Reservation: h.asResult()}
 }
 
 // updateWaitlistAtAnchor adds a reservation to the waitlist, or removes it if the quantity is zero.
 func (m *model) updateWaitlistAtAnchor(b *modelBucket, t modelTicket) {
-	if b.Anchor {
+	if b.IsAnchor {
 		b.addOrRemoveWaitlistEntry(t)
 		return
 	}
-	m.notifyAnchor(b, allocator.MessageWaits, t.qty, t.id.Seq)
+	m.notifyAnchor(b, allocator.MessageWaitlisted, t.qty, t.id.Seq)
 }
 
 func (m *model) unblockWaitlistEntry(id allocator.ReservationID) {
@@ -101,7 +101,7 @@ func (m *model) endWaitlistEntry(h *modelReservation, s allocator.Status) {
 	l := h.Lines[0]
 	b := m.buckets[h.modelSKU(l.SKU)]
 	m.uncount(h, l.SKU, l.Quantity)
-	b.Waiting--
+	b.Waitlisted--
 	m.updateWaitlistAtAnchor(b, modelTicket{id: h.ID})
 	h.lateConfirmRejected = true
 	m.end(h, s)
@@ -119,7 +119,7 @@ func (m *model) serveWaitlist(b *modelBucket) {
 	for _, t := range list {
 		free := b.Available
 		if m.format5Since == 0 {
-			free -= b.Short
+			free -= b.NotInStock
 		}
 		inLine = inLine || m.now < t.blockedUntil
 		if !inLine && t.qty <= free {
@@ -128,8 +128,8 @@ func (m *model) serveWaitlist(b *modelBucket) {
 			continue
 		}
 		b.waitlist = append(b.waitlist, t)
-		if !inLine && b.setsAsideUnits && free > 0 && t.qty <= ledger.MaxGathered {
-			b.setAsideDeadline = cmp.Or(b.setAsideDeadline, m.now+ledger.MaxGather)
+		if !inLine && b.setsAsideUnits && free > 0 && t.qty <= ledger.MaxSetAsideQuantity {
+			b.setAsideDeadline = cmp.Or(b.setAsideDeadline, m.now+ledger.MaxSetAsideTime)
 			b.setsAsideUnits = m.now < b.setAsideDeadline
 			if b.setsAsideUnits {
 				b.setAsideUnits = free
@@ -156,9 +156,9 @@ func (m *model) sendWaitlistOffer(b *modelBucket, t modelTicket) {
 		m.applyWaitlistOffer(b, t.id.Seq, t.qty)
 		return
 	}
-	kind := allocator.MessageOffer
-	if t.qty > 0 && t.qty > b.Available-b.Short {
-		kind = allocator.MessageOfferAhead
+	kind := allocator.MessageWaitlistOffer
+	if t.qty > 0 && t.qty > b.Available-b.NotInStock {
+		kind = allocator.MessageBackorderOffer
 		b.issuedBackorders += t.qty
 	}
 	if t.qty > 0 {
@@ -183,9 +183,9 @@ func (m *model) applyWaitlistOffer(b *modelBucket, seq uint64, qty allocator.Qua
 	b.Reserved += qty
 	if m.format5Since != 0 {
 		h.backordered[b.SKU] = m.issueBackorderedUnits(b, qty)
-		m.requestBackorderTicket(allocator.MessageHeldAhead, h, b.SKU, h.backordered[b.SKU])
+		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, b.SKU, h.backordered[b.SKU])
 	}
-	b.Waiting--
+	b.Waitlisted--
 	h.Status, h.Expires = allocator.StatusReserved, m.now+h.offerTTL
 }
 

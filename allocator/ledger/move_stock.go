@@ -97,7 +97,7 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 		return
 	}
 	s.ensureReceiptsEnabled()
-	if cmd.Back {
+	if cmd.EndsAllocation {
 		s.endAllocation(bucketNo, cmd)
 		return
 	}
@@ -114,7 +114,7 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 // it creates a missing bucket from the policy in the command. If the move is impossible, it sets a rejection and
 // returns false.
 func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok bool) {
-	anchor := allocator.Anchor(cmd.To, s.cfg.InUse)
+	anchor := allocator.AnchorShard(cmd.To, s.cfg.InUse)
 	if anchor == s.cfg.Shard {
 		return s.findStockedSKUOrReject(cmd.To)
 	}
@@ -122,8 +122,8 @@ func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok
 	switch {
 	case s.stock.at(bucketNo).policy.Deleted:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.To)
-	case s.stock.at(bucketNo).policy.Composed:
-		s.rejectWithSKU(allocator.CodeSKUComposed, cmd.To)
+	case s.stock.at(bucketNo).policy.IsBundle:
+		s.rejectWithSKU(allocator.CodeSKUHasComponents, cmd.To)
 	case s.outboxes[anchor].isFull():
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.To)
 	default:
@@ -139,24 +139,24 @@ func (s *State) moveUnitsToSKU(from, to uint32, units allocator.Quantity, backAt
 	s.stock.adjust(to, units)
 	source, target := s.stock.at(from), s.stock.at(to)
 	if !source.policy.Deleted {
-		s.recordStockMovement(allocator.EventMoved, from, -units, 0, string(target.sku()))
+		s.recordStockMovement(allocator.EventStockMoved, from, -units, 0, string(target.sku()))
 	}
 	if target.isAnchor {
 		s.onMovedUnitsReceived(to, units, source.sku(), backAt)
 		return
 	}
-	peer := allocator.Anchor(target.sku(), s.cfg.InUse)
+	peer := allocator.AnchorShard(target.sku(), s.cfg.InUse)
 	s.stock.sendToPeer(to, peer, units)
 	// The target's anchor needs the source SKU's policy in case it has to send the units back.
 	s.outboxes[peer].push(outboxEntry{bucket: from})
 	ticket := uint64(backAt/allocator.BackAtUnit)<<32 | uint64(from)
-	s.outboxes[peer].push(outboxEntry{kind: allocator.MessageMoved, bucket: to, quantity: units, ticket: ticket})
+	s.outboxes[peer].push(outboxEntry{kind: allocator.MessageStockMoved, bucket: to, quantity: units, ticket: ticket})
 }
 
 // returnMovedUnitsToSource sends moved units back to their source SKU, because the target SKU was deleted while the
 // units were in transit. If the source SKU was deleted too, the units stay here and are written off.
 func (s *State) returnMovedUnitsToSource(bucketNo uint32, m *allocator.Message) {
-	source, known := s.stock.findIncarnation(m.From, allocator.Millis(m.Ticket))
+	source, known := s.stock.findIncarnation(m.SourceSKU, allocator.Millis(m.Ticket))
 	if known && !s.stock.at(source).policy.Deleted {
 		s.moveUnitsToSKU(bucketNo, source, m.Quantity, 0)
 	}
@@ -166,7 +166,7 @@ func (s *State) returnMovedUnitsToSource(bucketNo uint32, m *allocator.Message) 
 func (s *State) onMovedUnitsReceived(
 	bucketNo uint32, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis,
 ) {
-	s.recordStockMovement(allocator.EventMoved, bucketNo, units, 0, string(from))
+	s.recordStockMovement(allocator.EventStockMoved, bucketNo, units, 0, string(from))
 	if backAt == 0 {
 		s.capOverdueAllocations(bucketNo, units)
 	} else {
@@ -182,7 +182,7 @@ func (s *State) endAllocation(bucketNo uint32, cmd *allocator.MoveStock) {
 	if i < 0 {
 		return
 	}
-	units := min(s.allocations[i].units, cmd.Left.Units)
+	units := min(s.allocations[i].units, cmd.ClusterAvailable.Units)
 	movable := min(units, s.stock.at(bucketNo).availableInStock())
 	if cmd.Policy.Deleted {
 		units, movable = 0, 0
@@ -201,7 +201,7 @@ func (s *State) endAllocation(bucketNo uint32, cmd *allocator.MoveStock) {
 
 // Allocations lists the allocations that a SKU anchored here has received and that are due at or before until. An
 // empty sku selects all SKUs.
-func (s *persistentState) Loans(sku allocator.SKU, until allocator.Millis) (all []allocator.Loan) {
+func (s *persistentState) Allocations(sku allocator.SKU, until allocator.Millis) (all []allocator.Allocation) {
 	first, end := 0, len(s.allocations)
 	if sku != "" {
 		bucketNo, ok := s.stock.find(sku)
@@ -213,7 +213,7 @@ func (s *persistentState) Loans(sku allocator.SKU, until allocator.Millis) (all 
 	for _, l := range s.allocations[first:end] {
 		if l.dueAt <= until {
 			target := s.stock.at(l.bucket).sku().Clone()
-			all = append(all, allocator.Loan{SKU: target, Home: l.sourceSKU, At: l.dueAt, Units: l.units})
+			all = append(all, allocator.Allocation{SKU: target, SourceSKU: l.sourceSKU, BackAt: l.dueAt, Units: l.units})
 		}
 	}
 	return all

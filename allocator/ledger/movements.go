@@ -77,7 +77,7 @@ const (
 	// numExactMovements is the number of newest entries that always keep their exact time.
 	numExactMovements = 1 << 16
 	// maxMovements is the length at which older entries are merged, about 6 MiB. It leaves room for the exact entries
-	// and for one entry per second of allocator.CountableFor.
+	// and for one entry per second of allocator.MaxInventoryCountAge.
 	maxMovements = 6 * numExactMovements
 )
 
@@ -125,7 +125,7 @@ func (s *State) recordStockMovement(
 	s.pruneMovementLog(bucketNo)
 	if s.includedInLastCount(bucketNo, at) {
 		s.applyCountCorrection(bucketNo, -change)
-		s.emitSKUEvent(allocator.EventCounted, bucketNo, -change, "")
+		s.emitSKUEvent(allocator.EventStockCounted, bucketNo, -change, "")
 	}
 }
 
@@ -145,7 +145,7 @@ func (s *persistentState) includedInLastCount(bucketNo uint32, at allocator.Mill
 
 // pruneMovementLog removes the movements of a SKU that are too old for any inventory count to need them.
 func (s *State) pruneMovementLog(bucketNo uint32) {
-	numExpired := firstMovementAfter(s.stock.movements(bucketNo), s.clock.now-allocator.CountableFor-1)
+	numExpired := firstMovementAfter(s.stock.movements(bucketNo), s.clock.now-allocator.MaxInventoryCountAge-1)
 	if numExpired > 0 {
 		log := s.stock.editMovementLog(bucketNo)
 		log.entries = log.entries[numExpired:]
@@ -168,8 +168,8 @@ func (s *State) pruneIdleData() {
 	if s.stock.at(bucketNo).isAnchor {
 		s.pruneMovementLog(bucketNo)
 	}
-	if receipts := &s.records.Receipts; receipts.Spared > 0 {
-		at := int(second % allocator.Millis(receipts.Spared))
+	if receipts := &s.records.Receipts; receipts.OverduePages > 0 {
+		at := int(second % allocator.Millis(receipts.OverduePages))
 		if s.returnWindowExpired(receipts.Pages[at].LastEnded) && !s.hasUnfilledPreorder(receipts.Pages[at]) {
 			s.purgeReceiptPage(at)
 		}
@@ -195,7 +195,7 @@ func (s *persistentState) effectiveTime(at allocator.Millis) allocator.Millis {
 	if s.usesRules6() {
 		return at
 	}
-	return min(at/1000*1000+999, allocator.MaxMoment)
+	return min(at/1000*1000+999, allocator.MaxLogTime)
 }
 
 // isOrderedByLogPosition reports whether a count or movement has no usable time of its own. It then happens after
@@ -210,7 +210,7 @@ func (s *persistentState) movementTime(bucketNo uint32, at allocator.Millis) all
 	if !s.isOrderedByLogPosition(at) {
 		return s.effectiveTime(at)
 	}
-	afterLastCount := min(s.stock.at(bucketNo).lastCountAt+1, allocator.MaxMoment)
+	afterLastCount := min(s.stock.at(bucketNo).lastCountAt+1, allocator.MaxLogTime)
 	return max(s.clock.now, afterLastCount)
 }
 

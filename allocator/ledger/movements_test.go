@@ -45,7 +45,7 @@ func TestMovementLogLengthIsBounded(t *testing.T) {
 func TestPendingMovementsReachAnchorInOneBatch(t *testing.T) {
 	t.Parallel()
 	const shipments = 50
-	anchor := int(allocator.Anchor("a", 2))
+	anchor := int(allocator.AnchorShard("a", 2))
 	atAnchor, atHome := fmt.Sprintf("@%d ", anchor), fmt.Sprintf("@%d ", 1-anchor)
 	deliver := fmt.Sprint(atHome, "deliver to=", anchor)
 	sc := &script{shards: map[int]*State{}}

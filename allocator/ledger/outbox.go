@@ -11,7 +11,7 @@ import "stockade/allocator"
 //   - moved units that go back because their target SKU was deleted
 //   - messages about backordered units
 //   - returned shipments, with one message per returned line
-const MaxOutbox = 65536
+const MaxOutboxMessages = 65536
 
 // outboxChunkSize is the number of messages that share one memory allocation of 6 KiB.
 const outboxChunkSize = 256
@@ -28,7 +28,7 @@ type outboxEntry struct {
 
 // units returns the number of units that the message transfers, which is zero for a notification.
 func (e *outboxEntry) units() allocator.Quantity {
-	if e.kind.Word() {
+	if e.kind.IsNotification() {
 		return 0
 	}
 	return e.quantity
@@ -44,15 +44,15 @@ type outbox struct {
 
 func (o *outbox) len() int { return int(o.sent - o.acked) }
 
-func (o *outbox) isFull() bool { return o.len() >= MaxOutbox }
+func (o *outbox) isFull() bool { return o.len() >= MaxOutboxMessages }
 
 // isHalfFull reports whether the outbox has reached half of its limit. Messages that can wait are then deferred, to
 // leave room for transfers and policies.
-func (o *outbox) isHalfFull() bool { return o.len() >= MaxOutbox/2 }
+func (o *outbox) isHalfFull() bool { return o.len() >= MaxOutboxMessages/2 }
 
 // outboxToAnchor returns the outbox for the anchor shard of a bucket's SKU.
 func (s *persistentState) outboxToAnchor(b *bucket) *outbox {
-	return &s.outboxes[allocator.Anchor(b.sku(), s.cfg.InUse)]
+	return &s.outboxes[allocator.AnchorShard(b.sku(), s.cfg.InUse)]
 }
 
 // at returns the entry with a sequence number from acked+1 to sent.

@@ -18,7 +18,7 @@ func TestStructSizes(t *testing.T) {
 		of   any
 		size uintptr
 	}{
-		{records.Record{}, 64}, {records.Held{}, 12}, {bucket{}, 560}, {transferFlow{}, 40}, {buyerCounter{}, 40}, {outboxEntry{}, 24},
+		{records.Record{}, 64}, {records.RecordLine{}, 12}, {bucket{}, 560}, {transferFlow{}, 40}, {buyerCounter{}, 40}, {outboxEntry{}, 24},
 	} {
 		typ := reflect.TypeOf(c.of)
 		if typ.Size() != c.size {
@@ -120,14 +120,14 @@ func TestViewOutlivesItsPages(t *testing.T) {
 	var last []allocator.ReservationID
 	slots := uint64(0)
 	for round := range 12 {
-		for i := range 3 * records.PerPage {
+		for i := range 3 * records.RecordsPerPage {
 			id := c.reserve(10 + allocator.Millis(i%7))
 			if i%3 == 0 {
 				c.mustApply(&allocator.Extend{ID: id, TTL: 40})
 			}
 			last = append(last, id)
 		}
-		for slot := range c.records.All() {
+		for slot := range c.records.AllPages() {
 			slots = max(slots, uint64(slot)+1)
 		}
 		v := c.Freeze()
@@ -141,8 +141,8 @@ func TestViewOutlivesItsPages(t *testing.T) {
 		}
 		c.checkInvariants()
 	}
-	if c.records.Last()/records.PerPage < 2*slots {
-		t.Errorf("%d page slots hold %d records, want slots to be reused", slots, c.records.Last())
+	if c.records.LastSeq()/records.RecordsPerPage < 2*slots {
+		t.Errorf("%d page slots hold %d records, want slots to be reused", slots, c.records.LastSeq())
 	}
 	for i, k := range views {
 		if !bytes.Equal(k.image, c.snapshotBytes(k.view)) {
@@ -162,8 +162,8 @@ func TestPageClosesWhenTimeOffsetOverflows(t *testing.T) {
 	}
 	young := c.reserve(1000)
 	c.checkInvariants()
-	if young.Seq != records.PerPage+1 {
-		t.Errorf("the reservation at time %d has the number %d, want %d", c.Now(), young.Seq, records.PerPage+1)
+	if young.Seq != records.RecordsPerPage+1 {
+		t.Errorf("the reservation at time %d has the number %d, want %d", c.Now(), young.Seq, records.RecordsPerPage+1)
 	}
 	if r, ok := c.Reservation(young); !ok || r.Created != c.Now() {
 		t.Errorf("Reservation returned %+v, %v; want a reservation that was created now", r, ok)
@@ -189,25 +189,25 @@ func TestPageClosesWhenTimeOffsetOverflows(t *testing.T) {
 func TestPurgeIsBounded(t *testing.T) {
 	c := newTestShard(t)
 	const pages = 3 * maxPagePurgesPerTimestamp
-	for range pages * records.PerPage {
+	for range pages * records.RecordsPerPage {
 		c.mustApply(&allocator.Cancel{ID: c.reserve(1000)})
 	}
 	at := func(stamp allocator.Millis, want int) {
 		t.Helper()
 		c.begin(stamp)
 		c.begin(stamp)
-		if got := c.records.Pages(); got != want {
+		if got := c.records.PageCount(); got != want {
 			t.Fatalf("at %d there are %d pages, want %d", stamp, got, want)
 		}
 	}
 	at(c.Now()+100, pages)
 	at(c.Now()+1, pages-maxPagePurgesPerTimestamp)
-	if due, ok := c.NextDue(); !ok || due != c.Now()+1 {
+	if due, ok := c.NextDueTime(); !ok || due != c.Now()+1 {
 		t.Errorf("the next due time is %d, %v at time %d; want the next millisecond", due, ok, c.Now())
 	}
 	at(c.Now()+1, pages-2*maxPagePurgesPerTimestamp)
 	at(c.Now()+1, 0)
-	if due, ok := c.NextDue(); ok {
+	if due, ok := c.NextDueTime(); ok {
 		t.Errorf("the next due time is %d, want nothing due", due)
 	}
 	c.checkInvariants()
@@ -219,7 +219,7 @@ func TestRecordOutlivesItsKey(t *testing.T) {
 	c := newTestShard(t)
 	made := c.Now()
 	cmd := &allocator.Reserve{KeyTime: made, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
-	for i := range byte(records.PerPage - 1) {
+	for i := range byte(records.RecordsPerPage - 1) {
 		cmd.Key = allocator.Key{1, i}
 		c.mustApply(&allocator.Cancel{ID: c.mustApply(cmd).Reservation.ID})
 	}
@@ -276,7 +276,7 @@ func TestBuyerCountersAreReused(t *testing.T) {
 	p.epoch = 1
 	slots := map[uint32]allocator.Quantity{}
 	for i := range byte(200) {
-		buyer := allocator.Buyer{i}
+		buyer := allocator.BuyerHash{i}
 		slots[p.add(p.find(&buyer, 7), &buyer, 7, 5)] = 5
 	}
 	for slot := range slots {
@@ -286,7 +286,7 @@ func TestBuyerCountersAreReused(t *testing.T) {
 		}
 	}
 	for i := range byte(200) {
-		buyer := allocator.Buyer{i, 1}
+		buyer := allocator.BuyerHash{i, 1}
 		slot := p.add(p.find(&buyer, 8), &buyer, 8, 3)
 		if _, taken := slots[slot]; taken {
 			t.Fatalf("counter %d was returned twice, want each counter used once", slot)

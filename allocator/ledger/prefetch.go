@@ -3,7 +3,7 @@ package ledger
 import "stockade/allocator/internal/records"
 
 // PrefetchBatchSize is the maximum number of commands that Prefetch handles in one call.
-const WarmBatch = records.WarmBatch
+const PrefetchBatchSize = records.PrefetchBatchSize
 
 // Prefetch loads the memory that a batch of commands will use into the CPU cache: the index slots of their keys and
 // the records of their IDs. With millions of records, these cache misses take longer than everything else in Apply.
@@ -11,6 +11,6 @@ const WarmBatch = records.WarmBatch
 //
 // Call it with up to PrefetchBatchSize commands before applying them. It ignores any further commands, and
 // tolerates invalid ones. It needs exclusive access like Apply, and has no visible effect.
-func (s *State) Warm(cmds [][]byte) {
-	s.prefetchSink ^= s.records.Warm(cmds)
+func (s *State) Prefetch(cmds [][]byte) {
+	s.prefetchSink ^= s.records.Prefetch(cmds)
 }

@@ -21,7 +21,7 @@ import (
 func (s *State) createPreorder(sale *saleRef) {
 	s.markAsPreorder(sale)
 	for i, l := range sale.lines() {
-		s.requestBackorderTicket(allocator.MessageSoldAhead, l.bucket, sale.id.Seq, sale.backorderedUnits(i))
+		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, sale.backorderedUnits(i))
 	}
 }
 
@@ -33,16 +33,16 @@ func (s *State) markAsPreorder(sale *saleRef) {
 	}
 	for i, l := range sale.lines() {
 		m := s.editLineProgress(sale, i)
-		m.All = s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m)
-		m.Order |= records.OrderAhead
-		m.Ready = records.NotYet
+		m.BulkShipped = s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m)
+		m.OrderFlags |= records.OrderFlagPreorder
+		m.ReadyAt = records.NotReady
 		s.stock.editBackorderQueues(l.bucket).preorderUnshipped += allocator.Quantity(*l.units) - l.shipped
 	}
 }
 
 // backorderedUnits returns the number of a line's units that have not arrived.
 func (sale *saleRef) backorderedUnits(line int) allocator.Quantity {
-	return allocator.Quantity(sale.lineProgress.Of(sale.indexInPage, line).Backordered)
+	return allocator.Quantity(sale.lineProgress.Get(sale.indexInPage, line).Backordered)
 }
 
 // firstBackorderedLine returns the index of the first line with backordered units, or -1 if there is none.
@@ -59,7 +59,7 @@ func (sale *saleRef) firstBackorderedLine() int {
 // for a bucket. It returns nil if the reservation has ended otherwise, was purged, or has no such line.
 func (s *State) findLineForTicket(bucketNo uint32, seq uint64) (sale *saleRef, line int) {
 	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
-	if h, ok := s.records.ByID(seq); !ok {
+	if h, ok := s.records.FindBySeq(seq); !ok {
 		sale = s.saleFromReceipt(id)
 	} else if _, r := s.records.At(h); r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed {
 		sale = s.saleFromRecord(id, h)
@@ -88,7 +88,7 @@ func (s *State) fillBackorder(bucketNo uint32, seq uint64, units allocator.Quant
 // markPreorderReadyIfFilled marks a pre-order as ready to ship if it no longer has backordered units, and queues
 // its event. It has no effect on other sales.
 func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
-	if !sale.lineProgress.Of(sale.indexInPage, 0).Waits() || sale.firstBackorderedLine() >= 0 {
+	if !sale.lineProgress.Get(sale.indexInPage, 0).AwaitsUnits() || sale.firstBackorderedLine() >= 0 {
 		return
 	}
 	for i, l := range sale.lines() {
@@ -96,7 +96,7 @@ func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
 		queues := s.stock.editBackorderQueues(l.bucket)
 		shipped := s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, *m)
 		queues.preorderUnshipped -= allocator.Quantity(*l.units) - shipped
-		m.Ready = max(s.clock.now, 1)
+		m.ReadyAt = max(s.clock.now, 1)
 	}
 	if sale.pageLastEnded != nil {
 		*sale.pageLastEnded = max(*sale.pageLastEnded, s.clock.now)
@@ -111,7 +111,7 @@ func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
 // first. A shipment of more units than have arrived is accepted, and the next restock covers the difference.
 func (s *State) reducePreorderUnshipped(sale *saleRef, i int, units allocator.Quantity, leavesWarehouse bool) {
 	l := &sale.lineBuf[i]
-	if !sale.lineProgress.Of(sale.indexInPage, i).Waits() {
+	if !sale.lineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
 		return
 	}
 	s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= units
@@ -134,7 +134,7 @@ func (s *State) emitPreorderReadyEvents() {
 		if sale.hasUnshippedUnits() && sale.firstBackorderedLine() < 0 {
 			s.resetResult()
 			s.setSaleResult(sale)
-			s.emitResultAsEvent(allocator.EventReady)
+			s.emitResultAsEvent(allocator.EventPreorderReady)
 		}
 	}
 	s.readyPreorders = s.readyPreorders[:0]
@@ -142,11 +142,11 @@ func (s *State) emitPreorderReadyEvents() {
 
 // hasUnfilledPreorder reports whether a page has the receipt of a pre-order for which units may still arrive.
 func (s *persistentState) hasUnfilledPreorder(p *records.ReceiptPage) bool {
-	return s.format5Since != 0 && slices.ContainsFunc(p.Moves, func(m records.Move) bool {
+	return s.format5Since != 0 && slices.ContainsFunc(p.Progress, func(m records.LineProgress) bool {
 		if m.Backordered == 0 {
 			return false
 		}
-		at, _ := p.Search(m.Place)
+		at, _ := p.Search(m.RecordIndex)
 		return !s.stock.at(p.LinesOf(&p.Receipts[at])[m.Line].Bucket).policy.Deleted
 	})
 }

@@ -14,28 +14,28 @@ import (
 // Leaders use a Preview for SKUs that are sold out or have waiting requests. A request that would be rejected for
 // lack of units need not enter the log. A retry must enter it, to get the original result.
 type Preview struct {
-	decoder     allocator.Decoder
+	decoder     allocator.CommandDecoder
 	reserve     *allocator.Reserve // The command that DecodeReserve decoded last.
 	linePlanBuf [allocator.MaxLines]linePlan
 }
 
 // Prediction is the expected outcome of a reserve command.
-type Outlook struct {
+type Prediction struct {
 	// KeySeen is true if the idempotency key was used before, so that the command would replay its original result.
-	Seen bool
+	KeySeen bool
 	// Code is the outcome at this shard if the key is new.
 	Code allocator.Code
-	// BundleSKU names the bundle in the request if Code is allocator.CodeSKUComposed.
-	Composed allocator.SKU
+	// BundleSKU names the bundle in the request if Code is allocator.CodeSKUHasComponents.
+	BundleSKU allocator.SKU
 }
 
 // ValidateCommand checks that b is a valid command, like allocator.DecodeCommand, but allocates nothing. An invalid
 // command in the log would stop every replica.
 //
 // For a reserve command, it returns the first SKU, which shares memory with b. For other commands, it returns an
-// empty SKU. It returns allocator.ErrCommand if b is invalid.
-func (p *Preview) Inspect(b []byte) (sku allocator.SKU, err error) {
-	c, err := p.decoder.Read(b)
+// empty SKU. It returns allocator.ErrMalformedCommand if b is invalid.
+func (p *Preview) ValidateCommand(b []byte) (sku allocator.SKU, err error) {
+	c, err := p.decoder.Decode(b)
 	if r, ok := c.(*allocator.Reserve); ok {
 		return r.Lines[0].SKU, nil
 	}
@@ -44,25 +44,25 @@ func (p *Preview) Inspect(b []byte) (sku allocator.SKU, err error) {
 
 // DecodeReserve decodes a reserve command for Predict, Lines and SKUs. The caller must not modify cmd while it uses
 // those methods. DecodeReserve returns false for other commands and for invalid bytes.
-func (p *Preview) Read(cmd []byte) bool {
+func (p *Preview) DecodeReserve(cmd []byte) bool {
 	if allocator.CommandKind(cmd) != allocator.KindReserve {
 		return false
 	}
-	c, err := p.decoder.Read(cmd)
+	c, err := p.decoder.Decode(cmd)
 	p.reserve, _ = c.(*allocator.Reserve)
 	return err == nil
 }
 
 // Predict returns the outcome that the decoded command would have now. It uses now to detect a sale window that has
 // ended, because the state's log time is that of its last entry, which may be long ago.
-func (p *Preview) Reserve(s *State, now allocator.Millis) (prediction Outlook) {
+func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction) {
 	cmd := p.reserve
-	_, _, prediction.Seen = s.records.Find(&cmd.Key)
-	if prediction.Seen {
+	_, _, prediction.KeySeen = s.records.FindByKey(&cmd.Key)
+	if prediction.KeySeen {
 		return prediction
 	}
 	if s.belongsToOtherHome(&cmd.Key, &cmd.Buyer) {
-		prediction.Code = allocator.CodeMoved
+		prediction.Code = allocator.CodeHomeShardChanged
 		return prediction
 	}
 	if s.keyMayHaveBeenPurged(allocator.KindReserve, cmd.KeyTime) {
@@ -74,13 +74,13 @@ func (p *Preview) Reserve(s *State, now allocator.Millis) (prediction Outlook) {
 		l := &lines[i]
 		l.Line = cmd.Lines[i]
 		l.counterRef = 0
-		l.requireInStock = cmd.InStock>>i&1 != 0
+		l.requireInStock = cmd.InStockMask>>i&1 != 0
 		l.bucket, l.hasBucket = s.stock.find(l.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)
 	prediction.Code = code
-	if code == allocator.CodeSKUComposed {
-		prediction.Composed = lines[lineIndex].SKU.Clone()
+	if code == allocator.CodeSKUHasComponents {
+		prediction.BundleSKU = lines[lineIndex].SKU.Clone()
 	}
 	if (prediction.Code == allocator.CodeOK || prediction.Code > allocator.CodeSaleNotOpen) &&
 		s.anySaleEnded(lines, now) {
@@ -92,7 +92,7 @@ func (p *Preview) Reserve(s *State, now allocator.Millis) (prediction Outlook) {
 // anySaleEnded reports whether the sale window of any line's SKU has ended at the given time.
 func (s *persistentState) anySaleEnded(lines []linePlan, now allocator.Millis) bool {
 	for i := range lines {
-		if l := &lines[i]; l.hasBucket && s.stock.at(l.bucket).policy.Ended(now) {
+		if l := &lines[i]; l.hasBucket && s.stock.at(l.bucket).policy.HasSaleEnded(now) {
 			return true
 		}
 	}

@@ -11,13 +11,13 @@ import "stockade/allocator"
 // outcome is final. It rejects the return unless the sale may be from before receipts were enabled.
 func (s *State) returnWithoutReceipt(cmd *allocator.Return) (final bool) {
 	switch {
-	case s.records.Receipts.Dropped(cmd.ID.Seq):
+	case s.records.Receipts.IsPastReturnWindow(cmd.ID.Seq):
 		s.result.Code = allocator.CodeReturnPeriodOver
 		return false
-	case len(cmd.Lines) == 0 || cmd.Unkeyed:
+	case len(cmd.Lines) == 0 || cmd.WithoutClientKey:
 		s.result.Code = allocator.CodeReservationNotFound
 		return false
-	case s.records.Receipts.Keep != 0 && cmd.ID.Seq > s.records.Receipts.From:
+	case s.records.Receipts.ReturnWindow != 0 && cmd.ID.Seq > s.records.Receipts.CompleteAfterSeq:
 		s.rejectExcessQuantity(cmd.Lines[0], 0)
 		return cmd.From == allocator.FromShipped
 	}
@@ -52,7 +52,7 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 		s.reportShippedUnits(bucketNo, cmd.At)
 	}
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
-	s.emitEventForPurgedSale(allocator.EventShippedLate, cmd.ID, cmd.Lines)
+	s.emitEventForPurgedSale(allocator.EventShippedAfterPurge, cmd.ID, cmd.Lines)
 	return true
 }
 
@@ -65,7 +65,7 @@ func (s *State) recomputePurgedUnits() {
 		b.purgedCommitted = b.accounts[accountCommitted] - sold
 	}
 	for index, units := range sums.buyerUnits {
-		if e := s.buyerCounters.entries.Edit(uint32(index), s.buyerCounters.epoch); e.buyer != (allocator.Buyer{}) {
+		if e := s.buyerCounters.entries.Edit(uint32(index), s.buyerCounters.epoch); e.buyer != (allocator.BuyerHash{}) {
 			e.purgedUnits = e.units - units
 		}
 	}

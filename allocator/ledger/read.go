@@ -11,7 +11,7 @@ func (s *persistentState) Reservation(id allocator.ReservationID) (allocator.Res
 	if id.Shard != s.cfg.Shard {
 		return allocator.Reservation{}, false
 	}
-	h, ok := s.records.ByID(id.Seq)
+	h, ok := s.records.FindBySeq(id.Seq)
 	if !ok {
 		return allocator.Reservation{}, false
 	}
@@ -19,12 +19,12 @@ func (s *persistentState) Reservation(id allocator.ReservationID) (allocator.Res
 	if r.Kind != allocator.KindReserve {
 		return allocator.Reservation{}, false
 	}
-	return s.stock.reservationFromRecord(p, id, h.At), true
+	return s.stock.reservationFromRecord(p, id, h.RecordIndex), true
 }
 
 // ReservationOrReceipt is like Reservation, but also finds a sale that has only a receipt. Such a sale has no buyer
 // ID and no reference. If it is from before format 5, its creation time is the time of its confirmation.
-func (s *persistentState) Sale(id allocator.ReservationID) (allocator.Reservation, bool) {
+func (s *persistentState) ReservationOrReceipt(id allocator.ReservationID) (allocator.Reservation, bool) {
 	r, ok := s.Reservation(id)
 	if ok || id.Shard != s.cfg.Shard || id.Seq == 0 {
 		return r, ok
@@ -42,18 +42,18 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 	r := &p.Receipts[index]
 	soldAt := p.EndedAt(r)
 	res := allocator.Reservation{
-		ID:       allocator.ReservationID{Shard: shard, Seq: p.Seq(r)},
-		Status:   allocator.StatusConfirmed,
-		Created:  p.CreatedAt(r),
-		Expires:  soldAt,
-		Ended:    soldAt,
-		Revision: uint64(r.Revision),
-		Ready:    p.Moves.ReadyAt(r.Place),
+		ID:               allocator.ReservationID{Shard: shard, Seq: p.Seq(r)},
+		Status:           allocator.StatusConfirmed,
+		Created:          p.CreatedAt(r),
+		Expires:          soldAt,
+		Ended:            soldAt,
+		Revision:         uint64(r.Revision),
+		PreorderFilledAt: p.Progress.ReadyAt(r.RecordIndex),
 	}
 	for i, l := range p.LinesOf(r) {
-		m := p.Moves.Of(r.Place, i)
+		m := p.Progress.Get(r.RecordIndex, i)
 		// Before format 5, the backordered units were not reduced when stock arrived.
-		if !m.Waits() {
+		if !m.AwaitsUnits() {
 			m.Backordered = 0
 		}
 		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, m)
@@ -63,7 +63,7 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 
 // appendLineWithProgress adds a line to r, together with the line's shipped, returned and backordered units.
 func (s *stock) appendLineWithProgress(
-	r *allocator.Reservation, bucketNo, units uint32, soldAt allocator.Millis, progress records.Move,
+	r *allocator.Reservation, bucketNo, units uint32, soldAt allocator.Millis, progress records.LineProgress,
 ) {
 	sku := s.buckets.At(bucketNo).sku().Clone()
 	r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(units)})
@@ -75,17 +75,17 @@ func (s *stock) appendLineWithProgress(
 // OriginalReservation returns the reservation that was created with the idempotency key of an encoded reserve
 // command. The reservation has its current lines and its original expiry. For a sale without a record, it returns
 // the contents of the receipt. It returns false if the key created no reservation.
-func (s *persistentState) FirstOf(cmd []byte) (original allocator.Reservation, ok bool) {
+func (s *persistentState) OriginalReservation(cmd []byte) (original allocator.Reservation, ok bool) {
 	key, ok := allocator.ReserveKey(cmd)
 	if !ok {
 		return original, false
 	}
-	h, _, ok := s.records.Find(&key)
+	h, _, ok := s.records.FindByKey(&key)
 	if !ok {
 		return original, false
 	}
 	if s.records.Page(h.Slot) == nil {
-		for _, original = range s.OfKey(allocator.OpenFilter{Key: key, Sold: true}) {
+		for _, original = range s.FindReservationByKey(allocator.ReservationFilter{Key: key, IncludeSold: true}) {
 			return original, true
 		}
 		return original, false
@@ -94,7 +94,7 @@ func (s *persistentState) FirstOf(cmd []byte) (original allocator.Reservation, o
 	if r.Kind != allocator.KindReserve {
 		return original, false
 	}
-	original = s.stock.reservationFromRecord(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.At)}, h.At)
+	original = s.stock.reservationFromRecord(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.RecordIndex)}, h.RecordIndex)
 	original.Expires = original.Created + allocator.Millis(r.TTL)
 	return original, true
 }
@@ -113,11 +113,11 @@ func (s *persistentState) SKUs() []allocator.SKU {
 // Bucket returns everything that this shard knows about a SKU.
 func (s *persistentState) Bucket(sku allocator.SKU) allocator.BucketReport {
 	report, bucketNo := s.levelAndBucketNo(sku)
-	report.Vector = s.Vector()
-	if report.Known {
+	report.Vector = s.TransferVector()
+	if report.HasBucket {
 		report.Metadata = s.stock.metadataOf(bucketNo)
 		report.Outbox = s.listInTransit(bucketNo)
-		report.Loans = s.Loans(sku, allocator.MaxMoment)
+		report.Allocations = s.Allocations(sku, allocator.MaxLogTime)
 	}
 	return report
 }
@@ -140,31 +140,31 @@ func (s *persistentState) Metadata(sku allocator.SKU) []byte {
 // levelAndBucketNo is like Level, but also returns the SKU's bucket number.
 func (s *persistentState) levelAndBucketNo(sku allocator.SKU) (report allocator.BucketReport, bucketNo uint32) {
 	report = allocator.BucketReport{
-		Shard: s.cfg.Shard, Shards: s.numHomeShards, SKU: sku,
-		Stamp: s.clock.now, Applied: s.stateHash.numCommands, Hash: s.stateHash.hash,
+		Shard: s.cfg.Shard, ActiveShards: s.numHomeShards, SKU: sku,
+		Stamp: s.clock.now, AppliedCommands: s.stateHash.numCommands, StateHash: s.stateHash.hash,
 	}
 	bucketNo, ok := s.stock.find(sku)
 	if ok {
 		s.stock.fillReport(bucketNo, &report)
-		report.Counting = s.limitBackfillPending(bucketNo)
-		report.Facts = s.format5Since != 0
-		report.Missing = s.shortfall(s.stock.at(bucketNo))
+		report.LimitBackfillRunning = s.limitBackfillPending(bucketNo)
+		report.Format5 = s.format5Since != 0
+		report.TrackedShortfall = s.shortfall(s.stock.at(bucketNo))
 	}
 	return report, bucketNo
 }
 
 // HasBucket reports whether this shard has a bucket of a SKU.
-func (s *persistentState) Knows(sku allocator.SKU) bool {
+func (s *persistentState) HasBucket(sku allocator.SKU) bool {
 	_, ok := s.stock.find(sku)
 	return ok
 }
 
 // ShipmentState reports whether this shard has shippable units of a SKU, and whether a client has ever reported a
 // shipment of the SKU.
-func (s *persistentState) Sales(sku allocator.SKU) (state allocator.Sales) {
+func (s *persistentState) ShipmentState(sku allocator.SKU) (state allocator.ShipmentState) {
 	if bucketNo, ok := s.stock.find(sku); ok {
 		b := s.stock.at(bucketNo)
-		state = allocator.Sales{Unshipped: s.stock.shippableUnits(b) > 0, Shipping: b.hasShipments}
+		state = allocator.ShipmentState{HasUnshipped: s.stock.shippableUnits(b) > 0, ShipmentsReported: b.hasShipments}
 	}
 	return state
 }
@@ -180,7 +180,7 @@ func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
 
 // LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not
 // changed.
-type LevelMark struct {
+type LevelFingerprint struct {
 	shards        int
 	hasBucket     bool
 	policyVersion uint64 // The policy version.
@@ -192,19 +192,19 @@ type LevelMark struct {
 }
 
 // SamePolicy reports whether both fingerprints have the same policy version.
-func (m LevelMark) SamePolicy(o LevelMark) bool {
+func (m LevelFingerprint) SamePolicy(o LevelFingerprint) bool {
 	return m.hasBucket == o.hasBucket && m.policyVersion == o.policyVersion
 }
 
 // LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than Level, so callers use it to
 // detect changes.
-func (s *persistentState) LevelMark(sku allocator.SKU) LevelMark {
+func (s *persistentState) LevelFingerprint(sku allocator.SKU) LevelFingerprint {
 	bucketNo, ok := s.stock.find(sku)
 	if !ok {
-		return LevelMark{shards: s.numHomeShards}
+		return LevelFingerprint{shards: s.numHomeShards}
 	}
 	b := s.stock.at(bucketNo)
-	return LevelMark{
+	return LevelFingerprint{
 		shards: s.numHomeShards, hasBucket: true, policyVersion: b.policy.Version, accounts: b.accounts,
 		netInflow: b.deposited + b.adjusted - b.shipped, sent: b.sent, inTransit: b.inTransit, received: b.received,
 	}
@@ -213,27 +213,27 @@ func (s *persistentState) LevelMark(sku allocator.SKU) LevelMark {
 // fillReport copies a bucket's fields and flows into r. It omits the metadata.
 func (s *stock) fillReport(bucketNo uint32, r *allocator.BucketReport) {
 	b := s.at(bucketNo)
-	r.Known = true
-	r.Anchor = b.isAnchor
+	r.HasBucket = true
+	r.IsAnchor = b.isAnchor
 	r.Policy = b.policy
 	r.Created = b.created
 	r.Updated = b.updated
 	r.Deposited = b.deposited
 	r.Adjusted = b.adjusted
-	r.Gone = b.shipped
-	r.Elsewhere = b.shippedElsewhere
-	r.Shipping = b.hasShipments
+	r.Shipped = b.shipped
+	r.ShippedElsewhere = b.shippedElsewhere
+	r.ShipmentsReported = b.hasShipments
 	r.LastPause = b.lastPause
-	r.Counted = b.countCorrection
-	r.Short = b.notInStock
-	r.Waiting = int(b.waitlistEntries)
+	r.CountCorrection = b.countCorrection
+	r.NotInStock = b.notInStock
+	r.Waitlisted = int(b.waitlistEntries)
 	r.Available = b.accounts[accountAvailable]
 	r.Reserved = b.accounts[accountReserved]
 	r.Committed = b.accounts[accountCommitted]
-	r.Safety = b.accounts[accountSafety]
+	r.SafetyStock = b.accounts[accountSafety]
 	for next := b.firstFlowRef; next != 0; {
 		f := s.flows.At(next - 1)
-		r.Flows = append(r.Flows, allocator.Flow{Peer: f.peer, Sent: f.sent, Acked: f.acked, Received: f.received})
+		r.Flows = append(r.Flows, allocator.TransferFlow{Peer: f.peer, Sent: f.sent, Acked: f.acked, Received: f.received})
 		next = f.nextRef
 	}
 }
@@ -302,13 +302,13 @@ func (s *persistentState) buildMessage(entry outboxEntry) allocator.Message {
 		Ticket:   entry.ticket,
 	}
 	switch {
-	case entry.kind == allocator.MessageMoved:
+	case entry.kind == allocator.MessageStockMoved:
 		from := s.stock.at(uint32(entry.ticket))
-		m.Ticket = uint64(from.policy.Born)
-		m.From = from.sku().Clone()
+		m.Ticket = uint64(from.policy.Incarnation)
+		m.SourceSKU = from.sku().Clone()
 		m.BackAt = allocator.Millis(entry.ticket>>32) * allocator.BackAtUnit
-	case entry.kind.Word():
-		m.Policy = allocator.Policy{Born: b.policy.Born}
+	case entry.kind.IsNotification():
+		m.Policy = allocator.Policy{Incarnation: b.policy.Incarnation}
 	case entry.kind == 0 && entry.quantity > 0:
 		m.Kind = allocator.MessageUnits
 	case entry.kind == 0:
@@ -318,7 +318,7 @@ func (s *persistentState) buildMessage(entry outboxEntry) allocator.Message {
 }
 
 // OutboxDestinations returns the shards for which there are unacknowledged messages, in ascending order.
-func (s *persistentState) Destinations() []allocator.ShardID {
+func (s *persistentState) OutboxDestinations() []allocator.ShardID {
 	var all []allocator.ShardID
 	for i := range s.outboxes {
 		if s.outboxes[i].len() > 0 {
@@ -330,10 +330,10 @@ func (s *persistentState) Destinations() []allocator.ShardID {
 
 // TransferVector returns the sequence numbers of the last messages that were sent to, acknowledged by and received
 // from each shard.
-func (s *persistentState) Vector() allocator.Vector {
+func (s *persistentState) TransferVector() allocator.TransferVector {
 	n := len(s.outboxes)
 	all := make([]uint64, 3*n)
-	v := allocator.Vector{Sent: all[:n:n], Acked: all[n : 2*n : 2*n], Received: all[2*n:]}
+	v := allocator.TransferVector{Sent: all[:n:n], Acked: all[n : 2*n : 2*n], Received: all[2*n:]}
 	for i := range s.outboxes {
 		v.Sent[i], v.Acked[i] = s.outboxes[i].sent, s.outboxes[i].acked
 	}
@@ -345,23 +345,23 @@ func (s *persistentState) Vector() allocator.Vector {
 func (s *persistentState) Stats() allocator.Stats {
 	all, open := s.records.Count()
 	st := allocator.Stats{
-		SKUs:      s.stock.buckets.Len(),
-		Available: s.stock.accounts[accountAvailable],
-		Reserved:  s.stock.accounts[accountReserved],
-		Committed: s.stock.accounts[accountCommitted],
-		Safety:    s.stock.accounts[accountSafety],
-		InTransit: s.stock.inTransit,
-		Live:      open - s.stock.waitlistEntries,
-		Waiting:   s.stock.waitlistEntries,
-		Records:   all,
-		Receipts:  s.records.Receipts.Count(),
-		Bytes: s.stock.estimateMemory() + s.records.Bytes() +
+		SKUs:             s.stock.buckets.Len(),
+		Available:        s.stock.accounts[accountAvailable],
+		Reserved:         s.stock.accounts[accountReserved],
+		Committed:        s.stock.accounts[accountCommitted],
+		SafetyStock:      s.stock.accounts[accountSafety],
+		InTransit:        s.stock.inTransit,
+		OpenReservations: open - s.stock.waitlistEntries,
+		Waitlisted:       s.stock.waitlistEntries,
+		Records:          all,
+		Receipts:         s.records.Receipts.Count(),
+		Bytes: s.stock.estimateMemory() + s.records.MemoryBytes() +
 			s.buyerCounters.estimateMemory() + s.bulkJobs.estimateMemory(),
-		EndedBy:   s.records.EndedBy,
-		Retaken:   s.records.Retaken,
-		Transfers: s.stock.transfersSent,
-		UnitsSent: s.stock.unitsSent,
-		Purchases: s.buyerCounters.byBuyerAndBucket.Len(),
+		EndedByStatus: s.records.EndedByStatus,
+		LateConfirms:  s.records.LateConfirms,
+		Transfers:     s.stock.transfersSent,
+		UnitsSent:     s.stock.unitsSent,
+		BuyerCounters: s.buyerCounters.byBuyerAndBucket.Len(),
 	}
 	for i := range s.outboxes {
 		st.OutboxLen += s.outboxes[i].len()
@@ -373,12 +373,14 @@ func (s *persistentState) Stats() allocator.Stats {
 }
 
 // TransferVector returns the transfer vector of the frozen state.
-func (v *View) Vector() allocator.Vector { return (*persistentState)(v).Vector() }
+func (v *View) TransferVector() allocator.TransferVector {
+	return (*persistentState)(v).TransferVector()
+}
 
 // VisitTransferTotals calls visit with the units of each SKU that this shard has sent to and received from each peer.
 // peerReceivedSeq contains the last message that each peer has received from this shard, and later messages do not
 // count as sent. visit can be called more than once for a SKU and peer, so the caller must add up the quantities.
-func (s *persistentState) Exchanged(
+func (s *persistentState) VisitTransferTotals(
 	peerReceivedSeq []uint64, visit func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity),
 ) {
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
@@ -399,7 +401,7 @@ func (s *persistentState) Exchanged(
 }
 
 // AnchoredTotals returns the number of SKUs that this shard anchors, and their on-hand units in the whole cluster.
-func (s *persistentState) Anchored() (skus int, onHand allocator.Quantity) {
+func (s *persistentState) AnchoredTotals() (skus int, onHand allocator.Quantity) {
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		if b := s.stock.at(bucketNo); b.isAnchor && !b.policy.Deleted {
 			skus++

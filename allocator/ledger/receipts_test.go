@@ -30,7 +30,7 @@ func (s *shardFixture) purgeRecords() {
 }
 
 func (s *shardFixture) returnCommand(id allocator.ReservationID, lines ...allocator.Line) *allocator.Return {
-	return &allocator.Return{Key: s.nextKey(), ID: id, Lines: lines, Late: true}
+	return &allocator.Return{Key: s.nextKey(), ID: id, Lines: lines, AllowPurged: true}
 }
 
 // TestRefundTwice returns the same units with two keys after the records are purged. The second return must not
@@ -40,7 +40,7 @@ func TestRefundTwice(t *testing.T) {
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 2
 	a := s.createSKU("a", 6, p)
-	s.mustApply(&allocator.KeepReceipts{For: fixtureReturnWindow})
+	s.mustApply(&allocator.SetReturnWindow{Window: fixtureReturnWindow})
 	mine, theirs, others := s.sell(a, 2, 1), s.sell(a, 2, 2), s.sell(a, 2, 3)
 	s.purgeRecords()
 	two := allocator.Line{SKU: a, Quantity: 2}
@@ -82,7 +82,7 @@ func TestReturnsOfSalesBeforeReceipts(t *testing.T) {
 	a := s.createSKU("a", 5, unrestrictedPolicy())
 	old := s.sell(a, 1, 1)
 	s.purgeRecords()
-	s.mustApply(&allocator.KeepReceipts{For: fixtureReturnWindow})
+	s.mustApply(&allocator.SetReturnWindow{Window: fixtureReturnWindow})
 	unsold := s.reserveUnits(a, 1, 1)
 	s.mustApply(&allocator.Cancel{ID: unsold})
 	s.sell(a, 2, 1)
@@ -103,7 +103,7 @@ func TestSnapshotVersionWithoutReceipts(t *testing.T) {
 		if _, err := s.Freeze().WriteTo(&image); err != nil || image.Bytes()[8] != want {
 			t.Errorf("the snapshot has version %d and the error %v, want version %d", image.Bytes()[8], err, want)
 		}
-		s.mustApply(&allocator.KeepReceipts{For: 1})
+		s.mustApply(&allocator.SetReturnWindow{Window: 1})
 	}
 }
 
@@ -112,9 +112,9 @@ func TestSnapshotVersionWithoutReceipts(t *testing.T) {
 func TestSnapshotKeepsIncarnation(t *testing.T) {
 	s := newFixture(t)
 	p := unrestrictedPolicy()
-	p.Version, p.Born = 4, 1000
+	p.Version, p.Incarnation = 4, 1000
 	again := skuAnchoredAt("again", 1)
-	s.mustApply(&allocator.TransferIn{From: 1, First: 1, Messages: []allocator.Message{{Kind: allocator.MessagePolicy, SKU: again, Policy: p}}})
+	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessagePolicy, SKU: again, Policy: p}}})
 	restored, err := ledger.Restore(bytes.NewReader(snapshotBytes(t, s.Freeze())))
 	if err != nil {
 		t.Fatal(err)

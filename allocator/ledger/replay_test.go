@@ -67,7 +67,7 @@ func generateLog(t testing.TB, seed uint64, n int) []logEntry {
 		}
 		cmds := make([]allocator.Command, r.rnd.IntN(30))
 		if i == n/2 {
-			cmds = []allocator.Command{&allocator.BeginFacts{}}
+			cmds = []allocator.Command{&allocator.EnableFormat5{}}
 		}
 		if i == 3*n/4 {
 			cmds = []allocator.Command{&allocator.RaiseRules{To: allocator.NewestRules}}
@@ -94,7 +94,7 @@ func (r *logGenerator) applyEntry(stamp allocator.Millis, cmds []allocator.Comma
 		if err := allocator.DecodeResult(answer, &res); err != nil {
 			r.t.Fatalf("DecodeResult of %T: %v", cmd, err)
 		}
-		if (cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindWait) && res.Code == allocator.CodeOK {
+		if (cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindJoinWaitlist) && res.Code == allocator.CodeOK {
 			r.ids = append(r.ids, res.Reservation.ID)
 		}
 		b.cmds, b.results = append(b.cmds, wire), append(b.results, answer)
@@ -130,7 +130,7 @@ func (r *logGenerator) drawSKU() allocator.SKU { return r.skus[r.rnd.IntN(len(r.
 // drawAnchoredSKU draws a SKU that this shard anchors.
 func (r *logGenerator) drawAnchoredSKU() allocator.SKU {
 	for {
-		if s := r.drawSKU(); allocator.Anchor(s, replayShards) == replayConfig.Shard {
+		if s := r.drawSKU(); allocator.AnchorShard(s, replayShards) == replayConfig.Shard {
 			return s
 		}
 	}
@@ -156,7 +156,7 @@ func (r *logGenerator) drawCommand() allocator.Command {
 		return r.drawReserve()
 	case n < 50:
 		c := &allocator.Confirm{ID: r.drawID()}
-		if r.state.Facts() {
+		if r.state.UsesFormat5() {
 			c.IfMatch = uint64(r.rnd.IntN(20) / 18)
 		}
 		return c
@@ -191,7 +191,7 @@ func (r *logGenerator) keepForRetry(c allocator.Command) allocator.Command {
 
 // drawEventTime draws the time of a physical event. Zero means now.
 func (r *logGenerator) drawEventTime() allocator.Millis {
-	if !r.state.Facts() || r.rnd.IntN(2) == 0 {
+	if !r.state.UsesFormat5() || r.rnd.IntN(2) == 0 {
 		return 0
 	}
 	return max(1, r.state.Now()-allocator.Millis(r.rnd.IntN(5000)-500))
@@ -201,24 +201,24 @@ func (r *logGenerator) drawEventTime() allocator.Millis {
 // a change of the return window.
 func (r *logGenerator) drawCommandForOldSale() allocator.Command {
 	if r.rnd.IntN(4) == 0 {
-		return &allocator.KeepReceipts{For: allocator.Millis(3000 + r.rnd.IntN(20_000))}
+		return &allocator.SetReturnWindow{Window: allocator.Millis(3000 + r.rnd.IntN(20_000))}
 	}
 	id := r.ids[r.rnd.IntN(len(r.ids))]
 	switch r.rnd.IntN(5) {
 	case 4:
-		return &allocator.EraseBuyer{Buyer: allocator.Buyer{25, 1}, BuyerID: "rare", Parts: 1}
+		return &allocator.EraseBuyer{Buyer: allocator.BuyerHash{25, 1}, BuyerID: "rare", Parts: 1}
 	case 0:
 		return r.keepForRetry(&allocator.Ship{Key: r.nextKey(), ID: id, At: r.drawEventTime()})
 	case 1:
-		return &allocator.ShipSold{SKU: r.drawSKU(), Before: r.state.Now(), At: r.drawEventTime()}
+		return &allocator.ShipSoldBefore{SKU: r.drawSKU(), Before: r.state.Now(), At: r.drawEventTime()}
 	}
-	return r.keepForRetry(&allocator.Return{Key: r.nextKey(), ID: id, Late: true, From: allocator.ReturnFrom(r.rnd.IntN(3)), WriteOff: r.rnd.IntN(3) == 0, At: r.drawEventTime()})
+	return r.keepForRetry(&allocator.Return{Key: r.nextKey(), ID: id, AllowPurged: true, From: allocator.ReturnSource(r.rnd.IntN(3)), WriteOff: r.rnd.IntN(3) == 0, At: r.drawEventTime()})
 }
 
 // drawWait draws a waitlist entry, usually for more units than are available.
 func (r *logGenerator) drawWait() allocator.Command {
-	return &allocator.Wait{
-		Key: r.nextKey(), TTL: allocator.Millis(1 + r.rnd.IntN(800)), Buyer: allocator.Buyer{byte(r.rnd.IntN(25)), 1}, BuyerID: "buyer",
+	return &allocator.JoinWaitlist{
+		Key: r.nextKey(), TTL: allocator.Millis(1 + r.rnd.IntN(800)), Buyer: allocator.BuyerHash{byte(r.rnd.IntN(25)), 1}, BuyerID: "buyer",
 		Lines: []allocator.Line{{SKU: r.drawSKU(), Quantity: allocator.Quantity(1 + r.rnd.IntN(600))}},
 	}
 }
@@ -247,14 +247,14 @@ func (r *logGenerator) drawLines(most int) (lines []allocator.Line) {
 }
 
 func (r *logGenerator) drawReserve() allocator.Command {
-	c := allocator.Reserve{Key: r.nextKey(), Body: 1, Lines: r.drawLines(1 + r.rnd.IntN(3)*r.rnd.IntN(2))}
+	c := allocator.Reserve{Key: r.nextKey(), Fingerprint: 1, Lines: r.drawLines(1 + r.rnd.IntN(3)*r.rnd.IntN(2))}
 	if r.rnd.IntN(2) == 0 {
 		c.TTL = allocator.Millis(1 + r.rnd.IntN(800))
 	}
 	if who := r.rnd.IntN(40); who < 25 {
-		c.Buyer, c.BuyerID = allocator.Buyer{byte(who), 1}, "buyer"
+		c.Buyer, c.BuyerID = allocator.BuyerHash{byte(who), 1}, "buyer"
 	} else if who == 25 && r.rnd.IntN(3) == 0 {
-		c.Buyer, c.BuyerID = allocator.Buyer{25, 1}, "rare"
+		c.Buyer, c.BuyerID = allocator.BuyerHash{25, 1}, "rare"
 	}
 	if r.rnd.IntN(5) == 0 {
 		c.Reference = string(bytes.Repeat([]byte("r"), r.rnd.IntN(allocator.MaxReferenceLen)))
@@ -268,7 +268,7 @@ func (r *logGenerator) drawSKUCommand() allocator.Command {
 	case 9:
 		return &allocator.DeleteSKU{SKU: r.drawAnchoredSKU()}
 	case 8:
-		return r.keepForRetry(&allocator.Count{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), Counted: allocator.Quantity(r.rnd.IntN(300)), Booked: allocator.Quantity(r.rnd.IntN(300)), At: r.drawEventTime()})
+		return r.keepForRetry(&allocator.InventoryCount{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), Counted: allocator.Quantity(r.rnd.IntN(300)), Booked: allocator.Quantity(r.rnd.IntN(300)), At: r.drawEventTime()})
 	case 0, 1:
 		return r.keepForRetry(&allocator.Restock{Key: r.nextKey(), SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(1 + r.rnd.IntN(300)), At: r.drawEventTime()})
 	case 2:
@@ -293,18 +293,18 @@ func (r *logGenerator) drawTransfer() allocator.Command {
 	peer := allocator.ShardID(2 * r.rnd.IntN(2))
 	switch r.rnd.IntN(3) {
 	case 0:
-		return &allocator.TransferOut{SKU: r.drawSKU(), To: peer, Quantity: allocator.Quantity(1 + r.rnd.IntN(20)), Open: r.rnd.IntN(2) == 0}
+		return &allocator.TransferOut{SKU: r.drawSKU(), To: peer, Quantity: allocator.Quantity(1 + r.rnd.IntN(20)), OpenBucket: r.rnd.IntN(2) == 0}
 	case 1:
-		return &allocator.TransferAck{To: peer, Through: r.state.Vector().Acked[peer] + uint64(r.rnd.IntN(4))}
+		return &allocator.TransferAck{To: peer, ThroughSeq: r.state.TransferVector().Acked[peer] + uint64(r.rnd.IntN(4))}
 	}
-	c := &allocator.TransferIn{From: peer, First: r.nextMessageSeq[peer]}
+	c := &allocator.TransferIn{From: peer, FirstSeq: r.nextMessageSeq[peer]}
 	for range 1 + r.rnd.IntN(4) {
 		if at := r.drawEventTime(); at != 0 && r.rnd.IntN(3) == 0 {
-			c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageLeft, SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(r.rnd.IntN(9)*2 - 5), Ticket: uint64(at)})
+			c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageShippedAt, SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(r.rnd.IntN(9)*2 - 5), Ticket: uint64(at)})
 			continue
 		}
 		sku := r.drawSKU()
-		p := allocator.Policy{Version: uint64(1 + r.rnd.IntN(9)), DefaultTTL: 300, MaxTTL: 1000, Born: r.state.Bucket(sku).Policy.Born}
+		p := allocator.Policy{Version: uint64(1 + r.rnd.IntN(9)), DefaultTTL: 300, MaxTTL: 1000, Incarnation: r.state.Bucket(sku).Policy.Incarnation}
 		c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageUnits, SKU: sku, Quantity: allocator.Quantity(1 + r.rnd.IntN(50)), Policy: p})
 	}
 	if r.rnd.IntN(4) > 0 { // Otherwise, the next batch reuses the same numbers.
@@ -407,7 +407,7 @@ func TestReplayLogHasVariety(t *testing.T) {
 		}
 	}
 	s := replayLog(t, log, func(s *ledger.State, _ allocator.Millis) *ledger.State { return s })
-	ended := s.Stats().EndedBy
+	ended := s.Stats().EndedByStatus
 	t.Logf("codes %v, replays %d, stats %+v", codes, replays, s.Stats())
 	if len(codes) < 10 || replays < 10 || ended[allocator.StatusExpired] < 100 {
 		t.Errorf("the log has the codes %v, %d replays and the ended reservations %v; "+
@@ -473,7 +473,7 @@ func TestHashCoversExpiriesAndTimestamps(t *testing.T) {
 func TestAuditFindsADifference(t *testing.T) {
 	s := newFixture(t)
 	a := s.createSKU("a", 5, unrestrictedPolicy())
-	if _, _, ok := s.Checkpoint(); ok {
+	if _, _, ok := s.LatestHashCheckpoint(); ok {
 		t.Error("there is a checkpoint after one command, want none")
 	}
 	idle := (&allocator.SetPaused{SKU: a}).AppendTo(nil)
@@ -482,13 +482,13 @@ func TestAuditFindsADifference(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	applied, hash, ok := s.Checkpoint()
+	applied, hash, ok := s.LatestHashCheckpoint()
 	if !ok || applied == 0 || applied > s.Applied() {
 		t.Fatalf("Checkpoint = %d, %x, %v after %d commands, want an earlier checkpoint", applied, hash, ok, s.Applied())
 	}
-	s.mustApply(&allocator.Audit{Applied: applied, Hash: hash})
-	s.mustApply(&allocator.Audit{Applied: s.Applied() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
-	wrong := &allocator.Audit{Applied: applied, Hash: hash + 1}
+	s.mustApply(&allocator.VerifyStateHash{AppliedCommands: applied, Hash: hash})
+	s.mustApply(&allocator.VerifyStateHash{AppliedCommands: s.Applied() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
+	wrong := &allocator.VerifyStateHash{AppliedCommands: applied, Hash: hash + 1}
 	if _, err := s.Apply(wrong.AppendTo(nil), nil); err == nil {
 		t.Error("Apply accepted a wrong hash, want an error")
 	}

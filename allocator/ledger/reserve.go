@@ -34,13 +34,13 @@ type linePlan struct {
 // reserve reserves the units of all lines atomically, or rejects the command. A non-zero offerTTL makes the command
 // join a waitlist instead, and is the TTL that starts when units are offered.
 func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error {
-	h, probe, seen := s.records.Find(&cmd.Key)
+	h, probe, seen := s.records.FindByKey(&cmd.Key)
 	if seen {
 		s.replayReserve(cmd, h, offerTTL != 0)
 		return nil
 	}
 	if s.belongsToOtherHome(&cmd.Key, &cmd.Buyer) {
-		s.result.Code = allocator.CodeMoved
+		s.result.Code = allocator.CodeHomeShardChanged
 		return nil
 	}
 	if s.keyMayHaveBeenPurged(allocator.KindReserve, cmd.KeyTime) {
@@ -52,7 +52,7 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 		line := &lines[i]
 		line.Line = cmd.Lines[i]
 		line.counterRef = 0
-		line.requireInStock = cmd.InStock>>i&1 != 0
+		line.requireInStock = cmd.InStockMask>>i&1 != 0
 		line.bucket, line.hasBucket = s.stock.findCached(line.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)
@@ -105,18 +105,18 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 	now := s.clock.now
 	switch {
 	case b.policy.RequireToken && line.oldQuantity == 0 &&
-		(!cmd.Token || cmd.KeyTime+maxTokenClockSkew < b.policy.Born):
+		(!cmd.HasPurchaseToken || cmd.KeyTime+maxTokenClockSkew < b.policy.Incarnation):
 		return allocator.CodeTokenRequired
-	case b.policy.BuyerRequired && cmd.Buyer == (allocator.Buyer{}):
+	case b.policy.BuyerRequired && cmd.Buyer == (allocator.BuyerHash{}):
 		return allocator.CodeBuyerRequired
 	case s.isPaused(b):
 		return allocator.CodeSKUPaused
-	case now < b.policy.SaleStarts, b.policy.Ended(now):
+	case now < b.policy.SaleStarts, b.policy.HasSaleEnded(now):
 		return allocator.CodeSaleNotOpen
-	case cmd.Choice && line.Quantity > b.accounts[accountAvailable] && !b.policy.Composed:
+	case cmd.HasAlternatives && line.Quantity > b.accounts[accountAvailable] && !b.policy.IsBundle:
 		return allocator.CodeInsufficientStock
 	case line.requireInStock && line.Quantity > b.availableInStock() && line.Quantity <= b.accounts[accountAvailable]:
-		return allocator.CodeNotThere
+		return allocator.CodeNotInStock
 	case b.policy.MaxPerReservation != 0 && line.oldQuantity+line.Quantity > b.policy.MaxPerReservation:
 		return allocator.CodeQuantityLimitExceeded
 	case cmd.TTL > maxTTL(&b.policy):
@@ -125,8 +125,8 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 		return allocator.CodeBuyerLimitExceeded
 	case line.Quantity <= b.accounts[accountAvailable]:
 		return allocator.CodeOK
-	case b.policy.Composed:
-		return allocator.CodeSKUComposed
+	case b.policy.IsBundle:
+		return allocator.CodeSKUHasComponents
 	}
 	return allocator.CodeInsufficientStock
 }
@@ -134,17 +134,17 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 // codeForUnknownSKU returns the rejection for a SKU that has no bucket in this shard. Only the anchor knows that a
 // SKU does not exist.
 func (s *persistentState) codeForUnknownSKU(sku allocator.SKU) allocator.Code {
-	if allocator.Anchor(sku, s.cfg.InUse) == s.cfg.Shard {
+	if allocator.AnchorShard(sku, s.cfg.InUse) == s.cfg.Shard {
 		return allocator.CodeSKUNotFound
 	}
-	return allocator.CodeSKUUnknown
+	return allocator.CodeNoBucket
 }
 
 // exceedsBuyerLimit reports whether a line would exceed its buyer's limit. It also returns true if a split has
 // assigned the buyer to another home shard, which then enforces the limit. As a side effect, it stores the
 // reference of the buyer's counter in line.
-func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buyer, b *bucket) bool {
-	if b.policy.MaxPerBuyer == 0 || *buyer == (allocator.Buyer{}) {
+func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.BuyerHash, b *bucket) bool {
+	if b.policy.MaxPerBuyer == 0 || *buyer == (allocator.BuyerHash{}) {
 		return false
 	}
 	line.counterRef = s.buyerCounters.find(buyer, line.bucket)
@@ -154,7 +154,7 @@ func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buy
 
 // unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units
 // that the line itself takes. line.counterRef must be set.
-func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan, buyer *allocator.Buyer) allocator.Quantity {
+func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan, buyer *allocator.BuyerHash) allocator.Quantity {
 	return s.buyerCounters.units(line.counterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) +
 		line.groupUnitsInOtherLines
 }
@@ -180,14 +180,14 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 		}
 	case allocator.CodeInsufficientStock:
 		result.Requested, result.Available = line.Quantity, b.accounts[accountAvailable]
-	case allocator.CodeNotThere:
+	case allocator.CodeNotInStock:
 		result.Requested, result.Available = line.Quantity, b.availableInStock()
 	}
 }
 
 // addShortages adds every line that lacks units to the result, if a transfer could resolve the rejection.
 func (s *State) addShortages(code allocator.Code, lines []linePlan) {
-	if code != allocator.CodeSKUUnknown && code != allocator.CodeInsufficientStock {
+	if code != allocator.CodeNoBucket && code != allocator.CodeInsufficientStock {
 		return
 	}
 	for i := range lines {
@@ -200,7 +200,7 @@ func (s *State) addShortage(line *linePlan) {
 	available := allocator.Quantity(0)
 	if line.hasBucket {
 		b := s.stock.at(line.bucket)
-		if b.policy.Composed {
+		if b.policy.IsBundle {
 			return
 		}
 		available = b.accounts[accountAvailable]
@@ -210,7 +210,7 @@ func (s *State) addShortage(line *linePlan) {
 			SKU:       line.SKU,
 			Requested: line.Quantity,
 			Available: available,
-			Known:     line.hasBucket,
+			HasBucket: line.hasBucket,
 		})
 	}
 }
@@ -226,18 +226,18 @@ func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe
 	for i := range lines {
 		recordLine := s.takeAvailableUnits(&lines[i], &cmd.Buyer, accountReserved)
 		if i == 0 {
-			r.First = recordLine
+			r.FirstLine = recordLine
 		} else {
 			s.records.AddLine(page, recordLine)
 		}
 	}
-	s.records.Opened(h, page, s.clock.now+ttl)
-	s.setNewReservationResult(cmd, page.Seq(h.At), s.clock.now, ttl)
+	s.records.OpenReservation(h, page, s.clock.now+ttl)
+	s.setNewReservationResult(cmd, page.Seq(h.RecordIndex), s.clock.now, ttl)
 	for i := range lines {
 		if backordered := lines[i].backordered; backordered > 0 {
-			s.setLineBackordered(&page.Moves, uint8(h.At), i, backordered)
-			s.requestBackorderTicket(allocator.MessageHeldAhead, lines[i].bucket, page.Seq(h.At), backordered)
-			s.addLineProgressToResult(page.Moves, uint8(h.At), cmd.Lines)
+			s.setLineBackordered(&page.Progress, uint8(h.RecordIndex), i, backordered)
+			s.requestBackorderTicket(allocator.MessageBackorderReserved, lines[i].bucket, page.Seq(h.RecordIndex), backordered)
+			s.addLineProgressToResult(page.Progress, uint8(h.RecordIndex), cmd.Lines)
 		}
 	}
 	s.commandEvent = allocator.EventReserved
@@ -248,13 +248,13 @@ func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe
 func (s *State) addReservationRecord(
 	cmd *allocator.Reserve, probe *container.Probe, ttl allocator.Millis, numLines int,
 ) (records.Handle, *records.Page, *records.Record) {
-	h, page, r := s.records.Add(probe, &cmd.Key, cmd.Body, s.clock.now)
+	h, page, r := s.records.Add(probe, &cmd.Key, cmd.Fingerprint, s.clock.now)
 	r.Kind = allocator.KindReserve
 	r.Status = allocator.StatusReserved
 	r.TTL = uint32(ttl)
-	r.Lines = uint8(numLines)
-	if cmd.Choice {
-		r.Flags |= records.FlagChosen
+	r.LineCount = uint8(numLines)
+	if cmd.HasAlternatives {
+		r.Flags |= records.FlagHadAlternatives
 	}
 	s.records.WriteTexts(page, r, &cmd.Buyer, cmd.BuyerID, cmd.Reference)
 	return h, page, r
@@ -262,8 +262,8 @@ func (s *State) addReservationRecord(
 
 // checkRecordCapacity returns ErrSequenceExhausted if no more records can be created.
 func (s *persistentState) checkRecordCapacity() error {
-	if s.records.Full() {
-		return ErrFull
+	if s.records.IsFull() {
+		return ErrSequenceExhausted
 	}
 	return nil
 }
@@ -284,7 +284,7 @@ func (s *persistentState) reservationTTL(cmd *allocator.Reserve, lines []linePla
 
 // takeAvailableUnits moves a line's units from the available account to another account, and returns the line as a
 // record stores it.
-func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.Buyer, to account) records.Held {
+func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.BuyerHash, to account) records.RecordLine {
 	line.backordered = s.issueBackorderedUnits(line.bucket, line.Quantity)
 	s.stock.moveBetweenAccounts(line.bucket, accountAvailable, to, line.Quantity)
 	return s.buildAndCountRecordLine(line, buyer)
@@ -292,10 +292,10 @@ func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.Buyer, to ac
 
 // buildAndCountRecordLine returns a line as a record stores it. If the SKU has a per-buyer limit, it also adds the
 // line's units to the buyer's counter.
-func (s *State) buildAndCountRecordLine(line *linePlan, buyer *allocator.Buyer) records.Held {
-	l := records.Held{Bucket: line.bucket, Units: uint32(line.Quantity)}
-	if s.stock.at(line.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.Buyer{}) {
-		l.Purchase = s.buyerCounters.add(line.counterRef, buyer, line.bucket, line.Quantity)
+func (s *State) buildAndCountRecordLine(line *linePlan, buyer *allocator.BuyerHash) records.RecordLine {
+	l := records.RecordLine{Bucket: line.bucket, Units: uint32(line.Quantity)}
+	if s.stock.at(line.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.BuyerHash{}) {
+		l.BuyerCounter = s.buyerCounters.add(line.counterRef, buyer, line.bucket, line.Quantity)
 	}
 	return l
 }

@@ -13,7 +13,7 @@ func (s *State) replayReserve(cmd *allocator.Reserve, h records.Handle, isWaitli
 		return
 	}
 	p, r := s.records.At(h)
-	if r.Kind != allocator.KindReserve || r.Body != cmd.Body || isWaitlistJoin != (r.Flags&records.FlagWaited != 0) {
+	if r.Kind != allocator.KindReserve || r.Fingerprint != cmd.Fingerprint || isWaitlistJoin != (r.Flags&records.FlagWaitlisted != 0) {
 		s.result.Code = allocator.CodeKeyReused
 		return
 	}
@@ -22,33 +22,33 @@ func (s *State) replayReserve(cmd *allocator.Reserve, h records.Handle, isWaitli
 	if s.mayDifferFromRequest(r) {
 		s.setReservationResult(h)
 		replay.Status, replay.Ended = allocator.StatusReserved, 0
-		if r.Flags&(records.FlagWaited|records.FlagChanged) == 0 {
+		if r.Flags&(records.FlagWaitlisted|records.FlagChanged) == 0 {
 			replay.Expires = p.Created(r) + allocator.Millis(r.TTL)
 		}
 	} else { // The fingerprints match, so the retry has the lines and texts of the reservation.
-		s.setNewReservationResult(cmd, p.Seq(h.At), p.Created(r), allocator.Millis(r.TTL))
-		s.addLineProgressToResult(p.Moves, uint8(h.At), cmd.Lines)
+		s.setNewReservationResult(cmd, p.Seq(h.RecordIndex), p.Created(r), allocator.Millis(r.TTL))
+		s.addLineProgressToResult(p.Progress, uint8(h.RecordIndex), cmd.Lines)
 		replay.Shipped, replay.Returned = nil, nil
 	}
-	if isWaitlistJoin && (neverOffered(p, h.At) || !s.usesRules6()) {
+	if isWaitlistJoin && (neverOffered(p, h.RecordIndex) || !s.usesRules6()) {
 		replay.Status = allocator.StatusWaiting
 	}
 	s.setReplayCurrentStatus(r.Status)
 }
 
 // neverOffered reports whether a waitlist entry is still waiting, or has ended without an offer.
-// records.FlagRefused alone does not show that, because a rejected late confirmation sets it too. An offer also
+// records.FlagLateConfirmRejected alone does not show that, because a rejected late confirmation sets it too. An offer also
 // replaces the expiry.
 func neverOffered(p *records.Page, at int) bool {
 	r := &p.Records[at]
-	endedWaiting := r.Flags&records.FlagRefused != 0 && p.Expires(at) == p.Created(r)+MaxWait
+	endedWaiting := r.Flags&records.FlagLateConfirmRejected != 0 && p.Expires(at) == p.Created(r)+MaxWaitlistTime
 	return r.Status == allocator.StatusWaiting || endedWaiting
 }
 
 // mayDifferFromRequest reports whether a reservation can have other lines than the request that created it. Its replay
 // then shows the current lines. The rules of format 5 overlook partial confirmations and returns.
 func (s *persistentState) mayDifferFromRequest(r *records.Record) bool {
-	if r.Flags&(records.FlagChanged|records.FlagChosen|records.FlagWaited) != 0 {
+	if r.Flags&(records.FlagChanged|records.FlagHadAlternatives|records.FlagWaitlisted) != 0 {
 		return true
 	}
 	return r.Status == allocator.StatusConfirmed && s.usesRules6()
@@ -56,9 +56,9 @@ func (s *persistentState) mayDifferFromRequest(r *records.Record) bool {
 
 // replayReserveFromReceipt is like replayReserve for a sale that has only a receipt.
 func (s *State) replayReserveFromReceipt(cmd *allocator.Reserve, h records.Handle, isWaitlistJoin bool) {
-	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: s.records.SeqLeft(h)}
+	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: s.records.PurgedRecordSeq(h)}
 	page, at, ok := s.records.Receipts.Find(id.Seq)
-	if !ok || s.records.Receipts.Pages[page].Receipts[at].Body != cmd.Body {
+	if !ok || s.records.Receipts.Pages[page].Receipts[at].Fingerprint != cmd.Fingerprint {
 		s.result.Code = allocator.CodeKeyReused
 		return
 	}
@@ -82,8 +82,8 @@ func (s *State) replayReserveFromReceipt(cmd *allocator.Reserve, h records.Handl
 // canceled, as it does for a repeated Confirm: a client that sees "confirmed" would capture the payment.
 func (s *State) setReplayCurrentStatus(status allocator.Status) {
 	replay := &s.result.Reservation
-	replay.StatusNow = status
+	replay.CurrentStatus = status
 	if status == allocator.StatusConfirmed && s.usesRules6() && !replay.HasUnits() {
-		replay.StatusNow = allocator.StatusCanceled
+		replay.CurrentStatus = allocator.StatusCanceled
 	}
 }

@@ -68,10 +68,10 @@ func TestManyKeys(t *testing.T) {
 	ids := make([]allocator.ReservationID, n)
 	for i := range cmds {
 		k := s.nextKey()
-		cmds[i] = allocator.Reserve{Key: k, Buyer: allocator.Buyer(k), BuyerID: "b", Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
+		cmds[i] = allocator.Reserve{Key: k, Buyer: allocator.BuyerHash(k), BuyerID: "b", Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 		ids[i] = s.mustApply(&cmds[i]).Reservation.ID
 	}
-	if st := s.Stats(); st.Live != n || st.Purchases != n || st.Available != 0 {
+	if st := s.Stats(); st.OpenReservations != n || st.BuyerCounters != n || st.Available != 0 {
 		t.Fatalf("the stats are %+v, want %d reservations and counters, and no available units", st, n)
 	}
 	order := rand.New(rand.NewPCG(3, 3)).Perm(n)
@@ -82,7 +82,7 @@ func TestManyKeys(t *testing.T) {
 		s.mustApply(&allocator.Cancel{ID: ids[i]})
 	}
 	s.restart()
-	if st := s.Stats(); st.Live != 0 || st.Purchases != 0 || st.Available != allocator.Quantity(n) {
+	if st := s.Stats(); st.OpenReservations != 0 || st.BuyerCounters != 0 || st.Available != allocator.Quantity(n) {
 		t.Fatalf("the stats are %+v, want no reservations or counters, and %d available units", st, n)
 	}
 	s.begin(s.Now() + fixtureRetention)
@@ -154,7 +154,7 @@ func TestBuyerLimitOutlivesRecords(t *testing.T) {
 	if _, ok := s.Reservation(bought); ok {
 		t.Fatal("the record still exists, want it purged before the check")
 	}
-	c := &allocator.Reserve{Key: s.nextKey(), Buyer: allocator.Buyer{1}, BuyerID: "buyer-1", Lines: []allocator.Line{{SKU: a, Quantity: 2}}}
+	c := &allocator.Reserve{Key: s.nextKey(), Buyer: allocator.BuyerHash{1}, BuyerID: "buyer-1", Lines: []allocator.Line{{SKU: a, Quantity: 2}}}
 	if r := s.expectCode(c, allocator.CodeBuyerLimitExceeded); r.Available != 1 || r.Limit != 4 {
 		t.Errorf("the buyer may take %d of %d, want 1 of 4", r.Available, r.Limit)
 	}
@@ -217,7 +217,7 @@ func TestExpiryContinuesAtNextTimestamp(t *testing.T) {
 	}
 	s.begin(s.Now() + 100)
 	for _, want := range []int{25, 15, 5, 0} {
-		if live := s.Stats().Live; live != want {
+		if live := s.Stats().OpenReservations; live != want {
 			t.Fatalf("at %d: %d reservations are open, want %d", s.Now(), live, want)
 		}
 		s.begin(s.Now()) // Repeating a timestamp does not raise the limit.
@@ -225,7 +225,7 @@ func TestExpiryContinuesAtNextTimestamp(t *testing.T) {
 		if want == 0 {
 			break
 		}
-		due, ok := s.NextDue()
+		due, ok := s.NextDueTime()
 		if !ok || due > s.Now()+1 {
 			t.Fatalf("the next due time is %d, %v at time %d with %d overdue reservations; want the next millisecond", due, ok, s.Now(), want)
 		}
@@ -238,7 +238,7 @@ func TestExpiryContinuesAtNextTimestamp(t *testing.T) {
 func TestReplaysReturnOriginalResult(t *testing.T) {
 	s := newFixture(t)
 	a, b := s.createSKU("a", 50, unrestrictedPolicy()), skuAnchoredAt("b", 0)
-	hold := &allocator.Reserve{Key: s.nextKey(), Body: 1, Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 9}}}
+	hold := &allocator.Reserve{Key: s.nextKey(), Fingerprint: 1, Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 9}}}
 	first := s.mustApply(hold)
 	id := first.Reservation.ID
 	create := &allocator.PutSKU{Key: s.nextKey(), SKU: b, HasOnHand: true, OnHand: 5, Policy: unrestrictedPolicy()}
@@ -260,7 +260,7 @@ func TestReplaysReturnOriginalResult(t *testing.T) {
 			want := answers[i]
 			want.Replayed, want.At = true, s.Now()
 			if c == allocator.Command(hold) {
-				want.Reservation.StatusNow = allocator.StatusConfirmed
+				want.Reservation.CurrentStatus = allocator.StatusConfirmed
 			}
 			if got := s.expectCode(c, allocator.CodeOK); !sameResult(got, want) {
 				t.Errorf("replay of %T:\n got %+v\nwant %+v", c, got, want)

@@ -8,10 +8,10 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 	if cmd.From != allocator.FromEither || cmd.WriteOff {
 		s.ensureReceiptsEnabled()
 	}
-	if cmd.Late && s.recordWasPurged(cmd.ID) && !s.records.Receipts.Has(cmd.ID.Seq) {
+	if cmd.AllowPurged && s.recordWasPurged(cmd.ID) && !s.records.Receipts.Has(cmd.ID.Seq) {
 		return s.returnWithoutReceipt(cmd)
 	}
-	sale, final := s.findSaleOrReject(cmd.ID, cmd.Late)
+	sale, final := s.findSaleOrReject(cmd.ID, cmd.AllowPurged)
 	if sale == nil || s.rejectIfReturnWindowExpired(sale) {
 		return final
 	}
@@ -26,7 +26,7 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 	if !sale.receiptOnly {
 		s.commandEvent = allocator.EventReturned
 	} else if returned := s.selectedLines(sale); len(returned) > 0 {
-		s.emitEventForPurgedSale(allocator.EventReturnedLate, sale.id, returned)
+		s.emitEventForPurgedSale(allocator.EventReturnedAfterPurge, sale.id, returned)
 	}
 	return true
 }
@@ -55,7 +55,7 @@ func (s *State) selectReturnedUnits(sale *saleRef, cmd *allocator.Return) bool {
 		case q == unshipped+l.shipped:
 			l.selectedUnshipped, l.selectedShipped = unshipped, l.shipped
 		default:
-			s.rejectWithSKU(allocator.CodeFromRequired, returnable[i].SKU)
+			s.rejectWithSKU(allocator.CodeReturnSourceRequired, returnable[i].SKU)
 			return false
 		}
 	}
@@ -63,7 +63,7 @@ func (s *State) selectReturnedUnits(sale *saleRef, cmd *allocator.Return) bool {
 }
 
 // returnableUnits returns how many of a line's sold units a return can take, given how many of them were shipped.
-func returnableUnits(from allocator.ReturnFrom, units, shipped allocator.Quantity) allocator.Quantity {
+func returnableUnits(from allocator.ReturnSource, units, shipped allocator.Quantity) allocator.Quantity {
 	switch from {
 	case allocator.FromShipped:
 		return shipped
@@ -90,10 +90,10 @@ func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.M
 			s.releaseBackorderedUnits(l.bucket, backordered)
 		}
 		s.subtractReturnFromBuyerCounter(sale, l, q)
-		if s.records.Receipts.Keep != 0 {
+		if s.records.Receipts.ReturnWindow != 0 {
 			m := s.editLineProgress(sale, i)
 			m.Returned += uint32(q)
-			m.Back += uint32(l.selectedShipped)
+			m.ReturnedAfterShipment += uint32(l.selectedShipped)
 		}
 		s.stock.returnSoldUnits(l.bucket, released, 0, false)
 		s.recordReturnedUnits(l.bucket, l.selectedUnshipped-released, l.selectedShipped, writeOff, at)

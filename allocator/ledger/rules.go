@@ -15,7 +15,7 @@ import "stockade/allocator"
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
-func (s *persistentState) Rules() allocator.Rules { return s.rules }
+func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
 
 // usesRules6 reports whether the rules of format 6 are in effect. Every rule that differs from format 5 must check it.
 func (s *persistentState) usesRules6() bool { return s.rules >= allocator.Rules6 }
@@ -25,7 +25,7 @@ func (s *State) raiseRulesFor(c allocator.Command) {
 	if requiresFormat5(c) {
 		s.enableFormat5()
 	}
-	versioned, ok := c.(allocator.Versioned)
+	versioned, ok := c.(allocator.VersionedCommand)
 	if !ok || versioned.RequiredRules() <= s.rules {
 		return
 	}

@@ -14,17 +14,17 @@ type saleRef struct {
 	id                    allocator.ReservationID
 	record                records.Handle // Valid unless receiptOnly is true.
 	receiptOnly           bool           // The record was purged.
-	buyer                 allocator.Buyer
+	buyer                 allocator.BuyerHash
 	createdAt             allocator.Millis
 	soldAt                allocator.Millis // A receipt rounds this time up by at most a second.
 	returnWindowStart     allocator.Millis // The time of the sale, or of its last shipment, arrival or exchange.
 	partiallyConfirmed    bool
-	buyerCountedElsewhere bool   // See records.FlagAway.
+	buyerCountedElsewhere bool   // See records.FlagBuyerOnOtherShard.
 	revision              uint64 // See allocator.Reservation.Revision.
 	pageBaseTime          allocator.Millis
 	indexInPage           uint8
-	lineProgress          *records.Moves    // The shipped, returned and backordered units of all lines in the page.
-	pageLastEnded         *allocator.Millis // The latest return window start in a receipt's page, or nil.
+	lineProgress          *records.ProgressList // The shipped, returned and backordered units of all lines in the page.
+	pageLastEnded         *allocator.Millis     // The latest return window start in a receipt's page, or nil.
 	numLines              int
 	lineBuf               [allocator.MaxLines]saleLine
 }
@@ -75,33 +75,33 @@ func (s *State) rejectIfReturnWindowExpired(sale *saleRef) bool {
 
 // recordWasPurged reports whether this shard once had a record with the given ID, and has purged it.
 func (s *persistentState) recordWasPurged(id allocator.ReservationID) bool {
-	return id.Shard == s.cfg.Shard && s.records.Forgot(id.Seq)
+	return id.Shard == s.cfg.Shard && s.records.WasPurged(id.Seq)
 }
 
 // saleFromRecord loads a record into s.currentSale and returns it.
 func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *saleRef {
 	p := s.records.Edit(h.Slot)
-	r := &p.Records[h.At]
+	r := &p.Records[h.RecordIndex]
 	sale := &s.currentSale
 	sale.id = id
 	sale.record = h
 	sale.receiptOnly = false
 	sale.buyer = p.BuyerOf(r)
-	sale.pageBaseTime = p.Base
-	sale.indexInPage = uint8(h.At)
-	sale.lineProgress = &p.Moves
+	sale.pageBaseTime = p.BaseTime
+	sale.indexInPage = uint8(h.RecordIndex)
+	sale.lineProgress = &p.Progress
 	sale.pageLastEnded = nil
 	sale.createdAt = p.Created(r)
 	sale.soldAt = r.Ended
-	sale.partiallyConfirmed = r.Flags&records.FlagPart != 0
+	sale.partiallyConfirmed = r.Flags&records.FlagPartiallySold != 0
 	sale.revision = p.Revision(r)
-	sale.buyerCountedElsewhere = r.Flags&records.FlagAway != 0
-	sale.returnWindowStart = p.Moves.LastShipped(sale.indexInPage, p.Base, r.Ended)
-	sale.numLines = int(r.Lines)
+	sale.buyerCountedElsewhere = r.Flags&records.FlagBuyerOnOtherShard != 0
+	sale.returnWindowStart = p.Progress.ReturnWindowStart(sale.indexInPage, p.BaseTime, r.Ended)
+	sale.numLines = int(r.LineCount)
 	for i := range sale.lines() {
 		l := p.Line(r, i)
-		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, r.Ended, p.Moves.Of(sale.indexInPage, i))
-		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, counterRef: &l.Purchase, shipped: shipped}
+		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, r.Ended, p.Progress.Get(sale.indexInPage, i))
+		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, counterRef: &l.BuyerCounter, shipped: shipped}
 	}
 	return sale
 }
@@ -122,20 +122,20 @@ func (s *State) saleFromReceipt(id allocator.ReservationID) *saleRef {
 	sale.id = id
 	sale.receiptOnly = true
 	sale.buyer = r.Buyer
-	sale.pageBaseTime = p.Base
-	sale.indexInPage = r.Place
-	sale.lineProgress = &p.Moves
+	sale.pageBaseTime = p.BaseTime
+	sale.indexInPage = r.RecordIndex
+	sale.lineProgress = &p.Progress
 	sale.pageLastEnded = &p.LastEnded
 	sale.createdAt = p.CreatedAt(r)
 	sale.soldAt = p.EndedAt(r)
-	sale.partiallyConfirmed = r.Part
+	sale.partiallyConfirmed = r.PartiallySold
 	sale.revision = uint64(r.Revision)
-	sale.buyerCountedElsewhere = r.Away
-	sale.returnWindowStart = p.Moves.LastShipped(sale.indexInPage, p.Base, sale.soldAt)
-	sale.numLines = int(r.Lines)
+	sale.buyerCountedElsewhere = r.BuyerOnOtherShard
+	sale.returnWindowStart = p.Progress.ReturnWindowStart(sale.indexInPage, p.BaseTime, sale.soldAt)
+	sale.numLines = int(r.LineCount)
 	for i := range sale.lines() {
 		l := &p.LinesOf(r)[i]
-		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), p.Moves.Of(sale.indexInPage, i))
+		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), p.Progress.Get(sale.indexInPage, i))
 		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, shipped: shipped}
 	}
 	return sale
@@ -148,11 +148,11 @@ func (sale *saleRef) hasUnshippedUnits() bool {
 	return slices.ContainsFunc(sale.lines(), func(l saleLine) bool { return allocator.Quantity(*l.units) > l.shipped })
 }
 
-// orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.Move.Order.
+// orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.LineProgress.OrderFlags.
 func (sale *saleRef) orderFlags() uint8 {
 	at, _ := sale.lineProgress.Search(sale.indexInPage, 0)
-	if at < len(*sale.lineProgress) && (*sale.lineProgress)[at].Place == sale.indexInPage {
-		return (*sale.lineProgress)[at].Order
+	if at < len(*sale.lineProgress) && (*sale.lineProgress)[at].RecordIndex == sale.indexInPage {
+		return (*sale.lineProgress)[at].OrderFlags
 	}
 	return 0
 }
@@ -180,7 +180,7 @@ func (s *State) setSaleResult(sale *saleRef) {
 	reservation.Revision = sale.revision
 	reservation.Shipped = s.progressLineBufs[0][:0]
 	for i, l := range sale.lines() {
-		progress := sale.lineProgress.Of(sale.indexInPage, i)
+		progress := sale.lineProgress.Get(sale.indexInPage, i)
 		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, progress)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, lines[i].SKU, grossShipped)
 	}
@@ -188,16 +188,16 @@ func (s *State) setSaleResult(sale *saleRef) {
 
 // editLineProgress returns the shipped, returned and backordered units of a line for writing, and creates the entry
 // if needed. The pointer is valid until the next call.
-func (s *State) editLineProgress(sale *saleRef, lineIndex int) *records.Move {
+func (s *State) editLineProgress(sale *saleRef, lineIndex int) *records.LineProgress {
 	before := len(*sale.lineProgress)
 	m := sale.lineProgress.Edit(sale.indexInPage, lineIndex)
-	s.records.Receipts.Moves += len(*sale.lineProgress) - before
+	s.records.Receipts.ProgressCount += len(*sale.lineProgress) - before
 	return m
 }
 
 // addLineProgressToResult adds the shipped, returned and backordered units of each line to the reservation in the
 // result.
-func (s *State) addLineProgressToResult(progress records.Moves, indexInPage uint8, lines []allocator.Line) {
+func (s *State) addLineProgressToResult(progress records.ProgressList, indexInPage uint8, lines []allocator.Line) {
 	if len(progress) == 0 {
 		return
 	}
@@ -205,9 +205,9 @@ func (s *State) addLineProgressToResult(progress records.Moves, indexInPage uint
 	reservation.Shipped = s.progressLineBufs[0][:0]
 	reservation.Returned = s.progressLineBufs[1][:0]
 	reservation.Backordered = s.progressLineBufs[2][:0]
-	reservation.Ready = progress.ReadyAt(indexInPage)
+	reservation.PreorderFilledAt = progress.ReadyAt(indexInPage)
 	for i, l := range lines {
-		m := progress.Of(indexInPage, i)
+		m := progress.Get(indexInPage, i)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, l.SKU, m.Shipped)
 		reservation.Returned = appendNonZeroLine(reservation.Returned, l.SKU, m.Returned)
 		reservation.Backordered = appendNonZeroLine(reservation.Backordered, l.SKU, m.Backordered)

@@ -40,23 +40,25 @@ func init() {
 var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command{
 	"reserve": func(sc *script, a *arguments) allocator.Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] in_stock= SKU=quantity...
 		c := &allocator.Reserve{
-			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), KeyTime: allocator.Millis(a.number("keytime")),
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), KeyTime: allocator.Millis(a.number("keytime")),
 			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"),
 		}
-		c.Token, c.Choice = a.flag("token"), a.flag("choice")
-		c.InStock = uint32(a.number("in_stock"))
+		c.HasPurchaseToken, c.HasAlternatives = a.flag("token"), a.flag("choice")
+		c.InStockMask = uint32(a.number("in_stock"))
 		c.Lines = a.lines()
 		return c
 	},
-	"turn": func(sc *script, a *arguments) allocator.Command { return &allocator.Turn{ID: a.id(sc)} },
+	"turn": func(sc *script, a *arguments) allocator.Command {
+		return &allocator.ActivateWaitlistEntry{ID: a.id(sc)}
+	},
 	"wait": func(sc *script, a *arguments) allocator.Command { // key= ttl= buyer= behind= SKU=quantity
-		c := &allocator.Wait{Key: key16(a.text("key")), TTL: max(1, allocator.Millis(a.number("ttl"))), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer")}
-		c.Behind = allocator.Millis(a.number("behind"))
+		c := &allocator.JoinWaitlist{Key: key16(a.text("key")), TTL: max(1, allocator.Millis(a.number("ttl"))), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer")}
+		c.EligibleAt = allocator.Millis(a.number("behind"))
 		c.Lines = a.lines()
 		return c
 	},
 	"confirm": func(sc *script, a *arguments) allocator.Command {
-		return &allocator.Confirm{ID: a.id(sc), Left: a.left(), IfMatch: uint64(a.number("match")), Lines: a.lines()}
+		return &allocator.Confirm{ID: a.id(sc), ClusterAvailable: a.left(), IfMatch: uint64(a.number("match")), Lines: a.lines()}
 	},
 	"cancel": func(sc *script, a *arguments) allocator.Command { return &allocator.Cancel{ID: a.id(sc)} },
 	"extend": func(sc *script, a *arguments) allocator.Command {
@@ -65,47 +67,47 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"change": func(sc *script, a *arguments) allocator.Command { // #id key= body= match= ttl= buyer= ref= left= [choice] SKU=quantity...
 		_, named := a.named["ref"]
 		c := &allocator.Change{
-			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), ID: a.id(sc), IfMatch: uint64(a.number("match")),
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), ID: a.id(sc), IfMatch: uint64(a.number("match")),
 			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"),
-			HasReference: named, Reference: a.text("ref"), Choice: a.flag("choice"), Left: a.left(),
+			HasReference: named, Reference: a.text("ref"), HasAlternatives: a.flag("choice"), ClusterAvailable: a.left(),
 		}
 		c.Lines = a.lines()
 		return c
 	},
 	"return": func(sc *script, a *arguments) allocator.Command { // #id key= body= [late] [writeoff] from= keytime= buyer= at= SKU=quantity...
 		c := &allocator.Return{
-			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), ID: a.id(sc),
-			Late: a.flag("late"), KeyTime: allocator.Millis(a.number("keytime")), Buyer: key16(a.text("buyer")),
-			WriteOff: a.flag("writeoff"), From: map[string]allocator.ReturnFrom{"shipped": allocator.FromShipped, "unshipped": allocator.FromUnshipped}[a.text("from")],
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), ID: a.id(sc),
+			AllowPurged: a.flag("late"), KeyTime: allocator.Millis(a.number("keytime")), Buyer: key16(a.text("buyer")),
+			WriteOff: a.flag("writeoff"), From: map[string]allocator.ReturnSource{"shipped": allocator.FromShipped, "unshipped": allocator.FromUnshipped}[a.text("from")],
 			At: allocator.Millis(a.number("at")),
 		}
 		c.Lines = a.lines()
 		return c
 	},
 	"receipts": func(sc *script, a *arguments) allocator.Command {
-		return &allocator.KeepReceipts{For: allocator.Millis(a.number("for"))}
+		return &allocator.SetReturnWindow{Window: allocator.Millis(a.number("for"))}
 	},
 	"sales": func(_ *script, a *arguments) allocator.Command {
-		return &allocator.SetSales{Turn: allocator.SalesTurn(a.number("turn"))}
+		return &allocator.SetSalesState{Generation: allocator.SalesGeneration(a.number("turn"))}
 	},
 	"rules": func(_ *script, a *arguments) allocator.Command { // to=
-		return &allocator.RaiseRules{To: allocator.Rules(a.number("to"))}
+		return &allocator.RaiseRules{To: allocator.RulesVersion(a.number("to"))}
 	},
-	"facts": func(*script, *arguments) allocator.Command { return &allocator.BeginFacts{} },
+	"facts": func(*script, *arguments) allocator.Command { return &allocator.EnableFormat5{} },
 	"ship": func(sc *script, a *arguments) allocator.Command { // #id key= keytime= at= SKU=quantity...
 		return &allocator.Ship{Key: key16(a.text("key")), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}
 	},
 	"shipped": func(sc *script, a *arguments) allocator.Command { // SKU before= at=
-		return &allocator.ShipSold{SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
+		return &allocator.ShipSoldBefore{SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
 	},
 	"counted": func(sc *script, a *arguments) allocator.Command { // SKU key= n= at= or booked=
-		return &allocator.Count{
+		return &allocator.InventoryCount{
 			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Counted: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")),
-			Booked: allocator.Quantity(a.number("booked")), Left: a.left(),
+			Booked: allocator.Quantity(a.number("booked")), ClusterAvailable: a.left(),
 		}
 	},
 	"count": func(sc *script, a *arguments) allocator.Command { // SKU buyer= [reset]
-		return &allocator.CountBuyer{SKU: allocator.SKU(a.bare[0]), Buyer: key16(a.text("buyer")), Reset: a.flag("reset")}
+		return &allocator.CountBuyerUnits{SKU: allocator.SKU(a.bare[0]), Buyer: key16(a.text("buyer")), Reset: a.flag("reset")}
 	},
 	"erase": func(sc *script, a *arguments) allocator.Command { // buyer=
 		return &allocator.EraseBuyer{Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer")}
@@ -113,7 +115,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"put": func(sc *script, a *arguments) allocator.Command { // SKU key= body= on_hand= safety= ...
 		_, create := a.named["on_hand"]
 		return &allocator.PutSKU{
-			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]),
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]),
 			HasOnHand: create, OnHand: allocator.Quantity(a.number("on_hand")), IfNoneMatch: a.flag("none-match"),
 			IfMatch: uint64(a.number("match")), Policy: a.policy(), Metadata: []byte(a.text("metadata")),
 		}
@@ -124,7 +126,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"move": func(sc *script, a *arguments) allocator.Command { // SKU key= to= n= back_at=
 		to := allocator.SKU(a.text("to"))
 		return &allocator.MoveStock{
-			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.Anchor(to, sc.numShards))].Bucket(to).Policy,
+			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.AnchorShard(to, sc.numShards))].Bucket(to).Policy,
 			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")), KeyTime: allocator.Millis(a.number("keytime")),
 		}
 	},
@@ -135,12 +137,12 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0])}
 	},
 	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
-		return &allocator.Restock{Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
+		return &allocator.Restock{Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
 	},
 	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left= undo_since=
 		return &allocator.Adjust{
-			Key: key16(a.text("key")), Body: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
-			Reason: "counted", Left: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
+			Reason: "counted", ClusterAvailable: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
 			UndoSince: allocator.Millis(a.number("undo_since")),
 		}
 	},
@@ -148,13 +150,13 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		return &allocator.SealKey{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Since: allocator.Millis(a.number("since"))}
 	},
 	"send": func(sc *script, a *arguments) allocator.Command { // SKU to= n= [open]
-		return &allocator.TransferOut{SKU: allocator.SKU(a.bare[0]), To: allocator.ShardID(a.number("to")), Quantity: allocator.Quantity(a.number("n")), Open: a.flag("open")}
+		return &allocator.TransferOut{SKU: allocator.SKU(a.bare[0]), To: allocator.ShardID(a.number("to")), Quantity: allocator.Quantity(a.number("n")), OpenBucket: a.flag("open")}
 	},
 	"acknowledge": func(sc *script, a *arguments) allocator.Command { // to= through=
-		return &allocator.TransferAck{To: allocator.ShardID(a.number("to")), Through: uint64(a.number("through"))}
+		return &allocator.TransferAck{To: allocator.ShardID(a.number("to")), ThroughSeq: uint64(a.number("through"))}
 	},
 	"audit": func(sc *script, a *arguments) allocator.Command { // [wrong]
-		c := &allocator.Audit{Applied: sc.state().Applied(), Hash: sc.state().Hash()}
+		c := &allocator.VerifyStateHash{AppliedCommands: sc.state().Applied(), Hash: sc.state().Hash()}
 		if a.flag("wrong") {
 			c.Hash++
 		}
@@ -163,10 +165,10 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 }
 
 // left parses left=SKU:units.
-func (a *arguments) left() allocator.Left {
+func (a *arguments) left() allocator.ClusterAvailable {
 	sku, units, _ := strings.Cut(a.text("left"), ":")
 	n, _ := strconv.ParseInt(units, 10, 64)
-	return allocator.Left{SKU: allocator.SKU(sku), Units: allocator.Quantity(n)}
+	return allocator.ClusterAvailable{SKU: allocator.SKU(sku), Units: allocator.Quantity(n)}
 }
 
 func (a *arguments) policy() allocator.Policy {
@@ -174,7 +176,7 @@ func (a *arguments) policy() allocator.Policy {
 		SafetyStock: allocator.Quantity(a.number("safety")), MaxPerReservation: allocator.Quantity(a.number("most")),
 		MaxPerBuyer: allocator.Quantity(a.number("per_buyer")), DefaultTTL: allocator.Millis(a.number("ttl")), MaxTTL: allocator.Millis(a.number("max_ttl")),
 		SaleStarts: allocator.Millis(a.number("starts")), SaleEnds: allocator.Millis(a.number("ends")), RequireToken: a.flag("tokens"),
-		Composed: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")), MaxHold: allocator.Millis(a.number("max_hold")),
+		IsBundle: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")), MaxHold: allocator.Millis(a.number("max_hold")),
 	}
 	if a.flag("reject") {
 		p.LateConfirm = allocator.LateConfirmReject
@@ -201,11 +203,11 @@ func (sc *script) begin(a *arguments) string {
 	if err != nil {
 		return err.Error()
 	}
-	before := sc.state().records.EndedBy[allocator.StatusExpired]
+	before := sc.state().records.EndedByStatus[allocator.StatusExpired]
 	if err := sc.state().Begin(allocator.Millis(stamp)); err != nil {
 		return err.Error()
 	}
-	if n := sc.state().records.EndedBy[allocator.StatusExpired] - before; n > 0 {
+	if n := sc.state().records.EndedByStatus[allocator.StatusExpired] - before; n > 0 {
 		return fmt.Sprintf("now %d, %d expired", sc.state().Now(), n)
 	}
 	return fmt.Sprintf("now %d", sc.state().Now())
@@ -243,7 +245,7 @@ func printResult(r *allocator.Result) string {
 	add(r.Available != 0, "available=%d", r.Available)
 	for _, s := range r.Shortages {
 		add(true, "short=%s:%d/%d", s.SKU, s.Available, s.Requested)
-		add(!s.Known, "unknown")
+		add(!s.HasBucket, "unknown")
 	}
 	add(r.Reservation.Status != 0, "%s", printReservation(&r.Reservation))
 	return b.String()
@@ -267,14 +269,14 @@ func printReservation(r *allocator.Reservation) string {
 	for _, l := range r.Backordered {
 		text += fmt.Sprintf(" backordered=%s:%d", l.SKU, l.Quantity)
 	}
-	if r.Ready != 0 {
-		text += fmt.Sprintf(" ready=%d", r.Ready)
+	if r.PreorderFilledAt != 0 {
+		text += fmt.Sprintf(" ready=%d", r.PreorderFilledAt)
 	}
 	if r.Revision != 0 {
 		text += fmt.Sprintf(" revision=%d", r.Revision)
 	}
-	if r.StatusNow != 0 {
-		text += fmt.Sprintf(" now=%s", r.StatusNow)
+	if r.CurrentStatus != 0 {
+		text += fmt.Sprintf(" now=%s", r.CurrentStatus)
 	}
 	if r.BuyerID != "" {
 		text += " buyer=" + r.BuyerID
@@ -301,15 +303,15 @@ func (sc *script) restart(*arguments) string {
 
 func (sc *script) bucket(a *arguments) string {
 	r := sc.state().Bucket(allocator.SKU(a.bare[0]))
-	if !r.Known {
+	if !r.HasBucket {
 		return "no bucket"
 	}
 	text := fmt.Sprintf("version=%d available=%d reserved=%d committed=%d", r.Policy.PublicVersion(), r.Available, r.Reserved, r.Committed)
-	if r.Anchor {
-		text += fmt.Sprintf(" safety=%d deposited=%d adjusted=%d", r.Safety, r.Deposited, r.Adjusted)
+	if r.IsAnchor {
+		text += fmt.Sprintf(" safety=%d deposited=%d adjusted=%d", r.SafetyStock, r.Deposited, r.Adjusted)
 	}
-	if r.Gone != 0 || r.Elsewhere != 0 {
-		text += fmt.Sprintf(" gone=%d elsewhere=%d", r.Gone, r.Elsewhere)
+	if r.Shipped != 0 || r.ShippedElsewhere != 0 {
+		text += fmt.Sprintf(" gone=%d elsewhere=%d", r.Shipped, r.ShippedElsewhere)
 	}
 	if r.Policy.Paused {
 		text += " paused"
@@ -326,14 +328,14 @@ func (sc *script) bucket(a *arguments) string {
 	if len(r.Metadata) > 0 {
 		text += " metadata=" + string(r.Metadata)
 	}
-	if r.Waiting > 0 {
-		text += fmt.Sprintf(" waiting=%d", r.Waiting)
+	if r.Waitlisted > 0 {
+		text += fmt.Sprintf(" waiting=%d", r.Waitlisted)
 	}
 	return text
 }
 
 func printStock(s allocator.SKUStock) string {
-	return fmt.Sprintf("on_hand=%d booked=%d short=%d", s.OnHand, s.Booked, s.Short)
+	return fmt.Sprintf("on_hand=%d booked=%d short=%d", s.OnHand, s.Booked, s.Shortfall)
 }
 
 // stock prints the cluster-wide stock levels of a SKU as its anchor knows them.
@@ -347,17 +349,17 @@ func (sc *script) stock(a *arguments) string {
 
 func (sc *script) allocations(a *arguments) string {
 	text := "loans:"
-	for _, l := range sc.state().Loans(allocator.SKU(a.bare[0]), allocator.MaxMoment) {
-		text += fmt.Sprintf(" %d of %s until %d", l.Units, l.Home, l.At)
+	for _, l := range sc.state().Allocations(allocator.SKU(a.bare[0]), allocator.MaxLogTime) {
+		text += fmt.Sprintf(" %d of %s until %d", l.Units, l.SourceSKU, l.BackAt)
 	}
 	return text
 }
 
 // eventNames contains the names of the events that scripts print. Other events are ignored.
 var eventNames = map[allocator.EventKind]string{
-	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedLate: "returned late",
-	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventCounted: "counted", allocator.EventShipped: "shipped",
-	allocator.EventShippedLate: "shipped late", allocator.EventReady: "ready", allocator.EventSKUChanged: "sku changed",
+	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedAfterPurge: "returned late",
+	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventStockCounted: "counted", allocator.EventShipped: "shipped",
+	allocator.EventShippedAfterPurge: "shipped late", allocator.EventPreorderReady: "ready", allocator.EventSKUChanged: "sku changed",
 }
 
 func (sc *script) events(*arguments) string {
@@ -367,7 +369,7 @@ func (sc *script) events(*arguments) string {
 		case err != nil:
 			return err.Error()
 		case name == "":
-		case e.Kind.OfSKU():
+		case e.Kind.IsSKUEvent():
 			text += fmt.Sprintf(" %s(%s %+d, %s)", name, e.SKU.SKU, e.Change, printStock(e.SKU.SKUStock))
 		default:
 			text += fmt.Sprintf(" %s(#%d)", name, e.Reservation.ID.Seq)
@@ -381,13 +383,13 @@ func (sc *script) events(*arguments) string {
 func (sc *script) waitlistPosition(a *arguments) string {
 	id := a.id(sc)
 	id.Shard = allocator.ShardID(a.number("of"))
-	return fmt.Sprintf("place %d", sc.state().Place(allocator.SKU(a.bare[0]), id))
+	return fmt.Sprintf("place %d", sc.state().WaitlistPosition(allocator.SKU(a.bare[0]), id))
 }
 
 func (sc *script) get(a *arguments) string {
 	r, ok := sc.state().Reservation(a.id(sc))
 	if a.flag("late") {
-		r, ok = sc.state().Sale(a.id(sc))
+		r, ok = sc.state().ReservationOrReceipt(a.id(sc))
 	}
 	if !ok {
 		return "no reservation"
@@ -398,8 +400,8 @@ func (sc *script) get(a *arguments) string {
 // search prints the open reservations or the pre-orders of a SKU.
 func (sc *script) search(a *arguments) string {
 	text := "open:"
-	preorders := map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}[a.text("preorders")]
-	for _, r := range sc.state().Freeze().Open(allocator.OpenFilter{SKU: allocator.SKU(a.bare[0]), Sold: preorders != 0, Preorders: preorders}, 10) {
+	preorders := map[string]allocator.PreorderFilter{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}[a.text("preorders")]
+	for _, r := range sc.state().Freeze().SearchReservations(allocator.ReservationFilter{SKU: allocator.SKU(a.bare[0]), IncludeSold: preorders != 0, Preorders: preorders}, 10) {
 		text += fmt.Sprintf(" #%d", r.ID.Seq)
 	}
 	return text
@@ -408,13 +410,13 @@ func (sc *script) search(a *arguments) string {
 func (sc *script) stats(*arguments) string {
 	s := sc.state().Stats()
 	return fmt.Sprintf("available=%d reserved=%d committed=%d live=%d records=%d purchases=%d outbox=%d lag=%d",
-		s.Available, s.Reserved, s.Committed, s.Live, s.Records, s.Purchases, s.OutboxLen, s.ExpiryLag)
+		s.Available, s.Reserved, s.Committed, s.OpenReservations, s.Records, s.BuyerCounters, s.OutboxLen, s.ExpiryLag)
 }
 
 // fillPage reserves and cancels as many times as a page has records, so that older records can be purged.
 func (sc *script) fillPage(a *arguments) string {
-	next := sc.state().records.Last()
-	for i := range uint64(records.PerPage) {
+	next := sc.state().records.LastSeq()
+	for i := range uint64(records.RecordsPerPage) {
 		key := key16(fmt.Sprint("crowd", next+i))
 		sc.apply(&allocator.Reserve{Key: key, Lines: []allocator.Line{{SKU: allocator.SKU(a.bare[0]), Quantity: 1}}})
 		sc.apply(&allocator.Cancel{ID: allocator.ReservationID{Shard: allocator.ShardID(sc.currentShard), Seq: next + i + 1}})
@@ -423,7 +425,7 @@ func (sc *script) fillPage(a *arguments) string {
 }
 
 func (sc *script) due(*arguments) string {
-	due, ok := sc.state().NextDue()
+	due, ok := sc.state().NextDueTime()
 	if !ok {
 		return "nothing is due"
 	}
@@ -440,13 +442,13 @@ func (sc *script) deliver(a *arguments) string {
 		return text
 	}
 	sc.currentShard = to
-	text += "\n" + sc.apply(&allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
-	through := sc.state().Vector().Received[from]
+	text += "\n" + sc.apply(&allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
+	through := sc.state().TransferVector().Received[from]
 	sc.currentShard = from
 	if a.flag("unacknowledged") {
 		return text
 	}
-	return text + "\n" + sc.apply(&allocator.TransferAck{To: allocator.ShardID(to), Through: through})
+	return text + "\n" + sc.apply(&allocator.TransferAck{To: allocator.ShardID(to), ThroughSeq: through})
 }
 
 func (sc *script) balance(a *arguments) string {
@@ -454,8 +456,8 @@ func (sc *script) balance(a *arguments) string {
 	for i := range sc.numShards {
 		c = append(c, sc.shards[i].Bucket(allocator.SKU(a.bare[0])))
 	}
-	b := c.Balance()
-	text := fmt.Sprintf("balanced=%v deposited=%d on_hand=%d available=%d in_transit=%d", b.Balanced, b.Stocked, b.OnHand, c.Available(), c.InTransit())
+	b := c.Reconcile()
+	text := fmt.Sprintf("balanced=%v deposited=%d on_hand=%d available=%d in_transit=%d", b.Balanced, b.ExpectedOnHand, b.OnHand, c.Available(), c.InTransit())
 	for _, p := range b.Problems {
 		text += "\n" + p
 	}

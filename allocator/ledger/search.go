@@ -9,25 +9,25 @@ import (
 
 // matchesPreorderFilter reports whether the reservation at an index of a page matches a pre-order filter. It reads
 // only the progress of the first line, which is cheaper than reading the reservation.
-func matchesPreorderFilter(filter allocator.Preorders, progress records.Moves, indexInPage uint8) bool {
+func matchesPreorderFilter(filter allocator.PreorderFilter, progress records.ProgressList, indexInPage uint8) bool {
 	if filter == 0 {
 		return true
 	}
-	first := progress.Of(indexInPage, 0)
-	return first.Order&records.OrderAhead != 0 && first.Waits() == (filter == allocator.PreordersWaiting)
+	first := progress.Get(indexInPage, 0)
+	return first.OrderFlags&records.OrderFlagPreorder != 0 && first.AwaitsUnits() == (filter == allocator.PreordersWaiting)
 }
 
 // FindReservationByKey returns the reservation that was created with the filter's idempotency key. It returns nil
 // if there is none, or if the reservation does not match the rest of the filter.
-func (s *persistentState) OfKey(f allocator.OpenFilter) (found []allocator.Reservation) {
-	h, _, ok := s.records.Find(&f.Key)
+func (s *persistentState) FindReservationByKey(f allocator.ReservationFilter) (found []allocator.Reservation) {
+	h, _, ok := s.records.FindByKey(&f.Key)
 	if !ok {
 		return nil
 	}
 	if p := s.records.Page(h.Slot); p != nil {
-		return s.stock.appendRecordIfMatches(nil, &f, s.cfg.Shard, p, h.At)
+		return s.stock.appendRecordIfMatches(nil, &f, s.cfg.Shard, p, h.RecordIndex)
 	}
-	if page, at, ok := s.records.Receipts.Find(s.records.SeqLeft(h)); ok {
+	if page, at, ok := s.records.Receipts.Find(s.records.PurgedRecordSeq(h)); ok {
 		return s.stock.appendReceiptIfMatches(nil, &f, s.cfg.Shard, s.records.Receipts.Pages[page], at)
 	}
 	return nil
@@ -35,10 +35,10 @@ func (s *persistentState) OfKey(f allocator.OpenFilter) (found []allocator.Reser
 
 // SearchReservations returns up to limit reservations that match a filter, oldest first. It scans every page that
 // can contain a match, which takes a few milliseconds per hundred thousand reservations.
-func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reservation) {
+func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (found []allocator.Reservation) {
 	receiptPages := v.records.Receipts.Pages
 	// There can be millions of receipts, so they are searched only for a filter by buyer or for pre-orders.
-	if f.Buyer == (allocator.Buyer{}) && f.Preorders == 0 || !f.Sold && !f.Ended {
+	if f.Buyer == (allocator.BuyerHash{}) && f.Preorders == 0 || !f.IncludeSold && !f.IncludeEnded {
 		receiptPages = nil
 	}
 	searchReceiptsBefore := func(before uint64) {
@@ -49,9 +49,9 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 			receiptPages = receiptPages[1:]
 		}
 	}
-	for _, p := range v.records.Sorted() {
+	for _, p := range v.records.SortedPages() {
 		searchReceiptsBefore(p.Number)
-		for at := 0; (p.Open > 0 || f.Sold || f.Ended) && p.Seq(p.Count-1) > f.After && at < p.Count; at++ {
+		for at := 0; (p.OpenCount > 0 || f.IncludeSold || f.IncludeEnded) && p.Seq(p.Count-1) > f.AfterSeq && at < p.Count; at++ {
 			found = v.stock.appendRecordIfMatches(found, &f, v.cfg.Shard, p, at)
 		}
 		if len(found) >= limit {
@@ -64,25 +64,25 @@ func (v *View) Open(f allocator.OpenFilter, limit int) (found []allocator.Reserv
 
 // appendRecordIfMatches appends the reservation at an index of a record page to found, if it matches the filter.
 func (s *stock) appendRecordIfMatches(
-	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.Page, at int,
+	found []allocator.Reservation, f *allocator.ReservationFilter, shard allocator.ShardID, p *records.Page, at int,
 ) []allocator.Reservation {
 	r := &p.Records[at]
-	statusMatches := r.Status.Open() || f.Ended || f.Sold && r.Status == allocator.StatusConfirmed
+	statusMatches := r.Status.IsOpen() || f.IncludeEnded || f.IncludeSold && r.Status == allocator.StatusConfirmed
 	if r.Kind != allocator.KindReserve || !statusMatches ||
-		f.Before != 0 && p.Created(r) > f.Before ||
+		f.CreatedUntil != 0 && p.Created(r) > f.CreatedUntil ||
 		f.Key != (allocator.Key{}) && r.Key != f.Key ||
-		p.Seq(at) <= f.After ||
-		!matchesPreorderFilter(f.Preorders, p.Moves, uint8(at)) {
+		p.Seq(at) <= f.AfterSeq ||
+		!matchesPreorderFilter(f.Preorders, p.Progress, uint8(at)) {
 		return found
 	}
-	buyer, reference := p.TextsOf(r)
-	if !f.Spelling.Takes(buyer, f.BuyerID) || !f.Spelling.Takes(reference, f.Reference) {
+	buyer, reference := p.BuyerIDAndReference(r)
+	if !f.MatchMode.Matches(buyer, f.BuyerID) || !f.MatchMode.Matches(reference, f.Reference) {
 		return found
 	}
 	var lines lineMatches
-	for i := range int(r.Lines) {
+	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
-		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Moves.Of(uint8(at), i))
+		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Progress.Get(uint8(at), i))
 	}
 	if !lines.satisfy(f) {
 		return found
@@ -92,21 +92,21 @@ func (s *stock) appendRecordIfMatches(
 
 // appendReceiptIfMatches appends the sale at an index of a receipt page to found, if it matches the filter.
 func (s *stock) appendReceiptIfMatches(
-	found []allocator.Reservation, f *allocator.OpenFilter, shard allocator.ShardID, p *records.ReceiptPage, at int,
+	found []allocator.Reservation, f *allocator.ReservationFilter, shard allocator.ShardID, p *records.ReceiptPage, at int,
 ) []allocator.Reservation {
 	r := &p.Receipts[at]
-	if !f.Sold && !f.Ended ||
+	if !f.IncludeSold && !f.IncludeEnded ||
 		f.Reference != "" ||
-		f.Before != 0 && p.CreatedAt(r) > f.Before ||
+		f.CreatedUntil != 0 && p.CreatedAt(r) > f.CreatedUntil ||
 		f.Key != (allocator.Key{}) && r.Key != f.Key ||
-		f.Buyer != (allocator.Buyer{}) && r.Buyer != f.Buyer ||
-		p.Seq(r) <= f.After ||
-		!matchesPreorderFilter(f.Preorders, p.Moves, r.Place) {
+		f.Buyer != (allocator.BuyerHash{}) && r.Buyer != f.Buyer ||
+		p.Seq(r) <= f.AfterSeq ||
+		!matchesPreorderFilter(f.Preorders, p.Progress, r.RecordIndex) {
 		return found
 	}
 	var lines lineMatches
 	for i, l := range p.LinesOf(r) {
-		lines.addLine(f, s, l, p.EndedAt(r), p.Moves.Of(r.Place, i))
+		lines.addLine(f, s, l, p.EndedAt(r), p.Progress.Get(r.RecordIndex, i))
 	}
 	if !lines.satisfy(f) {
 		return found
@@ -119,14 +119,14 @@ func (s *stock) appendReceiptIfMatches(
 type lineMatches struct{ hasSKU, hasUnshipped bool }
 
 func (lm *lineMatches) addLine(
-	f *allocator.OpenFilter, s *stock, l records.ReceiptLine, soldAt allocator.Millis, progress records.Move,
+	f *allocator.ReservationFilter, s *stock, l records.ReceiptLine, soldAt allocator.Millis, progress records.LineProgress,
 ) {
 	lm.hasSKU = lm.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
 	lm.hasUnshipped = lm.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, soldAt, progress)
 }
 
 // satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
-func (lm *lineMatches) satisfy(f *allocator.OpenFilter) bool {
+func (lm *lineMatches) satisfy(f *allocator.ReservationFilter) bool {
 	return lm.hasSKU && (lm.hasUnshipped || f.Preorders == 0)
 }
 
@@ -134,33 +134,33 @@ func (lm *lineMatches) satisfy(f *allocator.OpenFilter) bool {
 // state.
 func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationID, index int) allocator.Reservation {
 	r := &p.Records[index]
-	buyerID, reference := p.TextsOf(r)
+	buyerID, reference := p.BuyerIDAndReference(r)
 	res := allocator.Reservation{
-		ID:        id,
-		Status:    r.Status,
-		Lines:     make([]allocator.Line, 0, r.Lines),
-		BuyerID:   strings.Clone(buyerID),
-		Reference: strings.Clone(reference),
-		Created:   p.Created(r),
-		Expires:   p.Expires(index),
-		Ended:     r.Ended,
-		Revision:  p.Revision(r),
-		Ready:     p.Moves.ReadyAt(uint8(index)),
+		ID:               id,
+		Status:           r.Status,
+		Lines:            make([]allocator.Line, 0, r.LineCount),
+		BuyerID:          strings.Clone(buyerID),
+		Reference:        strings.Clone(reference),
+		Created:          p.Created(r),
+		Expires:          p.Expires(index),
+		Ended:            r.Ended,
+		Revision:         p.Revision(r),
+		PreorderFilledAt: p.Progress.ReadyAt(uint8(index)),
 	}
 	soldAt := r.Ended
 	if r.Status != allocator.StatusConfirmed {
-		soldAt = allocator.MaxMoment // No shipment cutoff applies to an unconfirmed reservation.
+		soldAt = allocator.MaxLogTime // No shipment cutoff applies to an unconfirmed reservation.
 	}
-	for i := range int(r.Lines) {
+	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
-		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, p.Moves.Of(uint8(index), i))
+		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, p.Progress.Get(uint8(index), i))
 	}
 	return res
 }
 
 // CountSalesBefore returns the number of sales that were confirmed before the given time and still have a record or
 // a receipt.
-func (v *View) Outlived(before allocator.Millis) (sales int) {
+func (v *View) CountSalesBefore(before allocator.Millis) (sales int) {
 	for _, p := range v.records.Receipts.Pages {
 		for i := range p.Receipts {
 			if p.EndedAt(&p.Receipts[i]) < before {
@@ -168,9 +168,9 @@ func (v *View) Outlived(before allocator.Millis) (sales int) {
 			}
 		}
 	}
-	for _, p := range v.records.Sorted() {
+	for _, p := range v.records.SortedPages() {
 		for i := range p.Count {
-			if r := &p.Records[i]; r.Sold() && r.Ended < before {
+			if r := &p.Records[i]; r.IsSold() && r.Ended < before {
 				sales++
 			}
 		}

@@ -13,7 +13,7 @@ import (
 // whether the outcome is final.
 func (s *State) ship(cmd *allocator.Ship) (final bool) {
 	s.ensureReceiptsEnabled()
-	if s.recordWasPurged(cmd.ID) && s.records.Receipts.Dropped(cmd.ID.Seq) {
+	if s.recordWasPurged(cmd.ID) && s.records.Receipts.IsPastReturnWindow(cmd.ID.Seq) {
 		return s.shipWithoutReceipt(cmd)
 	}
 	sale, final := s.findSaleOrReject(cmd.ID, true)
@@ -37,7 +37,7 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 		s.result.Replayed = true
 	case !shipped:
 	case sale.receiptOnly:
-		s.emitEventForPurgedSale(allocator.EventShippedLate, sale.id, s.selectedLines(sale))
+		s.emitEventForPurgedSale(allocator.EventShippedAfterPurge, sale.id, s.selectedLines(sale))
 	default:
 		s.commandEvent = allocator.EventShipped
 	}
@@ -57,7 +57,7 @@ func (s *State) selectShippedUnits(sale *saleRef, requested []allocator.Line) bo
 	shippable := s.lineBuf[:sale.numLines]
 	coveredByCutoff := func(i int) bool {
 		return s.format5Since != 0 &&
-			s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.lineProgress.Of(sale.indexInPage, i))
+			s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.lineProgress.Get(sale.indexInPage, i))
 	}
 	for i, l := range sale.lines() {
 		shippable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
@@ -85,9 +85,9 @@ func (s *State) shipLine(sale *saleRef, i int) {
 	s.stock.edit(l.bucket).hasShipments = true
 	m := s.editLineProgress(sale, i)
 	m.Shipped += uint32(l.selectedUnshipped)
-	m.At = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
+	m.LastShippedSeconds = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
 	if sale.pageLastEnded != nil {
-		*sale.pageLastEnded = max(*sale.pageLastEnded, sale.pageBaseTime+allocator.Millis(m.At)*1000)
+		*sale.pageLastEnded = max(*sale.pageLastEnded, sale.pageBaseTime+allocator.Millis(m.LastShippedSeconds)*1000)
 	}
 }
 
@@ -110,13 +110,13 @@ func (s *State) reportShippedUnits(bucketNo uint32, at allocator.Millis) {
 	case s.format5Since != 0:
 		s.queueShipmentForAnchor(bucketNo, change, s.effectiveTime(at))
 	case change != 0:
-		s.sendShipmentMessage(bucketNo, outboxEntry{kind: allocator.MessageGone, bucket: bucketNo, quantity: change})
+		s.sendShipmentMessage(bucketNo, outboxEntry{kind: allocator.MessageShipped, bucket: bucketNo, quantity: change})
 	}
 }
 
 // maxOutboxForBatches is the outbox length from which a batch of stock movements has only one message. It keeps
 // batches from crowding out other messages.
-const maxOutboxForBatches = MaxOutbox / 4
+const maxOutboxForBatches = MaxOutboxMessages / 4
 
 // queueShipmentForAnchor adds a movement to those that the anchor has yet to receive. Once the anchor has
 // acknowledged the previous batch, it sends the pending movements as the next batch, one message per timestamp. The
@@ -136,7 +136,7 @@ func (s *State) queueShipmentForAnchor(bucketNo uint32, change allocator.Quantit
 		if next.units == 0 {
 			continue
 		}
-		entry := outboxEntry{kind: allocator.MessageLeft, bucket: bucketNo, quantity: next.units, ticket: uint64(next.at)}
+		entry := outboxEntry{kind: allocator.MessageShippedAt, bucket: bucketNo, quantity: next.units, ticket: uint64(next.at)}
 		s.sendShipmentMessage(bucketNo, entry)
 		if !s.usesRules6() || box.len() >= maxOutboxForBatches {
 			return
@@ -154,7 +154,7 @@ func (s *persistentState) shipmentBatchUnacknowledged(bucketNo uint32) bool {
 		return b.shipmentReportInFlight
 	}
 	head := box.at(box.acked + 1)
-	return head.bucket == bucketNo && head.kind.Gone()
+	return head.bucket == bucketNo && head.kind.ReportsShipment()
 }
 
 func (s *State) sendShipmentMessage(bucketNo uint32, entry outboxEntry) {
@@ -180,7 +180,7 @@ func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at
 
 // shipUnitsSoldBefore marks all units of a SKU as shipped that this shard sold before a cutoff time. It stores the
 // cutoff once in the bucket, because there may be millions of such sales.
-func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSold) {
+func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 	bucketNo, known := s.stock.find(cmd.SKU)
 	if !known {
 		return // This shard has never sold the SKU.
@@ -189,7 +189,7 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSold) {
 	before := min(cmd.Before, s.clock.now) // The cutoff must not cover future sales.
 	q := s.sweepUnshippedSales(bucketNo, before)
 	b := s.stock.edit(bucketNo)
-	if before > s.records.Receipts.Settled {
+	if before > s.records.Receipts.PurgedSalesUntil {
 		q += b.purgedCommitted
 		b.purgedShipped += b.purgedCommitted
 		b.purgedCommitted = 0
@@ -209,12 +209,12 @@ func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) al
 	b := s.stock.at(bucketNo)
 	units := s.stock.shippableUnits(b) - b.purgedCommitted
 	s.records.SweepSales(bucketNo, before, func(line records.SoldLine) (keep bool) {
-		if max(line.Sold, line.Move.Ready) < before {
+		if max(line.SoldAt, line.Progress.ReadyAt) < before {
 			return false
 		}
-		shipped := s.stock.netShippedUnits(bucketNo, line.Units, line.Sold, line.Move)
+		shipped := s.stock.netShippedUnits(bucketNo, line.Units, line.SoldAt, line.Progress)
 		remaining := allocator.Quantity(line.Units) - shipped
-		if !line.Move.Waits() { // shippableUnits already excludes the units of waiting pre-orders.
+		if !line.Progress.AwaitsUnits() { // shippableUnits already excludes the units of waiting pre-orders.
 			units -= remaining
 		}
 		return remaining > 0
@@ -224,20 +224,20 @@ func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) al
 
 // netShippedUnits returns the units of a sold line that were shipped and not returned. That is all units if the
 // shipment cutoff covers the line, and otherwise the units that were reported for its reservation.
-func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.Move) allocator.Quantity {
+func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.LineProgress) allocator.Quantity {
 	if s.shippedByCutoff(bucketNo, soldAt, progress) {
 		return allocator.Quantity(units)
 	}
-	return allocator.Quantity(progress.Shipped) - allocator.Quantity(progress.Back)
+	return allocator.Quantity(progress.Shipped) - allocator.Quantity(progress.ReturnedAfterShipment)
 }
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.
-func (s *stock) shippedByCutoff(bucketNo uint32, soldAt allocator.Millis, progress records.Move) bool {
-	return progress.All || max(soldAt, progress.Ready) < s.at(bucketNo).shipmentCutoff
+func (s *stock) shippedByCutoff(bucketNo uint32, soldAt allocator.Millis, progress records.LineProgress) bool {
+	return progress.BulkShipped || max(soldAt, progress.ReadyAt) < s.at(bucketNo).shipmentCutoff
 }
 
 // grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned
 // afterwards.
-func (s *stock) grossShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.Move) uint32 {
-	return uint32(s.netShippedUnits(bucketNo, units, soldAt, progress)) + progress.Back
+func (s *stock) grossShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.LineProgress) uint32 {
+	return uint32(s.netShippedUnits(bucketNo, units, soldAt, progress)) + progress.ReturnedAfterShipment
 }

@@ -29,7 +29,7 @@ func (c *testShard) sellOne(sku allocator.SKU) allocator.ReservationID {
 // an exchange.
 func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 	t.Parallel()
-	const skus, otherSales, cutoff = 1000, 20 * records.PerPage, 1010
+	const skus, otherSales, cutoff = 1000, 20 * records.RecordsPerPage, 1010
 	name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprint("sku-", i)) }
 	for _, stored := range []string{"records", "receipts", "snapshot"} {
 		c := newTestShard(t)
@@ -71,9 +71,9 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 		for round, want := range []uint64{2 * skus, skus} {
 			visited := c.records.SalesVisited()
 			for i := range skus {
-				c.mustApply(&allocator.ShipSold{SKU: name(i), Before: cutoff})
-				if got := c.Bucket(name(i)); got.Gone != 1 || got.Committed != 1 {
-					t.Fatalf("%s: %s has %d shipped and %d committed units, want 1 of each", stored, name(i), got.Gone, got.Committed)
+				c.mustApply(&allocator.ShipSoldBefore{SKU: name(i), Before: cutoff})
+				if got := c.Bucket(name(i)); got.Shipped != 1 || got.Committed != 1 {
+					t.Fatalf("%s: %s has %d shipped and %d committed units, want 1 of each", stored, name(i), got.Shipped, got.Committed)
 				}
 			}
 			if got := c.records.SalesVisited() - visited; got != want {
@@ -90,19 +90,19 @@ func TestSalesIndexDropsPurgedSales(t *testing.T) {
 	t.Parallel()
 	c := newTestShard(t)
 	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
-	c.mustApply(&allocator.KeepReceipts{For: 2000})
+	c.mustApply(&allocator.SetReturnWindow{Window: 2000})
 	c.mustApply(&allocator.PutSKU{SKU: "preordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 1}})
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "preordered", Quantity: 1}}
 	c.mustApply(&allocator.Confirm{ID: c.mustApply(&allocator.Reserve{Key: c.nextKey(), Lines: lines}).Reservation.ID})
 	for range 50 {
-		for range records.PerPage {
+		for range records.RecordsPerPage {
 			c.sellOne("a")
 		}
 		c.begin(c.Now() + 1000)
 	}
-	c.mustApply(&allocator.ShipSold{SKU: "a", Before: c.Now()})
+	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.Now()})
 	stats := c.Stats()
-	if got, most := c.records.SalesVisited(), uint64(stats.Records+stats.Receipts+records.PerPage); got > most {
+	if got, most := c.records.SalesVisited(), uint64(stats.Records+stats.Receipts+records.RecordsPerPage); got > most {
 		t.Errorf("the index had %d entries, want at most %d", got, most)
 	}
 	if got := c.Bucket("a").Committed; got != 1 {
@@ -118,11 +118,11 @@ func TestShipSoldWithFutureCutoff(t *testing.T) {
 	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	c.sellOne("a")
 	c.begin(c.Now() + 1)
-	c.mustApply(&allocator.ShipSold{SKU: "a", Before: c.Now() + 60_000})
+	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.Now() + 60_000})
 	later := c.sellOne("a")
 	c.begin(c.Now() + 120_000)
-	if got := c.Bucket("a"); got.Gone != 1 || got.Committed != 1 {
-		t.Errorf("%d units are shipped and %d committed, want 1 of each", got.Gone, got.Committed)
+	if got := c.Bucket("a"); got.Shipped != 1 || got.Committed != 1 {
+		t.Errorf("%d units are shipped and %d committed, want 1 of each", got.Shipped, got.Committed)
 	}
 	if c.mustApply(&allocator.Ship{ID: later}).Replayed {
 		t.Error("the later sale was already marked as shipped")

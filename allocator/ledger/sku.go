@@ -14,8 +14,8 @@ func (s *State) findAnchoredSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok 
 
 // findStockedSKUOrReject is like findAnchoredSKUOrReject, but also rejects a bundle, which has no stock of its own.
 func (s *State) findStockedSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
-	if bucketNo, ok = s.findAnchoredSKUOrReject(sku); ok && s.stock.at(bucketNo).policy.Composed {
-		s.rejectWithSKU(allocator.CodeSKUComposed, sku)
+	if bucketNo, ok = s.findAnchoredSKUOrReject(sku); ok && s.stock.at(bucketNo).policy.IsBundle {
+		s.rejectWithSKU(allocator.CodeSKUHasComponents, sku)
 		return 0, false
 	}
 	return bucketNo, ok
@@ -39,7 +39,7 @@ func (s *State) rejectBelowReserved(shortage allocator.Shortage) {
 func (s *State) putSKU(cmd *allocator.PutSKU) {
 	bucketNo, exists := s.stock.find(cmd.SKU)
 	switch {
-	case allocator.Anchor(cmd.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !cmd.HasOnHand && !cmd.Policy.Composed:
+	case allocator.AnchorShard(cmd.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !cmd.HasOnHand && !cmd.Policy.IsBundle:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.SKU)
 	case exists && cmd.IfNoneMatch,
 		cmd.IfMatch != 0 && (!exists || s.stock.at(bucketNo).policy.PublicVersion() != cmd.IfMatch):
@@ -47,8 +47,8 @@ func (s *State) putSKU(cmd *allocator.PutSKU) {
 	case exists && cmd.HasOnHand:
 		s.rejectWithSKU(allocator.CodeSKUExists, cmd.SKU)
 	// Turning a SKU into a bundle or back would lose its stock or its components.
-	case exists && s.stock.at(bucketNo).policy.Composed != cmd.Policy.Composed:
-		s.rejectWithSKU(allocator.CodeSKUComposed, cmd.SKU)
+	case exists && s.stock.at(bucketNo).policy.IsBundle != cmd.Policy.IsBundle:
+		s.rejectWithSKU(allocator.CodeSKUHasComponents, cmd.SKU)
 	case exists:
 		s.replacePolicy(bucketNo, cmd)
 	default:
@@ -71,13 +71,13 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 	bucketNo := s.stock.createBucket(cmd.SKU, true, s.clock.now)
 	policy := cmd.Policy
 	policy.Paused = cmd.Paused
-	policy.Short = false
+	policy.AnchorNeedsStock = false
 	policy.Deleted = false
-	policy.Version, policy.Born = s.stock.deletedMaxima.nextVersionAndIncarnation(s.clock.now)
+	policy.Version, policy.Incarnation = s.stock.deletedMaxima.nextVersionAndIncarnation(s.clock.now)
 	// The public version continues from the highest public version of the deleted SKUs.
 	policy.InternalChanges = s.stock.deletedMaxima.maxVersion - s.stock.deletedMaxima.maxPublicVersion
 	s.stock.setPolicy(bucketNo, policy)
-	if policy.Born != 0 { // Other shards may still have an earlier incarnation of the SKU.
+	if policy.Incarnation != 0 { // Other shards may still have an earlier incarnation of the SKU.
 		s.publishPolicy(bucketNo, policy)
 	}
 	s.stock.deposit(bucketNo, cmd.OnHand)
@@ -86,7 +86,7 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 	if policy.BackorderLimit|policy.LowAt != 0 {
 		s.ensureReceiptsEnabled()
 	}
-	if s.records.Receipts.Keep != 0 {
+	if s.records.Receipts.ReturnWindow != 0 {
 		s.stock.edit(bucketNo).alertLevel = alertLevelFor(&policy, cmd.OnHand-safety+policy.BackorderLimit)
 	}
 	s.result.Created = true
@@ -109,9 +109,9 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	policy := cmd.Policy
 	policy.Version = b.policy.Version + 1
 	policy.Paused = b.policy.Paused
-	policy.Short = b.policy.Short
+	policy.AnchorNeedsStock = b.policy.AnchorNeedsStock
 	policy.Deleted = false
-	policy.Born = b.policy.Born
+	policy.Incarnation = b.policy.Incarnation
 	policy.InternalChanges = b.policy.InternalChanges
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safetyIncrease)
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
@@ -174,12 +174,12 @@ func (s *State) setVersionResult(bucketNo uint32) {
 	s.result.Version, s.result.InternalChanges = policy.Version, policy.InternalChanges
 }
 
-// setAnchorNeedsStock changes allocator.Policy.Short and replicates the change. From format 6 on, clients cannot see
+// setAnchorNeedsStock changes allocator.Policy.AnchorNeedsStock and replicates the change. From format 6 on, clients cannot see
 // the change: it does not affect the public version or the update time, and it emits no event.
 func (s *State) setAnchorNeedsStock(bucketNo uint32, needsStock bool) {
 	policy := s.stock.at(bucketNo).policy
 	policy.Version++
-	policy.Short = needsStock
+	policy.AnchorNeedsStock = needsStock
 	if !s.usesRules6() {
 		s.publishPolicy(bucketNo, policy)
 		s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
@@ -245,7 +245,7 @@ func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) 
 	if q <= available-b.notInStock {
 		return false
 	}
-	shortage := allocator.Shortage{SKU: b.sku(), Requested: q + b.notInStock, Available: available, Known: true}
+	shortage := allocator.Shortage{SKU: b.sku(), Requested: q + b.notInStock, Available: available, HasBucket: true}
 	s.rejectBelowReserved(shortage)
 	s.result.Requested, s.result.Available = q, max(0, available-b.notInStock)
 	return true

@@ -13,14 +13,14 @@ import (
 // on its length. The caller keeps the index beside the state. Names never change and buckets are never removed, so
 // the index only needs to be extended. The zero value is an empty index. An index is immutable and safe for
 // concurrent use.
-type Names struct {
+type SKUIndex struct {
 	sortedBuckets     []uint32
 	numBucketsScanned int // The index covers the buckets with numbers below this.
 }
 
 // ExtendedTo returns an index that also contains the buckets added up to view v. The view must come from the same
 // state as all earlier views, and must not be older than them.
-func (n Names) Of(v *View) Names {
+func (n SKUIndex) ExtendedTo(v *View) SKUIndex {
 	var added []uint32
 	for bucketNo := n.numBucketsScanned; bucketNo < v.stock.buckets.Len(); bucketNo++ {
 		if v.stock.buckets.At(uint32(bucketNo)).isAnchor {
@@ -47,7 +47,7 @@ func (n Names) Of(v *View) Names {
 
 // UnfrozenView returns a view of the live state, which is valid only until the state changes. It also reports
 // whether index n, which must come from this state, covers all buckets.
-func (s *State) Peek(n Names) (*View, bool) {
+func (s *State) UnfrozenView(n SKUIndex) (*View, bool) {
 	return (*View)(&s.persistentState), n.numBucketsScanned == s.stock.buckets.Len()
 }
 
@@ -62,15 +62,15 @@ func (v *View) searchByName(sorted []uint32, name allocator.SKU) int {
 }
 
 // SKURow gives access to one SKU while View.SKUs iterates. It is valid only until the next iteration.
-type Listed struct {
+type SKURow struct {
 	view *View
 	*bucket
 }
 
 // SKUs iterates in name order over the SKUs that this shard anchors. It selects the names that start with prefix
 // and are greater than the argument after. The index must have been extended to this view.
-func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Listed] {
-	return func(yield func(Listed) bool) {
+func (v *View) SKUs(names SKUIndex, prefix string, after allocator.SKU) iter.Seq[SKURow] {
+	return func(yield func(SKURow) bool) {
 		start := v.searchByName(names.sortedBuckets, max(after, allocator.SKU(prefix)))
 		for chunk := range slices.Chunk(names.sortedBuckets[start:], prefetchChunkSize) {
 			v.prefetchBuckets(chunk)
@@ -79,7 +79,7 @@ func (v *View) SKUs(names Names, prefix string, after allocator.SKU) iter.Seq[Li
 				if !strings.HasPrefix(string(b.sku()), prefix) {
 					return
 				}
-				if b.sku() > after && !b.policy.Deleted && !yield(Listed{v, b}) {
+				if b.sku() > after && !b.policy.Deleted && !yield(SKURow{v, b}) {
 					return
 				}
 			}
@@ -100,12 +100,12 @@ func (v *View) prefetchBuckets(buckets []uint32) (sum int64) {
 	for _, bucketNo := range buckets {
 		b := v.stock.buckets.At(bucketNo)
 		sum += int64(b.policy.Version)
-		sum += int64(b.policy.SaleEnds + b.policy.Born + b.created)
+		sum += int64(b.policy.SaleEnds + b.policy.Incarnation + b.created)
 		sum += int64(b.accounts[0] + b.deposited + b.shipped + b.notInStock)
 		sum += int64(b.nameLen + b.name[31])
 	}
 	for _, bucketNo := range buckets {
-		if text := (Listed{v, v.stock.buckets.At(bucketNo)}).Metadata(); len(text) > 0 {
+		if text := (SKURow{v, v.stock.buckets.At(bucketNo)}).Metadata(); len(text) > 0 {
 			sum += int64(text[0])
 		}
 	}
@@ -113,16 +113,16 @@ func (v *View) prefetchBuckets(buckets []uint32) (sum int64) {
 }
 
 // SKU returns the SKU's name, which shares the memory of the view.
-func (l Listed) SKU() allocator.SKU { return l.sku() }
+func (l SKURow) SKU() allocator.SKU { return l.sku() }
 
 // Policy returns the SKU's policy. The caller must not modify it.
-func (l Listed) Policy() *allocator.Policy { return &l.policy }
+func (l SKURow) Policy() *allocator.Policy { return &l.policy }
 
 // Available returns the available units in this shard's bucket.
-func (l Listed) Available() allocator.Quantity { return l.accounts[accountAvailable] }
+func (l SKURow) Available() allocator.Quantity { return l.accounts[accountAvailable] }
 
 // Metadata returns the SKU's metadata. The caller must not modify it.
-func (l Listed) Metadata() []byte {
+func (l SKURow) Metadata() []byte {
 	if l.metadataRef == 0 {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (l Listed) Metadata() []byte {
 }
 
 // Summary returns a copy of the SKU's policy and stock levels for a listing.
-func (l Listed) Summary() allocator.SKUSummary {
+func (l SKURow) Summary() allocator.SKUSummary {
 	return allocator.SKUSummary{
 		SKU:      l.sku().Clone(),
 		Policy:   l.policy,

@@ -20,18 +20,18 @@ func (s *stock) updateWatchedList(bucketNo uint32, watch bool) {
 
 // WatchedSKUs returns the stock levels of up to limit SKUs that have their own metric series and a bucket in this
 // shard, oldest bucket first.
-func (s *persistentState) Watched(limit int) []allocator.Watched {
+func (s *persistentState) WatchedSKUs(limit int) []allocator.WatchedSKUStock {
 	numbers := s.stock.watchedBuckets
-	all := make([]allocator.Watched, min(len(numbers), limit))
+	all := make([]allocator.WatchedSKUStock, min(len(numbers), limit))
 	for i := range all {
 		b := s.stock.at(numbers[i])
-		all[i] = allocator.Watched{
+		all[i] = allocator.WatchedSKUStock{
 			SKU:         b.sku().Clone(),
 			Available:   b.accounts[accountAvailable],
 			Reserved:    b.accounts[accountReserved],
 			Committed:   b.accounts[accountCommitted],
 			SafetyStock: b.accounts[accountSafety],
-			Transit:     b.inTransit,
+			InTransit:   b.inTransit,
 		}
 	}
 	return all

@@ -8,13 +8,13 @@ import (
 )
 
 // ErrSnapshot is wrapped with a reason when a snapshot is damaged, incomplete, or of another version.
-var ErrSnapshot = container.ErrSnapshot
+var ErrSnapshot = container.ErrInvalidSnapshot
 
 // Restore reads a state from a snapshot, which must be the entire contents of r. It allocates memory only as data
 // arrives, validates every reference, and checks all invariants at the end. On failure, it returns ErrSnapshot,
 // ErrInvariant or the error from r.
 func Restore(r io.Reader) (*State, error) {
-	in := snapshotReader{container.NewReader(r)}
+	in := snapshotReader{container.NewSnapshotReader(r)}
 	s := in.readScalars()
 	if in.Err != nil {
 		return nil, in.Err
@@ -36,7 +36,7 @@ func Restore(r io.Reader) (*State, error) {
 		}
 	}
 	in.Check(in.U64() == snapshotEndMarker, "missing end marker")
-	in.End()
+	in.ExpectEOF()
 	if in.Err != nil {
 		return nil, in.Err
 	}
@@ -48,12 +48,12 @@ func Restore(r io.Reader) (*State, error) {
 }
 
 // snapshotReader reads the sections of a snapshot. It keeps the first error in Err.
-type snapshotReader struct{ *container.Reader }
+type snapshotReader struct{ *container.SnapshotReader }
 
 func (r snapshotReader) readQuantity() allocator.Quantity { return allocator.Quantity(r.U64()) }
 
 func (r snapshotReader) readTime(fieldName string) allocator.Millis {
-	return allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), fieldName))
+	return allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), fieldName))
 }
 
 // readScalars reads the header and all fixed-size fields, and returns a new state with those values. It returns nil
@@ -64,14 +64,14 @@ func (r snapshotReader) readScalars() *State {
 	if r.Version < 1 || r.Version > snapshotVersion {
 		r.Fail("unsupported version %d (this binary reads up to version %d)", r.Version, snapshotVersion)
 	}
-	c := Config{Shard: allocator.ShardID(r.UpTo(allocator.MaxShards, "shard"))}
+	c := Config{Shard: allocator.ShardID(r.U64AtMost(allocator.MaxShards, "shard"))}
 	shards := r.U64()
 	inactiveShards := shards >> 32
 	c.Shards = int(uint32(shards))
 	r.Check(c.Shards <= allocator.MaxShards && inactiveShards < uint64(c.Shards), "bad number of shards")
 	c.InUse = c.Shards - int(inactiveShards)
-	c.Retention = allocator.Millis(r.UpTo(uint64(allocator.MaxRetention), "retention"))
-	c.ExpiryPerStamp = int(r.UpTo(MaxExpiryPerStamp, "expiries per timestamp"))
+	c.Retention = allocator.Millis(r.U64AtMost(uint64(allocator.MaxRetention), "retention"))
+	c.ExpiryPerStamp = int(r.U64AtMost(MaxExpiriesPerTimestamp, "expiries per timestamp"))
 	r.Check(c == c.withDefaults(), "bad configuration")
 	if r.Err != nil {
 		return nil
@@ -82,18 +82,18 @@ func (r snapshotReader) readScalars() *State {
 		return nil
 	}
 	s.clock.now = r.readTime("log time")
-	s.clock.numExpired = int(r.UpTo(MaxExpiryPerStamp, "expiries"))
-	s.clock.numPagesPurged = int(r.UpTo(maxPagePurgesPerTimestamp, "releases"))
+	s.clock.numExpired = int(r.U64AtMost(MaxExpiriesPerTimestamp, "expiries"))
+	s.clock.numPagesPurged = int(r.U64AtMost(maxPagePurgesPerTimestamp, "releases"))
 	s.stateHash.hash = r.U64()
 	s.stateHash.numCommands = r.U64()
 	s.stateHash.hashWithExpiries = r.U64()
 	for i := range s.stateHash.checkpoints {
 		s.stateHash.checkpoints[i] = hashCheckpoint{r.U64(), r.U64()}
 	}
-	for i := range s.records.EndedBy {
-		s.records.EndedBy[i] = r.U64()
+	for i := range s.records.EndedByStatus {
+		s.records.EndedByStatus[i] = r.U64()
 	}
-	s.records.Retaken = r.U64()
+	s.records.LateConfirms = r.U64()
 	s.stock.transfersSent = r.U64()
 	s.stock.unitsSent = r.readQuantity()
 	if r.Version > 1 {
@@ -104,20 +104,20 @@ func (r snapshotReader) readScalars() *State {
 		r.Check(s.format5Since > 0, "missing start of stock movement tracking")
 	}
 	if r.Version > 4 {
-		s.rules = allocator.Rules(r.UpTo(uint64(allocator.NewestRules), "rules version"))
+		s.rules = allocator.RulesVersion(r.U64AtMost(uint64(allocator.NewestRules), "rules version"))
 		r.Check(s.usesRules6(), "missing rules version")
 	}
 	return s
 }
 
 func (r snapshotReader) readBuckets(s *State) {
-	for n := r.UpTo(container.MaxIndexed, "buckets"); n > 0 && r.Err == nil; n-- {
+	for n := r.U64AtMost(container.MaxIndexValue, "buckets"); n > 0 && r.Err == nil; n-- {
 		var b bucket
 		r.readBucket(&b)
 		if r.Err != nil {
 			return
 		}
-		if _, duplicate := s.stock.findIncarnation(b.sku(), b.policy.Born); duplicate {
+		if _, duplicate := s.stock.findIncarnation(b.sku(), b.policy.Incarnation); duplicate {
 			r.Fail("duplicate SKU %s", b.sku())
 			return
 		}
@@ -138,7 +138,7 @@ func (r snapshotReader) readBuckets(s *State) {
 
 // readBucket reads one bucket, including its SKU name.
 func (r snapshotReader) readBucket(b *bucket) {
-	r.Check(b.policy.ReadFixed(r.Take(allocator.PolicyBytes)), "bad policy")
+	r.Check(b.policy.ReadFixedFields(r.Take(allocator.FixedPolicyLen)), "bad policy")
 	for i := range b.accounts {
 		b.accounts[i] = r.readQuantity()
 	}
@@ -163,11 +163,11 @@ func (r snapshotReader) readBucket(b *bucket) {
 		b.movementLogRef = r.U32()
 		b.backorderQueuesRef = r.U32()
 		b.setAsideUnits = r.U32()
-		r.Check(b.policy.ReadNewer(r.Take(int(r.U8()))), "bad policy")
+		r.Check(b.policy.ReadFormat5Fields(r.Take(int(r.U8()))), "bad policy")
 	}
 	if r.Version > 4 {
-		b.policy.InternalChanges = r.UpTo(b.policy.Version, "internal policy changes")
-		b.lastPause = allocator.PauseChange{Version: r.UpTo(b.policy.Version, "pause version"), Job: r.U64()}
+		b.policy.InternalChanges = r.U64AtMost(b.policy.Version, "internal policy changes")
+		b.lastPause = allocator.PauseChange{Version: r.U64AtMost(b.policy.Version, "pause version"), Job: r.U64()}
 		b.lastUntimedCountAt = r.readTime("count arrival time")
 	}
 }
@@ -182,7 +182,7 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.shipmentCutoff = allocator.Millis(r.U64())
 	b.countCorrection = r.readQuantity()
 	b.notInStock = r.readQuantity()
-	b.policy.Born = allocator.Millis(r.U64())
+	b.policy.Incarnation = allocator.Millis(r.U64())
 	b.policy.BackorderLimit = r.readQuantity()
 	b.pulledUnits = r.readQuantity()
 	b.policy.LowAt = r.readQuantity()
@@ -194,7 +194,7 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 }
 
 func (r snapshotReader) readFlows(s *State) {
-	n := r.UpTo(container.MaxIndexed, "flows")
+	n := r.U64AtMost(container.MaxIndexValue, "flows")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		f := transferFlow{sent: r.readQuantity(), acked: r.readQuantity(), received: r.readQuantity()}
 		f.bucket = r.U32()
@@ -212,9 +212,9 @@ func (r snapshotReader) readFlows(s *State) {
 }
 
 func (r snapshotReader) readMetadata(s *State) {
-	n := r.UpTo(uint64(s.stock.buckets.Len()), "metadata")
+	n := r.U64AtMost(uint64(s.stock.buckets.Len()), "metadata")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
-		text := r.Bytes(int(r.UpTo(allocator.MaxMetadataLen, "metadata length")))
+		text := r.Bytes(int(r.U64AtMost(allocator.MaxMetadataLen, "metadata length")))
 		*s.stock.metadata.Edit(s.stock.metadata.Grow(s.stock.epoch), s.stock.epoch) = text
 		s.stock.metadataBytes += int64(len(text))
 	}
@@ -226,12 +226,12 @@ func (r snapshotReader) readMetadata(s *State) {
 func (r snapshotReader) readMovementLogs(s *State) {
 	n := uint64(0)
 	if r.Version > 3 {
-		n = r.UpTo(uint64(s.stock.buckets.Len()), "journals")
+		n = r.U64AtMost(uint64(s.stock.buckets.Len()), "journals")
 	}
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		j := s.stock.movementLogs.Edit(s.stock.movementLogs.Grow(s.stock.epoch), s.stock.epoch)
 		j.epoch = s.stock.epoch
-		for m := r.UpTo(container.MaxIndexed, "stock movement count"); m > 0 && r.Err == nil; m-- {
+		for m := r.U64AtMost(container.MaxIndexValue, "stock movement count"); m > 0 && r.Err == nil; m-- {
 			b := stockMovement{units: r.readQuantity(), at: r.readTime("stock movement time")}
 			r.Check(len(j.entries) == 0 || j.entries[len(j.entries)-1].at < b.at, "stock movements out of order")
 			j.entries = append(j.entries, b)
@@ -244,14 +244,14 @@ func (r snapshotReader) readMovementLogs(s *State) {
 
 func (r snapshotReader) readBuyerCounters(s *State) {
 	p := &s.buyerCounters
-	n := r.UpTo(container.MaxIndexed, "purchases")
-	p.firstFreeRef = uint32(r.UpTo(n, "free purchase"))
+	n := r.U64AtMost(container.MaxIndexValue, "purchases")
+	p.firstFreeRef = uint32(r.U64AtMost(n, "free purchase"))
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		e := buyerCounter{buyer: r.Bytes16(), units: r.readQuantity(), bucket: r.U32(), nextFreeRef: r.U32()}
 		r.Check(uint64(e.nextFreeRef) <= n && (e.units == 0 || int(e.bucket) < s.stock.buckets.Len()), "bad purchase")
 		index := p.entries.Grow(p.epoch)
 		*p.entries.Edit(index, p.epoch) = e
-		if e.units != 0 && e.buyer != (allocator.Buyer{}) {
+		if e.units != 0 && e.buyer != (allocator.BuyerHash{}) {
 			p.byBuyerAndBucket.Insert(hashBuyerAndBucket(&e.buyer, e.bucket), index)
 		}
 	}
@@ -259,21 +259,21 @@ func (r snapshotReader) readBuyerCounters(s *State) {
 
 func (r snapshotReader) readOutboxes(s *State) {
 	for i := range s.lastReceivedSeq {
-		s.lastReceivedSeq[i] = r.UpTo(allocator.MaxSeq, "message number")
+		s.lastReceivedSeq[i] = r.U64AtMost(allocator.MaxSeq, "message number")
 	}
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
-		acked, sent := r.UpTo(allocator.MaxSeq, "message number"), r.UpTo(allocator.MaxSeq, "message number")
-		r.Check(acked <= sent && sent-acked <= container.MaxIndexed, "outbox too long")
+		acked, sent := r.U64AtMost(allocator.MaxSeq, "message number"), r.U64AtMost(allocator.MaxSeq, "message number")
+		r.Check(acked <= sent && sent-acked <= container.MaxIndexValue, "outbox too long")
 		box.acked, box.sent = acked, acked
 		for box.sent < sent && r.Err == nil {
 			entry := outboxEntry{quantity: r.readQuantity(), bucket: r.U32()}
 			if r.Version > 2 {
 				r.readMessageKindAndTicket(&entry, s.stock.buckets.Len())
 			}
-			validQuantity := entry.quantity >= 0 || entry.kind.Gone() || entry.kind == allocator.MessagePromised
+			validQuantity := entry.quantity >= 0 || entry.kind.ReportsShipment() || entry.kind == allocator.MessageBackorderTotalChanged
 			r.Check(int(entry.bucket) < s.stock.buckets.Len() && validQuantity, "bad message")
-			if entry.kind.Gone() && r.Err == nil {
+			if entry.kind.ReportsShipment() && r.Err == nil {
 				s.stock.buckets.Edit(entry.bucket, s.stock.epoch).shipmentReportInFlight = true
 			}
 			box.push(entry)
@@ -294,29 +294,29 @@ func (r snapshotReader) readMessageKindAndTicket(entry *outboxEntry, numBuckets 
 			}
 		}
 		entry.bucket &^= v3KindBitShipped | v3KindBitBackordered | v3KindBitWaitlisted | v3KindBitOffer | v3KindBitMoved
-		if entry.kind == allocator.MessageWaits || entry.kind == allocator.MessageOffer ||
-			entry.kind == allocator.MessageMoved {
+		if entry.kind == allocator.MessageWaitlisted || entry.kind == allocator.MessageWaitlistOffer ||
+			entry.kind == allocator.MessageStockMoved {
 			entry.ticket = r.U64()
 		}
 	}
 	switch entry.kind {
-	case allocator.MessageWaits, allocator.MessageOffer, allocator.MessageOfferAhead,
-		allocator.MessageHeldAhead, allocator.MessageSoldAhead, allocator.MessageCame:
+	case allocator.MessageWaitlisted, allocator.MessageWaitlistOffer, allocator.MessageBackorderOffer,
+		allocator.MessageBackorderReserved, allocator.MessageBackorderSold, allocator.MessageBackorderFilled:
 		r.Check(entry.ticket != 0 && entry.ticket <= allocator.MaxSeq, "missing ticket")
-	case allocator.MessageLeft, allocator.MessageReturned:
-		r.Check(entry.ticket != 0 && entry.ticket <= uint64(allocator.MaxMoment), "missing time")
-	case allocator.MessageMoved:
+	case allocator.MessageShippedAt, allocator.MessageReturned:
+		r.Check(entry.ticket != 0 && entry.ticket <= uint64(allocator.MaxLogTime), "missing time")
+	case allocator.MessageStockMoved:
 		r.Check(entry.ticket&(1<<32-1) < uint64(numBuckets), "bad message")
 	}
 }
 
 // readRecords reads the records and receipts, and counts the waitlist entries among them.
 func (r snapshotReader) readRecords(s *State) {
-	s.records.Read(r.Reader, s.stock.buckets.Len(), s.buyerCounters.entries.Len())
-	for _, p := range s.records.All() {
-		for i := 0; p.Open > 0 && i < p.Count; i++ {
+	s.records.ReadSnapshot(r.SnapshotReader, s.stock.buckets.Len(), s.buyerCounters.entries.Len())
+	for _, p := range s.records.AllPages() {
+		for i := 0; p.OpenCount > 0 && i < p.Count; i++ {
 			if rec := &p.Records[i]; rec.Status == allocator.StatusWaiting {
-				s.stock.buckets.Edit(rec.First.Bucket, s.stock.epoch).waitlistEntries++
+				s.stock.buckets.Edit(rec.FirstLine.Bucket, s.stock.epoch).waitlistEntries++
 				s.stock.waitlistEntries++
 			}
 		}
@@ -325,19 +325,19 @@ func (r snapshotReader) readRecords(s *State) {
 
 func (r snapshotReader) readWaitlists(s *State) {
 	s.waitlists.nextDueAt = r.readTime("waitlist due time")
-	for n := r.UpTo(uint64(s.stock.buckets.Len()), "waitlist count"); n > 0 && r.Err == nil; n-- {
+	for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "waitlist count"); n > 0 && r.Err == nil; n-- {
 		r.readWaitlist(s)
 	}
 }
 
 func (r snapshotReader) readAllocations(s *State) {
-	for n := r.UpTo(container.MaxIndexed, "loans"); n > 0 && r.Err == nil; n-- {
+	for n := r.U64AtMost(container.MaxIndexValue, "loans"); n > 0 && r.Err == nil; n-- {
 		l := allocation{
-			bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")),
+			bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")),
 			dueAt:  r.readTime("time"),
 			units:  r.readQuantity(),
 		}
-		l.sourceSKU = allocator.SKU(r.Bytes(int(r.UpTo(allocator.MaxSKULen, "SKU length"))))
+		l.sourceSKU = allocator.SKU(r.Bytes(int(r.U64AtMost(allocator.MaxSKULen, "SKU length"))))
 		sorted := len(s.allocations) == 0 || s.allocations[len(s.allocations)-1].bucket <= l.bucket
 		r.Check(sorted && l.units > 0 && allocator.ValidSKU(l.sourceSKU), "bad temporary allocation")
 		if r.Err == nil {
@@ -347,10 +347,10 @@ func (r snapshotReader) readAllocations(s *State) {
 }
 
 func (r snapshotReader) readWaitlist(s *State) {
-	l := waitlist{bucket: uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), minUnits: 1<<32 - 1}
+	l := waitlist{bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), minUnits: 1<<32 - 1}
 	sorted := len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket
 	r.Check(sorted, "waitlists out of order")
-	for n := r.UpTo(MaxWaiting*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
+	for n := r.U64AtMost(MaxWaitlistEntries*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
 		t := waitlistEntry{ticket: r.readTicket(s)}
 		if r.Version > 3 {
 			t.blockedUntil = r.readTime("wait queue end time")
@@ -369,7 +369,7 @@ func (r snapshotReader) readWaitlist(s *State) {
 }
 
 func (r snapshotReader) readTicket(s *State) ticket {
-	seq, homeAndUnits := r.UpTo(allocator.MaxSeq, "sequence number"), r.U64()
+	seq, homeAndUnits := r.U64AtMost(allocator.MaxSeq, "sequence number"), r.U64()
 	validUnits := uint32(homeAndUnits) != 0 && uint32(homeAndUnits) <= allocator.MaxQuantity
 	r.Check(seq != 0 && validUnits && homeAndUnits>>32 < uint64(s.cfg.Shards), "bad ticket")
 	return ticket{seq: seq, homeShard: allocator.ShardID(homeAndUnits >> 32), units: uint32(homeAndUnits)}
@@ -379,21 +379,21 @@ func (r snapshotReader) readBackorderQueues(s *State) {
 	if r.Version < 4 {
 		return
 	}
-	word := r.UpTo(1<<33-1, "sales stop counter")
-	s.salesGeneration = allocator.SalesTurn(word >> 1)
+	word := r.U64AtMost(1<<33-1, "sales stop counter")
+	s.salesGeneration = allocator.SalesGeneration(word >> 1)
 	s.hasDeferredTickets = word&1 != 0
-	s.clock.numTicketsServed = int(r.UpTo(maxTicketsPerTimestamp, "tickets served"))
-	s.records.Receipts.Spared = int(r.UpTo(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
-	for n := r.UpTo(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {
+	s.clock.numTicketsServed = int(r.U64AtMost(maxTicketsPerTimestamp, "tickets served"))
+	s.records.Receipts.OverduePages = int(r.U64AtMost(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
+	for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {
 		l := s.stock.backorderQueues.Edit(s.stock.backorderQueues.Grow(s.stock.epoch), s.stock.epoch)
-		l.bucket, l.preorderUnshipped = uint32(r.UpTo(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()
+		l.bucket, l.preorderUnshipped = uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()
 		l.confirmed, l.reserved = r.readTicketQueue(s), r.readTicketQueue(s)
 	}
 }
 
 func (r snapshotReader) readTicketQueue(s *State) (q ticketQueue) {
-	n := r.UpTo(container.MaxIndexed, "tickets")
-	q.unitsGivenToFirst = uint32(r.UpTo(allocator.MaxQuantity, "units"))
+	n := r.U64AtMost(container.MaxIndexValue, "tickets")
+	q.unitsGivenToFirst = uint32(r.U64AtMost(allocator.MaxQuantity, "units"))
 	for ; n > 0 && r.Err == nil; n-- {
 		q.tickets = append(q.tickets, r.readTicket(s))
 	}

@@ -27,7 +27,7 @@ const (
 
 // These are the encoded sizes of the fixed-size parts of a snapshot.
 const (
-	bucketBytes            = allocator.PolicyBytes + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // Without the name.
+	bucketBytes            = allocator.FixedPolicyLen + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // Without the name.
 	flowBytes              = 8 + 8 + 8 + 4 + 4 + 2
 	buyerCounterBytes      = 16 + 8 + 4 + 4
 	bucketV3FieldBytes     = 12*8 + 2      // The bucket fields that version 3 added.
@@ -37,11 +37,11 @@ const (
 
 // WriteTo writes a snapshot that Restore can read. It returns the number of bytes written and any error from out.
 func (v *View) WriteTo(out io.Writer) (int64, error) {
-	w := container.NewWriter(out)
+	w := container.NewSnapshotWriter(out)
 	// Use the oldest version that can represent the state, because nodes of older releases may have to read it.
 	w.Version = snapshotVersion
 	switch {
-	case v.records.Receipts.Keep == 0:
+	case v.records.Receipts.ReturnWindow == 0:
 		w.Version = 2
 	case v.format5Since == 0:
 		w.Version = 3
@@ -52,7 +52,7 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	v.writeStock(w)
 	v.writeBuyerCounters(w)
 	v.writeOutboxes(w)
-	v.records.Write(w)
+	v.records.WriteSnapshot(w)
 	if w.Version > 2 {
 		v.limitBackfill.writeTo(w, v.clock.numPagesBackfilled)
 		v.waitlists.writeTo(w)
@@ -64,41 +64,41 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	if w.Version > 4 {
 		v.bulkJobs.writeTo(w)
 	}
-	w.Words(snapshotEndMarker)
+	w.Uint64s(snapshotEndMarker)
 	w.Flush()
-	return w.N, w.Err
+	return w.BytesWritten, w.Err
 }
 
-func (v *View) writeScalars(w *container.Writer) {
-	w.Words(snapshotMagic, w.Version)
+func (v *View) writeScalars(w *container.SnapshotWriter) {
+	w.Uint64s(snapshotMagic, w.Version)
 	inactiveShards := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
 	shardCounts := uint64(v.cfg.Shards) | uint64(inactiveShards)<<32
-	w.Words(uint64(v.cfg.Shard), shardCounts, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
-	w.Words(uint64(v.clock.now), uint64(v.clock.numExpired), uint64(v.clock.numPagesPurged))
-	w.Words(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithExpiries)
+	w.Uint64s(uint64(v.cfg.Shard), shardCounts, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
+	w.Uint64s(uint64(v.clock.now), uint64(v.clock.numExpired), uint64(v.clock.numPagesPurged))
+	w.Uint64s(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithExpiries)
 	for _, c := range v.stateHash.checkpoints {
-		w.Words(c.numCommands, c.hash)
+		w.Uint64s(c.numCommands, c.hash)
 	}
-	w.Words(v.records.EndedBy[:]...)
-	w.Words(v.records.Retaken, v.stock.transfersSent, uint64(v.stock.unitsSent), uint64(v.keysUncertainUntil))
+	w.Uint64s(v.records.EndedByStatus[:]...)
+	w.Uint64s(v.records.LateConfirms, v.stock.transfersSent, uint64(v.stock.unitsSent), uint64(v.keysUncertainUntil))
 	if w.Version > 3 {
-		w.Words(uint64(v.format5Since))
+		w.Uint64s(uint64(v.format5Since))
 	}
 	if w.Version > 4 {
-		w.Words(uint64(v.rules))
+		w.Uint64s(uint64(v.rules))
 	}
 }
 
-func (v *View) writeStock(w *container.Writer) {
-	w.Words(uint64(v.stock.buckets.Len()))
+func (v *View) writeStock(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(v.stock.buckets.Len()))
 	for bucketNo := range uint32(v.stock.buckets.Len()) {
 		b := v.stock.buckets.At(bucketNo)
 		b.writeTo(w)
 		if w.Version > 2 {
-			w.Room(bucketV3FieldBytes)
-			w.Words(
+			w.EnsureRoom(bucketV3FieldBytes)
+			w.Uint64s(
 				uint64(b.shipped), uint64(b.shippedReported), uint64(b.shippedElsewhere), uint64(b.purgedShipped),
-				uint64(b.shipmentCutoff), uint64(b.countCorrection), uint64(b.notInStock), uint64(b.policy.Born),
+				uint64(b.shipmentCutoff), uint64(b.countCorrection), uint64(b.notInStock), uint64(b.policy.Incarnation),
 				uint64(b.policy.BackorderLimit), uint64(b.pulledUnits), uint64(b.policy.LowAt),
 				uint64(b.alertQuietUntil),
 			)
@@ -106,29 +106,29 @@ func (v *View) writeStock(w *container.Writer) {
 			w.Bits(b.hasShipments)
 		}
 		if w.Version > 3 {
-			w.Room(bucketV4FieldBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxGroupLen)
-			w.Words(uint64(b.lastCountAt), uint64(b.issuedBackorders))
+			w.EnsureRoom(bucketV4FieldBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxLimitGroupLen)
+			w.Uint64s(uint64(b.lastCountAt), uint64(b.issuedBackorders))
 			for _, n := range [...]uint32{b.movementLogRef, b.backorderQueuesRef, b.setAsideUnits} {
 				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, n)
 			}
 			length := len(w.Buf)
-			w.Buf = b.policy.AppendNewer(append(w.Buf, 0))
+			w.Buf = b.policy.AppendFormat5Fields(append(w.Buf, 0))
 			w.Buf[length] = byte(len(w.Buf) - length - 1)
 		}
 		if w.Version > 4 {
-			w.Words(b.policy.InternalChanges)
-			w.Words(b.lastPause.Version, b.lastPause.Job, uint64(b.lastUntimedCountAt))
+			w.Uint64s(b.policy.InternalChanges)
+			w.Uint64s(b.lastPause.Version, b.lastPause.Job, uint64(b.lastUntimedCountAt))
 		}
 	}
-	w.Words(uint64(v.stock.flows.Len()))
+	w.Uint64s(uint64(v.stock.flows.Len()))
 	for index := range uint32(v.stock.flows.Len()) {
-		w.Room(flowBytes)
+		w.EnsureRoom(flowBytes)
 		w.Buf = v.stock.flows.At(index).appendTo(w.Buf)
 	}
-	w.Words(uint64(v.stock.metadata.Len()))
+	w.Uint64s(uint64(v.stock.metadata.Len()))
 	for index := range uint32(v.stock.metadata.Len()) {
 		text := *v.stock.metadata.At(index)
-		w.Words(uint64(len(text)))
+		w.Uint64s(uint64(len(text)))
 		w.Bytes(text)
 	}
 	if w.Version > 3 {
@@ -136,22 +136,22 @@ func (v *View) writeStock(w *container.Writer) {
 	}
 }
 
-func (v *View) writeMovementLogs(w *container.Writer) {
-	w.Words(uint64(v.stock.movementLogs.Len()))
+func (v *View) writeMovementLogs(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(v.stock.movementLogs.Len()))
 	for index := range uint32(v.stock.movementLogs.Len()) {
 		all := v.stock.movementLogs.At(index).entries
-		w.Words(uint64(len(all)))
+		w.Uint64s(uint64(len(all)))
 		for _, b := range all {
-			w.Words(uint64(b.units), uint64(b.at))
+			w.Uint64s(uint64(b.units), uint64(b.at))
 		}
 	}
 }
 
-func (v *View) writeBuyerCounters(w *container.Writer) {
-	w.Words(uint64(v.buyerCounters.entries.Len()), uint64(v.buyerCounters.firstFreeRef))
+func (v *View) writeBuyerCounters(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(v.buyerCounters.entries.Len()), uint64(v.buyerCounters.firstFreeRef))
 	for index := range uint32(v.buyerCounters.entries.Len()) {
 		e := v.buyerCounters.entries.At(index)
-		w.Room(buyerCounterBytes)
+		w.EnsureRoom(buyerCounterBytes)
 		w.Buf = append(w.Buf, e.buyer[:]...)
 		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.units))
 		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, e.bucket)
@@ -159,58 +159,60 @@ func (v *View) writeBuyerCounters(w *container.Writer) {
 	}
 }
 
-func (v *View) writeOutboxes(w *container.Writer) {
-	w.Words(v.lastReceivedSeq...)
+func (v *View) writeOutboxes(w *container.SnapshotWriter) {
+	w.Uint64s(v.lastReceivedSeq...)
 	for to := range v.outboxes {
 		box := &v.outboxes[to]
-		w.Words(box.acked, box.sent)
+		w.Uint64s(box.acked, box.sent)
 		for seq := box.acked + 1; seq <= box.sent; seq++ {
 			entry := box.at(seq)
 			if w.Version > 3 {
-				w.Words(uint64(entry.quantity), uint64(entry.kind)<<32|uint64(entry.bucket), entry.ticket)
+				w.Uint64s(uint64(entry.quantity), uint64(entry.kind)<<32|uint64(entry.bucket), entry.ticket)
 				continue
 			}
-			w.Room(legacyOutboxEntryBytes)
+			w.EnsureRoom(legacyOutboxEntryBytes)
 			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(entry.quantity))
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, entry.bucket|v3MessageKindBits[entry.kind])
-			if entry.ticket != 0 || entry.kind == allocator.MessageMoved {
-				w.Words(entry.ticket)
+			if entry.ticket != 0 || entry.kind == allocator.MessageStockMoved {
+				w.Uint64s(entry.ticket)
 			}
 		}
 	}
 }
 
-func (w *waitlists) writeTo(out *container.Writer) {
-	out.Words(uint64(w.nextDueAt), uint64(len(w.lists)))
+func (w *waitlists) writeTo(out *container.SnapshotWriter) {
+	out.Uint64s(uint64(w.nextDueAt), uint64(len(w.lists)))
 	for _, l := range w.lists {
-		out.Words(uint64(l.bucket), uint64(len(l.entries)))
+		out.Uint64s(uint64(l.bucket), uint64(len(l.entries)))
 		for _, t := range l.entries {
 			t.writeTo(out)
 			if out.Version > 3 {
-				out.Words(uint64(t.blockedUntil))
+				out.Uint64s(uint64(t.blockedUntil))
 			}
 		}
 		if out.Version > 3 {
-			out.Words(uint64(l.setAsideDeadline))
+			out.Uint64s(uint64(l.setAsideDeadline))
 			out.Flag(l.setsAsideUnits)
 		}
 	}
 }
 
-func (t ticket) writeTo(w *container.Writer) { w.Words(t.seq, uint64(t.homeShard)<<32|uint64(t.units)) }
+func (t ticket) writeTo(w *container.SnapshotWriter) {
+	w.Uint64s(t.seq, uint64(t.homeShard)<<32|uint64(t.units))
+}
 
-func (v *View) writeBackorderQueues(w *container.Writer) {
+func (v *View) writeBackorderQueues(w *container.SnapshotWriter) {
 	deferredBit := uint64(0)
 	if v.hasDeferredTickets {
 		deferredBit = 1
 	}
-	w.Words(uint64(v.salesGeneration)<<1 | deferredBit)
-	w.Words(uint64(v.clock.numTicketsServed), uint64(v.records.Receipts.Spared), uint64(v.stock.backorderQueues.Len()))
+	w.Uint64s(uint64(v.salesGeneration)<<1 | deferredBit)
+	w.Uint64s(uint64(v.clock.numTicketsServed), uint64(v.records.Receipts.OverduePages), uint64(v.stock.backorderQueues.Len()))
 	for index := range uint32(v.stock.backorderQueues.Len()) {
 		l := v.stock.backorderQueues.At(index)
-		w.Words(uint64(l.bucket), uint64(l.preorderUnshipped))
+		w.Uint64s(uint64(l.bucket), uint64(l.preorderUnshipped))
 		for _, q := range [...]ticketQueue{l.confirmed, l.reserved} {
-			w.Words(uint64(len(q.tickets)), uint64(q.unitsGivenToFirst))
+			w.Uint64s(uint64(len(q.tickets)), uint64(q.unitsGivenToFirst))
 			for _, t := range q.tickets {
 				t.writeTo(w)
 			}
@@ -218,18 +220,18 @@ func (v *View) writeBackorderQueues(w *container.Writer) {
 	}
 }
 
-func (l allocationList) writeTo(w *container.Writer) {
-	w.Words(uint64(len(l)))
+func (l allocationList) writeTo(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(len(l)))
 	for _, o := range l {
-		w.Words(uint64(o.bucket), uint64(o.dueAt), uint64(o.units), uint64(len(o.sourceSKU)))
+		w.Uint64s(uint64(o.bucket), uint64(o.dueAt), uint64(o.units), uint64(len(o.sourceSKU)))
 		w.Bytes([]byte(o.sourceSKU))
 	}
 }
 
-func (b *bucket) writeTo(w *container.Writer) {
-	w.Room(bucketBytes + allocator.MaxSKULen)
+func (b *bucket) writeTo(w *container.SnapshotWriter) {
+	w.EnsureRoom(bucketBytes + allocator.MaxSKULen)
 	le := binary.LittleEndian
-	to := b.policy.AppendFixed(w.Buf)
+	to := b.policy.AppendFixedFields(w.Buf)
 	for _, q := range b.accounts {
 		to = le.AppendUint64(to, uint64(q))
 	}

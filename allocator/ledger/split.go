@@ -12,7 +12,7 @@ import "stockade/allocator"
 // SetHomeShardCount sets the number of shards that process reservations, according to the latest cluster
 // configuration in the log. The number is not part of a snapshot. Only shard 0 needs the call, because the shards
 // that a split activates know the number from the start.
-func (s *State) Split(shards int) {
+func (s *State) SetHomeShardCount(shards int) {
 	s.numHomeShards = max(shards, s.cfg.InUse)
 	if s.IsSplit() && s.buyerCounters.skuCountByBuyer == nil {
 		s.buyerCounters.skuCountByBuyer = s.buyerCounters.countSKUsByBuyer()
@@ -21,40 +21,40 @@ func (s *State) Split(shards int) {
 
 // belongsToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
 // to another shard.
-func (s *persistentState) belongsToOtherHome(key *allocator.Key, buyer *allocator.Buyer) bool {
-	return s.IsSplit() && allocator.Home(*key, *buyer, s.numHomeShards) != s.cfg.Shard &&
+func (s *persistentState) belongsToOtherHome(key *allocator.Key, buyer *allocator.BuyerHash) bool {
+	return s.IsSplit() && allocator.HomeShard(*key, *buyer, s.numHomeShards) != s.cfg.Shard &&
 		s.buyerCounters.skuCountByBuyer[*buyer] == 0
 }
 
 // IsHomeFor reports whether this shard processes an encoded command, and returns the command's home shard. After a
 // split, a command that reserves, joins a waitlist or reads a buyer's count can belong to another shard. This shard
 // processes all other commands.
-func (s *persistentState) Decides(cmd []byte) (isHome bool, home allocator.ShardID) {
-	key, buyer, ok := allocator.Origin(cmd)
+func (s *persistentState) IsHomeFor(cmd []byte) (isHome bool, home allocator.ShardID) {
+	key, buyer, ok := allocator.KeyAndBuyerOf(cmd)
 	if !ok || !s.IsSplit() {
 		return true, s.cfg.Shard
 	}
-	_, _, seen := s.records.Find(&key)
-	return seen || !s.belongsToOtherHome(&key, &buyer), allocator.Home(key, buyer, s.numHomeShards)
+	_, _, seen := s.records.FindByKey(&key)
+	return seen || !s.belongsToOtherHome(&key, &buyer), allocator.HomeShard(key, buyer, s.numHomeShards)
 }
 
 // IsSplit reports whether this shard knows that the cluster was split.
 func (s *persistentState) IsSplit() bool { return s.numHomeShards > s.cfg.InUse }
 
 // HasReserveKey reports whether this shard has seen the idempotency key of an encoded reserve command.
-func (s *persistentState) KnowsKey(cmd []byte) bool {
+func (s *persistentState) HasReserveKey(cmd []byte) bool {
 	key, ok := allocator.ReserveKey(cmd)
 	if ok {
-		_, _, ok = s.records.Find(&key)
+		_, _, ok = s.records.FindByKey(&key)
 	}
 	return ok
 }
 
 // countSKUsByBuyer returns the number of SKUs of which each buyer has units.
-func (c *buyerCounters) countSKUsByBuyer() map[allocator.Buyer]uint32 {
-	buyers := make(map[allocator.Buyer]uint32)
+func (c *buyerCounters) countSKUsByBuyer() map[allocator.BuyerHash]uint32 {
+	buyers := make(map[allocator.BuyerHash]uint32)
 	for index := range uint32(c.entries.Len()) {
-		if e := c.entries.At(index); e.buyer != (allocator.Buyer{}) && e.units != 0 {
+		if e := c.entries.At(index); e.buyer != (allocator.BuyerHash{}) && e.units != 0 {
 			buyers[e.buyer]++
 		}
 	}
@@ -63,7 +63,7 @@ func (c *buyerCounters) countSKUsByBuyer() map[allocator.Buyer]uint32 {
 
 // adjustSKUCount adds delta to the number of SKUs of which a buyer has units. delta is 1, or ^uint32(0) to subtract
 // one.
-func (c *buyerCounters) adjustSKUCount(buyer *allocator.Buyer, delta uint32) {
+func (c *buyerCounters) adjustSKUCount(buyer *allocator.BuyerHash, delta uint32) {
 	if c.skuCountByBuyer == nil {
 		return
 	}

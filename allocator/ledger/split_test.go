@@ -20,20 +20,20 @@ func TestSplit(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"": w.check,
 			"split": func(*rapid.T) {
-				w.shards[0].Split(2)
+				w.shards[0].SetHomeShardCount(2)
 				w.split = true
 			},
 			"a replica catches up": func(t *rapid.T) { w.replicas[w.drawIndex.Draw(t, "replica")] = w.cloneViaSnapshot(w.shards[0]) },
 			"reserve at shard 0": func(t *rapid.T) {
 				r := w.requests[w.drawRequest.Draw(t, "request")]
-				if here, _ := w.shards[0].Decides(r); !here {
+				if here, _ := w.shards[0].IsHomeFor(r); !here {
 					w.movedRequests[string(r)] = true
 				}
 				w.reserve(0, r)
 			},
 			"reserve at its new home": func(t *rapid.T) {
 				r, old := w.requests[w.drawRequest.Draw(t, "request")], w.replicas[w.drawIndex.Draw(t, "replica")]
-				if here, _ := old.Decides(r); old.IsSplit() && !here {
+				if here, _ := old.IsHomeFor(r); old.IsSplit() && !here {
 					w.movedRequests[string(r)] = true
 				}
 				if w.movedRequests[string(r)] {
@@ -55,11 +55,11 @@ func TestSplit(t *testing.T) {
 				w.changes++
 				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.reservations).Draw(t, "reservation"), Buyer: w.buyer, BuyerID: "b"}
 				if rapid.Bool().Draw(t, "a friend") {
-					c.Buyer, c.BuyerID = allocator.Buyer(allocator.KeyAt(allocator.Key{2}, 1, 2)), "friend"
+					c.Buyer, c.BuyerID = allocator.BuyerHash(allocator.KeyForShard(allocator.Key{2}, 1, 2)), "friend"
 				}
 				w.do(int(c.ID.Shard), c)
 			},
-			"enable format 5": func(t *rapid.T) { w.do(w.drawIndex.Draw(t, "shard"), &allocator.BeginFacts{}) },
+			"enable format 5": func(t *rapid.T) { w.do(w.drawIndex.Draw(t, "shard"), &allocator.EnableFormat5{}) },
 			"time passes": func(t *rapid.T) {
 				w.now += 60
 				for _, s := range w.shards {
@@ -82,7 +82,7 @@ type splitCluster struct {
 	movedRequests          map[string]bool // The requests that shard 0 has left to the new home.
 	idByRequest            map[string]allocator.ReservationID
 	reservations           []allocator.ReservationID
-	buyer                  allocator.Buyer // The buyer whose limit is checked.
+	buyer                  allocator.BuyerHash // The buyer whose limit is checked.
 	changes                byte
 	drawIndex, drawRequest *rapid.Generator[int]
 }
@@ -98,12 +98,12 @@ func newSplitCluster(t *rapid.T) *splitCluster {
 	}
 	for _, sku := range []allocator.SKU{"a", "b"} {
 		w.do(0, &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 1000, Policy: policy})
-		w.do(1, &allocator.TransferIn{From: 0, First: uint64(sku[0]-'a') + 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: sku, Quantity: 1000, Policy: policy}}})
+		w.do(1, &allocator.TransferIn{From: 0, FirstSeq: uint64(sku[0]-'a') + 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: sku, Quantity: 1000, Policy: policy}}})
 	}
 	w.replicas = [2]*ledger.State{w.cloneViaSnapshot(w.shards[0]), w.cloneViaSnapshot(w.shards[0])}
-	buyer := allocator.Buyer(allocator.KeyAt(allocator.Key{1}, 1, 2))
+	buyer := allocator.BuyerHash(allocator.KeyForShard(allocator.Key{1}, 1, 2))
 	for i, lines := range [][]allocator.Line{{{SKU: "a", Quantity: 1}}, {{SKU: "a", Quantity: 2}}, {{SKU: "b", Quantity: 2}}, {{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}}} {
-		r := &allocator.Reserve{Key: allocator.KeyAt(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
+		r := &allocator.Reserve{Key: allocator.KeyForShard(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
 		w.requests = append(w.requests, r.AppendTo(nil))
 		r.Key[15] = 1
 		r.Buyer, r.BuyerID = buyer, "b"
@@ -128,7 +128,7 @@ func (w *splitCluster) cloneViaSnapshot(s *ledger.State) *ledger.State {
 	again, err := ledger.Restore(&b)
 	w.must(err)
 	if w.split {
-		again.Split(2)
+		again.SetHomeShardCount(2)
 	}
 	return again
 }
@@ -189,17 +189,17 @@ func TestSplitChangesLevels(t *testing.T) {
 	if _, err := s.Apply((&allocator.PutSKU{SKU: "a", HasOnHand: true}).AppendTo(nil), nil); err != nil {
 		t.Fatal(err)
 	}
-	known, unknown := s.LevelMark("a"), s.LevelMark("b")
-	s.Split(2)
-	if s.LevelMark("a") == known || s.LevelMark("b") == unknown {
-		t.Errorf("the level now covers %d shards but has the same fingerprint, want a different one", s.Level("a").Shards)
+	known, unknown := s.LevelFingerprint("a"), s.LevelFingerprint("b")
+	s.SetHomeShardCount(2)
+	if s.LevelFingerprint("a") == known || s.LevelFingerprint("b") == unknown {
+		t.Errorf("the level now covers %d shards but has the same fingerprint, want a different one", s.Level("a").ActiveShards)
 	}
 }
 
 // TestSplitWaitlistCapacity checks that a shard activated by a split gets only its share of a waitlist. Shard 0
 // keeps the full capacity, because its entries can last for weeks.
 func TestSplitWaitlistCapacity(t *testing.T) {
-	for shard, places := range []int{ledger.MaxWaiting, ledger.MaxWaiting / 2} {
+	for shard, places := range []int{ledger.MaxWaitlistEntries, ledger.MaxWaitlistEntries / 2} {
 		state, err := ledger.New(ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
 		if err != nil {
 			t.Fatal(err)
@@ -208,13 +208,13 @@ func TestSplitWaitlistCapacity(t *testing.T) {
 		s.begin(10_000)
 		if shard == 0 {
 			s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: unrestrictedPolicy()})
-			s.Split(2)
+			s.SetHomeShardCount(2)
 		} else {
-			s.mustApply(&allocator.TransferIn{First: 1, Messages: transferMessages("a", 1)})
+			s.mustApply(&allocator.TransferIn{FirstSeq: 1, Messages: transferMessages("a", 1)})
 		}
 		wait := func() allocator.Command {
-			w := s.waitCommand("a", 2).(*allocator.Wait)
-			w.Buyer = allocator.Buyer(allocator.KeyAt(allocator.Key{9}, allocator.ShardID(shard), 2))
+			w := s.waitCommand("a", 2).(*allocator.JoinWaitlist)
+			w.Buyer = allocator.BuyerHash(allocator.KeyForShard(allocator.Key{9}, allocator.ShardID(shard), 2))
 			return w
 		}
 		for range places {
@@ -229,12 +229,12 @@ func TestSplitWaitlistCapacity(t *testing.T) {
 func TestSplitCart(t *testing.T) {
 	s := &shardFixture{TB: t}
 	s.resetToSplitCluster()
-	s.Split(1)
+	s.SetHomeShardCount(1)
 	limited := unrestrictedPolicy()
 	limited.MaxPerBuyer = 3
 	a, b := s.createSKU("a", 5, unrestrictedPolicy()), s.createSKU("b", 5, limited)
 	cart := s.reserveUnits(a, 1, 9)
-	s.Split(2)
+	s.SetHomeShardCount(2)
 	r := s.expectCode(&allocator.Change{ID: cart, Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
 	if r.Available != 0 {
 		t.Errorf("the rejection says that the buyer can get %d more units, want 0", r.Available)
@@ -260,13 +260,13 @@ func TestExchangeAfterSplit(t *testing.T) {
 	apply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 9})
 	apply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: 9, Policy: allocator.Policy{MaxPerBuyer: 3}})
 	a, b := []allocator.Line{{SKU: "a", Quantity: 1}}, []allocator.Line{{SKU: "b", Quantity: 1}}
-	buyer := allocator.Buyer(allocator.KeyAt(allocator.Key{1}, 1, 2))
+	buyer := allocator.BuyerHash(allocator.KeyForShard(allocator.Key{1}, 1, 2))
 	id := apply(&allocator.Reserve{Key: allocator.Key{1}, Buyer: buyer, Lines: a}).Reservation.ID
 	apply(&allocator.Confirm{ID: id})
-	s.Split(2)
+	s.SetHomeShardCount(2)
 
 	got := apply(&allocator.Exchange{Key: allocator.Key{2}, ID: id, Lines: b, InsteadOf: a})
-	if got.Code != allocator.CodeBuyerElsewhere {
-		t.Errorf("Exchange returned %v, want %v", got.Code, allocator.CodeBuyerElsewhere)
+	if got.Code != allocator.CodeBuyerCountedElsewhere {
+		t.Errorf("Exchange returned %v, want %v", got.Code, allocator.CodeBuyerCountedElsewhere)
 	}
 }

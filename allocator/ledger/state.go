@@ -29,10 +29,10 @@ type Config struct {
 const (
 	// DefaultExpiriesPerTimestamp limits the expiry work before a batch to about a millisecond, which still allows
 	// four million expiries per second.
-	DefaultExpiryPerStamp = 4096
+	DefaultExpiriesPerTimestamp = 4096
 	// MaxExpiriesPerTimestamp is the highest valid Config.ExpiryPerStamp. It keeps the expiry work before a
 	// batch under half a second.
-	MaxExpiryPerStamp = 1 << 20
+	MaxExpiriesPerTimestamp = 1 << 20
 	// maxPagePurgesPerTimestamp limits the pages that are purged at one timestamp. The pages hold twice as many
 	// records as can expire at one timestamp by default, so that memory use does not grow.
 	maxPagePurgesPerTimestamp = 32
@@ -43,12 +43,12 @@ const (
 var (
 	// ErrConfig is returned when a Config is invalid.
 	ErrConfig = errors.New("allocator: invalid configuration")
-	// ErrTimestamp is returned when a batch's timestamp is greater than allocator.MaxMoment.
-	ErrStamp = errors.New("allocator: invalid timestamp")
+	// ErrTimestamp is returned when a batch's timestamp is greater than allocator.MaxLogTime.
+	ErrTimestamp = errors.New("allocator: invalid timestamp")
 	// ErrHashMismatch is returned when the leader's state hash differs from this replica's.
-	ErrAudit = errors.New("allocator: replica state differs from the leader's")
+	ErrHashMismatch = errors.New("allocator: replica state differs from the leader's")
 	// ErrSequenceExhausted is returned when there are no more sequence numbers for records.
-	ErrFull = errors.New("allocator: sequence numbers exhausted")
+	ErrSequenceExhausted = errors.New("allocator: sequence numbers exhausted")
 )
 
 // Validate returns ErrConfig if a field of c is out of range.
@@ -63,16 +63,16 @@ func (c Config) Validate() error {
 	case c.Retention < 0 || c.Retention > allocator.MaxRetention:
 		return fmt.Errorf("%w: retention period is %d ms, must be at most %d",
 			ErrConfig, c.Retention, allocator.MaxRetention)
-	case c.ExpiryPerStamp < 0 || c.ExpiryPerStamp > MaxExpiryPerStamp:
+	case c.ExpiryPerStamp < 0 || c.ExpiryPerStamp > MaxExpiriesPerTimestamp:
 		return fmt.Errorf("%w: %d expiries per timestamp, must be at most %d",
-			ErrConfig, c.ExpiryPerStamp, MaxExpiryPerStamp)
+			ErrConfig, c.ExpiryPerStamp, MaxExpiriesPerTimestamp)
 	}
 	return nil
 }
 
 // CompatibleWith reports whether a state with one configuration can replace a state with the other. Only
 // InUse may differ, because restoring a backup can change it.
-func (c Config) Fits(o Config) bool {
+func (c Config) CompatibleWith(o Config) bool {
 	c.InUse = o.InUse
 	return c == o
 }
@@ -85,7 +85,7 @@ func (c Config) withDefaults() Config {
 		c.Retention = allocator.DefaultRetention
 	}
 	if c.ExpiryPerStamp == 0 {
-		c.ExpiryPerStamp = DefaultExpiryPerStamp
+		c.ExpiryPerStamp = DefaultExpiriesPerTimestamp
 	}
 	return c
 }
@@ -109,11 +109,11 @@ type State struct {
 	fatalErr error // The error that made this state unusable.
 
 	// The remaining fields are scratch space for the current command. Reusing them avoids memory allocations.
-	decoder allocator.Decoder
+	decoder allocator.CommandDecoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the
 	// buffers below.
 	result                  allocator.Result
-	storedResult            allocator.Kept // Replaces result if replaysStoredResult is true.
+	storedResult            allocator.StoredResult // Replaces result if replaysStoredResult is true.
 	replaysStoredResult     bool
 	encodeBuf               []byte // Holds an encoded result that is being stored or emitted.
 	linePlanBuf             [allocator.MaxLines]linePlan
@@ -148,12 +148,12 @@ type persistentState struct {
 	// format5Since is the log time at which format 5 was enabled. It is 0 before that, and 1 if the shard has used
 	// format 5 from the start. See format5.go.
 	format5Since allocator.Millis
-	rules        allocator.Rules // See rules.go.
+	rules        allocator.RulesVersion // See rules.go.
 	// hasDeferredTickets is true if there are units for backorder tickets that could not be served yet. See
 	// serveBackorderTickets.
 	hasDeferredTickets bool
 
-	salesGeneration allocator.SalesTurn
+	salesGeneration allocator.SalesGeneration
 }
 
 // logClock contains the log time, and counts the work that was done at the current timestamp. The work is limited per
@@ -202,8 +202,8 @@ func (s *State) Begin(timestamp allocator.Millis) error {
 	if s.fatalErr != nil {
 		return s.fatalErr
 	}
-	if timestamp > allocator.MaxMoment {
-		return s.fail(fmt.Errorf("%w: %d", ErrStamp, timestamp))
+	if timestamp > allocator.MaxLogTime {
+		return s.fail(fmt.Errorf("%w: %d", ErrTimestamp, timestamp))
 	}
 	s.resetEvents()
 	if timestamp > s.clock.now {
@@ -236,7 +236,7 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	if s.fatalErr != nil {
 		return out, s.fatalErr
 	}
-	command, err := s.decoder.Read(cmd)
+	command, err := s.decoder.Decode(cmd)
 	if err != nil {
 		return out, s.fail(err)
 	}
@@ -285,11 +285,11 @@ func (s *State) dispatch(c allocator.Command) error {
 	switch c := c.(type) {
 	case *allocator.Reserve:
 		return s.reserve(c, 0)
-	case *allocator.Wait:
+	case *allocator.JoinWaitlist:
 		offerTTL := c.TTL
 		c.TTL = 0 // The policy's TTL limits must not reject the TTL of an offer.
 		return s.reserve((*allocator.Reserve)(c), offerTTL)
-	case *allocator.Turn:
+	case *allocator.ActivateWaitlistEntry:
 		s.unblockWaitlistEntry(c.ID)
 	case *allocator.Confirm:
 		s.confirm(c)
@@ -298,56 +298,56 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.Extend:
 		s.extend(c)
 	case *allocator.Change:
-		op := reservationOp(allocator.KindChange, c.ID, c.Key, c.Body, c.KeyTime)
+		op := reservationOp(allocator.KindChange, c.ID, c.Key, c.Fingerprint, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.change(c) })
 	case *allocator.Exchange:
-		op := reservationOp(allocator.KindExchange, c.ID, c.Key, c.Body, c.KeyTime)
+		op := reservationOp(allocator.KindExchange, c.ID, c.Key, c.Fingerprint, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.exchange(c) })
 	case *allocator.Return:
-		op := reservationOp(allocator.KindReturn, c.ID, c.Key, c.Body, c.KeyTime)
+		op := reservationOp(allocator.KindReturn, c.ID, c.Key, c.Fingerprint, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.applyReturn(c) })
 	case *allocator.Ship:
-		op := reservationOp(allocator.KindShip, c.ID, c.Key, c.Body, c.KeyTime)
+		op := reservationOp(allocator.KindShip, c.ID, c.Key, c.Fingerprint, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.ship(c) })
 	case *allocator.PutSKU:
-		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Body, sku: c.SKU}
+		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Fingerprint, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
 			s.putSKU(c)
-			return s.finalizeResult(c.Left)
+			return s.finalizeResult(c.ClusterAvailable)
 		})
 	case *allocator.Restock:
-		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
 			s.restock(c)
-			return s.finalizeResult(allocator.Left{})
+			return s.finalizeResult(allocator.ClusterAvailable{})
 		})
 	case *allocator.Adjust:
-		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
+		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
 			s.adjust(c)
-			return s.finalizeResult(c.Left)
+			return s.finalizeResult(c.ClusterAvailable)
 		})
-	case *allocator.Count:
-		op := idempotentOp{kind: allocator.KindCount, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		op.replayOnly = c.Repeat
+	case *allocator.InventoryCount:
+		op := idempotentOp{kind: allocator.KindInventoryCount, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
+		op.replayOnly = c.ReplayOnly
 		return s.applyIdempotently(op, func() bool {
 			s.applyInventoryCount(c)
-			return s.finalizeResult(c.Left)
+			return s.finalizeResult(c.ClusterAvailable)
 		})
 	case *allocator.MoveStock:
-		op := idempotentOp{kind: allocator.KindMoveStock, key: c.Key, fingerprint: c.Body, keyTime: c.KeyTime, sku: c.SKU}
-		op.replayOnly = c.Repeat
+		op := idempotentOp{kind: allocator.KindMoveStock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
+		op.replayOnly = c.ReplayOnly
 		return s.applyIdempotently(op, func() bool {
 			s.moveStock(c)
-			return s.finalizeResult(c.Left)
+			return s.finalizeResult(c.ClusterAvailable)
 		})
 	case *allocator.SetPaused:
 		s.setPaused(c)
 	case *allocator.DeleteSKU:
 		s.deleteSKU(c)
-	case *allocator.NoteSupply:
+	case *allocator.ReportStockLevel:
 		s.updateStockAlertLevel(c)
-	case *allocator.ShipSold:
+	case *allocator.ShipSoldBefore:
 		s.shipUnitsSoldBefore(c)
 	case *allocator.TransferOut:
 		s.transferOut(c)
@@ -355,21 +355,21 @@ func (s *State) dispatch(c allocator.Command) error {
 		s.transferIn(c)
 	case *allocator.TransferAck:
 		s.transferAck(c)
-	case *allocator.Audit:
+	case *allocator.VerifyStateHash:
 		return s.stateHash.verify(*c)
-	case *allocator.CountBuyer:
+	case *allocator.CountBuyerUnits:
 		s.readOrResetBuyerCount(c)
 	case *allocator.EraseBuyer:
 		s.eraseBuyer(c)
-	case *allocator.KeepReceipts:
-		s.setReturnWindow(c.For)
-	case *allocator.SetSales:
-		s.setSalesGeneration(c.Turn)
+	case *allocator.SetReturnWindow:
+		s.setReturnWindow(c.Window)
+	case *allocator.SetSalesState:
+		s.setSalesGeneration(c.Generation)
 	case *allocator.AppendBulkEntry:
 		s.appendBulkEntry(c)
 	case *allocator.SealKey:
 		return s.sealKey(c)
-	case *allocator.BeginFacts:
+	case *allocator.EnableFormat5:
 		s.enableFormat5()
 	}
 	return nil
@@ -384,16 +384,16 @@ func (s *State) fail(err error) error {
 // MarkRestored records that the state was restored from a backup at the given time. The commands between the backup
 // and that time are lost, so an unknown idempotency key from before that time may have been used. The IDs of the
 // lost reservations are skipped, so that their owners cannot confirm or cancel another buyer's reservation.
-func (s *State) Restored(at allocator.Millis) {
+func (s *State) MarkRestored(at allocator.Millis) {
 	s.keysUncertainUntil = max(at, s.clock.now)
-	s.records.SkipUsed(s.keysUncertainUntil)
+	s.records.SkipUsedSeqs(s.keysUncertainUntil)
 	s.evictBulkJobsAfterRestore()
 	s.salesGeneration = 0 // The generation belongs to another cluster or to an earlier time.
 }
 
 // SkipUsedIDs skips all reservation IDs that a lost part of the shard's log may have issued until now. Log entries
 // can be lost if a quorum of the replicas was replaced by older copies.
-func (s *State) SkipUsedIDs() { s.records.SkipUsed(s.clock.now) }
+func (s *State) SkipUsedIDs() { s.records.SkipUsedSeqs(s.clock.now) }
 
 // Now returns the log time, which is the highest timestamp so far.
 func (s *persistentState) Now() allocator.Millis { return s.clock.now }
@@ -411,6 +411,6 @@ func (s *persistentState) Config() Config { return s.cfg }
 
 // LatestHashCheckpoint returns the most recent stored pair of Applied and Hash. Replicas that are further ahead can
 // still verify such a pair. It returns false before the first checkpoint.
-func (s *persistentState) Checkpoint() (applied, hash uint64, ok bool) {
+func (s *persistentState) LatestHashCheckpoint() (applied, hash uint64, ok bool) {
 	return s.stateHash.latestCheckpoint()
 }

@@ -34,8 +34,8 @@ type hashCheckpoint struct {
 // that a multiplication by zero cannot erase the earlier commands.
 func (h *stateHash) addCommand(cmd, result []byte) {
 	// The CPU computes these two independent hashes in parallel.
-	cmdHash := container.HashBytes(container.HashFirst, cmd)
-	resultHash := container.HashBytes(container.HashSecond, result)
+	cmdHash := container.HashBytes(container.HashConstant1, cmd)
+	resultHash := container.HashBytes(container.HashConstant2, result)
 	h.hash = container.HashPair(h.hashWithExpiries, cmdHash, resultHash) + h.hashWithExpiries
 	h.hashWithExpiries = h.hash
 	h.numCommands++
@@ -61,14 +61,14 @@ func (h *stateHash) latestCheckpoint() (count, hash uint64, ok bool) {
 // verify compares the leader's hash with this replica's hash after the same number of commands, and returns
 // ErrHashMismatch if they differ. It returns nil if there is no checkpoint for that number, because the leader
 // sends another hash soon.
-func (h *stateHash) verify(a allocator.Audit) error {
+func (h *stateHash) verify(a allocator.VerifyStateHash) error {
 	ours := hashCheckpoint{h.numCommands, h.hash}
-	if a.Applied != h.numCommands {
-		ours = *h.checkpointSlot(a.Applied)
+	if a.AppliedCommands != h.numCommands {
+		ours = *h.checkpointSlot(a.AppliedCommands)
 	}
-	if ours.numCommands != a.Applied || ours.numCommands == 0 || ours.hash == a.Hash {
+	if ours.numCommands != a.AppliedCommands || ours.numCommands == 0 || ours.hash == a.Hash {
 		return nil
 	}
 	return fmt.Errorf("%w: state hash is %016x after %d commands, but the leader's is %016x",
-		ErrAudit, ours.hash, a.Applied, a.Hash)
+		ErrHashMismatch, ours.hash, a.AppliedCommands, a.Hash)
 }

@@ -7,7 +7,7 @@ import "stockade/allocator"
 //
 // The anchor stores the level that it reported last, so that each event is emitted once, whichever replica is the
 // leader. The anchor's state does not include the units of other shards. Its leader therefore asks those shards,
-// and proposes an allocator.NoteSupply when the level has changed.
+// and proposes an allocator.ReportStockLevel when the level has changed.
 //
 // If returns and sales alternate, a SKU can sell out many times per minute. An improvement of the level is
 // therefore reported only after a quiet period since the last alert, or after a restock.
@@ -64,14 +64,14 @@ func (s *State) initAlertLevels() {
 }
 
 // updateStockAlertLevel stores a SKU's new alert level and emits the events for the change.
-func (s *State) updateStockAlertLevel(cmd *allocator.NoteSupply) {
+func (s *State) updateStockAlertLevel(cmd *allocator.ReportStockLevel) {
 	bucketNo, ok := s.findAnchoredSKUOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
 	s.ensureReceiptsEnabled()
 	b := s.stock.at(bucketNo)
-	unsold := max(cmd.Left, b.unsoldUnits()) // Units may have arrived since the leader asked the other shards.
+	unsold := max(cmd.Unsold, b.unsoldUnits()) // Units may have arrived since the leader asked the other shards.
 	if !b.isAlertDue(unsold, s.clock.now) {
 		return
 	}
@@ -88,14 +88,14 @@ func (s *State) updateStockAlertLevel(cmd *allocator.NoteSupply) {
 	if newLevel == alertLevelSoldOut {
 		s.emitSKUEvent(allocator.EventSKUSoldOut, bucketNo, 0, "")
 	} else if oldLevel == alertLevelSoldOut {
-		s.emitSKUEvent(allocator.EventSKUBack, bucketNo, unsold, "")
+		s.emitSKUEvent(allocator.EventSKUBackInStock, bucketNo, unsold, "")
 	}
 }
 
 // PendingStockAlerts lists up to maxResults SKUs of this anchor whose alert level would change if no other shard had
 // units. Each line contains the SKU's unsold units in this shard. It examines maxBuckets buckets, starting at from, and
 // returns the bucket to continue with. The caller passes now, because the state's log time may be long ago.
-func (s *persistentState) Turned(
+func (s *persistentState) PendingStockAlerts(
 	from, maxBuckets, maxResults int, now allocator.Millis,
 ) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
@@ -106,7 +106,7 @@ func (s *persistentState) Turned(
 
 // PossiblyBackInStock is like PendingStockAlerts, but lists the SKUs that were last reported as low or sold out and
 // have buckets in other shards. A return can make units available there without changing the anchor's bucket.
-func (s *persistentState) MayHaveRecovered(
+func (s *persistentState) PossiblyBackInStock(
 	from, maxBuckets, maxResults int, now allocator.Millis,
 ) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
@@ -120,7 +120,7 @@ func (s *persistentState) MayHaveRecovered(
 func (s *persistentState) scanAnchoredSKUs(
 	from, maxBuckets, maxResults int, matches func(*bucket) bool,
 ) (lines []allocator.Line, next int) {
-	if s.records.Receipts.Keep == 0 { // Clusters of format 3 have no stock alerts.
+	if s.records.Receipts.ReturnWindow == 0 { // Clusters of format 3 have no stock alerts.
 		return nil, 0
 	}
 	next = min(from+maxBuckets, s.stock.buckets.Len())
@@ -142,7 +142,7 @@ func (s *persistentState) scanAnchoredSKUs(
 
 // StockAlertDue reports whether the alert level of a SKU that this shard anchors must change now, given the unsold
 // units of all shards together.
-func (s *persistentState) Turns(sku allocator.SKU, unsold allocator.Quantity, now allocator.Millis) bool {
+func (s *persistentState) StockAlertDue(sku allocator.SKU, unsold allocator.Quantity, now allocator.Millis) bool {
 	bucketNo, ok := s.stock.find(sku)
 	return ok && s.stock.at(bucketNo).isAlertDue(unsold, max(now, s.clock.now))
 }

@@ -61,15 +61,15 @@ func TestStockAlerts(t *testing.T) {
 		step.do()
 		for range 2 {
 			s.begin(s.Now() + 1)
-			turned, _ := s.Turned(0, 10, 10, s.Now())
+			turned, _ := s.PendingStockAlerts(0, 10, 10, s.Now())
 			for _, l := range turned {
-				do(&allocator.NoteSupply{SKU: l.SKU, Left: l.Quantity})
+				do(&allocator.ReportStockLevel{SKU: l.SKU, Unsold: l.Quantity})
 			}
 			for e, err := range allocator.DecodeEvents(s.Events()) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				name := map[allocator.EventKind]string{allocator.EventSKULow: "low", allocator.EventSKUSoldOut: "sold out", allocator.EventSKUBack: "back"}[e.Kind]
+				name := map[allocator.EventKind]string{allocator.EventSKULow: "low", allocator.EventSKUSoldOut: "sold out", allocator.EventSKUBackInStock: "back"}[e.Kind]
 				alerts = append(alerts, fmt.Sprint(name, " ", e.Change))
 			}
 			s.State = restoreView(t, s.Freeze())
@@ -84,7 +84,7 @@ func TestStockAlerts(t *testing.T) {
 // TestStockAlertsAfterUpgrade enables stock alerts while a SKU is sold out at its anchor but has units in another
 // shard. The transfer of those units must cause no alert, but their sale must.
 func TestStockAlertsAfterUpgrade(t *testing.T) {
-	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, Shard: allocator.Anchor("mug", 2)})
+	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, Shard: allocator.AnchorShard("mug", 2)})
 	var alerts []allocator.EventKind
 	do := func(c allocator.Command) (r allocator.Result) {
 		t.Helper()
@@ -94,7 +94,7 @@ func TestStockAlertsAfterUpgrade(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if e.Kind >= allocator.EventSKULow && e.Kind <= allocator.EventSKUBack {
+			if e.Kind >= allocator.EventSKULow && e.Kind <= allocator.EventSKUBackInStock {
 				alerts = append(alerts, e.Kind)
 			}
 		}
@@ -104,14 +104,14 @@ func TestStockAlertsAfterUpgrade(t *testing.T) {
 	other := 1 - s.Config().Shard
 	do(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 1, Policy: policy})
 	do(&allocator.TransferOut{SKU: "mug", To: other, Quantity: 1})
-	do(&allocator.KeepReceipts{For: allocator.MaxReturnsFor})
-	do(&allocator.TransferIn{From: other, First: 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: "mug", Quantity: 1, Policy: policy}}})
-	do(&allocator.NoteSupply{SKU: "mug", Left: 1})
+	do(&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
+	do(&allocator.TransferIn{From: other, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: "mug", Quantity: 1, Policy: policy}}})
+	do(&allocator.ReportStockLevel{SKU: "mug", Unsold: 1})
 	if len(alerts) > 0 {
 		t.Errorf("got the alerts %v after a transfer, want none", alerts)
 	}
 	do(&allocator.Confirm{ID: do(&allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "mug", Quantity: 1}}}).Reservation.ID})
-	do(&allocator.NoteSupply{SKU: "mug"})
+	do(&allocator.ReportStockLevel{SKU: "mug"})
 	if len(alerts) != 1 || alerts[0] != allocator.EventSKUSoldOut {
 		t.Errorf("got the alerts %v after the last unit was sold, want one sold-out alert", alerts)
 	}

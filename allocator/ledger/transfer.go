@@ -15,7 +15,7 @@ func (s *State) transferOut(cmd *allocator.TransferOut) {
 		return
 	}
 	grant := min(s.stock.at(bucketNo).accounts[accountAvailable], cmd.Quantity)
-	if grant == 0 && !cmd.Open {
+	if grant == 0 && !cmd.OpenBucket {
 		return
 	}
 	box := &s.outboxes[cmd.To]
@@ -45,7 +45,7 @@ func (s *State) sendUnits(bucketNo uint32, to allocator.ShardID, units allocator
 func (s *State) rejectTransferOfUnknownSKU(cmd *allocator.TransferOut) {
 	code := s.codeForUnknownSKU(cmd.SKU)
 	s.rejectWithSKU(code, cmd.SKU)
-	if code == allocator.CodeSKUUnknown {
+	if code == allocator.CodeNoBucket {
 		s.result.Shortages = append(s.result.Shortages, allocator.Shortage{SKU: cmd.SKU, Requested: cmd.Quantity})
 	}
 }
@@ -59,12 +59,12 @@ func (s *State) transferIn(cmd *allocator.TransferIn) {
 	}
 	last := s.lastReceivedSeq[cmd.From]
 	s.result.Through = last
-	if cmd.First > last+1 {
+	if cmd.FirstSeq > last+1 {
 		s.result.Code = allocator.CodeTransferGap
 		return
 	}
 	for i := range cmd.Messages {
-		if cmd.First+uint64(i) <= last {
+		if cmd.FirstSeq+uint64(i) <= last {
 			continue
 		}
 		s.receiveMessage(cmd.From, &cmd.Messages[i])
@@ -77,15 +77,15 @@ func (s *State) transferIn(cmd *allocator.TransferIn) {
 // receiveMessage applies one message from another shard. The anchor ignores the message's policy, because its own
 // is always the newest.
 func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
-	if m.Kind.Ahead() || m.Policy.NeedsFacts() {
+	if m.Kind.ConcernsBackorders() || m.Policy.RequiresFormat5() {
 		s.enableFormat5()
 	}
-	if m.Kind.Word() {
+	if m.Kind.IsNotification() {
 		s.receiveNotification(from, m)
 		return
 	}
-	if m.Policy.Deleted || m.Policy.Born != 0 || m.Policy.BackorderLimit|m.Policy.LowAt != 0 ||
-		m.Kind == allocator.MessageOffer || m.Kind == allocator.MessageMoved {
+	if m.Policy.Deleted || m.Policy.Incarnation != 0 || m.Policy.BackorderLimit|m.Policy.LowAt != 0 ||
+		m.Kind == allocator.MessageWaitlistOffer || m.Kind == allocator.MessageStockMoved {
 		s.ensureReceiptsEnabled()
 	}
 	bucketNo := s.findOrCreateBucket(m.SKU, m.Policy)
@@ -93,25 +93,25 @@ func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
 		s.stock.receiveFromPeer(bucketNo, from, m.Quantity)
 	}
 	// Format 4 sent these units without counting them as issued.
-	if m.Kind == allocator.MessageBackordered && s.format5Since != 0 {
+	if m.Kind == allocator.MessageBackorderUnitsFormat4 && s.format5Since != 0 {
 		s.adjustIssuedBackorders(bucketNo, m.Quantity)
 	}
-	if m.Kind == allocator.MessageBackordered || m.Kind.Ahead() {
+	if m.Kind == allocator.MessageBackorderUnitsFormat4 || m.Kind.ConcernsBackorders() {
 		s.releaseBackorderedUnits(bucketNo, m.Quantity)
 	}
 	switch b := s.stock.at(bucketNo); {
-	case m.Kind == allocator.MessageMoved && b.policy.Deleted:
+	case m.Kind == allocator.MessageStockMoved && b.policy.Deleted:
 		s.returnMovedUnitsToSource(bucketNo, m)
-	case m.Kind == allocator.MessageMoved:
+	case m.Kind == allocator.MessageStockMoved:
 		s.stock.edit(bucketNo).shippedElsewhere -= m.Quantity
-		s.onMovedUnitsReceived(bucketNo, m.Quantity, m.From, m.BackAt)
-	case m.Kind == allocator.MessageOffer, m.Kind == allocator.MessageOfferAhead:
+		s.onMovedUnitsReceived(bucketNo, m.Quantity, m.SourceSKU, m.BackAt)
+	case m.Kind == allocator.MessageWaitlistOffer, m.Kind == allocator.MessageBackorderOffer:
 		s.applyWaitlistOffer(bucketNo, m.Ticket, m.Quantity)
 	case m.Kind == allocator.MessageReturned && !b.policy.Deleted:
 		s.onShipmentMessage(bucketNo, -m.Quantity, allocator.Millis(m.Ticket))
 	case m.Kind == allocator.MessagePolicy:
 		s.stock.edit(bucketNo).pulledUnits = 0
-	case s.keepsStockAtAnchor(b) && !b.isAnchor && from == allocator.Anchor(m.SKU, s.cfg.InUse):
+	case s.keepsStockAtAnchor(b) && !b.isAnchor && from == allocator.AnchorShard(m.SKU, s.cfg.InUse):
 		// Only units from the anchor count as pulled. Another shard may have sent its units before the policy changed.
 		s.stock.edit(bucketNo).pulledUnits += m.Quantity
 	}
@@ -122,12 +122,12 @@ func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
 
 // receiveNotification applies a message that carries neither units nor a policy.
 func (s *State) receiveNotification(from allocator.ShardID, m *allocator.Message) {
-	bucketNo, known := s.stock.findIncarnation(m.SKU, m.Policy.Born)
+	bucketNo, known := s.stock.findIncarnation(m.SKU, m.Policy.Incarnation)
 	switch {
 	case !known:
-	case m.Kind == allocator.MessageWaits:
+	case m.Kind == allocator.MessageWaitlisted:
 		s.onWaitlistMessage(bucketNo, from, m)
-	case m.Kind.Ahead():
+	case m.Kind.ConcernsBackorders():
 		s.onBackorderMessage(bucketNo, from, m)
 	case !s.stock.at(bucketNo).policy.Deleted:
 		s.onShipmentMessage(bucketNo, m.Quantity, allocator.Millis(m.Ticket))
@@ -150,9 +150,9 @@ func (s *State) transferAck(cmd *allocator.TransferAck) {
 		return
 	}
 	box := &s.outboxes[cmd.To]
-	for through := min(cmd.Through, box.sent); box.acked < through; {
+	for through := min(cmd.ThroughSeq, box.sent); box.acked < through; {
 		switch entry := box.pop(); {
-		case entry.kind.Gone():
+		case entry.kind.ReportsShipment():
 			s.stock.edit(entry.bucket).shipmentReportInFlight = false
 			s.reportShippedUnits(entry.bucket, 0)
 		case entry.units() > 0:

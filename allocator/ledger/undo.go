@@ -8,18 +8,18 @@ import "stockade/allocator"
 // sealed key is recorded as an adjustment with an empty fingerprint, so a later command with that key is rejected
 // with allocator.CodeKeyReused.
 func (s *State) sealKey(c *allocator.SealKey) error {
-	handle, _, seen := s.records.Find(&c.Key)
+	handle, _, seen := s.records.FindByKey(&c.Key)
 	switch {
 	case !seen && s.returnWindowExpired(c.Since):
 		s.result.Code = allocator.CodeKeyExpired
-	case s.DoneWith(c.Key) == 0:
+	case s.FingerprintForKey(c.Key) == 0:
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool { return true })
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
 		s.result.Through = uint64(c.Since)
 	default:
 		page, record := s.records.At(handle)
-		if page.AnswerOf(record).OK() { // A PutSKU also records its rejection.
+		if page.StoredResultOf(record).OK() { // A PutSKU also records its rejection.
 			s.result.Through = uint64(record.Ended)
 		}
 	}

@@ -36,7 +36,7 @@ func (s *stock) recordAccountChange(bucketNo uint32, from, to account, q allocat
 	case from == accountReserved && to == accountAvailable:
 		change.Released += q
 	case from == accountCommitted:
-		change.Settled += q
+		change.RemovedFromCommitted += q
 	}
 	if to == accountCommitted {
 		change.Sold += q

@@ -21,7 +21,7 @@ func (totals changeTotals) add(events []byte) {
 		sum.Sold += change.Sold
 		sum.Released += change.Released
 		sum.Returned += change.Returned
-		sum.Settled += change.Settled
+		sum.RemovedFromCommitted += change.RemovedFromCommitted
 		sum.SetAside += change.SetAside
 		sum.OnHand += change.OnHand
 		totals[allocator.SKU(change.SKU)] = sum
@@ -30,7 +30,7 @@ func (totals changeTotals) add(events []byte) {
 
 // levelsOf returns the reserved and committed units that result from a sum of changes.
 func levelsOf(sum allocator.UnitChange) (reserved, committed allocator.Quantity) {
-	return sum.Reserved + sum.SetAside - sum.Sold - sum.Released, sum.Sold - sum.Settled
+	return sum.Reserved + sum.SetAside - sum.Sold - sum.Released, sum.Sold - sum.RemovedFromCommitted
 }
 
 // TestUnitChangesOfEachOperation starts each case with 5 hats, 5 mugs, and a reservation of 3 hats.
@@ -43,7 +43,7 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 	expire := func(s *shardFixture, _ id) { s.begin(s.Now() + 5000) }
 	ship := func(s *shardFixture, r id) { s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: r}) }
 	giveBack := func(s *shardFixture, r id) {
-		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: r, Lines: hats(2), Late: true})
+		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: r, Lines: hats(2), AllowPurged: true})
 	}
 	waitForFour := func(s *shardFixture, _ id) {
 		s.reserveUnits("hat", 2, 0)
@@ -63,8 +63,8 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 		"expiry":              {steps{expire}, changeTotals{"hat": {Released: 3}}},
 		"cancel after expiry": {steps{expire, cancel}, changeTotals{}},
 		"late confirm":        {steps{expire, confirm}, changeTotals{"hat": {Reserved: 3, Sold: 3}}},
-		"shipment":            {steps{confirm, ship}, changeTotals{"hat": {Settled: 3, OnHand: -3}}},
-		"unshipped return":    {steps{confirm, giveBack}, changeTotals{"hat": {Returned: 2, Settled: 2}}},
+		"shipment":            {steps{confirm, ship}, changeTotals{"hat": {RemovedFromCommitted: 3, OnHand: -3}}},
+		"unshipped return":    {steps{confirm, giveBack}, changeTotals{"hat": {Returned: 2, RemovedFromCommitted: 2}}},
 		"shipped return":      {steps{confirm, ship, giveBack}, changeTotals{"hat": {Returned: 2, OnHand: 2}}},
 		"set aside":           {steps{waitForFour, restock}, changeTotals{"hat": {SetAside: 2, OnHand: 2}}},
 		"waitlist offer":      {steps{waitForFour, restock, restock}, changeTotals{"hat": {Reserved: 4, SetAside: -2, OnHand: 2}}},
@@ -80,12 +80,12 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 			steps{confirm, func(s *shardFixture, r id) {
 				s.mustApply(&allocator.Exchange{Key: s.nextKey(), ID: r, Lines: mugs, InsteadOf: hats(2)})
 			}},
-			changeTotals{"hat": {Returned: 2, Settled: 2}, "mug": {Reserved: 4, Sold: 4}},
+			changeTotals{"hat": {Returned: 2, RemovedFromCommitted: 2}, "mug": {Reserved: 4, Sold: 4}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
-			s.mustApply(&allocator.BeginFacts{})
+			s.mustApply(&allocator.EnableFormat5{})
 			s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
 			s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 5})
 			reservation := s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: 1000, Lines: hats(3)}).Reservation.ID
@@ -127,18 +127,18 @@ func (s *scarceStockFixture) command() allocator.Command {
 	commands := []allocator.Command{
 		&allocator.Reserve{Key: key, TTL: 3000, Lines: lines},
 		&allocator.Reserve{Key: key, TTL: 3000, Lines: cart},
-		&allocator.Wait{Key: key, TTL: 3000, Buyer: allocator.Buyer{1}, BuyerID: "ann", Lines: lines},
+		&allocator.JoinWaitlist{Key: key, TTL: 3000, Buyer: allocator.BuyerHash{1}, BuyerID: "ann", Lines: lines},
 		&allocator.Confirm{ID: id},
 		&allocator.Confirm{ID: id, Lines: one},
 		&allocator.Cancel{ID: id},
 		&allocator.Change{Key: key, ID: id, Lines: cart},
 		&allocator.Exchange{Key: key, ID: id, Lines: []allocator.Line{{SKU: other, Quantity: units}}, InsteadOf: one},
-		&allocator.Return{Key: key, ID: id, Late: true, WriteOff: units == 1},
+		&allocator.Return{Key: key, ID: id, AllowPurged: true, WriteOff: units == 1},
 		&allocator.Ship{Key: key, ID: id},
-		&allocator.ShipSold{SKU: sku, Before: s.Now() - 5000},
+		&allocator.ShipSoldBefore{SKU: sku, Before: s.Now() - 5000},
 		&allocator.Restock{Key: key, SKU: sku, Quantity: units, At: s.Now() - 2000},
 		&allocator.Adjust{Key: key, SKU: sku, Delta: -1, Reason: "damaged"},
-		&allocator.Count{Key: key, SKU: sku, Counted: s.Bucket(sku).Committed + units, At: s.Now()},
+		&allocator.InventoryCount{Key: key, SKU: sku, Counted: s.Bucket(sku).Committed + units, At: s.Now()},
 		&allocator.MoveStock{Key: key, SKU: sku, To: other, Policy: s.Bucket(other).Policy, Quantity: 1},
 	}
 	return commands[s.random.IntN(len(commands))]
@@ -149,8 +149,8 @@ func TestUnitChangesExplainTheStock(t *testing.T) {
 	accepted := make(map[allocator.Kind]bool)
 	for seed := range uint64(8) {
 		s := &scarceStockFixture{shardFixture: newFixtureWithConfig(t, ledger.Config{Shards: 1, Retention: 4000}), random: rand.New(rand.NewPCG(seed, 0))}
-		s.mustApply(&allocator.BeginFacts{})
-		s.mustApply(&allocator.KeepReceipts{For: 1_000_000})
+		s.mustApply(&allocator.EnableFormat5{})
+		s.mustApply(&allocator.SetReturnWindow{Window: 1_000_000})
 		if seed%2 == 0 {
 			s.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 		}
@@ -173,7 +173,7 @@ func TestUnitChangesExplainTheStock(t *testing.T) {
 				b := s.Bucket(sku)
 				reserved, committed := levelsOf(totals[sku])
 				got := [...]allocator.Quantity{reserved, committed, totals[sku].OnHand}
-				want := [...]allocator.Quantity{b.Reserved, b.Committed, b.Stocked() - b.Elsewhere - b.Short}
+				want := [...]allocator.Quantity{b.Reserved, b.Committed, b.NetInflow() - b.ShippedElsewhere - b.NotInStock}
 				if got != want {
 					t.Fatalf("seed %d, %s: reserved, committed and on hand add up to %v, want %v", seed, sku, got, want)
 				}

@@ -20,15 +20,15 @@ import (
 const (
 	// MaxWaitlistEntries limits the length of a SKU's waitlist. Each active shard gets an equal share. A shard that
 	// was the only active shard before a split keeps the full limit, because its entries can last for weeks.
-	MaxWaiting = 10_000
+	MaxWaitlistEntries = 10_000
 	// MaxWaitlistTime is how long an entry stays on a waitlist without an offer.
-	MaxWait = allocator.MaxTTL
+	MaxWaitlistTime = allocator.MaxTTL
 	// MaxSetAsideTime is how long units are set aside for the first waitlist entry while they are too few to serve
 	// it.
-	MaxGather = allocator.Millis(3600 * 1000)
+	MaxSetAsideTime = allocator.Millis(3600 * 1000)
 	// MaxSetAsideQuantity is the largest waitlist entry for which units are set aside. Without the limit, one buyer
 	// could block the sale of a whole restock.
-	MaxGathered = 20
+	MaxSetAsideQuantity = 20
 	// immediateOfferWindow is the time after joining a waitlist in which an offer counts as immediate. It covers
 	// the transfers that an entry in another shard than the anchor needs.
 	immediateOfferWindow = allocator.Millis(10_000)
@@ -122,7 +122,7 @@ func (w *waitlists) replaceEntries(at int, first, rest []waitlistEntry) bool {
 // waitlists to be served at that time.
 func (w *waitlists) isSaleOpenOrSchedule(p *allocator.Policy, now allocator.Millis) bool {
 	w.scheduleIfFuture(now, p.SaleStarts)
-	return !p.Paused && !p.Deleted && now >= p.SaleStarts && !p.Ended(now)
+	return !p.Paused && !p.Deleted && now >= p.SaleStarts && !p.HasSaleEnded(now)
 }
 
 // scheduleIfFuture reports whether at is later than now. If so, it schedules the waitlists to be served at that
@@ -157,15 +157,15 @@ func (s *State) joinWaitlist(
 	s.ensureReceiptsEnabled()
 	h, page, r := s.addReservationRecord(cmd, probe, offerTTL, 1)
 	r.Status = allocator.StatusWaiting
-	r.Flags |= records.FlagWaited
-	r.First = s.buildAndCountRecordLine(line, &cmd.Buyer)
-	s.records.Opened(h, page, s.clock.now+MaxWait)
+	r.Flags |= records.FlagWaitlisted
+	r.FirstLine = s.buildAndCountRecordLine(line, &cmd.Buyer)
+	s.records.OpenReservation(h, page, s.clock.now+MaxWaitlistTime)
 	s.stock.adjustWaitlistCount(line.bucket, 1)
-	s.updateWaitlistAtAnchor(line.bucket, page.Seq(h.At), line.Quantity, cmd.Behind)
+	s.updateWaitlistAtAnchor(line.bucket, page.Seq(h.RecordIndex), line.Quantity, cmd.EligibleAt)
 	s.reconcileBucket(line.bucket)
 	s.setReservationResult(h)
 	if s.result.Reservation.Status == allocator.StatusWaiting {
-		s.commandEvent = allocator.EventWaiting
+		s.commandEvent = allocator.EventWaitlisted
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (s *State) joinWaitlist(
 // the code of the rejection.
 func (s *persistentState) checkWaitlistCapacity(bucketNo uint32) allocator.Code {
 	b := s.stock.at(bucketNo)
-	if int(b.waitlistEntries) >= max(1, MaxWaiting/s.cfg.initialHomeShards()) {
+	if int(b.waitlistEntries) >= max(1, MaxWaitlistEntries/s.cfg.initialHomeShards()) {
 		return allocator.CodeWaitlistFull
 	}
 	if !b.isAnchor && s.outboxToAnchor(b).isFull() {
@@ -197,7 +197,7 @@ func (s *State) updateWaitlistAtAnchor(
 		return
 	}
 	if box := s.outboxToAnchor(b); !box.isFull() {
-		box.push(outboxEntry{kind: allocator.MessageWaits, bucket: bucketNo, quantity: units, ticket: seq})
+		box.push(outboxEntry{kind: allocator.MessageWaitlisted, bucket: bucketNo, quantity: units, ticket: seq})
 	}
 }
 
@@ -205,25 +205,25 @@ func (s *State) updateWaitlistAtAnchor(
 // cannot be confirmed later.
 func (s *State) endWaitlistEntry(h records.Handle, status allocator.Status) {
 	p := s.records.Edit(h.Slot)
-	r := &p.Records[h.At]
-	r.Flags |= records.FlagRefused
-	if l := &r.First; l.Purchase != 0 {
-		s.buyerCounters.subtract(l.Purchase, allocator.Quantity(l.Units))
-		l.Purchase = 0
+	r := &p.Records[h.RecordIndex]
+	r.Flags |= records.FlagLateConfirmRejected
+	if l := &r.FirstLine; l.BuyerCounter != 0 {
+		s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
+		l.BuyerCounter = 0
 	}
-	s.stock.adjustWaitlistCount(r.First.Bucket, -1)
-	s.updateWaitlistAtAnchor(r.First.Bucket, p.Seq(h.At), 0, 0)
-	s.records.Finish(h, status, s.clock.now)
+	s.stock.adjustWaitlistCount(r.FirstLine.Bucket, -1)
+	s.updateWaitlistAtAnchor(r.FirstLine.Bucket, p.Seq(h.RecordIndex), 0, 0)
+	s.records.EndReservation(h, status, s.clock.now)
 }
 
 // applyWaitlistOffer reserves offered units for a waiting reservation. An offer of zero units cancels the entry,
 // because no units will arrive. If the reservation is no longer waiting, the units stay available.
 func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.Quantity) {
-	h, ok := s.records.ByID(seq)
+	h, ok := s.records.FindBySeq(seq)
 	if !ok {
 		return
 	}
-	if _, r := s.records.At(h); r.Status != allocator.StatusWaiting || r.First.Bucket != bucketNo {
+	if _, r := s.records.At(h); r.Status != allocator.StatusWaiting || r.FirstLine.Bucket != bucketNo {
 		return
 	}
 	s.resolvedWaitlistEntries = append(s.resolvedWaitlistEntries, h)
@@ -235,13 +235,13 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountReserved, units)
 	s.stock.adjustWaitlistCount(bucketNo, -1)
 	p := s.records.Edit(h.Slot)
-	r := &p.Records[h.At]
+	r := &p.Records[h.RecordIndex]
 	if s.format5Since != 0 {
-		s.setLineBackordered(&p.Moves, uint8(h.At), 0, backordered)
-		s.requestBackorderTicket(allocator.MessageHeldAhead, bucketNo, seq, backordered)
+		s.setLineBackordered(&p.Progress, uint8(h.RecordIndex), 0, backordered)
+		s.requestBackorderTicket(allocator.MessageBackorderReserved, bucketNo, seq, backordered)
 	}
 	r.Status = allocator.StatusReserved
-	s.records.Expire(h, s.clock.now+s.offerTTL(p, r))
+	s.records.SetExpiry(h, s.clock.now+s.offerTTL(p, r))
 }
 
 // offerTTL returns how long an offer lasts. A buyer who has waited needs time to come back, so the SKU's TTL limits do
@@ -249,7 +249,7 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 func (s *persistentState) offerTTL(p *records.Page, r *records.Record) allocator.Millis {
 	ttl := allocator.Millis(r.TTL)
 	if s.usesRules6() && s.clock.now-p.Created(r) <= immediateOfferWindow {
-		return min(ttl, maxTTL(&s.stock.at(r.First.Bucket).policy))
+		return min(ttl, maxTTL(&s.stock.at(r.FirstLine.Bucket).policy))
 	}
 	return ttl
 }
@@ -261,7 +261,7 @@ func (s *State) emitReadyAndOfferEvents() {
 	for _, h := range s.resolvedWaitlistEntries {
 		kind := allocator.EventOffered
 		if _, r := s.records.At(h); r.Status != allocator.StatusReserved {
-			kind = allocator.EventUnlisted
+			kind = allocator.EventLeftWaitlist
 		}
 		s.emitReservationEvent(kind, h)
 	}
@@ -309,7 +309,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 			list.setAsideDeadline = 0
 			continue
 		}
-		if units > s.offerableUnits(bucketNo) && units <= MaxGathered && list.setsAsideUnits {
+		if units > s.offerableUnits(bucketNo) && units <= MaxSetAsideQuantity && list.setsAsideUnits {
 			s.setAsideForFirstEntry(bucketNo, list)
 		}
 		skipped = append(skipped, entry)
@@ -330,7 +330,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 // setAsideForFirstEntry sets all available units of a SKU aside for the first entry of its waitlist, unless the
 // deadline for that has passed.
 func (s *State) setAsideForFirstEntry(bucketNo uint32, list *waitlist) {
-	list.setAsideDeadline = cmp.Or(list.setAsideDeadline, min(s.clock.now+MaxGather, allocator.MaxMoment))
+	list.setAsideDeadline = cmp.Or(list.setAsideDeadline, min(s.clock.now+MaxSetAsideTime, allocator.MaxLogTime))
 	list.setsAsideUnits = s.waitlists.scheduleIfFuture(s.clock.now, list.setAsideDeadline)
 	if list.setsAsideUnits {
 		b := s.stock.edit(bucketNo)
@@ -349,10 +349,10 @@ func (s *State) releaseSetAsideUnits(bucketNo uint32) {
 	}
 }
 
-// unblockWaitlistEntry applies an allocator.Turn, which reports that no earlier request is left in the wait queue.
+// unblockWaitlistEntry applies an allocator.ActivateWaitlistEntry, which reports that no earlier request is left in the wait queue.
 // The entry can then receive an offer.
 func (s *State) unblockWaitlistEntry(id allocator.ReservationID) {
-	h, ok := s.records.ByID(id.Seq)
+	h, ok := s.records.FindBySeq(id.Seq)
 	if !ok || id.Shard != s.cfg.Shard {
 		return
 	}
@@ -360,7 +360,7 @@ func (s *State) unblockWaitlistEntry(id allocator.ReservationID) {
 	if r.Status != allocator.StatusWaiting {
 		return
 	}
-	bucketNo := r.First.Bucket
+	bucketNo := r.FirstLine.Bucket
 	if i := s.waitlists.position(bucketNo, id.Seq, id.Shard); i >= 0 {
 		listIndex, _ := s.waitlists.find(bucketNo)
 		l := &s.waitlists.lists[listIndex]
@@ -377,14 +377,14 @@ func (s *State) sendWaitlistOffer(bucketNo uint32, t ticket, units allocator.Qua
 		s.applyWaitlistOffer(bucketNo, t.seq, units)
 		return true
 	}
-	box, kind := &s.outboxes[t.homeShard], allocator.MessageOffer
+	box, kind := &s.outboxes[t.homeShard], allocator.MessageWaitlistOffer
 	if box.isFull() {
 		return false
 	}
 	if s.stock.at(bucketNo).backorderedPartOf(units) > 0 {
 		// All units of the offer count as backordered. The reservation's backorder ticket then gets those that are
 		// in stock.
-		kind = allocator.MessageOfferAhead
+		kind = allocator.MessageBackorderOffer
 		s.adjustIssuedBackorders(bucketNo, units)
 	}
 	if units > 0 {
@@ -441,7 +441,7 @@ func (s *State) onWaitlistMessage(bucketNo uint32, from allocator.ShardID, m *al
 
 // WaitlistPosition returns the position of a reservation on the waitlist of a SKU that this shard anchors, starting
 // at 1. It returns 0 if the reservation is not on the list.
-func (s *persistentState) Place(sku allocator.SKU, id allocator.ReservationID) int {
+func (s *persistentState) WaitlistPosition(sku allocator.SKU, id allocator.ReservationID) int {
 	bucketNo, ok := s.stock.find(sku)
 	if !ok {
 		return 0

@@ -43,7 +43,7 @@ func (h *warehouse) countRandomShelf() { h.countShelf(h.drawSKU()) }
 
 func (h *warehouse) countShelf(sku allocator.SKU) {
 	q := h.shelf[sku]
-	c := &allocator.Count{Key: h.nextKey(), SKU: sku, Counted: q, At: h.now}
+	c := &allocator.InventoryCount{Key: h.nextKey(), SKU: sku, Counted: q, At: h.now}
 	h.recordEvent(&physicalEvent{simCommand: simCommand{description: fmt.Sprintf("%d %s are counted", q, sku), shard: h.anchor(sku), cmd: c}, isCount: true, shelfChange: unitsBySKU{sku: q}})
 }
 
@@ -73,7 +73,7 @@ func (h *warehouse) policy(sku allocator.SKU) allocator.Policy {
 		p.SafetyStock, p.MaxHold = 2, shirtMaxHold
 	}
 	if h.sharesLimit && (sku == "shirt" || sku == "outlet") {
-		p.Group = allocator.GroupOf("shirts")
+		p.LimitGroup = allocator.NewLimitGroup("shirts")
 	}
 	return p
 }
@@ -112,7 +112,7 @@ type simOrder struct {
 	ids []allocator.ReservationID
 
 	// These fields describe the latest reservation.
-	buyer    allocator.Buyer
+	buyer    allocator.BuyerHash
 	cart     unitsBySKU
 	revision uint64
 	waiting  bool
@@ -175,9 +175,9 @@ func (h *warehouse) drawSubset(from unitsBySKU, skus ...allocator.SKU) unitsBySK
 	return part
 }
 
-func (h *warehouse) drawBuyer() (b allocator.Buyer, id string) {
+func (h *warehouse) drawBuyer() (b allocator.BuyerHash, id string) {
 	who := byte(1 + h.rnd.IntN(numBuyers))
-	return allocator.Buyer{who}, fmt.Sprint("buyer ", who)
+	return allocator.BuyerHash{who}, fmt.Sprint("buyer ", who)
 }
 
 func (h *warehouse) drawCart() unitsBySKU {
@@ -210,7 +210,7 @@ func (h *warehouse) sendReserve(o *simOrder) {
 	before := h.allReports()
 	var cmd allocator.Command = o.cmd
 	if o.joinsWaitlist {
-		cmd = (*allocator.Wait)(o.cmd)
+		cmd = (*allocator.JoinWaitlist)(o.cmd)
 	}
 	r := h.submit(fmt.Sprintf("%s of %v: %v, waits %v", o.name, o.cmd.BuyerID, o.cmd.Lines, o.joinsWaitlist), o.shard, cmd)
 	if r.Code == allocator.CodeBuyerLimitExceeded && len(h.shards) == 1 && !h.hasUnreportedEvents(nil) {
@@ -333,7 +333,7 @@ func (h *warehouse) extend() {
 func (h *warehouse) checkLimits() {
 	for i := range byte(numBuyers) {
 		for _, sku := range warehouseSKUs {
-			who := buyerAndSKU{allocator.Buyer{i + 1}, sku}
+			who := buyerAndSKU{allocator.BuyerHash{i + 1}, sku}
 			has, limit := h.buyerUnits(who, false), h.buyerLimits[sku]
 			if all := h.buyerUnitsInGroup(who.buyer, sku, false); limit > 0 && all > limit && has > h.bought[who] {
 				h.failf(string(sku), "buyer %d has %d units, want at most %d", who.buyer[0], all, limit)
@@ -436,14 +436,14 @@ func (h *warehouse) shipTruck() {
 	}
 	h.advanceTime(1)
 	for i, q := range mugs {
-		c := &allocator.ShipSold{SKU: "mug", Before: h.now, At: h.now}
+		c := &allocator.ShipSoldBefore{SKU: "mug", Before: h.now, At: h.now}
 		h.recordEvent(&physicalEvent{simCommand: simCommand{description: fmt.Sprintf("the truck takes %d mug of shard %d", q, i), shard: i, cmd: c}, shelfChange: unitsBySKU{"mug": -q}, committedChange: unitsBySKU{"mug": -q}})
 	}
 }
 
 func (h *warehouse) reportTrucks() {
 	for _, f := range h.events {
-		if _, truck := f.cmd.(*allocator.ShipSold); truck && !f.reported {
+		if _, truck := f.cmd.(*allocator.ShipSoldBefore); truck && !f.reported {
 			h.report(f)
 		}
 	}
@@ -464,7 +464,7 @@ func (h *warehouse) returnShipped() {
 	}
 	o.shipped.add(box, -1)
 	o.sold.add(box, -1)
-	c := &allocator.Return{Key: h.nextKey(), ID: o.id(), Lines: box.lines(), Late: true, From: allocator.FromShipped, WriteOff: h.rnd.IntN(4) == 0, At: h.now}
+	c := &allocator.Return{Key: h.nextKey(), ID: o.id(), Lines: box.lines(), AllowPurged: true, From: allocator.FromShipped, WriteOff: h.rnd.IntN(4) == 0, At: h.now}
 	f := &physicalEvent{simCommand: simCommand{description: fmt.Sprintf("%s comes back: %v, broken %v", o.name, c.Lines, c.WriteOff), shard: o.shard, cmd: c}, order: o, shelfChange: box}
 	if c.WriteOff {
 		f.shelfChange = nil
@@ -478,7 +478,7 @@ func (h *warehouse) damageSoldUnits() {
 	if o == nil {
 		return
 	}
-	if sale, _ := h.shards[o.shard].Sale(o.id()); len(sale.Backordered) > 0 {
+	if sale, _ := h.shards[o.shard].ReservationOrReceipt(o.id()); len(sale.Backordered) > 0 {
 		return // Backordered units cannot be written off, even if their restock is only reported late.
 	}
 	broken := h.drawSubset(o.unshipped(), "outlet", "shirt")
@@ -487,7 +487,7 @@ func (h *warehouse) damageSoldUnits() {
 	}
 	o.sold.add(broken, -1)
 	gone := broken.negated()
-	c := &allocator.Return{Key: h.nextKey(), ID: o.id(), Lines: broken.lines(), Late: true, From: allocator.FromUnshipped, WriteOff: true, At: h.now}
+	c := &allocator.Return{Key: h.nextKey(), ID: o.id(), Lines: broken.lines(), AllowPurged: true, From: allocator.FromUnshipped, WriteOff: true, At: h.now}
 	h.recordEvent(&physicalEvent{simCommand: simCommand{description: fmt.Sprintf("%s breaks: %v", o.name, c.Lines), shard: o.shard, cmd: c}, order: o, shelfChange: gone, committedChange: gone})
 }
 
@@ -502,7 +502,7 @@ func (h *warehouse) cancelUnshipped() {
 	if len(less) == 0 {
 		return
 	}
-	c := &allocator.Return{Key: h.nextKey(), ID: o.id(), Lines: less.lines(), Late: true, From: allocator.FromUnshipped}
+	c := &allocator.Return{Key: h.nextKey(), ID: o.id(), Lines: less.lines(), AllowPurged: true, From: allocator.FromUnshipped}
 	if r := h.submit(fmt.Sprintf("%s wants less: %v", o.name, c.Lines), o.shard, c); r.Code != allocator.CodeOK {
 		h.failf(o.name, "the return was rejected with %v, want success", r.Code)
 	}

@@ -33,7 +33,7 @@ func (h *warehouse) joinWaitlist() {
 // readReservation returns the ledger's view of an order.
 func (h *warehouse) readReservation(o *simOrder) (r allocator.Reservation) {
 	if len(o.ids) > 0 {
-		r, _ = h.shards[o.shard].Sale(o.id())
+		r, _ = h.shards[o.shard].ReservationOrReceipt(o.id())
 	}
 	return r
 }
@@ -44,7 +44,7 @@ func (h *warehouse) collectEvents(shard int) {
 		if err != nil {
 			h.failf("", "events: %v", err)
 		}
-		if e.Kind == allocator.EventReady {
+		if e.Kind == allocator.EventPreorderReady {
 			h.readyEvents[e.Reservation.ID]++
 		}
 	}
@@ -108,10 +108,10 @@ func (h *warehouse) checkBackordersAndShortfall(sku allocator.SKU, notInStock al
 	}
 	anchor := h.shards[h.anchor(sku)].Bucket(sku)
 	// Units that are set aside for the waitlist count as reserved.
-	kept := anchor.Waiting > 0 || len(h.shards) > 1 && anchor.Policy.Short
-	if sum := backordered + anchor.Lost(); sum > max(0, notInStock) || sum < notInStock && !kept {
+	kept := anchor.Waitlisted > 0 || len(h.shards) > 1 && anchor.Policy.AnchorNeedsStock
+	if sum := backordered + anchor.Shortfall(); sum > max(0, notInStock) || sum < notInStock && !kept {
 		h.failf(string(sku), "%d units are backordered and the shortfall is %d, want a total of %d",
-			backordered, anchor.Lost(), notInStock)
+			backordered, anchor.Shortfall(), notInStock)
 	}
 }
 

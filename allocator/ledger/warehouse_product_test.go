@@ -27,7 +27,7 @@ func (h *warehouse) sumLimitGroup(sku allocator.SKU, all unitsBySKU) allocator.Q
 }
 
 // buyerUnitsInGroup is like buyerUnits, but includes all SKUs that share the limit.
-func (h *warehouse) buyerUnitsInGroup(buyer allocator.Buyer, sku allocator.SKU, includeOld bool) allocator.Quantity {
+func (h *warehouse) buyerUnitsInGroup(buyer allocator.BuyerHash, sku allocator.SKU, includeOld bool) allocator.Quantity {
 	all := unitsBySKU{}
 	for _, other := range warehouseSKUs {
 		all[other] = h.buyerUnits(buyerAndSKU{buyer, other}, includeOld)
@@ -85,7 +85,7 @@ func (h *warehouse) exchange() {
 		if has := h.buyerUnitsInGroup(o.buyer, r.SKU, true); len(h.shards) == 1 && !h.hasUnreportedEvents(nil) && has+grows <= r.Limit {
 			h.failf(string(r.SKU), "%s was rejected, although its buyer has only %d units of the limit of %d", o.name, has, r.Limit)
 		}
-	case allocator.CodeInsufficientStock, allocator.CodeSKUPaused, allocator.CodeBuyerElsewhere:
+	case allocator.CodeInsufficientStock, allocator.CodeSKUPaused, allocator.CodeBuyerCountedElsewhere:
 	default:
 		h.failf(o.name, "the exchange was rejected with the unexpected code %v", r.Code)
 	}

@@ -150,7 +150,7 @@ func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 	}
 	h.advanceTime(1000)
 	for i := range h.shards {
-		h.apply(i, &allocator.KeepReceipts{For: returnWindow})
+		h.apply(i, &allocator.SetReturnWindow{Window: returnWindow})
 		h.apply(i, &allocator.RaiseRules{To: allocator.NewestRules})
 	}
 	for _, sku := range warehouseSKUs {
@@ -255,7 +255,7 @@ func (h *warehouse) checkStockLevels() {
 	for _, sku := range warehouseSKUs {
 		all, onHand := h.totalStock(sku)
 		expected, _ := h.expectedOnHand(sku)
-		notInStock := all.Reserved + all.Committed + all.Safety - expected
+		notInStock := all.Reserved + all.Committed + all.SafetyStock - expected
 		free := max(0, h.backorderLimits[sku]-notInStock)
 		if onHand != max(0, expected) || all.Committed != h.committed[sku] || all.Available != free {
 			h.failf(string(sku), "the ledger has %d units on hand, %d committed and %d available, want %d, %d and %d",
@@ -286,9 +286,9 @@ func (h *warehouse) totalStock(sku allocator.SKU) (all allocator.BucketReport, o
 	for _, s := range h.shards {
 		r := s.Bucket(sku)
 		all.Available, all.Reserved = all.Available+r.Available, all.Reserved+r.Reserved
-		all.Committed, all.Safety = all.Committed+r.Committed, all.Safety+r.Safety
-		if r.Anchor {
-			onHand = max(0, r.Deposited+r.Adjusted-r.Short-r.Gone-r.Elsewhere)
+		all.Committed, all.SafetyStock = all.Committed+r.Committed, all.SafetyStock+r.SafetyStock
+		if r.IsAnchor {
+			onHand = max(0, r.Deposited+r.Adjusted-r.NotInStock-r.Shipped-r.ShippedElsewhere)
 		}
 	}
 	return all, onHand
@@ -392,8 +392,8 @@ func (h *warehouse) allReports() [][]allocator.BucketReport {
 	for i, s := range h.shards {
 		for _, sku := range warehouseSKUs {
 			r := s.Bucket(sku)
-			r.Applied, r.Hash = 0, 0
-			r.Shipping = false // The shard may have received its first bucket of the SKU since.
+			r.AppliedCommands, r.StateHash = 0, 0
+			r.ShipmentsReported = false // The shard may have received its first bucket of the SKU since.
 			all[i] = append(all[i], r)
 		}
 	}
@@ -410,10 +410,10 @@ func (h *warehouse) submit(what string, shard int, cmd allocator.Command) alloca
 		}
 		r = h.apply(shard, cmd)
 	}
-	reserves := cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindWait
+	reserves := cmd.Kind() == allocator.KindReserve || cmd.Kind() == allocator.KindJoinWaitlist
 	if !reserves && len(r.Shortages) > 0 {
 		short := r.Shortages[0]
-		r = h.applyEncoded(shard, allocator.Left{SKU: short.SKU, Units: short.Available}.AppendTo(cmd.AppendTo(nil)))
+		r = h.applyEncoded(shard, allocator.ClusterAvailable{SKU: short.SKU, Units: short.Available}.AppendTo(cmd.AppendTo(nil)))
 	}
 	h.tracef("   %s: %v%s", what, r.Code, map[bool]string{true: " (replayed)"}[r.Replayed])
 	if !reserves && r.Code == allocator.CodeOK && !r.Replayed {
@@ -453,10 +453,10 @@ func (h *warehouse) deliverAll() {
 	for more := true; more; {
 		more = false
 		for from, s := range h.shards {
-			for _, to := range s.Destinations() {
+			for _, to := range s.OutboxDestinations() {
 				messages, first := s.Outbox(to, 0, 5)
-				r := h.apply(int(to), &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages})
-				h.apply(from, &allocator.TransferAck{To: to, Through: r.Through})
+				r := h.apply(int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
+				h.apply(from, &allocator.TransferAck{To: to, ThroughSeq: r.Through})
 				more = true
 			}
 		}
@@ -470,15 +470,15 @@ func (h *warehouse) transferRandomly() {
 		return
 	}
 	from, to := h.rnd.IntN(n), allocator.ShardID(h.rnd.IntN(n))
-	h.apply(from, &allocator.TransferOut{SKU: warehouseSKUs[h.rnd.IntN(len(warehouseSKUs))], To: to, Quantity: allocator.Quantity(h.rnd.IntN(9)), Open: true})
+	h.apply(from, &allocator.TransferOut{SKU: warehouseSKUs[h.rnd.IntN(len(warehouseSKUs))], To: to, Quantity: allocator.Quantity(h.rnd.IntN(9)), OpenBucket: true})
 	if messages, first := h.shards[from].Outbox(to, 0, 1+h.rnd.IntN(5)); len(messages) > 0 {
-		h.network = append(h.network, packet{int(to), &allocator.TransferIn{From: allocator.ShardID(from), First: first, Messages: messages}})
+		h.network = append(h.network, packet{int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages}})
 	}
 	for range min(len(h.network), h.rnd.IntN(3)) {
 		p := h.network[max(0, len(h.network)-1-h.rnd.IntN(10))]
 		if r := h.apply(p.to, p.cmd); h.rnd.IntN(3) > 0 {
 			in := p.cmd.(*allocator.TransferIn)
-			h.apply(int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), Through: r.Through})
+			h.apply(int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.Through})
 		}
 	}
 }
@@ -508,7 +508,9 @@ func (h *warehouse) restart() {
 	}
 }
 
-func (h *warehouse) anchor(sku allocator.SKU) int { return int(allocator.Anchor(sku, len(h.shards))) }
+func (h *warehouse) anchor(sku allocator.SKU) int {
+	return int(allocator.AnchorShard(sku, len(h.shards)))
+}
 
 func (h *warehouse) drawSKU() allocator.SKU { return warehouseSKUs[h.rnd.IntN(3)] }
 

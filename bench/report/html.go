@@ -32,8 +32,8 @@ var outcomeSeries = []series{
 }
 
 // WriteHTML writes a result as a page without scripts or external resources.
-func HTML(w io.Writer, r *bench.Result) error {
-	d := pageData{Result: r, How: describeLoad(&r.Settings), Machine: describeMachine(&r.Machine), Proof: ProofLine(&r.Proof)}
+func WriteHTML(w io.Writer, r *bench.Result) error {
+	d := pageData{Result: r, How: describeLoad(&r.Settings), Machine: describeMachine(&r.Machine), Proof: FormatProof(&r.Proof)}
 	if n := len(r.Windows); n > 0 {
 		d.drawTimeCharts(r.Windows)
 	}

@@ -28,7 +28,7 @@ func sampleResult() *bench.Result {
 				Curve: []bench.Point{{Percentile: 0, Ms: 0.5}, {Percentile: 50, Ms: 2}, {Percentile: 99, Ms: 12}, {Percentile: 100, Ms: 31}}},
 			{Outcome: "sold_out", Count: 300, P50: 1},
 		}}},
-		Proof: bench.Proof{OnHand: 100, Sold: 100, Repeats: 4},
+		Proof: bench.Proof{OnHand: 100, Sold: 100, AcceptedRetries: 4},
 	}
 	for i := range 4 {
 		w := bench.Window{At: float64(i), Seconds: 1, Outcomes: map[string]int64{"accepted": 100 - int64(i), "sold_out": int64(10 * i)}, P50: 2, P99: float64(10 + i), P999: 20, Max: 30}
@@ -45,7 +45,7 @@ func TestText(t *testing.T) {
 	r := sampleResult()
 	text := func() string {
 		var b bytes.Buffer
-		if err := Text(&b, r); err != nil {
+		if err := WriteText(&b, r); err != nil {
 			t.Fatal(err)
 		}
 		return b.String()
@@ -62,7 +62,7 @@ func TestText(t *testing.T) {
 	r.Driver.Limit = "it slept"
 	r.Interrupted = true
 	r.Proof.Stranded = 2
-	r.Proof.Unbalanced = []string{"s"}
+	r.Proof.UnbalancedSKUs = []string{"s"}
 	r.Proof.Unknown = 7
 	got = text()
 	for _, want := range []string{"it slept", "interrupted", "PROOF FAILED", "2 stranded", "7 with an unknown outcome", "reconciliation failed for s"} {
@@ -75,7 +75,7 @@ func TestText(t *testing.T) {
 // TestHTML checks that the page is well formed, has all charts, loads no external resources, and escapes its data.
 func TestHTML(t *testing.T) {
 	var b bytes.Buffer
-	if err := HTML(&b, sampleResult()); err != nil {
+	if err := WriteHTML(&b, sampleResult()); err != nil {
 		t.Fatal(err)
 	}
 	page := b.String()
@@ -100,7 +100,7 @@ func TestHTML(t *testing.T) {
 	}
 	empty := &bench.Result{Windows: []bench.Window{{Seconds: 0.1}}}
 	b.Reset()
-	if err := HTML(&b, empty); err != nil || strings.Contains(b.String(), "NaN") || strings.Contains(b.String(), "Latency of accepted") {
+	if err := WriteHTML(&b, empty); err != nil || strings.Contains(b.String(), "NaN") || strings.Contains(b.String(), "Latency of accepted") {
 		t.Errorf("a run without responses: got the error %v, want a page without NaN or latency charts:\n%s", err, b.String())
 	}
 }
@@ -113,7 +113,7 @@ func TestLatencyChartHasGaps(t *testing.T) {
 	r := sampleResult()
 	r.Windows[1] = bench.Window{At: 1, Seconds: 1, Outcomes: map[string]int64{"sold_out": 100}}
 	var b bytes.Buffer
-	if err := HTML(&b, r); err != nil || strings.Count(b.String(), `class="line p50"`) != 2 || singlePointLine.MatchString(b.String()) {
+	if err := WriteHTML(&b, r); err != nil || strings.Count(b.String(), `class="line p50"`) != 2 || singlePointLine.MatchString(b.String()) {
 		t.Errorf("got the error %v, want a page with two p50 lines of at least two points each:\n%s", err, b.String())
 	}
 }
@@ -121,7 +121,7 @@ func TestLatencyChartHasGaps(t *testing.T) {
 // TestCSV checks that the CSV report has a heading and one row per window.
 func TestCSV(t *testing.T) {
 	var b bytes.Buffer
-	if err := CSV(&b, sampleResult()); err != nil {
+	if err := WriteCSV(&b, sampleResult()); err != nil {
 		t.Fatal(err)
 	}
 	rows, err := csv.NewReader(&b).ReadAll()
@@ -205,7 +205,7 @@ func FuzzReadObjectives(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var o Objectives
 		var err error
-		fuzzing.InProportion(t, text, yamlAllocPerByte, yamlBaseAlloc, func() { o, err = ReadObjectives(text) })
+		fuzzing.CheckAllocationBound(t, text, yamlAllocPerByte, yamlBaseAlloc, func() { o, err = ReadObjectives(text) })
 		if err == nil && len(Check(sampleResult(), o)) != len(o.Objectives) {
 			t.Error("Check did not return one verdict per objective")
 		}

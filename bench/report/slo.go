@@ -104,7 +104,7 @@ var runMeasures = map[string]func(r *bench.Result) float64{
 	"rates.answered":         func(r *bench.Result) float64 { return r.Rates.Answered },
 	"rates.accepted":         func(r *bench.Result) float64 { return r.Rates.Accepted },
 	"proof.sold":             func(r *bench.Result) float64 { return float64(r.Proof.Sold) },
-	"proof.over":             func(r *bench.Result) float64 { return float64(r.Proof.Over) },
+	"proof.over":             func(r *bench.Result) float64 { return float64(r.Proof.Oversold) },
 	"proof.lost":             func(r *bench.Result) float64 { return float64(r.Proof.Lost) },
 	"proof.duplicates":       func(r *bench.Result) float64 { return float64(r.Proof.Duplicates) },
 	"proof.stranded":         func(r *bench.Result) float64 { return float64(r.Proof.Stranded) },
@@ -160,7 +160,7 @@ var (
 )
 
 // MeasuresHelp returns a list of all measures for a help text.
-func Measures() string {
+func MeasuresHelp() string {
 	return "  " + strings.Join(slices.Sorted(maps.Keys(runMeasures)), "\n  ") + `
   OPERATION.OUTCOME.STATISTIC
     OPERATION: ` + strings.Join(operationNames, ", ") + `

@@ -44,7 +44,7 @@ func formatThousands(n int64) string {
 }
 
 // WriteText writes a result as text for a terminal.
-func Text(w io.Writer, r *bench.Result) error {
+func WriteText(w io.Writer, r *bench.Result) error {
 	s := &r.Settings
 	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, describeLoad(s))
 	fmt.Fprintf(w, "cluster: %s\n", describeCluster(&r.Cluster))
@@ -68,33 +68,33 @@ func Text(w io.Writer, r *bench.Result) error {
 	if r.Interrupted {
 		fmt.Fprintf(w, "\nThe run was interrupted, so these results are partial.\n")
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", ProofLine(&r.Proof))
+	_, err := fmt.Fprintf(w, "\n%s\n", FormatProof(&r.Proof))
 	return err
 }
 
 // FormatProof summarizes the stock verification in one line.
-func ProofLine(p *bench.Proof) string {
-	if p.Failed != "" {
-		return "PROOF MISSING: cannot verify the stock: " + p.Failed
+func FormatProof(p *bench.Proof) string {
+	if p.FailureReason != "" {
+		return "PROOF MISSING: cannot verify the stock: " + p.FailureReason
 	}
 	word := "proof: "
 	if !p.Holds() {
 		word = "PROOF FAILED: "
 	}
 	line := fmt.Sprintf("%s%s of %s units reserved or confirmed; %d oversold, %d lost, %d duplicated, %d stranded", word,
-		formatThousands(p.Sold), formatThousands(p.OnHand), p.Over, p.Lost, p.Duplicates, p.Stranded)
+		formatThousands(p.Sold), formatThousands(p.OnHand), p.Oversold, p.Lost, p.Duplicates, p.Stranded)
 	if p.Unknown > 0 {
 		line += fmt.Sprintf(" (%d with an unknown outcome)", p.Unknown)
 	}
-	if len(p.Unbalanced) > 0 {
-		line += "; stock reconciliation failed for " + strings.Join(p.Unbalanced, ", ")
+	if len(p.UnbalancedSKUs) > 0 {
+		line += "; stock reconciliation failed for " + strings.Join(p.UnbalancedSKUs, ", ")
 	}
 	return line
 }
 
 func describeLoad(s *bench.Settings) string {
 	load := fmt.Sprintf("closed loop with %d connections", s.Connections)
-	if s.Arrivals != bench.Closed {
+	if s.Arrivals != bench.ClosedLoop {
 		load = fmt.Sprintf("open loop at %s reservations/s (%s) with up to %d connections", formatNumber(s.Rate), s.Arrivals, s.Connections)
 	}
 	if s.Batch > 1 {
@@ -125,7 +125,7 @@ func formatCount(n int, noun string) string {
 func underscoresToSpaces(name string) string { return strings.ReplaceAll(name, "_", " ") }
 
 // WriteCSV writes the windows of a result as CSV, with one row per second.
-func CSV(w io.Writer, r *bench.Result) error {
+func WriteCSV(w io.Writer, r *bench.Result) error {
 	c := csv.NewWriter(w)
 	header := append([]string{"at_seconds", "seconds"}, outcomeNames...)
 	rows := [][]string{append(header, "p50_ms", "p99_ms", "p999_ms", "max_ms")}

@@ -81,5 +81,5 @@ func newAdminClient(cmd *cobra.Command) (*admin.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return admin.ClientOf(loaded)
+	return admin.NewFromSettings(loaded)
 }

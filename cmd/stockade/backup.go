@@ -62,7 +62,7 @@ as you protect the data directories.`,
 		RunE: b.run,
 	}
 	cmd.Flags().StringVar(&b.destination, "to", ".", "`PLACE` to write the backup to: a file, a directory, or - for standard output")
-	cmd.Flags().Var((*settings.Span)(&b.interval), "every", "take a backup at this `INTERVAL`, such as 5m")
+	cmd.Flags().Var((*settings.DurationFlag)(&b.interval), "every", "take a backup at this `INTERVAL`, such as 5m")
 	cmd.Flags().IntVar(&b.keepCount, "keep", 0, "`NUMBER` of backups to keep in the directory (default: all)")
 	cmd.Flags().Bool("json", false, "print the result as JSON")
 	markFlagsDestructive(cmd, "keep")
@@ -135,7 +135,7 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	backup, err := b.saveFromAnyNode(cmd, client.Each())
+	backup, err := b.saveFromAnyNode(cmd, client.PerURL())
 	if err != nil || b.destination == "-" {
 		return err
 	}
@@ -250,7 +250,7 @@ func verifyBackup(cmd *cobra.Command, path, displayName string) error {
 		return fmt.Errorf("%s: %w", displayName, err)
 	}
 	progressBar.clear()
-	summary := verifiedBackup{displayName, inspect.BackupOf(&header, totals)}
+	summary := verifiedBackup{displayName, inspect.SummarizeBackup(&header, totals)}
 	return printDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
 		fmt.Fprintf(w, "file\t%s\n", v.File)
 		showBackup(w, v.Backup)

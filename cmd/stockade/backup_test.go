@@ -29,8 +29,8 @@ func emptyBackup(t *testing.T, clusterID string) []byte {
 	var b bytes.Buffer
 	one := []uint64{0}
 	w, err := raftfsm.NewBackupWriter(&b, raftfsm.BackupHeader{
-		Format: format.Newest, Number: 1, ClusterID: clusterID, HashSecret: make([]byte, 16),
-		Shards: []raftfsm.BackupOfOne{{Vector: allocator.Vector{Sent: one, Acked: one, Received: one}}},
+		Format: format.Newest, BackupID: 1, ClusterID: clusterID, HashSecret: make([]byte, 16),
+		Shards: []raftfsm.ShardBackupInfo{{Vector: allocator.TransferVector{Sent: one, Acked: one, Received: one}}},
 	})
 	if err == nil {
 		err = w.Close()

@@ -35,9 +35,9 @@ type resultFile struct {
 }
 
 func newBenchCommand() *cobra.Command {
-	b := &benchCommand{cfg: bench.Default(), files: []resultFile{
-		{flag: "html", usage: "write an HTML report with charts to `FILE`", write: report.HTML},
-		{flag: "csv", usage: "write per-second results as CSV to `FILE`", write: report.CSV},
+	b := &benchCommand{cfg: bench.DefaultConfig(), files: []resultFile{
+		{flag: "html", usage: "write an HTML report with charts to `FILE`", write: report.WriteHTML},
+		{flag: "csv", usage: "write per-second results as CSV to `FILE`", write: report.WriteCSV},
 		{flag: "result", usage: "write the result as JSON to `FILE`", write: writeResultJSON},
 	}}
 	cmd := &cobra.Command{
@@ -90,14 +90,14 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&c.Duration, "duration", c.Duration, "how long to measure")
 	f.DurationVar(&c.Warmup, "warmup", c.Warmup, "how long to run before measuring")
 	f.DurationVar(&c.Timeout, "timeout", c.Timeout, "request timeout, measured from the request's scheduled time")
-	f.DurationVar(&c.Patience, "patience", 0, "how long a request waits for a free connection (default: --timeout)")
+	f.DurationVar(&c.MaxConnectionWait, "patience", 0, "how long a request waits for a free connection (default: --timeout)")
 	f.Int64Var(&c.Stock, "stock", 0, "initial units of each SKU (default: set by the workload)")
 	f.IntVar(&c.SKUs, "skus", 0, "number of SKUs (default: set by the workload)")
-	f.IntVar(&c.Cart, "cart", 0, "SKUs per reservation in the carts and catalogue workloads (default: set by the workload)")
-	f.IntVar(&c.Batch, "batch", 0, "reservations per request (default: set by the workload)")
-	f.BoolVar(&c.Client, "client", false, "use the Go client, which batches requests automatically; --connections then sets the number of concurrent callers")
-	f.BoolVar(&c.Keyed, "keyed", c.Keyed, "send an idempotency key with every request")
-	f.Float64Var(&c.Repeat, "repeat", c.Repeat, "fraction of reservations to send twice with the same key, from 0 to 1")
+	f.IntVar(&c.CartSize, "cart", 0, "SKUs per reservation in the carts and catalogue workloads (default: set by the workload)")
+	f.IntVar(&c.BatchSize, "batch", 0, "reservations per request (default: set by the workload)")
+	f.BoolVar(&c.UseGoClient, "client", false, "use the Go client, which batches requests automatically; --connections then sets the number of concurrent callers")
+	f.BoolVar(&c.UseIdempotencyKeys, "keyed", c.UseIdempotencyKeys, "send an idempotency key with every request")
+	f.Float64Var(&c.RetryFraction, "repeat", c.RetryFraction, "fraction of reservations to send twice with the same key, from 0 to 1")
 	f.Uint64Var(&c.Seed, "seed", 0, "seed for the random number generator (default: random)")
 	f.Bool("json", false, "print the result as JSON")
 	f.BoolVar(&b.quiet, "quiet", false, "do not show progress")
@@ -108,7 +108,7 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 }
 
 func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
-	b.cfg.Ops = strings.TrimRight(s.OpsURLs()[0], "/")
+	b.cfg.AdminURL = strings.TrimRight(s.OpsURLs()[0], "/")
 	b.cfg.TLS, err = s.ClientTLS()
 	if err != nil {
 		return err
@@ -121,8 +121,8 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 	if b.cfg.Rate != 0 || cmd.Flags().Changed("arrivals") {
 		b.cfg.Arrivals = bench.Arrivals(b.arrivals)
 	}
-	if !b.cfg.Keyed && !cmd.Flags().Changed("repeat") {
-		b.cfg.Repeat = 0
+	if !b.cfg.UseIdempotencyKeys && !cmd.Flags().Changed("repeat") {
+		b.cfg.RetryFraction = 0
 	}
 	if err := b.cfg.Validate(); err != nil {
 		return usageErrorf(cmd, "%v", err)
@@ -176,7 +176,7 @@ func (b *benchCommand) discardFiles() error {
 // writeReports prints the result of a run and writes it to the report files. It returns an error if the stock did
 // not balance or the run was interrupted.
 func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
-	show := report.Text
+	show := report.WriteText
 	if wantsJSON(cmd) {
 		show = writeResultJSON
 	}
@@ -189,7 +189,7 @@ func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 	}
 	switch {
 	case !r.Proof.Holds():
-		return errors.Join(err, errors.New(report.ProofLine(&r.Proof)))
+		return errors.Join(err, errors.New(report.FormatProof(&r.Proof)))
 	case r.Interrupted:
 		return errors.Join(err, errors.New("the run was interrupted; the report contains partial results"))
 	}
@@ -209,7 +209,7 @@ type benchProgress struct {
 
 const benchProgressInterval = 10 * time.Second
 
-func (v *benchProgress) show(l bench.Live) {
+func (v *benchProgress) show(l bench.Progress) {
 	if v.quiet {
 		return
 	}
@@ -238,7 +238,7 @@ func (v *benchProgress) show(l bench.Live) {
 
 // formatOtherOutcomes lists how many requests in a measurement window had each outcome other than "accepted".
 func formatOtherOutcomes(w *bench.Window) (text string) {
-	for _, o := range []bench.Outcome{bench.SoldOut, bench.Rejected, bench.NotDone, bench.Unknown, bench.GaveUp} {
+	for _, o := range []bench.Outcome{bench.SoldOut, bench.Rejected, bench.NotExecuted, bench.Unknown, bench.GaveUp} {
 		if n := w.Outcomes[o.String()]; n > 0 {
 			text += fmt.Sprintf(", %d %s", n, strings.ReplaceAll(o.String(), "_", " "))
 		}
@@ -260,7 +260,7 @@ func newBenchListCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return printDocument(cmd, bench.Workloads(), func(w io.Writer, all []bench.Workload) {
 				for i := range all {
-					fmt.Fprintf(w, "%s\t%s\n", all[i].Name, all[i].About)
+					fmt.Fprintf(w, "%s\t%s\n", all[i].Name, all[i].Description)
 				}
 			})
 		},
@@ -290,7 +290,7 @@ The objectives are a YAML file such as this:
 
 These measures are available:
 
-` + report.Measures() + `
+` + report.MeasuresHelp() + `
 
 The exit code is 1 if an objective is not met, and 2 if the objectives file is
 missing or invalid.`,

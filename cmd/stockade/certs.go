@@ -47,7 +47,7 @@ files to all machines.
 	cmd.AddCommand(withMakeSynonym(newCertsCreateCommand)...)
 	cmd.AddCommand(
 		newAuthorityCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).Renew),
-		markDestructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).Forget)),
+		markDestructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
 	)
 	return cmd
 }
@@ -139,15 +139,15 @@ func createCerts(dir string, members []certs.Member, validFor time.Duration) (di
 	if dirs, err = issueCerts(a, members, validFor); err != nil {
 		return nil, err
 	}
-	keys, err := gossip.ReadKeys(filepath.Join(dir, server.GossipKeys))
+	keys, err := gossip.ReadKeys(filepath.Join(dir, server.GossipKeysFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if keys, err = gossip.NewKeys(gossip.NewKey()); err == nil {
-			err = keys.Write(filepath.Join(dir, server.GossipKeys))
+			err = keys.Write(filepath.Join(dir, server.GossipKeysFile))
 		}
 	}
 	for _, memberDir := range dirs {
 		if err == nil {
-			err = keys.Write(filepath.Join(memberDir, server.GossipKeys))
+			err = keys.Write(filepath.Join(memberDir, server.GossipKeysFile))
 		}
 	}
 	return dirs, err
@@ -156,7 +156,7 @@ func createCerts(dir string, members []certs.Member, validFor time.Duration) (di
 // issueCerts issues a certificate for each member and returns the members' directories. A member without addresses
 // gets its existing certificate renewed for the same addresses. Without members, all certificates are renewed.
 func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
-	existing, err := a.Members()
+	existing, err := a.MemberDirs()
 	if err != nil {
 		return nil, err
 	}
@@ -176,9 +176,9 @@ func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Durati
 	for _, m := range members {
 		dirs = append(dirs, a.Dir(m))
 		if isRenewal(m) {
-			err = a.MakeAgain(a.Dir(m), validFor)
+			err = a.Reissue(a.Dir(m), validFor)
 		} else {
-			_, err = a.Make(m, validFor)
+			_, err = a.Issue(m, validFor)
 		}
 		if err != nil {
 			return nil, err

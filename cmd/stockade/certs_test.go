@@ -24,8 +24,8 @@ func TestCertificateRenewal(t *testing.T) {
 		t.Errorf("renewing a returned %+v, want only the directory of a", r)
 	}
 	renewed, err := certs.Open(filepath.Join(dir, "a"), false)
-	if err != nil || renewed.Covers("a.shop") != nil || renewed.Covers("10.0.0.2") == nil {
-		t.Errorf("opening the renewed certificate returned %v and Covers(a.shop) returned %v, want it to cover only a.shop", err, renewed.Covers("a.shop"))
+	if err != nil || renewed.VerifyHostname("a.shop") != nil || renewed.VerifyHostname("10.0.0.2") == nil {
+		t.Errorf("opening the renewed certificate returned %v and Covers(a.shop) returned %v, want it to cover only a.shop", err, renewed.VerifyHostname("a.shop"))
 	}
 	if _, err := os.Stat(filepath.Join(dir, "x")); err == nil || testfile.Read(t, filepath.Join(dir, "b", "tls.crt")) != before {
 		t.Error("the certificate of b or x was issued too, want only that of a")
@@ -33,7 +33,7 @@ func TestCertificateRenewal(t *testing.T) {
 }
 
 func TestExpiredCertificateAdvice(t *testing.T) {
-	if advice := admin.WrongSetting(&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}); !strings.Contains(advice, "stockade certs create") {
+	if advice := admin.TLSAdvice(&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}); !strings.Contains(advice, "stockade certs create") {
 		t.Errorf("the advice for an expired certificate is %q, want it to name stockade certs create", advice)
 	}
 }

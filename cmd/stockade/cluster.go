@@ -87,7 +87,7 @@ as the old node, and with an empty data directory.`, http.MethodPost, "/replace"
 // previewNodeRemoval is the previewFunc of "stockade cluster remove". It shows which replicas would move.
 func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
-	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.NoPath {
+	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
 		return "", fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
 	}
 	if err != nil {
@@ -329,7 +329,7 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	if len(c.Operations) > 0 || diagnose.Outage(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}
-	for _, t := range diagnose.Of(c) {
+	for _, t := range diagnose.Findings(c) {
 		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, formatSince(t.Since), t.Do, formatRemedy(t.Command, t.Nodes, t.Runbook))
 	}
 }

@@ -63,10 +63,10 @@ func settingsTable() string {
 	for i := range settings.All {
 		s := &settings.All[i]
 		flagText := "--" + s.Name
-		if s.Kind.Arg != "" {
-			flagText += " " + strings.ReplaceAll(s.Kind.Arg, "|", "\\|")
+		if s.Kind.Placeholder != "" {
+			flagText += " " + strings.ReplaceAll(s.Kind.Placeholder, "|", "\\|")
 		}
-		def := cmp.Or(s.Unset, "none")
+		def := cmp.Or(s.DefaultHint, "none")
 		if s.Default != "" {
 			def = "`" + s.Default + "`"
 		}

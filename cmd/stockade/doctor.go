@@ -37,7 +37,7 @@ small temporary file there to measure fsync latency. Each sale waits for two fsy
 	}
 	cmd.Flags().Bool("json", false, "print one line of JSON per finding")
 	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
-		client, err := admin.HTTPClientOf(s)
+		client, err := admin.NewHTTPClient(s)
 		if err != nil {
 			return err
 		}

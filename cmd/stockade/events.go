@@ -95,24 +95,24 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		return e.printEvents(cmd, c)
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	w := &sink.Worker{Events: c.Events, First: e.startCursor, Log: log}
+	w := &sink.Worker{Events: c.Events, InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
 		if _, err := os.Stat(e.secretsFile); err != nil {
 			return usageErrorf(cmd, "--secrets: %v", err)
 		}
-		w.Sink = &sink.Webhook{URL: e.destination, State: e.stateFile, Secrets: e.secretsFile, Log: log}
+		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Log: log}
 	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
-		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, Owns: reservationOwnershipCheck(c)}
+		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, OwnsReservation: reservationOwnershipCheck(c)}
 		if e.startCursor == "" {
-			w.First = client.Present
+			w.InitialCursor = client.Present
 		}
 	default:
 		w.Sink = &sink.File{Path: e.destination}
 	}
 	registry := server.NewRegistry(buildVersion())
-	w.Register(registry)
+	w.RegisterMetrics(registry)
 	if e.metricsAddr != "" {
 		if err := server.ServeMetrics(cmd.Context(), e.metricsAddr, registry, log); err != nil {
 			return err

@@ -44,12 +44,12 @@ func FuzzServerDocument(f *testing.F) {
 		} {
 			out.Reset()
 			var err error
-			fuzzing.InProportion(t, body, showAllocPerByte, showAllocBase, func() { err = show() })
+			fuzzing.CheckAllocationBound(t, body, showAllocPerByte, showAllocBase, func() { err = show() })
 			if err == nil && out.Len() == 0 {
 				t.Errorf("%s: printed nothing for the response %q, want output or an error", name, body)
 			}
 		}
-		err := admin.ProblemError("502 Bad Gateway", body)
+		err := admin.ParseErrorResponse("502 Bad Gateway", body)
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		flags.String("if-match", "", "")
 		flags.Int("max-per-buyer", 0, "")
@@ -86,7 +86,7 @@ func FuzzResultFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var lines, document bytes.Buffer
 		var readErr, lineErr, documentErr error
-		fuzzing.InProportion(t, data, showAllocPerByte, showAllocBase, func() {
+		fuzzing.CheckAllocationBound(t, data, showAllocPerByte, showAllocBase, func() {
 			r, err := readBenchResult(bytes.NewReader(data), nil)
 			if readErr = err; err == nil {
 				lineErr, documentErr = checkObjectives(&lines, r, objectives, false), checkObjectives(&document, r, objectives, true)
@@ -154,7 +154,7 @@ func FuzzCommands(f *testing.F) {
 		}
 		var stdout, stderr bytes.Buffer
 		var code int
-		fuzzing.InProportion(t, body, commandAllocPerByte, commandAllocBase, func() { code = run(t.Context(), args, &stdout, &stderr) })
+		fuzzing.CheckAllocationBound(t, body, commandAllocPerByte, commandAllocBase, func() { code = run(t.Context(), args, &stdout, &stderr) })
 		if args[0] == "__complete" {
 			return // Completion offers nothing after an error, and does not fail.
 		}

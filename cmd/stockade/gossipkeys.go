@@ -79,7 +79,7 @@ The commands identify each key by a short name that does not reveal the key.`,
 			}
 			return save(cmd, keys, err)
 		}},
-		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*gossip.Keys).Use),
+		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*gossip.Keys).SetPrimary),
 		markDestructive(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
 	)
 	return cmd
@@ -96,20 +96,20 @@ func readGossipKeys(path string) (*gossip.Keys, error) {
 // gossipKeyNames lists the names of the keys in a gossip key file. It is the JSON output of "stockade cluster
 // keys".
 type gossipKeyNames struct {
-	SendsWith string   `json:"sends_with"` // The primary key, which encrypts outgoing gossip.
-	Accepts   []string `json:"accepts"`    // All keys that decrypt incoming gossip, starting with the primary key.
+	Primary  string   `json:"sends_with"` // The primary key, which encrypts outgoing gossip.
+	Accepted []string `json:"accepts"`    // All keys that decrypt incoming gossip, starting with the primary key.
 }
 
 // printGossipKeyNames prints the name of each key and marks the primary key. It never prints a key itself.
 func printGossipKeyNames(cmd *cobra.Command, keys *gossip.Keys) error {
 	var names gossipKeyNames
 	for _, key := range keys.All() {
-		names.Accepts = append(names.Accepts, gossip.KeyName(key))
+		names.Accepted = append(names.Accepted, gossip.KeyName(key))
 	}
-	names.SendsWith = names.Accepts[0]
+	names.Primary = names.Accepted[0]
 	return printDocument(cmd, names, func(w io.Writer, names gossipKeyNames) {
-		fmt.Fprintf(w, "%s (primary)\n", names.SendsWith)
-		for _, name := range names.Accepts[1:] {
+		fmt.Fprintf(w, "%s (primary)\n", names.Primary)
+		for _, name := range names.Accepted[1:] {
 			fmt.Fprintln(w, name)
 		}
 	})

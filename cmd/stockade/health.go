@@ -43,15 +43,15 @@ for a liveness probe that restarts a container.`,
 		Example: "  stockade health --wait 60s\n  stockade health --ops-url http://10.0.0.1:8401 --json",
 	}
 	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds")
-	cmd.Flags().Var((*settings.Span)(&wait), "wait", "retry for up to this long until the check succeeds")
+	cmd.Flags().Var((*settings.DurationFlag)(&wait), "wait", "retry for up to this long until the check succeeds")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the /readyz response as JSON")
 	return withSettings(cmd, settings.ForCommands, func(cmd *cobra.Command, s settings.Values) error {
-		all, err := admin.ClientOf(s)
+		all, err := admin.NewFromSettings(s)
 		if err != nil {
 			return err
 		}
 		// Do not fail over, because another node's health says nothing about this node.
-		client := all.Each()[0]
+		client := all.PerURL()[0]
 		r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"strict": "1"}}
 		switch {
 		case live:

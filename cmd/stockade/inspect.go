@@ -82,7 +82,7 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		if s.Spare {
 			spare = " (spare)"
 		}
-		return fmt.Sprintf("%s%s\t%d\t%d\t%d\t%d", s.Path, spare, s.Size, s.Used, s.Frames, s.Segment.Entries)
+		return fmt.Sprintf("%s%s\t%d\t%d\t%d\t%d", s.Path, spare, s.Size, s.Used, s.Frames, s.SegmentStats.Entries)
 	})
 	showTable(w, "SHARD\tENTRY\tTERM\tTYPE\tCOMMANDS", x.Entries, func(e *inspect.Entry) string {
 		var words []string
@@ -101,11 +101,11 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 
 func showInspectedNode(w io.Writer, n *inspect.Node) {
 	fmt.Fprintf(w, "node\t%s (%s), created %s\n", n.ID, n.Incarnation, n.Created)
-	if n.Removed != "" {
-		fmt.Fprintf(w, "removed\t%s\n", n.Removed)
+	if n.RemovalReason != "" {
+		fmt.Fprintf(w, "removed\t%s\n", n.RemovalReason)
 	}
-	if n.Process != "" {
-		fmt.Fprintf(w, "running\tas process %s; the write-ahead log was not read\n", n.Process)
+	if n.ProcessID != "" {
+		fmt.Fprintf(w, "running\tas process %s; the write-ahead log was not read\n", n.ProcessID)
 	}
 	if c := n.Cluster; c != nil {
 		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, c.Formed)

@@ -102,7 +102,7 @@ func takeSnapshot(t *testing.T, data, peer string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var found []snapshots.Found
+	var found []snapshots.Info
 	await.Eventually(t, "the shard has a snapshot", clitest.Timeout, func() error {
 		found, err = snapshots.Find(filepath.Join(data, "shards", "0000"))
 		if err == nil && len(found) == 0 {
@@ -117,7 +117,7 @@ func takeSnapshot(t *testing.T, data, peer string) string {
 	if err != nil || len(found) == 0 {
 		t.Fatalf("found no snapshot after closing the node: %v", err)
 	}
-	return found[0].State
+	return found[0].StatePath
 }
 
 func flipBit(t *testing.T, path string, at int) {

@@ -14,7 +14,7 @@ import (
 // because older nodes reject a row that has one. The counts then rely on the booked column.
 func (im *importer) dropUnsupportedExportTimes() error {
 	hasExportTime := func(row *stockfile.Row) bool { return row.ExportedAt != 0 }
-	if !im.Count || !slices.ContainsFunc(im.File.Rows, hasExportTime) {
+	if !im.RecordsInventoryCounts || !slices.ContainsFunc(im.File.Rows, hasExportTime) {
 		return nil
 	}
 	var cluster api.Cluster
@@ -22,7 +22,7 @@ func (im *importer) dropUnsupportedExportTimes() error {
 	if err == nil {
 		err = decodeResponse(text, &cluster)
 	}
-	if err != nil || cluster.Format >= int(format.Rules) {
+	if err != nil || cluster.Format >= int(format.Version6) {
 		return err
 	}
 	for _, row := range im.File.Rows {

@@ -64,9 +64,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		code, advice = exitUsage, "\nTry: "+usage.command+" --help"
 	}
 	if cmd.Name() == "node" || cmd.Name() == "router" {
-		err = server.WithOwner(err)
+		err = server.ExplainPermissionError(err)
 	}
-	if cmd.Name() == "node" && shard.NeedsHelp(err) {
+	if cmd.Name() == "node" && shard.RequiresOperator(err) {
 		code = exitNeedsRepair
 	}
 	switch {

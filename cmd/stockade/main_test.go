@@ -24,7 +24,7 @@ import (
 // binary are in tests/e2e.
 func TestMain(m *testing.M) {
 	// This call executes the test binary a second time. Without it, the first "dev" would do so in the middle of the tests.
-	platform.AllowLateWakeups(time.Millisecond)
+	platform.SetTimerSlack(time.Millisecond)
 	code := 1
 	dir, err := os.MkdirTemp("", "stockade-test-*")
 	if err == nil {

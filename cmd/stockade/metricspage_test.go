@@ -37,7 +37,7 @@ func TestMetricsPage(t *testing.T) {
 	kinds := gatherMetricTypes(t, registry)
 	var rows []string
 	sinks := prometheus.NewRegistry()
-	new(sink.Worker).Register(sinks)
+	new(sink.Worker).RegisterMetrics(sinks)
 	for name, kind := range gatherMetricTypes(t, sinks) {
 		kinds[name] = kind
 	}

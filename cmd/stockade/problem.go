@@ -56,7 +56,7 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 			pairs = append(pairs, field, "--"+f.Name)
 		}
 	})
-	return replacePathsWithCommands(p.Line(strings.NewReplacer(pairs...), t.fieldName))
+	return replacePathsWithCommands(p.OneLine(strings.NewReplacer(pairs...), t.fieldName))
 }
 
 var (
@@ -100,7 +100,7 @@ func (t errorTranslator) fieldName(e api.FieldError) string {
 // findFlagName returns the flag for which matches returns true, with its dashes. If there is no such flag, it
 // returns the API's name for the field in e.
 func (t errorTranslator) findFlagName(e api.FieldError, matches func(flag string) bool) string {
-	name := admin.FieldOfAPI(e)
+	name := admin.APIFieldName(e)
 	t.flags.VisitAll(func(f *pflag.Flag) {
 		if matches(f.Name) {
 			name = "--" + f.Name

@@ -32,7 +32,7 @@ func serveProblem(t *testing.T, p api.Problem, key *string) string {
 // if the command generated it, because a retry needs that key.
 func TestUnknownOutcomeErrorContainsRetryKey(t *testing.T) {
 	var sent string
-	url := serveProblem(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{Keyed: true}), &sent)
+	url := serveProblem(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{SafeToRetry: true}), &sent)
 	args := []string{"sku", "restock", "demo", "5", "--ops-url", url}
 	r := runCLI(t, args...)
 	r.Expect(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")

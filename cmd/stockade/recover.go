@@ -61,9 +61,9 @@ command shows the time from which data is missing and asks for confirmation.`,
 func showRecovery(w io.Writer, r *backup.Recovery) {
 	fmt.Fprintln(w, "SHARD\tREPLICAS\tSOURCE NODE\tLAST ENTRY\tENTRY TIME\tDISCARDED ENTRIES")
 	for i, s := range r.Shards {
-		fmt.Fprintf(w, "%d\t%d of %d\t%s\t%d\t%s\t%d\n", i, s.Replicas, len(r.Cluster.Hosts[i]), s.Node, s.Index, s.Time.Format(time.RFC3339), s.LeftOut)
+		fmt.Fprintf(w, "%d\t%d of %d\t%s\t%d\t%s\t%d\n", i, s.Replicas, len(r.Cluster.Hosts[i]), s.Node, s.Index, s.Time.Format(time.RFC3339), s.OmittedEntries)
 	}
-	if r.Majority() {
+	if r.HasQuorum() {
 		fmt.Fprintln(w, "\nRECOVERY IS NOT NEEDED if the nodes of these directories can still start. They\nform a quorum for every shard. Start them instead, and no data is lost.")
 	}
 	fmt.Fprintf(w, `
@@ -72,14 +72,14 @@ on the lost nodes cannot be recovered. All writes since %s
 are missing, and some from just before that time may be missing too.
 Never start a node of cluster %s again.
 It could sell the same units a second time.
-`, r.Until.Format(time.RFC3339), r.Cluster.ID)
+`, r.CompleteUntil.Format(time.RFC3339), r.Cluster.ID)
 }
 
 // saveRecovery writes the recovered data to a backup file, and verifies the file as a restore would.
 func saveRecovery(cmd *cobra.Command, recovery *backup.Recovery, path string) error {
 	reader, writer := io.Pipe()
 	// Closing the reader ends this goroutine if the save fails early.
-	go func() { _ = writer.CloseWithError(recovery.Backup(writer, buildVersion())) }()
+	go func() { _ = writer.CloseWithError(recovery.WriteBackup(writer, buildVersion())) }()
 	err := saveFileAtomically(path, reader, func(file string) error {
 		if err := verifyBackup(cmd, file, path); err != nil {
 			return fmt.Errorf("the data in these directories is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)

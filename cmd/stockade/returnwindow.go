@@ -33,7 +33,7 @@ you must pass --yes to shorten the window.`,
 		ValidArgs: []string{"returns-for"},
 	})
 	request := func(args []string, dryRun string) (admin.Request, error) {
-		var span settings.Span
+		var span settings.DurationFlag
 		if args[0] != "returns-for" {
 			return admin.Request{}, usageErrorf(cmd, "unknown cluster setting %q: the only one is returns-for", args[0])
 		}

@@ -92,7 +92,7 @@ nodes automatically.
 }
 
 // runServerFunc runs a node or a router until ctx is canceled.
-type runServerFunc func(ctx context.Context, load server.Loader, version string, log io.Writer) error
+type runServerFunc func(ctx context.Context, load server.SettingsLoader, version string, log io.Writer) error
 
 // asServerCommand makes cmd run a node or a router. It passes run a loader instead of loaded settings, so that the
 // server can reload them.

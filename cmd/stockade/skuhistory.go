@@ -32,7 +32,7 @@ last ten seconds are lost.`,
 	})
 	since := cmd.Flags().String("since", "24h", "start of the period: a `TIME` in RFC 3339 format, or a duration before now, such as 2h")
 	until := cmd.Flags().String("until", "", "end of the period: a `TIME` in RFC 3339 format, or a duration before now (default: now)")
-	var step settings.Span
+	var step settings.DurationFlag
 	cmd.Flags().Var(&step, "step", "interval that each row covers, such as 1m (default: chosen to fit the period)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		query := make(map[string]string)
@@ -54,7 +54,7 @@ last ten seconds are lost.`,
 // resolveRelativeTime converts a duration such as "2h" to the timestamp that far in the past. It returns a
 // timestamp or an empty string unchanged.
 func resolveRelativeTime(text string) (string, error) {
-	var duration settings.Span
+	var duration settings.DurationFlag
 	if text == "" {
 		return "", nil
 	}

@@ -89,7 +89,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		sendErr := im.sendAllRows()
 		s := im.Summary(im.results)
 		s.DryRun = im.parameterValue("dry_run") != ""
-		s.Plan = im.Plan(im.results)
+		s.Plan = im.PlanHash(im.results)
 		if sendErr != nil && im.rowsSent == 0 {
 			return translateError(cmd, "", sendErr)
 		}
@@ -124,8 +124,8 @@ func (im *importer) parameterValue(name string) string {
 func newImporter(cmd *cobra.Command) (im *importer, err error) {
 	im = &importer{cmd: cmd}
 	for _, flag := range importStringFlags {
-		if name, value := flag[0], im.parameterValue(flag[0]); value != "" && input.Check(name, value, false) != "" {
-			return nil, usageErrorf(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.Check(name, value, false))
+		if name, value := flag[0], im.parameterValue(flag[0]); value != "" && input.CheckParameter(name, value, false) != "" {
+			return nil, usageErrorf(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.CheckParameter(name, value, false))
 		}
 	}
 	var invalid []api.FieldError
@@ -156,7 +156,7 @@ func (im *importer) readFile(name string) error {
 		return err == nil
 	}
 	language := cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LANG"))
-	err := im.Read(progressBar, im.parameterValue, stockfile.Options{Large: true, Language: language, Exists: skuExists})
+	err := im.Read(progressBar, im.parameterValue, stockfile.Options{NoRowLimit: true, Language: language, SKUExists: skuExists})
 	progressBar.clear()
 	if _, isFileError := errors.AsType[stockfile.Error](err); isFileError {
 		w := tabwriter.NewWriter(im.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
@@ -182,12 +182,12 @@ func (im *importer) sendAllRows() (err error) {
 	im.results = make([]api.ImportResult, len(im.File.Rows))
 	var rows, bundles []int // Bundles are sent last, because their components must exist first.
 	for i := range im.results {
-		result, invalid := im.Unfit(i)
+		result, invalid := im.InvalidRowResult(i)
 		im.results[i] = result
 		if invalid {
 			continue
 		}
-		if strings.Contains(im.File.Rows[i].Fields, `,"components":[`) {
+		if strings.Contains(im.File.Rows[i].FieldsJSON, `,"components":[`) {
 			bundles = append(bundles, i)
 		} else {
 			rows = append(rows, i)
@@ -197,7 +197,7 @@ func (im *importer) sendAllRows() (err error) {
 	for rest := rows; len(rest) > 0; {
 		n, size := 0, 0
 		for ; n < min(len(rest), maxBatchRows) && size < maxBatchBytes; n++ {
-			size += len(im.File.Rows[rest[n]].Fields)
+			size += len(im.File.Rows[rest[n]].FieldsJSON)
 		}
 		err = im.sendWithRetries(rest[:n])
 		if err != nil {
@@ -257,7 +257,7 @@ func (im *importer) sendWithRetries(rows []int) error {
 		}
 		p, responded := errors.AsType[*admin.Problem](err)
 		rejected := responded && !p.Retryable
-		neverConnected := attempt == 1 && im.rowsSent == 0 && admin.Unreached(err)
+		neverConnected := attempt == 1 && im.rowsSent == 0 && admin.IsDialError(err)
 		if len(rows) == 0 || attempt == maxImportAttempts || rejected || neverConnected {
 			return err
 		}
@@ -275,19 +275,19 @@ func (im *importer) alreadyExistsAsImported(i int) bool {
 	if r.Problem == nil || r.Problem.Code != allocator.CodeSKUExists.String() {
 		return false
 	}
-	return r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == im.Paused
+	return r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == im.CreatePaused
 }
 
 // postRows sends rows once, and records their results with the line numbers and column headings of the file.
 func (im *importer) postRows(ctx context.Context, query map[string]string, rows []int) error {
 	var body []byte
 	for _, i := range rows {
-		body = im.File.Rows[i].Finished(body, im.Count)
+		body = im.File.Rows[i].AppendJSON(body, im.RecordsInventoryCounts)
 	}
 	results, err := im.postLines(ctx, query, body, len(rows))
 	var ambiguous []int // These are indexes into rows and results.
 	for n, result := range results {
-		im.results[rows[n]] = im.Adopt(rows[n], result, false)
+		im.results[rows[n]] = im.MapRemoteResult(rows[n], result, false)
 		if im.IsAmbiguous(rows[n], result) {
 			ambiguous = append(ambiguous, n)
 		}
@@ -302,7 +302,7 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	missing := im.missingSKUs(ctx, skus)
 	for k, n := range ambiguous {
 		if missing[skus[k]] {
-			im.results[rows[n]] = im.Adopt(rows[n], results[n], true)
+			im.results[rows[n]] = im.MapRemoteResult(rows[n], results[n], true)
 		}
 	}
 	return nil

@@ -41,7 +41,7 @@ func TestImportExplainsQuantityErrorsWithoutTheirText(t *testing.T) {
 				body, _ := io.ReadAll(r.Body)
 				results := json.NewEncoder(w)
 				if r.URL.Query().Get("dry_run") == "" {
-					invalid := problems.New(problems.Invalid, "/on_hand is wrong.")
+					invalid := problems.New(problems.InvalidRequest, "/on_hand is wrong.")
 					invalid.Errors = []api.FieldError{api.FieldAt("/on_hand", "is wrong")}
 					_ = results.Encode(api.ImportResult{Outcome: api.ImportRefused, Problem: invalid})
 					_ = results.Encode(api.ImportResult{Outcome: api.ImportCreated})

@@ -46,7 +46,7 @@ by an admin action.`,
 	}
 	to := cmd.Flags().String("to", "", "`FILE` to write the bundle to (default: stockade-support-TIME.zip)")
 	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
-		client, err := admin.HTTPClientOf(s)
+		client, err := admin.NewHTTPClient(s)
 		if err != nil {
 			return err
 		}
@@ -153,7 +153,7 @@ func (b *supportBundle) addMachineFiles(ctx context.Context, dataDir string) {
 	}
 	contents, err := inspect.Read(dataDir, false, false)
 	b.addJSON("inspect.json", contents, err)
-	if f := clusterconfig.Fault(dataDir); f != nil {
+	if f := clusterconfig.LoadFault(dataDir); f != nil {
 		b.addJSON(clusterconfig.FaultFile, f, nil)
 	}
 }

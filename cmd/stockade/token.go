@@ -59,7 +59,7 @@ func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Comman
 	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|admin`")
 	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
 	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "rate limit of the token on each node and router (0: no limit)")
-	cmd.Flags().Var(new(settings.Span), "valid-for", "time from now until the token expires (0: never expires)")
+	cmd.Flags().Var(new(settings.DurationFlag), "valid-for", "time from now until the token expires (0: never expires)")
 	return withAPIFlags(cmd)
 }
 
@@ -73,7 +73,7 @@ type createdToken struct {
 // it prints the token's settings.
 func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecret bool, header map[string]string) error {
 	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
-		span := time.Duration(*flag.Value.(*settings.Span))
+		span := time.Duration(*flag.Value.(*settings.DurationFlag))
 		if span < 0 {
 			return usageErrorf(cmd, "--valid-for cannot be negative: to invalidate a token now, revoke it")
 		}

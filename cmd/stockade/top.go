@@ -39,7 +39,7 @@ terminal, the command prints the display once and exits.`,
 	}
 	sku := cmd.Flags().String("sku", "", "`SKU` to watch (default: the busiest SKU)")
 	return withSettings(cmd, settings.ForCommands, func(cmd *cobra.Command, s settings.Values) error {
-		client, err := admin.ClientOf(s)
+		client, err := admin.NewFromSettings(s)
 		if err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func TestReservationTrace(t *testing.T) {
 	// Find a buyer whose home shard is not the anchor shard of SKU b.
 	var b api.SKU
 	buyer := 0
-	for !slices.ContainsFunc(b.Buckets, func(at api.Bucket) bool { return at.Reserved > 0 && at.Shard != int(allocator.Anchor("b", 2)) }) {
+	for !slices.ContainsFunc(b.Buckets, func(at api.Bucket) bool { return at.Reserved > 0 && at.Shard != int(allocator.AnchorShard("b", 2)) }) {
 		buyer++
 		apitest.MustCall(t, http.StatusCreated, http.MethodPost, router.HTTP, "/v1/reservations", "", api.ReserveRequest{SKU: "b", Quantity: 1, BuyerID: fmt.Sprint(buyer)})
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, dev.addrs.Ops, "/v1/skus/b?consistency=strong", "", nil).Decode(t, &b)

@@ -22,20 +22,20 @@ type versionInfo struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit,omitempty"`
 	// OldestFormat and NewestFormat are the range of cluster format versions that this build supports.
-	Oldest format.Version `json:"oldest_format"`
-	Newest format.Version `json:"newest_format"`
-	Go     string         `json:"go"`
-	System string         `json:"system"`
+	OldestFormat format.Version `json:"oldest_format"`
+	NewestFormat format.Version `json:"newest_format"`
+	Go           string         `json:"go"`
+	System       string         `json:"system"`
 }
 
 func readVersionInfo() versionInfo {
 	v := versionInfo{
-		Version: version,
-		Commit:  commit,
-		Oldest:  format.First,
-		Newest:  format.Newest,
-		Go:      runtime.Version(),
-		System:  runtime.GOOS + "/" + runtime.GOARCH,
+		Version:      version,
+		Commit:       commit,
+		OldestFormat: format.FirstReleased,
+		NewestFormat: format.Newest,
+		Go:           runtime.Version(),
+		System:       runtime.GOOS + "/" + runtime.GOARCH,
 	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -67,7 +67,7 @@ func newVersionCommand() *cobra.Command {
 		GroupID: "help",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return printDocument(cmd, readVersionInfo(), func(w io.Writer, v versionInfo) {
-				fmt.Fprintf(w, "stockade %s %s %s, formats %d to %d\n", v.Version, v.Go, v.System, v.Oldest, v.Newest)
+				fmt.Fprintf(w, "stockade %s %s %s, formats %d to %d\n", v.Version, v.Go, v.System, v.OldestFormat, v.NewestFormat)
 			})
 		},
 	}

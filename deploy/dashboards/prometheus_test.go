@@ -136,14 +136,14 @@ func TestRunbookReferencesExist(t *testing.T) {
 // console.
 func TestAlertThresholdsMatchDiagnose(t *testing.T) {
 	limits := map[string]string{
-		"StockadeFollowerBehind":  fmt.Sprint("> ", diagnose.FarBehind),
-		"StockadeMemoryFilling":   fmt.Sprint("> ", diagnose.MemoryFilling),
-		"StockadeDiskFilling":     fmt.Sprint("< ", diagnose.LeastFree),
-		"StockadeClockSkew":       fmt.Sprint("> ", diagnose.MostOffset.Seconds()),
-		"StockadeSlowSync":        fmt.Sprint("> ", diagnose.SlowWrite),
-		"StockadeBackupOld":       fmt.Sprint("> ", diagnose.OldBackup.Seconds(), " "),
-		"StockadeCertificateEnds": fmt.Sprint("< ", diagnose.CertsLeft.Hours()/24, " * 86400"),
-		"StockadeExpiryLag":       fmt.Sprint("> ", diagnose.ExpiryLag.Seconds()),
+		"StockadeFollowerBehind":  fmt.Sprint("> ", diagnose.MaxReplicaLag),
+		"StockadeMemoryFilling":   fmt.Sprint("> ", diagnose.MemoryWarningRatio),
+		"StockadeDiskFilling":     fmt.Sprint("< ", diagnose.MinDiskFreeRatio),
+		"StockadeClockSkew":       fmt.Sprint("> ", diagnose.MaxClockSkew.Seconds()),
+		"StockadeSlowSync":        fmt.Sprint("> ", diagnose.SlowWriteSeconds),
+		"StockadeBackupOld":       fmt.Sprint("> ", diagnose.MaxBackupAge.Seconds(), " "),
+		"StockadeCertificateEnds": fmt.Sprint("< ", diagnose.CertExpiryWarning.Hours()/24, " * 86400"),
+		"StockadeExpiryLag":       fmt.Sprint("> ", diagnose.MaxExpiryLag.Seconds()),
 	}
 	for _, g := range readRules(t, "alerts.yml").Groups {
 		for _, r := range g.Rules {
@@ -157,7 +157,7 @@ func TestAlertThresholdsMatchDiagnose(t *testing.T) {
 		t.Errorf("alerts.yml lacks these alerts: %v", limits)
 	}
 	page, err := os.ReadFile("../../router/console/assets/cluster.js")
-	if err != nil || !strings.Contains(string(page), fmt.Sprint("behind > ", diagnose.FarBehind, " ")) {
+	if err != nil || !strings.Contains(string(page), fmt.Sprint("behind > ", diagnose.MaxReplicaLag, " ")) {
 		t.Errorf("the console's table of nodes does not use the threshold for a lagging follower (read error: %v)", err)
 	}
 }

@@ -20,7 +20,7 @@ const (
 
 // MaxFileSize limits the files that ReadFile reads, in bytes. The configuration of a cluster with a thousand nodes
 // takes a few hundred KB.
-const MaxFile = 1 << 20
+const MaxFileSize = 1 << 20
 
 // ErrTooLong is returned by ReadFile for a file that is larger than MaxFileSize.
 var ErrTooLong = errors.New("the file exceeds the maximum size")
@@ -28,7 +28,7 @@ var ErrTooLong = errors.New("the file exceeds the maximum size")
 // ReadFile reads a file of at most MaxFileSize bytes.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
-	if err == nil && info.Size() > MaxFile {
+	if err == nil && info.Size() > MaxFileSize {
 		err = ErrTooLong
 	}
 	if err != nil {

@@ -100,8 +100,8 @@ func (a *Authority) Renew() error {
 
 // DistrustOldCAs removes all CAs except the newest from the trusted set. It returns an error if a member still has
 // a certificate from an older CA.
-func (a *Authority) Forget() error {
-	members, err := a.Members()
+func (a *Authority) DistrustOldCAs() error {
+	members, err := a.MemberDirs()
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (a *Authority) Forget() error {
 
 // writeTrustedCAs writes the trusted CA certificates to the authority's directory and to each member's directory.
 func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
-	members, err := a.Members()
+	members, err := a.MemberDirs()
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
 }
 
 // MemberDirs returns the directories of the members that have certificates.
-func (a *Authority) Members() ([]string, error) {
+func (a *Authority) MemberDirs() ([]string, error) {
 	found, err := filepath.Glob(filepath.Join(a.dir, "*", certFile))
 	for i := range found {
 		found[i] = filepath.Dir(found[i])
@@ -142,7 +142,7 @@ func (a *Authority) Members() ([]string, error) {
 }
 
 // Issue creates or replaces the certificate of a member, and returns the member's directory.
-func (a *Authority) Make(m Member, lifetime time.Duration) (dir string, err error) {
+func (a *Authority) Issue(m Member, lifetime time.Duration) (dir string, err error) {
 	suffix := nodeSuffix
 	if m.Router {
 		suffix = routerSuffix
@@ -172,7 +172,7 @@ func (a *Authority) Dir(m Member) string {
 }
 
 // Reissue replaces the certificate in a member's directory with a new one for the same names.
-func (a *Authority) MakeAgain(dir string, lifetime time.Duration) error {
+func (a *Authority) Reissue(dir string, lifetime time.Duration) error {
 	text, err := os.ReadFile(filepath.Join(dir, certFile))
 	if err != nil {
 		return err

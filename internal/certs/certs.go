@@ -69,13 +69,13 @@ type certSet struct {
 }
 
 // PortKind selects the TLS configuration for a listening port.
-type Kind uint8
+type PortKind uint8
 
 const (
 	// PeerPort is for other nodes and routers, which must present a certificate from the cluster's CA.
-	Peers Kind = iota
+	PeerPort PortKind = iota
 	// HTTPPort is for API clients, for which a certificate is optional.
-	HTTP
+	HTTPPort
 
 	numPortKinds
 )
@@ -91,16 +91,16 @@ func Open(dir string, allowPlaintext bool) (*Certs, error) {
 }
 
 // AllowsPlaintext reports whether connections without TLS are accepted too. It returns false if c is nil.
-func (c *Certs) Plain() bool { return c != nil && c.allowPlaintext }
+func (c *Certs) AllowsPlaintext() bool { return c != nil && c.allowPlaintext }
 
 // EarliestExpiry returns the time at which the first of the certificates expires.
-func (c *Certs) Ends() time.Time { return c.current.Load().earliestExpiry }
+func (c *Certs) EarliestExpiry() time.Time { return c.current.Load().earliestExpiry }
 
 // ErrExpired carries the advice for an error for which IsExpiredError returns true.
-var ErrEnded = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
+var ErrExpired = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
 
 // IsExpiredError reports whether err was caused by an expired certificate.
-func Ended(err error) bool {
+func IsExpiredError(err error) bool {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	if ok && invalid.Reason == x509.Expired {
 		return true
@@ -111,11 +111,11 @@ func Ended(err error) bool {
 
 // VerifyHostname returns an error if no certificate of the HTTP ports is valid for the host name or IP address. It
 // returns nil if c is nil.
-func (c *Certs) Covers(host string) (err error) {
+func (c *Certs) VerifyHostname(host string) (err error) {
 	if c == nil {
 		return nil
 	}
-	for _, cert := range c.current.Load().serverConfigs[HTTP].Certificates {
+	for _, cert := range c.current.Load().serverConfigs[HTTPPort].Certificates {
 		if err = cert.Leaf.VerifyHostname(host); err == nil {
 			return nil
 		}
@@ -153,8 +153,8 @@ func (l *certSet) load(files [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if err := verifyChain(l.own, l.roots); Ended(err) {
-		return fmt.Errorf("%s: %w (%w)", certFile, ErrEnded, err)
+	if err := verifyChain(l.own, l.roots); IsExpiredError(err) {
+		return fmt.Errorf("%s: %w (%w)", certFile, ErrExpired, err)
 	} else if err != nil {
 		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
 	}
@@ -170,8 +170,8 @@ func (l *certSet) load(files [][]byte) error {
 	}
 	l.earliestExpiry = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 	l.serverConfigs = [numPortKinds]*tls.Config{
-		Peers: l.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
-		HTTP: l.tlsConfig(func(t *tls.Config) {
+		PeerPort: l.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
+		HTTPPort: l.tlsConfig(func(t *tls.Config) {
 			// The server presents the first certificate that is valid for the requested name, or else the first
 			// one.
 			t.Certificates = presented
@@ -199,7 +199,7 @@ func (l *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 
 // ClientTLSConfig returns the TLS configuration for an API client. The client trusts the CAs in dir and the
 // system's CAs. If dir has a certificate, the client presents it.
-func ForClient(dir string) (*tls.Config, error) {
+func ClientTLSConfig(dir string) (*tls.Config, error) {
 	files, err := readFiles(dir, authorityFile, certFile, keyFile)
 	if err != nil {
 		return nil, err
@@ -238,7 +238,7 @@ func CheckNode(c net.Conn, node string) error {
 }
 
 // IsUnauthenticated reports whether c is a plaintext connection to a port that has certificates.
-func Unproven(c net.Conn) bool {
+func IsUnauthenticated(c net.Conn) bool {
 	_, plain := c.(*peekconn.Conn)
 	return plain
 }

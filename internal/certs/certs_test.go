@@ -36,7 +36,7 @@ func newTestAuthority(t *testing.T) *Authority {
 	a, err := OpenAuthority(filepath.Join(t.TempDir(), "certs"))
 	check(t, err)
 	for _, m := range []Member{{Name: "a"}, {Name: "b"}, {Name: "r", Router: true}, {Name: AnyNode}} {
-		_, err := a.Make(m, year)
+		_, err := a.Issue(m, year)
 		check(t, err)
 	}
 	return a
@@ -59,7 +59,7 @@ type testPort struct {
 }
 
 // listen opens a port at the address "b" that uses the certificates c.
-func listen(t *testing.T, c *Certs, k Kind) (p *testPort, shut func()) {
+func listen(t *testing.T, c *Certs, k PortKind) (p *testPort, shut func()) {
 	t.Helper()
 	p = &testPort{net: memnet.New(), accepted: make(chan net.Conn, 1)}
 	below, err := p.net.Host("b").Listen("b")
@@ -93,7 +93,7 @@ func (p *testPort) dial(t *testing.T) net.Conn {
 // connection, or the first error of either side.
 func (p *testPort) connect(t *testing.T, from *Certs, node string) (near, far net.Conn, err error) {
 	t.Helper()
-	if near, err = from.Secure(t.Context(), p.dial(t), node); err != nil {
+	if near, err = from.ClientHandshake(t.Context(), p.dial(t), node); err != nil {
 		return nil, nil, err
 	}
 	readErr := make(chan error, 1)
@@ -114,12 +114,12 @@ func (p *testPort) connect(t *testing.T, from *Certs, node string) (near, far ne
 func TestPeerPortAuthentication(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		ours, others := newTestAuthority(t), newTestAuthority(t)
-		short, err := ours.Make(Member{Name: "short"}, time.Hour)
+		short, err := ours.Issue(Member{Name: "short"}, time.Hour)
 		check(t, err)
 		expired, err := Open(short, false)
 		check(t, err)
 		time.Sleep(2 * time.Hour)
-		p, shut := listen(t, openMember(t, ours, "b"), Peers)
+		p, shut := listen(t, openMember(t, ours, "b"), PeerPort)
 		defer shut()
 		for _, tt := range []struct {
 			who   string
@@ -162,18 +162,18 @@ func TestPeerPortAuthentication(t *testing.T) {
 func TestHTTPPortClients(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		ours, others := newTestAuthority(t), newTestAuthority(t)
-		short, err := ours.Make(Member{Name: "short"}, time.Hour)
+		short, err := ours.Issue(Member{Name: "short"}, time.Hour)
 		check(t, err)
 		time.Sleep(2 * time.Hour)
-		p, shut := listen(t, openMember(t, ours, "b"), HTTP)
+		p, shut := listen(t, openMember(t, ours, "b"), HTTPPort)
 		defer shut()
-		expired, err := ForClient(short)
+		expired, err := ClientTLSConfig(short)
 		check(t, err)
-		onlyAuthority, err := ForClient(ours.dir) // a directory without a certificate
+		onlyAuthority, err := ClientTLSConfig(ours.dir) // a directory without a certificate
 		check(t, err)
-		member, err := ForClient(filepath.Join(ours.dir, "r"))
+		member, err := ClientTLSConfig(filepath.Join(ours.dir, "r"))
 		check(t, err)
-		foreign, err := ForClient(filepath.Join(others.dir, "a"))
+		foreign, err := ClientTLSConfig(filepath.Join(others.dir, "a"))
 		check(t, err)
 		mixed := foreign.Clone() // trusts the server, but has a certificate from another CA
 		mixed.RootCAs = onlyAuthority.RootCAs
@@ -217,7 +217,7 @@ func TestHTTPPortClients(t *testing.T) {
 func TestIdleClientsDoNotBlockOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
-		p, shut := listen(t, openMember(t, a, "b"), HTTP)
+		p, shut := listen(t, openMember(t, a, "b"), HTTPPort)
 		defer shut()
 		var idleConns []net.Conn
 		for range maxPendingHandshakes - 1 {
@@ -253,9 +253,9 @@ func TestIdleClientsDoNotBlockOthers(t *testing.T) {
 		for _, why := range p.rejections {
 			count[why]++
 		}
-		if count[ErrSilent] != maxPendingHandshakes || count[ErrBusy] != 1 || len(p.rejections) != maxPendingHandshakes+2 {
+		if count[ErrNoHandshake] != maxPendingHandshakes || count[ErrTooManyHandshakes] != 1 || len(p.rejections) != maxPendingHandshakes+2 {
 			t.Errorf("got %d rejections, %d as idle and %d as too many, want %d, %d and 1",
-				len(p.rejections), count[ErrSilent], count[ErrBusy], maxPendingHandshakes+2, maxPendingHandshakes)
+				len(p.rejections), count[ErrNoHandshake], count[ErrTooManyHandshakes], maxPendingHandshakes+2, maxPendingHandshakes)
 		}
 	})
 }
@@ -277,10 +277,10 @@ func (c *recordingConn) Write(b []byte) (int, error) {
 func TestInvalidHandshakesAreRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
-		for _, kind := range []Kind{Peers, HTTP} {
+		for _, kind := range []PortKind{PeerPort, HTTPPort} {
 			p, shut := listen(t, openMember(t, a, "b"), kind)
 			tape := &recordingConn{Conn: p.dial(t)}
-			good, err := openMember(t, a, "a").Secure(t.Context(), tape, "b")
+			good, err := openMember(t, a, "a").ClientHandshake(t.Context(), tape, "b")
 			check(t, err)
 			far := <-p.accepted
 			go func() { _, _ = io.WriteString(good, "sell me one") }()
@@ -300,7 +300,7 @@ func TestInvalidHandshakesAreRejected(t *testing.T) {
 				_, _ = io.Copy(io.Discard, c) // until it is closed
 				_ = c.Close()
 				p.mu.Lock()
-				if len(p.rejections) != i+1 || errors.Is(p.rejections[i], ErrSilent) {
+				if len(p.rejections) != i+1 || errors.Is(p.rejections[i], ErrNoHandshake) {
 					t.Errorf("port %d, %q: got rejections %v, want %d, the last for an invalid handshake", kind, sent[:9], p.rejections, i+1)
 				}
 				p.mu.Unlock()
@@ -317,7 +317,7 @@ func TestCARotation(t *testing.T) {
 		ca := newTestAuthority(t)
 		a, b := openMember(t, ca, "a"), openMember(t, ca, "b")
 		first := openMember(t, ca, "a") // never reloaded
-		p, shut := listen(t, b, Peers)
+		p, shut := listen(t, b, PeerPort)
 		defer shut()
 		works := func(from *Certs) bool {
 			near, far, err := p.connect(t, from, "b")
@@ -326,19 +326,19 @@ func TestCARotation(t *testing.T) {
 			}
 			return err == nil
 		}
-		if err := ca.Renew(); err != nil || ca.Forget() == nil {
+		if err := ca.Renew(); err != nil || ca.DistrustOldCAs() == nil {
 			t.Errorf("Renew returned %v, want nil and then an error from distrusting the old CA, which is in use", err)
 		}
 		for _, step := range []func() error{
 			func() error { return nil },
 			func() error {
-				members, err := ca.Members()
+				members, err := ca.MemberDirs()
 				for _, dir := range members {
-					err = errors.Join(err, ca.MakeAgain(dir, year))
+					err = errors.Join(err, ca.Reissue(dir, year))
 				}
 				return err
 			},
-			ca.Forget,
+			ca.DistrustOldCAs,
 		} {
 			check(t, step())
 			for _, c := range []*Certs{b, a} {
@@ -364,11 +364,11 @@ func TestCARotation(t *testing.T) {
 func TestInvalidFilesAreRejected(t *testing.T) {
 	ca := newTestAuthority(t)
 	a, dir := openMember(t, ca, "a"), filepath.Join(ca.dir, "a")
-	ends := a.Ends()
+	ends := a.EarliestExpiry()
 	key, err := os.ReadFile(filepath.Join(ca.dir, "b", keyFile))
 	check(t, err)
 	check(t, os.WriteFile(filepath.Join(dir, keyFile), key, 0o600))
-	if changed, err := a.Reload(); changed || err == nil || a.Ends() != ends {
+	if changed, err := a.Reload(); changed || err == nil || a.EarliestExpiry() != ends {
 		t.Errorf("Reload with the key of b returned %v, %v, want an error and no change", changed, err)
 	}
 	check(t, os.Chmod(filepath.Join(dir, keyFile), 0o644))
@@ -391,11 +391,11 @@ func TestMigrationToTLS(t *testing.T) {
 		ca := newTestAuthority(t)
 		both, err := Open(filepath.Join(ca.dir, "b"), true)
 		check(t, err)
-		p, shut := listen(t, both, Peers)
+		p, shut := listen(t, both, PeerPort)
 		defer shut()
 		near, far, err := p.connect(t, openMember(t, ca, "a"), "b")
 		check(t, err)
-		if Unproven(far) {
+		if IsUnauthenticated(far) {
 			t.Error("a node with a certificate counts as unauthenticated")
 		}
 		_, _ = near.Close(), far.Close()
@@ -403,7 +403,7 @@ func TestMigrationToTLS(t *testing.T) {
 		go func() { _, _ = io.WriteString(plain, "STKD") }()
 		far = <-p.accepted
 		got := make([]byte, 4)
-		if _, err := io.ReadFull(far, got); err != nil || string(got) != "STKD" || CheckNode(far, "a") != nil || !Unproven(far) {
+		if _, err := io.ReadFull(far, got); err != nil || string(got) != "STKD" || CheckNode(far, "a") != nil || !IsUnauthenticated(far) {
 			t.Errorf("without TLS: read %q, %v and CheckNode returned %v, want STKD on an unauthenticated connection", got, err, CheckNode(far, "a"))
 		}
 		_, _ = plain.Close(), far.Close()
@@ -418,10 +418,10 @@ func TestMigrationToTLS(t *testing.T) {
 		}()
 		c, err := p.net.Host("b").Dial(context.Background(), "old", "old")
 		check(t, err)
-		if _, err := both.Secure(t.Context(), c, "old"); !errors.Is(err, ErrPlain) {
-			t.Errorf("the handshake with a node without TLS returned %v, want %v", err, ErrPlain)
+		if _, err := both.ClientHandshake(t.Context(), c, "old"); !errors.Is(err, ErrPeerWithoutTLS) {
+			t.Errorf("the handshake with a node without TLS returned %v, want %v", err, ErrPeerWithoutTLS)
 		}
-		if _, _, err := p.connect(t, both, "c"); err == nil || errors.Is(err, ErrPlain) {
+		if _, _, err := p.connect(t, both, "c"); err == nil || errors.Is(err, ErrPeerWithoutTLS) {
 			t.Errorf("the handshake with the wrong node returned %v, want a verification error", err)
 		}
 	})

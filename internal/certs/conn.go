@@ -38,20 +38,20 @@ const (
 var (
 	// ErrPeerWithoutTLS is returned by ClientHandshake if the node does not use TLS and plaintext is allowed. The
 	// caller should dial again without TLS.
-	ErrPlain = errors.New("the node does not use TLS")
+	ErrPeerWithoutTLS = errors.New("the node does not use TLS")
 
 	// ErrNoHandshake is the rejection reason for a connection that closed or timed out before it completed a
 	// handshake. The health checks of load balancers cause such connections.
-	ErrSilent = errors.New("the connection closed or timed out before the handshake")
+	ErrNoHandshake = errors.New("the connection closed or timed out before the handshake")
 
 	// ErrTooManyHandshakes is the rejection reason for a connection that arrives while too many handshakes are in
 	// progress.
-	ErrBusy = errors.New("too many pending handshakes")
+	ErrTooManyHandshakes = errors.New("too many pending handshakes")
 )
 
 // ClientHandshake performs the TLS handshake on a connection that was dialed to a node, and verifies the node's
 // identity. It closes the connection if it returns an error.
-func (c *Certs) Secure(ctx context.Context, nc net.Conn, node string) (net.Conn, error) {
+func (c *Certs) ClientHandshake(ctx context.Context, nc net.Conn, node string) (net.Conn, error) {
 	t := tls.Client(nc, c.current.Load().tlsConfig(func(t *tls.Config) { t.ServerName = node + nodeSuffix }))
 	err := t.HandshakeContext(ctx)
 	if err == nil {
@@ -60,7 +60,7 @@ func (c *Certs) Secure(ctx context.Context, nc net.Conn, node string) (net.Conn,
 	_ = nc.Close()
 	// A node without TLS closes a connection whose first bytes it does not recognize.
 	if c.allowPlaintext && isClosedByPeer(err) {
-		return nil, ErrPlain
+		return nil, ErrPeerWithoutTLS
 	}
 	return nil, fmt.Errorf("cannot verify that the process at %s is node %s: %w", nc.RemoteAddr(), node, err)
 }
@@ -77,7 +77,7 @@ func isClosedByPeer(err error) bool {
 type Listener struct {
 	net.Listener
 	certs      *Certs
-	kind       Kind
+	kind       PortKind
 	onRejected func(from net.Addr, reason error)
 
 	ctx            context.Context // canceled by Close
@@ -89,7 +89,7 @@ type Listener struct {
 }
 
 // Listen returns a Listener that adds TLS to l. It calls onRejected for each connection that it rejects.
-func (c *Certs) Listen(l net.Listener, k Kind, onRejected func(from net.Addr, reason error)) *Listener {
+func (c *Certs) Listen(l net.Listener, k PortKind, onRejected func(from net.Addr, reason error)) *Listener {
 	s := &Listener{
 		Listener: l, certs: c, kind: k, onRejected: onRejected,
 		handshakeSlots: make(chan struct{}, maxPendingHandshakes), ready: make(chan net.Conn), errs: make(chan error),
@@ -120,7 +120,7 @@ func (l *Listener) startHandshake(nc net.Conn) {
 		l.done.Go(func() { l.handshakeAndDeliver(nc) })
 	default:
 		_ = nc.Close()
-		l.onRejected(nc.RemoteAddr(), ErrBusy)
+		l.onRejected(nc.RemoteAddr(), ErrTooManyHandshakes)
 	}
 }
 
@@ -132,7 +132,7 @@ func (l *Listener) handshakeAndDeliver(nc net.Conn) {
 	if err != nil {
 		_ = nc.Close()
 		if isClosedByPeer(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, net.ErrClosed) {
-			err = ErrSilent
+			err = ErrNoHandshake
 		}
 		if l.ctx.Err() == nil {
 			l.onRejected(nc.RemoteAddr(), err)

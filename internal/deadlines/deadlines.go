@@ -51,7 +51,7 @@ func (s *Set[V]) Take(id uint64) (V, bool) {
 }
 
 // TakeOverdue removes and returns the entries whose deadline has passed, and sets the timer for the remaining ones.
-func (s *Set[V]) Due(now time.Time) []V {
+func (s *Set[V]) TakeOverdue(now time.Time) []V {
 	var overdue []V
 	var next time.Time
 	for id, w := range s.entries {

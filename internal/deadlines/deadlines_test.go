@@ -20,7 +20,7 @@ func TestEachEntryExpiresOnce(t *testing.T) {
 		p = New[int](func() {
 			mu.Lock()
 			defer mu.Unlock()
-			out <- p.Due(time.Now())
+			out <- p.TakeOverdue(time.Now())
 		})
 		mu.Lock()
 		for i, ms := range []int{50, 10, 2000, 11, 30} {

@@ -20,7 +20,7 @@ const slackSetEnv = "_STOCKADE_SLACK_SET"
 // A thread inherits its timer slack from the thread that starts it. Go's monitor thread, whose 20 µs sleeps cause
 // most wake-ups, starts before any application code. SetTimerSlack therefore re-executes the program, and must be
 // called before anything else. If any step fails, it returns and the process continues.
-func AllowLateWakeups(slack time.Duration) {
+func SetTimerSlack(slack time.Duration) {
 	if os.Getenv(slackSetEnv) != "" || slack <= 0 || isDebuggerAttached() {
 		return
 	}

@@ -19,7 +19,7 @@ func TestSetTimerSlack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		AllowLateWakeups(slack)
+		SetTimerSlack(slack)
 		now, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 		fmt.Println("slack", time.Duration(now), err)
 		return

@@ -5,4 +5,4 @@ package platform
 import "time"
 
 // SetTimerSlack does nothing on this platform, because only Linux supports timer slack.
-func AllowLateWakeups(time.Duration) {}
+func SetTimerSlack(time.Duration) {}

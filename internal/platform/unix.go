@@ -28,7 +28,7 @@ func tryLock(f *os.File, how int) (free bool, err error) {
 }
 
 // CPUTime returns the user and system CPU time that this process has used.
-func ProcessorTime() time.Duration {
+func CPUTime() time.Duration {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &u) != nil {
 		return 0 // The call cannot fail for the current process.
@@ -56,11 +56,11 @@ func Monotonic() time.Duration {
 }
 
 // IsAddrInUse reports whether err means that a port could not be opened because it is in use.
-func PortTaken(err error) bool { return errors.Is(err, unix.EADDRINUSE) }
+func IsAddrInUse(err error) bool { return errors.Is(err, unix.EADDRINUSE) }
 
 // IsOwnedByOtherUser reports whether a file belongs to a user other than this process's. It returns false if info
 // has no owner.
-func OfAnother(info fs.FileInfo) bool {
+func IsOwnedByOtherUser(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(stat.Uid) != os.Getuid()
 }

@@ -29,7 +29,7 @@ func tryLock(f *os.File, how uint32) (free bool, err error) {
 }
 
 // CPUTime returns the user and kernel CPU time that this process has used.
-func ProcessorTime() time.Duration {
+func CPUTime() time.Duration {
 	var started, ended, kernel, user windows.Filetime
 	if windows.GetProcessTimes(windows.CurrentProcess(), &started, &ended, &kernel, &user) != nil {
 		return 0 // The call cannot fail for the current process.
@@ -53,10 +53,10 @@ func Monotonic() time.Duration { return time.Since(start) }
 var start = time.Now()
 
 // IsAddrInUse reports whether err means that a port could not be opened because it is in use.
-func PortTaken(err error) bool { return errors.Is(err, windows.WSAEADDRINUSE) }
+func IsAddrInUse(err error) bool { return errors.Is(err, windows.WSAEADDRINUSE) }
 
 // IsOwnedByOtherUser always returns false on Windows, where a FileInfo has no owner.
-func OfAnother(fs.FileInfo) bool { return false }
+func IsOwnedByOtherUser(fs.FileInfo) bool { return false }
 
 // Owner always returns false on Windows, which has no numeric user IDs.
 func Owner(fs.FileInfo) (uid int, known bool) { return 0, false }

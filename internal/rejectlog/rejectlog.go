@@ -28,19 +28,19 @@ type Log struct {
 func NewLog(logger *slog.Logger) *Log { return &Log{logger: logger} }
 
 // Rejected logs that a connection to a port was rejected, unless its host was already logged in the current period.
-func (l *Log) Refused(port string, from net.Addr, reason error) {
+func (l *Log) Rejected(port string, from net.Addr, reason error) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
 		host = from.String()
 	}
-	if l.First(host) {
+	if l.ShouldLog(host) {
 		l.logger.Info("connection rejected; further rejections from this host are counted but not logged", "port", port, "from", host, "error", reason)
 	}
 }
 
 // ShouldLog reports whether a message about source may be logged, and records the source if so. It returns true
 // once per source in each period of an hour, for a limited number of sources.
-func (l *Log) First(source string) bool {
+func (l *Log) ShouldLog(source string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := time.Now(); l.logged == nil || now.Sub(l.periodStart) > resetInterval {

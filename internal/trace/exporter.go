@@ -53,9 +53,9 @@ func New(url, instance, version string, log *slog.Logger) *Exporter {
 		return nil
 	}
 	process := &Span{data: new(tracepb.Span)} // only used to build the resource attributes
-	process.Text("service.name", "stockade")
-	process.Text("service.instance.id", instance)
-	process.Text("service.version", version)
+	process.SetString("service.name", "stockade")
+	process.SetString("service.instance.id", instance)
+	process.SetString("service.version", version)
 	return &Exporter{
 		url:      strings.TrimSuffix(url, "/") + "/v1/traces",
 		resource: &resourcepb.Resource{Attributes: process.data.Attributes},

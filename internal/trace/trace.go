@@ -32,7 +32,7 @@ type Span struct {
 
 // StartRequest starts the server span of a request, given the value of its traceparent header. It returns nil if
 // the request is not sampled.
-func (e *Exporter) Request(traceparent string) *Span {
+func (e *Exporter) StartRequest(traceparent string) *Span {
 	if e == nil {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (e *Exporter) Request(traceparent string) *Span {
 	if !sampled {
 		return nil
 	}
-	s := e.Remote(id).Start("request")
+	s := e.RemoteSpan(id).Start("request")
 	s.data.Kind = tracepb.Span_SPAN_KIND_SERVER
 	return s
 }
@@ -74,7 +74,7 @@ func parseTraceparent(parent string) (id []byte, sampled bool) {
 
 // RemoteSpan returns a handle for the span with the given ID in another process, to use as the parent of local
 // spans. It returns nil if e is nil or the ID is invalid.
-func (e *Exporter) Remote(id []byte) *Span {
+func (e *Exporter) RemoteSpan(id []byte) *Span {
 	if e == nil || len(id) != IDLen {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (s *Span) Start(name string) *Span {
 }
 
 // RecordChild records a child span of s that has already finished, with the given start and end.
-func (s *Span) Step(name string, from, to time.Time) {
+func (s *Span) RecordChild(name string, from, to time.Time) {
 	if step := s.Start(name); step != nil {
 		step.data.StartTimeUnixNano = uint64(from.UnixNano())
 		step.end(to)
@@ -112,12 +112,12 @@ func (s *Span) Step(name string, from, to time.Time) {
 }
 
 // SetString adds a string attribute to the span.
-func (s *Span) Text(key, value string) {
+func (s *Span) SetString(key, value string) {
 	s.setAttribute(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: value}})
 }
 
 // SetInt adds an integer attribute to the span.
-func (s *Span) Number(key string, value int64) {
+func (s *Span) SetInt(key string, value int64) {
 	s.setAttribute(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_IntValue{IntValue: value}})
 }
 
@@ -129,11 +129,11 @@ func (s *Span) setAttribute(key string, value *commonpb.AnyValue) {
 
 // EndHTTPRequest ends the span of an HTTP request, and records its method, route and status. Unlike the other
 // methods, it requires a span that is not nil.
-func (s *Span) Answered(method, route string, status int) {
+func (s *Span) EndHTTPRequest(method, route string, status int) {
 	s.data.Name = method + " " + route
-	s.Text("http.request.method", method)
-	s.Text("http.route", route)
-	s.Number("http.response.status_code", int64(status))
+	s.SetString("http.request.method", method)
+	s.SetString("http.route", route)
+	s.SetInt("http.response.status_code", int64(status))
 	if status >= http.StatusInternalServerError {
 		s.data.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 	}
@@ -155,12 +155,12 @@ func (s *Span) end(at time.Time) {
 type contextKey struct{}
 
 // ContextWithSpan returns a copy of ctx that carries s.
-func With(ctx context.Context, s *Span) context.Context {
+func ContextWithSpan(ctx context.Context, s *Span) context.Context {
 	return context.WithValue(ctx, contextKey{}, s)
 }
 
 // FromContext returns the span that ctx carries, or nil if there is none.
-func From(ctx context.Context) *Span {
+func FromContext(ctx context.Context) *Span {
 	s, _ := ctx.Value(contextKey{}).(*Span)
 	return s
 }

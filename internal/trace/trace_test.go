@@ -31,7 +31,7 @@ func TestTraceparent(t *testing.T) {
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01": false,
 		"": false,
 	} {
-		s := e.Request(parent)
+		s := e.StartRequest(parent)
 		if (s != nil) != traced {
 			t.Errorf("%q: traced is %t, want %t", parent, s != nil, traced)
 		}
@@ -39,7 +39,7 @@ func TestTraceparent(t *testing.T) {
 			t.Errorf("%q: the span is %v, want trace and parent %s", parent, s.data, id)
 		}
 	}
-	if New("", "", "", nil).Request("00-"+id+"-01") != nil {
+	if New("", "", "", nil).StartRequest("00-"+id+"-01") != nil {
 		t.Error("a request is traced without a receiver")
 	}
 }
@@ -54,7 +54,7 @@ func TestRedirectIsAFailure(t *testing.T) {
 	defer receiver.Close()
 	var log bytes.Buffer
 	e := New(receiver.URL, "", "", slog.New(slog.NewTextHandler(&log, nil)))
-	e.Remote(make([]byte, IDLen)).Start("a step").End()
+	e.RemoteSpan(make([]byte, IDLen)).Start("a step").End()
 	e.Flush(t.Context())
 	if !strings.Contains(log.String(), "/otlp/v1/traces") {
 		t.Errorf("the log has %q, want the redirect's target", &log)

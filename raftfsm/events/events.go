@@ -25,7 +25,7 @@ type Position struct {
 }
 
 // EndOfLog is a special position that stands for the next event that will be emitted.
-var Now = Position{Index: math.MaxUint64}
+var EndOfLog = Position{Index: math.MaxUint64}
 
 // Before reports whether p is earlier than o.
 func (p Position) Before(o Position) bool {
@@ -33,14 +33,14 @@ func (p Position) Before(o Position) bool {
 }
 
 // ErrNotRetained means that some events at or after the requested position have been evicted.
-var ErrGone = errors.New("the requested events are no longer retained")
+var ErrNotRetained = errors.New("the requested events are no longer retained")
 
 // chunkSize is the unit in which events are evicted. It is also the approximate size of one response to a reader.
 const chunkSize = 64 << 10
 
 // FullPageBytes is the size from which a result of Log.EntriesFrom may be followed by more events. A smaller result
 // ends with the newest event.
-const FullPage = 16 << 10
+const FullPageBytes = 16 << 10
 
 // Log is a bounded buffer of a replica's most recent events. Only one goroutine may call Add and Reset, which do
 // nothing on a nil Log. Any number of goroutines may read concurrently.
@@ -103,7 +103,7 @@ func (l *Log) eraseBuyer(buyer string) {
 			end := entryHeaderLen + binary.LittleEndian.Uint32(rest[12:])
 			start := len(entries) + entryHeaderLen
 			entries = append(entries, rest[:entryHeaderLen]...)
-			entries = allocator.EventsWithout(entries, rest[entryHeaderLen:end], buyer)
+			entries = allocator.AppendEventsWithoutBuyer(entries, rest[entryHeaderLen:end], buyer)
 			binary.LittleEndian.PutUint32(entries[start-4:], uint32(len(entries)-start))
 			rest = rest[end:]
 		}
@@ -129,20 +129,20 @@ func (l *Log) Reset(next uint64) {
 //
 // The page is empty if there are no new events. A position that this replica has not reached is returned unchanged.
 // If the events have been evicted, EntriesFrom returns ErrNotRetained and the oldest retained position.
-func (l *Log) From(at Position) (entries []byte, next Position, err error) {
+func (l *Log) EntriesFrom(at Position) (entries []byte, next Position, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case at == Now:
+	case at == EndOfLog:
 		return nil, Position{Index: l.nextIndex}, nil
 	case at.Index < l.firstIndex:
-		return nil, Position{Index: l.firstIndex}, ErrGone
+		return nil, Position{Index: l.firstIndex}, ErrNotRetained
 	case at.Index >= l.nextIndex:
 		return nil, at, nil
 	}
 	later := sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].firstIndex > at.Index })
 	for i := max(0, later-1); i < len(l.chunks); i++ {
-		if len(entries) >= FullPage {
+		if len(entries) >= FullPageBytes {
 			return entries, Position{Index: l.chunks[i].firstIndex}, nil
 		}
 		more := skipEntriesBefore(l.chunks[i].entries, at.Index)
@@ -156,10 +156,10 @@ func (l *Log) From(at Position) (entries []byte, next Position, err error) {
 }
 
 // HasReached reports whether the replica has applied all entries before a position.
-func (l *Log) Reached(at Position) bool {
+func (l *Log) HasReached(at Position) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return at == Now || at.Index <= l.nextIndex
+	return at == EndOfLog || at.Index <= l.nextIndex
 }
 
 // entryHeaderLen is the length of the header that precedes the events of one log entry. The header contains the
@@ -205,18 +205,18 @@ func UnitChanges(entries []byte) iter.Seq[allocator.UnitChange] {
 
 // Event is an event with its position.
 type Event struct {
-	At Position
+	Position Position
 	allocator.Event
 }
 
 // Decode iterates over the events in encoded entries, starting at the position from. It skips events of unknown
 // kinds. The iteration ends after the first error, which means that the data is corrupt.
-func Read(entries []byte, from Position) iter.Seq2[Event, error] {
+func Decode(entries []byte, from Position) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for len(entries) > 0 {
 			if len(entries) < entryHeaderLen ||
 				uint64(binary.LittleEndian.Uint32(entries[12:])) > uint64(len(entries)-entryHeaderLen) {
-				yield(Event{}, fmt.Errorf("%w: an entry is too short", allocator.ErrEvent))
+				yield(Event{}, fmt.Errorf("%w: an entry is too short", allocator.ErrMalformedEvent))
 				return
 			}
 			at := Position{binary.LittleEndian.Uint64(entries), binary.LittleEndian.Uint32(entries[8:])}

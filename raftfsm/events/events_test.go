@@ -37,16 +37,16 @@ func encodeEvents(t *testing.T, index uint64, n int) []byte {
 func readAll(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 	t.Helper()
 	for {
-		entries, next, err := l.From(at)
+		entries, next, err := l.EntriesFrom(at)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for e, err := range Read(entries, at) {
+		for e, err := range Decode(entries, at) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if want := int(e.At.Index)*100 + int(e.At.Number); int(e.Change) != want {
-				t.Errorf("the event at %v has quantity %d, want %d", e.At, e.Change, want)
+			if want := int(e.Position.Index)*100 + int(e.Position.Number); int(e.Change) != want {
+				t.Errorf("the event at %v has quantity %d, want %d", e.Position, e.Change, want)
 			}
 			seen = append(seen, int(e.Change))
 		}
@@ -60,7 +60,7 @@ func readAll(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 func TestReadersResumeFromAnyPosition(t *testing.T) {
 	l := NewLog(0)
 	var all []int
-	_, start, _ := l.From(Now)
+	_, start, _ := l.EntriesFrom(EndOfLog)
 	for index := uint64(1); index <= 50; index++ {
 		n := int(index % 4) // Some entries have no events, and must still advance the position.
 		for i := range n {
@@ -78,7 +78,7 @@ func TestReadersResumeFromAnyPosition(t *testing.T) {
 			t.Errorf("reading from %v returned %v, want %v", from, rest, all[i:])
 		}
 	}
-	if l.Reached(Position{Index: 52}) || !l.Reached(end) || !l.Reached(Now) {
+	if l.HasReached(Position{Index: 52}) || !l.HasReached(end) || !l.HasReached(EndOfLog) {
 		t.Error("HasReached is wrong, want false for index 52 and true for the end of the log")
 	}
 }
@@ -90,17 +90,17 @@ func TestOldEventsAreEvicted(t *testing.T) {
 		last++
 		l.Add(last, encodeEvents(t, last, 99))
 	}
-	if _, _, err := l.From(Position{Index: l.firstIndex - 1}); !errors.Is(err, ErrGone) {
+	if _, _, err := l.EntriesFrom(Position{Index: l.firstIndex - 1}); !errors.Is(err, ErrNotRetained) {
 		t.Errorf("reading before the first retained entry returned %v, want ErrNotRetained", err)
 	}
 	if seen, _ := readAll(t, l, Position{Index: l.firstIndex}); seen[0] != int(l.firstIndex)*100 || seen[len(seen)-1] != int(last)*100+98 {
 		t.Errorf("read the events %d to %d, want all events of the entries %d to %d", seen[0], seen[len(seen)-1], l.firstIndex, last)
 	}
 	l.Reset(last + 10)
-	if _, _, err := l.From(Position{Index: last + 1}); !errors.Is(err, ErrGone) {
+	if _, _, err := l.EntriesFrom(Position{Index: last + 1}); !errors.Is(err, ErrNotRetained) {
 		t.Errorf("reading an old position after Reset returned %v, want ErrNotRetained", err)
 	}
-	if _, next, err := l.From(Now); err != nil || next.Index != last+10 {
+	if _, next, err := l.EntriesFrom(EndOfLog); err != nil || next.Index != last+10 {
 		t.Errorf("the end of the log is %v with error %v, want index %d", next, err, last+10)
 	}
 }
@@ -111,7 +111,7 @@ func TestErasedBuyer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ann, l := allocator.Buyer{1}, NewLog(0)
+	ann, l := allocator.BuyerHash{1}, NewLog(0)
 	id := allocator.ReservationID{Seq: 1}
 	for i, c := range []allocator.Command{
 		&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 9, Policy: allocator.Policy{MaxTTL: 1000, DefaultTTL: 1000}},
@@ -127,17 +127,17 @@ func TestErasedBuyer(t *testing.T) {
 		}
 		l.Add(uint64(i+1), s.Events())
 	}
-	entries, _, err := l.From(Position{Index: 1})
+	entries, _, err := l.EntriesFrom(Position{Index: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var seen []Event
-	for e, err := range Read(entries, Position{}) {
+	for e, err := range Decode(entries, Position{}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		seen = append(seen, e)
-		if (e.Reservation.BuyerID != "") != (e.Kind == allocator.EventBuyerErased) || e.At.Index != uint64(len(seen)) {
+		if (e.Reservation.BuyerID != "") != (e.Kind == allocator.EventBuyerErased) || e.Position.Index != uint64(len(seen)) {
 			t.Errorf("got event %+v, want index %d and a buyer ID only in the erasure event", e, len(seen))
 		}
 	}
@@ -153,7 +153,7 @@ func TestShortPageEndsWithNewestEvent(t *testing.T) {
 	content := encodeEvents(t, 1, 10)
 	for index := uint64(1); len(log.chunks) < 3; index++ {
 		log.Add(index, content)
-		page, next, err := log.From(Position{Index: max(1, index-1)})
+		page, next, err := log.EntriesFrom(Position{Index: max(1, index-1)})
 		if err != nil || next.Index != index+1 {
 			t.Fatalf("expected a page of %d bytes to end after entry %d, got %v and %v", len(page), index, next, err)
 		}

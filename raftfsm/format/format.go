@@ -30,14 +30,14 @@ const Newest Version = 6
 
 // FirstReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.
-const First Version = 3
+const FirstReleased Version = 3
 
 // These constants name the formats that introduced features. Code must not use such a feature until the cluster
 // uses that format. See Newest for the features.
 const (
-	Receipts Version = 4
-	Facts    Version = 5
-	Rules    Version = 6
+	Version4 Version = 4
+	Version5 Version = 5
+	Version6 Version = 6
 )
 
 // ErrUnknown means that data is intact, but that this release does not know its format.
@@ -45,7 +45,7 @@ var ErrUnknown = errors.New("unknown format")
 
 // CheckReadable returns an error that wraps ErrUnknown if a release that knows the formats up to newest cannot read
 // format v.
-func (v Version) Check(newest Version) error {
+func (v Version) CheckReadable(newest Version) error {
 	switch {
 	case v > newest:
 		return fmt.Errorf("%w %d: the data was written by a newer version of Stockade, "+

@@ -32,19 +32,19 @@ const (
 	Overloaded
 	// DeadlineExceeded means that the deadline passed before the command was proposed (NotApplied) or while it was
 	// being committed (Unknown).
-	Deadline
+	DeadlineExceeded
 	// Stopping means that the node is shutting down.
 	Stopping
 	// LeadershipLost means that the leader changed while the command was being committed.
 	LeadershipLost
 	// StoreError means that the log could not be written, or that Raft returned an error that this release does not
 	// know.
-	Store
+	StoreError
 	// Unreachable means that the connection failed before the request was sent (NotApplied) or afterwards
 	// (Unknown).
 	Unreachable
 	// InvalidCommand means that the command could not be decoded, because of a bug or a different release.
-	Invalid
+	InvalidCommand
 	// StockUnreachable means that a shard that may have the missing units is unreachable. The request can then be
 	// neither served nor rejected for insufficient stock.
 	StockUnreachable
@@ -53,10 +53,10 @@ const (
 	// MemoryFull means that a node that would store the reservation has reached its memory limit.
 	MemoryFull
 	// HomeShardChanged means that another shard processes the command since the cluster was split.
-	Moved
+	HomeShardChanged
 
 	// ReasonCount is the number of reasons.
-	Reasons = int(iota)
+	ReasonCount = int(iota)
 )
 
 func (o Outcome) String() string {
@@ -70,26 +70,26 @@ func (o Outcome) String() string {
 func (o Outcome) Valid() bool { return o >= Applied && o <= Unknown }
 
 // reasonTexts contains the name of each reason, and a phrase that explains why a shard is unavailable.
-var reasonTexts = [Reasons]struct{ name, phrase string }{
+var reasonTexts = [ReasonCount]struct{ name, phrase string }{
 	None:             {"none", "no reason was reported"},
 	NotLeader:        {"not-leader", "it has no known leader"},
 	NotReady:         {"not-ready", "its new leader is not ready yet"},
 	NoReplica:        {"no-replica", "the contacted node has no replica of the shard"},
 	Overloaded:       {"overloaded", "its request queue is full"},
-	Deadline:         {"deadline", "the request timed out"},
+	DeadlineExceeded: {"deadline", "the request timed out"},
 	Stopping:         {"stopping", "its node is shutting down"},
 	LeadershipLost:   {"leadership-lost", "its leader lost leadership"},
-	Store:            {"store", "its write-ahead log could not be written"},
+	StoreError:       {"store", "its write-ahead log could not be written"},
 	Unreachable:      {"unreachable", "its node is unreachable"},
-	Invalid:          {"invalid", "it rejected the command as invalid"},
+	InvalidCommand:   {"invalid", "it rejected the command as invalid"},
 	StockUnreachable: {"stock-unreachable", "it may have the remaining units but is unreachable"},
 	Restoring:        {"restoring", "a restore is in progress or was interrupted (if it was interrupted, run it again)"},
 	MemoryFull:       {"memory-full", "a node that hosts one of its replicas has reached its memory limit"},
-	Moved:            {"moved", "the cluster is activating all shards"},
+	HomeShardChanged: {"moved", "the cluster is activating all shards"},
 }
 
 // Valid reports whether r is one of the defined reasons.
-func (r Reason) Valid() bool { return int(r) < Reasons }
+func (r Reason) Valid() bool { return int(r) < ReasonCount }
 
 // String returns the name of the reason, for logs, metrics and responses.
 func (r Reason) String() string {

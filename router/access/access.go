@@ -34,7 +34,7 @@ func NewSecret(name string) (token string, hash []byte) {
 }
 
 // Authenticator looks up the API tokens of a cluster. It is safe for concurrent use.
-type Control struct {
+type Authenticator struct {
 	cluster        func() *clusterconfig.Cluster
 	alwaysRequired bool
 	cachedTable    atomic.Pointer[tokenTable]
@@ -50,13 +50,13 @@ type tokenTable struct {
 // New returns an Authenticator. cluster must return the latest configuration that the process knows, as the same
 // pointer until the configuration changes. If alwaysRequired is true, requests need a token even before an admin
 // token exists.
-func New(cluster func() *clusterconfig.Cluster, alwaysRequired bool) *Control {
-	return &Control{cluster: cluster, alwaysRequired: alwaysRequired}
+func New(cluster func() *clusterconfig.Cluster, alwaysRequired bool) *Authenticator {
+	return &Authenticator{cluster: cluster, alwaysRequired: alwaysRequired}
 }
 
 // Required reports whether requests need a token. Unless tokens are always required, that is the case once an admin
 // token exists. An operator can therefore give clients their tokens before enabling authentication.
-func (c *Control) Required() bool { return c.alwaysRequired || c.currentTable().hasAdminToken }
+func (c *Authenticator) Required() bool { return c.alwaysRequired || c.currentTable().hasAdminToken }
 
 // Token is an API token together with its recent usage in this process.
 type Token struct {
@@ -67,18 +67,20 @@ type Token struct {
 }
 
 // TokenID returns an identifier that distinguishes a token from earlier tokens with the same name.
-func Mark(t *clusterconfig.Token) string { return t.Name + " " + hex.EncodeToString(t.Hash[:4]) }
+func TokenID(t *clusterconfig.Token) string { return t.Name + " " + hex.EncodeToString(t.Hash[:4]) }
 
 // IsExpired reports whether the token's expiry time has passed.
-func (t *Token) Ended() bool { return t.Ends != 0 && time.Now().UnixMilli() >= t.Ends }
+func (t *Token) IsExpired() bool {
+	return t.ExpiresAtMS != 0 && time.Now().UnixMilli() >= t.ExpiresAtMS
+}
 
 // FirstUseInSecond records a use of the token, and reports whether it is the first one in the given second.
-func (t *Token) FirstUse(second int64) bool {
+func (t *Token) FirstUseInSecond(second int64) bool {
 	return t.lastUsedSecond.Load() < second && t.lastUsedSecond.Swap(second) < second
 }
 
 // Find returns the token in the value of an Authorization header. It returns nil if the token is unknown.
-func (c *Control) Find(authorization string) *Token {
+func (c *Authenticator) Find(authorization string) *Token {
 	if len(authorization) < len(bearerScheme) || !strings.EqualFold(authorization[:len(bearerScheme)], bearerScheme) {
 		return nil
 	}
@@ -95,7 +97,7 @@ func (c *Control) Find(authorization string) *Token {
 
 // currentTable returns the token table, and rebuilds it if the cluster configuration has changed. A token keeps its
 // rate limiter if its limit is unchanged.
-func (c *Control) currentTable() *tokenTable {
+func (c *Authenticator) currentTable() *tokenTable {
 	cluster, old := c.cluster(), c.cachedTable.Load()
 	if old != nil && old.config == cluster {
 		return old
@@ -103,10 +105,10 @@ func (c *Control) currentTable() *tokenTable {
 	next := &tokenTable{config: cluster, tokens: make(map[string]*Token, len(cluster.Tokens))}
 	for _, t := range cluster.Tokens {
 		added := &Token{Token: t}
-		if t.Limit > 0 {
-			added.rateLimitPolicy = `"requests";q=` + strconv.Itoa(t.Limit) + `;w=1`
-			added.limiter = rate.NewLimiter(rate.Limit(t.Limit), t.Limit)
-			if old != nil && old.tokens[t.Name] != nil && old.tokens[t.Name].Limit == t.Limit {
+		if t.RateLimit > 0 {
+			added.rateLimitPolicy = `"requests";q=` + strconv.Itoa(t.RateLimit) + `;w=1`
+			added.limiter = rate.NewLimiter(rate.Limit(t.RateLimit), t.RateLimit)
+			if old != nil && old.tokens[t.Name] != nil && old.tokens[t.Name].RateLimit == t.RateLimit {
 				added.limiter = old.tokens[t.Name].limiter
 			}
 		}
@@ -125,7 +127,7 @@ type Quota struct {
 }
 
 // TakeQuota counts a request against the token's rate limit. It returns false if the token has no limit.
-func (t *Token) Take() (q Quota, limited bool) {
+func (t *Token) TakeQuota() (q Quota, limited bool) {
 	if t.limiter == nil {
 		return q, false
 	}
@@ -134,7 +136,7 @@ func (t *Token) Take() (q Quota, limited bool) {
 	remaining := t.limiter.TokensAt(now)
 	q = Quota{Policy: t.rateLimitPolicy, Remaining: int(max(0, remaining))}
 	if !allowed {
-		q.Wait = time.Duration(math.Ceil((1 - remaining) / float64(t.Limit) * float64(time.Second)))
+		q.Wait = time.Duration(math.Ceil((1 - remaining) / float64(t.RateLimit) * float64(time.Second)))
 	}
 	return q, true
 }
@@ -142,13 +144,13 @@ func (t *Token) Take() (q Quota, limited bool) {
 // Charge counts the additional items of an admitted batch against the rate limit. If they exceed the remaining
 // quota, the next request has to wait longer.
 func (t *Token) Charge(n int) {
-	for ; t.limiter != nil && n > 0; n -= t.Limit {
-		t.limiter.ReserveN(time.Now(), min(n, t.Limit))
+	for ; t.limiter != nil && n > 0; n -= t.RateLimit {
+		t.limiter.ReserveN(time.Now(), min(n, t.RateLimit))
 	}
 }
 
 // AllowsSKU reports whether the SKU has the prefix to which the token is restricted.
-func (t *Token) For(sku string) bool { return strings.HasPrefix(sku, t.SKUPrefix) }
+func (t *Token) AllowsSKU(sku string) bool { return strings.HasPrefix(sku, t.SKUPrefix) }
 
 // rolesByPrivilege lists the roles in ascending order. Each role includes the permissions of those before it.
 var rolesByPrivilege = []clusterconfig.Role{
@@ -156,6 +158,6 @@ var rolesByPrivilege = []clusterconfig.Role{
 }
 
 // HasRole reports whether the token has the given role or a more privileged one.
-func (t *Token) Has(role clusterconfig.Role) bool {
+func (t *Token) HasRole(role clusterconfig.Role) bool {
 	return slices.Index(rolesByPrivilege, t.Role) >= slices.Index(rolesByPrivilege, role)
 }

@@ -13,7 +13,7 @@ import (
 func newTestCluster() (cluster *clusterconfig.Cluster, secrets map[string]string) {
 	cluster, secrets = &clusterconfig.Cluster{}, make(map[string]string)
 	for _, t := range []clusterconfig.Token{
-		{Name: "a_b", Role: clusterconfig.RoleAdmin}, {Name: "shop", Role: clusterconfig.RoleSell, Limit: 10}, {Name: "watch", Role: clusterconfig.RoleRead, SKUPrefix: "w:"},
+		{Name: "a_b", Role: clusterconfig.RoleAdmin}, {Name: "shop", Role: clusterconfig.RoleSell, RateLimit: 10}, {Name: "watch", Role: clusterconfig.RoleRead, SKUPrefix: "w:"},
 	} {
 		secrets[t.Name], t.Hash = NewSecret(t.Name)
 		cluster.Tokens = append(cluster.Tokens, t)
@@ -63,13 +63,13 @@ func TestRolesAndSKUs(t *testing.T) {
 	may := map[clusterconfig.Role]string{clusterconfig.RoleRead: "read", clusterconfig.RoleSell: "read sell", clusterconfig.RoleStock: "read sell stock", clusterconfig.RoleAdmin: "read sell stock admin"}
 	for has, all := range may {
 		for need := range may {
-			if got := (&Token{Token: clusterconfig.Token{Role: has}}).Has(need); got != strings.Contains(all, string(need)) {
+			if got := (&Token{Token: clusterconfig.Token{Role: has}}).HasRole(need); got != strings.Contains(all, string(need)) {
 				t.Errorf("the role %s includes %s: %v, want %v", has, need, got, !got)
 			}
 		}
 	}
 	scoped := &Token{Token: clusterconfig.Token{SKUPrefix: "w:"}}
-	if !scoped.For("w:1") || scoped.For("w") || scoped.For("") || !new(Token).For("w") {
+	if !scoped.AllowsSKU("w:1") || scoped.AllowsSKU("w") || scoped.AllowsSKU("") || !new(Token).AllowsSKU("w") {
 		t.Error("a token must allow exactly the SKUs that have its prefix, but did not")
 	}
 }
@@ -80,7 +80,7 @@ func TestRateLimit(t *testing.T) {
 		cluster, secrets := newTestCluster()
 		c := New(func() *clusterconfig.Cluster { return cluster }, false)
 		take := func() (q Quota) {
-			q, _ = c.Find("Bearer " + secrets["shop"]).Take()
+			q, _ = c.Find("Bearer " + secrets["shop"]).TakeQuota()
 			return q
 		}
 		for left := 9; left >= 0; left-- {
@@ -101,7 +101,7 @@ func TestRateLimit(t *testing.T) {
 		if q := take(); q.Wait != 2500*time.Millisecond {
 			t.Errorf("after a batch, the quota is %+v, want a wait of 2.5s", q)
 		}
-		if _, limited := c.Find("Bearer " + secrets["watch"]).Take(); limited {
+		if _, limited := c.Find("Bearer " + secrets["watch"]).TakeQuota(); limited {
 			t.Error("a token without a rate limit is reported as limited")
 		}
 	})

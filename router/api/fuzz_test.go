@@ -19,7 +19,7 @@ func FuzzTime(f *testing.F) {
 		var err error
 		// An error quotes the input several times, with four-byte escapes. That was measured at 65 bytes per input
 		// byte.
-		fuzzing.InProportion(t, text, 128, 32<<10, func() { err = at.UnmarshalText(text) })
+		fuzzing.CheckAllocationBound(t, text, 128, 32<<10, func() { err = at.UnmarshalText(text) })
 		if err != nil {
 			return
 		}

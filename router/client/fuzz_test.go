@@ -73,7 +73,7 @@ func FuzzAnswer(f *testing.F) {
 			for i := range batch {
 				batch[i] = &batchItem[api.Action]{value: api.Action{Op: api.ActionCancel, ID: "r-1"}, deadline: time.Now().Add(time.Minute), completed: make(chan struct{})}
 			}
-			fuzzing.InProportion(t, body, responseAllocPerByte, responseBaseAlloc, func() { c.actionBatcher.send(batch) })
+			fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() { c.actionBatcher.send(batch) })
 			for _, it := range batch {
 				<-it.completed
 				checkAttemptResult(t, &it.result, it.reservation, status)
@@ -120,7 +120,7 @@ func FuzzNodes(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := newFixedClient(t, &fixedTransport{status: http.StatusOK, body: body})
-		fuzzing.InProportion(t, body, nodeListAllocPerByte, nodeListBaseAlloc, func() { c.discoverNodes(context.Background()) })
+		fuzzing.CheckAllocationBound(t, body, nodeListAllocPerByte, nodeListBaseAlloc, func() { c.discoverNodes(context.Background()) })
 		if len(c.Nodes()) == 0 {
 			t.Errorf("the response %q left the client without nodes, want at least one", body)
 		}

@@ -33,17 +33,17 @@ const (
 // Router contains the methods of the router that an Aggregator uses.
 type Router interface {
 	Cluster(ctx context.Context) (api.Cluster, error)
-	Operations(v *api.Cluster) api.Operations
+	PendingOperations(v *api.Cluster) api.Operations
 	Stock(ctx context.Context, sku string, strong bool) (router.Stock, error)
 }
 
 // Aggregator combines the samples of all nodes into updates for the console. It has no background goroutine. The
 // first viewer in each second queries the nodes, and the other viewers share the result. It is safe for concurrent
 // use.
-type Watch struct {
+type Aggregator struct {
 	Nodes func() map[shardrpc.NodeID]shardrpc.Node
 	// LocalRecorder is the recorder of a standalone router, which no node can provide. It is nil on a node.
-	Own *Recorder
+	LocalRecorder *Recorder
 
 	// mu stays locked while the nodes are queried, so that concurrent viewers wait for the result.
 	mu           sync.Mutex
@@ -57,13 +57,13 @@ type Watch struct {
 // clusterSecond is the sum of the samples of all processes for one second.
 type clusterSecond struct {
 	api.Second
-	durations Durations
+	durations LatencyHistogram
 	skus      []api.BusySKU
 	partial   bool // At least one node's sample is partial.
 }
 
 // ViewerState records the updates that one viewer has received. The zero value is a viewer that has received none.
-type Last struct {
+type ViewerState struct {
 	At  int64  // The Unix second of the last update.
 	SKU string // The SKU that the last update showed.
 
@@ -72,7 +72,7 @@ type Last struct {
 
 // fillStockGaps fills the seconds in which no node sampled the selected SKU with the levels from the viewer's
 // earlier updates. Such gaps occur because nodes sample only their busiest SKUs.
-func (v *Last) fillStockGaps(m *api.Moment) {
+func (v *ViewerState) fillStockGaps(m *api.Moment) {
 	if v.SKU != m.Name || v.stockBySecond == nil {
 		v.stockBySecond = make(map[int64]*api.Sums)
 	}
@@ -100,7 +100,7 @@ func secondsWithStock(sku string, seconds []clusterSecond) []api.Second {
 
 // NextUpdate waits for the next second's samples, and returns an update for a viewer. The first update is returned
 // immediately. The update shows the given SKU, or the busiest SKU if sku is empty.
-func (agg *Watch) Next(ctx context.Context, r Router, sku string, viewer *Last) (*api.Moment, error) {
+func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, viewer *ViewerState) (*api.Moment, error) {
 	if viewer.At != 0 && !sleep.For(ctx, untilNextSecond(sampleDelay)) {
 		return nil, ctx.Err()
 	}
@@ -136,15 +136,15 @@ func readSelectedSKU(ctx context.Context, r Router, m *api.Moment) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if name := allocator.SKU(m.Name); !allocator.ValidSKU(name) {
-		return &router.Refusal{Code: allocator.CodeSKUNotFound, SKU: name}
+		return &router.Rejection{Code: allocator.CodeSKUNotFound, SKU: name}
 	}
 	stock, err := r.Stock(ctx, m.Name, false)
 	if err != nil {
 		return err
 	}
-	sku := stock.SKU()
+	sku := stock.Document()
 	m.SKU = &sku
-	for _, p := range stock.Balance().Pairs {
+	for _, p := range stock.Reconcile().Pairs {
 		m.Flows = append(m.Flows, api.Moved{From: int(p.From), To: int(p.To), Units: int64(p.Received)})
 	}
 	for _, n := range stock.Waiting {
@@ -154,14 +154,14 @@ func readSelectedSKU(ctx context.Context, r Router, m *api.Moment) error {
 }
 
 // BusySKUs returns the SKUs that are in demand, the busiest first.
-func (agg *Watch) Busy(ctx context.Context, r Router) []api.BusySKU {
+func (agg *Aggregator) BusySKUs(ctx context.Context, r Router) []api.BusySKU {
 	_, seconds := agg.refresh(ctx, r, new(api.Moment))
 	return listBusySKUs(seconds)
 }
 
 // refresh queries the nodes, unless that has happened in this second already. It copies the cluster's status to m,
 // and returns the time of the last refresh and all retained seconds.
-func (agg *Watch) refresh(ctx context.Context, r Router, m *api.Moment) (at int64, seconds []clusterSecond) {
+func (agg *Aggregator) refresh(ctx context.Context, r Router, m *api.Moment) (at int64, seconds []clusterSecond) {
 	agg.mu.Lock()
 	defer agg.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -173,7 +173,7 @@ func (agg *Watch) refresh(ctx context.Context, r Router, m *api.Moment) (at int6
 		samples.Go(func() { agg.fetchSamples(ctx) })
 		if v, err := r.Cluster(ctx); err == nil {
 			agg.cluster = v
-			agg.operations = r.Operations(&v)
+			agg.operations = r.PendingOperations(&v)
 		}
 		samples.Wait()
 	}
@@ -184,7 +184,7 @@ func (agg *Watch) refresh(ctx context.Context, r Router, m *api.Moment) (at int6
 
 // fetchSamples requests the new samples from all nodes and adds them to w.seconds. It drops the expired seconds.
 // The caller holds mu.
-func (agg *Watch) fetchSamples(ctx context.Context) {
+func (agg *Aggregator) fetchSamples(ctx context.Context) {
 	type response struct {
 		node    shardrpc.NodeID
 		samples []Sample
@@ -194,7 +194,7 @@ func (agg *Watch) fetchSamples(ctx context.Context) {
 	for id, node := range nodes {
 		after := agg.lastSampleAt[id]
 		go func() {
-			text, err := node.Samples(ctx, after)
+			text, err := node.ReadConsoleSamples(ctx, after)
 			a := response{node: id}
 			if err == nil {
 				_ = json.Unmarshal(text, &a.samples) // From a node of another version, use the fields that can be decoded.
@@ -202,10 +202,10 @@ func (agg *Watch) fetchSamples(ctx context.Context) {
 			responses <- a
 		}()
 	}
-	if agg.Own != nil {
+	if agg.LocalRecorder != nil {
 		a := response{}
 		// This process has just encoded the samples, so decoding cannot fail.
-		_ = json.Unmarshal(agg.Own.Since(agg.lastSampleAt[""]), &a.samples)
+		_ = json.Unmarshal(agg.LocalRecorder.SamplesSince(agg.lastSampleAt[""]), &a.samples)
 		responses <- a
 		nodes[""] = nil
 	}
@@ -219,13 +219,13 @@ func (agg *Watch) fetchSamples(ctx context.Context) {
 		}
 	}
 	agg.lastSampleAt = lastSampleAt
-	oldest := time.Now().Add(-History).Unix()
+	oldest := time.Now().Add(-SampleRetention).Unix()
 	agg.seconds = slices.DeleteFunc(agg.seconds, func(s clusterSecond) bool { return s.At < oldest })
 }
 
 // addSample adds a sample to the sum for its second. It replaces the histogram and the SKU list instead of
 // modifying them, because viewers may still be reading them.
-func (agg *Watch) addSample(s *Sample) {
+func (agg *Aggregator) addSample(s *Sample) {
 	at, found := slices.BinarySearchFunc(agg.seconds, s.At, func(s clusterSecond, at int64) int { return int(s.At - at) })
 	if !found {
 		agg.seconds = slices.Insert(agg.seconds, at, clusterSecond{Second: api.Second{At: s.At}})
@@ -233,10 +233,10 @@ func (agg *Watch) addSample(s *Sample) {
 	sum := &agg.seconds[at]
 	sum.Reserved += s.Requests.Reserved
 	sum.SoldOut += s.Requests.SoldOut
-	sum.Refused += s.Requests.Refused
+	sum.Refused += s.Requests.Rejected
 	sum.Failed += s.Requests.Failed
 	sum.partial = sum.partial || s.Partial
-	durations := make(Durations)
+	durations := make(LatencyHistogram)
 	durations.add(sum.durations)
 	durations.add(s.Durations)
 	sum.durations = durations

@@ -20,7 +20,7 @@ import (
 type fakeCounters struct {
 	mu        sync.Mutex
 	requests  Outcomes
-	durations Durations
+	durations LatencyHistogram
 }
 
 // sell counts ten successful reservations and the given number of sold-out rejections.
@@ -40,13 +40,13 @@ func (c *fakeCounters) source(busy ...allocator.SKU) Source {
 			defer c.mu.Unlock()
 			return c.requests
 		},
-		Durations: func() Durations {
+		Durations: func() LatencyHistogram {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return maps.Clone(c.durations)
 		},
-		Busy:  func() []allocator.SKU { return busy },
-		Stock: new(fakeRouter).Stock,
+		BusySKUs: func() []allocator.SKU { return busy },
+		Stock:    new(fakeRouter).Stock,
 	}
 }
 
@@ -56,7 +56,9 @@ type fakeNode struct {
 	*Recorder
 }
 
-func (n fakeNode) Samples(_ context.Context, after int64) ([]byte, error) { return n.Since(after), nil }
+func (n fakeNode) ReadConsoleSamples(_ context.Context, after int64) ([]byte, error) {
+	return n.SamplesSince(after), nil
+}
 
 // fakeRouter reports an empty cluster, and counts the requests for its status.
 type fakeRouter struct{ clusterCalls int }
@@ -65,19 +67,19 @@ func (r *fakeRouter) Cluster(context.Context) (v api.Cluster, _ error) {
 	r.clusterCalls++
 	return v, nil
 }
-func (*fakeRouter) Operations(*api.Cluster) (o api.Operations) { return o }
+func (*fakeRouter) PendingOperations(*api.Cluster) (o api.Operations) { return o }
 
 // Stock returns ten units in two shards. Two of the units are in transit from shard 0 to shard 1.
 func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock, _ error) {
 	s.Cut = allocator.Cut{
 		{
-			SKU: allocator.SKU(sku), Shard: 0, Shards: 2, Known: true, Deposited: 10, Available: 5, Rate: 3, Asked: 3,
-			Flows:  []allocator.Flow{{Peer: 1, Sent: 5, Received: 0}},
-			Outbox: []allocator.InTransit{{To: 1, Seq: 1, Quantity: 3}, {To: 1, Seq: 2, Quantity: 2}}, Vector: allocator.Vector{Sent: []uint64{0, 2}, Acked: []uint64{0, 0}, Received: []uint64{0, 0}},
+			SKU: allocator.SKU(sku), Shard: 0, ActiveShards: 2, HasBucket: true, Deposited: 10, Available: 5, DemandRate: 3, RequestedUnits: 3,
+			Flows:  []allocator.TransferFlow{{Peer: 1, Sent: 5, Received: 0}},
+			Outbox: []allocator.InTransit{{To: 1, Seq: 1, Quantity: 3}, {To: 1, Seq: 2, Quantity: 2}}, Vector: allocator.TransferVector{Sent: []uint64{0, 2}, Acked: []uint64{0, 0}, Received: []uint64{0, 0}},
 		},
 		{
-			SKU: allocator.SKU(sku), Shard: 1, Shards: 2, Known: true, Reserved: 3, Rate: 40, Asked: 4,
-			Flows: []allocator.Flow{{Peer: 0, Received: 3}}, Vector: allocator.Vector{Sent: []uint64{0, 0}, Acked: []uint64{0, 0}, Received: []uint64{1, 0}},
+			SKU: allocator.SKU(sku), Shard: 1, ActiveShards: 2, HasBucket: true, Reserved: 3, DemandRate: 40, RequestedUnits: 4,
+			Flows: []allocator.TransferFlow{{Peer: 0, Received: 3}}, Vector: allocator.TransferVector{Sent: []uint64{0, 0}, Acked: []uint64{0, 0}, Received: []uint64{1, 0}},
 		},
 	}
 	s.Anchor = &s.Cut[0]
@@ -94,7 +96,7 @@ func TestAggregator(t *testing.T) {
 		nodes := make(map[shardrpc.NodeID]shardrpc.Node)
 		for i := range sells {
 			r := new(Recorder)
-			sells[i].durations = make(Durations)
+			sells[i].durations = make(LatencyHistogram)
 			nodes[shardrpc.NodeID([]string{"a", "b"}[i])] = fakeNode{Recorder: r}
 			go r.Run(sells[i].source([][]allocator.SKU{{"shoes"}, nil}[i]...), stop)
 		}
@@ -105,12 +107,12 @@ func TestAggregator(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		w := &Watch{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
+		w := &Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 			return map[shardrpc.NodeID]shardrpc.Node{"a": nodes["a"], "b": nodes["b"]}
 		}}
 		r := new(fakeRouter)
-		last := new(Last)
-		m, err := w.Next(t.Context(), r, "", last)
+		last := new(ViewerState)
+		m, err := w.NextUpdate(t.Context(), r, "", last)
 		if err != nil || len(m.Seconds) < 4 || m.Name != "shoes" || m.SKU == nil || len(m.Busy) != 1 {
 			t.Fatalf("the first update is %+v (error %v), want at least 4 seconds and shoes as the only busy SKU", m, err)
 		}
@@ -123,18 +125,18 @@ func TestAggregator(t *testing.T) {
 		}
 		asked := r.clusterCalls
 		for range 2 {
-			also := Last{At: last.At, SKU: last.SKU}
-			go func() { _, _ = w.Next(t.Context(), r, "", &also) }()
+			also := ViewerState{At: last.At, SKU: last.SKU}
+			go func() { _, _ = w.NextUpdate(t.Context(), r, "", &also) }()
 		}
-		m, _ = w.Next(t.Context(), r, "", last)
+		m, _ = w.NextUpdate(t.Context(), r, "", last)
 		synctest.Wait()
 		if len(m.Seconds) != resendSeconds+1 || r.clusterCalls != asked+1 {
 			t.Errorf("the next update has %d seconds and caused %d queries, want %d and 1",
 				len(m.Seconds), r.clusterCalls-asked, resendSeconds+1)
 		}
-		time.Sleep(History + 10*time.Second)
-		if m, _ = w.Next(t.Context(), r, "", new(Last)); len(m.Seconds) > int(History/time.Second) {
-			t.Errorf("%d seconds were retained, want at most %v", len(m.Seconds), History)
+		time.Sleep(SampleRetention + 10*time.Second)
+		if m, _ = w.NextUpdate(t.Context(), r, "", new(ViewerState)); len(m.Seconds) > int(SampleRetention/time.Second) {
+			t.Errorf("%d seconds were retained, want at most %v", len(m.Seconds), SampleRetention)
 		}
 	})
 }
@@ -227,7 +229,7 @@ func TestExplainMissingData(t *testing.T) {
 	}{
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}}}, nil, ""},
 		{api.Moment{SKU: new(api.SKU), Seconds: failed}, nil, ""},
-		{api.Moment{Name: "none"}, &router.Refusal{}, ""},
+		{api.Moment{Name: "none"}, &router.Rejection{}, ""},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, leaderless}}}, nil, "shard 1 has no leader"},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, leaderless, leaderless}}}, late, "2 of 3 shards have no leader"},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{leaderless, leaderless}}}, late, "no shard has a leader"},
@@ -258,7 +260,7 @@ func TestHealthSummary(t *testing.T) {
 
 // TestEmptyRecorder checks that a recorder without samples returns valid JSON.
 func TestEmptyRecorder(t *testing.T) {
-	if text := new(Recorder).Since(0); !json.Valid(text) {
+	if text := new(Recorder).SamplesSince(0); !json.Valid(text) {
 		t.Errorf("an empty recorder returned %q, want valid JSON", text)
 	}
 }

@@ -19,8 +19,8 @@ func findProblems(m *api.Moment) []api.Trouble {
 	if diagnose.Outage(&m.Cluster) == nil { // During an outage, failed requests are only a symptom.
 		all = append(all, requestProblems(m.Seconds)...)
 	}
-	all = append(all, diagnose.Of(&m.Cluster)...)
-	diagnose.WorstFirst(all)
+	all = append(all, diagnose.Findings(&m.Cluster)...)
+	diagnose.SortBySeverity(all)
 	return all
 }
 

@@ -13,19 +13,19 @@ import (
 
 const (
 	// SampleRetention is how long samples are kept.
-	History = 5 * time.Minute
+	SampleRetention = 5 * time.Minute
 	// watchTimeout is how long a console counts as open after a request for samples.
 	watchTimeout = 30 * time.Second
 )
 
 // Source provides the measurements that a Recorder samples.
 type Source struct {
-	Requests  func() Outcomes  // Returns the totals since the process started.
-	Durations func() Durations // Returns the reservation latencies since the process started.
+	Requests  func() Outcomes         // Returns the totals since the process started.
+	Durations func() LatencyHistogram // Returns the reservation latencies since the process started.
 	// BusySKUs returns the SKUs in demand that this process should sample, the busiest first. The field is nil in a
 	// process that samples no SKUs.
-	Busy  func() []allocator.SKU
-	Stock func(ctx context.Context, sku string, strong bool) (router.Stock, error)
+	BusySKUs func() []allocator.SKU
+	Stock    func(ctx context.Context, sku string, strong bool) (router.Stock, error)
 }
 
 // Recorder takes a sample of a process every second, and keeps the recent ones. It is safe for concurrent use.
@@ -41,7 +41,7 @@ type Recorder struct {
 
 // SamplesSince returns, as JSON, the samples that are newer than a time in Unix seconds. The Aggregator of any
 // process may call it. It makes the recorder take full samples for the next watchTimeout.
-func (r *Recorder) Since(after int64) []byte {
+func (r *Recorder) SamplesSince(after int64) []byte {
 	if r.isWatched() {
 		r.markWatched()
 	} else {
@@ -91,7 +91,7 @@ func (r *Recorder) startWatching() {
 // Run takes samples until stop is closed. It uses almost no CPU time unless SKUs are selling.
 func (r *Recorder) Run(s Source, stop <-chan struct{}) {
 	last := counterSnapshot{requests: s.Requests(), durations: s.Durations()}
-	if s.Busy != nil {
+	if s.BusySKUs != nil {
 		r.sampling.Lock()
 		r.skus = &skuSampler{source: &s}
 		r.sampling.Unlock()
@@ -132,7 +132,7 @@ func (r *Recorder) appendSample(s Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.samples = append(r.samples, s)
-	if n := len(r.samples) - int(History/time.Second); n > 0 {
+	if n := len(r.samples) - int(SampleRetention/time.Second); n > 0 {
 		r.samples = slices.Delete(r.samples, 0, n)
 	}
 }
@@ -140,7 +140,7 @@ func (r *Recorder) appendSample(s Sample) {
 // counterSnapshot holds the values of the cumulative counters at the last sample.
 type counterSnapshot struct {
 	requests  Outcomes
-	durations Durations
+	durations LatencyHistogram
 }
 
 // nextSample returns the sample for the second that has just ended, and updates the snapshot.
@@ -153,7 +153,7 @@ func (c *counterSnapshot) nextSample(s *Source, now time.Time) Sample {
 		Requests: Outcomes{
 			Reserved: requests.Reserved - c.requests.Reserved,
 			SoldOut:  requests.SoldOut - c.requests.SoldOut,
-			Refused:  requests.Refused - c.requests.Refused,
+			Rejected: requests.Rejected - c.requests.Rejected,
 			Failed:   requests.Failed - c.requests.Failed,
 		},
 	}

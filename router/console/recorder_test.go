@@ -24,7 +24,7 @@ const (
 
 // sellingNode is a node on which a catalog sells. It counts the work that its recorder causes.
 type sellingNode struct {
-	watch  *Watch
+	watch  *Aggregator
 	ranked atomic.Int64 // SKUs, summed over all rankings.
 	reads  atomic.Int64
 }
@@ -37,12 +37,12 @@ func startSellingNode(t *testing.T, skus int) *sellingNode {
 		names[i] = allocator.SKU(fmt.Sprint("sku-", i))
 	}
 	recorder := new(Recorder)
-	node := &sellingNode{watch: &Watch{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
+	node := &sellingNode{watch: &Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 		return map[shardrpc.NodeID]shardrpc.Node{"a": fakeNode{Recorder: recorder}}
 	}}}
 	start := time.Now()
 	source := new(fakeCounters).source()
-	source.Busy = func() []allocator.SKU {
+	source.BusySKUs = func() []allocator.SKU {
 		node.ranked.Add(int64(skus))
 		time.Sleep(time.Duration(skus) * rankingTimePerSKU)
 		return names
@@ -50,9 +50,9 @@ func startSellingNode(t *testing.T, skus int) *sellingNode {
 	source.Stock = func(ctx context.Context, sku string, strong bool) (router.Stock, error) {
 		node.reads.Add(1)
 		stock, err := new(fakeRouter).Stock(ctx, sku, strong)
-		stock.Cut[0].Rate = 0
-		stock.Cut[1].Rate = unitsPerSecond
-		stock.Cut[1].Asked = unitsPerSecond * int64(time.Since(start)/time.Second)
+		stock.Cut[0].DemandRate = 0
+		stock.Cut[1].DemandRate = unitsPerSecond
+		stock.Cut[1].RequestedUnits = unitsPerSecond * int64(time.Since(start)/time.Second)
 		return stock, err
 	}
 	go recorder.Run(source, t.Context().Done())
@@ -82,7 +82,7 @@ func TestSamplingIsCheapWhileNoConsoleIsOpen(t *testing.T) {
 				node := startSellingNode(t, skus)
 				node.expectLittleWork(t)
 
-				node.watch.Busy(t.Context(), new(fakeRouter)) // A console is opened, and closed again.
+				node.watch.BusySKUs(t.Context(), new(fakeRouter)) // A console is opened, and closed again.
 				time.Sleep(time.Minute)
 				node.expectLittleWork(t)
 			})
@@ -94,9 +94,9 @@ func TestOpenedConsoleShowsDataImmediately(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		node := startSellingNode(t, 20_000)
 		time.Sleep(95 * time.Second)
-		last := new(Last)
+		last := new(ViewerState)
 		for update := range 90 {
-			moment, err := node.watch.Next(t.Context(), new(fakeRouter), "", last)
+			moment, err := node.watch.NextUpdate(t.Context(), new(fakeRouter), "", last)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,10 +13,10 @@ import (
 
 // Sample contains the measurements of one process for one second.
 type Sample struct {
-	At        int64         `json:"at"` // The end of the second, in Unix time.
-	Requests  Outcomes      `json:"requests"`
-	Durations Durations     `json:"durations,omitempty"`
-	SKUs      []api.BusySKU `json:"skus,omitempty"` // The busiest SKUs whose anchor shard the node leads.
+	At        int64            `json:"at"` // The end of the second, in Unix time.
+	Requests  Outcomes         `json:"requests"`
+	Durations LatencyHistogram `json:"durations,omitempty"`
+	SKUs      []api.BusySKU    `json:"skus,omitempty"` // The busiest SKUs whose anchor shard the node leads.
 	// Partial reports that the sample may omit busy SKUs, because no console was open.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -25,16 +25,16 @@ type Sample struct {
 type Outcomes struct {
 	Reserved uint64 `json:"reserved"` // Successful, including replays.
 	SoldOut  uint64 `json:"sold_out"` // Rejected for insufficient stock.
-	Refused  uint64 `json:"refused"`  // Rejected by a policy rule, or as invalid.
+	Rejected uint64 `json:"refused"`  // Rejected by a policy rule, or as invalid.
 	Failed   uint64 `json:"failed"`   // Failed temporarily, or with an unknown outcome.
 }
 
 // LatencyHistogram counts responses by latency. A key is the upper bound of a bucket in microseconds.
-type Durations map[int64]uint64
+type LatencyHistogram map[int64]uint64
 
 // Quantile returns the upper bound, in microseconds, of the bucket that contains the quantile q. It returns 0 if
 // the histogram is empty.
-func (d Durations) Quantile(q float64) int64 {
+func (d LatencyHistogram) Quantile(q float64) int64 {
 	var all uint64
 	for _, n := range d {
 		all += n
@@ -51,15 +51,15 @@ func (d Durations) Quantile(q float64) int64 {
 }
 
 // add adds the counts of another histogram.
-func (d Durations) add(others Durations) {
+func (d LatencyHistogram) add(others LatencyHistogram) {
 	for upTo, n := range others {
 		d[upTo] += n
 	}
 }
 
 // since returns the counts that were added after an earlier copy of the same histogram.
-func (d Durations) since(before Durations) Durations {
-	now := make(Durations)
+func (d LatencyHistogram) since(before LatencyHistogram) LatencyHistogram {
+	now := make(LatencyHistogram)
 	for upTo, n := range d {
 		if was := before[upTo]; n > was {
 			now[upTo] = n - was
@@ -71,11 +71,11 @@ func (d Durations) since(before Durations) Durations {
 // summarizeStock sums the stock levels and the demand of a SKU over all shards, and calculates any oversold units.
 func summarizeStock(s *router.Stock) api.BusySKU {
 	b := api.BusySKU{SKU: string(s.Anchor.SKU), Sums: s.Sums()}
-	b.Oversold = b.OnHand + int64(s.Anchor.Short)
+	b.Oversold = b.OnHand + int64(s.Anchor.NotInStock)
 	for i := range s.Cut {
-		b.Rate += s.Cut[i].Rate
-		b.Asked += s.Cut[i].Asked
-		b.Oversold -= int64(s.Cut[i].Stocked())
+		b.Rate += s.Cut[i].DemandRate
+		b.Asked += s.Cut[i].RequestedUnits
+		b.Oversold -= int64(s.Cut[i].NetInflow())
 	}
 	b.Oversold = max(0, b.Oversold)
 	return b
@@ -93,7 +93,7 @@ func transfersInTransit(s *router.Stock) map[transferID]int64 {
 	for i := range s.Cut {
 		from := &s.Cut[i]
 		for _, m := range from.Outbox {
-			if to := s.Of(m.To); to != nil && m.Seq > to.Vector.Received[from.Shard] {
+			if to := s.ReportOf(m.To); to != nil && m.Seq > to.Vector.Received[from.Shard] {
 				found[transferID{from.Shard, m.To, m.Seq}] = int64(m.Quantity)
 			}
 		}

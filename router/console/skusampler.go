@@ -50,9 +50,9 @@ func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, pa
 
 // rankSKUs finds the busiest SKUs, and starts the pause until the next ranking.
 func (s *skuSampler) rankSKUs(now time.Time) {
-	busy := s.source.Busy()
+	busy := s.source.BusySKUs()
 	s.busiest = slices.Clone(busy[:min(len(busy), maxSKUs)])
-	s.nextRanking = now.Add(min(time.Duration(len(busy))*rankingPausePerSKU, History))
+	s.nextRanking = now.Add(min(time.Duration(len(busy))*rankingPausePerSKU, SampleRetention))
 }
 
 // readStock reads the SKUs from all shards, and detects stranded transfers.

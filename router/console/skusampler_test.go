@@ -12,7 +12,7 @@ func TestStallDoesNotSuspendRanking(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		rankings := 0
 		source := new(fakeCounters).source()
-		source.Busy = func() []allocator.SKU {
+		source.BusySKUs = func() []allocator.SKU {
 			rankings++
 			time.Sleep(300 * time.Millisecond)
 			return []allocator.SKU{"shoes"}

@@ -50,11 +50,11 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 // explainMissingData returns the reason why sales cannot be counted at the moment, or an empty string if they can.
 // err is the result of reading the selected SKU, if there is one.
 func explainMissingData(m *api.Moment, err error) string {
-	if rejection := new(router.Refusal); m.SKU != nil || errors.As(err, &rejection) {
+	if rejection := new(router.Rejection); m.SKU != nil || errors.As(err, &rejection) {
 		return "" // The SKU was read, or does not exist.
 	}
 	var leaderless []string
-	active := diagnose.Selling(&m.Cluster)
+	active := diagnose.ActiveShards(&m.Cluster)
 	for i := range active {
 		if s := &active[i]; s.Leader == nil {
 			leaderless = append(leaderless, strconv.Itoa(s.Shard))
@@ -131,7 +131,7 @@ func summarizeHealth(m *api.Moment) api.Trouble {
 		}
 	}
 	nodes := formatCount(int64(len(v.Nodes)), "node")
-	shards := formatCount(int64(len(diagnose.Selling(v))), "active shard")
+	shards := formatCount(int64(len(diagnose.ActiveShards(v))), "active shard")
 	p := api.Trouble{What: fmt.Sprintf("Healthy: %d of %s up, %s.", up, nodes, shards)}
 	switch {
 	case len(m.Operations.Operations) > 0:

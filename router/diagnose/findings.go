@@ -18,18 +18,18 @@ const (
 	// MaxReplicaLag is the number of committed entries that a replica may have left to apply and still be able to
 	// take over from another. It equals half a second at the thousand entries per second that a shard commits under
 	// load.
-	FarBehind = 512
+	MaxReplicaLag = 512
 	// MemoryWarningRatio is the used fraction of a node's memory for reservations that triggers a warning.
-	MemoryFilling = 0.7
-	LeastFree     = 0.1                    // The fraction of a disk that must be free.
-	MostOffset    = 500 * time.Millisecond // The largest acceptable difference between clocks.
+	MemoryWarningRatio = 0.7
+	MinDiskFreeRatio   = 0.1                    // The fraction of a disk that must be free.
+	MaxClockSkew       = 500 * time.Millisecond // The largest acceptable difference between clocks.
 	// The duration of a slow WAL write. It must be a histogram bucket boundary.
-	SlowWrite = 0.1
-	CertsLeft = 14 * 24 * time.Hour // The remaining certificate lifetime that triggers a warning.
+	SlowWriteSeconds  = 0.1
+	CertExpiryWarning = 14 * 24 * time.Hour // The remaining certificate lifetime that triggers a warning.
 	// The remaining lifetime that is urgent, because no process starts with an expired certificate.
-	CertsNearly = 2 * 24 * time.Hour
-	OldBackup   = 24 * time.Hour  // The age at which the latest backup counts as outdated.
-	ExpiryLag   = 5 * time.Second // How late reservations may be expired.
+	CertExpiryCritical = 2 * 24 * time.Hour
+	MaxBackupAge       = 24 * time.Hour  // The age at which the latest backup counts as outdated.
+	MaxExpiryLag       = 5 * time.Second // How late reservations may be expired.
 )
 
 // These constants are the names of the checks under which `stockade doctor` lists the findings.
@@ -45,7 +45,7 @@ const (
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Each description
 // begins with the effect on buyers.
-func Of(cluster *api.Cluster) (findings []api.Trouble) {
+func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	if out := Outage(cluster); out != nil {
 		findings = append(findings, *out)
 	} else {
@@ -61,12 +61,12 @@ func Of(cluster *api.Cluster) (findings []api.Trouble) {
 	for i := 0; i < len(findings) && cluster.SalesStopped != nil; i++ {
 		findings[i].What = strings.Replace(findings[i].What, "Sales continue", "Sales could continue", 1)
 	}
-	WorstFirst(findings)
+	SortBySeverity(findings)
 	return findings
 }
 
 // SortBySeverity sorts findings in place: severe problems, then warnings, then notes.
-func WorstFirst(findings []api.Trouble) {
+func SortBySeverity(findings []api.Trouble) {
 	rank := func(t api.Trouble) int {
 		switch {
 		case t.Severe:

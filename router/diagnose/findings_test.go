@@ -49,9 +49,9 @@ func TestFindings(t *testing.T) {
 		"idle shard without a leader": {func(cluster *api.Cluster) { cluster.Shards[1].Idle = true; leaderless(cluster, 1) },
 			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
 		"a replica is being rebuilt": {func(cluster *api.Cluster) { cluster.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
-		"a replica lags": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind - 1 },
+		"a replica lags": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - MaxReplicaLag - 1 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
-		"a replica lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind }, nil},
+		"a replica lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - MaxReplicaLag }, nil},
 		"replicas differ": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[0].Hash = "03" },
 			[]string{"severe invariants Responses may be incorrect: the replicas of shard 0 on a and b have different states"}},
 		"a node exited with a fault": {func(cluster *api.Cluster) { cluster.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
@@ -83,7 +83,7 @@ func TestFindings(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.change(&cluster)
-		findings := Of(&cluster)
+		findings := Findings(&cluster)
 		if len(findings) != len(c.want) {
 			t.Errorf("%s: the findings are %+v, want %q", name, findings, c.want)
 			continue

@@ -36,7 +36,7 @@ func nodeFindings(n *api.Node) (findings []api.Trouble) {
 			What: fmt.Sprintf("New reservations are rejected: node %s has reached its memory limit.", n.ID),
 			Do:   "Reservations are accepted again once enough existing ones are purged from memory. If this persists, give the node more memory.",
 		})
-	case n.MemoryUsed > MemoryFilling:
+	case n.MemoryUsed > MemoryWarningRatio:
 		findings = append(findings, api.Trouble{
 			Check: checkMemory, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
 			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of the memory that is available for its data.", n.ID, 100*n.MemoryUsed),
@@ -67,7 +67,7 @@ func upgradeFindings(cluster *api.Cluster) []api.Trouble {
 			clauses = append(clauses, version+" runs on "+strings.Join(nodesByVersion[version], ", "))
 		}
 	}
-	if blockers := AwaitsFormat(cluster); blockers != "" {
+	if blockers := UpgradeBlockers(cluster); blockers != "" {
 		clauses = append(clauses, blockers)
 	}
 	if len(clauses) == 0 {
@@ -107,7 +107,7 @@ func NewestFormat(cluster *api.Cluster) int {
 
 // UpgradeBlockers returns a sentence that names the nodes that prevent the switch to the newest format. It returns
 // "" if there are none.
-func AwaitsFormat(cluster *api.Cluster) string {
+func UpgradeBlockers(cluster *api.Cluster) string {
 	newest := NewestFormat(cluster)
 	var missing []string
 	for i := range cluster.Nodes {

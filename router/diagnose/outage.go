@@ -13,7 +13,7 @@ const startNodeCommand = "systemctl start stockade@node"
 
 // SpareVoters returns how many more voters of a shard can fail before it loses its quorum. The result is negative
 // if the shard has no quorum.
-func Spare(cluster *api.Cluster, s *api.Shard) int {
+func SpareVoters(cluster *api.Cluster, s *api.Shard) int {
 	spare := -(len(s.Voters)/2 + 1)
 	for i := range cluster.Nodes {
 		if cluster.Nodes[i].Alive && slices.Contains(s.Voters, cluster.Nodes[i].ID) {
@@ -24,7 +24,7 @@ func Spare(cluster *api.Cluster, s *api.Shard) int {
 }
 
 // ActiveShards returns the active shards, which always come first in the list.
-func Selling(cluster *api.Cluster) []api.Shard {
+func ActiveShards(cluster *api.Cluster) []api.Shard {
 	idle := slices.IndexFunc(cluster.Shards, func(s api.Shard) bool { return s.Idle })
 	if idle < 0 {
 		return cluster.Shards
@@ -41,7 +41,7 @@ func Outage(cluster *api.Cluster) *api.Trouble {
 	if len(down)+len(leaderless) == 0 {
 		return nil
 	}
-	active := Selling(cluster)
+	active := ActiveShards(cluster)
 	activeLeaderless := 0 // The number of active shards without a leader.
 	since := api.Time(0)
 	for _, s := range leaderless {
@@ -96,7 +96,7 @@ func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, 
 		finding.Command = "journalctl -u stockade@node -n 100" // A node with damaged data would exit again after a start.
 	}
 	switch {
-	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return Spare(cluster, s) < 0 }):
+	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return SpareVoters(cluster, s) < 0 }):
 		finding.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
 		return
 	case len(leaderless) > 0:

@@ -29,7 +29,7 @@ func lagFindings(cluster *api.Cluster, node string) []api.Trouble {
 	for i := range cluster.Shards {
 		s := &cluster.Shards[i]
 		for _, r := range s.Replicas {
-			if lag := Lag(s.CommitIndex, r.AppliedIndex); r.Node == node && s.Leader != nil && lag > FarBehind {
+			if lag := Lag(s.CommitIndex, r.AppliedIndex); r.Node == node && s.Leader != nil && lag > MaxReplicaLag {
 				behind = append(behind, s.Shard)
 				totalLag += lag
 			}

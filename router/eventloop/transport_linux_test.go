@@ -27,7 +27,7 @@ func newTLSTransport(t testing.TB, acceptPlain bool) (transport, []tls.Certifica
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := authority.Make(certs.Member{Name: "a"}, time.Hour)
+	dir, err := authority.Issue(certs.Member{Name: "a"}, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,14 +35,14 @@ func newTLSTransport(t testing.TB, acceptPlain bool) (transport, []tls.Certifica
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := certs.ForClient(dir)
+	client, err := certs.ClientTLSConfig(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	member := client.Certificates
 	client.Certificates, client.GetClientCertificate = nil, nil
 	client.ServerName = "a.node.stockade"
-	secure := func(l net.Listener) net.Listener { return server.Listen(l, certs.HTTP, func(net.Addr, error) {}) }
+	secure := func(l net.Listener) net.Listener { return server.Listen(l, certs.HTTPPort, func(net.Addr, error) {}) }
 	return transport{secure: secure, client: client}, member
 }
 

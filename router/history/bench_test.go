@@ -20,7 +20,7 @@ func BenchmarkCountResponse(b *testing.B) {
 	r, at := NewRecorder(Config{}), time.Now()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			r.Answered("aurora-sneaker", "ok", at)
+			r.CountResponse("aurora-sneaker", "ok", at)
 		}
 	})
 }
@@ -46,11 +46,11 @@ func BenchmarkCatalogue(b *testing.B) {
 	for _, every := range []int{10, 60} {
 		b.Run(fmt.Sprintf("sent every %d s", every), func(b *testing.B) {
 			incoming := requestsFromOtherNodes(skus, every)
-			before := platform.ProcessorTime()
+			before := platform.CPUTime()
 			for b.Loop() {
 				recordSale(b, skus, entries, incoming)
 			}
-			b.ReportMetric(float64(platform.ProcessorTime()-before)/float64(b.N*saleNodes*reservationsPerSecond*saleSeconds), "cpu-ns/sale")
+			b.ReportMetric(float64(platform.CPUTime()-before)/float64(b.N*saleNodes*reservationsPerSecond*saleSeconds), "cpu-ns/sale")
 		})
 	}
 }
@@ -63,14 +63,14 @@ func recordSale(b *testing.B, skus []string, entries [][]byte, incoming [][][]by
 	}
 	defer s.Close()
 	log, random := events.NewLog(64<<20), rand.New(rand.NewPCG(0, 0))
-	r := NewRecorder(Config{Self: "n0", Shards: 1, Node: eventLogNode{Log: log}, Store: s, Log: slog.Default(), Nodes: singleNodeCluster(sizeLimitedNode{Store: s})})
+	r := NewRecorder(Config{Self: "n0", Shards: 1, LocalNode: eventLogNode{Log: log}, Store: s, Log: slog.Default(), Nodes: singleNodeCluster(sizeLimitedNode{Store: s})})
 	r.positions["0"] = events.Position{Index: 1}
 	for second := range saleSeconds {
 		countResponsesOfSecond(r, second, skus, random)
 		log.Add(uint64(second+1), entries[second])
 		r.countShardEvents()
 		for _, encoded := range incoming[second] {
-			if _, err := s.Answer(b.Context(), encoded); err != nil {
+			if _, err := s.HandleRequest(b.Context(), encoded); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -83,7 +83,7 @@ func recordSale(b *testing.B, skus []string, entries [][]byte, incoming [][][]by
 
 func countResponsesOfSecond(r *Recorder, second int, skus []string, random *rand.Rand) {
 	for range reservationsPerSecond {
-		r.Answered(skus[random.IntN(len(skus))], "ok", time.Unix(benchmarkStart+int64(second), 0))
+		r.CountResponse(skus[random.IntN(len(skus))], "ok", time.Unix(benchmarkStart+int64(second), 0))
 	}
 }
 
@@ -97,7 +97,7 @@ type recordingNode struct {
 	requests *[][]byte
 }
 
-func (l recordingNode) History(_ context.Context, encoded []byte) ([]byte, error) {
+func (l recordingNode) CallSalesHistory(_ context.Context, encoded []byte) ([]byte, error) {
 	*l.requests = append(*l.requests, encoded)
 	return nil, nil
 }

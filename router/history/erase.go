@@ -19,7 +19,7 @@ func (s *Store) eraseBuyer(buyer string) error {
 				if !bytes.Contains(v, quoted) { // This avoids decoding nearly all records.
 					return nil
 				}
-				var n Note
+				var n AuditRecord
 				err := json.Unmarshal(v, &n)
 				if err == nil && n.eraseBuyer(buyer, quoted) {
 					changed[string(k)], err = json.Marshal(n)
@@ -40,7 +40,7 @@ func (s *Store) eraseBuyer(buyer string) error {
 }
 
 // eraseBuyer removes a buyer ID from the record, and reports whether the record changed. quoted is the ID as JSON.
-func (a *Note) eraseBuyer(buyer string, quoted []byte) (changed bool) {
+func (a *AuditRecord) eraseBuyer(buyer string, quoted []byte) (changed bool) {
 	if a.Target["buyer"] == buyer {
 		delete(a.Target, "buyer")
 		changed = true

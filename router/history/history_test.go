@@ -37,9 +37,9 @@ func TestStore(t *testing.T) {
 	s := openStore(t, dir)
 	const at = 7200
 	key := Key{SKU: "hat", Source: "0"}
-	for _, rows := range [][]Row{{{At: at, Held: 3}, {At: at + 5, Sold: 1, Stock: &Stock{Held: 2, Sold: 1}}}, {{At: at, Held: 4, Answers: map[string]int64{"ok": 2}}, {At: at + 5, Held: 1}}} {
-		m := &Memo{Rows: []Series{{key, rows}, {Key{"hat-2", "0"}, rows}}, Notes: []Note{{ID: "x", At: at * 1000, Op: "pause"}}}
-		if err := s.Keep(m, map[string]events.Position{"0": {Index: 7}}); err != nil {
+	for _, rows := range [][]Row{{{At: at, Reserved: 3}, {At: at + 5, Sold: 1, Stock: &ShardStock{Reserved: 2, Committed: 1}}}, {{At: at, Reserved: 4, Responses: map[string]int64{"ok": 2}}, {At: at + 5, Reserved: 1}}} {
+		m := &Batch{Rows: []Series{{key, rows}, {Key{"hat-2", "0"}, rows}}, AuditRecords: []AuditRecord{{ID: "x", At: at * 1000, Op: "pause"}}}
+		if err := s.WriteBatch(m, map[string]events.Position{"0": {Index: 7}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -48,28 +48,28 @@ func TestStore(t *testing.T) {
 	}
 	s = openStore(t, dir)
 	defer s.Close()
-	if place := s.Place("0"); place.Index != 7 || s.Place("1").Index != 1 {
-		t.Errorf("the event positions are %v and %v, want the indexes 7 and 1", place, s.Place("1"))
+	if place := s.EventPosition("0"); place.Index != 7 || s.EventPosition("1").Index != 1 {
+		t.Errorf("the event positions are %v and %v, want the indexes 7 and 1", place, s.EventPosition("1"))
 	}
-	want := []Row{{At: at, Held: 7, Answers: map[string]int64{"ok": 2}}, {At: at + 5, Held: 1, Sold: 1, Stock: &Stock{Held: 3, Sold: 1}}}
-	minute := &Span{SKU: "hat", From: at, To: at + 60}
-	if got, err := s.Rows(minute); err != nil || !reflect.DeepEqual(got, map[string][]Row{"0": want}) {
+	want := []Row{{At: at, Reserved: 7, Responses: map[string]int64{"ok": 2}}, {At: at + 5, Reserved: 1, Sold: 1, Stock: &ShardStock{Reserved: 3, Committed: 1}}}
+	minute := &RowQuery{SKU: "hat", From: at, To: at + 60}
+	if got, err := s.ReadRows(minute); err != nil || !reflect.DeepEqual(got, map[string][]Row{"0": want}) {
 		t.Errorf("after reopening, got the rows %+v (error %v), want %+v", got, err, want)
 	}
-	if records, err := s.Notes(&Notes{From: at, Before: MarkAt(at*1000 + 1), Most: 9}); err != nil || len(records) != 1 {
+	if records, err := s.ReadAuditLog(&AuditQuery{From: at, Before: AuditCursorAt(at*1000 + 1), Limit: 9}); err != nil || len(records) != 1 {
 		t.Errorf("after reopening, got the audit records %+v (error %v), want one", records, err)
 	}
 	for _, c := range []struct {
 		later time.Duration
 		want  map[string][]Row
 	}{
-		{secondRowsRetention + 2*time.Hour, map[string][]Row{"0": {{At: at, Held: 8, Sold: 1, Answers: map[string]int64{"ok": 2}, Stock: &Stock{Held: 3, Sold: 1}}}}},
+		{secondRowsRetention + 2*time.Hour, map[string][]Row{"0": {{At: at, Reserved: 8, Sold: 1, Responses: map[string]int64{"ok": 2}, Stock: &ShardStock{Reserved: 3, Committed: 1}}}}},
 		{historyRetention + 2*time.Hour, map[string][]Row{}},
 	} {
-		if err := s.Tidy(time.Unix(at, 0).Add(c.later)); err != nil {
+		if err := s.EnforceRetention(time.Unix(at, 0).Add(c.later)); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := s.Rows(minute); err != nil || !reflect.DeepEqual(got, c.want) {
+		if got, err := s.ReadRows(minute); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("after %v, got the rows %+v (error %v), want %+v", c.later, got, err, c.want)
 		}
 	}
@@ -81,7 +81,7 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, fileName)
 	s := openStore(t, dir)
-	if err := s.Keep(batchWithSKUs(2000), nil); err != nil {
+	if err := s.WriteBatch(batchWithSKUs(2000), nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {
@@ -100,12 +100,12 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 		}
 		s := openStore(t, dir)
 		all := batchWithSKUs(2000)
-		_ = s.Keep(all, nil) // This write may fail when it finds the corruption.
-		if err := s.Keep(all, nil); err != nil {
+		_ = s.WriteBatch(all, nil) // This write may fail when it finds the corruption.
+		if err := s.WriteBatch(all, nil); err != nil {
 			t.Error(err)
 		}
 		for _, one := range all.Rows {
-			if rows, err := s.Rows(&Span{SKU: one.SKU, To: 2}); err != nil || len(rows) != 1 {
+			if rows, err := s.ReadRows(&RowQuery{SKU: one.SKU, To: 2}); err != nil || len(rows) != 1 {
 				t.Fatalf("got for %s the rows %v (error %v), want one source", one.SKU, rows, err)
 			}
 		}
@@ -116,25 +116,25 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 }
 
 // batchWithSKUs returns a batch with one audit record, and one row for each of n SKUs.
-func batchWithSKUs(n int) *Memo {
-	m := &Memo{Notes: []Note{{ID: "x"}}}
+func batchWithSKUs(n int) *Batch {
+	m := &Batch{AuditRecords: []AuditRecord{{ID: "x"}}}
 	for i := range n {
-		m.Rows = append(m.Rows, Series{Key{fmt.Sprintf("sku-%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)})), "n1"}, []Row{{At: 1, Held: 1}}})
+		m.Rows = append(m.Rows, Series{Key{fmt.Sprintf("sku-%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)})), "n1"}, []Row{{At: 1, Reserved: 1}}})
 	}
 	return m
 }
 
-// sizeLimitedNode is a node that rejects requests larger than shardrpc.MaxHistory, as a real node does.
+// sizeLimitedNode is a node that rejects requests larger than shardrpc.MaxHistoryRequestSize, as a real node does.
 type sizeLimitedNode struct {
 	shardrpc.Node
 	*Store
 }
 
-func (s sizeLimitedNode) History(ctx context.Context, encoded []byte) ([]byte, error) {
-	if len(encoded) > shardrpc.MaxHistory {
+func (s sizeLimitedNode) CallSalesHistory(ctx context.Context, encoded []byte) ([]byte, error) {
+	if len(encoded) > shardrpc.MaxHistoryRequestSize {
 		return nil, errors.New("too long")
 	}
-	return s.Answer(ctx, encoded)
+	return s.HandleRequest(ctx, encoded)
 }
 
 // TestLargeBatchIsSentInParts sends more SKUs than fit into one request.
@@ -146,11 +146,11 @@ func TestLargeBatchIsSentInParts(t *testing.T) {
 	r := NewRecorder(Config{Self: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 	r.sendBatch(m)
 	for _, one := range m.Rows {
-		if rows, _ := r.Rows(t.Context(), Span{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
+		if rows, _ := r.QueryRows(t.Context(), RowQuery{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
 			t.Fatalf("got for %s the rows %v, want one row from n1", one.SKU, rows)
 		}
 	}
-	if records, _ := r.Notes(t.Context(), Notes{Before: MarkAt(1), Most: 9}); len(records) != 1 {
+	if records, _ := r.QueryAuditLog(t.Context(), AuditQuery{Before: AuditCursorAt(1), Limit: 9}); len(records) != 1 {
 		t.Errorf("got the audit records %v, want one", records)
 	}
 }
@@ -160,8 +160,8 @@ func TestLargeBatchIsSentInParts(t *testing.T) {
 func TestBuildTimeline(t *testing.T) {
 	answers := map[string]int64{"ok": 2, "insufficient-stock": 9}
 	all := mergeCopies([]map[string][]Row{
-		{"0": {{At: 1, Held: 4}, {At: 2, Held: 1}}, "n1": {{At: 1, Answers: answers}}},
-		{"0": {{At: 1, Held: 4}, {At: 2, Held: 6, Sold: 3, Freed: 1, Stock: &Stock{OnHand: 20, Held: 7, Sold: 10}}, {At: 3, Held: 3}}, "n1": {{At: 1, Answers: answers}}},
+		{"0": {{At: 1, Reserved: 4}, {At: 2, Reserved: 1}}, "n1": {{At: 1, Responses: answers}}},
+		{"0": {{At: 1, Reserved: 4}, {At: 2, Reserved: 6, Sold: 3, Released: 1, Stock: &ShardStock{OnHand: 20, Reserved: 7, Committed: 10}}, {At: 3, Reserved: 3}}, "n1": {{At: 1, Responses: answers}}},
 	})
 	now := &api.SKU{Sums: api.Sums{OnHand: 20}, Buckets: []api.Bucket{{Shard: 0}, {Shard: 1}}}
 	want := []api.HistoryRow{
@@ -169,11 +169,11 @@ func TestBuildTimeline(t *testing.T) {
 		{At: 2000, Held: 6, Sold: 3, Freed: 1, Answers: map[string]int64{}, OnHand: 20, Available: 3, Reserved: 7, Committed: 10},
 		{At: 3000, Held: 3, Answers: map[string]int64{}, OnHand: 20, Available: 0, Reserved: 10, Committed: 10},
 	}
-	got := Of(all, now)
+	got := BuildTimeline(all, now)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got the timeline\n%+v\nwant\n%+v", got, want)
 	}
-	if sum := Sum(got, time.Minute); len(sum) != 1 || sum[0].At != 0 || sum[0].Held != 13 || sum[0].Available != 0 || sum[0].Answers["ok"] != 2 {
+	if sum := SumByInterval(got, time.Minute); len(sum) != 1 || sum[0].At != 0 || sum[0].Held != 13 || sum[0].Available != 0 || sum[0].Answers["ok"] != 2 {
 		t.Errorf("the sum by minute is %+v, want one row with 13 units reserved, 0 available and 2 successes", sum)
 	}
 }
@@ -182,8 +182,8 @@ func TestBuildTimeline(t *testing.T) {
 // even in a shard that has no row in that range.
 func TestTimelineExcludesLaterChanges(t *testing.T) {
 	now := api.SKU{Sums: api.Sums{OnHand: 120}, Buckets: []api.Bucket{{Shard: 0, Committed: 1}, {Shard: 1, Committed: 68}}}
-	then := rewindSKU(now, map[string][]Row{"0": {{At: 60, Came: 100}}, "1": {{At: 60, Held: 68, Sold: 68}}})
-	if got := Of(map[string][]Row{"0": {{At: 1, Held: 1, Sold: 1}}}, &then); got[0].OnHand != 20 || got[0].Available != 19 {
+	then := rewindSKU(now, map[string][]Row{"0": {{At: 60, OnHandChange: 100}}, "1": {{At: 60, Reserved: 68, Sold: 68}}})
+	if got := BuildTimeline(map[string][]Row{"0": {{At: 1, Reserved: 1, Sold: 1}}}, &then); got[0].OnHand != 20 || got[0].Available != 19 {
 		t.Errorf("got the timeline %+v, want 20 units on hand and 19 available", got)
 	}
 }
@@ -193,23 +193,23 @@ func TestEraseBuyer(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer func() { _ = s.Close() }()
 	at := time.Now().UnixMilli()
-	keep := &Memo{Notes: []Note{
+	keep := &Batch{AuditRecords: []AuditRecord{
 		{ID: "1", At: at, Op: "reset_buyer", Target: map[string]string{"sku": "a", "buyer": "ann"}},
 		{ID: "2", At: at, Op: "release", Before: json.RawMessage(`{"buyer_id":"ann","status":"reserved"}`)},
 		{ID: "3", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "bob"}},
 	}}
-	if err := s.Keep(keep, nil); err != nil {
+	if err := s.WriteBatch(keep, nil); err != nil {
 		t.Fatal(err)
 	}
 	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 		return map[shardrpc.NodeID]shardrpc.Node{"n": sizeLimitedNode{Store: s}}
 	}})
 	// This record is still in memory.
-	r.Note(Note{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}})
-	if unreachable := r.Erase(t.Context(), "ann"); len(unreachable) > 0 {
+	r.AddAuditRecord(AuditRecord{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}})
+	if unreachable := r.EraseBuyer(t.Context(), "ann"); len(unreachable) > 0 {
 		t.Fatalf("the nodes %v did not respond to the erasure, want all to respond", unreachable)
 	}
-	records, err := s.Notes(&Notes{Before: MarkAt(at + 1000), Most: 10})
+	records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(at + 1000), Limit: 10})
 	text, _ := json.Marshal(records)
 	if err != nil || len(records) != 4 || strings.Contains(string(text), "ann") || !strings.Contains(string(text), "bob") {
 		t.Errorf("the audit log is %s (error %v), want 4 records that name bob but not ann", text, err)

@@ -19,35 +19,35 @@ func undoIDPrefixFor(change string) string { return undoIDPrefix + change + " " 
 
 // matchesKind reports whether a record ID is of the kind that the query selects: an undo chunk of the given change,
 // or else an ordinary audit record.
-func (q *Notes) matchesKind(id string) bool {
-	if q.Undo != "" {
-		return strings.HasPrefix(id, undoIDPrefixFor(q.Undo))
+func (q *AuditQuery) matchesKind(id string) bool {
+	if q.UndoChangeID != "" {
+		return strings.HasPrefix(id, undoIDPrefixFor(q.UndoChangeID))
 	}
 	return !strings.HasPrefix(id, undoIDPrefix)
 }
 
 // SaveUndoChunk stores a chunk of the undo data of a bulk change, for as long as the audit log is retained. A chunk
 // may have up to 32 KiB.
-func (r *Recorder) KeepUndo(changeID string, chunk json.RawMessage) {
+func (r *Recorder) SaveUndoChunk(changeID string, chunk json.RawMessage) {
 	id := undoIDPrefixFor(changeID) + strconv.FormatInt(time.Now().UnixNano(), 36) + rand.Text()[:8]
-	r.Note(Note{ID: id, At: time.Now().UnixMilli(), Op: "undo_piece", Detail: chunk})
+	r.AddAuditRecord(AuditRecord{ID: id, At: time.Now().UnixMilli(), Op: "undo_piece", Detail: chunk})
 }
 
 // QueryUndoChunks returns all undo chunks of a bulk change, newest first. It also lists the nodes that did not
 // respond.
-func (r *Recorder) Undo(ctx context.Context, changeID string) (chunks []json.RawMessage, unreachable []string) {
+func (r *Recorder) QueryUndoChunks(ctx context.Context, changeID string) (chunks []json.RawMessage, unreachable []string) {
 	if r == nil {
 		return nil, nil
 	}
 	r.sendBatch(r.takeBatch()) // Some chunks may still be in memory.
 	const page = 32            // A page has at most 1 MiB.
-	query := Notes{Before: MarkAt(time.Now().Add(time.Hour).UnixMilli()), Undo: changeID, Most: page}
+	query := AuditQuery{Before: AuditCursorAt(time.Now().Add(time.Hour).UnixMilli()), UndoChangeID: changeID, Limit: page}
 	for {
-		var records []Note
-		records, unreachable = r.Notes(ctx, query)
+		var records []AuditRecord
+		records, unreachable = r.QueryAuditLog(ctx, query)
 		for i := range records {
 			chunks = append(chunks, records[i].Detail)
-			query.Before = records[i].Mark()
+			query.Before = records[i].Cursor()
 		}
 		if len(records) < page {
 			return chunks, unreachable

@@ -84,8 +84,8 @@ func totalActivity(rows []Row) (total int64) {
 
 // activity returns the number of requests and units that the row counts.
 func (r *Row) activity() int64 {
-	total := r.Held + r.Sold + r.Freed + r.Returned + r.Settled + max(r.Came, -r.Came) + max(r.SetAside, -r.SetAside)
-	for _, requests := range r.Answers {
+	total := r.Reserved + r.Sold + r.Released + r.Returned + r.Settled + max(r.OnHandChange, -r.OnHandChange) + max(r.SetAside, -r.SetAside)
+	for _, requests := range r.Responses {
 		total += requests
 	}
 	return total

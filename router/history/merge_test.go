@@ -18,9 +18,9 @@ func TestMerge(t *testing.T) {
 			want:   []Row{{At: 60, Sold: 3}, {At: 121, Sold: 4}},
 		},
 		"each node missed other seconds": {
-			first:  []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &Stock{Sold: 3}}},
+			first:  []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &ShardStock{Committed: 3}}},
 			second: []Row{{At: 62, Sold: 2}, {At: 63, Sold: 3}},
-			want:   []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &Stock{Sold: 3}}, {At: 63, Sold: 3}},
+			want:   []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &ShardStock{Committed: 3}}, {At: 63, Sold: 3}},
 		},
 	} {
 		for _, nodes := range [][]map[string][]Row{{{"0": c.first}, {"0": c.second}}, {{"0": c.second}, {"0": c.first}}} {

@@ -91,8 +91,8 @@ func rankInZone(ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) map[sha
 
 // isConnected reports whether this process has a connection to the node. The local node needs none.
 func isConnected(node shardrpc.Node) bool {
-	remote, ok := node.(interface{ Down() time.Time })
-	return !ok || remote.Down().IsZero()
+	remote, ok := node.(interface{ DisconnectedSince() time.Time })
+	return !ok || remote.DisconnectedSince().IsZero()
 }
 
 // nodeSetFingerprint returns a short name for a set of nodes. It is short because it is part of every key in the database.

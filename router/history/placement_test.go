@@ -30,18 +30,18 @@ type testNode struct {
 	losesReplies bool // The node stores rows, but the sender gets an error.
 }
 
-func (n *testNode) Down() time.Time {
+func (n *testNode) DisconnectedSince() time.Time {
 	if n.down {
 		return time.Unix(1, 0)
 	}
 	return time.Time{}
 }
 
-func (n *testNode) History(ctx context.Context, request []byte) ([]byte, error) {
+func (n *testNode) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
 	if n.down || n.rejects {
 		return nil, errors.New("connection refused")
 	}
-	response, err := n.store.Answer(ctx, request)
+	response, err := n.store.HandleRequest(ctx, request)
 	if n.losesReplies {
 		return nil, context.DeadlineExceeded
 	}
@@ -112,7 +112,7 @@ func (c *testCluster) sellWith(flush func(*Recorder)) {
 	c.round++
 	for _, process := range c.processes() {
 		for sku := range testSKUs {
-			process.Answered(fmt.Sprint("sku-", sku), codeOK, at)
+			process.CountResponse(fmt.Sprint("sku-", sku), codeOK, at)
 		}
 		flush(process)
 		c.sold++
@@ -123,7 +123,7 @@ func (c *testCluster) sellWith(flush func(*Recorder)) {
 func (c *testCluster) storedCounts() map[shardrpc.NodeID]int64 {
 	counts := make(map[shardrpc.NodeID]int64)
 	for id, node := range c.nodes {
-		rows, err := node.store.Rows(&Span{SKU: "sku-0", From: testMinute, To: testMinute + 60})
+		rows, err := node.store.ReadRows(&RowQuery{SKU: "sku-0", From: testMinute, To: testMinute + 60})
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -159,15 +159,15 @@ func (c *testCluster) expectCompleteReports(failed ...shardrpc.NodeID) {
 		defer func() { c.nodes[id].down = false }()
 		wantSilent = append(wantSilent, string(id))
 	}
-	span := Span{SKU: "sku-0", From: testMinute, To: testMinute + 60}
-	var first []Sale
+	span := RowQuery{SKU: "sku-0", From: testMinute, To: testMinute + 60}
+	var first []SKUSales
 	for _, process := range c.processes() {
-		rows, unreachable := process.Rows(c.t.Context(), span)
+		rows, unreachable := process.QueryRows(c.t.Context(), span)
 		if got := reservationsIn(rows); got != c.sold || !slices.Equal(unreachable, wantSilent) {
 			c.t.Fatalf("history at %s: expected %d reservations with %v silent, got %d with %v silent",
 				process.cfg.Self, c.sold, wantSilent, got, unreachable)
 		}
-		sales, _, _ := process.Sales(c.t.Context(), span, "", 100)
+		sales, _, _ := process.QuerySales(c.t.Context(), span, "", 100)
 		if first == nil {
 			first = sales
 		}
@@ -296,13 +296,13 @@ func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 	c := newTestCluster(t, 9)
 	c.sellWith(func(r *Recorder) {
 		if r.cfg.Self == testRouter {
-			r.Note(Note{ID: "pause"})
-			r.Used("checkout", Use{At: 1})
+			r.AddAuditRecord(AuditRecord{ID: "pause"})
+			r.RecordTokenUse("checkout", TokenUse{At: 1})
 		}
 		r.sendBatch(r.takeBatch())
 	})
 	for id, node := range c.nodes {
-		records, notesErr := node.store.Notes(&Notes{Before: MarkAt(1), Most: 9})
+		records, notesErr := node.store.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(1), Limit: 9})
 		uses, usesErr := node.store.readTokenUses()
 		if err := errors.Join(notesErr, usesErr); err != nil || len(records) != 1 || len(uses) != 1 {
 			t.Errorf("expected one note and one token use on %s, got %v and %v (error %v)", id, records, uses, err)

@@ -39,10 +39,10 @@ const (
 )
 
 // Batch contains data that a Store writes together.
-type Memo struct {
-	Rows  []Series       `json:"rows,omitempty"`
-	Notes []Note         `json:"notes,omitempty"`
-	Uses  map[string]Use `json:"uses,omitempty"` // By token.
+type Batch struct {
+	Rows         []Series            `json:"rows,omitempty"`
+	AuditRecords []AuditRecord       `json:"notes,omitempty"`
+	TokenUses    map[string]TokenUse `json:"uses,omitempty"` // By token.
 }
 
 // Series contains the rows of one SKU from one source.
@@ -51,17 +51,17 @@ type Series struct {
 	Rows []Row `json:"rows"`
 }
 
-func (b *Memo) isEmpty() bool { return len(b.Rows)+len(b.Notes)+len(b.Uses) == 0 }
+func (b *Batch) isEmpty() bool { return len(b.Rows)+len(b.AuditRecords)+len(b.TokenUses) == 0 }
 
 // Config contains the dependencies of a Recorder.
 type Config struct {
-	Self   string                                   // The name of this process.
-	Shards int                                      // The number of shards in the cluster.
-	Nodes  func() map[shardrpc.NodeID]shardrpc.Node // Returns the nodes that have a Store.
-	Zones  func() map[shardrpc.NodeID]string        // Returns the zone of each node. It may be nil.
-	Node   shardrpc.Node                            // It is nil in a standalone router.
-	Store  *Store                                   // It is nil in a standalone router.
-	Log    *slog.Logger
+	Self      string                                   // The name of this process.
+	Shards    int                                      // The number of shards in the cluster.
+	Nodes     func() map[shardrpc.NodeID]shardrpc.Node // Returns the nodes that have a Store.
+	Zones     func() map[shardrpc.NodeID]string        // Returns the zone of each node. It may be nil.
+	LocalNode shardrpc.Node                            // It is nil in a standalone router.
+	Store     *Store                                   // It is nil in a standalone router.
+	Log       *slog.Logger
 }
 
 // Recorder counts the responses of a process, and the unit changes in the shards that have a replica on its node.
@@ -83,8 +83,8 @@ type Recorder struct {
 	// lastKey and lastCount cache the last counter that was used, because a flash sale mostly repeats it.
 	lastKey      responseKey
 	lastCount    *int64
-	auditRecords []Note
-	tokenUses    map[string]Use
+	auditRecords []AuditRecord
+	tokenUses    map[string]TokenUse
 }
 
 // rowKey identifies a row by its series and its start in Unix seconds.
@@ -119,7 +119,7 @@ func NewRecorder(cfg Config) *Recorder {
 
 // CountResponse counts a response to a request for a SKU. It is on the path of every reservation, so it must be
 // fast. A nil Recorder does nothing.
-func (r *Recorder) Answered(sku, code string, at time.Time) {
+func (r *Recorder) CountResponse(sku, code string, at time.Time) {
 	if r == nil {
 		return
 	}
@@ -154,7 +154,7 @@ func rowTime(at int64, series int) int64 {
 
 // AddAuditRecord queues a record for the audit log. Run sends it to all nodes within a second. A nil Recorder does
 // nothing.
-func (r *Recorder) Note(record Note) {
+func (r *Recorder) AddAuditRecord(record AuditRecord) {
 	if r == nil {
 		return
 	}
@@ -230,7 +230,7 @@ func (r *Recorder) hasAuditRecords() bool {
 
 // takeBatch removes and returns the response counts, audit records and token uses that were collected since the
 // last call.
-func (r *Recorder) takeBatch() *Memo {
+func (r *Recorder) takeBatch() *Batch {
 	r.mu.Lock()
 	counts := r.responseCounts
 	records := r.auditRecords
@@ -242,14 +242,14 @@ func (r *Recorder) takeBatch() *Memo {
 	r.mu.Unlock()
 	series := make([]Series, 0, len(counts))
 	for key, n := range counts {
-		row := Row{At: key.at, Answers: newResponseCounts(key.code, *n)}
+		row := Row{At: key.at, Responses: newResponseCounts(key.code, *n)}
 		series = append(series, Series{Key{key.sku, r.cfg.Self}, []Row{row}})
 	}
 	series = coalesceSeries(series)
 	for i := range series {
 		series[i].Rows = sumByStep(series[i].Rows, time.Second) // Combine all codes of a second in one row.
 	}
-	return &Memo{Rows: series, Notes: records, Uses: uses}
+	return &Batch{Rows: series, AuditRecords: records, TokenUses: uses}
 }
 
 func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {
@@ -280,7 +280,7 @@ func (r *Recorder) countShardEvents() {
 		source := strconv.Itoa(shard)
 		at, known := r.positions[source]
 		if !known {
-			at = r.cfg.Store.Place(source)
+			at = r.cfg.Store.EventPosition(source)
 		}
 		touched := make(map[string]rowKey) // The newest row of each SKU that changed.
 		// Consecutive changes mostly belong to the same row, so they are summed before the row is looked up.
@@ -298,7 +298,7 @@ func (r *Recorder) countShardEvents() {
 		}
 		for len(r.unitRows) < r.maxUnitRows {
 			query := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: at}
-			page, err := r.cfg.Node.Events(ctx, query, func(entries []byte) error {
+			page, err := r.cfg.LocalNode.ReadEvents(ctx, query, func(entries []byte) error {
 				for m := range events.UnitChanges(entries) {
 					if at := rowTime(int64(m.At/1000), len(r.unitRows)); last.at != at || last.SKU != string(m.SKU) {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
@@ -322,17 +322,17 @@ func (r *Recorder) countShardEvents() {
 // only the connected node with the lowest ID does so.
 func (r *Recorder) recordNodeChanges() {
 	isReporter := true
-	var changes []Note
+	var changes []AuditRecord
 	for id, node := range r.cfg.Nodes() {
-		other, ok := node.(interface{ Down() time.Time })
+		other, ok := node.(interface{ DisconnectedSince() time.Time })
 		if !ok {
 			continue // This is the local node.
 		}
-		down := other.Down()
+		down := other.DisconnectedSince()
 		wasConnected, known := r.connected[id]
 		r.connected[id] = down.IsZero()
 		isReporter = isReporter && (!down.IsZero() || r.cfg.Self < string(id))
-		n := Note{Op: "node_up", At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
+		n := AuditRecord{Op: "node_up", At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
 		if !down.IsZero() {
 			n.Op = "node_down"
 			n.At = down.UnixMilli()
@@ -344,7 +344,7 @@ func (r *Recorder) recordNodeChanges() {
 	}
 	for _, n := range changes {
 		if isReporter {
-			r.Note(n)
+			r.AddAuditRecord(n)
 		}
 	}
 }
@@ -359,15 +359,15 @@ func (r *Recorder) readStockLevels(ctx context.Context, shard allocator.ShardID,
 	for sku := range touched {
 		skus = append(skus, allocator.SKU(sku))
 	}
-	query := shardrpc.BucketsRequest{SKU: skus[0], More: skus[1:], Shards: []allocator.ShardID{shard}}
-	responses, err := r.cfg.Node.Buckets(ctx, query)
+	query := shardrpc.BucketsRequest{SKU: skus[0], ExtraSKUs: skus[1:], Shards: []allocator.ShardID{shard}}
+	responses, err := r.cfg.LocalNode.ReadBuckets(ctx, query)
 	if err != nil || len(responses) != 1 || responses[0].Report == nil {
 		return // Another node leads the shard.
 	}
 	for i, b := range append([]allocator.BucketReport{*responses[0].Report}, responses[0].Levels...) {
-		now := &Stock{Held: int64(b.Reserved), Sold: int64(b.Committed)}
-		if b.Anchor {
-			now.OnHand = int64(b.Stocked() - b.Elsewhere - b.Short)
+		now := &ShardStock{Reserved: int64(b.Reserved), Committed: int64(b.Committed)}
+		if b.IsAnchor {
+			now.OnHand = int64(b.NetInflow() - b.ShippedElsewhere - b.NotInStock)
 		}
 		r.unitRows[touched[string(skus[i])]].Stock = now
 	}
@@ -379,9 +379,9 @@ func (r *Recorder) saveUnitRows(now time.Time) {
 	if r.cfg.Store == nil {
 		return
 	}
-	err := r.cfg.Store.Keep(&Memo{Rows: groupIntoSeries(r.unitRows)}, r.positions)
+	err := r.cfg.Store.WriteBatch(&Batch{Rows: groupIntoSeries(r.unitRows)}, r.positions)
 	if err == nil {
-		err = r.cfg.Store.Tidy(now)
+		err = r.cfg.Store.EnforceRetention(now)
 	}
 	if err != nil {
 		r.cfg.Log.Warn("failed to save recent sales history", "error", err)

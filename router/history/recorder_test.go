@@ -19,15 +19,15 @@ type eventLogNode struct {
 	*events.Log
 }
 
-func (s eventLogNode) Events(_ context.Context, q shardrpc.EventsRequest, take func([]byte) error) (shardrpc.EventsAnswer, error) {
-	entries, next, err := s.From(q.From)
+func (s eventLogNode) ReadEvents(_ context.Context, q shardrpc.EventsRequest, take func([]byte) error) (shardrpc.EventsResponse, error) {
+	entries, next, err := s.EntriesFrom(q.From)
 	if err == nil {
 		err = take(entries)
 	}
-	return shardrpc.EventsAnswer{Next: next}, err
+	return shardrpc.EventsResponse{Next: next}, err
 }
 
-func (s eventLogNode) Buckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
+func (s eventLogNode) ReadBuckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
 	return nil, nil // Another node leads the shard.
 }
 
@@ -71,18 +71,18 @@ func TestRestartCountsRemainingEvents(t *testing.T) {
 	close(stop)
 	for _, want := range []int{rowLimit, skus, skus} {
 		r := NewRecorder(Config{
-			Shards: 1, Node: eventLogNode{Log: sold}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
+			Shards: 1, LocalNode: eventLogNode{Log: sold}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
 		})
 		r.maxUnitRows = rowLimit
 		r.Run(stop)
 		counted := int64(0)
 		for i := range skus {
-			rows, err := s.Rows(&Span{SKU: fmt.Sprint("c-", i), To: 1 << 31})
+			rows, err := s.ReadRows(&RowQuery{SKU: fmt.Sprint("c-", i), To: 1 << 31})
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, row := range rows["0"] {
-				counted += row.Held
+				counted += row.Reserved
 			}
 		}
 		if counted < int64(want) || want < skus && counted == skus {
@@ -97,15 +97,15 @@ func TestQueryIncludesUnflushedCounts(t *testing.T) {
 	defer s.Close()
 	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
 	r := NewRecorder(Config{
-		Self: "n1", Shards: 1, Node: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
+		Self: "n1", Shards: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
 	})
 	stop := make(chan struct{})
 	go r.Run(stop)
 	defer r.Wait()
 	defer close(stop)
-	r.Answered("c-1", "ok", time.Now())
-	rows, unreachable := r.Rows(t.Context(), Span{SKU: "c-1", To: 1 << 40})
-	if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Held != 1 || len(rows["n1"]) != 1 {
+	r.CountResponse("c-1", "ok", time.Now())
+	rows, unreachable := r.QueryRows(t.Context(), RowQuery{SKU: "c-1", To: 1 << 40})
+	if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Reserved != 1 || len(rows["n1"]) != 1 {
 		t.Errorf("got the rows %+v and the unreachable nodes %v, want one row from the shard and one from n1", rows, unreachable)
 	}
 }
@@ -115,13 +115,13 @@ func TestSalesBeforeTheFirstRead(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
 	r := NewRecorder(Config{
-		Shards: 1, Node: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
+		Shards: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
 		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
 	})
 	stop := make(chan struct{})
 	close(stop)
 	r.Run(stop)
-	if rows, err := s.Rows(&Span{SKU: "c-1", To: 1 << 40}); len(rows["0"]) != 1 {
+	if rows, err := s.ReadRows(&RowQuery{SKU: "c-1", To: 1 << 40}); len(rows["0"]) != 1 {
 		t.Errorf("got the rows %+v (error %v), want one with the reservation", rows, err)
 	}
 }

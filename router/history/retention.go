@@ -31,7 +31,7 @@ const (
 type cleanup func(*bbolt.Tx) error
 
 // EnforceRetention compacts and deletes data until the store is within its limits of age and size.
-func (s *Store) Tidy(now time.Time) error {
+func (s *Store) EnforceRetention(now time.Time) error {
 	for {
 		var next cleanup
 		err := s.view(func(tx *bbolt.Tx) error {

@@ -34,15 +34,15 @@ func openSmallStore(t *testing.T) *smallStore {
 // retention limits.
 func (s *smallStore) write(at int64, skus, records int) {
 	s.t.Helper()
-	batch := new(Memo)
+	batch := new(Batch)
 	for i := range skus {
-		batch.Rows = append(batch.Rows, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Held: 1, Sold: 1}}})
+		batch.Rows = append(batch.Rows, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Reserved: 1, Sold: 1}}})
 	}
 	for range records {
 		s.records++
-		batch.Notes = append(batch.Notes, Note{ID: fmt.Sprintf("%06d", s.records), At: at * 1000, Op: strings.Repeat("x", 1000)})
+		batch.AuditRecords = append(batch.AuditRecords, AuditRecord{ID: fmt.Sprintf("%06d", s.records), At: at * 1000, Op: strings.Repeat("x", 1000)})
 	}
-	if err := errors.Join(s.Keep(batch, nil), s.Tidy(time.Unix(at+1, 0))); err != nil {
+	if err := errors.Join(s.WriteBatch(batch, nil), s.EnforceRetention(time.Unix(at+1, 0))); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -50,7 +50,7 @@ func (s *smallStore) write(at int64, skus, records int) {
 // sold returns the sales of the first SKU in a period.
 func (s *smallStore) sold(from, to int64) (units int64) {
 	s.t.Helper()
-	rows, err := s.Rows(&Span{SKU: "sku-0000", From: from, To: to})
+	rows, err := s.ReadRows(&RowQuery{SKU: "sku-0000", From: from, To: to})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -60,9 +60,9 @@ func (s *smallStore) sold(from, to int64) (units int64) {
 	return units
 }
 
-func (s *smallStore) auditLog() []Note {
+func (s *smallStore) auditLog() []AuditRecord {
 	s.t.Helper()
-	records, err := s.Notes(&Notes{Before: MarkAt((saleStart + week) * 1000), Most: 1 << 20})
+	records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt((saleStart + week) * 1000), Limit: 1 << 20})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -103,8 +103,8 @@ func TestLargeSaleIsCompactedBeforeAnythingIsDeleted(t *testing.T) {
 // TestLongSaleDeletesOnlyTheOldestSales writes a sale that does not fit even with one row per minute.
 func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
 	s := openSmallStore(t)
-	undo := Note{ID: "undo change piece", At: (saleStart - week) * 1000}
-	if err := s.Keep(&Memo{Notes: []Note{undo}}, nil); err != nil {
+	undo := AuditRecord{ID: "undo change piece", At: (saleStart - week) * 1000}
+	if err := s.WriteBatch(&Batch{AuditRecords: []AuditRecord{undo}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	const hours = 20
@@ -114,7 +114,7 @@ func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
 	if got := len(s.auditLog()); got != s.records {
 		t.Errorf("the audit log has %d entries, want all %d", got, s.records)
 	}
-	if pieces, err := s.Notes(&Notes{Before: MarkAt(saleStart * 1000), Undo: "change", Most: 9}); len(pieces) != 1 {
+	if pieces, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(saleStart * 1000), UndoChangeID: "change", Limit: 9}); len(pieces) != 1 {
 		t.Errorf("found %d undo chunks (error %v), want 1", len(pieces), err)
 	}
 	oldest, newest := s.sold(0, saleStart+3600), s.sold(saleStart+3600*(hours-3), saleStart+week)

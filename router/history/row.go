@@ -18,27 +18,27 @@ import (
 // allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned,
 // Settled or SetAside.
 type Row struct {
-	At       int64   `json:"t"` // The start of the interval in Unix seconds.
-	Held     int64   `json:"h,omitempty"`
-	Sold     int64   `json:"s,omitempty"`
-	Freed    int64   `json:"f,omitempty"`
-	Came     int64   `json:"c,omitempty"` // Only the anchor shard reports it.
-	Returned int64   `json:"r,omitempty"`
-	Settled  int64   `json:"e,omitempty"`
-	SetAside int64   `json:"w,omitempty"`
-	Answers  Answers `json:"a,omitempty"`
-	Stock    *Stock  `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
+	At           int64          `json:"t"` // The start of the interval in Unix seconds.
+	Reserved     int64          `json:"h,omitempty"`
+	Sold         int64          `json:"s,omitempty"`
+	Released     int64          `json:"f,omitempty"`
+	OnHandChange int64          `json:"c,omitempty"` // Only the anchor shard reports it.
+	Returned     int64          `json:"r,omitempty"`
+	Settled      int64          `json:"e,omitempty"`
+	SetAside     int64          `json:"w,omitempty"`
+	Responses    ResponseCounts `json:"a,omitempty"`
+	Stock        *ShardStock    `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
 }
 
 // ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share
 // these maps, so they must not be modified.
-type Answers map[string]int64
+type ResponseCounts map[string]int64
 
 // sharedSuccessCounts has at index n the counts for n successful reservations and no other responses. Nearly all
 // rows of a large catalog use one of these, because a separate map would cost more than the rest of the row.
-var sharedSuccessCounts = func() (all [10]Answers) {
+var sharedSuccessCounts = func() (all [10]ResponseCounts) {
 	for n := range all {
-		all[n] = Answers{codeOK: int64(n)}
+		all[n] = ResponseCounts{codeOK: int64(n)}
 	}
 	return all
 }()
@@ -47,21 +47,21 @@ var sharedSuccessCounts = func() (all [10]Answers) {
 const codeOK = "ok"
 
 // newResponseCounts returns counts with a single code. The result may be shared.
-func newResponseCounts(code string, n int64) Answers {
+func newResponseCounts(code string, n int64) ResponseCounts {
 	if code == codeOK && n >= 0 && n < int64(len(sharedSuccessCounts)) {
 		return sharedSuccessCounts[n]
 	}
-	return Answers{code: n}
+	return ResponseCounts{code: n}
 }
 
 // successCountIfOnly returns the number of successful reservations. ok is false unless that is the only code.
-func (c Answers) successCountIfOnly() (n int64, ok bool) {
+func (c ResponseCounts) successCountIfOnly() (n int64, ok bool) {
 	n, ok = c[codeOK]
 	return n, ok && len(c) == 1
 }
 
 // plus returns the sum of two counts, and modifies neither.
-func (c Answers) plus(more Answers) Answers {
+func (c ResponseCounts) plus(more ResponseCounts) ResponseCounts {
 	if len(more) == 0 {
 		return c
 	}
@@ -81,10 +81,10 @@ func (c Answers) plus(more Answers) Answers {
 }
 
 // ShardStock contains the stock levels of a SKU in one shard.
-type Stock struct {
-	OnHand int64 `json:"o,omitempty"` // The total of all shards. Only the anchor shard reports it.
-	Held   int64 `json:"h,omitempty"`
-	Sold   int64 `json:"s,omitempty"`
+type ShardStock struct {
+	OnHand    int64 `json:"o,omitempty"` // The total of all shards. Only the anchor shard reports it.
+	Reserved  int64 `json:"h,omitempty"`
+	Committed int64 `json:"s,omitempty"`
 }
 
 // Key identifies a series by its SKU and its source. A source is a shard number, or a process that responds to
@@ -103,24 +103,24 @@ func (k Key) compare(other Key) int {
 
 // AuditRecord is an entry of the audit log. It records an administrative action, or that a node connected or
 // disconnected.
-type Note struct {
+type AuditRecord struct {
 	ID     string            `json:"id"` // The request ID.
 	At     int64             `json:"at"` // In Unix milliseconds.
 	Op     string            `json:"operation"`
 	Target map[string]string `json:"target,omitempty"`
-	Who    string            `json:"who,omitempty"`
+	Actor  string            `json:"who,omitempty"`
 	Before json.RawMessage   `json:"before,omitempty"` // Before and After contain the fields that changed.
 	After  json.RawMessage   `json:"after,omitempty"`
 	Detail json.RawMessage   `json:"detail,omitempty"`
 
 	// UnknownOutcomeKey is empty if the action is known to have taken effect. Otherwise, it has the same value for
 	// all attempts of the request, so that a reader can show them as one entry.
-	Unknown string `json:"unknown,omitempty"`
+	UnknownOutcomeKey string `json:"unknown,omitempty"`
 }
 
 // mayConcernSKU reports whether the record concerns the SKU. It also returns true for a bulk change whose record
 // does not list all SKUs.
-func (a *Note) mayConcernSKU(sku string) bool {
+func (a *AuditRecord) mayConcernSKU(sku string) bool {
 	var detail struct {
 		To   string   `json:"to_sku"`
 		SKUs []string `json:"skus"`
@@ -133,20 +133,20 @@ func (a *Note) mayConcernSKU(sku string) bool {
 }
 
 // AuditCursor is a position in the audit log. It consists of a time and a record ID, and sorts bytewise.
-type Mark []byte
+type AuditCursor []byte
 
 // AuditCursorAt returns the position before all records of the given Unix millisecond.
-func MarkAt(at int64) Mark { return binary.BigEndian.AppendUint64(nil, uint64(at)) }
+func AuditCursorAt(at int64) AuditCursor { return binary.BigEndian.AppendUint64(nil, uint64(at)) }
 
 // Cursor returns the position of the record, which is also its key in the store.
-func (a *Note) Mark() Mark { return append(MarkAt(a.At), a.ID...) }
+func (a *AuditRecord) Cursor() AuditCursor { return append(AuditCursorAt(a.At), a.ID...) }
 
 // add adds the counts of a later row of the same interval, and updates the stock levels to the end of that row.
 func (r *Row) add(o *Row) {
-	r.Held += o.Held
+	r.Reserved += o.Reserved
 	r.Sold += o.Sold
-	r.Freed += o.Freed
-	r.Came += o.Came
+	r.Released += o.Released
+	r.OnHandChange += o.OnHandChange
 	r.Returned += o.Returned
 	r.Settled += o.Settled
 	r.SetAside += o.SetAside
@@ -157,17 +157,19 @@ func (r *Row) add(o *Row) {
 		now.advance(o)
 		r.Stock = &now
 	}
-	r.Answers = r.Answers.plus(o.Answers)
+	r.Responses = r.Responses.plus(o.Responses)
 }
 
 // reservedChange returns by how much the reserved units changed.
-func (r *Row) reservedChange() int64 { return r.Held + r.SetAside - r.Sold - r.Freed }
+func (r *Row) reservedChange() int64 { return r.Reserved + r.SetAside - r.Sold - r.Released }
 
 // committedChange returns by how much the committed units changed.
 func (r *Row) committedChange() int64 { return r.Sold - r.Settled }
 
 // hasSales reports whether the row has requests, sales, releases or returns, rather than only stock movements.
-func (r *Row) hasSales() bool { return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0 }
+func (r *Row) hasSales() bool {
+	return r.Reserved+r.Sold+r.Released+r.Returned > 0 || len(r.Responses) > 0
+}
 
 func sortRows(rows []Row) {
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.At, b.At) })
@@ -208,11 +210,11 @@ func sumByStep(rows []Row, step time.Duration) []Row {
 
 // addUnitChange adds a change from a shard's events to the row.
 func (r *Row) addUnitChange(change *allocator.UnitChange) {
-	r.Held += int64(change.Reserved)
+	r.Reserved += int64(change.Reserved)
 	r.Sold += int64(change.Sold)
-	r.Freed += int64(change.Released)
-	r.Came += int64(change.OnHand)
+	r.Released += int64(change.Released)
+	r.OnHandChange += int64(change.OnHand)
 	r.Returned += int64(change.Returned)
-	r.Settled += int64(change.Settled)
+	r.Settled += int64(change.RemovedFromCommitted)
 	r.SetAside += int64(change.SetAside)
 }

@@ -17,20 +17,20 @@ func appendRows(b []byte, rows []Row) []byte {
 	for i := range rows {
 		r := &rows[i]
 		b = strconv.AppendInt(append(appendComma(b), `{"t":`...), r.At, 10)
-		b = appendField(b, `"h":`, r.Held)
+		b = appendField(b, `"h":`, r.Reserved)
 		b = appendField(b, `"s":`, r.Sold)
-		b = appendField(b, `"f":`, r.Freed)
-		b = appendField(b, `"c":`, r.Came)
+		b = appendField(b, `"f":`, r.Released)
+		b = appendField(b, `"c":`, r.OnHandChange)
 		b = appendField(b, `"r":`, r.Returned)
 		b = appendField(b, `"e":`, r.Settled)
 		b = appendField(b, `"w":`, r.SetAside)
-		if len(r.Answers) > 0 {
-			b = appendResponseCounts(append(b, `,"a":`...), r.Answers)
+		if len(r.Responses) > 0 {
+			b = appendResponseCounts(append(b, `,"a":`...), r.Responses)
 		}
 		if s := r.Stock; s != nil {
 			b = appendField(append(b, `,"n":{`...), `"o":`, s.OnHand)
-			b = appendField(b, `"h":`, s.Held)
-			b = append(appendField(b, `"s":`, s.Sold), '}')
+			b = appendField(b, `"h":`, s.Reserved)
+			b = append(appendField(b, `"s":`, s.Committed), '}')
 		}
 		b = append(b, '}')
 	}
@@ -41,7 +41,7 @@ func appendRows(b []byte, rows []Row) []byte {
 const successCountPrefix = `{"` + codeOK + `":`
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (c *Answers) UnmarshalJSON(text []byte) error {
+func (c *ResponseCounts) UnmarshalJSON(text []byte) error {
 	// The input is valid JSON, so the value is one digit.
 	if rest, ok := bytes.CutPrefix(text, []byte(successCountPrefix)); ok && len(rest) == len("1}") {
 		*c = newResponseCounts(codeOK, int64(rest[0]-'0'))
@@ -59,7 +59,7 @@ var lenientJSON = json2.JoinOptions(
 	json1.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
 )
 
-func appendResponseCounts(b []byte, counts Answers) []byte {
+func appendResponseCounts(b []byte, counts ResponseCounts) []byte {
 	if n, ok := counts.successCountIfOnly(); ok {
 		return append(strconv.AppendInt(append(b, successCountPrefix...), n, 10), '}')
 	}

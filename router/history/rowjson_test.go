@@ -22,8 +22,8 @@ func TestRowsAsJSON(t *testing.T) {
 		t.Error(err)
 	}
 	for _, row := range []Row{
-		{}, {At: 1, Came: -1}, {Stock: &Stock{}}, {Stock: &Stock{Sold: 2}}, {Answers: Answers{}}, {Answers: Answers{"no": 1}},
-		{Answers: Answers{codeOK: 0}}, {Answers: Answers{codeOK: 9}}, {Answers: Answers{codeOK: 10}}, {Answers: Answers{codeOK: -1}}, {Answers: Answers{codeOK: 1, Gone: 2}},
+		{}, {At: 1, OnHandChange: -1}, {Stock: &ShardStock{}}, {Stock: &ShardStock{Committed: 2}}, {Responses: ResponseCounts{}}, {Responses: ResponseCounts{"no": 1}},
+		{Responses: ResponseCounts{codeOK: 0}}, {Responses: ResponseCounts{codeOK: 9}}, {Responses: ResponseCounts{codeOK: 10}}, {Responses: ResponseCounts{codeOK: -1}}, {Responses: ResponseCounts{codeOK: 1, CodeInsufficientStock: 2}},
 	} {
 		if !same([]Row{row, row}) {
 			t.Errorf("%+v was encoded as %s, want the same encoding and decoding as with encoding/json", row, appendRows(nil, []Row{row}))
@@ -34,8 +34,8 @@ func TestRowsAsJSON(t *testing.T) {
 // TestRequestRoundTrip uses values that versions 1 and 2 of the JSON package treat differently by default.
 func TestRequestRoundTrip(t *testing.T) {
 	sent := request{
-		Keep: &Memo{Notes: []Note{{Before: json.RawMessage(`null`), After: json.RawMessage(`{"a":1,"a":"` + "\xff" + `"}`)}}},
-		Rows: &Span{SKU: "hat", Step: time.Minute}, Notes: &Notes{Before: MarkAt(7)},
+		Write: &Batch{AuditRecords: []AuditRecord{{Before: json.RawMessage(`null`), After: json.RawMessage(`{"a":1,"a":"` + "\xff" + `"}`)}}},
+		Rows:  &RowQuery{SKU: "hat", Step: time.Minute}, AuditLog: &AuditQuery{Before: AuditCursorAt(7)},
 	}
 	var got request
 	if err := decodeMessage(encodeMessage(sent), &got); err != nil || !reflect.DeepEqual(got, sent) {

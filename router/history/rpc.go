@@ -15,48 +15,48 @@ import (
 
 // request is a message to the Store of a node. It either writes a batch or runs a query. Only one field is set.
 type request struct {
-	Keep   *Memo   `json:"keep,omitempty"`
-	Rows   *Span   `json:"rows,omitempty"`
-	Notes  *Notes  `json:"notes,omitempty"`
-	Totals *Totals `json:"totals,omitempty"`
-	Uses   bool    `json:"uses,omitempty"`  // Requests the last use of each token.
-	Erase  string  `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
+	Write      *Batch       `json:"keep,omitempty"`
+	Rows       *RowQuery    `json:"rows,omitempty"`
+	AuditLog   *AuditQuery  `json:"notes,omitempty"`
+	Totals     *TotalsQuery `json:"totals,omitempty"`
+	TokenUses  bool         `json:"uses,omitempty"`  // Requests the last use of each token.
+	EraseBuyer string       `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
 }
 
 // RowQuery selects the rows of one SKU in a time range.
-type Span struct {
+type RowQuery struct {
 	SKU  string        `json:"SKU"`
 	From int64         `json:"From"` // The start in Unix seconds. To is exclusive.
 	To   int64         `json:"To"`
 	Step time.Duration `json:"Step"` // The interval by which rows are summed, at least a second.
 	// SkipFlush lets a node respond without first saving the counts that its Recorder has in memory.
-	Kept bool `json:"Kept,omitempty"`
+	SkipFlush bool `json:"Kept,omitempty"`
 }
 
 // AuditQuery selects the newest audit records in a time range.
-type Notes struct {
-	From   int64  `json:"From"`          // The start in Unix seconds.
-	Before Mark   `json:"Before"`        // Only records before this cursor are returned.
-	SKU    string `json:"SKU,omitempty"` // If SKU is set, only records that may concern this SKU are returned.
+type AuditQuery struct {
+	From   int64       `json:"From"`          // The start in Unix seconds.
+	Before AuditCursor `json:"Before"`        // Only records before this cursor are returned.
+	SKU    string      `json:"SKU,omitempty"` // If SKU is set, only records that may concern this SKU are returned.
 	// IncludeGlobal also returns the records that have no target SKU, when SKU is set.
-	Wide bool `json:"Wide,omitempty"`
+	IncludeGlobal bool `json:"Wide,omitempty"`
 	// If UndoChangeID is set, the undo chunks of that bulk change are returned instead of audit records.
-	Undo string `json:"Undo,omitempty"`
-	Most int    `json:"Most"`
+	UndoChangeID string `json:"Undo,omitempty"`
+	Limit        int    `json:"Most"`
 }
 
 // matchesSKU reports whether a record passes the query's SKU filter.
-func (q *Notes) matchesSKU(record *Note) bool {
+func (q *AuditQuery) matchesSKU(record *AuditRecord) bool {
 	_, hasTargetSKU := record.Target["sku"]
-	return q.SKU == "" || (q.Wide && !hasTargetSKU) || record.mayConcernSKU(q.SKU)
+	return q.SKU == "" || (q.IncludeGlobal && !hasTargetSKU) || record.mayConcernSKU(q.SKU)
 }
 
 // response is the result of a request. Only the field that corresponds to the query is set.
 type response struct {
-	Rows   map[string][]Row            `json:"rows,omitempty"` // By source.
-	Notes  []Note                      `json:"notes,omitempty"`
-	Totals map[string]map[string][]Row `json:"totals,omitempty"` // By SKU, then by source.
-	Uses   map[string]Use              `json:"uses,omitempty"`
+	Rows         map[string][]Row            `json:"rows,omitempty"` // By source.
+	AuditRecords []AuditRecord               `json:"notes,omitempty"`
+	Totals       map[string]map[string][]Row `json:"totals,omitempty"` // By SKU, then by source.
+	TokenUses    map[string]TokenUse         `json:"uses,omitempty"`
 }
 
 // encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of messages.
@@ -75,7 +75,7 @@ func decodeMessage(b []byte, into any) error {
 
 // HandleRequest executes an encoded request from a Recorder, and returns the encoded response. It serves the
 // History method of shardrpc.Node. A nil Store returns an error.
-func (s *Store) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
+func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, error) {
 	if s == nil {
 		return nil, errors.New("history database is not open yet")
 	}
@@ -84,26 +84,26 @@ func (s *Store) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 	var result response
 	switch {
 	case err != nil:
-	case q.Keep != nil:
-		err = s.receiveBatch(q.Keep)
+	case q.Write != nil:
+		err = s.receiveBatch(q.Write)
 	case q.Rows != nil:
-		if !q.Rows.Kept {
+		if !q.Rows.SkipFlush {
 			s.recorder.Load().flushAndWait(ctx)
 		}
-		result.Rows, err = s.Rows(q.Rows)
+		result.Rows, err = s.ReadRows(q.Rows)
 	case q.Totals != nil:
 		s.recorder.Load().flushAndWait(ctx)
-		result.Totals, err = s.Totals(q.Totals)
-	case q.Notes != nil:
-		if q.Notes.Undo != "" {
+		result.Totals, err = s.ReadTotals(q.Totals)
+	case q.AuditLog != nil:
+		if q.AuditLog.UndoChangeID != "" {
 			s.recorder.Load().flushAndWait(ctx)
 		}
-		result.Notes, err = s.Notes(q.Notes)
-	case q.Uses:
+		result.AuditRecords, err = s.ReadAuditLog(q.AuditLog)
+	case q.TokenUses:
 		s.recorder.Load().flushAndWait(ctx)
-		result.Uses, err = s.readTokenUses()
-	case q.Erase != "":
-		err = s.eraseBuyer(q.Erase)
+		result.TokenUses, err = s.readTokenUses()
+	case q.EraseBuyer != "":
+		err = s.eraseBuyer(q.EraseBuyer)
 	}
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (s *Store) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 
 // QueryRows returns the rows of a SKU by source, merged from all nodes. It also lists the nodes that did not
 // respond.
-func (r *Recorder) Rows(ctx context.Context, query Span) (rows map[string][]Row, unreachable []string) {
+func (r *Recorder) QueryRows(ctx context.Context, query RowQuery) (rows map[string][]Row, unreachable []string) {
 	all, unreachable := r.queryAllNodes(ctx, request{Rows: &query})
 	rowsByNode := make([]map[string][]Row, len(all))
 	for i := range all {
@@ -124,25 +124,25 @@ func (r *Recorder) Rows(ctx context.Context, query Span) (rows map[string][]Row,
 
 // QueryAuditLog returns the matching audit records from all nodes, newest first and without duplicates. It also
 // lists the nodes that did not respond.
-func (r *Recorder) Notes(ctx context.Context, query Notes) (records []Note, unreachable []string) {
-	all, unreachable := r.queryAllNodes(ctx, request{Notes: &query})
+func (r *Recorder) QueryAuditLog(ctx context.Context, query AuditQuery) (records []AuditRecord, unreachable []string) {
+	all, unreachable := r.queryAllNodes(ctx, request{AuditLog: &query})
 	for i := range all {
-		records = append(records, all[i].Notes...)
+		records = append(records, all[i].AuditRecords...)
 	}
 	// Nodes of earlier releases return audit records and undo chunks together.
-	records = slices.DeleteFunc(records, func(n Note) bool { return !query.matchesKind(n.ID) })
-	slices.SortFunc(records, func(a, b Note) int { return bytes.Compare(b.Mark(), a.Mark()) })
-	records = slices.CompactFunc(records, func(a, b Note) bool { return a.ID == b.ID && a.At == b.At })
-	return records[:min(len(records), query.Most)], unreachable
+	records = slices.DeleteFunc(records, func(n AuditRecord) bool { return !query.matchesKind(n.ID) })
+	slices.SortFunc(records, func(a, b AuditRecord) int { return bytes.Compare(b.Cursor(), a.Cursor()) })
+	records = slices.CompactFunc(records, func(a, b AuditRecord) bool { return a.ID == b.ID && a.At == b.At })
+	return records[:min(len(records), query.Limit)], unreachable
 }
 
 // EraseBuyer removes a buyer ID from the audit records on all nodes. It returns the nodes that did not respond.
-func (r *Recorder) Erase(ctx context.Context, buyer string) (unreachable []string) {
+func (r *Recorder) EraseBuyer(ctx context.Context, buyer string) (unreachable []string) {
 	if r == nil {
 		return nil
 	}
 	r.sendBatch(r.takeBatch()) // Records that are still in memory may name the buyer too.
-	_, unreachable = r.queryAllNodes(ctx, request{Erase: buyer})
+	_, unreachable = r.queryAllNodes(ctx, request{EraseBuyer: buyer})
 	return unreachable
 }
 
@@ -162,7 +162,7 @@ func (r *Recorder) queryAllNodes(ctx context.Context, q request) (all []response
 	var requests sync.WaitGroup
 	for i, id := range ids {
 		requests.Go(func() {
-			body, err := nodes[id].History(ctx, encoded)
+			body, err := nodes[id].CallSalesHistory(ctx, encoded)
 			if err == nil {
 				err = decodeMessage(body, &responses[i])
 			}

@@ -11,12 +11,12 @@ import (
 )
 
 // TotalsQuery selects one page of SKUs in the order of their names, with their rows in a time range.
-type Totals struct {
+type TotalsQuery struct {
 	From  int64         `json:"From"` // The start in Unix seconds. To is exclusive.
 	To    int64         `json:"To"`
 	Step  time.Duration `json:"Step"`
 	After string        `json:"After"` // The page starts after this SKU.
-	Most  int           `json:"Most"`
+	Limit int           `json:"Most"`
 }
 
 // salesReportSteps is the number of intervals into which a report divides its time range. Copies are merged per
@@ -24,11 +24,11 @@ type Totals struct {
 const salesReportSteps = 24
 
 // ReadTotals returns this node's rows for one page of SKUs, by SKU and source.
-func (s *Store) Totals(query *Totals) (found map[string]map[string][]Row, err error) {
+func (s *Store) ReadTotals(query *TotalsQuery) (found map[string]map[string][]Row, err error) {
 	found = make(map[string]map[string][]Row)
 	err = s.flushAndView(func(tx *bbolt.Tx) error {
 		for _, sku := range listSKUs(tx, query) {
-			found[sku], err = readRows(tx, &Span{SKU: sku, From: query.From, To: query.To, Step: query.Step})
+			found[sku], err = readRows(tx, &RowQuery{SKU: sku, From: query.From, To: query.To, Step: query.Step})
 			if err != nil {
 				return err
 			}
@@ -39,12 +39,12 @@ func (s *Store) Totals(query *Totals) (found map[string]map[string][]Row, err er
 }
 
 // listSKUs returns one page of the SKUs that have rows in the hours that overlap the query's range.
-func listSKUs(tx *bbolt.Tx, query *Totals) []string {
+func listSKUs(tx *bbolt.Tx, query *TotalsQuery) []string {
 	all := make(map[string]bool)
 	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, query.From, query.To) {
 		c := tx.Bucket(hour).Cursor()
 		last := query.After
-		for range query.Most {
+		for range query.Limit {
 			k, _ := c.Seek([]byte(last + "\x01")) // Skip all rows of the previous SKU.
 			if k == nil {
 				break
@@ -54,11 +54,11 @@ func listSKUs(tx *bbolt.Tx, query *Totals) []string {
 			all[last] = true
 		}
 	}
-	return slices.Sorted(maps.Keys(all))[:min(len(all), query.Most)]
+	return slices.Sorted(maps.Keys(all))[:min(len(all), query.Limit)]
 }
 
 // SKUSales contains the activity of one SKU in a time range.
-type Sale struct {
+type SKUSales struct {
 	SKU   string
 	Steps []Row // One row per interval, summed over all sources.
 	Step  time.Duration
@@ -67,11 +67,11 @@ type Sale struct {
 // QuerySales returns one page of the SKUs that had sales activity in a time range, merged from all nodes. The page
 // covers up to limit SKUs after the given one. next is the value of after for the next page, or empty on the last
 // page. It also lists the nodes that did not respond.
-func (r *Recorder) Sales(
-	ctx context.Context, period Span, after string, limit int,
-) (sales []Sale, next string, unreachable []string) {
+func (r *Recorder) QuerySales(
+	ctx context.Context, period RowQuery, after string, limit int,
+) (sales []SKUSales, next string, unreachable []string) {
 	step := (time.Duration(period.To-period.From) * time.Second / salesReportSteps).Truncate(time.Minute) + time.Minute
-	query := &Totals{From: period.From, To: period.To, Step: step, After: after, Most: limit}
+	query := &TotalsQuery{From: period.From, To: period.To, Step: step, After: after, Limit: limit}
 	all, unreachable := r.queryAllNodes(ctx, request{Totals: query})
 	rowsBySKU := make(map[string][]map[string][]Row)
 	for i := range all {
@@ -91,35 +91,35 @@ func (r *Recorder) Sales(
 		}
 		steps := sumByStep(rows, step)
 		if slices.ContainsFunc(steps, func(r Row) bool { return r.hasSales() }) {
-			sales = append(sales, Sale{SKU: sku, Steps: steps, Step: step})
+			sales = append(sales, SKUSales{SKU: sku, Steps: steps, Step: step})
 		}
 	}
 	return sales, next, unreachable
 }
 
 // CodeInsufficientStock is the response code of a request that was rejected because too few units were available.
-const Gone = "insufficient-stock"
+const CodeInsufficientStock = "insufficient-stock"
 
 // SellOutWindows returns queries for the intervals in which the SKU may have sold out, earliest first. These are
 // the last two intervals with reservations up to each rejection, release or restock. If no units are available now,
 // the last interval with reservations is included too.
-func (s *Sale) Suspects(available int64) (windows []Span) {
+func (s *SKUSales) SellOutWindows(available int64) (windows []RowQuery) {
 	const maxWindows = 8
 	var reservationSteps []int64
 	addLastSteps := func(last int) {
 		for _, at := range reservationSteps[max(0, len(reservationSteps)-last):] {
 			if len(windows) == 0 || windows[len(windows)-1].From < at {
 				end := at + int64(s.Step/time.Second)
-				windows = append(windows, Span{SKU: s.SKU, From: at, To: end, Step: time.Second, Kept: true})
+				windows = append(windows, RowQuery{SKU: s.SKU, From: at, To: end, Step: time.Second, SkipFlush: true})
 			}
 		}
 	}
 	for _, r := range s.Steps {
-		if r.Held > 0 {
+		if r.Reserved > 0 {
 			reservationSteps = append(reservationSteps, r.At)
 		}
-		replenished := max(0, r.Came+r.Settled) // Restocks and returns. A shipment adds up to zero.
-		if r.Answers[Gone]+r.Freed+replenished > 0 && len(windows) < maxWindows {
+		replenished := max(0, r.OnHandChange+r.Settled) // Restocks and returns. A shipment adds up to zero.
+		if r.Responses[CodeInsufficientStock]+r.Released+replenished > 0 && len(windows) < maxWindows {
 			addLastSteps(2)
 		}
 	}

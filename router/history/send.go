@@ -12,7 +12,7 @@ import (
 
 // sendBatch sends a batch of this process to the nodes that store it. It sets the source of the rows and sends them
 // to the nodes that placeRows chooses. Audit records and token uses go to all nodes.
-func (r *Recorder) sendBatch(batch *Memo) {
+func (r *Recorder) sendBatch(batch *Batch) {
 	if batch.isEmpty() {
 		return
 	}
@@ -31,9 +31,9 @@ func (r *Recorder) sendBatch(batch *Memo) {
 	}
 	var sending sync.WaitGroup
 	sending.Go(func() {
-		sendInParts(&Memo{Notes: batch.Notes, Uses: batch.Uses}, nodes, slices.Collect(maps.Keys(nodes)), nil)
+		sendInParts(&Batch{AuditRecords: batch.AuditRecords, TokenUses: batch.TokenUses}, nodes, slices.Collect(maps.Keys(nodes)), nil)
 	})
-	sendInParts(&Memo{Rows: batch.Rows}, nodes, chosen.targets, chosen.spares)
+	sendInParts(&Batch{Rows: batch.Rows}, nodes, chosen.targets, chosen.spares)
 	sending.Wait()
 }
 
@@ -42,16 +42,16 @@ func (r *Recorder) sendBatch(batch *Memo) {
 //
 // No node receives a part twice. A request that timed out may have been stored, and a retry would add its rows
 // again. An additional copy on a spare is harmless, because readers count only one copy of a source's rows.
-func sendInParts(batch *Memo, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) {
+func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) {
 	if batch.isEmpty() {
 		return
 	}
-	request := encodeMessage(request{Keep: batch})
+	request := encodeMessage(request{Write: batch})
 	rows := (len(batch.Rows) + 1) / 2
-	records := len(batch.Notes) / 2
-	if len(request) > shardrpc.MaxHistory && rows+records < len(batch.Rows)+len(batch.Notes) {
-		sendInParts(&Memo{Rows: batch.Rows[:rows], Notes: batch.Notes[:records]}, nodes, targets, spares)
-		sendInParts(&Memo{Rows: batch.Rows[rows:], Notes: batch.Notes[records:], Uses: batch.Uses}, nodes, targets, spares)
+	records := len(batch.AuditRecords) / 2
+	if len(request) > shardrpc.MaxHistoryRequestSize && rows+records < len(batch.Rows)+len(batch.AuditRecords) {
+		sendInParts(&Batch{Rows: batch.Rows[:rows], AuditRecords: batch.AuditRecords[:records]}, nodes, targets, spares)
+		sendInParts(&Batch{Rows: batch.Rows[rows:], AuditRecords: batch.AuditRecords[records:], TokenUses: batch.TokenUses}, nodes, targets, spares)
 		return
 	}
 	failed := sendToNodes(request, nodes, targets)
@@ -69,7 +69,7 @@ func sendToNodes(request []byte, nodes map[shardrpc.NodeID]shardrpc.Node, target
 	var sending sync.WaitGroup
 	for _, id := range targets {
 		sending.Go(func() {
-			if _, err := nodes[id].History(ctx, request); err != nil {
+			if _, err := nodes[id].CallSalesHistory(ctx, request); err != nil {
 				failed.Add(1)
 			}
 		})

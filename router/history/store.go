@@ -160,7 +160,7 @@ func appendRowKey(b []byte, k Key, minute int64) []byte {
 
 // WriteBatch adds a batch to the file. It saves the shards' event positions in the same transaction, so that each
 // event is counted once. It does nothing if the batch is empty.
-func (s *Store) Keep(batch *Memo, positions map[string]events.Position) error {
+func (s *Store) WriteBatch(batch *Batch, positions map[string]events.Position) error {
 	if batch.isEmpty() {
 		return nil
 	}
@@ -168,17 +168,17 @@ func (s *Store) Keep(batch *Memo, positions map[string]events.Position) error {
 		if err := putRows(tx, batch.Rows); err != nil {
 			return err
 		}
-		for _, n := range batch.Notes {
+		for _, n := range batch.AuditRecords {
 			b, err := tx.CreateBucketIfNotExists(hourBucketName(kindAuditRecords, n.At/1000))
 			if err != nil {
 				return err
 			}
 			text, _ := json.Marshal(n) // The record contains only valid JSON.
-			if err := b.Put(n.Mark(), text); err != nil {
+			if err := b.Put(n.Cursor(), text); err != nil {
 				return err
 			}
 		}
-		return errors.Join(putTokenUses(tx, batch.Uses), putPositions(tx, positions))
+		return errors.Join(putTokenUses(tx, batch.TokenUses), putPositions(tx, positions))
 	})
 }
 
@@ -218,7 +218,7 @@ func putPositions(tx *bbolt.Tx, positions map[string]events.Position) error {
 
 // EventPosition returns the position up to which the events of a shard are counted. If none are counted, it returns
 // the position of the shard's first log entry.
-func (s *Store) Place(shard string) (at events.Position) {
+func (s *Store) EventPosition(shard string) (at events.Position) {
 	at = events.Position{Index: 1}
 	_ = s.view(func(tx *bbolt.Tx) error { // After an error, counting starts from the first entry.
 		if b := tx.Bucket(positionsBucket); b != nil {
@@ -259,7 +259,7 @@ func decodeRows(value []byte) (rows []Row, err error) {
 }
 
 // ReadRows returns this node's rows of a SKU, by source.
-func (s *Store) Rows(query *Span) (found map[string][]Row, err error) {
+func (s *Store) ReadRows(query *RowQuery) (found map[string][]Row, err error) {
 	err = s.flushAndView(func(tx *bbolt.Tx) (err error) {
 		found, err = readRows(tx, query)
 		return err
@@ -267,7 +267,7 @@ func (s *Store) Rows(query *Span) (found map[string][]Row, err error) {
 	return found, err
 }
 
-func readRows(tx *bbolt.Tx, query *Span) (map[string][]Row, error) {
+func readRows(tx *bbolt.Tx, query *RowQuery) (map[string][]Row, error) {
 	found := make(map[string][]Row)
 	prefix := []byte(query.SKU + "\x00")
 	step := max(query.Step, time.Second)
@@ -296,12 +296,12 @@ func readRows(tx *bbolt.Tx, query *Span) (map[string][]Row, error) {
 }
 
 // ReadAuditLog returns this node's matching audit records, newest first.
-func (s *Store) Notes(query *Notes) (all []Note, err error) {
-	if len(query.Before) < len(MarkAt(0)) {
+func (s *Store) ReadAuditLog(query *AuditQuery) (all []AuditRecord, err error) {
+	if len(query.Before) < len(AuditCursorAt(0)) {
 		return nil, errors.New("audit log cursor is too short")
 	}
 	err = s.view(func(tx *bbolt.Tx) error {
-		from := MarkAt(query.From * 1000)
+		from := AuditCursorAt(query.From * 1000)
 		to := int64(binary.BigEndian.Uint64(query.Before) / 1000)
 		for _, hour := range slices.Backward(listHourBuckets(tx, []byte{kindAuditRecords}, query.From, to)) {
 			c := tx.Bucket(hour).Cursor()
@@ -311,12 +311,12 @@ func (s *Store) Notes(query *Notes) (all []Note, err error) {
 			} else {
 				k, v = c.Prev()
 			}
-			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Most; k, v = c.Prev() {
+			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Limit; k, v = c.Prev() {
 				id := string(k[min(len(k), len(from)):]) // The ID follows the time in the key.
 				if !query.matchesKind(id) {
 					continue
 				}
-				var n Note
+				var n AuditRecord
 				if err := json.Unmarshal(v, &n); err != nil {
 					return fmt.Errorf("%w: %w", bbolterrors.ErrInvalid, err)
 				}

@@ -13,17 +13,17 @@ import (
 
 // QueryTimeline returns the sales and stock levels of a SKU in a time range, merged from all nodes. now is the
 // SKU's current state. It also lists the nodes that did not respond.
-func (r *Recorder) Levels(ctx context.Context, query Span, now api.SKU) (data []api.HistoryRow, unreachable []string) {
-	rows, unreachable := r.Rows(ctx, query)
+func (r *Recorder) QueryTimeline(ctx context.Context, query RowQuery, now api.SKU) (data []api.HistoryRow, unreachable []string) {
+	rows, unreachable := r.QueryRows(ctx, query)
 	lacksStockReading := func(b api.Bucket) bool {
 		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
 	}
 	// If a shard has no stock reading in the range, its levels are derived by undoing all later changes.
 	if end := time.Now().Unix() + 1; query.To < end && slices.ContainsFunc(now.Buckets, lacksStockReading) {
-		later, _ := r.Rows(ctx, Span{SKU: query.SKU, From: query.To, To: end, Step: time.Hour, Kept: query.Kept})
+		later, _ := r.QueryRows(ctx, RowQuery{SKU: query.SKU, From: query.To, To: end, Step: time.Hour, SkipFlush: query.SkipFlush})
 		now = rewindSKU(now, later)
 	}
-	return Of(rows, &now), unreachable
+	return BuildTimeline(rows, &now), unreachable
 }
 
 // rewindSKU returns the state that a SKU had before the given rows. The rows must extend to the present.
@@ -32,7 +32,7 @@ func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 	for i := range now.Buckets {
 		b := &now.Buckets[i]
 		for _, r := range later[strconv.Itoa(b.Shard)] {
-			now.OnHand -= r.Came
+			now.OnHand -= r.OnHandChange
 			b.Reserved -= r.reservedChange()
 			b.Committed -= r.committedChange()
 		}
@@ -42,7 +42,7 @@ func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 
 // BuildTimeline combines the rows of all sources into one time series with stock levels. now is the SKU's state
 // after the last row. The series includes the rows that have only stock movements.
-func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
+func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 	byTime := make(map[int64]*api.HistoryRow)
 	onHandChanges := make(map[int64]int64)
 	for _, series := range rows {
@@ -53,12 +53,12 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 				sum = &api.HistoryRow{At: api.Time(r.At * 1000), Answers: make(map[string]int64)}
 				byTime[r.At] = sum
 			}
-			sum.Held += r.Held
+			sum.Held += r.Reserved
 			sum.Sold += r.Sold
-			sum.Freed += r.Freed
+			sum.Freed += r.Released
 			sum.Returned += r.Returned
-			onHandChanges[r.At] += r.Came
-			for code, n := range r.Answers {
+			onHandChanges[r.At] += r.OnHandChange
+			for code, n := range r.Responses {
 				sum.Answers[code] += n
 			}
 		}
@@ -66,15 +66,15 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 	times := slices.Sorted(maps.Keys(byTime))
 	for _, b := range now.Buckets {
 		series := rows[strconv.Itoa(b.Shard)]
-		s := stockBeforeRows(series, Stock{Held: b.Reserved, Sold: b.Committed})
+		s := stockBeforeRows(series, ShardStock{Reserved: b.Reserved, Committed: b.Committed})
 		for _, t := range times {
 			if len(series) > 0 && series[0].At == t {
 				s.advance(&series[0])
 				series = series[1:]
 			}
 			sum := byTime[t]
-			sum.Reserved += s.Held
-			sum.Committed += s.Sold
+			sum.Reserved += s.Reserved
+			sum.Committed += s.Committed
 			sum.OnHand = max(sum.OnHand, s.OnHand)
 		}
 	}
@@ -98,7 +98,7 @@ func HasSales(r api.HistoryRow) bool {
 
 // SumByInterval adds up the rows of each interval, and takes the stock levels from the interval's last row. It
 // omits the intervals that have only stock movements. The step must not be shorter than the step of the rows.
-func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
+func SumByInterval(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 	sums := []api.HistoryRow{}
 	for _, r := range rows {
 		r.At -= r.At % api.Time(step.Milliseconds())
@@ -122,13 +122,13 @@ func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 
 // stockBeforeRows returns a shard's stock before its first row. It takes the first stock reading in the rows, and
 // undoes the changes up to that reading. If no row has a reading, it starts from now, the stock after the last row.
-func stockBeforeRows(series []Row, now Stock) Stock {
-	var since Stock
+func stockBeforeRows(series []Row, now ShardStock) ShardStock {
+	var since ShardStock
 	var onHandChange int64
 	for i := range series {
-		since.Held += series[i].reservedChange()
-		since.Sold += series[i].committedChange()
-		onHandChange += series[i].Came
+		since.Reserved += series[i].reservedChange()
+		since.Committed += series[i].committedChange()
+		onHandChange += series[i].OnHandChange
 		if s := series[i].Stock; s != nil {
 			now = *s
 			break
@@ -137,17 +137,17 @@ func stockBeforeRows(series []Row, now Stock) Stock {
 	if now.OnHand != 0 {
 		now.OnHand = max(0, now.OnHand-onHandChange)
 	}
-	return Stock{OnHand: now.OnHand, Held: max(0, now.Held-since.Held), Sold: max(0, now.Sold-since.Sold)}
+	return ShardStock{OnHand: now.OnHand, Reserved: max(0, now.Reserved-since.Reserved), Committed: max(0, now.Committed-since.Committed)}
 }
 
 // advance updates the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
-func (s *Stock) advance(r *Row) {
+func (s *ShardStock) advance(r *Row) {
 	if s.OnHand != 0 {
-		s.OnHand = max(0, s.OnHand+r.Came)
+		s.OnHand = max(0, s.OnHand+r.OnHandChange)
 	}
-	s.Held += r.reservedChange()
-	s.Sold += r.committedChange()
+	s.Reserved += r.reservedChange()
+	s.Committed += r.committedChange()
 	if read := r.Stock; read != nil {
-		*s = Stock{OnHand: cmp.Or(read.OnHand, s.OnHand), Held: read.Held, Sold: read.Sold}
+		*s = ShardStock{OnHand: cmp.Or(read.OnHand, s.OnHand), Reserved: read.Reserved, Committed: read.Committed}
 	}
 }

@@ -9,19 +9,19 @@ import (
 
 // TestLevelsAtTheEndOfAnInterval checks that the levels include stock movements after the last request of a minute.
 func TestLevelsAtTheEndOfAnInterval(t *testing.T) {
-	sale := Row{At: 1, Held: 5, Sold: 5, Stock: &Stock{OnHand: 5, Sold: 5}}
+	sale := Row{At: 1, Reserved: 5, Sold: 5, Stock: &ShardStock{OnHand: 5, Committed: 5}}
 	for name, c := range map[string]struct {
 		later                        Row
 		onHand, committed, available int64
 	}{
-		"restock":                    {Row{At: 30, Came: 10}, 15, 5, 10},
-		"shipment":                   {Row{At: 30, Came: -2, Settled: 2}, 3, 3, 0},
-		"shipment of the last units": {Row{At: 30, Came: -5, Settled: 5, Stock: &Stock{}}, 0, 0, 0},
+		"restock":                    {Row{At: 30, OnHandChange: 10}, 15, 5, 10},
+		"shipment":                   {Row{At: 30, OnHandChange: -2, Settled: 2}, 3, 3, 0},
+		"shipment of the last units": {Row{At: 30, OnHandChange: -5, Settled: 5, Stock: &ShardStock{}}, 0, 0, 0},
 		"return":                     {Row{At: 30, Returned: 2, Settled: 2}, 5, 3, 2},
 	} {
-		restockInNextMinute := Row{At: 70, Came: 100}
+		restockInNextMinute := Row{At: 70, OnHandChange: 100}
 		now := &api.SKU{Sums: api.Sums{OnHand: c.onHand + 100}, Buckets: []api.Bucket{{Committed: c.committed}}}
-		got := Sum(Of(map[string][]Row{"0": {sale, c.later, restockInNextMinute}}, now), time.Minute)
+		got := SumByInterval(BuildTimeline(map[string][]Row{"0": {sale, c.later, restockInNextMinute}}, now), time.Minute)
 		if len(got) != 1 || got[0].OnHand != c.onHand || got[0].Committed != c.committed || got[0].Available != c.available {
 			t.Errorf("%s: got %+v, want one row with %d on hand, %d committed and %d available",
 				name, got, c.onHand, c.committed, c.available)

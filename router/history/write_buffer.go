@@ -27,11 +27,11 @@ type writeBuffer struct {
 
 // receiveBatch stores a batch from a Recorder. It buffers the rows if the batch has many series, and writes
 // everything else immediately.
-func (s *Store) receiveBatch(batch *Memo) error {
+func (s *Store) receiveBatch(batch *Batch) error {
 	if len(batch.Rows) <= largeCatalogSeries {
-		return s.Keep(batch, nil)
+		return s.WriteBatch(batch, nil)
 	}
-	err := s.Keep(&Memo{Notes: batch.Notes, Uses: batch.Uses}, nil)
+	err := s.WriteBatch(&Batch{AuditRecords: batch.AuditRecords, TokenUses: batch.TokenUses}, nil)
 	if full := s.bufferSeries(batch.Rows); full {
 		err = errors.Join(err, s.flushBuffer())
 	}
@@ -74,7 +74,7 @@ func (s *Store) flushBuffer() error {
 	buffer.series = nil
 	buffer.rows = 0
 	for chunk := range slices.Chunk(all, maxSeriesPerTransaction) {
-		if err := s.Keep(&Memo{Rows: chunk}, nil); err != nil {
+		if err := s.WriteBatch(&Batch{Rows: chunk}, nil); err != nil {
 			return err
 		}
 	}

@@ -16,11 +16,11 @@ func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 	t.Helper()
 	r := NewRecorder(Config{Self: "n1"})
 	for i := range skus {
-		r.Answered(fmt.Sprint("c-", i), codeOK, time.Unix(60, 0))
-		r.Answered(fmt.Sprint("c-", i), Gone, time.Unix(60, 0))
+		r.CountResponse(fmt.Sprint("c-", i), codeOK, time.Unix(60, 0))
+		r.CountResponse(fmt.Sprint("c-", i), CodeInsufficientStock, time.Unix(60, 0))
 	}
-	r.Note(Note{ID: "x"})
-	if _, err := s.Answer(t.Context(), encodeMessage(request{Keep: r.takeBatch()})); err != nil {
+	r.AddAuditRecord(AuditRecord{ID: "x"})
+	if _, err := s.HandleRequest(t.Context(), encodeMessage(request{Write: r.takeBatch()})); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -29,7 +29,7 @@ func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 func rowsOnDisk(t *testing.T, s *Store) (rows []Row) {
 	t.Helper()
 	err := s.view(func(tx *bbolt.Tx) error {
-		found, err := readRows(tx, &Span{SKU: "c-0", To: 3600})
+		found, err := readRows(tx, &RowQuery{SKU: "c-0", To: 3600})
 		rows = found["n1"]
 		return err
 	})
@@ -43,10 +43,10 @@ func rowsOnDisk(t *testing.T, s *Store) (rows []Row) {
 func TestWriteBufferIsFlushed(t *testing.T) {
 	for name, write := range map[string]func(*Store) error{
 		"a minute": func(*Store) error { time.Sleep(maxBufferDelay + time.Second); return nil },
-		"rows":     func(s *Store) error { _, err := s.Rows(&Span{SKU: "other"}); return err },
-		"totals":   func(s *Store) error { _, err := s.Totals(&Totals{}); return err },
+		"rows":     func(s *Store) error { _, err := s.ReadRows(&RowQuery{SKU: "other"}); return err },
+		"totals":   func(s *Store) error { _, err := s.ReadTotals(&TotalsQuery{}); return err },
 		"too many": func(s *Store) error {
-			return s.receiveBatch(&Memo{Rows: append(batchWithSKUs(largeCatalogSeries).Rows, Series{Key{"hat", "n2"}, make([]Row, maxBufferedRows)})})
+			return s.receiveBatch(&Batch{Rows: append(batchWithSKUs(largeCatalogSeries).Rows, Series{Key{"hat", "n2"}, make([]Row, maxBufferedRows)})})
 		},
 		"a restart": func(s *Store) error {
 			if err := s.Close(); err != nil {
@@ -61,11 +61,11 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 				defer s.Close()
 				sendCatalogCounts(t, s, largeCatalogSeries+1)
 				sendCatalogCounts(t, s, largeCatalogSeries+1)
-				if records, err := s.Notes(&Notes{Before: MarkAt(1), Most: 9}); err != nil || len(records) != 1 || rowsOnDisk(t, s) != nil {
+				if records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(1), Limit: 9}); err != nil || len(records) != 1 || rowsOnDisk(t, s) != nil {
 					t.Errorf("the file has the audit records %v and the rows %v (error %v), want one record and no rows", records, rowsOnDisk(t, s), err)
 				}
 				err := write(s)
-				if want := []Row{{At: 60, Answers: Answers{codeOK: 2, Gone: 2}}}; err != nil || !reflect.DeepEqual(rowsOnDisk(t, s), want) {
+				if want := []Row{{At: 60, Responses: ResponseCounts{codeOK: 2, CodeInsufficientStock: 2}}}; err != nil || !reflect.DeepEqual(rowsOnDisk(t, s), want) {
 					t.Errorf("after the flush, the file has %+v (error %v), want %+v", rowsOnDisk(t, s), err, want)
 				}
 			})

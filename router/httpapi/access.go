@@ -31,8 +31,8 @@ const (
 func (c *call) authorize() error {
 	err := c.authenticate()
 	if err == nil && c.token != nil {
-		if at := c.record.startedAt.Unix(); c.History != nil && c.token.FirstUse(at) {
-			c.History.Used(access.Mark(&c.token.Token), history.Use{At: at, From: strings.Clone(c.clientAddress())})
+		if at := c.record.startedAt.Unix(); c.History != nil && c.token.FirstUseInSecond(at) {
+			c.History.RecordTokenUse(access.TokenID(&c.token.Token), history.TokenUse{At: at, From: strings.Clone(c.clientAddress())})
 		}
 		err = c.applyRateLimit(c.token)
 	}
@@ -63,11 +63,11 @@ func (c *call) authenticate() error {
 		}
 		return &problems.Error{Code: problems.Unauthorized, Detail: invalidTokenDetail}
 	}
-	if c.token.Ended() {
+	if c.token.IsExpired() {
 		c.setHeader("Www-Authenticate", "Bearer")
 		return &problems.Error{
 			Code: problems.Unauthorized,
-			Detail: "token " + c.token.Name + " expired at " + api.Time(c.token.Ends).String() +
+			Detail: "token " + c.token.Name + " expired at " + api.Time(c.token.ExpiresAtMS).String() +
 				". An administrator can extend it with stockade token change",
 		}
 	}
@@ -93,7 +93,7 @@ func (c *call) checkTokenPermissions() error {
 
 // requireRole returns an error if the client's token lacks the role.
 func (p principal) requireRole(role clusterconfig.Role) error {
-	if p.token == nil || p.token.Has(role) {
+	if p.token == nil || p.token.HasRole(role) {
 		return nil
 	}
 	return forbiddenError("this operation requires the role " + string(role) + ", but token " + p.token.Name + " has the role " + string(p.token.Role))
@@ -103,7 +103,7 @@ func (p principal) requireRole(role clusterconfig.Role) error {
 // guards the operations that grant access, because their effect would outlast the period in which plaintext is
 // accepted.
 func (c *call) requireTLSIfAvailable() error {
-	if !c.Plain || c.head.TLS != nil {
+	if !c.AllowsPlaintext || c.head.TLS != nil {
 		return nil
 	}
 	return forbiddenError("this node has TLS certificates, so it accepts token changes and restores only over TLS: use https")
@@ -121,7 +121,7 @@ func (q *request) hasClusterCertificate() bool {
 // applyRateLimit counts the request against the token's rate limit and sets the RateLimit headers. It returns an
 // error if the limit is exceeded.
 func (c *call) applyRateLimit(t *access.Token) error {
-	quota, limited := t.Take()
+	quota, limited := t.TakeQuota()
 	if !limited {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (c *call) applyRateLimit(t *access.Token) error {
 	c.retryAfterSeconds = int(math.Ceil(quota.Wait.Seconds()))
 	return &problems.Error{
 		Code:   problems.RateLimited,
-		Detail: "token " + t.Name + " is limited to " + strconv.Itoa(t.Limit) + " requests per second on each node. Each batch item and each imported row counts as one request",
+		Detail: "token " + t.Name + " is limited to " + strconv.Itoa(t.RateLimit) + " requests per second on each node. Each batch item and each imported row counts as one request",
 	}
 }
 
@@ -144,7 +144,7 @@ type principal struct {
 
 // authorizeSKU returns an error if the SKU is outside the token's SKU prefix.
 func (p principal) authorizeSKU(sku string) error {
-	if p.token == nil || p.token.For(sku) {
+	if p.token == nil || p.token.AllowsSKU(sku) {
 		return nil
 	}
 	return forbiddenError("token " + p.token.Name + " is restricted to SKUs with the prefix " + p.token.SKUPrefix)
@@ -219,8 +219,8 @@ func (p principal) authorizeReservation(r *allocator.Reservation) error {
 // A sale from before format 4 leaves no record once it is purged. For a return of such a sale, authorizeAction
 // checks the lines of the request instead.
 func (c *call) authorizeAction(a *api.Action) error {
-	r, err := c.Router.Sale(c.ctx, a.ID)
-	rejection, _ := errors.AsType[*router.Refusal](err)
+	r, err := c.Router.ReservationOrReceipt(c.ctx, a.ID)
+	rejection, _ := errors.AsType[*router.Rejection](err)
 	switch {
 	case err == nil:
 		if err := c.authorizeReservation(&r); err != nil {
@@ -246,14 +246,14 @@ func (c *call) authorizeBatchActions(items []api.Action) {
 	}
 	denials := make([]error, len(items))
 	_ = router.InParallel(maxParallelLookups, len(items), func(i int) error {
-		if c.decoder.Refused[i] == nil {
+		if c.decoder.RejectedItems[i] == nil {
 			denials[i] = c.authorizeAction(&items[i])
 		}
 		return nil
 	})
 	for i, err := range denials {
 		if err != nil {
-			c.decoder.Refused[i] = err
+			c.decoder.RejectedItems[i] = err
 		}
 	}
 }

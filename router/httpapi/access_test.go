@@ -57,7 +57,7 @@ func TestTwoAuthorizationHeadersAreRejected(t *testing.T) {
 // stateFingerprint returns a string that changes whenever a shard receives a command or the cluster configuration
 // changes.
 func (h *harness) stateFingerprint() string {
-	return fmt.Sprintf("%d %p", h.shards.Commands(), h.members.Cluster())
+	return fmt.Sprintf("%d %p", h.shards.CommandCount(), h.members.Cluster())
 }
 
 // nonAPIRequests has a request for each route that validRequests does not cover.
@@ -80,7 +80,7 @@ func TestAuthorizationMatrix(t *testing.T) {
 		if route.op == opPprof {
 			path, method = "/debug/pprof/{page}", "get" // The document has one entry for all profiles.
 		}
-		security, _ := loadOpenAPI().At("/paths/" + openapitest.Escape(path) + "/" + method + "/security")
+		security, _ := loadOpenAPI().Resolve("/paths/" + openapitest.EscapePointerToken(path) + "/" + method + "/security")
 		requiredRole := roles[1+slices.IndexFunc(roles[1:], func(r string) bool { return strings.Contains(fmt.Sprint(security), "["+r+"]") })]
 		for _, token := range testTokens {
 			h, headers := newHarnessWithTokens(t)
@@ -183,7 +183,7 @@ func TestClusterCertificateReplacesToken(t *testing.T) {
 // restores over plaintext.
 func TestPlaintextClientsCannotChangeAccess(t *testing.T) {
 	h := newHarness(t)
-	h.admin.(*portHandler).Plain = true
+	h.admin.(*portHandler).AllowsPlaintext = true
 	for _, row := range [][3]string{
 		{"PUT", "/v1/cluster/tokens/shop", `{"role":"admin","sha256":"` + strings.Repeat("00", 32) + `"}`},
 		{"DELETE", "/v1/cluster/tokens/shop", ""}, {"POST", "/v1/cluster/restore", "a backup"},
@@ -228,7 +228,7 @@ func TestRestrictedTokenInBatches(t *testing.T) {
 func TestTokenRateLimit(t *testing.T) {
 	for _, path := range []string{"/v1/reservations/batch", "/v1/skus/import"} { // Each item counts as one request.
 		h, headers := newHarnessWithTokens(t)
-		h.members.cluster.Tokens[0].Limit = 3 // This is the token "boss".
+		h.members.cluster.Tokens[0].RateLimit = 3 // This is the token "boss".
 		body := `{"sku":"a1","on_hand":1}` + "\n" + `{"sku":"a2","on_hand":1}` + "\n" + `{"sku":"a3","on_hand":1}`
 		if strings.HasSuffix(path, "batch") {
 			body = `{"reservations":[` + reserveOneDemo + `,` + reserveOneDemo + `,` + reserveOneDemo + `]}`
@@ -237,7 +237,7 @@ func TestTokenRateLimit(t *testing.T) {
 		h.do("GET", "/v1/nodes", "", headers["boss"]).wantProblem(http.StatusTooManyRequests, problems.RateLimited)
 	}
 	h, headers := newHarnessWithTokens(t)
-	h.members.cluster.Tokens[0].Limit = 1 // This is the token "boss".
+	h.members.cluster.Tokens[0].RateLimit = 1 // This is the token "boss".
 	first := h.do("GET", "/v1/nodes", "", headers["boss"]).wantStatus(http.StatusOK)
 	if got := first.Header.Get("RateLimit") + " " + first.Header.Get("RateLimit-Policy"); got != `"requests";r=0 "requests";q=1;w=1` {
 		t.Errorf("the RateLimit headers are %s, want none remaining of 1 per second", got)
@@ -271,23 +271,23 @@ func TestTokenLifecycle(t *testing.T) {
 	}
 	// The first token must be an unrestricted admin token, because only such a token can manage tokens.
 	h.do("PUT", boss, `{"role":"admin","sku_prefix":"a","sha256":"`+strings.Repeat("00", 32)+`"}`).
-		wantProblem(http.StatusConflict, problems.ChangeRefused)
-	put(shop, "sell", "").wantProblem(http.StatusConflict, problems.ChangeRefused)
+		wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
+	put(shop, "sell", "").wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	asAdmin := "Authorization: " + put(boss, "admin", "boss", "If-None-Match: *").wantStatus(http.StatusCreated).Request.Header.Get("Authorization")
 	put(shop, "sell", "").wantProblem(http.StatusUnauthorized, problems.Unauthorized)
 	put(shop, "sell", "", asAdmin).wantStatus(http.StatusCreated)
-	put(shop, "read", "", asAdmin, "If-None-Match: *").wantProblem(http.StatusConflict, problems.ChangeRefused)
+	put(shop, "read", "", asAdmin, "If-None-Match: *").wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	h.do("PUT", shop, `{"role":"sell","sku_prefix":"a","requests_per_second":7}`, asAdmin).wantStatus(http.StatusOK)
 	var all api.Tokens
 	h.do("GET", "/v1/cluster/tokens", "", asAdmin).wantStatus(http.StatusOK).decode(&all)
 	if want := []api.Token{{Name: "boss", Role: "admin"}, {Name: "shop", Role: "sell", SKUPrefix: "a", RequestsPerSecond: 7}}; !slices.Equal(all.Tokens, want) {
 		t.Errorf("the tokens are %+v, want %+v", all, want)
 	}
-	h.do("PUT", boss, `{"role":"sell"}`, asAdmin).wantProblem(http.StatusConflict, problems.ChangeRefused)
-	h.do("DELETE", boss, "", asAdmin).wantProblem(http.StatusConflict, problems.ChangeRefused)
+	h.do("PUT", boss, `{"role":"sell"}`, asAdmin).wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
+	h.do("DELETE", boss, "", asAdmin).wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	h.do("DELETE", shop, "", asAdmin).wantStatus(http.StatusNoContent)
-	h.do("DELETE", shop, "", asAdmin).wantProblem(http.StatusNotFound, problems.NoToken)
-	h.do("PUT", shop, `{"role":"sell"}`, asAdmin).wantProblem(http.StatusNotFound, problems.NoToken)
+	h.do("DELETE", shop, "", asAdmin).wantProblem(http.StatusNotFound, problems.TokenNotFound)
+	h.do("PUT", shop, `{"role":"sell"}`, asAdmin).wantProblem(http.StatusNotFound, problems.TokenNotFound)
 }
 
 // TestTokenExpiryAndLastUse checks that an expired token is rejected, that the last admin token cannot expire, and
@@ -300,7 +300,7 @@ func TestTokenExpiryAndLastUse(t *testing.T) {
 	h.do("GET", "/v1/cluster", "", headers["seller"]).wantStatus(http.StatusOK)
 	h.do("PUT", "/v1/cluster/tokens/seller", `{"role":"sell"`+expired, headers["boss"]).wantStatus(http.StatusOK)
 	h.do("GET", "/v1/cluster", "", headers["seller"]).wantProblem(http.StatusUnauthorized, problems.Unauthorized)
-	h.do("PUT", "/v1/cluster/tokens/boss", `{"role":"admin"`+expired, headers["boss"]).wantProblem(http.StatusConflict, problems.ChangeRefused)
+	h.do("PUT", "/v1/cluster/tokens/boss", `{"role":"admin"`+expired, headers["boss"]).wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	var all api.Tokens
 	h.do("GET", "/v1/cluster/tokens", "", headers["boss"]).decode(&all)
 	for _, k := range all.Tokens {

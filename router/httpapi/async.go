@@ -22,8 +22,8 @@ type asyncResponse struct {
 
 	// The router calls it with the result of an operation on a reservation.
 	onReservationResult func(allocator.Result, error)
-	outcome             router.Outcome // outcome holds the arguments of onReservationResult.
-	inFlight            router.Pending // inFlight must be abandoned if the client disconnects.
+	outcome             router.BatchOutcome // outcome holds the arguments of onReservationResult.
+	inFlight            router.Pending      // inFlight must be abandoned if the client disconnects.
 }
 
 // initAsyncCallbacks creates the channel and the callbacks of a new call's asyncResponse.
@@ -32,7 +32,7 @@ func (c *call) initAsyncCallbacks() {
 	c.resume = func() { c.runStep(c.responder) }
 	respond := c.writeReservationOutcome
 	c.onReservationResult = func(res allocator.Result, err error) {
-		c.outcome = router.Outcome{Result: res, Err: err}
+		c.outcome = router.BatchOutcome{Result: res, Err: err}
 		c.resumeWith(respond)
 	}
 }

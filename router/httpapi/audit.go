@@ -60,7 +60,7 @@ func (c *call) readAuditState() any {
 // logForAudit writes the log line and the audit log entry for a finished request, if the request needs them.
 func (c *call) logForAudit() {
 	if c.status == http.StatusUnauthorized || c.status == http.StatusForbidden {
-		if c.deniedClients.First(c.clientAddress() + " " + c.clientName()) {
+		if c.deniedClients.ShouldLog(c.clientAddress() + " " + c.clientName()) {
 			c.logRequest("request denied; further denials for this client are counted but not logged")
 		}
 		return
@@ -82,7 +82,7 @@ func (c *call) logForAudit() {
 // maxLoggedSKUs is the number of SKUs that the log and the audit log list for a request that changes many SKUs.
 const maxLoggedSKUs = 100
 
-// changedSKUs lists the SKUs that a request has changed. It is embedded in the audit detail, where history.Note
+// changedSKUs lists the SKUs that a request has changed. It is embedded in the audit detail, where history.AuditRecord
 // reads it to filter the audit log by SKU.
 type changedSKUs struct {
 	SKUs []string `json:"skus,omitempty"`
@@ -200,31 +200,31 @@ type skuState struct {
 }
 
 func stateOfSKU(ctx context.Context, c *call) (any, error) {
-	at, err := c.Router.AtAnchor(ctx, c.pathArgs[0])
+	at, err := c.Router.ReadAtAnchor(ctx, c.pathArgs[0])
 	p := &at.Policy
-	components, metadata := router.Described(&at)
+	components, metadata := router.ComponentsAndMetadata(&at)
 	return skuState{
-		OnHand:      int64(at.Stocked() - at.Elsewhere),
+		OnHand:      int64(at.NetInflow() - at.ShippedElsewhere),
 		Paused:      p.Paused,
 		Version:     p.PublicVersion(),
 		SafetyStock: int64(p.SafetyStock),
-		Policy:      router.Policy(p),
+		Policy:      router.PolicyDocument(p),
 		Components:  components,
 		Metadata:    metadata,
 	}, err
 }
 
 func stateOfBuyer(ctx context.Context, c *call) (any, error) {
-	return c.Router.Buyer(ctx, c.pathArgs[0], c.pathArgs[1], false)
+	return c.Router.BuyerUsage(ctx, c.pathArgs[0], c.pathArgs[1], false)
 }
 
 func stateOfReservation(ctx context.Context, c *call) (any, error) {
 	r, err := c.Router.Reservation(ctx, c.pathArgs[1])
-	return router.Document(c.idCodec, &r), err
+	return router.ReservationDocument(c.idCodec, &r), err
 }
 
 func stateOfToken(_ context.Context, c *call) (any, error) {
-	tokens := c.Router.Agreed().Tokens
+	tokens := c.Router.ClusterConfig().Tokens
 	i := slices.IndexFunc(tokens, func(t clusterconfig.Token) bool { return t.Name == c.pathArgs[0] })
 	if i < 0 {
 		return nil, nil
@@ -233,7 +233,7 @@ func stateOfToken(_ context.Context, c *call) (any, error) {
 }
 
 func stateOfNode(_ context.Context, c *call) (any, error) {
-	m, ok := c.Router.Agreed().Member(shardrpc.NodeID(c.pathArgs[0]))
+	m, ok := c.Router.ClusterConfig().Member(shardrpc.NodeID(c.pathArgs[0]))
 	if !ok {
 		return nil, nil
 	}
@@ -241,15 +241,15 @@ func stateOfNode(_ context.Context, c *call) (any, error) {
 }
 
 func stateOfSplit(_ context.Context, c *call) (any, error) {
-	return map[string]int{"shards": c.Router.Agreed().Selling()}, nil
+	return map[string]int{"shards": c.Router.ClusterConfig().ActiveShards()}, nil
 }
 
 func stateOfFormat(_ context.Context, c *call) (any, error) {
-	return map[string]int{"format": int(c.Router.Agreed().Format)}, nil
+	return map[string]int{"format": int(c.Router.ClusterConfig().Format)}, nil
 }
 
 func stateOfShard(_ context.Context, c *call) (any, error) {
-	hosts := c.Router.Agreed().Hosts
+	hosts := c.Router.ClusterConfig().Hosts
 	shard, _ := strconv.Atoi(c.pathArgs[0]) // The parameter is a valid number, but the shard may not exist.
 	if shard >= len(hosts) {
 		return nil, nil

@@ -21,8 +21,8 @@ type historyNode struct {
 	*history.Store
 }
 
-func (k historyNode) History(ctx context.Context, question []byte) ([]byte, error) {
-	return k.Answer(ctx, question)
+func (k historyNode) CallSalesHistory(ctx context.Context, question []byte) ([]byte, error) {
+	return k.HandleRequest(ctx, question)
 }
 
 // enableAuditLog gives the admin port an audit log. The returned function waits until all entries so far are
@@ -93,7 +93,7 @@ func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 	for _, key := range []string{"a", "a", "b", "a", "b"} {
 		restock(key, &router.UnknownOutcome{Shard: 1})
 	}
-	restock("a", &router.Refusal{Code: allocator.CodeQuantityLimitExceeded})
+	restock("a", &router.Rejection{Code: allocator.CodeQuantityLimitExceeded})
 	restock("b", nil)
 	flushAuditLog()
 	var page api.Notes

@@ -29,7 +29,7 @@ func createBackup(c *call) error {
 	if err := c.validationError(); err != nil {
 		return err
 	}
-	if err := c.Router.Majorities(c.ctx); err != nil {
+	if err := c.Router.CheckQuorums(c.ctx); err != nil {
 		return err
 	}
 	err := c.Backups.Backup(c.ctx, downloadWriter{c, http.NewResponseController(c.w), backupMediaType, "stockade.backup"})

@@ -14,8 +14,8 @@ import (
 func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	items := body.Reservations
 	for i := range items {
-		if err := c.authorizeLines(items[i].SKU, items[i].Lines); err != nil && c.decoder.Refused[i] == nil {
-			c.decoder.Refused[i] = err
+		if err := c.authorizeLines(items[i].SKU, items[i].Lines); err != nil && c.decoder.RejectedItems[i] == nil {
+			c.decoder.RejectedItems[i] = err
 		}
 	}
 	outcomes, err := submitValidItems(c, items, c.Router.ReserveBatch)
@@ -24,7 +24,7 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	}
 	originOf := func(i int) problems.Origin {
 		pointer := "/reservations/" + strconv.Itoa(i)
-		return problems.Origin{IDs: c.idCodec, Op: opReserve, Pointer: pointer, Keyed: items[i].IdempotencyKey != ""}
+		return problems.Origin{IDs: c.idCodec, Op: opReserve, Pointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
 	}
 	reserveRequestOf := func(i int) *api.ReserveRequest { return &items[i].ReserveRequest }
 	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, originOf, reserveRequestOf)
@@ -34,14 +34,14 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	items := body.Actions
 	c.authorizeBatchActions(items)
-	outcomes, err := submitValidItems(c, items, c.Router.Actions)
+	outcomes, err := submitValidItems(c, items, c.Router.ActBatch)
 	if err != nil {
 		return err
 	}
 	originOf := func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
-		return problems.Origin{IDs: c.idCodec, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), Keyed: safeToRetry}
+		return problems.Origin{IDs: c.idCodec, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
 	}
 	return c.writeBatchResults(http.StatusOK, len(items), outcomes, originOf, func(int) *api.ReserveRequest { return nil })
 }
@@ -61,17 +61,17 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 	detail := &countBatchAuditDetail{Counts: len(items)}
 	c.record.auditDetail = detail
 	for i := range items {
-		if err := c.authorizeSKU(items[i].SKU); err != nil && c.decoder.Refused[i] == nil {
-			c.decoder.Refused[i] = err
+		if err := c.authorizeSKU(items[i].SKU); err != nil && c.decoder.RejectedItems[i] == nil {
+			c.decoder.RejectedItems[i] = err
 		}
 	}
-	outcomes, err := submitValidItems(c, items, c.Router.Counts)
+	outcomes, err := submitValidItems(c, items, c.Router.RecordCounts)
 	if err != nil {
 		return err
 	}
 	response := api.CountsAnswer{Results: make([]api.CountResult, len(items))}
 	for i := range items {
-		err, result := c.decoder.Refused[i], &response.Results[i]
+		err, result := c.decoder.RejectedItems[i], &response.Results[i]
 		if err == nil {
 			outcome := outcomes[0]
 			outcomes = outcomes[1:]
@@ -81,7 +81,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		}
 		code := codeOK
 		if err != nil {
-			p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), Keyed: true})
+			p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
 			*result = api.CountResult{Status: p.Status, Problem: p}
 			code = p.Code
 		}
@@ -99,10 +99,10 @@ func submitValidItems[I, O any](c *call, items []I, submit func(context.Context,
 	if c.token != nil {
 		c.token.Charge(len(items) - 1)
 	}
-	if len(c.decoder.Refused) > 0 {
+	if len(c.decoder.RejectedItems) > 0 {
 		valid := make([]I, 0, len(items))
 		for i := range items {
-			if c.decoder.Refused[i] == nil {
+			if c.decoder.RejectedItems[i] == nil {
 				valid = append(valid, items[i])
 			}
 		}
@@ -120,7 +120,7 @@ func submitValidItems[I, O any](c *call, items []I, submit func(context.Context,
 
 // writeBatchResults responds to a batch of n items with one result per item, in the order of the request. A result is
 // either a reservation with successStatus or a problem. outcomes contains only the outcomes of the valid items.
-func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome,
+func (c *call) writeBatchResults(successStatus, n int, outcomes []router.BatchOutcome,
 	originOf func(i int) problems.Origin, reserveRequestOf func(i int) *api.ReserveRequest,
 ) error {
 	succeeded := 0
@@ -130,7 +130,7 @@ func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome
 		if i > 0 {
 			c.out = append(c.out, ',')
 		}
-		err := c.decoder.Refused[i]
+		err := c.decoder.RejectedItems[i]
 		if err == nil {
 			outcome := &outcomes[0]
 			outcomes = outcomes[1:]
@@ -145,7 +145,7 @@ func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome
 			}
 		}
 		p := problems.Describe(err, originOf(i))
-		c.recordInSalesHistory(reserveRequestOf(i), p.Code, &router.Outcome{Err: err})
+		c.recordInSalesHistory(reserveRequestOf(i), p.Code, &router.BatchOutcome{Err: err})
 		if p.Code == problems.Internal {
 			internalErr = err
 		}

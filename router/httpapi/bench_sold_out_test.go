@@ -68,7 +68,7 @@ func newSoldOutHandler(b *testing.B) http.Handler {
 	known := make(chan struct{}, 1)
 	var table *levels.Table
 	data := newBenchmarkHandler(b, soldOutNode{}, soldOutShards, func(directory *shardrpc.Directory) *levels.Table {
-		table = levels.NewTable(levels.Config{Directory: directory, Changed: func([]allocator.SKU) {
+		table = levels.NewTable(levels.Config{Directory: directory, OnChange: func([]allocator.SKU) {
 			select {
 			case known <- struct{}{}:
 			default:
@@ -77,7 +77,7 @@ func newSoldOutHandler(b *testing.B) http.Handler {
 		b.Cleanup(table.Close)
 		return table
 	}, nil)
-	for table.Want("demo"); !table.SoldOut("demo", 1); {
+	for table.RecordUse("demo"); !table.SoldOut("demo", 1); {
 		select {
 		case <-known:
 		case <-time.After(10 * time.Second):
@@ -107,18 +107,18 @@ func (soldOutNode) Propose(p *shardrpc.Proposal) {
 }
 
 // Levels implements shardrpc.Node.
-func (n soldOutNode) Levels(context.Context) (shardrpc.LevelStream, error) { return n, nil }
+func (n soldOutNode) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) { return n, nil }
 
 // Poll implements shardrpc.LevelStream. It reports completed transfers between every pair of shards.
-func (soldOutNode) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
-	reply := shardrpc.LevelsReply{Probe: r.Probe}
+func (soldOutNode) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsResponse, error) {
+	reply := shardrpc.LevelsResponse{Probe: r.Probe}
 	for shard := range allocator.ShardID(soldOutShards) {
-		levels := shardrpc.ShardLevels{Shard: shard, AsOf: r.Probe}
+		levels := shardrpc.ShardLevels{Shard: shard, AsOfProbe: r.Probe}
 		for _, sku := range r.Add {
-			report := allocator.BucketReport{Shard: shard, Shards: soldOutShards, SKU: sku, Known: true, Committed: 100}
+			report := allocator.BucketReport{Shard: shard, ActiveShards: soldOutShards, SKU: sku, HasBucket: true, Committed: 100}
 			for peer := range allocator.ShardID(soldOutShards) {
 				if peer != shard {
-					report.Flows = append(report.Flows, allocator.Flow{Peer: peer, Sent: 50, Acked: 50, Received: 50})
+					report.Flows = append(report.Flows, allocator.TransferFlow{Peer: peer, Sent: 50, Acked: 50, Received: 50})
 				}
 			}
 			levels.Changed = append(levels.Changed, report)

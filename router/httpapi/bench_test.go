@@ -42,7 +42,7 @@ func (instantNode) Status(context.Context) (shardrpc.Status, error) {
 }
 
 // newBenchmarkHandler returns the data port's handler for a cluster in which the given node leads all shards.
-func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.Directory) *levels.Table, control *access.Control) http.Handler {
+func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.Directory) *levels.Table, control *access.Authenticator) http.Handler {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: shards})
 	directory.SetMember("n1", node)
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory})
@@ -94,7 +94,7 @@ func BenchmarkHandleReserve(b *testing.B) {
 	for _, row := range []struct {
 		name, token string
 		node        instantNode
-		access      *access.Control
+		access      *access.Authenticator
 	}{
 		{"open", "", reserved, nil}, {"token", secret, reserved, tokens}, {"bad token", secret + "A", reserved, tokens}, {"sold out", "", soldOut, nil},
 	} {

@@ -19,11 +19,11 @@ import (
 
 // bulkAuditDetail describes a bulk change or an undo in the log and the audit log.
 type bulkAuditDetail struct {
-	ID     string `json:"id,omitempty"`   // The ID with which the change can be undone.
-	Undone string `json:"undo,omitempty"` // The ID of the change that this request has undone.
+	ID       string `json:"id,omitempty"`   // The ID with which the change can be undone.
+	UndoneID string `json:"undo,omitempty"` // The ID of the change that this request has undone.
 	bulk.Action
-	Changed int `json:"changed"`
-	Refused int `json:"refused,omitzero"`
+	Changed  int `json:"changed"`
+	Rejected int `json:"refused,omitzero"`
 	changedSKUs
 }
 
@@ -106,13 +106,13 @@ func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest) (skus []st
 		_, err := c.authorizeSKUs(body.SKUs)
 		return slices.Compact(slices.Sorted(slices.Values(body.SKUs))), err
 	}
-	s := input.Selection(body.Prefix, body.Search, body.Filter)
+	s := input.ParseSelection(body.Prefix, body.Search, body.Filter)
 	if err := c.authorizeSKU(s.Prefix); err != nil {
 		return nil, err
 	}
-	err = router.Insist(ctx, func() error {
+	err = router.Retry(ctx, func() error {
 		skus = nil
-		return c.Router.EachPage(ctx, s, func(rows []allocator.SKUSummary) error {
+		return c.Router.ForEachSKUPage(ctx, s, func(rows []allocator.SKUSummary) error {
 			for i := range rows {
 				skus = append(skus, string(rows[i].SKU))
 			}
@@ -137,7 +137,7 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 		return err
 	}
 	action.Reference = "" // The reference explains the original change.
-	progress := c.newProgress(&bulkAuditDetail{Undone: body.ID, Action: action})
+	progress := c.newProgress(&bulkAuditDetail{UndoneID: body.ID, Action: action})
 	if err := change.Undo(ctx, progress); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (c *call) newProgress(detail *bulkAuditDetail) *bulk.Progress {
 	c.record.auditDetail = detail
 	progress := &bulk.Progress{OnChange: detail.add}
 	progress.OnRound = func() {
-		detail.Changed, detail.Refused = progress.Result.Changed, progress.Result.Refused
+		detail.Changed, detail.Rejected = progress.Result.Changed, progress.Result.Refused
 		if c.wantsProgressStream() {
 			c.sendProgressLine(&progress.Result)
 		}

@@ -45,13 +45,13 @@ func (h *harness) wantMug(when string, onHand int64, paused bool, limit int64) {
 // given kind. The returned function delivers that command and waits for the response.
 func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth int) (resume func() *testResponse) {
 	stalled := make(chan struct{})
-	h.shards.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 		if allocator.CommandKind(p.Command) != kind {
-			return fakeshards.Fine
+			return fakeshards.NoFault
 		}
 		nth--
 		if nth != 0 {
-			return fakeshards.Fine
+			return fakeshards.NoFault
 		}
 		close(stalled)
 		return fakeshards.Hold
@@ -60,7 +60,7 @@ func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth i
 	go func() { response <- h.do("POST", "/v1/bulk", body, jobKey) }()
 	<-stalled
 	return func() *testResponse {
-		h.shards.Release()
+		h.shards.ReleaseHeld()
 		return <-response
 	}
 }
@@ -252,18 +252,18 @@ func TestBulkChangeDuringOutage(t *testing.T) {
 				h := newUpgradedHarness(t)
 				const body = `{"skus":["mug"],"delta":3}`
 				duringOutage := func(lost allocator.Kind, path, body string) {
-					h.shards.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+					h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 						if allocator.CommandKind(p.Command) == lost {
 							return fakeshards.LostRequest
 						}
-						return fakeshards.Fine
+						return fakeshards.NoFault
 					})
 					if got := h.postBulk(path, body, jobKey); got.Refused != 1 || got.Retryable != 1 {
 						t.Errorf("POST /v1/bulk%s during the outage returned %+v, want one retryable SKU", path, got)
 					}
-					h.shards.Misbehave(nil)
+					h.shards.InjectFaults(nil)
 					<-time.After(time.Minute)
-					h.shards.Pass(120_000)
+					h.shards.AdvanceTime(120_000)
 				}
 				duringOutage(kind, "", body)
 				h.wantCounts("retry", bulkCounts(h.postBulk("", body, jobKey)), 1, 0, 0)
@@ -281,10 +281,10 @@ func TestEvictedBulkChange(t *testing.T) {
 	const body = `{"skus":["mug"],"paused":true}`
 	h.postBulk("", body, jobKey)
 	h.shards.Mu.Lock()
-	h.shards.States[allocator.BulkJobShard].Restored(h.shards.Now) // With several anchor shards, this evicts all jobs.
+	h.shards.States[allocator.BulkJobShard].MarkRestored(h.shards.Now) // With several anchor shards, this evicts all jobs.
 	h.shards.Mu.Unlock()
 	h.do("POST", "/v1/bulk", body, jobKey).wantProblem(http.StatusUnprocessableEntity, "idempotency-key-expired")
-	problem := h.do("POST", "/v1/bulk/undo", `{"id":"job"}`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	problem := h.do("POST", "/v1/bulk/undo", `{"id":"job"}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if !strings.Contains(problem.Detail, "can no longer be undone") {
 		t.Errorf("the undo returned %q, want an explanation that the data was deleted", problem.Detail)
 	}
@@ -293,7 +293,7 @@ func TestEvictedBulkChange(t *testing.T) {
 func TestBulkChangesFromFormat5(t *testing.T) {
 	h := newHarness(t)
 	h.enableAuditLog()
-	h.members.cluster.Format = format.Facts
+	h.members.cluster.Format = format.Version5
 	const restock = `{"skus":["mug"],"delta":3}`
 	changes := []api.BulkResult{
 		h.postBulk("", restock, jobKey),
@@ -312,7 +312,7 @@ func TestBulkChangesFromFormat5(t *testing.T) {
 		h.wantCounts("undo", h.undoBulk(changes[len(changes)-1-i]), 1, 0, 0)
 	}
 	h.wantMug("after the undos", 10, false, 0)
-	h.shards.Pass(60_000)
+	h.shards.AdvanceTime(60_000)
 	h.do("POST", "/v1/skus/demo/count", `{"counted":1000,"booked":999}`, "Idempotency-Key: c").wantStatus(http.StatusOK)
 	h.wantCounts("undo after a count", h.undoBulk(counted), 0, 0, 1)
 }

@@ -79,7 +79,7 @@ func TestSelections(t *testing.T) {
 			t.Errorf("the query %q returned %q, want %q", query, got, want)
 		}
 	}
-	h.do("GET", "/v1/skus?filter=stopped", "").wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("GET", "/v1/skus?filter=stopped", "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 }
 
 // TestBulkRules checks that a bulk policy change is one audit log entry, and that its undo restores each SKU's
@@ -88,9 +88,9 @@ func TestBulkRules(t *testing.T) {
 	h, flushAuditLog := newHarnessWithShirts(t)
 	const limit = `{"prefix":"T","rules":{"max_per_buyer":3}`
 	h.do("POST", "/v1/bulk", limit+`,"expect":4}`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"max_per_byer":3}}`).wantProblem(http.StatusBadRequest, problems.Invalid)
-	h.do("POST", "/v1/bulk", `{"search":" ","paused":true}`).wantProblem(http.StatusBadRequest, problems.Invalid)
-	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"sale_starts_at":"2020-01-01T00:00:00Z"}}`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"max_per_byer":3}}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	h.do("POST", "/v1/bulk", `{"search":" ","paused":true}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"sale_starts_at":"2020-01-01T00:00:00Z"}}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if r := h.postBulk("?dry_run=1", limit+"}"); r.Total != 5 || h.listSKUNames("prefix=T&filter=limited") != "T-1-XL T-5" {
 		t.Errorf("the dry run returned %+v, want a total of 5 and no changed SKU", r)
 	}
@@ -126,7 +126,7 @@ func TestBulkRules(t *testing.T) {
 func TestBulkDelta(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	const body, key = `{"skus":["T-2-xl","T-4","T-4","none"],"delta":2}`, "Idempotency-Key: truck"
-	h.do("POST", "/v1/bulk", body).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/bulk", body).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	done := h.postBulk("", body, key)
 	if again := h.postBulk("", body, key); bulkCounts(done) != [3]int{2, 0, 1} || bulkCounts(again) != bulkCounts(done) || h.stockLevels("T-4").OnHand != 3 {
 		t.Errorf("the change returned %+v and its retry %+v, want 2 changed and 1 rejected in both, and 3 of T-4", done, again)
@@ -149,7 +149,7 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 		t.Errorf("the undo of the pause returned %v, want [1 0 1] and only T-3 paused", got)
 	}
 	done = h.postBulk("", `{"skus":["T-1-XL","T-4","T-5"],"delta":-1}`, "Idempotency-Key: broken")
-	h.shards.Pass(allocator.Millis(h.router.Now().UnixMilli()) - h.shards.Now + 1000)
+	h.shards.AdvanceTime(allocator.Millis(h.router.Now().UnixMilli()) - h.shards.Now + 1000)
 	h.do("POST", "/v1/skus/T-1-XL/count", fmt.Sprintf(`{"counted":5,"counted_at":"%s"}`, api.Time(h.shards.Now)), "Idempotency-Key: count").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/T-4/pause", "").wantStatus(http.StatusOK)
 	h.do("DELETE", "/v1/skus/T-4", "").wantStatus(http.StatusNoContent)
@@ -257,7 +257,7 @@ func TestStopBeforeUpgrade(t *testing.T) {
 	if h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK).decode(&s); s.BySKU == nil || h.listSKUNames("filter=not_paused") != "" {
 		t.Fatalf("stop-sales returned %+v, want a bulk result and all SKUs paused", s)
 	}
-	h.do("POST", "/v1/cluster/resume-sales", "").wantProblem(http.StatusConflict, problems.ChangeRefused)
+	h.do("POST", "/v1/cluster/resume-sales", "").wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	if h.undoBulk(*s.BySKU); h.listSKUNames("filter=paused") != "" {
 		t.Error("some SKUs are still paused after the undo")
 	}

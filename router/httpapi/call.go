@@ -41,12 +41,12 @@ func newCall(a *portHandler) *call {
 	a.Metrics.inFlight.Inc()
 	c, ok := callPool.Get().(*call)
 	if !ok {
-		c = &call{request: request{body: new(bytes.Buffer), decoder: new(input.Document)}}
+		c = &call{request: request{body: new(bytes.Buffer), decoder: new(input.Decoder)}}
 		c.initAsyncCallbacks()
 	}
 	c.portHandler = a
 	c.record = requestRecord{startedAt: time.Now()}
-	c.decoder.Plain = a.Router != nil && a.Router.Agreed().Format < format.Receipts
+	c.decoder.Format3SKUs = a.Router != nil && a.Router.ClusterConfig().Format < format.Version4
 	return c
 }
 
@@ -56,9 +56,9 @@ func (c *call) begin(head *eventloop.Request) {
 	c.id = appendRequestID(c.id, head.Header.Only(headerRequestID))
 	c.code = codeOK
 	c.noBody = head.Method == http.MethodHead
-	c.record.span = c.Traces.Request(head.Header.Only("Traceparent"))
+	c.record.span = c.Traces.StartRequest(head.Header.Only("Traceparent"))
 	if c.record.span != nil {
-		c.ctx = trace.With(c.ctx, c.record.span)
+		c.ctx = trace.ContextWithSpan(c.ctx, c.record.span)
 	}
 }
 
@@ -67,12 +67,12 @@ func (c *call) release() {
 	if c.body.Cap() > maxPooledBufferBytes || cap(c.out) > maxPooledBufferBytes {
 		return
 	}
-	c.decoder.Errors, c.decoder.Refused = nil, nil
+	c.decoder.Errors, c.decoder.RejectedItems = nil, nil
 	c.request = request{body: c.body, decoder: c.decoder}
 	c.response = response{id: c.id[:0], out: c.out}
 	c.runOnLoop = nil
 	c.responder = nil
-	c.outcome = router.Outcome{}
+	c.outcome = router.BatchOutcome{}
 	c.inFlight = router.Pending{}
 	c.copiedHead.Clear()
 	c.principal, c.record = principal{}, requestRecord{}
@@ -83,11 +83,11 @@ func (c *call) release() {
 // struct{} for a body without fields. If the route has readState, the handler also records the state for the audit
 // log.
 func withBody[B any](handle func(*call, *B) error) func(*call) error {
-	input.Prepare(reflect.TypeFor[B]())
+	input.RegisterBodyType(reflect.TypeFor[B]())
 	return func(c *call) error {
 		body := new(B)
 		if c.readBody() {
-			c.decoder.Patch = c.head.Method == http.MethodPatch
+			c.decoder.IsMergePatch = c.head.Method == http.MethodPatch
 			c.decoder.Read(c.body.Bytes(), body)
 		}
 		if err := c.validationError(); err != nil {

@@ -21,7 +21,7 @@ import (
 func getCluster(c *call) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err == nil {
-		v.Operations = c.Router.Operations(&v).Operations
+		v.Operations = c.Router.PendingOperations(&v).Operations
 	}
 	return c.writeJSONOrFail(v, err)
 }
@@ -32,12 +32,12 @@ func listClusterOperations(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSONOrFail(c.Router.Operations(&v), nil)
+	return c.writeJSONOrFail(c.Router.PendingOperations(&v), nil)
 }
 
 // previewNodeRemoval handles GET /v1/cluster/nodes/{node}/removal, which shows what deleting the node would do.
 func previewNodeRemoval(c *call) error {
-	return c.writeJSONOrFail(c.Router.Removal(c.ctx, shardrpc.NodeID(c.pathArgs[0])))
+	return c.writeJSONOrFail(c.Router.PreviewRemoval(c.ctx, shardrpc.NodeID(c.pathArgs[0])))
 }
 
 // nodeChangeHandler returns a handler that applies op to the node in the path.
@@ -69,14 +69,14 @@ func upgradeCluster(c *call, _ *struct{}) error {
 
 // setReturnWindow handles PUT /v1/cluster/returns-for.
 func setReturnWindow(c *call, body *api.ReturnsForRequest) error {
-	result, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.idempotencyKey, c.boolParam("dry_run"))
+	result, err := c.Router.SetReturnWindow(c.ctx, time.Duration(body.Seconds)*time.Second, c.idempotencyKey, c.boolParam("dry_run"))
 	c.record.auditDetail = result
 	return c.writeJSONOrFail(result, err)
 }
 
 // changeCluster applies a change to the cluster configuration, and responds with the cluster's pending operations.
 func (c *call) changeCluster(change clusterconfig.Change) error {
-	change.Key = c.idempotencyKey
+	change.IdempotencyKey = c.idempotencyKey
 	err := c.Router.ChangeCluster(c.ctx, change)
 	if err != nil {
 		return err
@@ -85,16 +85,16 @@ func (c *call) changeCluster(change clusterconfig.Change) error {
 	if err != nil {
 		return err
 	}
-	c.writeJSON(http.StatusAccepted, c.Router.Operations(&v))
+	c.writeJSON(http.StatusAccepted, c.Router.PendingOperations(&v))
 	return nil
 }
 
 // listTokens handles GET /v1/cluster/tokens.
 func listTokens(c *call) error {
 	list := api.Tokens{Tokens: []api.Token{}}
-	uses := c.History.Uses(c.ctx)
-	for _, t := range c.Router.Agreed().Tokens {
-		d, last := toAPIToken(&t), uses[access.Mark(&t)]
+	uses := c.History.QueryTokenUses(c.ctx)
+	for _, t := range c.Router.ClusterConfig().Tokens {
+		d, last := toAPIToken(&t), uses[access.TokenID(&t)]
 		d.LastUsedAt, d.LastUsedFrom = api.Time(1000*last.At), last.From
 		list.Tokens = append(list.Tokens, d)
 	}
@@ -107,8 +107,8 @@ func toAPIToken(t *clusterconfig.Token) api.Token {
 		Name:              t.Name,
 		Role:              api.Role(t.Role),
 		SKUPrefix:         t.SKUPrefix,
-		RequestsPerSecond: int64(t.Limit),
-		ExpiresAt:         api.Time(t.Ends),
+		RequestsPerSecond: int64(t.RateLimit),
+		ExpiresAt:         api.Time(t.ExpiresAtMS),
 	}
 }
 
@@ -119,11 +119,11 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 		return c.validationError()
 	}
 	t := clusterconfig.Token{
-		Name:      c.pathArgs[0],
-		Role:      clusterconfig.Role(body.Role),
-		SKUPrefix: body.SKUPrefix,
-		Limit:     int(body.RequestsPerSecond),
-		Ends:      int64(body.ExpiresAt),
+		Name:        c.pathArgs[0],
+		Role:        clusterconfig.Role(body.Role),
+		SKUPrefix:   body.SKUPrefix,
+		RateLimit:   int(body.RequestsPerSecond),
+		ExpiresAtMS: int64(body.ExpiresAt),
 	}
 	t.Hash, _ = hex.DecodeString(body.SHA256) // The field was validated.
 	if t.Hash != nil {
@@ -131,15 +131,15 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 	}
 	op, status := clusterconfig.SetToken, http.StatusOK
 	if c.ifNoneMatch {
-		op = clusterconfig.NewToken
+		op = clusterconfig.CreateToken
 	}
-	if !slices.ContainsFunc(c.Router.Agreed().Tokens, func(other clusterconfig.Token) bool { return other.Name == t.Name }) {
+	if !slices.ContainsFunc(c.Router.ClusterConfig().Tokens, func(other clusterconfig.Token) bool { return other.Name == t.Name }) {
 		status = http.StatusCreated
 	}
 	// A client with a certificate is exempt, so that applications can get their tokens before authentication is
 	// turned on.
 	if c.Access != nil && !c.Access.Required() && !c.hasClusterCertificate() && t.Role != roleAdmin {
-		return &problems.Error{Code: problems.ChangeRefused, Detail: "authentication is still off, so this token would protect nothing: create a token with the role admin first"}
+		return &problems.Error{Code: problems.ClusterChangeRejected, Detail: "authentication is still off, so this token would protect nothing: create a token with the role admin first"}
 	}
 	if err := c.changeToken(op, t); err != nil {
 		return err
@@ -158,9 +158,9 @@ func (c *call) changeToken(op clusterconfig.Op, t clusterconfig.Token) error {
 	if err := c.requireTLSIfAvailable(); err != nil {
 		return err
 	}
-	err := c.Router.ChangeCluster(c.ctx, clusterconfig.Change{Op: op, Token: t, Key: c.idempotencyKey})
-	if rejection, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && rejection.Unknown {
-		return &problems.Error{Code: problems.NoToken, Detail: rejection.Reason}
+	err := c.Router.ChangeCluster(c.ctx, clusterconfig.Change{Op: op, Token: t, IdempotencyKey: c.idempotencyKey})
+	if rejection, ok := errors.AsType[*clusterconfig.RejectedError](err); ok && rejection.NotFound {
+		return &problems.Error{Code: problems.TokenNotFound, Detail: rejection.Reason}
 	}
 	return err
 }

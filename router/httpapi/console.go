@@ -41,7 +41,7 @@ func serveFrontPage(c *call) error {
 func serveConsoleFile(c *call) {
 	if c.r.URL.Path == "/console/template.xlsx" {
 		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
-		_ = imports.Template(c.w) // A write error means that the client has disconnected.
+		_ = imports.WriteTemplate(c.w) // A write error means that the client has disconnected.
 		return
 	}
 	files := console.Assets()
@@ -70,8 +70,8 @@ func serveConsoleStream(c *call) {
 		return
 	}
 	sku := c.r.URL.Query().Get("sku")
-	for last := new(console.Last); ; {
-		m, err := c.Watch.Next(c.r.Context(), c.Router, sku, last)
+	for last := new(console.ViewerState); ; {
+		m, err := c.Watch.NextUpdate(c.r.Context(), c.Router, sku, last)
 		if err != nil || !c.isStillAuthorized() {
 			return
 		}
@@ -89,7 +89,7 @@ func serveConsoleStream(c *call) {
 			return
 		}
 		select {
-		case <-c.Ending:
+		case <-c.ShuttingDown:
 			return
 		default:
 		}

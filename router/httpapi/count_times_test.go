@@ -18,12 +18,12 @@ func newCountHarness(t *testing.T) (h *harness, second string) {
 	h = newUpgradedHarness(t)
 	h.shards.Mu.Lock()
 	for shard := range allocator.ShardID(shardCount) {
-		h.shards.Must(shard, (&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil))
+		h.shards.MustApply(shard, (&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil))
 	}
 	h.shards.Mu.Unlock()
-	h.shards.Pass(2000)
+	h.shards.AdvanceTime(2000)
 	second = api.Time(h.shards.Now).Time().Format("2006-01-02T15:04:05")
-	h.shards.Pass(2000)
+	h.shards.AdvanceTime(2000)
 	return h, second
 }
 

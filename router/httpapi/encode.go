@@ -21,7 +21,7 @@ func appendString(b []byte, s string) []byte {
 }
 
 // appendReservation appends a reservation in the JSON form of api.Reservation.
-func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation) []byte {
+func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation) []byte {
 	b = append(b, `{"id":"`...)
 	b = ids.AppendFormat(b, r.ID)
 	b = append(b, `","status":"`...)
@@ -36,8 +36,8 @@ func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation)
 	if r.Ended != 0 {
 		b = appendTime(b, `,"ended_at":`, r.Ended)
 	}
-	if r.Place != 0 {
-		b = strconv.AppendInt(append(b, `,"place":`...), int64(r.Place), 10)
+	if r.WaitlistPosition != 0 {
+		b = strconv.AppendInt(append(b, `,"place":`...), int64(r.WaitlistPosition), 10)
 	}
 	if r.Revision != 0 {
 		b = strconv.AppendInt(append(b, `,"revision":`...), int64(r.Revision), 10)
@@ -54,8 +54,8 @@ func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation)
 	if readyAt := r.ReadyAt(); readyAt != 0 {
 		b = appendTime(b, `,"ready_at":`, readyAt)
 	}
-	if r.StatusNow != 0 {
-		b = appendString(append(b, `,"status_now":`...), r.StatusNow.String())
+	if r.CurrentStatus != 0 {
+		b = appendString(append(b, `,"status_now":`...), r.CurrentStatus.String())
 	}
 	return append(b, '}')
 }
@@ -128,7 +128,7 @@ func appendJSON(b []byte, v any) []byte {
 }
 
 // appendBatchSuccess appends the result of a batch item that succeeded.
-func appendBatchSuccess(b []byte, status int, ids allocator.IDMark, res *allocator.Result) []byte {
+func appendBatchSuccess(b []byte, status int, ids allocator.IDSalt, res *allocator.Result) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(status), 10)
 	if res.Replayed {
 		b = append(b, `,"replayed":true`...)

@@ -22,13 +22,13 @@ var sampleReservation = allocator.Reservation{
 func TestAppendReservation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := rapid.Make[allocator.Reservation]().Draw(t, "reservation")
-		r.Status, r.StatusNow, r.Created = 1+r.Status%4, r.StatusNow%5, r.Created|1
+		r.Status, r.CurrentStatus, r.Created = 1+r.Status%4, r.CurrentStatus%5, r.Created|1
 		for _, lines := range [][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Backordered} {
 			for i := range lines {
 				lines[i].SKU += "-"
 			}
 		}
-		checkMatchesJSONPackage(t, appendReservation(nil, testIDCodec, &r), router.Document(testIDCodec, &r))
+		checkMatchesJSONPackage(t, appendReservation(nil, testIDCodec, &r), router.ReservationDocument(testIDCodec, &r))
 	})
 }
 
@@ -60,20 +60,20 @@ func TestAppendLateReturn(t *testing.T) {
 	}
 }
 
-// TestAPIReservationHasAllFields checks that router.Document can fill every field of api.Reservation.
+// TestAPIReservationHasAllFields checks that router.ReservationDocument can fill every field of api.Reservation.
 func TestAPIReservationHasAllFields(t *testing.T) {
 	full := sampleReservation
 	full.BuyerID = "b"
 	full.Reference = "r"
 	full.Ended = fakeNow
-	full.Place = 1
+	full.WaitlistPosition = 1
 	full.Revision = 2
-	full.StatusNow = allocator.StatusExpired
+	full.CurrentStatus = allocator.StatusExpired
 	full.Shipped = full.Lines
 	full.Returned = full.Lines
 	full.Backordered = full.Lines
-	full.Ready = fakeNow
-	document := reflect.ValueOf(router.Document(testIDCodec, &full))
+	full.PreorderFilledAt = fakeNow
+	document := reflect.ValueOf(router.ReservationDocument(testIDCodec, &full))
 	for i := range document.NumField() {
 		if document.Field(i).IsZero() {
 			t.Errorf("field %s is zero, want a value", document.Type().Field(i).Name)

@@ -29,35 +29,35 @@ const (
 
 // eventTypes maps the ledger's event kinds to their names in the API.
 var eventTypes = map[allocator.EventKind]api.EventType{
-	allocator.EventReserved:     api.EventReserved,
-	allocator.EventConfirmed:    api.EventConfirmed,
-	allocator.EventCanceled:     api.EventCanceled,
-	allocator.EventExpired:      api.EventExpired,
-	allocator.EventExtended:     api.EventExtended,
-	allocator.EventChanged:      api.EventChanged,
-	allocator.EventReturned:     api.EventReturned,
-	allocator.EventReturnedLate: api.EventReturnedLate,
-	allocator.EventShipped:      api.EventShipped,
-	allocator.EventShippedLate:  api.EventShippedLate,
-	allocator.EventExchanged:    api.EventExchanged,
-	allocator.EventReady:        api.EventReady,
-	allocator.EventWaiting:      api.EventWaiting,
-	allocator.EventOffered:      api.EventOffered,
-	allocator.EventUnlisted:     api.EventUnlisted,
-	allocator.EventReservation:  api.EventReservation,
-	allocator.EventBuyerErased:  api.EventBuyerErased,
-	allocator.EventSKUCreated:   api.EventSKUCreated,
-	allocator.EventSKUChanged:   api.EventSKUChanged,
-	allocator.EventRestocked:    api.EventRestocked,
-	allocator.EventAdjusted:     api.EventAdjusted,
-	allocator.EventSKUShipped:   api.EventSKUShipped,
-	allocator.EventCounted:      api.EventCounted,
-	allocator.EventSKUDeleted:   api.EventSKUDeleted,
-	allocator.EventSKULow:       api.EventSKULow,
-	allocator.EventSKUSoldOut:   api.EventSKUSoldOut,
-	allocator.EventSKUBack:      api.EventSKUBack,
-	allocator.EventMoved:        api.EventMoved,
-	allocator.EventSKU:          api.EventSKU,
+	allocator.EventReserved:            api.EventReserved,
+	allocator.EventConfirmed:           api.EventConfirmed,
+	allocator.EventCanceled:            api.EventCanceled,
+	allocator.EventExpired:             api.EventExpired,
+	allocator.EventExtended:            api.EventExtended,
+	allocator.EventChanged:             api.EventChanged,
+	allocator.EventReturned:            api.EventReturned,
+	allocator.EventReturnedAfterPurge:  api.EventReturnedLate,
+	allocator.EventShipped:             api.EventShipped,
+	allocator.EventShippedAfterPurge:   api.EventShippedLate,
+	allocator.EventExchanged:           api.EventExchanged,
+	allocator.EventPreorderReady:       api.EventReady,
+	allocator.EventWaitlisted:          api.EventWaiting,
+	allocator.EventOffered:             api.EventOffered,
+	allocator.EventLeftWaitlist:        api.EventUnlisted,
+	allocator.EventReservationSnapshot: api.EventReservation,
+	allocator.EventBuyerErased:         api.EventBuyerErased,
+	allocator.EventSKUCreated:          api.EventSKUCreated,
+	allocator.EventSKUChanged:          api.EventSKUChanged,
+	allocator.EventRestocked:           api.EventRestocked,
+	allocator.EventAdjusted:            api.EventAdjusted,
+	allocator.EventSKUShipped:          api.EventSKUShipped,
+	allocator.EventStockCounted:        api.EventCounted,
+	allocator.EventSKUDeleted:          api.EventSKUDeleted,
+	allocator.EventSKULow:              api.EventSKULow,
+	allocator.EventSKUSoldOut:          api.EventSKUSoldOut,
+	allocator.EventSKUBackInStock:      api.EventSKUBack,
+	allocator.EventStockMoved:          api.EventMoved,
+	allocator.EventSKUSnapshot:         api.EventSKU,
 }
 
 // streamEvents handles GET /v1/events.
@@ -106,7 +106,7 @@ func (w *eventWriter) writeProblemEvent(p *api.Problem) error {
 		return nil
 	}
 	if p.Code == problems.EventsCompacted {
-		w.out = append(w.out, "id: "+router.FromPresent+"\n"...)
+		w.out = append(w.out, "id: "+router.SnapshotCursor+"\n"...)
 	}
 	w.out = appendProblem(append(w.out, "event: problem\ndata: "...), p)
 	w.out = append(w.out, "\n\n"...)
@@ -131,7 +131,7 @@ type eventWriter struct {
 // send, it sends a heartbeat when one is due or when the initial snapshot has just ended.
 func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.EventPage) error {
 	select {
-	case <-w.Ending:
+	case <-w.ShuttingDown:
 		return errStreamClosed
 	default:
 	}
@@ -145,10 +145,12 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 		return errStreamClosed
 	}
 	for _, p := range pages {
-		texts := p.Texts(func(shard allocator.ShardID, e *events.Event) []byte { return w.encodeEvent(cursor.Cluster, shard, e) })
+		texts := p.Encoded(func(shard allocator.ShardID, e *events.Event) []byte {
+			return w.encodeEvent(cursor.ClusterChecksum, shard, e)
+		})
 		for i := range p.Events {
 			e := &p.Events[i]
-			cursor.Pass(p, e)
+			cursor.Advance(p, e)
 			if w.skuFilter != "" && !eventInvolvesSKU(e, w.skuFilter) || !w.isVisibleToClient(e) {
 				continue
 			}
@@ -160,7 +162,7 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 			}
 		}
 	}
-	caughtUp := cursor.Follows()
+	caughtUp := cursor.IsPastSnapshot()
 	if len(w.out) == 0 && (caughtUp != w.caughtUp || time.Since(w.lastWrite) >= eventHeartbeatInterval) {
 		w.caughtUp = caughtUp
 		w.appendCursor(cursor)
@@ -234,7 +236,7 @@ func eventInvolvesSKU(e *events.Event, sku allocator.SKU) bool {
 
 // carriesOnlyReceipt reports whether events of this kind contain an api.Receipt instead of a reservation.
 func carriesOnlyReceipt(k allocator.EventKind) bool {
-	return k == allocator.EventShippedLate || k == allocator.EventReady || k == allocator.EventExchanged
+	return k == allocator.EventShippedAfterPurge || k == allocator.EventPreorderReady || k == allocator.EventExchanged
 }
 
 // isVisibleToClient reports whether the client can decode the event, and whether its token covers the event's SKUs.
@@ -245,8 +247,8 @@ func (w *eventWriter) isVisibleToClient(e *events.Event) bool {
 	if w.token == nil || w.token.SKUPrefix == "" {
 		return true
 	}
-	if e.Kind.OfSKU() {
-		return w.token.For(string(e.SKU.SKU))
+	if e.Kind.IsSKUEvent() {
+		return w.token.AllowsSKU(string(e.SKU.SKU))
 	}
 	return w.authorizeReservation(&e.Reservation) == nil
 }
@@ -255,25 +257,25 @@ func (w *eventWriter) isVisibleToClient(e *events.Event) bool {
 // the cluster, because log positions start over when a backup is restored into another cluster.
 func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *events.Event) []byte {
 	b := append(make([]byte, 0, 512), `"id":"`...)
-	if e.Kind == allocator.EventReservation || e.Kind == allocator.EventSKU {
+	if e.Kind == allocator.EventReservationSnapshot || e.Kind == allocator.EventSKUSnapshot {
 		// A snapshot event must not have the ID of a real event at the same position.
 		b = append(b, "present-"...)
 	}
-	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, shard, e.At.Index, e.At.Number)
+	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, shard, e.Position.Index, e.Position.Number)
 	b = append(append(b, `","type":"`...), eventTypes[e.Kind]...)
 	b = appendTime(append(b, '"'), `,"timestamp":`, e.Event.At)
 	switch {
-	case e.Kind == allocator.EventReturnedLate || carriesOnlyReceipt(e.Kind):
+	case e.Kind == allocator.EventReturnedAfterPurge || carriesOnlyReceipt(e.Kind):
 		return append(w.appendReceiptData(append(b, `,"data":{`...), e), "}}"...)
 	case e.Kind == allocator.EventBuyerErased:
 		return append(appendString(append(b, `,"data":{"buyer_id":`...), e.Reservation.BuyerID), "}}"...)
-	case !e.Kind.OfSKU():
+	case !e.Kind.IsSKUEvent():
 		b = appendReservation(append(b, `,"data":{"reservation":`...), w.idCodec, &e.Reservation)
 		return append(b, "}}"...)
 	}
-	sku := router.Summary(&e.SKU)
+	sku := router.SummaryDocument(&e.SKU)
 	data := &api.EventData{SKU: &sku, Change: int64(e.Change), Reference: e.Reference}
-	if e.Kind == allocator.EventSKULow || e.Kind == allocator.EventSKUBack {
+	if e.Kind == allocator.EventSKULow || e.Kind == allocator.EventSKUBackInStock {
 		data.Left = data.Change
 		data.Change = 0
 	}
@@ -285,9 +287,9 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 // gets a reservation field. Clients of earlier releases expect that field for returns, but would mistake it for a
 // complete reservation in other events.
 func (w *eventWriter) appendReceiptData(b []byte, e *events.Event) []byte {
-	sale := router.Document(w.idCodec, &e.Reservation)
+	sale := router.ReservationDocument(w.idCodec, &e.Reservation)
 	comma := ""
-	if e.Kind == allocator.EventReturnedLate {
+	if e.Kind == allocator.EventReturnedAfterPurge {
 		returned := allocator.Reservation{ID: e.Reservation.ID, Status: e.Reservation.Status, Lines: e.Reservation.Lines}
 		b = appendReservation(append(b, `"reservation":`...), w.idCodec, &returned)
 		comma = ","

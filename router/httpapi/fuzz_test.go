@@ -49,7 +49,7 @@ func FuzzTarget(f *testing.F) {
 			handler = h.data
 		}
 		input := []byte(method + target + key + timeout + match)
-		fuzzing.InProportion(t, input, handlerAllocPerByte, handlerAllocBase, func() { handler.ServeHTTP(rec, r) })
+		fuzzing.CheckAllocationBound(t, input, handlerAllocPerByte, handlerAllocBase, func() { handler.ServeHTTP(rec, r) })
 		a := &testResponse{Response: rec.Result(), t: t, body: rec.Body.Bytes()}
 		checkAgainstOpenAPI(t, r, a)
 		if a.StatusCode >= http.StatusInternalServerError {

@@ -109,7 +109,7 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 
 // testIDCodec formats and parses the reservation IDs of the harness's cluster, whose hash secret is empty. An ID
 // that is formatted or parsed without it does not match any reservation.
-var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDs()
+var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDMark()
 
 // fakeNow is the log time of the harness's cluster.
 const fakeNow = allocator.Millis(1_790_000_000_123)
@@ -127,7 +127,7 @@ func newHarness(t testing.TB) *harness {
 	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(h.reg), Log: slog.New(slog.NewTextHandler(h.log, nil)), Access: access.New(h.members.Cluster, false),
 		Health: h.health, MetricsPage: promhttp.HandlerFor(h.reg, promhttp.HandlerOpts{}), Backups: h,
-		Watch: &console.Watch{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }},
+		Watch: &console.Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }},
 	})
 	for _, port := range []http.Handler{h.data, h.admin} {
 		routes := port.(*portHandler).routes
@@ -176,15 +176,15 @@ func (h *harness) interceptHandler(r *endpoint) {
 func (h *harness) lastCommand() allocator.Command {
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
-	return h.shards.Seen[len(h.shards.Seen)-1]
+	return h.shards.AppliedCommands[len(h.shards.AppliedCommands)-1]
 }
 
 // shardRequestCount returns the number of commands and reads that the shards have received.
 func (h *harness) shardRequestCount() int {
-	n := h.shards.Commands()
+	n := h.shards.CommandCount()
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
-	return n + h.shards.Reads
+	return n + h.shards.BucketReads
 }
 
 // fakeMembers holds a cluster configuration in memory, and applies changes to it immediately.
@@ -213,7 +213,7 @@ func (m *fakeMembers) Cluster() *clusterconfig.Cluster {
 func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	next, err := m.cluster.Changed(change)
+	next, err := m.cluster.ApplyChange(change)
 	if err == nil {
 		m.cluster = next
 	}
@@ -230,7 +230,7 @@ type fakeHealth struct {
 func (h *fakeHealth) Live() error                               { return h.live }
 func (h *fakeHealth) Started() bool                             { return h.started }
 func (h *fakeHealth) Ready(context.Context, bool) api.Readiness { return h.ready }
-func (h *fakeHealth) Balanced()                                 {}
+func (h *fakeHealth) RecordLoadBalancerProbe()                  {}
 
 // Backup implements Backups.
 func (h *harness) Backup(_ context.Context, w io.Writer) error {

@@ -32,7 +32,7 @@ var historySteps = []time.Duration{time.Second, 10 * time.Second, time.Minute, 1
 
 // parseTimeRange reads the parameters since and until. By default, the range ends now and has the given length. The
 // error includes all validation errors of the request.
-func (c *call) parseTimeRange(defaultLength time.Duration) (s history.Span, err error) {
+func (c *call) parseTimeRange(defaultLength time.Duration) (s history.RowQuery, err error) {
 	now := api.TimeOf(time.Now().Add(time.Second))
 	to, from := now, api.Time(0)
 	for name, at := range map[string]*api.Time{"since": &from, "until": &to} {
@@ -46,7 +46,7 @@ func (c *call) parseTimeRange(defaultLength time.Duration) (s history.Span, err 
 	if from >= to {
 		c.addParamError("since", "must be before until")
 	}
-	return history.Span{From: int64(from) / 1000, To: (int64(to) + 999) / 1000}, c.validationError()
+	return history.RowQuery{From: int64(from) / 1000, To: (int64(to) + 999) / 1000}, c.validationError()
 }
 
 // getSalesHistory handles GET /v1/skus/{sku}/history.
@@ -68,22 +68,22 @@ func getSalesHistory(c *call) error {
 	if err != nil {
 		return err
 	}
-	current := stock.SKU()
+	current := stock.Document()
 	rowQuery := span
 	rowQuery.SKU = current.SKU
 	if length/time.Second <= maxHistoryRows {
 		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
 	}
-	rows, unreachable := c.History.Levels(c.ctx, rowQuery, current)
-	entries, _ := c.History.Notes(c.ctx, history.Notes{
-		From:   span.From,
-		Before: history.MarkAt(span.To * 1000),
-		SKU:    current.SKU,
-		Wide:   !c.isRestrictedToPrefix(),
-		Most:   maxHistoryAuditEntries,
+	rows, unreachable := c.History.QueryTimeline(c.ctx, rowQuery, current)
+	entries, _ := c.History.QueryAuditLog(c.ctx, history.AuditQuery{
+		From:          span.From,
+		Before:        history.AuditCursorAt(span.To * 1000),
+		SKU:           current.SKU,
+		IncludeGlobal: !c.isRestrictedToPrefix(),
+		Limit:         maxHistoryAuditEntries,
 	})
 	if c.isRestrictedToPrefix() { // Entries with another target may reveal other SKUs.
-		entries = slices.DeleteFunc(entries, func(n history.Note) bool { return n.Target["sku"] != current.SKU })
+		entries = slices.DeleteFunc(entries, func(n history.AuditRecord) bool { return n.Target["sku"] != current.SKU })
 	}
 	h := api.History{
 		SKU:         current.SKU,
@@ -95,7 +95,7 @@ func getSalesHistory(c *call) error {
 		Silent:      append([]string{}, unreachable...),
 	}
 	h.SoldOutAt = firstSoldOutAt(h.Data)
-	h.Data = history.Sum(h.Data, span.Step)
+	h.Data = history.SumByInterval(h.Data, span.Step)
 	return c.writeJSONOrFail(&h, nil)
 }
 
@@ -106,19 +106,19 @@ func listAuditLog(c *call) error {
 		return err
 	}
 	limit := c.pageSize()
-	query := history.Notes{From: span.From, Before: history.MarkAt(span.To * 1000), SKU: c.query.Get("sku"), Most: limit + 1}
+	query := history.AuditQuery{From: span.From, Before: history.AuditCursorAt(span.To * 1000), SKU: c.query.Get("sku"), Limit: limit + 1}
 	if cursor := c.query.Get("cursor"); cursor != "" {
 		query.Before, err = base64.RawURLEncoding.DecodeString(cursor)
-		if err != nil || len(query.Before) < len(history.MarkAt(0)) {
+		if err != nil || len(query.Before) < len(history.AuditCursorAt(0)) {
 			c.addParamError("cursor", "must be the next_cursor value of a previous page")
 			return c.validationError()
 		}
 	}
-	entries, unreachable := c.History.Notes(c.ctx, query)
+	entries, unreachable := c.History.QueryAuditLog(c.ctx, query)
 	page := api.Notes{Silent: append([]string{}, unreachable...)}
 	if len(entries) > limit {
 		entries = entries[:limit]
-		page.NextCursor = nextCursorOrNil(base64.RawURLEncoding.EncodeToString(entries[limit-1].Mark()))
+		page.NextCursor = nextCursorOrNil(base64.RawURLEncoding.EncodeToString(entries[limit-1].Cursor()))
 	}
 	page.Data = toAPIAuditEntries(entries)
 	slices.Reverse(page.Data)
@@ -127,10 +127,10 @@ func listAuditLog(c *call) error {
 
 // toAPIAuditEntries converts audit log entries, which are sorted newest first, and returns them oldest first. If
 // several attempts of one request had an unknown outcome, it keeps only the first.
-func toAPIAuditEntries(entries []history.Note) []api.Note {
+func toAPIAuditEntries(entries []history.AuditRecord) []api.Note {
 	converted, seen := make([]api.Note, 0, len(entries)), make(map[string]bool)
 	for i := range slices.Backward(entries) {
-		if request := entries[i].Unknown; request == "" || !seen[request] {
+		if request := entries[i].UnknownOutcomeKey; request == "" || !seen[request] {
 			seen[request] = true
 			converted = append(converted, toAPIAuditEntry(&entries[i]))
 		}
@@ -138,17 +138,17 @@ func toAPIAuditEntries(entries []history.Note) []api.Note {
 	return converted
 }
 
-func toAPIAuditEntry(n *history.Note) api.Note {
+func toAPIAuditEntry(n *history.AuditRecord) api.Note {
 	d := api.Note{
 		At:        api.Time(n.At),
 		Operation: n.Op,
 		Target:    n.Target,
-		Who:       n.Who,
+		Who:       n.Actor,
 		RequestID: n.ID,
 		Before:    n.Before,
 		After:     n.After,
 		Detail:    n.Detail,
-		Unknown:   n.Unknown != "",
+		Unknown:   n.UnknownOutcomeKey != "",
 	}
 	if d.Target == nil {
 		d.Target = map[string]string{}
@@ -173,16 +173,16 @@ func (c *call) appendToAuditLog(before, after any) {
 	if c.status == http.StatusGatewayTimeout {
 		attemptKey = fmt.Sprint(c.operationName(), target, cmp.Or(c.idempotencyKey, c.requestID()))
 	}
-	c.History.Note(history.Note{
-		ID:      c.requestID(),
-		At:      c.record.startedAt.UnixMilli(),
-		Op:      c.operationName(),
-		Target:  target,
-		Who:     c.clientName(),
-		Before:  encode(before),
-		After:   encode(after),
-		Detail:  encode(c.record.auditDetail),
-		Unknown: attemptKey,
+	c.History.AddAuditRecord(history.AuditRecord{
+		ID:                c.requestID(),
+		At:                c.record.startedAt.UnixMilli(),
+		Op:                c.operationName(),
+		Target:            target,
+		Actor:             c.clientName(),
+		Before:            encode(before),
+		After:             encode(after),
+		Detail:            encode(c.record.auditDetail),
+		UnknownOutcomeKey: attemptKey,
 	})
 }
 
@@ -191,26 +191,26 @@ func (c *call) appendToAuditLog(before, after any) {
 //
 // A rejection that names a SKU counts for that SKU. A reservation counts for the SKUs that it contains. Any other
 // response counts for all SKUs in the request.
-func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcome *router.Outcome) {
+func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcome *router.BatchOutcome) {
 	if req == nil || code == allocator.CodeSKUNotFound.String() {
 		return
 	}
-	if rejection, ok := errors.AsType[*router.Refusal](outcome.Err); ok && rejection.SKU != "" {
-		c.History.Answered(string(rejection.SKU), code, c.record.startedAt)
+	if rejection, ok := errors.AsType[*router.Rejection](outcome.Err); ok && rejection.SKU != "" {
+		c.History.CountResponse(string(rejection.SKU), code, c.record.startedAt)
 		return
 	}
 	for _, l := range outcome.Reservation.Lines {
-		c.History.Answered(string(l.SKU), code, c.record.startedAt)
+		c.History.CountResponse(string(l.SKU), code, c.record.startedAt)
 	}
 	if len(outcome.Reservation.Lines) > 0 {
 		return
 	}
 	if req.SKU != "" {
-		c.History.Answered(req.SKU, code, c.record.startedAt)
+		c.History.CountResponse(req.SKU, code, c.record.startedAt)
 	}
 	for i := range req.Lines {
 		for sku := range skusOfLine(&req.Lines[i]) {
-			c.History.Answered(sku, code, c.record.startedAt)
+			c.History.CountResponse(sku, code, c.record.startedAt)
 		}
 	}
 }

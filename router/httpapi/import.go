@@ -33,12 +33,12 @@ func importSKUs(c *call) error {
 		return err
 	}
 	results := im.Results()
-	plan := im.Plan(results)
+	plan := im.PlanHash(results)
 	if wanted := c.query.Get("plan"); wanted != "" && wanted != plan {
-		return imports.Outdated(wanted, plan)
+		return imports.OutdatedPlanError(wanted, plan)
 	}
 	if !dryRun {
-		im.Do(c.ctx)
+		im.Apply(c.ctx)
 		results = im.Results()
 	}
 	// The original write deadline may have passed.
@@ -64,7 +64,7 @@ func importSKUs(c *call) error {
 func readImportRequest(c *call) (*imports.Import, error) {
 	im, conflicts := imports.New(c.query.Get)
 	im.Router = c.Router
-	im.Plain = c.decoder.Plain
+	im.Format3SKUs = c.decoder.Format3SKUs
 	c.fieldErrors = append(c.fieldErrors, conflicts...)
 	c.r.Body = struct {
 		io.Reader
@@ -82,8 +82,8 @@ func readImportRequest(c *call) (*imports.Import, error) {
 	err := im.Read(c.body, c.query.Get, stockfile.Options{
 		Charset:  params["charset"],
 		Language: c.r.Header.Get("Accept-Language"),
-		Exists: func(sku string) bool {
-			_, err := c.Router.AtAnchor(c.ctx, sku)
+		SKUExists: func(sku string) bool {
+			_, err := c.Router.ReadAtAnchor(c.ctx, sku)
 			return err == nil
 		},
 	})
@@ -95,20 +95,20 @@ func readImportRequest(c *call) (*imports.Import, error) {
 		detail += ". If you used curl -d, which strips line breaks, use --data-binary @FILE instead"
 	}
 	c.addBodyError(detail)
-	return nil, &problems.Unread{Cause: c.validationError(), Reading: &im.File.Reading}
+	return nil, &problems.StockFileError{Cause: c.validationError(), Reading: &im.File.Reading}
 }
 
 // importAuditDetail describes an import in the log and the audit log.
 type importAuditDetail struct {
 	Created  int    `json:"created"`
 	Changed  int    `json:"changed,omitzero"`
-	Refused  int    `json:"refused"`
+	Rejected int    `json:"refused"`
 	Delivery string `json:"delivery,omitempty"`
 	changedSKUs
 }
 
 func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importAuditDetail {
-	l := &importAuditDetail{Created: s.Created, Changed: s.Changed, Refused: s.Refused, Delivery: im.Delivery}
+	l := &importAuditDetail{Created: s.Created, Changed: s.Changed, Rejected: s.Refused, Delivery: im.RestockReference}
 	for i := range results {
 		if o := results[i].Outcome; o == api.ImportCreated || o == api.ImportChanged {
 			l.add(results[i].SKU)

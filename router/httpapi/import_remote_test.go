@@ -30,7 +30,7 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 	}
 	var rows []byte
 	for _, row := range im.File.Rows {
-		rows = row.Finished(rows, true)
+		rows = row.AppendJSON(rows, true)
 	}
 	post := func(query, body string) [][]byte {
 		lines := h.do("POST", "/v1/skus/import?"+query, body).wantStatus(http.StatusOK).body
@@ -46,7 +46,7 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 		if want := !strings.HasSuffix(row.SKU, "-valid"); ambiguous != want {
 			t.Errorf("%s: IsAmbiguous returned %t, want %t", row.SKU, ambiguous, want)
 		}
-		got := appendJSON(nil, im.Adopt(i, result, ambiguous && strings.HasPrefix(row.SKU, "new-")))
+		got := appendJSON(nil, im.MapRemoteResult(i, result, ambiguous && strings.HasPrefix(row.SKU, "new-")))
 		if !bytes.Equal(got, want[i]) {
 			t.Errorf("%s: the translated result is\n%s\nwant\n%s", row.SKU, got, want[i])
 		}

@@ -45,8 +45,8 @@ func TestImportPlan(t *testing.T) {
 		t.Errorf("the import returned %+v, want the counts and the plan of %+v", done, plan)
 	}
 	h.do("POST", "/v1/skus/import?plan="+plan.Plan, file).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("POST", "/v1/skus/import", "sku,on_hand,on_hand\na,1,2\n").wantProblem(http.StatusBadRequest, problems.Invalid)
-	h.do("POST", "/v1/skus/import?existing=all&columns=x", file).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/skus/import", "sku,on_hand,on_hand\na,1,2\n").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	h.do("POST", "/v1/skus/import?existing=all&columns=x", file).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 }
 
 // TestImportRejectsNegativeStock imports the negative stock that a shop platform exports after overselling.
@@ -66,7 +66,7 @@ func TestImportExisting(t *testing.T) {
 		t.Fatalf("the unedited export returned %+v, want 3 unchanged rows:\n%s", s, export)
 	}
 	changed := strings.Replace(export, "demo,1000,1000,1000,0,0,0,0,0,", "demo,1000,990,1000,0,0,0,0,2,", 1)
-	h.shards.Pass(60 * 60 * 1000)
+	h.shards.AdvanceTime(60 * 60 * 1000)
 	// This happens after the export.
 	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5}`, "Idempotency-Key: k").wantStatus(http.StatusOK)
 	for _, want := range [][5]int{{0, 1, 2, 0, 0}, {0, 0, 3, 0, 0}} {
@@ -105,9 +105,9 @@ func TestImportDatedCounts(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.createSKU("tea", 10)
 	h.createSKU("jug", 5)
-	h.shards.Pass(5000)
+	h.shards.AdvanceTime(5000)
 	at := api.Time(h.shards.Now).String()
-	h.shards.Pass(5000)
+	h.shards.AdvanceTime(5000)
 	for _, sku := range []string{"tea", "jug"} {
 		h.do("POST", "/v1/skus/"+sku+"/restock", `{"quantity":3}`, "Idempotency-Key: truck").wantStatus(http.StatusOK)
 	}
@@ -153,7 +153,7 @@ func TestImportPreview(t *testing.T) {
 		t.Errorf("the import with opens_at returned %+v, want 1 created and 0 on sale", s)
 	}
 	h.do("POST", "/v1/reservations", `{"sku":"jug","quantity":1}`).wantProblem(http.StatusConflict, "sale-not-open")
-	p := h.do("POST", "/v1/skus/import", "Indeks;Stan\nA;5\n").wantProblem(http.StatusBadRequest, problems.Invalid)
+	p := h.do("POST", "/v1/skus/import", "Indeks;Stan\nA;5\n").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if p.Reading == nil || p.Reading.Columns[1] != (api.ImportColumn{Heading: "Stan", Example: "5"}) {
 		t.Errorf("the rejected file is described as %+v, want the column Stan with its example", p.Reading)
 	}
@@ -173,7 +173,7 @@ func TestImportDelivery(t *testing.T) {
 		if tea, jug := h.stockLevels("tea").OnHand, h.stockLevels("jug").OnHand; tea != 15 || jug != 3 {
 			t.Errorf("%d of tea and %d of jug are on hand, want 15 and 3", tea, jug)
 		}
-		h.shards.Pass(24 * 3600 * 1000)
+		h.shards.AdvanceTime(24 * 3600 * 1000)
 	}
 	if s := h.importFile("delivery=DN+7+", file); s.Same != 2 {
 		t.Errorf("a reference with a trailing space returned %+v, want 2 unchanged rows", s)
@@ -184,7 +184,7 @@ func TestImportDelivery(t *testing.T) {
 	if s := h.importFile("delivery=DN+8", file); s.Changed != 2 || s.Changes[0].After != 20 {
 		t.Errorf("another reference returned %+v, want 2 changed rows and 20 of tea", s)
 	}
-	h.do("POST", "/v1/skus/import?delivery=x&existing=count", file).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/skus/import?delivery=x&existing=count", file).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 }
 
 // TestImportRetriesTransientErrors checks that rows are retried while their shard is briefly overloaded.
@@ -192,11 +192,11 @@ func TestImportRetriesTransientErrors(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.createSKU("tea", 10)
 	tried := 0
-	h.shards.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {
+	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
 		if tried++; tried <= 3 {
 			return fakeshards.Overload
 		}
-		return fakeshards.Fine
+		return fakeshards.NoFault
 	})
 	if s := h.importFile("delivery=7", "sku,qty\ntea,5\njug,3\ncup,2\n"); importCounts(&s) != [5]int{2, 1, 0, 0, 0} || h.stockLevels("tea").OnHand != 15 || h.stockLevels("jug").OnHand != 3 {
 		t.Errorf("the import returned %+v, want 2 created and 1 changed, with 15 of tea and 3 of jug", s)

@@ -30,8 +30,8 @@ func (h *harness) upgrade() {
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
 	for shard := range allocator.ShardID(shardCount) {
-		h.shards.Must(shard, (&allocator.KeepReceipts{For: allocator.MaxReturnsFor}).AppendTo(nil))
-		h.shards.Must(shard, (&allocator.RaiseRules{To: allocator.NewestRules}).AppendTo(nil))
+		h.shards.MustApply(shard, (&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}).AppendTo(nil))
+		h.shards.MustApply(shard, (&allocator.RaiseRules{To: allocator.NewestRules}).AppendTo(nil))
 	}
 }
 
@@ -42,7 +42,7 @@ func (h *harness) purgeReservations(buyer string, headers ...string) {
 	page := strings.Repeat(one+",", 255) + one // This fills a page of records in the buyer's home shard.
 	h.do("POST", "/v1/reservations/batch", `{"reservations":[`+page+`]}`, headers...).wantStatus(http.StatusOK)
 	for range 2 {
-		h.shards.Pass(20 * 60 * 1000)
+		h.shards.AdvanceTime(20 * 60 * 1000)
 		h.do("POST", "/v1/reservations", one, headers...).wantStatus(http.StatusCreated)
 	}
 }
@@ -132,12 +132,12 @@ func TestReturnFromPartlyShippedOrder(t *testing.T) {
 func TestSalesOutsideShorterReturnWindow(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.sellUnits("mug", 2, "ann")
-	h.shards.Pass(20 * 60 * 1000)
+	h.shards.AdvanceTime(20 * 60 * 1000)
 	h.sellUnits("mug", 1, "bob")
 	for before, want := range map[allocator.Millis]int{fakeNow - 1000: 0, fakeNow + 2000: 1, h.shards.Now + 1: 2} {
 		sales := 0
 		for _, s := range h.shards.States {
-			sales += s.Freeze().Outlived(before)
+			sales += s.Freeze().CountSalesBefore(before)
 		}
 		if sales != want {
 			t.Errorf("%d sales before %d, want %d", sales, before, want)
@@ -151,7 +151,7 @@ func TestShipSoldBefore(t *testing.T) {
 	h := newUpgradedHarness(t)
 	at := h.sellUnits("mug", 2, "ann")
 	h.sellUnits("mug", 1, "bob")
-	h.shards.Pass(1000)
+	h.shards.AdvanceTime(1000)
 	h.sellUnits("mug", 1, "cleo")
 	body := fmt.Sprintf(`{"sold_before":%q}`, api.Time(fakeNow+1000))
 	for range 2 {
@@ -453,7 +453,7 @@ func TestOldTimestampInIdempotencyKey(t *testing.T) {
 // reservation, although the total of its shipped units is unknown.
 func TestLateShipmentEventHasReservationID(t *testing.T) {
 	e := &events.Event{}
-	e.Kind, e.Reservation.Lines = allocator.EventShippedLate, []allocator.Line{{SKU: "demo", Quantity: 1}}
+	e.Kind, e.Reservation.Lines = allocator.EventShippedAfterPurge, []allocator.Line{{SKU: "demo", Quantity: 1}}
 	w := &eventWriter{call: &call{portHandler: &portHandler{idCodec: testIDCodec}}}
 	if text := string(w.encodeEvent(1, 0, e)); !strings.Contains(text, `"receipt":{"id":"r-`) {
 		t.Errorf("the event is %s, want a receipt with the reservation ID", text)

@@ -15,7 +15,7 @@ import (
 // a request to resume sales, because only an undo of that change knows which SKUs to resume.
 func (c *call) setSalesLegacy(stop bool) error {
 	if !stop {
-		return &problems.Error{Code: problems.ChangeRefused, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
+		return &problems.Error{Code: problems.ClusterChangeRejected, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
 	}
 	result, err := c.runBulkChange(&api.BulkRequest{All: true, Paused: &stop})
 	if err != nil {

@@ -166,14 +166,14 @@ func (m *Metrics) Reservations() console.Outcomes {
 	return console.Outcomes{
 		Reserved: m.reserved.Load(),
 		SoldOut:  m.soldOut.Load(),
-		Refused:  m.rejected.Load(),
+		Rejected: m.rejected.Load(),
 		Failed:   m.failed.Load(),
 	}
 }
 
 // Durations returns a histogram of the durations of all reserve requests so far, including batches.
-func (m *Metrics) Durations() console.Durations {
-	durations := make(console.Durations)
+func (m *Metrics) Durations() console.LatencyHistogram {
+	durations := make(console.LatencyHistogram)
 	for _, op := range []string{opReserve, opReserveBatch} {
 		var metric dto.Metric
 		histogram, ok := m.durations.WithLabelValues(op).(prometheus.Metric)

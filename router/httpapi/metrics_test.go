@@ -23,7 +23,7 @@ func TestReservationOutcomeCounters(t *testing.T) {
 	for _, code := range []string{codeOK, allocator.CodeInsufficientStock.String(), problems.RateLimited, problems.Overloaded} {
 		m.countBatchItems(opReserveBatch, code, 2)
 	}
-	if got, want := m.Reservations(), (console.Outcomes{Reserved: 2, SoldOut: 2, Refused: 2, Failed: 2}); got != want {
+	if got, want := m.Reservations(), (console.Outcomes{Reserved: 2, SoldOut: 2, Rejected: 2, Failed: 2}); got != want {
 		t.Errorf("Reservations returned %+v, want %+v", got, want)
 	}
 }

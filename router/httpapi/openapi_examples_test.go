@@ -23,17 +23,17 @@ func TestOperationExamples(t *testing.T) {
 				continue
 			}
 			t.Run(operation["operationId"].(string), func(t *testing.T) {
-				pointer := "/paths/" + openapitest.Escape(path) + "/" + method
+				pointer := "/paths/" + openapitest.EscapePointerToken(path) + "/" + method
 				checkExampleRequest(t, path, pointer)
-				body, _ := doc.At(pointer + "/requestBody/required")
-				file, _ := doc.At(pointer + "/x-example/file")
+				body, _ := doc.Resolve(pointer + "/requestBody/required")
+				file, _ := doc.Resolve(pointer + "/x-example/file")
 				if checkExampleBodies(t, pointer+"/requestBody") == 0 && body == true && file == nil {
 					t.Error("the required request body has no example")
 				}
 				examples, hasJSON := 0, false
 				for status := range operation["responses"].(map[string]any) {
 					examples += checkExampleBodies(t, pointer+"/responses/"+status)
-					content, _ := doc.At(pointer + "/responses/" + status + "/content/application~1json")
+					content, _ := doc.Resolve(pointer + "/responses/" + status + "/content/application~1json")
 					hasJSON = hasJSON || content != nil
 				}
 				if hasJSON && examples == 0 {
@@ -48,7 +48,7 @@ func TestOperationExamples(t *testing.T) {
 func checkExampleRequest(t *testing.T, path, pointer string) {
 	t.Helper()
 	doc := loadOpenAPI()
-	rawTarget, _ := doc.At(pointer + "/x-example/target")
+	rawTarget, _ := doc.Resolve(pointer + "/x-example/target")
 	text, _ := rawTarget.(string)
 	target, err := url.Parse(text)
 	pattern := regexp.MustCompile(`{\w+}`).ReplaceAllString(path, "[^/]+")
@@ -56,17 +56,17 @@ func checkExampleRequest(t *testing.T, path, pointer string) {
 		t.Fatalf("the example's target %q does not match %s", text, path)
 	}
 	var declared []string
-	list, _ := doc.At(pointer + "/parameters")
+	list, _ := doc.Resolve(pointer + "/parameters")
 	parameters, _ := list.([]any)
 	for _, value := range parameters {
 		parameter := value.(map[string]any)
 		if ref, ok := parameter["$ref"].(string); ok {
-			resolved, _ := doc.At(strings.TrimPrefix(ref, "#"))
+			resolved, _ := doc.Resolve(strings.TrimPrefix(ref, "#"))
 			parameter = resolved.(map[string]any)
 		}
 		name := parameter["name"].(string)
 		declared = append(declared, name)
-		header, _ := doc.At(pointer + "/x-example/headers/" + name)
+		header, _ := doc.Resolve(pointer + "/x-example/headers/" + name)
 		if parameter["in"] == "header" && parameter["required"] == true && header == nil {
 			t.Errorf("the example lacks the required header %s", name)
 		}
@@ -82,7 +82,7 @@ func checkExampleRequest(t *testing.T, path, pointer string) {
 func checkExampleBodies(t *testing.T, pointer string) (examples int) {
 	t.Helper()
 	doc := loadOpenAPI()
-	value, pointer := doc.At(pointer)
+	value, pointer := doc.Resolve(pointer)
 	holder, _ := value.(map[string]any)
 	content, _ := holder["content"].(map[string]any)
 	for media, entry := range content {
@@ -98,7 +98,7 @@ func checkExampleBodies(t *testing.T, pointer string) (examples int) {
 		if text, isText := example.(string); isText {
 			body = []byte(text)
 		}
-		if err := doc.CheckBody(pointer, openapitest.Answer{Header: http.Header{"Content-Type": {media}}, Body: body}); err != nil {
+		if err := doc.CheckBody(pointer, openapitest.Response{Header: http.Header{"Content-Type": {media}}, Body: body}); err != nil {
 			t.Error(err)
 		}
 	}

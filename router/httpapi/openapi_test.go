@@ -69,7 +69,7 @@ func checkAgainstOpenAPI(t testing.TB, r *http.Request, a *testResponse) {
 			t.Errorf("%s %s: the body has %d bytes and Content-Length is %q, want the same length and a final newline: %s", r.Method, r.URL, len(a.body), length, a.body)
 		}
 	}
-	err := loadOpenAPI().Check(openapitest.Answer{Method: r.Method, Path: path, Status: a.StatusCode, Header: a.Header, Body: a.body})
+	err := loadOpenAPI().Check(openapitest.Response{Method: r.Method, Path: path, Status: a.StatusCode, Header: a.Header, Body: a.body})
 	if err != nil {
 		t.Error(err)
 	} else if path != "" && r.Method != http.MethodHead && a.StatusCode >= http.StatusBadRequest {
@@ -93,7 +93,7 @@ func checkErrorCode(t testing.TB, method, path string, a *testResponse) {
 		// Only a fake shard does this. Real shards reject the return with reservation-not-confirmed.
 		return
 	}
-	responses, _ := loadOpenAPI().At("/paths/" + openapitest.Escape(path) + "/" + strings.ToLower(method) + "/responses")
+	responses, _ := loadOpenAPI().Resolve("/paths/" + openapitest.EscapePointerToken(path) + "/" + strings.ToLower(method) + "/responses")
 	if !slices.Contains(documentedCodes(responses.(map[string]any)[strconv.Itoa(a.StatusCode)]), problem.Code) {
 		t.Errorf("%s %s: the description of status %d does not list %s", method, path, a.StatusCode, problem.Code)
 	}
@@ -108,7 +108,7 @@ func documentedCodes(response any) (codes []string) {
 	fields := response.(map[string]any)
 	description := fields["description"]
 	if description == nil {
-		description, _ = loadOpenAPI().At(strings.TrimPrefix(fields["$ref"].(string), "#") + "/description")
+		description, _ = loadOpenAPI().Resolve(strings.TrimPrefix(fields["$ref"].(string), "#") + "/description")
 	}
 	for _, match := range errorCodeItem.FindAllStringSubmatch(description.(string), -1) {
 		codes = append(codes, match[1])
@@ -196,9 +196,9 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 	}))
 	defer receiver.Close()
 	dir := t.TempDir()
-	webhook := &sink.Webhook{URL: receiver.URL, State: filepath.Join(dir, "state"), Secrets: filepath.Join(dir, "secrets"), Log: slog.Default()}
+	webhook := &sink.Webhook{URL: receiver.URL, StateFile: filepath.Join(dir, "state"), SecretsFile: filepath.Join(dir, "secrets"), Log: slog.Default()}
 	secrets := "whsec_" + strings.Repeat("A", 32) + "\nwhsec_" + strings.Repeat("B", 32) + "\n"
-	if err := os.WriteFile(webhook.Secrets, []byte(secrets), 0o600); err != nil {
+	if err := os.WriteFile(webhook.SecretsFile, []byte(secrets), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := webhook.Open(t.Context()); err != nil {
@@ -206,15 +206,15 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 	}
 	defer webhook.Close()
 	event := api.Event{Cursor: "c1", ID: "e1", Type: api.EventBuyerErased, Timestamp: 1, Data: api.EventData{BuyerID: "ann"}}
-	if result, err := webhook.Write(t.Context(), []api.Event{event}, event.Cursor); err != nil || result.Taken != 1 {
-		t.Fatalf("delivered %d events: %v", result.Taken, err)
+	if result, err := webhook.Write(t.Context(), []api.Event{event}, event.Cursor); err != nil || result.Delivered != 1 {
+		t.Fatalf("delivered %d events: %v", result.Delivered, err)
 	}
 
 	doc := loadOpenAPI()
-	if err := doc.CheckSchema(operation+"/requestBody/content/"+openapitest.Escape(header.Get("Content-Type"))+"/schema", body); err != nil {
+	if err := doc.CheckSchema(operation+"/requestBody/content/"+openapitest.EscapePointerToken(header.Get("Content-Type"))+"/schema", body); err != nil {
 		t.Error(err)
 	}
-	parameters, _ := doc.At(operation + "/parameters")
+	parameters, _ := doc.Resolve(operation + "/parameters")
 	for i, parameter := range parameters.([]any) {
 		name := parameter.(map[string]any)["name"].(string)
 		value := header.Get(name)
@@ -239,8 +239,8 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 			if r.op == opPprof && r.path != "/debug/pprof/*" {
 				continue // The document has one entry for all profiles.
 			}
-			pointer := "/paths/" + openapitest.Escape(openAPIPath(r.path))
-			op, _ := doc.At(pointer + "/" + strings.ToLower(r.method))
+			pointer := "/paths/" + openapitest.EscapePointerToken(openAPIPath(r.path))
+			op, _ := doc.Resolve(pointer + "/" + strings.ToLower(r.method))
 			if op == nil {
 				t.Errorf("the document lacks %s %s", r.method, r.path)
 				continue
@@ -343,7 +343,7 @@ func checkOperation(t *testing.T, doc *openapitest.Document, r *route, op map[st
 	for _, p := range params {
 		m := p.(map[string]any)
 		if target, ok := m["$ref"].(string); ok {
-			v, _ := doc.At(strings.TrimPrefix(target, "#"))
+			v, _ := doc.Resolve(strings.TrimPrefix(target, "#"))
 			m = v.(map[string]any)
 		}
 		if m["in"] == "query" {
@@ -362,7 +362,7 @@ func TestOpenAPIIsComplete(t *testing.T) {
 	if !jsontext.Value(openAPIDocument).IsValid() {
 		t.Error("some name occurs twice in an object")
 	}
-	if id, _ := doc.At("/info/license/identifier"); id != "Apache-2.0" {
+	if id, _ := doc.Resolve("/info/license/identifier"); id != "Apache-2.0" {
 		t.Errorf("the license is %v, want Apache-2.0", id)
 	}
 	for path, item := range doc.Root["paths"].(map[string]any) {
@@ -390,7 +390,7 @@ func TestOpenAPIIsComplete(t *testing.T) {
 
 // TestOpenAPIHasEveryCode compares the table of problems with the document.
 func TestOpenAPIHasEveryCode(t *testing.T) {
-	v, _ := loadOpenAPI().At("/components/schemas/ProblemCode/enum")
+	v, _ := loadOpenAPI().Resolve("/components/schemas/ProblemCode/enum")
 	var listed, table []string
 	for _, code := range v.([]any) {
 		listed = append(listed, code.(string))
@@ -426,7 +426,7 @@ func TestOpenAPIExamples(t *testing.T) {
 		t.Errorf("only %d examples were checked, want at least 10", examples)
 	}
 	h := newHarness(t)
-	body, _ := doc.At("/components/schemas/ReserveRequest/examples")
+	body, _ := doc.Resolve("/components/schemas/ReserveRequest/examples")
 	for _, example := range body.([]any) {
 		text, _ := json.Marshal(example)
 		h.do("POST", "/v1/reservations", string(text)).wantStatus(http.StatusCreated)
@@ -456,7 +456,7 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 		"Restored": api.Restored{}, "Event": api.Event{}, "EventData": api.EventData{}, "PurchaseTokenRequest": api.PurchaseTokenRequest{}, "PurchaseToken": api.PurchaseToken{}, "Admission": api.Admission{},
 		"Token": api.Token{}, "Tokens": api.Tokens{}, "PutTokenRequest": api.PutTokenRequest{}, "Explanation": api.Explanation{}, "Explanations": api.Explanations{},
 	} {
-		schema, _ := loadOpenAPI().At("/components/schemas/" + name)
+		schema, _ := loadOpenAPI().Resolve("/components/schemas/" + name)
 		properties, _ := schema.(map[string]any)["properties"].(map[string]any)
 		required, _ := schema.(map[string]any)["required"].([]any)
 		fields := make(map[string]bool)
@@ -558,7 +558,7 @@ func TestEveryOperationDocumentsItsErrors(t *testing.T) {
 	reached := make(map[string]bool)
 	for _, row := range validRequests {
 		h := newHarness(t)
-		h.do(row.method, row.path, row.body, "Idempotency-Key: k", "X-Timeout-Ms: x").wantProblem(http.StatusBadRequest, problems.Invalid)
+		h.do(row.method, row.path, row.body, "Idempotency-Key: k", "X-Timeout-Ms: x").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 		if h.shardRequestCount() != 2 {
 			t.Errorf("%s %s reached a shard", row.method, row.path)
 		}

@@ -82,7 +82,7 @@ func TestProblemPages(t *testing.T) {
 			t.Errorf("the index has %d problems, want the %d of problems.All", len(index.Problems), len(problems.All()))
 		}
 		h.do("GET", "/problems", "", "Accept: text/html").wantStatus(http.StatusOK)
-		h.do("GET", "/problems/none", "").wantProblem(http.StatusNotFound, problems.NoPath)
+		h.do("GET", "/problems/none", "").wantProblem(http.StatusNotFound, problems.PathNotFound)
 	}
 }
 

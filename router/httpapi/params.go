@@ -93,7 +93,7 @@ func (q *request) readIdempotencyKey() string {
 	case given && q.route.body >= bodyBatch && q.route.op != opBulk:
 		q.addHeaderError(headerIdempotencyKey, "is not supported for batches: give each item its own idempotency_key")
 	case given && !ok:
-		q.addHeaderError(headerIdempotencyKey, input.KeyRule+", optionally in double quotes")
+		q.addHeaderError(headerIdempotencyKey, input.IdempotencyKeyRule+", optionally in double quotes")
 	case q.route.requiresKey && !q.head.Header.Has(headerIdempotencyKey):
 		q.addHeaderError(headerIdempotencyKey, "is required for this operation, so that a retry is not applied twice and does not overwrite a later request")
 	}
@@ -171,7 +171,7 @@ func (q *request) parseParameters() {
 			q.addParamError(name, "must appear only once, but appears "+strconv.Itoa(len(values))+" times")
 		default:
 			if name == "sku" || name == "prefix" {
-				values[0] = input.Name(values[0])
+				values[0] = input.NormalizeSKU(values[0])
 			}
 			q.checkParam(name, values[0])
 		}
@@ -179,7 +179,7 @@ func (q *request) parseParameters() {
 }
 
 func (q *request) checkParam(name, value string) {
-	if detail := input.Check(name, value, q.decoder.Plain); detail != "" {
+	if detail := input.CheckParameter(name, value, q.decoder.Format3SKUs); detail != "" {
 		q.addParamError(name, detail)
 	}
 }

@@ -32,7 +32,7 @@ func FuzzIdempotencyKey(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value string) {
 		var key string
 		var ok bool
-		fuzzing.InProportion(t, []byte(value), keyAllocPerByte, keyAllocBase, func() { key, ok = parseIdempotencyKey(value) })
+		fuzzing.CheckAllocationBound(t, []byte(value), keyAllocPerByte, keyAllocBase, func() { key, ok = parseIdempotencyKey(value) })
 		if !ok {
 			return
 		}

@@ -23,22 +23,22 @@ type Config struct {
 	Log *slog.Logger
 	// AllowsPlaintext is set if the node has TLS certificates but also accepts plaintext. Plaintext clients then
 	// cannot change tokens or restore a backup.
-	Plain bool
+	AllowsPlaintext bool
 	// Access looks up API tokens. If it is nil, every client may perform every operation.
-	Access *access.Control
+	Access *access.Authenticator
 	// Traces receives the spans of traced requests. If it is nil, tracing is off.
 	Traces *trace.Exporter
 	// History records the sales history and the audit log. If it is nil, nothing is recorded.
 	History *history.Recorder
 	// ShuttingDown is closed when the process is about to stop, which ends all streams.
-	Ending <-chan struct{}
+	ShuttingDown <-chan struct{}
 
 	// Only the admin port uses the following fields.
 	Health      Health
 	MetricsPage http.Handler    // MetricsPage serves /metrics.
 	Backups     Backups         // Backups is nil on a standalone router.
 	Node        shardrpc.NodeID // Node is empty on a standalone router.
-	Watch       *console.Watch
+	Watch       *console.Aggregator
 	// Demo stops and restarts the nodes of a demo cluster. It is nil in all other clusters.
 	Demo http.Handler
 }
@@ -69,7 +69,7 @@ func newPortHandler(c Config, routes []route) *portHandler {
 		deniedClients: rejectlog.NewLog(c.Log),
 	}
 	if c.Router != nil {
-		a.idCodec = c.Router.IDs()
+		a.idCodec = c.Router.IDMark()
 	}
 	return a
 }

@@ -29,7 +29,7 @@ type Health interface {
 	Ready(ctx context.Context, strict bool) api.Readiness
 	// RecordLoadBalancerProbe records that a load balancer polls Ready. A shutdown then leaves the load balancer
 	// time to notice that the process is not ready.
-	Balanced()
+	RecordLoadBalancerProbe()
 }
 
 // probeLiveness handles GET /livez.
@@ -54,7 +54,7 @@ func probeStartup(c *call) error {
 func probeReadiness(c *call) error {
 	verbose, strict := c.boolParam("verbose"), c.boolParam("strict")
 	if !verbose && !strict { // Operators and tools use these parameters, but load balancers do not.
-		c.Health.Balanced()
+		c.Health.RecordLoadBalancerProbe()
 	}
 	state := c.Health.Ready(c.ctx, strict)
 	switch {
@@ -90,7 +90,7 @@ func notReadyDetail(shards []api.ShardReadiness) string {
 	if missing == 0 {
 		return "The process is starting or stopping."
 	}
-	text := "Shard " + strconv.Itoa(first.Shard) + ": " + first.Missing + problems.Since(first.Since.Time())
+	text := "Shard " + strconv.Itoa(first.Shard) + ": " + first.Missing + problems.SinceSuffix(first.Since.Time())
 	if missing > 1 {
 		text += ". Other shards that are not ready: " + strconv.Itoa(missing-1)
 	}

@@ -24,7 +24,7 @@ func newFiveNodeHarness(t *testing.T, self shardrpc.NodeID) *harness {
 	follower, _ := directory.Member("n3")
 	directory.SetMember("n4", follower)
 	directory.SetMember("n5", follower)
-	directory.SetSelling(1)
+	directory.SetActiveShards(1)
 	registry := prometheus.NewRegistry()
 	h.router = router.New(router.Config{Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
 	h.data, h.admin = New(Config{

@@ -42,7 +42,7 @@ type request struct {
 	fieldErrors []api.FieldError // The errors in headers, parameters and the body as a whole.
 	body        *bytes.Buffer
 	bodyReader  io.LimitedReader // bodyReader limits the size of the body.
-	decoder     *input.Document  // decoder decodes the body and collects the errors in its fields.
+	decoder     *input.Decoder   // decoder decodes the body and collects the errors in its fields.
 }
 
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation

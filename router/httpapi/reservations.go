@@ -35,7 +35,7 @@ func joinWaitlist(c *call, body *api.WaitlistRequest) error {
 		return err
 	}
 	c.created = true
-	c.outcome.Result, c.outcome.Err = c.Router.Wait(c.ctx, c.idempotencyKey, body)
+	c.outcome.Result, c.outcome.Err = c.Router.JoinWaitlist(c.ctx, c.idempotencyKey, body)
 	return c.writeReservationOutcome()
 }
 
@@ -59,7 +59,7 @@ func (c *call) writeReservationOutcome() error {
 
 // getReservation handles GET /v1/reservations/{id}.
 func getReservation(c *call) error {
-	r, err := c.Router.Sale(c.ctx, c.pathArgs[0])
+	r, err := c.Router.ReservationOrReceipt(c.ctx, c.pathArgs[0])
 	if err == nil {
 		err = c.authorizeReservation(&r)
 	}
@@ -106,10 +106,10 @@ func cancelReservation(c *call, _ *struct{}) error {
 
 // cancelByIdempotencyKey handles POST /v1/reservations/cancel.
 func cancelByIdempotencyKey(c *call, body *api.CancelKeyRequest) error {
-	query := router.OpenQuery{Key: body.IdempotencyKey, BuyerID: body.BuyerID, Ended: true, Limit: 1}
-	found, _, err := c.Router.OpenReservations(c.ctx, query)
+	query := router.ReservationQuery{Key: body.IdempotencyKey, BuyerID: body.BuyerID, IncludeEnded: true, Limit: 1}
+	found, _, err := c.Router.SearchReservations(c.ctx, query)
 	if err == nil && len(found) == 0 {
-		err = &router.Refusal{Code: allocator.CodeReservationNotFound}
+		err = &router.Rejection{Code: allocator.CodeReservationNotFound}
 	}
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
 	if err := c.authorizeReservation(reservation); err != nil {
 		return err
 	}
-	outcomes, err := c.Router.Actions(c.ctx, []api.Action{{Op: api.ActionCancel, ID: c.idCodec.Format(reservation.ID)}})
+	outcomes, err := c.Router.ActBatch(c.ctx, []api.Action{{Op: api.ActionCancel, ID: c.idCodec.Format(reservation.ID)}})
 	if err == nil {
 		err = outcomes[0].Err
 	}
@@ -195,7 +195,7 @@ func listAvailability(c *call) error {
 	if err := c.authorizeSKU(prefix); err != nil {
 		return err
 	}
-	rows, cursor, err := c.Router.SKUs(c.ctx, router.Selection{Prefix: prefix}, c.query.Get("cursor"), c.pageSize())
+	rows, cursor, err := c.Router.SKUs(c.ctx, router.SKUSelection{Prefix: prefix}, c.query.Get("cursor"), c.pageSize())
 	if err != nil {
 		return err
 	}

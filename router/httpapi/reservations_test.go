@@ -158,7 +158,7 @@ func TestMistypedID(t *testing.T) {
 // 409.
 func TestExpiredReservationStatus(t *testing.T) {
 	h := newHarness(t)
-	h.injectedErr = &router.Refusal{
+	h.injectedErr = &router.Rejection{
 		Code: allocator.CodeReservationExpired, SKU: "demo", Requested: 2, Available: 1,
 		Reservation: allocator.Reservation{
 			ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusExpired, Created: 1, Expires: fakeNow,
@@ -251,7 +251,7 @@ func TestBatchFailure(t *testing.T) {
 		`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",
 	} {
 		h := newHarness(t)
-		h.shards.Misbehave(fakeshards.Always(fakeshards.LostRequest))
+		h.shards.InjectFaults(fakeshards.Always(fakeshards.LostRequest))
 		var b api.BatchAnswer
 		h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").wantStatus(http.StatusOK).decode(&b)
 		p := b.Results[0].Problem

@@ -155,7 +155,7 @@ func (r *endpoint) match(path string) (args pathArgs, ok bool) {
 			return args, false
 		}
 		if want == "{sku}" {
-			unescaped = input.PathName(unescaped)
+			unescaped = input.SKUFromPathSegment(unescaped)
 		}
 		args[n] = unescaped
 		n++

@@ -23,13 +23,13 @@ func getSalesReport(c *call) error {
 	if err != nil {
 		return err
 	}
-	sales, last, unreachable := c.History.Sales(c.ctx, span, string(after), c.pageSize())
+	sales, last, unreachable := c.History.QuerySales(c.ctx, span, string(after), c.pageSize())
 	names := make([]allocator.SKU, len(sales))
 	for i := range sales {
 		names[i] = allocator.SKU(sales[i].SKU)
 	}
 	names = slices.DeleteFunc(names, func(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) })
-	current, err := c.Router.Documents(c.ctx, names)
+	current, err := c.Router.SKUDocuments(c.ctx, names)
 	if err != nil {
 		return err
 	}
@@ -56,16 +56,16 @@ func getSalesReport(c *call) error {
 
 // summarizeSales adds up the sales history of one SKU, and finds when it first sold out. current is nil if the SKU
 // was deleted.
-func (c *call) summarizeSales(sale *history.Sale, current *api.SKU, within history.Span) api.SKUSale {
+func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.RowQuery) api.SKUSale {
 	s := api.SKUSale{SKU: sale.SKU}
 	for _, r := range sale.Steps {
-		s.Held += r.Held
+		s.Held += r.Reserved
 		s.Sold += r.Sold
-		s.Freed += r.Freed
-		s.RefusedGone += r.Answers[history.Gone]
+		s.Freed += r.Released
+		s.RefusedGone += r.Responses[history.CodeInsufficientStock]
 		s.Returned += r.Returned
-		for code, n := range r.Answers {
-			if code != codeOK && code != history.Gone {
+		for code, n := range r.Responses {
+			if code != codeOK && code != history.CodeInsufficientStock {
 				s.RefusedOther += n
 			}
 		}
@@ -74,9 +74,9 @@ func (c *call) summarizeSales(sale *history.Sale, current *api.SKU, within histo
 		return s
 	}
 	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
-	for _, span := range sale.Suspects(current.Available) {
+	for _, span := range sale.SellOutWindows(current.Available) {
 		span.From, span.To = max(span.From, within.From), min(span.To, within.To)
-		rows, _ := c.History.Levels(c.ctx, span, *current)
+		rows, _ := c.History.QueryTimeline(c.ctx, span, *current)
 		s.SoldOutAt = firstSoldOutAt(rows)
 		if s.SoldOutAt != 0 {
 			break

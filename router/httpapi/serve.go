@@ -27,7 +27,7 @@ const (
 type portHandler struct {
 	Config
 	routes      *routeTable
-	idCodec     allocator.IDMark
+	idCodec     allocator.IDSalt
 	originGuard *http.CrossOriginProtection
 
 	portName  string       // portName is "data port" or "admin port", for error messages.
@@ -114,9 +114,9 @@ func (c *call) finishTrace() {
 	if c.route != nil {
 		path = c.route.path
 	}
-	c.record.span.Text("stockade.request_id", c.requestID())
-	c.record.span.Text("stockade.code", c.code)
-	c.record.span.Answered(c.head.Method, path, c.status)
+	c.record.span.SetString("stockade.request_id", c.requestID())
+	c.record.span.SetString("stockade.code", c.code)
+	c.record.span.EndHTTPRequest(c.head.Method, path, c.status)
 }
 
 // dispatch authorizes the request, sets its deadline, parses its parameters and headers, and calls the route's
@@ -132,7 +132,7 @@ func (c *call) dispatch() error {
 		return err
 	}
 	if c.isRestrictedToPrefix() {
-		c.ctx = router.WithParts(c.ctx, c.authorizeSKU)
+		c.ctx = router.WithComponentCheck(c.ctx, c.authorizeSKU)
 	}
 	if c.route.handleRaw != nil {
 		c.headerWithDefaults()
@@ -191,10 +191,10 @@ func noRouteError(c *call) error {
 	}
 	if c.allowedMethods == "" {
 		advice = cmp.Or(advice, ". /openapi.json on the admin port describes every endpoint")
-		return &problems.Error{Code: problems.NoPath, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + " on the " + c.portName + advice}
+		return &problems.Error{Code: problems.PathNotFound, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + " on the " + c.portName + advice}
 	}
 	c.w.Header().Set("Allow", c.allowedMethods)
-	return &problems.Error{Code: problems.Method, Detail: "the path supports only " + c.allowedMethods + " on the " + c.portName + advice}
+	return &problems.Error{Code: problems.MethodNotAllowed, Detail: "the path supports only " + c.allowedMethods + " on the " + c.portName + advice}
 }
 
 // handlePanic takes the result of recover. It logs a handler's panic and responds with status 500, or aborts the
@@ -213,7 +213,7 @@ func (c *call) handlePanic(recovered any) {
 	if c.status != 0 {
 		panic(http.ErrAbortHandler) // Only a broken connection can show that the response is incomplete.
 	}
-	c.writeProblem(problems.Bug())
+	c.writeProblem(problems.NewInternalError())
 }
 
 // operationName returns the name of the request's operation, or opNone if no route matched.
@@ -227,7 +227,7 @@ func (q *request) operationName() string {
 // writeError responds with the problem that corresponds to err. It logs internal errors.
 func (c *call) writeError(err error) {
 	p := problems.Describe(err, problems.Origin{
-		IDs: c.idCodec, Op: c.operationName(), Keyed: c.isSafeToRetry(), CreateOnly: c.ifNoneMatch,
+		IDs: c.idCodec, Op: c.operationName(), SafeToRetry: c.isSafeToRetry(), CreateOnly: c.ifNoneMatch,
 	})
 	if p.Code == problems.Internal {
 		c.Log.Error("internal error in request", "operation", c.operationName(), "request_id", c.requestID(), "error", err)

@@ -48,7 +48,7 @@ func TestBodyLimits(t *testing.T) {
 				if chunked {
 					r.ContentLength = -1
 				}
-				p := h.send(r).wantProblem(http.StatusBadRequest, problems.Invalid)
+				p := h.send(r).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 				if tooLarge := strings.Contains(p.Detail, "exceeds the limit"); tooLarge != (over > 0) || *p.Errors[0].Pointer != "" {
 					t.Errorf("%s, %d bytes over the limit, chunked %v: got %q, want a size error only above the limit", row.path, over, chunked, p.Detail)
 				}
@@ -153,7 +153,7 @@ func TestWrongPort(t *testing.T) {
 func TestNoRoute(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1", "/v1/nothing", "/v1/reservations/a/b", "/v2/reservations", "//v1/reservations", "/consoles/"} {
-		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "/openapi.json on the admin port") {
+		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.PathNotFound); !strings.Contains(p.Detail, "/openapi.json on the admin port") {
 			t.Errorf("%s returned the detail %q, want it to refer to /openapi.json", path, p.Detail)
 		}
 	}
@@ -168,8 +168,8 @@ func TestNoRoute(t *testing.T) {
 		rec := httptest.NewRecorder()
 		handler.ServeHTTP(rec, r)
 		a := &testResponse{Response: rec.Result(), t: t, body: rec.Body.Bytes()}
-		a.wantProblem(http.StatusMethodNotAllowed, problems.Method)
-		if err := loadOpenAPI().CheckBody("/components/responses/MethodNotAllowed", openapitest.Answer{Header: a.Header, Body: a.body}); err != nil {
+		a.wantProblem(http.StatusMethodNotAllowed, problems.MethodNotAllowed)
+		if err := loadOpenAPI().CheckBody("/components/responses/MethodNotAllowed", openapitest.Response{Header: a.Header, Body: a.body}); err != nil {
 			t.Error(err)
 		}
 		if a.Header.Get("Allow") != allow {
@@ -391,7 +391,7 @@ func TestMetricsAndProfilePages(t *testing.T) {
 func TestClientGone(t *testing.T) {
 	h := newHarness(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	h.shards.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {
+	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
 		cancel()
 		return fakeshards.Hold
 	})

@@ -10,7 +10,7 @@ import (
 
 // listSKUs handles GET /v1/skus.
 func listSKUs(c *call) error {
-	s := input.Selection(c.query.Get("prefix"), c.query.Get("search"), c.query.Get("filter"))
+	s := input.ParseSelection(c.query.Get("prefix"), c.query.Get("search"), c.query.Get("filter"))
 	if err := c.authorizeSKU(s.Prefix); err != nil {
 		return err
 	}
@@ -29,10 +29,10 @@ func listSKUs(c *call) error {
 	}
 	page := api.SKUPage{Data: make([]api.SKUSummary, len(rows)), NextCursor: nextCursorOrNil(cursor)}
 	for i := range rows {
-		page.Data[i] = router.Summary(&rows[i])
+		page.Data[i] = router.SummaryDocument(&rows[i])
 	}
 	if strings.Contains(c.query.Get("with"), "available") { // This needs a read of all shards, so it is optional.
-		available, err := c.Router.AvailableOf(c.ctx, router.NamesOf(rows))
+		available, err := c.Router.AvailableUnits(c.ctx, router.NamesOf(rows))
 		if err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func listSKUs(c *call) error {
 	}
 	if strings.Contains(c.query.Get("with"), "total") {
 		page.Total = new(int)
-		*page.Total, err = c.Router.Total(c.ctx, s)
+		*page.Total, err = c.Router.CountSKUs(c.ctx, s)
 	}
 	return c.writeJSONOrFail(page, err)
 }
@@ -55,14 +55,14 @@ func getSKUs(c *call, body *api.AvailabilityRequest) error {
 	if err != nil {
 		return err
 	}
-	all, err := c.Router.Documents(c.ctx, names)
+	all, err := c.Router.SKUDocuments(c.ctx, names)
 	return c.writeJSONOrFail(api.SKUList{Data: all}, err)
 }
 
 // listBusiestSKUs responds with the SKUs that have the highest request rates. The list has only one page.
 func listBusiestSKUs(c *call, prefix string) error {
 	page := api.SKUPage{Data: []api.SKUSummary{}}
-	for _, busy := range c.Watch.Busy(c.ctx, c.Router) {
+	for _, busy := range c.Watch.BusySKUs(c.ctx, c.Router) {
 		if len(page.Data) == c.pageSize() || !strings.HasPrefix(busy.SKU, prefix) {
 			continue
 		}
@@ -70,7 +70,7 @@ func listBusiestSKUs(c *call, prefix string) error {
 		if err != nil {
 			return err
 		}
-		v := stock.SKU()
+		v := stock.Document()
 		page.Data = append(page.Data, api.SKUSummary{
 			SKU:         v.SKU,
 			Name:        api.NameIn(v.Metadata),

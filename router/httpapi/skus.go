@@ -91,7 +91,7 @@ func moveStock(c *call, body *api.MoveRequest) error {
 func countSKU(c *call, body *api.CountRequest) error {
 	c.record.auditDetail = body
 	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
-	return c.writeChangedSKU(c.Router.Count(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(0)}))
+	return c.writeChangedSKU(c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(0)}))
 }
 
 // shipSKU handles POST /v1/skus/{sku}/ship.
@@ -109,7 +109,7 @@ func pauseHandler(paused bool) func(*call, *struct{}) error {
 
 // writeChangedSKU responds with the state of the SKU after a change, or returns the error of the change. If the SKU
 // cannot be read, the change has still succeeded, so the response contains only the SKU's name, version and effect.
-func (c *call) writeChangedSKU(res router.Changed, err error) error {
+func (c *call) writeChangedSKU(res router.SKUChange, err error) error {
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (c *call) writeChangedSKU(res router.Changed, err error) error {
 		c.writeJSON(status, res.SKUVersion)
 		return nil
 	}
-	sku := stock.SKU()
+	sku := stock.Document()
 	sku.Effect = res.Effect
 	c.setETag(sku.Version)
 	c.writeJSON(status, sku)
@@ -142,7 +142,7 @@ func getSKU(c *call) error {
 		return err
 	}
 	c.setETag(stock.Anchor.Policy.PublicVersion())
-	return c.writeJSONOrFail(stock.SKU(), nil)
+	return c.writeJSONOrFail(stock.Document(), nil)
 }
 
 // reconcileStock handles GET /v1/skus/{sku}/audit.
@@ -173,12 +173,12 @@ func nextCursorOrNil(cursor string) *string {
 
 // getBuyer handles GET /v1/skus/{sku}/buyers/{buyer}.
 func getBuyer(c *call) error {
-	return c.writeJSONOrFail(c.Router.Buyer(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
+	return c.writeJSONOrFail(c.Router.BuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
 }
 
 // resetBuyer handles DELETE /v1/skus/{sku}/buyers/{buyer}.
 func resetBuyer(c *call, _ *struct{}) error {
-	_, err := c.Router.Buyer(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
+	_, err := c.Router.BuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
 	return c.writeNoContentOrFail(err)
 }
 
@@ -186,8 +186,8 @@ func resetBuyer(c *call, _ *struct{}) error {
 // support.
 func listReservations(c *call) error {
 	age, _ := strconv.Atoi(c.query.Get("older_than")) // It is 0 without the parameter.
-	found, cursor, err := c.Router.OpenReservations(c.ctx, router.OpenQuery{
-		SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Age: time.Duration(age) * time.Second,
+	found, cursor, err := c.Router.SearchReservations(c.ctx, router.ReservationQuery{
+		SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), MinAge: time.Duration(age) * time.Second,
 		Cursor: c.query.Get("cursor"), Limit: c.pageSize(),
 	})
 	return c.writeReservationPage(found, cursor, err)
@@ -196,36 +196,36 @@ func listReservations(c *call) error {
 // findReservations handles GET /v1/reservations. It searches open and confirmed reservations by buyer, key or
 // reference, or lists pre-orders.
 func findReservations(c *call) error {
-	query := router.OpenQuery{
-		BuyerID:   c.query.Get("buyer"),
-		Key:       c.query.Get("key"),
-		Reference: c.query.Get("reference"),
-		Sold:      true,
-		Cursor:    c.query.Get("cursor"),
-		Limit:     c.pageSize(),
-		SKU:       c.query.Get("sku"),
-		Preorders: preorderFiltersByName[c.query.Get("preorders")],
-		Ended:     c.boolParam("ended"),
-		Spelling:  matchModesByName[c.query.Get("spelling")],
+	query := router.ReservationQuery{
+		BuyerID:      c.query.Get("buyer"),
+		Key:          c.query.Get("key"),
+		Reference:    c.query.Get("reference"),
+		IncludeSold:  true,
+		Cursor:       c.query.Get("cursor"),
+		Limit:        c.pageSize(),
+		SKU:          c.query.Get("sku"),
+		Preorders:    preorderFiltersByName[c.query.Get("preorders")],
+		IncludeEnded: c.boolParam("ended"),
+		MatchMode:    matchModesByName[c.query.Get("spelling")],
 	}
 	if query.BuyerID+query.Key+query.Reference == "" && query.Preorders == 0 {
 		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
 		return c.validationError()
 	}
-	found, cursor, err := c.Router.OpenReservations(c.ctx, query)
+	found, cursor, err := c.Router.SearchReservations(c.ctx, query)
 	return c.writeReservationPage(found, cursor, err)
 }
 
-var matchModesByName = map[string]allocator.Spelling{"any": allocator.AnySpelling, "part": allocator.AnyPart}
+var matchModesByName = map[string]allocator.MatchMode{"any": allocator.MatchIgnoreCase, "part": allocator.MatchWords}
 
-var preorderFiltersByName = map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
+var preorderFiltersByName = map[string]allocator.PreorderFilter{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 
 // writeReservationPage responds with the reservations that the client's token covers, or returns err.
 func (c *call) writeReservationPage(found []allocator.Reservation, cursor string, err error) error {
 	page := api.ReservationPage{Data: []api.Reservation{}, NextCursor: nextCursorOrNil(cursor)}
 	for i := range found {
 		if c.authorizeReservation(&found[i]) == nil {
-			page.Data = append(page.Data, router.Document(c.idCodec, &found[i]))
+			page.Data = append(page.Data, router.ReservationDocument(c.idCodec, &found[i]))
 		}
 	}
 	return c.writeJSONOrFail(page, err)
@@ -252,7 +252,7 @@ func eraseBuyer(c *call, body *api.EraseBuyerRequest) error {
 	if err != nil {
 		return err
 	}
-	result := api.ErasedBuyer{Erased: erased, Silent: append([]string{}, c.History.Erase(c.ctx, body.BuyerID)...)}
+	result := api.ErasedBuyer{Erased: erased, Silent: append([]string{}, c.History.EraseBuyer(c.ctx, body.BuyerID)...)}
 	c.record.auditDetail = result
 	return c.writeJSONOrFail(&result, nil)
 }

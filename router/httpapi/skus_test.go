@@ -61,7 +61,7 @@ func TestPutSKU(t *testing.T) {
 	}
 	h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: "3", "4"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
 	h.do("PUT", "/v1/skus/none", `{}`, `If-Match: *`).wantProblem(http.StatusNotFound, "sku-not-found")
-	h.do("PUT", "/v1/skus/none", `{"on_hand":1}`, `If-Match: *`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("PUT", "/v1/skus/none", `{"on_hand":1}`, `If-Match: *`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`).wantProblem(http.StatusConflict, "sku-exists")
 	if p := h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "use a new key") {
 		t.Errorf("the detail is %q, want advice to use a new key", p.Detail)
@@ -169,7 +169,7 @@ func TestPatchIsValidatedAgainstCurrentPolicy(t *testing.T) {
 	} {
 		h.do("PUT", "/v1/skus/demo", `{"sale_starts_at":"2026-11-27T18:00:00Z","metadata":{"a":"`+strings.Repeat("x", 100)+`"}}`).wantStatus(http.StatusOK)
 		version := h.skuVersion("demo")
-		p := h.do("PATCH", "/v1/skus/demo", patch).wantProblem(http.StatusBadRequest, problems.Invalid)
+		p := h.do("PATCH", "/v1/skus/demo", patch).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 		if got := errorLocations(t, p.Errors); !slices.Equal(got, []string{where}) || h.skuVersion("demo") != version {
 			t.Errorf("%.40s: got errors at %q, want %q and an unchanged version", patch, got, where)
 		}
@@ -251,7 +251,7 @@ func TestStockChanges(t *testing.T) {
 // succeeds.
 func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
 	h := newHarness(t)
-	anchor := allocator.Anchor("demo", shardCount)
+	anchor := allocator.AnchorShard("demo", shardCount)
 	for _, row := range []struct{ method, path, body string }{
 		{"POST", "/v1/skus/demo/pause", ""}, {"POST", "/v1/skus/demo/resume", ""}, {"PUT", "/v1/skus/demo", "{}"},
 	} {
@@ -301,7 +301,7 @@ func TestListSKUs(t *testing.T) {
 	}
 	h.shards.SetDown("n2", true)
 	h.do("GET", "/v1/skus?with=available", "", "X-Timeout-Ms: 50").wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable)
-	bad := h.do("GET", "/v1/skus?cursor=bad", "").wantProblem(http.StatusBadRequest, problems.Invalid)
+	bad := h.do("GET", "/v1/skus?cursor=bad", "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if got := errorLocations(t, bad.Errors); got[0] != "parameter cursor" {
 		t.Errorf("got errors at %q, want one at the parameter cursor", got)
 	}
@@ -323,8 +323,8 @@ func TestGetAndResetBuyer(t *testing.T) {
 	}
 	for _, method := range []string{"GET", "DELETE"} {
 		h.do(method, "/v1/skus/none/buyers/ann", "").wantProblem(http.StatusNotFound, "sku-not-found")
-		h.do(method, "/v1/skus/demo/buyers/"+strings.Repeat("b", 129), "").wantProblem(http.StatusBadRequest, problems.Invalid)
-		h.do(method, "/v1/skus/demo/buyers/%ff", "").wantProblem(http.StatusBadRequest, problems.Invalid)
+		h.do(method, "/v1/skus/demo/buyers/"+strings.Repeat("b", 129), "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+		h.do(method, "/v1/skus/demo/buyers/%ff", "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	}
 }
 
@@ -340,7 +340,7 @@ func TestStockReconciliation(t *testing.T) {
 	sold := int64(0)
 	for _, s := range a.Shards {
 		sold += s.Sold
-		isAnchor := s.Shard == int(allocator.Anchor("demo", shardCount))
+		isAnchor := s.Shard == int(allocator.AnchorShard("demo", shardCount))
 		wantWaiting := map[bool]int{true: 4}[s.Shard == 1]
 		if s.In-s.Out != s.Held+s.Sold || s.Anchor != isAnchor || len(s.Hash) != 16 || s.Waiting != wantWaiting {
 			t.Errorf("got the shard %+v, want balanced figures, a hash, anchor %t and %d waiting", s, isAnchor, wantWaiting)
@@ -399,11 +399,11 @@ func TestUnusualSKUNames(t *testing.T) {
 	h.do("GET", "/v1/skus/Mu\u0308tze-M", "").wantStatus(http.StatusOK)
 	h.do("GET", "/v1/skus?prefix=TEE%20", "").wantStatus(http.StatusOK)
 
-	h.members.cluster.Format = format.First // A node of the first release could not load such names.
+	h.members.cluster.Format = format.FirstReleased // A node of the first release could not load such names.
 	for _, path := range []string{"/v1/skus/SET%232", "/v1/skus/" + api.SKUSegment("SET#2")} {
-		h.do("GET", path, "").wantProblem(http.StatusBadRequest, problems.Invalid)
+		h.do("GET", path, "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	}
-	h.do("POST", "/v1/reservations", `{"sku":"SET#2","quantity":1}`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/reservations", `{"sku":"SET#2","quantity":1}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if s := h.importFile("", "sku,on_hand\nA 1,5\nB,5\n"); s.Created != 1 || s.Refused != 1 {
 		t.Errorf("the import returned %+v, want 1 created and 1 rejected", s)
 	}

@@ -14,7 +14,7 @@ import (
 // salesSwitchHandler returns the handler of POST /v1/cluster/stop-sales or, if stop is false, of /resume-sales.
 func salesSwitchHandler(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
-		if c.Router.Agreed().Format >= format.Facts {
+		if c.Router.ClusterConfig().Format >= format.Version5 {
 			return c.setClusterSales(stop)
 		}
 		return c.setSalesLegacy(stop)
@@ -28,7 +28,7 @@ func (c *call) setClusterSales(stop bool) error {
 		return err
 	}
 	sales, err := c.Router.SetSales(c.ctx, request)
-	if rejection, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && rejection.Outdated {
+	if rejection, ok := errors.AsType[*clusterconfig.RejectedError](err); ok && rejection.Outdated {
 		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: rejection.Reason}
 	}
 	return c.writeJSONOrFail(sales, err)
@@ -40,5 +40,5 @@ type salesState struct {
 }
 
 func stateOfSales(_ context.Context, c *call) (any, error) {
-	return salesState{c.Router.Agreed().Sales.Turn.Stopped()}, nil
+	return salesState{c.Router.ClusterConfig().Sales.Generation.Stopped()}, nil
 }

@@ -27,14 +27,14 @@ func TestDelayedResume(t *testing.T) {
 	h.do("POST", resumeSalesPath, "", "Idempotency-Key: k", ifMatchVersion(firstStop.Version)).wantStatus(http.StatusOK)
 	h.do("POST", stopSalesPath, "").wantStatus(http.StatusOK)
 
-	h.do("POST", resumeSalesPath, "", "Idempotency-Key: k").wantProblem(http.StatusConflict, problems.ChangeRefused)
+	h.do("POST", resumeSalesPath, "", "Idempotency-Key: k").wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	h.do("POST", resumeSalesPath, "", ifMatchVersion(firstStop.Version)).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("POST", resumeSalesPath, "", "If-Match: 2").wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", resumeSalesPath, "", "If-Match: 2").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 
 	disconnected, cancel := context.WithCancel(t.Context())
 	cancel()
 	h.admin.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(disconnected, "POST", resumeSalesPath, nil))
-	if !h.members.Cluster().Sales.Turn.Stopped() {
+	if !h.members.Cluster().Sales.Generation.Stopped() {
 		t.Error("expected sales to stay stopped, but the request of a disconnected client resumed them")
 	}
 }

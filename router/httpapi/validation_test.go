@@ -136,7 +136,7 @@ func checkInvalidRequests(t *testing.T, method, path string, rows []invalidReque
 // reaches no shard.
 func (h *harness) checkInvalidRequest(r *http.Request, where []string) {
 	h.t.Helper()
-	p := h.send(r).wantProblem(http.StatusBadRequest, problems.Invalid)
+	p := h.send(r).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if got := errorLocations(h.t, p.Errors); !slices.Equal(got, where) {
 		h.t.Errorf("got errors at %q, want %q: %s", got, where, p.Detail)
 	}
@@ -257,7 +257,7 @@ func TestInvalidRequestsToOtherEndpoints(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			h := newHarness(t)
-			p := h.do(row.method, row.path, row.body, row.headers...).wantProblem(http.StatusBadRequest, problems.Invalid)
+			p := h.do(row.method, row.path, row.body, row.headers...).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 			if got := errorLocations(t, p.Errors); !slices.Equal(got, row.where) {
 				t.Errorf("got errors at %q, want %q: %s", got, row.where, p.Detail)
 			}

@@ -16,7 +16,7 @@ func TestPurchaseToken(t *testing.T) {
 	if !strings.HasPrefix(made.Token, "pt_") || made.ExpiresAt == 0 {
 		t.Errorf("got %+v, want a token that starts with pt_ and has an expiry", made)
 	}
-	h.do("POST", "/v1/tokens", `{"buyer_id":"ann"}`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/tokens", `{"buyer_id":"ann"}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 }
 
 // TestAdmission covers the admission response for each state of a sale.

@@ -18,7 +18,7 @@ func (t *table) checkRequiredColumns(firstRows [][]string) error {
 		names = append(names, cmp.Or(c.Heading, c.Example))
 	}
 	found := " (found: " + abbreviate(strings.Join(names, ", "), 300) + ")"
-	for _, mapping := range Columns(t.Chosen["columns"]) {
+	for _, mapping := range ParseColumns(t.Overrides["columns"]) {
 		field, name := mapping[0], mapping[1]
 		matches := len(t.columnsNamed(name))
 		if matches > 1 {
@@ -53,10 +53,10 @@ func (t *table) resolveColumns() error {
 		return err
 	}
 	reason := "detected from the headings"
-	if t.Chosen["columns"] != "" {
+	if t.Overrides["columns"] != "" {
 		reason = "set explicitly"
 	}
-	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{Parameter: "columns", Value: t.Chosen["columns"], Reason: reason})
+	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{Parameter: "columns", Value: t.Overrides["columns"], Reason: reason})
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
 			distinguishesRows := c.anyCell(func(cell string) bool {
 				return isUnsellable(cell) || (!isNumber(cell) && cell != c.cells[0])
 			})
-			return !distinguishesRows && t.Chosen["skip"] == ""
+			return !distinguishesRows && t.Overrides["skip"] == ""
 		case "sale_starts_at": // The heading "Start" counts only if a cell has a time of day.
 			return c.rank == rankPattern && !c.anyCell(func(cell string) bool { return strings.Contains(cell, ":") })
 		case "reserved":

@@ -10,7 +10,7 @@ import (
 // ParseColumns parses the columns parameter, FIELD=HEADING,…, into pairs of field and heading. It returns nil if the
 // text does not start with a known field. A heading may contain commas, be an ordinal such as #3, or be empty to map no
 // column to the field.
-func Columns(text string) (mappings [][2]string) {
+func ParseColumns(text string) (mappings [][2]string) {
 	for item := range strings.SplitSeq(text, ",") {
 		field, heading, found := strings.Cut(item, "=")
 		switch {
@@ -31,11 +31,11 @@ func Columns(text string) (mappings [][2]string) {
 // In a restock file, every quantity column maps to "stock", which holds the units received.
 func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int) {
 	field, rank = matchHeading(heading)
-	if t.Delivery && receivedHeading.MatchString(normalize(heading)) {
+	if t.IsRestock && receivedHeading.MatchString(normalize(heading)) {
 		field = "stock"
 		rank = rankKnownHeading
 	}
-	for _, mapping := range Columns(t.Chosen["columns"]) {
+	for _, mapping := range ParseColumns(t.Overrides["columns"]) {
 		mappedField, name := mapping[0], mapping[1]
 		if refersToColumn(name, heading, ordinal) {
 			field = mappedField
@@ -49,9 +49,9 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 		}
 	}
 	switch {
-	case t.Delivery && t.isMainQuantity(field):
+	case t.IsRestock && t.isMainQuantity(field):
 		return "stock", rank
-	case t.Delivery && field == "reserved":
+	case t.IsRestock && field == "reserved":
 		return "", rank
 	}
 	return field, rank
@@ -59,7 +59,7 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 
 // isMainQuantity reports whether the field competes with on_hand for the role of the row's quantity.
 func (t *table) isMainQuantity(field string) bool {
-	return field == "on_hand" || field == "stock" || (t.Delivery && fieldKinds[field] == kindQuantity)
+	return field == "on_hand" || field == "stock" || (t.IsRestock && fieldKinds[field] == kindQuantity)
 }
 
 // mapColumns creates the columns, and leaves each field mapped to the columns with the highest rank.

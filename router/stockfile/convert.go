@@ -55,7 +55,7 @@ func (t *table) convertRows() error {
 	err := t.mergeRows()
 	for _, r := range t.Rows {
 		r.appendMetadata()
-		if r.SKU != "" || r.Skipped != "" || len(r.Errors) > 0 {
+		if r.SKU != "" || r.SkipReason != "" || len(r.Errors) > 0 {
 			continue
 		}
 		if t.isJSON {
@@ -113,9 +113,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "metadata":
 			r.metadata = value
 		case c.Field == "counted_at":
-			_ = r.Time.UnmarshalText([]byte(strings.Trim(value, `"`))) // cellToJSON has returned a valid time.
+			_ = r.CountedAt.UnmarshalText([]byte(strings.Trim(value, `"`))) // cellToJSON has returned a valid time.
 			if !fractionalSeconds.MatchString(cell) {
-				r.Time += lastMillisecond
+				r.CountedAt += lastMillisecond
 			}
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
@@ -131,7 +131,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		switch {
 		case problem == "":
 		case c.isQuantity() && normalize(cell) == "notstocked": // Shopify writes this instead of a quantity.
-			r.Skipped = "not stocked"
+			r.SkipReason = "not stocked"
 		case isMalformed:
 		case cell == uncalculatedFormula:
 			r.Errors = append(r.Errors, t.cellError(c, "is "+problem))
@@ -140,14 +140,14 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		}
 	}
 	if isMalformed {
-		r.Skipped = ""
+		r.SkipReason = ""
 		if r.cellCount == 1 && !t.isJSON && r.SKU != "" {
-			r.Skipped = "a line of text without a quantity"
+			r.SkipReason = "a line of text without a quantity"
 		}
 	}
 	slices.Sort(members) // The result must not depend on the order of the columns.
 	r.table = t
-	r.Fields = strings.Join(members, "")
+	r.FieldsJSON = strings.Join(members, "")
 	r.setQuantities(quantities)
 }
 
@@ -197,7 +197,7 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 	r.Counted = counted
 	if counted == nil && previous == nil {
 		r.Counted = onHand
-		r.Exported = true
+		r.CountFromExport = true
 	}
 }
 
@@ -225,7 +225,7 @@ func (r *Row) appendMetadata() {
 		r.metadata = metadataWithName(r.metadata, r.Name)
 	}
 	if r.metadata != "" {
-		r.Fields += `,"metadata":` + r.metadata
+		r.FieldsJSON += `,"metadata":` + r.metadata
 	}
 }
 

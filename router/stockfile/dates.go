@@ -73,7 +73,7 @@ func (t *table) parseTime(cell, field string) (value, problem string) {
 		return "", problem
 	}
 	// An explicit order has no fallback, because a date that does not fit shows that the order is wrong.
-	if order := t.Chosen["dates"]; order != "" {
+	if order := t.Overrides["dates"]; order != "" {
 		date = parseDate(cell, order)
 	}
 	timeOfDay := timeOfDayReplacer.Replace(strings.ToUpper(dateAndTime.ReplaceAllString(cell, "$2")))
@@ -106,7 +106,7 @@ func (t *table) applyTimeZone(wall time.Time) (value, problem string) {
 		name := t.resolveParameter("time_zone", "", "the file has times without a time zone")
 		t.timeZone, _ = time.LoadLocation(name) // The caller has validated the parameter.
 	}
-	if t.Chosen["time_zone"] == "" || t.timeZone == nil {
+	if t.Overrides["time_zone"] == "" || t.timeZone == nil {
 		return "", "which needs a time zone such as Europe/Berlin: specify time_zone=ZONE"
 	}
 	year, month, day := wall.Date()

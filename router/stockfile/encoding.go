@@ -53,7 +53,7 @@ var (
 )
 
 // LookupEncoding returns the encoding with the given WHATWG or IANA name, or nil if there is none.
-func Encoding(name string) encoding.Encoding {
+func LookupEncoding(name string) encoding.Encoding {
 	e, err := htmlindex.Get(name)
 	if err != nil {
 		e, _ = ianaindex.IANA.Encoding(name)
@@ -64,7 +64,7 @@ func Encoding(name string) encoding.Encoding {
 // toUTF8 converts text from the named encoding. An empty name means that the text is UTF-8 already.
 func toUTF8(encodingName, text string) string {
 	if encodingName != "" && !isASCII(text) {
-		text, _ = Encoding(encodingName).NewDecoder().String(text) // Invalid bytes are replaced.
+		text, _ = LookupEncoding(encodingName).NewDecoder().String(text) // Invalid bytes are replaced.
 	}
 	return text
 }
@@ -100,9 +100,9 @@ func (t *table) decodingReader(file io.Reader, prefix []byte) io.Reader {
 		name, reason = "utf-16be", "detected from the first bytes of the file"
 	case byteOrderMark == "\xFF\xFE" || firstZero == 1:
 		name, reason = "utf-16le", "detected from the first bytes of the file"
-	case t.Chosen["encoding"] != "" || byteOrderMark == "\xEF\xBB" || isMostlyUTF8(prefix):
+	case t.Overrides["encoding"] != "" || byteOrderMark == "\xEF\xBB" || isMostlyUTF8(prefix):
 		name, reason = "utf-8", "all or most of the text is valid UTF-8"
-	case Encoding(t.Charset) != nil && !strings.HasPrefix(strings.ToLower(t.Charset), "utf"):
+	case LookupEncoding(t.Charset) != nil && !strings.HasPrefix(strings.ToLower(t.Charset), "utf"):
 		name, reason = t.Charset, "taken from the charset of the request"
 	case bytes.IndexByte(prefix, '\r') >= 0 && bytes.IndexByte(prefix, '\n') < 0:
 		name, reason = "macintosh", "the file has classic Mac OS line endings"
@@ -111,7 +111,7 @@ func (t *table) decodingReader(file io.Reader, prefix []byte) io.Reader {
 		return file
 	}
 	name = t.resolveParameter("encoding", name, reason, encodingOptions(name, nil)...)
-	return Encoding(name).NewDecoder().Reader(file)
+	return LookupEncoding(name).NewDecoder().Reader(file)
 }
 
 // codePageForLanguage returns the most likely legacy encoding for a language tag such as pl-PL.
@@ -150,9 +150,9 @@ func (t *table) resolveEncoding(texts []string) (isAmbiguous bool) {
 		t.resolveParameter("encoding", t.guessedEncoding, "the file is not UTF-8, and this is the likely Windows code page", options...)
 		return false
 	}
-	if t.Exists != nil {
+	if t.SKUExists != nil {
 		matching := filter(options, func(option api.ImportOption) bool {
-			return slices.ContainsFunc(samples, func(sku string) bool { return t.Exists(toUTF8(option.Value, sku)) })
+			return slices.ContainsFunc(samples, func(sku string) bool { return t.SKUExists(toUTF8(option.Value, sku)) })
 		})
 		if len(matching) == 1 {
 			const reason = "the SKUs match existing SKUs in this encoding"

@@ -14,7 +14,7 @@ const (
 
 // firstRows returns the cleaned cells of the rows that may contain the headings.
 func (t *table) firstRows(rows rowSource) (first [][]string) {
-	explicitLine, _ := strconv.Atoi(t.Chosen["heading"])
+	explicitLine, _ := strconv.Atoi(t.Overrides["heading"])
 	for _, cells := range rows {
 		for i := range cells {
 			cells[i] = cleanCell(toUTF8(t.guessedEncoding, cells[i]))

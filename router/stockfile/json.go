@@ -70,7 +70,9 @@ func describeSyntaxError(err *jsontext.SyntacticError) string {
 }
 
 // exceedsRowLimit reports whether there are too many records. Parsing can then stop, because the file will be rejected.
-func (t *table) exceedsRowLimit(records []jsonRecord) bool { return len(records) > MaxRows && !t.Large }
+func (t *table) exceedsRowLimit(records []jsonRecord) bool {
+	return len(records) > MaxRows && !t.NoRowLimit
+}
 
 // parseJSONLines parses each line separately. An invalid line yields a record with an error.
 func (t *table) parseJSONLines(text string) (records []jsonRecord) {
@@ -172,7 +174,7 @@ func (t *table) findRecords(value string, depth int) []jsonRecord {
 func (t *table) jsonRows(records []jsonRecord, columnIndexes map[string]int) rowSource {
 	return func(yield func(*Row, []string) bool) {
 		// In the API's own format, an unknown member is a mistake. Other programs' files have many.
-		rejectUnknown := t.isNativeFormat && t.Chosen["columns"] == ""
+		rejectUnknown := t.isNativeFormat && t.Overrides["columns"] == ""
 		for _, record := range records {
 			r := &Row{Lines: []int{record.line}, Errors: record.errors}
 			cells := make([]string, len(t.columns))

@@ -15,7 +15,7 @@ import (
 func (t *table) mergeRows() error {
 	rowsBySKU := make(map[string][]*Row, len(t.Rows))
 	for _, r := range t.Rows {
-		if r.SKU != "" && r.Skipped == "" {
+		if r.SKU != "" && r.SkipReason == "" {
 			rowsBySKU[r.SKU] = append(rowsBySKU[r.SKU], r)
 		}
 	}
@@ -40,7 +40,7 @@ func (t *table) mergeRows() error {
 			continue
 		}
 		for _, r := range rows[1:] {
-			first.absorb(r, t.Chosen["rows"] == "first")
+			first.absorb(r, t.Overrides["rows"] == "first")
 		}
 	}
 	if err := t.resolveRowsParameter(options, anyRejected); err != nil {
@@ -76,11 +76,11 @@ func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected boo
 		options = []api.ImportOption{{Value: "add", Result: allLocations}}
 		reason = "a SKU may have stock at locations that are not in the file"
 	}
-	if t.Chosen["locations"] != "" && !anyRejected {
+	if t.Overrides["locations"] != "" && !anyRejected {
 		detected, reason = "add", allLocations
 	}
 	t.resolveParameter("rows", detected, reason, options...)
-	if hasLocations && t.Chosen["rows"] == "" && t.Chosen["locations"] == "" {
+	if hasLocations && t.Overrides["rows"] == "" && t.Overrides["locations"] == "" {
 		return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
 			"the quantities can be added up: specify locations=all", t.columnFor("place").displayName())
 	}
@@ -90,7 +90,7 @@ func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected boo
 // checkMergeable describes why the rows of a SKU cannot be merged, or returns an empty string if they can. The locations
 // parameter allows merging only if no two rows have the same location and condition.
 func (t *table) checkMergeable(rows []*Row) (problem string) {
-	if len(rows) < 2 || t.Chosen["rows"] != "" {
+	if len(rows) < 2 || t.Overrides["rows"] != "" {
 		return ""
 	}
 	var lines []string
@@ -99,7 +99,7 @@ func (t *table) checkMergeable(rows []*Row) (problem string) {
 		lines = append(lines, strconv.Itoa(r.Lines[0]))
 		distinctLabels[strings.Join(r.labels, "\n")] = true
 	}
-	if t.Chosen["locations"] != "" && len(distinctLabels) == len(rows) {
+	if t.Overrides["locations"] != "" && len(distinctLabels) == len(rows) {
 		return ""
 	}
 	lineList := abbreviate(strings.Join(lines, ", "), 60)
@@ -125,15 +125,15 @@ func (r *Row) absorb(other *Row, keepFirst bool) {
 	r.Booked = addOptional(r.Booked, other.Booked)
 	r.previousOnHand = addOptional(r.previousOnHand, other.previousOnHand)
 	r.Errors = append(r.Errors, other.Errors...)
-	r.Exported = r.Exported && other.Exported
+	r.CountFromExport = r.CountFromExport && other.CountFromExport
 	r.safetyStock = cmp.Or(r.safetyStock, other.safetyStock)
 
-	if conflicts(r.Time, other.Time) || conflicts(r.Fields, other.Fields) || conflicts(r.metadata, other.metadata) {
+	if conflicts(r.CountedAt, other.CountedAt) || conflicts(r.FieldsJSON, other.FieldsJSON) || conflicts(r.metadata, other.metadata) {
 		r.rejectSKU("is " + quoteCell(r.SKU) + ", whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row")
 	}
-	r.Time = cmp.Or(r.Time, other.Time)
-	r.Fields = cmp.Or(r.Fields, other.Fields)
+	r.CountedAt = cmp.Or(r.CountedAt, other.CountedAt)
+	r.FieldsJSON = cmp.Or(r.FieldsJSON, other.FieldsJSON)
 	r.metadata = cmp.Or(r.metadata, other.metadata)
 }
 

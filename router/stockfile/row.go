@@ -15,18 +15,18 @@ type Row struct {
 	Units     *int64   // The initial stock of a new SKU, including its safety stock, or the units of a restock.
 	Counted   *int64   // The units on hand according to an inventory count.
 	Booked    *int64   // The book inventory at the time of the export (see api.SKU).
-	Time      api.Time // The time of the count, or zero if the row has none.
+	CountedAt api.Time // The time of the count, or zero if the row has none.
 
 	// CountFromExport reports that Counted comes from the on_hand column. In an exported file, that column still has the
 	// old value in rows that were not edited.
-	Exported bool
+	CountFromExport bool
 
 	// FieldsJSON contains the policy fields and the metadata as members of a JSON object. Each starts with a comma.
-	Fields string
-	Errors []api.FieldError
+	FieldsJSON string
+	Errors     []api.FieldError
 
 	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
-	Skipped string
+	SkipReason string
 
 	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
 	ExportedAt api.Time
@@ -45,12 +45,12 @@ type Row struct {
 }
 
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.
-func (r *Row) Patch() []byte { return []byte("{" + strings.TrimPrefix(r.Fields, ",") + "}") }
+func (r *Row) PatchJSON() []byte { return []byte("{" + strings.TrimPrefix(r.FieldsJSON, ",") + "}") }
 
 // AppendJSON appends the row as a line of JSON. Read parses that line to the same row regardless of the other lines, so
 // a large file can be sent in parts. Without withCounts, the line has only the fields that are needed to create the SKU.
-func (r *Row) Finished(b []byte, withCounts bool) []byte {
-	b = append(b, `{"sku":`+quoteJSON(r.SKU)+r.Fields...)
+func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
+	b = append(b, `{"sku":`+quoteJSON(r.SKU)+r.FieldsJSON...)
 	if !withCounts {
 		b = appendMember(b, "on_hand", r.Units)
 		return append(b, "}\n"...)
@@ -62,14 +62,14 @@ func (r *Row) Finished(b []byte, withCounts bool) []byte {
 	b = appendMember(b, "available", available)
 	b = appendMember(b, "booked", r.Booked)
 	switch {
-	case r.Uncounted() != nil:
-	case r.Exported:
+	case r.CheckUsableAsCount() != nil:
+	case r.CountFromExport:
 		b = appendMember(b, "on_hand", r.Counted)
 	default:
 		b = appendMember(b, "counted", r.Counted)
 	}
-	if r.Time != 0 {
-		b = appendMember(b, "counted_at", r.Time)
+	if r.CountedAt != 0 {
+		b = appendMember(b, "counted_at", r.CountedAt)
 	}
 	if r.ExportedAt != 0 {
 		b = appendMember(b, "exported_at", r.ExportedAt)
@@ -84,7 +84,7 @@ func appendMember(b []byte, name string, value any) []byte {
 }
 
 // AddColumnNames sets the Column of each error to the file's column for the invalid field. It returns errs.
-func (r *Row) Named(errs []api.FieldError) []api.FieldError {
+func (r *Row) AddColumnNames(errs []api.FieldError) []api.FieldError {
 	for i := range errs {
 		field, _, _ := strings.Cut(strings.TrimPrefix(*errs[i].Pointer, "/"), "/")
 		for _, c := range r.table.columns {
@@ -103,21 +103,21 @@ func (r *Row) rejectSKU(detail string) {
 }
 
 // MissingColumnError returns an error about a field for which the file has no column.
-func (r *Row) Lacks(field, detail string) api.FieldError {
+func (r *Row) MissingColumnError(field, detail string) api.FieldError {
 	return r.table.cellError(&column{ImportColumn: api.ImportColumn{Field: field, Heading: field}}, detail)
 }
 
 // MissingQuantityError returns the error for a row that has no quantity, which a new SKU and a restock both need.
-func (r *Row) WithoutUnits() api.FieldError {
+func (r *Row) MissingQuantityError() api.FieldError {
 	if i := r.table.quantityColumnIndex(); i >= 0 {
 		return r.table.cellError(r.table.columns[i], "must contain a quantity")
 	}
-	return r.Lacks("on_hand", "is missing: to take the quantity from another column, specify columns=on_hand=HEADING")
+	return r.MissingColumnError("on_hand", "is missing: to take the quantity from another column, specify columns=on_hand=HEADING")
 }
 
 // CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column may
 // contain only the available units. It returns nil if the quantity can be used, or if the file has no quantity column.
-func (r *Row) Uncounted() *api.FieldError {
+func (r *Row) CheckUsableAsCount() *api.FieldError {
 	t := r.table
 	i := t.quantityColumnIndex()
 	if i < 0 || t.columnFor("on_hand") != nil || t.columnFor("counted") != nil {

@@ -42,7 +42,7 @@ func (t *table) skipRowsByLabel() {
 	if !t.isJSON {
 		t.labelUnsellableSections()
 	}
-	requested, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.Chosen["skip"]))).Read()
+	requested, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.Overrides["skip"]))).Read()
 	var labels []string // The distinct labels, in the order of the file.
 	units := make(map[string]int64)
 	skipReasons := make(map[string]string)
@@ -55,7 +55,7 @@ func (t *table) skipRowsByLabel() {
 			if r.Units != nil {
 				units[label] += *r.Units
 			}
-			r.Skipped = cmp.Or(skipReasons[label], r.Skipped)
+			r.SkipReason = cmp.Or(skipReasons[label], r.SkipReason)
 		}
 	}
 	if len(labels) == 0 {

@@ -25,19 +25,19 @@ var Parameters = strings.Fields("encoding separator sheet heading columns decima
 
 // Options contains the information that Read cannot get from the file itself.
 type Options struct {
-	Chosen   map[string]string     // The import parameters that the caller has set, by name.
-	Charset  string                // The charset that the request declares.
-	Language string                // The client's language, such as pl-PL. It helps to guess the encoding.
-	Exists   func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
-	Delivery bool                  // The quantities are units received, rather than stock levels.
-	Large    bool                  // The file may have more than MaxRows rows.
+	Overrides  map[string]string     // The import parameters that the caller has set, by name.
+	Charset    string                // The charset that the request declares.
+	Language   string                // The client's language, such as pl-PL. It helps to guess the encoding.
+	SKUExists  func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
+	IsRestock  bool                  // The quantities are units received, rather than stock levels.
+	NoRowLimit bool                  // The file may have more than MaxRows rows.
 }
 
 // File is a parsed stock file.
 type File struct {
-	Reading api.ImportReading // How the file was interpreted.
-	Rows    []*Row
-	Sheets  []string // The sheets of a workbook that were not imported.
+	Reading      api.ImportReading // How the file was interpreted.
+	Rows         []*Row
+	UnreadSheets []string // The sheets of a workbook that were not imported.
 }
 
 // Error explains why a whole file cannot be read. Its text continues a sentence that starts with "the file".
@@ -87,8 +87,8 @@ func (t *table) read(r io.Reader) error {
 // overrides the detected one. If both are empty, the parameter is marked as ambiguous.
 func (t *table) resolveParameter(parameter, detected, reason string, options ...api.ImportOption) string {
 	value := detected
-	if t.Chosen[parameter] != "" {
-		value = t.Chosen[parameter]
+	if t.Overrides[parameter] != "" {
+		value = t.Overrides[parameter]
 		reason = "set explicitly"
 	}
 	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{

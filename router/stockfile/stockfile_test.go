@@ -19,13 +19,13 @@ import (
 // readWithParameters parses a file with parameters in the form of a URL query. The names charset, language,
 // delivery and exists set the other options.
 func readWithParameters(data, parameters string) (*File, error) {
-	o := Options{Chosen: make(map[string]string)}
+	o := Options{Overrides: make(map[string]string)}
 	for pair := range strings.SplitSeq(parameters, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		o.Chosen[name] = value
+		o.Overrides[name] = value
 	}
-	o.Charset, o.Language, o.Delivery = o.Chosen["charset"], o.Chosen["language"], o.Chosen["delivery"] != ""
-	o.Exists = func(sku string) bool { return sku == o.Chosen["exists"] }
+	o.Charset, o.Language, o.IsRestock = o.Overrides["charset"], o.Overrides["language"], o.Overrides["delivery"] != ""
+	o.SKUExists = func(sku string) bool { return sku == o.Overrides["exists"] }
 	return Read(strings.NewReader(data), o)
 }
 
@@ -40,12 +40,12 @@ func summarize(data, parameters string) string {
 	}
 	for _, r := range f.Rows {
 		switch {
-		case r.Skipped != "":
+		case r.SkipReason != "":
 			parts = append(parts, "("+r.SKU+")")
 		case r.Errors != nil:
 			parts = append(parts, r.SKU+"! "+r.Errors[0].Detail)
 		default:
-			fields, _, _ := strings.Cut(r.Fields, `,"metadata":{"name"`)
+			fields, _, _ := strings.Cut(r.FieldsJSON, `,"metadata":{"name"`)
 			parts = append(parts, r.SKU+"="+formatOptional(r.Units)+fields)
 		}
 	}
@@ -261,7 +261,7 @@ func TestInvalidJSONLineKeepsLineNumbers(t *testing.T) {
 // TestCodePages checks that a SKU in a legacy encoding is either decoded correctly or reported as ambiguous.
 func TestCodePages(t *testing.T) {
 	in := func(name, sku string) string {
-		data, err := Encoding(name).NewEncoder().String("sku;qty\r\n" + sku + ";5\r\nCUP;6\r\n")
+		data, err := LookupEncoding(name).NewEncoder().String("sku;qty\r\n" + sku + ";5\r\nCUP;6\r\n")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -400,7 +400,7 @@ func TestLargeFiles(t *testing.T) {
 	for i := range rows {
 		fmt.Fprintf(&data, "S%d,\"%s\",%d\r\n", i, strings.Repeat("a line of text, two\r\n", 5000), i)
 	}
-	f, err := Read(strings.NewReader(data.String()), Options{Large: true})
+	f, err := Read(strings.NewReader(data.String()), Options{NoRowLimit: true})
 	if err != nil || len(f.Rows) != rows {
 		t.Fatalf("Read returned %d rows and the error %v, want %d rows", len(f.Rows), err, rows)
 	}
@@ -475,16 +475,16 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		for _, r := range file.Rows {
-			if len(r.Lines) == 0 || len(r.Errors) == 0 && r.Fields != "" && !jsontext.Value(r.Patch()).IsValid() {
+			if len(r.Lines) == 0 || len(r.Errors) == 0 && r.FieldsJSON != "" && !jsontext.Value(r.PatchJSON()).IsValid() {
 				t.Errorf("got the row %+v, want line numbers and valid JSON fields", r)
 			}
-			if r.Errors != nil || r.Skipped != "" || r.SKU != trimSpace(r.SKU) {
+			if r.Errors != nil || r.SkipReason != "" || r.SKU != trimSpace(r.SKU) {
 				continue
 			}
 			// "stockade sku import" sends rows in this form.
-			again, err := readWithParameters(string(r.Finished(nil, true)), "")
+			again, err := readWithParameters(string(r.AppendJSON(nil, true)), "")
 			if err != nil || again.Rows[0].SKU != r.SKU || formatOptional(again.Rows[0].Units) != formatOptional(r.Units) || formatOptional(again.Rows[0].Counted) != formatOptional(r.Counted) {
-				t.Errorf("%s was read back as %+v (error %v), want the same SKU and quantities", r.Finished(nil, true), again.Rows, err)
+				t.Errorf("%s was read back as %+v (error %v), want the same SKU and quantities", r.AppendJSON(nil, true), again.Rows, err)
 			}
 		}
 	})

@@ -74,7 +74,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 					"save each table as a separate file", r.Lines[0])
 			}
 		}
-		if len(t.Rows) == MaxRows && !t.Large {
+		if len(t.Rows) == MaxRows && !t.NoRowLimit {
 			return errorf("has more than %d rows: use stockade sku import, which sends large files in parts", MaxRows)
 		}
 		t.storeRow(r, cells, mapped)

@@ -74,7 +74,7 @@ func (t *table) readText(in io.Reader) error {
 		}
 		err := t.readJSON(s.buffer)
 		return cmp.Or(s.err, err)
-	case !strings.Contains(text, "\n") && t.Chosen["heading"] != "0":
+	case !strings.Contains(text, "\n") && t.Overrides["heading"] != "0":
 		return ErrOneLine
 	}
 	t.resolveSeparator(s, text)

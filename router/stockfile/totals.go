@@ -23,7 +23,7 @@ var (
 // A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to treat
 // it. A file in Stockade's own format has no ambiguous rows.
 func (t *table) skipTotalRows() {
-	rows := filter(t.Rows, func(r *Row) bool { return r.Units != nil && r.Skipped != skippedAsTotal })
+	rows := filter(t.Rows, func(r *Row) bool { return r.Units != nil && r.SkipReason != skippedAsTotal })
 	if t.columnFor("place") != nil {
 		markTotalLocations(rows)
 	}
@@ -32,18 +32,18 @@ func (t *table) skipTotalRows() {
 	bottomUp := slices.Clone(rows) // A total may also be above its rows.
 	slices.Reverse(bottomUp)
 	markRunningTotals(bottomUp)
-	if imported := filter(rows, func(r *Row) bool { return r.Skipped == "" }); len(imported) < len(rows) {
+	if imported := filter(rows, func(r *Row) bool { return r.SkipReason == "" }); len(imported) < len(rows) {
 		markRunningTotals(imported) // A total may exclude the rows that are skipped.
 	}
 
 	var options []api.ImportOption
 	for _, r := range rows {
-		if r.Skipped != "" {
+		if r.SkipReason != "" {
 			continue
 		}
 		hasTotalName := isSummaryName(r.SKU)
 		if r.equalsTotal && hasTotalName {
-			r.Skipped = skippedAsTotal
+			r.SkipReason = skippedAsTotal
 			continue
 		}
 		isAmbiguous := r.equalsTotal || (hasTotalName && r.SKU != "")
@@ -57,9 +57,9 @@ func (t *table) skipTotalRows() {
 			}
 			t.resolveParameter("sums", "", "a row may be a total of other rows", options...)
 		}
-		switch t.Chosen["sums"] {
+		switch t.Overrides["sums"] {
 		case "skip":
-			r.Skipped = skippedAsTotal
+			r.SkipReason = skippedAsTotal
 		case "":
 			r.rejectSKU("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + specifyHint("sums", options))
 		}

@@ -42,7 +42,7 @@ type workbook struct {
 // readWorkbook loads one sheet of a workbook into the table.
 func (t *table) readWorkbook(in io.Reader) error {
 	limit := int64(maxUnzippedBytes)
-	if t.Large {
+	if t.NoRowLimit {
 		limit *= 64
 	}
 	file, err := excelize.OpenReader(in, excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
@@ -72,7 +72,7 @@ func (t *table) loadBestSheet(book *workbook) error {
 		bestErr     error
 		isAmbiguous bool
 	)
-	requested := t.Chosen["sheet"]
+	requested := t.Overrides["sheet"]
 	for _, name := range names {
 		isVisible, _ := book.GetSheetVisible(name) // It fails only for an unknown sheet.
 		isHelp := helpSheetName.MatchString(name)
@@ -102,7 +102,7 @@ func (t *table) loadBestSheet(book *workbook) error {
 			bestErr = err
 		}
 	}
-	t.Sheets = slices.DeleteFunc(names, func(name string) bool { return name == bestName })
+	t.UnreadSheets = slices.DeleteFunc(names, func(name string) bool { return name == bestName })
 	if isAmbiguous {
 		t.resolveParameter("sheet", "", "more than one sheet contains stock data", options...)
 	} else {

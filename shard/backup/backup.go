@@ -22,38 +22,38 @@ import (
 )
 
 // Service coordinates backups and restores, and takes part in those that other nodes coordinate.
-type Backups struct {
+type Service struct {
 	cfg            Config
 	server         server
 	lastBackupTime prometheus.Gauge // The time of the last backup through this node.
 }
 
 // New returns a Service and registers its handler for backup streams from other nodes.
-func New(cfg Config) *Backups {
-	s := &Backups{cfg: cfg, lastBackupTime: prometheus.NewGauge(prometheus.GaugeOpts{
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg, lastBackupTime: prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "stockade_backup_timestamp_seconds",
 		Help: "Time of the last cluster backup taken through this node, as a Unix timestamp. 0 if there has been none.",
 	})}
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(s.lastBackupTime)
 	}
-	if at := clusterconfig.LastBackup(cfg.DataDir); !at.IsZero() {
+	if at := clusterconfig.LastBackupTime(cfg.DataDir); !at.IsZero() {
 		s.lastBackupTime.Set(float64(at.Unix()))
 	}
 	s.server.cfg = &s.cfg
-	cfg.Streams.HandleStreams(peernet.Backups, s.server.serve)
+	cfg.Streams.HandleStreams(peernet.PurposeBackup, s.server.serve)
 	return s
 }
 
 // OnSecretChange sets the function that a restore calls after it has changed the cluster's hash secret
 // (clusterconfig.Cluster.Secret). The function must return only when no request that was hashed with the old secret
 // is in flight.
-func (s *Backups) OnSecret(callback func(context.Context) error) {
+func (s *Service) OnSecretChange(callback func(context.Context) error) {
 	s.server.onSecretChange.Store(&callback)
 }
 
 // connect opens a session with a node for a shard. It uses an in-memory pipe if the node is this one.
-func (s *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocator.ShardID) (*session, error) {
+func (s *Service) connect(ctx context.Context, id shardrpc.NodeID, shard allocator.ShardID) (*session, error) {
 	if id == s.cfg.Node {
 		local, remote := net.Pipe()
 		return newSession(local), s.cfg.Streams.Go(func(ctx context.Context) {
@@ -67,7 +67,7 @@ func (s *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocat
 	if !ok {
 		return nil, fmt.Errorf("node %s is not a cluster member", id)
 	}
-	c, err := s.cfg.Streams.Open(ctx, m.Server(), peernet.Backups, uint16(shard))
+	c, err := s.cfg.Streams.OpenStream(ctx, m.ServerID(), peernet.PurposeBackup, uint16(shard))
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (s *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocat
 
 // openLeaderSession opens a session with the leader of a shard and sends req as its first request. It retries until
 // a leader responds, ctx ends or leaderTimeout passes. Any error is a *shardrpc.UnavailableError.
-func (s *Backups) openLeaderSession(ctx context.Context, shard allocator.ShardID, req request) (*session, response, error) {
+func (s *Service) openLeaderSession(ctx context.Context, shard allocator.ShardID, req request) (*session, response, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	directory, reason := s.cfg.Directory, shardrpc.ReasonNotLeader
@@ -97,9 +97,9 @@ func (s *Backups) openLeaderSession(ctx context.Context, shard allocator.ShardID
 				reason = shardrpc.ReasonUnreachable
 				s.cfg.Log.Debug("cannot reach shard leader", "shard", int(shard), "leader", string(id), "error", err)
 			}
-			directory.Forget(shard, id)
+			directory.ForgetLeader(shard, id)
 			if resp.Leader != "" {
-				directory.Learn(shard, resp.Leader)
+				directory.LearnLeader(shard, resp.Leader)
 			}
 		}
 		select {

@@ -25,9 +25,9 @@ type Config struct {
 
 	Cluster func() *clusterconfig.Cluster
 	// ChangeCluster changes the cluster configuration. It works only on the leader of shard 0.
-	Change  func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error)
-	Adopt   func(*clusterconfig.Cluster) error
-	Replica func(allocator.ShardID) *Replica // Returns nil if the shard has no local replica.
+	ChangeCluster func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error)
+	AdoptCluster  func(*clusterconfig.Cluster) error
+	Replica       func(allocator.ShardID) *Replica // Returns nil if the shard has no local replica.
 
 	Metrics prometheus.Registerer // May be nil.
 	Log     *slog.Logger
@@ -35,10 +35,10 @@ type Config struct {
 
 // Replica is this node's replica of a shard.
 type Replica struct {
-	Group *raftgroup.Group
-	FSM   *raftfsm.FSM
-	Now   func() allocator.Millis // Returns the log time, or 0 if it is unknown.
+	Group   *raftgroup.Group
+	FSM     *raftfsm.FSM
+	LogTime func() allocator.Millis // Returns the log time, or 0 if it is unknown.
 	// CheckServing returns ReasonNone if the replica may serve a read. Otherwise, it returns the reason and the
 	// current leader, if known. If strong is true, it waits until a read is linearizable.
-	Serves func(ctx context.Context, strong bool) (shardrpc.Reason, shardrpc.NodeID)
+	CheckServing func(ctx context.Context, strong bool) (shardrpc.Reason, shardrpc.NodeID)
 }

@@ -17,7 +17,7 @@ import (
 
 // A backup is a consistent cut of the whole cluster, taken without stopping sales. The leader of each shard freezes
 // its state, which takes microseconds, and reports its transfer vector. States that lag behind the others
-// (allocator.Behind) are frozen again until all vectors are consistent. The leaders then send their states one at a
+// (allocator.StaleShards) are frozen again until all vectors are consistent. The leaders then send their states one at a
 // time. Each state includes every write that its shard acknowledged before the backup started.
 
 // cutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take milliseconds, so
@@ -29,7 +29,7 @@ var errCutTimeout = errors.New("cannot capture a consistent state because the sh
 
 // Backup writes a backup of the cluster to w. After an error, the output is incomplete and a restore rejects it. A
 // *shardrpc.UnavailableError means that a shard was unavailable, and is returned before anything is written.
-func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
+func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	taken := s.cfg.Clock.Wall().UTC()
 	cut, err := s.freezeCut(ctx)
 	defer cut.close()
@@ -42,7 +42,7 @@ func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 	secret := cluster.Secret()
 	file, err := raftfsm.NewBackupWriter(w, raftfsm.BackupHeader{
 		Format:      cluster.Format,
-		Number:      rand.Uint64()>>1 + 1,
+		BackupID:    rand.Uint64()>>1 + 1,
 		ClusterID:   cluster.ID,
 		Version:     s.cfg.Version,
 		Taken:       taken,
@@ -56,9 +56,9 @@ func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("start backup: %w", err)
 	}
 	for i, held := range cut {
-		err := held.send(request{Ask: opSendSnapshot})
+		err := held.send(request{Op: opSendSnapshot})
 		if err == nil {
-			err = file.Shard(raftfsm.NewBlockReader(held.in))
+			err = file.WriteShard(raftfsm.NewBlockReader(held.in))
 		}
 		if err != nil {
 			return fmt.Errorf("back up shard %d: %w", i, errors.Join(context.Cause(ctx), err))
@@ -69,7 +69,7 @@ func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("finish backup: %w", err)
 	}
 	s.lastBackupTime.Set(float64(taken.Unix()))
-	if err := clusterconfig.KeepBackup(s.cfg.DataDir, taken); err != nil {
+	if err := clusterconfig.SaveBackupTime(s.cfg.DataDir, taken); err != nil {
 		s.cfg.Log.Warn("cannot save the backup time; it will be lost when this node restarts", "error", err)
 	}
 	return nil
@@ -82,7 +82,7 @@ type frozenCut []*frozenShard
 // open.
 type frozenShard struct {
 	*session // nil until the state is frozen.
-	state    raftfsm.BackupOfOne
+	state    raftfsm.ShardBackupInfo
 	split    bool // The leader's node knows that the cluster was split.
 }
 
@@ -95,8 +95,8 @@ func (f frozenCut) close() {
 	}
 }
 
-func (f frozenCut) states() []raftfsm.BackupOfOne {
-	all := make([]raftfsm.BackupOfOne, len(f))
+func (f frozenCut) states() []raftfsm.ShardBackupInfo {
+	all := make([]raftfsm.ShardBackupInfo, len(f))
 	for i, held := range f {
 		all[i] = held.state
 	}
@@ -110,7 +110,7 @@ func (f frozenCut) includesSplit() bool {
 
 // freezeCut makes the leaders freeze mutually consistent states. The caller must close the result, even after an
 // error.
-func (s *Backups) freezeCut(ctx context.Context) (frozenCut, error) {
+func (s *Service) freezeCut(ctx context.Context) (frozenCut, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cutTimeout, errCutTimeout)
 	defer cancel()
 	shards := s.cfg.Cluster().Shards
@@ -131,26 +131,26 @@ func (s *Backups) freezeCut(ctx context.Context) (frozenCut, error) {
 		if ctx.Err() != nil {
 			return all, context.Cause(ctx)
 		}
-		vectors := make([]allocator.Vector, len(all))
+		vectors := make([]allocator.TransferVector, len(all))
 		for i, held := range all {
 			vectors[i] = held.state.Vector
 		}
-		stale = allocator.Behind(vectors)
+		stale = allocator.StaleShards(vectors)
 	}
 	return all, nil
 }
 
 // freezeShard makes the leader of a shard freeze its current state, replacing the state in held, if any.
-func (s *Backups) freezeShard(ctx context.Context, shard allocator.ShardID, held *frozenShard) error {
+func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, held *frozenShard) error {
 	if held.session != nil {
-		if resp, err := held.call(ctx, request{Ask: opFreeze}); err == nil {
+		if resp, err := held.call(ctx, request{Op: opFreeze}); err == nil {
 			held.state, held.split = resp.Frozen, resp.Split
 			return nil
 		}
 		_ = held.Close() // The leader is gone, so find the next one.
 		held.session = nil
 	}
-	sess, resp, err := s.openLeaderSession(ctx, shard, request{Ask: opFreeze})
+	sess, resp, err := s.openLeaderSession(ctx, shard, request{Op: opFreeze})
 	if err == nil {
 		held.session = sess
 		held.state = resp.Frozen

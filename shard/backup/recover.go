@@ -32,9 +32,9 @@ import (
 
 // Recovery is the cluster state that Recover has reconstructed from data directories.
 type Recovery struct {
-	Cluster *clusterconfig.Cluster `json:"Cluster"` // The newest configuration in any directory.
-	Shards  []RecoveredShard       `json:"Shards"`
-	Until   time.Time              `json:"Until"` // Writes after this time may be missing.
+	Cluster       *clusterconfig.Cluster `json:"Cluster"` // The newest configuration in any directory.
+	Shards        []RecoveredShard       `json:"Shards"`
+	CompleteUntil time.Time              `json:"Until"` // Writes after this time may be missing.
 }
 
 // RecoveredShard describes the reconstructed state of one shard.
@@ -43,14 +43,14 @@ type RecoveredShard struct {
 	Replicas int             `json:"Replicas"` // The number of replicas that were found.
 	Index    uint64          `json:"Index"`    // The index of the last included entry.
 	// OmittedEntries is the number of later entries that are inconsistent with the other shards.
-	LeftOut uint64    `json:"LeftOut"`
-	Time    time.Time `json:"Time"` // The log time of the last included entry.
-	fsm     *raftfsm.FSM
+	OmittedEntries uint64    `json:"LeftOut"`
+	Time           time.Time `json:"Time"` // The log time of the last included entry.
+	fsm            *raftfsm.FSM
 }
 
 // offlineNode is the opened data directory of a stopped node.
 type offlineNode struct {
-	clusterconfig.Found
+	clusterconfig.DirInfo
 	dir           string
 	log           *wal.Reader
 	newestLogTime time.Time // The latest log time in any replayed replica.
@@ -58,7 +58,7 @@ type offlineNode struct {
 
 // HasQuorum reports whether the directories contain a quorum of the replicas of every shard. If so, restarting
 // their nodes recovers the cluster without data loss.
-func (r *Recovery) Majority() bool {
+func (r *Recovery) HasQuorum() bool {
 	for i, s := range r.Shards {
 		if 2*s.Replicas <= len(r.Cluster.Hosts[i]) {
 			return false
@@ -107,7 +107,7 @@ func openOfflineNode(dir string) (*offlineNode, error) {
 	case !ok || found.Cluster == nil:
 		return nil, fmt.Errorf("%s is not the data directory of a cluster member", dir)
 	}
-	process, err := clusterconfig.User(dir)
+	process, err := clusterconfig.LockHolder(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -115,15 +115,15 @@ func openOfflineNode(dir string) (*offlineNode, error) {
 		return nil, fmt.Errorf("node %s is still running with data directory %s (process %s): stop it first",
 			found.NodeID, dir, process)
 	}
-	log, err := wal.OpenReader(filepath.Join(dir, clusterconfig.JournalDir), found.Shards)
-	return &offlineNode{Found: found, dir: dir, log: log}, err
+	log, err := wal.OpenReader(filepath.Join(dir, clusterconfig.WALDir), found.Shards)
+	return &offlineNode{DirInfo: found, dir: dir, log: log}, err
 }
 
 // rebuildShards replays each shard up to the newest cut at which all shards are consistent, and stores the results
 // in r.
 func (r *Recovery) rebuildShards(all []*offlineNode) error {
 	replayed := make([]*replayedReplica, r.Cluster.Shards)
-	vectors := make([][]allocator.Vector, len(replayed))
+	vectors := make([][]allocator.TransferVector, len(replayed))
 	for shard := range replayed {
 		best, replicas, err := r.replayBestReplica(all, shard)
 		if err != nil {
@@ -132,7 +132,7 @@ func (r *Recovery) rebuildShards(all []*offlineNode) error {
 		replayed[shard], vectors[shard] = best, best.vectors
 		r.Shards = append(r.Shards, RecoveredShard{Node: best.source.NodeID, Replicas: replicas})
 	}
-	chosen, ok := allocator.Newest(vectors)
+	chosen, ok := allocator.NewestConsistentStates(vectors)
 	if !ok {
 		return errors.New("the replicas are from different points in time, and their stock totals are inconsistent: add the data directories of more nodes, or restore the latest backup")
 	}
@@ -143,17 +143,17 @@ func (r *Recovery) rebuildShards(all []*offlineNode) error {
 			if err != nil {
 				return err
 			}
-			s.LeftOut, p = p.lastIndex-older.lastIndex, older
+			s.OmittedEntries, p = p.lastIndex-older.lastIndex, older
 		}
 		s.fsm = p.fsm
 		s.Index = p.lastIndex
 		s.Time = p.logTime()
 		until := p.source.newestLogTime
-		if s.LeftOut > 0 {
+		if s.OmittedEntries > 0 {
 			until = s.Time
 		}
-		if r.Until.IsZero() || until.Before(r.Until) {
-			r.Until = until
+		if r.CompleteUntil.IsZero() || until.Before(r.CompleteUntil) {
+			r.CompleteUntil = until
 		}
 	}
 	return nil
@@ -165,7 +165,7 @@ func (r *Recovery) rebuildShards(all []*offlineNode) error {
 func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *replayedReplica, replicas int, err error) {
 	type candidate struct {
 		*offlineNode
-		last snapshots.Last
+		last snapshots.LastEntry
 	}
 	var candidates []candidate
 	for _, s := range all {
@@ -189,12 +189,12 @@ func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *repla
 
 // lastEntry returns the index and term of a shard's last entry in the log or the latest snapshot. It returns the
 // zero value if the node has no entry.
-func (s *offlineNode) lastEntry(shard int) snapshots.Last {
-	held := s.log.Held[shard]
-	last := snapshots.Last{Index: held.Last, Term: held.LastTerm}
+func (s *offlineNode) lastEntry(shard int) snapshots.LastEntry {
+	held := s.log.Shards[shard]
+	last := snapshots.LastEntry{Index: held.Last, Term: held.LastTerm}
 	found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)) // loadSnapshot reports the error.
 	if len(found) > 0 && found[0].Index > last.Index {
-		last = found[0].Last
+		last = found[0].LastEntry
 	}
 	return last
 }
@@ -206,7 +206,7 @@ type replayedReplica struct {
 	lastIndex uint64 // The index of the last applied entry.
 	// The starting index, and each index at which the transfer vector changed.
 	vectorIndexes []uint64
-	vectors       []allocator.Vector // The transfer vector at each of those indexes.
+	vectors       []allocator.TransferVector // The transfer vector at each of those indexes.
 }
 
 // replayReplica loads the latest snapshot of a replica, and applies its log entries up to the index until.
@@ -215,8 +215,8 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 	var failed error
 	var err error
 	p.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-		ClusterID: r.Cluster.ID, Allocator: r.Cluster.Allocator(allocator.ShardID(shard)),
-		Format: func() format.Version { return r.Cluster.Format }, Newest: format.Newest,
+		ClusterID: r.Cluster.ID, Ledger: r.Cluster.LedgerConfig(allocator.ShardID(shard)),
+		Format: func() format.Version { return r.Cluster.Format }, NewestFormat: format.Newest,
 		Clock: raftfsm.NewLogClock(raftfsm.SystemClock{}), Metrics: raftfsm.NewMetrics(nil, allocator.ShardID(shard)),
 		Fatal: func(err error) { failed = err },
 	})
@@ -240,7 +240,7 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 		p.lastIndex = index
 		p.recordVector()
 	}
-	if p.fsm.Restoring() {
+	if p.fsm.IsRestoring() {
 		return nil, fmt.Errorf("%s: shard %d contains an unfinished restore: restore that backup into a new cluster", from.dir, shard)
 	}
 	from.newestLogTime = slices.MaxFunc([]time.Time{from.newestLogTime, p.logTime()}, time.Time.Compare)
@@ -250,28 +250,28 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 // loadSnapshot restores the latest snapshot, if there is one. It returns the inclusive range of the log entries to
 // apply after it.
 func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error) {
-	dir, held := clusterconfig.ReplicaDir(p.source.dir, shard), p.source.log.Held[shard]
+	dir, held := clusterconfig.ReplicaDir(p.source.dir, shard), p.source.log.Shards[shard]
 	found, err := snapshots.Find(dir)
 	if err != nil {
 		return 0, 0, err
 	}
-	var newest snapshots.Found
+	var newest snapshots.Info
 	if len(found) > 0 {
 		newest = found[0]
 		if newest.Err != nil {
 			return 0, 0, newest.Err
 		}
-		file, err := os.Open(newest.State)
+		file, err := os.Open(newest.StatePath)
 		if err != nil {
 			return 0, 0, err
 		}
 		err = p.fsm.Restore(file)
 		if err = errors.Join(err, file.Close()); err != nil {
-			return 0, 0, fmt.Errorf("%s: %w", newest.State, err)
+			return 0, 0, fmt.Errorf("%s: %w", newest.StatePath, err)
 		}
 		p.lastIndex = newest.Index
 	}
-	if err := snapshots.CheckGap(dir, held.First, held.Last, newest.Last); err != nil {
+	if err := snapshots.CheckGap(dir, held.First, held.Last, newest.LastEntry); err != nil {
 		return 0, 0, err
 	}
 	if held.First > 0 && held.First <= newest.Index && newest.Index <= held.Last {
@@ -285,8 +285,8 @@ func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error)
 
 // recordVector appends the current transfer vector to p.vectors if it has changed.
 func (p *replayedReplica) recordVector() {
-	var v allocator.Vector
-	p.fsm.Read(func(s *ledger.State) { v = s.Vector() })
+	var v allocator.TransferVector
+	p.fsm.Read(func(s *ledger.State) { v = s.TransferVector() })
 	if n := len(p.vectors); n == 0 || !v.Equal(&p.vectors[n-1]) {
 		p.vectorIndexes = append(p.vectorIndexes, p.lastIndex)
 		p.vectors = append(p.vectors, v)
@@ -300,14 +300,14 @@ func (p *replayedReplica) logTime() (now time.Time) {
 }
 
 // WriteBackup writes the recovered state to w as a backup. version is the Stockade version for the header.
-func (r *Recovery) Backup(w io.Writer, version string) error {
+func (r *Recovery) WriteBackup(w io.Writer, version string) error {
 	secret := r.Cluster.Secret()
 	h := raftfsm.BackupHeader{
 		Format:      r.Cluster.Format,
-		Number:      rand.Uint64()>>1 + 1,
+		BackupID:    rand.Uint64()>>1 + 1,
 		ClusterID:   r.Cluster.ID,
 		Version:     version,
-		Taken:       r.Until,
+		Taken:       r.CompleteUntil,
 		RetentionMS: r.Cluster.RetentionMS,
 		HashSecret:  secret[:],
 		InUse:       r.Cluster.InUse,
@@ -315,7 +315,7 @@ func (r *Recovery) Backup(w io.Writer, version string) error {
 	}
 	for _, s := range r.Shards {
 		s.fsm.Read(func(state *ledger.State) {
-			h.Shards = append(h.Shards, raftfsm.BackupOfOne{Time: state.Now(), Vector: state.Vector()})
+			h.Shards = append(h.Shards, raftfsm.ShardBackupInfo{Time: state.Now(), Vector: state.TransferVector()})
 		})
 	}
 	b, err := raftfsm.NewBackupWriter(w, h)
@@ -326,8 +326,8 @@ func (r *Recovery) Backup(w io.Writer, version string) error {
 		header, view := s.fsm.Freeze()
 		reader, writer := io.Pipe()
 		// The goroutine exits at the latest when reader is closed.
-		go func() { _ = writer.CloseWithError(raftfsm.WriteCompressed(writer, header, view)) }()
-		if err := errors.Join(b.Shard(reader), reader.Close()); err != nil {
+		go func() { _ = writer.CloseWithError(raftfsm.WriteCompressedSnapshot(writer, header, view)) }()
+		if err := errors.Join(b.WriteShard(reader), reader.Close()); err != nil {
 			return err
 		}
 	}

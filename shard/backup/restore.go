@@ -19,7 +19,7 @@ import (
 //   - The coordinator verifies the whole backup, and closes all shards.
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
 //     idempotency keys and IDs would no longer match.
-//   - Each shard loads its state through its own Raft log (raftfsm.Restore).
+//   - Each shard loads its state through its own Raft log (raftfsm.ShardRestore).
 //   - All nodes adopt the new configuration, and only then are the shards opened.
 //
 // If a restore fails midway, the shards stay closed and the restore can be repeated. Loaded shards are not loaded
@@ -32,41 +32,41 @@ const reopenTimeout = time.Minute
 // Restore returns these errors, raftfsm.ErrBackupDamaged and *shardrpc.UnavailableError before it loads any data.
 var (
 	// ErrClusterNotEmpty means that the restore would overwrite existing data.
-	ErrClusterInUse = errors.New("the cluster already contains stock or reservations: restore into a new, empty cluster")
+	ErrClusterNotEmpty = errors.New("the cluster already contains stock or reservations: restore into a new, empty cluster")
 	// ErrSettingsMismatch means that the cluster's fixed settings or its format do not fit the backup.
-	ErrOtherSettings = errors.New("the backup is from a cluster with different settings")
+	ErrSettingsMismatch = errors.New("the backup is from a cluster with different settings")
 	// ErrNodeMissing means that a node is unreachable. Every node must adopt the backup's hash secret before sales
 	// resume.
 	ErrNodeMissing = errors.New("a restore requires all nodes to be running")
 )
 
 // IncompleteRestoreError means that a restore failed midway and left the shards closed.
-type HalfRestoredError struct{ Err error }
+type IncompleteRestoreError struct{ Err error }
 
 // Error implements error.
-func (e *HalfRestoredError) Error() string {
+func (e *IncompleteRestoreError) Error() string {
 	return fmt.Sprintf("the restore is incomplete, and sales are unavailable until it succeeds; run the restore again: %v", e.Err)
 }
 
 // Unwrap returns the error that interrupted the restore.
-func (e *HalfRestoredError) Unwrap() error { return e.Err }
+func (e *IncompleteRestoreError) Unwrap() error { return e.Err }
 
 // RestoreResult describes a completed restore.
-type Restored struct {
+type RestoreResult struct {
 	raftfsm.BackupHeader
 	raftfsm.BackupTotals
-	At time.Time // When sales resumed. Writes made after Taken are lost.
+	FinishedAt time.Time // When sales resumed. Writes made after Taken are lost.
 }
 
 // Restore loads a backup into the cluster. The cluster must be empty, and all its nodes must be running.
-func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, error) {
+func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult, error) {
 	file, err := s.spoolToTempFile(backup)
 	if err != nil {
-		return Restored{}, err
+		return RestoreResult{}, err
 	}
 	// Remove is needed on Windows, where the file still has a name.
 	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }()
-	var result Restored
+	var result RestoreResult
 	result.BackupHeader, result.BackupTotals, err = raftfsm.VerifyBackup(file, nil)
 	if err != nil {
 		return result, err
@@ -74,10 +74,10 @@ func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 	switch cluster := s.cfg.Cluster(); {
 	case len(result.Shards) != cluster.Shards || result.RetentionMS != cluster.RetentionMS:
 		return result, fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
-			ErrOtherSettings, len(result.Shards), time.Duration(result.RetentionMS)*time.Millisecond)
+			ErrSettingsMismatch, len(result.Shards), time.Duration(result.RetentionMS)*time.Millisecond)
 	case result.Format > cluster.Format:
 		return result, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade",
-			ErrOtherSettings, result.Format, cluster.Format)
+			ErrSettingsMismatch, result.Format, cluster.Format)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return result, err
@@ -87,7 +87,7 @@ func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 	if err := r.run(file); err != nil {
 		return result, err
 	}
-	result.At = s.cfg.Clock.Wall().UTC()
+	result.FinishedAt = s.cfg.Clock.Wall().UTC()
 	s.cfg.Log.Warn("backup restored",
 		"of_cluster", result.ClusterID, "taken", result.Taken, "skus", result.SKUs, "reservations", result.Reservations)
 	return result, nil
@@ -96,7 +96,7 @@ func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 // spoolToTempFile copies a backup to a temporary file in the data directory. It unlinks the file immediately, so
 // that a crash leaves nothing behind. On Windows, that fails for an open file, so the caller must remove the file
 // too.
-func (s *Backups) spoolToTempFile(backup io.Reader) (*os.File, error) {
+func (s *Service) spoolToTempFile(backup io.Reader) (*os.File, error) {
 	file, err := os.CreateTemp(s.cfg.DataDir, "restore-*")
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (s *Backups) spoolToTempFile(backup io.Reader) (*os.File, error) {
 
 // restoreRun is the coordinator's state during one restore.
 type restoreRun struct {
-	service *Backups
+	service *Service
 	ctx     context.Context // The context of the client's request.
 	header  *raftfsm.BackupHeader
 	leaders []*session // Indexed by shard.
@@ -136,12 +136,12 @@ func (r *restoreRun) run(file io.Reader) error {
 	switch chooseRestorePlan(states) {
 	case planReject:
 		// An earlier attempt may have closed some shards before it found one that is not empty, so reopen them.
-		return errors.Join(ErrClusterInUse, r.reopenShards(states))
+		return errors.Join(ErrClusterNotEmpty, r.reopenShards(states))
 	case planFinishOpening:
 		return r.reopenShards(states)
 	}
 	if err := r.loadAllShards(file); err != nil {
-		return &HalfRestoredError{err}
+		return &IncompleteRestoreError{err}
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (r *restoreRun) run(file io.Reader) error {
 // far an earlier attempt got.
 func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
 	for shard := range r.header.Shards {
-		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Ask: opRestoreState})
+		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Op: opRestoreState})
 		if err != nil {
 			return nil, err
 		}
@@ -183,7 +183,7 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 	var hasData bool
 	var loaded, closed int
 	for _, s := range states {
-		if s.Number == 0 {
+		if s.BackupID == 0 {
 			hasData = hasData || !s.Empty
 			continue
 		}
@@ -205,11 +205,11 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 // secret, and opens the shards.
 func (r *restoreRun) loadAllShards(file io.Reader) error {
 	for shard := range r.leaders {
-		if _, err := r.callLeader(r.ctx, shard, request{Ask: opCloseShard, Number: r.header.Number}); err != nil {
+		if _, err := r.callLeader(r.ctx, shard, request{Op: opCloseShard, RestoreID: r.header.BackupID}); err != nil {
 			return err
 		}
 	}
-	setSecret := request{Ask: opSetSecret, Secret: r.header.HashSecret, InUse: r.header.Used(), Split: r.header.Split}
+	setSecret := request{Op: opSetSecret, Secret: r.header.HashSecret, InUse: r.header.AnchorShards(), Split: r.header.Split}
 	changed, err := r.callLeader(r.ctx, 0, setSecret)
 	if err != nil {
 		return err
@@ -219,19 +219,19 @@ func (r *restoreRun) loadAllShards(file io.Reader) error {
 		return err
 	}
 	for shard := range r.leaders {
-		if err := r.loadShard(shard, backup.Shard()); err != nil {
+		if err := r.loadShard(shard, backup.NextShard()); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
 	for id, sess := range r.nodes {
-		resp, err := sess.call(ctx, request{Ask: opAdoptCluster, Cluster: changed.Cluster})
+		resp, err := sess.call(ctx, request{Op: opAdoptCluster, Cluster: changed.Cluster})
 		if err = resp.combinedError(err); err != nil {
 			return fmt.Errorf("node %s could not apply the backup's hash secret: %w", id, err)
 		}
 	}
-	return r.openShards(ctx, func(int) uint64 { return r.header.Number })
+	return r.openShards(ctx, func(int) uint64 { return r.header.BackupID })
 }
 
 // loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it.
@@ -239,7 +239,7 @@ func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	sess := r.leaders[shard]
 	stop := context.AfterFunc(r.ctx, func() { _ = sess.Close() })
 	defer stop()
-	if err := sess.send(request{Ask: opLoadShard, Number: r.header.Number}); err != nil {
+	if err := sess.send(request{Op: opLoadShard, RestoreID: r.header.BackupID}); err != nil {
 		return err
 	}
 	blocks := raftfsm.NewBlockWriter(sess.out)
@@ -264,7 +264,7 @@ func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
-	return r.openShards(ctx, func(shard int) uint64 { return states[shard].Number })
+	return r.openShards(ctx, func(shard int) uint64 { return states[shard].BackupID })
 }
 
 // openShards opens the closed shards. number returns the ID of the restore that closed a shard, or 0 if the shard
@@ -272,7 +272,7 @@ func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
 func (r *restoreRun) openShards(ctx context.Context, number func(shard int) uint64) error {
 	for shard := range r.leaders {
 		if n := number(shard); n != 0 {
-			if _, err := r.callLeader(ctx, shard, request{Ask: opOpenShard, Number: n}); err != nil {
+			if _, err := r.callLeader(ctx, shard, request{Op: opOpenShard, RestoreID: n}); err != nil {
 				return err
 			}
 		}

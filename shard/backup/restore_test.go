@@ -9,7 +9,7 @@ import (
 // TestChooseRestorePlan checks the plan for each combination of shard states.
 func TestChooseRestorePlan(t *testing.T) {
 	empty, full := raftfsm.RestoreState{Empty: true}, raftfsm.RestoreState{}
-	closed, loaded := raftfsm.RestoreState{Empty: true, Number: 1}, raftfsm.RestoreState{Number: 1, Loaded: true}
+	closed, loaded := raftfsm.RestoreState{Empty: true, BackupID: 1}, raftfsm.RestoreState{BackupID: 1, Loaded: true}
 	for name, tt := range map[string]struct {
 		states []raftfsm.RestoreState
 		want   restorePlan

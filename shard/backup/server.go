@@ -35,9 +35,9 @@ func (s *server) serve(c net.Conn, _ string, shard uint16) {
 	err := sess.receive(&req)
 	switch {
 	case err != nil:
-	case req.Ask == opFreeze:
+	case req.Op == opFreeze:
 		err = s.serveBackup(sess, allocator.ShardID(shard))
-	case req.Ask == opAdoptCluster:
+	case req.Op == opAdoptCluster:
 		err = s.serveAdoptCluster(sess, req)
 	default:
 		err = s.serveRestore(sess, allocator.ShardID(shard), req)
@@ -56,24 +56,24 @@ func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 	if r == nil {
 		return sess.send(response{Reason: shardrpc.ReasonNoReplica})
 	}
-	if reason, leader := r.Serves(ctx, true); reason != shardrpc.ReasonNone {
+	if reason, leader := r.CheckServing(ctx, true); reason != shardrpc.ReasonNone {
 		return sess.send(response{Reason: reason, Leader: leader})
 	}
 	for {
 		header, view := r.FSM.Freeze()
 		var req request
-		frozen := raftfsm.BackupOfOne{Time: header.Stamp, Vector: view.Vector()}
+		frozen := raftfsm.ShardBackupInfo{Time: header.Stamp, Vector: view.TransferVector()}
 		if err := sess.send(response{Frozen: frozen, Split: s.cfg.Cluster().Split}); err != nil {
 			return err
 		}
 		if err := sess.receive(&req); err != nil {
 			return err
 		}
-		if req.Ask == opFreeze {
+		if req.Op == opFreeze {
 			continue
 		}
 		blocks := raftfsm.NewBlockWriter(sess.out)
-		if err := raftfsm.WriteCompressed(blocks, header, view); err != nil {
+		if err := raftfsm.WriteCompressedSnapshot(blocks, header, view); err != nil {
 			return err
 		}
 		if err := blocks.Close(); err != nil {
@@ -90,13 +90,13 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 		return sess.send(response{Reason: shardrpc.ReasonNoReplica})
 	}
 	for {
-		if !r.Group.Leading() {
-			reason, leader := r.Serves(s.cfg.Streams.Context(), false)
+		if !r.Group.IsLeader() {
+			reason, leader := r.CheckServing(s.cfg.Streams.Context(), false)
 			return sess.send(response{Reason: reason, Leader: leader})
 		}
 		var resp response
 		var err error
-		if req.Ask == opSetSecret {
+		if req.Op == opSetSecret {
 			resp.Cluster, err = s.rekey(req)
 		} else {
 			err = s.restoreStep(r, sess, req)
@@ -116,29 +116,29 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 }
 
 func (s *server) restoreStep(r *Replica, sess *session, req request) error {
-	restore := raftfsm.Restore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, Number: req.Number, Now: r.Now()}
-	switch req.Ask {
+	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
+	switch req.Op {
 	case opRestoreState:
 		ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
 		defer cancel()
 		return r.Group.Barrier(ctx)
 	case opCloseShard:
-		return restore.Close()
+		return restore.CloseShard()
 	case opLoadShard:
 		snapshot := raftfsm.NewBlockReader(sess.in)
 		var err error
-		if state := r.FSM.RestoreState(); state.Number != req.Number || !state.Loaded {
+		if state := r.FSM.RestoreState(); state.BackupID != req.RestoreID || !state.Loaded {
 			err = restore.Load(snapshot)
 		}
 		_, drainErr := io.Copy(io.Discard, snapshot)
 		return errors.Join(err, drainErr)
 	case opOpenShard:
-		if err := restore.Open(); err != nil {
+		if err := restore.OpenShard(); err != nil {
 			return err
 		}
 		return s.waitUntilServing(r)
 	}
-	return fmt.Errorf("unknown restore step %d", req.Ask)
+	return fmt.Errorf("unknown restore step %d", req.Op)
 }
 
 // waitUntilServing waits until a reopened shard serves requests, or until this node is no longer its leader.
@@ -147,8 +147,8 @@ func (s *server) waitUntilServing(r *Replica) error {
 	defer cancel()
 	pause := time.NewTicker(leaderPollInterval)
 	defer pause.Stop()
-	for r.Group.Leading() {
-		if reason, _ := r.Serves(ctx, false); reason == shardrpc.ReasonNone {
+	for r.Group.IsLeader() {
+		if reason, _ := r.CheckServing(ctx, false); reason == shardrpc.ReasonNone {
 			return nil
 		}
 		select {
@@ -168,11 +168,11 @@ func (s *server) rekey(req request) ([]byte, error) {
 	if len(req.Secret) != len([16]byte{}) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
-	c, err := s.cfg.Change(ctx, clusterconfig.Rekey([16]byte(req.Secret), req.InUse, req.Split))
+	c, err := s.cfg.ChangeCluster(ctx, clusterconfig.HashSecretChange([16]byte(req.Secret), req.InUse, req.Split))
 	if err != nil {
 		return nil, err
 	}
-	return c.Record(), nil
+	return c.Encode(), nil
 }
 
 // serveAdoptCluster adopts the configuration that contains the backup's hash secret. It responds only when no
@@ -182,7 +182,7 @@ func (s *server) serveAdoptCluster(sess *session, req request) error {
 	defer cancel()
 	c, err := clusterconfig.Parse(req.Cluster, "the cluster configuration in the restore request")
 	if err == nil {
-		err = s.cfg.Adopt(c)
+		err = s.cfg.AdoptCluster(c)
 	}
 	if callback := s.onSecretChange.Load(); callback != nil && err == nil {
 		err = (*callback)(ctx)

@@ -16,7 +16,7 @@ var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 // admission decides whether a reservation is rejected, queued or proposed, before it costs a log entry. The rules
 // are in package waitqueue.
 type admission struct {
-	*Stock
+	*Frontend
 	queues    *waitQueues
 	demand    *demandTracker
 	existence *existenceChecker
@@ -27,36 +27,36 @@ type admission struct {
 func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	preview := previewPool.Get().(*ledger.Preview)
 	defer previewPool.Put(preview)
-	if !preview.Read(p.Command) {
+	if !preview.DecodeReserve(p.Command) {
 		return false // The proposer rejects an invalid command.
 	}
-	fullReason := a.Replica.NoRoom()
+	fullReason := a.Replica.CapacityRejection()
 	hasQueue, mayBypass := a.mayBypassLog(preview)
 	if !mayBypass && fullReason == shardrpc.ReasonNone {
 		return false
 	}
 	predicted := a.predict(preview)
 	outcome := predicted.outcome
-	if outcome.Code == allocator.CodeSKUComposed {
+	if outcome.Code == allocator.CodeSKUHasComponents {
 		// This result decides nothing. The router expands the bundle into its components and retries.
-		isBundle := allocator.Result{Code: outcome.Code, At: predicted.logTime, SKU: outcome.Composed}
+		isBundle := allocator.Result{Code: outcome.Code, At: predicted.logTime, SKU: outcome.BundleSKU}
 		a.respond(p, a.responseWithoutLog(isBundle))
 		return true
 	}
-	decision := waitqueue.Receive(outcome, hasQueue)
-	needsMemory := !outcome.Seen && outcome.Code == allocator.CodeOK
-	if decision == waitqueue.ToLog && (fullReason == shardrpc.ReasonNone || !needsMemory) {
+	decision := waitqueue.Decide(outcome, hasQueue)
+	needsMemory := !outcome.KeySeen && outcome.Code == allocator.CodeOK
+	if decision == waitqueue.DecisionPropose && (fullReason == shardrpc.ReasonNone || !needsMemory) {
 		return false
 	}
 	lines := preview.Lines()
 	switch {
 	case fullReason != shardrpc.ReasonNone: // Prefer an out-of-stock rejection, because it is final.
-		if decision != waitqueue.Short || !a.rejectIfSoldOut(p, lines, predicted) {
+		if decision != waitqueue.DecisionShortage || !a.rejectIfSoldOut(p, lines, predicted) {
 			a.respond(p, a.notApplied(fullReason))
 		}
-	case decision == waitqueue.ToAnchor:
+	case decision == waitqueue.DecisionAskAnchor:
 		a.enqueueIfSKUExists(p, lines, predicted)
-	case decision == waitqueue.Short && a.rejectIfSoldOut(p, lines, predicted):
+	case decision == waitqueue.DecisionShortage && a.rejectIfSoldOut(p, lines, predicted):
 	default:
 		a.enqueue(p, lines, predicted)
 	}
@@ -73,7 +73,7 @@ func (a *admission) mayBypassLog(preview *ledger.Preview) (hasQueue, mayBypass b
 
 // prediction is the outcome that a reservation would have if it were applied now.
 type prediction struct {
-	outcome         ledger.Outlook
+	outcome         ledger.Prediction
 	logTime         allocator.Millis
 	appliedCommands uint64        // the number of commands that the state had applied
 	unknownSKU      allocator.SKU // the first SKU that has no bucket in this shard
@@ -84,10 +84,10 @@ type prediction struct {
 func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	predicted.logTime = a.Replica.Now()
 	a.Replica.Read(func(s *ledger.State) {
-		predicted.outcome = preview.Reserve(s, predicted.logTime)
+		predicted.outcome = preview.Predict(s, predicted.logTime)
 		predicted.appliedCommands = s.Applied()
 		for sku := range preview.SKUs() {
-			if s.Knows(sku) {
+			if s.HasBucket(sku) {
 				a.demand.recordBucket(sku, s.Available(sku))
 			} else if predicted.unknownSKU == "" {
 				predicted.unknownSKU = allocator.SKU(strings.Clone(string(sku)))
@@ -100,9 +100,9 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 // enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs.
 func (a *admission) enqueue(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
 	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
-		Needs:  waitqueue.NeedsFor(lines),
-		Blind:  predicted.unknownSKU != "",
-		Parked: predicted.logTime,
+		Needs:           waitqueue.NeedsFromLines(lines),
+		PolicyUnchecked: predicted.unknownSKU != "",
+		QueuedAt:        predicted.logTime,
 	})
 }
 
@@ -112,7 +112,7 @@ func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line
 	if !p.WaitUntil.IsZero() {
 		return false
 	}
-	short, available, ok := waitqueue.SoldOut(a.Levels, lines, a.Shard, predicted.appliedCommands)
+	short, available, ok := waitqueue.FindSoldOutLine(a.Levels, lines, a.Shard, predicted.appliedCommands)
 	if !ok {
 		return false
 	}
@@ -125,7 +125,7 @@ func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line
 		Requested: short.Quantity,
 		Available: available,
 	}
-	a.rejectOutOfStock(waitqueue.NeedsFor(lines), res, p.Deadline, func(r shardrpc.Response) { a.respond(p, r) })
+	a.rejectOutOfStock(waitqueue.NeedsFromLines(lines), res, p.Deadline, func(r shardrpc.Response) { a.respond(p, r) })
 	return true
 }
 
@@ -147,7 +147,7 @@ func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, lines []allocator.L
 			a.respond(p, shardrpc.Response{
 				Outcome: shardrpc.NotApplied,
 				Reason:  shardrpc.ReasonStockUnreachable,
-				Shard:   allocator.Anchor(predicted.unknownSKU, a.Anchors()),
+				Shard:   allocator.AnchorShard(predicted.unknownSKU, a.AnchorShards()),
 			})
 		case existenceOverloaded:
 			a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))

@@ -19,12 +19,12 @@ type liveLevels struct {
 	tracked *sync.Map
 }
 
-func (k liveLevels) Want(sku allocator.SKU) bool {
+func (k liveLevels) RecordUse(sku allocator.SKU) bool {
 	k.tracked.Store(sku, true)
 	return true
 }
 
-func (k liveLevels) Keep(sku allocator.SKU) bool { return k.Want(sku) }
+func (k liveLevels) Track(sku allocator.SKU) bool { return k.RecordUse(sku) }
 
 func (k liveLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool) {
 	asOf = time.Now()
@@ -33,7 +33,7 @@ func (k liveLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 	}
 	for _, s := range k.cluster.shards {
 		r := s.report(sku)
-		r.Rate = s.frontend.Rate(sku)
+		r.DemandRate = s.frontend.DemandRate(sku)
 		cut = append(cut, r)
 	}
 	return cut, asOf, true
@@ -41,7 +41,7 @@ func (k liveLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 
 func (k liveLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, _, ok := k.Cut(sku)
-	return ok && cut.Consistent() && cut.Known() && cut.Units() < units
+	return ok && cut.IsConsistent() && cut.HasBucket() && cut.SellableUnits() < units
 }
 
 // runClusterWithLevels is like runCluster, but gives the leaders a level cache that is never stale.
@@ -84,7 +84,7 @@ func TestRejectionsCostNoLogEntry(t *testing.T) {
 			}
 		}
 		again := newReserve(7, "hot", 1)
-		again.Body++
+		again.Fingerprint++
 		if res, _ := c.shards[3].proposeAndWait(t, again, time.Minute); res.Code != allocator.CodeKeyReused {
 			t.Errorf("a different request with a used key returned %v, want a key-reuse rejection", res.Code)
 		}
@@ -95,8 +95,8 @@ func TestRejectionsCostNoLogEntry(t *testing.T) {
 // another line of the cart is out of stock.
 func TestBundlesCostNoLogEntry(t *testing.T) {
 	runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
-		put := &allocator.PutSKU{Key: allocator.Key{2}, SKU: "bundle", Policy: allocator.Policy{Composed: true}}
-		if res, _ := c.shards[allocator.Anchor("bundle", 4)].proposeAndWait(t, put, time.Minute); res.Code != allocator.CodeOK {
+		put := &allocator.PutSKU{Key: allocator.Key{2}, SKU: "bundle", Policy: allocator.Policy{IsBundle: true}}
+		if res, _ := c.shards[allocator.AnchorShard("bundle", 4)].proposeAndWait(t, put, time.Minute); res.Code != allocator.CodeOK {
 			t.Fatalf("creating the bundle returned %v, want success", res.Code)
 		}
 		c.createSKU(t, "mug", 1)
@@ -104,7 +104,7 @@ func TestBundlesCostNoLogEntry(t *testing.T) {
 		for i := range 12 {
 			cart := newReserve(i, "bundle", 1)
 			cart.Lines = append(cart.Lines, allocator.Line{SKU: "mug", Quantity: 9})
-			if res, _ := c.shards[i%4].proposeAndWait(t, cart, time.Minute); res.Code != allocator.CodeSKUComposed || res.SKU != "bundle" {
+			if res, _ := c.shards[i%4].proposeAndWait(t, cart, time.Minute); res.Code != allocator.CodeSKUHasComponents || res.SKU != "bundle" {
 				t.Fatalf("request %d returned %+v, want a result that identifies the bundle", i, res)
 			}
 			if i == 7 {
@@ -158,7 +158,7 @@ type successorLevels struct {
 func (n successorLevels) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool) {
 	cut, asOf, ok := n.Levels.Cut(sku)
 	if ok && n.enabled.Load() {
-		cut[1].Applied++
+		cut[1].AppliedCommands++
 	}
 	return cut, asOf, ok
 }
@@ -257,7 +257,7 @@ func TestDisconnectedRequestGetsNoUnits(t *testing.T) {
 		for n, dead := range []bool{true, false} {
 			home.frontend.Propose(&shardrpc.Proposal{
 				Command: newReserve(10+n, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitUntil: time.Now().Add(30 * time.Second),
-				Unheard: func() bool { return dead },
+				CallerDisconnected: func() bool { return dead },
 				Done: func(r shardrpc.Response) {
 					if allocator.ResultCode(r.Result) == allocator.CodeOK {
 						served <- n
@@ -279,7 +279,7 @@ func TestPauseRejectsQueuedRequests(t *testing.T) {
 	runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 1)
 		<-time.After(time.Second)
-		anchor := c.shards[allocator.Anchor("hot", 4)]
+		anchor := c.shards[allocator.AnchorShard("hot", 4)]
 		anchor.proposeAndWait(t, newReserve(1, "hot", 1), time.Minute)
 		responses := make(chan allocator.Code, 2)
 		for i, home := range []*simShard{anchor, c.shards[(anchor.shard+1)%4]} {
@@ -306,7 +306,7 @@ func TestPauseRejectsQueuedRequests(t *testing.T) {
 // TestWaitQueueIsBounded queues more requests than the limit. The excess must be rejected as overload.
 func TestWaitQueueIsBounded(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
-		anchor := allocator.Anchor("far", 2)
+		anchor := allocator.AnchorShard("far", 2)
 		c.createSKU(t, "far", 1)
 		<-time.After(time.Second)
 		home := c.shards[1-anchor]
@@ -344,10 +344,10 @@ type deposedCluster struct {
 	staleReport allocator.BucketReport
 }
 
-func (c deposedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+func (c deposedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
 	results := c.Cluster.ReadStock(ctx, query)
 	for _, stock := range results {
-		if report := stock.Cut.Of(c.staleReport.Shard); report != nil && !query.Strong {
+		if report := stock.Cut.ReportOf(c.staleReport.Shard); report != nil && !query.Strong {
 			*report = c.staleReport
 		}
 	}
@@ -358,7 +358,7 @@ func (c deposedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery
 // leader's stale report must not cause a rejection.
 func TestStaleReportCausesNoRejection(t *testing.T) {
 	sku := skuAnchoredAt(1, 3, "hot")
-	empty := allocator.BucketReport{SKU: sku, Shard: 1, Shards: 3, Known: true}
+	empty := allocator.BucketReport{SKU: sku, Shard: 1, ActiveShards: 3, HasBucket: true}
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, sku, 0)
 		home := c.shards[0]
@@ -397,7 +397,7 @@ func TestPauseTakesPrecedenceOverShortage(t *testing.T) {
 func TestRetryOfQueuedCommandIsNotRejected(t *testing.T) {
 	tests := map[string]func(t *testing.T, home *simShard, sku allocator.SKU) allocator.Command{
 		"adjustment": func(_ *testing.T, _ *simShard, sku allocator.SKU) allocator.Command {
-			return &allocator.Adjust{Key: allocator.Key{9}, Body: 1, SKU: sku, Delta: -3}
+			return &allocator.Adjust{Key: allocator.Key{9}, Fingerprint: 1, SKU: sku, Delta: -3}
 		},
 		"late confirmation": func(t *testing.T, home *simShard, sku allocator.SKU) allocator.Command {
 			hold := newReserve(8, sku, 3)
@@ -442,11 +442,11 @@ func TestPullForUnknownShardFails(t *testing.T) {
 		sku := skuAnchoredAt(0, 2, "hot")
 		c.createSKU(t, sku, 100)
 		home := c.shards[0]
-		home.frontend.Levels.Want(sku)
+		home.frontend.Levels.RecordUse(sku)
 		response := make(chan shardrpc.Response, 1)
 		home.frontend.Propose(&shardrpc.Proposal{
 			Command: (&allocator.TransferOut{SKU: sku, To: 7, Quantity: 1}).AppendTo(nil), Deadline: time.Now().Add(time.Minute),
-			Claims: []shardrpc.Claim{{Units: 1}}, Final: true, Done: func(r shardrpc.Response) { response <- r },
+			Demands: []shardrpc.WaitingDemand{{Units: 1}}, NoPull: true, Done: func(r shardrpc.Response) { response <- r },
 		})
 		if code := allocator.ResultCode((<-response).Result); code == allocator.CodeOK {
 			t.Error("the transfer to a nonexistent shard succeeded, want a rejection")

@@ -19,7 +19,7 @@ const (
 
 // allocationReturner ends temporary allocations. When an allocation is due, it moves the unsold units back to the
 // SKU that they came from.
-type allocationReturner struct{ *Stock }
+type allocationReturner struct{ *Frontend }
 
 // run scans for due allocations until ctx ends.
 func (r *allocationReturner) run(ctx context.Context) {
@@ -28,9 +28,9 @@ func (r *allocationReturner) run(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-			var due []allocator.Loan
+			var due []allocator.Allocation
 			now := r.Replica.Now()
-			r.Replica.Read(func(s *ledger.State) { due = s.Loans("", now) })
+			r.Replica.Read(func(s *ledger.State) { due = s.Allocations("", now) })
 			for i := range due {
 				r.moveBack(ctx, &due[i])
 			}
@@ -46,7 +46,7 @@ func (r *allocationReturner) run(ctx context.Context) {
 // Reserved units may still be released, so the move needs the unsold total from a linearizable read of all shards.
 // Such a read costs barriers. A cheaper read comes first, because usually all remaining units are reserved and
 // there is nothing to do.
-func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Loan) {
+func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Allocation) {
 	ctx, cancel := context.WithTimeout(ctx, slowReadTimeout)
 	defer cancel()
 	move, transfers := r.planMoveBack(ctx, due, false)
@@ -65,43 +65,43 @@ func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Loan) 
 // transfers that bring other shards' units here. The move is nil if it would have no effect. Both results are nil if
 // the read is incomplete or inconsistent.
 func (r *allocationReturner) planMoveBack(
-	ctx context.Context, due *allocator.Loan, strong bool,
+	ctx context.Context, due *allocator.Allocation, strong bool,
 ) (move *allocator.MoveStock, transfers []*shardrpc.Proposal) {
-	target := r.Cluster.Buckets(ctx, due.SKU, strong)
-	source := r.Cluster.Buckets(ctx, due.Home, strong)
-	if len(target.Missing)+len(source.Missing) > 0 || !target.Cut.Consistent() {
+	target := r.Cluster.ReadBuckets(ctx, due.SKU, strong)
+	source := r.Cluster.ReadBuckets(ctx, due.SourceSKU, strong)
+	if len(target.Missing)+len(source.Missing) > 0 || !target.Cut.IsConsistent() {
 		return nil, nil
 	}
 	move = &allocator.MoveStock{
-		SKU:      due.SKU,
-		To:       due.Home,
-		Quantity: 1,
-		BackAt:   due.At,
-		Back:     true,
-		Policy:   allocator.Policy{Deleted: true}, // unless the source SKU is found below
+		SKU:            due.SKU,
+		To:             due.SourceSKU,
+		Quantity:       1,
+		BackAt:         due.BackAt,
+		EndsAllocation: true,
+		Policy:         allocator.Policy{Deleted: true}, // unless the source SKU is found below
 	}
 	for i := range source.Cut {
-		if b := &source.Cut[i]; b.Known && b.Anchor && !b.Policy.Composed {
+		if b := &source.Cut[i]; b.HasBucket && b.IsAnchor && !b.Policy.IsBundle {
 			move.Policy = b.Policy
 		}
 	}
-	local := target.Cut.Of(r.Shard)
-	unsold := max(0, target.Cut.Units()+target.Cut.Reserved()-local.Short)
-	move.Left = allocator.Left{SKU: due.SKU, Units: min(due.Units, unsold)}
+	local := target.Cut.ReportOf(r.Shard)
+	unsold := max(0, target.Cut.SellableUnits()+target.Cut.Reserved()-local.NotInStock)
+	move.ClusterAvailable = allocator.ClusterAvailable{SKU: due.SKU, Units: min(due.Units, unsold)}
 	for i := range target.Cut {
-		if b := &target.Cut[i]; b != local && b.Available > b.Short {
+		if b := &target.Cut[i]; b != local && b.Available > b.NotInStock {
 			out := allocator.TransferOut{SKU: due.SKU, To: r.Shard, Quantity: min(b.Available, due.Units, allocator.MaxQuantity)}
 			transfers = append(transfers, &shardrpc.Proposal{
 				Shard:    b.Shard,
 				Command:  out.AppendTo(nil),
 				Deadline: time.Now().Add(moveTimeout),
-				Final:    true,
-				Once:     true,
+				NoPull:   true,
+				NoRetry:  true,
 				Done:     func(shardrpc.Response) {},
 			})
 		}
 	}
-	if local.Available <= local.Short && move.Left.Units == due.Units && !move.Policy.Deleted {
+	if local.Available <= local.NotInStock && move.ClusterAvailable.Units == due.Units && !move.Policy.Deleted {
 		move = nil
 	}
 	return move, transfers

@@ -21,7 +21,7 @@ const (
 // anchorReturner sends units back to the anchor if their SKU keeps its stock there. The state machine returns most
 // such units by itself, but not those that this shard pulled for a request that was then rejected.
 type anchorReturner struct {
-	*Stock
+	*Frontend
 	queues     *waitQueues
 	nextBucket int // the bucket at which the next scan starts
 }
@@ -42,11 +42,11 @@ func (r *anchorReturner) run(ctx context.Context) {
 
 // scan checks the next buckets, and transfers the units that no queued request claims to their anchor.
 func (r *anchorReturner) scan() {
-	if r.Selling() == 1 {
+	if r.ActiveShards() == 1 {
 		return
 	}
 	var found []allocator.Line
-	r.Replica.Read(func(s *ledger.State) { found, r.nextBucket = s.UnitsToReturn(r.nextBucket, returnScanBuckets) })
+	r.Replica.Read(func(s *ledger.State) { found, r.nextBucket = s.UnitsToReturnToAnchor(r.nextBucket, returnScanBuckets) })
 	deadline := time.Now().Add(returnTimeout)
 	for _, units := range found {
 		if r.queues.hasClaim(units.SKU) {
@@ -54,7 +54,7 @@ func (r *anchorReturner) scan() {
 		}
 		out := allocator.TransferOut{
 			SKU:      units.SKU,
-			To:       allocator.Anchor(units.SKU, r.Anchors()),
+			To:       allocator.AnchorShard(units.SKU, r.AnchorShards()),
 			Quantity: min(units.Quantity, allocator.MaxQuantity),
 		}
 		r.Metrics.returnedToAnchor.Inc()

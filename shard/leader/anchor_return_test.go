@@ -61,8 +61,8 @@ func TestWaitingRequestKeepsNoUnitsFromAnchor(t *testing.T) {
 	runClusterWithLevels(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := createWithBackorders(t, c, 1, 0)
 		entry := newReserve(1, sku, 5)
-		entry.Buyer, entry.TTL = allocator.Buyer{1}, 600_000
-		c.shards[0].proposeAndWait(t, (*allocator.Wait)(entry), time.Minute)
+		entry.Buyer, entry.TTL = allocator.BuyerHash{1}, 600_000
+		c.shards[0].proposeAndWait(t, (*allocator.JoinWaitlist)(entry), time.Minute)
 		waiting := c.shards[1].propose(newReserve(2, sku, 2), time.Minute, 30*time.Second)
 		<-time.After(time.Second)
 

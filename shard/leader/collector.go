@@ -14,7 +14,7 @@ import (
 // Collector exports the stock and reservation metrics of the shards that a node leads. Only leaders report, so a
 // sum over all nodes counts every unit once.
 type Collector struct {
-	frontends func() []*Stock
+	frontends func() []*Frontend
 
 	units             *prometheus.Desc
 	liveReservations  *prometheus.Desc
@@ -30,7 +30,7 @@ type Collector struct {
 }
 
 // NewCollector creates a node's Collector. Each scrape calls frontends for the node's current replicas.
-func NewCollector(frontends func() []*Stock) *Collector {
+func NewCollector(frontends func() []*Frontend) *Collector {
 	plain := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("stockade_"+name, help, append([]string{"shard"}, labels...), nil)
 	}
@@ -76,7 +76,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
-	watched := make(map[allocator.SKU]allocator.Watched)
+	watched := make(map[allocator.SKU]allocator.WatchedSKUStock)
 	for _, s := range c.frontends() {
 		if !s.isServing() {
 			continue
@@ -84,13 +84,13 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 		var stats allocator.Stats
 		s.Replica.Read(func(st *ledger.State) {
 			stats = st.Stats()
-			for _, w := range st.Watched(maxScannedWatchedSKUs) {
+			for _, w := range st.WatchedSKUs(maxScannedWatchedSKUs) {
 				sum := watched[w.SKU]
 				sum.Available += w.Available
 				sum.Reserved += w.Reserved
 				sum.Committed += w.Committed
 				sum.SafetyStock += w.SafetyStock
-				sum.Transit += w.Transit
+				sum.InTransit += w.InTransit
 				watched[w.SKU] = sum
 			}
 		})
@@ -101,7 +101,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 		w := watched[sku]
 		for state, units := range map[string]allocator.Quantity{
 			"available": w.Available, "reserved": w.Reserved, "committed": w.Committed,
-			"safety_stock": w.SafetyStock, "in_transit": w.Transit,
+			"safety_stock": w.SafetyStock, "in_transit": w.InTransit,
 		} {
 			ch <- prometheus.MustNewConstMetric(c.watchedUnits, prometheus.GaugeValue, float64(units), string(sku), state)
 		}
@@ -115,19 +115,19 @@ func (c *Collector) collectShard(ch chan<- prometheus.Metric, shard string, st *
 	}
 	for state, units := range map[string]allocator.Quantity{
 		"available": st.Available, "reserved": st.Reserved, "committed": st.Committed,
-		"safety_stock": st.Safety, "in_transit": st.InTransit,
+		"safety_stock": st.SafetyStock, "in_transit": st.InTransit,
 	} {
 		emit(c.units, prometheus.GaugeValue, float64(units), state)
 	}
 	for status := allocator.StatusConfirmed; status <= allocator.StatusExpired; status++ {
-		emit(c.endedReservations, prometheus.CounterValue, float64(st.EndedBy[status]), status.String())
+		emit(c.endedReservations, prometheus.CounterValue, float64(st.EndedByStatus[status]), status.String())
 	}
-	emit(c.liveReservations, prometheus.GaugeValue, float64(st.Live))
+	emit(c.liveReservations, prometheus.GaugeValue, float64(st.OpenReservations))
 	emit(c.records, prometheus.GaugeValue, float64(st.Records))
 	emit(c.stateBytes, prometheus.GaugeValue, float64(st.Bytes))
 	emit(c.outboxMessages, prometheus.GaugeValue, float64(st.OutboxLen))
 	emit(c.expiryLag, prometheus.GaugeValue, float64(st.ExpiryLag)/1000)
-	emit(c.lateConfirms, prometheus.CounterValue, float64(st.Retaken))
+	emit(c.lateConfirms, prometheus.CounterValue, float64(st.LateConfirms))
 	emit(c.transfers, prometheus.CounterValue, float64(st.Transfers))
 	emit(c.transferredUnits, prometheus.CounterValue, float64(st.UnitsSent))
 }

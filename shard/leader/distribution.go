@@ -36,13 +36,13 @@ const (
 //
 // onCommandResponse and onGrant are safe for concurrent use and do not block.
 type distributor struct {
-	*Stock
+	*Frontend
 	queues *waitQueues
 	queue  *distributionQueue
 }
 
-func newDistributor(s *Stock, queues *waitQueues) *distributor {
-	return &distributor{Stock: s, queues: queues, queue: newDistributionQueue(s.Metrics.pendingDistribution)}
+func newDistributor(s *Frontend, queues *waitQueues) *distributor {
+	return &distributor{Frontend: s, queues: queues, queue: newDistributionQueue(s.Metrics.pendingDistribution)}
 }
 
 // onCommandResponse queues the SKU of a successful command that makes sales likely.
@@ -50,7 +50,7 @@ func (d *distributor) onCommandResponse(command []byte, response shardrpc.Respon
 	if response.Outcome != shardrpc.Applied || allocator.ResultCode(response.Result) != allocator.CodeOK {
 		return
 	}
-	if sku, ok := waitqueue.LikelyToSell(command); ok && d.Selling() > 1 {
+	if sku, ok := waitqueue.LikelyToSell(command); ok && d.ActiveShards() > 1 {
 		d.queue.add(sku)
 	}
 }
@@ -58,11 +58,11 @@ func (d *distributor) onCommandResponse(command []byte, response shardrpc.Respon
 // onGrant queues a SKU when another shard pulls its first units from the anchor. The transfer must not have been
 // proposed yet.
 func (d *distributor) onGrant(grant *allocator.TransferOut) {
-	if grant.Quantity == 0 || allocator.Anchor(grant.SKU, d.Anchors()) != d.Shard {
+	if grant.Quantity == 0 || allocator.AnchorShard(grant.SKU, d.AnchorShards()) != d.Shard {
 		return
 	}
 	exchanged := false
-	d.Replica.Read(func(s *ledger.State) { exchanged = s.HasExchanged(grant.SKU, grant.To) })
+	d.Replica.Read(func(s *ledger.State) { exchanged = s.HasTransferredWith(grant.SKU, grant.To) })
 	if !exchanged {
 		d.queue.add(grant.SKU)
 	}
@@ -88,10 +88,10 @@ func (d *distributor) run(ctx context.Context) {
 
 // distributeBatch distributes the SKUs that are due, and waits until their transfers have been applied.
 func (d *distributor) distributeBatch(ctx context.Context) {
-	if d.Replica.NoRoom() != shardrpc.ReasonNone {
+	if d.Replica.CapacityRejection() != shardrpc.ReasonNone {
 		return
 	}
-	limit := min(maxBatchTransfers/max(1, d.Selling()-1), shardrpc.MaxLook)
+	limit := min(maxBatchTransfers/max(1, d.ActiveShards()-1), shardrpc.MaxSKUsPerRead)
 	skus := d.queue.takeDue(limit)
 	if len(skus) == 0 {
 		return
@@ -110,7 +110,7 @@ func (d *distributor) distributeBatch(ctx context.Context) {
 
 // readLevels reads SKUs from all shards. It repeats an incomplete read, because this node may first have to discover
 // the leaders of shards that it has not contacted recently.
-func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
 	ctx, cancel := context.WithTimeout(ctx, distributionTimeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
@@ -126,16 +126,16 @@ func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []sh
 func (d *distributor) deliveryIsBehind(responded allocator.Cut) (behind bool) {
 	d.Replica.Read(func(s *ledger.State) {
 		for i := range responded {
-			behind = behind || s.Unacknowledged(responded[i].Shard) >= maxDeliveryBacklog
+			behind = behind || s.UnacknowledgedMessages(responded[i].Shard) >= maxDeliveryBacklog
 		}
 	})
 	return behind
 }
 
 // planTransfers returns the transfers for a batch of SKUs, within this anchor's part of the bucket budget.
-func (d *distributor) planTransfers(skus []allocator.SKU, levels []shardrpc.Gathered) []allocator.TransferOut {
-	budget := remoteBucketBudget / d.Anchors()
-	d.Replica.Read(func(s *ledger.State) { budget -= s.RemoteBuckets() })
+func (d *distributor) planTransfers(skus []allocator.SKU, levels []shardrpc.CutResult) []allocator.TransferOut {
+	budget := remoteBucketBudget / d.AnchorShards()
+	d.Replica.Read(func(s *ledger.State) { budget -= s.RemoteBucketCount() })
 	now := d.Replica.Now()
 	var transfers []allocator.TransferOut
 	for i, sku := range skus {

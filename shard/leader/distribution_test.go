@@ -36,13 +36,13 @@ type recordedCluster struct {
 }
 
 func (c recordedCluster) Propose(p *shardrpc.Proposal) {
-	if len(p.Claims) > 0 {
+	if len(p.Demands) > 0 {
 		c.traffic.pulls.Add(1)
 	}
 	c.Cluster.Propose(p)
 }
 
-func (c recordedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+func (c recordedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
 	c.traffic.reads.Add(1)
 	return c.Cluster.ReadStock(ctx, query)
 }
@@ -54,7 +54,7 @@ func (c *simCluster) createMany(t *testing.T, skus []allocator.SKU, units alloca
 	for i, sku := range skus {
 		put := &allocator.PutSKU{Key: allocator.Key{4}, SKU: sku, HasOnHand: true, OnHand: units}
 		binary.LittleEndian.PutUint64(put.Key[1:], uint64(i))
-		responses = append(responses, c.shards[allocator.Anchor(sku, len(c.shards))].propose(put, time.Minute, 0))
+		responses = append(responses, c.shards[allocator.AnchorShard(sku, len(c.shards))].propose(put, time.Minute, 0))
 	}
 	for i, response := range responses {
 		if r := <-response; r.Outcome != shardrpc.Applied || allocator.ResultCode(r.Result) != allocator.CodeOK {
@@ -67,7 +67,7 @@ func (c *simCluster) createMany(t *testing.T, skus []allocator.SKU, units alloca
 func (c *simCluster) createUndistributed(sku allocator.SKU, units allocator.Quantity) {
 	put := &allocator.PutSKU{Key: allocator.Key{2}, SKU: sku, HasOnHand: true, OnHand: units}
 	copy(put.Key[1:], sku)
-	c.shards[allocator.Anchor(sku, len(c.shards))].apply(put.AppendTo(nil))
+	c.shards[allocator.AnchorShard(sku, len(c.shards))].apply(put.AppendTo(nil))
 }
 
 // skusAnchoredAt returns names of SKUs that one shard anchors.
@@ -237,7 +237,7 @@ func TestCorrectionsOfDistributedStock(t *testing.T) {
 	sku := skuAnchoredAt(0, 3, "lamp")
 	for name, correction := range map[string]allocator.Command{
 		"adjustment":   &allocator.Adjust{Key: key, SKU: sku, Delta: -28},
-		"count":        &allocator.Count{Key: key, SKU: sku, Counted: 2, Booked: 30},
+		"count":        &allocator.InventoryCount{Key: key, SKU: sku, Counted: 2, Booked: 30},
 		"safety stock": &allocator.PutSKU{Key: key, SKU: sku, Policy: allocator.Policy{SafetyStock: 28}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -289,8 +289,8 @@ func TestDistributionStaysWithinItsBudget(t *testing.T) {
 		c.shards[1].mustApply(t, newReserve(1, late, 1))
 		anchor.mustApply(t, &allocator.Restock{Key: allocator.Key{5}, SKU: late, Quantity: 100 * shards})
 		<-time.After(distributionTime)
-		if units, other := c.shards[1].report(late).Available, c.shards[2].report(late); units != 200 || other.Known {
-			t.Errorf("expected 200 units in shard 1 and no bucket in shard 2, got %d units and bucket %v", units, other.Known)
+		if units, other := c.shards[1].report(late).Available, c.shards[2].report(late); units != 200 || other.HasBucket {
+			t.Errorf("expected 200 units in shard 1 and no bucket in shard 2, got %d units and bucket %v", units, other.HasBucket)
 		}
 	})
 }
@@ -343,7 +343,7 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 		c.createMany(t, skusAnchoredAt(0, 2, skus), 4)
 		<-time.After(2 * distributionTime)
 		c.shards[0].Read(func(state *ledger.State) {
-			if backlog := state.Unacknowledged(1); backlog >= maxDeliveryBacklog+maxBatchTransfers {
+			if backlog := state.UnacknowledgedMessages(1); backlog >= maxDeliveryBacklog+maxBatchTransfers {
 				t.Errorf("expected the outbox to stop growing at %d messages, got %d", maxDeliveryBacklog, backlog)
 			}
 		})

@@ -111,7 +111,7 @@ func (c *existenceChecker) addWaiter(sku allocator.SKU, deadline time.Time, done
 		return existenceOverloaded
 	}
 	c.waiterCount++
-	anchor := allocator.Anchor(sku, c.anchorShards)
+	anchor := allocator.AnchorShard(sku, c.anchorShards)
 	if c.waiters[anchor] == nil {
 		c.waiters[anchor] = make(map[allocator.SKU][]*existenceWaiter)
 		go c.queryAnchor(anchor)
@@ -132,7 +132,7 @@ func (c *existenceChecker) queryAnchor(anchor allocator.ShardID) {
 		}
 		skus := slices.Collect(maps.Keys(batch))
 		ctx, cancel := context.WithTimeout(c.ctx, existenceTimeout)
-		exist, err := c.cluster.Exist(ctx, anchor, skus)
+		exist, err := c.cluster.SKUsExist(ctx, anchor, skus)
 		cancel()
 		if err == nil {
 			c.recordAbsent(anchor, skus, exist)

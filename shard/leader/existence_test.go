@@ -46,7 +46,7 @@ func TestNonexistentSKUsCostNoLogEntry(t *testing.T) {
 // whether its SKU exists.
 func TestUnreachableAnchorIsNamed(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
-		anchor := allocator.Anchor("far", 2)
+		anchor := allocator.AnchorShard("far", 2)
 		c.shards[anchor].setDown(true)
 		_, r := c.shards[1-anchor].proposeAndWait(t, newReserve(1, "far", 1), 2*time.Second)
 		if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != anchor {
@@ -63,7 +63,7 @@ type blockingAnchors struct {
 	requests [][]allocator.SKU
 }
 
-func (a *blockingAnchors) Exist(_ context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
+func (a *blockingAnchors) SKUsExist(_ context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	a.mu.Lock()
 	a.requests = append(a.requests, skus)
 	a.mu.Unlock()
@@ -132,7 +132,7 @@ func TestExistenceChecksAreBatched(t *testing.T) {
 // unresponsiveAnchors never replies to existence requests.
 type unresponsiveAnchors struct{ Cluster }
 
-func (unresponsiveAnchors) Exist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
+func (unresponsiveAnchors) SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	<-ctx.Done()
 	return nil, &shardrpc.UnavailableError{Shard: anchor}
 }
@@ -141,7 +141,7 @@ func (unresponsiveAnchors) Exist(ctx context.Context, anchor allocator.ShardID, 
 // be reported as not applied by its own deadline.
 func TestUnresponsiveAnchorIsNamedByTheDeadline(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
-		anchor := allocator.Anchor("far", 2)
+		anchor := allocator.AnchorShard("far", 2)
 		home := c.shards[1-anchor]
 		c.shards[anchor].setDown(true)
 		began := time.Now()
@@ -158,7 +158,7 @@ func TestUnresponsiveAnchorIsNamedByTheDeadline(t *testing.T) {
 			})
 		}
 		for n := range 1_000 {
-			if sku := allocator.SKU(fmt.Sprint("far-", n)); allocator.Anchor(sku, 2) == anchor {
+			if sku := allocator.SKU(fmt.Sprint("far-", n)); allocator.AnchorShard(sku, 2) == anchor {
 				ask(n, sku, time.Second)
 			}
 		}
@@ -173,7 +173,7 @@ type constantAnchors struct {
 	exist bool
 }
 
-func (a constantAnchors) Exist(_ context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
+func (a constantAnchors) SKUsExist(_ context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	return slices.Repeat([]bool{a.exist}, len(skus)), nil
 }
 

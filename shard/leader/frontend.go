@@ -30,11 +30,11 @@ type Replica interface {
 	Now() allocator.Millis
 	// CapacityRejection returns the reason to reject new reservations if the shard has no memory for them, and
 	// ReasonNone otherwise.
-	NoRoom() shardrpc.Reason
+	CapacityRejection() shardrpc.Reason
 	// Read calls read with the applied state.
 	Read(read func(*ledger.State))
 	// NextApply returns a channel that is closed when the next log entry has been applied.
-	Applied() <-chan struct{}
+	NextApply() <-chan struct{}
 }
 
 // Cluster gives access to all shards. *shardrpc.Dispatcher implements it.
@@ -43,19 +43,19 @@ type Cluster interface {
 	Propose(p *shardrpc.Proposal)
 	// Buckets reads a SKU's bucket from every shard, and lists the shards that did not respond. With strong, each
 	// leader first confirms its leadership with a barrier, so the read is linearizable.
-	Buckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.Gathered
+	ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.CutResult
 	// ReadStock reads the quantities of several SKUs from every shard.
-	ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered
+	ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult
 	// Exist asks an anchor shard which of the given SKUs exist.
-	Exist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error)
+	SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error)
 }
 
 // Levels is the cache of the stock levels of all shards. *levels.Table implements it.
 type Levels interface {
 	// RecordUse records a use of a SKU, and keeps its levels fresh for a while if the SKU is used often.
-	Want(sku allocator.SKU) bool
+	RecordUse(sku allocator.SKU) bool
 	// Track keeps the levels of a SKU fresh for a while, if the cache has room.
-	Keep(sku allocator.SKU) bool
+	Track(sku allocator.SKU) bool
 	waitqueue.Levels
 }
 
@@ -63,22 +63,22 @@ type Levels interface {
 type Config struct {
 	Shard allocator.ShardID
 	// ActiveShards returns the number of active shards, which are the shards with the lowest IDs.
-	Selling func() int
+	ActiveShards func() int
 	// AnchorShards returns the number of shards that anchor SKUs. After a cluster split, it is lower than the number
 	// of active shards. It must not change while Run is running.
-	Anchors func() int
-	Former  waitqueue.Former
-	Replica Replica
-	Cluster Cluster
-	Levels  Levels
-	Reader  *Reader  // shared by all shards of a node
-	Metrics *Metrics // shared by all shards of a node
-	Log     *slog.Logger
+	AnchorShards func() int
+	ReadShard0   waitqueue.Shard0Reader
+	Replica      Replica
+	Cluster      Cluster
+	Levels       Levels
+	Reader       *BatchReader // shared by all shards of a node
+	Metrics      *Metrics     // shared by all shards of a node
+	Log          *slog.Logger
 }
 
 // Frontend accepts the proposals for one shard, and does the leader's background work. Each replica has one. All
 // methods are safe for concurrent use, and only Run blocks.
-type Stock struct {
+type Frontend struct {
 	Config
 	attempts waitqueue.Attempts[*shardrpc.Proposal] // the reservations in progress
 	term     atomic.Pointer[termState]              // nil while this replica does not lead
@@ -96,29 +96,29 @@ type termState struct {
 }
 
 // New creates a Frontend. It acts as a follower until Run is called.
-func New(cfg Config) *Stock { return &Stock{Config: cfg} }
+func New(cfg Config) *Frontend { return &Frontend{Config: cfg} }
 
 // Run does the leader's work for one term. The caller cancels ctx when the term ends. Run starts five goroutines,
 // and one more for each anchor with pending existence checks.
-func (f *Stock) Run(ctx context.Context) {
+func (f *Frontend) Run(ctx context.Context) {
 	queues := newWaitQueues(f)
 	demand := newDemandTracker()
-	existence := newExistenceChecker(ctx, f.Anchors(), f.Cluster)
+	existence := newExistenceChecker(ctx, f.AnchorShards(), f.Cluster)
 	term := &termState{
-		admission:    &admission{Stock: f, queues: queues, demand: demand, existence: existence},
+		admission:    &admission{Frontend: f, queues: queues, demand: demand, existence: existence},
 		queues:       queues,
-		puller:       &puller{Stock: f, queues: queues, demand: demand, existence: existence},
+		puller:       &puller{Frontend: f, queues: queues, demand: demand, existence: existence},
 		demand:       demand,
-		anchorShards: f.Anchors(),
+		anchorShards: f.AnchorShards(),
 		distributor:  newDistributor(f, queues),
 	}
 	f.term.Store(term)
 	defer f.term.Store(nil)
 	var workers sync.WaitGroup
 	workers.Go(func() { newOutboxSender(f).run(ctx) })
-	workers.Go(func() { (&anchorReturner{Stock: f, queues: queues}).run(ctx) })
+	workers.Go(func() { (&anchorReturner{Frontend: f, queues: queues}).run(ctx) })
 	workers.Go(func() { term.distributor.run(ctx) })
-	workers.Go(func() { (&stockAlerter{Stock: f}).run(ctx) })
+	workers.Go(func() { (&stockAlerter{Frontend: f}).run(ctx) })
 	workers.Go(func() { (&allocationReturner{f}).run(ctx) })
 	term.puller.run(ctx)
 	workers.Wait()
@@ -127,20 +127,20 @@ func (f *Stock) Run(ctx context.Context) {
 // Propose handles a proposal from a router or another shard. The response reflects the stock of the whole cluster.
 // If this shard lacks units, the proposal waits until they arrive or until it is certain that there are none. A
 // reservation also waits while another attempt with the same key is in progress in this shard.
-func (f *Stock) Propose(p *shardrpc.Proposal) {
+func (f *Frontend) Propose(p *shardrpc.Proposal) {
 	term := f.term.Load()
 	if reason, home := f.checkHomeAfterSplit(term, p); reason != shardrpc.ReasonNone {
 		p.Done(shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: reason, Shard: home})
 		return
 	}
 	if key, ok := attemptKey(p); ok {
-		if !f.attempts.Enter(key, p) {
+		if !f.attempts.Begin(key, p) {
 			return
 		}
 		if term != nil && f.isServing() && (term.admission.tryBypassLog(p) || term.admission.proposeWaitlistBehindQueue(p)) {
 			return
 		}
-	} else if len(p.Claims) > 0 {
+	} else if len(p.Demands) > 0 {
 		f.handlePull(term, p)
 		return
 	}
@@ -148,7 +148,7 @@ func (f *Stock) Propose(p *shardrpc.Proposal) {
 		f.onLogResult(p, f.responseFor(p.Command, c))
 	})
 	if term != nil && allocator.CommandKind(p.Command) == allocator.KindTransferIn {
-		item.With = term.puller.itemsServedByTransfer(p.Command) // Sell the incoming units in the same log entry.
+		item.BatchWith = term.puller.itemsServedByTransfer(p.Command) // Sell the incoming units in the same log entry.
 	}
 	f.Replica.Submit(item)
 }
@@ -157,24 +157,24 @@ func (f *Stock) Propose(p *shardrpc.Proposal) {
 // commands, which need no such matching. Either the log stores their rejections, or they report an event, such as a
 // shipment, that may safely be applied after a rejection.
 func attemptKey(p *shardrpc.Proposal) (key allocator.Key, ok bool) {
-	if p.Final {
+	if p.NoPull {
 		return key, false
 	}
-	return allocator.AttemptKey(p.Command)
+	return allocator.CartAttemptKey(p.Command)
 }
 
 // isServing reports whether this replica leads and is ready. When a term ends, isServing becomes false before
 // pending attempts complete with an unknown outcome. This leader therefore never rejects their retries. The retries
 // go to the next leader, which has applied everything that was in the log.
-func (f *Stock) isServing() bool {
+func (f *Frontend) isServing() bool {
 	_, ok := f.Replica.ServingTerm()
 	return ok
 }
 
 // onLogResult responds to a proposal with the result from the log, or queues the proposal if this shard had too few
 // units.
-func (f *Stock) onLogResult(p *shardrpc.Proposal, r shardrpc.Response) {
-	if r.Outcome == shardrpc.Applied && !p.Final && allocator.ResultHasShortages(r.Result) {
+func (f *Frontend) onLogResult(p *shardrpc.Proposal, r shardrpc.Response) {
+	if r.Outcome == shardrpc.Applied && !p.NoPull && allocator.ResultHasShortages(r.Result) {
 		f.enqueueAfterShortage(p, r.Result)
 		return
 	}
@@ -183,9 +183,9 @@ func (f *Stock) onLogResult(p *shardrpc.Proposal, r shardrpc.Response) {
 
 // withOriginalReservation adds the reservation that first used an idempotency key to a key-reuse rejection, so that
 // the router can explain how the requests differ.
-func (f *Stock) withOriginalReservation(command, rejection []byte) []byte {
+func (f *Frontend) withOriginalReservation(command, rejection []byte) []byte {
 	f.Replica.Read(func(st *ledger.State) {
-		if first, ok := st.FirstOf(command); ok {
+		if first, ok := st.OriginalReservation(command); ok {
 			rejection = allocator.Result{Code: allocator.CodeKeyReused, At: st.Now(), Reservation: first}.AppendTo(nil)
 		}
 	})
@@ -193,7 +193,7 @@ func (f *Stock) withOriginalReservation(command, rejection []byte) []byte {
 }
 
 // enqueueAfterShortage queues a proposal whose encoded result says that this shard has too few units.
-func (f *Stock) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
+func (f *Frontend) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
 	term := f.term.Load()
 	if term == nil {
 		// The next leader can pull units. A former leader must not reject for the whole cluster.
@@ -205,18 +205,18 @@ func (f *Stock) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
 		f.respond(p, f.notApplied(shardrpc.ReasonInvalid))
 		return
 	}
-	needs, policyUnchecked := waitqueue.Needs(p.Command, &r.lastResult)
+	needs, policyUnchecked := waitqueue.NeedsAfterShortage(p.Command, &r.lastResult)
 	_, isReservation := attemptKey(p)
 	term.queues.add(r, waitqueue.Arrival{
-		Needs:     needs,
-		Blind:     policyUnchecked,
-		Parked:    r.lastResult.At,
-		Essential: !isReservation,
+		Needs:           needs,
+		PolicyUnchecked: policyUnchecked,
+		QueuedAt:        r.lastResult.At,
+		Essential:       !isReservation,
 	})
 }
 
 // respond sends the response to a proposal, and then resolves the attempts that waited for that proposal.
-func (f *Stock) respond(p *shardrpc.Proposal, r shardrpc.Response) {
+func (f *Frontend) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 	key, ok := attemptKey(p)
 	if !ok {
 		if term := f.term.Load(); term != nil {
@@ -225,7 +225,7 @@ func (f *Stock) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 		p.Done(r)
 		return
 	}
-	waiting := f.attempts.Answered(key)
+	waiting := f.attempts.Finish(key)
 	term := f.term.Load()
 	if term != nil && r.Outcome == shardrpc.Applied && allocator.ResultCode(r.Result) == allocator.CodeOK {
 		term.queues.onServed(p.Command)
@@ -240,14 +240,14 @@ func (f *Stock) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 //   - Otherwise, an attempt of the same request gets r too, unless r says that the earlier attempt was not applied,
 //     or that a line that must not be backordered is out of stock.
 //   - Any other attempt is proposed with its own deadline.
-func (f *Stock) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstCommand []byte, r shardrpc.Response) {
+func (f *Frontend) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstCommand []byte, r shardrpc.Response) {
 	code := allocator.ResultCode(r.Result)
 	keyInLog := r.Outcome == shardrpc.Applied && (code == allocator.CodeOK || code == allocator.CodeKeyReused)
 	for _, p := range attempts {
 		switch {
 		case keyInLog:
 			f.submit(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) { p.Done(f.responseFor(p.Command, c)) })
-		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeNotThere &&
+		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeNotInStock &&
 			allocator.SameRequest(firstCommand, p.Command):
 			p.Done(r)
 		default:
@@ -257,7 +257,7 @@ func (f *Stock) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstComma
 }
 
 // submit proposes a command to this shard's log. If span is not nil, the command's steps are traced under it.
-func (f *Stock) submit(span *trace.Span, command []byte, deadline time.Time, done func(raftfsm.Completion)) {
+func (f *Frontend) submit(span *trace.Span, command []byte, deadline time.Time, done func(raftfsm.Completion)) {
 	f.Replica.Submit(newLogItem(span, command, deadline, done))
 }
 
@@ -273,20 +273,20 @@ func withTracing(span *trace.Span, done func(raftfsm.Completion)) func(raftfsm.C
 	began := time.Now()
 	return func(c raftfsm.Completion) {
 		if t := c.Times; t != nil {
-			span.Step("queue", began, t.Proposed)
-			span.Step("commit", t.Proposed, t.Applying)
-			span.Step("apply", t.Applying, t.Applied)
+			span.RecordChild("queue", began, t.Proposed)
+			span.RecordChild("commit", t.Proposed, t.Applying)
+			span.RecordChild("apply", t.Applying, t.Applied)
 		} else if c.Outcome == shardrpc.NotApplied {
-			span.Step("queue", began, time.Now())
+			span.RecordChild("queue", began, time.Now())
 		} else {
-			span.Step("commit", began, time.Now()) // includes the time in the proposal queue
+			span.RecordChild("commit", began, time.Now()) // includes the time in the proposal queue
 		}
 		done(c)
 	}
 }
 
 // handlePull decides how many units to grant for another shard's pull, and proposes the transfer.
-func (f *Stock) handlePull(term *termState, p *shardrpc.Proposal) {
+func (f *Frontend) handlePull(term *termState, p *shardrpc.Proposal) {
 	if term == nil {
 		p.Done(f.notApplied(shardrpc.ReasonNotLeader))
 		return
@@ -297,9 +297,9 @@ func (f *Stock) handlePull(term *termState, p *shardrpc.Proposal) {
 		p.Done(f.notApplied(shardrpc.ReasonInvalid))
 		return
 	}
-	pull := waitqueue.Asked{SKU: out.SKU, By: out.To, Open: out.Open, Claims: make([]waitqueue.Claim, len(p.Claims))}
-	for i, c := range p.Claims {
-		pull.Claims[i] = waitqueue.Claim{Parked: c.Parked, Units: c.Units}
+	pull := waitqueue.PullRequest{SKU: out.SKU, Requester: out.To, OpenBucket: out.OpenBucket, Claims: make([]waitqueue.Claim, len(p.Demands))}
+	for i, c := range p.Demands {
+		pull.Claims[i] = waitqueue.Claim{QueuedAt: c.WaitingSince, Units: c.Units}
 	}
 	out.Quantity, ok = term.queues.grant(pull)
 	if !ok {
@@ -311,14 +311,14 @@ func (f *Stock) handlePull(term *termState, p *shardrpc.Proposal) {
 }
 
 // OnLevelsChanged notifies the wait queues that the levels of SKUs have changed in other shards.
-func (f *Stock) LevelsChanged(skus []allocator.SKU) {
+func (f *Frontend) OnLevelsChanged(skus []allocator.SKU) {
 	if term := f.term.Load(); term != nil {
 		term.queues.onLevelsChanged(skus)
 	}
 }
 
 // DemandRate returns the recent demand for a SKU in this shard, in units per second. It returns 0 on a follower.
-func (f *Stock) Rate(sku allocator.SKU) float64 {
+func (f *Frontend) DemandRate(sku allocator.SKU) float64 {
 	if term := f.term.Load(); term != nil {
 		return term.demand.rate(sku)
 	}
@@ -327,23 +327,23 @@ func (f *Stock) Rate(sku allocator.SKU) float64 {
 
 // RecentlyRequestedSKUs returns the SKUs that this shard anchors and that were requested from it recently. It
 // returns nil on a follower.
-func (f *Stock) Busy() (skus []allocator.SKU) {
+func (f *Frontend) RecentlyRequestedSKUs() (skus []allocator.SKU) {
 	term := f.term.Load()
 	if term == nil {
 		return nil
 	}
-	anchoredElsewhere := func(sku allocator.SKU) bool { return allocator.Anchor(sku, f.Anchors()) != f.Shard }
+	anchoredElsewhere := func(sku allocator.SKU) bool { return allocator.AnchorShard(sku, f.AnchorShards()) != f.Shard }
 	return slices.DeleteFunc(term.demand.activeSKUs(), anchoredElsewhere)
 }
 
 // ReportBucket returns this shard's bucket of a SKU, and the number of requests in the SKU's wait queue at the same
 // moment.
-func (f *Stock) Report(sku allocator.SKU) (r allocator.BucketReport, waiting int) {
+func (f *Frontend) ReportBucket(sku allocator.SKU) (r allocator.BucketReport, waiting int) {
 	readBucket := func() { f.Replica.Read(func(st *ledger.State) { r = st.Bucket(sku) }) }
 	if term := f.term.Load(); term != nil {
 		waiting = term.queues.queueLenDuring(sku, readBucket)
-		r.Rate = term.demand.rate(sku)
-		r.Asked = term.demand.requestedUnits(sku)
+		r.DemandRate = term.demand.rate(sku)
+		r.RequestedUnits = term.demand.requestedUnits(sku)
 		return r, waiting
 	}
 	readBucket()
@@ -352,11 +352,11 @@ func (f *Stock) Report(sku allocator.SKU) (r allocator.BucketReport, waiting int
 
 // responseWithoutLog wraps a result that the leader decided without a log entry. To the caller it looks like an
 // applied command.
-func (f *Stock) responseWithoutLog(r allocator.Result) shardrpc.Response {
+func (f *Frontend) responseWithoutLog(r allocator.Result) shardrpc.Response {
 	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: f.Shard, Result: r.AppendTo(nil)}
 }
 
 // notApplied returns the response for a proposal that is not in the log and never will be.
-func (f *Stock) notApplied(reason shardrpc.Reason) shardrpc.Response {
+func (f *Frontend) notApplied(reason shardrpc.Reason) shardrpc.Response {
 	return shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: reason, Shard: f.Shard}
 }

@@ -113,7 +113,7 @@ func TestRetryOutlivesTheFirstAttempt(t *testing.T) {
 func TestConcurrentCartsWithOneKey(t *testing.T) {
 	other := func(n int, q allocator.Quantity) *allocator.Reserve {
 		cmd := newReserve(n, "hot", q)
-		cmd.Body++
+		cmd.Fingerprint++
 		return cmd
 	}
 	runClusterWithLevels(t, 2, 1, func(t *testing.T, c *simCluster) {
@@ -150,7 +150,7 @@ type blockingLevels struct {
 	release chan struct{}
 }
 
-func (l blockingLevels) Keep(allocator.SKU) bool {
+func (l blockingLevels) Track(allocator.SKU) bool {
 	if l.enabled.Load() {
 		l.entered <- struct{}{}
 		<-l.release

@@ -19,35 +19,35 @@ const deliveryTimeout = 500 * time.Millisecond
 // outboxSender delivers this shard's outbox to the other shards, and retries until they acknowledge it. It performs
 // the I/O that outbox.Sender asks for. The goroutine that calls run owns all fields.
 type outboxSender struct {
-	*Stock
-	sender  *outbox.Courier
+	*Frontend
+	sender  *outbox.Sender
 	results chan sendResult
 }
 
 // sendResult is the response to one proposal of the sender.
 type sendResult struct {
-	send     outbox.Send
+	send     outbox.Proposal
 	response shardrpc.Response
 }
 
-func newOutboxSender(s *Stock) *outboxSender {
+func newOutboxSender(s *Frontend) *outboxSender {
 	// The channel has room for every proposal that can be in flight, so a callback never blocks, even after run has
 	// returned.
-	o := &outboxSender{Stock: s, results: make(chan sendResult, (outbox.MaxSending+1)*allocator.MaxShards)}
-	o.sender = outbox.NewCourier(o)
+	o := &outboxSender{Frontend: s, results: make(chan sendResult, (outbox.MaxInFlight+1)*allocator.MaxShards)}
+	o.sender = outbox.NewSender(o)
 	return o
 }
 
 // Destinations implements outbox.Outbox.
 func (o *outboxSender) Destinations() (to []allocator.ShardID) {
-	o.Replica.Read(func(st *ledger.State) { to = st.Destinations() })
+	o.Replica.Read(func(st *ledger.State) { to = st.OutboxDestinations() })
 	return to
 }
 
 // MessagesAfter implements outbox.Outbox.
-func (o *outboxSender) Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
+func (o *outboxSender) MessagesAfter(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
 	in := allocator.TransferIn{From: o.Shard}
-	o.Replica.Read(func(st *ledger.State) { in.Messages, in.First = st.Outbox(to, after, limit) })
+	o.Replica.Read(func(st *ledger.State) { in.Messages, in.FirstSeq = st.Outbox(to, after, limit) })
 	return in
 }
 
@@ -56,7 +56,7 @@ func (o *outboxSender) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		applied := o.Replica.Applied()
+		applied := o.Replica.NextApply()
 		sends, next := o.sender.Step(time.Now())
 		for _, s := range sends {
 			o.send(s)
@@ -74,14 +74,14 @@ func (o *outboxSender) run(ctx context.Context) {
 }
 
 // send proposes a TransferIn to the destination shard, or a TransferAck to this shard's own log.
-func (o *outboxSender) send(s outbox.Send) {
+func (o *outboxSender) send(s outbox.Proposal) {
 	deadline := time.Now().Add(deliveryTimeout)
 	done := func(r shardrpc.Response) { o.results <- sendResult{send: s, response: r} }
-	if s.Ack {
+	if s.IsAck {
 		o.submit(nil, s.Command, deadline, func(r raftfsm.Completion) { done(o.responseFor(s.Command, r)) })
 		return
 	}
-	o.Cluster.Propose(&shardrpc.Proposal{Shard: s.To, Command: s.Command, Deadline: deadline, Final: true, Done: done})
+	o.Cluster.Propose(&shardrpc.Proposal{Shard: s.To, Command: s.Command, Deadline: deadline, NoPull: true, Done: done})
 }
 
 // handleResult reports the outcome of a proposal to the sender.
@@ -92,16 +92,16 @@ func (o *outboxSender) handleResult(result sendResult) {
 		o.handleFailure(result.send, result.response.Reason.String())
 	case res.Code != allocator.CodeOK:
 		o.handleFailure(result.send, res.Code.String()) // The destination is missing an earlier message.
-	case result.send.Ack:
-		o.sender.Acked(to, res.Through)
+	case result.send.IsAck:
+		o.sender.OnAcked(to, res.Through)
 	default:
-		o.sender.Taken(to, res.Through)
+		o.sender.OnDelivered(to, res.Through)
 	}
 }
 
 // handleFailure schedules a retry, and logs a warning if deliveries keep failing.
-func (o *outboxSender) handleFailure(s outbox.Send, reason string) {
-	if since, persistent := o.sender.Failed(time.Now(), s); persistent {
+func (o *outboxSender) handleFailure(s outbox.Proposal, reason string) {
+	if since, persistent := o.sender.OnFailed(time.Now(), s); persistent {
 		o.Log.Warn("cannot deliver stock transfers; the units remain in transit until delivery succeeds",
 			"from", o.Shard, "to", s.To, "why", reason, "since", since)
 	}

@@ -21,7 +21,7 @@ type throttledCluster struct {
 }
 
 func (c *throttledCluster) Propose(p *shardrpc.Proposal) {
-	if len(p.Claims) == 0 {
+	if len(p.Demands) == 0 {
 		c.Cluster.Propose(p)
 		return
 	}

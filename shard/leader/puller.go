@@ -25,7 +25,7 @@ const (
 // arrived, pulls units for the others, and rejects requests that are out of stock. Only itemsServedByTransfer
 // proposes requests without going through that goroutine.
 type puller struct {
-	*Stock
+	*Frontend
 	queues    *waitQueues
 	demand    *demandTracker
 	existence *existenceChecker
@@ -40,7 +40,7 @@ func (pl *puller) run(ctx context.Context) {
 		// Get the channel before reading the state, and keep it until it is closed. Otherwise an entry that is
 		// applied in between would be missed.
 		if applied == nil {
-			applied = pl.Replica.Applied()
+			applied = pl.Replica.NextApply()
 		}
 		actions, next := pl.queues.step()
 		for _, a := range actions {
@@ -55,7 +55,7 @@ func (pl *puller) run(ctx context.Context) {
 			pl.rejectRemaining()
 			return
 		case <-applied:
-			applied = pl.Replica.Applied()
+			applied = pl.Replica.NextApply()
 			pl.queues.onApplied()
 		case <-pl.queues.wake:
 		case <-timer.C:
@@ -84,35 +84,35 @@ func (pl *puller) rejectRemaining() {
 func (pl *puller) execute(a waitqueue.Action) {
 	r, _ := a.Request.(*queuedRequest)
 	switch a.Kind {
-	case waitqueue.Propose:
+	case waitqueue.ActionPropose:
 		if pl.checkConnected(a.ID, r) {
 			pl.Replica.Submit(pl.logItem(a.ID, r))
 		}
-	case waitqueue.Refuse:
+	case waitqueue.ActionReject:
 		pl.rejectOrRecheck(r, a)
-	case waitqueue.Late:
-		if len(a.Missing) > 0 { // An unreachable shard prevented a decision.
+	case waitqueue.ActionTimeOut:
+		if len(a.MissingShards) > 0 { // An unreachable shard prevented a decision.
 			pl.respondQueued(r, shardrpc.Response{
 				Outcome: shardrpc.NotApplied,
 				Reason:  shardrpc.ReasonStockUnreachable,
-				Shard:   a.Missing[0],
+				Shard:   a.MissingShards[0],
 			})
 			return
 		}
 		pl.respondQueued(r, pl.notApplied(shardrpc.ReasonDeadline))
-	case waitqueue.Shed:
+	case waitqueue.ActionShed:
 		pl.respondQueued(r, pl.notApplied(shardrpc.ReasonOverloaded))
-	case waitqueue.Look:
+	case waitqueue.ActionRead:
 		pl.refreshView(a.SKU)
-	case waitqueue.Pull:
+	case waitqueue.ActionPull:
 		pl.pull(a)
-	case waitqueue.Unsound:
+	case waitqueue.ActionReportBadView:
 		pl.Metrics.badViews.Inc()
 	}
 }
 
 // logItem returns the log item that proposes a queued request whose units are in this shard.
-func (pl *puller) logItem(id waitqueue.ID, r *queuedRequest) *raftfsm.Item {
+func (pl *puller) logItem(id waitqueue.EntryID, r *queuedRequest) *raftfsm.Item {
 	return newLogItem(r.Span, r.Command, r.Deadline, func(c raftfsm.Completion) {
 		pl.onLogResult(id, r, pl.responseFor(r.Command, c))
 	})
@@ -131,8 +131,8 @@ func (pl *puller) itemsServedByTransfer(command []byte) (served []*raftfsm.Item)
 
 // checkConnected reports whether the sender of a request can still receive the response. If not, it removes the
 // request from the queues, so that later requests get the units.
-func (pl *puller) checkConnected(id waitqueue.ID, r *queuedRequest) bool {
-	if r.Unheard == nil || !r.Unheard() {
+func (pl *puller) checkConnected(id waitqueue.EntryID, r *queuedRequest) bool {
+	if r.CallerDisconnected == nil || !r.CallerDisconnected() {
 		return true
 	}
 	pl.onLogResult(id, r, pl.notApplied(shardrpc.ReasonDeadline))
@@ -147,16 +147,16 @@ func (pl *puller) respondQueued(r *queuedRequest, resp shardrpc.Response) {
 
 // onLogResult responds to a queued request with the result from the log. If the log found too few units after all,
 // the request waits again instead.
-func (pl *puller) onLogResult(id waitqueue.ID, r *queuedRequest, resp shardrpc.Response) {
+func (pl *puller) onLogResult(id waitqueue.EntryID, r *queuedRequest, resp shardrpc.Response) {
 	hasShortages := resp.Outcome == shardrpc.Applied && allocator.ResultHasShortages(resp.Result)
 	if hasShortages && allocator.DecodeResult(resp.Result, &r.lastResult) == nil {
-		needs, policyUnchecked := waitqueue.Needs(r.Command, &r.lastResult)
+		needs, policyUnchecked := waitqueue.NeedsAfterShortage(r.Command, &r.lastResult)
 		if pl.queues.requeue(id, needs, policyUnchecked) {
 			return
 		}
 		resp = pl.notApplied(shardrpc.ReasonNotLeader) // The command took no units, and the next leader can pull them.
 	}
-	pl.queues.update(func(s *waitqueue.Desk) { s.Done(id) })
+	pl.queues.update(func(s *waitqueue.Scheduler) { s.OnDecided(id) })
 	pl.respondQueued(r, resp)
 }
 
@@ -166,20 +166,20 @@ func (pl *puller) onLogResult(id waitqueue.ID, r *queuedRequest, resp shardrpc.R
 func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
 	preview := previewPool.Get().(*ledger.Preview)
 	defer previewPool.Put(preview)
-	var outcome ledger.Outlook
-	isReserve := preview.Read(r.Command)
+	var outcome ledger.Prediction
+	isReserve := preview.DecodeReserve(r.Command)
 	now := pl.Replica.Now()
 	if isReserve {
-		pl.Replica.Read(func(s *ledger.State) { outcome = preview.Reserve(s, now) })
+		pl.Replica.Read(func(s *ledger.State) { outcome = preview.Predict(s, now) })
 	}
-	if waitqueue.OnlyShort(outcome, isReserve) {
+	if waitqueue.CanRejectWithoutLog(outcome, isReserve) {
 		pl.rejectForShortage(r, a)
 		return
 	}
 	command := r.Command
-	if k := allocator.CommandKind(command); !isReserve && k != allocator.KindWait && k != allocator.KindTurn {
+	if k := allocator.CommandKind(command); !isReserve && k != allocator.KindJoinWaitlist && k != allocator.KindActivateWaitlistEntry {
 		// The log stores the rejection of such a command, so the command needs the total of all shards.
-		command = allocator.Left{SKU: a.SKU, Units: a.Units}.AppendTo(slices.Clip(command))
+		command = allocator.ClusterAvailable{SKU: a.SKU, Units: a.Available}.AppendTo(slices.Clip(command))
 	}
 	pl.submit(r.Span, command, r.Deadline, func(c raftfsm.Completion) {
 		pl.onRecheckResult(r, a, pl.responseFor(command, c))
@@ -226,14 +226,14 @@ func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator
 		res.Code = allocator.CodeInsufficientStock
 		res.At = pl.Replica.Now()
 	}
-	if a.Unknown && (res.Code == allocator.CodeSKUUnknown || res.Code == allocator.CodeInsufficientStock) {
+	if a.SKUNotFound && (res.Code == allocator.CodeNoBucket || res.Code == allocator.CodeInsufficientStock) {
 		res.Code = allocator.CodeSKUNotFound
-	} else if res.Code == allocator.CodeSKUUnknown {
+	} else if res.Code == allocator.CodeNoBucket {
 		res.Code = allocator.CodeInsufficientStock
 	}
 	res.SKU = a.SKU
 	res.Requested = a.Quantity
-	res.Available = a.Units
+	res.Available = a.Available
 	res.Shortages = nil
 	return res
 }
@@ -242,21 +242,21 @@ func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator
 // refreshView first asks the anchor whether the SKU exists.
 func (pl *puller) refreshView(sku allocator.SKU) {
 	known := false
-	pl.Replica.Read(func(s *ledger.State) { known = s.Knows(sku) })
+	pl.Replica.Read(func(s *ledger.State) { known = s.HasBucket(sku) })
 	if known {
 		pl.readAllShards(sku)
 		return
 	}
 	pl.existence.check(sku, time.Now().Add(slowReadTimeout), func(e existenceResult) {
-		anchor := allocator.Anchor(sku, pl.Anchors())
+		anchor := allocator.AnchorShard(sku, pl.AnchorShards())
 		switch e {
 		case skuExists, existenceTimedOut: // A read of all shards also works if the anchor is slow.
 			pl.readAllShards(sku)
 		case skuAbsent:
-			anchorOnly := allocator.Cut{{Shard: anchor, Shards: pl.Selling()}}
-			pl.queues.update(func(s *waitqueue.Desk) { s.Picture(sku, time.Now(), anchorOnly, nil, true) })
+			anchorOnly := allocator.Cut{{Shard: anchor, ActiveShards: pl.ActiveShards()}}
+			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, time.Now(), anchorOnly, nil, true) })
 		default:
-			pl.queues.update(func(s *waitqueue.Desk) { s.Picture(sku, time.Now(), nil, []allocator.ShardID{anchor}, false) })
+			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, time.Now(), nil, []allocator.ShardID{anchor}, false) })
 		}
 	})
 }
@@ -265,27 +265,27 @@ func (pl *puller) refreshView(sku allocator.SKU) {
 // otherwise a linearizable read. Both sources can justify a rejection.
 func (pl *puller) readAllShards(sku allocator.SKU) {
 	if pl.demand.sellsQuickly(sku) || !pl.queues.latestWaitUntil(sku).IsZero() {
-		pl.Levels.Keep(sku) // The SKU sells quickly, or a request waits for stock to return.
+		pl.Levels.Track(sku) // The SKU sells quickly, or a request waits for stock to return.
 	}
-	if cut, asOf, ok := pl.Levels.Cut(sku); ok && time.Since(asOf) <= waitqueue.UsefulPictureAge {
+	if cut, asOf, ok := pl.Levels.Cut(sku); ok && time.Since(asOf) <= waitqueue.MaxViewAgeToPull {
 		canReject := pl.isCaughtUp(cut)
-		pl.queues.update(func(s *waitqueue.Desk) { s.Picture(sku, asOf, cut, nil, canReject) })
+		pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, asOf, cut, nil, canReject) })
 		return
 	}
 	queued := pl.Reader.read(readRequest{
 		sku:    sku,
 		strong: true,
-		done: func(asOf time.Time, stock shardrpc.Gathered) {
+		done: func(asOf time.Time, stock shardrpc.CutResult) {
 			canReject := pl.isCaughtUp(stock.Cut)
-			pl.queues.update(func(s *waitqueue.Desk) { s.Picture(sku, asOf, stock.Cut, stock.Missing, canReject) })
+			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, asOf, stock.Cut, stock.Missing, canReject) })
 		},
-		doneLate: func(asOf time.Time, stock shardrpc.Gathered) {
+		doneLate: func(asOf time.Time, stock shardrpc.CutResult) {
 			canReject := pl.isCaughtUp(stock.Cut)
-			pl.queues.update(func(s *waitqueue.Desk) { s.CompletePicture(sku, asOf, stock.Cut, canReject) })
+			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnLateRead(sku, asOf, stock.Cut, canReject) })
 		},
 	})
 	if !queued { // The scheduler tries again after a pause.
-		pl.queues.update(func(s *waitqueue.Desk) { s.Picture(sku, time.Now(), nil, nil, false) })
+		pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, time.Now(), nil, nil, false) })
 	}
 }
 
@@ -294,44 +294,44 @@ func (pl *puller) readAllShards(sku allocator.SKU) {
 func (pl *puller) isCaughtUp(cut allocator.Cut) bool {
 	var applied uint64
 	pl.Replica.Read(func(s *ledger.State) { applied = s.Applied() })
-	return waitqueue.Current(cut, pl.Shard, applied)
+	return waitqueue.IsCaughtUp(cut, pl.Shard, applied)
 }
 
 // pull asks a shard for the missing units. That shard decides how many more it adds.
 func (pl *puller) pull(a waitqueue.Action) {
 	began := time.Now()
-	out := allocator.TransferOut{SKU: a.SKU, To: pl.Shard, Quantity: min(a.Quantity, allocator.MaxQuantity), Open: a.Open}
+	out := allocator.TransferOut{SKU: a.SKU, To: pl.Shard, Quantity: min(a.Quantity, allocator.MaxQuantity), OpenBucket: a.OpenBucket}
 	span := pl.queues.firstWaitSpan(a.SKU).Start("pull")
 	pl.Cluster.Propose(&shardrpc.Proposal{
-		Shard:    a.Giver,
+		Shard:    a.Donor,
 		Command:  out.AppendTo(nil),
 		Deadline: began.Add(pullTimeout),
-		Final:    true,
-		Once:     true, // A retry would move more units than needed.
-		Claims:   encodeClaims(a),
+		NoPull:   true,
+		NoRetry:  true, // A retry would move more units than needed.
+		Demands:  encodeClaims(a),
 		Span:     span,
 		Done: func(r shardrpc.Response) {
 			span.End()
 			pl.Metrics.pullDuration.Observe(time.Since(began).Seconds())
-			pl.queues.update(func(s *waitqueue.Desk) {
+			pl.queues.update(func(s *waitqueue.Scheduler) {
 				if r.Outcome != shardrpc.Applied {
-					s.Unanswered(time.Now(), a.Giver)
+					s.OnPullFailed(time.Now(), a.Donor)
 				}
-				s.Granted(time.Now(), a.SKU, a.Giver, grantedUnits(r))
+				s.OnPullFinished(time.Now(), a.SKU, a.Donor, grantedUnits(r))
 			})
 		},
 	})
 }
 
 // This fails to compile if a pull cannot carry as many claims as the scheduler produces.
-const _ = uint(shardrpc.MaxClaims - waitqueue.MaxClaims)
+const _ = uint(shardrpc.MaxWaitingDemands - waitqueue.MaxClaims)
 
 // encodeClaims converts the claims of a pull to their wire type. A pull that only opens a bucket gets one empty
 // claim, because the receiver recognizes a pull by its claims.
-func encodeClaims(a waitqueue.Action) []shardrpc.Claim {
-	claims := make([]shardrpc.Claim, max(len(a.Claims), 1))
+func encodeClaims(a waitqueue.Action) []shardrpc.WaitingDemand {
+	claims := make([]shardrpc.WaitingDemand, max(len(a.Claims), 1))
 	for i, c := range a.Claims {
-		claims[i] = shardrpc.Claim{Parked: c.Parked, Units: c.Units}
+		claims[i] = shardrpc.WaitingDemand{WaitingSince: c.QueuedAt, Units: c.Units}
 	}
 	return claims
 }

@@ -17,7 +17,7 @@ import (
 
 // newReserve returns a reservation of one line, with an idempotency key that is derived from n.
 func newReserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reserve {
-	r := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: q}}}
+	r := &allocator.Reserve{Fingerprint: 1, Lines: []allocator.Line{{SKU: sku, Quantity: q}}}
 	r.Key[0] = 1
 	binary.LittleEndian.PutUint64(r.Key[8:], uint64(n))
 	return r
@@ -98,7 +98,7 @@ func TestUnknownSKUIsCheckedAtAnchor(t *testing.T) {
 // shard instead of reporting the SKU as sold out. The unit must sell once the shard is back.
 func TestUnreachableStockIsNotSoldOut(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
-		anchor := allocator.Anchor("far", 2)
+		anchor := allocator.AnchorShard("far", 2)
 		home := c.shards[1-anchor]
 		c.createSKU(t, "far", 1)
 		c.shards[anchor].setDown(true)
@@ -118,7 +118,7 @@ func TestQueuedRequestGetsResponseWhenLeadershipEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		c := newSimCluster(t, ctx, 2, 1)
-		anchor := allocator.Anchor("far", 2)
+		anchor := allocator.AnchorShard("far", 2)
 		c.createSKU(t, "far", 1)
 		c.shards[anchor].setDown(true)
 		time.AfterFunc(time.Second, cancel)
@@ -164,7 +164,7 @@ func TestCartIsRejectedForTheRightReason(t *testing.T) {
 	runCluster(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "few", 4)
 		c.createSKU(t, "other", 0)
-		home := c.shards[(allocator.Anchor("other", 4)+1)%4]
+		home := c.shards[(allocator.AnchorShard("other", 4)+1)%4]
 		cart := func(n int, second allocator.SKU) allocator.Result {
 			r := newReserve(n, "few", 5)
 			r.Lines = append(r.Lines, allocator.Line{SKU: second, Quantity: 1})

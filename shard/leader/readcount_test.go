@@ -20,7 +20,7 @@ type readCountingCluster struct {
 	reads *atomic.Int64
 }
 
-func (l readCountingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+func (l readCountingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
 	l.reads.Add(1)
 	return l.Cluster.ReadStock(ctx, query)
 }

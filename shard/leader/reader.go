@@ -29,7 +29,7 @@ const (
 // BatchReader combines the cross-shard stock reads of all shard leaders on a node into batches. It is safe for
 // concurrent use. Each running read has one goroutine, which ends after lateReadTimeout or with the BatchReader's
 // context.
-type Reader struct {
+type BatchReader struct {
 	ctx          context.Context
 	cluster      Cluster
 	activeShards func() int
@@ -50,9 +50,9 @@ type readRequest struct {
 	strong bool // The read must be linearizable.
 	// done is called once, at most slowReadTimeout after the read has started. The result lists the shards that
 	// have not responded by then as missing. The read started at asOf, which is after the request was queued.
-	done func(asOf time.Time, stock shardrpc.Gathered)
+	done func(asOf time.Time, stock shardrpc.CutResult)
 	// doneLate is called after done if the missing shards respond after all. It may be nil.
-	doneLate func(asOf time.Time, stock shardrpc.Gathered)
+	doneLate func(asOf time.Time, stock shardrpc.CutResult)
 }
 
 // readBatch holds the requests that share one read.
@@ -63,13 +63,13 @@ type readBatch struct {
 }
 
 // NewBatchReader creates a BatchReader that works until ctx ends.
-func NewReader(ctx context.Context, cluster Cluster, activeShards func() int) *Reader {
-	return &Reader{ctx: ctx, cluster: cluster, activeShards: activeShards, batchBySKU: make(map[allocator.SKU]*readBatch)}
+func NewBatchReader(ctx context.Context, cluster Cluster, activeShards func() int) *BatchReader {
+	return &BatchReader{ctx: ctx, cluster: cluster, activeShards: activeShards, batchBySKU: make(map[allocator.SKU]*readBatch)}
 }
 
 // read queues requests, which share as few batches as possible. It returns false, and queues nothing, if too many
 // requests are waiting.
-func (r *Reader) read(requests ...readRequest) bool {
+func (r *BatchReader) read(requests ...readRequest) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.queuedRequests+len(requests) > maxQueuedReadRequests {
@@ -86,7 +86,7 @@ func (r *Reader) read(requests ...readRequest) bool {
 }
 
 // batchFor returns the queued batch that contains a SKU, and adds the SKU to a batch if necessary. r.mu must be held.
-func (r *Reader) batchFor(sku allocator.SKU) *readBatch {
+func (r *BatchReader) batchFor(sku allocator.SKU) *readBatch {
 	if batch := r.batchBySKU[sku]; batch != nil {
 		return batch
 	}
@@ -99,10 +99,10 @@ func (r *Reader) batchFor(sku allocator.SKU) *readBatch {
 	return batch
 }
 
-func (b *readBatch) full() bool { return len(b.skus) == shardrpc.MaxLook }
+func (b *readBatch) full() bool { return len(b.skus) == shardrpc.MaxSKUsPerRead }
 
 // startDueBatches starts the batches that are full or have waited long enough. r.mu must be held.
-func (r *Reader) startDueBatches() {
+func (r *BatchReader) startDueBatches() {
 	for len(r.queue) > 0 && r.activeReads < maxActiveReads {
 		batch := r.queue[0]
 		wait := r.interval() - time.Since(r.lastStart)
@@ -124,7 +124,7 @@ func (r *Reader) startDueBatches() {
 
 // interval returns the minimum time between the starts of two reads. A running read extends the interval, so that
 // batches grow under load, but a stalled read does not block later ones. r.mu must be held.
-func (r *Reader) interval() time.Duration {
+func (r *BatchReader) interval() time.Duration {
 	if r.activeReads > 0 {
 		return maxReadInterval
 	}
@@ -132,7 +132,7 @@ func (r *Reader) interval() time.Duration {
 }
 
 // wakeAfter schedules startDueBatches. r.mu must be held.
-func (r *Reader) wakeAfter(wait time.Duration) {
+func (r *BatchReader) wakeAfter(wait time.Duration) {
 	if r.timer != nil {
 		r.timer.Reset(wait)
 		return
@@ -146,7 +146,7 @@ func (r *Reader) wakeAfter(wait time.Duration) {
 
 // run reads a batch and delivers the results. A slow read delivers a partial result first, so that stock in the
 // responsive shards can be sold, and then continues, so that a slow network or disk cannot prevent a rejection.
-func (r *Reader) run(batch *readBatch, started time.Time) {
+func (r *BatchReader) run(batch *readBatch, started time.Time) {
 	ctx, cancel := context.WithTimeout(r.ctx, lateReadTimeout)
 	defer cancel()
 	slow := false
@@ -154,7 +154,7 @@ func (r *Reader) run(batch *readBatch, started time.Time) {
 		SKUs:      batch.skus,
 		Strong:    batch.strong,
 		SlowAfter: slowReadTimeout,
-		OnSlow: func(partial []shardrpc.Gathered) {
+		OnSlow: func(partial []shardrpc.CutResult) {
 			slow = true
 			batch.deliver(started, partial)
 			if !r.markLate() {
@@ -179,7 +179,7 @@ func (r *Reader) run(batch *readBatch, started time.Time) {
 }
 
 // markLate counts an active read as late, and reports whether the read may continue.
-func (r *Reader) markLate() bool {
+func (r *BatchReader) markLate() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.activeReads--
@@ -188,7 +188,7 @@ func (r *Reader) markLate() bool {
 	return r.lateReads <= maxLateReads
 }
 
-func (b *readBatch) deliver(asOf time.Time, results []shardrpc.Gathered) {
+func (b *readBatch) deliver(asOf time.Time, results []shardrpc.CutResult) {
 	for i, sku := range b.skus {
 		for _, request := range b.requests[sku] {
 			request.done(asOf, results[i])
@@ -196,7 +196,7 @@ func (b *readBatch) deliver(asOf time.Time, results []shardrpc.Gathered) {
 	}
 }
 
-func (b *readBatch) deliverLate(asOf time.Time, results []shardrpc.Gathered) {
+func (b *readBatch) deliverLate(asOf time.Time, results []shardrpc.CutResult) {
 	for i, sku := range b.skus {
 		for _, request := range b.requests[sku] {
 			if request.doneLate != nil && len(results[i].Missing) == 0 {

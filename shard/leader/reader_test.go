@@ -21,10 +21,10 @@ type stallingCluster struct {
 	running *atomic.Int64
 }
 
-func (c stallingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
+func (c stallingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
 	c.running.Add(1)
 	defer c.running.Add(-1)
-	results := make([]shardrpc.Gathered, len(query.SKUs))
+	results := make([]shardrpc.CutResult, len(query.SKUs))
 	if query.SKUs[0] != "stalled" {
 		return results
 	}
@@ -41,8 +41,8 @@ func (c stallingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuer
 func TestStalledReadsAreBoundedAndDoNotDelayOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var running, responses atomic.Int64
-		reader := NewReader(t.Context(), stallingCluster{running: &running}, func() int { return 3 })
-		count := func(time.Time, shardrpc.Gathered) { responses.Add(1) }
+		reader := NewBatchReader(t.Context(), stallingCluster{running: &running}, func() int { return 3 })
+		count := func(time.Time, shardrpc.CutResult) { responses.Add(1) }
 		const stalledReads = 100
 		for range stalledReads {
 			reader.read(readRequest{sku: "stalled", done: count})
@@ -55,7 +55,7 @@ func TestStalledReadsAreBoundedAndDoNotDelayOthers(t *testing.T) {
 
 		queued := time.Now()
 		delay := make(chan time.Duration, 1)
-		reader.read(readRequest{sku: "other", done: func(time.Time, shardrpc.Gathered) { delay <- time.Since(queued) }})
+		reader.read(readRequest{sku: "other", done: func(time.Time, shardrpc.CutResult) { delay <- time.Since(queued) }})
 		if got := <-delay; got > maxReadInterval {
 			t.Errorf("expected an independent read within %v, got it after %v", maxReadInterval, got)
 		}
@@ -83,12 +83,12 @@ func TestRejectedCartListsShortagesFromSeveralBatches(t *testing.T) {
 		// The test compares encodings, because the decoder accepts at most allocator.MaxLines shortages.
 		want := cause
 		for _, need := range needs {
-			want.Shortages = append(want.Shortages, allocator.Shortage{SKU: need.SKU, Requested: 1, Known: true})
+			want.Shortages = append(want.Shortages, allocator.Shortage{SKU: need.SKU, Requested: 1, HasBucket: true})
 		}
 		if got := (<-responses).Result; string(got) != string(want.AppendTo(nil)) {
 			t.Errorf("expected all %d lines to be listed, got a different result of %d bytes", lines, len(got))
 		}
-		if want := int64(lines/shardrpc.MaxLook + 1); reads.Load() != want {
+		if want := int64(lines/shardrpc.MaxSKUsPerRead + 1); reads.Load() != want {
 			t.Errorf("expected %d reads, got %d", want, reads.Load())
 		}
 	}, countReads)
@@ -100,9 +100,9 @@ type successorCluster struct {
 	successor *simShard
 }
 
-func (c successorCluster) ReadStock(_ context.Context, query shardrpc.StockQuery) (results []shardrpc.Gathered) {
+func (c successorCluster) ReadStock(_ context.Context, query shardrpc.StockQuery) (results []shardrpc.CutResult) {
 	for _, sku := range query.SKUs {
-		results = append(results, shardrpc.Gathered{Cut: allocator.Cut{c.successor.report(sku)}})
+		results = append(results, shardrpc.CutResult{Cut: allocator.Cut{c.successor.report(sku)}})
 	}
 	return results
 }

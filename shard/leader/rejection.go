@@ -13,7 +13,7 @@ import (
 
 // rejectOutOfStock rejects a request for which all shards together have too little stock of the SKU that res names.
 // The rejection of a cart also lists its other short lines, as far as they can be determined within slowReadTimeout.
-func (f *Stock) rejectOutOfStock(
+func (f *Frontend) rejectOutOfStock(
 	needs []waitqueue.Need, res allocator.Result, deadline time.Time, respond func(shardrpc.Response),
 ) {
 	if len(needs) < 2 || res.Code != allocator.CodeInsufficientStock {
@@ -30,12 +30,12 @@ func (f *Stock) rejectOutOfStock(
 		cut, asOf, ok := f.Levels.Cut(need.SKU)
 		switch {
 		case need.SKU == res.SKU:
-			cart.shortages[i] = allocator.Shortage{SKU: need.SKU, Requested: res.Requested, Available: res.Available, Known: true}
-		case ok && time.Since(asOf) <= waitqueue.UsefulPictureAge:
+			cart.shortages[i] = allocator.Shortage{SKU: need.SKU, Requested: res.Requested, Available: res.Available, HasBucket: true}
+		case ok && time.Since(asOf) <= waitqueue.MaxViewAgeToPull:
 			cart.shortages[i] = shortageIn(need, cut)
 		case !f.hasLocally(need):
-			f.Levels.Want(need.SKU)
-			record := func(_ time.Time, stock shardrpc.Gathered) { cart.record(i, need, stock) }
+			f.Levels.RecordUse(need.SKU)
+			record := func(_ time.Time, stock shardrpc.CutResult) { cart.record(i, need, stock) }
 			reads = append(reads, readRequest{sku: need.SKU, done: record})
 		}
 	}
@@ -53,7 +53,7 @@ func (f *Stock) rejectOutOfStock(
 }
 
 // hasLocally reports whether this shard alone has enough stock for a line.
-func (f *Stock) hasLocally(need waitqueue.Need) (enough bool) {
+func (f *Frontend) hasLocally(need waitqueue.Need) (enough bool) {
 	f.Replica.Read(func(st *ledger.State) { enough = st.Available(need.SKU) >= need.Quantity })
 	return enough
 }
@@ -71,7 +71,7 @@ type cartRejection struct {
 }
 
 // record stores the result of the read for one line, and responds after the last read.
-func (c *cartRejection) record(index int, need waitqueue.Need, stock shardrpc.Gathered) {
+func (c *cartRejection) record(index int, need waitqueue.Need, stock shardrpc.CutResult) {
 	c.mu.Lock()
 	if !c.finished && len(stock.Missing) == 0 {
 		c.shortages[index] = shortageIn(need, stock.Cut)
@@ -110,8 +110,8 @@ func (c *cartRejection) finish() {
 // shortageIn returns the shortage of a line according to cut. It returns the zero value if all shards together have
 // enough units.
 func shortageIn(n waitqueue.Need, cut allocator.Cut) (s allocator.Shortage) {
-	if units := cut.Units(); units < n.Quantity {
-		s = allocator.Shortage{SKU: n.SKU, Requested: n.Quantity, Available: units, Known: true}
+	if units := cut.SellableUnits(); units < n.Quantity {
+		s = allocator.Shortage{SKU: n.SKU, Requested: n.Quantity, Available: units, HasBucket: true}
 	}
 	return s
 }

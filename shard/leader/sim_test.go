@@ -41,7 +41,7 @@ type simCluster struct {
 type simShard struct {
 	cluster  *simCluster
 	shard    allocator.ShardID
-	frontend *Stock
+	frontend *Frontend
 	// If intercept is set and returns true for an item, the item is not applied.
 	intercept func(*raftfsm.Item) bool
 	full      atomic.Bool // There is no memory for more reservations.
@@ -70,19 +70,19 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 	}
 	for _, s := range c.shards {
 		cfg := Config{
-			Shard:   s.shard,
-			Selling: func() int { return shards },
-			Anchors: func() int { return shards },
-			Replica: s,
-			Cluster: c,
-			Levels:  (*levels.Table)(nil),
-			Metrics: metrics,
-			Log:     slog.New(slog.DiscardHandler),
+			Shard:        s.shard,
+			ActiveShards: func() int { return shards },
+			AnchorShards: func() int { return shards },
+			Replica:      s,
+			Cluster:      c,
+			Levels:       (*levels.Table)(nil),
+			Metrics:      metrics,
+			Log:          slog.New(slog.DiscardHandler),
 		}
 		for _, o := range options {
 			o(s, &cfg)
 		}
-		cfg.Reader = NewReader(ctx, cfg.Cluster, cfg.Selling)
+		cfg.Reader = NewBatchReader(ctx, cfg.Cluster, cfg.ActiveShards)
 		s.frontend = New(cfg)
 	}
 	for _, s := range c.shards {
@@ -124,7 +124,7 @@ func (c *simCluster) drawDelay() time.Duration {
 }
 
 // CapacityRejection implements Replica.
-func (s *simShard) NoRoom() shardrpc.Reason {
+func (s *simShard) CapacityRejection() shardrpc.Reason {
 	if s.full.Load() {
 		return shardrpc.ReasonMemoryFull
 	}
@@ -142,7 +142,7 @@ func (s *simShard) Submit(it *raftfsm.Item) {
 			return
 		}
 		it.Done(s.apply(it.Command))
-		for _, with := range it.With {
+		for _, with := range it.BatchWith {
 			if s.intercept == nil || !s.intercept(with) {
 				with.Done(s.apply(with.Command))
 			}
@@ -191,7 +191,7 @@ func (s *simShard) Read(look func(*ledger.State)) {
 }
 
 // NextApply implements Replica.
-func (s *simShard) Applied() <-chan struct{} {
+func (s *simShard) NextApply() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.nextApply
@@ -234,18 +234,18 @@ func (c *simCluster) Propose(p *shardrpc.Proposal) {
 }
 
 // ReadStock implements Cluster.
-func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered {
-	results := make([]shardrpc.Gathered, len(query.SKUs))
+func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
+	results := make([]shardrpc.CutResult, len(query.SKUs))
 	var reads sync.WaitGroup
 	for i, sku := range query.SKUs {
-		reads.Go(func() { results[i] = c.Buckets(ctx, sku, query.Strong) })
+		reads.Go(func() { results[i] = c.ReadBuckets(ctx, sku, query.Strong) })
 	}
 	reads.Wait()
 	return results
 }
 
 // Buckets implements Cluster. It reads each shard at a different time.
-func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.Gathered) {
+func (c *simCluster) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.CutResult) {
 	if strong {
 		c.mu.Lock()
 		c.barriers += len(c.shards)
@@ -276,7 +276,7 @@ func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool
 }
 
 // Exist implements Cluster. It takes two network hops.
-func (c *simCluster) Exist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
+func (c *simCluster) SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	hop := time.NewTimer(2 * c.drawDelay())
 	defer hop.Stop()
 	select {
@@ -290,7 +290,7 @@ func (c *simCluster) Exist(ctx context.Context, anchor allocator.ShardID, skus [
 	exist := make([]bool, len(skus))
 	s.Read(func(st *ledger.State) {
 		for i, sku := range skus {
-			exist[i] = st.Knows(sku)
+			exist[i] = st.HasBucket(sku)
 		}
 	})
 	return exist, nil
@@ -326,7 +326,7 @@ func (s *simShard) proposeAndWait(t *testing.T, cmd allocator.Command, timeout t
 // createSKU creates a SKU at its anchor.
 func (c *simCluster) createSKU(t *testing.T, sku allocator.SKU, units allocator.Quantity) {
 	t.Helper()
-	anchor := c.shards[allocator.Anchor(sku, len(c.shards))]
+	anchor := c.shards[allocator.AnchorShard(sku, len(c.shards))]
 	key := allocator.Key{2}
 	copy(key[1:], sku)
 	put := &allocator.PutSKU{Key: key, SKU: sku, HasOnHand: true, OnHand: units}
@@ -349,9 +349,9 @@ func (c *simCluster) totalLevels(sku allocator.SKU) (available, reserved, inTran
 }
 
 // balance reconciles the stock of a SKU over all shards.
-func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Balance {
+func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Reconciliation {
 	t.Helper()
-	return c.Buckets(t.Context(), sku, false).Cut.Balance()
+	return c.ReadBuckets(t.Context(), sku, false).Cut.Reconcile()
 }
 
 // appliedCommands returns the number of commands that all shards together have applied.
@@ -365,7 +365,7 @@ func (c *simCluster) appliedCommands() (sum uint64) {
 // skuAnchoredAt returns a SKU name with the given prefix whose anchor is shard.
 func skuAnchoredAt(shard allocator.ShardID, shards int, name string) allocator.SKU {
 	for i := 0; ; i++ {
-		if sku := allocator.SKU(fmt.Sprintf("%s-%d", name, i)); allocator.Anchor(sku, shards) == shard {
+		if sku := allocator.SKU(fmt.Sprintf("%s-%d", name, i)); allocator.AnchorShard(sku, shards) == shard {
 			return sku
 		}
 	}

@@ -11,18 +11,18 @@ import (
 // checkHomeAfterSplit checks whether this shard may decide a proposal. A cluster split activates more shards, and can
 // change a request's home. It returns ReasonNone if this shard decides, and otherwise the reason and the shard to try.
 // A proposal that shard 0 has already redirected is always accepted. term is nil if the replica does not lead.
-func (f *Stock) checkHomeAfterSplit(
+func (f *Frontend) checkHomeAfterSplit(
 	term *termState, p *shardrpc.Proposal,
 ) (reason shardrpc.Reason, home allocator.ShardID) {
-	activeShards := f.Selling()
+	activeShards := f.ActiveShards()
 	switch {
-	case !allocator.Moves(p.Command), p.Cleared:
+	case !allocator.SplitCanChangeHome(p.Command), p.RedirectedFromShard0:
 	case int(f.Shard) >= activeShards: // This node has not learned of the split yet.
 		return shardrpc.ReasonNotReady, f.Shard
-	case term != nil && activeShards == term.anchorShards, term == nil && activeShards == f.Anchors():
+	case term != nil && activeShards == term.anchorShards, term == nil && activeShards == f.AnchorShards():
 		// The cluster has not been split.
 	default:
-		if home, moved := waitqueue.Moved(f.Shard, f.Replica.Read, f.Former, p.Command); moved {
+		if home, moved := waitqueue.HomeAfterSplit(f.Shard, f.Replica.Read, f.ReadShard0, p.Command); moved {
 			return shardrpc.ReasonMoved, home
 		}
 	}
@@ -31,13 +31,13 @@ func (f *Stock) checkHomeAfterSplit(
 
 // responseFor converts the completion of a command to a response. A command whose home has moved to another shard
 // is reported as not applied. The rejection of a reused key gets the key's original reservation.
-func (f *Stock) responseFor(command []byte, c raftfsm.Completion) shardrpc.Response {
+func (f *Frontend) responseFor(command []byte, c raftfsm.Completion) shardrpc.Response {
 	r := f.Replica.Response(c)
 	if r.Outcome != shardrpc.Applied {
 		return r
 	}
 	switch allocator.ResultCode(r.Result) {
-	case allocator.CodeMoved:
+	case allocator.CodeHomeShardChanged:
 		r = f.notApplied(shardrpc.ReasonMoved)
 		r.Shard = f.homeOf(command)
 	case allocator.CodeKeyReused:
@@ -47,7 +47,7 @@ func (f *Stock) responseFor(command []byte, c raftfsm.Completion) shardrpc.Respo
 }
 
 // homeOf returns the shard that decides a command after a cluster split.
-func (f *Stock) homeOf(command []byte) (home allocator.ShardID) {
-	f.Replica.Read(func(st *ledger.State) { _, home = st.Decides(command) })
+func (f *Frontend) homeOf(command []byte) (home allocator.ShardID) {
+	f.Replica.Read(func(st *ledger.State) { _, home = st.IsHomeFor(command) })
 	return home
 }

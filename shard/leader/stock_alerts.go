@@ -29,7 +29,7 @@ const (
 // stockAlerter records in the log when a SKU that this shard anchors runs low, sells out, or is back in stock. The
 // state machine then emits the event.
 type stockAlerter struct {
-	*Stock
+	*Frontend
 	// These fields hold the bucket at which each scan continues.
 	nextChanged   int
 	nextRecovered int
@@ -55,7 +55,7 @@ func (a *stockAlerter) run(ctx context.Context) {
 
 // scanChanged checks the SKUs whose level in this shard differs from the last reported one.
 func (a *stockAlerter) scanChanged(ctx context.Context) {
-	onlyShard := a.Selling() == 1
+	onlyShard := a.ActiveShards() == 1
 	limit := alertBatchSize
 	if onlyShard {
 		limit = alertScanBuckets
@@ -63,7 +63,7 @@ func (a *stockAlerter) scanChanged(ctx context.Context) {
 	now := a.Replica.Now()
 	var found []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
-		found, a.nextChanged = st.Turned(a.nextChanged, alertScanBuckets, limit, now)
+		found, a.nextChanged = st.PendingStockAlerts(a.nextChanged, alertScanBuckets, limit, now)
 	})
 	if !onlyShard {
 		found = a.changedInAllShards(ctx, found)
@@ -73,13 +73,13 @@ func (a *stockAlerter) scanChanged(ctx context.Context) {
 
 // scanRecovered checks the low and sold-out SKUs that have buckets in other shards.
 func (a *stockAlerter) scanRecovered(ctx context.Context) {
-	if a.Selling() == 1 {
+	if a.ActiveShards() == 1 {
 		return
 	}
 	now := a.Replica.Now()
 	var found []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
-		found, a.nextRecovered = st.MayHaveRecovered(a.nextRecovered, recoveryScanBuckets, shardrpc.MaxLook, now)
+		found, a.nextRecovered = st.PossiblyBackInStock(a.nextRecovered, recoveryScanBuckets, shardrpc.MaxSKUsPerRead, now)
 	})
 	a.proposeLevels(a.changedInAllShards(ctx, found))
 }
@@ -106,15 +106,15 @@ func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.L
 
 	var totals []allocator.Line
 	for i, result := range results {
-		if len(result.Missing) == 0 && result.Cut.Consistent() {
-			totals = append(totals, allocator.Line{SKU: skus[i], Quantity: result.Cut.Units() + result.Cut.Reserved()})
+		if len(result.Missing) == 0 && result.Cut.IsConsistent() {
+			totals = append(totals, allocator.Line{SKU: skus[i], Quantity: result.Cut.SellableUnits() + result.Cut.Reserved()})
 		}
 	}
 	now := a.Replica.Now()
 	var changed []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
 		for _, total := range totals {
-			if st.Turns(total.SKU, total.Quantity, now) {
+			if st.StockAlertDue(total.SKU, total.Quantity, now) {
 				changed = append(changed, total)
 			}
 		}
@@ -126,7 +126,7 @@ func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.L
 func (a *stockAlerter) proposeLevels(levels []allocator.Line) {
 	deadline := time.Now().Add(alertTimeout)
 	for _, level := range levels {
-		report := allocator.NoteSupply{SKU: level.SKU, Left: level.Quantity}
+		report := allocator.ReportStockLevel{SKU: level.SKU, Unsold: level.Quantity}
 		a.submit(nil, report.AppendTo(nil), deadline, func(raftfsm.Completion) {})
 	}
 }

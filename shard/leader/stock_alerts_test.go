@@ -17,11 +17,11 @@ func TestSoldOutIsReportedOnce(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
 		c.createSKU(t, sku, 4)
-		c.shards[0].proposeAndWait(t, &allocator.KeepReceipts{For: allocator.MaxReturnsFor}, time.Minute)
+		c.shards[0].proposeAndWait(t, &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}, time.Minute)
 		var reported []allocator.Quantity
 		c.shards[0].intercept = func(it *raftfsm.Item) bool {
-			if cmd, err := allocator.DecodeCommand(it.Command); err == nil && cmd.Kind() == allocator.KindNoteSupply {
-				reported = append(reported, cmd.(*allocator.NoteSupply).Left)
+			if cmd, err := allocator.DecodeCommand(it.Command); err == nil && cmd.Kind() == allocator.KindReportStockLevel {
+				reported = append(reported, cmd.(*allocator.ReportStockLevel).Unsold)
 			}
 			return false
 		}
@@ -54,10 +54,10 @@ func (n *levelReports) record(s *simShard, _ *Config) {
 	n.levels = make(map[allocator.SKU][]allocator.Quantity)
 	s.intercept = func(it *raftfsm.Item) bool {
 		command, _ := allocator.DecodeCommand(it.Command)
-		if note, ok := command.(*allocator.NoteSupply); ok {
+		if note, ok := command.(*allocator.ReportStockLevel); ok {
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			n.levels[note.SKU] = append(n.levels[note.SKU], note.Left)
+			n.levels[note.SKU] = append(n.levels[note.SKU], note.Unsold)
 		}
 		return false
 	}
@@ -109,7 +109,7 @@ func TestSoldOutSKUsCostFewReads(t *testing.T) {
 	var notes levelReports
 	var sent traffic
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
-		c.shards[0].mustApply(t, &allocator.KeepReceipts{For: allocator.MaxReturnsFor})
+		c.shards[0].mustApply(t, &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
 		catalogue := skusAnchoredAt(0, 2, skus)
 		c.createMany(t, catalogue, 1)
 		for i, sku := range catalogue[1:] {

@@ -19,24 +19,24 @@ import (
 // for its SKU. It returns false, and does nothing, for other commands, if no queued request waits for stock, if the
 // SKU's anchor is another shard, or if the shard does not use format 5 yet.
 func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
-	if allocator.CommandKind(p.Command) != allocator.KindWait {
+	if allocator.CommandKind(p.Command) != allocator.KindJoinWaitlist {
 		return false
 	}
 	command, err := allocator.DecodeCommand(p.Command)
 	if err != nil {
 		return false
 	}
-	wait := command.(*allocator.Wait)
+	wait := command.(*allocator.JoinWaitlist)
 	sku := wait.Lines[0].SKU
 	format5 := false
 	until := a.queues.latestWaitUntil(sku)
-	a.Replica.Read(func(s *ledger.State) { format5 = s.Facts() })
-	if !format5 || time.Until(until) <= 0 || allocator.Anchor(sku, a.Anchors()) != a.Shard {
+	a.Replica.Read(func(s *ledger.State) { format5 = s.UsesFormat5() })
+	if !format5 || time.Until(until) <= 0 || allocator.AnchorShard(sku, a.AnchorShards()) != a.Shard {
 		return false
 	}
 	end := a.Replica.Now() + allocator.Millis(time.Until(until).Milliseconds())
 	// Round up to a second, because each distinct time makes the ledger scan the waitlists.
-	wait.Behind = end/1000*1000 + 1000
+	wait.EligibleAt = end/1000*1000 + 1000
 	a.submit(p.Span, wait.AppendTo(nil), p.Deadline, func(c raftfsm.Completion) {
 		r := a.responseFor(p.Command, c)
 		a.enqueueWaitlistRelease(r.Result, until)
@@ -57,13 +57,13 @@ func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
 		return
 	}
 	release := &shardrpc.Proposal{
-		Command:   allocator.Turn{ID: joined.Reservation.ID}.AppendTo(nil),
-		Final:     true,
+		Command:   allocator.ActivateWaitlistEntry{ID: joined.Reservation.ID}.AppendTo(nil),
+		NoPull:    true,
 		WaitUntil: until,
 		Deadline:  until.Add(shardrpc.DefaultTimeout),
 		Done:      func(shardrpc.Response) {},
 	}
 	// One unit is enough to release the entry, so that further units can accumulate for it on the waitlist.
 	oneUnit := []waitqueue.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}}
-	a.queues.add(&queuedRequest{Proposal: release}, waitqueue.Arrival{Needs: oneUnit, Parked: joined.At})
+	a.queues.add(&queuedRequest{Proposal: release}, waitqueue.Arrival{Needs: oneUnit, QueuedAt: joined.At})
 }

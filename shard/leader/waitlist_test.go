@@ -14,7 +14,7 @@ import (
 func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
-		s.proposeAndWait(t, &allocator.BeginFacts{}, time.Minute)
+		s.proposeAndWait(t, &allocator.EnableFormat5{}, time.Minute)
 		c.createSKU(t, "a", 0)
 		var served []func() bool
 		for i := range 6 {
@@ -23,8 +23,8 @@ func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 				response := s.propose(entry, time.Minute, 30*time.Second)
 				served = append(served, func() bool { return len(response) > 0 })
 			} else {
-				entry.Buyer, entry.TTL = allocator.Buyer{byte(i)}, 600_000
-				joined, _ := s.proposeAndWait(t, (*allocator.Wait)(entry), time.Minute)
+				entry.Buyer, entry.TTL = allocator.BuyerHash{byte(i)}, 600_000
+				joined, _ := s.proposeAndWait(t, (*allocator.JoinWaitlist)(entry), time.Minute)
 				served = append(served, func() (held bool) {
 					s.Read(func(st *ledger.State) {
 						r, _ := st.Reservation(joined.Reservation.ID)
@@ -53,13 +53,13 @@ func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 func TestWaitlistBehindQueueAccumulatesUnits(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
-		s.proposeAndWait(t, &allocator.BeginFacts{}, time.Minute)
+		s.proposeAndWait(t, &allocator.EnableFormat5{}, time.Minute)
 		c.createSKU(t, "a", 0)
 		inLine := s.propose(newReserve(1, "a", 1), time.Minute, 30*time.Second)
 		<-time.After(100 * time.Millisecond)
 		entry := newReserve(2, "a", 3)
-		entry.Buyer, entry.TTL = allocator.Buyer{1}, 600_000
-		s.proposeAndWait(t, (*allocator.Wait)(entry), time.Minute)
+		entry.Buyer, entry.TTL = allocator.BuyerHash{1}, 600_000
+		s.proposeAndWait(t, (*allocator.JoinWaitlist)(entry), time.Minute)
 		s.proposeAndWait(t, &allocator.Restock{SKU: "a", Quantity: 2}, time.Minute)
 		<-inLine
 		<-time.After(time.Second)
@@ -77,7 +77,7 @@ func TestAnyOfAttemptsWaitConcurrently(t *testing.T) {
 		c.createSKU(t, "a", 0)
 		c.createSKU(t, "b", 0)
 		first, second := newReserve(1, "a", 1), newReserve(1, "b", 1)
-		first.Choice, second.Choice = true, true
+		first.HasAlternatives, second.HasAlternatives = true, true
 		atA, atB := s.propose(first, time.Minute, 30*time.Second), s.propose(second, time.Minute, 30*time.Second)
 		<-time.After(time.Second)
 		s.proposeAndWait(t, &allocator.Restock{SKU: "b", Quantity: 1}, time.Minute)

@@ -24,7 +24,7 @@ type queuedRequest struct {
 // waitQueues holds the requests that wait for units in this shard. It makes a waitqueue.Scheduler safe for
 // concurrent use. The puller executes the scheduler's actions.
 type waitQueues struct {
-	*Stock
+	*Frontend
 	wake chan struct{} // signals the puller that the scheduler may have new actions
 
 	// inUse is false while no request is queued and no SKU is scarce, so that a typical reservation does not have
@@ -33,15 +33,15 @@ type waitQueues struct {
 
 	// mu guards the following fields. Its holder may read the replica's state, but must not call anything else.
 	mu          sync.Mutex
-	scheduler   *waitqueue.Desk
-	scarce      waitqueue.Scarcity
+	scheduler   *waitqueue.Scheduler
+	scarce      waitqueue.ScarceSKUs
 	tracedCount int  // the number of queued requests that are traced
 	closed      bool // The leader's term has ended.
 }
 
-func newWaitQueues(s *Stock) *waitQueues {
-	w := &waitQueues{Stock: s, wake: make(chan struct{}, 1)}
-	w.scheduler = waitqueue.NewDesk(s.Shard, s.Anchors(), w)
+func newWaitQueues(s *Frontend) *waitQueues {
+	w := &waitQueues{Frontend: s, wake: make(chan struct{}, 1)}
+	w.scheduler = waitqueue.NewScheduler(s.Shard, s.AnchorShards(), w)
 	return w
 }
 
@@ -52,7 +52,7 @@ func (w *waitQueues) Level(sku allocator.SKU) (r allocator.BucketReport) {
 }
 
 // update calls change with the scheduler locked, and then wakes the puller.
-func (w *waitQueues) update(change func(*waitqueue.Desk)) {
+func (w *waitQueues) update(change func(*waitqueue.Scheduler)) {
 	w.mu.Lock()
 	change(w.scheduler)
 	w.mu.Unlock()
@@ -69,16 +69,16 @@ func (w *waitQueues) add(r *queuedRequest, a waitqueue.Arrival) {
 	r.needs = a.Needs
 	r.waitSpan = r.Span.Start("wait")
 	a.Request = r
-	a.At = r.queuedAt
+	a.LocalArrivalTime = r.queuedAt
 	a.Deadline = r.Deadline
 	a.WaitUntil = r.WaitUntil
-	a.Of, _ = allocator.ChoiceKey(r.Command)
+	a.AnyOfKey, _ = allocator.ReserveKeyIfAlternatives(r.Command)
 	var rejection *shardrpc.Response
-	w.update(func(s *waitqueue.Desk) {
+	w.update(func(s *waitqueue.Scheduler) {
 		rejection = w.enqueueLocked(s, r, a)
 		w.inUse.Store(true)
-		if a.Of != (allocator.Key{}) && w.isKeyUsed(r.Command) { // Another any_of attempt has just succeeded.
-			s.Served(a.Of)
+		if a.AnyOfKey != (allocator.Key{}) && w.isKeyUsed(r.Command) { // Another any_of attempt has just succeeded.
+			s.OnAnyOfServed(a.AnyOfKey)
 		}
 	})
 	if rejection != nil {
@@ -90,13 +90,13 @@ func (w *waitQueues) add(r *queuedRequest, a waitqueue.Arrival) {
 
 // enqueueLocked adds a request to the scheduler and returns nil. If the request cannot be queued, it returns the
 // response for the request. w.mu must be held.
-func (w *waitQueues) enqueueLocked(s *waitqueue.Desk, r *queuedRequest, a waitqueue.Arrival) *shardrpc.Response {
+func (w *waitQueues) enqueueLocked(s *waitqueue.Scheduler, r *queuedRequest, a waitqueue.Arrival) *shardrpc.Response {
 	var rejection shardrpc.Response
 	if w.closed {
 		rejection = w.notApplied(shardrpc.ReasonNotLeader)
-	} else if anchor, ok := s.Stranded(a.At, a.Needs); ok {
+	} else if anchor, ok := s.BlockedByDownAnchor(a.LocalArrivalTime, a.Needs); ok {
 		rejection = shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonStockUnreachable, Shard: anchor}
-	} else if _, ok := s.Park(a); !ok {
+	} else if _, ok := s.Enqueue(a); !ok {
 		rejection = w.notApplied(shardrpc.ReasonOverloaded)
 	} else {
 		if r.waitSpan != nil {
@@ -109,15 +109,15 @@ func (w *waitQueues) enqueueLocked(s *waitqueue.Desk, r *queuedRequest, a waitqu
 
 // isKeyUsed reports whether the state already has a record under the idempotency key of an encoded reservation.
 func (w *waitQueues) isKeyUsed(command []byte) (known bool) {
-	w.Replica.Read(func(s *ledger.State) { _, known = s.FirstOf(command) })
+	w.Replica.Read(func(s *ledger.State) { _, known = s.OriginalReservation(command) })
 	return known
 }
 
 // onServed handles a successful reservation. If it is an attempt of an any_of request, the other attempts stop
 // waiting for units.
 func (w *waitQueues) onServed(command []byte) {
-	if key, ok := allocator.ChoiceKey(command); ok && w.inUse.Load() {
-		w.update(func(s *waitqueue.Desk) { s.Served(key) })
+	if key, ok := allocator.ReserveKeyIfAlternatives(command); ok && w.inUse.Load() {
+		w.update(func(s *waitqueue.Scheduler) { s.OnAnyOfServed(key) })
 	}
 }
 
@@ -132,13 +132,13 @@ func (w *waitQueues) onIncomingTransfer(command []byte) (proposals []waitqueue.A
 	if err != nil || !ok {
 		return nil
 	}
-	w.update(func(s *waitqueue.Desk) {
+	w.update(func(s *waitqueue.Scheduler) {
 		for _, m := range in.Messages {
-			if m.Kind.Units() {
-				s.Arriving(m.SKU, in.From, m.Quantity)
+			if m.Kind.CarriesUnits() {
+				s.OnIncomingTransfer(m.SKU, in.From, m.Quantity)
 			}
 		}
-		proposals = s.Proposals(time.Now())
+		proposals = s.TakeProposals(time.Now())
 	})
 	return proposals
 }
@@ -173,11 +173,11 @@ func (w *waitQueues) firstWaitSpan(sku allocator.SKU) *trace.Span {
 
 // requeue makes a proposed request wait again in its old position, because the log found too few units for it. It
 // returns false if the term has ended.
-func (w *waitQueues) requeue(id waitqueue.ID, needs []waitqueue.Need, policyUnchecked bool) (ok bool) {
-	w.update(func(s *waitqueue.Desk) {
+func (w *waitQueues) requeue(id waitqueue.EntryID, needs []waitqueue.Need, policyUnchecked bool) (ok bool) {
+	w.update(func(s *waitqueue.Scheduler) {
 		ok = !w.closed
 		if ok {
-			s.Short(id, needs, policyUnchecked)
+			s.Requeue(id, needs, policyUnchecked)
 		}
 	})
 	return ok
@@ -188,9 +188,9 @@ func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
 	if !w.inUse.Load() {
 		return
 	}
-	w.update(func(s *waitqueue.Desk) {
+	w.update(func(s *waitqueue.Scheduler) {
 		for _, sku := range skus {
-			s.Changed(sku)
+			s.OnLevelChanged(sku)
 		}
 	})
 }
@@ -199,7 +199,7 @@ func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
 func (w *waitQueues) onApplied() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.Replica.Read(func(s *ledger.State) { w.scheduler.Applied(s.LevelMark) })
+	w.Replica.Read(func(s *ledger.State) { w.scheduler.OnApplied(s.LevelFingerprint) })
 }
 
 // step returns the scheduler's next actions, and the time at which step must be called again.
@@ -230,10 +230,10 @@ func (w *waitQueues) close() []any {
 }
 
 // grant decides how many units another shard gets for its pull. It returns false if there is nothing to send.
-func (w *waitQueues) grant(pull waitqueue.Asked) (allocator.Quantity, bool) {
+func (w *waitQueues) grant(pull waitqueue.PullRequest) (allocator.Quantity, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.scheduler.Give(pull)
+	return w.scheduler.Grant(pull)
 }
 
 // planDistribution plans the distribution of a SKU. See waitqueue.Scheduler.Distribute.
@@ -251,14 +251,14 @@ func (w *waitQueues) queueLenDuring(sku allocator.SKU, read func()) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	read()
-	return w.scheduler.Waiting(sku)
+	return w.scheduler.QueueLen(sku)
 }
 
 // hasClaim reports whether a queued request has a claim on the units of a SKU. See waitqueue.Scheduler.HasClaim.
 func (w *waitQueues) hasClaim(sku allocator.SKU) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.scheduler.Claimed(sku)
+	return w.scheduler.HasClaim(sku)
 }
 
 // latestWaitUntil returns the latest time until which a queued request waits for a SKU to be back in stock. It
@@ -266,13 +266,13 @@ func (w *waitQueues) hasClaim(sku allocator.SKU) bool {
 func (w *waitQueues) latestWaitUntil(sku allocator.SKU) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.scheduler.LastWait(sku)
+	return w.scheduler.LatestWaitUntil(sku)
 }
 
 // markScarce records that a request for a SKU was rejected as out of stock. For a while, admission then predicts
 // the outcome of requests for that SKU before proposing them.
 func (w *waitQueues) markScarce(sku allocator.SKU) {
-	w.Levels.Want(sku)
+	w.Levels.RecordUse(sku)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.scarce.Add(sku, time.Now())
@@ -288,7 +288,7 @@ func (w *waitQueues) queuedOrScarce(preview *ledger.Preview) (hasQueue, scarce b
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for sku := range preview.SKUs() {
-		hasQueue = hasQueue || w.scheduler.Lined(sku)
+		hasQueue = hasQueue || w.scheduler.HasQueue(sku)
 		scarce = scarce || w.scarce.Has(sku, now)
 	}
 	return hasQueue, scarce

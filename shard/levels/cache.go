@@ -95,7 +95,7 @@ func (c *levelCache) dropSKUs(state *streamState, skus []allocator.SKU) {
 // applyReply stores the levels of a reply, and returns the tracked SKUs that changed. allChanged is true if the cache
 // switched to this stream for a shard, so that any SKU may have changed. The levels are stored before asOf advances.
 func (c *levelCache) applyReply(
-	state *streamState, reply shardrpc.LevelsReply, find func(allocator.SKU) *trackedSKU,
+	state *streamState, reply shardrpc.LevelsResponse, find func(allocator.SKU) *trackedSKU,
 ) (changed []allocator.SKU, allChanged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,7 +111,7 @@ func (c *levelCache) applyReply(
 		}
 		led[levels.Shard] = sc
 		sc.storeReports(levels.Changed, state.subscription.skus)
-		sc.asOf = max(sc.asOf, state.sentAt(levels.AsOf))
+		sc.asOf = max(sc.asOf, state.sentAt(levels.AsOfProbe))
 		switch current := c.shards[levels.Shard]; {
 		case current == sc:
 			changed = invalidateViews(changed, levels.Changed, find)
@@ -201,7 +201,7 @@ func (c *levelCache) buildView(tracked *trackedSKU) *skuView {
 		}
 		cut = append(cut, *sc.reports[tracked.sku])
 	}
-	if cut.Complete(c.activeShards) {
+	if cut.IsComplete(c.activeShards) {
 		v.cut = cut
 	}
 	return v
@@ -216,6 +216,6 @@ func (v *skuView) computeSummary() {
 	slices.SortFunc(v.shardsWithStock, func(a, b ShardStock) int {
 		return cmp.Or(cmp.Compare(b.Available, a.Available), cmp.Compare(a.Shard, b.Shard))
 	})
-	v.canReject = v.cut != nil && v.cut.Final()
-	v.units = v.cut.Units()
+	v.canReject = v.cut != nil && v.cut.CanJustifyRejection()
+	v.units = v.cut.SellableUnits()
 }

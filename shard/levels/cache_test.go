@@ -28,21 +28,21 @@ func TestCacheAcceptsAnyReply(t *testing.T) {
 			if at := instant(b.asOf.Load()); at < 0 || at > now+1 {
 				t.Fatalf("asOf is %d, want 0 to %d, the time of the last poll", at, now+1)
 			}
-			if v := b.viewOf(w); v.cut != nil && !v.cut.Complete(2) {
+			if v := b.viewOf(w); v.cut != nil && !v.cut.IsComplete(2) {
 				t.Fatalf("the cut is %+v, want one report for each of 2 shards", v.cut)
 			}
 		}
 	})
 }
 
-func drawReply(t *rapid.T) (r shardrpc.LevelsReply) {
+func drawReply(t *rapid.T) (r shardrpc.LevelsResponse) {
 	shard := rapid.Map(rapid.IntRange(0, 3), func(i int) allocator.ShardID { return allocator.ShardID(i) })
 	for range rapid.IntRange(0, 4).Draw(t, "shards") {
-		levels := shardrpc.ShardLevels{Shard: shard.Draw(t, "shard"), AsOf: rapid.SampledFrom([]uint64{0, 1, 2, 3, 1 << 63}).Draw(t, "as of")}
+		levels := shardrpc.ShardLevels{Shard: shard.Draw(t, "shard"), AsOfProbe: rapid.SampledFrom([]uint64{0, 1, 2, 3, 1 << 63}).Draw(t, "as of")}
 		for range rapid.IntRange(0, 2).Draw(t, "reports") {
 			levels.Changed = append(levels.Changed, allocator.BucketReport{
-				SKU: rapid.SampledFrom([]allocator.SKU{"a", "b", ""}).Draw(t, "sku"), Shard: shard.Draw(t, "of"), Shards: 2, Known: rapid.Bool().Draw(t, "known"),
-				Flows: []allocator.Flow{{Peer: shard.Draw(t, "peer"), Sent: -1}, {Peer: 900, Received: 7}},
+				SKU: rapid.SampledFrom([]allocator.SKU{"a", "b", ""}).Draw(t, "sku"), Shard: shard.Draw(t, "of"), ActiveShards: 2, HasBucket: rapid.Bool().Draw(t, "known"),
+				Flows: []allocator.TransferFlow{{Peer: shard.Draw(t, "peer"), Sent: -1}, {Peer: 900, Received: 7}},
 			})
 		}
 		r.Shards = append(r.Shards, levels)

@@ -148,7 +148,7 @@ func (p *poller) awaitWork(ctx context.Context) bool {
 // succeeded.
 func (p *poller) pollUntilError(ctx context.Context, node shardrpc.Node) (responded bool) {
 	polls := p.table.metrics.polls
-	stream, err := node.Levels(ctx)
+	stream, err := node.OpenLevelStream(ctx)
 	if err != nil {
 		polls.WithLabelValues(pollFailed).Inc()
 		return false
@@ -184,13 +184,13 @@ func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, state *s
 		return err
 	}
 	t.terms.record(p.id, termReply{sentSeq: sentSeq, terms: reply.Terms})
-	t.cache.setActiveShards(t.cfg.Directory.Selling())
+	t.cache.setActiveShards(t.cfg.Directory.ActiveShards())
 	changed, allChanged := t.cache.applyReply(state, reply, t.tracked.find)
 	if allChanged {
 		changed = t.tracked.list()
 	}
 	if len(changed) > 0 {
-		t.cfg.Changed(changed)
+		t.cfg.OnChange(changed)
 	}
 	return nil
 }

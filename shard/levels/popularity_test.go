@@ -19,7 +19,7 @@ func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
 
 		for range 2 * minPopularUses {
 			for i := range 500 {
-				table.Want(allocator.SKU(fmt.Sprint("catalogue-", i)))
+				table.RecordUse(allocator.SKU(fmt.Sprint("catalogue-", i)))
 			}
 			<-time.After(popularityWindow / 2)
 		}
@@ -27,11 +27,11 @@ func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
 			t.Errorf("expected %d polled SKUs, got %d", maxSKUsOnFirstUse, got)
 		}
 		for use := 1; use <= minPopularUses; use++ {
-			if kept, want := table.Want("popular"), use == minPopularUses; kept != want {
+			if kept, want := table.RecordUse("popular"), use == minPopularUses; kept != want {
 				t.Errorf("use %d of a popular SKU: expected Want to return %v, got %v", use, want, kept)
 			}
 		}
-		if !table.Keep("awaited") {
+		if !table.Track("awaited") {
 			t.Error("expected Keep to accept a SKU on its first use, but it returned false")
 		}
 	})

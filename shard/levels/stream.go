@@ -41,7 +41,7 @@ type Replica interface {
 	AppliedIndex() uint64
 	Read(read func(*ledger.State))
 	// DemandRate returns the recent demand for a SKU in this shard, in units per second.
-	Rate(sku allocator.SKU) float64
+	DemandRate(sku allocator.SKU) float64
 }
 
 // streamServer replies to the polls of one subscriber. A reply contains the changes to the subscribed SKUs in the
@@ -67,7 +67,7 @@ type receivedPoll struct {
 
 // sentState records what the subscriber has been sent for one shard.
 type sentState struct {
-	marks               map[allocator.SKU]ledger.LevelMark
+	marks               map[allocator.SKU]ledger.LevelFingerprint
 	appliedIndex        uint64 // the last applied log entry before the state was read
 	subscriptionVersion int    // the stream's subscriptionVersion at that time
 	complete            bool   // All changes fitted into the reply.
@@ -75,7 +75,7 @@ type sentState struct {
 
 // OpenStream opens the serving side of a stream for one subscriber. The Table must belong to the node self. Each poll
 // calls replicas for the node's current replicas, and adds the number of reports in its reply to sentReports.
-func (t *Table) Stream(
+func (t *Table) OpenStream(
 	self shardrpc.NodeID, replicas func() []Replica, sentReports prometheus.Counter,
 ) shardrpc.LevelStream {
 	return &streamServer{
@@ -89,8 +89,8 @@ func (t *Table) Stream(
 }
 
 // Poll implements shardrpc.LevelStream. It replies at once, without waiting for changes or for a proof.
-func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
-	reply := shardrpc.LevelsReply{Probe: r.Probe}
+func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsResponse, error) {
+	reply := shardrpc.LevelsResponse{Probe: r.Probe}
 	if err := s.subscribe(r); err != nil {
 		return reply, err
 	}
@@ -111,13 +111,13 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 		voters = max(voters, shardVoters)
 		sent := previous[r.Shard()]
 		if sent == nil {
-			sent = &sentState{marks: make(map[allocator.SKU]ledger.LevelMark)}
+			sent = &sentState{marks: make(map[allocator.SKU]ledger.LevelFingerprint)}
 		}
 		s.sent[r.Shard()] = sent
 		// The state must be read after the proof of leadership.
 		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changedReports(r, sent, &rowsLeft)}
 		if sent.complete {
-			levels.AsOf = s.newestPollBefore(proven)
+			levels.AsOfProbe = s.newestPollBefore(proven)
 		}
 		s.sentReports.Add(float64(len(levels.Changed)))
 		reply.Shards = append(reply.Shards, levels)
@@ -144,7 +144,7 @@ func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
 	for _, sku := range r.Add {
 		s.skus[sku] = true
 	}
-	if len(s.skus) > shardrpc.MaxLevels {
+	if len(s.skus) > shardrpc.MaxSKUsPerLevelStream {
 		return errTooManyLevels
 	}
 	return nil
@@ -199,7 +199,7 @@ func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int)
 	sent.complete = true
 	r.Read(func(st *ledger.State) {
 		for sku := range s.skus {
-			mark := st.LevelMark(sku)
+			mark := st.LevelFingerprint(sku)
 			if last, ok := sent.marks[sku]; ok && last == mark {
 				continue
 			}
@@ -208,7 +208,7 @@ func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int)
 				return
 			}
 			report := st.Level(sku)
-			report.Rate = r.Rate(sku)
+			report.DemandRate = r.DemandRate(sku)
 			sent.marks[sku] = mark
 			reports = append(reports, report)
 			*rowsLeft -= 1 + len(report.Flows)

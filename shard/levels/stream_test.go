@@ -29,13 +29,13 @@ func newFakeReplica(t *testing.T, shard allocator.ShardID, shards int) *fakeRepl
 	return &fakeReplica{state: state}
 }
 
-func (r *fakeReplica) Shard() allocator.ShardID      { return r.state.Level("any").Shard }
-func (r *fakeReplica) VotingTerm() (uint64, bool)    { return 7, true }
-func (r *fakeReplica) ServingTerm() (uint64, bool)   { return 7, true }
-func (r *fakeReplica) Voters() []shardrpc.NodeID     { return []shardrpc.NodeID{"n1"} }
-func (r *fakeReplica) AppliedIndex() uint64          { return r.applied }
-func (r *fakeReplica) Read(look func(*ledger.State)) { look(r.state) }
-func (r *fakeReplica) Rate(allocator.SKU) float64    { return 0 }
+func (r *fakeReplica) Shard() allocator.ShardID         { return r.state.Level("any").Shard }
+func (r *fakeReplica) VotingTerm() (uint64, bool)       { return 7, true }
+func (r *fakeReplica) ServingTerm() (uint64, bool)      { return 7, true }
+func (r *fakeReplica) Voters() []shardrpc.NodeID        { return []shardrpc.NodeID{"n1"} }
+func (r *fakeReplica) AppliedIndex() uint64             { return r.applied }
+func (r *fakeReplica) Read(look func(*ledger.State))    { look(r.state) }
+func (r *fakeReplica) DemandRate(allocator.SKU) float64 { return 0 }
 
 // put creates a SKU with 100 units.
 func (r *fakeReplica) put(t *testing.T, sku allocator.SKU) {
@@ -50,7 +50,7 @@ func (r *fakeReplica) put(t *testing.T, sku allocator.SKU) {
 }
 
 // openStream opens a stream to a node with the given replicas. It returns a function that sends the next poll.
-func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SKU) (shardrpc.LevelsReply, error) {
+func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SKU) (shardrpc.LevelsResponse, error) {
 	t.Helper()
 	d := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(replicas)})
 	table := NewTable(Config{Directory: d})
@@ -61,9 +61,9 @@ func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SK
 		table.Close()
 		d.Close()
 	})
-	stream := table.Stream("n1", func() []Replica { return replicas }, prometheus.NewCounter(prometheus.CounterOpts{Name: "sent"}))
+	stream := table.OpenStream("n1", func() []Replica { return replicas }, prometheus.NewCounter(prometheus.CounterOpts{Name: "sent"}))
 	probe := uint64(0)
-	return func(add, drop []allocator.SKU) (shardrpc.LevelsReply, error) {
+	return func(add, drop []allocator.SKU) (shardrpc.LevelsResponse, error) {
 		probe++
 		return stream.Poll(t.Context(), shardrpc.LevelsRequest{Probe: probe, Add: add, Drop: drop})
 	}
@@ -105,7 +105,7 @@ func TestStreamReportsChanges(t *testing.T) {
 			for _, c := range changed {
 				got += fmt.Sprintf(" %s=%d", c.SKU, c.Available)
 			}
-			if asOf := reply.Shards[0].AsOf; got != step.want || asOf != uint64(i+1) || reply.Terms[0].Term != 7 {
+			if asOf := reply.Shards[0].AsOfProbe; got != step.want || asOf != uint64(i+1) || reply.Terms[0].Term != 7 {
 				t.Errorf("poll %d is complete as of poll %d, with terms %v and changes %q; want the same poll, term 7 and %q",
 					i+1, asOf, reply.Terms, got, step.want)
 			}
@@ -123,7 +123,7 @@ func TestLongRepliesAreSplit(t *testing.T) {
 			replicas = append(replicas, newFakeReplica(t, i, shards))
 		}
 		var skus []allocator.SKU
-		for i := range shardrpc.MaxLevels {
+		for i := range shardrpc.MaxSKUsPerLevelStream {
 			skus = append(skus, allocator.SKU(fmt.Sprint("sku-", i)))
 		}
 		poll := openStream(t, replicas...)
@@ -133,16 +133,16 @@ func TestLongRepliesAreSplit(t *testing.T) {
 		for i := range shards {
 			rows += len(first.Shards[i].Changed)
 			total += len(first.Shards[i].Changed) + len(second.Shards[i].Changed)
-			if first.Shards[i].AsOf != 0 {
+			if first.Shards[i].AsOfProbe != 0 {
 				whole++
 			}
-			if second.Shards[i].AsOf != 2 {
-				t.Errorf("in the second reply, shard %d is complete as of poll %d, want 2", i, second.Shards[i].AsOf)
+			if second.Shards[i].AsOfProbe != 2 {
+				t.Errorf("in the second reply, shard %d is complete as of poll %d, want 2", i, second.Shards[i].AsOfProbe)
 			}
 		}
-		if rows != maxReplyRows || whole != maxReplyRows/shardrpc.MaxLevels || total != shards*shardrpc.MaxLevels {
+		if rows != maxReplyRows || whole != maxReplyRows/shardrpc.MaxSKUsPerLevelStream || total != shards*shardrpc.MaxSKUsPerLevelStream {
 			t.Errorf("got %d rows and %d complete shards in the first reply, and %d rows in total; want %d, %d and %d",
-				rows, whole, total, maxReplyRows, maxReplyRows/shardrpc.MaxLevels, shards*shardrpc.MaxLevels)
+				rows, whole, total, maxReplyRows, maxReplyRows/shardrpc.MaxSKUsPerLevelStream, shards*shardrpc.MaxSKUsPerLevelStream)
 		}
 		if _, err := poll([]allocator.SKU{"one-more"}, nil); err == nil {
 			t.Error("a poll beyond the SKU limit succeeded, want an error")

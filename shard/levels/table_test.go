@@ -41,7 +41,7 @@ func newFakeLeader(leads map[allocator.ShardID]allocator.BucketReport) *fakeLead
 
 func (f *fakeLeader) Status(context.Context) (shardrpc.Status, error) { return shardrpc.Status{}, nil }
 
-func (f *fakeLeader) Levels(context.Context) (shardrpc.LevelStream, error) {
+func (f *fakeLeader) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.streams++
@@ -69,7 +69,7 @@ func (f *fakeLeader) setLevel(shard allocator.ShardID, units allocator.Quantity)
 }
 
 func newReport(shard allocator.ShardID, shards int, units allocator.Quantity) allocator.BucketReport {
-	return allocator.BucketReport{Shard: shard, Shards: shards, Known: true, Available: units}
+	return allocator.BucketReport{Shard: shard, ActiveShards: shards, HasBucket: true, Available: units}
 }
 
 type fakeStream struct {
@@ -77,7 +77,7 @@ type fakeStream struct {
 	skus   map[allocator.SKU]bool
 }
 
-func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
+func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsResponse, error) {
 	f := s.leader
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,7 +93,7 @@ func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc
 	f.activePolls--
 	f.received = append(f.received, r)
 	if f.broken {
-		return shardrpc.LevelsReply{}, errBroken
+		return shardrpc.LevelsResponse{}, errBroken
 	}
 	for _, sku := range r.Drop {
 		delete(s.skus, sku)
@@ -101,11 +101,11 @@ func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc
 	for _, sku := range r.Add {
 		s.skus[sku] = true
 	}
-	reply := shardrpc.LevelsReply{Probe: r.Probe, Terms: slices.Clone(f.terms)}
+	reply := shardrpc.LevelsResponse{Probe: r.Probe, Terms: slices.Clone(f.terms)}
 	for shard, rep := range f.leads {
-		levels := shardrpc.ShardLevels{Shard: shard, AsOf: f.staleAsOf}
+		levels := shardrpc.ShardLevels{Shard: shard, AsOfProbe: f.staleAsOf}
 		if f.proves {
-			levels.AsOf = r.Probe
+			levels.AsOfProbe = r.Probe
 		}
 		for sku := range s.skus {
 			rep.SKU = sku
@@ -136,7 +136,7 @@ func newTestTable(t *testing.T) (l *Table, n1, n2 *fakeLeader) {
 func useFor(l *Table, d time.Duration, skus ...allocator.SKU) {
 	for ; d > 0; d -= time.Second {
 		for _, sku := range skus {
-			l.Want(sku)
+			l.RecordUse(sku)
 		}
 		<-time.After(min(d, time.Second))
 	}
@@ -148,7 +148,7 @@ func cachedUnits(l *Table, sku allocator.SKU) allocator.Quantity {
 	if !ok {
 		return -1
 	}
-	return cut.Units()
+	return cut.SellableUnits()
 }
 
 func cacheAge(l *Table, sku allocator.SKU) time.Duration {
@@ -158,9 +158,9 @@ func cacheAge(l *Table, sku allocator.SKU) time.Duration {
 
 func TestNilTable(t *testing.T) {
 	var l *Table
-	l.Want("a")
+	l.RecordUse("a")
 	_, _, ok := l.Cut("a")
-	if ok || l.SoldOut("a", 1) || l.Stocked("a") != nil {
+	if ok || l.SoldOut("a", 1) || l.ShardsWithStock("a") != nil {
 		t.Error("a nil Table returned levels, want none")
 	}
 	l.Close()
@@ -190,12 +190,12 @@ func TestLevelsOfAllShards(t *testing.T) {
 		if l.SoldOut("a", 7) || !l.SoldOut("a", 8) {
 			t.Error("SoldOut is wrong for a stock of 7 units, want false for 7 and true for 8")
 		}
-		if got := fmt.Sprint(l.Stocked("a")); got != "[{1 4} {0 3}]" {
+		if got := fmt.Sprint(l.ShardsWithStock("a")); got != "[{1 4} {0 3}]" {
 			t.Errorf("the shards with stock are %s, want [{1 4} {0 3}]", got)
 		}
 		n1.setLevel(0, 5)
 		useFor(l, 20*time.Millisecond, "a")
-		if all := l.Stocked("a"); len(all) == 0 || all[0].Shard != 0 || !l.SoldOut("a", 10) || l.SoldOut("a", 9) {
+		if all := l.ShardsWithStock("a"); len(all) == 0 || all[0].Shard != 0 || !l.SoldOut("a", 10) || l.SoldOut("a", 9) {
 			t.Errorf("the shards with stock are %v with %d units, want shard 0 first and 9 units", all, cachedUnits(l, "a"))
 		}
 	})
@@ -215,13 +215,13 @@ func TestLevelsBecomeStale(t *testing.T) {
 			t.Errorf("at MaxAge, asOf has advanced by %v and SoldOut is %v, want 0s and true", now.Sub(asOf), l.SoldOut("a", 8))
 		}
 		<-time.After(1)
-		if l.SoldOut("a", 8) || len(l.Stocked("a")) != 2 {
+		if l.SoldOut("a", 8) || len(l.ShardsWithStock("a")) != 2 {
 			t.Error("beyond MaxAge, the levels are sold out or list no shards, want them usable only for routing")
 		}
 		n1.setLevel(0, 1)
 		useFor(l, time.Second, "a")
-		if cachedUnits(l, "a") != 5 || len(l.Stocked("a")) != 0 {
-			t.Errorf("after a second, got %d units and the shards %v, want 5 and none", cachedUnits(l, "a"), l.Stocked("a"))
+		if cachedUnits(l, "a") != 5 || len(l.ShardsWithStock("a")) != 0 {
+			t.Errorf("after a second, got %d units and the shards %v, want 5 and none", cachedUnits(l, "a"), l.ShardsWithStock("a"))
 		}
 		n1.set(func(f *fakeLeader) { f.staleAsOf = 3 }) // a poll from a second ago
 		useFor(l, 100*time.Millisecond, "a")
@@ -330,7 +330,7 @@ func TestUnusedLevelsAreDropped(t *testing.T) {
 		if !slices.Equal(drop, []allocator.SKU{"b"}) || cachedUnits(l, "b") != -1 || cachedUnits(l, "a") != 7 {
 			t.Errorf("dropped %v and got %d and %d units, want [b], 7 and -1", drop, cachedUnits(l, "a"), cachedUnits(l, "b"))
 		}
-		l.Want("b")
+		l.RecordUse("b")
 		if cachedUnits(l, "b") != -1 {
 			t.Error("got old levels of a dropped SKU, want none")
 		}
@@ -354,13 +354,13 @@ func TestUnusedLevelsAreDropped(t *testing.T) {
 func TestTrackedSKUsAreBounded(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, _, _ := newTestTable(t)
-		for i := range shardrpc.MaxLevels {
-			l.Keep(allocator.SKU(fmt.Sprint("sku-", i)))
+		for i := range shardrpc.MaxSKUsPerLevelStream {
+			l.Track(allocator.SKU(fmt.Sprint("sku-", i)))
 		}
-		l.Keep("one more")
-		l.Keep("not a SKU!")
+		l.Track("one more")
+		l.Track("not a SKU!")
 		useFor(l, 50*time.Millisecond, "one-more", "sku-7")
-		if cachedUnits(l, "sku-7") != 7 || cachedUnits(l, "one-more") != -1 || l.tracked.len() != shardrpc.MaxLevels {
+		if cachedUnits(l, "sku-7") != 7 || cachedUnits(l, "one-more") != -1 || l.tracked.len() != shardrpc.MaxSKUsPerLevelStream {
 			t.Errorf("got %d and %d units with %d tracked SKUs, want 7, -1 and a full table",
 				cachedUnits(l, "sku-7"), cachedUnits(l, "one-more"), l.tracked.len())
 		}
@@ -378,16 +378,16 @@ func TestTrackedSKUsAreBounded(t *testing.T) {
 func TestCutsThatDoNotProveSoldOut(t *testing.T) {
 	for what, change := range map[string]func(r *allocator.BucketReport){
 		"paused":            func(r *allocator.BucketReport) { r.Policy.Paused = true },
-		"unknown":           func(r *allocator.BucketReport) { *r = allocator.BucketReport{Shard: 0, Shards: 2} },
-		"inconsistent":      func(r *allocator.BucketReport) { r.Flows = []allocator.Flow{{Peer: 1, Sent: 5, Acked: 5}} },
-		"in transit":        func(r *allocator.BucketReport) { r.Flows = []allocator.Flow{{Peer: 1, Sent: 5}} },
-		"wrong shard count": func(r *allocator.BucketReport) { r.Shards = 3 },
+		"unknown":           func(r *allocator.BucketReport) { *r = allocator.BucketReport{Shard: 0, ActiveShards: 2} },
+		"inconsistent":      func(r *allocator.BucketReport) { r.Flows = []allocator.TransferFlow{{Peer: 1, Sent: 5, Acked: 5}} },
+		"in transit":        func(r *allocator.BucketReport) { r.Flows = []allocator.TransferFlow{{Peer: 1, Sent: 5}} },
+		"wrong shard count": func(r *allocator.BucketReport) { r.ActiveShards = 3 },
 	} {
 		t.Run(what, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				l, n1, n2 := newTestTable(t)
 				n1.setLevel(0, 0)
-				n2.set(func(f *fakeLeader) { f.leads[1] = allocator.BucketReport{Shard: 1, Shards: 2} })
+				n2.set(func(f *fakeLeader) { f.leads[1] = allocator.BucketReport{Shard: 1, ActiveShards: 2} })
 				useFor(l, 30*time.Millisecond, "a")
 				if !l.SoldOut("a", 1) {
 					t.Error("SoldOut returned false for a SKU without units, want true")
@@ -412,7 +412,7 @@ func TestChangesAreNotified(t *testing.T) {
 		n2.set(func(f *fakeLeader) { f.proves = false })
 		var mu sync.Mutex
 		notified := make(map[allocator.Quantity]int) // by the units that were cached during the callback
-		l.cfg.Changed = func(skus []allocator.SKU) {
+		l.cfg.OnChange = func(skus []allocator.SKU) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, sku := range skus {
@@ -489,13 +489,13 @@ func BenchmarkSoldOut(b *testing.B) {
 	defer d.Close()
 	defer l.Close()
 	for !l.SoldOut("a", 4) {
-		l.Want("a")
+		l.RecordUse("a")
 		<-time.After(time.Millisecond)
 	}
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			l.Want("a")
+			l.RecordUse("a")
 			l.SoldOut("a", 4)
 		}
 	})

@@ -58,7 +58,7 @@ func (t *trackedSet) track(sku allocator.SKU, now instant) (kept, first bool) {
 	if t.skus[sku] != nil { // Another goroutine has just added the SKU.
 		return true, false
 	}
-	if len(t.skus) >= shardrpc.MaxLevels {
+	if len(t.skus) >= shardrpc.MaxSKUsPerLevelStream {
 		return false, false
 	}
 	e := &trackedSKU{sku: sku}
@@ -79,7 +79,7 @@ func (t *trackedSet) expire(now instant) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ttl := instant(trackingTTL)
-	if len(t.skus) >= shardrpc.MaxLevels {
+	if len(t.skus) >= shardrpc.MaxSKUsPerLevelStream {
 		ttl = instant(trackingTTLWhenFull)
 	}
 	for sku, e := range t.skus {

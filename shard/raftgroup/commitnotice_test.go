@@ -41,7 +41,7 @@ func TestCommitNoticeCounts(t *testing.T) {
 
 		<-time.After(2 * commitNoticeDelay)
 		for _, s := range servers {
-			if got := s.fsm.Record().Revision; got != revision {
+			if got := s.fsm.MetaRecord().Revision; got != revision {
 				t.Errorf("expected %s to have applied revision %d, got %d", s.cfg.Self, revision, got)
 			}
 		}

@@ -20,14 +20,14 @@ type Config struct {
 	Dir   string        // The replica's directory, which holds its snapshots.
 	// Bootstrapped is true if the group existed before this start. If Dir is missing then, the replica is rebuilt
 	// from the other replicas.
-	Formed  bool
-	Journal *wal.Journal
-	Net     *raftnet.Net
-	Raft    raft.Config // The group sets LocalID, Logger and NotifyCh itself.
+	Bootstrapped bool
+	WAL          *wal.WAL
+	Net          *raftnet.Net
+	Raft         raft.Config // The group sets LocalID, Logger and NotifyCh itself.
 	// StartupStatuses returns the statuses that the other nodes reported when this node started. See peer_acks.go.
-	Before  func(context.Context) []shardrpc.Status
-	Wall    func() time.Time
-	Metrics *Metrics
-	Fatal   func(error) // Stops the node.
-	Log     *slog.Logger
+	StartupStatuses func(context.Context) []shardrpc.Status
+	WallClock       func() time.Time
+	Metrics         *Metrics
+	Fatal           func(error) // Stops the node.
+	Log             *slog.Logger
 }

@@ -47,8 +47,8 @@ type Group struct {
 // Open opens the stored Raft state of a shard on this node. If the state is corrupt, it fails without modifying
 // anything.
 func Open(cfg Config) (g *Group, err error) {
-	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), store: cfg.Journal.Log(int(cfg.Shard))}
-	return g, cfg.Journal.Try(g.open)
+	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), store: cfg.WAL.Log(int(cfg.Shard))}
+	return g, cfg.WAL.RunGuarded(g.open)
 }
 
 func (g *Group) open() (err error) {
@@ -56,11 +56,11 @@ func (g *Group) open() (err error) {
 		return err
 	}
 	g.snapshots, err = snapshots.Open(snapshots.Config{
-		Dir:     g.cfg.Dir,
-		Log:     g.store,
-		Logger:  g.cfg.Log,
-		Fatal:   g.cfg.Fatal,
-		Written: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
+		Dir:       g.cfg.Dir,
+		Log:       g.store,
+		Logger:    g.cfg.Log,
+		Fatal:     g.cfg.Fatal,
+		OnWritten: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
 	})
 	if err != nil {
 		return err
@@ -69,8 +69,8 @@ func (g *Group) open() (err error) {
 	if err != nil {
 		return err
 	}
-	g.store.Protect(g.cfg.Dir, g.logTracker.protectedIndexes)
-	g.store.Early(g.logTracker.canDeferSync)
+	g.store.ProtectCommitted(g.cfg.Dir, g.logTracker.protectedIndexes)
+	g.store.AllowAsyncAppend(g.logTracker.canDeferSync)
 	g.initialPosition = g.logTracker.positionOnDisk()
 	g.hasState, err = raft.HasExistingState(g.store, g.store.Votes(), g.snapshots)
 	return err
@@ -80,7 +80,7 @@ func (g *Group) open() (err error) {
 // corrupt replica away to have it rebuilt from the other replicas.
 func (g *Group) resetIfMovedAway() error {
 	_, err := os.Stat(g.cfg.Dir)
-	if errors.Is(err, fs.ErrNotExist) && g.cfg.Formed {
+	if errors.Is(err, fs.ErrNotExist) && g.cfg.Bootstrapped {
 		return g.store.Reset()
 	}
 	return nil
@@ -97,7 +97,7 @@ func (g *Group) Bootstrap(servers []string) error {
 		voter := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s), Address: raft.ServerAddress(s)}
 		first.Servers = append(first.Servers, voter)
 	}
-	err := g.cfg.Journal.Try(func() error {
+	err := g.cfg.WAL.RunGuarded(func() error {
 		return raft.BootstrapCluster(g.raftConfig(nil), g.store, g.store.Votes(), g.snapshots, nil, first)
 	})
 	if err != nil {
@@ -128,7 +128,7 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
-	return g.cfg.Journal.Try(func() (err error) {
+	return g.cfg.WAL.RunGuarded(func() (err error) {
 		g.Raft, err = raft.NewRaft(
 			g.raftConfig(notifications), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.transport)
 		if err == nil {
@@ -150,10 +150,10 @@ type strictFSM struct {
 func (f strictFSM) Restore(content io.ReadCloser) error {
 	err := f.FSM.Restore(content)
 	if err != nil && !errors.Is(err, format.ErrUnknown) {
-		err = f.group.snapshots.Damaged(err)
+		err = f.group.snapshots.DamageError(err)
 	}
 	if err != nil {
-		f.group.cfg.Journal.Fail(err)
+		f.group.cfg.WAL.Fail(err)
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
 	l, err := n.Host(name).Listen(name)
 	must(t, err)
 	e := peernet.New(peernet.Config{
-		Cluster: testClusterID, Self: name, Format: newestFormat, Newest: format.Newest, Log: testLogger(),
+		Cluster: testClusterID, Self: name, Format: newestFormat, NewestFormat: format.Newest, Log: testLogger(),
 		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.Host(name).Dial(ctx, to, to) },
 	})
 	var done sync.WaitGroup
@@ -94,7 +94,7 @@ func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
 
 func newestFormat() format.Version { return format.Newest }
 
-// testReplica is a standalone replica whose state machine stores only a raftfsm.Record.
+// testReplica is a standalone replica whose state machine stores only a raftfsm.MetaRecord.
 type testReplica struct {
 	*Group
 	fsm   *raftfsm.FSM
@@ -116,37 +116,37 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 		}
 		dir := t.TempDir()
 		log, err := wal.Open(wal.Config{
-			Dir:         filepath.Join(dir, "journal"),
-			Shards:      1,
-			SegmentSize: 1 << 20,
-			Recent:      64,
-			Deadline:    time.Hour,
-			Files:       s.disk,
-			Fatal:       fail,
+			Dir:           filepath.Join(dir, "journal"),
+			Shards:        1,
+			SegmentSize:   1 << 20,
+			CachedEntries: 64,
+			WriteTimeout:  time.Hour,
+			Files:         s.disk,
+			Fatal:         fail,
 		})
 		must(t, err)
 		t.Cleanup(func() { _ = log.Close() })
 		s.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-			ClusterID: testClusterID,
-			Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
-			Format:    newestFormat,
-			Newest:    format.Newest,
-			Clock:     raftfsm.NewLogClock(simtime.Clock{}),
-			Metrics:   raftfsm.NewMetrics(nil, 0),
-			Fatal:     fail,
+			ClusterID:    testClusterID,
+			Ledger:       ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
+			Format:       newestFormat,
+			NewestFormat: format.Newest,
+			Clock:        raftfsm.NewLogClock(simtime.Clock{}),
+			Metrics:      raftfsm.NewMetrics(nil, 0),
+			Fatal:        fail,
 		})
 		must(t, err)
 		s.Group, err = Open(Config{
-			Self:    raft.ServerID(name),
-			Dir:     filepath.Join(dir, "replica"),
-			Journal: log,
-			Net:     openNet(t, n, name),
-			Raft:    testConfig(),
-			Before:  func(context.Context) []shardrpc.Status { return nil },
-			Wall:    time.Now,
-			Metrics: NewMetrics(nil),
-			Fatal:   fail,
-			Log:     testLogger(),
+			Self:            raft.ServerID(name),
+			Dir:             filepath.Join(dir, "replica"),
+			WAL:             log,
+			Net:             openNet(t, n, name),
+			Raft:            testConfig(),
+			StartupStatuses: func(context.Context) []shardrpc.Status { return nil },
+			WallClock:       time.Now,
+			Metrics:         NewMetrics(nil),
+			Fatal:           fail,
+			Log:             testLogger(),
 		})
 		must(t, err)
 		must(t, s.Bootstrap(names))
@@ -182,7 +182,7 @@ func waitForLeader(t *testing.T, all []*testReplica) (leader, other *testReplica
 	t.Helper()
 	eventually(t, "there is a leader", func() bool {
 		for _, s := range all {
-			if s.Leading() && s.Barrier(context.Background()) == nil {
+			if s.IsLeader() && s.Barrier(context.Background()) == nil {
 				leader = s
 			} else {
 				other = s
@@ -196,13 +196,13 @@ func waitForLeader(t *testing.T, all []*testReplica) (leader, other *testReplica
 // commitNextRecord commits a record with the next revision, and returns that revision.
 func commitNextRecord(t *testing.T, leader *testReplica) (revision uint64) {
 	t.Helper()
-	revision = leader.fsm.Record().Revision + 1
-	must(t, raftfsm.SetRecord(leader.Raft, format.Newest, raftfsm.Record{Revision: revision}))
+	revision = leader.fsm.MetaRecord().Revision + 1
+	must(t, raftfsm.SetMetaRecord(leader.Raft, format.Newest, raftfsm.MetaRecord{Revision: revision}))
 	return revision
 }
 
 // stallDisk blocks a replica's disk until release is called.
 func stallDisk(s *testReplica) (release func()) {
-	s.disk.Stall(true)
-	return sync.OnceFunc(func() { s.disk.Stall(false) })
+	s.disk.StallSyncs(true)
+	return sync.OnceFunc(func() { s.disk.StallSyncs(false) })
 }

@@ -17,7 +17,7 @@ type logTracker struct {
 	self         raft.ServerID
 	provenCommit uint64                    // See findProvenCommit.
 	fatal        func(error)               // Stops the node.
-	terms        func() raftfsm.Terms      // Returns the terms of the applied entries. Set before Raft starts.
+	terms        func() raftfsm.LogTerms   // Returns the terms of the applied entries. Set before Raft starts.
 	raft         atomic.Pointer[raft.Raft] // nil until Raft has started.
 	store        *wal.Log
 	snapshots    *snapshots.Store
@@ -32,7 +32,7 @@ func newLogTracker(self raft.ServerID, log *wal.Log, s *snapshots.Store, fatal f
 func (t *logTracker) positionOnDisk() ackPosition {
 	term, _ := t.store.Votes().GetUint64([]byte("CurrentTerm")) // An error means that no term is stored.
 	last, _ := t.store.LastIndex()                              // LastIndex cannot fail.
-	return ackPosition{term, max(last, t.snapshots.Last().Index)}
+	return ackPosition{term, max(last, t.snapshots.LastEntry().Index)}
 }
 
 // currentTerm returns Raft's current term, or 0 before Raft has started.
@@ -83,7 +83,7 @@ func (t *logTracker) hasCaughtUp(term, commit uint64) bool {
 	if commit == 0 || term != r.CurrentTerm() || r.CommitIndex() < commit {
 		return false
 	}
-	if t.snapshots.Last() == (snapshots.Last{Index: commit, Term: term}) {
+	if t.snapshots.LastEntry() == (snapshots.LastEntry{Index: commit, Term: term}) {
 		return true // The entry is the last one of the latest snapshot.
 	}
 	var l raft.Log
@@ -100,7 +100,7 @@ func (t *logTracker) protectedIndexes() (snapshot, commit uint64) {
 	if r := t.raft.Load(); r != nil {
 		commit = max(commit, r.CommitIndex(), r.AppliedIndex())
 	}
-	return t.snapshots.Last().Index, commit
+	return t.snapshots.LastEntry().Index, commit
 }
 
 // failIfEntryConflicts stops the node and returns true if the leader's entry at index has a different term than the
@@ -109,34 +109,34 @@ func (t *logTracker) protectedIndexes() (snapshot, commit uint64) {
 func (t *logTracker) failIfEntryConflicts(index, term uint64) bool {
 	var l raft.Log
 	switch {
-	case index == 0 || index > max(t.provenCommit, t.snapshots.Last().Index):
+	case index == 0 || index > max(t.provenCommit, t.snapshots.LastEntry().Index):
 		return false
 	case t.store.GetLog(index, &l) != nil:
-		l.Term = t.terms().At(index) // The entry has been compacted.
+		l.Term = t.terms().TermAt(index) // The entry has been compacted.
 	}
 	if l.Term == 0 || l.Term == term {
 		return false
 	}
-	t.fatal(t.store.Differs(index))
+	t.fatal(t.store.DivergenceError(index))
 	return true
 }
 
 // failIfTermsDiverge stops the node and returns true if the terms in a received snapshot conflict with the terms of
 // the entries that were committed here.
-func (t *logTracker) failIfTermsDiverge(theirs raftfsm.Terms) bool {
+func (t *logTracker) failIfTermsDiverge(theirs raftfsm.LogTerms) bool {
 	ours := t.terms()
-	for index := t.provenCommit; index > t.snapshots.Last().Index; index-- {
+	for index := t.provenCommit; index > t.snapshots.LastEntry().Index; index-- {
 		var l raft.Log
 		if t.store.GetLog(index, &l) == nil && l.Type == raft.LogCommand { // The state machine sees only commands.
-			ours = append(ours, raftfsm.Span{Term: l.Term, First: index, Last: index})
+			ours = append(ours, raftfsm.TermSpan{Term: l.Term, First: index, Last: index})
 			break
 		}
 	}
-	index := ours.Parted(theirs)
+	index := ours.DivergesAt(theirs)
 	if index == 0 {
 		return false
 	}
-	t.fatal(t.store.Differs(index))
+	t.fatal(t.store.DivergenceError(index))
 	return true
 }
 

@@ -17,22 +17,24 @@ import (
 const maxCaughtUpLag = 256
 
 // IsLeader reports whether this replica believes that it is the leader.
-func (g *Group) Leading() bool { return g.Raft.State() == raft.Leader }
+func (g *Group) IsLeader() bool { return g.Raft.State() == raft.Leader }
 
 // Leader returns the node that this replica believes to be the leader, and the time of the last change. The ID is
 // empty if no leader is known.
 func (g *Group) Leader() (shardrpc.NodeID, time.Time) { return g.leader.get() }
 
 // IsRebuilding reports whether this replica withholds its votes because it may lack acknowledged entries.
-func (g *Group) Rebuilding() bool { return g.transport.filter.votes.isWithheld() }
+func (g *Group) IsRebuilding() bool { return g.transport.filter.votes.isWithheld() }
 
 // CommitIndex returns the highest commit index that this replica has reached or has received from a leader.
-func (g *Group) Committed() uint64 {
+func (g *Group) CommitIndex() uint64 {
 	return max(g.Raft.CommitIndex(), g.transport.filter.committed.Load())
 }
 
 // PeerAcks returns the last log position that each other server is known to have had on disk.
-func (g *Group) Had() map[string]shardrpc.Position { return g.transport.filter.peerAcks.positions() }
+func (g *Group) PeerAcks() map[string]shardrpc.AckedPosition {
+	return g.transport.filter.peerAcks.positions()
+}
 
 // Barrier waits until all entries that were committed before the call are applied locally. It returns nil only if
 // this replica was the leader at some time during the call.
@@ -50,7 +52,7 @@ func (g *Group) Servers() (all []placement.Server, index uint64) {
 
 // FollowerLags returns how many entries of the leader's log each follower has not acknowledged. It omits followers
 // that have not responded since this node started. The result is meaningful only on the leader.
-func (g *Group) Lags() map[raft.ServerID]uint64 {
+func (g *Group) FollowerLags() map[raft.ServerID]uint64 {
 	last := g.Raft.LastIndex()
 	lags := make(map[raft.ServerID]uint64)
 	for _, s := range g.Raft.GetConfiguration().Configuration().Servers {
@@ -63,7 +65,7 @@ func (g *Group) Lags() map[raft.ServerID]uint64 {
 
 // IsCaughtUp reports whether a server is responsive and has nearly all entries. The result is meaningful only on
 // the leader.
-func (g *Group) KeepsUp(server string) bool {
+func (g *Group) IsCaughtUp(server string) bool {
 	id := raft.ServerID(server)
 	if id == g.cfg.Self {
 		return true
@@ -74,11 +76,11 @@ func (g *Group) KeepsUp(server string) bool {
 
 // ChangeMembership adds, promotes or removes a server. Unless index is 0, it fails if the current Raft configuration
 // is not the one at that log index. It stops waiting when ctx ends.
-func (g *Group) Change(ctx context.Context, action placement.Action, server string, index uint64) error {
+func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, server string, index uint64) error {
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
 	return awaitFuture(ctx, func() raft.Future {
 		switch action {
-		case placement.Learn:
+		case placement.AddNonvoter:
 			return g.Raft.AddNonvoter(id, address, index, acceptTimeout)
 		case placement.Promote:
 			return g.Raft.AddVoter(id, address, index, acceptTimeout)
@@ -90,7 +92,7 @@ func (g *Group) Change(ctx context.Context, action placement.Action, server stri
 
 // TransferLeadership transfers leadership to the server to, or to the most up-to-date voter if to is empty. It does
 // nothing if this replica is not the leader or is the only voter. It stops waiting when ctx ends.
-func (g *Group) HandOver(ctx context.Context, to string) error {
+func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	voters := 0
 	servers, _ := g.Servers()
 	for _, s := range servers {
@@ -98,7 +100,7 @@ func (g *Group) HandOver(ctx context.Context, to string) error {
 			voters++
 		}
 	}
-	if !g.Leading() || voters < 2 {
+	if !g.IsLeader() || voters < 2 {
 		return nil
 	}
 	if to == "" {

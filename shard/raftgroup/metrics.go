@@ -62,7 +62,7 @@ const (
 
 // InitAlarmCounters creates the alarm counters for the other replicas of a shard, with the value 0. Prometheus's
 // increase() misses the first increment of a counter that did not exist before.
-func (m *Metrics) NoAlarms(shard allocator.ShardID, hosts []string, self shardrpc.NodeID) {
+func (m *Metrics) InitAlarmCounters(shard allocator.ShardID, hosts []string, self shardrpc.NodeID) {
 	for _, host := range hosts {
 		if host != string(self) {
 			m.alarms.WithLabelValues(shardLabel(shard), host, alarmStuck)

@@ -52,12 +52,12 @@ func (a *peerAcks) record(id raft.ServerID, ack ackPosition) {
 }
 
 // positions returns the recorded positions by server ID, for the node's status.
-func (a *peerAcks) positions() map[string]shardrpc.Position {
+func (a *peerAcks) positions() map[string]shardrpc.AckedPosition {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := make(map[string]shardrpc.Position, len(a.byServer))
+	all := make(map[string]shardrpc.AckedPosition, len(a.byServer))
 	for id, ack := range a.byServer {
-		all[string(id)] = shardrpc.Position{Term: ack.term, Index: ack.index}
+		all[string(id)] = shardrpc.AckedPosition{Term: ack.term, Index: ack.index}
 	}
 	return all
 }
@@ -69,7 +69,7 @@ func findLostAck(
 ) (acked ackPosition, witness shardrpc.NodeID) {
 	for _, node := range others {
 		for _, s := range node.Shards {
-			p := s.Had[string(self)]
+			p := s.PeerAcks[string(self)]
 			theirs := ackPosition{p.Term, p.Index}
 			if s.Shard == shard && theirs.after(onDisk) && theirs.after(acked) {
 				acked, witness = theirs, node.Node

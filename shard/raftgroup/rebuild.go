@@ -45,7 +45,7 @@ func (r *rebuilder) run(ctx context.Context) {
 	case storedVotes.Withheld():
 		r.cfg.Log.Warn("replica log is empty; rebuilding from the other replicas, and not voting until caught up")
 	default:
-		acked, witness := findLostAck(r.initialPosition, r.cfg.Self, r.cfg.Shard, r.cfg.Before(ctx))
+		acked, witness := findLostAck(r.initialPosition, r.cfg.Self, r.cfg.Shard, r.cfg.StartupStatuses(ctx))
 		if acked == (ackPosition{}) {
 			r.votes.votingEnabled.Store(true)
 			return
@@ -65,7 +65,7 @@ func (r *rebuilder) run(ctx context.Context) {
 		}
 	}
 	if storedVotes.Withheld() {
-		storedVotes.Withhold(false)
+		storedVotes.SetWithheld(false)
 	}
 	r.votes.votingEnabled.Store(true)
 	r.cfg.Log.Info("replica rebuilt; voting resumed")

@@ -50,11 +50,11 @@ type logState interface {
 	firstIndex() uint64
 	containsEntry(index, term uint64) bool
 	failIfEntryConflicts(index, term uint64) bool
-	failIfTermsDiverge(raftfsm.Terms) bool
+	failIfTermsDiverge(raftfsm.LogTerms) bool
 	waitSynced() error
 }
 
-// Check implements raftnet.Gate. It reports whether to pass rpc on to Raft, and may modify the request. If it
+// Check implements raftnet.RPCFilter. It reports whether to pass rpc on to Raft, and may modify the request. If it
 // returns false, the filter responds to the request itself.
 func (f *rpcFilter) Check(rpc *raft.RPC) bool {
 	if f.votes.intercept(rpc) {
@@ -107,10 +107,10 @@ func (f *rpcFilter) observeCommit(committed uint64) {
 	}
 }
 
-// Settle implements raftnet.Gate. It waits until the local log is durable, so that a response never acknowledges
+// Settle implements raftnet.RPCFilter. It waits until the local log is durable, so that a response never acknowledges
 // entries that are not on disk. It is called after Raft has produced the response, because a leader may append
 // entries right up to the request that ends its term.
-func (f *rpcFilter) Settle() error { return f.state.waitSynced() }
+func (f *rpcFilter) WaitSynced() error { return f.state.waitSynced() }
 
 // checkEntries returns an error for entries that a correct leader never sends. Raft would panic on them.
 func checkEntries(entries []*raft.Log) error {

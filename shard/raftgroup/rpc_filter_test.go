@@ -29,7 +29,7 @@ func (p fakeLogState) containsEntry(index, _ uint64) bool {
 	return p.contained > 0 && index == p.contained
 }
 func (p fakeLogState) failIfEntryConflicts(uint64, uint64) bool { return false }
-func (p fakeLogState) failIfTermsDiverge(raftfsm.Terms) bool    { return false }
+func (p fakeLogState) failIfTermsDiverge(raftfsm.LogTerms) bool { return false }
 
 // TestOnlySharedEntriesAreCommitted covers the hazard that Raft's follower commits all its entries up to the
 // leader's commit index. A former leader may have uncommitted entries at the end of its log, and may receive a
@@ -262,7 +262,7 @@ func sendLateSnapshot(t *testing.T, withFilter bool) {
 	commitNextRecord(t, leader)
 	req, data := takeSnapshot(t, leader)
 	newest := commitNextRecord(t, leader)
-	eventually(t, "the follower has everything", func() bool { return follower.fsm.Record().Revision == newest })
+	eventually(t, "the follower has everything", func() bool { return follower.fsm.MetaRecord().Revision == newest })
 	first, last := logBounds(follower.store)
 
 	var resp raft.InstallSnapshotResponse
@@ -274,7 +274,7 @@ func sendLateSnapshot(t *testing.T, withFilter bool) {
 				gotFirst, gotLast, resp.Success, first, last)
 		}
 		newest = commitNextRecord(t, leader)
-		eventually(t, "the follower applies new entries", func() bool { return follower.fsm.Record().Revision == newest })
+		eventually(t, "the follower applies new entries", func() bool { return follower.fsm.MetaRecord().Revision == newest })
 		return
 	}
 	follower.transport.filter.out <- raft.RPC{Command: req, Reader: bytes.NewReader(data), RespChan: make(chan raft.RPCResponse, 1)}
@@ -282,7 +282,7 @@ func sendLateSnapshot(t *testing.T, withFilter bool) {
 	if err := <-follower.fatal; !strings.Contains(err.Error(), "the snapshot does not include the applied entries") || !strings.Contains(err.Error(), "restart it") {
 		t.Errorf("the follower failed with %v, want an error about the outdated snapshot", err)
 	}
-	if follower.fsm.Record().Revision == newest {
+	if follower.fsm.MetaRecord().Revision == newest {
 		t.Error("the state is current, want it to be rolled back; if Raft has fixed this, the filter's check may be unnecessary")
 	}
 }

@@ -33,7 +33,7 @@ func newTransport(cfg *Config, filter *rpcFilter, progress func() (logProgress, 
 		followers: newFollowerTracker(),
 		log:       cfg.Log,
 		shard:     cfg.Shard,
-		wallClock: cfg.Wall,
+		wallClock: cfg.WallClock,
 		metrics:   cfg.Metrics,
 	}
 	t.notifier = &commitNotifier{progress: progress, send: t.sendNotice, followers: map[raft.ServerID]*noticeTarget{}}

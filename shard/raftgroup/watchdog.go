@@ -29,7 +29,7 @@ const (
 //
 // It stops the node if a leadership transfer is stuck. Restarting only the group would be unsafe, because Raft's
 // shutdown does not wait for the goroutines of the transfer, and they could act on the next instance.
-func (g *Group) Watch(ctx context.Context) {
+func (g *Group) RunWatchdog(ctx context.Context) {
 	g.cfg.Metrics.elections.WithLabelValues(shardLabel(g.cfg.Shard)).Inc()
 	ticker := time.NewTicker(watchdogInterval)
 	defer ticker.Stop()
@@ -53,7 +53,7 @@ func (g *Group) Watch(ctx context.Context) {
 // checkFollowers raises an alarm for each follower that responds but accepts no entries (hashicorp/raft issue 612).
 // The group continues with the other replicas, and an operator must restart the follower.
 func (g *Group) checkFollowers(now time.Time, stuck map[raft.ServerID]*stuckFollowerDetector) {
-	for id, lag := range g.Lags() {
+	for id, lag := range g.FollowerLags() {
 		w := stuck[id]
 		if w == nil {
 			w = new(stuckFollowerDetector)

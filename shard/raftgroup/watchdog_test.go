@@ -18,14 +18,14 @@ func TestLeadershipTransferIsDetected(t *testing.T) {
 		}
 		commitNextRecord(t, leader)
 		eventually(t, "the follower has everything", func() bool {
-			lag, heard := leader.Lags()[target.cfg.Self]
+			lag, heard := leader.FollowerLags()[target.cfg.Self]
 			return heard && lag == 0
 		})
 		release := stallDisk(target)
 		defer release()
 		leader.Raft.Barrier(0) // The target must write this entry before it can be elected.
 		result := make(chan error, 1)
-		go func() { result <- leader.HandOver(context.Background(), "") }()
+		go func() { result <- leader.TransferLeadership(context.Background(), "") }()
 		eventually(t, "the transfer is seen", func() bool { return leader.isTransferringLeadership(context.Background()) })
 		t.Log("the transfer ended:", <-result) // It may time out or succeed.
 	})

@@ -39,16 +39,16 @@ func benchmarkProposals(b *testing.B, node Node, inFlight int) {
 	dir := NewDirectory(DirectoryConfig{Shards: 1})
 	defer dir.Close()
 	dir.SetMember("n1", node)
-	dir.Learn(0, "n1")
+	dir.LearnLeader(0, "n1")
 	d := NewDispatcher(DispatcherConfig{Directory: dir})
 	slots := make(chan struct{}, inFlight)
 	command := make([]byte, 120)
 	var wait sync.WaitGroup
 	deadline := time.Now().Add(time.Hour)
 	b.ReportAllocs()
-	before := platform.ProcessorTime()
+	before := platform.CPUTime()
 	defer func() {
-		b.ReportMetric(float64((platform.ProcessorTime()-before).Nanoseconds())/1000/float64(b.N), "cpu-µs/op")
+		b.ReportMetric(float64((platform.CPUTime()-before).Nanoseconds())/1000/float64(b.N), "cpu-µs/op")
 	}()
 	for b.Loop() {
 		slots <- struct{}{}

@@ -15,22 +15,22 @@ type BulkJobRequest struct {
 func (r BulkJobRequest) valid() bool { return r.From >= 0 }
 
 // BulkJobResponse is the response to a BulkJobRequest.
-type BulkJobAnswer struct {
+type BulkJobResponse struct {
 	Page   allocator.BulkJobPage `json:"Page"`
 	Reason Reason                `json:"Reason"` // Page is valid only if this is ReasonNone.
 	Leader NodeID                `json:"Leader"`
 }
 
 // ReadBulkJob implements Node.
-func (c *Client) BulkJob(ctx context.Context, r BulkJobRequest) (BulkJobAnswer, error) {
-	return callHTTP[BulkJobAnswer](ctx, c, "bulk-job", r)
+func (c *Client) ReadBulkJob(ctx context.Context, r BulkJobRequest) (BulkJobResponse, error) {
+	return callHTTP[BulkJobResponse](ctx, c, "bulk-job", r)
 }
 
 // ReadBulkJob reads entries of a bulk job, and retries until ctx ends. The error is an *UnavailableError.
-func (d *Dispatcher) BulkJob(ctx context.Context, r BulkJobRequest) (allocator.BulkJobPage, error) {
+func (d *Dispatcher) ReadBulkJob(ctx context.Context, r BulkJobRequest) (allocator.BulkJobPage, error) {
 	var page allocator.BulkJobPage
 	err := d.readFromLeader(ctx, allocator.BulkJobShard, func(n Node) (Reason, NodeID, error) {
-		response, err := n.BulkJob(ctx, r)
+		response, err := n.ReadBulkJob(ctx, r)
 		page = response.Page
 		return response.Reason, response.Leader, err
 	})

@@ -70,11 +70,11 @@ func NewClient(cfg ClientConfig) *Client {
 			log = slog.New(slog.DiscardHandler)
 		}
 		c.ownEndpoint = peernet.New(peernet.Config{
-			Cluster: cfg.Cluster,
-			Format:  func() format.Version { return format.First },
-			Dial:    c.dial,
-			Count:   cfg.Metrics.orUnregistered().Connect,
-			Log:     log,
+			Cluster:    cfg.Cluster,
+			Format:     func() format.Version { return format.FirstReleased },
+			Dial:       c.dial,
+			CountEvent: cfg.Metrics.orUnregistered().CountConnectionEvent,
+			Log:        log,
 		})
 		c.peer = c.ownEndpoint.Peer(string(cfg.Node))
 	}
@@ -110,8 +110,8 @@ func (c *Client) Close() {
 }
 
 // ReadBuckets implements Node. A request may name at most MaxBucketsPerRequest shards.
-func (c *Client) Buckets(ctx context.Context, r BucketsRequest) ([]BucketAnswer, error) {
-	responses, err := callHTTP[[]BucketAnswer](ctx, c, "buckets", r)
+func (c *Client) ReadBuckets(ctx context.Context, r BucketsRequest) ([]BucketResponse, error) {
+	responses, err := callHTTP[[]BucketResponse](ctx, c, "buckets", r)
 	for i := range responses {
 		r := responses[i].Report
 		bad := r != nil && !isValidReport(r)
@@ -126,39 +126,39 @@ func (c *Client) Buckets(ctx context.Context, r BucketsRequest) ([]BucketAnswer,
 }
 
 // ReadReservation implements Node.
-func (c *Client) Reservation(ctx context.Context, r ReservationRequest) (ReservationAnswer, error) {
-	return callHTTP[ReservationAnswer](ctx, c, "reservation", r)
+func (c *Client) ReadReservation(ctx context.Context, r ReservationRequest) (ReservationResponse, error) {
+	return callHTTP[ReservationResponse](ctx, c, "reservation", r)
 }
 
 // ListSKUs implements Node. A request may ask for at most MaxSKUsPerRequest rows.
-func (c *Client) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
-	return callHTTP[SKUsAnswer](ctx, c, "skus", r)
+func (c *Client) ListSKUs(ctx context.Context, r ListSKUsRequest) (ListSKUsResponse, error) {
+	return callHTTP[ListSKUsResponse](ctx, c, "skus", r)
 }
 
 // LookupSKUs implements Node. A request may name at most MaxSKUsPerRequest SKUs.
-func (c *Client) Exist(ctx context.Context, r ExistRequest) (ExistAnswer, error) {
-	return callHTTP[ExistAnswer](ctx, c, "exist", r)
+func (c *Client) LookupSKUs(ctx context.Context, r SKULookupRequest) (SKULookupResponse, error) {
+	return callHTTP[SKULookupResponse](ctx, c, "exist", r)
 }
 
 // SearchReservations implements Node. A request may ask for at most MaxSearchResults reservations.
-func (c *Client) Open(ctx context.Context, r OpenRequest) (OpenAnswer, error) {
-	return callHTTP[OpenAnswer](ctx, c, "open", r)
+func (c *Client) SearchReservations(ctx context.Context, r SearchRequest) (SearchResponse, error) {
+	return callHTTP[SearchResponse](ctx, c, "open", r)
 }
 
 // ReadConsoleSamples implements Node.
-func (c *Client) Samples(ctx context.Context, after int64) ([]byte, error) {
+func (c *Client) ReadConsoleSamples(ctx context.Context, after int64) ([]byte, error) {
 	return callHTTP[[]byte](ctx, c, "samples", after)
 }
 
 // CallSalesHistory implements Node.
-func (c *Client) History(ctx context.Context, request []byte) ([]byte, error) {
+func (c *Client) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
 	return callHTTP[[]byte](ctx, c, "history", request)
 }
 
 // ReadEvents implements Node.
-func (c *Client) Events(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (a EventsAnswer, err error) {
+func (c *Client) ReadEvents(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (a EventsResponse, err error) {
 	err = callHTTPStreaming(ctx, c, "events", r, func(part eventsChunk) error {
-		a = part.EventsAnswer
+		a = part.EventsResponse
 		if len(part.Entries) > 0 {
 			return consume(part.Entries)
 		}
@@ -195,16 +195,16 @@ func callHTTPStreaming[A any](ctx context.Context, c *Client, requestName string
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stop := context.AfterFunc(conn.Life(), func() { cancel(ErrUnreachable) })
+	stop := context.AfterFunc(conn.Context(), func() { cancel(ErrUnreachable) })
 	defer stop()
-	return c.wrapError(requestName, peerhttp.CallEach(ctx, c.httpTransport, "/"+requestName, request, consume))
+	return c.wrapError(requestName, peerhttp.CallStreaming(ctx, c.httpTransport, "/"+requestName, request, consume))
 }
 
 // currentConn returns the peernet connection, whose handshake has verified the node's identity. It returns nil if
 // there is no connection. If the connection has changed since the last call, the idle HTTP connections may be dead,
 // so currentConn closes them.
 func (c *Client) currentConn() *peernet.Conn {
-	conn := c.peer.Current()
+	conn := c.peer.CurrentConn()
 	if c.lastConn.Swap(conn) != conn {
 		c.httpTransport.CloseIdleConnections()
 	}
@@ -220,12 +220,12 @@ func (c *Client) wrapError(requestName string, err error) error {
 }
 
 // DisconnectedSince returns when the connection to the node was lost, or the zero time if the node is connected.
-func (c *Client) Down() time.Time { return c.peer.Down() }
+func (c *Client) DisconnectedSince() time.Time { return c.peer.DisconnectedSince() }
 
 // DialFailingSince returns the time since which every attempt to dial the node has failed. It returns the zero time
 // if the last attempt succeeded. The node can be connected even though dialing fails, because it can dial this
 // process.
-func (c *Client) Refused() time.Time {
+func (c *Client) DialFailingSince() time.Time {
 	if since := c.dialFailingSince.Load(); since != nil {
 		return *since
 	}

@@ -173,22 +173,22 @@ func TestProposalArrivesAsItWasSent(t *testing.T) {
 	since := time.Now().Add(-time.Minute)
 	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
 		seen <- p
-		p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: p.Shard, Since: since})
+		p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: p.Shard, UnavailableSince: since})
 	}}
 	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	got := newResponseCollector(t)
 	p := got.proposal("x", 5*time.Second)
 	p.Shard = 17
-	p.Final = true
-	p.Claims = []Claim{{99, 3}, {100, 1}}
+	p.NoPull = true
+	p.Demands = []WaitingDemand{{99, 3}, {100, 1}}
 	p.WaitUntil = p.Deadline.Add(-time.Millisecond)
 	c.Propose(p)
 	r := got.next()
-	if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || r.Leader != "n2" || r.Shard != 17 || since.Sub(r.Since).Abs() > time.Second {
+	if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || r.Leader != "n2" || r.Shard != 17 || since.Sub(r.UnavailableSince).Abs() > time.Second {
 		t.Errorf("got response %+v, want ReasonNotLeader from shard 17 with leader n2 since %v", r, since)
 	}
 	received := <-seen
-	if received.Shard != 17 || !received.Final || !slices.Equal(received.Claims, p.Claims) || string(received.Command) != "x" ||
+	if received.Shard != 17 || !received.NoPull || !slices.Equal(received.Demands, p.Demands) || string(received.Command) != "x" ||
 		received.WaitUntil.Sub(p.WaitUntil).Abs() > time.Second || received.Deadline.Sub(p.Deadline).Abs() > time.Second {
 		t.Errorf("the proposal arrived as %+v, want %+v", received, p)
 	}
@@ -201,10 +201,10 @@ func TestNothingIsSentWithoutAConnection(t *testing.T) {
 	c := w.client(t, "n1")
 	got := newResponseCollector(t)
 	c.Propose(got.proposal("x", time.Second))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable || r.Since.IsZero() {
+	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable || r.UnavailableSince.IsZero() {
 		t.Errorf("got response %+v, want NotApplied with ReasonUnreachable and the start of the outage", r)
 	}
-	if _, err := c.Buckets(t.Context(), BucketsRequest{SKU: "a"}); !errors.Is(err, ErrUnreachable) {
+	if _, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a"}); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("a read returned %v, want ErrUnreachable", err)
 	}
 }
@@ -267,11 +267,11 @@ func TestOutcomeOfTransportErrors(t *testing.T) {
 	} {
 		var got Response
 		a := remoteProposal{client: &Client{}, p: &Proposal{Shard: 3, Done: func(r Response) { got = r }}}
-		a.Answered(nil, fmt.Errorf("%w: %w", err, broken))
-		if got.Since.IsZero() != (got.Reason == ReasonDeadline) {
-			t.Errorf("%v: the outage began at %v, want a time for all errors but a timeout", err, got.Since)
+		a.HandleResponse(nil, fmt.Errorf("%w: %w", err, broken))
+		if got.UnavailableSince.IsZero() != (got.Reason == ReasonDeadline) {
+			t.Errorf("%v: the outage began at %v, want a time for all errors but a timeout", err, got.UnavailableSince)
 		}
-		got.Since = time.Time{}
+		got.UnavailableSince = time.Time{}
 		if !sameResponse(got, want) {
 			t.Errorf("%v: got response %+v, want %+v", err, got, want)
 		}
@@ -313,7 +313,7 @@ func TestAnotherNodeOrClusterIsNotUsed(t *testing.T) {
 func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 	queued := make(chan *Proposal, maxPendingPerClient)
 	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-		if p.Final {
+		if p.NoPull {
 			p.Done(Response{Outcome: Applied})
 			return
 		}
@@ -328,7 +328,7 @@ func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 		c.Propose(p)
 	}
 	final := transfer.proposal("units", time.Minute)
-	final.Final = true
+	final.NoPull = true
 	c.Propose(final)
 	for range surplus {
 		if r := waiting.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
@@ -383,22 +383,22 @@ func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 // responding, and leaks no goroutine.
 func TestReadFailsWhenNodeStopsResponding(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		wires := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
+		wires := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
 		t.Cleanup(wires.Wait) // Packets in flight need virtual time, which stops when the test ends.
 		hang := make(chan struct{})
-		node := &fakeNode{status: leaderStatus("n1", 1, 0), buckets: func(BucketsRequest) ([]BucketAnswer, error) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), buckets: func(BucketsRequest) ([]BucketResponse, error) {
 			wires.Pause("node", true)
 			<-hang
 			return nil, nil
 		}}
-		w := &testServer{net: memnet.NewOver(wires)}
+		w := &testServer{net: memnet.NewWithLinks(wires)}
 		w.start(t, node)
 		defer w.stop()
 		defer close(hang)
 		defer wires.Resume()
 		c := waitConnected(t, w.client(t, "n1"))
 		began := time.Now()
-		_, err := c.Buckets(context.Background(), BucketsRequest{SKU: "a"})
+		_, err := c.ReadBuckets(context.Background(), BucketsRequest{SKU: "a"})
 		if took := time.Since(began); !errors.Is(err, ErrUnreachable) || took > 3*time.Second {
 			t.Errorf("the read returned %v after %v, want ErrUnreachable within 3s", err, took)
 		}
@@ -421,23 +421,23 @@ func TestSlowNodeStaysConnected(t *testing.T) {
 func TestClientReads(t *testing.T) {
 	node := &fakeNode{
 		status: leaderStatus("n1", 1, 0),
-		reservation: func(r ReservationRequest) (ReservationAnswer, error) {
-			return ReservationAnswer{Found: r.ID == fullReservation.ID, Reservation: fullReservation}, nil
+		reservation: func(r ReservationRequest) (ReservationResponse, error) {
+			return ReservationResponse{Found: r.ID == fullReservation.ID, Reservation: fullReservation}, nil
 		},
-		skus: func(r SKUsRequest) (SKUsAnswer, error) {
-			return SKUsAnswer{SKUs: []allocator.SKUSummary{{SKU: allocator.SKU(r.Prefix + "1")}}}, nil
+		skus: func(r ListSKUsRequest) (ListSKUsResponse, error) {
+			return ListSKUsResponse{SKUs: []allocator.SKUSummary{{SKU: allocator.SKU(r.Prefix + "1")}}}, nil
 		},
 	}
 	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	buckets, err := c.Buckets(t.Context(), BucketsRequest{SKU: "a", Shards: []allocator.ShardID{3}})
+	buckets, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a", Shards: []allocator.ShardID{3}})
 	if err != nil || len(buckets) != 1 || buckets[0].Report.Shard != 3 {
 		t.Errorf("reading buckets returned %+v, %v, want one report of shard 3", buckets, err)
 	}
-	res, err := c.Reservation(t.Context(), ReservationRequest{ID: fullReservation.ID})
+	res, err := c.ReadReservation(t.Context(), ReservationRequest{ID: fullReservation.ID})
 	if err != nil || !res.Found || res.Reservation.BuyerID != "buyer" {
 		t.Errorf("reading a reservation returned %+v, %v, want fullReservation", res, err)
 	}
-	skus, err := c.SKUs(t.Context(), SKUsRequest{Prefix: "p", Limit: 10})
+	skus, err := c.ListSKUs(t.Context(), ListSKUsRequest{Prefix: "p", Limit: 10})
 	if err != nil || len(skus.SKUs) != 1 || skus.SKUs[0].SKU != "p1" {
 		t.Errorf("listing SKUs returned %+v, %v, want only p1", skus, err)
 	}
@@ -445,16 +445,16 @@ func TestClientReads(t *testing.T) {
 	if err != nil || status.Node != "n1" || len(status.Shards) != 1 {
 		t.Errorf("Status returned %+v, %v, want node n1 with one shard", status, err)
 	}
-	if samples, err := c.Samples(t.Context(), 7); err != nil || string(samples) != "7" {
+	if samples, err := c.ReadConsoleSamples(t.Context(), 7); err != nil || string(samples) != "7" {
 		t.Errorf("reading samples returned %s, %v, want 7", samples, err)
 	}
-	request := OpenRequest{Shard: 3, Limit: 9, Filter: allocator.OpenFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, Before: 4, After: 5}}
-	open, err := c.Open(t.Context(), request)
+	request := SearchRequest{Shard: 3, Limit: 9, Filter: allocator.ReservationFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, CreatedUntil: 4, AfterSeq: 5}}
+	open, err := c.SearchReservations(t.Context(), request)
 	if err != nil || len(open.Reservations) != 1 || open.Reservations[0].BuyerID != "buyer" || node.lastSearch != request {
 		t.Errorf("the search returned %+v, %v for request %+v, want fullReservation for %+v", open, err, node.lastSearch, request)
 	}
-	node.buckets = func(BucketsRequest) ([]BucketAnswer, error) { return nil, errors.New("no luck") }
-	if _, err := c.Buckets(t.Context(), BucketsRequest{SKU: "a"}); err == nil {
+	node.buckets = func(BucketsRequest) ([]BucketResponse, error) { return nil, errors.New("no luck") }
+	if _, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a"}); err == nil {
 		t.Error("the read succeeded, want the node's error")
 	}
 }

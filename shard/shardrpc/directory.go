@@ -28,7 +28,7 @@ type DirectoryConfig struct {
 	// LeaderlessSince returns the time since which the shard's replica in this process has had no leader. It
 	// returns the zero time if the replica knows a leader, or if this process has no replica of the shard. The
 	// field may be nil.
-	Leaderless func(allocator.ShardID) time.Time
+	LeaderlessSince func(allocator.ShardID) time.Time
 }
 
 // Directory tracks the nodes of the cluster, the leader of each shard, and the cluster's log time. It learns
@@ -75,7 +75,7 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Directory{
 		metrics:         cfg.Metrics.orUnregistered(),
-		leaderlessSince: cfg.Leaderless,
+		leaderlessSince: cfg.LeaderlessSince,
 		createdAt:       time.Now(),
 		cancel:          cancel,
 		stopped:         make(chan struct{}),
@@ -84,7 +84,7 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 		members:         make(map[NodeID]*member),
 		routes:          make([]route, cfg.Shards),
 	}
-	d.SetSelling(cfg.Shards)
+	d.SetActiveShards(cfg.Shards)
 	if d.leaderlessSince == nil {
 		d.leaderlessSince = func(allocator.ShardID) time.Time { return time.Time{} }
 	}
@@ -102,10 +102,10 @@ func (d *Directory) Close() {
 func (d *Directory) Shards() int { return len(d.routes) }
 
 // ActiveShards returns the number of active shards. These are the lowest-numbered shards, and only they hold stock.
-func (d *Directory) Selling() int { return int(d.activeShards.Load()) }
+func (d *Directory) ActiveShards() int { return int(d.activeShards.Load()) }
 
 // SetActiveShards sets the number of active shards. Until the first call, all shards count as active.
-func (d *Directory) SetSelling(shards int) { d.activeShards.Store(int32(shards)) }
+func (d *Directory) SetActiveShards(shards int) { d.activeShards.Store(int32(shards)) }
 
 // SetMember adds or replaces a node, and starts a refresh.
 func (d *Directory) SetMember(id NodeID, node Node) {
@@ -163,7 +163,7 @@ func (d *Directory) knownLeader(shard allocator.ShardID) (NodeID, Node, bool) {
 }
 
 // LearnLeader records a hint that leader leads shard. It ignores nodes that are not members.
-func (d *Directory) Learn(shard allocator.ShardID, leader NodeID) {
+func (d *Directory) LearnLeader(shard allocator.ShardID, leader NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, ok := d.members[leader]; ok && int(shard) < len(d.routes) {
@@ -174,7 +174,7 @@ func (d *Directory) Learn(shard allocator.ShardID, leader NodeID) {
 // LearnLeaderInTerm records a second-hand hint that leader leads shard in the given term. The hint is ignored if a
 // node's status has already reported that term or a later one. The hint's term is not stored, so a later status can
 // override the hint whatever its term.
-func (d *Directory) LearnTerm(shard allocator.ShardID, leader NodeID, term uint64) {
+func (d *Directory) LearnLeaderInTerm(shard allocator.ShardID, leader NodeID, term uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, ok := d.members[leader]; !ok || int(shard) >= len(d.routes) || term <= d.routes[shard].term {
@@ -184,7 +184,7 @@ func (d *Directory) LearnTerm(shard allocator.ShardID, leader NodeID, term uint6
 }
 
 // ForgetLeader clears the leader of shard if it is still the given node.
-func (d *Directory) Forget(shard allocator.ShardID, node NodeID) {
+func (d *Directory) ForgetLeader(shard allocator.ShardID, node NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if int(shard) < len(d.routes) && d.routes[shard].leader == node {
@@ -193,7 +193,7 @@ func (d *Directory) Forget(shard allocator.ShardID, node NodeID) {
 }
 
 // RecordSuccess records that a request to shard succeeded, which ends any recorded outage.
-func (d *Directory) Succeeded(shard allocator.ShardID) {
+func (d *Directory) RecordSuccess(shard allocator.ShardID) {
 	if int(shard) < len(d.lastSuccess) {
 		d.lastSuccess[shard].Store(int64(time.Since(d.createdAt)))
 	}
@@ -209,7 +209,7 @@ func (d *Directory) Succeeded(shard allocator.ShardID) {
 
 // RecordFailure records that a request to shard failed, and why. The argument since is the start of the outage, or
 // zero if the caller does not know it. The directory keeps the earliest start since the last success.
-func (d *Directory) Failed(shard allocator.ShardID, reason Reason, since time.Time) {
+func (d *Directory) RecordFailure(shard allocator.ShardID, reason Reason, since time.Time) {
 	now := time.Now()
 	if since.IsZero() || since.After(now) {
 		since = now
@@ -233,7 +233,7 @@ func (d *Directory) recordNoLeader(shard allocator.ShardID) {
 	if reason == ReasonNone {
 		reason = ReasonNotLeader
 	}
-	d.Failed(shard, reason, time.Time{})
+	d.RecordFailure(shard, reason, time.Time{})
 }
 
 // Outage returns why shard is unavailable and since when. It returns zero values if the shard is available.
@@ -241,7 +241,7 @@ func (d *Directory) recordNoLeader(shard allocator.ShardID) {
 // The time is the earliest known sign of the outage (a failed request, a broken connection, or a local replica
 // without a leader), so that all reports of the outage agree. The time is never before the last success, because an
 // unused connection or an isolated replica may have been broken long before the outage.
-func (d *Directory) Trouble(shard allocator.ShardID) (Reason, time.Time) {
+func (d *Directory) Outage(shard allocator.ShardID) (Reason, time.Time) {
 	reason, since := d.lastFailure(shard)
 	if since.IsZero() {
 		return reason, since

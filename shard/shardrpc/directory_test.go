@@ -114,7 +114,7 @@ func TestDirectoryPrefersTheHighestTerm(t *testing.T) {
 			t.Fatalf("step %d: led by %q, want %q", i, got, step.want)
 		}
 	}
-	d.Forget(0, "n1")
+	d.ForgetLeader(0, "n1")
 	if d.leaderName(0) != "n3" {
 		t.Error("forgetting n1 cleared the leader n3")
 	}
@@ -122,7 +122,7 @@ func TestDirectoryPrefersTheHighestTerm(t *testing.T) {
 	if got := d.leaderName(0); got != "" {
 		t.Errorf("the leader is %q after its removal, want none", got)
 	}
-	d.Learn(0, "n3")
+	d.LearnLeader(0, "n3")
 	if got := d.leaderName(0); got != "" {
 		t.Errorf("the leader is %q after a hint to a removed node, want none", got)
 	}
@@ -137,18 +137,18 @@ func TestDirectoryTreatsGossipAsAHint(t *testing.T) {
 		defer d.mu.Unlock()
 		d.learnStatus(from, &ShardStatus{Leader: from, Term: term, Ready: true})
 	}
-	d.LearnTerm(0, "n1", 3)
+	d.LearnLeaderInTerm(0, "n1", 3)
 	if got := d.leaderName(0); got != "n1" {
 		t.Errorf("the leader is %q, want n1 from gossip", got)
 	}
 	reportStatus("n2", 4)
-	d.LearnTerm(0, "n1", 4)
-	d.LearnTerm(0, "n9", 9) // not a member
-	d.LearnTerm(7, "n1", 9) // not a shard
+	d.LearnLeaderInTerm(0, "n1", 4)
+	d.LearnLeaderInTerm(0, "n9", 9) // not a member
+	d.LearnLeaderInTerm(7, "n1", 9) // not a shard
 	if got := d.leaderName(0); got != "n2" {
 		t.Errorf("the leader is %q, want n2 from its own status", got)
 	}
-	d.LearnTerm(0, "n1", 1<<60)
+	d.LearnLeaderInTerm(0, "n1", 1<<60)
 	if got := d.leaderName(0); got != "n1" {
 		t.Errorf("the leader is %q, want n1 from gossip", got)
 	}
@@ -162,19 +162,19 @@ func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		first := time.Now()
-		d.Failed(0, ReasonNotLeader, time.Time{})
+		d.RecordFailure(0, ReasonNotLeader, time.Time{})
 		<-time.After(time.Second)
-		d.Failed(0, ReasonUnreachable, time.Time{})
-		if reason, since := d.Trouble(0); reason != ReasonUnreachable || !since.Equal(first) {
+		d.RecordFailure(0, ReasonUnreachable, time.Time{})
+		if reason, since := d.Outage(0); reason != ReasonUnreachable || !since.Equal(first) {
 			t.Errorf("got %v since %v, want the last reason since %v", reason, since, first)
 		}
 		earlier := first.Add(-time.Minute)
-		d.Failed(0, ReasonNotLeader, earlier) // a node knows an earlier start
-		if _, since := d.Trouble(0); !since.Equal(earlier) {
+		d.RecordFailure(0, ReasonNotLeader, earlier) // a node knows an earlier start
+		if _, since := d.Outage(0); !since.Equal(earlier) {
 			t.Errorf("the outage began at %v, want %v", since, earlier)
 		}
-		d.Succeeded(0)
-		if reason, since := d.Trouble(0); reason != ReasonNone || !since.IsZero() {
+		d.RecordSuccess(0)
+		if reason, since := d.Outage(0); reason != ReasonNone || !since.IsZero() {
 			t.Errorf("after a success, got an outage with %v since %v, want none", reason, since)
 		}
 		d.Close()
@@ -186,33 +186,33 @@ func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
 func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var leaderlessSince time.Time
-		d := NewDirectory(DirectoryConfig{Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return leaderlessSince }})
+		d := NewDirectory(DirectoryConfig{Shards: 1, LeaderlessSince: func(allocator.ShardID) time.Time { return leaderlessSince }})
 		defer d.Close()
 		want := func(what string, since time.Time) {
 			t.Helper()
-			if _, got := d.Trouble(0); !got.Equal(since) {
+			if _, got := d.Outage(0); !got.Equal(since) {
 				t.Errorf("%s: the outage began at %v, want %v", what, got, since)
 			}
 		}
 		hour := time.Now()
 		<-time.After(time.Hour)
-		d.Succeeded(0)
+		d.RecordSuccess(0)
 		worked := time.Now()
 		leaderlessSince = hour
 		want("the replica here is cut off, requests succeed", time.Time{})
 		<-time.After(time.Minute)
-		d.Failed(0, ReasonUnreachable, hour)
+		d.RecordFailure(0, ReasonUnreachable, hour)
 		want("both are older than the last success", worked)
 
 		<-time.After(time.Minute)
-		d.Succeeded(0)
+		d.RecordSuccess(0)
 		<-time.After(time.Second)
 		leaderlessSince = time.Now()
 		<-time.After(time.Second)
-		d.Failed(0, ReasonNotLeader, time.Time{})
+		d.RecordFailure(0, ReasonNotLeader, time.Time{})
 		want("the replica here noticed first", leaderlessSince)
 		broke := leaderlessSince.Add(-time.Millisecond)
-		d.Failed(0, ReasonUnreachable, broke)
+		d.RecordFailure(0, ReasonUnreachable, broke)
 		want("the connection broke first", broke)
 	})
 }

@@ -30,7 +30,7 @@ type DispatcherConfig struct {
 	Directory *Directory
 	Metrics   *Metrics // may be nil
 	// MaxInFlight limits the number of proposals in flight. If it is 0, the limit is DefaultMaxInFlight.
-	MaxUnderWay int
+	MaxInFlight int
 }
 
 // Dispatcher sends commands and reads to the leader of their shard. It follows leader hints, waits during
@@ -65,11 +65,11 @@ type Dispatcher struct {
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	m := cfg.Metrics.orUnregistered()
 	d := &Dispatcher{
-		dir: cfg.Directory, maxInFlight: cfg.MaxUnderWay, metrics: m,
+		dir: cfg.Directory, maxInFlight: cfg.MaxInFlight, metrics: m,
 		attempts: newOutcomeCounters(m.attempts), proposals: newOutcomeCounters(m.proposals), inFlightGauge: m.inFlight,
 	}
 	if d.maxInFlight <= 0 {
-		d.maxInFlight = MaxUnderWay
+		d.maxInFlight = DefaultMaxInFlight
 	}
 	d.inFlight = deadlines.New[*pendingProposal](d.expireOverdue)
 	return d
@@ -125,7 +125,7 @@ func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 	switch {
 	case d.closed:
 		return ReasonStopping
-	case d.inFlight.Len() >= d.maxInFlight && !f.p.Final:
+	case d.inFlight.Len() >= d.maxInFlight && !f.p.NoPull:
 		// NoPull proposals are exempt, because they move the units that other proposals wait for.
 		return ReasonOverloaded
 	}
@@ -146,7 +146,7 @@ func (d *Dispatcher) removeInFlight(f *pendingProposal) bool {
 // expireOverdue aborts the proposals whose deadline has passed.
 func (d *Dispatcher) expireOverdue() {
 	d.mu.Lock()
-	overdue := d.inFlight.Due(time.Now())
+	overdue := d.inFlight.TakeOverdue(time.Now())
 	d.mu.Unlock()
 	for _, f := range overdue {
 		f.abort(ReasonDeadline)
@@ -157,9 +157,9 @@ func (d *Dispatcher) expireOverdue() {
 // knows it. With ReasonStockUnreachable, a start time reported by the home shard takes precedence.
 func (d *Dispatcher) finish(p *Proposal, r Response) {
 	d.proposals.count(r)
-	if r.Outcome != Applied && (r.Since.IsZero() || r.Reason != ReasonStockUnreachable) {
-		if _, since := d.dir.Trouble(r.Shard); !since.IsZero() {
-			r.Since = since
+	if r.Outcome != Applied && (r.UnavailableSince.IsZero() || r.Reason != ReasonStockUnreachable) {
+		if _, since := d.dir.Outage(r.Shard); !since.IsZero() {
+			r.UnavailableSince = since
 		}
 	}
 	p.Done(r)
@@ -251,12 +251,12 @@ func (f *pendingProposal) startAttemptAt(now time.Time) {
 // traceAttempt creates a child span for an attempt at node, and wraps p.Done to end that span.
 func (p *Proposal) traceAttempt(node NodeID) {
 	span, done := p.Span.Start("propose"), p.Done
-	span.Text("stockade.node", string(node))
-	span.Number("stockade.shard", int64(p.Shard))
+	span.SetString("stockade.node", string(node))
+	span.SetInt("stockade.shard", int64(p.Shard))
 	p.Span = span
 	p.Done = func(r Response) {
 		if r.Outcome != Applied {
-			span.Text("stockade.outcome", r.Outcome.String()+": "+r.Reason.String())
+			span.SetString("stockade.outcome", r.Outcome.String()+": "+r.Reason.String())
 		}
 		span.End()
 		done(r)
@@ -302,7 +302,7 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	f.mu.Unlock()
 
 	f.d.updateDirectory(f.p.Shard, from, r)
-	switch next := nextAction(r, f.p.Once); next {
+	switch next := nextAction(r, f.p.NoRetry); next {
 	case actionComplete:
 		f.complete(r)
 	case actionFollowHint:
@@ -340,7 +340,7 @@ func (f *pendingProposal) retryWithoutLeader() {
 
 // retryAfterBackoff records the failure r in the directory, and schedules the next attempt after a pause.
 func (f *pendingProposal) retryAfterBackoff(r Response) {
-	f.d.dir.Failed(f.p.Shard, r.Reason, r.Since)
+	f.d.dir.RecordFailure(f.p.Shard, r.Reason, r.UnavailableSince)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.finished {
@@ -378,7 +378,7 @@ func (f *pendingProposal) complete(r Response) {
 // attempt may have been applied, unknownReason is the reason of that attempt.
 func (f *pendingProposal) redirect(to allocator.ShardID, unknownReason Reason) {
 	next := *f.p
-	next.Cleared = f.p.Shard == 0
+	next.RedirectedFromShard0 = f.p.Shard == 0
 	next.Shard = to
 	next.Deadline = f.deadline
 	next.unknownReason = unknownReason
@@ -398,7 +398,7 @@ func (f *pendingProposal) abort(reason Reason) {
 	case f.maybeApplied:
 		r.Outcome, r.Reason = Unknown, f.unknownReason
 	case f.lastResponse.Reason != ReasonNone && reason == ReasonDeadline:
-		r.Reason, r.Since = f.lastResponse.Reason, f.lastResponse.Since
+		r.Reason, r.UnavailableSince = f.lastResponse.Reason, f.lastResponse.UnavailableSince
 	}
 	f.mu.Unlock()
 	f.d.inFlightGauge.Dec()
@@ -445,19 +445,19 @@ func actionAfterNotApplied(r Response) retryAction {
 // updateDirectory records what the response r from node from reveals about the shard's leader and availability.
 func (d *Dispatcher) updateDirectory(shard allocator.ShardID, from NodeID, r Response) {
 	if r.Outcome == Applied {
-		d.dir.Succeeded(shard)
+		d.dir.RecordSuccess(shard)
 		return
 	}
 	switch r.Reason {
 	case ReasonNotLeader:
-		d.dir.Forget(shard, from)
+		d.dir.ForgetLeader(shard, from)
 		if r.Leader != from {
-			d.dir.Learn(shard, r.Leader)
+			d.dir.LearnLeader(shard, r.Leader)
 		}
 	case ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStore, ReasonUnreachable:
-		d.dir.Forget(shard, from)
+		d.dir.ForgetLeader(shard, from)
 	case ReasonDeadline:
-		d.dir.Failed(shard, r.Reason, r.Since)
+		d.dir.RecordFailure(shard, r.Reason, r.UnavailableSince)
 	default: // The other reasons say nothing about the leader.
 	}
 }

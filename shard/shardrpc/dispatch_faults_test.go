@@ -78,7 +78,7 @@ func faultyRun(seed uint64, faults int) []string {
 func (c *faultyCluster) send(d *Dispatcher, name string, once bool) {
 	deadline := time.Now().Add(faultyTimeout)
 	d.Propose(&Proposal{
-		Command: []byte(name), Deadline: deadline, Once: once,
+		Command: []byte(name), Deadline: deadline, NoRetry: once,
 		Done: func(r Response) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -97,7 +97,7 @@ func (c *faultyCluster) propose(p *Proposal) {
 	kind := c.rng.IntN(6)
 	delay := time.Duration(c.rng.IntN(30)) * time.Millisecond
 	hint := NodeID([]string{"", "n1", "n2", "n3", "n9"}[c.rng.IntN(5)])
-	reason := Reason(c.rng.IntN(outcome.Reasons))
+	reason := Reason(c.rng.IntN(outcome.ReasonCount))
 	c.mu.Unlock()
 	name := string(p.Command)
 	if !fault {

@@ -29,7 +29,7 @@ func TestRedirectAfterSplit(t *testing.T) {
 						first.propose(p)
 						return
 					}
-					if !p.Cleared {
+					if !p.RedirectedFromShard0 {
 						t.Error("the proposal is not marked as redirected from shard 0")
 					}
 					p.Done(c.then)

@@ -28,7 +28,7 @@ func newTestDispatcher(t *testing.T, nodes map[NodeID]*fakeNode) *Dispatcher {
 	for id, n := range nodes {
 		dir.SetMember(id, n)
 	}
-	dir.Learn(0, "n1")
+	dir.LearnLeader(0, "n1")
 	d := NewDispatcher(DispatcherConfig{Directory: dir})
 	t.Cleanup(dir.Close)
 	return d
@@ -76,7 +76,7 @@ func TestProposalOutcomes(t *testing.T) {
 				d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {status: leaderStatus("n1", 1, 0), propose: s.propose}})
 				got := newResponseCollector(t)
 				p := got.proposal("x", time.Second)
-				p.Once = c.once
+				p.NoRetry = c.once
 				d.Propose(p)
 				r := got.next()
 				if r.Outcome != c.outcome || r.Reason != c.reason {
@@ -111,7 +111,7 @@ func TestRetryActionForEveryReason(t *testing.T) {
 		ReasonMemoryFull:       actionComplete,
 		ReasonMoved:            actionComplete,
 	}
-	for r := range Reason(outcome.Reasons) {
+	for r := range Reason(outcome.ReasonCount) {
 		next, listed := want[r]
 		if got := nextAction(notApplied(r), false); !listed || got != next {
 			t.Errorf("%v: got action %d, want %d (listed: %v)", r, got, next, listed)
@@ -176,8 +176,8 @@ func TestFailureReportsStartOfOutage(t *testing.T) {
 		first := d.Do(t.Context(), 0, []byte("x"))
 		second := d.Do(t.Context(), 0, []byte("y"))
 		for _, r := range []Response{first, second} {
-			if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || !r.Since.Equal(began) {
-				t.Errorf("got %v %v since %v, want since %v", r.Outcome, r.Reason, r.Since, began)
+			if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || !r.UnavailableSince.Equal(began) {
+				t.Errorf("got %v %v since %v, want since %v", r.Outcome, r.Reason, r.UnavailableSince, began)
 			}
 		}
 		if d := time.Since(began); d < 2*DefaultTimeout || d > 2*DefaultTimeout+100*time.Millisecond {
@@ -223,7 +223,7 @@ func TestDuplicateResponseIsIgnored(t *testing.T) {
 func TestDispatcherLimitsProposalsInFlight(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		dir := NewDirectory(DirectoryConfig{Shards: 1})
-		d := NewDispatcher(DispatcherConfig{Directory: dir, MaxUnderWay: 2})
+		d := NewDispatcher(DispatcherConfig{Directory: dir, MaxInFlight: 2})
 		got := newResponseCollector(t)
 		for _, name := range []string{"a", "b", "c"} {
 			d.Propose(got.proposal(name, time.Second))

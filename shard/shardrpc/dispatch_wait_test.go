@@ -149,15 +149,15 @@ func TestAbandonedProposalIsNotRetried(t *testing.T) {
 func TestNoPullProposalsBypassTheLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-			if p.Final {
+			if p.NoPull {
 				p.Done(applied)
 			}
 		}}
 		dir := NewDirectory(DirectoryConfig{Shards: 1})
 		defer dir.Close()
 		dir.SetMember("n1", node)
-		dir.Learn(0, "n1")
-		d := NewDispatcher(DispatcherConfig{Directory: dir, MaxUnderWay: 2})
+		dir.LearnLeader(0, "n1")
+		d := NewDispatcher(DispatcherConfig{Directory: dir, MaxInFlight: 2})
 		got := newResponseCollector(t)
 		d.Propose(got.proposal("waits 1", time.Minute))
 		d.Propose(got.proposal("waits 2", time.Minute))
@@ -166,7 +166,7 @@ func TestNoPullProposalsBypassTheLimit(t *testing.T) {
 			t.Errorf("a proposal over the limit got %+v, want ReasonOverloaded", r)
 		}
 		p := got.proposal("units", time.Minute)
-		p.Final = true
+		p.NoPull = true
 		d.Propose(p)
 		if r := got.next(); r.Outcome != Applied {
 			t.Errorf("the NoPull proposal got %+v, want Applied", r)

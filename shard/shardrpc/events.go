@@ -18,17 +18,17 @@ const (
 
 // ReadEvents reads a shard's events from r.From onward, from any replica, and returns the position after them.
 // Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events. It fails
-// with events.ErrGone if no replica retains the events, with the error that consume returned, or with an
+// with events.ErrNotRetained if no replica retains the events, with the error that consume returned, or with an
 // *UnavailableError.
 //
-// A stream that starts at events.Now or with a snapshot starts after every write that was acknowledged before the
+// A stream that starts at events.EndOfLog or with a snapshot starts after every write that was acknowledged before the
 // call. A follower may not have applied those writes yet, so the leader determines the earliest start.
-func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (events.Position, error) {
+func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (events.Position, error) {
 	switch r.From {
-	case events.Now:
+	case events.EndOfLog:
 		r.LeaderOnly = true
 	case events.Position{}:
-		now, err := d.Events(ctx, EventsRequest{Shard: r.Shard, From: events.Now}, consume)
+		now, err := d.ReadEvents(ctx, EventsRequest{Shard: r.Shard, From: events.EndOfLog}, consume)
 		if err != nil {
 			return r.From, err
 		}
@@ -43,7 +43,7 @@ func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, consume func(e
 	truncated, unreachable := false, false
 	for _, node := range d.dir.eventSources(r) {
 		delivered := false
-		a, err := node.Events(ctx, r, func(entries []byte) error {
+		a, err := node.ReadEvents(ctx, r, func(entries []byte) error {
 			delivered = true
 			consumeErr = consume(entries)
 			return consumeErr
@@ -51,18 +51,18 @@ func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, consume func(e
 		switch {
 		case consumeErr != nil:
 			return r.From, consumeErr
-		case err == nil && a.Reason == ReasonNone && !a.Gone:
+		case err == nil && a.Reason == ReasonNone && !a.Truncated:
 			return a.Next, nil
 		case delivered: // The next replica would send the same events again.
 			return r.From, d.unavailableError(r.Shard)
-		case err == nil && a.Gone:
+		case err == nil && a.Truncated:
 			truncated = true
 		case err != nil || a.Reason != ReasonNoReplica:
 			unreachable = true
 		}
 	}
 	if truncated && !unreachable {
-		return r.From, fmt.Errorf("shard %d: %w", r.Shard, events.ErrGone)
+		return r.From, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
 	}
 	return r.From, d.unavailableError(r.Shard)
 }
@@ -80,7 +80,7 @@ func (d *Directory) eventSources(r EventsRequest) []Node {
 			local = append(local, m.node)
 		case int(r.Shard) < len(d.routes) && d.routes[r.Shard].leader == id:
 			leader = append(leader, m.node)
-		case client.Down().IsZero() || time.Since(client.Down()) < nodeLostAfter:
+		case client.DisconnectedSince().IsZero() || time.Since(client.DisconnectedSince()) < nodeLostAfter:
 			others = append(others, m.node)
 		}
 	}

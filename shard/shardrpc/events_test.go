@@ -12,14 +12,14 @@ import (
 // would deliver those events twice.
 func TestInterruptedEventsAreNotRepeated(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		interrupted := func(_ EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
+		interrupted := func(_ EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 			_ = consume([]byte("events"))
-			return EventsAnswer{}, io.ErrUnexpectedEOF
+			return EventsResponse{}, io.ErrUnexpectedEOF
 		}
 		dispatcher := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {events: interrupted}, "n2": {events: interrupted}})
 		from := events.Position{Index: 5}
 		deliveries := 0
-		next, err := dispatcher.Events(t.Context(), EventsRequest{From: from}, func([]byte) error {
+		next, err := dispatcher.ReadEvents(t.Context(), EventsRequest{From: from}, func([]byte) error {
 			deliveries++
 			return nil
 		})

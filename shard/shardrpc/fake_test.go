@@ -16,15 +16,15 @@ import (
 type fakeNode struct {
 	status      Status
 	propose     func(p *Proposal)
-	buckets     func(BucketsRequest) ([]BucketAnswer, error)
-	reservation func(ReservationRequest) (ReservationAnswer, error)
-	skus        func(SKUsRequest) (SKUsAnswer, error)
+	buckets     func(BucketsRequest) ([]BucketResponse, error)
+	reservation func(ReservationRequest) (ReservationResponse, error)
+	skus        func(ListSKUsRequest) (ListSKUsResponse, error)
 	statusErr   error
 	onStatus    func() // called by Status, if set
 	levels      func() (LevelStream, error)
-	events      func(EventsRequest, func([]byte) error) (EventsAnswer, error)
+	events      func(EventsRequest, func([]byte) error) (EventsResponse, error)
 
-	lastSearch OpenRequest
+	lastSearch SearchRequest
 
 	mu sync.Mutex // guards status and statusErr once the node is in use
 }
@@ -37,58 +37,60 @@ func (n *fakeNode) Propose(p *Proposal) {
 	p.Done(Response{Outcome: Applied, Shard: p.Shard, Result: p.Command})
 }
 
-func (n *fakeNode) Buckets(_ context.Context, r BucketsRequest) ([]BucketAnswer, error) {
+func (n *fakeNode) ReadBuckets(_ context.Context, r BucketsRequest) ([]BucketResponse, error) {
 	if n.buckets != nil {
 		return n.buckets(r)
 	}
-	var responses []BucketAnswer
+	var responses []BucketResponse
 	for _, s := range r.Shards {
-		responses = append(responses, BucketAnswer{Shard: s, Report: &allocator.BucketReport{Shard: s, SKU: r.SKU}})
+		responses = append(responses, BucketResponse{Shard: s, Report: &allocator.BucketReport{Shard: s, SKU: r.SKU}})
 	}
 	return responses, nil
 }
 
-func (n *fakeNode) Reservation(_ context.Context, r ReservationRequest) (ReservationAnswer, error) {
+func (n *fakeNode) ReadReservation(_ context.Context, r ReservationRequest) (ReservationResponse, error) {
 	if n.reservation != nil {
 		return n.reservation(r)
 	}
-	return ReservationAnswer{}, nil
+	return ReservationResponse{}, nil
 }
 
-func (n *fakeNode) SKUs(_ context.Context, r SKUsRequest) (SKUsAnswer, error) {
+func (n *fakeNode) ListSKUs(_ context.Context, r ListSKUsRequest) (ListSKUsResponse, error) {
 	if n.skus != nil {
 		return n.skus(r)
 	}
-	return SKUsAnswer{}, nil
+	return ListSKUsResponse{}, nil
 }
 
-func (n *fakeNode) Exist(_ context.Context, r ExistRequest) (ExistAnswer, error) {
-	return ExistAnswer{Exist: make([]bool, len(r.SKUs))}, nil
+func (n *fakeNode) LookupSKUs(_ context.Context, r SKULookupRequest) (SKULookupResponse, error) {
+	return SKULookupResponse{Exists: make([]bool, len(r.SKUs))}, nil
 }
 
-func (n *fakeNode) BulkJob(context.Context, BulkJobRequest) (BulkJobAnswer, error) {
-	return BulkJobAnswer{}, nil
+func (n *fakeNode) ReadBulkJob(context.Context, BulkJobRequest) (BulkJobResponse, error) {
+	return BulkJobResponse{}, nil
 }
 
-func (n *fakeNode) History(_ context.Context, request []byte) ([]byte, error) { return request, nil }
+func (n *fakeNode) CallSalesHistory(_ context.Context, request []byte) ([]byte, error) {
+	return request, nil
+}
 
-func (n *fakeNode) Samples(_ context.Context, after int64) ([]byte, error) {
+func (n *fakeNode) ReadConsoleSamples(_ context.Context, after int64) ([]byte, error) {
 	return fmt.Append(nil, after), nil
 }
 
-func (n *fakeNode) Open(_ context.Context, r OpenRequest) (OpenAnswer, error) {
+func (n *fakeNode) SearchReservations(_ context.Context, r SearchRequest) (SearchResponse, error) {
 	n.lastSearch = r
-	return OpenAnswer{Reservations: []allocator.Reservation{fullReservation}}, nil
+	return SearchResponse{Reservations: []allocator.Reservation{fullReservation}}, nil
 }
 
-func (n *fakeNode) Events(_ context.Context, r EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
+func (n *fakeNode) ReadEvents(_ context.Context, r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 	if n.events != nil {
 		return n.events(r, consume)
 	}
-	return EventsAnswer{Reason: ReasonNoReplica}, nil
+	return EventsResponse{Reason: ReasonNoReplica}, nil
 }
 
-func (n *fakeNode) Levels(context.Context) (LevelStream, error) {
+func (n *fakeNode) OpenLevelStream(context.Context) (LevelStream, error) {
 	if n.levels != nil {
 		return n.levels()
 	}

@@ -67,7 +67,7 @@ type wireRequest struct {
 	redirected bool
 	timeout    time.Duration // whole milliseconds
 	wait       time.Duration // whole milliseconds; 0 if the proposal does not wait for units
-	demands    []Claim
+	demands    []WaitingDemand
 	spanID     []byte // nil if the request is not traced
 	command    []byte
 }
@@ -101,7 +101,7 @@ func (r wireRequest) appendTo(b []byte) []byte {
 	if wait > 0 {
 		flags |= flagWait
 	}
-	demands := r.demands[:min(len(r.demands), MaxClaims)]
+	demands := r.demands[:min(len(r.demands), MaxWaitingDemands)]
 	if len(demands) > 0 {
 		flags |= flagDemands
 	}
@@ -120,10 +120,10 @@ func (r wireRequest) appendTo(b []byte) []byte {
 	return append(b, r.command...)
 }
 
-func appendDemands(b []byte, demands []Claim) []byte {
+func appendDemands(b []byte, demands []WaitingDemand) []byte {
 	b = binary.AppendUvarint(b, uint64(len(demands)))
 	for _, c := range demands {
-		b = binary.AppendUvarint(b, min(uint64(max(c.Parked, 0)), maxLogTime))
+		b = binary.AppendUvarint(b, min(uint64(max(c.WaitingSince, 0)), maxLogTime))
 		b = binary.AppendUvarint(b, min(uint64(max(c.Units, 0)), uint64(allocator.MaxOnHand)))
 	}
 	return b
@@ -157,8 +157,8 @@ func toWireResponse(r Response, now time.Time) wireResponse {
 		r = Response{Outcome: Unknown, Reason: ReasonInvalid, Shard: r.Shard}
 	}
 	item := wireResponse{Response: r}
-	if !r.Since.IsZero() {
-		item.outageAge = min(uint64(max(now.Sub(r.Since), 0)/time.Millisecond), maxOutageAge) + 1
+	if !r.UnavailableSince.IsZero() {
+		item.outageAge = min(uint64(max(now.Sub(r.UnavailableSince), 0)/time.Millisecond), maxOutageAge) + 1
 	}
 	return item
 }
@@ -212,14 +212,14 @@ func (r *frameDecoder) bytes(n uint64) []byte {
 	return v
 }
 
-func (r *frameDecoder) demands() (all []Claim) {
-	for range r.uvarint(MaxClaims) {
+func (r *frameDecoder) demands() (all []WaitingDemand) {
+	for range r.uvarint(MaxWaitingDemands) {
 		if r.err != nil {
 			return nil
 		}
-		all = append(all, Claim{
-			Parked: allocator.Millis(r.uvarint(maxLogTime)),
-			Units:  allocator.Quantity(r.uvarint(uint64(allocator.MaxOnHand))),
+		all = append(all, WaitingDemand{
+			WaitingSince: allocator.Millis(r.uvarint(maxLogTime)),
+			Units:        allocator.Quantity(r.uvarint(uint64(allocator.MaxOnHand))),
 		})
 	}
 	return all
@@ -273,7 +273,7 @@ func decodeResponse(b []byte, now time.Time) (Response, error) {
 	}
 	v.Leader = NodeID(r.bytes(uint64(n)))
 	if age := r.uvarint(maxOutageAge + 1); age > 0 {
-		v.Since = now.Add(-time.Duration(age-1) * time.Millisecond)
+		v.UnavailableSince = now.Add(-time.Duration(age-1) * time.Millisecond)
 	}
 	v.Result = bytes.Clone(r.rest(MaxResultLen))
 	return v, r.err

@@ -18,10 +18,10 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-var genDemand = rapid.Custom(func(t *rapid.T) Claim {
-	return Claim{
-		Parked: allocator.Millis(rapid.Int64Range(0, maxLogTime).Draw(t, "parked")),
-		Units:  allocator.Quantity(rapid.Int64Range(0, int64(allocator.MaxOnHand)).Draw(t, "units")),
+var genDemand = rapid.Custom(func(t *rapid.T) WaitingDemand {
+	return WaitingDemand{
+		WaitingSince: allocator.Millis(rapid.Int64Range(0, maxLogTime).Draw(t, "parked")),
+		Units:        allocator.Quantity(rapid.Int64Range(0, int64(allocator.MaxOnHand)).Draw(t, "units")),
 	}
 })
 
@@ -31,7 +31,7 @@ var genRequest = rapid.Custom(func(t *rapid.T) wireRequest {
 		redirected: rapid.Bool().Draw(t, "cleared"),
 		timeout:    time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "timeout")) * time.Millisecond,
 		wait:       time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "wait")) * time.Millisecond,
-		demands:    rapid.SliceOfN(genDemand, 0, MaxClaims).Draw(t, "claims"),
+		demands:    rapid.SliceOfN(genDemand, 0, MaxWaitingDemands).Draw(t, "claims"),
 		spanID:     rapid.SampledFrom([][]byte{nil, bytes.Repeat([]byte{7}, trace.IDLen)}).Draw(t, "span"),
 		command:    rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "command"),
 	}
@@ -40,13 +40,13 @@ var genRequest = rapid.Custom(func(t *rapid.T) wireRequest {
 var genResponse = rapid.Custom(func(t *rapid.T) Response {
 	r := Response{
 		Outcome: Outcome(rapid.IntRange(int(Applied), int(Unknown)).Draw(t, "outcome")),
-		Reason:  Reason(rapid.IntRange(0, outcome.Reasons-1).Draw(t, "reason")),
+		Reason:  Reason(rapid.IntRange(0, outcome.ReasonCount-1).Draw(t, "reason")),
 		Leader:  NodeID(rapid.StringN(0, -1, MaxNodeIDLen).Draw(t, "leader")),
 		Shard:   allocator.ShardID(rapid.IntRange(0, allocator.MaxShards-1).Draw(t, "shard")),
 		Result:  rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "result"),
 	}
 	if rapid.Bool().Draw(t, "since known") {
-		r.Since = epoch.Add(-time.Duration(rapid.Int64Range(0, 1e12).Draw(t, "age")) * time.Millisecond)
+		r.UnavailableSince = epoch.Add(-time.Duration(rapid.Int64Range(0, 1e12).Draw(t, "age")) * time.Millisecond)
 	}
 	return r
 })
@@ -85,8 +85,8 @@ func TestResponsesRoundTrip(t *testing.T) {
 func sameResponse(a, b Response) bool {
 	sameResult := bytes.Equal(a.Result, b.Result)
 	a.Result, b.Result = nil, nil
-	sameSince := a.Since.Equal(b.Since)
-	a.Since, b.Since = time.Time{}, time.Time{}
+	sameSince := a.UnavailableSince.Equal(b.UnavailableSince)
+	a.UnavailableSince, b.UnavailableSince = time.Time{}, time.Time{}
 	return sameResult && sameSince && reflect.DeepEqual(a, b)
 }
 
@@ -95,9 +95,9 @@ func sameResponse(a, b Response) bool {
 func TestFrameFormat(t *testing.T) {
 	request := wireRequest{noPull: true, timeout: 2 * time.Second, command: []byte("cmd")}
 	response := toWireResponse(Response{
-		Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: 5, Since: epoch.Add(-time.Second), Result: []byte{7},
+		Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: 5, UnavailableSince: epoch.Add(-time.Second), Result: []byte{7},
 	}, epoch)
-	waiting := wireRequest{timeout: time.Second, wait: 700 * time.Millisecond, demands: []Claim{{300, 2}}, command: []byte("c")}
+	waiting := wireRequest{timeout: time.Second, wait: 700 * time.Millisecond, demands: []WaitingDemand{{300, 2}}, command: []byte("c")}
 	traced := wireRequest{timeout: time.Second, spanID: []byte("a trace's 16 and 8 bytes"), command: []byte("c")}
 	for _, c := range []struct {
 		name, want string
@@ -124,7 +124,7 @@ func TestMalformedFramesAreRejected(t *testing.T) {
 		{"unknown flag", false, []byte{flagRedirected << 1, 0}, errUnknownFlags},
 		{"wait too long", false, []byte{flagWait, 0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
 		{"waiting time out of range", false, append(append([]byte{flagDemands, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errOutOfRange},
-		{"too many demands", false, []byte{flagDemands, 0, MaxClaims + 1, 0, 0}, errOutOfRange},
+		{"too many demands", false, []byte{flagDemands, 0, MaxWaitingDemands + 1, 0, 0}, errOutOfRange},
 		{"timeout too long", false, []byte{0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
 		{"command longer than allowed", false, make([]byte, allocator.MaxCommandLen+3), errOutOfRange},
 		{"endless number", false, append([]byte{0}, bytes.Repeat([]byte{0xff}, 12)...), errOutOfRange},
@@ -153,7 +153,7 @@ func TestUnencodableResponsesBecomeUnknown(t *testing.T) {
 	for name, r := range map[string]Response{
 		"result too long": {Outcome: Applied, Result: make([]byte, MaxResultLen+1)},
 		"no outcome":      {},
-		"unknown reason":  {Outcome: NotApplied, Reason: Reason(outcome.Reasons)},
+		"unknown reason":  {Outcome: NotApplied, Reason: Reason(outcome.ReasonCount)},
 	} {
 		if got := toWireResponse(r, epoch); got.Outcome != Unknown || got.Reason != ReasonInvalid || got.Result != nil {
 			t.Errorf("%s: got %+v, want Unknown with ReasonInvalid and no result", name, got.Response)
@@ -173,18 +173,18 @@ const framePerByte, frameBaseBytes = 32, 32 << 10
 // limits, and must survive a round trip.
 func FuzzProposals(f *testing.F) {
 	f.Add(wireRequest{noPull: true, timeout: time.Second, wait: time.Minute, command: []byte("abc")}.appendTo(nil))
-	f.Add(wireRequest{demands: make([]Claim, MaxClaims)}.appendTo(nil))
-	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStore, Leader: "n1", Since: epoch}, epoch).AppendTo(nil))
+	f.Add(wireRequest{demands: make([]WaitingDemand, MaxWaitingDemands)}.appendTo(nil))
+	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStore, Leader: "n1", UnavailableSince: epoch}, epoch).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var item wireRequest
 		var r Response
 		var errRequest, errResponse error
-		fuzzing.InProportion(t, body, framePerByte, frameBaseBytes, func() {
+		fuzzing.CheckAllocationBound(t, body, framePerByte, frameBaseBytes, func() {
 			item, errRequest = decodeRequest(body)
 			r, errResponse = decodeResponse(body, epoch)
 		})
 		if errRequest == nil {
-			if item.timeout > MaxTimeout || item.wait > MaxTimeout || len(item.demands) > MaxClaims || len(item.command) > allocator.MaxCommandLen {
+			if item.timeout > MaxTimeout || item.wait > MaxTimeout || len(item.demands) > MaxWaitingDemands || len(item.command) > allocator.MaxCommandLen {
 				t.Errorf("decoded request %+v, want one within the limits", item)
 			}
 			if got, err := decodeRequest(item.appendTo(nil)); err != nil || !sameRequest(got, item) {

@@ -8,16 +8,16 @@ import (
 
 // readSkippedSKUs completes the responses of a format 3 node, which ignores BucketsRequest.ExtraSKUs, with one
 // request per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
-func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, responses []BucketAnswer) {
-	skipped := func(a BucketAnswer) bool { return a.Report != nil && len(a.Packed) == 0 && len(a.Levels) == 0 }
+func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, responses []BucketResponse) {
+	skipped := func(a BucketResponse) bool { return a.Report != nil && len(a.Packed) == 0 && len(a.Levels) == 0 }
 	if !slices.ContainsFunc(responses, skipped) {
 		return
 	}
-	bySKU := make([][]BucketAnswer, len(request.More))
+	bySKU := make([][]BucketResponse, len(request.ExtraSKUs))
 	var requests sync.WaitGroup
-	for i, sku := range request.More {
+	for i, sku := range request.ExtraSKUs {
 		requests.Go(func() {
-			single, err := node.Buckets(ctx, BucketsRequest{SKU: sku, Shards: request.Shards, Strong: request.Strong})
+			single, err := node.ReadBuckets(ctx, BucketsRequest{SKU: sku, Shards: request.Shards, Strong: request.Strong})
 			if err == nil {
 				bySKU[i] = single
 			}

@@ -34,8 +34,8 @@ type clientLevelStream struct {
 }
 
 // OpenLevelStream implements Node. The node creates its side of the stream at the first poll.
-func (c *Client) Levels(context.Context) (LevelStream, error) {
-	conn := c.peer.Current()
+func (c *Client) OpenLevelStream(context.Context) (LevelStream, error) {
+	conn := c.peer.CurrentConn()
 	if conn == nil {
 		return nil, c.wrapError("levels", ErrUnreachable)
 	}
@@ -49,13 +49,13 @@ type pendingPoll struct {
 }
 
 // HandleResponse implements peernet.ResponseHandler.
-func (p *pendingPoll) Answered(body []byte, err error) {
+func (p *pendingPoll) HandleResponse(body []byte, err error) {
 	p.body = bytes.Clone(body)
 	p.done <- err
 }
 
 // Poll implements LevelStream.
-func (s *clientLevelStream) Poll(ctx context.Context, r LevelsRequest) (reply LevelsReply, err error) {
+func (s *clientLevelStream) Poll(ctx context.Context, r LevelsRequest) (reply LevelsResponse, err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(MaxTimeout)
@@ -77,14 +77,14 @@ func (s *clientLevelStream) Poll(ctx context.Context, r LevelsRequest) (reply Le
 	return reply, s.client.wrapError("levels", err)
 }
 
-func decodeLevels(b []byte) (reply LevelsReply, err error) {
+func decodeLevels(b []byte) (reply LevelsResponse, err error) {
 	if err = peerhttp.Decode(b, &reply); err != nil {
 		return reply, err
 	}
 	for i := range reply.Shards {
 		for k := range reply.Shards[i].Changed {
 			if !isValidReport(&reply.Shards[i].Changed[k]) {
-				return LevelsReply{}, errInvalidReport
+				return LevelsResponse{}, errInvalidReport
 			}
 		}
 	}
@@ -109,14 +109,14 @@ type serverLevelStream struct {
 
 // serve handles a poll on its own goroutine, because a poll can block.
 func (s *levelServer) serve(r peernet.Request) error {
-	body := r.Keep()
+	body := r.RetainBody()
 	from, call := r.From, r.Call
 	return s.endpoint.Go(func(ctx context.Context) {
 		response, err := s.handlePoll(ctx, from, body)
 		if err != nil {
-			from.Refuse(call, err)
+			from.Reject(call, err)
 		} else {
-			from.Answer(call, peernet.Text(response))
+			from.Respond(call, peernet.Text(response))
 		}
 	})
 }
@@ -158,11 +158,11 @@ func (s *levelServer) findOrOpenStream(
 	if !first {
 		return nil, errNoStream
 	}
-	levels, err := s.node.Levels(ctx)
+	levels, err := s.node.OpenLevelStream(ctx)
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(s.streams, func(c *peernet.Conn, _ []*serverLevelStream) bool { return c.Ended() })
+	maps.DeleteFunc(s.streams, func(c *peernet.Conn, _ []*serverLevelStream) bool { return c.IsClosed() })
 	served := &serverLevelStream{stream: stream, levels: levels}
 	if open := s.streams[from]; len(open) == maxLevelStreams {
 		s.streams[from] = slices.Delete(open, 0, 1) // the oldest

@@ -11,10 +11,10 @@ import (
 // countingLevelStream is a LevelStream that reports its number of polls in AsOfProbe.
 type countingLevelStream struct{ polls uint64 }
 
-func (l *countingLevelStream) Poll(_ context.Context, r LevelsRequest) (LevelsReply, error) {
+func (l *countingLevelStream) Poll(_ context.Context, r LevelsRequest) (LevelsResponse, error) {
 	l.polls++
-	levels := ShardLevels{Shard: 1, AsOf: l.polls, Changed: []allocator.BucketReport{{Shard: 1, SKU: r.Add[0]}}}
-	return LevelsReply{Probe: r.Probe, Shards: []ShardLevels{levels}}, nil
+	levels := ShardLevels{Shard: 1, AsOfProbe: l.polls, Changed: []allocator.BucketReport{{Shard: 1, SKU: r.Add[0]}}}
+	return LevelsResponse{Probe: r.Probe, Shards: []ShardLevels{levels}}, nil
 }
 
 // TestLevelStreamLifetime opens more streams than a connection allows. The oldest must end immediately, and the
@@ -27,13 +27,13 @@ func TestLevelStreamLifetime(t *testing.T) {
 	defer cancel()
 	poll := func(s LevelStream, probe uint64) error {
 		reply, err := s.Poll(ctx, LevelsRequest{Probe: probe, Add: []allocator.SKU{"a"}})
-		if err == nil && (reply.Probe != probe || reply.Shards[0].AsOf != probe || reply.Shards[0].Changed[0].SKU != "a") {
+		if err == nil && (reply.Probe != probe || reply.Shards[0].AsOfProbe != probe || reply.Shards[0].Changed[0].SKU != "a") {
 			t.Errorf("poll %d returned %+v, want the same probe number and SKU a", probe, reply)
 		}
 		return err
 	}
 	open := func() LevelStream {
-		s, err := c.Levels(ctx)
+		s, err := c.OpenLevelStream(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}

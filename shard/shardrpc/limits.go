@@ -19,7 +19,7 @@ const (
 	// DefaultMaxInFlight limits the proposals that a Dispatcher has in flight, except NoPull proposals. At 300,000
 	// proposals per second and the usual deadline of 2 s, more could not complete in time. The 65,536 proposals use
 	// about 30 MB.
-	MaxUnderWay = 65_536
+	DefaultMaxInFlight = 65_536
 
 	// MaxBucketsPerRequest limits the shards of one BucketsRequest. A report has a vector with
 	// three numbers per shard, so that 64 reports of 1,024 shards have up to 64 × 1,024 × 3 × 10 B
@@ -28,11 +28,11 @@ const (
 
 	// MaxSKUsPerRead limits the SKUs of one BucketsRequest. In a cluster of 64 shards, their levels in all shards
 	// take about 10 MiB.
-	MaxLook = 256
+	MaxSKUsPerRead = 256
 
 	// MaxHistoryRequestSize limits a request to Node.CallSalesHistory, in bytes. The request is sent as base64, and
 	// nodes accept HTTP requests of up to 128 KiB.
-	MaxHistory = 64 << 10
+	MaxHistoryRequestSize = 64 << 10
 
 	// MaxSKUsPerRequest limits the rows of a ListSKUsRequest and the SKUs of a SKULookupRequest. A row is smaller
 	// than 256 B, so 1,000 rows take at most 256 KiB.
@@ -40,15 +40,15 @@ const (
 
 	// MaxSearchResults limits the reservations that one SearchRequest returns. With 32 lines each, they take up to
 	// 1 MiB.
-	MaxOpenPerRequest = 250
+	MaxSearchResults = 250
 
 	// MaxSKUsPerLevelStream limits the SKUs of one level stream. A node subscribes to the SKUs that are selling
 	// out, or that are reserved without idempotency keys. The levels of 1,024 SKUs in 1,024 shards take about 100
 	// MB in the subscriber.
-	MaxLevels = 1024
+	MaxSKUsPerLevelStream = 1024
 
 	// MaxWaitingDemands limits the length of Proposal.Demands.
-	MaxClaims = 32
+	MaxWaitingDemands = 32
 )
 
 const (

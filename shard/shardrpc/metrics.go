@@ -60,15 +60,15 @@ func (m *Metrics) orUnregistered() *Metrics {
 }
 
 // CountConnectionEvent counts an event on a connection to a node. The result is "opened", "failed" or "broken".
-func (m *Metrics) Connect(result string) { m.connects.WithLabelValues(result).Inc() }
+func (m *Metrics) CountConnectionEvent(result string) { m.connects.WithLabelValues(result).Inc() }
 
 // outcomeCounters holds one counter per outcome and reason, which avoids a label lookup for each proposal.
-type outcomeCounters [Unknown + 1][outcome.Reasons]prometheus.Counter
+type outcomeCounters [Unknown + 1][outcome.ReasonCount]prometheus.Counter
 
 func newOutcomeCounters(v *prometheus.CounterVec) *outcomeCounters {
 	e := new(outcomeCounters)
 	for o := Applied; o <= Unknown; o++ {
-		for r := range Reason(outcome.Reasons) {
+		for r := range Reason(outcome.ReasonCount) {
 			if o == Applied && r != ReasonNone {
 				continue
 			}

@@ -29,7 +29,7 @@ func (e *UnavailableError) Error() string {
 
 // unavailableError returns an error that describes the shard's outage as the directory knows it.
 func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError {
-	reason, since := d.dir.Trouble(shard)
+	reason, since := d.dir.Outage(shard)
 	if reason == ReasonNone {
 		reason = ReasonDeadline
 	}
@@ -37,7 +37,7 @@ func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError
 }
 
 // CutResult is the result of reading one SKU from all active shards.
-type Gathered struct {
+type CutResult struct {
 	allocator.Cut                     // one report per shard that responded, in shard order
 	Waiting       []int               // number of requests in the wait queue, for each report
 	Missing       []allocator.ShardID // the shards that did not respond
@@ -46,11 +46,11 @@ type Gathered struct {
 // ReadBuckets reads sku from every active shard, with one concurrent request per leader node. It retries until ctx
 // ends, and then lists the shards that have not responded in Missing. If no shard is missing, the cut has one
 // report per shard, in order. If strong is true, the read is linearizable.
-func (d *Dispatcher) Buckets(ctx context.Context, sku allocator.SKU, strong bool) Gathered {
+func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) CutResult {
 	g := &bucketRead{
 		d:         d,
 		request:   BucketsRequest{SKU: sku, Strong: strong},
-		responses: make([]BucketAnswer, d.dir.Selling()),
+		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
 	return g.run(ctx)
 }
@@ -58,18 +58,18 @@ func (d *Dispatcher) Buckets(ctx context.Context, sku allocator.SKU, strong bool
 // ReadLevels is like ReadBuckets for up to MaxSKUsPerRead SKUs, and returns one result per SKU. The reports have
 // the available, reserved, committed and in-transit units, and optionally the metadata. They may omit the fields
 // that only a stock reconciliation needs.
-func (d *Dispatcher) Look(ctx context.Context, skus []allocator.SKU, withMetadata bool) []Gathered {
+func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withMetadata bool) []CutResult {
 	g := &bucketRead{
 		d:         d,
-		request:   BucketsRequest{SKU: skus[0], More: skus[1:], Described: withMetadata},
-		responses: make([]BucketAnswer, d.dir.Selling()),
+		request:   BucketsRequest{SKU: skus[0], ExtraSKUs: skus[1:], WithMetadata: withMetadata},
+		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
-	all := make([]Gathered, len(skus))
+	all := make([]CutResult, len(skus))
 	all[0] = g.run(ctx)
 	for i, sku := range skus[1:] {
 		result, ok := g.extraSKUResult(i, all[0].Missing)
 		if !ok {
-			result = d.Buckets(ctx, sku, false)
+			result = d.ReadBuckets(ctx, sku, false)
 		}
 		all[i+1] = result
 	}
@@ -82,11 +82,11 @@ type bucketRead struct {
 	request BucketsRequest // template for each node's request, without Shards
 
 	mu        sync.Mutex
-	responses []BucketAnswer // indexed by shard; a shard without a report is missing
+	responses []BucketResponse // indexed by shard; a shard without a report is missing
 }
 
 // run repeats rounds of requests, with backoff, until all shards have responded or ctx ends.
-func (g *bucketRead) run(ctx context.Context) Gathered {
+func (g *bucketRead) run(ctx context.Context) CutResult {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		g.runRound(ctx)
 		all := g.result()
@@ -102,7 +102,7 @@ func (g *bucketRead) run(ctx context.Context) Gathered {
 
 // extraSKUResult returns the result that run received for element i of the request's ExtraSKUs. It returns false if
 // a node of an older release ignored that SKU.
-func (g *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all Gathered, ok bool) {
+func (g *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all CutResult, ok bool) {
 	all.Missing = missing
 	for _, a := range g.responses {
 		switch {
@@ -160,7 +160,7 @@ func (g *bucketRead) groupMissingByLeader() []nodeBatch {
 func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 	request := g.request
 	request.Shards = q.shards
-	responses, err := q.node.Buckets(ctx, request)
+	responses, err := q.node.ReadBuckets(ctx, request)
 	if err != nil {
 		for _, shard := range q.shards {
 			g.d.recordReadError(ctx, shard, q.id, ReasonUnreachable)
@@ -175,7 +175,7 @@ func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 			g.d.recordReadRejection(a.Shard, q.id, a.Reason, a.Leader)
 			continue
 		}
-		g.d.dir.Succeeded(a.Shard)
+		g.d.dir.RecordSuccess(a.Shard)
 		g.mu.Lock()
 		g.responses[a.Shard] = a
 		g.mu.Unlock()
@@ -183,7 +183,7 @@ func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 }
 
 // result assembles the responses received so far for the request's main SKU.
-func (g *bucketRead) result() (all Gathered) {
+func (g *bucketRead) result() (all CutResult) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all.Cut = make(allocator.Cut, 0, len(g.responses))
@@ -203,7 +203,7 @@ func (g *bucketRead) result() (all Gathered) {
 // node's fault, so the node remains the presumed leader.
 func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardID, from NodeID, reason Reason) {
 	if ctx.Err() != nil {
-		d.dir.Failed(shard, ReasonDeadline, time.Time{})
+		d.dir.RecordFailure(shard, ReasonDeadline, time.Time{})
 		return
 	}
 	d.recordReadRejection(shard, from, reason, "")
@@ -213,16 +213,16 @@ func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardI
 // node's hint, if any.
 func (d *Dispatcher) recordReadRejection(shard allocator.ShardID, from NodeID, reason Reason, leader NodeID) {
 	d.updateDirectory(shard, from, Response{Outcome: NotApplied, Reason: reason, Leader: leader})
-	d.dir.Failed(shard, reason, time.Time{})
+	d.dir.RecordFailure(shard, reason, time.Time{})
 }
 
 // ReadReservation reads a reservation from its shard's leader, and reports whether it was found. It retries until
 // ctx ends. The error is an *UnavailableError.
-func (d *Dispatcher) Reservation(ctx context.Context, r ReservationRequest) (allocator.Reservation, bool, error) {
-	var a ReservationAnswer
+func (d *Dispatcher) ReadReservation(ctx context.Context, r ReservationRequest) (allocator.Reservation, bool, error) {
+	var a ReservationResponse
 	err := d.readFromLeader(ctx, r.ID.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
-		a, err = n.Reservation(ctx, r)
+		a, err = n.ReadReservation(ctx, r)
 		return a.Reason, a.Leader, err
 	})
 	return a.Reservation, a.Found && err == nil, err
@@ -230,11 +230,11 @@ func (d *Dispatcher) Reservation(ctx context.Context, r ReservationRequest) (all
 
 // ReadBucket reads sku from one shard, and retries until ctx ends. If strong is true, the read is linearizable. The
 // error is an *UnavailableError.
-func (d *Dispatcher) Bucket(
+func (d *Dispatcher) ReadBucket(
 	ctx context.Context, shard allocator.ShardID, sku allocator.SKU, strong bool,
 ) (report allocator.BucketReport, err error) {
 	err = d.readFromLeader(ctx, shard, func(n Node) (Reason, NodeID, error) {
-		responses, err := n.Buckets(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
+		responses, err := n.ReadBuckets(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
 		if err != nil {
 			return ReasonNone, "", err
 		}
@@ -251,11 +251,11 @@ func (d *Dispatcher) Bucket(
 }
 
 // ListSKUs lists the SKUs of one anchor shard, and retries until ctx ends. The error is an *UnavailableError.
-func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
-	var a SKUsAnswer
+func (d *Dispatcher) ListSKUs(ctx context.Context, r ListSKUsRequest) (ListSKUsResponse, error) {
+	var a ListSKUsResponse
 	err := d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
-		a, err = n.SKUs(ctx, r)
+		a, err = n.ListSKUs(ctx, r)
 		return a.Reason, a.Leader, err
 	})
 	return a, err
@@ -263,10 +263,10 @@ func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error
 
 // SearchReservations lists the matching open reservations of one shard, and retries until ctx ends. The error is an
 // *UnavailableError.
-func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err error) {
+func (d *Dispatcher) SearchReservations(ctx context.Context, r SearchRequest) (a SearchResponse, err error) {
 	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
-		a, err = n.Open(ctx, r)
+		a, err = n.SearchReservations(ctx, r)
 		return a.Reason, a.Leader, err
 	})
 	return a, err
@@ -301,7 +301,7 @@ func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send
 	case reason != ReasonNone:
 		d.recordReadRejection(shard, id, reason, leader)
 	default:
-		d.dir.Succeeded(shard)
+		d.dir.RecordSuccess(shard)
 		return true
 	}
 	return false

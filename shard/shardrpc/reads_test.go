@@ -33,17 +33,17 @@ func TestReadBucketsSendsOneRequestPerLeader(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		n1, n2 := &fakeNode{}, &fakeNode{}
-		count := func(r BucketsRequest) ([]BucketAnswer, error) {
+		count := func(r BucketsRequest) ([]BucketResponse, error) {
 			asked.Add(1)
 			if len(r.Shards) != 50 || !r.Strong || r.SKU != "a" {
 				t.Errorf("got request %+v, want a strong read of SKU a from 50 shards", r)
 			}
-			return (&fakeNode{}).Buckets(t.Context(), r)
+			return (&fakeNode{}).ReadBuckets(t.Context(), r)
 		}
 		n1.buckets, n2.buckets = count, count
 		d := newTwoNodeDispatcher(n1, n2)
 		synctest.Wait() // now the directory knows the leaders
-		all := d.Buckets(t.Context(), "a", true)
+		all := d.ReadBuckets(t.Context(), "a", true)
 		if len(all.Missing) != 0 || len(all.Cut) != 100 || asked.Load() != 2 {
 			t.Errorf("got %d reports with %v missing from %d requests, want all 100 from 2", len(all.Cut), all.Missing, asked.Load())
 		}
@@ -60,21 +60,21 @@ func TestReadBucketsRetriesMissingShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		tries := 0
-		n2.buckets = func(r BucketsRequest) ([]BucketAnswer, error) {
+		n2.buckets = func(r BucketsRequest) ([]BucketResponse, error) {
 			tries++
 			if tries == 1 {
 				return nil, errors.New("no luck")
 			}
-			responses, _ := (&fakeNode{}).Buckets(t.Context(), r)
+			responses, _ := (&fakeNode{}).ReadBuckets(t.Context(), r)
 			if tries == 2 { // one shard is not ready yet
-				responses[0] = BucketAnswer{Shard: r.Shards[0], Reason: ReasonNotReady}
+				responses[0] = BucketResponse{Shard: r.Shards[0], Reason: ReasonNotReady}
 			} else if len(r.Shards) != 1 {
 				t.Errorf("the retry asked for shards %v, want only the missing one", r.Shards)
 			}
 			return responses, nil
 		}
 		d := newTwoNodeDispatcher(n1, n2)
-		all := d.Buckets(t.Context(), "a", false)
+		all := d.ReadBuckets(t.Context(), "a", false)
 		if len(all.Missing) != 0 || len(all.Cut) != 100 || tries != 3 {
 			t.Errorf("got %d reports with %v missing after %d attempts, want all 100 after 3", len(all.Cut), all.Missing, tries)
 		}
@@ -85,15 +85,15 @@ func TestReadBucketsRetriesMissingShards(t *testing.T) {
 func TestReadBucketsListsMissingShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
-		n2.buckets = func(BucketsRequest) ([]BucketAnswer, error) { return nil, errors.New("down") }
+		n2.buckets = func(BucketsRequest) ([]BucketResponse, error) { return nil, errors.New("down") }
 		d := newTwoNodeDispatcher(n1, n2)
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
-		all := d.Buckets(ctx, "a", false)
+		all := d.ReadBuckets(ctx, "a", false)
 		if len(all.Cut) != 50 || len(all.Missing) != 50 || all.Missing[0] != 1 {
 			t.Errorf("got %d reports with %v missing, want 50 with the odd shards missing", len(all.Cut), all.Missing)
 		}
-		if reason, since := d.Directory().Trouble(1); reason != ReasonUnreachable || since.IsZero() {
+		if reason, since := d.Directory().Outage(1); reason != ReasonUnreachable || since.IsZero() {
 			t.Errorf("the outage of a missing shard is %v since %v, want ReasonUnreachable with a time", reason, since)
 		}
 		d.Directory().Close()
@@ -108,16 +108,16 @@ func TestReadBucketsSplitsLargeRequests(t *testing.T) {
 		}
 		dir := NewDirectory(DirectoryConfig{Shards: len(shards)})
 		var asked atomic.Int64
-		dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, shards...), buckets: func(r BucketsRequest) ([]BucketAnswer, error) {
+		dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, shards...), buckets: func(r BucketsRequest) ([]BucketResponse, error) {
 			asked.Add(1)
 			if len(r.Shards) > MaxBucketsPerRequest {
 				t.Errorf("one request has %d shards, want at most %d", len(r.Shards), MaxBucketsPerRequest)
 			}
-			return (&fakeNode{}).Buckets(t.Context(), r)
+			return (&fakeNode{}).ReadBuckets(t.Context(), r)
 		}})
 		d := NewDispatcher(DispatcherConfig{Directory: dir})
 		synctest.Wait()
-		all := d.Buckets(t.Context(), "a", false)
+		all := d.ReadBuckets(t.Context(), "a", false)
 		if len(all.Cut) != len(shards) || len(all.Missing) != 0 || asked.Load() != 3 {
 			t.Errorf("got %d reports with %v missing from %d requests, want all shards from 3", len(all.Cut), all.Missing, asked.Load())
 		}
@@ -127,14 +127,14 @@ func TestReadBucketsSplitsLargeRequests(t *testing.T) {
 
 func TestReadsFollowTheLeader(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		n1 := &fakeNode{reservation: func(ReservationRequest) (ReservationAnswer, error) {
-			return ReservationAnswer{Reason: ReasonNotLeader, Leader: "n2"}, nil
+		n1 := &fakeNode{reservation: func(ReservationRequest) (ReservationResponse, error) {
+			return ReservationResponse{Reason: ReasonNotLeader, Leader: "n2"}, nil
 		}}
-		n2 := &fakeNode{reservation: func(ReservationRequest) (ReservationAnswer, error) {
-			return ReservationAnswer{Found: true, Reservation: fullReservation}, nil
+		n2 := &fakeNode{reservation: func(ReservationRequest) (ReservationResponse, error) {
+			return ReservationResponse{Found: true, Reservation: fullReservation}, nil
 		}}
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": n1, "n2": n2})
-		r, found, err := d.Reservation(t.Context(), ReservationRequest{ID: allocator.ReservationID{Seq: 99}})
+		r, found, err := d.ReadReservation(t.Context(), ReservationRequest{ID: allocator.ReservationID{Seq: 99}})
 		if err != nil || !found || r.BuyerID != "buyer" {
 			t.Errorf("the read returned %+v, %v, %v, want fullReservation from n2", r, found, err)
 		}
@@ -144,13 +144,13 @@ func TestReadsFollowTheLeader(t *testing.T) {
 
 func TestReadsEndWithTheirContext(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {skus: func(SKUsRequest) (SKUsAnswer, error) {
-			return SKUsAnswer{Reason: ReasonNotReady}, nil
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {skus: func(ListSKUsRequest) (ListSKUsResponse, error) {
+			return ListSKUsResponse{Reason: ReasonNotReady}, nil
 		}}})
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		began := time.Now()
-		_, err := d.SKUs(ctx, SKUsRequest{})
+		_, err := d.ListSKUs(ctx, ListSKUsRequest{})
 		var u *UnavailableError
 		if !errors.As(err, &u) || u.Reason != ReasonNotReady || !u.Since.Equal(began) {
 			t.Errorf("the read returned %v, want an UnavailableError with ReasonNotReady since %v", err, began)

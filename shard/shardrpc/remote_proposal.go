@@ -23,15 +23,15 @@ type remoteProposal struct {
 // Propose implements Node.
 func (c *Client) Propose(p *Proposal) {
 	a := &remoteProposal{client: c, p: p, sentAt: time.Now()}
-	conn := c.peer.Current()
+	conn := c.peer.CurrentConn()
 	switch {
 	case len(p.Command) > allocator.MaxCommandLen || p.Shard >= allocator.MaxShards:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonInvalid, Shard: p.Shard})
 	case p.Deadline.Sub(a.sentAt) < time.Millisecond: // The wire format has a resolution of 1 ms.
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: p.Shard})
 	case conn == nil:
-		p.Done(Response{Outcome: NotApplied, Reason: ReasonUnreachable, Shard: p.Shard, Since: c.peer.Down()})
-	case c.inFlight.Load() >= maxPendingPerClient && !p.Final:
+		p.Done(Response{Outcome: NotApplied, Reason: ReasonUnreachable, Shard: p.Shard, UnavailableSince: c.peer.DisconnectedSince()})
+	case c.inFlight.Load() >= maxPendingPerClient && !p.NoPull:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: p.Shard})
 	default:
 		c.inFlight.Add(1)
@@ -47,9 +47,9 @@ func (a *remoteProposal) AppendTo(b []byte) []byte { return a.toWireRequest().ap
 
 func (a *remoteProposal) toWireRequest() wireRequest {
 	item := wireRequest{
-		noPull:     a.p.Final,
-		redirected: a.p.Cleared,
-		demands:    a.p.Claims,
+		noPull:     a.p.NoPull,
+		redirected: a.p.RedirectedFromShard0,
+		demands:    a.p.Demands,
 		command:    a.p.Command,
 		timeout:    attemptDeadline(a.sentAt, a.p.Deadline).Sub(a.sentAt),
 		spanID:     a.p.Span.ID(),
@@ -61,7 +61,7 @@ func (a *remoteProposal) toWireRequest() wireRequest {
 }
 
 // HandleResponse implements peernet.ResponseHandler.
-func (a *remoteProposal) Answered(body []byte, err error) {
+func (a *remoteProposal) HandleResponse(body []byte, err error) {
 	a.client.inFlight.Add(-1)
 	now := time.Now()
 	r := Response{Outcome: Unknown, Reason: ReasonUnreachable, Shard: a.p.Shard}
@@ -73,9 +73,9 @@ func (a *remoteProposal) Answered(body []byte, err error) {
 	case errors.Is(err, peernet.ErrTimeout):
 		r.Reason = ReasonDeadline
 	case errors.Is(err, peernet.ErrUnsent):
-		r.Outcome, r.Since = NotApplied, now
+		r.Outcome, r.UnavailableSince = NotApplied, now
 	default:
-		r.Since = now
+		r.UnavailableSince = now
 	}
 	a.p.Done(r)
 }
@@ -90,14 +90,14 @@ func Serve(e *peernet.Endpoint, node Node, traces *trace.Exporter) {
 
 // handleProposal decodes a proposal from another process and passes it to the node.
 func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error {
-	item, err := decodeRequest(r.Keep())
+	item, err := decodeRequest(r.RetainBody())
 	if err != nil {
 		return fmt.Errorf("%w: %w", peernet.ErrFrame, err)
 	}
 	shard := allocator.ShardID(r.Shard)
 	from, call := r.From, r.Call
 	now := time.Now()
-	done := func(r Response) { from.Answer(call, toWireResponse(r, time.Now())) }
+	done := func(r Response) { from.Respond(call, toWireResponse(r, time.Now())) }
 	switch {
 	case shard >= allocator.MaxShards:
 		done(Response{Outcome: NotApplied, Reason: ReasonInvalid})
@@ -105,25 +105,25 @@ func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error 
 	case item.timeout <= 0:
 		done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: shard})
 		return nil
-	case from.Open() > maxPendingPerConn && !item.noPull:
+	case from.PendingRequests() > maxPendingPerConn && !item.noPull:
 		done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: shard})
 		return nil
 	}
 	p := &Proposal{
-		Shard:    shard,
-		Command:  item.command,
-		Deadline: now.Add(item.timeout),
-		Final:    item.noPull,
-		Cleared:  item.redirected,
-		Claims:   item.demands,
-		Done:     done,
+		Shard:                shard,
+		Command:              item.command,
+		Deadline:             now.Add(item.timeout),
+		NoPull:               item.noPull,
+		RedirectedFromShard0: item.redirected,
+		Demands:              item.demands,
+		Done:                 done,
 	}
 	if item.wait > 0 {
 		p.WaitUntil = now.Add(item.wait)
-		p.Unheard = from.Ended
+		p.CallerDisconnected = from.IsClosed
 	}
 	if item.spanID != nil {
-		p.Span = traces.Remote(item.spanID)
+		p.Span = traces.RemoteSpan(item.spanID)
 	}
 	node.Propose(p)
 	return nil

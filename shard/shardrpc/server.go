@@ -13,15 +13,15 @@ var errLimitExceeded = errors.New("the request exceeds a limit")
 
 // RegisterHTTPHandlers adds the handlers through which node serves the reads of other nodes and routers. Serve does
 // the same for proposals and level streams.
-func Register(mux *http.ServeMux, node Node) {
-	handleValidated(mux, "/buckets", node.Buckets)
-	handleValidated(mux, "/skus", node.SKUs)
-	handleValidated(mux, "/exist", node.Exist)
-	handleValidated(mux, "/open", node.Open)
-	handleValidated(mux, "/bulk-job", node.BulkJob)
-	peerhttp.Handle(mux, "/reservation", node.Reservation)
-	peerhttp.Handle(mux, "/samples", node.Samples)
-	peerhttp.Handle(mux, "/history", node.History)
+func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
+	handleValidated(mux, "/buckets", node.ReadBuckets)
+	handleValidated(mux, "/skus", node.ListSKUs)
+	handleValidated(mux, "/exist", node.LookupSKUs)
+	handleValidated(mux, "/open", node.SearchReservations)
+	handleValidated(mux, "/bulk-job", node.ReadBulkJob)
+	peerhttp.Handle(mux, "/reservation", node.ReadReservation)
+	peerhttp.Handle(mux, "/samples", node.ReadConsoleSamples)
+	peerhttp.Handle(mux, "/history", node.CallSalesHistory)
 	peerhttp.Handle(mux, "/status", func(ctx context.Context, r statusRequest) (Status, error) {
 		s, err := node.Status(ctx)
 		if err != nil {
@@ -29,12 +29,12 @@ func Register(mux *http.ServeMux, node Node) {
 		}
 		return s, r.checkIdentity(s)
 	})
-	peerhttp.HandleEach(mux, "/events", func(ctx context.Context, r EventsRequest, send func(eventsChunk) error) error {
-		a, err := node.Events(ctx, r, func(entries []byte) error { return send(eventsChunk{Entries: entries}) })
+	peerhttp.HandleStreaming(mux, "/events", func(ctx context.Context, r EventsRequest, send func(eventsChunk) error) error {
+		a, err := node.ReadEvents(ctx, r, func(entries []byte) error { return send(eventsChunk{Entries: entries}) })
 		if err != nil {
 			return err
 		}
-		return send(eventsChunk{EventsAnswer: a})
+		return send(eventsChunk{EventsResponse: a})
 	})
 }
 
@@ -72,5 +72,5 @@ func (r statusRequest) checkIdentity(self Status) error {
 // no entries.
 type eventsChunk struct {
 	Entries []byte `json:"Entries"`
-	EventsAnswer
+	EventsResponse
 }

@@ -20,11 +20,11 @@ import (
 )
 
 var fullReport = allocator.BucketReport{
-	Shard: 3, SKU: "sku-1", Known: true, Anchor: true, Policy: allocator.Policy{Version: 7, MaxPerBuyer: 3, LateConfirm: allocator.LateConfirmReject},
-	Adjusted: -4, Available: 5, Flows: []allocator.Flow{{Peer: 1, Sent: 2, Acked: 1, Received: 3}},
+	Shard: 3, SKU: "sku-1", HasBucket: true, IsAnchor: true, Policy: allocator.Policy{Version: 7, MaxPerBuyer: 3, LateConfirm: allocator.LateConfirmReject},
+	Adjusted: -4, Available: 5, Flows: []allocator.TransferFlow{{Peer: 1, Sent: 2, Acked: 1, Received: 3}},
 	Outbox: []allocator.InTransit{{To: 1, Seq: 9, Quantity: 4}}, Metadata: []byte(`{"a":1}`),
-	Vector: allocator.Vector{Sent: []uint64{1, 2, 0, 4}, Acked: []uint64{1, 1, 0, 4}, Received: []uint64{0, 5, 0, 6}},
-	Hash:   math.MaxUint64, Shards: 4, Rate: 2.5,
+	Vector:    allocator.TransferVector{Sent: []uint64{1, 2, 0, 4}, Acked: []uint64{1, 1, 0, 4}, Received: []uint64{0, 5, 0, 6}},
+	StateHash: math.MaxUint64, ActiveShards: 4, DemandRate: 2.5,
 }
 
 var fullReservation = allocator.Reservation{
@@ -37,45 +37,47 @@ func TestDocumentFixtures(t *testing.T) {
 	// The field names are the keys of the fixture files, and must not change.
 	type documents struct {
 		Buckets          BucketsRequest
-		BucketsAnswer    []BucketAnswer
+		BucketsAnswer    []BucketResponse
 		Reservation      ReservationRequest
-		ReservationFound ReservationAnswer
-		SKUs             SKUsRequest
-		SKUsAnswer       SKUsAnswer
-		Exist            ExistRequest
-		ExistAnswer      ExistAnswer
-		Open             OpenRequest
-		OpenAnswer       OpenAnswer
+		ReservationFound ReservationResponse
+		SKUs             ListSKUsRequest
+		SKUsAnswer       ListSKUsResponse
+		Exist            SKULookupRequest
+		ExistAnswer      SKULookupResponse
+		Open             SearchRequest
+		OpenAnswer       SearchResponse
 		Events           EventsRequest
 		EventsPart       eventsChunk
 		Status           statusRequest
 		StatusAnswer     Status
 		Levels           levelsStreamRequest
-		LevelsReply      LevelsReply
+		LevelsReply      LevelsResponse
 		BulkJob          BulkJobRequest
-		BulkJobAnswer    BulkJobAnswer
+		BulkJobAnswer    BulkJobResponse
 	}
-	formattest.Documents[documents](t, "documents")
+	formattest.CheckDocuments[documents](t, "documents")
 	// Format 5 gained fields after its fixture was written. This fixture has all fields of the release.
-	formattest.Documents[documents](t, "released")
+	formattest.CheckDocuments[documents](t, "released")
 }
 
 // TestReportValidation checks that a valid bucket report arrives unchanged, and that an invalid one is rejected.
 func TestReportValidation(t *testing.T) {
 	report := fullReport
 	node := &fakeNode{
-		status:  leaderStatus("n1", 1, 0),
-		buckets: func(BucketsRequest) ([]BucketAnswer, error) { return []BucketAnswer{{Shard: 3, Report: &report}}, nil },
-		levels:  func() (LevelStream, error) { return fixedLevelStream{&report}, nil },
+		status: leaderStatus("n1", 1, 0),
+		buckets: func(BucketsRequest) ([]BucketResponse, error) {
+			return []BucketResponse{{Shard: 3, Report: &report}}, nil
+		},
+		levels: func() (LevelStream, error) { return fixedLevelStream{&report}, nil },
 	}
 	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	read := func() (allocator.BucketReport, error) {
-		stream, err := c.Levels(t.Context())
+		stream, err := c.OpenLevelStream(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{Probe: 1})
-		a, err := c.Buckets(t.Context(), BucketsRequest{SKU: "sku-1"})
+		a, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "sku-1"})
 		if (levelsErr == nil) != (err == nil) {
 			t.Fatalf("the bucket read returned %v and the level poll returned %v, want both to succeed or fail", err, levelsErr)
 		}
@@ -91,7 +93,7 @@ func TestReportValidation(t *testing.T) {
 		t.Errorf("got  %+v (%v)\nwant %+v", got, err, fullReport)
 	}
 	for _, change := range []func(){
-		func() { report.Rate = -1 }, func() { report.Rate = 1e300 }, func() { report.Vector.Received = []uint64{1} },
+		func() { report.DemandRate = -1 }, func() { report.DemandRate = 1e300 }, func() { report.Vector.Received = []uint64{1} },
 	} {
 		report = fullReport
 		change()
@@ -104,8 +106,8 @@ func TestReportValidation(t *testing.T) {
 // fixedLevelStream is a LevelStream that always returns the same report.
 type fixedLevelStream struct{ report *allocator.BucketReport }
 
-func (l fixedLevelStream) Poll(context.Context, LevelsRequest) (LevelsReply, error) {
-	return LevelsReply{Shards: []ShardLevels{{Changed: []allocator.BucketReport{*l.report}}}}, nil
+func (l fixedLevelStream) Poll(context.Context, LevelsRequest) (LevelsResponse, error) {
+	return LevelsResponse{Shards: []ShardLevels{{Changed: []allocator.BucketReport{*l.report}}}}, nil
 }
 
 // TestEventsAreStreamed checks that events arrive in chunks until they end, the consumer returns an error, or the
@@ -114,24 +116,24 @@ func TestEventsAreStreamed(t *testing.T) {
 	broken := errors.New("it broke")
 	parts := []string{"one", strings.Repeat("two", 50_000), "three"}
 	var fails error
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 		for _, p := range parts {
 			if err := consume([]byte(p)); err != nil {
-				return EventsAnswer{}, err
+				return EventsResponse{}, err
 			}
 		}
-		return EventsAnswer{Next: r.From}, fails
+		return EventsResponse{Next: r.From}, fails
 	}}
 	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	var got []string
-	read := func(refuse error) (EventsAnswer, error) {
+	read := func(refuse error) (EventsResponse, error) {
 		got = nil
-		return c.Events(t.Context(), EventsRequest{Shard: 1, From: events.Now}, func(entries []byte) error {
+		return c.ReadEvents(t.Context(), EventsRequest{Shard: 1, From: events.EndOfLog}, func(entries []byte) error {
 			got = append(got, string(entries))
 			return refuse
 		})
 	}
-	if a, err := read(nil); err != nil || a.Next != events.Now || !reflect.DeepEqual(got, parts) {
+	if a, err := read(nil); err != nil || a.Next != events.EndOfLog || !reflect.DeepEqual(got, parts) {
 		t.Errorf("got %d chunks and %+v, %v, want all 3 chunks and the requested position", len(got), a, err)
 	}
 	if _, err := read(broken); !errors.Is(err, broken) || len(got) != 1 {
@@ -146,17 +148,17 @@ func TestEventsAreStreamed(t *testing.T) {
 // limitCheckingNode returns a node that fails the test if it receives a request that exceeds the limits.
 func limitCheckingNode(t *testing.T) *fakeNode {
 	return &fakeNode{
-		buckets: func(r BucketsRequest) ([]BucketAnswer, error) {
+		buckets: func(r BucketsRequest) ([]BucketResponse, error) {
 			if len(r.Shards) > MaxBucketsPerRequest || !allocator.ValidSKU(r.SKU) {
 				t.Errorf("got a request for %d buckets of %q, want it rejected by validation", len(r.Shards), r.SKU)
 			}
 			return nil, nil
 		},
-		skus: func(r SKUsRequest) (SKUsAnswer, error) {
+		skus: func(r ListSKUsRequest) (ListSKUsResponse, error) {
 			if r.Limit > MaxSKUsPerRequest {
 				t.Errorf("got a request for %d SKUs, want it rejected by validation", r.Limit)
 			}
-			return SKUsAnswer{}, nil
+			return ListSKUsResponse{}, nil
 		},
 		levels: func() (LevelStream, error) { return new(countingLevelStream), nil },
 	}
@@ -171,8 +173,8 @@ func FuzzRequests(f *testing.F) {
 	paths := []string{"/buckets", "/reservation", "/skus", "/exist", "/open", "/samples", "/status", "/events"}
 	for i, r := range []any{
 		BucketsRequest{SKU: "a", Shards: make([]allocator.ShardID, MaxBucketsPerRequest+1)}, ReservationRequest{ID: fullReservation.ID},
-		SKUsRequest{Limit: MaxSKUsPerRequest + 1}, ExistRequest{SKUs: make([]allocator.SKU, 5000)}, OpenRequest{Limit: 3}, 7,
-		statusRequest{Node: "n1"}, EventsRequest{From: events.Now}, levelsStreamRequest{1, LevelsRequest{Probe: 1, Add: []allocator.SKU{"a"}}},
+		ListSKUsRequest{Limit: MaxSKUsPerRequest + 1}, SKULookupRequest{SKUs: make([]allocator.SKU, 5000)}, SearchRequest{Limit: 3}, 7,
+		statusRequest{Node: "n1"}, EventsRequest{From: events.EndOfLog}, levelsStreamRequest{1, LevelsRequest{Probe: 1, Add: []allocator.SKU{"a"}}},
 	} {
 		b, err := peerhttp.Encode(r)
 		if err != nil {
@@ -185,25 +187,25 @@ func FuzzRequests(f *testing.F) {
 		which %= byte(len(paths) + 1)
 		if int(which) == len(paths) {
 			s := levelServer{node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
-			fuzzing.InProportion(t, body, requestPerByte, baseBytes, func() { _, _ = s.handlePoll(t.Context(), nil, body) })
+			fuzzing.CheckAllocationBound(t, body, requestPerByte, baseBytes, func() { _, _ = s.handlePoll(t.Context(), nil, body) })
 			return
 		}
 		mux := http.NewServeMux()
-		Register(mux, node)
+		RegisterHTTPHandlers(mux, node)
 		r, w := httptest.NewRequest(http.MethodPost, paths[which], bytes.NewReader(body)), httptest.NewRecorder()
-		fuzzing.InProportion(t, body, requestPerByte, baseBytes, func() { mux.ServeHTTP(w, r) })
+		fuzzing.CheckAllocationBound(t, body, requestPerByte, baseBytes, func() { mux.ServeHTTP(w, r) })
 	})
 }
 
 // FuzzLevels decodes arbitrary data as the response to a level poll.
 func FuzzLevels(f *testing.F) {
-	b, err := peerhttp.Encode(LevelsReply{Shards: []ShardLevels{{Shard: 3, AsOf: 2, Changed: []allocator.BucketReport{fullReport}}}, Terms: []ShardTerm{{3, 8}}})
+	b, err := peerhttp.Encode(LevelsResponse{Shards: []ShardLevels{{Shard: 3, AsOfProbe: 2, Changed: []allocator.BucketReport{fullReport}}}, Terms: []ShardTerm{{3, 8}}})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b)
 	f.Add([]byte(`{"Shards":[{"Changed":[` + strings.Repeat("{},", 5000) + `{}]}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		fuzzing.InProportion(t, data, levelsPerByte, baseBytes, func() { _, _ = decodeLevels(data) })
+		fuzzing.CheckAllocationBound(t, data, levelsPerByte, baseBytes, func() { _, _ = decodeLevels(data) })
 	})
 }

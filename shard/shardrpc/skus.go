@@ -12,30 +12,30 @@ import (
 )
 
 // ListSKUsRequest asks an anchor shard for its SKUs in sorted order.
-type SKUsRequest struct {
-	Shard    allocator.ShardID `json:"Shard"`
-	Prefix   string            `json:"Prefix"`
-	After    allocator.SKU     `json:"After"` // exclusive
-	Limit    int               `json:"Limit"`
-	Composed bool              `json:"Composed"` // OnlyBundles omits the SKUs that are not bundles.
+type ListSKUsRequest struct {
+	Shard       allocator.ShardID `json:"Shard"`
+	Prefix      string            `json:"Prefix"`
+	After       allocator.SKU     `json:"After"` // exclusive
+	Limit       int               `json:"Limit"`
+	OnlyBundles bool              `json:"Composed"` // OnlyBundles omits the SKUs that are not bundles.
 
 	// Nodes of earlier releases ignore the following fields.
-	Filter Filter `json:"Filter,omitzero"`
-	Count  bool   `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
+	Filter    SKUFilter `json:"Filter,omitzero"`
+	CountOnly bool      `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
 }
 
-func (r SKUsRequest) valid() bool {
+func (r ListSKUsRequest) valid() bool {
 	return r.Limit <= MaxSKUsPerRequest && !slices.Contains(r.Filter.Words, "")
 }
 
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
 // by its limit.
-func (r SKUsRequest) Brief() bool {
-	return !r.Composed && !r.Count && r.Filter.Words == nil && r.Filter.With|r.Filter.Without == 0
+func (r ListSKUsRequest) IsUnfiltered() bool {
+	return !r.OnlyBundles && !r.CountOnly && r.Filter.Words == nil && r.Filter.RequiredFlags|r.Filter.ExcludedFlags == 0
 }
 
 // ListSKUsResponse is the response to a ListSKUsRequest.
-type SKUsAnswer struct {
+type ListSKUsResponse struct {
 	SKUs   []allocator.SKUSummary `json:"SKUs"`
 	Count  int                    `json:"Count,omitzero"`
 	Reason Reason                 `json:"Reason"`
@@ -43,37 +43,37 @@ type SKUsAnswer struct {
 }
 
 // SKUFlag is a property by which SKUs can be filtered. Flags can be combined into a bit set.
-type Trait uint8
+type SKUFlag uint8
 
 // These are the flags of a SKU. SKUFilter.Matches depends on their order.
 const (
-	Paused  Trait = 1 << iota
-	SoldOut       // No units are available. Only all shards together can determine this.
-	Opens         // The sale starts in the future.
-	Ends          // The sale has an end time.
-	Limited       // The SKU has a limit per buyer or per reservation.
+	FlagPaused           SKUFlag = 1 << iota
+	FlagSoldOut                  // No units are available. Only all shards together can determine this.
+	FlagSaleNotStarted           // The sale starts in the future.
+	FlagHasSaleEnd               // The sale has an end time.
+	FlagHasPurchaseLimit         // The SKU has a limit per buyer or per reservation.
 )
 
 // SKUFilter selects SKUs. The zero value matches all SKUs.
-type Filter struct {
+type SKUFilter struct {
 	// Words are lower-case search terms. Each must occur in the SKU or in its product name.
-	Words   []string         `json:"Words"`
-	With    Trait            `json:"With"`
-	Without Trait            `json:"Without"`
-	Now     allocator.Millis `json:"Now"`
+	Words         []string         `json:"Words"`
+	RequiredFlags SKUFlag          `json:"With"`
+	ExcludedFlags SKUFlag          `json:"Without"`
+	Now           allocator.Millis `json:"Now"`
 }
 
 // Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, which the caller must check. It calls
 // name only if it needs the product name.
-func (f *Filter) Takes(sku allocator.SKU, p *allocator.Policy, name func() string) bool {
-	var has Trait
+func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, name func() string) bool {
+	var has SKUFlag
 	flags := [...]bool{p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0}
 	for i, isSet := range flags {
 		if isSet {
 			has |= 1 << i
 		}
 	}
-	if f.With&^(has|SoldOut) != 0 || f.Without&has != 0 {
+	if f.RequiredFlags&^(has|FlagSoldOut) != 0 || f.ExcludedFlags&has != 0 {
 		return false
 	}
 	for _, word := range f.Words {
@@ -99,22 +99,22 @@ func containsFold(text, word string) bool {
 }
 
 // Evaluate computes the response to the request from a view of the ledger.
-func (r SKUsRequest) Of(view *ledger.View, names ledger.Names) (a SKUsAnswer) {
+func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
 	for s := range view.SKUs(names, r.Prefix, r.After) {
-		if len(a.SKUs) >= r.Limit && !r.Count {
+		if len(a.SKUs) >= r.Limit && !r.CountOnly {
 			break
 		}
-		name := func() string { return productName(s.Metadata(), s.Policy().Composed) }
-		if r.Composed && !s.Policy().Composed {
+		name := func() string { return productName(s.Metadata(), s.Policy().IsBundle) }
+		if r.OnlyBundles && !s.Policy().IsBundle {
 			continue
 		}
-		if r.Filter.With&SoldOut != 0 && s.Available() > 0 {
+		if r.Filter.RequiredFlags&FlagSoldOut != 0 && s.Available() > 0 {
 			continue
 		}
-		if !r.Filter.Takes(s.SKU(), s.Policy(), name) {
+		if !r.Filter.Matches(s.SKU(), s.Policy(), name) {
 			continue
 		}
-		if r.Count {
+		if r.CountOnly {
 			a.Count++
 			continue
 		}

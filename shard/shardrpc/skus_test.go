@@ -23,16 +23,16 @@ func BenchmarkSKUs(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		names := ledger.Names{}.Of(s.Freeze())
+		names := ledger.SKUIndex{}.ExtendedTo(s.Freeze())
 		b.Run(fmt.Sprint("page of ", size), func(b *testing.B) {
-			view, _ := s.Peek(names)
+			view, _ := s.UnfrozenView(names)
 			for i := 0; b.Loop(); i++ {
-				SKUsRequest{After: name(i), Limit: 100}.Of(view, names)
+				ListSKUsRequest{After: name(i), Limit: 100}.Evaluate(view, names)
 			}
 		})
 		b.Run(fmt.Sprint("search of ", size), func(b *testing.B) {
 			for b.Loop() {
-				SKUsRequest{Limit: 100, Filter: Filter{Words: []string{"chair"}}}.Of(s.Freeze(), names)
+				ListSKUsRequest{Limit: 100, Filter: SKUFilter{Words: []string{"chair"}}}.Evaluate(s.Freeze(), names)
 			}
 		})
 	}

@@ -20,7 +20,7 @@ type StockQuery struct {
 	Strong bool
 	// OnSlow is called once, on the caller's goroutine, if the read is still running after SlowAfter. It receives
 	// the results so far. It may be nil.
-	OnSlow    func(partial []Gathered)
+	OnSlow    func(partial []CutResult)
 	SlowAfter time.Duration
 }
 
@@ -30,11 +30,11 @@ type StockQuery struct {
 //
 // Unlike ReadBuckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as
 // missing.
-func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []Gathered {
+func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []CutResult {
 	g := &bucketRead{
 		d:         d,
-		request:   BucketsRequest{SKU: query.SKUs[0], More: query.SKUs[1:], Strong: query.Strong, Packed: true},
-		responses: make([]BucketAnswer, d.dir.Selling()),
+		request:   BucketsRequest{SKU: query.SKUs[0], ExtraSKUs: query.SKUs[1:], Strong: query.Strong, Packed: true},
+		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
 	finished := make(chan struct{})
 	go func() { // ends with ctx at the latest
@@ -60,12 +60,12 @@ func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []Gathered
 }
 
 // stockResults arranges the responses received so far by SKU.
-func (g *bucketRead) stockResults(skus []allocator.SKU) []Gathered {
+func (g *bucketRead) stockResults(skus []allocator.SKU) []CutResult {
 	g.mu.Lock()
 	responses := slices.Clone(g.responses)
 	g.mu.Unlock()
 
-	results := make([]Gathered, len(skus))
+	results := make([]CutResult, len(skus))
 	for i := range results {
 		results[i].Cut = make(allocator.Cut, 0, len(responses))
 	}
@@ -83,7 +83,7 @@ func (g *bucketRead) stockResults(skus []allocator.SKU) []Gathered {
 }
 
 // stockReports returns the shard's report of each SKU. It returns false if the response is absent or malformed.
-func (a *BucketAnswer) stockReports(skus []allocator.SKU) ([]allocator.BucketReport, bool) {
+func (a *BucketResponse) stockReports(skus []allocator.SKU) ([]allocator.BucketReport, bool) {
 	if a.Report == nil {
 		return nil, false
 	}
@@ -97,7 +97,7 @@ func (a *BucketAnswer) stockReports(skus []allocator.SKU) ([]allocator.BucketRep
 	shards := int(decoder.next())
 	applied := uint64(decoder.next())
 	for _, sku := range skus[1:] {
-		report := allocator.BucketReport{Shard: a.Shard, Shards: shards, SKU: sku, Applied: applied}
+		report := allocator.BucketReport{Shard: a.Shard, ActiveShards: shards, SKU: sku, AppliedCommands: applied}
 		decoder.readBucket(&report)
 		reports = append(reports, report)
 	}
@@ -121,14 +121,14 @@ func PackStock(skus []allocator.SKU, level func(allocator.SKU) allocator.BucketR
 	for i, sku := range skus {
 		report := level(sku)
 		if i == 0 {
-			put(allocator.Quantity(report.Shards), allocator.Quantity(report.Applied))
+			put(allocator.Quantity(report.ActiveShards), allocator.Quantity(report.AppliedCommands))
 		}
-		if !report.Known {
+		if !report.HasBucket {
 			put(noBucket)
 			continue
 		}
 		put(allocator.Quantity(len(report.Flows)))
-		put(report.Stocked(), report.Available, report.Reserved, report.Committed, report.Safety)
+		put(report.NetInflow(), report.Available, report.Reserved, report.Committed, report.SafetyStock)
 		for _, flow := range report.Flows {
 			put(allocator.Quantity(flow.Peer), flow.Sent, flow.Acked, flow.Received)
 		}
@@ -161,13 +161,13 @@ func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
 		d.failed = true
 		return
 	}
-	report.Known = true
+	report.HasBucket = true
 	report.Deposited = d.next() // the net total, so that Stocked returns it
 	report.Available = d.next()
 	report.Reserved = d.next()
 	report.Committed = d.next()
-	report.Safety = d.next()
-	report.Flows = make([]allocator.Flow, flows)
+	report.SafetyStock = d.next()
+	report.Flows = make([]allocator.TransferFlow, flows)
 	for i := range report.Flows {
 		flow := &report.Flows[i]
 		flow.Peer = allocator.ShardID(d.next())

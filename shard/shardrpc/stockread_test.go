@@ -17,23 +17,23 @@ var stockSKUs = []allocator.SKU{"a", "absent", "bb", "ccc"}
 
 // stockLevel returns a report that differs by shard and SKU.
 func stockLevel(shard allocator.ShardID, sku allocator.SKU) allocator.BucketReport {
-	report := allocator.BucketReport{Shard: shard, Shards: 100, SKU: sku, Applied: 1 << 40}
+	report := allocator.BucketReport{Shard: shard, ActiveShards: 100, SKU: sku, AppliedCommands: 1 << 40}
 	if sku == "absent" {
 		return report
 	}
-	report.Known = true
+	report.HasBucket = true
 	report.Deposited = -7
 	report.Available = allocator.Quantity(len(sku)) + 10*allocator.Quantity(shard)
 	report.Reserved = 2
 	report.Committed = 3
-	report.Safety = 4
-	report.Flows = []allocator.Flow{{Peer: 99, Sent: 1 << 35, Acked: 6, Received: 5}}
+	report.SafetyStock = 4
+	report.Flows = []allocator.TransferFlow{{Peer: 99, Sent: 1 << 35, Acked: 6, Received: 5}}
 	return report
 }
 
 // stockNode returns a node that responds like a node of the given format version.
 func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
-	return &fakeNode{buckets: func(request BucketsRequest) (responses []BucketAnswer, _ error) {
+	return &fakeNode{buckets: func(request BucketsRequest) (responses []BucketResponse, _ error) {
 		requests.Add(1)
 		if !request.Strong {
 			t.Errorf("expected a linearizable read, got %+v", request)
@@ -41,11 +41,11 @@ func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
 		for _, shard := range request.Shards {
 			level := func(sku allocator.SKU) allocator.BucketReport { return stockLevel(shard, sku) }
 			first := level(request.SKU)
-			answer := BucketAnswer{Shard: shard, Report: &first}
+			answer := BucketResponse{Shard: shard, Report: &first}
 			if version >= 6 {
-				answer.Packed = PackStock(request.More, level)
+				answer.Packed = PackStock(request.ExtraSKUs, level)
 			} else if version >= 4 {
-				for _, sku := range request.More {
+				for _, sku := range request.ExtraSKUs {
 					answer.Levels = append(answer.Levels, level(sku))
 				}
 			}
@@ -68,7 +68,7 @@ func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 					t.Errorf("expected %d requests, got %d", wantRequests, requests.Load())
 				}
 				for i, sku := range stockSKUs {
-					if !results[i].Complete(100) {
+					if !results[i].IsComplete(100) {
 						t.Fatalf("%s: expected all shards, got none of %v", sku, results[i].Missing)
 					}
 					for _, got := range results[i].Cut {
@@ -84,9 +84,9 @@ func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 
 func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		leaderless := &fakeNode{buckets: func(request BucketsRequest) (responses []BucketAnswer, _ error) {
+		leaderless := &fakeNode{buckets: func(request BucketsRequest) (responses []BucketResponse, _ error) {
 			for _, shard := range request.Shards {
-				responses = append(responses, BucketAnswer{Shard: shard, Reason: ReasonNotLeader})
+				responses = append(responses, BucketResponse{Shard: shard, Reason: ReasonNotLeader})
 			}
 			return responses, nil
 		}}
@@ -104,7 +104,7 @@ func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
 func TestSlowStockReadReportsAPartialResultFirst(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		fast := stockNode(t, 6, new(atomic.Int64))
-		slow := &fakeNode{buckets: func(request BucketsRequest) ([]BucketAnswer, error) {
+		slow := &fakeNode{buckets: func(request BucketsRequest) ([]BucketResponse, error) {
 			<-time.After(time.Second)
 			return fast.buckets(request)
 		}}
@@ -114,7 +114,7 @@ func TestSlowStockReadReportsAPartialResultFirst(t *testing.T) {
 		partialReports := 0
 		results := d.ReadStock(t.Context(), StockQuery{
 			SKUs: stockSKUs, Strong: true, SlowAfter: time.Millisecond,
-			OnSlow: func(partial []Gathered) { partialReports = len(partial[1].Cut) },
+			OnSlow: func(partial []CutResult) { partialReports = len(partial[1].Cut) },
 		})
 		if partialReports != 50 || len(results[1].Cut) != 100 {
 			t.Errorf("expected 50 and then 100 reports, got %d and %d", partialReports, len(results[1].Cut))
@@ -129,7 +129,7 @@ func TestMalformedPackedStockIsRejected(t *testing.T) {
 		malformed = append(malformed, packed[:size])
 	}
 	for _, data := range malformed {
-		answer := BucketAnswer{Report: new(allocator.BucketReport), Packed: data}
+		answer := BucketResponse{Report: new(allocator.BucketReport), Packed: data}
 		if _, ok := answer.stockReports(stockSKUs); ok {
 			t.Errorf("expected %x to be rejected, but it was accepted", data)
 		}

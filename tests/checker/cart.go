@@ -8,22 +8,22 @@ import "time"
 // afterChange returns the possible states after the response to a cart change. A retry gets the original response.
 func (r reservationState) afterChange(c *Call, maxClockAhead time.Duration) (states []reservationState) {
 	for _, stored := range r.storedResults {
-		if stored.operationKey != c.Op {
+		if stored.operationKey != c.OperationKey {
 			continue
 		}
-		if c.Outcome != Held || !r.matchID(c) || c.Has != 0 && c.Has != stored.unitsAfter {
+		if c.Outcome != Reserved || !r.matchID(c) || c.ReservationUnits != 0 && c.ReservationUnits != stored.unitsAfter {
 			return nil
 		}
 		return []reservationState{r}
 	}
 	switch {
-	case c.Outcome == Held:
+	case c.Outcome == Reserved:
 		for _, n := range r.applyCall(c, nil) {
 			if n.matchResponse(c, maxClockAhead) {
 				states = append(states, n)
 			}
 		}
-	case c.Outcome == Short && r.status == Held && c.Units > 0, c.Outcome != Short && r.matchResponse(c, maxClockAhead):
+	case c.Outcome == InsufficientStock && r.status == Reserved && c.Units > 0, c.Outcome != InsufficientStock && r.matchResponse(c, maxClockAhead):
 		states = append(states, r)
 	}
 	return states
@@ -34,7 +34,7 @@ func (r reservationState) afterChange(c *Call, maxClockAhead time.Duration) (sta
 func earliestDecisionTime(rejected *Call, calls []Call) time.Duration {
 	first := rejected.Begin
 	for i := range calls {
-		if c := &calls[i]; rejected.Kind == Change && c.Kind == Change && c.Op == rejected.Op && c.hasUnknownOutcome() {
+		if c := &calls[i]; rejected.Kind == Change && c.Kind == Change && c.OperationKey == rejected.OperationKey && c.hasUnknownOutcome() {
 			first = min(first, c.Begin)
 		}
 	}

@@ -13,45 +13,45 @@ import (
 
 // Rules are the properties of the cluster that a check depends on.
 type Rules struct {
-	// Stock is the initial number of units of each SKU.
-	Stock map[string]int
+	// InitialStock is the initial number of units of each SKU.
+	InitialStock map[string]int
 	// MaxClockAhead is how far a shard's log time may be ahead of the recorder's clock. MaxClockBehind is how far
 	// it may be behind.
-	Slack, Late time.Duration
+	MaxClockAhead, MaxClockBehind time.Duration
 	// MaxStaleness is how old the stock levels behind a rejection may be when the call begins.
-	Stale time.Duration
+	MaxStaleness time.Duration
 	// AllowLateConfirm is true if an expired reservation can still be confirmed while units are available.
-	Retake bool
+	AllowLateConfirm bool
 	// SearchTimeout limits the search for a linearization of all calls of one SKU. If it expires, the SKU is
 	// reported as undecided. If it is 0, only the totals of each SKU are checked.
-	Patience time.Duration
+	SearchTimeout time.Duration
 }
 
-// Final is the state of the cluster after all calls have ended.
-type Final struct {
+// FinalState is the state of the cluster after all calls have ended.
+type FinalState struct {
 	// At is the time when the state was read.
 	At time.Duration
 	// Status maps the IDs of some reservations to their states: Reserved, Sold, Returned, Canceled or Expired.
 	Status map[string]Outcome
 	// ReservationUnits maps the same IDs to their units. A value of 0 means that there are none or the number is
 	// unknown.
-	Has map[string]int
+	ReservationUnits map[string]int
 	// ReservedOrCommitted is the number of units of each SKU that are reserved, or sold and not shipped.
-	Taken map[string]int
+	ReservedOrCommitted map[string]int
 	// OnHand is the number of on-hand units of each SKU. The level of a missing SKU is not checked.
 	OnHand map[string]int
 }
 
 // Violation describes responses that no correct cluster could have given.
 type Violation struct {
-	What  string // One sentence that describes the violation.
-	Calls []Call // The calls that prove the violation.
+	Description string // One sentence that describes the violation.
+	Calls       []Call // The calls that prove the violation.
 }
 
 // String implements fmt.Stringer.
 func (v Violation) String() string {
 	var b strings.Builder
-	b.WriteString(v.What)
+	b.WriteString(v.Description)
 	for _, c := range v.Calls {
 		fmt.Fprintf(&b, "\n  %9.3f to %9.3f s  client %d at %s: %s %s, %d of %s%s: %s %s",
 			c.Begin.Seconds(), c.End.Seconds(), c.Client, c.Server, c.Kind, c.Key,
@@ -62,8 +62,8 @@ func (v Violation) String() string {
 
 // formatOptionalFields formats those optional fields of a call that are set.
 func (c *Call) formatOptionalFields() (text string) {
-	if c.Op != "" {
-		text += " by " + c.Op
+	if c.OperationKey != "" {
+		text += " by " + c.OperationKey
 	}
 	if c.TTL != 0 {
 		text += fmt.Sprintf(" for %v", c.TTL)
@@ -71,11 +71,11 @@ func (c *Call) formatOptionalFields() (text string) {
 	if c.Expires != 0 {
 		text += fmt.Sprintf(", ends at %.3f s", c.Expires.Seconds())
 	}
-	if c.Has != 0 {
-		text += fmt.Sprintf(", has %d", c.Has)
+	if c.ReservationUnits != 0 {
+		text += fmt.Sprintf(", has %d", c.ReservationUnits)
 	}
-	if c.Away != 0 {
-		text += fmt.Sprintf(", shipped %d", c.Away)
+	if c.ShippedUnits != 0 {
+		text += fmt.Sprintf(", shipped %d", c.ShippedUnits)
 	}
 	if c.Note != "" {
 		text += " (" + c.Note + ")"
@@ -85,29 +85,29 @@ func (c *Call) formatOptionalFields() (text string) {
 
 // Report is the result of a check.
 type Report struct {
-	Violations []Violation
-	Calls      int
-	Open       int // The number of calls with an unknown outcome.
-	Keys       int // The number of reservation keys that were checked.
-	Refusals   int
-	Done       map[Kind]int // The number of successful calls, including retries.
+	Violations      []Violation
+	Calls           int
+	UnknownOutcomes int // The number of calls with an unknown outcome.
+	Keys            int // The number of reservation keys that were checked.
+	StockRejections int
+	Succeeded       map[Kind]int // The number of successful calls, including retries.
 	// Linearized lists the SKUs for which a linearization of all calls was found. Undecided lists the SKUs that had
 	// too many calls, or whose search timed out. The search is skipped for SKUs with expired reservations. The
 	// totals of every SKU are checked in any case.
-	Ordered, Undecided []string
+	Linearized, Undecided []string
 }
 
 // String summarizes the report in one line.
 func (r Report) String() string {
 	return fmt.Sprintf("%d calls, %d of them with an unknown outcome; %d keys and %d rejections; succeeded: %v; "+
 		"linearized SKUs: %v, undecided: %v; %d violations",
-		r.Calls, r.Open, r.Keys, r.Refusals, r.Done, r.Ordered, r.Undecided, len(r.Violations))
+		r.Calls, r.UnknownOutcomes, r.Keys, r.StockRejections, r.Succeeded, r.Linearized, r.Undecided, len(r.Violations))
 }
 
 // Check checks a history against the rules and the final state, which may be nil.
-func Check(calls []Call, rules Rules, final *Final) Report {
+func Check(calls []Call, rules Rules, final *FinalState) Report {
 	c := &checker{
-		rules: rules, report: Report{Calls: len(calls), Done: map[Kind]int{}},
+		rules: rules, report: Report{Calls: len(calls), Succeeded: map[Kind]int{}},
 		holds: map[string][]unitHold{}, rejections: map[string][]stockRejection{}, delayedReserveUnits: map[string]int{},
 	}
 	for i := range calls {
@@ -121,7 +121,7 @@ func Check(calls []Call, rules Rules, final *Final) Report {
 	for _, key := range keys {
 		c.checkKey(key, callsByKey[key], final)
 	}
-	for _, sku := range slices.Sorted(maps.Keys(rules.Stock)) {
+	for _, sku := range slices.Sorted(maps.Keys(rules.InitialStock)) {
 		c.checkSKU(sku)
 		if final != nil {
 			c.checkFinalState(sku, final)
@@ -149,16 +149,16 @@ func (c *checker) addViolation(calls []Call, format string, args ...any) {
 // checkCall counts a call in the report, and checks the rules that need no other calls.
 func (c *checker) checkCall(call *Call) {
 	if call.hasUnknownOutcome() {
-		c.report.Open++
+		c.report.UnknownOutcomes++
 	}
-	if slices.Contains(successOutcomes[call.Kind], call.Outcome) || call.Outcome == Done {
-		c.report.Done[call.Kind]++
+	if slices.Contains(successOutcomes[call.Kind], call.Outcome) || call.Outcome == StockChanged {
+		c.report.Succeeded[call.Kind]++
 	}
 	if call.hasInvalidResponse() {
 		c.addViolation([]Call{*call}, "%s of key %s got an invalid response with the outcome %q: %s",
 			call.Kind, call.Key, call.Outcome, call.Note)
 	}
-	if call.Kind == Extend && call.Outcome == Held && call.Expires != 0 && call.Expires+c.rules.Late < call.Begin+call.TTL {
+	if call.Kind == Extend && call.Outcome == Reserved && call.Expires != 0 && call.Expires+c.rules.MaxClockBehind < call.Begin+call.TTL {
 		c.addViolation([]Call{*call}, "key %s was extended by less than requested", call.Key)
 	}
 }
@@ -180,7 +180,7 @@ func (c *checker) checkUniqueIDs(calls []Call) {
 
 // checkKey checks that the calls of one key are linearizable. It records the key's holds and rejections for
 // checkSKU.
-func (c *checker) checkKey(key string, calls []Call, final *Final) {
+func (c *checker) checkKey(key string, calls []Call, final *FinalState) {
 	all := calls
 	if final != nil {
 		all = append(slices.Clone(calls), finalReads(calls, final, max(c.end, final.At))...)
@@ -188,15 +188,15 @@ func (c *checker) checkKey(key string, calls []Call, final *Final) {
 	if !porcupine.CheckOperations(keyModel(&c.rules), toOperations(all)) {
 		c.addViolation(all, "the calls of key %s are not linearizable", key)
 	}
-	if h, mayExist := holdFromCalls(key, all, c.rules.Slack, c.end); mayExist {
+	if h, mayExist := holdFromCalls(key, all, c.rules.MaxClockAhead, c.end); mayExist {
 		c.holds[h.sku] = append(c.holds[h.sku], h.splitByCartChanges(calls)...)
 	} else if slices.ContainsFunc(calls, func(call Call) bool { return call.Kind == Reserve && call.hasUnknownOutcome() }) {
 		c.delayedReserveUnits[h.sku] += h.units
 	}
 	for _, call := range calls {
-		if call.Outcome == Short {
-			c.report.Refusals++
-			periodStart := earliestDecisionTime(&call, calls) - c.rules.Stale
+		if call.Outcome == InsufficientStock {
+			c.report.StockRejections++
+			periodStart := earliestDecisionTime(&call, calls) - c.rules.MaxStaleness
 			c.rejections[call.SKU] = append(c.rejections[call.SKU], stockRejection{call, periodStart})
 		}
 	}
@@ -204,13 +204,13 @@ func (c *checker) checkKey(key string, calls []Call, final *Final) {
 
 // finalReads returns the final state of a key's reservation as a read call. It returns nil if that state is not
 // known.
-func finalReads(calls []Call, final *Final, end time.Duration) (reads []Call) {
+func finalReads(calls []Call, final *FinalState, end time.Duration) (reads []Call) {
 	for _, call := range calls {
 		status, known := final.Status[call.ID]
 		if call.ID != "" && known && len(reads) == 0 {
 			reads = append(reads, Call{
 				Server: "the end", Kind: Read, Key: call.Key, ID: call.ID, SKU: call.SKU, Units: call.Units,
-				Has: final.Has[call.ID], Span: Span{end, end}, Outcome: status,
+				ReservationUnits: final.ReservationUnits[call.ID], Span: Span{end, end}, Outcome: status,
 			})
 		}
 	}
@@ -219,7 +219,7 @@ func finalReads(calls []Call, final *Final, end time.Duration) (reads []Call) {
 
 // checkSKU checks that a SKU was never oversold, and that each rejection for insufficient stock was justified.
 func (c *checker) checkSKU(sku string) {
-	stock := c.rules.Stock[sku]
+	stock := c.rules.InitialStock[sku]
 	holds := c.holds[sku]
 	changes := c.changes[sku]
 	for _, l := range minTakenLevels(holds, changes) {
@@ -246,7 +246,7 @@ const maxLinearizedOperations = 5000
 
 // linearizeSKU searches for a linearization of all operations on a SKU's units, and adds the result to the report.
 func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockRejection) {
-	if c.rules.Patience == 0 {
+	if c.rules.SearchTimeout == 0 {
 		return
 	}
 	all, ok := skuOperations(holds, c.changes[sku], rejections)
@@ -257,9 +257,9 @@ func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockR
 		c.report.Undecided = append(c.report.Undecided, sku)
 		return
 	}
-	switch porcupine.CheckOperationsTimeout(skuModel(c.rules.Stock[sku]), all, c.rules.Patience) {
+	switch porcupine.CheckOperationsTimeout(skuModel(c.rules.InitialStock[sku]), all, c.rules.SearchTimeout) {
 	case porcupine.Ok:
-		c.report.Ordered = append(c.report.Ordered, sku)
+		c.report.Linearized = append(c.report.Linearized, sku)
 	case porcupine.Unknown:
 		c.report.Undecided = append(c.report.Undecided, sku)
 	case porcupine.Illegal:
@@ -269,7 +269,7 @@ func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockR
 }
 
 // checkFinalState checks that the final stock levels of a SKU are within the bounds that the responses imply.
-func (c *checker) checkFinalState(sku string, final *Final) {
+func (c *checker) checkFinalState(sku string, final *FinalState) {
 	lower, upper := 0, c.delayedReserveUnits[sku]
 	minShipped, maxShipped := 0, 0
 	for _, h := range c.holds[sku] {
@@ -292,12 +292,12 @@ func (c *checker) checkFinalState(sku string, final *Final) {
 			lower += minUnreturned
 		}
 	}
-	if taken := final.Taken[sku]; taken < lower || taken > upper {
+	if taken := final.ReservedOrCommitted[sku]; taken < lower || taken > upper {
 		c.addViolation(nil, "in the end %d units of %s are reserved or committed, but the responses imply %d to %d",
 			taken, sku, lower, upper)
 	}
 	onHand, known := final.OnHand[sku]
-	lower, upper = stockBoundsAt(c.rules.Stock[sku], c.changes[sku], forever-1)
+	lower, upper = stockBoundsAt(c.rules.InitialStock[sku], c.changes[sku], forever-1)
 	lower, upper = lower-maxShipped, upper-minShipped
 	if known && (onHand < lower || onHand > upper) {
 		c.addViolation(nil, "in the end %d units of %s are on hand, but the responses imply %d to %d",
@@ -307,10 +307,10 @@ func (c *checker) checkFinalState(sku string, final *Final) {
 
 // FindStalls returns those times in healed, at which faults ended, after which no call got a definite response
 // within the given duration.
-func Progress(calls []Call, healed []time.Duration, within time.Duration) (stuck []time.Duration) {
+func FindStalls(calls []Call, healed []time.Duration, within time.Duration) (stuck []time.Duration) {
 	var done []time.Duration
 	for _, c := range calls {
-		if !c.hasUnknownOutcome() && c.Outcome != NotDone {
+		if !c.hasUnknownOutcome() && c.Outcome != NotExecuted {
 			done = append(done, c.End)
 		}
 	}
@@ -325,7 +325,7 @@ func Progress(calls []Call, healed []time.Duration, within time.Duration) (stuck
 }
 
 // WriteVisualization writes an HTML page that shows the calls of one key and the search for their linearization.
-func Draw(w io.Writer, calls []Call, rules Rules) error {
+func WriteVisualization(w io.Writer, calls []Call, rules Rules) error {
 	m := keyModel(&rules)
 	_, info := porcupine.CheckOperationsVerbose(m, toOperations(calls), time.Minute)
 	return porcupine.Visualize(m, info, w)

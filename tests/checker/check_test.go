@@ -15,7 +15,7 @@ import (
 
 const ms = time.Millisecond
 
-var defaultRules = Rules{Stock: map[string]int{"s": 3}, Slack: ms, Stale: 5 * ms, Patience: time.Minute}
+var defaultRules = Rules{InitialStock: map[string]int{"s": 3}, MaxClockAhead: ms, MaxStaleness: 5 * ms, SearchTimeout: time.Minute}
 
 // millis returns a duration of n milliseconds.
 func millis(n int) time.Duration { return time.Duration(n) * ms }
@@ -39,7 +39,7 @@ func withExpiry(c Call, expires int) Call {
 // the history is correct.
 type historyCase struct {
 	calls         []Call
-	final         *Final
+	final         *FinalState
 	wantViolation string
 }
 
@@ -63,117 +63,117 @@ func checkHistories(t *testing.T, samples map[string]historyCase) {
 func TestHistories(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
 		"sale": {calls: []Call{
-			reserveCall("a", 2, 1, 2, Held, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold), reserveCall("b", 2, 10, 11, Short, ""),
-		}, final: &Final{Status: map[string]Outcome{"r1": Sold}, Taken: map[string]int{"s": 2}}},
+			reserveCall("a", 2, 1, 2, Reserved, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold), reserveCall("b", 2, 10, 11, InsufficientStock, ""),
+		}, final: &FinalState{Status: map[string]Outcome{"r1": Sold}, ReservedOrCommitted: map[string]int{"s": 2}}},
 		"retry": {calls: []Call{
-			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("a", 2, 3, 4, Held, "r1"), reserveCall("a", 2, 5, 6, Held, "r1"),
+			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("a", 2, 3, 4, Reserved, "r1"), reserveCall("a", 2, 5, 6, Reserved, "r1"),
 		}},
 		"retry gets another reservation": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("a", 1, 5, 6, Held, "r2"),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), reserveCall("a", 1, 5, 6, Reserved, "r2"),
 		}, wantViolation: "key a"},
 		"retry is rejected": {calls: []Call{
-			reserveCall("a", 3, 1, 2, Held, "r1"), reserveCall("a", 3, 5, 6, Short, ""),
+			reserveCall("a", 3, 1, 2, Reserved, "r1"), reserveCall("a", 3, 5, 6, InsufficientStock, ""),
 		}, wantViolation: "key a"},
 		"two keys with one reservation": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 1, 5, 6, Held, "r1"),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), reserveCall("b", 1, 5, 6, Reserved, "r1"),
 		}, wantViolation: "two keys"},
 		"attempt with an unknown outcome takes effect late": {calls: []Call{
-			reserveCall("a", 3, 1, 2, Unknown, ""), reserveCall("b", 3, 3, 4, Held, "r2"), actionCall(Cancel, "b", "r2", 5, 6, Canceled),
-			reserveCall("a", 3, 10, 11, Held, "r1"),
+			reserveCall("a", 3, 1, 2, Unknown, ""), reserveCall("b", 3, 3, 4, Reserved, "r2"), actionCall(Cancel, "b", "r2", 5, 6, Canceled),
+			reserveCall("a", 3, 10, 11, Reserved, "r1"),
 		}},
 		"oversold": {calls: []Call{
-			reserveCall("a", 2, 1, 2, Held, "r1"), reserveCall("b", 2, 3, 4, Held, "r2"),
+			reserveCall("a", 2, 1, 2, Reserved, "r1"), reserveCall("b", 2, 3, 4, Reserved, "r2"),
 		}, wantViolation: "4 units of s are reserved or sold"},
 		"units are reserved during a concurrent cancel": {calls: []Call{
-			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 9, Canceled), reserveCall("b", 3, 4, 5, Held, "r2"),
+			reserveCall("a", 3, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 9, Canceled), reserveCall("b", 3, 4, 5, Reserved, "r2"),
 		}},
 		"rejection although enough units are available": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 2, 10, 11, Short, ""),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), reserveCall("b", 2, 10, 11, InsufficientStock, ""),
 		}, wantViolation: "2 units of s were rejected"},
 		"unknown outcome justifies a rejection": {calls: []Call{
-			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("b", 2, 10, 11, Short, ""),
+			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("b", 2, 10, 11, InsufficientStock, ""),
 		}},
 		"rejection soon after units were released": {calls: []Call{
-			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 8, 10, Short, ""),
+			reserveCall("a", 3, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 8, 10, InsufficientStock, ""),
 		}},
 		"rejection long after units were released": {calls: []Call{
-			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 10, 12, Short, ""),
+			reserveCall("a", 3, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 10, 12, InsufficientStock, ""),
 		}, wantViolation: "2 units of s were rejected"},
 		"oversold by an attempt with an unknown outcome": {calls: []Call{
-			reserveCall("a", 3, 20, 21, Held, "r1"), reserveCall("b", 3, 30, 90, Short, ""), actionCall(Cancel, "a", "r1", 22, 24, Canceled),
-			reserveCall("c", 3, 40, 80, Unknown, ""), reserveCall("d", 3, 60, 61, Held, "r2"), reserveCall("c", 3, 62, 63, Held, "r3"),
+			reserveCall("a", 3, 20, 21, Reserved, "r1"), reserveCall("b", 3, 30, 90, InsufficientStock, ""), actionCall(Cancel, "a", "r1", 22, 24, Canceled),
+			reserveCall("c", 3, 40, 80, Unknown, ""), reserveCall("d", 3, 60, 61, Reserved, "r2"), reserveCall("c", 3, 62, 63, Reserved, "r3"),
 		}, wantViolation: "6 units"},
 		"confirmed and then expired": {calls: []Call{
-			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Confirm, "a", "r1", 3, 4, Sold), actionCall(Read, "a", "r1", 20, 21, Expired),
+			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 10), actionCall(Confirm, "a", "r1", 3, 4, Sold), actionCall(Read, "a", "r1", 20, 21, Expired),
 		}, wantViolation: "key a"},
 		"expired in time": {calls: []Call{
-			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Confirm, "a", "r1", 13, 14, Expired), reserveCall("b", 3, 15, 16, Held, "r2"),
+			withExpiry(reserveCall("a", 3, 1, 2, Reserved, "r1"), 10), actionCall(Confirm, "a", "r1", 13, 14, Expired), reserveCall("b", 3, 15, 16, Reserved, "r2"),
 		}},
 		"expired and then canceled": {calls: []Call{
-			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Extend, "a", "r1", 13, 14, Expired), actionCall(Cancel, "a", "r1", 15, 16, Canceled),
+			withExpiry(reserveCall("a", 3, 1, 2, Reserved, "r1"), 10), actionCall(Extend, "a", "r1", 13, 14, Expired), actionCall(Cancel, "a", "r1", 15, 16, Canceled),
 			actionCall(Read, "a", "r1", 17, 18, Canceled),
 		}},
 		"canceled and then expired": {calls: []Call{
-			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Cancel, "a", "r1", 15, 16, Canceled), actionCall(Read, "a", "r1", 17, 18, Expired),
+			withExpiry(reserveCall("a", 3, 1, 2, Reserved, "r1"), 10), actionCall(Cancel, "a", "r1", 15, 16, Canceled), actionCall(Read, "a", "r1", 17, 18, Expired),
 		}, wantViolation: "key a"},
 		"expired early": {calls: []Call{
-			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Confirm, "a", "r1", 3, 4, Expired),
+			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 10), actionCall(Confirm, "a", "r1", 3, 4, Expired),
 		}, wantViolation: "key a"},
 		"units are reserved again before the expiry": {calls: []Call{
-			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), reserveCall("b", 3, 4, 5, Held, "r2"), actionCall(Read, "a", "r1", 12, 13, Expired),
+			withExpiry(reserveCall("a", 3, 1, 2, Reserved, "r1"), 10), reserveCall("b", 3, 4, 5, Reserved, "r2"), actionCall(Read, "a", "r1", 12, 13, Expired),
 		}, wantViolation: "6 units of s are reserved or sold"},
 		"confirmed after the expiry": {calls: []Call{
-			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired), actionCall(Confirm, "a", "r1", 15, 16, Sold),
+			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired), actionCall(Confirm, "a", "r1", 15, 16, Sold),
 		}, wantViolation: "key a"},
 		"canceled and confirmed concurrently": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 6, Canceled), actionCall(Confirm, "a", "r1", 3, 6, Sold),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 6, Canceled), actionCall(Confirm, "a", "r1", 3, 6, Sold),
 		}, wantViolation: "key a"},
 		"cancel with an unknown outcome takes effect late": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Unknown), actionCall(Read, "a", "r1", 5, 6, Held), actionCall(Read, "a", "r1", 7, 8, Canceled),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Unknown), actionCall(Read, "a", "r1", 5, 6, Reserved), actionCall(Read, "a", "r1", 7, 8, Canceled),
 		}},
 		"cancel is undone": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), actionCall(Read, "a", "r1", 5, 6, Held),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), actionCall(Read, "a", "r1", 5, 6, Reserved),
 		}, wantViolation: "key a"},
-		"read of a reservation that was never created": {calls: []Call{actionCall(Read, "a", "r1", 5, 6, Held)}, wantViolation: "key a"},
+		"read of a reservation that was never created": {calls: []Call{actionCall(Read, "a", "r1", 5, 6, Reserved)}, wantViolation: "key a"},
 		"reservation disappears": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Read, "a", "r1", 5, 6, NotFound),
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), actionCall(Read, "a", "r1", 5, 6, NotFound),
 		}, wantViolation: "key a"},
 		"expired by the final state": {calls: []Call{
-			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10),
-		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}},
+			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 10),
+		}, final: &FinalState{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}},
 		"expired too early in the final state": {calls: []Call{
-			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 30),
-		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}, wantViolation: "key a"},
+			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 30),
+		}, final: &FinalState{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "key a"},
 		"final state has another status": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold),
-		}, final: &Final{Status: map[string]Outcome{"r1": Held}, Taken: map[string]int{"s": 1}}, wantViolation: "key a"},
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold),
+		}, final: &FinalState{Status: map[string]Outcome{"r1": Reserved}, ReservedOrCommitted: map[string]int{"s": 1}}, wantViolation: "key a"},
 		"final state has lost a unit": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"),
-		}, final: &Final{Taken: map[string]int{"s": 0}}, wantViolation: "in the end 0 units"},
+			reserveCall("a", 1, 1, 2, Reserved, "r1"),
+		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "in the end 0 units"},
 		"final state has an extra unit": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 1, 1, 2, NotDone, ""),
-		}, final: &Final{Taken: map[string]int{"s": 2}}, wantViolation: "in the end 2 units"},
+			reserveCall("a", 1, 1, 2, Reserved, "r1"), reserveCall("b", 1, 1, 2, NotExecuted, ""),
+		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 2}}, wantViolation: "in the end 2 units"},
 		"final state includes an unknown outcome": {calls: []Call{
 			reserveCall("a", 1, 1, 2, Unknown, ""),
-		}, final: &Final{Taken: map[string]int{"s": 1}}},
+		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 1}}},
 		"attempt takes effect after its retry was rejected": {calls: []Call{
-			reserveCall("a", 1, 1, 2, Unknown, ""), reserveCall("b", 3, 1, 2, Held, "r1"), reserveCall("a", 1, 3, 4, Short, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled),
-		}, final: &Final{Taken: map[string]int{"s": 1}}},
+			reserveCall("a", 1, 1, 2, Unknown, ""), reserveCall("b", 3, 1, 2, Reserved, "r1"), reserveCall("a", 1, 3, 4, InsufficientStock, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled),
+		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 1}}},
 		"rejected attempt takes a unit": {calls: []Call{
-			reserveCall("b", 3, 1, 2, Held, "r1"), reserveCall("a", 1, 3, 4, Short, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled),
-		}, final: &Final{Taken: map[string]int{"s": 1}}, wantViolation: "in the end 1 units"},
+			reserveCall("b", 3, 1, 2, Reserved, "r1"), reserveCall("a", 1, 3, 4, InsufficientStock, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled),
+		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 1}}, wantViolation: "in the end 1 units"},
 		"attempt after a rejection takes effect": {calls: []Call{
-			reserveCall("b", 3, 1, 2, Held, "r1"), reserveCall("a", 1, 3, 4, Short, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled), reserveCall("a", 1, 7, 8, Unknown, ""),
-		}, final: &Final{Taken: map[string]int{"s": 1}}},
+			reserveCall("b", 3, 1, 2, Reserved, "r1"), reserveCall("a", 1, 3, 4, InsufficientStock, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled), reserveCall("a", 1, 7, 8, Unknown, ""),
+		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 1}}},
 	})
 }
 
 func TestLateConfirmationTakesAgain(t *testing.T) {
 	rules := defaultRules
-	rules.Retake = true
+	rules.AllowLateConfirm = true
 	calls := []Call{
-		withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired),
-		withExpiry(reserveCall("b", 3, 14, 15, Held, "r2"), 20), actionCall(Confirm, "a", "r1", 16, 17, Short),
+		withExpiry(reserveCall("a", 3, 1, 2, Reserved, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired),
+		withExpiry(reserveCall("b", 3, 14, 15, Reserved, "r2"), 20), actionCall(Confirm, "a", "r1", 16, 17, InsufficientStock),
 		actionCall(Read, "b", "r2", 24, 25, Expired), actionCall(Confirm, "a", "r1", 27, 28, Sold),
 	}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
@@ -188,61 +188,61 @@ type modelServer struct {
 	began           time.Time
 	available       int
 	ids             map[string]string
-	storedResponses map[string]Answer // The stored response to each request, by its kind and keys.
-	reservations    map[string]Answer // The current state of each reservation, by ID.
-	changedCarts    map[string]bool   // The IDs of the reservations whose carts were changed.
+	storedResponses map[string]Response // The stored response to each request, by its kind and keys.
+	reservations    map[string]Response // The current state of each reservation, by ID.
+	changedCarts    map[string]bool     // The IDs of the reservations whose carts were changed.
 	onHand          int
 }
 
 func newModelServer(stock int) *modelServer {
-	return &modelServer{began: time.Now(), available: stock, onHand: stock, ids: map[string]string{}, storedResponses: map[string]Answer{}, reservations: map[string]Answer{}, changedCarts: map[string]bool{}}
+	return &modelServer{began: time.Now(), available: stock, onHand: stock, ids: map[string]string{}, storedResponses: map[string]Response{}, reservations: map[string]Response{}, changedCarts: map[string]bool{}}
 }
 
 // apply executes a call and returns its response. Each idempotency key takes effect only once.
-func (s *modelServer) apply(c Call) Answer {
+func (s *modelServer) apply(c Call) Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name := string(c.Kind) + c.Key + c.Op
+	name := string(c.Kind) + c.Key + c.OperationKey
 	if a, known := s.storedResponses[name]; known && (c.Kind == Reserve || c.Kind == Change || c.Kind == Return || c.changesStock()) {
 		if now := s.reservations[a.ID]; c.Kind == Reserve && s.changedCarts[a.ID] {
-			a.Has, a.Expires = now.Has, now.Expires
+			a.ReservationUnits, a.Expires = now.ReservationUnits, now.Expires
 		}
 		return a
 	}
 	a := s.reservations[c.ID]
 	switch {
 	case (c.Kind == Reserve || c.Kind == Adjust) && s.available < max(c.Units, -c.Units):
-		return Answer{Outcome: map[Kind]Outcome{Reserve: Short, Adjust: Refused}[c.Kind]}
+		return Response{Outcome: map[Kind]Outcome{Reserve: InsufficientStock, Adjust: Rejected}[c.Kind]}
 	case c.changesStock():
 		s.available += c.Units
 		s.onHand += c.Units
-		a = Answer{Outcome: Done}
+		a = Response{Outcome: StockChanged}
 	case c.Kind == Reserve:
-		a = Answer{Outcome: Held, ID: "r-" + c.Key, Has: c.Units, Expires: s.began.Add(time.Hour)}
+		a = Response{Outcome: Reserved, ID: "r-" + c.Key, ReservationUnits: c.Units, Expires: s.began.Add(time.Hour)}
 		s.available -= c.Units
-	case c.Kind == Change && a.Outcome == Held && s.available < c.Units:
-		a = Answer{Outcome: Short}
-	case c.Kind == Change && a.Outcome == Held:
-		a.Has += c.Units
+	case c.Kind == Change && a.Outcome == Reserved && s.available < c.Units:
+		a = Response{Outcome: InsufficientStock}
+	case c.Kind == Change && a.Outcome == Reserved:
+		a.ReservationUnits += c.Units
 		s.available -= c.Units
 		s.changedCarts[a.ID] = true
-	case c.Kind == Extend && a.Outcome == Held:
+	case c.Kind == Extend && a.Outcome == Reserved:
 		a.Expires = time.Now().Add(c.TTL)
-	case c.Kind == Confirm && a.Outcome == Held:
+	case c.Kind == Confirm && a.Outcome == Reserved:
 		a.Outcome = Sold
-	case c.Kind == Cancel && a.Outcome == Held:
+	case c.Kind == Cancel && a.Outcome == Reserved:
 		a.Outcome = Canceled
-		s.available += a.Has
+		s.available += a.ReservationUnits
 	case (c.Kind == Ship || c.Kind == Return) && a.Outcome != Sold && a.Outcome != Returned:
-		return Answer{Outcome: NotSold}
-	case c.Kind == Ship && a.Away == 0:
-		a.Away = a.Has
-	case c.Kind == Return && a.Has < c.Units:
-		return Answer{Outcome: Refused}
+		return Response{Outcome: NotConfirmed}
+	case c.Kind == Ship && a.ShippedUnits == 0:
+		a.ShippedUnits = a.ReservationUnits
+	case c.Kind == Return && a.ReservationUnits < c.Units:
+		return Response{Outcome: Rejected}
 	case c.Kind == Return:
 		s.available += c.Units
-		a.Has -= c.Units
-		if a.Has == 0 {
+		a.ReservationUnits -= c.Units
+		if a.ReservationUnits == 0 {
 			a.Outcome = Returned
 		}
 	}
@@ -262,19 +262,19 @@ type buyer struct {
 }
 
 // sendOnce sends and records a call. It loses one in five responses.
-func (b *buyer) sendOnce(c Call) Answer {
+func (b *buyer) sendOnce(c Call) Response {
 	c.Client, c.SKU = b.number, "s"
 	p := b.recorder.Begin(c)
 	a := b.apply(c)
 	if b.rand.IntN(5) == 0 {
-		a = Answer{Outcome: Unknown}
+		a = Response{Outcome: Unknown}
 	}
 	p.End(a)
 	return a
 }
 
 // sendUntilResponse retries a call until a response arrives.
-func (b *buyer) sendUntilResponse(c Call) (a Answer) {
+func (b *buyer) sendUntilResponse(c Call) (a Response) {
 	for a.Outcome = Unknown; a.Outcome == Unknown; {
 		a = b.sendOnce(c)
 	}
@@ -290,7 +290,7 @@ func (b *buyer) runRandomOrder(key string) {
 	}
 	mayExist := Call{Kind: Reserve, Key: key, Units: 1 + b.rand.IntN(3)}
 	a := b.sendUntilResponse(mayExist)
-	if a.Outcome != Held {
+	if a.Outcome != Reserved {
 		return
 	}
 	steps := [][]Kind{{Confirm, Cancel}, {Cancel}, {Extend, Read, Confirm}, {Confirm, Return, Return, Read}, {Extend, Cancel},
@@ -306,8 +306,8 @@ func (b *buyer) runRandomOrder(key string) {
 			b.sendUntilResponse(c)
 			continue
 		case Change, Return:
-			c.Op, c.Units = fmt.Sprintf("%s-%d", key, i), 1
-			if kind == Change && a.Has > 2 && b.rand.IntN(2) == 0 {
+			c.OperationKey, c.Units = fmt.Sprintf("%s-%d", key, i), 1
+			if kind == Change && a.ReservationUnits > 2 && b.rand.IntN(2) == 0 {
 				c.Units = -1
 			}
 			b.sendUntilResponse(c)
@@ -318,7 +318,7 @@ func (b *buyer) runRandomOrder(key string) {
 }
 
 // simulateSale runs concurrent buyers against a modelServer, and returns their calls and the final state.
-func simulateSale(seed uint64, clients, orders, stock int) ([]Call, *Final) {
+func simulateSale(seed uint64, clients, orders, stock int) ([]Call, *FinalState) {
 	s := newModelServer(stock)
 	recorder := NewRecorder()
 	var all sync.WaitGroup
@@ -331,15 +331,15 @@ func simulateSale(seed uint64, clients, orders, stock int) ([]Call, *Final) {
 		})
 	}
 	all.Wait()
-	final := &Final{
-		At: recorder.Since(time.Now()), Status: map[string]Outcome{}, Has: map[string]int{},
-		Taken: map[string]int{"s": s.onHand - s.available}, OnHand: map[string]int{"s": s.onHand},
+	final := &FinalState{
+		At: recorder.Since(time.Now()), Status: map[string]Outcome{}, ReservationUnits: map[string]int{},
+		ReservedOrCommitted: map[string]int{"s": s.onHand - s.available}, OnHand: map[string]int{"s": s.onHand},
 	}
 	for id, a := range s.reservations {
-		final.Status[id], final.Has[id] = a.Outcome, a.Has
-		if a.Away > 0 {
-			final.Taken["s"] -= a.Has
-			final.OnHand["s"] -= a.Has
+		final.Status[id], final.ReservationUnits[id] = a.Outcome, a.ReservationUnits
+		if a.ShippedUnits > 0 {
+			final.ReservedOrCommitted["s"] -= a.ReservationUnits
+			final.OnHand["s"] -= a.ReservationUnits
 		}
 	}
 	return recorder.Calls(), final
@@ -349,14 +349,14 @@ func TestCorrectServerHasNoViolations(t *testing.T) {
 	done := map[Kind]int{}
 	for seed := range uint64(20) {
 		calls, final := simulateSale(seed, 4, 40, 20)
-		r := Check(calls, Rules{Stock: map[string]int{"s": 20}, Slack: ms, Patience: time.Minute}, final)
+		r := Check(calls, Rules{InitialStock: map[string]int{"s": 20}, MaxClockAhead: ms, SearchTimeout: time.Minute}, final)
 		if len(r.Violations) > 0 {
 			t.Fatalf("seed %d: got the report %v, want no violations; the first is\n%v", seed, r, r.Violations[:1])
 		}
-		if len(r.Ordered) == 0 {
+		if len(r.Linearized) == 0 {
 			t.Errorf("seed %d: got the report %v, want a linearized SKU", seed, r)
 		}
-		for kind, n := range r.Done {
+		for kind, n := range r.Succeeded {
 			done[kind] += n
 		}
 	}
@@ -372,22 +372,22 @@ func TestCorrectServerHasNoViolations(t *testing.T) {
 // two units in stock.
 func TestNonLinearizableSKUIsDetected(t *testing.T) {
 	calls := []Call{
-		reserveCall("a", 1, 0, 4, Held, "r1"),
-		reserveCall("b", 1, 5, 30, Held, "r2"),
-		reserveCall("x", 1, 11, 12, Short, ""),
-		reserveCall("d", 1, 13, 14, Held, "r3"),
+		reserveCall("a", 1, 0, 4, Reserved, "r1"),
+		reserveCall("b", 1, 5, 30, Reserved, "r2"),
+		reserveCall("x", 1, 11, 12, InsufficientStock, ""),
+		reserveCall("d", 1, 13, 14, Reserved, "r3"),
 		actionCall(Cancel, "a", "r1", 20, 25, Canceled),
 	}
-	rules := Rules{Stock: map[string]int{"s": 2}}
+	rules := Rules{InitialStock: map[string]int{"s": 2}}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
 		t.Fatalf("checking only the totals found %v, want no violations", r.Violations)
 	}
-	rules.Patience = time.Minute
+	rules.SearchTimeout = time.Minute
 	r := Check(calls, rules, nil)
-	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "rejections of s are not linearizable") {
+	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].Description, "rejections of s are not linearizable") {
 		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
 	}
-	rules.Stock["s"] = 3 // With one more unit, x should not have been rejected.
+	rules.InitialStock["s"] = 3 // With one more unit, x should not have been rejected.
 	if r := Check(calls, rules, nil); len(r.Violations) == 0 {
 		t.Errorf("got the report %v, want a violation", r)
 	}
@@ -399,18 +399,18 @@ func TestCorruptedHistoriesAreDetected(t *testing.T) {
 	changes := map[string]func(c *Call) bool{
 		"different ID": func(c *Call) bool {
 			c.ID += "x"
-			return c.Kind != Reserve && c.ID != "x" && c.Outcome != Unknown && c.Outcome != Refused
+			return c.Kind != Reserve && c.ID != "x" && c.Outcome != Unknown && c.Outcome != Rejected
 		},
 		"confirm finds it expired": func(c *Call) bool { c.Outcome = Expired; return c.Kind == Confirm && c.Outcome != Unknown },
 		"sold instead of canceled": func(c *Call) bool { was := c.Outcome; c.Outcome = Sold; return c.Kind == Cancel && was == Canceled },
-		"more than the stock":      func(c *Call) bool { c.Units += plenty; return c.Kind == Reserve && c.Outcome == Held },
-		"extended by half":         func(c *Call) bool { c.Expires -= c.TTL / 2; return c.Kind == Extend && c.Outcome == Held },
-		"one unit missing":         func(c *Call) bool { c.Has--; return c.Has > 0 },
-		"larger change":            func(c *Call) bool { c.Units++; return c.Kind == Change && c.Outcome == Held && c.Units != 0 },
+		"more than the stock":      func(c *Call) bool { c.Units += plenty; return c.Kind == Reserve && c.Outcome == Reserved },
+		"extended by half":         func(c *Call) bool { c.Expires -= c.TTL / 2; return c.Kind == Extend && c.Outcome == Reserved },
+		"one unit missing":         func(c *Call) bool { c.ReservationUnits--; return c.ReservationUnits > 0 },
+		"larger change":            func(c *Call) bool { c.Units++; return c.Kind == Change && c.Outcome == Reserved && c.Units != 0 },
 		"larger return":            func(c *Call) bool { c.Units++; return c.Kind == Return && (c.Outcome == Sold || c.Outcome == Returned) },
 		"empty outcome":            func(c *Call) bool { c.Outcome = ""; return true },
-		"larger restock":           func(c *Call) bool { c.Units += 3; return c.Kind == Restock && c.Outcome == Done },
-		"larger removal":           func(c *Call) bool { c.Units -= 3; return c.Kind == Adjust && c.Outcome == Done },
+		"larger restock":           func(c *Call) bool { c.Units += 3; return c.Kind == Restock && c.Outcome == StockChanged },
+		"larger removal":           func(c *Call) bool { c.Units -= 3; return c.Kind == Adjust && c.Outcome == StockChanged },
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
@@ -423,7 +423,7 @@ func TestCorruptedHistoriesAreDetected(t *testing.T) {
 				}
 				changed++
 				setUnitsOfAllAttempts(mine, mine[i])
-				if r := Check(mine, Rules{Stock: map[string]int{"s": plenty}, Slack: ms}, final); len(r.Violations) == 0 {
+				if r := Check(mine, Rules{InitialStock: map[string]int{"s": plenty}, MaxClockAhead: ms}, final); len(r.Violations) == 0 {
 					t.Fatalf("the corrupted call %+v caused no violation, want one", mine[i])
 				}
 				if changed == 20 {
@@ -440,7 +440,7 @@ func TestCorruptedHistoriesAreDetected(t *testing.T) {
 // setUnitsOfAllAttempts copies the units of one attempt to all other attempts of the same request.
 func setUnitsOfAllAttempts(calls []Call, attempt Call) {
 	for i := range calls {
-		if c := &calls[i]; c.Kind == attempt.Kind && c.Key == attempt.Key && c.Op == attempt.Op {
+		if c := &calls[i]; c.Kind == attempt.Kind && c.Key == attempt.Key && c.OperationKey == attempt.OperationKey {
 			c.Units = attempt.Units
 		}
 	}
@@ -452,7 +452,7 @@ func TestHistoryFileRoundTrip(t *testing.T) {
 			return Call{
 				Client: rapid.Int().Draw(t, "client"), Key: rapid.String().Draw(t, "key"), Kind: Reserve,
 				Units: rapid.Int().Draw(t, "units"), Span: Span{Begin: time.Duration(rapid.Int64().Draw(t, "begin"))},
-				Outcome: rapid.SampledFrom([]Outcome{Held, Unknown}).Draw(t, "outcome"),
+				Outcome: rapid.SampledFrom([]Outcome{Reserved, Unknown}).Draw(t, "outcome"),
 			}
 		})).Draw(t, "calls")
 		var b bytes.Buffer
@@ -473,10 +473,10 @@ func TestHistoryFileRoundTrip(t *testing.T) {
 
 func TestFindStalls(t *testing.T) {
 	calls := []Call{
-		reserveCall("a", 1, 0, 10, Held, "r1"), reserveCall("b", 1, 20, 30, NotDone, ""), reserveCall("b", 1, 20, 31, Unknown, ""), reserveCall("b", 1, 20, 31, Odd, ""),
-		reserveCall("b", 1, 40, 100, Short, ""),
+		reserveCall("a", 1, 0, 10, Reserved, "r1"), reserveCall("b", 1, 20, 30, NotExecuted, ""), reserveCall("b", 1, 20, 31, Unknown, ""), reserveCall("b", 1, 20, 31, Invalid, ""),
+		reserveCall("b", 1, 40, 100, InsufficientStock, ""),
 	}
-	stuck := Progress(calls, []time.Duration{0, 11 * ms, 90 * ms, 101 * ms}, 20*ms)
+	stuck := FindStalls(calls, []time.Duration{0, 11 * ms, 90 * ms, 101 * ms}, 20*ms)
 	if !slices.Equal(stuck, []time.Duration{11 * ms, 101 * ms}) {
 		t.Errorf("got stalls after %v, want 11ms and 101ms", stuck)
 	}
@@ -484,7 +484,7 @@ func TestFindStalls(t *testing.T) {
 
 func TestWriteVisualization(t *testing.T) {
 	var b bytes.Buffer
-	if err := Draw(&b, []Call{reserveCall("a", 1, 1, 2, Held, "r1")}, defaultRules); err != nil || !strings.Contains(b.String(), "r1") {
+	if err := WriteVisualization(&b, []Call{reserveCall("a", 1, 1, 2, Reserved, "r1")}, defaultRules); err != nil || !strings.Contains(b.String(), "r1") {
 		t.Errorf("got the error %v and the page %.200s, want a page that shows r1", err, b.String())
 	}
 }

@@ -35,15 +35,15 @@ func FuzzParseAnswer(f *testing.F) {
 	f.Add(byte(6), http.StatusOK, []byte(`{"sku":"s","version":3}`))
 	f.Fuzz(func(t *testing.T, which byte, status int, body []byte) {
 		kind := allKinds[int(which)%len(allKinds)]
-		var a Answer
-		fuzzing.InProportion(t, body, responseAllocPerByte, baseAlloc, func() { a = ParseAnswer(kind, status, body) })
+		var a Response
+		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, baseAlloc, func() { a = ParseResponse(kind, status, body) })
 		switch {
-		case a.Outcome == Held && status >= http.StatusBadRequest,
-			a.Outcome == NotDone && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests,
+		case a.Outcome == Reserved && status >= http.StatusBadRequest,
+			a.Outcome == NotExecuted && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests,
 			a.Outcome == Unknown && (a.ID != "" || a.Code != ""),
 			!slices.Contains(knownOutcomes, a.Outcome),
-			a.Outcome == Odd && (a.ID != "" || a.Code == ""),
-			status/100 == 2 && a.Outcome != Odd && a.Outcome != Unknown && a.Outcome != Done && !slices.Contains(successOutcomes[kind], a.Outcome):
+			a.Outcome == Invalid && (a.ID != "" || a.Code == ""),
+			status/100 == 2 && a.Outcome != Invalid && a.Outcome != Unknown && a.Outcome != StockChanged && !slices.Contains(successOutcomes[kind], a.Outcome):
 			t.Errorf("%s with status %d and body %q was parsed as %+v, want an outcome that fits the status", kind, status, body, a)
 		}
 	})
@@ -53,7 +53,7 @@ func FuzzParseAnswer(f *testing.F) {
 // again.
 func FuzzParse(f *testing.F) {
 	var file bytes.Buffer
-	call := Call{Client: 1, Server: "a", Kind: Reserve, Key: "k", ID: "r-1", SKU: "s", Units: 2, Span: Span{3, 4}, Wait: 5, Expires: 6, Outcome: Held, Op: "o", Has: 2, TTL: 7, Note: "n"}
+	call := Call{Client: 1, Server: "a", Kind: Reserve, Key: "k", ID: "r-1", SKU: "s", Units: 2, Span: Span{3, 4}, Wait: 5, Expires: 6, Outcome: Reserved, OperationKey: "o", ReservationUnits: 2, TTL: 7, Note: "n"}
 	if err := Write(&file, []Call{call, {Kind: Read, Outcome: Unknown}}); err != nil {
 		f.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var calls []Call
 		var err error
-		fuzzing.InProportion(t, data, historyAllocPerByte, baseAlloc, func() { calls, err = Parse(bytes.NewReader(data)) })
+		fuzzing.CheckAllocationBound(t, data, historyAllocPerByte, baseAlloc, func() { calls, err = Parse(bytes.NewReader(data)) })
 		if err != nil {
 			return
 		}

@@ -43,39 +43,39 @@ type Outcome string
 
 // These constants are the outcomes of calls.
 const (
-	Unknown  Outcome = "unknown"   // The call may have taken effect.
-	NotDone  Outcome = "not_done"  // 429 or 503: the call had no effect.
-	Held     Outcome = "held"      // The reservation is open and has its units.
-	Sold     Outcome = "sold"      // The reservation is confirmed.
-	Returned Outcome = "returned"  // The reservation is confirmed, and all units were returned.
-	Canceled Outcome = "canceled"  // The reservation is canceled.
-	Expired  Outcome = "expired"   // The reservation has expired.
-	Short    Outcome = "short"     // The call was rejected because of too few units.
-	Refused  Outcome = "refused"   // The call was rejected for a reason that is not checked.
-	NotFound Outcome = "not_found" // The reservation does not exist.
-	NotSold  Outcome = "not_sold"  // A shipment or return found the reservation unconfirmed.
-	Done     Outcome = "done"      // The stock change was applied.
-	Odd      Outcome = "odd"       // Stockade must never send this response. The effect is unknown.
+	Unknown           Outcome = "unknown"   // The call may have taken effect.
+	NotExecuted       Outcome = "not_done"  // 429 or 503: the call had no effect.
+	Reserved          Outcome = "held"      // The reservation is open and has its units.
+	Sold              Outcome = "sold"      // The reservation is confirmed.
+	Returned          Outcome = "returned"  // The reservation is confirmed, and all units were returned.
+	Canceled          Outcome = "canceled"  // The reservation is canceled.
+	Expired           Outcome = "expired"   // The reservation has expired.
+	InsufficientStock Outcome = "short"     // The call was rejected because of too few units.
+	Rejected          Outcome = "refused"   // The call was rejected for a reason that is not checked.
+	NotFound          Outcome = "not_found" // The reservation does not exist.
+	NotConfirmed      Outcome = "not_sold"  // A shipment or return found the reservation unconfirmed.
+	StockChanged      Outcome = "done"      // The stock change was applied.
+	Invalid           Outcome = "odd"       // Stockade must never send this response. The effect is unknown.
 )
 
 // knownOutcomes lists all defined outcomes. Check treats any other value like Invalid.
 var knownOutcomes = []Outcome{
-	Unknown, NotDone, Held, Sold, Returned, Canceled, Expired,
-	Short, Refused, NotFound, NotSold, Done, Odd,
+	Unknown, NotExecuted, Reserved, Sold, Returned, Canceled, Expired,
+	InsufficientStock, Rejected, NotFound, NotConfirmed, StockChanged, Invalid,
 }
 
 // Call is one request and its response. Times are relative to the start of the recorder.
 type Call struct {
-	Client int    `json:"client"`
-	Server string `json:"server,omitempty"` // The server that received the request.
-	Kind   Kind   `json:"kind"`
-	Key    string `json:"key"`          // The idempotency key of the reservation or stock change.
-	Op     string `json:"op,omitempty"` // The idempotency key of a change or return.
-	ID     string `json:"id,omitempty"` // The ID of the reservation, if known.
-	SKU    string `json:"sku,omitempty"`
-	Units  int    `json:"units,omitempty"` // The units to reserve, return or add. Negative to remove units.
-	Has    int    `json:"has,omitempty"`   // The reservation's units in the response, or 0.
-	Away   int    `json:"away,omitempty"`  // The shipped units in the response, including returned ones, or 0.
+	Client           int    `json:"client"`
+	Server           string `json:"server,omitempty"` // The server that received the request.
+	Kind             Kind   `json:"kind"`
+	Key              string `json:"key"`          // The idempotency key of the reservation or stock change.
+	OperationKey     string `json:"op,omitempty"` // The idempotency key of a change or return.
+	ID               string `json:"id,omitempty"` // The ID of the reservation, if known.
+	SKU              string `json:"sku,omitempty"`
+	Units            int    `json:"units,omitempty"` // The units to reserve, return or add. Negative to remove units.
+	ReservationUnits int    `json:"has,omitempty"`   // The reservation's units in the response, or 0.
+	ShippedUnits     int    `json:"away,omitempty"`  // The shipped units in the response, including returned ones, or 0.
 	Span
 	Wait    time.Duration `json:"wait,omitempty"`    // How long the request could wait for units.
 	TTL     time.Duration `json:"ttl,omitempty"`     // The TTL that an extension requested.
@@ -89,7 +89,7 @@ func (c *Call) hasUnknownOutcome() bool { return c.Outcome == Unknown || c.hasIn
 
 // hasInvalidResponse reports whether the call got a response that Stockade must never send.
 func (c *Call) hasInvalidResponse() bool {
-	return c.Outcome == Odd || !slices.Contains(knownOutcomes, c.Outcome)
+	return c.Outcome == Invalid || !slices.Contains(knownOutcomes, c.Outcome)
 }
 
 // changesStock reports whether a call changes the stock, not a reservation.
@@ -111,9 +111,9 @@ func (r *Recorder) Since(t time.Time) time.Duration { return t.Sub(r.startedAt) 
 
 // Begin records the start of a call. Call End on the result when the response arrives, or when the client stops
 // waiting for it.
-func (r *Recorder) Begin(c Call) *Pending {
+func (r *Recorder) Begin(c Call) *PendingCall {
 	c.Begin = r.Since(time.Now())
-	return &Pending{recorder: r, call: c}
+	return &PendingCall{recorder: r, call: c}
 }
 
 // Calls returns the completed calls, in the order in which they ended.
@@ -124,18 +124,18 @@ func (r *Recorder) Calls() []Call {
 }
 
 // PendingCall is a call in progress.
-type Pending struct {
+type PendingCall struct {
 	recorder *Recorder
 	call     Call
 }
 
 // End records the response to a call. If the response has a reservation ID, the call gets that ID. The expiry time
 // in the response comes from the cluster's clock.
-func (p *Pending) End(a Answer) {
+func (p *PendingCall) End(a Response) {
 	p.call.End = p.recorder.Since(time.Now())
 	p.call.Outcome = a.Outcome
-	p.call.Has = a.Has
-	p.call.Away = a.Away
+	p.call.ReservationUnits = a.ReservationUnits
+	p.call.ShippedUnits = a.ShippedUnits
 	p.call.Note = a.Code
 	if a.ID != "" {
 		p.call.ID = a.ID

@@ -46,11 +46,11 @@ func (r *reservationState) equal(other *reservationState) bool {
 // after its expiry time, but at most MaxClockAhead before it.
 func keyModel(rules *Rules) porcupine.Model {
 	m := porcupine.NondeterministicModel{
-		Init: func() []any { return []any{reservationState{status: NotDone}} },
+		Init: func() []any { return []any{reservationState{status: NotExecuted}} },
 		Step: func(state, input, _ any) []any {
 			r, c := state.(reservationState), input.(Call)
 			var next []any
-			for _, r := range append(r.afterExpiry(&c, rules.Slack), r) {
+			for _, r := range append(r.afterExpiry(&c, rules.MaxClockAhead), r) {
 				for _, n := range r.afterCall(&c, rules) {
 					next = append(next, n)
 				}
@@ -73,7 +73,7 @@ func keyModel(rules *Rules) porcupine.Model {
 // afterExpiry returns the expired state if the reservation may have expired before the call ended. Otherwise, it
 // returns nil.
 func (r reservationState) afterExpiry(c *Call, maxClockAhead time.Duration) []reservationState {
-	if r.status != Held || r.earliestExpiry == 0 || !c.hasUnknownOutcome() && c.End+maxClockAhead < r.earliestExpiry {
+	if r.status != Reserved || r.earliestExpiry == 0 || !c.hasUnknownOutcome() && c.End+maxClockAhead < r.earliestExpiry {
 		return nil
 	}
 	r.status = Expired
@@ -86,7 +86,7 @@ func (r reservationState) afterCall(c *Call, rules *Rules) (states []reservation
 	switch {
 	case c.hasUnknownOutcome():
 		return append(r.applyCall(c, rules), r)
-	case c.Outcome == NotDone || c.Outcome == Refused:
+	case c.Outcome == NotExecuted || c.Outcome == Rejected:
 		return []reservationState{r}
 	case c.Kind == Reserve:
 		return r.afterReserve(c)
@@ -95,18 +95,18 @@ func (r reservationState) afterCall(c *Call, rules *Rules) (states []reservation
 	case c.Kind == Return:
 		return r.afterReturn(c, rules)
 	case c.Kind == Change:
-		return r.afterChange(c, rules.Slack)
+		return r.afterChange(c, rules.MaxClockAhead)
 	case c.Kind == Ship && r.status == Sold && r.shippedUnits == 0 && r.units > 0:
 		r.shippedUnits = r.units // A successful response proves that the shipment took effect.
 	}
 	for _, n := range r.applyCall(c, rules) {
-		if n.matchResponse(c, rules.Slack) {
+		if n.matchResponse(c, rules.MaxClockAhead) {
 			states = append(states, n)
 		}
 	}
 	// A read, a retry or a rejection leaves the state unchanged. Of these, only a read may report the outcome
 	// Reserved.
-	if (c.Kind == Read || c.Outcome != Held) && r.matchResponse(c, rules.Slack) {
+	if (c.Kind == Read || c.Outcome != Reserved) && r.matchResponse(c, rules.MaxClockAhead) {
 		states = append(states, r)
 	}
 	return states
@@ -116,17 +116,17 @@ func (r reservationState) afterCall(c *Call, rules *Rules) (states []reservation
 // response whatever has happened since, with two exceptions. Its quantity may exclude returned units. After a cart
 // change, it shows the current cart.
 func (r reservationState) afterReserve(c *Call) []reservationState {
-	matchesCurrentUnits := c.Has == 0 || c.Has == r.units
+	matchesCurrentUnits := c.ReservationUnits == 0 || c.ReservationUnits == r.units
 	switch {
-	case c.Outcome == Short && r.status == NotDone:
+	case c.Outcome == InsufficientStock && r.status == NotExecuted:
 		return []reservationState{r}
-	case c.Outcome != Held:
+	case c.Outcome != Reserved:
 		return nil
 	case r.cartChanged && r.matchID(c) && (matchesCurrentUnits || r.status == Sold):
 		return []reservationState{r}
-	case r.cartChanged || c.Has != c.Units && !matchesCurrentUnits:
+	case r.cartChanged || c.ReservationUnits != c.Units && !matchesCurrentUnits:
 		return nil
-	case r.status == NotDone:
+	case r.status == NotExecuted:
 		return r.applyCall(c, nil)
 	case !r.matchID(c) || r.originalExpiry != 0 && c.Expires != 0 && r.originalExpiry != c.Expires:
 		return nil
@@ -142,7 +142,7 @@ func (r reservationState) afterReserve(c *Call) []reservationState {
 // Otherwise, it returns nil.
 func (r reservationState) afterRejectedShipOrReturn(c *Call, rules *Rules) []reservationState {
 	reportsEnded := c.Outcome == Canceled || c.Outcome == Expired
-	if (c.Outcome == NotSold && r.status != Sold) || (reportsEnded && r.matchResponse(c, rules.Slack)) {
+	if (c.Outcome == NotConfirmed && r.status != Sold) || (reportsEnded && r.matchResponse(c, rules.MaxClockAhead)) {
 		return []reservationState{r}
 	}
 	return nil
@@ -152,10 +152,10 @@ func (r reservationState) afterRejectedShipOrReturn(c *Call, rules *Rules) []res
 // not return the units again.
 func (r reservationState) afterReturn(c *Call, rules *Rules) []reservationState {
 	for _, stored := range r.storedResults {
-		if stored.operationKey == c.Op {
+		if stored.operationKey == c.OperationKey {
 			original := r
 			original.units = stored.unitsAfter
-			if !original.matchResponse(c, rules.Slack) {
+			if !original.matchResponse(c, rules.MaxClockAhead) {
 				return nil
 			}
 			return []reservationState{r}
@@ -163,7 +163,7 @@ func (r reservationState) afterReturn(c *Call, rules *Rules) []reservationState 
 	}
 	var states []reservationState
 	for _, n := range r.applyCall(c, rules) {
-		if n.matchResponse(c, rules.Slack) {
+		if n.matchResponse(c, rules.MaxClockAhead) {
 			states = append(states, n)
 		}
 	}
@@ -182,11 +182,11 @@ func (r *reservationState) matchID(c *Call) bool {
 // matchResponse reports whether a call's response is consistent with this state. It may adopt the ID and the expiry
 // time from the response.
 func (r *reservationState) matchResponse(c *Call, maxClockAhead time.Duration) bool {
-	want, unitsAfter := c.Outcome, (c.Has == 0 || c.Has == r.units) && (c.Away == 0 || c.Away == r.shippedUnits)
+	want, unitsAfter := c.Outcome, (c.ReservationUnits == 0 || c.ReservationUnits == r.units) && (c.ShippedUnits == 0 || c.ShippedUnits == r.shippedUnits)
 	switch want {
 	case Returned:
 		want, unitsAfter = Sold, r.units == 0
-	case Short:
+	case InsufficientStock:
 		want = Expired // A late confirmation found too few units.
 	}
 	return r.status == want && unitsAfter && r.matchID(c) && r.matchExpiry(c, maxClockAhead)
@@ -209,28 +209,28 @@ func (r *reservationState) matchExpiry(c *Call, maxClockAhead time.Duration) boo
 // state.
 func (r reservationState) applyCall(c *Call, rules *Rules) []reservationState {
 	switch {
-	case c.Kind == Reserve && r.status == NotDone:
-		r.status = Held
+	case c.Kind == Reserve && r.status == NotExecuted:
+		r.status = Reserved
 		r.id = c.ID
 		r.units = c.Units
 		r.originalExpiry = c.Expires
 		r.earliestExpiry = c.Expires
-	case c.Kind == Confirm && (r.status == Held || r.status == Expired && rules.Retake):
+	case c.Kind == Confirm && (r.status == Reserved || r.status == Expired && rules.AllowLateConfirm):
 		r.status = Sold
 	// Before format 5, an expired reservation stays expired.
-	case c.Kind == Cancel && (r.status == Held || r.status == Expired):
+	case c.Kind == Cancel && (r.status == Reserved || r.status == Expired):
 		r.status = Canceled
-	case c.Kind == Extend && r.status == Held && r.isValidExtension(c, rules):
+	case c.Kind == Extend && r.status == Reserved && r.isValidExtension(c, rules):
 		r.maybeExtended = true // matchExpiry clears this when a response shows the new time.
 	case c.Kind == Ship && r.status == Sold && r.shippedUnits == 0 && r.units > 0:
 		r.shippedUnits = r.units
 	case c.Kind == Return && r.status == Sold && c.Units <= r.units && !r.hasApplied(c):
 		r.units -= c.Units
-		r.storedResults = append(slices.Clip(r.storedResults), storedResult{c.Op, r.units})
-	case c.Kind == Change && r.status == Held && r.units+c.Units > 0 && !r.hasApplied(c):
+		r.storedResults = append(slices.Clip(r.storedResults), storedResult{c.OperationKey, r.units})
+	case c.Kind == Change && r.status == Reserved && r.units+c.Units > 0 && !r.hasApplied(c):
 		r.units += c.Units
 		r.cartChanged = true
-		r.storedResults = append(slices.Clip(r.storedResults), storedResult{c.Op, r.units})
+		r.storedResults = append(slices.Clip(r.storedResults), storedResult{c.OperationKey, r.units})
 	default:
 		return nil
 	}
@@ -244,12 +244,12 @@ func (r *reservationState) isValidExtension(c *Call, rules *Rules) bool {
 	if c.Expires == 0 || r.earliestExpiry == 0 {
 		return true
 	}
-	withinRequestedTTL := c.Expires <= c.End+c.TTL+rules.Slack
+	withinRequestedTTL := c.Expires <= c.End+c.TTL+rules.MaxClockAhead
 	return c.Expires == r.earliestExpiry || (c.Expires > r.earliestExpiry && (r.maybeExtended || withinRequestedTTL))
 }
 
 func (r *reservationState) hasApplied(c *Call) bool {
-	return slices.ContainsFunc(r.storedResults, func(stored storedResult) bool { return stored.operationKey == c.Op })
+	return slices.ContainsFunc(r.storedResults, func(stored storedResult) bool { return stored.operationKey == c.OperationKey })
 }
 
 // toOperations converts calls to porcupine operations.

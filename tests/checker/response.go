@@ -9,24 +9,24 @@ import (
 )
 
 // Response is the part of an HTTP response that the checker evaluates.
-type Answer struct {
+type Response struct {
 	Outcome Outcome
 	ID      string
 	// The units in the reservation. 0 if there are none or they are not reported.
-	Has int
+	ReservationUnits int
 	// The units that were shipped, including those that were returned later.
-	Away    int
-	Lacks   bool      // Whether some units are backordered.
-	Expires time.Time // The expiry time. It is zero if the response has none.
+	ShippedUnits int
+	HasBackorder bool      // Whether some units are backordered.
+	Expires      time.Time // The expiry time. It is zero if the response has none.
 	// The error code of a rejection, or a description of an invalid response.
 	Code string
 }
 
 // These maps convert the API's reservation statuses and error codes to outcomes.
 var (
-	outcomeByStatus    = map[string]Outcome{"reserved": Held, "confirmed": Sold, "canceled": Canceled, "expired": Expired}
+	outcomeByStatus    = map[string]Outcome{"reserved": Reserved, "confirmed": Sold, "canceled": Canceled, "expired": Expired}
 	outcomeByErrorCode = map[string]Outcome{
-		"insufficient-stock": Short, "reservation-not-found": NotFound, "reservation-not-confirmed": NotSold,
+		"insufficient-stock": InsufficientStock, "reservation-not-found": NotFound, "reservation-not-confirmed": NotConfirmed,
 		"reservation-expired": Expired, "reservation-canceled": Canceled, "reservation-confirmed": Sold,
 	}
 )
@@ -34,32 +34,32 @@ var (
 // successOutcomes lists the outcomes that a successful call of each kind can have. A retried reserve request gets
 // its original response. A confirm request may be retried after all units were returned.
 var successOutcomes = map[Kind][]Outcome{
-	Reserve: {Held},
+	Reserve: {Reserved},
 	Confirm: {Sold, Returned},
 	Cancel:  {Canceled, Expired},
-	Extend:  {Held},
-	Change:  {Held},
+	Extend:  {Reserved},
+	Change:  {Reserved},
 	Ship:    {Sold, Returned},
 	Return:  {Sold, Returned},
-	Read:    {Held, Sold, Returned, Canceled, Expired},
+	Read:    {Reserved, Sold, Returned, Canceled, Expired},
 }
 
 // ParseResponse parses the response to a call. A status of 0 means that no response arrived. A response that the
 // API does not allow gets the outcome Invalid, which Check reports as a violation.
-func ParseAnswer(kind Kind, status int, body []byte) Answer {
+func ParseResponse(kind Kind, status int, body []byte) Response {
 	switch {
 	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests:
-		return Answer{Outcome: NotDone}
+		return Response{Outcome: NotExecuted}
 	case status == http.StatusInternalServerError:
 		return invalidResponse(status, body)
 	case status == 0, status > http.StatusInternalServerError:
-		return Answer{Outcome: Unknown}
+		return Response{Outcome: Unknown}
 	case status >= http.StatusBadRequest:
 		return parseProblem(body)
 	case status < http.StatusOK, status >= http.StatusMultipleChoices:
 		return invalidResponse(status, body)
 	case !json.Valid(body):
-		return Answer{Outcome: Unknown} // The body was truncated.
+		return Response{Outcome: Unknown} // The body was truncated.
 	case kind == Restock, kind == Adjust, kind == Count:
 		return parseStockChange(status, body)
 	}
@@ -67,13 +67,13 @@ func ParseAnswer(kind Kind, status int, body []byte) Answer {
 }
 
 // invalidResponse describes a response that Stockade must never send.
-func invalidResponse(status int, body []byte) Answer {
-	return Answer{Outcome: Odd, Code: fmt.Sprintf("%d %.200q", status, body)}
+func invalidResponse(status int, body []byte) Response {
+	return Response{Outcome: Invalid, Code: fmt.Sprintf("%d %.200q", status, body)}
 }
 
 // parseReservation parses a successful response that contains a reservation. It distinguishes a reservation whose
 // units were all returned from a response that has no lines.
-func parseReservation(kind Kind, status int, body []byte) Answer {
+func parseReservation(kind Kind, status int, body []byte) Response {
 	type line struct {
 		Quantity int `json:"quantity"`
 	}
@@ -88,19 +88,19 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 	if err := json.Unmarshal(body, &document); err != nil {
 		return invalidResponse(status, body)
 	}
-	a := Answer{
-		Outcome: outcomeByStatus[document.Status],
-		ID:      document.ID,
-		Lacks:   len(document.Lacking) > 0,
-		Expires: document.ExpiresAt,
+	a := Response{
+		Outcome:      outcomeByStatus[document.Status],
+		ID:           document.ID,
+		HasBackorder: len(document.Lacking) > 0,
+		Expires:      document.ExpiresAt,
 	}
 	for _, l := range document.Lines {
-		a.Has += l.Quantity
+		a.ReservationUnits += l.Quantity
 	}
 	for _, l := range document.Shipped {
-		a.Away += l.Quantity
+		a.ShippedUnits += l.Quantity
 	}
-	if a.Outcome == Sold && len(document.Lines) > 0 && a.Has == 0 {
+	if a.Outcome == Sold && len(document.Lines) > 0 && a.ReservationUnits == 0 {
 		a.Outcome = Returned
 	}
 	if a.ID == "" || !slices.Contains(successOutcomes[kind], a.Outcome) {
@@ -110,18 +110,18 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 }
 
 // parseStockChange parses the successful response to a stock change, which must contain the SKU.
-func parseStockChange(status int, body []byte) Answer {
+func parseStockChange(status int, body []byte) Response {
 	var document struct {
 		SKU string `json:"sku"`
 	}
 	if err := json.Unmarshal(body, &document); err != nil || document.SKU == "" {
 		return invalidResponse(status, body)
 	}
-	return Answer{Outcome: Done}
+	return Response{Outcome: StockChanged}
 }
 
 // parseProblem parses a rejection.
-func parseProblem(body []byte) (a Answer) {
+func parseProblem(body []byte) (a Response) {
 	var document struct {
 		Code string `json:"code"`
 	}
@@ -129,7 +129,7 @@ func parseProblem(body []byte) (a Answer) {
 	a.Code = document.Code
 	a.Outcome = outcomeByErrorCode[a.Code]
 	if a.Outcome == "" {
-		a.Outcome = Refused
+		a.Outcome = Rejected
 	}
 	return a
 }

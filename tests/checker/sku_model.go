@@ -64,11 +64,11 @@ func holdFromCalls(key string, calls []Call, maxClockAhead, end time.Duration) (
 			h.sku = c.SKU
 			h.units = c.Units
 			h.earliestStart = min(h.earliestStart, c.Begin)
-			mayExist = mayExist || c.hasUnknownOutcome() && c.Begin >= rejectedAt || c.Outcome == Held
-			if c.Outcome == Held {
+			mayExist = mayExist || c.hasUnknownOutcome() && c.Begin >= rejectedAt || c.Outcome == Reserved
+			if c.Outcome == Reserved {
 				h.latestStart = min(h.latestStart, c.End)
 			}
-		case c.Kind == Cancel && c.Outcome != NotDone && c.Outcome != Refused:
+		case c.Kind == Cancel && c.Outcome != NotExecuted && c.Outcome != Rejected:
 			h.earliestEnd = min(h.earliestEnd, c.Begin)
 		}
 		switch c.Outcome {
@@ -108,7 +108,7 @@ func holdFromCalls(key string, calls []Call, maxClockAhead, end time.Duration) (
 func lastRejectionStart(calls []Call) time.Duration {
 	last := time.Duration(-1)
 	for _, c := range calls {
-		if c.Kind == Reserve && c.Outcome == Short {
+		if c.Kind == Reserve && c.Outcome == InsufficientStock {
 			last = max(last, c.Begin)
 		}
 	}

@@ -20,14 +20,14 @@ func possibleChanges(calls []Call, kinds ...Kind) (all []unitChange) {
 	indexByName := map[name]int{}
 	for i := range calls {
 		c := &calls[i]
-		done := c.Outcome == Done || c.Outcome == Sold || c.Outcome == Returned
+		done := c.Outcome == StockChanged || c.Outcome == Sold || c.Outcome == Returned
 		if c.Kind == Change {
-			done = c.Outcome == Held
+			done = c.Outcome == Reserved
 		}
 		if !slices.Contains(kinds, c.Kind) || !done && !c.hasUnknownOutcome() {
 			continue
 		}
-		n := name{c.Kind, c.SKU, c.Key, c.Op}
+		n := name{c.Kind, c.SKU, c.Key, c.OperationKey}
 		at, known := indexByName[n]
 		if !known {
 			at = len(all)

@@ -105,7 +105,7 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 		t.Error(err)
 	}
 	sim.restartStoppedNodes()
-	if _, err := c.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(s.backup)); !errors.Is(err, backup.ErrClusterInUse) {
+	if _, err := c.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(s.backup)); !errors.Is(err, backup.ErrClusterNotEmpty) {
 		t.Errorf("a second Restore returned %v, want ErrClusterInUse", err)
 	}
 	for _, sku := range skus {

@@ -35,7 +35,7 @@ func (c *client) extend(reserveCall checker.Call, id string, ttl time.Duration) 
 		return ttl, err
 	case got.Outcome == checker.Expired && ttl == shortTTL:
 		return ttl, nil // The reservation had already expired.
-	case got.Outcome != checker.Held:
+	case got.Outcome != checker.Reserved:
 		return ttl, fmt.Errorf("extending %s returned %s %s, want success", id, got.Outcome, got.Code)
 	}
 	if ttl == shortTTL { // The next call comes around the original expiry.
@@ -52,14 +52,14 @@ func (c *client) changeCart(reserveCall checker.Call, id string) (int, error) {
 	}
 	reserveCall.Kind = checker.Change
 	reserveCall.ID = id
-	reserveCall.Op = reserveCall.Key + "-change"
+	reserveCall.OperationKey = reserveCall.Key + "-change"
 	reserveCall.Units = newUnits - oldUnits
 	body := map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": newUnits}}}
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/change", body: body})
 	switch got.Outcome {
-	case checker.Held:
+	case checker.Reserved:
 		oldUnits = newUnits
-	case checker.Short, checker.Expired:
+	case checker.InsufficientStock, checker.Expired:
 	default:
 		err = errors.Join(err, fmt.Errorf("changing %s returned the unexpected outcome %s %s", id, got.Outcome, got.Code))
 	}
@@ -75,7 +75,7 @@ func (c *client) returnUnits(reserveCall checker.Call, id string) error {
 		req := request{Call: reserveCall, path: "/v1/reservations/" + id + "/return"}
 		req.Kind = checker.Return
 		req.ID = id
-		req.Op = fmt.Sprintf("%s-return-%d", reserveCall.Key, part)
+		req.OperationKey = fmt.Sprintf("%s-return-%d", reserveCall.Key, part)
 		req.Units = 1 + c.rand.IntN(left)
 		if req.Units < left || c.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
 			req.body = map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": req.Units}}}
@@ -124,7 +124,7 @@ func (c *client) runStockChanges() {
 		switch {
 		case err != nil:
 			c.sim.t.Errorf("%s of %s failed: %v", req.Kind, sku, err)
-		case got.Outcome == checker.Done:
+		case got.Outcome == checker.StockChanged:
 			surplus[sku] += req.Units
 			if req.moveTargetCall != nil {
 				surplus[req.moveTargetCall.SKU] += req.moveTargetCall.Units

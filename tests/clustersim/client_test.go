@@ -120,7 +120,7 @@ func (req *request) idempotencyKey() string {
 	case checker.Restock, checker.Adjust, checker.Count:
 		return req.Key
 	}
-	return req.Op
+	return req.OperationKey
 }
 
 // sendWithRetries sends a request to random hosts until it has a final response. It records each attempt in the
@@ -128,13 +128,13 @@ func (req *request) idempotencyKey() string {
 //
 // If stock is scarce, it abandons some reserve requests after responses which guarantee that nothing was applied.
 // No reservation may exist for those requests at the end of the run.
-func (c *client) sendWithRetries(req request) (checker.Answer, error) {
+func (c *client) sendWithRetries(req request) (checker.Response, error) {
 	deadline, outcomeUnknown := time.Now().Add(retryTimeout), false
 	var attemptLog []string
 	for {
 		h := c.sim.hosts[c.rand.IntN(len(c.sim.hosts))]
 		req.Client, req.Server = c.number, h.name
-		attempt, endTargetCall := c.sim.recorder.Begin(req.Call), func(checker.Answer) {}
+		attempt, endTargetCall := c.sim.recorder.Begin(req.Call), func(checker.Response) {}
 		if req.moveTargetCall != nil {
 			req.moveTargetCall.Client, req.moveTargetCall.Server = req.Client, req.Server
 			endTargetCall = c.sim.recorder.Begin(*req.moveTargetCall).End
@@ -146,14 +146,14 @@ func (c *client) sendWithRetries(req request) (checker.Answer, error) {
 		if err == nil && c.rand.Float64() < lostResponseRate {
 			resp = httpResponse{}
 		}
-		got := checker.ParseAnswer(req.Kind, resp.status, resp.body)
+		got := checker.ParseResponse(req.Kind, resp.status, resp.body)
 		recorded := got
 		recorded.Expires = toVirtualTime(got.Expires)
 		attempt.End(recorded)
 		endTargetCall(recorded)
 		attemptLog = append(attemptLog, fmt.Sprintf("%.3f s at %s: %d %s %v", time.Since(c.sim.startedAt).Seconds(), h.name, resp.status, resp.body, err))
-		if got.Outcome != checker.Unknown && got.Outcome != checker.NotDone {
-			if c.sim.scarce && got.Outcome == checker.Short && !req.keyless && req.Kind != checker.Change {
+		if got.Outcome != checker.Unknown && got.Outcome != checker.NotExecuted {
+			if c.sim.scarce && got.Outcome == checker.InsufficientStock && !req.keyless && req.Kind != checker.Change {
 				c.sim.reservations.addAbandoned(abandonedRequest{req, attemptLog, true})
 			}
 			c.sim.completedCalls.Add(1)
@@ -208,10 +208,10 @@ func (c *client) placeOrder(key string) error {
 	}
 	req.body = body
 	got, err := c.sendWithRetries(req)
-	if err != nil || got.Outcome == checker.Short || got.Outcome == checker.NotDone || req.keyless && got.Outcome == checker.Unknown {
+	if err != nil || got.Outcome == checker.InsufficientStock || got.Outcome == checker.NotExecuted || req.keyless && got.Outcome == checker.Unknown {
 		return err
 	}
-	if got.Outcome != checker.Held {
+	if got.Outcome != checker.Reserved {
 		return fmt.Errorf("reserve returned %s %s, want a reservation or insufficient stock", got.Outcome, got.Code)
 	}
 	c.sim.reservations.addID(got.ID)
@@ -244,13 +244,13 @@ func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time
 	}
 	reserveCall.Kind, reserveCall.ID = kind, id
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/" + string(kind)})
-	if err == nil && (got.Outcome == checker.Refused || got.Outcome == checker.Odd) {
+	if err == nil && (got.Outcome == checker.Rejected || got.Outcome == checker.Invalid) {
 		err = fmt.Errorf("%s of %s was unexpectedly rejected with %s", kind, id, got.Code)
 	}
 	if err != nil || kind != checker.Confirm || got.Outcome != checker.Sold {
 		return err
 	}
-	if c.rand.IntN(2) == 0 && !got.Lacks {
+	if c.rand.IntN(2) == 0 && !got.HasBackorder {
 		if err := c.ship(reserveCall, id); err != nil {
 			return err
 		}

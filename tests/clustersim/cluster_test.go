@@ -53,10 +53,10 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 		maxNetworkDelay: defaultMaxNetworkDelay,
 		maxSyncDelay:    defaultMaxSyncDelay,
 	}
-	c.net = memnet.NewOver(memnet.NewWires(c.randomNetworkDelay, nil))
+	c.net = memnet.NewWithLinks(memnet.NewLinks(c.randomNetworkDelay, nil))
 	for i := range hosts {
 		name := fmt.Sprintf("n%d", i+1)
-		c.baseConfig.Initial = append(c.baseConfig.Initial, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
+		c.baseConfig.InitialPeers = append(c.baseConfig.InitialPeers, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
 	}
 	c.baseConfig.Shards, c.baseConfig.Logger = shards, newNodeLogger()
 	c.baseConfig.Retention = 24 * time.Hour
@@ -120,11 +120,11 @@ func (c *cluster) openAll() error {
 
 // close stops all nodes, and waits until the network is idle.
 func (c *cluster) close() {
-	c.net.Wires().Resume()
+	c.net.Links().Resume()
 	for _, h := range c.hosts {
-		h.disk.Stall(false)
+		h.disk.StallSyncs(false)
 		h.stop(c.t)
 		h.closingNodes.Wait()
 	}
-	c.net.Wires().Wait()
+	c.net.Links().Wait()
 }

@@ -63,12 +63,12 @@ func TestStreamStartsAfterAcknowledgedWrites(t *testing.T) {
 			withQuietShop(t, func(shop *quietShop) {
 				reservation := shop.reserve(600)
 				<-time.After(5 * time.Second)
-				shop.follower.disk.Stall(lag > 0)
+				shop.follower.disk.StallSyncs(lag > 0)
 				shop.post("/v1/reservations/"+reservation.ID+"/confirm", nil, http.StatusOK)
 				fromSnapshot := shop.openStream(shop.follower, "0")
 				fromNow := shop.openStream(shop.follower, "")
 				<-time.After(lag)
-				shop.follower.disk.Stall(false)
+				shop.follower.disk.StallSyncs(false)
 				<-time.After(5 * time.Second)
 
 				got := fromSnapshot.close()

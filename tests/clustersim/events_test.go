@@ -67,7 +67,7 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 		h.stop(sim.t)
 	case 3:
 		sim.logf("%s loses power", h.name)
-		if err := h.losePower(h.disk.Draw()); err != nil {
+		if err := h.losePower(h.disk.RandomCrashMode()); err != nil {
 			sim.t.Error(err)
 		}
 	}

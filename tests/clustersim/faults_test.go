@@ -73,26 +73,26 @@ func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
 
 func cutLinkOneWay(sim *simulation, rng *rand.Rand) (func() error, error) {
 	from, to := sim.randomLink(rng)
-	sim.net.Wires().Cut(from, to, true)
+	sim.net.Links().Cut(from, to, true)
 	sim.logf("%s receives no packets from %s", to, from)
-	return func() error { sim.net.Wires().Cut(from, to, false); return nil }, nil
+	return func() error { sim.net.Links().Cut(from, to, false); return nil }, nil
 }
 
 func cutLink(sim *simulation, rng *rand.Rand) (func() error, error) {
 	a, b := sim.randomLink(rng)
-	sim.net.Wires().Cut(a, b, true)
-	sim.net.Wires().Cut(b, a, true)
+	sim.net.Links().Cut(a, b, true)
+	sim.net.Links().Cut(b, a, true)
 	sim.logf("the link between %s and %s is cut", a, b)
 	return func() error {
-		sim.net.Wires().Cut(a, b, false)
-		sim.net.Wires().Cut(b, a, false)
+		sim.net.Links().Cut(a, b, false)
+		sim.net.Links().Cut(b, a, false)
 		return nil
 	}, nil
 }
 
 func breakConnections(sim *simulation, rng *rand.Rand) (func() error, error) {
 	a, b := sim.randomLink(rng)
-	sim.net.Break(a, b)
+	sim.net.BreakConnections(a, b)
 	sim.logf("the connections between %s and %s break", a, b)
 	return noHeal, nil
 }
@@ -123,7 +123,7 @@ func killRandomNodes(sim *simulation, rng *rand.Rand) (func() error, error) {
 
 func losePower(sim *simulation, rng *rand.Rand) (func() error, error) {
 	for _, h := range sim.randomHosts(rng) {
-		leftover := h.disk.Draw()
+		leftover := h.disk.RandomCrashMode()
 		sim.logf("%s loses power; unsynced data that survives: %v", h.name, leftover)
 		if err := h.losePower(leftover); err != nil {
 			return nil, err
@@ -141,9 +141,9 @@ func stopRandomNode(sim *simulation, rng *rand.Rand) (func() error, error) {
 
 func stallDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
 	h := sim.randomHost(rng)
-	h.disk.Stall(true)
+	h.disk.StallSyncs(true)
 	sim.logf("the disk of %s stalls", h.name)
-	return func() error { h.disk.Stall(false); return nil }, nil
+	return func() error { h.disk.StallSyncs(false); return nil }, nil
 }
 
 // failSyncs makes the fsyncs of a node fail, so that the node exits. If the host then loses power, the unsynced
@@ -152,11 +152,11 @@ func failSyncs(sim *simulation, rng *rand.Rand) (func() error, error) {
 	h := sim.randomHost(rng)
 	losesPower := rng.IntN(2) == 0
 	sim.logf("fsyncs of %s fail; power failure afterward: %v", h.name, losesPower)
-	h.disk.Fail(true)
+	h.disk.FailSyncs(true)
 	return func() error {
-		h.disk.Fail(false)
+		h.disk.FailSyncs(false)
 		if losesPower {
-			return h.losePower(simdisk.Sectors)
+			return h.losePower(simdisk.KeepRandomSectors)
 		}
 		return nil
 	}, nil
@@ -164,9 +164,9 @@ func failSyncs(sim *simulation, rng *rand.Rand) (func() error, error) {
 
 func fillDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
 	h := sim.randomHost(rng)
-	h.disk.Fill(true)
+	h.disk.SetFull(true)
 	sim.logf("the disk of %s is full", h.name)
-	return func() error { h.disk.Fill(false); return nil }, nil
+	return func() error { h.disk.SetFull(false); return nil }, nil
 }
 
 // jumpClock moves the wall clock of one host by up to a day, until the next call or the end of the run. It resets

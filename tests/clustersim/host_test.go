@@ -69,8 +69,8 @@ func (h *host) config() shard.Config {
 	cfg.Network = h.cluster.net.Host(h.name)
 	cfg.Files = h.disk
 	cfg.Clock = h.clock
-	cfg.Newest = h.newestFormat
-	cfg.Find = func(context.Context) (all []clusterconfig.Peer, _ error) { // This replaces gossip.
+	cfg.NewestFormat = h.newestFormat
+	cfg.FindPeers = func(context.Context) (all []clusterconfig.Peer, _ error) { // This replaces gossip.
 		for _, other := range h.cluster.members() {
 			all = append(all, clusterconfig.Peer{ID: shardrpc.NodeID(other.name), Addr: other.name})
 		}
@@ -87,7 +87,7 @@ func (h *host) open() error {
 	if err != nil {
 		return err
 	}
-	node.OnSecret(func(context.Context) error {
+	node.OnSecretChange(func(context.Context) error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.dataHandler, h.adminHandler = newHandlers(node, h.cluster.baseConfig.Logger)
@@ -194,7 +194,7 @@ func (h *host) setPaused(paused bool) {
 	h.mu.Lock()
 	h.paused = paused
 	h.mu.Unlock()
-	h.cluster.net.Wires().Pause(h.name, paused)
+	h.cluster.net.Links().Pause(h.name, paused)
 }
 
 // kill ends the node abruptly, as kill -9 does. Everything that the node wrote stays readable, but unsynced data
@@ -204,18 +204,18 @@ func (h *host) kill() error {
 	if oldDir == "" || err != nil {
 		return err
 	}
-	h.disk, err = h.disk.Killed(oldDir, h.dir())
+	h.disk, err = h.disk.AfterKill(oldDir, h.dir())
 	return err
 }
 
 // losePower simulates a power failure. The disk keeps all fsynced data, and the argument selects which unsynced
 // data survives.
-func (h *host) losePower(leftover simdisk.Leftover) error {
+func (h *host) losePower(leftover simdisk.CrashMode) error {
 	oldDir, err := h.abortNode()
 	if oldDir == "" || err != nil {
 		return err
 	}
-	lost, err := h.disk.Lose(oldDir, h.dir(), leftover)
+	lost, err := h.disk.ApplyPowerFailure(oldDir, h.dir(), leftover)
 	h.cluster.lostSectors.Add(int64(lost))
 	h.disk = h.cluster.newDisk()
 	return err

@@ -55,10 +55,10 @@ func (sim *simulation) recoverFromSurvivors(rng *rand.Rand) (s savedBackup, err 
 	found, err := backup.Recover([]string{first.dir(), second.dir()})
 	if err == nil {
 		var b bytes.Buffer
-		err = found.Backup(&b, "test")
+		err = found.WriteBackup(&b, "test")
 		s.backup = b.Bytes()
 		for i, shard := range found.Shards {
-			sim.logf("shard %d comes from %s, %d entries are left out", i, shard.Node, shard.LeftOut)
+			sim.logf("shard %d comes from %s, %d entries are left out", i, shard.Node, shard.OmittedEntries)
 		}
 	}
 	sim.restartStoppedNodes()

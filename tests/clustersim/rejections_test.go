@@ -27,7 +27,7 @@ func withCatalogue(t *testing.T, shards, skus, onHand int, test func(*catalogueS
 		shop := &catalogueShop{cluster: newCluster(t, 1, defaultHosts, shards)}
 		shop.roundTrip.Store(int64(time.Millisecond))
 		oneWay := func() time.Duration { return time.Duration(shop.roundTrip.Load()) / 2 }
-		shop.net = memnet.NewOver(memnet.NewWires(oneWay, nil))
+		shop.net = memnet.NewWithLinks(memnet.NewLinks(oneWay, nil))
 		shop.baseConfig.Metrics = &shop.collectors
 		shop.setMaxDelays(defaultMaxNetworkDelay, 2*time.Millisecond)
 		for _, change := range configure {

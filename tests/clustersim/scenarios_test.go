@@ -35,7 +35,7 @@ func (sim *simulation) rejoinDuringSuccession(rng *rand.Rand) {
 	sim.net.Isolate(old.name, true)
 	for _, h := range sim.hosts {
 		if h != old {
-			h.disk.Stall(true)
+			h.disk.StallSyncs(true)
 		}
 	}
 	<-time.After(2*time.Second + time.Duration(rng.Int64N(int64(2*time.Second))))
@@ -44,7 +44,7 @@ func (sim *simulation) rejoinDuringSuccession(rng *rand.Rand) {
 	<-time.After(time.Duration(rng.Int64N(int64(200 * time.Millisecond))))
 	sim.logf("the disks work again")
 	for _, h := range sim.hosts {
-		h.disk.Stall(false)
+		h.disk.StallSyncs(false)
 	}
 	sim.waitForProgress()
 }
@@ -74,10 +74,10 @@ func TestStopWithAHungDisk(t *testing.T) {
 			sim.waitUntilHealthy()
 			h := sim.randomHost(rng)
 			sim.logf("%s is stopped while its disk stalls", h.name)
-			h.disk.Stall(true)
+			h.disk.StallSyncs(true)
 			<-time.After(time.Duration(rng.Int64N(int64(30 * time.Millisecond))))
 			h.stop(sim.t)
-			h.disk.Stall(false)
+			h.disk.StallSyncs(false)
 			sim.restartStoppedNodes()
 			sim.waitForProgress()
 		}
@@ -127,7 +127,7 @@ func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
 		}
 	case 2:
 		sim.logf("%s loses power", h.name)
-		if err := h.losePower(h.disk.Draw()); err != nil {
+		if err := h.losePower(h.disk.RandomCrashMode()); err != nil {
 			sim.t.Error(err)
 		}
 	case 3:

@@ -86,7 +86,7 @@ func TestRandomFaults(t *testing.T) {
 			for outcome, runs := range sim.lastThirdOutcomes() {
 				lateOutcomes[outcome] += runs
 			}
-			for kind, runs := range sim.report.Done {
+			for kind, runs := range sim.report.Succeeded {
 				completedByKind[kind] += runs
 			}
 		})
@@ -96,7 +96,7 @@ func TestRandomFaults(t *testing.T) {
 	}
 	t.Logf("%d runs, %v of virtual time; outcomes in the last third of each run: %v", runs, virtualTime.Round(time.Second), lateOutcomes)
 	// A run that sells out early tests little. That can happen in a single run, so the check needs several.
-	if runs > 1 && !t.Failed() && (lateOutcomes[checker.Held] == 0 || lateOutcomes[checker.Short] == 0 || lateOutcomes[checker.Canceled] == 0) {
+	if runs > 1 && !t.Failed() && (lateOutcomes[checker.Reserved] == 0 || lateOutcomes[checker.InsufficientStock] == 0 || lateOutcomes[checker.Canceled] == 0) {
 		t.Error("the last third of the runs lacks reservations, rejections or cancellations, want clients to compete until the end")
 	}
 	if enough := 20 * uint64(len(allFaults)); !t.Failed() && runs*faultsPerRun >= enough {
@@ -178,7 +178,7 @@ type simulation struct {
 	recorder       *checker.Recorder
 	completedCalls atomic.Int64 // calls that received a final response
 	reservations   reservationLog
-	finalState     checker.Final
+	finalState     checker.FinalState
 	report         checker.Report
 
 	faultCounts     map[string]int // used only by the goroutine that injects faults
@@ -199,7 +199,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		cluster: newCluster(t, seed, defaultHosts, defaultShards), seed: seed, scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
 		maxOrderPause: 150 * time.Millisecond, startedAt: time.Now(), deadline: time.Now().Add(maxVirtualTime), faultCounts: map[string]int{},
 		recorder:    checker.NewRecorder(),
-		finalState:  checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}},
+		finalState:  checker.FinalState{Status: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}},
 		stateHashes: stateHashLog{seen: map[replicaPosition]observedHash{}},
 	}
 	sim.activeShards.Store(defaultShards)
@@ -367,7 +367,7 @@ func (sim *simulation) progressCounters() []uint64 {
 		}
 		for _, shard := range s.Shards {
 			if int(shard.Shard) < len(all) {
-				all[shard.Shard] = max(all[shard.Shard], shard.Commands)
+				all[shard.Shard] = max(all[shard.Shard], shard.AppliedCommands)
 			}
 		}
 	}
@@ -407,7 +407,7 @@ func (h *host) status() (shardrpc.Status, error) {
 	if n == nil {
 		return shardrpc.Status{}, errConnectionRefused
 	}
-	return n.Local().Status(context.Background())
+	return n.LocalRPC().Status(context.Background())
 }
 
 // eventually polls check until it returns nil, and fails the test after timeout. Polling costs no real time.
@@ -428,7 +428,7 @@ func (sim *simulation) eventually(condition string, timeout time.Duration, check
 // powerCycleAll cuts the power of all hosts at once, and waits until the cluster is healthy again.
 func (sim *simulation) powerCycleAll() {
 	for _, h := range sim.hosts {
-		if err := h.losePower(h.disk.Draw()); err != nil {
+		if err := h.losePower(h.disk.RandomCrashMode()); err != nil {
 			sim.t.Error(err)
 		}
 	}
@@ -442,7 +442,7 @@ func (sim *simulation) readFinalState() {
 	sim.finalState.At = sim.recorder.Since(time.Now())
 	for _, id := range sim.reservations.ids {
 		got := sim.readReservation(id)
-		sim.finalState.Status[id], sim.finalState.Has[id] = got.Outcome, got.Has
+		sim.finalState.Status[id], sim.finalState.ReservationUnits[id] = got.Outcome, got.ReservationUnits
 	}
 	sim.checkReplicasAgree()
 	for _, sku := range sim.skus {
@@ -451,7 +451,7 @@ func (sim *simulation) readFinalState() {
 			sim.t.Errorf("the stock reconciliation of %s is %+v, want it balanced with no units in transit", sku, got)
 		}
 		shortfall := max(0, got.Short+got.Backordered-sim.backorderLimit(sku))
-		sim.finalState.Taken[sku] = got.Reserved + got.Committed
+		sim.finalState.ReservedOrCommitted[sku] = got.Reserved + got.Committed
 		sim.finalState.OnHand[sku] = got.Available + got.Reserved + got.Committed + got.SafetyStock - shortfall
 	}
 }
@@ -464,7 +464,7 @@ func (sim *simulation) retryAbandonedRequests() {
 		sim.eventually("key "+req.Key+" is retried", recoveryTimeout, func() error {
 			attempt := sim.recorder.Begin(req.Call)
 			resp, err := sim.hosts[0].call(false, http.MethodPost, req.path, req.Key, req.body)
-			got := checker.ParseAnswer(req.Kind, resp.status, resp.body)
+			got := checker.ParseResponse(req.Kind, resp.status, resp.body)
 			recorded := got
 			recorded.Expires = toVirtualTime(got.Expires)
 			attempt.End(recorded)
@@ -483,14 +483,14 @@ func (sim *simulation) retryAbandonedRequests() {
 }
 
 // readReservation returns the current state of a reservation.
-func (sim *simulation) readReservation(id string) (got checker.Answer) {
+func (sim *simulation) readReservation(id string) (got checker.Response) {
 	sim.eventually("reservation "+id+" is read", recoveryTimeout, func() error {
 		resp, err := sim.hosts[0].call(false, http.MethodGet, "/v1/reservations/"+id, "", nil)
 		if err != nil {
 			return err
 		}
-		got = checker.ParseAnswer(checker.Read, resp.status, resp.body)
-		if got.Outcome == checker.Unknown || got.Outcome == checker.NotDone {
+		got = checker.ParseResponse(checker.Read, resp.status, resp.body)
+		if got.Outcome == checker.Unknown || got.Outcome == checker.NotExecuted {
 			return fmt.Errorf("%d %s", resp.status, resp.body)
 		}
 		return nil
@@ -501,13 +501,13 @@ func (sim *simulation) readReservation(id string) (got checker.Answer) {
 // checkHistory checks that a correct inventory could have given the recorded responses, and that they match the
 // final state of the cluster.
 func (sim *simulation) checkHistory(t *testing.T) {
-	rules := checker.Rules{Stock: map[string]int{}, Slack: maxClockError, Late: maxLogTimeLag, Stale: maxRejectionStaleness, Patience: linearizationTimeout}
+	rules := checker.Rules{InitialStock: map[string]int{}, MaxClockAhead: maxClockError, MaxClockBehind: maxLogTimeLag, MaxStaleness: maxRejectionStaleness, SearchTimeout: linearizationTimeout}
 	// After a jump of many hours, log time stays ahead until the clocks agree again.
 	if sim.faultCounts[clockJumpFault] > 0 {
-		rules.Late = maxVirtualTime
+		rules.MaxClockBehind = maxVirtualTime
 	}
 	for _, sku := range sim.skus {
-		rules.Stock[sku] = sim.initialStock
+		rules.InitialStock[sku] = sim.initialStock
 	}
 	calls := sim.recorder.Calls()
 	sim.report = checker.Check(calls, rules, &sim.finalState)

@@ -35,7 +35,7 @@ func (s *stateHashLog) compare(host string, status *shardrpc.Status, at time.Dur
 	defer s.mu.Unlock()
 	for i := range status.Shards {
 		r := &status.Shards[i]
-		where := replicaPosition{r.Shard, r.Commands}
+		where := replicaPosition{r.Shard, r.AppliedCommands}
 		first, ok := s.seen[where]
 		if !ok {
 			s.seen[where] = observedHash{r.StateHash, host, at}
@@ -43,7 +43,7 @@ func (s *stateHashLog) compare(host string, status *shardrpc.Status, at time.Dur
 		}
 		if first.hash != r.StateHash {
 			return fmt.Errorf("shard %d after %d commands: %s had hash %016x at %v, %s has %016x at %v",
-				r.Shard, r.Commands, first.host, first.hash, first.at, host, r.StateHash, at)
+				r.Shard, r.AppliedCommands, first.host, first.hash, first.at, host, r.StateHash, at)
 		}
 	}
 	return nil
@@ -62,10 +62,10 @@ func (sim *simulation) checkReplicasAgree() {
 				return err
 			}
 			for _, s := range status.Shards {
-				if n, ok := commands[s.Shard]; ok && n != s.Commands {
-					return fmt.Errorf("shard %d has applied %d commands on %s, but %d on another host", s.Shard, s.Commands, h.name, n)
+				if n, ok := commands[s.Shard]; ok && n != s.AppliedCommands {
+					return fmt.Errorf("shard %d has applied %d commands on %s, but %d on another host", s.Shard, s.AppliedCommands, h.name, n)
 				}
-				commands[s.Shard] = s.Commands
+				commands[s.Shard] = s.AppliedCommands
 			}
 			all = append(all, status)
 		}

@@ -75,7 +75,7 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 		q.Shards = append(q.Shards, allocator.ShardID(i))
 	}
 	fmt.Fprintf(text, "\n    %s, %s:", name, sku)
-	responses, _ := node.Local().Buckets(context.Background(), q) // The node may be stopping.
+	responses, _ := node.LocalRPC().ReadBuckets(context.Background(), q) // The node may be stopping.
 	for _, a := range responses {
 		if a.Report != nil {
 			fmt.Fprintf(text, " [%s, %d waiting]", bucketText(a.Report), a.Waiting)
@@ -90,7 +90,7 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 }
 
 func bucketText(b *allocator.BucketReport) string {
-	text := fmt.Sprintf("shard %d, %d applied: %d available, %d reserved, %d committed", b.Shard, b.Applied, b.Available, b.Reserved, b.Committed)
+	text := fmt.Sprintf("shard %d, %d applied: %d available, %d reserved, %d committed", b.Shard, b.AppliedCommands, b.Available, b.Reserved, b.Committed)
 	for _, f := range b.Flows {
 		text += fmt.Sprintf("; with %d: sent %d, acked %d, received %d", f.Peer, f.Sent, f.Acked, f.Received)
 	}

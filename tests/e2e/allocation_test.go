@@ -52,7 +52,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	}
 	for i := range partners {
 		if i == 2 {
-			nodes[leaderIndex(t, nodes, int(allocator.Anchor(lamp, sharedShardCount)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(lamp, sharedShardCount)))].kill(t)
 		}
 		move(i, fmt.Sprint("aside-", i), api.MoveRequest{ToSKU: fmt.Sprint("aside-", i), Quantity: 5})
 	}
@@ -66,7 +66,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 		t.Fatalf("reserving the allocated units was rejected with %s, want success", p.Code)
 	}
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
-	nodes[leaderIndex(t, nodes, int(allocator.Anchor("aside-0", sharedShardCount)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("aside-0", sharedShardCount)))].kill(t)
 	startAll(t, nodes)
 	check("the unsold units are back", 18, partners*6+12)
 }

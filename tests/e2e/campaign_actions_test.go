@@ -24,7 +24,7 @@ const (
 )
 
 // sendAction sends a request about a reservation. If twice is true, it sends the request to two nodes at once.
-func (b *campaignBuyer) sendAction(call checker.Call, kind checker.Kind, body any, twice bool) checker.Answer {
+func (b *campaignBuyer) sendAction(call checker.Call, kind checker.Kind, body any, twice bool) checker.Response {
 	call.Kind = kind
 	path := "/v1/reservations/" + call.ID + "/" + string(kind)
 	first := b.rand.IntN(len(b.campaign.targets))
@@ -50,7 +50,7 @@ func (b *campaignBuyer) extend(call checker.Call, ttl time.Duration) {
 func (b *campaignBuyer) returnUnits(call checker.Call) {
 	sold := call.Units
 	for left, part := sold, 1; left > 0; part++ {
-		call.Op, call.Units = fmt.Sprintf("%s-return-%d", call.Key, part), 1+b.rand.IntN(left)
+		call.OperationKey, call.Units = fmt.Sprintf("%s-return-%d", call.Key, part), 1+b.rand.IntN(left)
 		var body any
 		if call.Units < left || b.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
 			body = map[string]any{"lines": []map[string]any{{"sku": call.SKU, "quantity": call.Units}}}
@@ -84,7 +84,7 @@ func (c *campaign) runStockChanges() {
 			}
 		}
 		got := c.sendWithRetries(r.IntN(len(c.targets)), call, "/v1/skus/"+sku+"/"+string(call.Kind), body)
-		if got.Outcome == checker.Done {
+		if got.Outcome == checker.StockChanged {
 			missing[sku] -= call.Units
 		}
 	}
@@ -100,7 +100,7 @@ func (c *campaign) checkCallCoverage(report checker.Report) {
 		kinds = append(kinds, checker.Ship, checker.Count)
 	}
 	for _, kind := range kinds {
-		if report.Done[kind] == 0 {
+		if report.Succeeded[kind] == 0 {
 			c.t.Errorf("the campaign made %d calls, want at least one successful call of the kind %s", report.Calls, kind)
 		}
 	}

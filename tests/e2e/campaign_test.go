@@ -193,7 +193,7 @@ func (b *campaignBuyer) placeOrder(key string) {
 	call := checker.Call{Client: b.number, Kind: checker.Reserve, Key: key, SKU: sku, Units: 1 + b.rand.IntN(3)}
 	body := map[string]any{"sku": sku, "quantity": call.Units}
 	got := b.reserve(call, body)
-	if got.Outcome != checker.Held {
+	if got.Outcome != checker.Reserved {
 		return
 	}
 	action := [...]checker.Kind{checker.Confirm, checker.Cancel, ""}[b.rand.IntN(3)]
@@ -226,7 +226,7 @@ func (b *campaignBuyer) placeOrder(key string) {
 }
 
 // reserve sends a reserve request, sometimes to two nodes at once.
-func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Answer {
+func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Response {
 	first, twice := b.rand.IntN(len(b.campaign.targets)), b.rand.IntN(10) == 0
 	var again sync.WaitGroup
 	if twice {
@@ -239,13 +239,13 @@ func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Answer {
 
 // sendWithRetries sends a request to each target in turn until it has a final response. It records each attempt in
 // the operation history.
-func (c *campaign) sendWithRetries(first int, call checker.Call, path string, body any) (got checker.Answer) {
+func (c *campaign) sendWithRetries(first int, call checker.Call, path string, body any) (got checker.Response) {
 	c.requestGate.RLock()
 	defer c.requestGate.RUnlock()
 	_, err := sendWithRetries(c.targets, first, 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 		call.Server = p.id
 		attempt := c.recorder.Begin(call)
-		addr, key := p.HTTP, call.Op
+		addr, key := p.HTTP, call.OperationKey
 		switch call.Kind {
 		case checker.Reserve:
 			key = call.Key
@@ -253,7 +253,7 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 			addr, key = p.Ops, call.Key
 		}
 		resp, err := c.send(addr, path, key, body)
-		got = checker.ParseAnswer(call.Kind, resp.Status, resp.Body)
+		got = checker.ParseResponse(call.Kind, resp.Status, resp.Body)
 		attempt.End(got)
 		if c.onResponse != nil && err == nil {
 			c.onResponse(resp.Status)
@@ -262,7 +262,7 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 	})
 	switch {
 	case got.Code == codeBelowReserved && err == nil: // This rejection is valid.
-	case err != nil || got.Outcome == checker.Refused || got.Outcome == checker.Unknown || got.Outcome == checker.Odd:
+	case err != nil || got.Outcome == checker.Rejected || got.Outcome == checker.Unknown || got.Outcome == checker.Invalid:
 		c.t.Errorf("client %d: %s of %s had the unexpected outcome %s %s (error %v)", call.Client, call.Kind, call.Key, got.Outcome, got.Code, err)
 	case got.ID != "":
 		c.mu.Lock()
@@ -290,13 +290,13 @@ func (c *campaign) send(addr, path, key string, body any) (apitest.Response, err
 // campaignRules returns the initial stock and the tolerances for checking an operation history.
 func campaignRules(calls []checker.Call) checker.Rules {
 	r := checker.Rules{
-		Stock: map[string]int{plentifulSKU: plentifulStock}, Slack: maxLogTimeLead, Late: maxLogTimeLag, Stale: maxRejectionStaleness,
-		Retake: true,
+		InitialStock: map[string]int{plentifulSKU: plentifulStock}, MaxClockAhead: maxLogTimeLead, MaxClockBehind: maxLogTimeLag, MaxStaleness: maxRejectionStaleness,
+		AllowLateConfirm: true,
 	}
 	for _, c := range calls {
-		r.Stock[c.SKU] = campaignStock(c.SKU)
+		r.InitialStock[c.SKU] = campaignStock(c.SKU)
 	}
-	r.Patience = min(linearizationTimeoutPerSKU, linearizationTimeoutTotal/time.Duration(len(r.Stock)))
+	r.SearchTimeout = min(linearizationTimeoutPerSKU, linearizationTimeoutTotal/time.Duration(len(r.InitialStock)))
 	return r
 }
 
@@ -311,7 +311,7 @@ func (c *campaign) verify(healed []time.Time) {
 	for i, at := range healed {
 		since[i] = c.recorder.Since(at)
 	}
-	for _, at := range checker.Progress(calls, since, progressTimeout) {
+	for _, at := range checker.FindStalls(calls, since, progressTimeout) {
 		c.t.Errorf("no call succeeded within %v of the end of the fault at %v", progressTimeout, at)
 	}
 	c.checkContention(calls)
@@ -337,7 +337,7 @@ func (c *campaign) checkContention(calls []checker.Call) {
 		c.t.Logf("skipping the contention check: only %d calls were made, so the machine is busy", len(calls))
 		return
 	}
-	if late[checker.Held] == 0 || late[checker.Short] == 0 || late[checker.Canceled] == 0 {
+	if late[checker.Reserved] == 0 || late[checker.InsufficientStock] == 0 || late[checker.Canceled] == 0 {
 		c.t.Error("the last third lacks reservations, rejections or cancellations, want clients to compete until the end")
 	}
 }
@@ -352,8 +352,8 @@ func failOnViolations(t *testing.T, report checker.Report) {
 }
 
 // readFinalState reads the recent reservations and all stock levels, and checks that the replicas agree.
-func (c *campaign) readFinalState() checker.Final {
-	final := checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}}
+func (c *campaign) readFinalState() checker.FinalState {
+	final := checker.FinalState{Status: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}}
 	<-time.After(3 * briefTTL) // Short reservations expire, including the extended ones.
 	final.At = c.recorder.Since(time.Now())
 	for id, at := range c.lastResponseAt {
@@ -366,8 +366,8 @@ func (c *campaign) readFinalState() checker.Final {
 		if err != nil {
 			c.t.Errorf("reading the reservation %s failed: %v", id, err)
 		}
-		got := checker.ParseAnswer(checker.Read, resp.Status, resp.Body)
-		final.Status[id], final.Has[id] = got.Outcome, got.Has
+		got := checker.ParseResponse(checker.Read, resp.Status, resp.Body)
+		final.Status[id], final.ReservationUnits[id] = got.Outcome, got.ReservationUnits
 	}
 	checkReplicasAgree(c.t, c.nodes)
 	skus := []string{plentifulSKU}
@@ -377,7 +377,7 @@ func (c *campaign) readFinalState() checker.Final {
 	}
 	for _, sku := range skus {
 		got := reconcileStock(c.t, c.nodes[0].addresses, sku)
-		final.Taken[sku], final.OnHand[sku] = int(got.Reserved+got.Committed), int(got.OnHand)
+		final.ReservedOrCommitted[sku], final.OnHand[sku] = int(got.Reserved+got.Committed), int(got.OnHand)
 	}
 	return final
 }
@@ -405,7 +405,7 @@ func drawKeyHistory(calls []checker.Call, key string) string {
 		}
 	}
 	name := filepath.Join(historyDir, "history-"+key+".html")
-	err := writeFile(name, func(w io.Writer) error { return checker.Draw(w, keyCalls, campaignRules(calls)) })
+	err := writeFile(name, func(w io.Writer) error { return checker.WriteVisualization(w, keyCalls, campaignRules(calls)) })
 	return fmt.Sprintf("key %s is drawn in %s (%v)", key, name, err)
 }
 

@@ -69,7 +69,7 @@ func skuPerAnchor(prefix string, shards int) []string {
 	var skus []string
 	for i := 0; len(skus) < shards; i++ {
 		sku := fmt.Sprintf("%s-%d", prefix, i)
-		if int(allocator.Anchor(allocator.SKU(sku), shards)) == len(skus) {
+		if int(allocator.AnchorShard(allocator.SKU(sku), shards)) == len(skus) {
 			skus = append(skus, sku)
 		}
 	}

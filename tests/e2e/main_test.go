@@ -27,7 +27,7 @@ var seedSetting string
 func TestMain(m *testing.M) {
 	// Child processes inherit this setting, so they do not execute themselves a second time to apply it. A second
 	// execution would undo the patches of advanceClock.
-	platform.AllowLateWakeups(time.Millisecond)
+	platform.SetTimerSlack(time.Millisecond)
 	code, err := runTests(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -65,7 +65,7 @@ func (c *openAPIChecker) expect(status int, code, path, arg, body string, header
 		c.statusCounts[method+" "+template] = make(map[int]int)
 	}
 	c.statusCounts[method+" "+template][resp.Status]++
-	if err := c.doc.Check(openapitest.Answer{Method: method, Path: template, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil {
+	if err := c.doc.Check(openapitest.Response{Method: method, Path: template, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil {
 		c.t.Error(err)
 	}
 	return resp
@@ -642,7 +642,7 @@ func (c *openAPIChecker) checkAuxiliaryPaths() {
 	c.checkConsoleStream()
 	c.expect(200, "", "GET /debug/pprof/{page}", "goroutine", "")
 	resp := c.send(http.MethodGet, "/v2", "", nil)
-	if err := c.doc.Check(openapitest.Answer{Method: http.MethodGet, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil || resp.Status != http.StatusNotFound {
+	if err := c.doc.Check(openapitest.Response{Method: http.MethodGet, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil || resp.Status != http.StatusNotFound {
 		c.t.Errorf("an unknown path returned %d (check error %v), want a documented 404", resp.Status, err)
 	}
 }
@@ -741,7 +741,7 @@ func (c *openAPIChecker) checkCommonErrors() {
 			if responses["405"] != nil { // The path does not allow POST.
 				resp := c.send(http.MethodPost, strings.Replace(path, "{page}", "goroutine", 1), "", nil)
 				c.statusCounts[name][resp.Status]++
-				if err := c.doc.Check(openapitest.Answer{Method: http.MethodGet, Path: path, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil {
+				if err := c.doc.Check(openapitest.Response{Method: http.MethodGet, Path: path, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil {
 					c.t.Error(err)
 				}
 			}

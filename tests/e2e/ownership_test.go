@@ -40,7 +40,7 @@ func TestFileOwnedByRoot(t *testing.T) {
 		!strings.Contains(log, "chown -R nobody") || strings.Contains(log, "move the") {
 		t.Errorf("the node exited with code %d, want code 1 and advice to run chown: %s", code, log)
 	}
-	if fault := clusterconfig.Fault(p.dataDir()); fault != nil {
+	if fault := clusterconfig.LoadFault(p.dataDir()); fault != nil {
 		t.Errorf("the node recorded the fault %+v, want none", fault)
 	}
 }

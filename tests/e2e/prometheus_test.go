@@ -98,7 +98,7 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 	host := clitest.LoopbackPrefix() + "1" // The address must stay the same across restarts.
 	w.router = startRouter(t, "r1", "--http", host+":8400", "--ops", host+":8401",
 		"--initial-cluster", w.nodes[0].args[slices.Index(w.nodes[0].args, "--initial-cluster")+1])
-	tls, err := certs.ForClient(filepath.Join(w.certsDir, "n1"))
+	tls, err := certs.ClientTLSConfig(filepath.Join(w.certsDir, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func (w *monitoredCluster) checkDamagedNodeAlerts(t *testing.T) {
 	p := w.nodes[2]
 	p.signal(t, syscall.SIGTERM)
 	p.wait(t)
-	journal := filepath.Join(p.dataDir(), clusterconfig.JournalDir)
+	journal := filepath.Join(p.dataDir(), clusterconfig.WALDir)
 	corruptFile(t, filepath.Join(journal, "000001.log"), 4096)
 	p.start(t)
 	if p.wait(t) == clitest.ExitOK {

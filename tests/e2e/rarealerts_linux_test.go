@@ -82,7 +82,7 @@ func (r *rareAlertsCluster) checkClockSkewAlert(t *testing.T) {
 func (r *rareAlertsCluster) checkPanicAlert(t *testing.T) {
 	// Prometheus must see a zero to detect an increase.
 	r.waitForValue(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0")
-	defer redirectFunction(t, r.nodes[0], diagnose.Of, "faultPanic")()
+	defer redirectFunction(t, r.nodes[0], diagnose.Findings, "faultPanic")()
 	_, _ = apitest.Call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
 	r.waitForAlert(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
 }
@@ -131,7 +131,7 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 		}
 		return nil
 	})
-	lost := diagnose.Selling(&c)[0].Voters[:2]
+	lost := diagnose.ActiveShards(&c)[0].Voters[:2]
 	for _, p := range r.allNodes {
 		if slices.Contains(lost, p.id) {
 			p.kill(t)

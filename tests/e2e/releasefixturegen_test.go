@@ -77,7 +77,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	for _, run := range driver.runs {
 		// After the retention period, only format 5 recognizes retries, and not those of a cart change.
 		run.Keyed = slices.DeleteFunc(run.Keyed, func(c recordedCall) bool {
-			return r.format < format.Facts || strings.HasSuffix(c.Path, "/change")
+			return r.format < format.Version5 || strings.HasSuffix(c.Path, "/change")
 		})
 	}
 

@@ -126,9 +126,9 @@ func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
 	cfg.NodeID = "n1"
 	cfg.Listen = "n1:8402"
 	if exists {
-		cfg.Listen = found.Peer
+		cfg.Listen = found.PeerAddr
 	}
-	cfg.Initial = []clusterconfig.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
+	cfg.InitialPeers = []clusterconfig.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
 	cfg.DataDir = dataDir
 	cfg.Shards = fixtureShards
 	cfg.InUse = fixtureShards
@@ -137,7 +137,7 @@ func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
 	cfg.Clock = simtime.Clock{}
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	var store *history.Store
-	cfg.History = func(ctx context.Context, question []byte) ([]byte, error) { return store.Answer(ctx, question) }
+	cfg.SalesHistory = func(ctx context.Context, question []byte) ([]byte, error) { return store.HandleRequest(ctx, question) }
 	node, err := shard.Open(t.Context(), cfg)
 	noError(t, err)
 	store, err = history.OpenStore(dataDir, cfg.Logger)
@@ -164,8 +164,10 @@ type virtualNode struct {
 func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
 	t.Helper()
 	recorder := history.NewRecorder(history.Config{
-		Self: string(n.ID()), Shards: fixtureShards, Node: n.Local(), Store: n.store, Log: n.log,
-		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return map[shardrpc.NodeID]shardrpc.Node{n.ID(): n.Local()} },
+		Self: string(n.ID()), Shards: fixtureShards, LocalNode: n.LocalRPC(), Store: n.store, Log: n.log,
+		Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
+			return map[shardrpc.NodeID]shardrpc.Node{n.ID(): n.LocalRPC()}
+		},
 	})
 	go recorder.Run(t.Context().Done())
 	t.Cleanup(recorder.Wait)
@@ -220,13 +222,13 @@ var volatileFields = []string{"as_of", "effective_at", "buckets", "shards"}
 // changedFields lists, by format, the fields that may differ from the responses of a release. The format 4 release
 // omits shipments by time from "shipped".
 var changedFields = map[format.Version][]string{
-	format.Receipts: {"shipped"},
+	format.Version4: {"shipped"},
 }
 
 // convertedFields lists the fields that may also differ once the cluster uses the newest format. Converting the
 // pre-orders of format 4 assigns stock to them.
 var convertedFields = map[format.Version][]string{
-	format.Receipts: {"backordered"},
+	format.Version4: {"backordered"},
 }
 
 // firstDifference returns an error for a JSON value that is different or missing in got, or nil if there is none.

@@ -319,7 +319,7 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	for i := range 10 {
 		waiting = append(waiting, join(i).ID)
 	}
-	nodes[leaderIndex(t, nodes, int(allocator.Anchor("vinyl", sharedShardCount)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("vinyl", sharedShardCount)))].kill(t)
 	if again := join(3); again.ID != waiting[3] || again.Status != api.StatusWaiting {
 		t.Errorf("the retry returned %+v, want the same waiting entry", again)
 	}

@@ -16,7 +16,7 @@ type scenario struct {
 // after you change the steps of a scenario. A finished run must leave no open reservation, which would keep the
 // records of other runs from being purged.
 var scenarios = []scenario{
-	{"cart", format.First, []func(*scenarioRun){
+	{"cart", format.FirstReleased, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@tee", `{"on_hand":10,"max_per_buyer":2,"metadata":{"name":"Tee"}}`)
 			r.create("@mug", `{"on_hand":10,"safety_stock":1}`)
@@ -36,7 +36,7 @@ var scenarios = []scenario{
 			r.expect("@mug", stockTotals{OnHand: 10, Committed: 1})
 		},
 	}},
-	{"restock, adjustment and pause", format.First, []func(*scenarioRun){
+	{"restock, adjustment and pause", format.FirstReleased, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@mug", `{"on_hand":5}`)
 			r.post("/v1/skus/@mug/restock", `{"quantity":7,"reference":"receipt"}`)
@@ -57,7 +57,7 @@ var scenarios = []scenario{
 			r.expect("@mug", stockTotals{OnHand: 9})
 		},
 	}},
-	{"cart change, shipment and count", format.Receipts, []func(*scenarioRun){
+	{"cart change, shipment and count", format.Version4, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@tee", `{"on_hand":10,"low_at":8}`)
 			r.create("@mug", `{"on_hand":10}`)
@@ -81,7 +81,7 @@ var scenarios = []scenario{
 			r.expect("@tee", stockTotals{OnHand: 6})
 		},
 	}},
-	{"waitlist", format.Receipts, []func(*scenarioRun){
+	{"waitlist", format.Version4, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@camera", `{"on_hand":0}`)
 			r.Values["id"] = r.post("/v1/waitlist", `{"sku":"@camera","quantity":2,"buyer_id":"@ann"}`).field("id")
@@ -98,7 +98,7 @@ var scenarios = []scenario{
 			r.expect("@camera", stockTotals{OnHand: 3, Committed: 2})
 		},
 	}},
-	{"pre-order", format.Receipts, []func(*scenarioRun){
+	{"pre-order", format.Version4, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@game", `{"on_hand":0,"backorder_limit":5}`)
 			r.reserve(`"sku":"@game","quantity":3`)
@@ -111,7 +111,7 @@ var scenarios = []scenario{
 		},
 		func(r *scenarioRun) {
 			r.post("/v1/skus/@game/restock", `{"quantity":4}`)
-			if r.Format >= format.Facts { // Format 4 does not assign incoming stock to orders.
+			if r.Format >= format.Version5 { // Format 4 does not assign incoming stock to orders.
 				r.expectField("/v1/reservations/$id", "backordered", "<nil>")
 			}
 			r.expect("@game", stockTotals{OnHand: 5, Committed: 3})
@@ -121,7 +121,7 @@ var scenarios = []scenario{
 			r.expect("@game", stockTotals{OnHand: 2})
 		},
 	}},
-	{"bundle, alternatives, move and deletion", format.Receipts, []func(*scenarioRun){
+	{"bundle, alternatives, move and deletion", format.Version4, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@cup", `{"on_hand":10}`)
 			r.create("@outlet", `{"on_hand":0}`)
@@ -144,7 +144,7 @@ var scenarios = []scenario{
 			r.mustSucceed("POST /v1/buyers/erase", "", `{"buyer_id":"@ann"}`)
 		},
 	}},
-	{"dated count, shipments and returns", format.Facts, []func(*scenarioRun){
+	{"dated count, shipments and returns", format.Version5, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@mug", `{"on_hand":20}`)
 			r.reserve(`"sku":"@mug","quantity":8`)
@@ -171,7 +171,7 @@ var scenarios = []scenario{
 			r.expect("@mug", stockTotals{OnHand: 13})
 		},
 	}},
-	{"partial line, limit group and exchange", format.Facts, []func(*scenarioRun){
+	{"partial line, limit group and exchange", format.Version5, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@small", `{"on_hand":3,"max_per_buyer":4,"limit_group":"@shoes"}`)
 			r.create("@large", `{"on_hand":9,"max_per_buyer":4,"limit_group":"@shoes","max_hold_seconds":3600}`)
@@ -191,7 +191,7 @@ var scenarios = []scenario{
 			r.mustSucceed("POST /v1/reservations/cancel", "", `{"idempotency_key":"@lost","buyer_id":"@ann"}`)
 		},
 	}},
-	{bulkScenario, format.Facts, []func(*scenarioRun){
+	{bulkScenario, format.Version5, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@a", `{"on_hand":1}`)
 			r.create("@b", `{"on_hand":2}`)

@@ -70,7 +70,7 @@ func TestStockAlertEvents(t *testing.T) {
 			}
 		}
 		if i == 0 {
-			nodes[leaderIndex(t, nodes, int(allocator.Anchor(sku, sharedShardCount)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(sku, sharedShardCount)))].kill(t)
 		} else {
 			startAll(t, nodes)
 		}

@@ -69,7 +69,7 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 	made.Expect(t, clitest.ExitOK)
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
 	trust := func() client.Config {
-		c, err := certs.ForClient(dir)
+		c, err := certs.ClientTLSConfig(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +108,7 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 // reloaded both.
 func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, authority string) {
 	t.Helper()
-	file := filepath.Join(dir, server.GossipKeys)
+	file := filepath.Join(dir, server.GossipKeysFile)
 	args := []string{"cluster", "keys", keys, "--gossip-key-file", file}
 	if keys != "add" {
 		names := strings.Fields(runCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
@@ -116,7 +116,7 @@ func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, aut
 	}
 	runCommand(t, args...).Expect(t, clitest.ExitOK)
 	for _, p := range all {
-		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeys), []byte(testfile.Read(t, file)), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeysFile), []byte(testfile.Read(t, file)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

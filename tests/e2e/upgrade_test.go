@@ -119,7 +119,7 @@ func startReleased(t *testing.T, from *release) *upgradeRun {
 	u.router = newRouter(t, "r1", "--join", u.nodes[0].Gossip)
 	begin(u.router)
 	u.shop = &replayShop{t: t, processes: append([]*process{u.router}, u.nodes...)}
-	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Receipts)
+	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
 	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
 	for _, p := range u.shop.processes {
 		u.scenarios.servers = append(u.scenarios.servers, p.addresses)
@@ -177,7 +177,7 @@ func (u *upgradeRun) whileSalesStopped(f func()) {
 	u.t.Helper()
 	u.campaign.requestGate.Lock()
 	defer u.campaign.requestGate.Unlock()
-	if u.format < format.Facts {
+	if u.format < format.Version5 {
 		f()
 		return
 	}

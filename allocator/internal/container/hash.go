@@ -11,13 +11,13 @@ import (
 
 // The mixing constants. Each is odd and has about as many one bits as zero bits.
 const (
-	HashSeed   = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
-	HashFirst  = 0xbf58476d1ce4e5b9
-	HashSecond = 0x94d049bb133111eb
+	HashSeed      = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
+	HashConstant1 = 0xbf58476d1ce4e5b9
+	HashConstant2 = 0x94d049bb133111eb
 )
 
 // MultiplyFold computes the 128-bit product of a and b, and returns the XOR of its two halves.
-func Fold(a, b uint64) uint64 {
+func MultiplyFold(a, b uint64) uint64 {
 	high, low := bits.Mul64(a, b)
 	return high ^ low
 }
@@ -26,10 +26,10 @@ func Fold(a, b uint64) uint64 {
 func HashBytes(h uint64, b []byte) uint64 {
 	h ^= uint64(len(b)) * HashSeed
 	for ; len(b) > 16; b = b[16:] {
-		h = Fold(binary.LittleEndian.Uint64(b)^HashFirst, binary.LittleEndian.Uint64(b[8:])^h)
+		h = MultiplyFold(binary.LittleEndian.Uint64(b)^HashConstant1, binary.LittleEndian.Uint64(b[8:])^h)
 	}
 	low, high := lastWords(b)
-	return Fold(Fold(low^HashFirst, high^h), HashSecond)
+	return MultiplyFold(MultiplyFold(low^HashConstant1, high^h), HashConstant2)
 }
 
 // lastWords packs the last bytes of the input, at most sixteen, into two 64-bit words.
@@ -47,7 +47,7 @@ func lastWords(b []byte) (low, high uint64) {
 
 // HashPair mixes a and b into the hash h, and returns the result.
 func HashPair(h, a, b uint64) uint64 {
-	return Fold(Fold(a^HashFirst, b^h)^HashSeed, HashSecond)
+	return MultiplyFold(MultiplyFold(a^HashConstant1, b^h)^HashSeed, HashConstant2)
 }
 
 // HashKey returns the index hash of a 16-byte key. The key is already a keyed hash, but HashKey makes all of its

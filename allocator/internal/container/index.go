@@ -36,7 +36,7 @@ type segment struct {
 }
 
 // MaxIndexValue is the largest value that an Index can store.
-const MaxIndexed = 1<<32 - 2
+const MaxIndexValue = 1<<32 - 2
 
 // NewIndex returns an empty index.
 func NewIndex() Index {
@@ -239,7 +239,7 @@ func (x *Index) split(s *segment, hash uint64) {
 
 // Prefetch loads the start slots of up to 64 hashes into the CPU cache. It looks up all segments first, so that the
 // memory reads of the slots overlap. The result only keeps the compiler from removing the reads.
-func (x *Index) Warm(hashes []uint64) (sum uint64) {
+func (x *Index) Prefetch(hashes []uint64) (sum uint64) {
 	var segments [64]*segment
 	hashes = hashes[:min(len(hashes), len(segments))]
 	for i, hash := range hashes {
@@ -255,6 +255,6 @@ func (x *Index) Warm(hashes []uint64) (sum uint64) {
 func (x *Index) Len() int { return x.count }
 
 // MemoryBytes returns an estimate of the memory that the index uses.
-func (x *Index) Bytes() int64 {
+func (x *Index) MemoryBytes() int64 {
 	return int64(x.slots)*8 + int64(len(x.directory))*4 + int64(len(x.segments))*32
 }

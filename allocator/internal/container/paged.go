@@ -10,25 +10,25 @@ type chunk[T any] [chunkItems]T
 
 // PagedArray is a growable copy-on-write array. Freeze copies only the list of chunks. A chunk from an earlier
 // epoch is copied before it is written.
-type Paged[T any] struct {
+type PagedArray[T any] struct {
 	chunks []*chunk[T]
 	epochs []uint64 // The epoch in which each chunk was allocated.
 	length int
 }
 
 // Len returns the number of items.
-func (p *Paged[T]) Len() int { return p.length }
+func (p *PagedArray[T]) Len() int { return p.length }
 
 // Cap returns the number of items for which memory is allocated.
-func (p *Paged[T]) Cap() int { return len(p.chunks) * chunkItems }
+func (p *PagedArray[T]) Cap() int { return len(p.chunks) * chunkItems }
 
 // At returns an item for reading. The pointer is valid until the array changes.
-func (p *Paged[T]) At(i uint32) *T {
+func (p *PagedArray[T]) At(i uint32) *T {
 	return &p.chunks[i/chunkItems][i%chunkItems]
 }
 
 // Edit returns an item for writing. It first copies the item's chunk if that is from another epoch.
-func (p *Paged[T]) Edit(i uint32, epoch uint64) *T {
+func (p *PagedArray[T]) Edit(i uint32, epoch uint64) *T {
 	c := i / chunkItems
 	if p.epochs[c] != epoch {
 		fresh := *p.chunks[c]
@@ -39,7 +39,7 @@ func (p *Paged[T]) Edit(i uint32, epoch uint64) *T {
 }
 
 // Grow appends a zero item and returns its index.
-func (p *Paged[T]) Grow(epoch uint64) uint32 {
+func (p *PagedArray[T]) Grow(epoch uint64) uint32 {
 	if p.length == len(p.chunks)*chunkItems {
 		p.chunks = append(p.chunks, new(chunk[T]))
 		p.epochs = append(p.epochs, epoch)
@@ -49,6 +49,6 @@ func (p *Paged[T]) Grow(epoch uint64) uint32 {
 }
 
 // Freeze returns a read-only copy. The caller must start a new epoch.
-func (p *Paged[T]) Freeze() Paged[T] {
-	return Paged[T]{chunks: append([]*chunk[T](nil), p.chunks...), length: p.length}
+func (p *PagedArray[T]) Freeze() PagedArray[T] {
+	return PagedArray[T]{chunks: append([]*chunk[T](nil), p.chunks...), length: p.length}
 }

@@ -3,7 +3,7 @@ package container
 import "testing"
 
 func TestPagedFreeze(t *testing.T) {
-	var p Paged[int]
+	var p PagedArray[int]
 	epoch := uint64(1)
 	for i := range 200 {
 		*p.Edit(p.Grow(epoch), epoch) = i

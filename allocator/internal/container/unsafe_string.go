@@ -6,4 +6,4 @@ import "unsafe"
 //
 // The strings of a decoded command are valid only while the command is applied, so the ledger must copy any that it
 // keeps. The names of buckets and the texts of records never change.
-func Shared(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+func UnsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

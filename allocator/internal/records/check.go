@@ -8,7 +8,7 @@ import (
 
 // CheckInvariants verifies all redundant data. It compares the counters and the indexes with the pages, and the
 // expiry and purge queues with the times that are due.
-func (t *Table) Check() error {
+func (t *Table) CheckInvariants() error {
 	if err := t.checkRecords(); err != nil {
 		return err
 	}
@@ -32,8 +32,8 @@ func (t *Table) checkRecords() error {
 		if err != nil {
 			return err
 		}
-		if open != p.Open {
-			return fmt.Errorf("page %d: counted %d open reservations, expected %d", p.Number, open, p.Open)
+		if open != p.OpenCount {
+			return fmt.Errorf("page %d: counted %d open reservations, expected %d", p.Number, open, p.OpenCount)
 		}
 		count += p.Count
 		live += open
@@ -51,18 +51,18 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 	lastEnded := allocator.Millis(0)
 	for i := range p.Count {
 		r := &p.Records[i]
-		if h, _, ok := t.Find(&r.Key); !ok || h != (Handle{slot, i}) {
+		if h, _, ok := t.FindByKey(&r.Key); !ok || h != (Handle{slot, i}) {
 			return 0, fmt.Errorf("record %d: its key resolves to %v (found: %v)", p.Seq(i), h, ok)
 		}
-		if (p.expires[i]&endedBit == 0) != r.Status.Open() {
+		if (p.expires[i]&endedBit == 0) != r.Status.IsOpen() {
 			return 0, fmt.Errorf("record %d has status %v but expires at %x", p.Seq(i), r.Status, p.expires[i])
 		}
-		if r.Status.Open() {
+		if r.Status.IsOpen() {
 			open++
 		}
 		lastEnded = max(lastEnded, r.Ended)
 	}
-	for i := p.Count; i < PerPage; i++ {
+	for i := p.Count; i < RecordsPerPage; i++ {
 		if p.expires[i] != noExpiry {
 			return 0, fmt.Errorf("page %d: an expiry is set at position %d, which has no record", p.Number, i)
 		}
@@ -79,7 +79,7 @@ func (t *Table) checkReceipts() error {
 	count, lines := 0, 0
 	for i, p := range receipts.Pages {
 		_, hasRecords := t.SlotOf(p.Number)
-		if hasRecords || i > 0 && p.Number <= receipts.Pages[i-1].Number || receipts.Keep == 0 {
+		if hasRecords || i > 0 && p.Number <= receipts.Pages[i-1].Number || receipts.ReturnWindow == 0 {
 			return fmt.Errorf("invalid receipts for page %d (page has records: %v)", p.Number, hasRecords)
 		}
 		for key, recordIndex := range p.keys() {
@@ -107,10 +107,10 @@ func (t *Table) checkQueues() error {
 			continue
 		}
 		first, _ := p.nextExpiry()
-		purgeable := p.Open == 0 && p.Number < t.lastSeq/PerPage
+		purgeable := p.OpenCount == 0 && p.Number < t.lastSeq/RecordsPerPage
 		switch {
-		case (expiry != nil) != (p.Open > 0), (purge != nil) != purgeable:
-			return fmt.Errorf("page %d with %d open reservations is in the wrong queue", p.Number, p.Open)
+		case (expiry != nil) != (p.OpenCount > 0), (purge != nil) != purgeable:
+			return fmt.Errorf("page %d with %d open reservations is in the wrong queue", p.Number, p.OpenCount)
 		case expiry != nil && (expiry.number != p.Number || uint64(expiry.at) > first):
 			return fmt.Errorf("page %d: the next expiry is %d, but %d is scheduled", p.Number, first, expiry.at)
 		case purge != nil && (purge.number != p.Number || purge.at != t.purgeTime(p)):

@@ -9,7 +9,7 @@ import (
 // EraseBuyer removes a buyer from the pages in the part that cmd selects. It returns the number of reservations and
 // receipts that belonged to the buyer. If the buyer has an open reservation in those pages, it changes nothing and
 // returns true.
-func (t *Table) Erase(cmd *allocator.EraseBuyer) (erased allocator.Quantity, hasOpen bool) {
+func (t *Table) EraseBuyer(cmd *allocator.EraseBuyer) (erased allocator.Quantity, hasOpen bool) {
 	slots, hasOpen := t.pagesWithBuyer(cmd)
 	if hasOpen {
 		return 0, true
@@ -24,7 +24,7 @@ func (t *Table) Erase(cmd *allocator.EraseBuyer) (erased allocator.Quantity, has
 // pagesWithBuyer returns the slots of the pages in the selected part that may contain the buyer. It returns true
 // instead if the buyer has an open reservation in one of them.
 func (t *Table) pagesWithBuyer(cmd *allocator.EraseBuyer) (slots []uint32, hasOpen bool) {
-	encodedID := allocator.KeptBuyer(cmd.BuyerID)
+	encodedID := allocator.EncodeBuyerID(cmd.BuyerID)
 	for slot, p := range t.pages {
 		if p == nil || p.Number%cmd.Parts != cmd.Part {
 			continue
@@ -34,7 +34,7 @@ func (t *Table) pagesWithBuyer(cmd *allocator.EraseBuyer) (slots []uint32, hasOp
 		}
 		slots = append(slots, uint32(slot))
 		for i := range p.Count {
-			if r := &p.Records[i]; r.Status.Open() && p.BuyerOf(r) == cmd.Buyer {
+			if r := &p.Records[i]; r.Status.IsOpen() && p.BuyerOf(r) == cmd.Buyer {
 				return nil, true
 			}
 		}
@@ -53,10 +53,10 @@ func (t *Table) eraseFromPage(slot uint32, cmd *allocator.EraseBuyer) (erased al
 		text := old[r.textOffset : int(r.textOffset)+r.textLen()]
 		switch {
 		case r.Kind != allocator.KindReserve:
-			text = allocator.Kept{Flags: r.Flags, Parts: text}.Without(cmd.BuyerID).Parts
+			text = allocator.StoredResult{Flags: r.Flags, Payload: text}.WithoutBuyer(cmd.BuyerID).Payload
 			r.TTL = uint32(len(text))
-		case r.Flags&FlagHasBuyer != 0 && allocator.Buyer(text[:len(allocator.Buyer{})]) == cmd.Buyer:
-			text = text[len(allocator.Buyer{})+int(r.buyerIDLen):]
+		case r.Flags&FlagHasBuyer != 0 && allocator.BuyerHash(text[:len(allocator.BuyerHash{})]) == cmd.Buyer:
+			text = text[len(allocator.BuyerHash{})+int(r.buyerIDLen):]
 			r.buyerIDLen = 0
 			r.Flags &^= FlagHasBuyer
 			erased++
@@ -75,7 +75,7 @@ func (t *Table) eraseFromReceipts(cmd *allocator.EraseBuyer) (erased allocator.Q
 		for i := 0; p.Number%cmd.Parts == cmd.Part && i < len(p.Receipts); i++ {
 			if p.Receipts[i].Buyer == cmd.Buyer {
 				p = t.Receipts.Edit(at)
-				p.Receipts[i].Buyer = allocator.Buyer{}
+				p.Receipts[i].Buyer = allocator.BuyerHash{}
 				erased++
 			}
 		}

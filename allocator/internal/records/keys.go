@@ -10,10 +10,10 @@ import (
 
 // FindByKey looks up an idempotency key. The handle refers to a record, or to a receipt if the record's page has
 // been purged. If the key is unknown, the returned probe is the position to pass to Add.
-func (t *Table) Find(key *allocator.Key) (h Handle, insertAt container.Probe, ok bool) {
+func (t *Table) FindByKey(key *allocator.Key) (h Handle, insertAt container.Probe, ok bool) {
 	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
-		h := Handle{ref / PerPage, int(ref % PerPage)}
+		h := Handle{ref / RecordsPerPage, int(ref % RecordsPerPage)}
 		if *t.keyAt(h) == *key {
 			return h, p, true
 		}
@@ -24,9 +24,9 @@ func (t *Table) Find(key *allocator.Key) (h Handle, insertAt container.Probe, ok
 // keyAt returns the key of the record or receipt that a handle from the key index refers to.
 func (t *Table) keyAt(h Handle) *allocator.Key {
 	if p := t.pages[h.Slot]; p != nil {
-		return &p.Records[h.At].Key
+		return &p.Records[h.RecordIndex].Key
 	}
-	return t.Receipts.keyAt(t.purgedPageNumbers[h.Slot], uint8(h.At))
+	return t.Receipts.keyAt(t.purgedPageNumbers[h.Slot], uint8(h.RecordIndex))
 }
 
 // indexReceiptKeys adds the keys of a receipt page from a snapshot to the key index.
@@ -37,7 +37,7 @@ func (t *Table) indexReceiptKeys(p *ReceiptPage) {
 	p.slot = t.addPage(nil)
 	t.purgedPageNumbers[p.slot] = p.Number + 1
 	for key, recordIndex := range p.keys() {
-		t.byKey.Insert(container.HashKey(key), p.slot*PerPage+uint32(recordIndex))
+		t.byKey.Insert(container.HashKey(key), p.slot*RecordsPerPage+uint32(recordIndex))
 	}
 }
 
@@ -45,7 +45,7 @@ func (t *Table) indexReceiptKeys(p *ReceiptPage) {
 func (t *Table) keyResolvesTo(key *allocator.Key, to Handle) bool {
 	p := t.byKey.Probe(container.HashKey(key))
 	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
-		if ref == to.Slot*PerPage+uint32(to.At) {
+		if ref == to.Slot*RecordsPerPage+uint32(to.RecordIndex) {
 			return true
 		}
 	}
@@ -54,7 +54,7 @@ func (t *Table) keyResolvesTo(key *allocator.Key, to Handle) bool {
 
 // PurgeReceiptPage removes the receipt page at an index, together with its keys. The page must be an overdue page
 // or the first page after the overdue ones. See ReceiptTable.OverduePages.
-func (t *Table) DropReceipts(at int) {
+func (t *Table) PurgeReceiptPage(at int) {
 	p := t.Receipts.Pages[at]
 	t.Receipts.remove(at)
 	for _, line := range p.lines {
@@ -64,22 +64,22 @@ func (t *Table) DropReceipts(at int) {
 		return
 	}
 	for key, recordIndex := range p.keys() {
-		t.byKey.Remove(container.HashKey(key), p.slot*PerPage+uint32(recordIndex))
+		t.byKey.Remove(container.HashKey(key), p.slot*RecordsPerPage+uint32(recordIndex))
 	}
 	t.purgedPageNumbers[p.slot] = 0
 	t.freeSlots = append(t.freeSlots, p.slot)
 }
 
 // PurgedRecordSeq returns the sequence number of the purged record that a handle from FindByKey refers to.
-func (t *Table) SeqLeft(h Handle) uint64 {
-	return (t.purgedPageNumbers[h.Slot]-1)*PerPage + uint64(h.At) + 1
+func (t *Table) PurgedRecordSeq(h Handle) uint64 {
+	return (t.purgedPageNumbers[h.Slot]-1)*RecordsPerPage + uint64(h.RecordIndex) + 1
 }
 
 // OperationReceiptAt returns the receipt of the purged operation that a handle refers to. It returns nil if the
 // handle refers to a sale.
-func (t *Table) DoneAt(h Handle) *Done {
+func (t *Table) OperationReceiptAt(h Handle) *OperationReceipt {
 	page, _ := t.Receipts.Search(t.purgedPageNumbers[h.Slot] - 1)
-	if at, ok := t.Receipts.Pages[page].findOperation(uint8(h.At)); ok {
+	if at, ok := t.Receipts.Pages[page].findOperation(uint8(h.RecordIndex)); ok {
 		return &t.Receipts.Pages[page].operations[at]
 	}
 	return nil
@@ -87,24 +87,24 @@ func (t *Table) DoneAt(h Handle) *Done {
 
 // ReleaseKey detaches the idempotency key from the record of an operation on a SKU that has since been deleted. The
 // key can then be used again for a later SKU with the same name.
-func (t *Table) Disown(h Handle) {
+func (t *Table) ReleaseKey(h Handle) {
 	p := t.Edit(h.Slot)
-	r := &p.Records[h.At]
-	ref := h.Slot*PerPage + uint32(h.At)
+	r := &p.Records[h.RecordIndex]
+	ref := h.Slot*RecordsPerPage + uint32(h.RecordIndex)
 	t.byKey.Remove(container.HashKey(&r.Key), ref)
 	r.Key = allocator.Key{}
-	binary.LittleEndian.PutUint64(r.Key[:], p.Seq(h.At))
+	binary.LittleEndian.PutUint64(r.Key[:], p.Seq(h.RecordIndex))
 	binary.LittleEndian.PutUint64(r.Key[8:], ^uint64(0)) // No real key hash has this form.
 	t.byKey.Insert(container.HashKey(&r.Key), ref)
 }
 
 // ReleaseReceiptKey works like ReleaseKey for an operation whose record has been purged. It deletes the operation's
 // receipt.
-func (t *Table) DisownDone(h Handle) {
+func (t *Table) ReleaseReceiptKey(h Handle) {
 	page, _ := t.Receipts.Search(t.purgedPageNumbers[h.Slot] - 1)
 	p := t.Receipts.Edit(page)
-	at, _ := p.findOperation(uint8(h.At))
-	t.byKey.Remove(container.HashKey(&p.operations[at].key), h.Slot*PerPage+uint32(h.At))
+	at, _ := p.findOperation(uint8(h.RecordIndex))
+	t.byKey.Remove(container.HashKey(&p.operations[at].key), h.Slot*RecordsPerPage+uint32(h.RecordIndex))
 	p.operations = slices.Delete(p.operations, at, at+1)
 	t.Receipts.operationCount--
 }

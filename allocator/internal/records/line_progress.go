@@ -9,73 +9,73 @@ import (
 
 // LineProgress tracks the shipped, returned and backordered units of one reservation line. A line without such units
 // has no LineProgress, so that an ordinary sale needs no memory for it.
-type Move struct {
-	Place uint8 // The index of the reservation in its page.
-	Line  uint8 // The index of the line in the reservation.
-	All   bool  // An allocator.ShipSoldBefore command has shipped the line.
-	Order uint8 // The OrderFlag bits, which are the same for all lines of a reservation.
+type LineProgress struct {
+	RecordIndex uint8 // The index of the reservation in its page.
+	Line        uint8 // The index of the line in the reservation.
+	BulkShipped bool  // An allocator.ShipSoldBefore command has shipped the line.
+	OrderFlags  uint8 // The OrderFlag bits, which are the same for all lines of a reservation.
 	// LastShippedSeconds is the time of the latest shipment in seconds after the page's BaseTime, rounded up. It is zero if
 	// there was no shipment.
-	At       uint32
-	Shipped  uint32 // The total shipped units.
-	Returned uint32 // The total returned units.
-	Back     uint32 // The part of Returned that had been shipped.
+	LastShippedSeconds    uint32
+	Shipped               uint32 // The total shipped units.
+	Returned              uint32 // The total returned units.
+	ReturnedAfterShipment uint32 // The part of Returned that had been shipped.
 
 	Backordered uint32 // The units that have not arrived yet.
 	// ReadyAt is the time from which the line counts as sold, if that is later than the confirmation. It is NotReady while
 	// a pre-order waits for units. It is set only together with OrderFlags.
-	Ready allocator.Millis
+	ReadyAt allocator.Millis
 }
 
 // The bits of LineProgress.OrderFlags.
 const (
-	OrderAhead     = 1 << iota // The reservation was confirmed with backordered units.
-	OrderExchanged             // Units of the reservation were exchanged.
+	OrderFlagPreorder  = 1 << iota // The reservation was confirmed with backordered units.
+	OrderFlagExchanged             // Units of the reservation were exchanged.
 )
 
 // AwaitsUnits reports whether the line belongs to a pre-order that is still waiting for units.
-func (m Move) Waits() bool { return m.Ready == NotYet }
+func (m LineProgress) AwaitsUnits() bool { return m.ReadyAt == NotReady }
 
 // ProgressList contains the LineProgress entries of a page, sorted by record index and line.
-type Moves []Move
+type ProgressList []LineProgress
 
 // Search returns the position of a line's entry and whether it exists. If it does not, the position is where to
 // insert it.
-func (m Moves) Search(recordIndex uint8, line int) (at int, ok bool) {
-	return slices.BinarySearchFunc(m, Move{Place: recordIndex, Line: uint8(line)}, func(a, b Move) int {
-		return cmp.Or(cmp.Compare(a.Place, b.Place), cmp.Compare(a.Line, b.Line))
+func (m ProgressList) Search(recordIndex uint8, line int) (at int, ok bool) {
+	return slices.BinarySearchFunc(m, LineProgress{RecordIndex: recordIndex, Line: uint8(line)}, func(a, b LineProgress) int {
+		return cmp.Or(cmp.Compare(a.RecordIndex, b.RecordIndex), cmp.Compare(a.Line, b.Line))
 	})
 }
 
 // Get returns the progress of a line, or the zero value if the line has no entry.
-func (m Moves) Of(recordIndex uint8, line int) Move {
+func (m ProgressList) Get(recordIndex uint8, line int) LineProgress {
 	if len(m) == 0 {
-		return Move{}
+		return LineProgress{}
 	}
 	if at, ok := m.Search(recordIndex, line); ok {
 		return m[at]
 	}
-	return Move{}
+	return LineProgress{}
 }
 
 // Edit returns the progress of a line for writing, and inserts an entry if necessary. The pointer is valid until
 // the next call.
-func (m *Moves) Edit(recordIndex uint8, line int) *Move {
+func (m *ProgressList) Edit(recordIndex uint8, line int) *LineProgress {
 	at, ok := m.Search(recordIndex, line)
 	if !ok {
-		*m = slices.Insert(*m, at, Move{Place: recordIndex, Line: uint8(line)})
+		*m = slices.Insert(*m, at, LineProgress{RecordIndex: recordIndex, Line: uint8(line)})
 	}
 	return &(*m)[at]
 }
 
 // ReturnWindowStart returns the time at which a reservation's return window starts. That is the latest of the time
 // sold, the last shipment, the arrival of the last backordered unit, and the last exchange.
-func (m Moves) LastShipped(recordIndex uint8, base, sold allocator.Millis) allocator.Millis {
+func (m ProgressList) ReturnWindowStart(recordIndex uint8, base, sold allocator.Millis) allocator.Millis {
 	at, _ := m.Search(recordIndex, 0)
-	for ; at < len(m) && m[at].Place == recordIndex; at++ {
-		sold = max(sold, base+allocator.Millis(m[at].At)*1000)
-		if !m[at].Waits() {
-			sold = max(sold, m[at].Ready)
+	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
+		sold = max(sold, base+allocator.Millis(m[at].LastShippedSeconds)*1000)
+		if !m[at].AwaitsUnits() {
+			sold = max(sold, m[at].ReadyAt)
 		}
 	}
 	return sold
@@ -83,16 +83,16 @@ func (m Moves) LastShipped(recordIndex uint8, base, sold allocator.Millis) alloc
 
 // ReadyAt returns the time at which the last backordered unit of a pre-order arrived. It returns zero if the
 // reservation is not a pre-order or is still waiting for units.
-func (m Moves) ReadyAt(recordIndex uint8) (ready allocator.Millis) {
+func (m ProgressList) ReadyAt(recordIndex uint8) (ready allocator.Millis) {
 	at, _ := m.Search(recordIndex, 0)
-	for ; at < len(m) && m[at].Place == recordIndex; at++ {
-		if m[at].Order&OrderAhead == 0 || m[at].Waits() {
+	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
+		if m[at].OrderFlags&OrderFlagPreorder == 0 || m[at].AwaitsUnits() {
 			break
 		}
-		ready = max(ready, m[at].Ready)
+		ready = max(ready, m[at].ReadyAt)
 	}
 	return ready
 }
 
 // NotReady is the value of LineProgress.ReadyAt while a pre-order is waiting for units.
-const NotYet = allocator.MaxMoment + 1
+const NotReady = allocator.MaxLogTime + 1

@@ -24,25 +24,25 @@ import (
 // Receipt is the compact form of a sale whose record has been purged. It contains no pointers.
 type Receipt struct {
 	Key           allocator.Key // Zero if the receipt was created before format 5.
-	Buyer         allocator.Buyer
-	Body          allocator.Fingerprint
+	Buyer         allocator.BuyerHash
+	Fingerprint   allocator.Fingerprint
 	createdMillis uint32 // Milliseconds after the page's BaseTime.
 	// The time of the sale in seconds after the page's BaseTime, rounded up.
 	soldSeconds uint32
 	firstLine   uint16 // The index of the first line in the page's lines.
 	// Revision is the revision of the record. It is zero if the reservation was never changed or if the revision is
 	// unknown.
-	Revision uint16
-	Lines    uint8
-	Place    uint8 // The index that the record had in its page.
-	Part     bool  // See FlagPartiallySold.
-	Away     bool  // See FlagBuyerOnOtherShard.
+	Revision          uint16
+	LineCount         uint8
+	RecordIndex       uint8 // The index that the record had in its page.
+	PartiallySold     bool  // See FlagPartiallySold.
+	BuyerOnOtherShard bool  // See FlagBuyerOnOtherShard.
 }
 
 // OperationReceipt is the compact form of a successful idempotent operation whose record has been purged.
-type Done struct {
-	key  allocator.Key
-	Body allocator.Fingerprint
+type OperationReceipt struct {
+	key         allocator.Key
+	Fingerprint allocator.Fingerprint
 	// The changed SKU's bucket plus one, or zero for an operation on a reservation.
 	Bucket      uint32
 	recordIndex uint8 // The index that the record had in its page.
@@ -59,41 +59,41 @@ type ReceiptLine struct {
 type ReceiptPage struct {
 	Number     uint64
 	epoch      uint64
-	Base       allocator.Millis
+	BaseTime   allocator.Millis
 	LastEnded  allocator.Millis
 	Receipts   []Receipt // Sorted by record index.
 	lines      []ReceiptLine
-	Moves      Moves
-	operations []Done // Sorted by record index.
-	hasKeys    bool   // The table's key index contains keys of this page.
-	slot       uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
+	Progress   ProgressList
+	operations []OperationReceipt // Sorted by record index.
+	hasKeys    bool               // The table's key index contains keys of this page.
+	slot       uint32             // The page's slot, if hasKeys is set. It may differ between replicas.
 }
 
 // ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
 // to the order of their sales.
-type Receipts struct {
-	Pages []*ReceiptPage   // Sorted by page number.
-	Keep  allocator.Millis // How long sold units can be returned. Zero disables receipts.
-	From  uint64           // Every sale with a higher sequence number gets a receipt.
+type ReceiptTable struct {
+	Pages            []*ReceiptPage   // Sorted by page number.
+	ReturnWindow     allocator.Millis // How long sold units can be returned. Zero disables receipts.
+	CompleteAfterSeq uint64           // Every sale with a higher sequence number gets a receipt.
 	// OverduePages is the number of pages at the start of Pages whose return window has ended. They are kept
 	// because they contained pre-orders that were waiting for units.
-	Spared int
+	OverduePages int
 	// purgedBelowPage is a page number. A sale in a lower page that has no receipt is past its return window. The
 	// value is zero until the first receipt page is purged.
 	purgedBelowPage uint64
 	// PurgedSalesUntil is an upper bound for the time of all sales that have neither a record nor a receipt.
-	Settled        allocator.Millis
-	epoch          uint64
-	count          int
-	lineCount      int
-	operationCount int
+	PurgedSalesUntil allocator.Millis
+	epoch            uint64
+	count            int
+	lineCount        int
+	operationCount   int
 	// The number of LineProgress entries in both receipt pages and record pages.
-	Moves int
+	ProgressCount int
 
 	sales *salesIndex // Shared with the Table. It is nil in a frozen copy.
 }
 
-func (t *Receipts) freeze() Receipts {
+func (t *ReceiptTable) freeze() ReceiptTable {
 	frozen := *t
 	frozen.Pages = slices.Clone(t.Pages)
 	frozen.sales = nil
@@ -102,13 +102,13 @@ func (t *Receipts) freeze() Receipts {
 
 // Search returns the index in Pages of the page with a number, and whether it exists. If it does not, the index is
 // where to insert it.
-func (t *Receipts) Search(number uint64) (at int, ok bool) {
+func (t *ReceiptTable) Search(number uint64) (at int, ok bool) {
 	return slices.BinarySearchFunc(t.Pages, number, func(p *ReceiptPage, n uint64) int { return cmp.Compare(p.Number, n) })
 }
 
 // Find returns the index of the page and of the receipt for a reservation's sequence number.
-func (t *Receipts) Find(seq uint64) (page, at int, ok bool) {
-	number, recordIndex := (seq-1)/PerPage, uint8((seq-1)%PerPage)
+func (t *ReceiptTable) Find(seq uint64) (page, at int, ok bool) {
+	number, recordIndex := (seq-1)/RecordsPerPage, uint8((seq-1)%RecordsPerPage)
 	page, ok = t.Search(number)
 	if !ok {
 		return page, 0, false
@@ -120,15 +120,15 @@ func (t *Receipts) Find(seq uint64) (page, at int, ok bool) {
 // Search returns the index in Receipts of the receipt for a record index, and whether it exists.
 func (p *ReceiptPage) Search(recordIndex uint8) (at int, ok bool) {
 	// Record indexes are distinct and ascending, which leaves only a narrow range in a page with many sales.
-	first := max(0, int(recordIndex)-(PerPage-len(p.Receipts)))
+	first := max(0, int(recordIndex)-(RecordsPerPage-len(p.Receipts)))
 	candidates := p.Receipts[first:min(int(recordIndex)+1, len(p.Receipts))]
-	at, ok = slices.BinarySearchFunc(candidates, recordIndex, func(r Receipt, p uint8) int { return cmp.Compare(r.Place, p) })
+	at, ok = slices.BinarySearchFunc(candidates, recordIndex, func(r Receipt, p uint8) int { return cmp.Compare(r.RecordIndex, p) })
 	return first + at, ok
 }
 
 // findOperation returns the index in operations of the receipt for a record index, and whether it exists.
 func (p *ReceiptPage) findOperation(recordIndex uint8) (at int, ok bool) {
-	return slices.BinarySearchFunc(p.operations, recordIndex, func(d Done, p uint8) int { return cmp.Compare(d.recordIndex, p) })
+	return slices.BinarySearchFunc(p.operations, recordIndex, func(d OperationReceipt, p uint8) int { return cmp.Compare(d.recordIndex, p) })
 }
 
 // keyAt returns the idempotency key in the receipt for a record index. It returns nil if there is no such receipt,
@@ -147,7 +147,7 @@ func (p *ReceiptPage) keyAt(recordIndex uint8) *allocator.Key {
 func (p *ReceiptPage) keys() iter.Seq2[*allocator.Key, uint8] {
 	return func(yield func(*allocator.Key, uint8) bool) {
 		for i := range p.Receipts {
-			if r := &p.Receipts[i]; r.Key != (allocator.Key{}) && !yield(&r.Key, r.Place) {
+			if r := &p.Receipts[i]; r.Key != (allocator.Key{}) && !yield(&r.Key, r.RecordIndex) {
 				return
 			}
 		}
@@ -160,45 +160,45 @@ func (p *ReceiptPage) keys() iter.Seq2[*allocator.Key, uint8] {
 }
 
 // keyAt returns the idempotency key in the receipt for a record index of a page, which must exist.
-func (t *Receipts) keyAt(pageNumberPlusOne uint64, recordIndex uint8) *allocator.Key {
+func (t *ReceiptTable) keyAt(pageNumberPlusOne uint64, recordIndex uint8) *allocator.Key {
 	page, _ := t.Search(pageNumberPlusOne - 1)
 	return t.Pages[page].keyAt(recordIndex)
 }
 
 // Has reports whether there is a receipt for a reservation's sequence number.
-func (t *Receipts) Has(seq uint64) bool {
+func (t *ReceiptTable) Has(seq uint64) bool {
 	_, _, ok := t.Find(seq)
 	return ok
 }
 
 // IsPastReturnWindow reports whether the receipt for a sequence number, if there ever was one, has been purged
 // because its return window ended.
-func (t *Receipts) Dropped(seq uint64) bool {
-	return (seq-1)/PerPage < t.purgedBelowPage && !t.Has(seq)
+func (t *ReceiptTable) IsPastReturnWindow(seq uint64) bool {
+	return (seq-1)/RecordsPerPage < t.purgedBelowPage && !t.Has(seq)
 }
 
 // add inserts a page in the order of page numbers.
-func (t *Receipts) add(p *ReceiptPage) {
+func (t *ReceiptTable) add(p *ReceiptPage) {
 	at, _ := t.Search(p.Number)
 	t.Pages = slices.Insert(t.Pages, at, p)
-	if at < t.Spared {
-		t.Spared++
+	if at < t.OverduePages {
+		t.OverduePages++
 	}
 	t.count += len(p.Receipts)
 	t.lineCount += len(p.lines)
 	t.operationCount += len(p.operations)
-	t.Moves += len(p.Moves)
+	t.ProgressCount += len(p.Progress)
 }
 
 // Edit returns the page at an index for writing. It first copies the page if that is from an earlier epoch.
-func (t *Receipts) Edit(page int) *ReceiptPage {
+func (t *ReceiptTable) Edit(page int) *ReceiptPage {
 	p := t.Pages[page]
 	if p.epoch != t.epoch {
 		fresh := *p
 		fresh.epoch = t.epoch
 		fresh.Receipts = slices.Clone(p.Receipts)
 		fresh.lines = slices.Clone(p.lines)
-		fresh.Moves = slices.Clone(p.Moves)
+		fresh.Progress = slices.Clone(p.Progress)
 		fresh.operations = slices.Clone(p.operations)
 		p = &fresh
 		t.Pages[page] = p
@@ -207,13 +207,13 @@ func (t *Receipts) Edit(page int) *ReceiptPage {
 }
 
 // ReplaceLines replaces the lines of a receipt after an exchange. The number of lines must not decrease.
-func (t *Receipts) ReplaceLines(seq uint64, lines []Held) {
+func (t *ReceiptTable) ReplaceLines(seq uint64, lines []RecordLine) {
 	page, at, _ := t.Find(seq)
 	p := t.Edit(page)
 	r := &p.Receipts[at]
-	added := len(lines) - int(r.Lines)
+	added := len(lines) - int(r.LineCount)
 	p.lines = slices.Insert(p.lines, int(r.firstLine), make([]ReceiptLine, added)...)
-	r.Lines = uint8(len(lines))
+	r.LineCount = uint8(len(lines))
 	t.lineCount += added
 	for i, l := range lines {
 		p.LinesOf(r)[i] = ReceiptLine{l.Bucket, l.Units}
@@ -226,34 +226,34 @@ func (t *Receipts) ReplaceLines(seq uint64, lines []Held) {
 
 // NextPurgeAt returns the time at which the first page that is not overdue may be purged. It returns false if there
 // is no such page.
-func (t *Receipts) Due() (allocator.Millis, bool) {
-	if len(t.Pages) == t.Spared {
+func (t *ReceiptTable) NextPurgeAt() (allocator.Millis, bool) {
+	if len(t.Pages) == t.OverduePages {
 		return 0, false
 	}
-	return min(t.Pages[t.Spared].LastEnded+t.Keep+1, allocator.MaxMoment), true
+	return min(t.Pages[t.OverduePages].LastEnded+t.ReturnWindow+1, allocator.MaxLogTime), true
 }
 
 // remove removes the page at an index, which must be an overdue page or the first page after the overdue ones.
-func (t *Receipts) remove(at int) {
+func (t *ReceiptTable) remove(at int) {
 	p := t.Pages[at]
 	copy(t.Pages[1:], t.Pages[:at])
 	t.Pages[0] = nil
 	t.Pages = t.Pages[1:]
-	if at < t.Spared {
-		t.Spared--
+	if at < t.OverduePages {
+		t.OverduePages--
 	}
 	// Sales from before receipts were enabled become unreturnable too. Otherwise, a return of such a sale could take the
 	// units of the purged receipts.
-	t.purgedBelowPage = max(t.purgedBelowPage, p.Number+1, t.From/PerPage+1)
+	t.purgedBelowPage = max(t.purgedBelowPage, p.Number+1, t.CompleteAfterSeq/RecordsPerPage+1)
 	t.count -= len(p.Receipts)
 	t.lineCount -= len(p.lines)
 	t.operationCount -= len(p.operations)
-	t.Moves -= len(p.Moves)
-	t.Settled = max(t.Settled, p.LastEnded)
+	t.ProgressCount -= len(p.Progress)
+	t.PurgedSalesUntil = max(t.PurgedSalesUntil, p.LastEnded)
 }
 
 // countKeys returns the number of idempotency keys in all receipts.
-func (t *Receipts) countKeys() (n int) {
+func (t *ReceiptTable) countKeys() (n int) {
 	for _, p := range t.Pages {
 		for i := range p.Receipts {
 			if p.Receipts[i].Key != (allocator.Key{}) {
@@ -266,10 +266,10 @@ func (t *Receipts) countKeys() (n int) {
 }
 
 // Count returns the number of sales that have a receipt.
-func (t *Receipts) Count() int { return t.count }
+func (t *ReceiptTable) Count() int { return t.count }
 
 // memoryBytes returns an estimate of the memory that the receipts use.
-func (t *Receipts) memoryBytes() int64 {
+func (t *ReceiptTable) memoryBytes() int64 {
 	const (
 		pageBytes      = 144 + 8
 		receiptBytes   = 56
@@ -278,15 +278,17 @@ func (t *Receipts) memoryBytes() int64 {
 		progressBytes  = 32
 	)
 	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lineCount)*lineBytes +
-		int64(t.operationCount)*operationBytes + int64(t.Moves)*progressBytes
+		int64(t.operationCount)*operationBytes + int64(t.ProgressCount)*progressBytes
 }
 
 // Seq returns the sequence number of a receipt's reservation.
-func (p *ReceiptPage) Seq(r *Receipt) uint64 { return p.Number*PerPage + uint64(r.Place) + 1 }
+func (p *ReceiptPage) Seq(r *Receipt) uint64 {
+	return p.Number*RecordsPerPage + uint64(r.RecordIndex) + 1
+}
 
 // LinesOf returns the lines of a receipt.
 func (p *ReceiptPage) LinesOf(r *Receipt) []ReceiptLine {
-	return p.lines[r.firstLine : int(r.firstLine)+int(r.Lines)]
+	return p.lines[r.firstLine : int(r.firstLine)+int(r.LineCount)]
 }
 
 // CreatedAt returns the time at which a receipt's reservation was created. A receipt from before format 5 does not
@@ -295,27 +297,27 @@ func (p *ReceiptPage) CreatedAt(r *Receipt) allocator.Millis {
 	if r.Key == (allocator.Key{}) {
 		return p.EndedAt(r)
 	}
-	return p.Base + allocator.Millis(r.createdMillis)
+	return p.BaseTime + allocator.Millis(r.createdMillis)
 }
 
 // EndedAt returns the time at which a receipt's reservation was confirmed. The result may be up to one second too
 // late.
 func (p *ReceiptPage) EndedAt(r *Receipt) allocator.Millis {
-	return p.Base + allocator.Millis(r.soldSeconds)*1000
+	return p.BaseTime + allocator.Millis(r.soldSeconds)*1000
 }
 
 // addReceiptsFor creates the receipts for a page of records that is being purged. It returns nil if the page needs
 // no receipts. See Table.PurgePage for the other arguments.
-func (t *Receipts) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
-	t.Moves -= len(p.Moves)
-	if t.Keep == 0 {
+func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
+	t.ProgressCount -= len(p.Progress)
+	if t.ReturnWindow == 0 {
 		return nil
 	}
 	var sold, lines, operations int
 	for i := range p.Count {
-		if r := &p.Records[i]; r.Sold() {
+		if r := &p.Records[i]; r.IsSold() {
 			sold++
-			lines += int(r.Lines)
+			lines += int(r.LineCount)
 		} else if keepKeys && p.needsOperationReceipt(r) {
 			operations++
 		}
@@ -326,18 +328,18 @@ func (t *Receipts) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(buc
 	page := &ReceiptPage{
 		Number:     p.Number,
 		epoch:      t.epoch,
-		Base:       p.Base,
+		BaseTime:   p.BaseTime,
 		hasKeys:    keepKeys,
 		Receipts:   make([]Receipt, 0, sold),
 		lines:      make([]ReceiptLine, 0, lines),
-		Moves:      slices.Clone(p.Moves),
-		operations: make([]Done, 0, operations),
+		Progress:   slices.Clone(p.Progress),
+		operations: make([]OperationReceipt, 0, operations),
 	}
 	for i := range p.Count {
-		if r := &p.Records[i]; r.Sold() {
+		if r := &p.Records[i]; r.IsSold() {
 			page.addSale(p, i, shippedBefore)
 		} else if keepKeys && p.needsOperationReceipt(r) {
-			receipt := Done{key: r.Key, Body: r.Body, Bucket: r.First.Bucket, recordIndex: uint8(i), Kind: r.Kind}
+			receipt := OperationReceipt{key: r.Key, Fingerprint: r.Fingerprint, Bucket: r.FirstLine.Bucket, recordIndex: uint8(i), Kind: r.Kind}
 			page.operations = append(page.operations, receipt)
 			page.LastEnded = max(page.LastEnded, r.Ended)
 		}
@@ -349,7 +351,7 @@ func (t *Receipts) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(buc
 // needsOperationReceipt reports whether r is an idempotent operation that leaves a receipt. Rejected operations
 // leave none. Neither does a Change, because a late retry of it is rejected for the age of its key.
 func (p *Page) needsOperationReceipt(r *Record) bool {
-	return r.Kind != allocator.KindReserve && r.Kind != allocator.KindChange && p.AnswerOf(r).OK()
+	return r.Kind != allocator.KindReserve && r.Kind != allocator.KindChange && p.StoredResultOf(r).OK()
 }
 
 // addSale appends the receipt for the sold record at an index of the page from.
@@ -357,30 +359,30 @@ func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint
 	r := &from.Records[at]
 	e := Receipt{
 		Buyer:       from.BuyerOf(r),
-		soldSeconds: uint32((r.Ended - from.Base + 999) / 1000),
+		soldSeconds: uint32((r.Ended - from.BaseTime + 999) / 1000),
 		firstLine:   uint16(len(p.lines)),
-		Lines:       r.Lines,
-		Place:       uint8(at),
+		LineCount:   r.LineCount,
+		RecordIndex: uint8(at),
 	}
 	if p.hasKeys {
 		e.Key = r.Key
-		e.Body = r.Body
+		e.Fingerprint = r.Fingerprint
 		e.createdMillis = r.createdMillis
-		e.Part = r.Flags&FlagPart != 0
+		e.PartiallySold = r.Flags&FlagPartiallySold != 0
 		e.Revision = uint16(min(from.Revision(r), 1<<16-1))
-		e.Away = r.Flags&FlagAway != 0
+		e.BuyerOnOtherShard = r.Flags&FlagBuyerOnOtherShard != 0
 	}
 	p.Receipts = append(p.Receipts, e)
 	ended := p.EndedAt(&e)
-	p.LastEnded = max(p.LastEnded, from.Moves.LastShipped(e.Place, from.Base, ended))
-	for j := range int(r.Lines) {
+	p.LastEnded = max(p.LastEnded, from.Progress.ReturnWindowStart(e.RecordIndex, from.BaseTime, ended))
+	for j := range int(r.LineCount) {
 		l := from.Line(r, j)
 		p.lines = append(p.lines, ReceiptLine{l.Bucket, l.Units})
 		// The receipt rounds the time of the sale up. If that moves the sale past the SKU's last bulk shipment,
 		// the line must be marked as shipped explicitly.
 		before := shippedBefore(l.Bucket)
-		if ended >= before && r.Ended < before && from.Moves.Of(e.Place, j).Ready < before {
-			p.Moves.Edit(e.Place, j).All = true
+		if ended >= before && r.Ended < before && from.Progress.Get(e.RecordIndex, j).ReadyAt < before {
+			p.Progress.Edit(e.RecordIndex, j).BulkShipped = true
 		}
 	}
 }

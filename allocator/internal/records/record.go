@@ -13,14 +13,14 @@ import (
 // The record of an operation reuses some fields for the stored result. See Table.StoreResult.
 type Record struct {
 	Key              allocator.Key
-	Body             allocator.Fingerprint
+	Fingerprint      allocator.Fingerprint
 	Ended            allocator.Millis // Zero while the reservation is open.
 	createdMillis    uint32           // Milliseconds after the page's BaseTime.
 	TTL              uint32           // The originally granted TTL in milliseconds, for replays.
 	textOffset       uint32           // The offset of the record's texts in the page's text.
-	First            Held
+	FirstLine        RecordLine
 	extraLinesOffset uint16 // The index of the second line in the page's lines.
-	Lines            uint8
+	LineCount        uint8
 	Status           allocator.Status // Zero for an operation.
 	buyerIDLen       uint8            // The length of the buyer ID.
 	referenceLen     uint8            // The length of the reference.
@@ -32,37 +32,37 @@ type Record struct {
 const (
 	FlagHasBuyer = 1 << iota // The record's text starts with the 16-byte buyer hash.
 	// A late confirmation was rejected, so all further ones are rejected too.
-	FlagRefused
-	FlagChanged // An extra line follows the record's lines. Its Bucket is the revision.
-	FlagAway    // A change assigned a buyer whose limits another shard counts.
-	FlagChosen  // The request allowed alternative lines.
-	FlagWaited  // The reservation started as a waitlist entry.
-	FlagPart    // The confirmation sold only some of the reserved units.
+	FlagLateConfirmRejected
+	FlagChanged           // An extra line follows the record's lines. Its Bucket is the revision.
+	FlagBuyerOnOtherShard // A change assigned a buyer whose limits another shard counts.
+	FlagHadAlternatives   // The request allowed alternative lines.
+	FlagWaitlisted        // The reservation started as a waitlist entry.
+	FlagPartiallySold     // The confirmation sold only some of the reserved units.
 )
 
 // RecordLine is one line of a reservation.
-type Held struct {
+type RecordLine struct {
 	Bucket uint32
 	// The reserved or sold units. A cancellation or an expiry does not reset them.
 	Units uint32
 	// BuyerCounter is the number of the per-buyer counter plus one, or zero if there is none.
-	Purchase uint32
+	BuyerCounter uint32
 }
 
 // reset zeroes the record. Fields are set one by one, here and wherever a record is created, because copying a
 // struct just after its fields were written stalls the CPU.
 func (r *Record) reset() {
 	r.Key = allocator.Key{}
-	r.Body = 0
+	r.Fingerprint = 0
 	r.Ended = 0
 	r.createdMillis = 0
 	r.TTL = 0
 	r.textOffset = 0
-	r.First.Bucket = 0
-	r.First.Units = 0
-	r.First.Purchase = 0
+	r.FirstLine.Bucket = 0
+	r.FirstLine.Units = 0
+	r.FirstLine.BuyerCounter = 0
 	r.extraLinesOffset = 0
-	r.Lines = 0
+	r.LineCount = 0
 	r.Status = 0
 	r.buyerIDLen = 0
 	r.referenceLen = 0
@@ -71,7 +71,7 @@ func (r *Record) reset() {
 }
 
 // IsSold reports whether the record is a confirmed reservation.
-func (r *Record) Sold() bool {
+func (r *Record) IsSold() bool {
 	return r.Kind == allocator.KindReserve && r.Status == allocator.StatusConfirmed
 }
 
@@ -83,14 +83,14 @@ func (r *Record) textLen() int {
 	}
 	n := int(r.buyerIDLen) + int(r.referenceLen)
 	if r.Flags&FlagHasBuyer != 0 {
-		n += len(allocator.Buyer{})
+		n += len(allocator.BuyerHash{})
 	}
 	return n
 }
 
 // RecordsPerPage is the capacity of a page. A page is purged as a whole, when the retention period of its last
 // record has ended.
-const PerPage = 256
+const RecordsPerPage = 256
 
 // endedBit marks ended records in Page.expires. It makes their values larger than those of all open records, so
 // that the minimum is the next expiry.
@@ -105,19 +105,19 @@ type Page struct {
 	// The page contains the sequence numbers from Number*RecordsPerPage+1 on.
 	Number    uint64
 	epoch     uint64
-	Base      allocator.Millis // The records' creation times are relative to this time.
+	BaseTime  allocator.Millis // The records' creation times are relative to this time.
 	LastEnded allocator.Millis
 	Count     int // The number of records.
-	Open      int // The number of open reservations.
-	Records   *[PerPage]Record
-	expires   *[PerPage]uint64 // The log time of each expiry, with endedBit set for ended records.
-	lines     []Held
+	OpenCount int // The number of open reservations.
+	Records   *[RecordsPerPage]Record
+	expires   *[RecordsPerPage]uint64 // The log time of each expiry, with endedBit set for ended records.
+	lines     []RecordLine
 	text      []byte
-	Moves     Moves
+	Progress  ProgressList
 }
 
 func newPage(number, epoch uint64, base allocator.Millis) *Page {
-	p := &Page{Records: new([PerPage]Record), expires: new([PerPage]uint64)}
+	p := &Page{Records: new([RecordsPerPage]Record), expires: new([RecordsPerPage]uint64)}
 	p.reset(number, epoch, base)
 	return p
 }
@@ -125,7 +125,7 @@ func newPage(number, epoch uint64, base allocator.Millis) *Page {
 // reset empties a page for reuse. No frozen copy may share the page's records, expiry times or lines. The text is
 // not reused, because a frozen copy may still share it (see clone).
 func (p *Page) reset(number, epoch uint64, base allocator.Millis) {
-	*p = Page{Number: number, epoch: epoch, Base: base, Records: p.Records, expires: p.expires, lines: p.lines[:0]}
+	*p = Page{Number: number, epoch: epoch, BaseTime: base, Records: p.Records, expires: p.expires, lines: p.lines[:0]}
 	for i := range p.expires {
 		p.expires[i] = noExpiry
 	}
@@ -135,19 +135,19 @@ func (p *Page) reset(number, epoch uint64, base allocator.Millis) {
 func (p *Page) clone(epoch uint64) *Page {
 	fresh := *p
 	fresh.epoch = epoch
-	fresh.Records = new([PerPage]Record)
-	fresh.expires = new([PerPage]uint64)
+	fresh.Records = new([RecordsPerPage]Record)
+	fresh.expires = new([RecordsPerPage]uint64)
 	*fresh.Records = *p.Records
 	*fresh.expires = *p.expires
-	fresh.lines = append([]Held(nil), p.lines...)
-	fresh.Moves = slices.Clone(p.Moves)
+	fresh.lines = append([]RecordLine(nil), p.lines...)
+	fresh.Progress = slices.Clone(p.Progress)
 	return &fresh
 }
 
 // Line returns line i of a reservation.
-func (p *Page) Line(r *Record, i int) *Held {
+func (p *Page) Line(r *Record, i int) *RecordLine {
 	if i == 0 {
-		return &r.First
+		return &r.FirstLine
 	}
 	return &p.lines[int(r.extraLinesOffset)+i-1]
 }
@@ -158,12 +158,12 @@ func (p *Page) textOf(r *Record) []byte {
 }
 
 // StoredResultOf returns the stored result of an idempotent operation.
-func (p *Page) AnswerOf(r *Record) allocator.Kept {
-	return allocator.Kept{Code: r.referenceLen, Flags: r.Flags, Parts: p.textOf(r)}
+func (p *Page) StoredResultOf(r *Record) allocator.StoredResult {
+	return allocator.StoredResult{Code: r.referenceLen, Flags: r.Flags, Payload: p.textOf(r)}
 }
 
 // BuyerOf returns the buyer hash of a reservation, or zero if it has no buyer.
-func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
+func (p *Page) BuyerOf(r *Record) (b allocator.BuyerHash) {
 	if r.Flags&FlagHasBuyer != 0 {
 		copy(b[:], p.text[r.textOffset:])
 	}
@@ -172,8 +172,8 @@ func (p *Page) BuyerOf(r *Record) (b allocator.Buyer) {
 
 // BuyerIDAndReference returns the buyer ID and the reference of a reservation. The strings share memory with the
 // page.
-func (p *Page) TextsOf(r *Record) (buyerID, reference string) {
-	text := container.Shared(p.textOf(r))
+func (p *Page) BuyerIDAndReference(r *Record) (buyerID, reference string) {
+	text := container.UnsafeString(p.textOf(r))
 	text = text[len(text)-int(r.buyerIDLen)-int(r.referenceLen):]
 	return text[:r.buyerIDLen], text[r.buyerIDLen:]
 }
@@ -182,9 +182,9 @@ func (p *Page) TextsOf(r *Record) (buyerID, reference string) {
 // revision.
 func (r *Record) extraLineCount() int {
 	if r.Flags&FlagChanged != 0 {
-		return int(r.Lines)
+		return int(r.LineCount)
 	}
-	return int(r.Lines) - 1
+	return int(r.LineCount) - 1
 }
 
 // Revision returns the revision of a changed reservation, which is at least 2. It returns zero if the reservation
@@ -193,23 +193,25 @@ func (p *Page) Revision(r *Record) uint64 {
 	if r.Flags&FlagChanged == 0 {
 		return 0
 	}
-	return uint64(p.lines[int(r.extraLinesOffset)+int(r.Lines)-1].Bucket)
+	return uint64(p.lines[int(r.extraLinesOffset)+int(r.LineCount)-1].Bucket)
 }
 
 // Expires returns the time at which the reservation at an index expires, or would have expired if it had not ended.
 func (p *Page) Expires(at int) allocator.Millis { return allocator.Millis(p.expires[at] &^ endedBit) }
 
 // Seq returns the sequence number of the record at index i.
-func (p *Page) Seq(i int) uint64 { return p.Number*PerPage + uint64(i) + 1 }
+func (p *Page) Seq(i int) uint64 { return p.Number*RecordsPerPage + uint64(i) + 1 }
 
 // Created returns the time at which a record was created.
-func (p *Page) Created(r *Record) allocator.Millis { return p.Base + allocator.Millis(r.createdMillis) }
+func (p *Page) Created(r *Record) allocator.Millis {
+	return p.BaseTime + allocator.Millis(r.createdMillis)
+}
 
 // nextExpiry returns the expiry time and the index of the open record that expires first. On a tie it chooses the
 // oldest record. The time has endedBit set if no record is open.
 func (p *Page) nextExpiry() (expires uint64, at int) {
 	expires = p.expires[0]
-	for i := 1; i < PerPage; i++ {
+	for i := 1; i < RecordsPerPage; i++ {
 		if e := p.expires[i]; e < expires {
 			expires, at = e, i
 		}

@@ -44,9 +44,9 @@ func (q *saleQueue) pop() uint64 {
 
 // salesIndex has a queue for each bucket.
 type salesIndex struct {
-	queues     container.Paged[saleQueue] // It is never frozen, so the epoch is always 0.
-	deltaBytes int                        // The total length of all queues.
-	visited    uint64                     // See Table.SalesVisited.
+	queues     container.PagedArray[saleQueue] // It is never frozen, so the epoch is always 0.
+	deltaBytes int                             // The total length of all queues.
+	visited    uint64                          // See Table.SalesVisited.
 }
 
 // queue returns the queue of a bucket.
@@ -73,7 +73,7 @@ func (x *salesIndex) memoryBytes() int64 {
 // indexSale adds the sold record at a position of a page to the sales index.
 func (t *Table) indexSale(p *Page, at int) {
 	r := &p.Records[at]
-	for i := range int(r.Lines) {
+	for i := range int(r.LineCount) {
 		t.sales.add(p.Line(r, i).Bucket, p.Seq(at))
 	}
 }
@@ -97,9 +97,9 @@ func (t *Table) rebuildSalesIndex() {
 			}
 		}
 	}
-	for _, p := range t.Sorted() {
+	for _, p := range t.SortedPages() {
 		for i := range p.Count {
-			if p.Records[i].Sold() {
+			if p.Records[i].IsSold() {
 				t.indexSale(p, i)
 			}
 		}
@@ -110,7 +110,7 @@ func (t *Table) rebuildSalesIndex() {
 func (t *Table) trimSalesOf(p *Page) {
 	for at := range p.Count {
 		r := &p.Records[at]
-		for i := 0; r.Sold() && i < int(r.Lines); i++ {
+		for i := 0; r.IsSold() && i < int(r.LineCount); i++ {
 			t.trimSales(p.Line(r, i).Bucket)
 		}
 	}
@@ -127,10 +127,10 @@ func (t *Table) trimSales(bucket uint32) {
 		}
 		rest := *q
 		seq := rest.pop()
-		number := (seq - 1) / PerPage
+		number := (seq - 1) / RecordsPerPage
 		_, hasRecords := t.SlotOf(number)
 		position, hasReceipts := t.Receipts.Search(number)
-		if hasRecords || hasReceipts && position >= t.Receipts.Spared {
+		if hasRecords || hasReceipts && position >= t.Receipts.OverduePages {
 			break
 		}
 		*q = rest
@@ -143,9 +143,9 @@ func (t *Table) trimSales(bucket uint32) {
 
 // SoldLine is one line of a sold record or of a receipt.
 type SoldLine struct {
-	Units uint32           // The units that were sold and not returned.
-	Sold  allocator.Millis // The time of the confirmation.
-	Move  Move
+	Units    uint32           // The units that were sold and not returned.
+	SoldAt   allocator.Millis // The time of the confirmation.
+	Progress LineProgress
 }
 
 // SweepSales calls keep once for each indexed line of a bucket, and removes the line from the index if keep returns
@@ -163,15 +163,15 @@ func (t *Table) SweepSales(bucket uint32, before allocator.Millis, keep func(Sol
 	for len(pending.deltas) > 0 {
 		seq := pending.pop()
 		t.sales.visited++
-		page.seek(t, (seq-1)/PerPage)
+		page.seek(t, (seq-1)/RecordsPerPage)
 		if page.soldWhollyBefore(before) {
 			continue
 		}
-		line, found := page.line(uint8((seq-1)%PerPage), bucket)
+		line, found := page.line(uint8((seq-1)%RecordsPerPage), bucket)
 		if !found {
 			continue
 		}
-		if line.Move.Order&OrderExchanged != 0 {
+		if line.Progress.OrderFlags&OrderFlagExchanged != 0 {
 			if exchanged[seq] {
 				continue
 			}
@@ -209,9 +209,9 @@ func (p *salePage) seek(t *Table, number uint64) {
 func (p *salePage) soldWhollyBefore(before allocator.Millis) bool {
 	switch {
 	case p.records != nil:
-		return p.records.LastEnded < before && len(p.records.Moves) == 0
+		return p.records.LastEnded < before && len(p.records.Progress) == 0
 	case p.receipts != nil:
-		return p.receipts.LastEnded < before && len(p.receipts.Moves) == 0
+		return p.receipts.LastEnded < before && len(p.receipts.Progress) == 0
 	}
 	return true
 }
@@ -220,9 +220,9 @@ func (p *salePage) soldWhollyBefore(before allocator.Millis) bool {
 func (p *salePage) line(recordIndex uint8, bucket uint32) (SoldLine, bool) {
 	if page := p.records; page != nil {
 		r := &page.Records[recordIndex]
-		for i := range int(r.Lines) {
+		for i := range int(r.LineCount) {
 			if line := page.Line(r, i); line.Bucket == bucket {
-				return SoldLine{Units: line.Units, Sold: r.Ended, Move: page.Moves.Of(recordIndex, i)}, true
+				return SoldLine{Units: line.Units, SoldAt: r.Ended, Progress: page.Progress.Get(recordIndex, i)}, true
 			}
 		}
 		return SoldLine{}, false
@@ -235,7 +235,7 @@ func (p *salePage) line(recordIndex uint8, bucket uint32) (SoldLine, bool) {
 	r := &page.Receipts[at]
 	for i, line := range page.LinesOf(r) {
 		if line.Bucket == bucket {
-			return SoldLine{Units: line.Units, Sold: page.EndedAt(r), Move: page.Moves.Of(recordIndex, i)}, true
+			return SoldLine{Units: line.Units, SoldAt: page.EndedAt(r), Progress: page.Progress.Get(recordIndex, i)}, true
 		}
 	}
 	return SoldLine{}, false

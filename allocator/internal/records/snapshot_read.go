@@ -9,8 +9,8 @@ import (
 
 // ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounters are
 // the numbers of those items in the state, and bound the references in each line. Errors are stored in the reader.
-func (t *Table) Read(from *container.Reader, buckets, buyerCounters int) {
-	r := &tableReader{Reader: from, buckets: buckets, buyerCounters: buyerCounters}
+func (t *Table) ReadSnapshot(from *container.SnapshotReader, buckets, buyerCounters int) {
+	r := &tableReader{SnapshotReader: from, buckets: buckets, buyerCounters: buyerCounters}
 	r.readRecords(t)
 	if r.Version > 2 && r.Err == nil {
 		r.readReceipts(t)
@@ -22,27 +22,27 @@ func (t *Table) Read(from *container.Reader, buckets, buyerCounters int) {
 
 // tableReader decodes and validates the records and receipts in a snapshot.
 type tableReader struct {
-	*container.Reader
+	*container.SnapshotReader
 	buckets, buyerCounters int
 }
 
 func (r *tableReader) readRecords(t *Table) {
-	t.lastSeq = r.UpTo(allocator.MaxSeq, "sequence number")
-	last := t.lastSeq / PerPage
-	for n := r.UpTo(maxSlots, "pages"); n > 0 && r.Err == nil; n-- {
+	t.lastSeq = r.U64AtMost(allocator.MaxSeq, "sequence number")
+	last := t.lastSeq / RecordsPerPage
+	for n := r.U64AtMost(maxSlots, "pages"); n > 0 && r.Err == nil; n-- {
 		p := r.readPage(t)
 		if r.Err != nil {
 			return
 		}
 		ascending := len(t.pages) == 0 || p.Number > t.pages[len(t.pages)-1].Number
-		validCount := p.Number == last && p.Count == int(t.lastSeq%PerPage) || p.Number < last
+		validCount := p.Number == last && p.Count == int(t.lastSeq%RecordsPerPage) || p.Number < last
 		r.Check(ascending && validCount, "page out of order")
 		if r.Err != nil {
 			return
 		}
 		r.installPage(t, p)
 	}
-	if _, ok := t.SlotOf(last); !ok && t.lastSeq%PerPage != 0 {
+	if _, ok := t.SlotOf(last); !ok && t.lastSeq%RecordsPerPage != 0 {
 		r.Fail("the last page is missing")
 	}
 	t.fixFirstExpiry()
@@ -50,12 +50,12 @@ func (r *tableReader) readRecords(t *Table) {
 
 func (r *tableReader) readReceipts(table *Table) {
 	t := &table.Receipts
-	t.Keep = allocator.Millis(r.UpTo(uint64(allocator.MaxReturnsFor), "return window"))
-	t.From = r.UpTo(allocator.MaxSeq, "sequence number")
-	t.purgedBelowPage = r.UpTo(allocator.MaxSeq, "page number")
-	t.Settled = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "sale time"))
-	r.Check(t.Keep > 0, "receipts without a return window")
-	for n := r.UpTo(maxSlots, "receipt page count"); n > 0 && r.Err == nil; n-- {
+	t.ReturnWindow = allocator.Millis(r.U64AtMost(uint64(allocator.MaxReturnWindow), "return window"))
+	t.CompleteAfterSeq = r.U64AtMost(allocator.MaxSeq, "sequence number")
+	t.purgedBelowPage = r.U64AtMost(allocator.MaxSeq, "page number")
+	t.PurgedSalesUntil = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "sale time"))
+	r.Check(t.ReturnWindow > 0, "receipts without a return window")
+	for n := r.U64AtMost(maxSlots, "receipt page count"); n > 0 && r.Err == nil; n-- {
 		p := r.readReceiptPage(table.epoch)
 		r.Check(len(t.Pages) == 0 || p.Number > t.Pages[len(t.Pages)-1].Number, "receipt page out of order")
 		if r.Err == nil {
@@ -67,27 +67,27 @@ func (r *tableReader) readReceipts(table *Table) {
 
 // readReceiptPage reads one page of receipts.
 func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
-	p := &ReceiptPage{epoch: epoch, Number: r.UpTo(allocator.MaxSeq/PerPage, "page number")}
-	p.Base = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
-	receipts := int(r.UpTo(PerPage, "receipts per page"))
-	lines := int(r.UpTo(PerPage*allocator.MaxLines, "lines per page"))
+	p := &ReceiptPage{epoch: epoch, Number: r.U64AtMost(allocator.MaxSeq/RecordsPerPage, "page number")}
+	p.BaseTime = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page base"))
+	receipts := int(r.U64AtMost(RecordsPerPage, "receipts per page"))
+	lines := int(r.U64AtMost(RecordsPerPage*allocator.MaxLines, "lines per page"))
 	p.Receipts = make([]Receipt, 0, receipts)
 	p.lines = make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
-		e := Receipt{Buyer: r.Bytes16(), soldSeconds: r.U32(), firstLine: uint16(first), Lines: r.U8(), Place: r.U8()}
-		r.Check(e.Lines > 0 && e.Lines <= allocator.MaxLines && (i == 0 || e.Place > p.Receipts[i-1].Place), "bad receipt")
+		e := Receipt{Buyer: r.Bytes16(), soldSeconds: r.U32(), firstLine: uint16(first), LineCount: r.U8(), RecordIndex: r.U8()}
+		r.Check(e.LineCount > 0 && e.LineCount <= allocator.MaxLines && (i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex), "bad receipt")
 		if r.Version > 3 {
 			e.Key = r.Bytes16()
-			e.Body = allocator.Fingerprint(r.U64())
+			e.Fingerprint = allocator.Fingerprint(r.U64())
 			e.createdMillis = r.U32()
 			e.Revision = r.U16()
 			bits := r.Bits(2)
-			e.Part = bits&1 != 0
-			e.Away = bits&2 != 0
+			e.PartiallySold = bits&1 != 0
+			e.BuyerOnOtherShard = bits&2 != 0
 			p.hasKeys = p.hasKeys || e.Key != (allocator.Key{})
 		}
-		first += int(e.Lines)
+		first += int(e.LineCount)
 		p.Receipts = append(p.Receipts, e)
 	}
 	for i := 0; i < lines && r.Err == nil; i++ {
@@ -96,16 +96,16 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 		r.Check(int(l>>32) < r.buckets, "bad receipt line")
 	}
 	r.Check(first == lines, "lines without a receipt")
-	p.Moves = r.readProgress(func(recordIndex uint8) int {
+	p.Progress = r.readProgress(func(recordIndex uint8) int {
 		at, ok := p.Search(recordIndex)
 		if !ok {
 			return 0
 		}
-		return int(p.Receipts[at].Lines)
+		return int(p.Receipts[at].LineCount)
 	})
 	for i := range p.Receipts {
 		receipt := &p.Receipts[i]
-		p.LastEnded = max(p.LastEnded, p.Moves.LastShipped(receipt.Place, p.Base, p.EndedAt(receipt)))
+		p.LastEnded = max(p.LastEnded, p.Progress.ReturnWindowStart(receipt.RecordIndex, p.BaseTime, p.EndedAt(receipt)))
 	}
 	if r.Version > 3 {
 		r.readOperationReceipts(p)
@@ -115,11 +115,11 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 
 // readOperationReceipts reads the receipts of the idempotent operations in a page.
 func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
-	p.LastEnded = allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page end time"))
-	for n := r.UpTo(PerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
-		d := Done{
+	p.LastEnded = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page end time"))
+	for n := r.U64AtMost(RecordsPerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
+		d := OperationReceipt{
 			key:         r.Bytes16(),
-			Body:        allocator.Fingerprint(r.U64()),
+			Fingerprint: allocator.Fingerprint(r.U64()),
 			Bucket:      r.U32(),
 			recordIndex: r.U8(),
 			Kind:        allocator.Kind(r.U8()),
@@ -134,24 +134,24 @@ func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
 
 // readProgress reads the ProgressList of a page. The function lineCount returns the number of lines of the
 // reservation at a record index.
-func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list Moves) {
-	for n := r.UpTo(PerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
-		m := Move{Place: r.U8(), Line: r.U8()}
+func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list ProgressList) {
+	for n := r.U64AtMost(RecordsPerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
+		m := LineProgress{RecordIndex: r.U8(), Line: r.U8()}
 		bits := r.Bits(3)
-		m.All = bits&1 != 0
-		m.Order = bits >> 1
-		m.At = r.U32()
+		m.BulkShipped = bits&1 != 0
+		m.OrderFlags = bits >> 1
+		m.LastShippedSeconds = r.U32()
 		m.Shipped = r.U32()
 		m.Returned = r.U32()
-		m.Back = r.U32()
+		m.ReturnedAfterShipment = r.U32()
 		m.Backordered = r.U32()
-		r.Check(r.Version > 3 || m.Order == 0, "bad move")
-		if m.Order != 0 {
-			m.Ready = allocator.Millis(r.U64())
-			r.Check(m.Ready >= 0 && m.Ready <= NotYet, "bad move")
+		r.Check(r.Version > 3 || m.OrderFlags == 0, "bad move")
+		if m.OrderFlags != 0 {
+			m.ReadyAt = allocator.Millis(r.U64())
+			r.Check(m.ReadyAt >= 0 && m.ReadyAt <= NotReady, "bad move")
 		}
-		at, duplicate := list.Search(m.Place, int(m.Line))
-		r.Check(!duplicate && at == len(list) && int(m.Line) < lineCount(m.Place) && m.Back <= m.Returned, "bad move")
+		at, duplicate := list.Search(m.RecordIndex, int(m.Line))
+		r.Check(!duplicate && at == len(list) && int(m.Line) < lineCount(m.RecordIndex) && m.ReturnedAfterShipment <= m.Returned, "bad move")
 		list = append(list, m)
 	}
 	return list
@@ -162,13 +162,13 @@ func (r *tableReader) installPage(t *Table, p *Page) {
 	slot := t.addPage(p)
 	t.currentSlot = slot
 	t.count += p.Count
-	t.openCount += p.Open
+	t.openCount += p.OpenCount
 	t.textBytes += int64(len(p.text))
 	t.lineCount += int64(len(p.lines))
 	for i := range p.Count {
-		t.byKey.Insert(container.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
+		t.byKey.Insert(container.HashKey(&p.Records[i].Key), slot*RecordsPerPage+uint32(i))
 	}
-	if p.Open > 0 {
+	if p.OpenCount > 0 {
 		expires, at := p.nextExpiry()
 		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), p.Number, slot, uint32(at)})
 	}
@@ -177,12 +177,12 @@ func (r *tableReader) installPage(t *Table, p *Page) {
 
 // readPage reads one page of records.
 func (r *tableReader) readPage(t *Table) *Page {
-	number := r.UpTo(allocator.MaxSeq/PerPage, "page number")
-	base := allocator.Millis(r.UpTo(uint64(allocator.MaxMoment), "page base"))
+	number := r.U64AtMost(allocator.MaxSeq/RecordsPerPage, "page number")
+	base := allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page base"))
 	p := newPage(number, t.epoch, base)
-	p.Count = int(r.UpTo(PerPage, "records per page"))
-	lines := int(r.UpTo(3*maxPageLines, "lines per page"))
-	text := int(r.UpTo(1<<32-1, "page text length"))
+	p.Count = int(r.U64AtMost(RecordsPerPage, "records per page"))
+	lines := int(r.U64AtMost(3*maxPageLines, "lines per page"))
+	text := int(r.U64AtMost(1<<32-1, "page text length"))
 	r.Check(p.Count > 0, "empty page")
 	for i := 0; i < p.Count && r.Err == nil; i++ {
 		r.readRecord(p, i)
@@ -195,17 +195,17 @@ func (r *tableReader) readPage(t *Table) *Page {
 		r.Check(r.isValidRecord(p, &p.Records[i]), "bad record")
 	}
 	if r.Version > 2 && r.Err == nil {
-		p.Moves = r.readProgress(func(recordIndex uint8) int {
+		p.Progress = r.readProgress(func(recordIndex uint8) int {
 			if int(recordIndex) >= p.Count {
 				return 0
 			}
 			rec := &p.Records[recordIndex]
-			if !rec.Sold() && rec.Status != allocator.StatusReserved {
+			if !rec.IsSold() && rec.Status != allocator.StatusReserved {
 				return 0
 			}
-			return int(rec.Lines)
+			return int(rec.LineCount)
 		})
-		t.Receipts.Moves += len(p.Moves)
+		t.Receipts.ProgressCount += len(p.Progress)
 	}
 	return p
 }
@@ -217,31 +217,31 @@ func (r *tableReader) readRecord(p *Page, i int) {
 	b := (*[recordBytes]byte)(r.Take(recordBytes))
 	le := binary.LittleEndian
 	rec.Key = allocator.Key(b[:16])
-	rec.Body = allocator.Fingerprint(le.Uint64(b[16:]))
+	rec.Fingerprint = allocator.Fingerprint(le.Uint64(b[16:]))
 	rec.Ended = allocator.Millis(le.Uint64(b[24:]))
 	rec.createdMillis = le.Uint32(b[32:])
 	rec.TTL = le.Uint32(b[36:])
 	rec.textOffset = le.Uint32(b[40:])
-	rec.First = decodeRecordLine(b[44:])
+	rec.FirstLine = decodeRecordLine(b[44:])
 	rec.extraLinesOffset = le.Uint16(b[56:])
-	rec.Lines = b[58]
+	rec.LineCount = b[58]
 	rec.Status = allocator.Status(b[59])
 	rec.buyerIDLen = b[60]
 	rec.referenceLen = b[61]
 	rec.Kind = allocator.Kind(b[62])
 	rec.Flags = b[63]
 	p.expires[i] = le.Uint64(b[64:])
-	validTimes := rec.Ended >= 0 && rec.Ended <= allocator.MaxMoment && p.expires[i]&^endedBit <= uint64(allocator.MaxMoment)
+	validTimes := rec.Ended >= 0 && rec.Ended <= allocator.MaxLogTime && p.expires[i]&^endedBit <= uint64(allocator.MaxLogTime)
 	r.Check(validTimes, "bad record")
 	p.LastEnded = max(p.LastEnded, rec.Ended)
-	if rec.Status.Open() {
-		p.Open++
+	if rec.Status.IsOpen() {
+		p.OpenCount++
 	}
 }
 
-func decodeRecordLine(b []byte) Held {
+func decodeRecordLine(b []byte) RecordLine {
 	le := binary.LittleEndian
-	return Held{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), Purchase: le.Uint32(b[8:])}
+	return RecordLine{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), BuyerCounter: le.Uint32(b[8:])}
 }
 
 // isValidRecord reports whether the record has a valid kind and status, and whether all of its references are in
@@ -253,20 +253,20 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	switch rec.Kind {
 	case allocator.KindReserve:
 	case allocator.KindChange, allocator.KindExchange, allocator.KindReturn, allocator.KindPutSKU, allocator.KindRestock,
-		allocator.KindAdjust, allocator.KindShip, allocator.KindCount, allocator.KindMoveStock:
-		return rec.Status == 0 && p.AnswerOf(rec).Valid() && int(rec.First.Bucket) <= r.buckets
+		allocator.KindAdjust, allocator.KindShip, allocator.KindInventoryCount, allocator.KindMoveStock:
+		return rec.Status == 0 && p.StoredResultOf(rec).Valid() && int(rec.FirstLine.Bucket) <= r.buckets
 	default:
 		return false
 	}
 	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting {
 		return false
 	}
-	if rec.Lines == 0 || rec.Lines > allocator.MaxLines || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.lines) {
+	if rec.LineCount == 0 || rec.LineCount > allocator.MaxLines || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.lines) {
 		return false
 	}
-	for i := range int(rec.Lines) {
+	for i := range int(rec.LineCount) {
 		l := p.Line(rec, i)
-		if int(l.Bucket) >= r.buckets || int(l.Purchase) > r.buyerCounters {
+		if int(l.Bucket) >= r.buckets || int(l.BuyerCounter) > r.buyerCounters {
 			return false
 		}
 	}

@@ -18,21 +18,21 @@ const (
 )
 
 // WriteSnapshot writes the table's part of a snapshot: the records and, from snapshot version 3 on, the receipts.
-func (t *Table) Write(w *container.Writer) {
-	w.Words(t.lastSeq, uint64(len(t.Numbers(0, allocator.MaxSeq))))
-	for _, p := range t.Sorted() {
-		w.Words(p.Number, uint64(p.Base), uint64(p.Count), uint64(len(p.lines)), uint64(len(p.text)))
+func (t *Table) WriteSnapshot(w *container.SnapshotWriter) {
+	w.Uint64s(t.lastSeq, uint64(len(t.PageNumbers(0, allocator.MaxSeq))))
+	for _, p := range t.SortedPages() {
+		w.Uint64s(p.Number, uint64(p.BaseTime), uint64(p.Count), uint64(len(p.lines)), uint64(len(p.text)))
 		for i := range p.Count {
-			w.Room(recordBytes)
+			w.EnsureRoom(recordBytes)
 			w.Buf = p.Records[i].appendTo(w.Buf, p.expires[i])
 		}
 		for i := range p.lines {
-			w.Room(recordLineBytes)
+			w.EnsureRoom(recordLineBytes)
 			w.Buf = p.lines[i].appendTo(w.Buf)
 		}
 		w.Bytes(p.text)
 		if w.Version > 2 {
-			p.Moves.writeTo(w)
+			p.Progress.writeTo(w)
 		}
 	}
 	if w.Version > 2 {
@@ -40,79 +40,79 @@ func (t *Table) Write(w *container.Writer) {
 	}
 }
 
-func (t *Receipts) writeTo(w *container.Writer) {
-	w.Words(uint64(t.Keep), t.From, t.purgedBelowPage, uint64(t.Settled), uint64(len(t.Pages)))
+func (t *ReceiptTable) writeTo(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(t.ReturnWindow), t.CompleteAfterSeq, t.purgedBelowPage, uint64(t.PurgedSalesUntil), uint64(len(t.Pages)))
 	for _, p := range t.Pages {
-		w.Words(p.Number, uint64(p.Base), uint64(len(p.Receipts)), uint64(len(p.lines)))
+		w.Uint64s(p.Number, uint64(p.BaseTime), uint64(len(p.Receipts)), uint64(len(p.lines)))
 		for i := range p.Receipts {
 			r := &p.Receipts[i]
-			w.Room(receiptBytes)
+			w.EnsureRoom(receiptBytes)
 			w.Buf = append(w.Buf, r.Buyer[:]...)
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.soldSeconds)
-			w.Buf = append(w.Buf, r.Lines, r.Place)
+			w.Buf = append(w.Buf, r.LineCount, r.RecordIndex)
 			if w.Version > 3 {
-				w.Room(receiptKeyPartBytes)
+				w.EnsureRoom(receiptKeyPartBytes)
 				w.Buf = append(w.Buf, r.Key[:]...)
-				w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(r.Body))
+				w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(r.Fingerprint))
 				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.createdMillis)
 				w.Buf = binary.LittleEndian.AppendUint16(w.Buf, r.Revision)
-				w.Bits(r.Part, r.Away)
+				w.Bits(r.PartiallySold, r.BuyerOnOtherShard)
 			}
 		}
 		for _, l := range p.lines {
-			w.Words(uint64(l.Bucket)<<32 | uint64(l.Units))
+			w.Uint64s(uint64(l.Bucket)<<32 | uint64(l.Units))
 		}
-		p.Moves.writeTo(w)
+		p.Progress.writeTo(w)
 		if w.Version > 3 {
 			p.writeOperationReceipts(w)
 		}
 	}
 }
 
-func (p *ReceiptPage) writeOperationReceipts(w *container.Writer) {
-	w.Words(uint64(p.LastEnded), uint64(len(p.operations)))
+func (p *ReceiptPage) writeOperationReceipts(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(p.LastEnded), uint64(len(p.operations)))
 	for i := range p.operations {
 		d := &p.operations[i]
-		w.Room(operationReceiptBytes)
+		w.EnsureRoom(operationReceiptBytes)
 		w.Buf = append(w.Buf, d.key[:]...)
-		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(d.Body))
+		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(d.Fingerprint))
 		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.Bucket)
 		w.Buf = append(w.Buf, d.recordIndex, byte(d.Kind))
 	}
 }
 
-func (m Moves) writeTo(w *container.Writer) {
-	w.Words(uint64(len(m)))
+func (m ProgressList) writeTo(w *container.SnapshotWriter) {
+	w.Uint64s(uint64(len(m)))
 	for _, e := range m {
-		w.Room(lineProgressBytes + 8)
-		w.Buf = append(w.Buf, e.Place, e.Line)
-		w.Bits(e.All, e.Order&OrderAhead != 0, e.Order&OrderExchanged != 0)
-		for _, v := range [...]uint32{e.At, e.Shipped, e.Returned, e.Back, e.Backordered} {
+		w.EnsureRoom(lineProgressBytes + 8)
+		w.Buf = append(w.Buf, e.RecordIndex, e.Line)
+		w.Bits(e.BulkShipped, e.OrderFlags&OrderFlagPreorder != 0, e.OrderFlags&OrderFlagExchanged != 0)
+		for _, v := range [...]uint32{e.LastShippedSeconds, e.Shipped, e.Returned, e.ReturnedAfterShipment, e.Backordered} {
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, v)
 		}
-		if e.Order != 0 {
-			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.Ready))
+		if e.OrderFlags != 0 {
+			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.ReadyAt))
 		}
 	}
 }
 
-func (l *Held) appendTo(to []byte) []byte {
+func (l *RecordLine) appendTo(to []byte) []byte {
 	le := binary.LittleEndian
 	to = le.AppendUint32(to, l.Bucket)
 	to = le.AppendUint32(to, l.Units)
-	return le.AppendUint32(to, l.Purchase)
+	return le.AppendUint32(to, l.BuyerCounter)
 }
 
 func (r *Record) appendTo(to []byte, expires uint64) []byte {
 	le := binary.LittleEndian
 	to = append(to, r.Key[:]...)
-	to = le.AppendUint64(to, uint64(r.Body))
+	to = le.AppendUint64(to, uint64(r.Fingerprint))
 	to = le.AppendUint64(to, uint64(r.Ended))
 	to = le.AppendUint32(to, r.createdMillis)
 	to = le.AppendUint32(to, r.TTL)
 	to = le.AppendUint32(to, r.textOffset)
-	to = r.First.appendTo(to)
+	to = r.FirstLine.appendTo(to)
 	to = le.AppendUint16(to, r.extraLinesOffset)
-	to = append(to, r.Lines, byte(r.Status), r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
+	to = append(to, r.LineCount, byte(r.Status), r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
 	return le.AppendUint64(to, expires)
 }

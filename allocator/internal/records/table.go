@@ -33,12 +33,12 @@ type Table struct {
 	sparePages        []*Page
 	count             int
 	openCount         int // The number of open reservations.
-	EndedBy           [allocator.StatusExpired + 1]uint64
-	Retaken           uint64 // The total of expired reservations that were confirmed.
+	EndedByStatus     [allocator.StatusExpired + 1]uint64
+	LateConfirms      uint64 // The total of expired reservations that were confirmed.
 	textBytes         int64
 	lineCount         int64
 
-	Receipts Receipts
+	Receipts ReceiptTable
 	sales    *salesIndex // Shared with Receipts. It is nil in a frozen copy.
 }
 
@@ -48,30 +48,30 @@ const maxSparePages = 256
 
 // Handle locates a record by the slot of its page and its index in that page.
 type Handle struct {
-	Slot uint32
-	At   int
+	Slot        uint32
+	RecordIndex int
 }
 
 // maxSlots keeps slot*RecordsPerPage + record index within the values that an index can store.
-const maxSlots = container.MaxIndexed/PerPage - 1
+const maxSlots = container.MaxIndexValue/RecordsPerPage - 1
 
 // NewTable returns an empty table that keeps ended records for the given retention period.
 func NewTable(retention allocator.Millis) Table {
 	sales := new(salesIndex)
 	return Table{
 		byNumber: container.NewIndex(), byKey: container.NewIndex(), retention: retention,
-		Receipts: Receipts{sales: sales}, sales: sales,
+		Receipts: ReceiptTable{sales: sales}, sales: sales,
 	}
 }
 
 // Freeze returns a read-only copy without indexes. The caller must start a new epoch.
 func (t *Table) Freeze() Table {
 	return Table{
-		pages:    slices.Clone(t.pages),
-		lastSeq:  t.lastSeq,
-		EndedBy:  t.EndedBy,
-		Retaken:  t.Retaken,
-		Receipts: t.Receipts.freeze(),
+		pages:         slices.Clone(t.pages),
+		lastSeq:       t.lastSeq,
+		EndedByStatus: t.EndedByStatus,
+		LateConfirms:  t.LateConfirms,
+		Receipts:      t.Receipts.freeze(),
 	}
 }
 
@@ -82,15 +82,15 @@ func (t *Table) SetEpoch(epoch uint64) {
 }
 
 // LastSeq returns the highest sequence number that was used or skipped.
-func (t *Table) Last() uint64 { return t.lastSeq }
+func (t *Table) LastSeq() uint64 { return t.lastSeq }
 
 // IsFull reports whether the sequence numbers are used up, or four billion records are in memory.
-func (t *Table) Full() bool {
-	return t.lastSeq >= allocator.MaxSeq-PerPage || len(t.pages)-len(t.freeSlots) >= maxSlots
+func (t *Table) IsFull() bool {
+	return t.lastSeq >= allocator.MaxSeq-RecordsPerPage || len(t.pages)-len(t.freeSlots) >= maxSlots
 }
 
 // AllPages iterates over the pages and their slots, in an order that may differ between replicas.
-func (t *Table) All() iter.Seq2[uint32, *Page] {
+func (t *Table) AllPages() iter.Seq2[uint32, *Page] {
 	return func(yield func(uint32, *Page) bool) {
 		for slot, p := range t.pages {
 			if p != nil && !yield(uint32(slot), p) {
@@ -101,10 +101,10 @@ func (t *Table) All() iter.Seq2[uint32, *Page] {
 }
 
 // SortedPages iterates over the pages and their slots, in the order of the page numbers.
-func (t *Table) Sorted() iter.Seq2[uint32, *Page] {
+func (t *Table) SortedPages() iter.Seq2[uint32, *Page] {
 	return func(yield func(uint32, *Page) bool) {
 		slots := make([]uint32, 0, len(t.pages))
-		for slot := range t.All() {
+		for slot := range t.AllPages() {
 			slots = append(slots, slot)
 		}
 		slices.SortFunc(slots, func(a, b uint32) int { return cmp.Compare(t.pages[a].Number, t.pages[b].Number) })
@@ -121,7 +121,7 @@ func (t *Table) Sorted() iter.Seq2[uint32, *Page] {
 func (t *Table) Page(slot uint32) *Page { return t.pages[slot] }
 
 // PageNumbers returns the sorted numbers of the pages in the range from (inclusive) to to (exclusive).
-func (t *Table) Numbers(from, to uint64) []uint64 {
+func (t *Table) PageNumbers(from, to uint64) []uint64 {
 	all := make([]uint64, 0, len(t.pages))
 	for _, p := range t.pages {
 		if p != nil && p.Number >= from && p.Number < to {
@@ -133,16 +133,16 @@ func (t *Table) Numbers(from, to uint64) []uint64 {
 }
 
 func hashPageNumber(number uint64) uint64 {
-	return container.Fold(number^container.HashFirst, container.HashSeed)
+	return container.MultiplyFold(number^container.HashConstant1, container.HashSeed)
 }
 
 // FindBySeq returns the handle of the record with a sequence number. It returns false if there is no such record,
 // or if seq is zero.
-func (t *Table) ByID(seq uint64) (Handle, bool) {
+func (t *Table) FindBySeq(seq uint64) (Handle, bool) {
 	if seq == 0 {
 		return Handle{}, false
 	}
-	number, at := (seq-1)/PerPage, int((seq-1)%PerPage)
+	number, at := (seq-1)/RecordsPerPage, int((seq-1)%RecordsPerPage)
 	slot, ok := t.SlotOf(number)
 	if !ok || at >= t.pages[slot].Count {
 		return Handle{}, false
@@ -151,11 +151,11 @@ func (t *Table) ByID(seq uint64) (Handle, bool) {
 }
 
 // WasPurged reports whether a sequence number has been used or skipped, and its page is not in the table.
-func (t *Table) Forgot(seq uint64) bool {
+func (t *Table) WasPurged(seq uint64) bool {
 	if seq == 0 || seq > t.lastSeq {
 		return false
 	}
-	_, exists := t.SlotOf((seq - 1) / PerPage)
+	_, exists := t.SlotOf((seq - 1) / RecordsPerPage)
 	return !exists
 }
 
@@ -173,7 +173,7 @@ func (t *Table) SlotOf(number uint64) (uint32, bool) {
 // At returns a record for reading, with its page.
 func (t *Table) At(h Handle) (*Page, *Record) {
 	p := t.pages[h.Slot]
-	return p, &p.Records[h.At]
+	return p, &p.Records[h.RecordIndex]
 }
 
 // Edit returns the page in a slot for writing. It first copies the page if that is from an earlier epoch.
@@ -194,30 +194,30 @@ func (t *Table) Add(
 	slot := t.slotForNextRecord(now)
 	p := t.Edit(slot)
 	h := Handle{slot, p.Count}
-	r := &p.Records[h.At]
+	r := &p.Records[h.RecordIndex]
 	r.reset()
 	r.Key = *key
-	r.Body = fingerprint
-	r.createdMillis = uint32(now - p.Base)
+	r.Fingerprint = fingerprint
+	r.createdMillis = uint32(now - p.BaseTime)
 	r.textOffset = uint32(len(p.text))
 	r.extraLinesOffset = uint16(len(p.lines))
 	p.Count++
 	t.count++
 	t.lastSeq++
-	t.byKey.InsertAt(insertAt, slot*PerPage+uint32(h.At))
+	t.byKey.InsertAt(insertAt, slot*RecordsPerPage+uint32(h.RecordIndex))
 	return h, p, r
 }
 
 // slotForNextRecord returns the slot of the page that takes the next record. It starts another page if the current
 // one is full or closed, or too old for 32-bit creation times.
 func (t *Table) slotForNextRecord(now allocator.Millis) uint32 {
-	if t.lastSeq%PerPage != 0 {
-		if now-t.pages[t.currentSlot].Base <= 1<<32-1 {
+	if t.lastSeq%RecordsPerPage != 0 {
+		if now-t.pages[t.currentSlot].BaseTime <= 1<<32-1 {
 			return t.currentSlot
 		}
-		t.skipToPage(t.lastSeq/PerPage + 1)
+		t.skipToPage(t.lastSeq/RecordsPerPage + 1)
 	}
-	t.currentSlot = t.addPage(t.makePage(t.lastSeq/PerPage, now))
+	t.currentSlot = t.addPage(t.makePage(t.lastSeq/RecordsPerPage, now))
 	return t.currentSlot
 }
 
@@ -231,38 +231,38 @@ func (t *Table) slotForNextRecord(now allocator.Millis) uint32 {
 const (
 	skipMillisPerPage = allocator.Millis(2)
 	skipEpoch         = allocator.Millis(946_684_800_000)
-	maxSkipPage       = allocator.MaxSeq / PerPage / 4 * 3
+	maxSkipPage       = allocator.MaxSeq / RecordsPerPage / 4 * 3
 )
 
 // SkipUsedSeqs skips all sequence numbers that may have been used before the given time.
-func (t *Table) SkipUsed(now allocator.Millis) {
-	if number := min(uint64(max(now-skipEpoch, 0)/skipMillisPerPage), maxSkipPage); number > t.lastSeq/PerPage {
+func (t *Table) SkipUsedSeqs(now allocator.Millis) {
+	if number := min(uint64(max(now-skipEpoch, 0)/skipMillisPerPage), maxSkipPage); number > t.lastSeq/RecordsPerPage {
 		t.skipToPage(number)
 	}
 }
 
 // PageCloseTime returns the time at which the page that is being filled is one retention period old. It returns
 // false if there is no such page.
-func (t *Table) CloseDue() (allocator.Millis, bool) {
-	if t.lastSeq%PerPage == 0 {
+func (t *Table) PageCloseTime() (allocator.Millis, bool) {
+	if t.lastSeq%RecordsPerPage == 0 {
 		return 0, false
 	}
-	return t.pages[t.currentSlot].Base + t.retention, true
+	return t.pages[t.currentSlot].BaseTime + t.retention, true
 }
 
 // CloseOldPage stops filling the current page once PageCloseTime is reached. Only closed pages are purged, and a
 // quiet shard could otherwise take weeks to fill one, keeping its buyer IDs and references all that time.
 func (t *Table) CloseOldPage(now allocator.Millis) {
-	if due, ok := t.CloseDue(); ok && due <= now {
-		t.skipToPage(t.lastSeq/PerPage + 1)
+	if due, ok := t.PageCloseTime(); ok && due <= now {
+		t.skipToPage(t.lastSeq/RecordsPerPage + 1)
 	}
 }
 
 // skipToPage makes the next record the first one in the page with the given number. It closes a partially filled
 // page.
 func (t *Table) skipToPage(number uint64) {
-	partial := t.lastSeq%PerPage != 0
-	t.lastSeq = number * PerPage
+	partial := t.lastSeq%RecordsPerPage != 0
+	t.lastSeq = number * RecordsPerPage
 	if partial {
 		t.reschedulePage(t.currentSlot)
 	}
@@ -309,11 +309,11 @@ func (t *Table) appendText(p *Page, text string) {
 
 // WriteTexts appends a reservation's buyer hash, buyer ID and reference to the page's text. A zero buyer hash is
 // omitted.
-func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.Buyer, buyerID, reference string) {
+func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.BuyerHash, buyerID, reference string) {
 	r.textOffset = uint32(len(p.text))
 	r.buyerIDLen = uint8(len(buyerID))
 	r.referenceLen = uint8(len(reference))
-	if *buyer != (allocator.Buyer{}) {
+	if *buyer != (allocator.BuyerHash{}) {
 		r.Flags |= FlagHasBuyer
 		t.appendText(p, string(buyer[:]))
 	}
@@ -322,39 +322,39 @@ func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.Buyer, buyerID, 
 }
 
 // AddLine appends an additional line of the newest record to its page.
-func (t *Table) AddLine(p *Page, l Held) {
+func (t *Table) AddLine(p *Page, l RecordLine) {
 	p.lines = append(p.lines, l)
 	t.lineCount++
 }
 
 // maxPageLines is the most lines that the records of one page can use at a time.
-const maxPageLines = PerPage * allocator.MaxLines
+const maxPageLines = RecordsPerPage * allocator.MaxLines
 
 // ReplaceLines sets the lines and the revision of a reservation. If the lines do not fit their current space, it
 // allocates space at the end of the page's lines. The number of lines must not decrease.
-func (t *Table) ReplaceLines(p *Page, r *Record, lines []Held, revision uint64) {
-	if r.Flags&FlagChanged == 0 || len(lines) > int(r.Lines) {
+func (t *Table) ReplaceLines(p *Page, r *Record, lines []RecordLine, revision uint64) {
+	if r.Flags&FlagChanged == 0 || len(lines) > int(r.LineCount) {
 		if len(p.lines) > 2*maxPageLines {
 			t.compactLines(p)
 		}
 		r.Flags |= FlagChanged
-		r.Lines = uint8(len(lines))
+		r.LineCount = uint8(len(lines))
 		r.extraLinesOffset = uint16(len(p.lines))
-		p.lines = append(p.lines, make([]Held, len(lines))...)
+		p.lines = append(p.lines, make([]RecordLine, len(lines))...)
 		t.lineCount += int64(len(lines))
 	}
 	for i, l := range lines {
 		*p.Line(r, i) = l
 	}
 	p.lines[int(r.extraLinesOffset)+len(lines)-1].Bucket = uint32(revision)
-	if r.Sold() {
+	if r.IsSold() {
 		t.indexExchange(p, r)
 	}
 }
 
 // compactLines removes the lines of a page that no record uses.
 func (t *Table) compactLines(p *Page) {
-	packed := make([]Held, 0, maxPageLines)
+	packed := make([]RecordLine, 0, maxPageLines)
 	for i := range p.Count {
 		r := &p.Records[i]
 		used := p.lines[r.extraLinesOffset:][:max(0, r.extraLineCount())]
@@ -367,7 +367,7 @@ func (t *Table) compactLines(p *Page) {
 
 // CompactTexts removes the texts of a page that no record uses. It does nothing unless the page's text is large and
 // at least half of it is unused.
-func (t *Table) PackTexts(p *Page) {
+func (t *Table) CompactTexts(p *Page) {
 	const minTextLen = 64 << 10
 	used := 0
 	if len(p.text) < minTextLen {
@@ -392,32 +392,32 @@ func (t *Table) PackTexts(p *Page) {
 
 // shrinkTextIfFull releases the spare capacity of a full page's text.
 func (t *Table) shrinkTextIfFull(p *Page) {
-	if p.Count == PerPage && cap(p.text)-len(p.text) > len(p.text)/16 {
+	if p.Count == RecordsPerPage && cap(p.text)-len(p.text) > len(p.text)/16 {
 		p.text = append(make([]byte, 0, len(p.text)), p.text...)
 	}
 }
 
 // OpenReservation completes the record of a reservation from Add, and schedules its expiry.
-func (t *Table) Opened(h Handle, p *Page, expires allocator.Millis) {
-	p.expires[h.At] = uint64(expires)
-	p.Open++
+func (t *Table) OpenReservation(h Handle, p *Page, expires allocator.Millis) {
+	p.expires[h.RecordIndex] = uint64(expires)
+	p.OpenCount++
 	t.openCount++
 	t.shrinkTextIfFull(p)
 	if e := t.expiryQueue.entryFor(h.Slot); e == nil || expires < e.at {
-		t.expiryQueue.set(pageDeadline{expires, p.Number, h.Slot, uint32(h.At)})
+		t.expiryQueue.set(pageDeadline{expires, p.Number, h.Slot, uint32(h.RecordIndex)})
 	}
 }
 
 // StoreResult completes the record of an idempotent operation from Add, and marks it as ended. It stores the result
 // in fields that an operation does not otherwise need: referenceLen for the code, and TTL for the length of the
 // payload.
-func (t *Table) Closed(h Handle, result allocator.Kept, now allocator.Millis) {
+func (t *Table) StoreResult(h Handle, result allocator.StoredResult, now allocator.Millis) {
 	p, r := t.At(h)
 	r.Flags = result.Flags
 	r.referenceLen = result.Code
-	r.TTL = uint32(len(result.Parts))
-	t.appendText(p, container.Shared(result.Parts))
-	p.expires[h.At] = uint64(now) | endedBit
+	r.TTL = uint32(len(result.Payload))
+	t.appendText(p, container.UnsafeString(result.Payload))
+	p.expires[h.RecordIndex] = uint64(now) | endedBit
 	r.Ended = now
 	p.LastEnded = now
 	t.reschedulePage(h.Slot)
@@ -425,36 +425,36 @@ func (t *Table) Closed(h Handle, result allocator.Kept, now allocator.Millis) {
 
 // Extend moves the expiry of an open reservation to a later time.
 func (t *Table) Extend(h Handle, expires allocator.Millis) {
-	t.Edit(h.Slot).expires[h.At] = uint64(expires)
+	t.Edit(h.Slot).expires[h.RecordIndex] = uint64(expires)
 	t.fixFirstExpiry()
 }
 
 // SetExpiry sets the expiry of an open reservation. Unlike Extend, it also accepts an earlier time.
-func (t *Table) Expire(h Handle, at allocator.Millis) {
+func (t *Table) SetExpiry(h Handle, at allocator.Millis) {
 	p := t.Edit(h.Slot)
-	p.expires[h.At] = uint64(at)
-	if e := t.expiryQueue.entryFor(h.Slot); at < e.at || at == e.at && h.At < int(e.recordIndex) {
-		t.expiryQueue.set(pageDeadline{at, p.Number, h.Slot, uint32(h.At)})
+	p.expires[h.RecordIndex] = uint64(at)
+	if e := t.expiryQueue.entryFor(h.Slot); at < e.at || at == e.at && h.RecordIndex < int(e.recordIndex) {
+		t.expiryQueue.set(pageDeadline{at, p.Number, h.Slot, uint32(h.RecordIndex)})
 	}
 	t.fixFirstExpiry()
 }
 
 // EndReservation sets the final status of a reservation. It also accepts an expired reservation that is confirmed
 // or canceled afterwards.
-func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) {
+func (t *Table) EndReservation(h Handle, status allocator.Status, now allocator.Millis) {
 	p := t.Edit(h.Slot)
-	r := &p.Records[h.At]
-	if r.Status.Open() {
-		p.expires[h.At] |= endedBit
-		p.Open--
+	r := &p.Records[h.RecordIndex]
+	if r.Status.IsOpen() {
+		p.expires[h.RecordIndex] |= endedBit
+		p.OpenCount--
 		t.openCount--
 	}
 	r.Status = status
 	r.Ended = now
 	p.LastEnded = now
-	t.EndedBy[status]++
+	t.EndedByStatus[status]++
 	if status == allocator.StatusConfirmed {
-		t.indexSale(p, h.At)
+		t.indexSale(p, h.RecordIndex)
 	}
 	t.reschedulePage(h.Slot)
 	t.fixFirstExpiry()
@@ -464,11 +464,11 @@ func (t *Table) Finish(h Handle, status allocator.Status, now allocator.Millis) 
 // closed.
 func (t *Table) reschedulePage(slot uint32) {
 	p := t.pages[slot]
-	if p.Open > 0 {
+	if p.OpenCount > 0 {
 		return
 	}
 	t.expiryQueue.remove(slot)
-	if p.Number < t.lastSeq/PerPage {
+	if p.Number < t.lastSeq/RecordsPerPage {
 		t.purgeQueue.set(pageDeadline{at: t.purgeTime(p), number: p.Number, slot: slot})
 	}
 }
@@ -489,7 +489,7 @@ func (t *Table) NextExpiry() (h Handle, at allocator.Millis, ok bool) {
 
 // NextPurge returns the slot of the page whose retention period ends first, and that time. It returns false if no
 // page is scheduled for purging.
-func (t *Table) NextRelease() (slot uint32, at allocator.Millis, ok bool) {
+func (t *Table) NextPurge() (slot uint32, at allocator.Millis, ok bool) {
 	if e := t.purgeQueue.top(); e != nil {
 		return e.slot, e.at, true
 	}
@@ -512,12 +512,12 @@ func (t *Table) fixFirstExpiry() {
 // receipts keep their idempotency keys in the index. All other keys of the page are removed.
 //
 // The function shippedBefore returns the time before which all sales of a bucket count as shipped.
-func (t *Table) Drop(slot uint32, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) {
+func (t *Table) PurgePage(slot uint32, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) {
 	p := t.pages[slot]
 	receipts := t.Receipts.addReceiptsFor(p, keepKeys, shippedBefore)
 	for i := range p.Count {
 		if receipts == nil || receipts.keyAt(uint8(i)) == nil {
-			t.byKey.Remove(container.HashKey(&p.Records[i].Key), slot*PerPage+uint32(i))
+			t.byKey.Remove(container.HashKey(&p.Records[i].Key), slot*RecordsPerPage+uint32(i))
 		}
 	}
 	t.byNumber.Remove(hashPageNumber(p.Number), slot)
@@ -541,18 +541,18 @@ func (t *Table) Drop(slot uint32, keepKeys bool, shippedBefore func(bucket uint3
 }
 
 // PageCount returns the number of pages of records.
-func (t *Table) Pages() int { return t.byNumber.Len() }
+func (t *Table) PageCount() int { return t.byNumber.Len() }
 
 // Count returns the number of records, and how many of them are open reservations.
 func (t *Table) Count() (all, open int) { return t.count, t.openCount }
 
 // MemoryBytes returns an estimate of the memory that records, receipts and their indexes use.
-func (t *Table) Bytes() int64 {
+func (t *Table) MemoryBytes() int64 {
 	const (
-		pageBytes  = PerPage*(64+8) + 168
+		pageBytes  = RecordsPerPage*(64+8) + 168
 		lineBytes  = 12
 		eventBytes = 24 + 4
 	)
 	pages := int64(t.byNumber.Len())*(pageBytes+eventBytes) + t.lineCount*lineBytes + t.textBytes
-	return pages + t.byKey.Bytes() + t.byNumber.Bytes() + t.Receipts.memoryBytes() + t.sales.memoryBytes()
+	return pages + t.byKey.MemoryBytes() + t.byNumber.MemoryBytes() + t.Receipts.memoryBytes() + t.sales.memoryBytes()
 }

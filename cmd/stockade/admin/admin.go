@@ -47,8 +47,8 @@ func New(base string, client *http.Client) *Client {
 }
 
 // NewFromSettings returns a client that uses the URLs, certificates and token in a command's settings.
-func ClientOf(s settings.Values) (*Client, error) {
-	client, err := HTTPClientOf(s)
+func NewFromSettings(s settings.Values) (*Client, error) {
+	client, err := NewHTTPClient(s)
 	all := &Client{http: client}
 	for _, base := range s.OpsURLs() {
 		all.baseURLs = append(all.baseURLs, strings.TrimRight(base, "/"))
@@ -57,7 +57,7 @@ func ClientOf(s settings.Values) (*Client, error) {
 }
 
 // PerURL returns a separate client for each base URL. These clients do not fail over.
-func (c *Client) Each() []*Client {
+func (c *Client) PerURL() []*Client {
 	each := make([]*Client, len(c.baseURLs))
 	for i, base := range c.baseURLs {
 		each[i] = New(base, c.http)
@@ -70,7 +70,7 @@ func (c *Client) String() string { return strings.Join(c.baseURLs, ", ") }
 
 // NewHTTPClient returns an HTTP client that uses the certificates and the token in a command's settings. The client
 // has no overall timeout, so callers must set their own deadlines.
-func HTTPClientOf(s settings.Values) (*http.Client, error) {
+func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	t, err := s.ClientTLS()
 	if err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 	var dialErrs error // The errors of the URLs that were unreachable.
 	for _, base := range c.orderByResponsiveness(ctx) {
 		response, err := c.send(ctx, base, r)
-		if !Unreached(err) {
+		if !IsDialError(err) {
 			return response, err
 		}
 		if dialErrs != nil {
@@ -166,11 +166,11 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 	}
 	response, err := c.http.Do(req)
 	// net/http dials again if a reused connection breaks. In that case, the request may already have been sent.
-	if Unreached(err) && connected.Load() {
+	if IsDialError(err) && connected.Load() {
 		return nil, fmt.Errorf("the outcome is unknown, because the connection to the admin API at %s broke", base)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(WrongSetting(err), "check that the node is running and that --ops-url is correct"), err)
+		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(TLSAdvice(err), "check that the node is running and that --ops-url is correct"), err)
 	}
 	if response.StatusCode == http.StatusNoContent {
 		return noContentBody{response.Body}, nil
@@ -180,14 +180,14 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-	return nil, cmp.Or(err, ProblemError(response.Status, body))
+	return nil, cmp.Or(err, ParseErrorResponse(response.Status, body))
 }
 
 // TLSAdvice returns advice for an error that expired certificates or wrong TLS settings caused. It returns "" for
 // other errors.
-func WrongSetting(err error) string {
-	if certs.Ended(err) {
-		return certs.ErrEnded.Error()
+func TLSAdvice(err error) string {
+	if certs.IsExpiredError(err) {
+		return certs.ErrExpired.Error()
 	}
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return "set --certs or STOCKADE_CERTS to the directory with this cluster's certificates"
@@ -236,7 +236,7 @@ type Problem struct {
 }
 
 // ParseErrorResponse converts an error response to an error. It returns a *Problem if body is a problem document.
-func ProblemError(status string, body []byte) error {
+func ParseErrorResponse(status string, body []byte) error {
 	p := &Problem{Document: body}
 	if json.Unmarshal(body, &p.Problem) != nil || p.Code == "" {
 		return fmt.Errorf("the server responded with %s: %.200q", status, bytes.TrimSpace(body))
@@ -245,11 +245,11 @@ func ProblemError(status string, body []byte) error {
 }
 
 // Error implements error. The message uses the API's names for fields.
-func (p *Problem) Error() string { return p.Line(strings.NewReplacer(), FieldOfAPI) }
+func (p *Problem) Error() string { return p.OneLine(strings.NewReplacer(), APIFieldName) }
 
 // OneLine formats the problem as one line. The line lists the field errors or, if there are none, contains the
 // detail. The texts pass through replacer, and fieldName supplies the name of each field.
-func (p *Problem) Line(replacer *strings.Replacer, fieldName func(api.FieldError) string) string {
+func (p *Problem) OneLine(replacer *strings.Replacer, fieldName func(api.FieldError) string) string {
 	var details []string
 	for _, e := range p.Errors {
 		if e.Detail != p.Detail { // Rejections repeat the detail as a field error.
@@ -267,7 +267,7 @@ func (p *Problem) Line(replacer *strings.Replacer, fieldName func(api.FieldError
 }
 
 // APIFieldName returns the API's name for the header, parameter or body field that a field error refers to.
-func FieldOfAPI(e api.FieldError) string {
+func APIFieldName(e api.FieldError) string {
 	switch {
 	case e.Header != "":
 		return "the header " + e.Header
@@ -280,7 +280,7 @@ func FieldOfAPI(e api.FieldError) string {
 }
 
 // IsDialError reports whether a request failed while connecting, which means that it was not sent.
-func Unreached(err error) bool {
+func IsDialError(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
 	return ok && dial.Op == "dial"
 }

@@ -51,7 +51,7 @@ type node struct {
 
 // Run runs a development cluster until ctx is canceled. It writes the startup banner to out and the log to log.
 func Run(ctx context.Context, s settings.Values, version string, out, log io.Writer) error {
-	platform.AllowLateWakeups(s.Span("timer-slack"))
+	platform.SetTimerSlack(s.Duration("timer-slack"))
 	dir, err := openDataDir(s.Text("data-dir"))
 	if err != nil {
 		return err
@@ -61,12 +61,12 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	if inContainerImage {
 		s, advice = adaptToContainer(s)
 	}
-	if !s.Given("peer") {
+	if !s.IsSet("peer") {
 		if s, err = withDefaultPeerPort(s); err != nil {
 			return err
 		}
 	}
-	if s.Yes("demo") && !s.Given("in-use") {
+	if s.Bool("demo") && !s.IsSet("in-use") {
 		s = s.With("in-use", s.Text("shards")) // The demo shows transfers between shards.
 	}
 	c := &cluster{Process: server.New(s, version, log), settings: s, dir: dir}
@@ -78,7 +78,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 		if err := c.createSeedSKUs(starting); err != nil {
 			return err
 		}
-		if s.Yes("demo") {
+		if s.Bool("demo") {
 			if err := c.startDemo(ctx); err != nil {
 				return err
 			}
@@ -97,7 +97,7 @@ func withDefaultPeerPort(s settings.Values) (settings.Values, error) {
 	if !net.ParseIP(host).IsLoopback() {
 		host = "127.0.0.1"
 	}
-	peer, err := server.PortAbove(net.JoinHostPort(host, port), 2)
+	peer, err := server.AddToPort(net.JoinHostPort(host, port), 2)
 	return s.With("peer", peer), err
 }
 
@@ -131,7 +131,7 @@ func (c *cluster) start(ctx context.Context) error {
 	}
 	c.admin = admin.New("http://"+dialableAddr(c.nodes[0].service.Addresses.Ops), http.DefaultClient)
 	for i := range c.nodes[1:] {
-		c.nodes[i+1].service.Meet(c.nodes[0].service.Addresses.Gossip)
+		c.nodes[i+1].service.AddGossipPeer(c.nodes[0].service.Addresses.Gossip)
 	}
 	return nil
 }
@@ -139,12 +139,12 @@ func (c *cluster) start(ctx context.Context) error {
 // nodeSettings returns the settings that "stockade node" would have for node i. Each nonzero port is portStep
 // higher than that of the previous node.
 func (c *cluster) nodeSettings(i int) (settings.Values, error) {
-	s := c.settings.For(settings.ForNode).With("id", nodeID(i)).With("data-dir", c.nodeDir(i))
+	s := c.settings.WithDefaultsFor(settings.ForNode).With("id", nodeID(i)).With("data-dir", c.nodeDir(i))
 	for _, port := range []string{"http", "ops", "peer", "gossip"} {
 		if s.Text(port) == "" {
 			continue // Gossip is off.
 		}
-		addr, err := server.PortAbove(s.Text(port), portStep*i)
+		addr, err := server.AddToPort(s.Text(port), portStep*i)
 		if err != nil {
 			return nil, err
 		}
@@ -159,8 +159,8 @@ func (c *cluster) openNode(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	if c.settings.Yes("demo") {
-		s.Demo = c.nodeControlHandler(i)
+	if c.settings.Bool("demo") {
+		s.DemoHandler = c.nodeControlHandler(i)
 	}
 	c.nodes[i].service = s
 	return nil
@@ -195,7 +195,7 @@ func (c *cluster) nodeDir(i int) string { return filepath.Join(c.dir.path, nodeI
 // nodeCount returns the number of nodes to run. That is the number of nodes in the data directory or, for a new
 // cluster, the value of --nodes.
 func (c *cluster) nodeCount() (int, error) {
-	wanted, found := c.settings.Number("nodes"), 0
+	wanted, found := c.settings.Int("nodes"), 0
 	for i := range settings.MaxDevNodes {
 		_, ok, err := clusterconfig.Inspect(c.nodeDir(i))
 		if err != nil {
@@ -205,7 +205,7 @@ func (c *cluster) nodeCount() (int, error) {
 			found++
 		}
 	}
-	if found != 0 && found != wanted && c.settings.Given("nodes") {
+	if found != 0 && found != wanted && c.settings.IsSet("nodes") {
 		return 0, fmt.Errorf("the data directory %s contains a cluster of %d nodes, but --nodes is %d: use --nodes %d or a different directory", c.dir.path, found, wanted, found)
 	}
 	return cmp.Or(found, wanted), nil
@@ -272,7 +272,7 @@ func (c *cluster) printBanner(w io.Writer, version, advice string) error {
 		sku, create = string(seeds[0].SKU), ""
 	}
 	demo := "To watch a simulated flash sale, restart with --demo."
-	if c.settings.Yes("demo") {
+	if c.settings.Bool("demo") {
 		demo = "A demo flash sale is running. Open the console to watch it."
 	}
 	_, err = fmt.Fprintf(w, `Stockade %s is ready: %s, %s, data in %s
@@ -288,7 +288,7 @@ these commands into %s:
 
 %s%s%s
 Press Ctrl-C to stop.
-`, version, formatCount(len(c.nodes), "node"), formatCount(found.Cluster.Used(), "active shard"), where,
+`, version, formatCount(len(c.nodes), "node"), formatCount(found.Cluster.AnchorShards(), "active shard"), where,
 		first.Ops, first.HTTP, first.Ops, demo, shell, create, exampleCurlCommands(first.HTTP, sku), advice)
 	return err
 }

@@ -111,7 +111,7 @@ func removeLeftovers() (removed []string) {
 
 func removeLeftover(path string) bool {
 	info, err := os.Lstat(path) // Do not follow a symbolic link, which could point anywhere.
-	if err != nil || !info.IsDir() || platform.OfAnother(info) {
+	if err != nil || !info.IsDir() || platform.IsOwnedByOtherUser(info) {
 		return false
 	}
 	name := filepath.Join(path, markerFileName)

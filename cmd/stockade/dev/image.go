@@ -23,9 +23,9 @@ container with -p 127.0.0.1:8400-8401:8400-8401 and run dev with --insecure.
 // has set --http or --ops, it changes nothing.
 func adaptToContainer(s settings.Values) (_ settings.Values, advice string) {
 	switch {
-	case s.Given("http") || s.Given("ops"):
+	case s.IsSet("http") || s.IsSet("ops"):
 		return s, ""
-	case !s.Yes("insecure"):
+	case !s.Bool("insecure"):
 		return s, imageAdvice
 	}
 	for _, name := range []string{"http", "ops"} {

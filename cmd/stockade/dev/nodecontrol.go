@@ -18,7 +18,7 @@ func (c *cluster) nodeControlHandler(self int) http.Handler {
 				if i == self || nodeID(i) != r.PathValue("node") {
 					continue
 				}
-				if err := c.Hold(func() error { return do(i) }); err != nil {
+				if err := c.WithShutdownBlocked(func() error { return do(i) }); err != nil {
 					http.Error(w, err.Error(), http.StatusConflict)
 					return
 				}

@@ -91,11 +91,11 @@ const (
 // runChecks runs all checks on the observations and returns their findings.
 func (o *observations) runChecks() (all []Finding) {
 	for _, err := range o.urlErrs {
-		f := newFinding(LevelProblem, cmp.Or(admin.WrongSetting(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
+		f := newFinding(LevelProblem, cmp.Or(admin.TLSAdvice(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
 		f.Check = "ops-url"
 		all = append(all, f)
 	}
-	reported := diagnose.Of(&o.cluster)
+	reported := diagnose.Findings(&o.cluster)
 	run := func(checks []check, suffix string) {
 		for _, c := range checks {
 			found := o.reportedFindings(reported, c.name)
@@ -252,7 +252,7 @@ func checkReplicas(o *observations) (found []Finding) {
 	for _, s := range o.cluster.Shards {
 		for _, r := range s.Replicas {
 			missing, since := o.replicaNotReadyReason(r.Node, s.Shard)
-			if missing == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.FarBehind {
+			if missing == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.MaxReplicaLag {
 				continue
 			}
 			f := newFinding(levelWarning, "If this persists, check the node's log, disk and network",
@@ -294,7 +294,7 @@ func checkInvariants(o *observations) (found []Finding) {
 
 // checkClocks reports the two nodes whose clocks differ most, if the difference exceeds the allowed skew.
 func checkClocks(o *observations) []Finding {
-	offset := diagnose.MostOffset.Seconds()
+	offset := diagnose.MaxClockSkew.Seconds()
 	var ahead, behind string
 	for i := range o.nodes {
 		for _, s := range o.nodes[i].metrics["stockade_peer_clock_offset_seconds"].GetMetric() {
@@ -330,13 +330,13 @@ func checkDisks(o *observations) (found []Finding) {
 			all := s.GetHistogram().GetSampleCount()
 			slow := all
 			for _, b := range s.GetHistogram().GetBucket() {
-				if b.GetUpperBound() == diagnose.SlowWrite {
+				if b.GetUpperBound() == diagnose.SlowWriteSeconds {
 					slow -= b.GetCumulativeCount()
 				}
 			}
 			if slow > 10+all/100 { // A few slow writes are normal while a node starts.
 				found = append(found, newFinding(levelWarning, "Every sale waits for these writes. Check whether another process is writing to the same disk",
-					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWrite).withRemedy("StockadeSlowSync", "iostat -x 1", n.ID))
+					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWriteSeconds).withRemedy("StockadeSlowSync", "iostat -x 1", n.ID))
 			}
 		}
 	}
@@ -345,7 +345,7 @@ func checkDisks(o *observations) (found []Finding) {
 
 // checkFreeSpace returns a warning if a disk is almost full. The sizes are in bytes.
 func checkFreeSpace(where string, free, size float64, nodes ...string) []Finding {
-	if free < diagnose.LeastFree*size {
+	if free < diagnose.MinDiskFreeRatio*size {
 		return []Finding{newFinding(levelWarning, "A node exits when its disk is full. Free up space, but do not delete anything in the data directory",
 			"the disk for %s is almost full: %s of %s free", where, formatGigabytes(free), formatGigabytes(size)).withRemedy("StockadeDiskFilling", "df -h", nodes...)}
 	}
@@ -370,9 +370,9 @@ func checkCertificates(o *observations) (found []Finding) {
 	for i := range o.nodes {
 		n := &o.nodes[i]
 		end := n.metrics.sum("stockade_certificate_end_timestamp_seconds")
-		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < diagnose.CertsLeft {
+		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < diagnose.CertExpiryWarning {
 			level := levelWarning
-			if time.Until(at) < diagnose.CertsNearly {
+			if time.Until(at) < diagnose.CertExpiryCritical {
 				level = LevelProblem
 			}
 			found = append(found, newFinding(level, "Create new certificates on the machine that has the CA key, and copy them to the nodes and routers",
@@ -403,7 +403,7 @@ func checkBackups(o *observations) []Finding {
 	}
 	age := time.Since(time.Unix(int64(last), 0))
 	f := newFinding(levelOK, "", message, age.Round(time.Minute))
-	if age > diagnose.OldBackup {
+	if age > diagnose.MaxBackupAge {
 		f.Level, f.Action = levelWarning, "If all disks fail, every sale since the last backup is lost. Take a backup now, and add --every to repeat it on a schedule"
 		f = f.withRemedy("StockadeBackupOld", "stockade backup --to /var/backups/stockade.backup")
 	}

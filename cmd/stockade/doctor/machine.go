@@ -38,7 +38,7 @@ func examineMachine(ctx context.Context, dataDir string) machineInfo {
 	if dataDir == "" {
 		return m
 	}
-	m.fault = clusterconfig.Fault(dataDir)
+	m.fault = clusterconfig.LoadFault(dataDir)
 	space, err := disk.UsageWithContext(ctx, dataDir)
 	if err != nil {
 		m.dataDirErr = err
@@ -139,7 +139,7 @@ func checkMemory(o *observations) []Finding {
 		return nil
 	}
 	f := newFinding(levelOK, "", "this machine has %s of %s available", formatGigabytes(float64(m.freeMemoryBytes)), formatGigabytes(float64(m.memoryBytes)))
-	if float64(m.freeMemoryBytes) < diagnose.LeastFree*float64(m.memoryBytes) {
+	if float64(m.freeMemoryBytes) < diagnose.MinDiskFreeRatio*float64(m.memoryBytes) {
 		f.Level, f.Action = levelWarning, "The kernel kills a process when memory runs out. Stop other processes on this machine, or add memory"
 	}
 	return []Finding{f}

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -43,11 +42,11 @@ type Contents struct {
 type Node struct {
 	ID string `json:"id"`
 	// A prefix of the ID that distinguishes this data directory from earlier ones of the same node.
-	Incarnation string         `json:"incarnation"`
-	Created     api.Time       `json:"created"`
-	Process     string         `json:"process,omitempty"` // The ID of the process that is using the directory.
-	Removed     string         `json:"removed,omitempty"` // Why the node is no longer a cluster member.
-	Cluster     *clusterOnDisk `json:"cluster"`           // Nil until the cluster has formed.
+	Incarnation   string         `json:"incarnation"`
+	Created       api.Time       `json:"created"`
+	ProcessID     string         `json:"process,omitempty"` // The ID of the process that is using the directory.
+	RemovalReason string         `json:"removed,omitempty"` // Why the node is no longer a cluster member.
+	Cluster       *clusterOnDisk `json:"cluster"`           // Nil until the cluster has formed.
 }
 
 // clusterOnDisk is the cluster configuration that is stored in a data directory.
@@ -64,14 +63,14 @@ type clusterOnDisk struct {
 // Shard summarizes the Raft state of one shard in the write-ahead log.
 type Shard struct {
 	Shard int `json:"shard"`
-	wal.Held
+	wal.ShardSummary
 }
 
 // Segment describes one segment file of the write-ahead log.
 type Segment struct {
 	Path  string `json:"path"`
 	Spare bool   `json:"spare,omitempty"` // True if the log does not use any data in this file.
-	wal.Segment
+	wal.SegmentStats
 }
 
 // Entry describes one Raft log entry in a segment.
@@ -85,13 +84,13 @@ type Entry struct {
 
 // Snapshot describes a snapshot file of one shard.
 type Snapshot struct {
-	Path    string    `json:"path"`
-	Shard   int       `json:"shard"`
-	Cluster string    `json:"cluster_id"`
-	Index   uint64    `json:"index"` // The index of the last log entry that the snapshot includes.
-	Term    uint64    `json:"term"`
-	Size    int64     `json:"size"`
-	Written time.Time `json:"written"`
+	Path      string    `json:"path"`
+	Shard     int       `json:"shard"`
+	ClusterID string    `json:"cluster_id"`
+	Index     uint64    `json:"index"` // The index of the last log entry that the snapshot includes.
+	Term      uint64    `json:"term"`
+	Size      int64     `json:"size"`
+	Written   time.Time `json:"written"`
 }
 
 // SKU holds the stock levels of one SKU in a snapshot or backup.
@@ -148,7 +147,7 @@ func (c *Contents) readBackupOrSnapshot(path string, listSKUs bool) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.Backup, c.SKUs = BackupOf(&h, totals), all.sorted()
+	c.Backup, c.SKUs = SummarizeBackup(&h, totals), all.sorted()
 	return nil
 }
 
@@ -173,13 +172,13 @@ func (c *Contents) readDataDir(dir string) error {
 	}
 	c.Node = &Node{ID: string(found.NodeID), Incarnation: found.Incarnation, Created: api.TimeOf(found.Created)}
 	if removed {
-		c.Node.Removed = err.Error()
+		c.Node.RemovalReason = err.Error()
 	}
 	if cluster := found.Cluster; cluster != nil {
 		c.Node.Cluster = &clusterOnDisk{
 			ID:               cluster.ID,
 			Format:           int(cluster.Format),
-			Formed:           api.TimeOf(cluster.Formed),
+			Formed:           api.TimeOf(cluster.FormedAt),
 			Shards:           cluster.Shards,
 			Replicas:         cluster.Replicas,
 			RetentionSeconds: int64(cluster.Retention().Seconds()),
@@ -188,12 +187,12 @@ func (c *Contents) readDataDir(dir string) error {
 			c.Node.Cluster.Members = append(c.Node.Cluster.Members, p.String())
 		}
 	}
-	c.Node.Process, err = clusterconfig.User(dir)
+	c.Node.ProcessID, err = clusterconfig.LockHolder(dir)
 	if err != nil {
 		return err
 	}
-	if c.Node.Process == "" {
-		if err := c.readWAL(filepath.Join(dir, clusterconfig.JournalDir), found.Shards); err != nil {
+	if c.Node.ProcessID == "" {
+		if err := c.readWAL(filepath.Join(dir, clusterconfig.WALDir), found.Shards); err != nil {
 			return err
 		}
 	}
@@ -219,7 +218,7 @@ func (c *Contents) readWAL(dir string, shards int) error {
 	} else if err := r.Close(); err != nil {
 		return err
 	}
-	for shard, h := range r.Held {
+	for shard, h := range r.Shards {
 		if h.Term > 0 {
 			c.Shards = append(c.Shards, Shard{shard, h})
 		}
@@ -228,7 +227,7 @@ func (c *Contents) readWAL(dir string, shards int) error {
 	for _, path := range files {
 		// OpenReader has already reported any corruption in the segments that are in use.
 		s, _ := wal.ReadSegment(path, func(int, *raft.Log) {})
-		c.Segments = append(c.Segments, Segment{path, r.Held != nil && !slices.Contains(r.Segments, path), s})
+		c.Segments = append(c.Segments, Segment{path, r.Shards != nil && !slices.Contains(r.Segments, path), s})
 	}
 	return err
 }
@@ -240,9 +239,9 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 	for _, s := range found {
 		err := s.Err
 		if err == nil {
-			err = c.readSnapshot(s.State, false)
+			err = c.readSnapshot(s.StatePath, false)
 		}
-		if errors.Is(err, fs.ErrNotExist) && c.Node.Process != "" {
+		if errors.Is(err, fs.ErrNotExist) && c.Node.ProcessID != "" {
 			continue // The running node has deleted the snapshot in the meantime.
 		}
 		if err := c.recordDamage(err); err != nil {
@@ -251,9 +250,9 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 	}
 	for _, s := range c.Shards {
 		if _, err := os.Stat(dir); s.Shard == shard && err == nil {
-			var newest snapshots.Last
+			var newest snapshots.LastEntry
 			if len(found) > 0 {
-				newest = found[0].Last
+				newest = found[0].LastEntry
 			}
 			_ = c.recordDamage(snapshots.CheckGap(dir, s.First, s.Last, newest)) // CheckGap reports only corruption.
 		}
@@ -266,7 +265,7 @@ func (c *Contents) readSegment(path string, listEntries bool) error {
 	if err != nil {
 		return err
 	}
-	process, err := clusterconfig.User(filepath.Dir(filepath.Dir(path)))
+	process, err := clusterconfig.LockHolder(filepath.Dir(filepath.Dir(path)))
 	if err != nil {
 		return err
 	}
@@ -278,7 +277,7 @@ func (c *Contents) readSegment(path string, listEntries bool) error {
 			c.addEntry(shard, l)
 		}
 	})
-	c.Segments = []Segment{{Path: path, Segment: s}}
+	c.Segments = []Segment{{Path: path, SegmentStats: s}}
 	return c.recordDamage(err)
 }
 
@@ -304,7 +303,7 @@ func countCommands(data []byte) (map[string]int, error) {
 	for encoded, ok := batch.Next(); ok && err == nil; encoded, ok = batch.Next() {
 		var command allocator.Command
 		if command, err = allocator.DecodeCommand(encoded); err == nil {
-			kinds[reflect.TypeOf(command).Elem().Name()]++
+			kinds[command.Kind().Name()]++
 		}
 	}
 	return kinds, err
@@ -332,19 +331,19 @@ func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 		return nil
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) {
-		return c.recordDamage(snapshots.Damage(filepath.Dir(filepath.Dir(filepath.Dir(path))), path, err))
+		return c.recordDamage(snapshots.NewDamageError(filepath.Dir(filepath.Dir(filepath.Dir(path))), path, err))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.Snapshots = append(c.Snapshots, Snapshot{
-		Path:    path,
-		Shard:   int(h.Shard),
-		Cluster: h.ClusterID,
-		Index:   h.Index,
-		Term:    h.Term,
-		Size:    info.Size(),
-		Written: info.ModTime().UTC(),
+		Path:      path,
+		Shard:     int(h.Shard),
+		ClusterID: h.ClusterID,
+		Index:     h.Index,
+		Term:      h.Term,
+		Size:      info.Size(),
+		Written:   info.ModTime().UTC(),
 	})
 	if state != nil {
 		all := make(stockBySKU)
@@ -366,7 +365,7 @@ func (u stockBySKU) addShard(state *ledger.State, inTransit func(*allocator.Buck
 		s.Available += int64(b.Available)
 		s.Reserved += int64(b.Reserved)
 		s.Committed += int64(b.Committed)
-		s.SafetyStock += int64(b.Safety)
+		s.SafetyStock += int64(b.SafetyStock)
 		s.InTransit += int64(inTransit(&b))
 		u[s.SKU] = s
 	}
@@ -404,7 +403,7 @@ type Backup struct {
 }
 
 // SummarizeBackup builds the summary of a backup from its header and the totals of its verification.
-func BackupOf(h *raftfsm.BackupHeader, all raftfsm.BackupTotals) *Backup {
+func SummarizeBackup(h *raftfsm.BackupHeader, all raftfsm.BackupTotals) *Backup {
 	return &Backup{
 		ClusterID: h.ClusterID, TakenAt: h.Taken, Version: h.Version, Shards: len(h.Shards),
 		Retention: (time.Duration(h.RetentionMS) * time.Millisecond).String(), BackupTotals: all,

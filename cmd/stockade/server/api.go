@@ -72,7 +72,7 @@ const firstHistoryFormat = 4
 func (s *Service) startAPI(b backend) error {
 	shards := b.members.Cluster().Shards
 	s.health = &health{
-		acceptsPlain: s.security.certs.Plain(),
+		acceptsPlain: s.security.certs.AllowsPlaintext(),
 		shardCount:   shards,
 		self:         b.self,
 		node:         b.node,
@@ -84,15 +84,15 @@ func (s *Service) startAPI(b backend) error {
 		routerMetrics: router.NewMetrics(s.Metrics),
 		httpMetrics:   httpapi.NewMetrics(s.Metrics),
 	}
-	a.consoleWatch = &console.Watch{Nodes: a.nodes}
+	a.consoleWatch = &console.Aggregator{Nodes: a.nodes}
 	if b.node == nil {
-		a.consoleWatch.Own = &s.consoleRecorder
+		a.consoleWatch.LocalRecorder = &s.consoleRecorder
 	}
 	// With TLS only, a client that has a cluster certificate needs no token, and can create the first one.
-	a.access = access.New(b.members.Cluster, s.security.certs != nil && !s.security.certs.Plain())
+	a.access = access.New(b.members.Cluster, s.security.certs != nil && !s.security.certs.AllowsPlaintext())
 	s.history = history.NewRecorder(history.Config{
 		Self: cmp.Or(string(b.self), s.Addresses.HTTP), Shards: shards, Nodes: a.historyNodes, Zones: a.zones,
-		Node: b.node, Store: s.historyStore.Load(), Log: s.log,
+		LocalNode: b.node, Store: s.historyStore.Load(), Log: s.log,
 	})
 	go s.history.Run(s.stopping)
 	if b.onSecretChange != nil {
@@ -106,7 +106,7 @@ func (s *Service) startAPI(b backend) error {
 	source := console.Source{
 		Requests:  a.httpMetrics.Reservations,
 		Durations: a.httpMetrics.Durations,
-		Busy:      b.busySKUs,
+		BusySKUs:  b.busySKUs,
 		Stock:     a.readStock,
 	}
 	go s.consoleRecorder.Run(source, s.stopping)
@@ -120,8 +120,8 @@ type apiStack struct {
 	backend
 	routerMetrics *router.Metrics
 	httpMetrics   *httpapi.Metrics
-	consoleWatch  *console.Watch
-	access        *access.Control
+	consoleWatch  *console.Aggregator
+	access        *access.Authenticator
 
 	mu     sync.Mutex // Serializes replaceRouter.
 	router atomic.Pointer[router.Router]
@@ -139,25 +139,25 @@ func (a *apiStack) replaceRouter(ctx context.Context) error {
 	defer a.mu.Unlock()
 	r := router.New(router.Config{Members: a.members, Dispatcher: a.dispatcher, Levels: a.levels, Metrics: a.routerMetrics})
 	data, ops := httpapi.New(httpapi.Config{
-		Router:      r,
-		Metrics:     a.httpMetrics,
-		Log:         a.log,
-		Plain:       a.security.certs.Plain(),
-		Access:      a.access,
-		Traces:      a.traces,
-		History:     a.history,
-		Ending:      a.stopping,
-		Health:      a.health,
-		MetricsPage: metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
-		Backups:     a.backups,
-		Node:        a.self,
-		Watch:       a.consoleWatch,
-		Demo:        a.Demo,
+		Router:          r,
+		Metrics:         a.httpMetrics,
+		Log:             a.log,
+		AllowsPlaintext: a.security.certs.AllowsPlaintext(),
+		Access:          a.access,
+		Traces:          a.traces,
+		History:         a.history,
+		ShuttingDown:    a.stopping,
+		Health:          a.health,
+		MetricsPage:     metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
+		Backups:         a.backups,
+		Node:            a.self,
+		Watch:           a.consoleWatch,
+		Demo:            a.DemoHandler,
 	})
 	a.data.gate.open(data)
 	a.ops.gate.open(ops)
 	if old := a.router.Swap(r); old != nil {
-		return old.Drained(ctx)
+		return old.WaitDrained(ctx)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (b nodeBackups) Backup(ctx context.Context, w io.Writer) error {
 func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {
 	done, err := b.node.Restore(ctx, r)
 	return api.Restored{
-		ClusterID: done.ClusterID, TakenAt: api.TimeOf(done.Taken), RestoredAt: api.TimeOf(done.At),
+		ClusterID: done.ClusterID, TakenAt: api.TimeOf(done.Taken), RestoredAt: api.TimeOf(done.FinishedAt),
 		SKUs: done.SKUs, OnHand: done.Units, Reservations: done.Reservations,
 	}, toBackupProblem(err)
 }
@@ -34,7 +34,7 @@ func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, er
 // toBackupProblem converts a node's backup or restore error to the corresponding API error. It returns nil for nil.
 func toBackupProblem(err error) error {
 	code := problems.BackupIncomplete
-	var halfRestored *backup.HalfRestoredError
+	var halfRestored *backup.IncompleteRestoreError
 	var unavailable *shardrpc.UnavailableError
 	switch {
 	case err == nil:
@@ -44,9 +44,9 @@ func toBackupProblem(err error) error {
 		return &router.Unavailable{Shard: unavailable.Shard, Reason: unavailable.Reason, Since: unavailable.Since}
 	case errors.Is(err, raftfsm.ErrBackupDamaged):
 		code = problems.BackupDamaged
-	case errors.Is(err, backup.ErrOtherSettings):
-		code = problems.BackupForeign
-	case errors.Is(err, backup.ErrClusterInUse):
+	case errors.Is(err, backup.ErrSettingsMismatch):
+		code = problems.BackupMismatch
+	case errors.Is(err, backup.ErrClusterNotEmpty):
 		code = problems.ClusterInUse
 	}
 	return &problems.Error{Code: code, Detail: err.Error()}

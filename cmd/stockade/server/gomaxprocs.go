@@ -34,14 +34,14 @@ func tuneGOMAXPROCS(ctx context.Context) {
 	defer runtime.SetDefaultGOMAXPROCS()
 	tuner := procsTuner{useAllCores: true}
 	lastSample := time.Now()
-	lastCPUTime := platform.ProcessorTime()
+	lastCPUTime := platform.CPUTime()
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
-		now, cpuTime := time.Now(), platform.ProcessorTime()
+		now, cpuTime := time.Now(), platform.CPUTime()
 		if tuner.update(cpuTime-lastCPUTime, now.Sub(lastSample)) {
 			if tuner.useAllCores {
 				runtime.SetDefaultGOMAXPROCS()

@@ -37,7 +37,7 @@ type gossipService struct {
 }
 
 // GossipKeysFile is the name of the file in a certificate directory that holds the gossip encryption keys.
-const GossipKeys = "gossip-keys"
+const GossipKeysFile = "gossip-keys"
 
 // newGossipService creates a gossipService from the settings. It listens on defaultAddr unless --gossip is set. It
 // returns nil, which turns gossip off, if no member could be found: neither --gossip nor --join is set, and
@@ -57,9 +57,9 @@ func newGossipService(s settings.Values, defaultAddr string) (*gossipService, er
 		}
 		g.keys = keys
 	}
-	if g.keys == nil && !isLoopback(g.listenAddr) && !s.Yes("insecure") && !s.Yes("accept-plain") {
+	if g.keys == nil && !isLoopback(g.listenAddr) && !s.Bool("insecure") && !s.Bool("accept-plain") {
 		if dir := s.Text("certs"); dir != "" {
-			return nil, fmt.Errorf("the gossip key file %s is missing: copy it from another member's certificate directory, or run stockade certs create again", filepath.Join(dir, GossipKeys))
+			return nil, fmt.Errorf("the gossip key file %s is missing: copy it from another member's certificate directory, or run stockade certs create again", filepath.Join(dir, GossipKeysFile))
 		}
 		return nil, fmt.Errorf("--gossip %s is reachable from other machines, but gossip is not encrypted: set --gossip-key-file FILE, or pass --insecure if you trust every host on the network", g.listenAddr)
 	}
@@ -71,10 +71,10 @@ func newGossipService(s settings.Values, defaultAddr string) (*gossipService, er
 // the gossip.
 func gossipKeyFile(s settings.Values) string {
 	path := s.Text("gossip-key-file")
-	if path != "" || s.Text("certs") == "" || s.Yes("accept-plain") {
+	if path != "" || s.Text("certs") == "" || s.Bool("accept-plain") {
 		return path
 	}
-	path = filepath.Join(s.Text("certs"), GossipKeys)
+	path = filepath.Join(s.Text("certs"), GossipKeysFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
@@ -83,7 +83,7 @@ func gossipKeyFile(s settings.Values) string {
 
 // defaultGossipAddr returns a node's default gossip address, which is its peer port plus 1. Nodes can therefore
 // find each other from their peer addresses, even if --join is not set or its members are gone.
-func defaultGossipAddr(peer string) (string, error) { return PortAbove(peer, 1) }
+func defaultGossipAddr(peer string) (string, error) { return AddToPort(peer, 1) }
 
 // open opens the gossip port. It is called long before start, so that a port conflict is reported early.
 func (g *gossipService) open(ctx context.Context) (err error) {
@@ -98,9 +98,9 @@ func (g *gossipService) open(ctx context.Context) (err error) {
 }
 
 // start joins the gossip of a cluster and announces this member's metadata.
-func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, nodes func() map[string]string) error {
+func (g *gossipService) start(s *Service, cluster string, facts gossip.Meta, nodes func() map[string]string) error {
 	members, err := gossip.Start(gossip.Config{
-		Facts: facts, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
+		Meta: facts, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
 		Keys: g.keys, Allow: g.settings.Networks("gossip-allow"), Log: s.log, Metrics: s.Metrics,
 	})
 	if err != nil {
@@ -118,7 +118,7 @@ func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, no
 			return []any{"keys", len(g.keys.All()), "sends_with", gossip.KeyName(g.keys.All()[0])}, err
 		})
 	}
-	return members.Update(func(f *gossip.Facts) { f.Peer = fillUnspecifiedHost(f.Peer, members.Addr()) })
+	return members.UpdateMeta(func(f *gossip.Meta) { f.PeerAddr = fillUnspecifiedHost(f.PeerAddr, members.Addr()) })
 }
 
 // fillUnspecifiedHost returns addr with the host of other if the host of addr is empty or unspecified, such as
@@ -151,12 +151,12 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 		return nodes
 	}
 	id := string(node.ID())
-	facts := gossip.Facts{
+	facts := gossip.Meta{
 		ID:          id,
 		Role:        gossip.Node,
 		Incarnation: nodes()[id],
-		Fingerprint: cluster.Settings(),
-		Peer:        s.Addresses.Peer,
+		Fingerprint: cluster.SettingsFingerprint(),
+		PeerAddr:    s.Addresses.Peer,
 	}
 	if err := g.start(s, cluster.ID, facts, nodes); err != nil {
 		return err
@@ -165,13 +165,13 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	randomPorts := strings.HasSuffix(g.settings.Text("peer"), ":0")
 	for _, m := range cluster.Members {
 		if addr, err := defaultGossipAddr(m.Address); err == nil && !randomPorts && m.ID != node.ID() {
-			g.members.Meet(addr)
+			g.members.AddSeeds(addr)
 		}
 	}
-	node.OnLead(func(shard allocator.ShardID, term uint64) {
-		g.members.Lead(gossip.Claim{Shard: uint16(shard), Term: term})
+	node.OnLeaderReady(func(shard allocator.ShardID, term uint64) {
+		g.members.AnnounceLeadership(gossip.LeaderClaim{Shard: uint16(shard), Term: term})
 	})
-	g.followMembership(node.Dispatcher().Directory(), node.Relocate)
+	g.followMembership(node.Dispatcher().Directory(), node.SetPeerAddress)
 	return nil
 }
 
@@ -186,14 +186,14 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	}
 	var cluster string
 	err := retry(ctx, discoveryRetryInterval, func() (err error) {
-		cluster, err = gossip.Discover(ctx, g.settings.List("join"))
+		cluster, err = gossip.DiscoverClusterID(ctx, g.settings.List("join"))
 		return err
 	}, func(err error) { s.log.Warn("cluster not found yet", "error", err) })
 	if err != nil {
 		return err
 	}
 	id := cmp.Or(g.settings.Text("id"), generateRouterID())
-	if err := g.start(s, cluster, gossip.Facts{ID: id, Role: gossip.Router}, nil); err != nil {
+	if err := g.start(s, cluster, gossip.Meta{ID: id, Role: gossip.Router}, nil); err != nil {
 		return err
 	}
 	s.log.Info("discovering cluster nodes", "cluster", cluster, "router", id)
@@ -212,7 +212,7 @@ func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, er
 	found, err := gossip.FindNodes(ctx, g.settings.List("join"))
 	var nodes []clusterconfig.Peer
 	for _, f := range found {
-		nodes = append(nodes, clusterconfig.Peer{ID: shardrpc.NodeID(f.ID), Addr: f.Peer})
+		nodes = append(nodes, clusterconfig.Peer{ID: shardrpc.NodeID(f.ID), Addr: f.PeerAddr})
 	}
 	return nodes, err
 }
@@ -238,7 +238,7 @@ func (g *gossipService) liveNodes() (known []clusterconfig.Peer) {
 		return nil
 	}
 	for _, m := range g.members.View().Alive(gossip.Node) {
-		known = append(known, clusterconfig.Peer{ID: shardrpc.NodeID(m.ID), Addr: m.Peer})
+		known = append(known, clusterconfig.Peer{ID: shardrpc.NodeID(m.ID), Addr: m.PeerAddr})
 	}
 	return known
 }
@@ -250,18 +250,18 @@ func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddres
 		return
 	}
 	g.followers.Go(func() {
-		lastClaims := make(map[uint16]gossip.Claim)
+		lastClaims := make(map[uint16]gossip.LeaderClaim)
 		for {
 			changed := g.members.Changed()
 			view := g.members.View()
 			for _, m := range view.Alive(gossip.Node) {
-				onAddress(shardrpc.NodeID(m.ID), m.Peer)
+				onAddress(shardrpc.NodeID(m.ID), m.PeerAddr)
 			}
 			for _, c := range view.Leaders {
 				// Apply each claim only once. Repeating a claim would restore a leader that has failed since.
 				if lastClaims[c.Shard] != c {
 					lastClaims[c.Shard] = c
-					directory.LearnTerm(allocator.ShardID(c.Shard), shardrpc.NodeID(c.Node), c.Term)
+					directory.LearnLeaderInTerm(allocator.ShardID(c.Shard), shardrpc.NodeID(c.Node), c.Term)
 				}
 			}
 			select {
@@ -274,9 +274,9 @@ func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddres
 }
 
 // AddGossipPeer makes the service contact the gossip member at addr. It does nothing if gossip is off.
-func (s *Service) Meet(addr string) {
+func (s *Service) AddGossipPeer(addr string) {
 	if s.gossip != nil {
-		s.gossip.members.Meet(addr)
+		s.gossip.members.AddSeeds(addr)
 	}
 }
 

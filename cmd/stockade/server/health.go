@@ -44,7 +44,7 @@ func (h *health) Live() error { return nil }
 func (h *health) Started() bool { return true }
 
 // Balanced implements httpapi.Health. It records that a load balancer relies on this process's readiness.
-func (h *health) Balanced() { h.behindLoadBalancer.Store(true) }
+func (h *health) RecordLoadBalancerProbe() { h.behindLoadBalancer.Store(true) }
 
 // Ready implements httpapi.Health. It has two modes:
 //   - Without strict, it reports whether this process should receive requests. That is the case once the local
@@ -157,7 +157,7 @@ func (h *health) outageReason(
 	case local == nil:
 		leader, node, ok := h.directory.Leader(id)
 		if !ok {
-			_, since := h.directory.Trouble(id)
+			_, since := h.directory.Outage(id)
 			return "no known leader", since
 		}
 		if reason, since := h.leaderUnreachableReason(leader, node); reason != "" || hasLeader == nil || hasLeader[id] {
@@ -168,7 +168,7 @@ func (h *health) outageReason(
 		// The directory may have noticed the outage earlier, because a connection breaks before an election times
 		// out. Use the earlier time, which rejected requests report too.
 		since := local.LeaderSince
-		if _, failing := h.directory.Trouble(id); !failing.IsZero() && failing.Before(since) {
+		if _, failing := h.directory.Outage(id); !failing.IsZero() && failing.Before(since) {
 			since = failing
 		}
 		return "the local replica has no known leader", since
@@ -187,8 +187,8 @@ func (h *health) outageReason(
 // otherwise. If the connection is down, it also starts a search for a new leader, because an idle process would not
 // notice a failover otherwise.
 func (h *health) leaderUnreachableReason(leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
-	if c, remote := node.(interface{ Down() time.Time }); remote {
-		if since := c.Down(); !since.IsZero() {
+	if c, remote := node.(interface{ DisconnectedSince() time.Time }); remote {
+		if since := c.DisconnectedSince(); !since.IsZero() {
 			h.directory.Refresh()
 			return fmt.Sprintf("the last known leader, node %s, is unreachable", leader), since
 		}
@@ -207,7 +207,7 @@ func replicaLagReason(local *shardrpc.ShardStatus) string {
 		return "the local replica is being rebuilt from the other replicas and cannot vote yet"
 	case local.CommitIndex == 0:
 		return "the local replica has not received the commit index from the leader yet"
-	case lag > diagnose.FarBehind:
+	case lag > diagnose.MaxReplicaLag:
 		return fmt.Sprintf("the local replica has not yet applied %d of %d log entries", lag, local.CommitIndex)
 	}
 	return ""

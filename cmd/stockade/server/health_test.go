@@ -34,11 +34,11 @@ func TestReady(t *testing.T) {
 	}{
 		{"follows", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900}, "", 0},
 		{"leads", shardrpc.ShardStatus{Leader: "a", Ready: true, CommitIndex: 1, AppliedIndex: 1}, "", 0},
-		{"a bit behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900 - diagnose.FarBehind}, "", 0},
+		{"a bit behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900 - diagnose.MaxReplicaLag}, "", 0},
 		{"applied more than it knows committed", shardrpc.ShardStatus{Leader: "b", CommitIndex: 3, AppliedIndex: 900}, "", 0},
 		{"no leader", shardrpc.ShardStatus{LeaderSince: since}, "the local replica has no known leader", api.TimeOf(since)},
 		{"new leader", shardrpc.ShardStatus{Leader: "a", LeaderSince: since}, "still applying earlier log entries", api.TimeOf(since)},
-		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - diagnose.FarBehind}, "not yet applied 513 of 900 log entries", -1},
+		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - diagnose.MaxReplicaLag}, "not yet applied 513 of 900 log entries", -1},
 		{"has just heard of its leader", shardrpc.ShardStatus{Leader: "b"}, "not received the commit index", -1},
 		{"being rebuilt", shardrpc.ShardStatus{Leader: "b", Rebuilding: true}, "cannot vote yet", -1},
 	} {
@@ -120,16 +120,16 @@ func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{
-				Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return leaderLostAt },
+				Shards: 1, LeaderlessSince: func(allocator.ShardID) time.Time { return leaderLostAt },
 			})
 			defer directory.Close()
 			want := leaderLostAt
 			if !failed.IsZero() {
-				directory.Failed(0, shardrpc.ReasonUnreachable, failed)
+				directory.RecordFailure(0, shardrpc.ReasonUnreachable, failed)
 				if failed.Before(want) {
 					want = failed
 				}
-				if _, since := directory.Trouble(0); !since.Equal(want) {
+				if _, since := directory.Outage(0); !since.Equal(want) {
 					t.Errorf("requests say since %v, want %v", since, want)
 				}
 			}
@@ -151,12 +151,12 @@ func TestReadyWithoutReplica(t *testing.T) {
 		t.Error("Ready is true without a leader, want false")
 	}
 	directory.SetMember("b", statusNode{})
-	directory.Learn(0, "b")
+	directory.LearnLeader(0, "b")
 	if !h.Ready(t.Context(), false).Ready || h.Ready(t.Context(), true).Ready {
 		t.Error("with a leader that has lost its quorum, want the non-strict probe to pass and the strict probe to fail")
 	}
 	directory.SetMember("b", leaderNode)
-	directory.Learn(0, "b")
+	directory.LearnLeader(0, "b")
 	if got := h.Ready(t.Context(), true); !got.Ready {
 		t.Errorf("not ready with a leader: %+v", got)
 	}
@@ -173,7 +173,7 @@ type downNode struct {
 	since time.Time
 }
 
-func (n downNode) Down() time.Time { return n.since }
+func (n downNode) DisconnectedSince() time.Time { return n.since }
 
 // TestReadyRequiresReachableLeader checks that the probe notices a broken connection to the leader by itself. An
 // idle router has no failed request to learn from, and a replica notices only when its election timer expires.
@@ -185,14 +185,14 @@ func TestReadyRequiresReachableLeader(t *testing.T) {
 			defer directory.Close()
 			since := time.UnixMilli(1_700_000_000_000)
 			directory.SetMember("b", downNode{since: since})
-			directory.Learn(0, "b")
+			directory.LearnLeader(0, "b")
 			h := &health{shardCount: 1, self: "a", node: own, directory: directory}
 			got := h.Ready(t.Context(), true)
 			if got.Ready || !strings.Contains(got.Shards[0].Missing, "the last known leader, node b, is unreachable") || got.Shards[0].Since != api.TimeOf(since) {
 				t.Errorf("Ready returned %+v, want an unreachable leader since %v", got, since)
 			}
 			directory.SetMember("b", downNode{statusNode: leaderNode})
-			directory.Learn(0, "b")
+			directory.LearnLeader(0, "b")
 			if got := h.Ready(t.Context(), true); !got.Ready {
 				t.Errorf("Ready returned %+v after the leader came back, want ready", got)
 			}

@@ -28,7 +28,7 @@ func listen(ctx context.Context, name, addr string) (net.Listener, error) {
 func listenError(name, addr string, err error) error {
 	advice := "check the address"
 	switch {
-	case platform.PortTaken(err):
+	case platform.IsAddrInUse(err):
 		advice = "the port is in use; stop the process that is using it, or choose another port (0 selects a free port)"
 	case errors.Is(err, syscall.EACCES):
 		advice = "this user is not allowed to bind the port; choose a port above 1023"
@@ -39,7 +39,7 @@ func listenError(name, addr string, err error) error {
 }
 
 // AddToPort returns addr with delta added to its port. Port 0, which selects a random port, stays 0.
-func PortAbove(addr string, delta int) (string, error) {
+func AddToPort(addr string, delta int) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", fmt.Errorf("parse address %s: %w", addr, err)
@@ -81,7 +81,7 @@ func advertisedAddr(listenAddr, configured string) (string, error) {
 // checkExposure returns an error if one of the named address settings is reachable from other machines, unless
 // --certs or --insecure is set. Without TLS, anyone who reaches a port could sell stock and administer the cluster.
 func checkExposure(s settings.Values, names ...string) error {
-	if s.Yes("insecure") || s.Text("certs") != "" {
+	if s.Bool("insecure") || s.Text("certs") != "" {
 		return nil
 	}
 	for _, name := range names {

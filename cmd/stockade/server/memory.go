@@ -43,7 +43,7 @@ type memoryMonitor struct {
 
 // Usage returns the live heap as a fraction of its allowed size. Once memory is full, the result stays at or above
 // 1 until the usage drops below resumeRatio.
-func (m *memoryMonitor) Used() float64 { return math.Float64frombits(m.usedBits.Load()) }
+func (m *memoryMonitor) Usage() float64 { return math.Float64frombits(m.usedBits.Load()) }
 
 // run samples the memory usage until ctx is canceled.
 func (m *memoryMonitor) run(ctx context.Context) {
@@ -51,7 +51,7 @@ func (m *memoryMonitor) run(ctx context.Context) {
 	defer tick.Stop()
 	var collected time.Time
 	for {
-		if m.Used() >= 1 && time.Since(collected) >= forcedGCInterval {
+		if m.Usage() >= 1 && time.Since(collected) >= forcedGCInterval {
 			runtime.GC()
 			collected = time.Now()
 		}
@@ -67,7 +67,7 @@ func (m *memoryMonitor) run(ctx context.Context) {
 // record stores a sample of the memory usage. It applies hysteresis, so that a node does not flap between full and
 // not full.
 func (m *memoryMonitor) record(used float64) {
-	if m.Used() >= 1 && used >= resumeRatio {
+	if m.Usage() >= 1 && used >= resumeRatio {
 		used = max(used, 1)
 	}
 	m.usedBits.Store(math.Float64bits(used))

@@ -29,8 +29,8 @@ func TestFullMemoryDoesNotFlap(t *testing.T) {
 		used float64
 		full bool
 	}{{0.99, false}, {1.01, true}, {0.99, true}, {0.96, true}, {0.94, false}, {0.99, false}} {
-		if m.record(step.used); (m.Used() >= 1) != step.full {
-			t.Errorf("at %.2f: %.2f is used, want it full: %v", step.used, m.Used(), step.full)
+		if m.record(step.used); (m.Usage() >= 1) != step.full {
+			t.Errorf("at %.2f: %.2f is used, want it full: %v", step.used, m.Usage(), step.full)
 		}
 	}
 }

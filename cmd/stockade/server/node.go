@@ -17,12 +17,12 @@ import (
 var errNoDataDir = errors.New("a node requires its own persistent data directory: set --data-dir DIR")
 
 // RunNode runs a node until ctx is canceled or the node fails.
-func RunNode(ctx context.Context, load Loader, version string, log io.Writer) error {
+func RunNode(ctx context.Context, load SettingsLoader, version string, log io.Writer) error {
 	s, err := load()
 	if err != nil {
 		return err
 	}
-	platform.AllowLateWakeups(s.Span("timer-slack"))
+	platform.SetTimerSlack(s.Duration("timer-slack"))
 	p := New(s, version, log)
 	stop := p.reloadOnSIGHUP(load)
 	defer stop()
@@ -75,7 +75,7 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 		return nil, err
 	}
 	if gossipSvc != nil && s.Text("join") != "" {
-		cfg.Find = gossipSvc.findNodes
+		cfg.FindPeers = gossipSvc.findNodes
 	}
 	service, err := p.openService(ctx, Addresses{HTTP: s.Text("http"), Ops: s.Text("ops"), Peer: s.Text("peer")}, tlsCerts)
 	if err != nil {
@@ -97,7 +97,7 @@ func newNodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) 
 	if err != nil || g == nil {
 		return nil, err
 	}
-	for _, p := range cfg.Initial {
+	for _, p := range cfg.InitialPeers {
 		if p.Addr == g.listenAddr {
 			return nil, fmt.Errorf("the gossip address %s conflicts with the peer address of node %s: choose another address with --gossip ADDR", g.listenAddr, p.ID)
 		}
@@ -109,19 +109,19 @@ func newNodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) 
 // unless the user has set --peer. That address comes from --initial-cluster or, on a restart, from the data
 // directory.
 func withDefaultPeerAddr(s settings.Values, cfg shard.Config) (settings.Values, error) {
-	if s.Given("peer") {
+	if s.IsSet("peer") {
 		return s, nil
 	}
-	for _, p := range cfg.Initial {
+	for _, p := range cfg.InitialPeers {
 		if p.ID == cfg.NodeID {
 			return s.With("peer", p.Addr), nil
 		}
 	}
 	found, _, err := clusterconfig.Inspect(cfg.DataDir)
-	if err != nil || found.Peer == "" {
+	if err != nil || found.PeerAddr == "" {
 		return s, err
 	}
-	return s.With("peer", found.Peer), nil
+	return s.With("peer", found.PeerAddr), nil
 }
 
 // shardConfig builds a node's configuration from its settings. For settings that the user has not set, the values
@@ -129,28 +129,28 @@ func withDefaultPeerAddr(s settings.Values, cfg shard.Config) (settings.Values, 
 func shardConfig(s settings.Values) (shard.Config, error) {
 	cfg := shard.DefaultConfig()
 	cfg.DataDir = s.Text("data-dir")
-	cfg.Shards, cfg.InUse = s.Number("shards"), s.Number("in-use")
-	cfg.Retention = s.Span("retention")
-	cfg.ReturnsFor = s.Span("returns-for")
-	entries := uint64(s.Number("snapshot-entries"))
+	cfg.Shards, cfg.InUse = s.Int("shards"), s.Int("in-use")
+	cfg.Retention = s.Duration("retention")
+	cfg.ReturnWindow = s.Duration("returns-for")
+	entries := uint64(s.Int("snapshot-entries"))
 	cfg.Storage.SnapshotAfter, cfg.Storage.Trailing = entries, entries
 	cfg.NodeID = shardrpc.NodeID(s.Text("id"))
-	cfg.Initial, cfg.Zone = s.Members("initial-cluster"), s.Text("zone")
-	cfg.HTTP, cfg.Ops = s.Text("http-advertise"), s.Text("ops-advertise")
+	cfg.InitialPeers, cfg.Zone = s.Members("initial-cluster"), s.Text("zone")
+	cfg.DataAddr, cfg.AdminAddr = s.Text("http-advertise"), s.Text("ops-advertise")
 	found, ok, err := clusterconfig.Inspect(cfg.DataDir)
 	if err != nil || !ok {
 		return cfg, err
 	}
-	if !s.Given("shards") {
+	if !s.IsSet("shards") {
 		cfg.Shards = found.Shards
 	}
-	if !s.Given("in-use") && found.Cluster != nil {
-		cfg.InUse = found.Cluster.Used()
+	if !s.IsSet("in-use") && found.Cluster != nil {
+		cfg.InUse = found.Cluster.AnchorShards()
 	}
-	if !s.Given("retention") && found.Retention > 0 {
+	if !s.IsSet("retention") && found.Retention > 0 {
 		cfg.Retention = found.Retention
 	}
-	if cfg.NodeID == "" || string(found.NodeID) == s["id"].Former {
+	if cfg.NodeID == "" || string(found.NodeID) == s["id"].LegacyText {
 		cfg.NodeID = found.NodeID
 	}
 	return cfg, nil

@@ -15,7 +15,7 @@ import (
 
 // ExplainPermissionError adds the file's owner and a fix to a "permission denied" error if another user owns the
 // file. It returns other errors unchanged.
-func WithOwner(err error) error {
+func ExplainPermissionError(err error) error {
 	denied, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(denied, fs.ErrPermission) {
 		return err

@@ -109,7 +109,7 @@ func (p *Process) startAndWait(ctx context.Context, start, whenReady func(contex
 // logFatal logs the error that ends the process, because operators look for it in the log. It returns the error
 // marked with ErrLogged.
 func (p *Process) logFatal(err error) error {
-	p.Log.Error("fatal error: " + WithOwner(err).Error())
+	p.Log.Error("fatal error: " + ExplainPermissionError(err).Error())
 	return errors.Join(ErrLogged, err)
 }
 
@@ -178,12 +178,12 @@ func (p *Process) markAllStopping() (behindLoadBalancer bool) {
 
 // stop drains all services and then closes them, within --stop-timeout.
 func (p *Process) stop() error {
-	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Span("stop-timeout"))
+	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Duration("stop-timeout"))
 	defer cancel()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.notifySystemd(daemon.SdNotifyStopping)
-	if len(p.services) > 1 && !p.settings.Given("log-level") {
+	if len(p.services) > 1 && !p.settings.IsSet("log-level") {
 		// Otherwise, the nodes of "stockade dev" would warn that their peers are gone.
 		p.level.Set(slog.LevelError)
 	}
@@ -219,7 +219,7 @@ func (p *Process) removeAddressFile() error {
 
 // WithShutdownBlocked runs change while holding the lock that shutdown needs. change may therefore kill services
 // and start others.
-func (p *Process) Hold(change func() error) error {
+func (p *Process) WithShutdownBlocked(change func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return change()

@@ -146,7 +146,7 @@ func TestStoppingServiceStillResponds(t *testing.T) {
 	if s.markStopping() {
 		t.Error("markStopping returned true before any load balancer probe, want false")
 	}
-	s.health.Balanced()
+	s.health.RecordLoadBalancerProbe()
 	if !s.markStopping() {
 		t.Error("markStopping returned false after a load balancer probe, want true")
 	}
@@ -169,7 +169,7 @@ func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 		}
 		p := New(values, "test", io.Discard)
 		s := newServiceWithoutBackend(t, p)
-		s.health.Balanced()
+		s.health.RecordLoadBalancerProbe()
 		if p.markAllStopping() != waits {
 			t.Errorf("markAllStopping returned %v, want %v", !waits, waits)
 		}

@@ -11,11 +11,11 @@ import (
 )
 
 // SettingsLoader loads a command's settings from all sources. A server calls it at startup and on SIGHUP.
-type Loader func() (settings.Values, error)
+type SettingsLoader func() (settings.Values, error)
 
 // reloadOnSIGHUP reloads the settings on each SIGHUP until stop is called. Certificates and gossip keys need no
 // signal, because Service.reloadPeriodically reloads them.
-func (p *Process) reloadOnSIGHUP(load Loader) (stop func()) {
+func (p *Process) reloadOnSIGHUP(load SettingsLoader) (stop func()) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
@@ -31,7 +31,7 @@ func (p *Process) reloadOnSIGHUP(load Loader) (stop func()) {
 
 // reloadSettings loads the settings again and applies the log level. It logs the names of other changed settings,
 // which require a restart.
-func (p *Process) reloadSettings(load Loader) {
+func (p *Process) reloadSettings(load SettingsLoader) {
 	next, err := load()
 	if err != nil {
 		p.Log.Error("cannot reload the configuration; keeping the previous settings", "error", err)

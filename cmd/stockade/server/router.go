@@ -28,7 +28,7 @@ var errNoClusterAddress = errors.New("a router requires the address of a cluster
 var errGossipWithoutJoin = errors.New("a router with --gossip requires the address of a cluster member: set --join ADDR to the gossip address of any member")
 
 // RunRouter runs a standalone router until ctx is canceled or the router fails.
-func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) error {
+func RunRouter(ctx context.Context, load SettingsLoader, version string, log io.Writer) error {
 	s, err := load()
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) 
 	if gossipSvc != nil && s.Text("join") == "" {
 		return errGossipWithoutJoin
 	}
-	platform.AllowLateWakeups(s.Span("timer-slack"))
+	platform.SetTimerSlack(s.Duration("timer-slack"))
 	p := New(s, version, log)
 	stop := p.reloadOnSIGHUP(load)
 	defer stop()
@@ -104,7 +104,7 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	}
 	members.adoptIfNewer(cluster, nodes)
 	members.poller.Go(func() { members.pollCluster(pollCtx, s.log) })
-	s.gossip.followMembership(directory, func(node shardrpc.NodeID, addr string) { members.peers.Relocate(node, addr) })
+	s.gossip.followMembership(directory, func(node shardrpc.NodeID, addr string) { members.peers.SetAddress(node, addr) })
 	return s.startAPI(backend{
 		dispatcher: dispatcher, levels: table, members: members, traces: traces,
 	})
@@ -125,7 +125,7 @@ func (m *clusterMembers) Cluster() *clusterconfig.Cluster { return m.current.Loa
 
 // Change implements router.Members.
 func (m *clusterMembers) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
-	c, err := clusterconfig.Ask(ctx, m.network, m.peers.Addresses(), change)
+	c, err := clusterconfig.RequestChange(ctx, m.network, m.peers.Addresses(), change)
 	if err == nil {
 		m.adoptIfNewer(c, nil)
 	}
@@ -141,7 +141,7 @@ func (m *clusterMembers) adoptIfNewer(c *clusterconfig.Cluster, known []clusterc
 		return false
 	}
 	m.current.Store(c)
-	m.peers.Follow(c, known)
+	m.peers.SyncMembers(c, known)
 	return true
 }
 
@@ -154,7 +154,7 @@ func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(clusterPollInterval)
 	defer tick.Stop()
 	for {
-		c, err := clusterconfig.LookUp(ctx, m.network, m.peers.Addresses(), m.Cluster().Revision+1)
+		c, err := clusterconfig.FetchCluster(ctx, m.network, m.peers.Addresses(), m.Cluster().Revision+1)
 		if err != nil {
 			log.Debug("cannot fetch the node list", "error", err)
 		} else if m.adoptIfNewer(c, nil) {
@@ -175,7 +175,7 @@ func (s *Service) discoverCluster(ctx context.Context, known []clusterconfig.Pee
 ) {
 	err = retry(ctx, discoveryRetryInterval, func() (err error) {
 		all := append(s.gossip.liveNodes(), known...)
-		if cluster, err = clusterconfig.LookUp(ctx, s.security.peerNetwork(nil), all, 0); err == nil {
+		if cluster, err = clusterconfig.FetchCluster(ctx, s.security.peerNetwork(nil), all, 0); err == nil {
 			nodes = cluster.Peers(all)
 		}
 		return err

@@ -20,13 +20,13 @@ var (
 
 // openCerts loads the certificates in --certs. It returns nil if --certs is not set.
 func openCerts(s settings.Values) (*certs.Certs, error) {
-	dir, plain := s.Text("certs"), s.Yes("accept-plain")
+	dir, plain := s.Text("certs"), s.Bool("accept-plain")
 	switch {
 	case dir == "" && plain:
 		return nil, errAcceptPlainWithoutCerts
 	case dir == "":
 		return nil, nil
-	case s.Yes("insecure"):
+	case s.Bool("insecure"):
 		return nil, errInsecureWithCerts
 	}
 	return certs.Open(dir, plain)
@@ -60,7 +60,7 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 		if c == nil {
 			return 0
 		}
-		return float64(c.Ends().Unix())
+		return float64(c.EarliestExpiry().Unix())
 	})
 	r.MustRegister(s.rejections, expiry)
 	return s
@@ -72,14 +72,14 @@ func (s *portSecurity) rejectionRecorder(port string) func(from net.Addr, cause 
 	return func(from net.Addr, cause error) {
 		reason := rejectedHandshake
 		switch {
-		case errors.Is(cause, certs.ErrSilent):
+		case errors.Is(cause, certs.ErrNoHandshake):
 			reason = rejectedSilent
-		case errors.Is(cause, certs.ErrBusy):
+		case errors.Is(cause, certs.ErrTooManyHandshakes):
 			reason = rejectedBusy
 		}
 		s.rejections.WithLabelValues(port, reason).Inc()
 		if reason != rejectedSilent {
-			s.rejectLog.Refused(port, from, cause)
+			s.rejectLog.Rejected(port, from, cause)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listene
 	if s.certs == nil {
 		return l
 	}
-	return s.certs.Listen(l, certs.HTTP, s.rejectionRecorder(port))
+	return s.certs.Listen(l, certs.HTTPPort, s.rejectionRecorder(port))
 }
 
 // warnIfNotCovered logs a warning for each advertised address that the certificate does not cover. Clients that
@@ -97,7 +97,7 @@ func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listene
 func (s *portSecurity) warnIfNotCovered(addresses ...string) {
 	for _, addr := range addresses {
 		host, _, _ := net.SplitHostPort(addr)
-		if err := s.certs.Covers(host); err != nil {
+		if err := s.certs.VerifyHostname(host); err != nil {
 			s.log.Warn("the certificate does not cover an advertised address, so clients cannot connect to it; reissue the certificate with this address, or set --http-advertise and --ops-advertise to addresses that it covers", "address", addr, "error", err)
 		}
 	}
@@ -106,5 +106,5 @@ func (s *portSecurity) warnIfNotCovered(addresses ...string) {
 // peerNetwork returns the network for connections to and from nodes. l is the listener of the peer port, or nil for
 // a standalone router.
 func (s *portSecurity) peerNetwork(l net.Listener) peerport.TCP {
-	return peerport.TCP{Certs: s.certs, Refused: s.rejectionRecorder("peer"), Listener: l}
+	return peerport.TCP{Certs: s.certs, OnRejected: s.rejectionRecorder("peer"), Listener: l}
 }

@@ -29,7 +29,7 @@ type Service struct {
 	configuredAddrs Addresses            // The addresses from the settings, which may have hostnames and port 0.
 	// DemoHandler lets the console kill and restart nodes. It is nil except in "stockade dev --demo", and must be
 	// set before the start.
-	Demo http.Handler
+	DemoHandler http.Handler
 
 	process *Process
 	log     *slog.Logger
@@ -69,20 +69,20 @@ func (p *Process) openService(ctx context.Context, configured Addresses, tlsCert
 		go s.forwardFailure(server.failed)
 	}
 	if tlsCerts != nil {
-		if tlsCerts.Plain() {
+		if tlsCerts.AllowsPlaintext() {
 			s.log.Warn("also accepting connections without TLS; restart without --accept-plain once all nodes, routers and clients use TLS")
 		}
 		var loggedExpiry time.Time // The expiry time that was last logged.
 		go s.reloadPeriodically("certificates", func() ([]any, error) {
 			changed, err := tlsCerts.Reload()
-			if end := tlsCerts.Ends(); time.Now().After(end) && !end.Equal(loggedExpiry) {
+			if end := tlsCerts.EarliestExpiry(); time.Now().After(end) && !end.Equal(loggedExpiry) {
 				loggedExpiry = end
-				s.log.Error("cannot establish new connections: "+certs.ErrEnded.Error(), "end", end)
+				s.log.Error("cannot establish new connections: "+certs.ErrExpired.Error(), "end", end)
 			}
 			if !changed {
 				return nil, err
 			}
-			return []any{"end", tlsCerts.Ends()}, err
+			return []any{"end", tlsCerts.EarliestExpiry()}, err
 		})
 	}
 	p.services = append(p.services, s)
@@ -132,7 +132,7 @@ func (s *Service) closeListeners() {
 func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) error {
 	cfg := s.config
 	if len(initial) > 0 {
-		cfg.Initial = initial
+		cfg.InitialPeers = initial
 	}
 	cfg.Listen = s.Addresses.Peer
 	if err := s.setAdvertisedAddrs(&cfg); err != nil {
@@ -142,11 +142,11 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 	cfg.Metrics = s.Metrics
 	cfg.Logger = s.log
 	cfg.Version = s.process.version
-	cfg.Movable = s.gossip != nil
-	cfg.Samples = s.consoleRecorder.Since
-	cfg.Memory = s.process.memory.Used
-	cfg.History = func(ctx context.Context, request []byte) ([]byte, error) {
-		return s.historyStore.Load().Answer(ctx, request)
+	cfg.GossipsAddress = s.gossip != nil
+	cfg.ConsoleSamples = s.consoleRecorder.SamplesSince
+	cfg.MemoryUsage = s.process.memory.Usage
+	cfg.SalesHistory = func(ctx context.Context, request []byte) ([]byte, error) {
+		return s.historyStore.Load().HandleRequest(ctx, request)
 	}
 	if err := s.gossip.open(ctx); err != nil {
 		return err
@@ -176,27 +176,27 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		members:        node,
 		traces:         cfg.Traces,
 		self:           node.ID(),
-		node:           node.Local(),
+		node:           node.LocalRPC(),
 		backups:        nodeBackups{node},
-		onSecretChange: node.OnSecret,
-		busySKUs:       node.Busy,
+		onSecretChange: node.OnSecretChange,
+		busySKUs:       node.BusySKUs,
 	})
 }
 
 // setAdvertisedAddrs sets the addresses in cfg that the node advertises to clients and other nodes. It keeps the
 // values of --http-advertise and --ops-advertise.
 func (s *Service) setAdvertisedAddrs(cfg *shard.Config) (err error) {
-	if cfg.HTTP == "" {
-		cfg.HTTP, err = advertisedAddr(s.Addresses.HTTP, s.configuredAddrs.HTTP)
+	if cfg.DataAddr == "" {
+		cfg.DataAddr, err = advertisedAddr(s.Addresses.HTTP, s.configuredAddrs.HTTP)
 	}
-	if cfg.Ops == "" && err == nil {
-		cfg.Ops, err = advertisedAddr(s.Addresses.Ops, s.configuredAddrs.Ops)
+	if cfg.AdminAddr == "" && err == nil {
+		cfg.AdminAddr, err = advertisedAddr(s.Addresses.Ops, s.configuredAddrs.Ops)
 	}
 	if err == nil {
 		cfg.Address, err = advertisedAddr(s.Addresses.Peer, "")
 	}
 	if err == nil {
-		s.security.warnIfNotCovered(cfg.HTTP, cfg.Ops)
+		s.security.warnIfNotCovered(cfg.DataAddr, cfg.AdminAddr)
 	}
 	return err
 }

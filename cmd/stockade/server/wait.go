@@ -61,7 +61,7 @@ func (s *Service) reloadPeriodically(what string, reload func() (logAttrs []any,
 		}
 		failures++
 		if failures == 2 { // A single failure may only mean that the files were being written.
-			s.log.Error("cannot reload the "+what+"; keeping the previous ones", "error", WithOwner(err))
+			s.log.Error("cannot reload the "+what+"; keeping the previous ones", "error", ExplainPermissionError(err))
 		}
 	}
 }

@@ -36,22 +36,22 @@ func (v *flagValue) Type() string {
 // settings that have a fixed set of values or name a file or directory.
 func AddFlags(cmd *cobra.Command, s Scope) {
 	for _, setting := range settingsInScope(s) {
-		v := &flagValue{text: setting.defaultFor(s), placeholder: setting.Kind.Arg, isList: setting.isList}
+		v := &flagValue{text: setting.defaultFor(s), placeholder: setting.Kind.Placeholder, isList: setting.isList}
 		f := cmd.Flags().VarPF(v, setting.Name, "", setting.Help)
-		if setting.Kind.Arg == "" {
+		if setting.Kind.Placeholder == "" {
 			f.NoOptDefVal = "true" // For example, --insecure alone means true.
 		}
-		if setting.Unset != "" && s != ForDev {
-			f.DefValue = setting.Unset // This affects only the help text.
+		if setting.DefaultHint != "" && s != ForDev {
+			f.DefValue = setting.DefaultHint // This affects only the help text.
 		}
 		// These calls cannot fail, because the flag exists.
 		switch {
 		case len(setting.Kind.allowedValues) > 0:
 			complete := cobra.FixedCompletions(setting.Kind.allowedValues, cobra.ShellCompDirectiveNoFileComp)
 			_ = cmd.RegisterFlagCompletionFunc(setting.Name, complete)
-		case setting.Kind.Arg == "DIR":
+		case setting.Kind.Placeholder == "DIR":
 			_ = cmd.MarkFlagDirname(setting.Name)
-		case setting.Kind.Arg == "FILE":
+		case setting.Kind.Placeholder == "FILE":
 			_ = cmd.RegisterFlagCompletionFunc(setting.Name, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault))
 		}
 	}

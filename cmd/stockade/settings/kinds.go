@@ -26,7 +26,7 @@ const MaxIDLen = 63
 
 // Kind is the type of a setting. It defines which texts are valid values.
 type Kind struct {
-	Arg string // The placeholder for the value in help texts. Empty for a boolean.
+	Placeholder string // The placeholder for the value in help texts. Empty for a boolean.
 	// The values of an enumeration, which are matched without regard to case.
 	allowedValues []string
 	// True if the text is kept as written, even if YAML would parse it as a number.
@@ -45,26 +45,26 @@ var (
 )
 
 var (
-	boolKind          = Kind{Arg: "", allowedValues: []string{"true", "false"}, validate: oneOfValidator("true", "false")}
-	listenAddrKind    = Kind{Arg: "ADDR", validate: checkAddress}
-	advertiseAddrKind = Kind{Arg: "ADDR", validate: checkAdvertiseAddr}
-	advertiseIPKind   = Kind{Arg: "ADDR", validate: checkAdvertiseIP}
-	addrListKind      = Kind{Arg: "ADDR,...", validate: checkAddresses}
-	networkListKind   = Kind{Arg: "CIDR,...", validate: func(text string) error { _, err := parseNetworks(text); return err }}
-	memberListKind    = Kind{Arg: "ID=ADDR,...", validate: func(text string) error { _, err := parseMembers(text); return err }}
-	seedListKind      = Kind{Arg: "SKU=UNITS", validate: func(text string) error { _, err := parseSeeds(text); return err }}
-	urlListKind       = Kind{Arg: "URL", validate: checkURLs}
-	optionalURLKind   = Kind{Arg: "URL", validate: checkOptionalURL}
+	boolKind          = Kind{Placeholder: "", allowedValues: []string{"true", "false"}, validate: oneOfValidator("true", "false")}
+	listenAddrKind    = Kind{Placeholder: "ADDR", validate: checkAddress}
+	advertiseAddrKind = Kind{Placeholder: "ADDR", validate: checkAdvertiseAddr}
+	advertiseIPKind   = Kind{Placeholder: "ADDR", validate: checkAdvertiseIP}
+	addrListKind      = Kind{Placeholder: "ADDR,...", validate: checkAddresses}
+	networkListKind   = Kind{Placeholder: "CIDR,...", validate: func(text string) error { _, err := parseNetworks(text); return err }}
+	memberListKind    = Kind{Placeholder: "ID=ADDR,...", validate: func(text string) error { _, err := parseMembers(text); return err }}
+	seedListKind      = Kind{Placeholder: "SKU=UNITS", validate: func(text string) error { _, err := parseSeeds(text); return err }}
+	urlListKind       = Kind{Placeholder: "URL", validate: checkURLs}
+	optionalURLKind   = Kind{Placeholder: "URL", validate: checkOptionalURL}
 )
 
 // textKind returns a Kind that accepts any text. arg is the placeholder in help texts.
 func textKind(arg string) Kind {
-	return Kind{Arg: arg, verbatim: true, validate: func(string) error { return nil }}
+	return Kind{Placeholder: arg, verbatim: true, validate: func(string) error { return nil }}
 }
 
 // intKind returns a Kind that accepts integers from low to high.
 func intKind(low, high int) Kind {
-	return Kind{Arg: "N", validate: func(text string) error {
+	return Kind{Placeholder: "N", validate: func(text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < low || n > high {
 			return fmt.Errorf("must be an integer from %d to %d", low, high)
@@ -81,7 +81,7 @@ func durationKind(low, high time.Duration) Kind {
 			example = longer
 		}
 	}
-	return Kind{Arg: "SPAN", validate: func(text string) error {
+	return Kind{Placeholder: "SPAN", validate: func(text string) error {
 		d, err := parseDuration(text)
 		if err != nil || d < low || d > high {
 			return fmt.Errorf("must be a duration from %s to %s, such as %s", formatDuration(low), formatDuration(high), example)
@@ -148,23 +148,23 @@ func formatDuration(d time.Duration) string {
 
 // DurationFlag is a pflag.Value for a duration. It accepts the same syntax as settings, such as "15 minutes" or
 // "1d". It does not reject negative durations.
-type Span time.Duration
+type DurationFlag time.Duration
 
 // Set implements pflag.Value.
-func (s *Span) Set(text string) error {
+func (s *DurationFlag) Set(text string) error {
 	d, err := parseDuration(text)
-	*s = Span(d)
+	*s = DurationFlag(d)
 	return err
 }
 
 // String implements pflag.Value.
-func (s *Span) String() string { return formatDuration(time.Duration(*s)) }
+func (s *DurationFlag) String() string { return formatDuration(time.Duration(*s)) }
 
 // Type implements pflag.Value.
-func (s *Span) Type() string { return "duration" }
+func (s *DurationFlag) Type() string { return "duration" }
 
 func enumKind(values ...string) Kind {
-	return Kind{Arg: strings.Join(values, "|"), allowedValues: values, validate: oneOfValidator(values...)}
+	return Kind{Placeholder: strings.Join(values, "|"), allowedValues: values, validate: oneOfValidator(values...)}
 }
 
 func oneOfValidator(values ...string) func(string) error {
@@ -187,7 +187,7 @@ func canonicalValue(values []string, text string) string {
 
 // identifierKind returns a Kind that accepts a valid ID, such as that of a node or zone, or an empty text.
 func identifierKind(arg string) Kind {
-	return Kind{Arg: arg, verbatim: true, validate: func(text string) error {
+	return Kind{Placeholder: arg, verbatim: true, validate: func(text string) error {
 		if text == "" || ValidID(text) {
 			return nil
 		}

@@ -177,7 +177,7 @@ func (src source) mergeInto(merged Values, s Scope) error {
 		text, err := yamlToFlagText(src.values[key], setting.isList)
 		value := Value{Text: text, Origin: src.describeOrigin(key)}
 		if written, ok := src.rawScalars[key]; ok && setting.Kind.verbatim && written != text {
-			value.Text, value.Former = written, text
+			value.Text, value.LegacyText = written, text
 		}
 		if err == nil {
 			err = setting.Kind.validate(value.Text)

@@ -30,13 +30,13 @@ const (
 // Setting defines one configuration setting. All sources derive their names from Name, such as --data-dir on the
 // command line, STOCKADE_DATA_DIR in the environment, and data-dir in the configuration file.
 type Setting struct {
-	Name    string
-	Scope   Scope
-	Kind    Kind
-	Default string // The default value as a user would write it, or "" if there is none.
-	Unset   string // Describes what nodes and routers use if the setting is not set.
-	Help    string // The description in the help text and in docs/configuration.md.
-	isList  bool   // True if the flag may be repeated, or may have a comma-separated list.
+	Name        string
+	Scope       Scope
+	Kind        Kind
+	Default     string // The default value as a user would write it, or "" if there is none.
+	DefaultHint string // Describes what nodes and routers use if the setting is not set.
+	Help        string // The description in the help text and in docs/configuration.md.
+	isList      bool   // True if the flag may be repeated, or may have a comma-separated list.
 	// DevDefault overrides Default for "stockade dev" if it is not empty.
 	DevDefault string
 }
@@ -69,7 +69,7 @@ const (
 	// the limits of the ledger.
 	minRetention  = time.Minute
 	maxRetention  = time.Duration(allocator.MaxRetention) * time.Millisecond
-	maxReturnsFor = time.Duration(allocator.MaxReturnsFor) * time.Millisecond
+	maxReturnsFor = time.Duration(allocator.MaxReturnWindow) * time.Millisecond
 	// Below minSnapshotEntries, snapshots would be taken for almost no new data. Above maxSnapshotEntries, a
 	// restart would take too long, because it replays all entries since the last snapshot.
 	minSnapshotEntries = 100
@@ -87,19 +87,19 @@ var All = []Setting{
 	{Name: "ops", Scope: forServers, Kind: listenAddrKind, Default: "127.0.0.1:8401",
 		Help: "listen address of the admin port, which serves the admin API, console, health checks and metrics"},
 	{Name: "http-advertise", Scope: ForNode, Kind: advertiseAddrKind,
-		Unset: "the --http address", Help: "data port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
+		DefaultHint: "the --http address", Help: "data port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
 	{Name: "ops-advertise", Scope: ForNode, Kind: advertiseAddrKind,
-		Unset: "the --ops address", Help: "admin port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
+		DefaultHint: "the --ops address", Help: "admin port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
 	{Name: "peer", Scope: forCluster, Kind: listenAddrKind, Default: "127.0.0.1:8402",
 		Help: "listen address of the peer port, which carries Raft and internal RPC. If --initial-cluster lists this node, the address in that list replaces the default"},
-	{Name: "gossip", Scope: forServers, Kind: listenAddrKind, Unset: "node: peer port + 1; router: a random port",
+	{Name: "gossip", Scope: forServers, Kind: listenAddrKind, DefaultHint: "node: peer port + 1; router: a random port",
 		Help: "listen address for gossip (TCP and UDP). Gossip is on if you set --gossip or --join, or if the peer port listens on an address other than loopback"},
 	{Name: "gossip-advertise", Scope: ForNode | ForRouter, Kind: advertiseIPKind,
 		Help: "IP or IP:PORT at which other members reach the gossip port, if it differs from the listen address"},
 	{Name: "gossip-key-file", Scope: forServers, Kind: textKind("FILE"),
-		Unset: "gossip-keys in the --certs directory", Help: "file with the gossip encryption keys, one base64 key per line. The first key encrypts outgoing messages. Use the same keys on all members"},
+		DefaultHint: "gossip-keys in the --certs directory", Help: "file with the gossip encryption keys, one base64 key per line. The first key encrypts outgoing messages. Use the same keys on all members"},
 	{Name: "gossip-allow", Scope: ForNode | ForRouter, Kind: networkListKind, isList: true,
-		Unset: "all networks", Help: "networks from which gossip members are accepted"},
+		DefaultHint: "all networks", Help: "networks from which gossip members are accepted"},
 	{Name: "certs", Scope: ForNode | ForRouter | ForCommands, Kind: textKind("DIR"),
 		Help: "certificate directory from stockade certs create. A CLI command reads the CA certificate and an optional client certificate from it. A node or router uses it for TLS and gossip encryption"},
 	{Name: "accept-plain", Scope: ForNode | ForRouter, Kind: boolKind, Default: "false",

@@ -73,7 +73,7 @@ func FuzzConfigFile(f *testing.F) {
 			}
 			var loaded Values
 			var err error
-			fuzzing.InProportion(t, []byte(text), configAllocPerByte, configAllocBase, func() { loaded, err = Load(flags, s) })
+			fuzzing.CheckAllocationBound(t, []byte(text), configAllocPerByte, configAllocBase, func() { loaded, err = Load(flags, s) })
 			if err == nil {
 				readAllSettings(loaded)
 			}
@@ -84,11 +84,11 @@ func FuzzConfigFile(f *testing.F) {
 // readAllSettings reads every setting with the getter for its type.
 func readAllSettings(s Values) {
 	for name := range s {
-		switch arg := findSetting(name).Kind.Arg; {
+		switch arg := findSetting(name).Kind.Placeholder; {
 		case arg == "N":
-			s.Number(name)
+			s.Int(name)
 		case arg == "SPAN":
-			s.Span(name)
+			s.Duration(name)
 		case strings.HasPrefix(arg, "ID="):
 			s.Members(name)
 		case strings.HasPrefix(arg, "SKU="):
@@ -118,7 +118,7 @@ func FuzzSettings(f *testing.F) {
 			}
 			var loaded Values
 			var err error
-			fuzzing.InProportion(t, []byte(text), flagAllocPerByte, configAllocBase, func() { loaded, err = Load(flags, s) })
+			fuzzing.CheckAllocationBound(t, []byte(text), flagAllocPerByte, configAllocBase, func() { loaded, err = Load(flags, s) })
 			if err == nil {
 				readAllSettings(loaded)
 			}
@@ -143,14 +143,14 @@ func TestLenientValueSyntax(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Text("id") != "010" || s["id"].Former != "8" || s.Text("zone") != "1e3" || s.Text("log-level") != "info" || !s.Yes("insecure") || s.Number("shards") != 3 {
+	if s.Text("id") != "010" || s["id"].LegacyText != "8" || s.Text("zone") != "1e3" || s.Text("log-level") != "info" || !s.Bool("insecure") || s.Int("shards") != 3 {
 		t.Errorf("Load returned %+v, want the names as written and the other values normalized", s)
 	}
-	if s.Span("stop-timeout") != 45*time.Second || s.Span("retention") != 30*time.Minute || s.Span("returns-for") != 9*24*time.Hour {
-		t.Errorf("got the durations %v, %v and %v, want 45 seconds, 30 minutes and 9 days", s.Span("stop-timeout"), s.Span("retention"), s.Span("returns-for"))
+	if s.Duration("stop-timeout") != 45*time.Second || s.Duration("retention") != 30*time.Minute || s.Duration("returns-for") != 9*24*time.Hour {
+		t.Errorf("got the durations %v, %v and %v, want 45 seconds, 30 minutes and 9 days", s.Duration("stop-timeout"), s.Duration("retention"), s.Duration("returns-for"))
 	}
 	for _, setting := range All { // The example in an error message must be a valid value.
-		if _, example, ok := strings.Cut(fmt.Sprint(setting.Kind.validate("soon")), "such as "); ok && setting.Kind.Arg == "SPAN" && setting.Kind.validate(example) != nil {
+		if _, example, ok := strings.Cut(fmt.Sprint(setting.Kind.validate("soon")), "such as "); ok && setting.Kind.Placeholder == "SPAN" && setting.Kind.validate(example) != nil {
 			t.Errorf("the example value for %s is rejected: %v", setting.Name, setting.Kind.validate(example))
 		}
 	}

@@ -23,7 +23,7 @@ type Value struct {
 	Origin string
 	// LegacyText is the value as the first release parsed it from YAML, if that differs from Text. For example, that
 	// release read the node ID 010 as the number 8, and stored "8" in the data directory.
-	Former string
+	LegacyText string
 }
 
 // Values holds the validated settings of a command by name. It must not be modified after loading.
@@ -42,13 +42,13 @@ func (s Values) Text(name string) string {
 }
 
 // Bool returns the value of a boolean setting.
-func (s Values) Yes(name string) bool { return s.Text(name) == "true" }
+func (s Values) Bool(name string) bool { return s.Text(name) == "true" }
 
 // Int returns the value of an integer setting.
-func (s Values) Number(name string) int { return mustParse(s, name, strconv.Atoi) }
+func (s Values) Int(name string) int { return mustParse(s, name, strconv.Atoi) }
 
 // Duration returns the value of a duration setting.
-func (s Values) Span(name string) time.Duration { return mustParse(s, name, parseDuration) }
+func (s Values) Duration(name string) time.Duration { return mustParse(s, name, parseDuration) }
 
 // List returns the items of a comma-separated setting.
 func (s Values) List(name string) []string { return splitList(s.Text(name)) }
@@ -78,11 +78,11 @@ func (s Values) With(name, text string) Values {
 }
 
 // IsSet reports whether a setting was set explicitly instead of having its default value.
-func (s Values) Given(name string) bool { return s[name].Origin != defaultOrigin }
+func (s Values) IsSet(name string) bool { return s[name].Origin != defaultOrigin }
 
 // WithDefaultsFor returns a copy of the values that also contains the missing settings of another scope, with their
 // defaults.
-func (s Values) For(other Scope) Values {
+func (s Values) WithDefaultsFor(other Scope) Values {
 	all := maps.Clone(s)
 	for _, setting := range settingsInScope(other) {
 		if _, ok := all[setting.Name]; !ok {
@@ -113,7 +113,7 @@ func (s Values) Token() (string, error) {
 // OpsURLs returns the base URLs of the admin ports in --ops-url. If --certs is set, the default URL uses https.
 func (s Values) OpsURLs() []string {
 	urls := s.Text("ops-url")
-	if s.Text("certs") != "" && !s.Given("ops-url") {
+	if s.Text("certs") != "" && !s.IsSet("ops-url") {
 		urls = strings.Replace(urls, "http:", "https:", 1)
 	}
 	return splitList(urls)
@@ -125,5 +125,5 @@ func (s Values) ClientTLS() (*tls.Config, error) {
 	if s.Text("certs") == "" {
 		return nil, nil
 	}
-	return certs.ForClient(s.Text("certs"))
+	return certs.ClientTLSConfig(s.Text("certs"))
 }

@@ -76,7 +76,7 @@ func (f *File) Write(_ context.Context, events []api.Event, _ string) (Result, e
 	if _, err := f.file.Write(lines.Bytes()); err != nil {
 		return Result{}, err
 	}
-	return Result{Taken: len(events)}, f.file.Sync()
+	return Result{Delivered: len(events)}, f.file.Sync()
 }
 
 // Close implements Sink.

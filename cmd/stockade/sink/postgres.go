@@ -27,7 +27,7 @@ type Postgres struct {
 
 	// OwnsReservation reports whether this cluster created a reservation ID. Restoring a backup does not change the
 	// result.
-	Owns func(ctx context.Context, id string) (bool, error)
+	OwnsReservation func(ctx context.Context, id string) (bool, error)
 
 	conn              *pgx.Conn
 	hasMovementsTable bool
@@ -130,7 +130,7 @@ func (p *Postgres) checkCluster(ctx context.Context) error {
 	}
 	ours := false
 	if err == nil {
-		ours, err = p.Owns(ctx, id)
+		ours, err = p.OwnsReservation(ctx, id)
 	}
 	if err != nil {
 		return fmt.Errorf("check that the tables belong to this cluster: %w", err)
@@ -226,7 +226,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	}); err != nil {
 		return Result{}, fmt.Errorf("write to tables: %w", err)
 	}
-	return Result{Taken: len(events)}, nil
+	return Result{Delivered: len(events)}, nil
 }
 
 // queueStateChanges adds statements to the batch that update reservations, lines and SKUs. Each reservation and SKU

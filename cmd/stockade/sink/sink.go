@@ -32,9 +32,9 @@ type Sink interface {
 
 // Result is the outcome of a Write.
 type Result struct {
-	Taken   int       // The events that the destination accepted, including retries.
-	GivenUp int       // The rejected events that will not be retried.
-	Retry   time.Time // When to call Write again, or zero if no event awaits a retry.
+	Delivered int       // The events that the destination accepted, including retries.
+	Abandoned int       // The rejected events that will not be retried.
+	RetryAt   time.Time // When to call Write again, or zero if no event awaits a retry.
 }
 
 var (
@@ -59,10 +59,10 @@ const (
 // Worker reads the events of a cluster and writes them to a Sink.
 type Worker struct {
 	// Events streams the events after a cursor, as client.Client.Events does.
-	Events func(ctx context.Context, after string) iter.Seq2[api.Event, error]
-	Sink   Sink
-	First  string // The cursor at which an empty destination starts.
-	Log    *slog.Logger
+	Events        func(ctx context.Context, after string) iter.Seq2[api.Event, error]
+	Sink          Sink
+	InitialCursor string // The cursor at which an empty destination starts.
+	Log           *slog.Logger
 
 	mu              sync.Mutex
 	behindSince     time.Time // When the export fell behind, or zero if it is caught up.
@@ -71,7 +71,7 @@ type Worker struct {
 }
 
 // RegisterMetrics registers the worker's Prometheus metrics.
-func (w *Worker) Register(r prometheus.Registerer) {
+func (w *Worker) RegisterMetrics(r prometheus.Registerer) {
 	w.deliveredEvents = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "stockade_sink_events_total",
 		Help: "Total number of events that `stockade events` delivered to its destination.",
@@ -134,7 +134,7 @@ func (w *Worker) openAndExport(ctx context.Context) (progressed bool, err error)
 		return false, err
 	}
 	if after == "" {
-		after = w.First
+		after = w.InitialCursor
 	}
 	for {
 		wrote, err := w.exportEvents(ctx, after)
@@ -215,13 +215,13 @@ func (w *Worker) exportEvents(ctx context.Context, after string) (progressed boo
 		}
 		progressed = true
 		if w.deliveredEvents != nil {
-			w.deliveredEvents.Add(float64(result.Taken))
-			w.abandonedEvents.Add(float64(result.GivenUp))
+			w.deliveredEvents.Add(float64(result.Delivered))
+			w.abandonedEvents.Add(float64(result.Abandoned))
 		}
-		if !result.Retry.IsZero() {
-			retry.Reset(time.Until(result.Retry))
+		if !result.RetryAt.IsZero() {
+			retry.Reset(time.Until(result.RetryAt))
 		}
-		w.setCaughtUp(isRecent && result.Retry.IsZero() && len(read) == 0)
+		w.setCaughtUp(isRecent && result.RetryAt.IsZero() && len(read) == 0)
 	}
 }
 

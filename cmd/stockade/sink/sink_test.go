@@ -68,7 +68,7 @@ type notifyingSink struct {
 
 func (u notifyingSink) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
 	result, err := u.Sink.Write(ctx, events, after)
-	if err == nil && after == u.end && result.Retry.IsZero() {
+	if err == nil && after == u.end && result.RetryAt.IsZero() {
 		u.done()
 	}
 	return result, err

@@ -51,11 +51,11 @@ const (
 // A rejected event is retried later, and blocks the later events of the same reservation or SKU. Other events
 // continue to be delivered.
 type Webhook struct {
-	URL   string
-	State string // StateFile stores the cursor and the events that await a retry.
+	URL       string
+	StateFile string // StateFile stores the cursor and the events that await a retry.
 	// SecretsFile has one signing secret per line: the current one, and older ones that receivers may still use.
-	Secrets string
-	Log     *slog.Logger
+	SecretsFile string
+	Log         *slog.Logger
 
 	http       http.Client
 	lockedFile *os.File
@@ -90,11 +90,11 @@ func (h *Webhook) Open(context.Context) (after string, err error) {
 		return "", err
 	}
 	// Saving the state would replace a device such as /dev/null.
-	if info, err := os.Stat(h.State); err == nil && !info.Mode().IsRegular() {
-		return "", fmt.Errorf("state file %s is not a regular file", h.State)
+	if info, err := os.Stat(h.StateFile); err == nil && !info.Mode().IsRegular() {
+		return "", fmt.Errorf("state file %s is not a regular file", h.StateFile)
 	}
 	if h.lockedFile == nil {
-		h.lockedFile, err = os.OpenFile(h.State+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+		h.lockedFile, err = os.OpenFile(h.StateFile+".lock", os.O_RDWR|os.O_CREATE, 0o600)
 	}
 	if err == nil {
 		err = lockFile(h.lockedFile)
@@ -108,19 +108,19 @@ func (h *Webhook) Open(context.Context) (after string, err error) {
 // readSigningKeys reads the secrets file. It is called for each request, so that secrets can be rotated without a
 // restart.
 func (h *Webhook) readSigningKeys() (keys [][]byte, err error) {
-	text, err := os.ReadFile(h.Secrets)
+	text, err := os.ReadFile(h.SecretsFile)
 	if err != nil {
 		return nil, err
 	}
 	for _, secret := range strings.Fields(string(text[:min(len(text), maxSecretsFileBytes)])) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, secretPrefix))
 		if err != nil || len(key) < 24 {
-			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.Secrets, secretPrefix)
+			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.SecretsFile, secretPrefix)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s contains no webhook secret", h.Secrets)
+		return nil, fmt.Errorf("%s contains no webhook secret", h.SecretsFile)
 	}
 	return keys, nil
 }
@@ -150,15 +150,15 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 		queue.abandoned = nil
 		if len(queue.events) == 0 {
 			delete(h.queues, key)
-		} else if result.Retry.IsZero() || queue.retryAt.Before(result.Retry) {
-			result.Retry = queue.retryAt
+		} else if result.RetryAt.IsZero() || queue.retryAt.Before(result.RetryAt) {
+			result.RetryAt = queue.retryAt
 		}
 	}
 	if err := h.saveAbandoned(abandoned); err != nil {
 		return result, err
 	}
-	result.Taken = int(h.delivered.Load())
-	result.GivenUp = len(abandoned)
+	result.Delivered = int(h.delivered.Load())
+	result.Abandoned = len(abandoned)
 	return result, h.saveState(after)
 }
 

@@ -17,7 +17,7 @@ import (
 // event that awaits a retry. Events with the same ordering key are in order.
 func (h *Webhook) loadState() (after string, err error) {
 	h.queues = make(map[string]*deliveryQueue)
-	text, err := os.ReadFile(h.State)
+	text, err := os.ReadFile(h.StateFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -35,7 +35,7 @@ func (h *Webhook) loadState() (after string, err error) {
 			err = errors.New("found a line that is not an event")
 		}
 		if err != nil {
-			return "", fmt.Errorf("invalid state file %s: expected a cursor on the first line and one event on each following line: %w", h.State, err)
+			return "", fmt.Errorf("invalid state file %s: expected a cursor on the first line and one event on each following line: %w", h.StateFile, err)
 		}
 		h.enqueue(&e)
 	}
@@ -52,16 +52,16 @@ func (h *Webhook) saveState(after string) error {
 	if err != nil {
 		return err
 	}
-	part := h.State + ".part"
+	part := h.StateFile + ".part"
 	if err := writeAndSync(part, os.O_TRUNC, append([]byte(after+"\n"), text...)); err != nil {
 		return err
 	}
-	return os.Rename(part, h.State)
+	return os.Rename(part, h.StateFile)
 }
 
 // abandonedFile returns the path of the file with the events that are no longer retried. Appending its lines to the
 // state file retries them.
-func (h *Webhook) abandonedFile() string { return h.State + ".refused" }
+func (h *Webhook) abandonedFile() string { return h.StateFile + ".refused" }
 
 // saveAbandoned appends events to the file of abandoned events.
 func (h *Webhook) saveAbandoned(events []api.Event) error {

@@ -52,7 +52,7 @@ func newReceiver(t *testing.T) *receiver {
 // newWebhook returns a sink for this receiver, as a restarted process would create it.
 func (r *receiver) newWebhook() *Webhook {
 	return &Webhook{
-		URL: "http://shop/stock", State: filepath.Join(r.dir, "state"), Secrets: filepath.Join(r.dir, "secrets"),
+		URL: "http://shop/stock", StateFile: filepath.Join(r.dir, "state"), SecretsFile: filepath.Join(r.dir, "secrets"),
 		Log: slog.New(slog.DiscardHandler), http: http.Client{Transport: r},
 	}
 }
@@ -130,7 +130,7 @@ func TestRejectedEventIsRetried(t *testing.T) {
 				t.Fatal(err)
 			}
 			first, _ := strconv.Atoi(strings.TrimPrefix(after, "c"))
-			if result, err := h.Write(t.Context(), s.events[first:], s.end()); err != nil || result.Retry.IsZero() {
+			if result, err := h.Write(t.Context(), s.events[first:], s.end()); err != nil || result.RetryAt.IsZero() {
 				t.Fatalf("Write returned %+v and the error %v, want a retry time", result, err)
 			}
 			h.Close()
@@ -201,7 +201,7 @@ func TestManyRejectedEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 		result, err := h.Write(t.Context(), s.events, s.end())
-		if err != nil || result.Taken != n/2 || result.GivenUp == 0 || result.GivenUp > n/2-maxEventsAwaitingRetry || len(r.received) != n/2 {
+		if err != nil || result.Delivered != n/2 || result.Abandoned == 0 || result.Abandoned > n/2-maxEventsAwaitingRetry || len(r.received) != n/2 {
 			t.Fatalf("Write returned %+v (error %v) and delivered %d of %d events, want half delivered and some abandoned",
 				result, err, len(r.received), n)
 		}
@@ -210,7 +210,7 @@ func TestManyRejectedEvents(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := writeAndSync(h.State, os.O_APPEND, refused); err != nil {
+		if err := writeAndSync(h.StateFile, os.O_APPEND, refused); err != nil {
 			t.Fatal(err)
 		}
 		r.respond = nil
@@ -337,7 +337,7 @@ func TestSignature(t *testing.T) {
 // TestStateNeedsAFile checks that /dev/null is rejected as the state file, because saving would replace it.
 func TestStateNeedsAFile(t *testing.T) {
 	h := newReceiver(t).newWebhook()
-	if err := os.Symlink(os.DevNull, h.State); err != nil {
+	if err := os.Symlink(os.DevNull, h.StateFile); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h.Open(t.Context()); err == nil {

@@ -15,38 +15,38 @@ import (
 const sectorSize = 512
 
 // CrashMode determines which unsynced changes survive a power failure.
-type Leftover int
+type CrashMode int
 
 // These are the crash modes.
 const (
-	Nothing    Leftover = iota // Only synced changes survive.
-	Everything                 // All changes survive, as when a process is killed.
-	Names                      // Names and file sizes survive, but appended data reads as zeros.
-	Empty                      // Names survive, but each file has its last synced size and content.
-	Some                       // A random subset of the sectors and name changes survives.
+	KeepNothing       CrashMode = iota // Only synced changes survive.
+	KeepEverything                     // All changes survive, as when a process is killed.
+	KeepNamesAndSizes                  // Names and file sizes survive, but appended data reads as zeros.
+	KeepNamesOnly                      // Names survive, but each file has its last synced size and content.
+	KeepRandom                         // A random subset of the sectors and name changes survives.
 	numCrashModes
 )
 
 // String describes what survives in this mode.
-func (l Leftover) String() string {
+func (l CrashMode) String() string {
 	return [...]string{"nothing", "everything", "names and sizes", "names", "some"}[l]
 }
 
 // RandomCrashMode returns a crash mode chosen with r.
-func Draw(r *rand.Rand) Leftover { return Leftover(r.IntN(int(numCrashModes))) }
+func RandomCrashMode(r *rand.Rand) CrashMode { return CrashMode(r.IntN(int(numCrashModes))) }
 
 // WriteCrashImage writes to dir the files that a power failure at the current step would leave in mode l.
-func (d *Disk) Leave(dir string, l Leftover, r *rand.Rand) error {
+func (d *Disk) WriteCrashImage(dir string, l CrashMode, r *rand.Rand) error {
 	return d.root.writeCrashImage(dir, l, r)
 }
 
 // WriteCrashImagePerHost is like WriteCrashImage for a recording in which each top-level directory belongs to a
 // different host. It chooses a random crash mode for each host, and returns a description of its choices.
-func (d *Disk) LeaveEach(dir string, r *rand.Rand) (drawn string, err error) {
+func (d *Disk) WriteCrashImagePerHost(dir string, r *rand.Rand) (drawn string, err error) {
 	all := []string{}
-	hosts := d.root.survivingNames(Draw(r), r)
+	hosts := d.root.survivingNames(RandomCrashMode(r), r)
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
-		l := Draw(r)
+		l := RandomCrashMode(r)
 		if hosts[name].dir {
 			all = append(all, fmt.Sprintf("%s keeps %s", name, l))
 		}
@@ -57,7 +57,7 @@ func (d *Disk) LeaveEach(dir string, r *rand.Rand) (drawn string, err error) {
 	return strings.Join(all, ", "), nil
 }
 
-func (n *node) writeCrashImage(path string, l Leftover, r *rand.Rand) error {
+func (n *node) writeCrashImage(path string, l CrashMode, r *rand.Rand) error {
 	if !n.dir {
 		return os.WriteFile(path, n.survivingContent(l, r), 0o600)
 	}
@@ -74,11 +74,11 @@ func (n *node) writeCrashImage(path string, l Leftover, r *rand.Rand) error {
 }
 
 // survivingNames returns the entries of a directory that survive a power failure in mode l.
-func (n *node) survivingNames(l Leftover, r *rand.Rand) map[string]*node {
+func (n *node) survivingNames(l CrashMode, r *rand.Rand) map[string]*node {
 	switch l {
-	case Nothing:
+	case KeepNothing:
 		return n.durable
-	case Some:
+	case KeepRandom:
 	default:
 		return n.names
 	}
@@ -95,24 +95,24 @@ func (n *node) survivingNames(l Leftover, r *rand.Rand) map[string]*node {
 }
 
 // survivingContent returns the content of a file that survives a power failure in mode l.
-func (n *node) survivingContent(l Leftover, r *rand.Rand) []byte {
+func (n *node) survivingContent(l CrashMode, r *rand.Rand) []byte {
 	switch l {
-	case Nothing, Empty:
+	case KeepNothing, KeepNamesOnly:
 		return n.synced
-	case Everything:
+	case KeepEverything:
 		return n.content
 	}
 	if bytes.Equal(n.synced, n.content) {
 		return n.content
 	}
 	size := len(n.content)
-	if l == Some {
+	if l == KeepRandom {
 		minSize, maxSize := min(len(n.synced), size), max(len(n.synced), size)
 		size = [...]int{len(n.synced), size, minSize + r.IntN(maxSize-minSize+1)}[r.IntN(3)]
 	}
 	content := make([]byte, size)
 	copy(content, n.synced)
-	for at := 0; l == Some && at < min(size, len(n.content)); at += sectorSize {
+	for at := 0; l == KeepRandom && at < min(size, len(n.content)); at += sectorSize {
 		if r.IntN(2) == 0 {
 			copy(content[at:], n.content[at:min(at+sectorSize, len(n.content))])
 		}

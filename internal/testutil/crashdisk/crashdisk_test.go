@@ -35,11 +35,11 @@ func parseRecording(t *testing.T, lines ...string) *Recording {
 }
 
 // crashImageAfter replays lines, and describes the files that a power failure then leaves in mode l.
-func crashImageAfter(t *testing.T, l Leftover, seed uint64, lines ...string) string {
+func crashImageAfter(t *testing.T, l CrashMode, seed uint64, lines ...string) string {
 	t.Helper()
 	r := parseRecording(t, lines...)
-	d := r.Disk()
-	if err := d.Go(r.Len()); err != nil {
+	d := r.NewDisk()
+	if err := d.ReplayTo(r.Len()); err != nil {
 		t.Fatal(err)
 	}
 	return describeCrashImage(t, d, l, seed)
@@ -47,10 +47,10 @@ func crashImageAfter(t *testing.T, l Leftover, seed uint64, lines ...string) str
 
 // describeCrashImage describes the files that a power failure leaves on d. It lists each file with its content, and
 // each directory with a trailing slash.
-func describeCrashImage(t *testing.T, d *Disk, l Leftover, seed uint64) string {
+func describeCrashImage(t *testing.T, d *Disk, l CrashMode, seed uint64) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := d.Leave(dir, l, rand.New(rand.NewPCG(seed, 0))); err != nil {
+	if err := d.WriteCrashImage(dir, l, rand.New(rand.NewPCG(seed, 0))); err != nil {
 		t.Fatal(err)
 	}
 	found := map[string]string{}
@@ -127,7 +127,7 @@ func TestCrashModes(t *testing.T) {
 		{"files outside the directory", []string{`1 openat(AT_FDCWD</w>, "/dd", O_RDWR|O_CREAT, 0600) = 5</dd>`, `1 write(5</dd>, "x", 1) = 1`, `1 write(1<socket:[5]>, "x", 1) = 1`}, ``, ``, ``, ``},
 	} {
 		t.Run(test.what, func(t *testing.T) {
-			for l, want := range map[Leftover]string{Nothing: test.nothing, Everything: test.everything, Empty: test.names, Names: test.sizes} {
+			for l, want := range map[CrashMode]string{KeepNothing: test.nothing, KeepEverything: test.everything, KeepNamesOnly: test.names, KeepNamesAndSizes: test.sizes} {
 				if got := crashImageAfter(t, l, 0, test.lines...); got != want {
 					t.Errorf("keeping %v: the crash left %s, want %s", l, got, want)
 				}
@@ -145,7 +145,7 @@ func TestKeepRandom(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
-		got := crashImageAfter(t, Some, seed, lines...)
+		got := crashImageAfter(t, KeepRandom, seed, lines...)
 		for _, piece := range []string{`a""`, "xx", "yy", `\x00`, ` b""`} {
 			seen[piece] = seen[piece] || strings.Contains(got, piece)
 		}
@@ -179,29 +179,29 @@ func TestUnsupportedRecordingsAreRejected(t *testing.T) {
 func TestNextProcess(t *testing.T) {
 	const openA = `1 openat(AT_FDCWD</w>, "/d/a", O_RDWR|O_CLOEXEC) = 5</d/a>`
 	first, second := parseRecording(t, createA, syncD, writeA), parseRecording(t, openA, syncA)
-	killed := first.Disk()
-	if err := killed.Go(first.Len()); err != nil {
+	killed := first.NewDisk()
+	if err := killed.ReplayTo(first.Len()); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	if err := killed.Leave(dir, Everything, nil); err != nil {
+	if err := killed.WriteCrashImage(dir, KeepEverything, nil); err != nil {
 		t.Fatal(err)
 	}
-	off, err := second.DiskOn(dir)
+	off, err := second.NewDiskFrom(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := describeCrashImage(t, off, Nothing, 0); got != `a"one"` {
+	if got := describeCrashImage(t, off, KeepNothing, 0); got != `a"one"` {
 		t.Errorf("a disk created from a directory kept %s, want all of its content", got)
 	}
-	killed.Continue(second)
-	if got := describeCrashImage(t, killed, Nothing, 0); got != `a""` {
+	killed.ContinueWith(second)
+	if got := describeCrashImage(t, killed, KeepNothing, 0); got != `a""` {
 		t.Errorf("before the next process synced, the crash left %s, want an empty file", got)
 	}
-	if err := killed.Go(second.Len()); err != nil {
+	if err := killed.ReplayTo(second.Len()); err != nil {
 		t.Fatal(err)
 	}
-	if got := describeCrashImage(t, killed, Nothing, 0); got != `a"one"` {
+	if got := describeCrashImage(t, killed, KeepNothing, 0); got != `a"one"` {
 		t.Errorf("after the next process synced, the crash left %s, want the full content", got)
 	}
 }
@@ -215,7 +215,7 @@ func TestRandomCrashPoint(t *testing.T) {
 	r, drawn := parseRecording(t, lines...), map[int]int{}
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
-		drawn[r.Moment(random)]++
+		drawn[r.RandomCrashPoint(random)]++
 	}
 	if len(drawn) < 90 || drawn[1] < 400 || slices.Min(slices.Collect(maps.Keys(drawn))) != 0 || slices.Max(slices.Collect(maps.Keys(drawn))) != 99 {
 		t.Errorf("got crash points %v, want most of 0 to 99, and 1 at least 400 times", drawn)
@@ -228,11 +228,11 @@ func TestCrashImagePerHost(t *testing.T) {
 		`1 openat(AT_FDCWD</w>, "/d/a/f", O_WRONLY|O_CREAT, 0600) = 5</d/a/f>`, `1 openat(AT_FDCWD</w>, "/d/b/f", O_WRONLY|O_CREAT, 0600) = 5</d/b/f>`)
 	seen := map[[2]bool]bool{}
 	for seed := range uint64(100) {
-		d, dir := r.Disk(), t.TempDir()
-		if err := d.Go(r.Len()); err != nil {
+		d, dir := r.NewDisk(), t.TempDir()
+		if err := d.ReplayTo(r.Len()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := d.LeaveEach(dir, rand.New(rand.NewPCG(seed, 0))); err != nil {
+		if _, err := d.WriteCrashImagePerHost(dir, rand.New(rand.NewPCG(seed, 0))); err != nil {
 			t.Fatal(err)
 		}
 		var left [2]bool

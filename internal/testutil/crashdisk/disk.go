@@ -50,13 +50,13 @@ type pendingSync struct {
 func newDir() *node { return &node{dir: true, names: map[string]*node{}, durable: map[string]*node{}} }
 
 // NewDisk returns an empty disk, positioned before the first step of the recording.
-func (r *Recording) Disk() *Disk {
+func (r *Recording) NewDisk() *Disk {
 	return &Disk{recording: r, root: newDir(), syncs: map[int]*pendingSync{}}
 }
 
 // NewDiskFrom is like NewDisk, but the disk starts with the content of dir, all of which is durable.
-func (r *Recording) DiskOn(dir string) (*Disk, error) {
-	d := r.Disk()
+func (r *Recording) NewDiskFrom(dir string) (*Disk, error) {
+	d := r.NewDisk()
 	return d, d.root.load(dir)
 }
 
@@ -86,7 +86,7 @@ func (n *node) load(dir string) error {
 // ContinueWith switches to the recording of a process that was started after the previous one was killed. That
 // process may have used a different directory, and must have found the files as they are readable at the current
 // step.
-func (d *Disk) Continue(r *Recording) {
+func (d *Disk) ContinueWith(r *Recording) {
 	clear(d.syncs)
 	d.recording, d.nextStep = r, 0
 	d.root.resetSyncIDs()
@@ -102,7 +102,7 @@ func (n *node) resetSyncIDs() {
 }
 
 // ReplayTo applies steps of the recording until the given number of steps has been applied.
-func (d *Disk) Go(to int) error {
+func (d *Disk) ReplayTo(to int) error {
 	for ; d.nextStep < to; d.nextStep++ {
 		s := d.recording.steps[d.nextStep]
 		if err := s.apply(d); err != nil {

@@ -53,17 +53,17 @@ type Recording struct {
 func (r *Recording) Len() int { return len(r.steps) }
 
 // DescribeStep returns a readable description of step i.
-func (r *Recording) Step(i int) string { return r.steps[i].String() }
+func (r *Recording) DescribeStep(i int) string { return r.steps[i].String() }
 
 // HasStep reports whether the description of any step matches pattern.
-func (r *Recording) Find(pattern *regexp.Regexp) bool {
+func (r *Recording) HasStep(pattern *regexp.Regexp) bool {
 	return slices.ContainsFunc(r.steps, func(s step) bool { return pattern.MatchString(s.String()) })
 }
 
 // RandomCrashPoint returns a random number of steps after which to simulate a power failure. About half of the
 // results directly follow a change of a directory entry. Such changes are rare, and a bug around one is visible
 // only until the next fsync.
-func (r *Recording) Moment(random *rand.Rand) int {
+func (r *Recording) RandomCrashPoint(random *rand.Rand) int {
 	if len(r.nameChanges) == 0 || random.IntN(2) == 0 {
 		return random.IntN(len(r.steps) + 1)
 	}

@@ -21,22 +21,22 @@ import (
 type Cluster struct {
 	nodes []shardrpc.NodeID
 
-	Mu     sync.Mutex      // It guards the fields below.
-	States []*ledger.State // The ledger of each shard.
-	events []*events.Log
-	index  uint64              // The simulated log index of the last command.
-	Now    allocator.Millis    // The log time.
-	Seen   []allocator.Command // Every command that was applied for a proposal.
-	Reads  int                 // The number of Buckets requests that nodes have served.
+	Mu              sync.Mutex      // It guards the fields below.
+	States          []*ledger.State // The ledger of each shard.
+	events          []*events.Log
+	index           uint64              // The simulated log index of the last command.
+	Now             allocator.Millis    // The log time.
+	AppliedCommands []allocator.Command // Every command that was applied for a proposal.
+	BucketReads     int                 // The number of Buckets requests that nodes have served.
 	// fault chooses the fault for each proposal. If it is nil, all proposals are applied.
 	fault func(p *shardrpc.Proposal) Fault
 	// AlterReport, if set, modifies each bucket report before a node returns it.
-	Bend func(*allocator.BucketReport)
-	down map[shardrpc.NodeID]bool
-	held []func() // The proposals that wait for ReleaseHeld.
+	AlterReport func(*allocator.BucketReport)
+	down        map[shardrpc.NodeID]bool
+	held        []func() // The proposals that wait for ReleaseHeld.
 	// HoldMessages stops the automatic delivery of messages between shards.
-	Undelivered bool
-	Waiting     map[allocator.ShardID]int // The number of waiting requests that each shard reports.
+	HoldMessages bool
+	Waiting      map[allocator.ShardID]int // The number of waiting requests that each shard reports.
 }
 
 // Fault is a failure that a test injects into a proposal.
@@ -44,11 +44,11 @@ type Fault int
 
 // These are the faults that a test can inject.
 const (
-	Fine        Fault = iota // The proposal is applied normally.
-	LostAnswer               // The proposal is applied, but its outcome is reported as unknown.
-	LostRequest              // The proposal is not applied, and its outcome is reported as unknown.
-	Overload                 // The proposal is not applied, and the shard reports overload.
-	Hold                     // The proposal is not applied until ReleaseHeld is called.
+	NoFault      Fault = iota // The proposal is applied normally.
+	LostResponse              // The proposal is applied, but its outcome is reported as unknown.
+	LostRequest               // The proposal is not applied, and its outcome is reported as unknown.
+	Overload                  // The proposal is not applied, and the shard reports overload.
+	Hold                      // The proposal is not applied until ReleaseHeld is called.
 )
 
 // New returns a cluster whose shards are led by the nodes n1, n2 and n3 in turn.
@@ -87,7 +87,7 @@ func (c *Cluster) Dispatcher(t testing.TB) *shardrpc.Dispatcher {
 }
 
 // InjectFaults sets the function that chooses the fault for each later proposal. A nil function ends the faults.
-func (c *Cluster) Misbehave(f func(p *shardrpc.Proposal) Fault) {
+func (c *Cluster) InjectFaults(f func(p *shardrpc.Proposal) Fault) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.fault = f
@@ -102,7 +102,7 @@ func Always(f Fault) func(*shardrpc.Proposal) Fault {
 func Sequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
 	return func(*shardrpc.Proposal) Fault {
 		if len(faults) == 0 {
-			return Fine
+			return NoFault
 		}
 		f := faults[0]
 		faults = faults[1:]
@@ -111,14 +111,14 @@ func Sequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
 }
 
 // CommandCount returns the number of proposals that were applied.
-func (c *Cluster) Commands() int {
+func (c *Cluster) CommandCount() int {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	return len(c.Seen)
+	return len(c.AppliedCommands)
 }
 
 // ReleaseHeld applies the proposals that the Hold fault has delayed.
-func (c *Cluster) Release() {
+func (c *Cluster) ReleaseHeld() {
 	c.Mu.Lock()
 	held := c.held
 	c.held = nil
@@ -129,7 +129,7 @@ func (c *Cluster) Release() {
 }
 
 // AdvanceTime moves the log time forward.
-func (c *Cluster) Pass(span allocator.Millis) {
+func (c *Cluster) AdvanceTime(span allocator.Millis) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.Now += span
@@ -137,7 +137,7 @@ func (c *Cluster) Pass(span allocator.Millis) {
 
 // MustApply applies an encoded command to a shard's ledger, and panics if the ledger returns an error. The caller
 // must hold c.Mu if other goroutines use the cluster.
-func (c *Cluster) Must(shard allocator.ShardID, cmd []byte) allocator.Result {
+func (c *Cluster) MustApply(shard allocator.ShardID, cmd []byte) allocator.Result {
 	s := c.States[shard]
 	if err := s.Begin(c.Now); err != nil {
 		panic(err)
@@ -172,33 +172,33 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("the router sent a command that cannot be decoded: %v", err))
 	}
-	c.Seen = append(c.Seen, decoded)
-	res := c.Must(shard, cmd)
+	c.AppliedCommands = append(c.AppliedCommands, decoded)
+	res := c.MustApply(shard, cmd)
 	if len(res.Shortages) > 0 {
 		for _, short := range res.Shortages {
 			c.Pull(shard, short.SKU)
 		}
-		res = c.Must(shard, cmd)
-		needsClusterTotal := []allocator.Kind{allocator.KindCount, allocator.KindChange, allocator.KindExchange}
+		res = c.MustApply(shard, cmd)
+		needsClusterTotal := []allocator.Kind{allocator.KindInventoryCount, allocator.KindChange, allocator.KindExchange}
 		if len(res.Shortages) > 0 && slices.Contains(needsClusterTotal, decoded.Kind()) {
 			// These commands are decided only once the leader states that the cluster has no more units.
-			res = c.Must(shard, allocator.Left{SKU: res.SKU, Units: res.Available}.AppendTo(slices.Clip(cmd)))
+			res = c.MustApply(shard, allocator.ClusterAvailable{SKU: res.SKU, Units: res.Available}.AppendTo(slices.Clip(cmd)))
 		}
 	}
-	if !c.Undelivered {
-		c.Deliver()
+	if !c.HoldMessages {
+		c.DeliverAll()
 	}
 	return res.AppendTo(nil)
 }
 
 // DeliverAll delivers all messages between shards, including those that the deliveries cause. The caller must hold
 // c.Mu.
-func (c *Cluster) Deliver() {
+func (c *Cluster) DeliverAll() {
 	for more := true; more; {
 		more = false
 		for from, s := range c.States {
-			for _, to := range s.Destinations() {
-				c.Carry(allocator.ShardID(from), to)
+			for _, to := range s.OutboxDestinations() {
+				c.DeliverBetween(allocator.ShardID(from), to)
 				more = true
 			}
 		}
@@ -206,26 +206,26 @@ func (c *Cluster) Deliver() {
 }
 
 // DeliverBetween delivers the pending messages from one shard to another. The caller must hold c.Mu.
-func (c *Cluster) Carry(from, to allocator.ShardID) {
+func (c *Cluster) DeliverBetween(from, to allocator.ShardID) {
 	messages, first := c.States[from].Outbox(to, 0, allocator.MaxMessages)
 	if len(messages) == 0 {
 		return
 	}
-	in := allocator.TransferIn{From: from, First: first, Messages: messages}
-	ack := allocator.TransferAck{To: to, Through: c.Must(to, in.AppendTo(nil)).Through}
-	c.Must(from, ack.AppendTo(nil))
+	in := allocator.TransferIn{From: from, FirstSeq: first, Messages: messages}
+	ack := allocator.TransferAck{To: to, ThroughSeq: c.MustApply(to, in.AppendTo(nil)).Through}
+	c.MustApply(from, ack.AppendTo(nil))
 }
 
 // Pull transfers all available units of a SKU to one shard.
 func (c *Cluster) Pull(to allocator.ShardID, sku allocator.SKU) {
 	for i, s := range c.States {
 		from := allocator.ShardID(i)
-		if b := s.Bucket(sku); from == to || !b.Known {
+		if b := s.Bucket(sku); from == to || !b.HasBucket {
 			continue
 		}
-		out := allocator.TransferOut{SKU: sku, To: to, Quantity: allocator.MaxQuantity, Open: true}
-		c.Must(from, out.AppendTo(nil))
-		c.Carry(from, to)
+		out := allocator.TransferOut{SKU: sku, To: to, Quantity: allocator.MaxQuantity, OpenBucket: true}
+		c.MustApply(from, out.AppendTo(nil))
+		c.DeliverBetween(from, to)
 	}
 }
 
@@ -267,12 +267,12 @@ func (n *node) Propose(p *shardrpc.Proposal) {
 // serve applies a proposal or injects its fault. It returns the zero Response for a held proposal. The caller must
 // hold c.Mu.
 func (c *Cluster) serve(p *shardrpc.Proposal, r shardrpc.Response) shardrpc.Response {
-	f := Fine
+	f := NoFault
 	if c.fault != nil {
 		f = c.fault(p)
 	}
 	switch f {
-	case LostAnswer:
+	case LostResponse:
 		c.apply(p.Shard, p.Command)
 		return shardrpc.Response{Outcome: shardrpc.Unknown, Reason: shardrpc.ReasonLeadershipLost, Shard: p.Shard}
 	case LostRequest:
@@ -283,7 +283,7 @@ func (c *Cluster) serve(p *shardrpc.Proposal, r shardrpc.Response) shardrpc.Resp
 	case Hold:
 		c.held = append(c.held, func() { p.Done(c.applyHeld(p)) })
 		return shardrpc.Response{}
-	case Fine:
+	case NoFault:
 	}
 	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.apply(p.Shard, p.Command)}
 }
@@ -303,37 +303,37 @@ func (n *node) checkLeader(shard allocator.ShardID) (reason shardrpc.Reason, lea
 }
 
 // Buckets implements shardrpc.Node.
-func (n *node) Buckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
+func (n *node) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	if n.cluster.down[n.id] {
 		return nil, shardrpc.ErrUnreachable
 	}
-	n.cluster.Reads++
-	var all []shardrpc.BucketAnswer
+	n.cluster.BucketReads++
+	var all []shardrpc.BucketResponse
 	for _, shard := range r.Shards {
-		a := shardrpc.BucketAnswer{Shard: shard}
+		a := shardrpc.BucketResponse{Shard: shard}
 		a.Reason, a.Leader = n.checkLeader(shard)
 		if a.Reason == shardrpc.ReasonNone {
 			report := n.cluster.States[shard].Bucket(r.SKU)
-			for report.Counting { // A real shard finishes this count in the background.
+			for report.LimitBackfillRunning { // A real shard finishes this count in the background.
 				n.cluster.tick(shard)
 				report = n.cluster.States[shard].Bucket(r.SKU)
 			}
-			if n.cluster.Bend != nil {
-				n.cluster.Bend(&report)
+			if n.cluster.AlterReport != nil {
+				n.cluster.AlterReport(&report)
 			}
 			a.Report, a.Waiting = &report, n.cluster.Waiting[shard]
-			for _, sku := range r.More {
+			for _, sku := range r.ExtraSKUs {
 				level := n.cluster.States[shard].Level(sku)
 				level.Metadata = n.cluster.States[shard].Metadata(sku)
-				if n.cluster.Bend != nil {
-					n.cluster.Bend(&level)
+				if n.cluster.AlterReport != nil {
+					n.cluster.AlterReport(&level)
 				}
 				a.Levels = append(a.Levels, level)
 			}
 			if len(a.Levels) > 0 {
-				a.Levels[0].Vector = n.cluster.States[shard].Vector()
+				a.Levels[0].Vector = n.cluster.States[shard].TransferVector()
 			}
 		}
 		all = append(all, a)
@@ -342,7 +342,7 @@ func (n *node) Buckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc
 }
 
 // Reservation implements shardrpc.Node.
-func (n *node) Reservation(_ context.Context, r shardrpc.ReservationRequest) (a shardrpc.ReservationAnswer, err error) {
+func (n *node) ReadReservation(_ context.Context, r shardrpc.ReservationRequest) (a shardrpc.ReservationResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	if n.cluster.down[n.id] {
@@ -350,14 +350,14 @@ func (n *node) Reservation(_ context.Context, r shardrpc.ReservationRequest) (a 
 	}
 	a.Reason, a.Leader = n.checkLeader(r.ID.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		a.Reservation, a.Found = n.cluster.States[r.ID.Shard].Sale(r.ID)
-		a.Found = a.Found && (r.Late || a.Reservation.Created != 0)
+		a.Reservation, a.Found = n.cluster.States[r.ID.Shard].ReservationOrReceipt(r.ID)
+		a.Found = a.Found && (r.IncludeReceipts || a.Reservation.Created != 0)
 	}
 	return a, nil
 }
 
 // SKUs implements shardrpc.Node.
-func (n *node) SKUs(_ context.Context, r shardrpc.SKUsRequest) (a shardrpc.SKUsAnswer, err error) {
+func (n *node) ListSKUs(_ context.Context, r shardrpc.ListSKUsRequest) (a shardrpc.ListSKUsResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	if n.cluster.down[n.id] {
@@ -366,32 +366,32 @@ func (n *node) SKUs(_ context.Context, r shardrpc.SKUsRequest) (a shardrpc.SKUsA
 	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
 		view := n.cluster.States[r.Shard].Freeze()
-		a = r.Of(view, ledger.Names{}.Of(view))
+		a = r.Evaluate(view, ledger.SKUIndex{}.ExtendedTo(view))
 	}
 	return a, nil
 }
 
-func (n *node) Exist(_ context.Context, r shardrpc.ExistRequest) (a shardrpc.ExistAnswer, err error) {
+func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a shardrpc.SKULookupResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	for i, sku := range r.SKUs {
 		s := n.cluster.States[r.Shard]
-		if r.Counts != nil {
-			a.OnHand = append(a.OnHand, s.AfterCount(sku, r.Counts[i]))
+		if r.PreviewCounts != nil {
+			a.OnHandAfterCounts = append(a.OnHandAfterCounts, s.OnHandAfterCount(sku, r.PreviewCounts[i]))
 		}
-		a.Exist, a.Sales = append(a.Exist, s.Knows(sku)), append(a.Sales, s.Sales(sku))
-		if r.Waits != nil {
-			a.Place = s.Place(sku, *r.Waits)
+		a.Exists, a.ShipmentStates = append(a.Exists, s.HasBucket(sku)), append(a.ShipmentStates, s.ShipmentState(sku))
+		if r.WaitlistEntryID != nil {
+			a.WaitlistPosition = s.WaitlistPosition(sku, *r.WaitlistEntryID)
 		}
-		if r.Keys != nil {
-			a.Bodies = append(a.Bodies, s.DoneWith(r.Keys[i]))
+		if r.IdempotencyKeys != nil {
+			a.Fingerprints = append(a.Fingerprints, s.FingerprintForKey(r.IdempotencyKeys[i]))
 		}
 	}
 	return a, nil
 }
 
 // BulkJob implements shardrpc.Node.
-func (n *node) BulkJob(_ context.Context, r shardrpc.BulkJobRequest) (a shardrpc.BulkJobAnswer, err error) {
+func (n *node) ReadBulkJob(_ context.Context, r shardrpc.BulkJobRequest) (a shardrpc.BulkJobResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	if n.cluster.down[n.id] {
@@ -404,34 +404,34 @@ func (n *node) BulkJob(_ context.Context, r shardrpc.BulkJobRequest) (a shardrpc
 	return a, nil
 }
 
-func (n *node) History(context.Context, []byte) ([]byte, error) { return nil, nil }
+func (n *node) CallSalesHistory(context.Context, []byte) ([]byte, error) { return nil, nil }
 
-func (n *node) Samples(context.Context, int64) ([]byte, error) { return nil, nil }
+func (n *node) ReadConsoleSamples(context.Context, int64) ([]byte, error) { return nil, nil }
 
-func (n *node) Open(_ context.Context, r shardrpc.OpenRequest) (a shardrpc.OpenAnswer, err error) {
+func (n *node) SearchReservations(_ context.Context, r shardrpc.SearchRequest) (a shardrpc.SearchResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
 		view := n.cluster.States[r.Shard].Freeze()
-		a.Reservations, a.Sales = view.Open(r.Filter, r.Limit), view.Outlived(r.SoldBefore)
+		a.Reservations, a.SoldCount = view.SearchReservations(r.Filter, r.Limit), view.CountSalesBefore(r.CountSoldBefore)
 	}
 	return a, nil
 }
 
-func (n *node) Events(
+func (n *node) ReadEvents(
 	_ context.Context, r shardrpc.EventsRequest, visit func([]byte) error,
-) (a shardrpc.EventsAnswer, err error) {
+) (a shardrpc.EventsResponse, err error) {
 	n.cluster.Mu.Lock()
 	var pages [][]byte
 	if r.From == (events.Position{}) {
-		for some := range n.cluster.States[r.Shard].Freeze().Events() {
+		for some := range n.cluster.States[r.Shard].Freeze().CurrentStateEvents() {
 			pages = append(pages, events.AppendEntry(nil, events.Position{Index: n.cluster.index}, some))
 		}
 		a.Next.Index = n.cluster.index + 1
 	} else {
 		var page []byte
-		page, a.Next, err = n.cluster.events[r.Shard].From(r.From)
+		page, a.Next, err = n.cluster.events[r.Shard].EntriesFrom(r.From)
 		if len(page) > 0 {
 			pages = append(pages, page)
 		}
@@ -445,7 +445,7 @@ func (n *node) Events(
 	return a, err
 }
 
-func (n *node) Levels(context.Context) (shardrpc.LevelStream, error) {
+func (n *node) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 	return nil, errors.ErrUnsupported
 }
 

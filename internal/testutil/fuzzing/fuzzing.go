@@ -19,7 +19,7 @@ func Allocated(f func()) uint64 {
 
 // CheckAllocationBound calls f, which decodes input. It fails the test if f allocates more than baseBytes plus
 // perByte for each byte of input.
-func InProportion(t testing.TB, input []byte, perByte, baseBytes uint64, f func()) {
+func CheckAllocationBound(t testing.TB, input []byte, perByte, baseBytes uint64, f func()) {
 	t.Helper()
 	size := uint64(len(input)) // f may change input
 	if allocated, limit := Allocated(f), size*perByte+baseBytes; allocated > limit {

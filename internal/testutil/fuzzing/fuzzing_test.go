@@ -47,7 +47,7 @@ func TestCheckAllocationBound(t *testing.T) {
 		{"true length, unchecked", trueLength, decodeUnchecked, false},
 	} {
 		w := &failureRecorder{TB: t}
-		fuzzing.InProportion(w, c.input, 2, 1<<20, func() { c.decode(c.input) })
+		fuzzing.CheckAllocationBound(w, c.input, 2, 1<<20, func() { c.decode(c.input) })
 		if w.failed != c.fails {
 			t.Errorf("%s: the check failed = %v, want %v", c.name, w.failed, c.fails)
 		}

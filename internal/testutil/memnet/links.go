@@ -20,7 +20,7 @@ const maxPacketsInFlight = 4096
 // and retransmitted.
 //
 // All methods are safe for concurrent use. A Network with nil Links uses plain pipes.
-type Wires struct {
+type Links struct {
 	delay func() time.Duration
 	mark  []byte
 	done  sync.WaitGroup // two goroutines per connection
@@ -32,23 +32,23 @@ type Wires struct {
 // NewLinks returns links that delay each packet by the duration that delay returns. The packets of one connection
 // stay in order. PauseMarked affects only the connections that have carried a packet starting with mark. If mark is
 // nil, no connection is marked.
-func NewWires(delay func() time.Duration, mark []byte) *Wires {
-	return &Wires{delay: delay, mark: mark, gates: make(map[string]chan struct{})}
+func NewLinks(delay func() time.Duration, mark []byte) *Links {
+	return &Links{delay: delay, mark: mark, gates: make(map[string]chan struct{})}
 }
 
 // Pause stops or resumes all traffic to and from a host.
-func (w *Wires) Pause(host string, stop bool) { w.setBlocked("host "+host, stop) }
+func (w *Links) Pause(host string, stop bool) { w.setBlocked("host "+host, stop) }
 
 // PauseMarked is like Pause, but affects only the host's marked connections.
-func (w *Wires) PauseMarked(host string, stop bool) { w.setBlocked("marked "+host, stop) }
+func (w *Links) PauseMarked(host string, stop bool) { w.setBlocked("marked "+host, stop) }
 
 // Cut stops or resumes the traffic from one host to another, without affecting the opposite direction. Data that
 // was sent during the cut is delivered afterwards, if the connection is still open.
-func (w *Wires) Cut(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
+func (w *Links) Cut(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
 
 func linkKey(from, to string) string { return "link " + from + " > " + to }
 
-func (w *Wires) setBlocked(key string, stop bool) {
+func (w *Links) setBlocked(key string, stop bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch gate := w.gates[key]; {
@@ -61,7 +61,7 @@ func (w *Wires) setBlocked(key string, stop bool) {
 }
 
 // Resume ends all pauses and cuts.
-func (w *Wires) Resume() {
+func (w *Links) Resume() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, gate := range w.gates {
@@ -71,11 +71,11 @@ func (w *Wires) Resume() {
 }
 
 // Wait blocks until all connections are closed.
-func (w *Wires) Wait() { w.done.Wait() }
+func (w *Links) Wait() { w.done.Wait() }
 
 // gate returns a channel that is closed when the host or link with the given key is unblocked. It returns nil if
 // the host or link is not blocked.
-func (w *Wires) gate(key string) <-chan struct{} {
+func (w *Links) gate(key string) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if g := w.gates[key]; g != nil {
@@ -85,7 +85,7 @@ func (w *Wires) gate(key string) <-chan struct{} {
 }
 
 // waitConnectable blocks until the link between two hosts is open in both directions, as a new connection requires.
-func (w *Wires) waitConnectable(ctx context.Context, from, to string) error {
+func (w *Links) waitConnectable(ctx context.Context, from, to string) error {
 	if w == nil {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (w *Wires) waitConnectable(ctx context.Context, from, to string) error {
 }
 
 // pipe returns the two ends of a new connection between two hosts.
-func (w *Wires) pipe(from, to string) (near, far net.Conn) {
+func (w *Links) pipe(from, to string) (near, far net.Conn) {
 	if w == nil {
 		return net.Pipe()
 	}
@@ -116,7 +116,7 @@ func (w *Wires) pipe(from, to string) (near, far net.Conn) {
 
 // stream is the state that both directions of a connection share.
 type stream struct {
-	links  *Wires
+	links  *Links
 	hosts  []string
 	marked atomic.Bool
 }

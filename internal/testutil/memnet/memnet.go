@@ -16,7 +16,7 @@ import (
 
 // Network is a simulated network. All methods are safe for concurrent use.
 type Network struct {
-	links *Wires // nil if data is delivered without delay
+	links *Links // nil if data is delivered without delay
 
 	mu            sync.Mutex
 	listeners     map[string]*listener
@@ -26,10 +26,10 @@ type Network struct {
 }
 
 // New returns a network that delivers data without delay.
-func New() *Network { return NewOver(nil) }
+func New() *Network { return NewWithLinks(nil) }
 
 // NewWithLinks returns a network whose connections run over the given links.
-func NewOver(w *Wires) *Network {
+func NewWithLinks(w *Links) *Network {
 	return &Network{
 		links:         w,
 		listeners:     map[string]*listener{},
@@ -40,7 +40,7 @@ func NewOver(w *Wires) *Network {
 }
 
 // Links returns the network's links, or nil if the network delivers data without delay.
-func (n *Network) Wires() *Wires { return n.links }
+func (n *Network) Links() *Links { return n.links }
 
 // Host returns the named host's view of the network.
 func (n *Network) Host(name string) *Host { return &Host{n, name} }
@@ -71,14 +71,14 @@ func (n *Network) Isolated(host string) bool {
 
 // DropLargeWrites makes the network silently drop any write of at least limit bytes to host, and all later writes
 // on the same connection. A limit of 0 stops this for the connections that are not yet affected.
-func (n *Network) Swallow(host string, limit int) {
+func (n *Network) DropLargeWrites(host string, limit int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.dropThreshold[host] = limit
 }
 
 // BreakConnections closes all connections between two hosts, as a restarting middlebox would.
-func (n *Network) Break(a, b string) {
+func (n *Network) BreakConnections(a, b string) {
 	n.mu.Lock()
 	var broken []*conn
 	for c := range n.conns {

@@ -65,7 +65,7 @@ func forbidUnlistedProperties(v any) {
 
 // Resolve returns the value at a JSON Pointer, or nil if there is none. If the value is a $ref, Resolve follows it.
 // The second result is the pointer of the value that it returns.
-func (d *Document) At(pointer string) (any, string) {
+func (d *Document) Resolve(pointer string) (any, string) {
 	v := any(d.Root)
 	for _, token := range strings.Split(pointer, "/")[1:] {
 		token = strings.NewReplacer("~1", "/", "~0", "~").Replace(token)
@@ -76,21 +76,21 @@ func (d *Document) At(pointer string) (any, string) {
 		v = m[token]
 	}
 	if m, ok := v.(map[string]any); ok && m["$ref"] != nil {
-		return d.At(strings.TrimPrefix(m["$ref"].(string), "#"))
+		return d.Resolve(strings.TrimPrefix(m["$ref"].(string), "#"))
 	}
 	return v, pointer
 }
 
 // EscapePointerToken escapes a name for use as one token of a JSON Pointer.
-func Escape(name string) string {
+func EscapePointerToken(name string) string {
 	return strings.NewReplacer("~", "~0", "/", "~1").Replace(name)
 }
 
 // NotFoundPointer is the JSON Pointer of the shared response for all paths that the document does not list.
-const NotFound = "/components/responses/NotFound"
+const NotFoundPointer = "/components/responses/NotFound"
 
 // Response is an HTTP response to be checked.
-type Answer struct {
+type Response struct {
 	Method string // The method of the request.
 	Path   string // The path template in the document, or "" if the path is not listed.
 	Status int
@@ -100,15 +100,15 @@ type Answer struct {
 
 // Check returns an error unless the document lists the response's status and media type, the response has all
 // required headers, and its body matches the schema.
-func (d *Document) Check(a Answer) error {
+func (d *Document) Check(a Response) error {
 	if a.Path == "" {
-		return d.CheckBody(NotFound, a)
+		return d.CheckBody(NotFoundPointer, a)
 	}
 	method := a.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	response, pointer := d.At("/paths/" + Escape(a.Path) + "/" + strings.ToLower(method) + "/responses/" + strconv.Itoa(a.Status))
+	response, pointer := d.Resolve("/paths/" + EscapePointerToken(a.Path) + "/" + strings.ToLower(method) + "/responses/" + strconv.Itoa(a.Status))
 	if response == nil {
 		return fmt.Errorf("%s %s: the document does not list status %d", a.Method, a.Path, a.Status)
 	}
@@ -120,11 +120,11 @@ func (d *Document) Check(a Answer) error {
 }
 
 // checkHeaders returns an error for each required header that the response lacks.
-func (d *Document) checkHeaders(response map[string]any, a Answer) error {
+func (d *Document) checkHeaders(response map[string]any, a Response) error {
 	var errs []error
 	headers, _ := response["headers"].(map[string]any)
 	for name := range headers {
-		h, _ := d.At("/components/headers/" + name)
+		h, _ := d.Resolve("/components/headers/" + name)
 		if required, _ := h.(map[string]any)["required"].(bool); required && a.Header.Get(name) == "" {
 			errs = append(errs, fmt.Errorf("%s %s: the header %s is missing", a.Method, a.Path, name))
 		}
@@ -134,8 +134,8 @@ func (d *Document) checkHeaders(response map[string]any, a Answer) error {
 
 // CheckBody validates a response's body against the schema of its media type. pointer identifies the response
 // object in the document.
-func (d *Document) CheckBody(pointer string, a Answer) error {
-	if content, _ := d.At(pointer + "/content"); content == nil {
+func (d *Document) CheckBody(pointer string, a Response) error {
+	if content, _ := d.Resolve(pointer + "/content"); content == nil {
 		if len(a.Body) != 0 {
 			return fmt.Errorf("the document lists no body at %s: %s", pointer, a.Body)
 		}
@@ -146,7 +146,7 @@ func (d *Document) CheckBody(pointer string, a Answer) error {
 	if listed == "" {
 		return fmt.Errorf("the document does not list %s at %s", media, pointer)
 	}
-	pointer += "/content/" + Escape(listed) + "/schema"
+	pointer += "/content/" + EscapePointerToken(listed) + "/schema"
 	if !strings.HasSuffix(media, "json") {
 		return nil
 	}
@@ -167,7 +167,7 @@ func (d *Document) matchMediaType(pointer, media string) string {
 	bare, _, _ := strings.Cut(media, ";")
 	class, _, _ := strings.Cut(bare, "/")
 	for _, listed := range []string{media, bare, class + "/*", "*/*"} {
-		if v, _ := d.At(pointer + "/content/" + Escape(listed)); v != nil {
+		if v, _ := d.Resolve(pointer + "/content/" + EscapePointerToken(listed)); v != nil {
 			return listed
 		}
 	}

@@ -48,7 +48,7 @@ func TestCheckFindsEveryMismatch(t *testing.T) {
 			if tc.id != "" {
 				header.Set("Request-Id", tc.id)
 			}
-			err = doc.Check(Answer{Method: tc.method, Path: tc.path, Status: tc.status, Header: header, Body: []byte(tc.body)})
+			err = doc.Check(Response{Method: tc.method, Path: tc.path, Status: tc.status, Header: header, Body: []byte(tc.body)})
 			if tc.want == "" && err != nil || tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
 				t.Errorf("got %v, want %q", err, tc.want)
 			}

@@ -73,7 +73,7 @@ func ActionOf(req *api.BulkRequest) Action {
 
 // New returns the change for an ID that has never been used.
 func New(r *router.Router, audit *history.Recorder, id string) Change {
-	if r.Agreed().Format < format.Rules {
+	if r.ClusterConfig().Format < format.Version6 {
 		return &legacyChange{router: r, audit: audit, id: id}
 	}
 	return newJob(r, id)
@@ -81,7 +81,7 @@ func New(r *router.Router, audit *history.Recorder, id string) Change {
 
 // Load returns the change with the given ID, including the progress of earlier attempts.
 func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (Change, error) {
-	if r.Agreed().Format < format.Rules {
+	if r.ClusterConfig().Format < format.Version6 {
 		return loadLegacy(ctx, r, audit, id)
 	}
 	stored := newJob(r, id)

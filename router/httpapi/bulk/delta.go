@@ -131,7 +131,7 @@ func outcomePurgedError(request, sku, advice string) error {
 }
 
 // send restocks a SKU if delta is positive, and adjusts it otherwise.
-func (a deltaAction) send(ctx context.Context, sku, key string) (router.Changed, error) {
+func (a deltaAction) send(ctx context.Context, sku, key string) (router.SKUChange, error) {
 	if a.delta > 0 {
 		return a.router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: a.delta, Reference: a.reference})
 	}

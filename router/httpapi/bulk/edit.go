@@ -13,13 +13,13 @@ type edit interface {
 	// plan stores the previous values in the step. It reports whether the SKU needs the change.
 	plan(sku *allocator.BucketReport, s *step) (needed bool, err error)
 	// send sends the command that makes the change.
-	send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error)
+	send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error)
 	// wasApplied reports whether the plan took effect, for a SKU that no longer has the planned version.
 	wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error)
 	// isReverted reports whether the SKU has its previous values.
 	isReverted(sku *allocator.BucketReport, s *step) bool
 	// sendRevert sends the command that restores the previous values, unless that would override a later change.
-	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error)
+	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error)
 }
 
 // editAction is the action for an edit.
@@ -29,11 +29,11 @@ type editAction struct {
 }
 
 func (a editAction) plan(ctx context.Context, t *task) error {
-	sku, err := a.router.AtAnchor(ctx, t.sku)
+	sku, err := a.router.ReadAtAnchor(ctx, t.sku)
 	if err != nil {
 		return err
 	}
-	plan := step{Index: t.index, State: planned, Version: sku.Policy.PublicVersion(), Born: sku.Policy.Born}
+	plan := step{Index: t.index, State: planned, Version: sku.Policy.PublicVersion(), Incarnation: sku.Policy.Incarnation}
 	needed, err := a.edit.plan(&sku, &plan)
 	switch {
 	case err != nil:
@@ -52,7 +52,7 @@ func (a editAction) apply(ctx context.Context, t *task) error {
 }
 
 func (a editAction) cancel(ctx context.Context, t *task) error {
-	return a.resolvePlan(ctx, t, pending, func(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+	return a.resolvePlan(ctx, t, pending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
 		return putPolicy(ctx, a.router, sku, "", "{}") // This raises only the version.
 	})
 }
@@ -60,11 +60,11 @@ func (a editAction) cancel(ctx context.Context, t *task) error {
 // resolvePlan ends a plan. If the SKU still has the planned version, resolvePlan calls send and moves the step to
 // the state next. Otherwise, it finds out whether the plan was applied.
 func (a editAction) resolvePlan(ctx context.Context, t *task, next state,
-	send func(context.Context, *allocator.BucketReport) (router.Changed, error),
+	send func(context.Context, *allocator.BucketReport) (router.SKUChange, error),
 ) error {
 	err := a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
-		case sku.Policy.Born != t.step.Born:
+		case sku.Policy.Incarnation != t.step.Incarnation:
 			t.step.State = pending
 		case sku.Policy.PublicVersion() == t.step.Version:
 			result, err := send(ctx, sku)
@@ -103,7 +103,7 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *task, sku *alloc
 func (a editAction) revert(ctx context.Context, t *task) error {
 	return a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
-		case sku.Policy.Born != t.step.Born:
+		case sku.Policy.Incarnation != t.step.Incarnation:
 			return recreatedError(t.sku)
 		case a.edit.isReverted(sku, &t.step):
 			t.effect = a.router.AwaitPolicy(ctx, sku)
@@ -140,10 +140,10 @@ func (a editAction) retryWithSKU(ctx context.Context, t *task, do func(*allocato
 func (a editAction) readSKU(ctx context.Context, t *task) (allocator.BucketReport, error) {
 	sku := t.plannedFrom
 	t.plannedFrom = nil
-	if sku != nil && sku.Policy.PublicVersion() == t.step.Version && sku.Policy.Born == t.step.Born {
+	if sku != nil && sku.Policy.PublicVersion() == t.step.Version && sku.Policy.Incarnation == t.step.Incarnation {
 		return *sku, nil
 	}
-	return a.router.AtAnchor(ctx, t.sku)
+	return a.router.ReadAtAnchor(ctx, t.sku)
 }
 
 // recreatedError returns the error for a SKU that is not the one that a bulk change modified.

@@ -68,11 +68,11 @@ type step struct {
 
 	// Version identifies the plan. For a pause or a policy change, it is the public version of the SKU that the plan
 	// applies to. For a stock change, it counts the plans.
-	Version uint64           `json:"version,omitzero"`
-	Born    allocator.Millis `json:"born,omitzero"`   // Incarnation distinguishes a re-created SKU from a deleted one.
-	Before  api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
-	After   api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
-	At      api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
+	Version     uint64           `json:"version,omitzero"`
+	Incarnation allocator.Millis `json:"born,omitzero"`   // Incarnation distinguishes a re-created SKU from a deleted one.
+	Before      api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
+	After       api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
+	At          api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
 
 	Code   string `json:"code,omitempty"`   // The error code of a rejection.
 	Detail string `json:"detail,omitempty"` // Its message, only for the first step with that code in an entry.
@@ -92,7 +92,7 @@ func newJob(r *router.Router, id string) *job {
 // catchUp applies the stored entries that this copy does not include yet.
 func (j *job) catchUp(ctx context.Context) error {
 	for page := (allocator.BulkJobPage{More: true}); page.More; {
-		err := router.Insist(ctx, func() (err error) {
+		err := router.Retry(ctx, func() (err error) {
 			page, err = j.router.BulkJob(ctx, j.id, j.entryCount)
 			return err
 		})
@@ -153,7 +153,7 @@ func (j *job) tryAppend(ctx context.Context, e *entry) error {
 		return fmt.Errorf("entry %d of bulk job %q is too long: %d bytes", j.entryCount, j.id, len(encoded))
 	}
 	var at api.Time
-	err := router.Insist(ctx, func() (err error) {
+	err := router.Retry(ctx, func() (err error) {
 		at, err = j.router.AppendBulkEntry(ctx, j.id, j.entryCount, encoded)
 		return err
 	})
@@ -180,6 +180,6 @@ func (e *entry) encode() []byte {
 
 // hasCode reports whether a shard rejected a command with the given code.
 func hasCode(err error, code allocator.Code) bool {
-	rejection, ok := errors.AsType[*router.Refusal](err)
+	rejection, ok := errors.AsType[*router.Rejection](err)
 	return ok && rejection.Code == code
 }

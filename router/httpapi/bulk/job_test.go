@@ -18,7 +18,7 @@ func TestStoredNames(t *testing.T) {
 		Attempt: "a", SKUs: []string{"mug"}, Undo: true,
 		Header: &header{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Reference: "r"}},
 		Steps: []step{
-			{Index: 1, State: planned, Version: 2, Born: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
+			{Index: 1, State: planned, Version: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
 			{State: rejected, Code: "c", Detail: "d"}, {State: changed}, {State: unchanged}, {State: reverted}, {State: pending},
 		},
 	}

@@ -61,7 +61,7 @@ type legacyOutcome struct {
 }
 
 func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (*legacyChange, error) {
-	notes, unreachable := audit.Undo(ctx, id)
+	notes, unreachable := audit.QueryUndoChunks(ctx, id)
 	c := &legacyChange{router: r, audit: audit, id: id, chunks: make([]undoChunk, len(notes)), unreachableNodes: unreachable}
 	for i := range notes {
 		if err := json.Unmarshal(notes[i], &c.chunks[i]); err != nil {
@@ -180,7 +180,7 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 	if p.Undone {
 		return nil
 	}
-	current, err := c.router.AtAnchor(ctx, sku)
+	current, err := c.router.ReadAtAnchor(ctx, sku)
 	switch {
 	case err != nil:
 		return err
@@ -194,10 +194,10 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 		return c.patchPolicy(ctx, sku, p.Before, p.Rules, o)
 	}
 	opposite := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
-	if c.router.Agreed().Format >= format.Facts {
+	if c.router.ClusterConfig().Format >= format.Version5 {
 		opposite.HappenedAt = p.At // A later count with counted_at then includes the adjustment.
 	}
-	if c.router.Agreed().Format >= format.Rules { // The ledger can also detect a count with booked.
+	if c.router.ClusterConfig().Format >= format.Version6 { // The ledger can also detect a count with booked.
 		result, err := c.router.UndoMovement(ctx, sku, "undo "+c.id, &opposite, api.TimeOf(c.router.Now()))
 		o.changed = o.changed || !result.Replayed
 		if hasCode(err, allocator.CodePreconditionFailed) {
@@ -207,8 +207,8 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 	}
 	result, err := c.router.Adjust(ctx, sku, "undo "+c.id, &opposite)
 	if err == nil && !result.Replayed {
-		after, readErr := c.router.AtAnchor(ctx, sku)
-		o.changed = readErr != nil || after.Counted == current.Counted
+		after, readErr := c.router.ReadAtAnchor(ctx, sku)
+		o.changed = readErr != nil || after.CountCorrection == current.CountCorrection
 	}
 	return err
 }
@@ -219,7 +219,7 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 ) []legacyOutcome {
 	outcomes := make([]legacyOutcome, len(skus))
 	_ = router.InParallel(roundSize, len(skus), func(i int) error {
-		outcomes[i].err = router.Insist(ctx, func() error { return do(skus[i], &outcomes[i]) })
+		outcomes[i].err = router.Retry(ctx, func() error { return do(skus[i], &outcomes[i]) })
 		return nil
 	})
 	for i, o := range outcomes {
@@ -243,7 +243,7 @@ func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcom
 		template.undoData = data
 		template.SKUs = groups[data]
 		note, _ := json.Marshal(&template) // Every chunk can be marshaled.
-		c.audit.KeepUndo(c.id, note)
+		c.audit.SaveUndoChunk(c.id, note)
 		delete(groups, data)
 		delete(sizes, data)
 	}
@@ -263,7 +263,7 @@ func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcom
 }
 
 func (c *legacyChange) setPaused(ctx context.Context, sku string, paused bool, o *legacyOutcome) error {
-	current, err := c.router.AtAnchor(ctx, sku)
+	current, err := c.router.ReadAtAnchor(ctx, sku)
 	if err != nil || current.Policy.Paused == paused && !o.changed {
 		return err
 	}
@@ -285,12 +285,12 @@ func (c *legacyChange) patchPolicy(ctx context.Context, sku string, rules, expec
 		if err := ApplyRules(rules, policy); err != nil {
 			return err
 		}
-		previous := router.Difference(policy, &before)
+		previous := router.PolicyDiff(policy, &before)
 		if previous == "" {
 			return errNoChange
 		}
 		wanted := before
-		if expected != "" && (ApplyRules(expected, &wanted) != nil || router.Difference(&before, &wanted) != "") {
+		if expected != "" && (ApplyRules(expected, &wanted) != nil || router.PolicyDiff(&before, &wanted) != "") {
 			return fieldsModifiedError(sku)
 		}
 		o.changed = true

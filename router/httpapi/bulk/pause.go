@@ -18,7 +18,7 @@ func (e pauseEdit) plan(sku *allocator.BucketReport, _ *step) (bool, error) {
 	return sku.Policy.Paused != e.paused, nil
 }
 
-func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
 	return e.router.SetPausedByJob(ctx, sku, e.paused, e.jobID)
 }
 
@@ -36,9 +36,9 @@ func (e pauseEdit) isReverted(sku *allocator.BucketReport, _ *step) bool {
 	return sku.Policy.Paused != e.paused
 }
 
-func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error) {
+func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error) {
 	if !e.isLastChange(sku, s) {
-		return router.Changed{}, preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
+		return router.SKUChange{}, preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
 			"change, so it was not reverted. Pause or resume it manually")
 	}
 	return e.router.SetPausedByJob(ctx, sku, !e.paused, e.jobID)

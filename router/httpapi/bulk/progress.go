@@ -65,4 +65,6 @@ func (p *Progress) addEffect(effect api.Effect) {
 }
 
 // toProblem returns the problem that a single request would have returned for an error.
-func toProblem(err error) *api.Problem { return problems.Describe(err, problems.Origin{Keyed: true}) }
+func toProblem(err error) *api.Problem {
+	return problems.Describe(err, problems.Origin{SafeToRetry: true})
+}

@@ -20,18 +20,18 @@ type rulesEdit struct {
 }
 
 func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
-	before := router.Wanted(sku)
+	before := router.AsPatch(sku)
 	after, err := patchedPolicy(sku, e.rules)
 	if err != nil {
 		return false, err
 	}
-	s.Before = router.Difference(&after, &before)
-	s.After = router.Difference(&before, &after)
+	s.Before = router.PolicyDiff(&after, &before)
+	s.After = router.PolicyDiff(&before, &after)
 	return s.After != "", nil
 }
 
 // send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same result.
-func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
 	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), e.rules)
 }
 
@@ -53,9 +53,9 @@ func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
 	return hasValues(sku, s.Before)
 }
 
-func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error) {
+func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error) {
 	if !hasValues(sku, s.After) {
-		return router.Changed{}, fieldsModifiedError(string(sku.SKU))
+		return router.SKUChange{}, fieldsModifiedError(string(sku.SKU))
 	}
 	return putPolicy(ctx, e.router, sku, "", s.Before)
 }
@@ -67,18 +67,18 @@ func fieldsModifiedError(sku string) error {
 
 // hasValues reports whether a SKU's policy already has the values of a patch.
 func hasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
-	current := router.Wanted(sku)
+	current := router.AsPatch(sku)
 	wanted, err := patchedPolicy(sku, patch)
-	return err == nil && router.Difference(&current, &wanted) == ""
+	return err == nil && router.PolicyDiff(&current, &wanted) == ""
 }
 
 // putPolicy applies a patch to a SKU that still has the reported version.
 func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
 	patch api.MergePatch,
-) (router.Changed, error) {
+) (router.SKUChange, error) {
 	policy, err := patchedPolicy(sku, patch)
 	if err != nil {
-		return router.Changed{}, err
+		return router.SKUChange{}, err
 	}
 	req := &router.PutSKURequest{SKU: string(sku.SKU), Key: key, IfMatch: sku.Policy.PublicVersion()}
 	req.PatchSKURequest = policy
@@ -87,7 +87,7 @@ func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketRepor
 
 // patchedPolicy returns a SKU's policy with a patch applied. The error is a *router.Invalid.
 func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.PatchSKURequest, error) {
-	policy := router.Wanted(sku)
+	policy := router.AsPatch(sku)
 	if err := ApplyRules(patch, &policy); err != nil {
 		return policy, err
 	}
@@ -101,7 +101,7 @@ func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.Patch
 func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(rules), &fields) // d.Read reports any syntax error.
-	d := input.Document{Patch: true}
+	d := input.Decoder{IsMergePatch: true}
 	for _, name := range []string{"components", "metadata"} {
 		if fields[name] != nil {
 			d.Errors = append(d.Errors, api.FieldAt("/"+name, "cannot be set in a bulk change: set it on each SKU individually"))

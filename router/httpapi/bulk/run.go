@@ -39,7 +39,7 @@ var (
 			"Retry the request, with the same Idempotency-Key if it had one",
 	}
 	errTooLarge = &problems.Error{
-		Code:   problems.Invalid,
+		Code:   problems.InvalidRequest,
 		Detail: "the selection is too large to store. Nothing was changed. Split the change, for example by prefix",
 	}
 )
@@ -168,7 +168,7 @@ func storingRejections(next transition) transition {
 
 // isRejection reports whether an error says that the change is not possible for a SKU.
 func isRejection(err error) bool {
-	_, isRefusal := errors.AsType[*router.Refusal](err)
+	_, isRefusal := errors.AsType[*router.Rejection](err)
 	_, invalid := errors.AsType[*router.Invalid](err)
 	return isRefusal || invalid
 }
@@ -192,7 +192,7 @@ func (j *job) reportApplied(t *task, progress *Progress) {
 func (j *job) unfinishedError(t *task) error {
 	err := cmp.Or[error](t.err, j.writeErr, errContended)
 	mayBeApplied := j.steps[t.index].State == planned || t.sentRevert
-	if mayBeApplied && router.Passing(err) { // The error would claim that nothing was changed.
+	if mayBeApplied && router.IsTransient(err) { // The error would claim that nothing was changed.
 		return errOutcomeUnknown
 	}
 	return err
@@ -288,7 +288,7 @@ func (j *job) advance(ctx context.Context, round []*task, from state, next trans
 		}
 	}
 	_ = router.InParallel(roundSize, len(due), func(i int) error {
-		due[i].err = router.Insist(ctx, func() error { return next(ctx, due[i]) })
+		due[i].err = router.Retry(ctx, func() error { return next(ctx, due[i]) })
 		return nil
 	})
 	_ = j.appendEntries(ctx, func() *entry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.

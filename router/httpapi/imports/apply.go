@@ -23,11 +23,11 @@ const maxParallelSKUs = 1000
 //
 // Inventory counts run first, because a rejected count must leave its row's policy unchanged. Bundles run last,
 // because their components must exist.
-func (im *Import) Do(ctx context.Context) {
+func (im *Import) Apply(ctx context.Context) {
 	key := rand.Text() // With this idempotency key, a retried step takes effect only once.
-	_ = router.Insist(ctx, func() error {
+	_ = router.Retry(ctx, func() error {
 		for i := range im.steps {
-			if s := &im.steps[i]; router.Passing(s.err) {
+			if s := &im.steps[i]; router.IsTransient(s.err) {
 				s.err = nil
 			}
 		}
@@ -41,7 +41,7 @@ func (im *Import) Do(ctx context.Context) {
 				}
 				return nil
 			})
-			if i := slices.IndexFunc(im.steps, func(s step) bool { return router.Passing(s.err) }); i >= 0 {
+			if i := slices.IndexFunc(im.steps, func(s step) bool { return router.IsTransient(s.err) }); i >= 0 {
 				im.postponePuts(im.steps[i].err)
 				return im.steps[i].err
 			}
@@ -68,13 +68,13 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 			pending = append(pending, s)
 		}
 	}
-	for batch := range slices.Chunk(pending, input.MaxItems) {
+	for batch := range slices.Chunk(pending, input.MaxBatchItems) {
 		counts := make([]router.CountItem, len(batch))
 		for i, s := range batch {
 			counts[i].CountItem = *s.count
 			counts[i].IdempotencyKey = key
 		}
-		outcomes, err := im.Router.Counts(ctx, counts)
+		outcomes, err := im.Router.RecordCounts(ctx, counts)
 		for i, s := range batch {
 			s.err = err
 			if err == nil {
@@ -85,7 +85,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 			}
 			s.count = nil
 			s.After = outcomes[i].OnHand
-			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.Agreed().Format < format.Rules
+			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.ClusterConfig().Format < format.Version6
 			if s.put != nil && shortfallRaisedVersion {
 				s.put.IfMatch = outcomes[i].Version
 			}
@@ -103,7 +103,7 @@ func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key stri
 		s.put = nil
 	}
 	if s.restock != nil {
-		result, err := im.Router.Restock(ctx, sku, im.Delivery, s.restock)
+		result, err := im.Router.Restock(ctx, sku, im.RestockReference, s.restock)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (im *Import) Results() []api.ImportResult {
 
 // InvalidRowResult reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it also
 // returns the row's result.
-func (im *Import) Unfit(row int) (api.ImportResult, bool) {
+func (im *Import) InvalidRowResult(row int) (api.ImportResult, bool) {
 	s := step{err: im.validateRow(im.File.Rows[row])}
 	return im.rowResult(row, &s), s.err != nil
 }
@@ -145,7 +145,7 @@ func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	if s.err == nil {
 		return r
 	}
-	p := problems.Describe(s.err, problems.Origin{Op: "import_skus", Keyed: true})
+	p := problems.Describe(s.err, problems.Origin{Op: "import_skus", SafeToRetry: true})
 	if p.Code == problems.UnknownOutcome {
 		p.Detail = "The request timed out, so this row may or may not have been applied. You can safely import the file again, because no row is applied twice."
 	}
@@ -155,7 +155,7 @@ func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	r.Outcome = api.ImportRefused
 	r.Status = p.Status
 	r.Problem = p
-	if row.Skipped != "" {
+	if row.SkipReason != "" {
 		r.Outcome = api.ImportSkipped
 	}
 	return r

@@ -23,14 +23,14 @@ var exportColumns = []string{
 
 // ExportHeadings returns the first row of an export. It starts with a byte order mark, so that spreadsheet
 // applications recognize UTF-8.
-func Headings() []string {
+func ExportHeadings() []string {
 	row := append([]string{}, exportColumns...)
 	row[0] = "\uFEFF" + row[0]
 	return row
 }
 
 // ExportRow returns the cells of a SKU in an export. The exported_at cell is empty if exportedAt is zero.
-func Cells(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
+func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	timestamp := func(at api.Time) string {
 		if at == 0 {
@@ -88,7 +88,7 @@ func protectFromSpreadsheet(text string) string {
 
 // WriteTemplate writes an empty Excel workbook for an import, with column headings in plain words. Its
 // cell formats prevent the spreadsheet application from converting a SKU into a number or a date.
-func Template(w io.Writer) error {
+func WriteTemplate(w io.Writer) error {
 	const (
 		sheet      = "Sheet1"
 		textFormat = 49 // This is the ID of Excel's built-in text format.

@@ -37,7 +37,7 @@ func TestExportCanBeImported(t *testing.T) {
 		var text strings.Builder
 		w := csv.NewWriter(&text)
 		w.Comma = ';' // German Excel saves CSV with semicolons.
-		if err := w.WriteAll([][]string{Headings(), Cells(&sku, exportedAt, time.FixedZone("", 3600))}); err != nil {
+		if err := w.WriteAll([][]string{ExportHeadings(), ExportRow(&sku, exportedAt, time.FixedZone("", 3600))}); err != nil {
 			t.Fatal(err)
 		}
 		if formula := strings.Contains(text.String(), `="`); formula != strings.ContainsAny(name, "0=@-/'") {
@@ -52,8 +52,8 @@ func TestExportCanBeImported(t *testing.T) {
 			t.Errorf("%s: the export time is %v, want %v", name, r.ExportedAt, exportedAt)
 		}
 		var got api.ImportSKU
-		if err := json.Unmarshal(r.Finished(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
-			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, 130 counted and 120 booked", name, r.Finished(nil, false), err)
+		if err := json.Unmarshal(r.AppendJSON(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
+			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, 130 counted and 120 booked", name, r.AppendJSON(nil, false), err)
 		}
 		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
 		if !reflect.DeepEqual(got.PatchSKURequest, want) {
@@ -70,7 +70,7 @@ func TestExportCanBeImported(t *testing.T) {
 // TestTemplate fills in the template as a merchandiser would, and checks that an import recognizes every column.
 func TestTemplate(t *testing.T) {
 	var file bytes.Buffer
-	if err := Template(&file); err != nil {
+	if err := WriteTemplate(&file); err != nil {
 		t.Fatal(err)
 	}
 	book, err := excelize.OpenReader(&file)
@@ -82,12 +82,12 @@ func TestTemplate(t *testing.T) {
 	if err := errors.Join(book.SetSheetRow("Sheet1", "A2", &[]any{"00417", "Lamp", 12, 2, 1, 3, eight, eight.Add(4 * time.Hour)}), book.Write(&file)); err != nil {
 		t.Fatal(err)
 	}
-	f, err := stockfile.Read(&file, stockfile.Options{Chosen: map[string]string{"time_zone": "Europe/Berlin"}})
+	f, err := stockfile.Read(&file, stockfile.Options{Overrides: map[string]string{"time_zone": "Europe/Berlin"}})
 	if err != nil || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
 		t.Fatalf("reading the template returned %+v and error %v, want all columns mapped", f, err)
 	}
 	const want = `{"sku":"00417","max_per_buyer":2,"max_per_reservation":1,"safety_stock":3,"sale_ends_at":"2031-01-05T23:00:00.000Z","sale_starts_at":"2031-01-05T19:00:00.000Z","metadata":{"name":"Lamp"},"on_hand":12}`
-	if got := strings.TrimSpace(string(f.Rows[0].Finished(nil, false))); got != want {
+	if got := strings.TrimSpace(string(f.Rows[0].AppendJSON(nil, false))); got != want {
 		t.Errorf("the row was read as %s with errors %v, want %s", got, f.Rows[0].Errors, want)
 	}
 }

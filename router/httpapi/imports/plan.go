@@ -28,17 +28,17 @@ var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "delive
 // Import is one import of a stock file, with its options and its plan. Without a Router, as in the CLI, it can only
 // validate rows and summarize results.
 type Import struct {
-	Router *router.Router
-	File   *stockfile.File
-	Plain  bool // See input.Decoder.
+	Router      *router.Router
+	File        *stockfile.File
+	Format3SKUs bool // See input.Decoder.
 
-	Policy    bool     // The import updates the policies of existing SKUs.
-	Count     bool     // The import records the quantities of existing SKUs as inventory counts.
-	BookedNow bool     // The user has stated that no stock has moved since the count.
-	CountedAt api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
-	Delivery  string   // If RestockReference is not empty, the import is a restock with this reference.
-	Paused    bool     // New SKUs are created paused.
-	OpensAt   api.Time // The sale start for new SKUs whose rows have none.
+	UpdatesPolicies        bool     // The import updates the policies of existing SKUs.
+	RecordsInventoryCounts bool     // The import records the quantities of existing SKUs as inventory counts.
+	BookedNow              bool     // The user has stated that no stock has moved since the count.
+	CountedAt              api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
+	RestockReference       string   // If RestockReference is not empty, the import is a restock with this reference.
+	CreatePaused           bool     // New SKUs are created paused.
+	OpensAt                api.Time // The sale start for new SKUs whose rows have none.
 
 	// The book inventory that BookedNow supplied for each count. It is part of the plan hash.
 	assumedBooked []int64
@@ -50,16 +50,16 @@ type Import struct {
 func New(parameter func(name string) string) (im *Import, conflicts []api.FieldError) {
 	existing := parameter("existing")
 	im = &Import{
-		Policy:    strings.Contains(existing, "policy"),
-		Count:     strings.Contains(existing, "count"),
-		BookedNow: parameter("booked") != "",
-		Delivery:  cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
-		Paused:    parameter("paused") == "1" || parameter("paused") == "true",
+		UpdatesPolicies:        strings.Contains(existing, "policy"),
+		RecordsInventoryCounts: strings.Contains(existing, "count"),
+		BookedNow:              parameter("booked") != "",
+		RestockReference:       cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
+		CreatePaused:           parameter("paused") == "1" || parameter("paused") == "true",
 	}
 	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // This fails only if the parameter is missing.
 	im.CountedAt = input.MovementTime(im.CountedAt, parameter("counted_at"))
 	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
-	if im.Count && im.Delivery != "" {
+	if im.RecordsInventoryCounts && im.RestockReference != "" {
 		conflicts = append(conflicts, api.FieldError{Parameter: "delivery", Detail: "cannot be combined with existing=count, because a file is either a restock or an inventory count"})
 	}
 	return im, conflicts
@@ -67,10 +67,10 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 
 // Read parses the stock file into im.File, with the format options that the parameters specify. See stockfile.Read.
 func (im *Import) Read(file io.Reader, parameter func(name string) string, o stockfile.Options) (err error) {
-	o.Chosen = make(map[string]string)
-	o.Delivery = im.Delivery != ""
+	o.Overrides = make(map[string]string)
+	o.IsRestock = im.RestockReference != ""
 	for _, name := range stockfile.Parameters {
-		o.Chosen[name] = parameter(name)
+		o.Overrides[name] = parameter(name)
 	}
 	im.File, err = stockfile.Read(file, o)
 	return err
@@ -98,7 +98,7 @@ type currentSKU struct {
 // Prepare reads the SKUs of the file and plans a step for each row. It changes nothing.
 func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	var existing map[string]*currentSKU
-	err := router.Insist(ctx, func() (err error) {
+	err := router.Retry(ctx, func() (err error) {
 		existing, err = im.readExistingSKUs(ctx)
 		return err
 	})
@@ -118,35 +118,37 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		} else {
 			s.err = im.planCreate(s, row)
 		}
-		if im.Delivery != "" && s.err == nil {
+		if im.RestockReference != "" && s.err == nil {
 			s.err = im.planRestock(s, row, existing[row.SKU])
 		}
 	}
-	return router.Insist(ctx, func() error { return cmp.Or(im.previewTimedCounts(ctx), im.checkRepeatedRestocks(ctx)) })
+	return router.Retry(ctx, func() error { return cmp.Or(im.previewTimedCounts(ctx), im.checkRepeatedRestocks(ctx)) })
 }
 
 // updatesExisting reports whether the import may change existing SKUs.
-func (im *Import) updatesExisting() bool { return im.Policy || im.Count || im.Delivery != "" }
+func (im *Import) updatesExisting() bool {
+	return im.UpdatesPolicies || im.RecordsInventoryCounts || im.RestockReference != ""
+}
 
 // planRestock adds a restock of the row's quantity to its step. current is nil for a new SKU. A new SKU is created
 // without stock and then restocked, so that a repeated import recognizes the restock for it too.
 func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
 	switch {
 	case row.Units == nil:
-		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
+		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	case *row.Units < 0 || *row.Units > int64(allocator.MaxQuantity):
 		detail := fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.Units, allocator.MaxQuantity)
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", detail)})}
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", detail)})}
 	case *row.Units == 0:
 		return nil
 	case current == nil && s.put.SafetyStock > 0:
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
 	case current == nil:
 		*s.put.OnHand = 0
 	case len(current.policy.Components) > 0:
-		return &router.Refusal{Code: allocator.CodeSKUComposed, SKU: allocator.SKU(row.SKU)}
+		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: allocator.SKU(row.SKU)}
 	}
-	s.restock = &api.RestockRequest{Quantity: *row.Units, Reference: im.Delivery}
+	s.restock = &api.RestockRequest{Quantity: *row.Units, Reference: im.RestockReference}
 	return nil
 }
 
@@ -166,14 +168,14 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	if lines == nil {
 		return nil
 	}
-	keyUsed, sameQuantity, err := im.Router.Delivered(ctx, im.Delivery, lines)
+	keyUsed, sameQuantity, err := im.Router.CheckRestocked(ctx, im.RestockReference, lines)
 	for i := 0; i < len(steps) && err == nil; i++ {
 		switch s := steps[i]; {
 		case sameQuantity[i]:
 			s.restock = nil
 		case keyUsed[i]:
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
-				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.Delivery, lines[i].Quantity)}
+				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
 			s.Outcome = api.ImportChanged
 			s.After = s.Before + s.restock.Quantity
@@ -196,7 +198,7 @@ func (im *Import) previewTimedCounts(ctx context.Context) error {
 	if counts == nil {
 		return nil
 	}
-	after, err := im.Router.AfterCounts(ctx, counts)
+	after, err := im.Router.PreviewCounts(ctx, counts)
 	if err != nil {
 		return err
 	}
@@ -218,14 +220,14 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 		}
 	}
 	existing := make(map[string]*currentSKU)
-	err := im.Router.Look(ctx, names, func(s *router.Stock) {
+	err := im.Router.ForEachStock(ctx, names, func(s *router.Stock) {
 		p := &s.Anchor.Policy
 		existing[string(s.Anchor.SKU)] = &currentSKU{
-			policy:       router.Wanted(s.Anchor),
+			policy:       router.AsPatch(s.Anchor),
 			version:      p.PublicVersion(),
 			paused:       p.Paused,
 			levels:       s.Sums(),
-			hasShipments: s.Shipping(),
+			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),
 		}
 	})
@@ -235,12 +237,12 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 // validateRow returns an error if a row is skipped or invalid regardless of the state of its SKU.
 func (im *Import) validateRow(row *stockfile.Row) error {
 	switch {
-	case row.Skipped != "":
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which was skipped because the row is "+row.Skipped)})}
+	case row.SkipReason != "":
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which was skipped because the row is "+row.SkipReason)})}
 	case len(row.Errors) > 0:
 		errs := row.Errors
 		// Report the policy errors too, so that the user can fix everything before the next import.
-		policyErr := im.decodeRow(row, row.Patch(), true, new(api.PatchSKURequest))
+		policyErr := im.decodeRow(row, row.PatchJSON(), true, new(api.PatchSKURequest))
 		if rest, ok := errors.AsType[*router.Invalid](policyErr); ok {
 			errs = append(errs, rest.Errors...)
 		}
@@ -252,27 +254,27 @@ func (im *Import) validateRow(row *stockfile.Row) error {
 // planCreate fills in the step that creates the SKU of a row.
 func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	if row.Units == nil {
-		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
+		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	}
 	if *row.Units < 0 { // Shop platforms export negative stock after overselling.
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.Units))})}
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.Units))})}
 	}
 	var want api.ImportSKU
-	if err := im.decodeRow(row, row.Finished(nil, false), false, &want); err != nil {
+	if err := im.decodeRow(row, row.AppendJSON(nil, false), false, &want); err != nil {
 		return err
 	}
 	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.OpensAt)
 	put := api.PutSKURequest{OnHand: &want.OnHand, PatchSKURequest: want.PatchSKURequest}
 	if errs := put.Validate(); len(errs) > 0 {
-		return &router.Invalid{Errors: row.Named(errs)}
+		return &router.Invalid{Errors: row.AddColumnNames(errs)}
 	}
-	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.Paused, PutSKURequest: put}
+	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.CreatePaused, PutSKURequest: put}
 	want.Metadata = nil // The result omits the metadata, which may be large. The summary reports the name separately.
 	s.ImportResult = api.ImportResult{
 		Outcome: api.ImportCreated,
 		After:   want.OnHand,
-		Paused:  im.Paused,
-		Rules:   router.Difference(new(api.PatchSKURequest), &want.PatchSKURequest),
+		Paused:  im.CreatePaused,
+		Rules:   router.PolicyDiff(new(api.PatchSKURequest), &want.PatchSKURequest),
 	}
 	if want.SaleStartsAt > api.TimeOf(time.Now()) {
 		s.OpensAt = want.SaleStartsAt
@@ -282,10 +284,10 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 
 // decodeRow decodes the JSON form of a row. Its errors name the columns of the file.
 func (im *Import) decodeRow(row *stockfile.Row, text []byte, patch bool, into any) error {
-	d := input.Document{Patch: patch, Plain: im.Plain}
+	d := input.Decoder{IsMergePatch: patch, Format3SKUs: im.Format3SKUs}
 	d.Read(text, into)
 	if len(d.Errors) > 0 {
-		return &router.Invalid{Errors: row.Named(d.Errors)}
+		return &router.Invalid{Errors: row.AddColumnNames(d.Errors)}
 	}
 	return nil
 }
@@ -301,13 +303,13 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 		policy.SaleStartsAt = cmp.Or(im.OpensAt, policy.SaleStartsAt)
 		s.Paused = current.paused
 	}
-	if im.Policy || !im.updatesExisting() {
-		err = im.decodeRow(row, row.Patch(), true, &policy)
-		s.Rules = router.Difference(&current.policy, &policy)
+	if im.UpdatesPolicies || !im.updatesExisting() {
+		err = im.decodeRow(row, row.PatchJSON(), true, &policy)
+		s.Rules = router.PolicyDiff(&current.policy, &policy)
 	}
 	switch {
 	case !im.updatesExisting():
-		return &router.Refusal{Code: allocator.CodeSKUExists, SKU: allocator.SKU(row.SKU)}
+		return &router.Rejection{Code: allocator.CodeSKUExists, SKU: allocator.SKU(row.SKU)}
 	case err != nil:
 		return err
 	case s.Rules != "":
@@ -315,10 +317,10 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 			SKU: row.SKU, IfMatch: current.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy},
 		}
 		if errs := s.put.Validate(); len(errs) > 0 {
-			return &router.Invalid{Errors: row.Named(errs)}
+			return &router.Invalid{Errors: row.AddColumnNames(errs)}
 		}
 	}
-	if im.Count {
+	if im.RecordsInventoryCounts {
 		s.count, err = im.planCount(row, current)
 		if err != nil {
 			return err
@@ -338,15 +340,15 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.CountItem, error) {
 	var errs []api.FieldError // Report all errors together, so that the user can fix them at once.
 	if row.Counted == nil {
-		uncounted := row.Uncounted()
+		uncounted := row.CheckUsableAsCount()
 		if uncounted == nil {
 			return nil, nil
 		}
 		errs = append(errs, *uncounted)
 	}
-	at := cmp.Or(row.Time, im.CountedAt)
+	at := cmp.Or(row.CountedAt, im.CountedAt)
 	if row.Booked == nil && !im.BookedNow && at == 0 {
-		errs = append(errs, row.Lacks("booked", "is missing, so the time of the count is unknown. Enter the counts in an exported file, which has this column. Otherwise, give the time of the count or declare that no stock has moved since then: specify counted_at=TIME or booked=now"))
+		errs = append(errs, row.MissingColumnError("booked", "is missing, so the time of the count is unknown. Enter the counts in an exported file, which has this column. Otherwise, give the time of the count or declare that no stock has moved since then: specify counted_at=TIME or booked=now"))
 	}
 	if len(errs) > 0 {
 		return nil, &router.Invalid{Errors: errs}
@@ -359,13 +361,13 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 	}
 	same := count.Counted >= 0 && count.Counted-count.Booked == current.levels.OnHand-current.levels.Booked
 	// A count with a time is recorded even if its numbers match, unless it is an unedited row of an export.
-	if same && (at == 0 || row.Time == 0 && row.Exported && row.Booked != nil) {
+	if same && (at == 0 || row.CountedAt == 0 && row.CountFromExport && row.Booked != nil) {
 		return nil, nil
 	}
 	if at == 0 && im.usesExportTime(row, current) {
 		at = row.ExportedAt
 	}
-	if at == 0 && row.Booked == nil && im.Router.Agreed().Format >= format.Facts {
+	if at == 0 && row.Booked == nil && im.Router.ClusterConfig().Format >= format.Version5 {
 		at = current.asOf
 	}
 	if at != 0 {
@@ -377,13 +379,13 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 
 // maxExportAge is the age up to which the time of an export is the time of its counts. It leaves the import a minute
 // to finish before the counts are too old.
-const maxExportAge = api.Time(allocator.CountableFor) - api.Time(time.Minute/time.Millisecond)
+const maxExportAge = api.Time(allocator.MaxInventoryCountAge) - api.Time(time.Minute/time.Millisecond)
 
 // usesExportTime reports whether the count of a row is recorded with the time of its export. Otherwise the count is
 // recorded with the exported book inventory, which does not expire.
 func (im *Import) usesExportTime(row *stockfile.Row, current *currentSKU) bool {
 	exported := row.Booked != nil && row.ExportedAt != 0
-	return exported && current.asOf-row.ExportedAt <= maxExportAge && im.Router.Agreed().Format >= format.Rules
+	return exported && current.asOf-row.ExportedAt <= maxExportAge && im.Router.ClusterConfig().Format >= format.Version6
 }
 
 // validateCount returns an error if a count is negative or too old, or if the SKU has sales but no reported
@@ -391,9 +393,9 @@ func (im *Import) usesExportTime(row *stockfile.Row, current *currentSKU) bool {
 func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *api.CountItem) error {
 	switch {
 	case count.Counted < 0:
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", "must not be negative")})}
-	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.CountableFor):
-		return &router.Refusal{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", "must not be negative")})}
+	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.MaxInventoryCountAge):
+		return &router.Rejection{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
 	case current.levels.Committed > 0 && !current.hasShipments:
 		return router.ShippingUnknown(row.SKU)
 	}

@@ -18,20 +18,20 @@ import (
 //
 // If IsAmbiguous reports true for the result, isNewSKU must say whether the row's SKU was missing on the node.
 // Otherwise, pass false.
-func (im *Import) Adopt(index int, remote api.ImportResult, isNewSKU bool) api.ImportResult {
+func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU bool) api.ImportResult {
 	row := im.File.Rows[index]
-	if remote.Problem != nil && remote.Problem.Code == problems.Invalid {
+	if remote.Problem != nil && remote.Problem.Code == problems.InvalidRequest {
 		errs := slices.Clone(remote.Problem.Errors)
 		for i := range errs {
 			switch {
 			case !isQuantityError(errs[i]):
 			case im.lacksCountColumn(row) && !isNewSKU:
-				errs[i] = *row.Uncounted()
+				errs[i] = *row.CheckUsableAsCount()
 			case row.Units == nil:
-				errs[i] = row.WithoutUnits()
+				errs[i] = row.MissingQuantityError()
 			}
 		}
-		return im.rowResult(index, &step{err: &router.Invalid{Errors: row.Named(errs)}})
+		return im.rowResult(index, &step{err: &router.Invalid{Errors: row.AddColumnNames(errs)}})
 	}
 	remote.Line = row.Lines[0]
 	if remote.Outcome == "" && remote.Problem != nil { // Nodes of the first release send no outcome.
@@ -46,7 +46,7 @@ func (im *Import) Adopt(index int, remote api.ImportResult, isNewSKU bool) api.I
 // and the row's quantity cannot be its initial stock. The two errors differ only in their wording.
 func (im *Import) IsAmbiguous(index int, remote api.ImportResult) bool {
 	row, problem := im.File.Rows[index], remote.Problem
-	if problem == nil || problem.Code != problems.Invalid || !slices.ContainsFunc(problem.Errors, isQuantityError) {
+	if problem == nil || problem.Code != problems.InvalidRequest || !slices.ContainsFunc(problem.Errors, isQuantityError) {
 		return false
 	}
 	if !im.lacksCountColumn(row) {
@@ -58,7 +58,7 @@ func (im *Import) IsAmbiguous(index int, remote api.ImportResult) bool {
 
 // lacksCountColumn reports whether the import records inventory counts, but the row's quantity is not known to be one.
 func (im *Import) lacksCountColumn(row *stockfile.Row) bool {
-	return im.Count && row.Uncounted() != nil
+	return im.RecordsInventoryCounts && row.CheckUsableAsCount() != nil
 }
 
 // isQuantityError reports whether an error is about the quantity of a row. All releases use the pointer /on_hand for

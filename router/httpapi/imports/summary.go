@@ -19,14 +19,14 @@ import (
 
 // PlanHash returns a hash of what the import will do to each SKU. If BookedNow has supplied the book inventory of
 // any count, a dash and a hash of those values follow. The results must be from before Apply.
-func (im *Import) Plan(results []api.ImportResult) string {
+func (im *Import) PlanHash(results []api.ImportResult) string {
 	digest := sha256.New()
-	fmt.Fprintf(digest, "%q %t %d\n", im.Delivery, im.Paused, im.OpensAt)
+	fmt.Fprintf(digest, "%q %t %d\n", im.RestockReference, im.CreatePaused, im.OpensAt)
 	for i := range results {
 		r, row := &results[i], im.File.Rows[i]
 		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status,
 			formatOptional(row.Units), formatOptional(row.Counted), formatOptional(row.Booked),
-			row.Fields, cmp.Or(row.Time, im.CountedAt))
+			row.FieldsJSON, cmp.Or(row.CountedAt, im.CountedAt))
 	}
 	plan := hex.EncodeToString(digest.Sum(nil)[:8])
 	if im.assumedBooked != nil {
@@ -38,7 +38,7 @@ func (im *Import) Plan(results []api.ImportResult) string {
 
 // OutdatedPlanError returns the error for an import whose current plan hash differs from the one that the client
 // has previewed.
-func Outdated(planned, current string) error {
+func OutdatedPlanError(planned, current string) error {
 	detail := "the import no longer matches its plan: create a new plan with dry_run=1"
 	_, plannedBooked, _ := strings.Cut(planned, "-")
 	if _, booked, counts := strings.Cut(current, "-"); counts && plannedBooked != "" && plannedBooked != booked {
@@ -63,7 +63,7 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 		Changes: largestChanges(results),
 		Reasons: []api.ImportReason{},
 		Ignored: []string{},
-		Sheets:  append([]string{}, im.File.Sheets...),
+		Sheets:  append([]string{}, im.File.UnreadSheets...),
 		Similar: findSimilarSKUs(results),
 	}
 	for _, c := range s.Reading.Columns {
@@ -229,7 +229,7 @@ func fullDetail(p *api.Problem) string {
 	if len(p.Errors) > 1 {
 		var all []string
 		for _, e := range p.Errors {
-			all = append(all, problems.Sentence(e))
+			all = append(all, problems.FormatFieldError(e))
 		}
 		text = strings.Join(all, " ")
 	}
@@ -241,7 +241,7 @@ var rowSpecificText = regexp.MustCompile(`"[^"]*"|\d[\d.,]*`)
 
 // reasonKey returns a key that is equal for problems with the same cause.
 func reasonKey(p *api.Problem) string {
-	if p.Code != problems.Invalid {
+	if p.Code != problems.InvalidRequest {
 		return p.Code
 	}
 	var all strings.Builder

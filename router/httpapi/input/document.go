@@ -36,17 +36,17 @@ const (
 // can list several.
 //
 // A Decoder can be reused, but is not safe for concurrent use.
-type Document struct {
-	src     bytes.Buffer
-	dec     jsontext.Decoder // dec validates the syntax before any field is read.
-	json    jsontext.Value
-	offset  int    // The read position in json.
-	scratch []byte // A buffer for unescaping strings.
-	Patch   bool   // The body is a JSON merge patch (RFC 7396).
+type Decoder struct {
+	src          bytes.Buffer
+	dec          jsontext.Decoder // dec validates the syntax before any field is read.
+	json         jsontext.Value
+	offset       int    // The read position in json.
+	scratch      []byte // A buffer for unescaping strings.
+	IsMergePatch bool   // The body is a JSON merge patch (RFC 7396).
 	// SKU names must be valid in format 3, because the cluster may contain nodes of that format.
-	Plain   bool
-	Errors  []api.FieldError
-	Refused map[int]error // The errors of invalid batch items, by index.
+	Format3SKUs   bool
+	Errors        []api.FieldError
+	RejectedItems map[int]error // The errors of invalid batch items, by index.
 
 	itemIndex    int              // The index of the batch item that is being read.
 	writtenTimes map[int]api.Time // See WrittenTime.
@@ -74,7 +74,7 @@ var schemaCache sync.Map
 
 // RegisterBodyType builds the schema of a body type in advance. It panics if constraints lacks one of the type's
 // fields, so that this mistake shows at startup.
-func Prepare(body reflect.Type) { schemaOf(body) }
+func RegisterBodyType(body reflect.Type) { schemaOf(body) }
 
 // schemaOf returns the schema of a struct type. It panics if constraints lacks one of the type's fields.
 func schemaOf(t reflect.Type) *objectSchema {
@@ -115,8 +115,8 @@ type validator interface{ Validate() []api.FieldError }
 
 // Read decodes body into the struct that into points to. It replaces Errors and RejectedItems with the errors that
 // it finds.
-func (d *Document) Read(body []byte, into any) {
-	d.Errors, d.Refused = nil, nil
+func (d *Decoder) Read(body []byte, into any) {
+	d.Errors, d.RejectedItems = nil, nil
 	d.itemIndex, d.writtenTimes = 0, nil
 	if d.checkSyntax(body) {
 		d.offset = 0
@@ -127,7 +127,7 @@ func (d *Document) Read(body []byte, into any) {
 
 // checkSyntax reports whether body is exactly one JSON value in UTF-8, without duplicate names in any object. If
 // so, it sets d.json. Otherwise, it records an error.
-func (d *Document) checkSyntax(body []byte) bool {
+func (d *Decoder) checkSyntax(body []byte) bool {
 	if isPlainJSON(body) {
 		d.json = body
 		return true
@@ -148,7 +148,7 @@ func (d *Document) checkSyntax(body []byte) bool {
 }
 
 // addSyntaxError records an error of the JSON parser as a field error.
-func (d *Document) addSyntaxError(err error) {
+func (d *Decoder) addSyntaxError(err error) {
 	pointer, detail := "", "is incomplete: unexpected end of JSON input"
 	var syntax *jsontext.SyntacticError
 	if errors.As(err, &syntax) {
@@ -165,7 +165,7 @@ func (d *Document) addSyntaxError(err error) {
 
 // addError records an error. The pointer is relative to the value that is being read, and is empty for the value
 // itself.
-func (d *Document) addError(pointer, detail string) {
+func (d *Decoder) addError(pointer, detail string) {
 	if len(d.Errors) < maxFieldErrors {
 		d.Errors = append(d.Errors, api.FieldAt(pointer, detail))
 	}
@@ -181,7 +181,7 @@ func prefixPointers(segment string, errs []api.FieldError) {
 
 // peek returns the first byte of the next value, name or closing bracket. It skips commas and colons like white
 // space, because the syntax has already been validated.
-func (d *Document) peek() byte {
+func (d *Decoder) peek() byte {
 	for ; ; d.offset++ {
 		switch c := d.json[d.offset]; c {
 		case ' ', '\t', '\r', '\n', ',', ':':
@@ -192,7 +192,7 @@ func (d *Document) peek() byte {
 }
 
 // nextValue consumes the next value or name, and returns its raw JSON.
-func (d *Document) nextValue() jsontext.Value {
+func (d *Decoder) nextValue() jsontext.Value {
 	first, start := d.peek(), d.offset
 	switch first {
 	case '{', '[':
@@ -220,7 +220,7 @@ func endsLiteral(c byte) bool { return c <= ' ' || c == ',' || c == ']' || c == 
 
 // readValueOfKind consumes the next value. If the value is not of the given kind, it records an error and returns
 // nil. wanted describes the kind in that error.
-func (d *Document) readValueOfKind(kind jsontext.Kind, wanted string) jsontext.Value {
+func (d *Decoder) readValueOfKind(kind jsontext.Kind, wanted string) jsontext.Value {
 	raw := d.nextValue()
 	if raw.Kind() == kind {
 		return raw
@@ -236,7 +236,7 @@ func (d *Document) readValueOfKind(kind jsontext.Kind, wanted string) jsontext.V
 
 // enterContainer consumes the opening bracket of an object or array. If the next value is of another kind, it skips
 // the value, records an error and returns false.
-func (d *Document) enterContainer(begin jsontext.Kind, wanted string) bool {
+func (d *Decoder) enterContainer(begin jsontext.Kind, wanted string) bool {
 	if d.peek() != byte(begin) {
 		d.readValueOfKind(begin, wanted)
 		return false
@@ -247,7 +247,7 @@ func (d *Document) enterContainer(begin jsontext.Kind, wanted string) bool {
 
 // hasMoreElements reports whether the current object or array has another element. If not, it consumes the closing
 // bracket.
-func (d *Document) hasMoreElements(end jsontext.Kind) bool {
+func (d *Decoder) hasMoreElements(end jsontext.Kind) bool {
 	if d.peek() != byte(end) {
 		return true
 	}
@@ -257,7 +257,7 @@ func (d *Document) hasMoreElements(end jsontext.Kind) bool {
 
 // readObject decodes an object into the struct v, and checks its required fields. If that finds no error, it calls
 // the struct's Validate method, if there is one.
-func (d *Document) readObject(o *objectSchema, v reflect.Value) {
+func (d *Decoder) readObject(o *objectSchema, v reflect.Value) {
 	if !d.enterContainer(jsontext.KindBeginObject, "an object") {
 		return
 	}
@@ -306,7 +306,7 @@ func (o *objectSchema) fieldIndex(name []byte) int {
 }
 
 // rejectUnknownField records an error for a field that the schema does not have, and skips its value.
-func (d *Document) rejectUnknownField(o *objectSchema, name string) {
+func (d *Decoder) rejectUnknownField(o *objectSchema, name string) {
 	detail := o.unknownFieldDetail
 	if name == "idempotency_key" {
 		detail = "must be sent as the Idempotency-Key header, not in the body"
@@ -316,8 +316,8 @@ func (d *Document) rejectUnknownField(o *objectSchema, name string) {
 }
 
 // readField decodes the next value into v. In a merge patch, null resets v to its zero value.
-func (d *Document) readField(f *fieldSchema, v reflect.Value) {
-	if d.Patch && d.peek() == byte(jsontext.KindNull) {
+func (d *Decoder) readField(f *fieldSchema, v reflect.Value) {
+	if d.IsMergePatch && d.peek() == byte(jsontext.KindNull) {
 		d.nextValue()
 		v.SetZero()
 		return
@@ -347,15 +347,15 @@ func (d *Document) readField(f *fieldSchema, v reflect.Value) {
 
 // readList decodes an array of objects or SKU names into the slice v. The errors of a batch item go to
 // RejectedItems instead of Errors.
-func (d *Document) readList(f *fieldSchema, v reflect.Value) {
+func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 	if !d.enterContainer(jsontext.KindBeginArray, "an array") {
 		return
 	}
-	if d.Patch { // A merge patch replaces the whole list.
+	if d.IsMergePatch { // A merge patch replaces the whole list.
 		v.SetZero()
 	}
 	if f.constraint.isBatch {
-		d.Refused = make(map[int]error)
+		d.RejectedItems = make(map[int]error)
 		v.Grow(min(int(f.constraint.max), 1+len(d.json)/typicalItemBytes))
 	}
 	count := 0
@@ -380,7 +380,7 @@ func (d *Document) readList(f *fieldSchema, v reflect.Value) {
 			continue
 		}
 		if f.constraint.isBatch { // problems.Describe adds the item's position to the pointers.
-			d.Refused[count] = &router.Invalid{Errors: slices.Clone(d.Errors[n:])}
+			d.RejectedItems[count] = &router.Invalid{Errors: slices.Clone(d.Errors[n:])}
 			d.Errors = d.Errors[:n]
 			continue
 		}
@@ -392,7 +392,7 @@ func (d *Document) readList(f *fieldSchema, v reflect.Value) {
 }
 
 // unquote returns the content of a JSON string. The result is valid only until the next call.
-func (d *Document) unquote(raw jsontext.Value) []byte {
+func (d *Decoder) unquote(raw jsontext.Value) []byte {
 	if bytes.IndexByte(raw, '\\') < 0 {
 		return raw[1 : len(raw)-1]
 	}
@@ -401,23 +401,23 @@ func (d *Document) unquote(raw jsontext.Value) []byte {
 }
 
 // readString decodes a string and checks it against a constraint. It normalizes SKU names.
-func (d *Document) readString(l *constraint) string {
+func (d *Decoder) readString(l *constraint) string {
 	raw := d.readValueOfKind(jsontext.KindString, "a string")
 	if raw == nil {
 		return ""
 	}
 	text := string(d.unquote(raw))
 	if l.isSKUName {
-		text = Name(text)
+		text = NormalizeSKU(text)
 	}
-	if detail := l.checkText(text, d.Plain); detail != "" {
+	if detail := l.checkText(text, d.Format3SKUs); detail != "" {
 		d.addError("", detail)
 	}
 	return text
 }
 
 // readInteger decodes a whole number and checks that it is within the constraint's range.
-func (d *Document) readInteger(l *constraint) int64 {
+func (d *Decoder) readInteger(l *constraint) int64 {
 	raw := d.readValueOfKind(jsontext.KindNumber, "a whole number")
 	if raw == nil {
 		return 0
@@ -443,7 +443,7 @@ func (d *Document) readInteger(l *constraint) int64 {
 	return n
 }
 
-func (d *Document) readBool() bool {
+func (d *Decoder) readBool() bool {
 	kind := d.nextValue().Kind()
 	if kind != jsontext.KindTrue && kind != jsontext.KindFalse {
 		d.addError("", "must be true or false")
@@ -453,7 +453,7 @@ func (d *Document) readBool() bool {
 
 var timeType = reflect.TypeFor[api.Time]()
 
-func (d *Document) readTime(f *fieldSchema) (at api.Time) {
+func (d *Decoder) readTime(f *fieldSchema) (at api.Time) {
 	raw := d.readValueOfKind(jsontext.KindString, "an RFC 3339 timestamp")
 	if raw == nil {
 		return 0

@@ -41,9 +41,9 @@ func TestOpenAPIHasTheLimits(t *testing.T) {
 
 func checkLimits(t *testing.T, o *objectSchema, pointer string) {
 	t.Helper()
-	_, pointer = loadOpenAPI().At(pointer) // The schema may be a reference.
+	_, pointer = loadOpenAPI().Resolve(pointer) // The schema may be a reference.
 	for _, f := range o.fields {
-		v, at := loadOpenAPI().At(pointer + "/properties/" + f.name)
+		v, at := loadOpenAPI().Resolve(pointer + "/properties/" + f.name)
 		// Only cart lines have these fields.
 		if v == nil && slices.Contains([]string{"any_of", "split", "at_least"}, f.name) {
 			continue
@@ -78,7 +78,7 @@ var requestBodyTypes = []any{
 // numbers.
 func TestWholeNumbersWrittenAsFloats(t *testing.T) {
 	for text, want := range map[string]int64{"5.0": 5, "-5.000": -5, "1.2e3": 1200, "0.0": 0, "5.5": -1, "1e30": -1} {
-		var d Document
+		var d Decoder
 		var got api.AdjustRequest
 		if d.Read([]byte(`{"reason":"x","delta":`+text+`}`), &got); d.Errors != nil {
 			got.Delta = -1
@@ -130,17 +130,17 @@ func FuzzBodies(f *testing.F) {
 
 func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	t.Helper()
-	d := Document{Patch: kind.Name() == "PatchSKURequest"}
+	d := Decoder{IsMergePatch: kind.Name() == "PatchSKURequest"}
 	got, other := reflect.New(kind), reflect.New(kind)
 	perByte := uint64(bodyAllocPerByte)
 	if f := kind.Field(0).Name; f == "Reservations" || f == "Actions" {
 		perByte = batchAllocPerByte
 	}
-	fuzzing.InProportion(t, body, perByte, bodyAllocBase, func() { d.Read(body, got.Interface()) })
+	fuzzing.CheckAllocationBound(t, body, perByte, bodyAllocBase, func() { d.Read(body, got.Interface()) })
 	if len(d.Errors) > maxFieldErrors {
 		t.Fatalf("%s has %d errors, want at most %d", kind, len(d.Errors), maxFieldErrors)
 	}
-	if len(d.Errors) != 0 || len(d.Refused) != 0 {
+	if len(d.Errors) != 0 || len(d.RejectedItems) != 0 {
 		return
 	}
 	strict := stdjson.NewDecoder(bytes.NewReader(body))

@@ -19,7 +19,7 @@ import (
 
 // MaxBatchItems is the maximum number of items in a batch. That many items fit easily into a body of 4 MiB, and
 // into one log entry.
-const MaxItems = 1000
+const MaxBatchItems = 1000
 
 const (
 	maxQuantity       = int64(allocator.MaxQuantity)
@@ -46,7 +46,7 @@ type constraint struct {
 // constraints has an entry for every body field and every parameter, by JSON name. An entry applies wherever the
 // name occurs, unless there is a more specific entry with the key "Type.name".
 var constraints = map[string]constraint{
-	"actions":             {min: 1, max: MaxItems, isBatch: true},
+	"actions":             {min: 1, max: MaxBatchItems, isBatch: true},
 	"after":               {max: maxEventCursorLen},
 	"all":                 {},
 	"any_of":              {min: 1, max: allocator.MaxLines},
@@ -58,12 +58,12 @@ var constraints = map[string]constraint{
 	"buyer_id":            {min: 1, max: allocator.MaxBuyerLen},
 	"buyer_required":      {},
 	"code":                {min: 1, max: allocator.MaxReferenceLen},
-	"columns":             {isValid: func(s string) bool { return s == "" || stockfile.Columns(s) != nil }, errorDetail: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
+	"columns":             {isValid: func(s string) bool { return s == "" || stockfile.ParseColumns(s) != nil }, errorDetail: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
 	"components":          {max: allocator.MaxLines},
 	"consistency":         oneOf("strong"),
 	"counted":             {min: 0, max: int64(allocator.MaxOnHand)},
 	"counted_at":          {isValid: isTime, errorDetail: timeRule},
-	"counts":              {min: 1, max: MaxItems, isBatch: true},
+	"counts":              {min: 1, max: MaxBatchItems, isBatch: true},
 	"cursor":              {max: allocator.MaxReferenceLen},
 	"dates":               oneOf("dmy", "mdy"),
 	"decimal":             oneOf("point", "comma"),
@@ -72,7 +72,7 @@ var constraints = map[string]constraint{
 	"delta":               {min: -maxQuantity, max: maxQuantity},
 	"disposition":         oneOf(api.DispositionResell, api.DispositionWriteOff),
 	"dry_run":             boolConstraint,
-	"encoding":            {isValid: func(s string) bool { return stockfile.Encoding(s) != nil }, errorDetail: "must be the name of an encoding, such as utf-8, windows-1250 or shift_jis"},
+	"encoding":            {isValid: func(s string) bool { return stockfile.LookupEncoding(s) != nil }, errorDetail: "must be the name of an encoding, such as utf-8, windows-1250 or shift_jis"},
 	"ended":               boolConstraint,
 	"existing":            oneOf("policy", "count", "policy,count", "count,policy"),
 	"expect":              {max: 1 << 32},
@@ -83,12 +83,12 @@ var constraints = map[string]constraint{
 	"happened_at":         {},
 	"heading":             {isValid: isLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
 	"id":                  {min: 1, max: allocator.MaxReferenceLen},
-	"idempotency_key":     {isValid: ValidKey, errorDetail: KeyRule},
+	"idempotency_key":     {isValid: ValidKey, errorDetail: IdempotencyKeyRule},
 	"instead_of":          {min: 1, max: allocator.MaxLines},
-	"key":                 {isValid: ValidKey, errorDetail: KeyRule},
+	"key":                 {isValid: ValidKey, errorDetail: IdempotencyKeyRule},
 	"late_confirm":        oneOf(api.LateConfirmRetake, api.LateConfirmReject),
 	"limit":               {isValid: isPageSize, errorDetail: "must be from 1 to " + strconv.Itoa(maxPageSize)},
-	"limit_group":         {max: allocator.MaxGroupLen, isValid: isLimitGroup, errorDetail: "must be text of at most " + strconv.Itoa(allocator.MaxGroupLen) + " bytes, without leading or trailing spaces"},
+	"limit_group":         {max: allocator.MaxLimitGroupLen, isValid: isLimitGroup, errorDetail: "must be text of at most " + strconv.Itoa(allocator.MaxLimitGroupLen) + " bytes, without leading or trailing spaces"},
 	"lines":               {min: 1, max: allocator.MaxLines},
 	"Line.quantity":       {min: 0, max: maxQuantity},
 	"locations":           oneOf("all"),
@@ -111,11 +111,11 @@ var constraints = map[string]constraint{
 	"quantity":                  {min: 1, max: maxQuantity},
 	"reason":                    {min: 1, max: allocator.MaxReferenceLen},
 	"reference":                 {min: 0, max: allocator.MaxReferenceLen},
-	"ReturnsForRequest.seconds": {min: 60, max: int64(allocator.MaxReturnsFor / 1000)},
+	"ReturnsForRequest.seconds": {min: 60, max: int64(allocator.MaxReturnWindow / 1000)},
 	"without":                   {max: maxBulkSKUs},
 	"requests_per_second":       {min: 0, max: maxQuantity},
 	"require_token":             {},
-	"reservations":              {min: 1, max: MaxItems, isBatch: true},
+	"reservations":              {min: 1, max: MaxBatchItems, isBatch: true},
 	"revision":                  {min: 1, max: 1<<53 - 1},
 	"role": oneOf(clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock,
 		clusterconfig.RoleAdmin),
@@ -133,7 +133,7 @@ var constraints = map[string]constraint{
 	"skip":             {min: 1, max: maxEventCursorLen},
 	"sku":              {isValid: isSKU, errorDetail: skuRule, isSKUName: true},
 	"sku_prefix":       {isValid: isSKUPrefix, errorDetail: skuRule, isSKUName: true},
-	"skus":             {min: 1, max: MaxItems},
+	"skus":             {min: 1, max: MaxBatchItems},
 	"BulkRequest.skus": {min: 1, max: maxBulkSKUs},
 	"sold_before":      {},
 	"spelling":         oneOf("any", "part"),
@@ -156,7 +156,7 @@ var constraints = map[string]constraint{
 
 // CheckParameter validates the value of a parameter. It returns the error detail, which is worded to follow the
 // parameter's name, or "" if the value is valid. With format3SKUs, SKU names must be valid in format 3.
-func Check(name, value string, format3SKUs bool) string {
+func CheckParameter(name, value string, format3SKUs bool) string {
 	l := constraints[name]
 	return l.checkText(value, format3SKUs)
 }
@@ -164,7 +164,7 @@ func Check(name, value string, format3SKUs bool) string {
 // checkText validates a string. It returns the error detail, or "" if the string is valid.
 func (l *constraint) checkText(text string, format3SKUs bool) string {
 	switch n := int64(len(text)); {
-	case format3SKUs && l.isSKUName && text != "" && !allocator.PlainSKU(allocator.SKU(text)):
+	case format3SKUs && l.isSKUName && text != "" && !allocator.IsPlainSKU(allocator.SKU(text)):
 		return format3SKURule
 	case l.isValid != nil && l.isValid(text):
 		return ""
@@ -184,7 +184,7 @@ func (l *constraint) rangeText() string {
 }
 
 // IdempotencyKeyRule is the error detail for an invalid idempotency key.
-const KeyRule = "must be 1 to 128 visible ASCII characters, without spaces"
+const IdempotencyKeyRule = "must be 1 to 128 visible ASCII characters, without spaces"
 
 // ValidKey reports whether s can be an idempotency key.
 func ValidKey(s string) bool {
@@ -200,7 +200,7 @@ func isSKUPrefix(s string) bool { return s == "" || isSKU(strings.TrimRight(s, "
 
 // isLimitGroup reports whether s is empty or a valid name of a limit group. The rules for SKU names apply, so that
 // two groups cannot have names that look the same.
-func isLimitGroup(s string) bool { return s == "" || len(s) <= allocator.MaxGroupLen && isSKU(s) }
+func isLimitGroup(s string) bool { return s == "" || len(s) <= allocator.MaxLimitGroupLen && isSKU(s) }
 
 func isBuyerID(s string) bool { return len(s) <= allocator.MaxBuyerLen && utf8.ValidString(s) }
 

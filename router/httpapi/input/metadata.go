@@ -10,12 +10,12 @@ import (
 
 // readMetadata decodes a free-form JSON object, and returns it in canonical form (RFC 8785). In a merge patch, the
 // object is merged into current. Numbers are kept as written, so that a large ID loses no digits.
-func (d *Document) readMetadata(l *constraint, current []byte) []byte {
+func (d *Decoder) readMetadata(l *constraint, current []byte) []byte {
 	object := bytes.Clone(d.readValueOfKind(jsontext.KindBeginObject, "an object"))
 	if object == nil {
 		return nil
 	}
-	if d.Patch {
+	if d.IsMergePatch {
 		object = applyMergePatch(current, object)
 	}
 	canonical := jsontext.Value(object)

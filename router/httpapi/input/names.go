@@ -23,23 +23,23 @@ var (
 func isSKU(name string) bool {
 	sku := allocator.SKU(name)
 	isInvisible := func(r rune) bool { return !unicode.IsPrint(r) }
-	return allocator.PlainSKU(sku) || allocator.ValidSKU(sku) && !strings.ContainsFunc(name, isInvisible)
+	return allocator.IsPlainSKU(sku) || allocator.ValidSKU(sku) && !strings.ContainsFunc(name, isInvisible)
 }
 
 // NormalizeSKU returns a SKU name in Unicode normalization form C, in which names are stored. For example, macOS
 // writes ü as two code points, and most other systems as one.
-func Name(sku string) string { return norm.NFC.String(sku) }
+func NormalizeSKU(sku string) string { return norm.NFC.String(sku) }
 
 // SKUFromPathSegment returns the normalized SKU name in a path segment. A segment that starts with ~ is encoded in
 // base64url, because proxies rewrite slashes and dots. The result is "" if that encoding is invalid.
-func PathName(segment string) string {
+func SKUFromPathSegment(segment string) string {
 	encoded, ok := strings.CutPrefix(segment, "~")
 	if !ok {
-		return Name(segment)
+		return NormalizeSKU(segment)
 	}
 	name, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(encoded, "="))
 	if err != nil {
 		return ""
 	}
-	return Name(string(name))
+	return NormalizeSKU(string(name))
 }

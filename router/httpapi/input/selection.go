@@ -8,12 +8,12 @@ import (
 )
 
 // flagsByFilterName maps the words of the filter parameter to properties of a SKU.
-var flagsByFilterName = map[string]shardrpc.Trait{
-	"paused":   shardrpc.Paused,
-	"sold_out": shardrpc.SoldOut,
-	"opens":    shardrpc.Opens,
-	"ends":     shardrpc.Ends,
-	"limited":  shardrpc.Limited,
+var flagsByFilterName = map[string]shardrpc.SKUFlag{
+	"paused":   shardrpc.FlagPaused,
+	"sold_out": shardrpc.FlagSoldOut,
+	"opens":    shardrpc.FlagSaleNotStarted,
+	"ends":     shardrpc.FlagHasSaleEnd,
+	"limited":  shardrpc.FlagHasPurchaseLimit,
 }
 
 func isFilter(text string) bool {
@@ -26,16 +26,16 @@ func isFilter(text string) bool {
 }
 
 // ParseSelection builds a selection of SKUs from the parameters prefix, search and filter, which must be valid.
-func Selection(prefix, search, filter string) router.Selection {
-	s := router.Selection{Prefix: prefix}
-	if words := strings.Fields(strings.ToLower(Name(search))); len(words) > 0 {
+func ParseSelection(prefix, search, filter string) router.SKUSelection {
+	s := router.SKUSelection{Prefix: prefix}
+	if words := strings.Fields(strings.ToLower(NormalizeSKU(search))); len(words) > 0 {
 		s.Words = words
 	}
 	for word := range strings.SplitSeq(filter, ",") {
 		if trait, negated := strings.CutPrefix(word, "not_"); negated {
-			s.Without |= flagsByFilterName[trait]
+			s.ExcludedFlags |= flagsByFilterName[trait]
 		} else {
-			s.With |= flagsByFilterName[trait]
+			s.RequiredFlags |= flagsByFilterName[trait]
 		}
 	}
 	return s

@@ -20,7 +20,7 @@ func MovementTime(parsed api.Time, text string) api.Time {
 func isMovementTime(field string) bool { return field == "counted_at" || field == "happened_at" }
 
 // adjustMovementTime applies MovementTime to a field, and remembers the time as it was written.
-func (d *Document) adjustMovementTime(parsed api.Time, text string) api.Time {
+func (d *Decoder) adjustMovementTime(parsed api.Time, text string) api.Time {
 	at := MovementTime(parsed, text)
 	if at == parsed {
 		return at
@@ -34,4 +34,4 @@ func (d *Document) adjustMovementTime(parsed api.Time, text string) api.Time {
 
 // WrittenTime returns the count or movement time of a batch item as the client wrote it, if MovementTime has changed
 // that time. Otherwise it returns zero. A body that is not a batch is item 0.
-func (d *Document) WrittenTime(item int) api.Time { return d.writtenTimes[item] }
+func (d *Decoder) WrittenTime(item int) api.Time { return d.writtenTimes[item] }

@@ -28,13 +28,13 @@ func (e *Error) Error() string { return e.Detail }
 
 // StockFileError is the error for a stock file that was rejected as a whole. Reading describes how the file was
 // interpreted up to the error.
-type Unread struct {
+type StockFileError struct {
 	Cause   error
 	Reading *api.ImportReading
 }
 
 // Error implements error.
-func (e *Unread) Error() string { return e.Cause.Error() }
+func (e *StockFileError) Error() string { return e.Cause.Error() }
 
 // The CLI finds these sentences in a problem's detail, and replaces them with advice for the command line.
 const (
@@ -47,10 +47,10 @@ const (
 
 // Origin describes the request that caused an error. It determines the wording of the problem.
 type Origin struct {
-	IDs     allocator.IDMark // IDs formats the cluster's reservation IDs.
-	Op      string           // The operation's name in the OpenAPI document.
-	Pointer string           // The JSON Pointer of the batch item, or "" for the whole body.
-	Keyed   bool             // A retry cannot apply the request twice.
+	IDs         allocator.IDSalt // IDs formats the cluster's reservation IDs.
+	Op          string           // The operation's name in the OpenAPI document.
+	Pointer     string           // The JSON Pointer of the batch item, or "" for the whole body.
+	SafeToRetry bool             // A retry cannot apply the request twice.
 
 	CreateOnly bool // The request has If-None-Match: *.
 }
@@ -58,7 +58,7 @@ type Origin struct {
 // Describe converts an error into the problem that the API returns. The code Internal indicates a bug, which the
 // caller must log.
 func Describe(err error, o Origin) *api.Problem {
-	if r, ok := errors.AsType[*router.Refusal](err); ok { // This is by far the most frequent error in a flash sale.
+	if r, ok := errors.AsType[*router.Rejection](err); ok { // This is by far the most frequent error in a flash sale.
 		return rejectionProblem(r, o)
 	}
 	return describeNonRejection(err, o)
@@ -72,10 +72,10 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		unavailableErr *router.Unavailable
 		unknownErr     *router.UnknownOutcome
 		id             router.UnknownID
-		changeErr      *clusterconfig.RefusedError
+		changeErr      *clusterconfig.RejectedError
 		shippingErr    router.ShippingUnknown
-		componentErr   *router.ComponentOf
-		fileErr        *Unread
+		componentErr   *router.ComponentInUse
+		fileErr        *StockFileError
 	)
 	switch {
 	case errors.As(err, &fileErr):
@@ -94,18 +94,18 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		coded = &Error{Code: ShippingUnknown, Detail: "cannot apply the count: " + shippingErr.Error() + ". Call POST /v1/skus/" + api.SKUSegment(string(shippingErr)) +
 			"/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first"}
 	case errors.As(err, &componentErr):
-		coded = &Error{Code: SKUIsComponent, Detail: componentErr.Error() + ". Delete SKU " + string(componentErr.Whole) + " first, or remove this SKU from its components"}
-	case errors.As(err, &changeErr) && changeErr.Unknown:
-		coded = &Error{Code: NoMember, Detail: changeErr.Reason}
+		coded = &Error{Code: SKUIsComponent, Detail: componentErr.Error() + ". Delete SKU " + string(componentErr.Bundle) + " first, or remove this SKU from its components"}
+	case errors.As(err, &changeErr) && changeErr.NotFound:
+		coded = &Error{Code: NodeNotFound, Detail: changeErr.Reason}
 	case errors.As(err, &changeErr):
-		coded = &Error{Code: ChangeRefused, Detail: changeErr.Reason}
-	case errors.Is(err, events.ErrGone):
-		coded = &Error{Code: EventsCompacted, Detail: "the events after this cursor are no longer retained. Restart the stream with after=" + router.FromPresent + " to get a snapshot of the current state, followed by new events"}
+		coded = &Error{Code: ClusterChangeRejected, Detail: changeErr.Reason}
+	case errors.Is(err, events.ErrNotRetained):
+		coded = &Error{Code: EventsCompacted, Detail: "the events after this cursor are no longer retained. Restart the stream with after=" + router.SnapshotCursor + " to get a snapshot of the current state, followed by new events"}
 	case errors.As(err, &coded):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return unknownOutcomeProblem(nil, o)
 	default:
-		return Bug()
+		return NewInternalError()
 	}
 	return New(coded.Code, strings.ToUpper(coded.Detail[:1])+coded.Detail[1:]+".")
 }
@@ -124,7 +124,7 @@ func New(code, detail string) *api.Problem {
 }
 
 // NewInternalError returns the problem for a request that has hit a bug.
-func Bug() *api.Problem {
+func NewInternalError() *api.Problem {
 	return New(Internal,
 		"The request hit a bug in Stockade and may or may not have been applied. The server log has an entry with this Request-Id.")
 }
@@ -139,9 +139,9 @@ func invalidRequestProblem(errs []api.FieldError, itemPointer string) *api.Probl
 	}
 	detail := "The request has " + strconv.Itoa(len(errs)) + " errors. Fix the fields listed in errors and retry."
 	if len(errs) == 1 {
-		detail = Sentence(errs[0])
+		detail = FormatFieldError(errs[0])
 	}
-	p := New(Invalid, detail)
+	p := New(InvalidRequest, detail)
 	p.Errors = errs
 	return p
 }
@@ -159,7 +159,7 @@ func unknownIDProblem(id router.UnknownID, itemPointer string) *api.Problem {
 }
 
 // FormatFieldError returns a field error as a full sentence.
-func Sentence(e api.FieldError) string { return errorLocation(e) + " " + e.Detail + "." }
+func FormatFieldError(e api.FieldError) string { return errorLocation(e) + " " + e.Detail + "." }
 
 // errorLocation names the header, parameter, column or field of an error, for use at the start of a sentence.
 func errorLocation(e api.FieldError) string {
@@ -178,9 +178,9 @@ func errorLocation(e api.FieldError) string {
 }
 
 // rejectionProblem returns the problem for a command that a shard has rejected.
-func rejectionProblem(r *router.Refusal, o Origin) *api.Problem {
+func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if int(r.Code) >= len(byOutcome) || byOutcome[r.Code] == nil { // An internal code must never reach the API.
-		return Bug()
+		return NewInternalError()
 	}
 	row := byOutcome[r.Code]
 	p := New(row.Code, "")
@@ -200,8 +200,8 @@ func rejectionProblem(r *router.Refusal, o Origin) *api.Problem {
 		}
 		p.Errors = []api.FieldError{api.FieldAt(o.Pointer+field, p.Detail)}
 	}
-	if len(r.Differs) > 0 {
-		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.Differs, " and "), "/", "") + ". " + p.Detail
+	if len(r.DifferingFields) > 0 {
+		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.DifferingFields, " and "), "/", "") + ". " + p.Detail
 	}
 	if len(r.AnyOf) > 0 {
 		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + row.adviceFor(o.Op)
@@ -214,8 +214,8 @@ func rejectionProblem(r *router.Refusal, o Origin) *api.Problem {
 }
 
 // addRejectionLists copies a rejection's lists of differing fields and of shortages into the problem.
-func addRejectionLists(r *router.Refusal, o Origin, p *api.Problem) {
-	for _, field := range r.Differs {
+func addRejectionLists(r *router.Rejection, o Origin, p *api.Problem) {
+	for _, field := range r.DifferingFields {
 		p.Errors = append(p.Errors, api.FieldAt(o.Pointer+field, "differs from the original request with this key"))
 	}
 	for _, s := range r.Shortages {
@@ -226,7 +226,7 @@ func addRejectionLists(r *router.Refusal, o Origin, p *api.Problem) {
 
 // expandTemplate replaces placeholders such as {sku} with the rejection's values, and also sets the corresponding
 // fields of p. It returns "" if the rejection lacks one of the values.
-func expandTemplate(template string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
+func expandTemplate(template string, r *router.Rejection, ids allocator.IDSalt, p *api.Problem) string {
 	if template == "" {
 		return ""
 	}
@@ -249,7 +249,7 @@ func expandTemplate(template string, r *router.Refusal, ids allocator.IDMark, p 
 
 // placeholderValue returns the rejection's value for a placeholder, and sets the corresponding field of p. It
 // returns "" if the rejection lacks that value.
-func placeholderValue(name string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
+func placeholderValue(name string, r *router.Rejection, ids allocator.IDSalt, p *api.Problem) string {
 	if r.SKU != "" { // A rejection without a SKU has no quantities either.
 		switch name {
 		case "sku":
@@ -266,7 +266,7 @@ func placeholderValue(name string, r *router.Refusal, ids allocator.IDMark, p *a
 	if r.Reservation.ID != (allocator.ReservationID{}) {
 		switch name {
 		case "reservation":
-			view := router.Document(ids, &r.Reservation)
+			view := router.ReservationDocument(ids, &r.Reservation)
 			if r.Reservation.Created != 0 { // A receipt has no times, and is not a complete reservation.
 				p.Reservation = &view
 			}
@@ -297,10 +297,10 @@ func setQuantityField(to **int64, q allocator.Quantity, code allocator.Code) str
 func unavailableProblem(u *router.Unavailable) *api.Problem {
 	shard := int(u.Shard)
 	where := "Shard " + strconv.Itoa(shard)
-	code, detail := ShardUnavailable, where+" is unavailable"+Since(u.Since)+": "+u.Reason.Phrase()
+	code, detail := ShardUnavailable, where+" is unavailable"+SinceSuffix(u.Since)+": "+u.Reason.Phrase()
 	switch {
 	case u.Local && u.Reason == shardrpc.ReasonDeadline:
-		code, detail = Deadline, "The request timed out (X-Timeout-Ms) before it was sent to a shard"
+		code, detail = DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent to a shard"
 	case u.Local && u.Reason == shardrpc.ReasonNotReady:
 		code, detail = NotReady, "This request requires a newer format version. Once all nodes run the new release, finalize the upgrade with stockade cluster upgrade"
 	case u.Local && u.Waiting:
@@ -308,17 +308,17 @@ func unavailableProblem(u *router.Unavailable) *api.Problem {
 	case u.Local:
 		code, detail = Overloaded, "Too many requests are in progress on this node"
 	case u.Reason == shardrpc.ReasonInvalid:
-		return Bug()
+		return NewInternalError()
 	case u.Reason == shardrpc.ReasonOverloaded:
 		code, detail = Overloaded, "Too many requests are queued for shard "+strconv.Itoa(shard)
 	case u.Reason == shardrpc.ReasonMemoryFull:
 		code, detail = MemoryFull, "The nodes of shard "+strconv.Itoa(shard)+" have no memory left for new reservations"
 	case u.Reason == shardrpc.ReasonStockUnreachable:
-		code, detail = StockUnreachable, where+" may have the remaining units, but is unreachable"+Since(u.Since)
+		code, detail = StockUnreachable, where+" may have the remaining units, but is unreachable"+SinceSuffix(u.Since)
 	}
 	advice := "Retry later"
-	if len(u.Silent) > 0 {
-		detail += ". Unreachable nodes: " + strings.Join(u.Silent, ", ")
+	if len(u.UnreachableNodes) > 0 {
+		detail += ". Unreachable nodes: " + strings.Join(u.UnreachableNodes, ", ")
 		advice = "Start these nodes, and then retry. If they are permanently lost, see stockade cluster recover --help"
 	}
 	p := New(code, detail+". Nothing was changed. "+advice+".")
@@ -329,7 +329,7 @@ func unavailableProblem(u *router.Unavailable) *api.Problem {
 }
 
 // SinceSuffix returns " (since TIME)" for the end of an error detail. It returns "" if t is zero.
-func Since(t time.Time) string {
+func SinceSuffix(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
@@ -340,7 +340,7 @@ func Since(t time.Time) string {
 // request timed out and its shard is unknown.
 func unknownOutcomeProblem(u *router.UnknownOutcome, o Origin) *api.Problem {
 	advice := RetryAdvice + ", until you get a different response."
-	if !o.Keyed {
+	if !o.SafeToRetry {
 		advice = "The request had no Idempotency-Key, so a retry may apply it twice."
 	}
 	if u == nil {

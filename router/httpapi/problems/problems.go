@@ -14,32 +14,32 @@ import (
 
 // These are the error codes that do not correspond to a result code of the ledger.
 const (
-	Invalid          = "invalid-request"
-	NoPath           = "path-not-found"
-	Method           = "method-not-allowed"
-	CrossOrigin      = "cross-origin-refused"
-	ShardUnavailable = "shard-unavailable"
-	StockUnreachable = "stock-unreachable"
-	MemoryFull       = "memory-full"
-	Unauthorized     = "unauthorized"
-	Forbidden        = "forbidden"
-	RateLimited      = "rate-limited"
-	NoToken          = "token-not-found"
-	NoMember         = "node-not-found"
-	ChangeRefused    = "cluster-change-refused"
-	ShippingUnknown  = "shipping-unknown"
-	SKUIsComponent   = "sku-is-component"
-	SaleStartDropped = "sale-start-dropped"
-	Overloaded       = "overloaded"
-	Deadline         = "deadline-exceeded"
-	EventsCompacted  = "events-compacted"
-	NotReady         = "not-ready"
-	NotLive          = "not-live"
-	UnknownOutcome   = "outcome-unknown"
-	Internal         = "internal-error"
+	InvalidRequest        = "invalid-request"
+	PathNotFound          = "path-not-found"
+	MethodNotAllowed      = "method-not-allowed"
+	CrossOrigin           = "cross-origin-refused"
+	ShardUnavailable      = "shard-unavailable"
+	StockUnreachable      = "stock-unreachable"
+	MemoryFull            = "memory-full"
+	Unauthorized          = "unauthorized"
+	Forbidden             = "forbidden"
+	RateLimited           = "rate-limited"
+	TokenNotFound         = "token-not-found"
+	NodeNotFound          = "node-not-found"
+	ClusterChangeRejected = "cluster-change-refused"
+	ShippingUnknown       = "shipping-unknown"
+	SKUIsComponent        = "sku-is-component"
+	SaleStartDropped      = "sale-start-dropped"
+	Overloaded            = "overloaded"
+	DeadlineExceeded      = "deadline-exceeded"
+	EventsCompacted       = "events-compacted"
+	NotReady              = "not-ready"
+	NotLive               = "not-live"
+	UnknownOutcome        = "outcome-unknown"
+	Internal              = "internal-error"
 
 	BackupDamaged    = "backup-damaged"
-	BackupForeign    = "backup-does-not-fit"
+	BackupMismatch   = "backup-does-not-fit"
 	ClusterInUse     = "cluster-in-use"
 	BackupIncomplete = "backup-incomplete"
 )
@@ -117,13 +117,13 @@ func defaultRetryAdvice(status int) string {
 // otherProblems defines the error codes that are not rejections by the ledger.
 var otherProblems = []definition{
 	{Explanation: api.Explanation{
-		Code: Invalid, Status: http.StatusBadRequest,
+		Code: InvalidRequest, Status: http.StatusBadRequest,
 		Title: "Invalid request",
 		What:  "The body, a header, or a parameter is not valid for this endpoint. The errors field lists each problem. Each entry names a header, a parameter, or a pointer. A pointer is a JSON Pointer into the body, and is empty for the whole body.",
 		Do:    "Fix the listed problems and retry. /openapi.json on the admin port describes every endpoint.",
 	}},
 	{Explanation: api.Explanation{
-		Code: NoPath, Status: http.StatusNotFound,
+		Code: PathNotFound, Status: http.StatusNotFound,
 		Title: "Path not found",
 		What:  "This port has no endpoint at the requested path.",
 		Do:    "Check the path and the port. The data port (8400) serves reservations and availability. The admin port (8401) serves SKU and cluster management.",
@@ -154,7 +154,7 @@ var otherProblems = []definition{
 		Do:    "Restart the stream with after=0. It sends a snapshot of the current state, followed by new events.",
 	}},
 	{Explanation: api.Explanation{
-		Code: Method, Status: http.StatusMethodNotAllowed,
+		Code: MethodNotAllowed, Status: http.StatusMethodNotAllowed,
 		Title: "Method not allowed",
 		What:  "The path exists, but does not support this HTTP method.",
 		Do:    "Use one of the methods in the Allow header.",
@@ -184,19 +184,19 @@ var otherProblems = []definition{
 		Do:    "Reduce the request rate. The RateLimit header shows how many more requests you can send right now. An administrator can raise the limit with stockade token change.",
 	}},
 	{Explanation: api.Explanation{
-		Code: NoToken, Status: http.StatusNotFound,
+		Code: TokenNotFound, Status: http.StatusNotFound,
 		Title: "API token not found",
 		What:  "The API token named in the path does not exist or was revoked.",
 		Do:    "List the API tokens with GET /v1/cluster/tokens.",
 	}},
 	{Explanation: api.Explanation{
-		Code: NoMember, Status: http.StatusNotFound,
+		Code: NodeNotFound, Status: http.StatusNotFound,
 		Title: "Node or shard not found",
 		What:  "The request names a node that is not a member of the cluster, or a shard that does not exist.",
 		Do:    "List the nodes and shards with GET /v1/cluster. A removed node is no longer a member.",
 	}},
 	{Explanation: api.Explanation{
-		Code: ChangeRefused, Status: http.StatusConflict,
+		Code: ClusterChangeRejected, Status: http.StatusConflict,
 		Title: "Cluster change rejected",
 		What:  "The change is unsafe or conflicts with the current state of the cluster. For example, a shard would have too few replicas or no possible leader, or an API token with that name already exists. This code is also returned when a request with the same Idempotency-Key was already applied and a later request has overridden it.",
 		Do:    "Resolve the cause given in the detail field, for example by adding a node, and then retry.",
@@ -208,7 +208,7 @@ var otherProblems = []definition{
 		Do:    "Check the file with stockade backup verify. Use another copy or an older backup.",
 	}},
 	{Explanation: api.Explanation{
-		Code: BackupForeign, Status: http.StatusConflict,
+		Code: BackupMismatch, Status: http.StatusConflict,
 		Title: "Backup does not match the cluster",
 		What:  "The cluster must have the same number of shards and the same retention period as the backup. Both are fixed when a cluster is created.",
 		Do:    "Create a new cluster with the settings given in the detail field, and restore into it.",
@@ -240,7 +240,7 @@ var otherProblems = []definition{
 		Do:    "Retry with exponential backoff. Memory is freed as ended reservations pass the retention period. If the error persists, give the nodes more memory. stockade doctor shows which nodes are full.",
 	}},
 	{Explanation: api.Explanation{
-		Code: Deadline, Status: http.StatusServiceUnavailable,
+		Code: DeadlineExceeded, Status: http.StatusServiceUnavailable,
 		Title: "Deadline exceeded",
 		What:  "The request's timeout (X-Timeout-Ms) elapsed before the request was sent to a shard.",
 		Do:    "Use a longer timeout, or omit the header to use the default of two seconds.",

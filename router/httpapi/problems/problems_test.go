@@ -20,7 +20,7 @@ import (
 // precedence.
 func TestEveryOutcomeHasARow(t *testing.T) {
 	for _, code := range allocator.Codes() {
-		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeSKUUnknown, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeMoved, allocator.CodeNotThere}, code)
+		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeNoBucket, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeHomeShardChanged, allocator.CodeNotInStock}, code)
 		if row := byOutcome[code]; internal != (row == nil) {
 			t.Errorf("code %s: internal is %v and defined is %v, want exactly one of them", code, internal, row != nil)
 		}
@@ -37,11 +37,11 @@ func TestEveryRejection(t *testing.T) {
 		ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusCanceled, Created: 1, Expires: 2, Ended: 3,
 		Lines: []allocator.Line{{SKU: "demo", Quantity: 1}},
 	}
-	full := router.Refusal{SKU: "demo", Requested: 3, Available: 2, Limit: 1, Reservation: held}
+	full := router.Rejection{SKU: "demo", Requested: 3, Available: 2, Limit: 1, Reservation: held}
 	for i := range rejections {
 		row := &rejections[i]
 		for _, op := range []string{"extend", "confirm", "return", "cancel", "put_sku", "reserve"} {
-			for _, r := range []router.Refusal{{}, full} {
+			for _, r := range []router.Rejection{{}, full} {
 				known := r.SKU != ""
 				r.Code = row.outcome
 				p := Describe(fmt.Errorf("wrapped: %w", &r), Origin{Op: op})
@@ -59,7 +59,7 @@ func TestEveryRejection(t *testing.T) {
 			}
 		}
 	}
-	p := Describe(&router.Refusal{Code: allocator.CodeTTLLimitExceeded, SKU: "demo", Requested: 7_200_000, Limit: 600_000}, Origin{})
+	p := Describe(&router.Rejection{Code: allocator.CodeTTLLimitExceeded, SKU: "demo", Requested: 7_200_000, Limit: 600_000}, Origin{})
 	if *p.Limit != 600 || *p.Requested != 7200 { // The API uses seconds.
 		t.Errorf("got %+v, want a limit of 600 and 7200 requested", p)
 	}
@@ -69,7 +69,7 @@ func TestEveryRejection(t *testing.T) {
 // been purged.
 func TestPurgedSaleShowsOnlyItsID(t *testing.T) {
 	sold := allocator.Reservation{ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusConfirmed}
-	p := Describe(&router.Refusal{Code: allocator.CodeReturnPeriodOver, Reservation: sold}, Origin{Op: "return"})
+	p := Describe(&router.Rejection{Code: allocator.CodeReturnPeriodOver, Reservation: sold}, Origin{Op: "return"})
 	if p.Reservation != nil || !strings.HasPrefix(p.Detail, "Reservation r-") {
 		t.Errorf("got %+v, want the ID in the detail and no reservation field", p)
 	}
@@ -85,22 +85,22 @@ func TestOtherErrors(t *testing.T) {
 		shard  bool
 	}{
 		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Since: since}, ShardUnavailable, "Shard 5 is unavailable (since 2026-09-21T14:13:20.123Z): " + shardrpc.ReasonNotLeader.Phrase() + ".", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Silent: []string{"n2", "n3"}}, ShardUnavailable, "Unreachable nodes: n2, n3. Nothing was changed. Start these nodes", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, UnreachableNodes: []string{"n2", "n3"}}, ShardUnavailable, "Unreachable nodes: n2, n3. Nothing was changed. Start these nodes", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Shard: 5}, ShardUnavailable, "Shard 5 is unavailable: " + shardrpc.ReasonDeadline.Phrase() + ".", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonStockUnreachable, Shard: 5, Since: since}, StockUnreachable, "Shard 5 may have the remaining units, but is unreachable (since ", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Shard: 5}, Overloaded, "Too many requests are queued for shard 5", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}, Overloaded, "Too many requests are in progress on this node", false},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, Waiting: true}, Overloaded, "Too many requests with wait_ms", false},
-		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, Deadline, "The request timed out (X-Timeout-Ms) before it was sent", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent", false},
 		{&router.UnknownOutcome{Shard: 5}, UnknownOutcome, "The request was sent to shard 5", true},
-		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, Invalid, "/lines must be something else.", false},
+		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, InvalidRequest, "/lines must be something else.", false},
 		{router.ShippingUnknown("shirt/red"), ShippingUnknown, "POST /v1/skus/~c2hpcnQvcmVk/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first", false},
-		{&router.ComponentOf{SKU: "bulb", Whole: "set"}, SKUIsComponent, "SKU bulb is a component of SKU set. Delete SKU set first", false},
+		{&router.ComponentInUse{SKU: "bulb", Bundle: "set"}, SKUIsComponent, "SKU bulb is a component of SKU set. Delete SKU set first", false},
 		{context.DeadlineExceeded, UnknownOutcome, "a retry may apply it twice", false},
 		{fmt.Errorf("wrapped: %w", context.Canceled), UnknownOutcome, "may or may not have been applied", false},
 		{&router.Unavailable{Reason: shardrpc.ReasonInvalid}, Internal, "hit a bug in Stockade", false},
-		{&router.Refusal{Code: allocator.CodeTransferGap}, Internal, "Request-Id", false},
-		{&router.Refusal{Code: 250}, Internal, "Request-Id", false},
+		{&router.Rejection{Code: allocator.CodeTransferGap}, Internal, "Request-Id", false},
+		{&router.Rejection{Code: 250}, Internal, "Request-Id", false},
 		{errors.New("a bug"), Internal, "Request-Id", false},
 	} {
 		p := Describe(row.err, Origin{Op: "reserve"})
@@ -130,7 +130,7 @@ func TestAdviceFitsTheOperation(t *testing.T) {
 		{allocator.CodeBelowReserved, "adjust", "same Idempotency-Key", "new"},
 		{allocator.CodeBelowReserved, "move", "new Idempotency-Key", "same"},
 	} {
-		detail := Describe(&router.Refusal{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op}).Detail
+		detail := Describe(&router.Rejection{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op}).Detail
 		if !strings.Contains(detail, tc.want) || strings.Contains(detail, tc.unwanted) {
 			t.Errorf("%s for %s: got %q, want %q and no %q", tc.code, tc.op, detail, tc.want, tc.unwanted)
 		}

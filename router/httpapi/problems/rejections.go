@@ -161,7 +161,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:      allocator.CodeFromRequired,
+		outcome:      allocator.CodeReturnSourceRequired,
 		fieldPointer: "/from",
 		detail:       "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
 		Explanation: api.Explanation{
@@ -395,7 +395,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeBuyerElsewhere,
+		outcome: allocator.CodeBuyerCountedElsewhere,
 		detail:  "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
@@ -415,7 +415,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSKUComposed,
+		outcome: allocator.CodeSKUHasComponents,
 		detail:  "SKU {sku} is a bundle and has no stock of its own.",
 		detailByOp: map[string]string{
 			"put_sku": bundleConversionDetail, "patch_sku": bundleConversionDetail,
@@ -462,7 +462,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeBuyerHolds,
+		outcome: allocator.CodeBuyerHasReservations,
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Buyer has open reservations",

@@ -69,28 +69,28 @@ type helloMessage struct {
 	Settings sharedSettings `json:"Settings"`
 	// ClusterID is the ID of the node's cluster, or of the cluster that it proposes to form. It is empty while the
 	// node has not seen all initial nodes.
-	View     string `json:"View"`
-	Formed   bool   `json:"Formed"`   // The node already has a cluster.
-	Revision uint64 `json:"Revision"` // The node's revision of the configuration.
+	ClusterID string `json:"View"`
+	Formed    bool   `json:"Formed"`   // The node already has a cluster.
+	Revision  uint64 `json:"Revision"` // The node's revision of the configuration.
 }
 
 // response is the response to every request of this package. Only responses carry the cluster configuration,
 // because it can be large.
 type response struct {
 	helloMessage
-	Cluster *Cluster      `json:"Cluster"` // The configuration of the responding node.
-	Refused *RefusedError `json:"Refused"` // If set, the other fields are empty.
+	Cluster   *Cluster       `json:"Cluster"` // The configuration of the responding node.
+	Rejection *RejectedError `json:"Refused"` // If set, the other fields are empty.
 }
 
 // handleHello processes the hello message of another node, and responds with this node's own.
 func (b *bootstrap) handleHello(ctx context.Context, hello helloMessage) (r response, err error) {
-	if from, ok := ctx.Value(peerConnKey{}).(Caller); ok && from.CheckNode(string(hello.ID)) != nil {
-		return r, Refuse("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", hello.ID)
+	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && from.CheckNode(string(hello.ID)) != nil {
+		return r, Reject("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", hello.ID)
 	}
 	if err := b.recordHello(&hello); errors.Is(err, errOutdated) {
 		return r, err
 	} else if err != nil {
-		return r, &RefusedError{Reason: err.Error()}
+		return r, &RejectedError{Reason: err.Error()}
 	}
 	b.fetchIfNewer(ctx, &hello)
 	return b.ownResponse(), nil
@@ -101,7 +101,7 @@ func (b *bootstrap) handleHello(ctx context.Context, hello helloMessage) (r resp
 func (b *bootstrap) fetchIfNewer(ctx context.Context, hello *helloMessage) {
 	b.mu.Lock()
 	fetch := b.fetchConfig
-	newer := b.cluster != nil && hello.View == b.cluster.ID && hello.Revision > b.cluster.Revision
+	newer := b.cluster != nil && hello.ClusterID == b.cluster.ID && hello.Revision > b.cluster.Revision
 	b.mu.Unlock()
 	if fetch != nil && newer {
 		fetch(ctx, hello.ID)
@@ -154,7 +154,7 @@ func (b *bootstrap) ownHello() helloMessage { return b.ownResponse().helloMessag
 func (b *bootstrap) ownResponse() response {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	hello := helloMessage{Member: b.self, Settings: b.cfg.sharedSettings(), View: b.proposedClusterID()}
+	hello := helloMessage{Member: b.self, Settings: b.cfg.sharedSettings(), ClusterID: b.proposedClusterID()}
 	if b.cluster != nil {
 		hello.Formed, hello.Revision = true, b.cluster.Revision
 	}
@@ -167,7 +167,7 @@ func (b *bootstrap) proposedClusterID() string {
 	if b.cluster != nil {
 		return b.cluster.ID
 	}
-	if len(b.seen) < len(b.cfg.Initial) || b.cfg.isJoining() { // A joining node never forms a cluster.
+	if len(b.seen) < len(b.cfg.InitialPeers) || b.cfg.isJoining() { // A joining node never forms a cluster.
 		return ""
 	}
 	return b.candidateCluster().ID
@@ -200,14 +200,14 @@ func (b *bootstrap) recordHello(hello *helloMessage) error {
 	addr, ok := b.cfg.initialAddress(id)
 	if !ok {
 		return fmt.Errorf("node %q is not in the --initial-cluster list of node %q (%s)",
-			id, b.self.ID, joinPeerIDs(b.cfg.Initial))
+			id, b.self.ID, joinPeerIDs(b.cfg.InitialPeers))
 	}
 	if err := b.checkCompatible(hello); err != nil {
 		b.finish(nil, err)
 		return err
 	}
 	b.seen[id] = Member{ID: id, Incarnation: hello.Incarnation, Address: addr, Zone: hello.Zone}
-	b.proposedIDs[id] = hello.View
+	b.proposedIDs[id] = hello.ClusterID
 	b.formIfAgreed()
 	return nil
 }
@@ -220,7 +220,7 @@ func (b *bootstrap) checkMember(hello *helloMessage) error {
 	if err == nil || !hello.Formed {
 		return nil
 	}
-	if hello.View == b.cluster.ID && hello.Revision > b.cluster.Revision {
+	if hello.ClusterID == b.cluster.ID && hello.Revision > b.cluster.Revision {
 		return errOutdated
 	}
 	return err
@@ -281,13 +281,13 @@ func (b *bootstrap) formIfAgreed() {
 	if id == "" {
 		return
 	}
-	for _, p := range b.cfg.Initial {
+	for _, p := range b.cfg.InitialPeers {
 		if p.ID != b.self.ID && b.proposedIDs[p.ID] != id {
 			return
 		}
 	}
 	c := b.candidateCluster()
-	c.Formed = time.Now().UTC()
+	c.FormedAt = time.Now().UTC()
 	b.finish(c, nil)
 }
 
@@ -319,8 +319,8 @@ type sharedSettings struct {
 
 func (c Config) sharedSettings() sharedSettings {
 	byID := func(a, b Peer) int { return strings.Compare(string(a.ID), string(b.ID)) }
-	sorted := slices.SortedFunc(slices.Values(c.Initial), byID)
-	return sharedSettings{c.Newest, c.Shards, c.inUse(), c.replicas(), c.Retention.Milliseconds(), sorted}
+	sorted := slices.SortedFunc(slices.Values(c.InitialPeers), byID)
+	return sharedSettings{c.NewestFormat, c.Shards, c.inUse(), c.replicas(), c.Retention.Milliseconds(), sorted}
 }
 
 // describeDifferences lists the differences between the settings of two nodes. It returns "" if there are none.

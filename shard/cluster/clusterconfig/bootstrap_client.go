@@ -25,13 +25,13 @@ const (
 )
 
 // formCluster exchanges hello messages with the other initial nodes until the bootstrap has a result or ctx ends.
-func (m *Formation) formCluster(ctx context.Context) error {
+func (m *Manager) formCluster(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	missing := &unreachablePeers{nodes: make(map[shardrpc.NodeID]failedContact)}
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	defer cancel()
-	for _, p := range m.cfg.Initial {
+	for _, p := range m.cfg.InitialPeers {
 		if p.ID != m.cfg.NodeID {
 			requests.Go(func() { m.helloUntilDone(ctx, p, missing) })
 		}
@@ -43,18 +43,18 @@ func (m *Formation) formCluster(ctx context.Context) error {
 		case <-m.bootstrap.done:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("the cluster has not formed: %w: %s", context.Cause(ctx), missing.describe(m.cfg.Initial))
+			return fmt.Errorf("the cluster has not formed: %w: %s", context.Cause(ctx), missing.describe(m.cfg.InitialPeers))
 		case <-ticker.C:
 			if m.discoverCluster(ctx) == nil { // The cluster may exist already, without the listed nodes.
 				return nil
 			}
-			m.log.Info("forming the cluster: " + missing.describe(m.cfg.Initial))
+			m.log.Info("forming the cluster: " + missing.describe(m.cfg.InitialPeers))
 		}
 	}
 }
 
 // helloUntilDone sends hello messages to p until the bootstrap has a result or ctx ends.
-func (m *Formation) helloUntilDone(ctx context.Context, p Peer, missing *unreachablePeers) {
+func (m *Manager) helloUntilDone(ctx context.Context, p Peer, missing *unreachablePeers) {
 	missing.recordAttempt(p.ID, errRequestTimeout)
 	for {
 		resp, err := m.sendHello(ctx, p)
@@ -64,7 +64,7 @@ func (m *Formation) helloUntilDone(ctx context.Context, p Peer, missing *unreach
 			return // Keep the previous error, which is more informative.
 		}
 		missing.recordAttempt(p.ID, err)
-		if rejection, ok := errors.AsType[*RefusedError](err); ok {
+		if rejection, ok := errors.AsType[*RejectedError](err); ok {
 			_ = m.bootstrap.fail(rejection)
 		}
 		timer := time.NewTimer(helloRetryInterval)
@@ -126,7 +126,7 @@ func (m *unreachablePeers) describe(nodes []Peer) string {
 }
 
 // sendHello sends one hello message to p and returns the response.
-func (m *Formation) sendHello(ctx context.Context, p Peer) (*response, error) {
+func (m *Manager) sendHello(ctx context.Context, p Peer) (*response, error) {
 	return callPeer(ctx, m.dialer, p, pathHello, m.bootstrap.ownHello())
 }
 
@@ -139,8 +139,8 @@ func callPeer(ctx context.Context, d Dialer, p Peer, path string, request any) (
 	client := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return d.Dial(ctx, string(p.ID), p.Addr) })
 	defer client.CloseIdleConnections()
 	resp, err := peerhttp.Call[response](ctx, client, path, request)
-	if err == nil && resp.Refused != nil {
-		err = resp.Refused
+	if err == nil && resp.Rejection != nil {
+		err = resp.Rejection
 	}
 	return &resp, err
 }

@@ -27,13 +27,13 @@ const (
 	Replace         Op = "replace" // Lets an empty node take over the ID of a node that lost its data.
 	Handoff         Op = "handoff" // Changes the preferred leader of a shard.
 	opFinishRemoval Op = "forget"  // Deletes a removed node that has no replicas left.
-	NewSecret       Op = "secret"  // Takes the hash secret and the active shards from a backup.
+	SetHashSecret   Op = "secret"  // Takes the hash secret and the active shards from a backup.
 	Upgrade         Op = "upgrade" // Switches to a newer format that all nodes support.
 	Split           Op = "split"   // Activates all shards.
 	SetSales        Op = "sales"   // Stops or resumes all sales.
-	SetReturns      Op = "returns" // Sets the return window, overriding the nodes' settings.
+	SetReturnWindow Op = "returns" // Sets the return window, overriding the nodes' settings.
 
-	NewToken    Op = "new-token"    // Creates an API token. The name must be unused.
+	CreateToken Op = "new-token"    // Creates an API token. The name must be unused.
 	SetToken    Op = "set-token"    // Creates or updates a token. An empty hash keeps the secret.
 	RevokeToken Op = "revoke-token" // Deletes a token.
 )
@@ -42,21 +42,21 @@ const (
 type Change struct {
 	Op Op `json:"Op"`
 	// Node is the node to change. For Handoff, it is the new leader, or empty to choose the next host.
-	Node    shardrpc.NodeID  `json:"Node"`
-	Shard   int              `json:"Shard"`            // For Handoff.
-	Member  Member           `json:"Member"`           // For Join.
-	Token   Token            `json:"Token"`            // For token changes. RevokeToken needs only the name.
-	Format  format.Version   `json:"Format"`           // For Upgrade.
-	Stop    bool             `json:"Stop,omitzero"`    // For SetSales. False resumes sales.
-	Sales   Sales            `json:"Sales,omitzero"`   // For SetSales: the time and author of the change.
-	Returns allocator.Millis `json:"Returns,omitzero"` // For SetReturnWindow.
+	Node         shardrpc.NodeID  `json:"Node"`
+	Shard        int              `json:"Shard"`            // For Handoff.
+	Member       Member           `json:"Member"`           // For Join.
+	Token        Token            `json:"Token"`            // For token changes. RevokeToken needs only the name.
+	Format       format.Version   `json:"Format"`           // For Upgrade.
+	StopSales    bool             `json:"Stop,omitzero"`    // For SetSales. False resumes sales.
+	Sales        SalesState       `json:"Sales,omitzero"`   // For SetSales: the time and author of the change.
+	ReturnWindow allocator.Millis `json:"Returns,omitzero"` // For SetReturnWindow.
 	// secret, inUse and split are for SetHashSecret. They are never sent to other nodes.
 	secret string
 	inUse  int
 	split  bool
 
 	// IdempotencyKey identifies the request across retries. It may be empty, and is ignored before format 6.
-	Key string `json:"Key,omitzero"`
+	IdempotencyKey string `json:"Key,omitzero"`
 	// IfSalesVersion makes SetSales conditional on SalesState.Version, unless it is 0. It is ignored before format
 	// 6.
 	IfSalesVersion uint64 `json:"IfSalesVersion,omitzero"`
@@ -64,37 +64,37 @@ type Change struct {
 
 // FinishRemovalChange returns the change that deletes a removed node from the configuration, once the node has no
 // replicas left.
-func Forget(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
+func FinishRemovalChange(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
 
 // HashSecretChange returns the change that a restore uses to take over the settings of a backup: the secret for
 // hashing idempotency keys, buyers and IDs, the number of anchor shards, and whether the cluster was split.
-func Rekey(secret [hashSecretBytes]byte, inUse int, split bool) Change {
-	return Change{Op: NewSecret, secret: hex.EncodeToString(secret[:]), inUse: inUse, split: split}
+func HashSecretChange(secret [hashSecretBytes]byte, inUse int, split bool) Change {
+	return Change{Op: SetHashSecret, secret: hex.EncodeToString(secret[:]), inUse: inUse, split: split}
 }
 
 // RejectedError reports that a request is invalid and must not be retried unchanged. Reason says why, and what to
 // do.
-type RefusedError struct {
-	Reason  string `json:"Reason"`
-	Unknown bool   `json:"Unknown"` // The node, shard or token does not exist.
+type RejectedError struct {
+	Reason   string `json:"Reason"`
+	NotFound bool   `json:"Unknown"` // The node, shard or token does not exist.
 
 	// Outdated reports that Change.IfSalesVersion did not match.
 	Outdated bool `json:"Outdated,omitzero"`
 }
 
 // Error returns the reason.
-func (e *RefusedError) Error() string { return e.Reason }
+func (e *RejectedError) Error() string { return e.Reason }
 
 // Reject returns a RejectedError with a formatted reason.
-func Refuse(format string, args ...any) error {
-	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
+func Reject(format string, args ...any) error {
+	return &RejectedError{Reason: fmt.Sprintf(format, args...)}
 }
 
 // ApplyChange returns the configuration that results from a change, and does not modify c. It returns c itself if
 // nothing changes. Any error is a RejectedError.
-func (c *Cluster) Changed(change Change) (*Cluster, error) {
+func (c *Cluster) ApplyChange(change Change) (*Cluster, error) {
 	next, err := c.apply(change)
-	if err != nil || c.Format < format.Rules {
+	if err != nil || c.Format < format.Version6 {
 		return next, err
 	}
 	return c.guardRequest(change, next)
@@ -107,7 +107,7 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 		return c.withJoinedMember(change.Member)
 	case Handoff:
 		return c.withPreferredLeader(change.Shard, change.Node)
-	case NewSecret:
+	case SetHashSecret:
 		return c.withHashSecret(change), nil
 	case Upgrade:
 		return c.withFormat(change.Format), nil
@@ -115,20 +115,20 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 		return c.withAllShardsActive()
 	case SetSales:
 		return c.withSalesState(change), nil
-	case SetReturns:
-		return c.withReturnWindow(change.Returns)
-	case NewToken, SetToken, RevokeToken:
+	case SetReturnWindow:
+		return c.withReturnWindow(change.ReturnWindow)
+	case CreateToken, SetToken, RevokeToken:
 		return c.withTokenChange(change.Op, change.Token)
 	}
 	m, ok := c.Member(change.Node)
 	if !ok {
-		return nil, &RefusedError{
-			Unknown: true,
-			Reason:  fmt.Sprintf("node %q is not in the cluster (members: %s)", change.Node, joinMemberNames(c.Members)),
+		return nil, &RejectedError{
+			NotFound: true,
+			Reason:   fmt.Sprintf("node %q is not in the cluster (members: %s)", change.Node, joinMemberNames(c.Members)),
 		}
 	}
 	if m.State == Leaving && change.Op != Remove && change.Op != opFinishRemoval {
-		return nil, Refuse("node %s is being removed", m.ID)
+		return nil, Reject("node %s is being removed", m.ID)
 	}
 	switch change.Op {
 	case Drain:
@@ -142,7 +142,7 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case opFinishRemoval:
 		return c.withoutMember(m)
 	}
-	return nil, Refuse("this version does not support the cluster change %q", change.Op)
+	return nil, Reject("this version does not support the cluster change %q", change.Op)
 }
 
 // nextRevision returns a shallow copy of c with the next revision number and the given members, which must be
@@ -158,14 +158,14 @@ func (c *Cluster) nextRevision(members []Member) *Cluster {
 // not sent.
 func (c *Cluster) withHashSecret(change Change) *Cluster {
 	inUse := cmp.Or(change.inUse, c.Shards)
-	unchanged := change.secret == c.HashSecret && inUse == c.Used() && change.split == c.Split
+	unchanged := change.secret == c.HashSecret && inUse == c.AnchorShards() && change.split == c.Split
 	if change.secret == "" || unchanged {
 		return c
 	}
 	next := c.nextRevision(c.Members)
 	next.HashSecret, next.Split = change.secret, change.split
-	if inUse != c.Used() {
-		next.InUse, next.Founded = inUse, c.UsedFirst()
+	if inUse != c.AnchorShards() {
+		next.InUse, next.InitialInUse = inUse, c.InitialAnchorShards()
 	}
 	return next
 }
@@ -176,9 +176,9 @@ func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 	case c.Split:
 		return c, nil
 	case c.Shards == 1:
-		return nil, Refuse("cannot activate more shards: this cluster was created with only one shard, and shards cannot be added")
-	case c.Used() > 1:
-		return nil, Refuse("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can activate the rest", c.Used())
+		return nil, Reject("cannot activate more shards: this cluster was created with only one shard, and shards cannot be added")
+	case c.AnchorShards() > 1:
+		return nil, Reject("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can activate the rest", c.AnchorShards())
 	}
 	next := c.nextRevision(c.Members)
 	next.Split = true
@@ -186,34 +186,34 @@ func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 }
 
 // SalesState records whether all sales are stopped, and when and by whom that was last changed.
-type Sales struct {
-	Turn  allocator.SalesTurn `json:"turn"`
-	Since time.Time           `json:"since"`
-	By    string              `json:"by"`
+type SalesState struct {
+	Generation allocator.SalesGeneration `json:"turn"`
+	Since      time.Time                 `json:"since"`
+	By         string                    `json:"by"`
 
 	// RequestCount counts the requests to stop or resume sales since format 6, including those that had no effect.
-	Requests uint64 `json:"requests,omitzero"`
+	RequestCount uint64 `json:"requests,omitzero"`
 }
 
 func (c *Cluster) withSalesState(change Change) *Cluster {
-	if c.Sales.Turn.Stopped() == change.Stop {
+	if c.Sales.Generation.Stopped() == change.StopSales {
 		return c
 	}
 	next := c.nextRevision(c.Members)
 	next.Sales = change.Sales
-	next.Sales.Turn = c.Sales.Turn + 1
+	next.Sales.Generation = c.Sales.Generation + 1
 	return next
 }
 
 func (c *Cluster) withReturnWindow(window allocator.Millis) (*Cluster, error) {
 	switch {
-	case c.Format < format.Facts || window < 1 || window > allocator.MaxReturnsFor:
-		return nil, Refuse("cannot set a return window of %d ms: the value is out of range or is not supported in format %d", window, c.Format)
-	case c.ReturnsMS == int64(window):
+	case c.Format < format.Version5 || window < 1 || window > allocator.MaxReturnWindow:
+		return nil, Reject("cannot set a return window of %d ms: the value is out of range or is not supported in format %d", window, c.Format)
+	case c.ReturnWindowMS == int64(window):
 		return c, nil
 	}
 	next := c.nextRevision(c.Members)
-	next.ReturnsMS = int64(window)
+	next.ReturnWindowMS = int64(window)
 	return next, nil
 }
 
@@ -250,7 +250,7 @@ func (c *Cluster) withMember(m Member) *Cluster {
 
 func (c *Cluster) withJoinedMember(m Member) (*Cluster, error) {
 	if !validNodeID(m.ID) || !validIncarnation(m.Incarnation) || m.Address == "" {
-		return nil, Refuse("node %q did not provide a valid identity and address", m.ID)
+		return nil, Reject("node %q did not provide a valid identity and address", m.ID)
 	}
 	m.State = Serving
 	if c.hasMember(m) {
@@ -259,7 +259,7 @@ func (c *Cluster) withJoinedMember(m Member) (*Cluster, error) {
 	if err := c.checkIdentity(m.ID, m.Incarnation); err == nil { // m replaces a lost node and inherits its replicas.
 		return c.withMember(m), nil
 	} else if _, known := c.Member(m.ID); known {
-		return nil, &RefusedError{Reason: err.Error()}
+		return nil, &RejectedError{Reason: err.Error()}
 	}
 	return c.replanIfEnoughNodes(c.withMember(m))
 }
@@ -294,11 +294,11 @@ func (c *Cluster) replan(next *Cluster) (*Cluster, error) {
 		replicas = c.Replicas
 	}
 	if len(nodes) < replicas {
-		return nil, Refuse("each shard requires %d replicas, but only %d nodes would remain: add a node first, or use stockade cluster replace if the node has lost its disk", replicas, len(nodes))
+		return nil, Reject("each shard requires %d replicas, but only %d nodes would remain: add a node first, or use stockade cluster replace if the node has lost its disk", replicas, len(nodes))
 	}
 	hosts, err := placement.Plan(nodes, replicas, c.Hosts)
 	if err != nil {
-		return nil, &RefusedError{Reason: err.Error()}
+		return nil, &RejectedError{Reason: err.Error()}
 	}
 	next.Hosts = hosts
 	return next, nil
@@ -307,14 +307,14 @@ func (c *Cluster) replan(next *Cluster) (*Cluster, error) {
 func (c *Cluster) withDrainedMember(m Member) (*Cluster, error) {
 	canLeadInstead := func(o Member) bool { return o.ID != m.ID && o.State == Serving }
 	if m.State == Serving && !slices.ContainsFunc(c.Members, canLeadInstead) {
-		return nil, Refuse("cannot drain node %s: no other node could lead the shards, because all others are drained or are being removed or replaced", m.ID)
+		return nil, Reject("cannot drain node %s: no other node could lead the shards, because all others are drained or are being removed or replaced", m.ID)
 	}
 	return c.withMemberState(m, Drained), nil
 }
 
 func (c *Cluster) withoutMember(m Member) (*Cluster, error) {
 	if m.State != Leaving {
-		return nil, Refuse("node %s has not been removed", m.ID)
+		return nil, Reject("node %s has not been removed", m.ID)
 	}
 	return c.nextRevision(slices.DeleteFunc(slices.Clone(c.Members), func(o Member) bool { return o.ID == m.ID })), nil
 }
@@ -323,9 +323,9 @@ func (c *Cluster) withoutMember(m Member) (*Cluster, error) {
 // hosts. If to is empty, it picks the next host that is serving.
 func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	if shard < 0 || shard >= c.Shards {
-		return nil, &RefusedError{
-			Unknown: true,
-			Reason:  fmt.Sprintf("shard %d does not exist: the cluster has shards 0 to %d", shard, c.Shards-1),
+		return nil, &RejectedError{
+			NotFound: true,
+			Reason:   fmt.Sprintf("shard %d does not exist: the cluster has shards 0 to %d", shard, c.Shards-1),
 		}
 	}
 	hosts := slices.Clone(c.Hosts[shard])
@@ -335,7 +335,7 @@ func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, 
 	})
 	switch {
 	case i < 0:
-		return nil, Refuse("cannot transfer leadership of shard %d: the new leader must be a node that hosts a replica (%s) and is not drained",
+		return nil, Reject("cannot transfer leadership of shard %d: the new leader must be a node that hosts a replica (%s) and is not drained",
 			shard, strings.Join(hosts, ", "))
 	case i == 0:
 		return c, nil

@@ -32,9 +32,9 @@ func TestRandomClusterChanges(t *testing.T) {
 				change.Member = known
 				change.Member.Zone = rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "zone")
 			}
-			next, err := now.Changed(change)
+			next, err := now.ApplyChange(change)
 			if err != nil {
-				if rejection, ok := errors.AsType[*RefusedError](err); !ok || rejection.Reason == "" {
+				if rejection, ok := errors.AsType[*RejectedError](err); !ok || rejection.Reason == "" {
 					t.Fatalf("%s returned %v, want a rejection with a reason", change.Op, err)
 				}
 				continue
@@ -42,7 +42,7 @@ func TestRandomClusterChanges(t *testing.T) {
 			if next == now {
 				continue
 			}
-			read, err := Parse(next.Record(), "it")
+			read, err := Parse(next.Encode(), "it")
 			if err != nil || read.Revision != now.Revision+1 {
 				t.Fatalf("after %s, Parse returned revision %d and error %v, want revision %d",
 					change.Op, read.Revision, err, now.Revision+1)
@@ -53,7 +53,7 @@ func TestRandomClusterChanges(t *testing.T) {
 				t.Fatalf("%s changed the hosts from %v to %v, want more replicas per shard",
 					change.Op, now.Hosts, next.Hosts)
 			}
-			if again, err := next.Changed(change); again != next && change.Op != opFinishRemoval && change.Op != Handoff {
+			if again, err := next.ApplyChange(change); again != next && change.Op != opFinishRemoval && change.Op != Handoff {
 				t.Fatalf("repeating %s gave a different configuration (error %v), want no change", change.Op, err)
 			}
 			now = next
@@ -66,28 +66,28 @@ func TestRandomClusterChanges(t *testing.T) {
 func TestServerIDIncludesIncarnation(t *testing.T) {
 	before := Member{ID: "n1", Incarnation: "0123456789"}
 	after := Member{ID: "n1", Incarnation: "1123456789"}
-	if before.Server() == after.Server() || NodeOf(before.Server()) != "n1" || NodeOf(after.Server()) != "n1" {
-		t.Errorf("the server IDs are %s and %s, want two different IDs of node n1", before.Server(), after.Server())
+	if before.ServerID() == after.ServerID() || NodeOf(before.ServerID()) != "n1" || NodeOf(after.ServerID()) != "n1" {
+		t.Errorf("the server IDs are %s and %s, want two different IDs of node n1", before.ServerID(), after.ServerID())
 	}
 	for _, m := range []Member{before, after} {
 		cluster := &Cluster{Members: []Member{m}, Hosts: [][]string{{"n1"}}}
-		if first := cluster.Servers(0); !slices.Equal(first, []string{m.Server()}) {
-			t.Errorf("shard 0 has the servers %v, want only %s", first, m.Server())
+		if first := cluster.ServerIDs(0); !slices.Equal(first, []string{m.ServerID()}) {
+			t.Errorf("shard 0 has the servers %v, want only %s", first, m.ServerID())
 		}
 	}
 }
 
 func TestRejectedChanges(t *testing.T) {
-	now := newCluster(Config{Shards: 2, Newest: format.Newest}, []Member{newMember("a"), newMember("b"), newMember("c")})
+	now := newCluster(Config{Shards: 2, NewestFormat: format.Newest}, []Member{newMember("a"), newMember("b"), newMember("c")})
 	must := func(change Change) {
-		next, err := now.Changed(change)
+		next, err := now.ApplyChange(change)
 		check(t, err)
 		now = next
 	}
 	rejection := func(change Change, unknown bool, want string) {
 		t.Helper()
-		_, err := now.Changed(change)
-		if r, ok := errors.AsType[*RefusedError](err); !ok || r.Unknown != unknown || !strings.Contains(r.Reason, want) {
+		_, err := now.ApplyChange(change)
+		if r, ok := errors.AsType[*RejectedError](err); !ok || r.NotFound != unknown || !strings.Contains(r.Reason, want) {
 			t.Errorf("%+v returned %v, want a rejection containing %q (not found: %v)", change, err, want, unknown)
 		}
 	}

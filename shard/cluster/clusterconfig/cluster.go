@@ -72,7 +72,7 @@ func (m Member) ShortIncarnation() string { return m.Incarnation[:shortIncarnati
 //
 // The server ID also serves as the Raft address. The network address is looked up on each dial, so a node can move
 // without a change to any log.
-func (m Member) Server() string { return string(m.ID) + "." + m.ShortIncarnation() }
+func (m Member) ServerID() string { return string(m.ID) + "." + m.ShortIncarnation() }
 
 // NodeOf returns the node ID that is part of a server ID. It returns "" for an empty server ID.
 func NodeOf[S ~string](server S) shardrpc.NodeID {
@@ -92,7 +92,7 @@ type Cluster struct {
 	Split bool `json:"split,omitempty"` // Split is true once all shards have been activated.
 	// InitialInUse is the original number of anchor shards if a restore has changed it, and otherwise 0. Replaying
 	// a log from its start needs the original number.
-	Founded int `json:"founded,omitempty"`
+	InitialInUse int `json:"founded,omitempty"`
 	// Replicas is the target number of replicas per shard. A cluster with fewer nodes has fewer replicas.
 	Replicas    int             `json:"replicas"`
 	RetentionMS int64           `json:"retention_ms"`
@@ -100,14 +100,14 @@ type Cluster struct {
 	Members     []Member        `json:"members"`          // Sorted by ID.
 	Hosts       placement.Table `json:"hosts"`            // The assigned nodes of each shard.
 	Tokens      []Token         `json:"tokens,omitempty"` // Sorted by name.
-	Sales       Sales           `json:"sales,omitzero"`   // Used from format 5 on.
+	Sales       SalesState      `json:"sales,omitzero"`   // Used from format 5 on.
 	// ReturnWindowMS is used from format 5 on. If it is 0, the nodes' own settings apply.
-	ReturnsMS int64     `json:"returns_ms,omitzero"`
-	Formed    time.Time `json:"formed"`
+	ReturnWindowMS int64     `json:"returns_ms,omitzero"`
+	FormedAt       time.Time `json:"formed"`
 
 	// RequestIDs has the IDs of the latest changes that had an idempotency key, oldest first. It is used from
 	// format 6 on.
-	Requests []string `json:"requests,omitempty"`
+	RequestIDs []string `json:"requests,omitempty"`
 }
 
 // newCluster returns the first configuration of a cluster with the given members. Every node that knows the same
@@ -120,7 +120,7 @@ func newCluster(cfg Config, members []Member) *Cluster {
 	hosts, _ := placement.Plan(placementNodes(members), min(replicas, len(members)), make(placement.Table, cfg.Shards))
 	return &Cluster{
 		Hosts:       hosts,
-		Format:      cfg.Newest,
+		Format:      cfg.NewestFormat,
 		ID:          hashMembers(idPurpose, members),
 		Shards:      cfg.Shards,
 		InUse:       cfg.inUse(),
@@ -159,20 +159,20 @@ func (c *Cluster) Member(id shardrpc.NodeID) (Member, bool) {
 
 // ServerIDs returns the Raft server IDs of the replicas that are assigned to a shard. The first is the preferred
 // leader.
-func (c *Cluster) Servers(shard allocator.ShardID) (names []string) {
+func (c *Cluster) ServerIDs(shard allocator.ShardID) (names []string) {
 	for _, host := range c.Hosts[shard] {
 		m, _ := c.Member(shardrpc.NodeID(host))
-		names = append(names, m.Server())
+		names = append(names, m.ServerID())
 	}
 	return names
 }
 
 // LedgerConfig returns the configuration of a shard's ledger, which is the same on all replicas.
-func (c *Cluster) Allocator(shard allocator.ShardID) ledger.Config {
+func (c *Cluster) LedgerConfig(shard allocator.ShardID) ledger.Config {
 	return ledger.Config{
 		Shard:          shard,
 		Shards:         c.Shards,
-		InUse:          c.UsedFirst(),
+		InUse:          c.InitialAnchorShards(),
 		Retention:      allocator.Millis(c.RetentionMS),
 		ExpiryPerStamp: maxExpiriesPerBatch,
 	}
@@ -189,24 +189,24 @@ func (c *Cluster) Retention() time.Duration { return time.Duration(c.RetentionMS
 
 // AnchorShards returns the number of shards that can be the anchor of a SKU. They are the shards with the lowest
 // IDs. The other shards have no stock unless the cluster was split.
-func (c *Cluster) Used() int { return cmp.Or(c.InUse, c.Shards) }
+func (c *Cluster) AnchorShards() int { return cmp.Or(c.InUse, c.Shards) }
 
 // ActiveShards returns the number of shards that process reservations. These are the anchor shards, or all shards
 // after a split.
-func (c *Cluster) Selling() int {
+func (c *Cluster) ActiveShards() int {
 	if c.Split {
 		return c.Shards
 	}
-	return c.Used()
+	return c.AnchorShards()
 }
 
 // InitialAnchorShards returns the number of anchor shards at the time the cluster formed.
-func (c *Cluster) UsedFirst() int { return cmp.Or(c.Founded, c.Used()) }
+func (c *Cluster) InitialAnchorShards() int { return cmp.Or(c.InitialInUse, c.AnchorShards()) }
 
 // SettingsFingerprint describes the cluster's fixed settings. Do not reword the result. Nodes exchange it through
 // gossip and reject a node whose fingerprint differs, so a new wording would partition the gossip in a rolling
 // upgrade.
-func (c *Cluster) Settings() string {
+func (c *Cluster) SettingsFingerprint() string {
 	return fmt.Sprintf("%d shards, a retention of %v", c.Shards, c.Retention())
 }
 
@@ -256,7 +256,7 @@ func Parse(content []byte, source string) (*Cluster, error) {
 }
 
 // Encode returns the configuration as JSON, in the form that Parse reads.
-func (c *Cluster) Record() []byte {
+func (c *Cluster) Encode() []byte {
 	b, _ := json.Marshal(c) // All fields can be marshaled.
 	return b
 }
@@ -275,9 +275,9 @@ func (c *Cluster) validate(source string) error {
 		c.RetentionMS < 1 || c.RetentionMS > math.MaxInt64/int64(time.Millisecond):
 		return fmt.Errorf("%s is corrupt: invalid settings (%d shards, %d replicas per shard, retention period %d ms); %s",
 			source, c.Shards, c.Replicas, c.RetentionMS, remedy)
-	case min(c.InUse, c.Founded) < 0, max(c.InUse, c.Founded) > c.Shards:
+	case min(c.InUse, c.InitialInUse) < 0, max(c.InUse, c.InitialInUse) > c.Shards:
 		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s",
-			source, max(c.InUse, c.Founded), c.Shards, remedy)
+			source, max(c.InUse, c.InitialInUse), c.Shards, remedy)
 	case !validMembers(c.Members):
 		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", source, remedy)
 	case !c.validHosts():
@@ -363,7 +363,7 @@ func (c *Cluster) hasMember(self Member) bool {
 // checkMatchesConfig returns an error if the node's startup configuration contradicts the cluster. Addresses may
 // differ.
 func (c *Cluster) checkMatchesConfig(cfg Config) error {
-	if err := c.checkFormatSupported(cfg.Newest); err != nil {
+	if err := c.checkFormatSupported(cfg.NewestFormat); err != nil {
 		return err
 	}
 	if cfg.Shards != c.Shards {
@@ -378,16 +378,16 @@ func (c *Cluster) checkMatchesConfig(cfg Config) error {
 		return fmt.Errorf("cluster %s was created with %d replicas per shard, but this node is configured for %d: use the original value",
 			c.ID, c.Replicas, cfg.Replicas)
 	}
-	if len(cfg.Initial) == 0 || c.Revision > 0 { // After a change, the members may differ.
+	if len(cfg.InitialPeers) == 0 || c.Revision > 0 { // After a change, the members may differ.
 		return nil
 	}
 	isNotMember := func(p Peer) bool {
 		_, ok := c.Member(p.ID)
 		return !ok
 	}
-	if len(cfg.Initial) != len(c.Members) || slices.ContainsFunc(cfg.Initial, isNotMember) {
+	if len(cfg.InitialPeers) != len(c.Members) || slices.ContainsFunc(cfg.InitialPeers, isNotMember) {
 		return fmt.Errorf("cluster %s was formed by %s, but --initial-cluster lists %s: list the original IDs, or omit --initial-cluster",
-			c.ID, joinMemberNames(c.Members), joinPeerIDs(cfg.Initial))
+			c.ID, joinMemberNames(c.Members), joinPeerIDs(cfg.InitialPeers))
 	}
 	return nil
 }

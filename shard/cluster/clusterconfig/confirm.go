@@ -29,12 +29,12 @@ var errOtherCluster = errors.New("it belongs to another cluster")
 //
 // Safety does not depend on this check, because nodes of different clusters reject each other's connections anyway.
 // Its purpose is that an isolated node exits with a clear error.
-func (m *Formation) Confirm(ctx context.Context) error {
+func (m *Manager) ConfirmMembership(ctx context.Context) error {
 	if !m.wasFormed {
 		return nil
 	}
 	cluster, _ := m.bootstrap.result()
-	others := slices.DeleteFunc(cluster.Peers(m.cfg.Initial), func(p Peer) bool { return p.ID == m.cfg.NodeID })
+	others := slices.DeleteFunc(cluster.Peers(m.cfg.InitialPeers), func(p Peer) bool { return p.ID == m.cfg.NodeID })
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var mu sync.Mutex
@@ -64,14 +64,14 @@ func (m *Formation) Confirm(ctx context.Context) error {
 
 // confirmWithPeer sends hello messages to p until p responds or ctx ends. It returns an error only if p rejects
 // this node or belongs to another cluster.
-func (m *Formation) confirmWithPeer(ctx context.Context, cluster string, p Peer) error {
+func (m *Manager) confirmWithPeer(ctx context.Context, cluster string, p Peer) error {
 	pause := confirmRetryInterval
 	for {
 		resp, err := m.sendHello(ctx, p)
 		if err == nil {
 			return checkSameCluster(cluster, p.ID, resp)
 		}
-		if rejection, ok := errors.AsType[*RefusedError](err); ok {
+		if rejection, ok := errors.AsType[*RejectedError](err); ok {
 			return rejection
 		}
 		timer := time.NewTimer(pause)

@@ -20,8 +20,8 @@ const (
 	clusterFile = "cluster.json"
 	lockFile    = "lock"
 
-	JournalDir = "journal" // Contains the write-ahead log of all replicas.
-	ShardsDir  = "shards"  // Contains a directory for each replica.
+	WALDir    = "journal" // Contains the write-ahead log of all replicas.
+	ShardsDir = "shards"  // Contains a directory for each replica.
 )
 
 const (
@@ -179,7 +179,7 @@ func (d *dataDir) checkEmpty() error {
 			if err := checkLockFile(d.filePath(lockFile)); err != nil {
 				return err
 			}
-		case clusterFile, ShardsDir, JournalDir:
+		case clusterFile, ShardsDir, WALDir:
 			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: restore %s from a copy, or move the directory away and start as a new node with an empty one",
 				d.path, e.Name(), nodeFile, nodeFile)
 		default:

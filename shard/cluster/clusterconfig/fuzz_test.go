@@ -19,7 +19,7 @@ import (
 
 // twoNodeConfig returns the configuration of node a in a cluster of a and b.
 func twoNodeConfig() Config {
-	return Config{NodeID: "a", Initial: []Peer{{"a", "h:1"}, {"b", "h:2"}}, Shards: 16, Retention: time.Hour, Newest: format.Newest}
+	return Config{NodeID: "a", InitialPeers: []Peer{{"a", "h:1"}, {"b", "h:2"}}, Shards: 16, Retention: time.Hour, NewestFormat: format.Newest}
 }
 
 // sampleCluster returns the cluster that a and b form.
@@ -77,7 +77,7 @@ func FuzzClusterFile(f *testing.F) {
 		check(t, os.WriteFile(path, addChecksum(data), atomicfile.FileMode))
 		var c Cluster
 		var err error
-		fuzzing.InProportion(t, data, filePerByte, fileOverhead, func() {
+		fuzzing.CheckAllocationBound(t, data, filePerByte, fileOverhead, func() {
 			if _, err = readJSON(path, &c); err == nil {
 				err = c.validate(path)
 			}
@@ -87,7 +87,7 @@ func FuzzClusterFile(f *testing.F) {
 		}
 		_ = c.checkIdentity("a", strings.Repeat("0c", incarnationBytes)) // An error is allowed.
 		c.Peers([]Peer{{"a", "h:9"}})
-		_, _ = c.Changed(Change{Op: Remove, Node: c.Members[0].ID}) // An error is allowed.
+		_, _ = c.ApplyChange(Change{Op: Remove, Node: c.Members[0].ID}) // An error is allowed.
 		check(t, writeJSON(path, c))
 		var again Cluster
 		if _, err := readJSON(path, &again); err != nil || !reflect.DeepEqual(again, c) {
@@ -111,7 +111,7 @@ func FuzzIdentityFile(f *testing.F) {
 		check(t, os.WriteFile(filepath.Join(dir, nodeFile), data, atomicfile.FileMode))
 		var d *dataDir
 		var err error
-		fuzzing.InProportion(t, data, filePerByte, fileOverhead, func() {
+		fuzzing.CheckAllocationBound(t, data, filePerByte, fileOverhead, func() {
 			_, _, _ = Inspect(dir) // An error is allowed.
 			d, err = openDataDir(dir, id)
 		})
@@ -139,7 +139,7 @@ func FuzzHelloMessage(f *testing.F) {
 	cfg, formed := twoNodeConfig(), sampleCluster()
 	self, other := formed.Members[0], formed.Members[1]
 	introduce := func(change func(*response)) {
-		in := response{helloMessage: helloMessage{Member: other, Settings: cfg.sharedSettings(), View: formed.ID}}
+		in := response{helloMessage: helloMessage{Member: other, Settings: cfg.sharedSettings(), ClusterID: formed.ID}}
 		change(&in)
 		b, err := peerhttp.Encode(in)
 		check(f, err)
@@ -155,14 +155,14 @@ func FuzzHelloMessage(f *testing.F) {
 		asked := newBootstrap(cfg, self, nil)
 		asking := newBootstrap(cfg, self, nil)
 		member := newBootstrap(cfg, self, formed)
-		fuzzing.InProportion(t, data, helloPerByte, helloOverhead, func() {
+		fuzzing.CheckAllocationBound(t, data, helloPerByte, helloOverhead, func() {
 			var in response
 			if peerhttp.Decode(data, &in) != nil {
 				return
 			}
 			// Errors are allowed.
 			_, _ = asked.handleHello(t.Context(), in.helloMessage)
-			_ = asking.processResponse(cfg.Initial[1], &in)
+			_ = asking.processResponse(cfg.InitialPeers[1], &in)
 			_, _ = member.handleHello(t.Context(), in.helloMessage)
 			_ = checkSameCluster(formed.ID, other.ID, &in)
 		})
@@ -216,7 +216,7 @@ func FuzzLockFile(f *testing.F) {
 		check(t, os.WriteFile(path, content, atomicfile.FileMode))
 		var d *dataDir
 		var err error
-		fuzzing.InProportion(t, content, 0, fileOverhead, func() { d, err = openDataDir(dir, identity{NodeID: "a", Shards: 1}) })
+		fuzzing.CheckAllocationBound(t, content, 0, fileOverhead, func() { d, err = openDataDir(dir, identity{NodeID: "a", Shards: 1}) })
 		if err != nil {
 			entries, err := os.ReadDir(dir)
 			check(t, err)

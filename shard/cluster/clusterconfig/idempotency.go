@@ -13,7 +13,7 @@ import (
 
 const (
 	// MaxRequestIDs is how many changes with an idempotency key the cluster configuration retains.
-	MaxRequests = 256
+	MaxRequestIDs = 256
 	// requestIDBytes is long enough that the retained request IDs do not collide by accident.
 	requestIDBytes = 12
 )
@@ -22,14 +22,14 @@ const (
 // therefore does not suppress that change. The IDs are stored, so their calculation must not change.
 func (change *Change) requestID() string {
 	hash := sha256.New()
-	fmt.Fprintf(hash, "%q %q %q %d %d %t %d ", change.Key, change.Op, change.Node, change.Shard, change.Format, change.Stop, change.Returns)
+	fmt.Fprintf(hash, "%q %q %q %d %d %t %d ", change.IdempotencyKey, change.Op, change.Node, change.Shard, change.Format, change.StopSales, change.ReturnWindow)
 	token := &change.Token
-	fmt.Fprintf(hash, "%q %q %q %d %d %x", token.Name, token.Role, token.SKUPrefix, token.Limit, token.Ends, token.Hash)
+	fmt.Fprintf(hash, "%q %q %q %d %d %x", token.Name, token.Role, token.SKUPrefix, token.RateLimit, token.ExpiresAtMS, token.Hash)
 	return hex.EncodeToString(hash.Sum(nil)[:requestIDBytes])
 }
 
 // Version returns a number that increases with every request to stop or resume sales. It is never 0.
-func (s Sales) Version() uint64 { return s.Requests + 1 }
+func (s SalesState) Version() uint64 { return s.RequestCount + 1 }
 
 // guardRequest rejects a change that is outdated, and otherwise records the request. The argument next is the result
 // of applying the change to c, and is c itself if the change has no effect.
@@ -37,21 +37,21 @@ func (s Sales) Version() uint64 { return s.Requests + 1 }
 // A request without an effect is recorded too. Otherwise, a delayed copy of the request could take effect later, and
 // a second stop would not invalidate a delayed request to end the first stop.
 func (c *Cluster) guardRequest(change Change, next *Cluster) (*Cluster, error) {
-	if change.Key == "" && change.Op != SetSales {
+	if change.IdempotencyKey == "" && change.Op != SetSales {
 		return next, nil
 	}
 	hasEffect := next != c
 	id := change.requestID()
-	if change.Key != "" && slices.Contains(c.Requests, id) {
+	if change.IdempotencyKey != "" && slices.Contains(c.RequestIDs, id) {
 		rotatesLeader := change.Op == Handoff && change.Node == "" // This change has an effect every time.
 		if hasEffect && !rotatesLeader {
-			return nil, Refuse("a request with this Idempotency-Key was already applied, and a later request has " +
+			return nil, Reject("a request with this Idempotency-Key was already applied, and a later request has " +
 				"overridden it: to make the change again, use a new key")
 		}
 		return c, nil
 	}
 	if hasEffect && change.IfSalesVersion != 0 && change.IfSalesVersion != c.Sales.Version() {
-		return nil, &RefusedError{Outdated: true, Reason: "nothing was changed, because another request has " +
+		return nil, &RejectedError{Outdated: true, Reason: "nothing was changed, because another request has " +
 			"stopped or resumed sales in the meantime: check the current state, and then try again"}
 	}
 
@@ -59,11 +59,11 @@ func (c *Cluster) guardRequest(change Change, next *Cluster) (*Cluster, error) {
 		next = c.nextRevision(c.Members)
 	}
 	if change.Op == SetSales {
-		next.Sales.Requests = c.Sales.Requests + 1
+		next.Sales.RequestCount = c.Sales.RequestCount + 1
 	}
-	if change.Key != "" {
-		retained := c.Requests[max(0, len(c.Requests)-MaxRequests+1):]
-		next.Requests = append(slices.Clone(retained), id)
+	if change.IdempotencyKey != "" {
+		retained := c.RequestIDs[max(0, len(c.RequestIDs)-MaxRequestIDs+1):]
+		next.RequestIDs = append(slices.Clone(retained), id)
 	}
 	return next, nil
 }

@@ -19,7 +19,7 @@ func clusterOfFormat(version format.Version) *Cluster {
 func mustChange(t *testing.T, c *Cluster, changes ...Change) *Cluster {
 	t.Helper()
 	for _, change := range changes {
-		next, err := c.Changed(change)
+		next, err := c.ApplyChange(change)
 		if err != nil {
 			t.Fatalf("expected %+v to succeed, got %v", change, err)
 		}
@@ -30,10 +30,10 @@ func mustChange(t *testing.T, c *Cluster, changes ...Change) *Cluster {
 
 // TestDelayedChangeIsRejected applies some changes, and then one that was sent before the last of them.
 func TestDelayedChangeIsRejected(t *testing.T) {
-	stop := Change{Op: SetSales, Stop: true}
+	stop := Change{Op: SetSales, StopSales: true}
 	resume := Change{Op: SetSales}
 	keyed := func(change Change) Change {
-		change.Key = "key"
+		change.IdempotencyKey = "key"
 		return change
 	}
 	ifVersion := func(change Change, version uint64) Change {
@@ -43,7 +43,7 @@ func TestDelayedChangeIsRejected(t *testing.T) {
 	drain := keyed(Change{Op: Drain, Node: "a"})
 	token := Token{Name: "shop", Role: RoleSell, Hash: make([]byte, 32)}
 	putToken := keyed(Change{Op: SetToken, Token: token})
-	returns := keyed(Change{Op: SetReturns, Returns: 1000})
+	returns := keyed(Change{Op: SetReturnWindow, ReturnWindow: 1000})
 	cases := map[string]struct {
 		applied      []Change
 		delayed      Change
@@ -54,51 +54,51 @@ func TestDelayedChangeIsRejected(t *testing.T) {
 		"resume that had no effect":    {[]Change{keyed(resume), stop}, keyed(resume), false},
 		"drain after an undrain":       {[]Change{drain, {Op: Undrain, Node: "a"}}, drain, false},
 		"token after its revocation":   {[]Change{putToken, {Op: RevokeToken, Token: token}}, putToken, false},
-		"earlier return window":        {[]Change{returns, {Op: SetReturns, Returns: 2000}}, returns, false},
+		"earlier return window":        {[]Change{returns, {Op: SetReturnWindow, ReturnWindow: 2000}}, returns, false},
 		"resume of an earlier stop":    {[]Change{stop, resume, stop}, ifVersion(resume, 2), true},
 		"resume after a repeated stop": {[]Change{stop, stop}, ifVersion(resume, 2), true},
 		"stop of an earlier state":     {[]Change{stop, resume}, ifVersion(stop, 1), true},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			_, err := mustChange(t, clusterOfFormat(format.Rules), c.applied...).Changed(c.delayed)
-			if rejection, ok := errors.AsType[*RefusedError](err); !ok || rejection.Outdated != c.wantOutdated {
+			_, err := mustChange(t, clusterOfFormat(format.Version6), c.applied...).ApplyChange(c.delayed)
+			if rejection, ok := errors.AsType[*RejectedError](err); !ok || rejection.Outdated != c.wantOutdated {
 				t.Errorf("expected a rejection with Outdated %t, got %#v", c.wantOutdated, err)
 			}
 
 			// Older leaders would drop the new fields, so format 5 must not use them.
-			old := mustChange(t, clusterOfFormat(format.Facts), append(c.applied, c.delayed)...)
-			if old.Requests != nil || old.Sales.Requests != 0 {
-				t.Errorf("expected no recorded requests in format 5, got %s", old.Record())
+			old := mustChange(t, clusterOfFormat(format.Version5), append(c.applied, c.delayed)...)
+			if old.RequestIDs != nil || old.Sales.RequestCount != 0 {
+				t.Errorf("expected no recorded requests in format 5, got %s", old.Encode())
 			}
 		})
 	}
 }
 
 func TestRetryChangesNothing(t *testing.T) {
-	for _, change := range []Change{{Op: SetSales, Stop: true, IfSalesVersion: 1, Key: "key"}, {Op: Handoff, Key: "key"}} {
-		once := mustChange(t, clusterOfFormat(format.Rules), change)
+	for _, change := range []Change{{Op: SetSales, StopSales: true, IfSalesVersion: 1, IdempotencyKey: "key"}, {Op: Handoff, IdempotencyKey: "key"}} {
+		once := mustChange(t, clusterOfFormat(format.Version6), change)
 		if twice := mustChange(t, once, change); twice != once {
-			t.Errorf("expected a retry of %s to change nothing, got %s", change.Op, twice.Record())
+			t.Errorf("expected a retry of %s to change nothing, got %s", change.Op, twice.Encode())
 		}
 	}
 }
 
 func TestKeyOfDifferentChangeIsIndependent(t *testing.T) {
-	resume := Change{Op: SetSales, Key: "key"}
-	stop := Change{Op: SetSales, Stop: true, Key: "key"}
-	if c := mustChange(t, clusterOfFormat(format.Rules), resume, stop); !c.Sales.Turn.Stopped() {
+	resume := Change{Op: SetSales, IdempotencyKey: "key"}
+	stop := Change{Op: SetSales, StopSales: true, IdempotencyKey: "key"}
+	if c := mustChange(t, clusterOfFormat(format.Version6), resume, stop); !c.Sales.Generation.Stopped() {
 		t.Error("expected sales to be stopped, but they are running")
 	}
 }
 
 func TestRetainedRequestsAreBounded(t *testing.T) {
-	c := clusterOfFormat(format.Rules)
-	request := func(i int) *Change { return &Change{Op: SetSales, Key: strconv.Itoa(i)} }
-	for i := range MaxRequests + 1 {
+	c := clusterOfFormat(format.Version6)
+	request := func(i int) *Change { return &Change{Op: SetSales, IdempotencyKey: strconv.Itoa(i)} }
+	for i := range MaxRequestIDs + 1 {
 		c = mustChange(t, c, *request(i))
 	}
-	if len(c.Requests) != MaxRequests || c.Requests[0] != request(1).requestID() {
-		t.Errorf("expected the latest %d requests, got %d that start with %s", MaxRequests, len(c.Requests), c.Requests[0])
+	if len(c.RequestIDs) != MaxRequestIDs || c.RequestIDs[0] != request(1).requestID() {
+		t.Errorf("expected the latest %d requests, got %d that start with %s", MaxRequestIDs, len(c.RequestIDs), c.RequestIDs[0])
 	}
 }

@@ -13,17 +13,17 @@ import (
 // This file lets a node join an existing cluster, and forwards configuration changes to the leader of shard 0.
 
 // ErrNotLeader means that a node cannot change the configuration, because it is not the leader of shard 0.
-var ErrNotHere = errors.New("the node is not the leader of shard 0")
+var ErrNotLeader = errors.New("the node is not the leader of shard 0")
 
 // SetChangeHandler sets the function that executes the changes that other processes request. It must be called
 // before RegisterHandlers.
-func (m *Formation) OnChange(change func(context.Context, Change) (*Cluster, error)) {
+func (m *Manager) SetChangeHandler(change func(context.Context, Change) (*Cluster, error)) {
 	m.bootstrap.changeHandler = change
 }
 
 // OnNewerRevision sets the function to call when another node announces a newer revision. The function should fetch
 // the configuration from that node.
-func (m *Formation) OnNews(fetch func(context.Context, shardrpc.NodeID)) {
+func (m *Manager) OnNewerRevision(fetch func(context.Context, shardrpc.NodeID)) {
 	m.bootstrap.mu.Lock()
 	defer m.bootstrap.mu.Unlock()
 	m.bootstrap.fetchConfig = fetch
@@ -31,7 +31,7 @@ func (m *Formation) OnNews(fetch func(context.Context, shardrpc.NodeID)) {
 
 // NotifyPeers announces this node's revision to the given nodes in parallel. It returns when they have adopted the
 // revision or ctx ends. A node that misses the announcement catches up later.
-func (m *Formation) Tell(ctx context.Context, nodes []Peer) {
+func (m *Manager) NotifyPeers(ctx context.Context, nodes []Peer) {
 	var requests sync.WaitGroup
 	for _, node := range nodes {
 		requests.Go(func() {
@@ -48,8 +48,8 @@ func (m *Formation) Tell(ctx context.Context, nodes []Peer) {
 // migrating to TLS, the peer port accepts processes without a certificate. They must not change API tokens, which
 // would remain valid after the migration.
 func (b *bootstrap) handleChange(ctx context.Context, change Change) (response, error) {
-	if from, ok := ctx.Value(peerConnKey{}).(Caller); ok && change.Token.Name != "" && from.Unproven() {
-		return response{}, Refuse("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", b.self.ID)
+	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && change.Token.Name != "" && from.IsUnauthenticated() {
+		return response{}, Reject("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", b.self.ID)
 	}
 	c, err := b.changeHandler(ctx, change)
 	return response{helloMessage: helloMessage{Member: b.self}, Cluster: c}, err
@@ -57,11 +57,11 @@ func (b *bootstrap) handleChange(ctx context.Context, change Change) (response, 
 
 // RequestChange sends a change to each node in turn until one applies or rejects it. It returns the resulting
 // configuration.
-func Ask(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, error) {
+func RequestChange(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, error) {
 	errs := []error{errors.New("no node could apply the cluster change")}
 	for _, node := range nodes {
 		c, err := requestCluster(ctx, d, node, pathChange, change)
-		if _, rejection := errors.AsType[*RefusedError](err); err == nil || rejection {
+		if _, rejection := errors.AsType[*RejectedError](err); err == nil || rejection {
 			return c, err
 		}
 		errs = append(errs, fmt.Errorf("node %s at %s: %w", node.ID, node.Addr, err))
@@ -71,29 +71,29 @@ func Ask(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, 
 
 // CheckMemberAddress returns an error if a node that wants to join does not respond at its advertised address. Such
 // a node could send messages but never receive any.
-func Meet(ctx context.Context, d Dialer, m Member) error {
+func CheckMemberAddress(ctx context.Context, d Dialer, m Member) error {
 	resp, err := callPeer(ctx, d, Peer{ID: m.ID, Addr: m.Address}, pathCluster, struct{}{})
 	if err != nil {
 		return fmt.Errorf("node %s is unreachable at its advertised peer address %s: %w", m.ID, m.Address, err)
 	}
 	if resp.ID != m.ID || resp.Incarnation != m.Incarnation {
-		return Refuse("node %s advertises peer address %s, but a different node responds there: set --peer ADDR to an address where the other nodes can reach it", m.ID, m.Address)
+		return Reject("node %s advertises peer address %s, but a different node responds there: set --peer ADDR to an address where the other nodes can reach it", m.ID, m.Address)
 	}
 	return nil
 }
 
 // discoverCluster makes one attempt to fetch the configuration of an existing cluster. On success, it ends the
 // bootstrap with that configuration.
-func (m *Formation) discoverCluster(ctx context.Context) error {
-	nodes := m.cfg.Initial
-	if m.cfg.Find != nil {
-		found, err := m.cfg.Find(ctx)
+func (m *Manager) discoverCluster(ctx context.Context) error {
+	nodes := m.cfg.InitialPeers
+	if m.cfg.FindPeers != nil {
+		found, err := m.cfg.FindPeers(ctx)
 		if err != nil && len(nodes) == 0 {
 			return err
 		}
 		nodes = append(found, nodes...)
 	}
-	c, err := LookUp(ctx, m.dialer, nodes, 0)
+	c, err := FetchCluster(ctx, m.dialer, nodes, 0)
 	if err == nil {
 		m.bootstrap.mu.Lock()
 		defer m.bootstrap.mu.Unlock()
@@ -104,8 +104,8 @@ func (m *Formation) discoverCluster(ctx context.Context) error {
 
 // requestMembership asks the cluster c to add this node, and returns the resulting configuration. It first saves
 // the cluster's number of shards in node.json, so that a restart after a crash uses the same number.
-func (m *Formation) requestMembership(ctx context.Context, c *Cluster) (*Cluster, error) {
-	if err := c.checkFormatSupported(m.cfg.Newest); err != nil {
+func (m *Manager) requestMembership(ctx context.Context, c *Cluster) (*Cluster, error) {
+	if err := c.checkFormatSupported(m.cfg.NewestFormat); err != nil {
 		return nil, err
 	}
 	m.dir.id.Shards = c.Shards
@@ -114,7 +114,7 @@ func (m *Formation) requestMembership(ctx context.Context, c *Cluster) (*Cluster
 	}
 	self := m.Self()
 	err := m.retry(ctx, "the node has not joined cluster "+c.ID, func() (err error) {
-		next, err := Ask(ctx, m.dialer, c.Peers(m.cfg.Initial), Change{Op: Join, Node: self.ID, Member: self})
+		next, err := RequestChange(ctx, m.dialer, c.Peers(m.cfg.InitialPeers), Change{Op: Join, Node: self.ID, Member: self})
 		if err == nil {
 			c = next
 		}
@@ -128,13 +128,13 @@ func (m *Formation) requestMembership(ctx context.Context, c *Cluster) (*Cluster
 
 // retry calls attempt until it succeeds, returns a RejectedError, or ctx ends. description says what is still
 // pending, for the log and the error.
-func (m *Formation) retry(ctx context.Context, description string, attempt func() error) error {
+func (m *Manager) retry(ctx context.Context, description string, attempt func() error) error {
 	pause := time.NewTicker(helloRetryInterval)
 	defer pause.Stop()
 	loggedAt := time.Now()
 	for {
 		err := attempt()
-		var rejection *RefusedError
+		var rejection *RejectedError
 		if err == nil || errors.As(err, &rejection) {
 			return err
 		}

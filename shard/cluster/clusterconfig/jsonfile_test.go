@@ -17,7 +17,7 @@ import (
 // configuration or an error about corruption.
 func TestChecksumDetectsBitFlips(t *testing.T) {
 	path := filepath.Join(t.TempDir(), clusterFile)
-	want := *newCluster(Config{Shards: 6, Retention: time.Hour, Newest: format.Newest}, []Member{{ID: "n1", Incarnation: "abc", Address: "n1:1"}})
+	want := *newCluster(Config{Shards: 6, Retention: time.Hour, NewestFormat: format.Newest}, []Member{{ID: "n1", Incarnation: "abc", Address: "n1:1"}})
 	check(t, writeJSON(path, want))
 	whole := readFile(t, path)
 	noticed := 0

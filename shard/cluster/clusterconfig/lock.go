@@ -41,7 +41,7 @@ func lockDir(path string) (*os.File, error) {
 
 // LockHolder returns the ID of the process that has locked a data directory, or "" if it is not locked. It modifies
 // nothing, but briefly takes a shared lock.
-func User(path string) (process string, err error) {
+func LockHolder(path string) (process string, err error) {
 	f, err := os.Open(filepath.Join(path, lockFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil

@@ -11,9 +11,9 @@ import (
 )
 
 // DirInfo describes the node and the cluster that a data directory belongs to.
-type Found struct {
+type DirInfo struct {
 	NodeID    shardrpc.NodeID
-	Peer      string // The node's address in the configuration, if the cluster has formed.
+	PeerAddr  string // The node's address in the configuration, if the cluster has formed.
 	Shards    int
 	Retention time.Duration // 0 until the cluster has formed.
 
@@ -25,16 +25,16 @@ type Found struct {
 // Inspect reads the identity and configuration in a data directory, without locking or modifying it. It returns
 // false if the directory has no identity yet. If the node was removed, it returns both the complete information and
 // ErrRemoved.
-func Inspect(path string) (Found, bool, error) {
+func Inspect(path string) (DirInfo, bool, error) {
 	var id identity
 	found, err := readJSON(filepath.Join(path, nodeFile), &id)
 	if err != nil || !found {
-		return Found{}, false, err
+		return DirInfo{}, false, err
 	}
 	if err := id.checkMatches(id, path); err != nil {
-		return Found{}, false, err
+		return DirInfo{}, false, err
 	}
-	info := Found{
+	info := DirInfo{
 		NodeID:      id.NodeID,
 		Shards:      id.Shards,
 		Incarnation: id.Incarnation[:shortIncarnationLen],
@@ -45,7 +45,7 @@ func Inspect(path string) (Found, bool, error) {
 		return info, err == nil, err
 	}
 	self, _ := cluster.Member(id.NodeID)
-	info.Peer = self.Address
+	info.PeerAddr = self.Address
 	info.Retention = cluster.Retention()
 	info.Cluster = &cluster.Cluster
 	return info, true, err
@@ -53,7 +53,7 @@ func Inspect(path string) (Found, bool, error) {
 
 // FetchCluster requests the cluster configuration from each node in turn until one returns it. A node that has not
 // reached the given revision waits up to one second for it, and then returns the revision that it has.
-func LookUp(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Cluster, error) {
+func FetchCluster(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Cluster, error) {
 	errs := []error{errors.New("no node returned a cluster configuration")}
 	for _, node := range nodes {
 		c, err := requestCluster(ctx, d, node, pathCluster, clusterRequest{revision})

@@ -42,21 +42,21 @@ type Config struct {
 	// InitialPeers lists the nodes that form the cluster, and must be the same on each of them. A node that is not
 	// in the list joins the cluster after it has formed. Later starts may omit the list, or use it to supply new
 	// addresses.
-	Initial []Peer
+	InitialPeers []Peer
 	// FindPeers returns further nodes to contact when this node joins a cluster. It may be nil.
-	Find     func(context.Context) ([]Peer, error)
-	Address  string // The peer address that a joining node advertises.
-	Zone     string // The node's failure domain. It may change with a restart.
-	Shards   int    // The number of shards, fixed when the cluster is created.
-	InUse    int    // The number of active shards in a new cluster. 0 means all.
-	Replicas int    // The target number of replicas per shard. 0 means DefaultReplicas.
+	FindPeers func(context.Context) ([]Peer, error)
+	Address   string // The peer address that a joining node advertises.
+	Zone      string // The node's failure domain. It may change with a restart.
+	Shards    int    // The number of shards, fixed when the cluster is created.
+	InUse     int    // The number of active shards in a new cluster. 0 means all.
+	Replicas  int    // The target number of replicas per shard. 0 means DefaultReplicas.
 
 	// Retention is the retention period of ended reservations. It is fixed when the cluster is created, and must be
 	// the same on all nodes.
 	Retention time.Duration
 
 	// NewestFormat is the newest format that the node supports. It is format.Newest, except in upgrade tests.
-	Newest format.Version
+	NewestFormat format.Version
 }
 
 // Validate returns an error if the configuration is not usable. It changes nothing.
@@ -73,16 +73,16 @@ func (c Config) Validate() error {
 	failIf(c.InUse < 0 || c.InUse > c.Shards, "invalid number of active shards %d: --in-use must be 1 to %d, the value of --shards", c.InUse, c.Shards)
 	failIf(c.Replicas < 0 || c.Replicas > MaxReplicas, "invalid number of replicas %d: must be 1 to %d", c.Replicas, MaxReplicas)
 	failIf(c.Retention < time.Millisecond, "a retention period of %v is too short", c.Retention)
-	failIf(c.Newest == 0, "the node supports no format version")
+	failIf(c.NewestFormat == 0, "the node supports no format version")
 	return errors.Join(append(errs, c.validateInitialPeers())...)
 }
 
 func (c Config) validateInitialPeers() error {
-	if len(c.Initial) == 0 {
+	if len(c.InitialPeers) == 0 {
 		return nil
 	}
-	ids := make([]string, len(c.Initial))
-	for i, p := range c.Initial {
+	ids := make([]string, len(c.InitialPeers))
+	for i, p := range c.InitialPeers {
 		if !validNodeID(p.ID) || p.Addr == "" {
 			return fmt.Errorf("invalid initial node %q: an ID (letters, digits, dashes or underscores) and an address are required", p)
 		}
@@ -103,7 +103,7 @@ const inactiveShardsFormat format.Version = 4
 
 // inUse returns the number of active shards for a new cluster. 0 means all shards.
 func (c Config) inUse() int {
-	if c.Newest < inactiveShardsFormat {
+	if c.NewestFormat < inactiveShardsFormat {
 		return 0
 	}
 	return c.InUse
@@ -117,7 +117,7 @@ func (c Config) isJoining() bool {
 
 // initialAddress returns the address of a node in InitialPeers, and whether the node is listed there.
 func (c Config) initialAddress(id shardrpc.NodeID) (addr string, ok bool) {
-	for _, p := range c.Initial {
+	for _, p := range c.InitialPeers {
 		if p.ID == id {
 			return p.Addr, true
 		}
@@ -133,7 +133,7 @@ type Dialer interface {
 // Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
 // and Join in this order, and then Adopt for each new revision. Only Cluster and the registered handlers are safe
 // for concurrent use.
-type Formation struct {
+type Manager struct {
 	cfg          Config
 	dialer       Dialer
 	log          *slog.Logger
@@ -151,12 +151,12 @@ type clusterJSON struct {
 
 // Open locks the data directory, and reads the node's identity and cluster configuration. If they conflict with
 // cfg, the error says what differs and what to do.
-func Open(cfg Config, d Dialer, log *slog.Logger) (*Formation, error) {
+func Open(cfg Config, d Dialer, log *slog.Logger) (*Manager, error) {
 	dir, err := openDataDir(cfg.DataDir, identity{NodeID: cfg.NodeID, Shards: cfg.Shards, Created: time.Now().UTC()})
 	if err != nil {
 		return nil, err
 	}
-	m := &Formation{cfg: cfg, dialer: d, log: log, dir: dir}
+	m := &Manager{cfg: cfg, dialer: d, log: log, dir: dir}
 	cluster, err := m.loadCluster()
 	if err != nil {
 		return nil, errors.Join(err, dir.close())
@@ -168,21 +168,21 @@ func Open(cfg Config, d Dialer, log *slog.Logger) (*Formation, error) {
 
 // loadCluster reads cluster.json and checks it against the startup settings. It returns nil if the cluster has not
 // formed yet.
-func (m *Formation) loadCluster() (*Cluster, error) {
+func (m *Manager) loadCluster() (*Cluster, error) {
 	file, err := m.dir.id.readCluster(m.dir.path)
 	if err != nil {
 		return nil, err
 	}
-	if file == nil && len(m.cfg.Initial) == 0 && m.cfg.Find == nil {
+	if file == nil && len(m.cfg.InitialPeers) == 0 && m.cfg.FindPeers == nil {
 		return nil, errors.New("a new node must form or join a cluster: to form one, set the same --initial-cluster ID=ADDR,ID=ADDR,... on every initial node; to join one, set --join ADDR to the gossip address of any member")
 	}
 	if file == nil {
 		return nil, nil
 	}
 	m.bootstrapped = file.Bootstrapped
-	if m.cfg.InUse != 0 && m.cfg.InUse != file.Used() {
+	if m.cfg.InUse != 0 && m.cfg.InUse != file.AnchorShards() {
 		m.log.Warn("ignoring --in-use, which applies only when a cluster is created",
-			"in_use", file.Used(), "asked_for", m.cfg.InUse)
+			"in_use", file.AnchorShards(), "asked_for", m.cfg.InUse)
 	}
 	return &file.Cluster, file.checkMatchesConfig(m.cfg)
 }
@@ -216,7 +216,7 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 
 // RegisterHandlers adds the handlers for hello messages, FetchCluster and RequestChange to the HTTP server of the
 // peer port.
-func (m *Formation) Register(mux *http.ServeMux) {
+func (m *Manager) RegisterHandlers(mux *http.ServeMux) {
 	registerHandler(mux, pathHello, m.bootstrap.handleHello)
 	registerHandler(mux, pathCluster, m.bootstrap.handleClusterRequest)
 	registerHandler(mux, pathChange, m.bootstrap.handleChange)
@@ -234,34 +234,34 @@ const (
 func registerHandler[Q any](mux *http.ServeMux, path string, handler func(context.Context, Q) (response, error)) {
 	peerhttp.Handle(mux, path, func(ctx context.Context, req Q) (response, error) {
 		r, err := handler(ctx, req)
-		if rejection, ok := errors.AsType[*RefusedError](err); ok {
-			return response{Refused: rejection}, nil
+		if rejection, ok := errors.AsType[*RejectedError](err); ok {
+			return response{Rejection: rejection}, nil
 		}
 		return r, err
 	})
 }
 
 // PeerConn is an incoming connection to the peer port.
-type Caller interface {
+type PeerConn interface {
 	// CheckNode returns an error if the remote process is not allowed to act as the given node.
 	CheckNode(node string) error
 	// IsUnauthenticated reports whether the remote process presented no certificate, although this node has one.
-	Unproven() bool
+	IsUnauthenticated() bool
 }
 
 type peerConnKey struct{}
 
 // WithPeerConn returns a context that carries the connection on which a request arrived.
-func WithCaller(ctx context.Context, c Caller) context.Context {
+func WithPeerConn(ctx context.Context, c PeerConn) context.Context {
 	return context.WithValue(ctx, peerConnKey{}, c)
 }
 
 // PeerConnFromContext returns the connection that WithPeerConn stored in ctx. It panics if there is none.
-func CallerOf(ctx context.Context) Caller { return ctx.Value(peerConnKey{}).(Caller) }
+func PeerConnFromContext(ctx context.Context) PeerConn { return ctx.Value(peerConnKey{}).(PeerConn) }
 
 // Join returns the cluster configuration. On the first start, it forms or joins the cluster, and waits for the
 // other nodes until ctx ends. The configuration is on disk when Join returns.
-func (m *Formation) Join(ctx context.Context) (*Cluster, error) {
+func (m *Manager) Join(ctx context.Context) (*Cluster, error) {
 	if m.wasFormed {
 		cluster, err := m.bootstrap.result()
 		if err != nil {
@@ -300,7 +300,7 @@ func (m *Formation) Join(ctx context.Context) (*Cluster, error) {
 
 // saveClusterID stores the cluster ID in node.json. It must be called after cluster.json is written, because a
 // missing cluster.json is an error from then on.
-func (m *Formation) saveClusterID(c *Cluster) error {
+func (m *Manager) saveClusterID(c *Cluster) error {
 	if m.dir.id.ClusterID == c.ID {
 		return nil
 	}
@@ -309,7 +309,7 @@ func (m *Formation) saveClusterID(c *Cluster) error {
 }
 
 // Cluster returns the newest configuration that this node knows, or nil if the cluster has not formed yet.
-func (m *Formation) Cluster() *Cluster {
+func (m *Manager) Cluster() *Cluster {
 	c, _ := m.bootstrap.result()
 	return c
 }
@@ -317,12 +317,12 @@ func (m *Formation) Cluster() *Cluster {
 // Adopt switches to the configuration c if it is a newer revision, and reports whether it did. It saves c to disk
 // before publishing it, so no data is written in a new format before the format is recorded. It returns ErrRemoved
 // if this node is not a member of c.
-func (m *Formation) Adopt(c *Cluster) (adopted bool, err error) {
+func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 	current := m.Cluster()
 	if c.ID != current.ID || c.Revision <= current.Revision {
 		return false, nil
 	}
-	if err := c.checkFormatSupported(m.cfg.Newest); err != nil {
+	if err := c.checkFormatSupported(m.cfg.NewestFormat); err != nil {
 		return false, err
 	}
 	if err := m.dir.saveCluster(clusterJSON{*c, m.bootstrapped}); err != nil {
@@ -336,14 +336,14 @@ func (m *Formation) Adopt(c *Cluster) (adopted bool, err error) {
 }
 
 // WasFormedAtStart reports whether the data directory already contained a cluster configuration when it was opened.
-func (m *Formation) Formed() bool { return m.wasFormed }
+func (m *Manager) WasFormedAtStart() bool { return m.wasFormed }
 
 // Bootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get its
 // data from the other nodes, and must not write a first log entry of its own.
-func (m *Formation) Bootstrapped() bool { return m.bootstrapped }
+func (m *Manager) Bootstrapped() bool { return m.bootstrapped }
 
 // SetBootstrapped records durably that each replica has its first log entry.
-func (m *Formation) SetBootstrapped() error {
+func (m *Manager) SetBootstrapped() error {
 	cluster, err := m.bootstrap.result()
 	if err != nil {
 		return err
@@ -353,7 +353,7 @@ func (m *Formation) SetBootstrapped() error {
 }
 
 // Self returns this node as a Member.
-func (m *Formation) Self() Member {
+func (m *Manager) Self() Member {
 	addr, _ := m.cfg.initialAddress(m.cfg.NodeID)
 	return Member{
 		ID:          m.cfg.NodeID,
@@ -365,7 +365,7 @@ func (m *Formation) Self() Member {
 
 // Address returns the peer address that the other nodes use for this node. It returns "" if no other node knows an
 // address.
-func (m *Formation) Address() string {
+func (m *Manager) Address() string {
 	if addr, ok := m.cfg.initialAddress(m.cfg.NodeID); ok {
 		return addr
 	}
@@ -377,4 +377,4 @@ func (m *Formation) Address() string {
 }
 
 // Close unlocks the data directory.
-func (m *Formation) Close() error { return m.dir.close() }
+func (m *Manager) Close() error { return m.dir.close() }

@@ -34,7 +34,7 @@ type testNetwork struct {
 
 // applyChange stands in for the leader of shard 0.
 func (h *testNetwork) applyChange(_ context.Context, change Change) (*Cluster, error) {
-	next, err := h.current.Load().Changed(change)
+	next, err := h.current.Load().ApplyChange(change)
 	if err == nil {
 		h.current.Store(next)
 	}
@@ -42,9 +42,9 @@ func (h *testNetwork) applyChange(_ context.Context, change Change) (*Cluster, e
 }
 
 func newTestNetwork(t *testing.T, names ...string) *testNetwork {
-	h := &testNetwork{t: t, net: memnet.New(), dir: t.TempDir(), base: Config{Shards: 4, Retention: time.Hour, Newest: format.Newest}}
+	h := &testNetwork{t: t, net: memnet.New(), dir: t.TempDir(), base: Config{Shards: 4, Retention: time.Hour, NewestFormat: format.Newest}}
 	for _, name := range names {
-		h.base.Initial = append(h.base.Initial, Peer{shardrpc.NodeID(name), name})
+		h.base.InitialPeers = append(h.base.InitialPeers, Peer{shardrpc.NodeID(name), name})
 	}
 	return h
 }
@@ -57,7 +57,7 @@ func (h *testNetwork) config(name string) Config {
 
 // runningNode is a Manager with a server that responds to other nodes.
 type runningNode struct {
-	*Formation
+	*Manager
 	cluster *Cluster
 	server  *http.Server
 	served  chan struct{} // Closed when the port is free again.
@@ -90,16 +90,16 @@ func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, 
 	port, err := h.net.Host(string(cfg.NodeID)).Listen(listen)
 	check(h.t, err)
 	mux := http.NewServeMux()
-	f.OnChange(h.applyChange)
-	f.Register(mux)
-	r := &runningNode{Formation: f, server: peerhttp.NewServer(mux, slog.New(slog.DiscardHandler)), served: make(chan struct{})}
+	f.SetChangeHandler(h.applyChange)
+	f.RegisterHandlers(mux)
+	r := &runningNode{Manager: f, server: peerhttp.NewServer(mux, slog.New(slog.DiscardHandler)), served: make(chan struct{})}
 	go func() {
 		_ = r.server.Serve(requestListener{port})
 		close(r.served)
 	}()
 	ctx, cancel := context.WithTimeout(h.t.Context(), 20*time.Second)
 	defer cancel()
-	if err = f.CheckReach(ctx, listen); err == nil {
+	if err = f.CheckReachable(ctx, listen); err == nil {
 		r.cluster, err = f.Join(ctx)
 	}
 	if err != nil {
@@ -211,7 +211,7 @@ func TestBootstrapRequiresSameInitialCluster(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2")
 		other := h.config("n2")
-		other.Initial = append(append([]Peer{}, other.Initial...), Peer{ID: "n3", Addr: "n3"})
+		other.InitialPeers = append(append([]Peer{}, other.InitialPeers...), Peer{ID: "n3", Addr: "n3"})
 		assertErrorContains(t, h.mustFailToStart(h.config("n1"), other)[0], "--initial-cluster: n1=n1,n2=n2", "n1=n1,n2=n2,n3=n3")
 	})
 }
@@ -265,11 +265,11 @@ func TestNewNodeJoins(t *testing.T) {
 		first := h.formCluster("n1")[0]
 		for _, initial := range [][]Peer{nil, {{"n1", "n1"}}, {{"n1", "n1"}, {"n9", "n9"}}, {{"n8", "n8"}, {"n9", "n9"}, {"n10", "n10"}}} {
 			cfg := h.config(fmt.Sprint("n", 7+len(initial)))
-			cfg.Initial = initial
+			cfg.InitialPeers = initial
 			cfg.Shards = 7
 			cfg.Retention = time.Minute
 			cfg.Address = string(cfg.NodeID)
-			cfg.Find = func(context.Context) ([]Peer, error) { return []Peer{{"n1", "n1"}}, nil }
+			cfg.FindPeers = func(context.Context) ([]Peer, error) { return []Peer{{"n1", "n1"}}, nil }
 			joined, err := h.start(cfg, cfg.Address, h.net.Host(cfg.Address))
 			check(t, err)
 			if c := joined.cluster; c.ID != first.cluster.ID || !c.hasMember(joined.Self()) || !joined.Bootstrapped() {
@@ -297,19 +297,19 @@ func TestNodeOfAnOlderVersion(t *testing.T) {
 		first := h.formCluster("n1")[0]
 		const newer = format.Newest + 1
 		why := fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", newer, format.Newest)
-		next, err := first.cluster.Changed(Change{Op: Upgrade, Format: newer})
+		next, err := first.cluster.ApplyChange(Change{Op: Upgrade, Format: newer})
 		check(t, err)
-		if old, err := next.Changed(Change{Op: Upgrade, Format: format.Newest}); old != next {
+		if old, err := next.ApplyChange(Change{Op: Upgrade, Format: format.Newest}); old != next {
 			t.Errorf("a downgrade gave format %d and error %v, want no change", old.Format, err)
 		}
 		_, err = first.Adopt(next)
 		assertErrorContains(t, err, why)
 
-		first.cfg.Newest = newer
+		first.cfg.NewestFormat = newer
 		_, err = first.Adopt(next)
 		check(t, err)
 		late := h.config("n2")
-		late.Initial, late.Address = []Peer{{"n1", "n1"}}, "n2"
+		late.InitialPeers, late.Address = []Peer{{"n1", "n1"}}, "n2"
 		assertErrorContains(t, h.mustFailToStart(late)[0], why, "the same version as the other nodes")
 		copied := h.config("n1")
 		copied.DataDir = filepath.Join(h.dir, "copy")
@@ -325,7 +325,7 @@ func TestFetchClusterWaitsForRevision(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1")
 		node := h.formCluster("n1")[0]
-		next, err := node.cluster.Changed(Change{Op: NewToken, Token: Token{Name: "shop", Role: RoleSell, Hash: make([]byte, sha256.Size)}})
+		next, err := node.cluster.ApplyChange(Change{Op: CreateToken, Token: Token{Name: "shop", Role: RoleSell, Hash: make([]byte, sha256.Size)}})
 		check(t, err)
 		const late = 300 * time.Millisecond
 		time.AfterFunc(late, func() { _, _ = node.Adopt(next) })
@@ -334,7 +334,7 @@ func TestFetchClusterWaitsForRevision(t *testing.T) {
 			after    time.Duration
 		}{{0, 0}, {1, late}, {2, revisionWaitTimeout}} {
 			began := time.Now()
-			c, err := LookUp(t.Context(), h.net.Host("router"), h.base.Initial, want.revision)
+			c, err := FetchCluster(t.Context(), h.net.Host("router"), h.base.InitialPeers, want.revision)
 			check(t, err)
 			if took := time.Since(began); c.Revision != min(want.revision, 1) || took != want.after {
 				t.Errorf("a request for revision %d returned %d after %v, want %d after %v",
@@ -378,16 +378,16 @@ func TestRestartChecksSettings(t *testing.T) {
 		first.stop(t)
 
 		other := h.config("n1")
-		other.Initial = append(other.Initial, Peer{ID: "n2", Addr: "n2"})
+		other.InitialPeers = append(other.InitialPeers, Peer{ID: "n2", Addr: "n2"})
 		assertErrorContains(t, h.mustFailToStart(other)[0], "formed by n1", "lists n1, n2", "--initial-cluster")
 		other = h.config("n1")
 		other.Retention = time.Minute
 		assertErrorContains(t, h.mustFailToStart(other)[0], "retention period of 1h", "configured for 1m")
 
-		h.base.Initial = nil
+		h.base.InitialPeers = nil
 		again, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
 		check(t, err)
-		if again.Self().Incarnation != first.Self().Incarnation || again.cluster.ID != first.cluster.ID || !again.Formed() || !again.Bootstrapped() {
+		if again.Self().Incarnation != first.Self().Incarnation || again.cluster.ID != first.cluster.ID || !again.WasFormedAtStart() || !again.Bootstrapped() {
 			t.Errorf("a restart changed %+v in %+v to %+v in %+v, want the same node and cluster",
 				first.Self(), first.cluster, again.Self(), again.cluster)
 		}
@@ -445,7 +445,7 @@ func TestUnreachableNodeDoesNotStart(t *testing.T) {
 		all[0].stop(t)
 		defer all[1].stop(t)
 		later := h.config("n1")
-		later.Initial = nil
+		later.InitialPeers = nil
 		_, err = h.start(later, "elsewhere", h.net.Host("n1"))
 		assertErrorContains(t, err, `expect node "n1" at n1`, "its peer port elsewhere", "--peer n1")
 		_, err = h.start(later, "elsewhere", natDialer{h.net.Host("n1"), map[string]string{"n1": "n2"}})
@@ -469,14 +469,14 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		all, _ := h.startAll(h.config("n1"), h.config("n2"), h.config("n3"))
 		defer all[0].stop(t)
 		defer all[2].stop(t)
-		check(t, all[0].Confirm(t.Context())) // On the first start, there is nothing to confirm.
+		check(t, all[0].ConfirmMembership(t.Context())) // On the first start, there is nothing to confirm.
 		all[1].stop(t)
 		wrong, err := h.start(other.config("n2"), "n2", h.net.Host("n2"))
 		check(t, err)
-		assertErrorContains(t, wrong.Confirm(t.Context()), "rejected data directory "+filepath.Join(other.dir, "n2"), "a different identity", "original data directory")
+		assertErrorContains(t, wrong.ConfirmMembership(t.Context()), "rejected data directory "+filepath.Join(other.dir, "n2"), "a different identity", "original data directory")
 		wrong.stop(t)
 		right := h.formCluster("n2")[0]
-		check(t, right.Confirm(t.Context()))
+		check(t, right.ConfirmMembership(t.Context()))
 	})
 }
 
@@ -484,7 +484,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 // nodes compare it byte for byte.
 func TestSettingsFingerprintIsStable(t *testing.T) {
 	c := Cluster{Shards: 6, RetentionMS: (15 * time.Minute).Milliseconds()}
-	if got, want := c.Settings(), "6 shards, a retention of 15m0s"; got != want {
+	if got, want := c.SettingsFingerprint(), "6 shards, a retention of 15m0s"; got != want {
 		t.Errorf("the fingerprint is %q, want %q", got, want)
 	}
 }

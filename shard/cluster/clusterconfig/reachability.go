@@ -15,7 +15,7 @@ var errDifferentNode = errors.New("a different node responds at that address")
 //
 // The two addresses may legitimately differ, because the port may listen on a wildcard address or be behind NAT. If
 // comparing them is inconclusive, the node dials itself at the address that the other nodes use.
-func (m *Formation) CheckReach(ctx context.Context, listenAddr string) error {
+func (m *Manager) CheckReachable(ctx context.Context, listenAddr string) error {
 	known := m.Address()
 	if known == "" || m.bootstrap.isSingleNode() || addressReachesListener(known, listenAddr) {
 		return nil
@@ -33,11 +33,11 @@ func (b *bootstrap) isSingleNode() bool {
 	if c, _ := b.result(); c != nil {
 		return len(c.Members) < 2
 	}
-	return len(b.cfg.Initial) < 2
+	return len(b.cfg.InitialPeers) < 2
 }
 
 // dialSelf sends a hello to addr, and returns an error unless this node itself responds.
-func (m *Formation) dialSelf(ctx context.Context, addr string) error {
+func (m *Manager) dialSelf(ctx context.Context, addr string) error {
 	resp, err := m.sendHello(ctx, Peer{ID: m.cfg.NodeID, Addr: addr})
 	if err != nil {
 		return err

@@ -22,12 +22,12 @@ const (
 )
 
 // SaveFault writes a fault to the data directory.
-func KeepFault(dataDir string, f *shardrpc.Fault) error {
+func SaveFault(dataDir string, f *shardrpc.Fault) error {
 	return writeStatusFile(dataDir, FaultFile, f)
 }
 
 // LoadFault returns the fault that is saved in the data directory, or nil if there is none.
-func Fault(dataDir string) *shardrpc.Fault {
+func LoadFault(dataDir string) *shardrpc.Fault {
 	f := new(shardrpc.Fault)
 	found, err := readStatusFile(dataDir, FaultFile, f)
 	if err != nil {
@@ -40,10 +40,12 @@ func Fault(dataDir string) *shardrpc.Fault {
 }
 
 // SaveBackupTime records in the data directory that a backup was taken through this node.
-func KeepBackup(dataDir string, at time.Time) error { return writeStatusFile(dataDir, backupFile, at) }
+func SaveBackupTime(dataDir string, at time.Time) error {
+	return writeStatusFile(dataDir, backupFile, at)
+}
 
 // LastBackupTime returns the time that SaveBackupTime recorded, or the zero time if it is unknown.
-func LastBackup(dataDir string) (at time.Time) {
+func LastBackupTime(dataDir string) (at time.Time) {
 	_, _ = readStatusFile(dataDir, backupFile, &at) // After an error, the time is unknown.
 	return at
 }

@@ -36,21 +36,21 @@ type Token struct {
 	Role      Role   `json:"role"`
 	SKUPrefix string `json:"sku_prefix,omitempty"` // If set, the token is limited to SKUs with this prefix.
 	// RateLimit is in requests per second, and applies to each node and router separately. 0 means no limit.
-	Limit int `json:"limit,omitempty"`
+	RateLimit int `json:"limit,omitempty"`
 	// ExpiresAtMS is a Unix time in milliseconds, or 0 if the token does not expire. It is used from format 5 on.
-	Ends int64  `json:"ends,omitzero"`
-	Hash []byte `json:"hash"` // The SHA-256 hash of the whole token.
+	ExpiresAtMS int64  `json:"ends,omitzero"`
+	Hash        []byte `json:"hash"` // The SHA-256 hash of the whole token.
 }
 
 // valid reports whether all fields of the token are well formed.
 func (t *Token) valid() bool {
 	return validNodeID(shardrpc.NodeID(t.Name)) && slices.Contains([]Role{RoleRead, RoleSell, RoleStock, RoleAdmin}, t.Role) &&
-		(t.SKUPrefix == "" || allocator.ValidSKU(allocator.SKU(t.SKUPrefix))) && t.Limit >= 0 && len(t.Hash) == sha256.Size
+		(t.SKUPrefix == "" || allocator.ValidSKU(allocator.SKU(t.SKUPrefix))) && t.RateLimit >= 0 && len(t.Hash) == sha256.Size
 }
 
 func (t *Token) equal(o *Token) bool {
 	return t.Name == o.Name && t.Role == o.Role && t.SKUPrefix == o.SKUPrefix &&
-		t.Limit == o.Limit && t.Ends == o.Ends && bytes.Equal(t.Hash, o.Hash)
+		t.RateLimit == o.RateLimit && t.ExpiresAtMS == o.ExpiresAtMS && bytes.Equal(t.Hash, o.Hash)
 }
 
 // validTokens reports whether the tokens are valid, sorted by name, unique and at most MaxTokens.
@@ -74,7 +74,7 @@ func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	i, found := findToken(c.Tokens, t.Name)
 	switch {
 	case !found && (op == RevokeToken || op == SetToken && len(t.Hash) == 0):
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("API token %q does not exist", t.Name)}
+		return nil, &RejectedError{NotFound: true, Reason: fmt.Sprintf("API token %q does not exist", t.Name)}
 	case found && op == SetToken && len(t.Hash) == 0:
 		t.Hash = c.Tokens[i].Hash
 	}
@@ -83,29 +83,29 @@ func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	case op == RevokeToken:
 		tokens = slices.Delete(tokens, i, i+1)
 	case t.Role == RoleStock && c.Format < stockRoleFormat:
-		return nil, Refuse("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
-	case t.Ends != 0 && c.Format < format.Facts:
-		return nil, Refuse("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")
+		return nil, Reject("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
+	case t.ExpiresAtMS != 0 && c.Format < format.Version5:
+		return nil, Reject("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")
 	case !t.valid():
-		return nil, Refuse("API token %q is incomplete: a role and a secret are required", t.Name)
+		return nil, Reject("API token %q is incomplete: a role and a secret are required", t.Name)
 	case found && c.Tokens[i].equal(&t):
 		return c, nil
-	case found && op == NewToken:
-		return nil, Refuse("API token %q already exists: change it, revoke it, or choose another name", t.Name)
+	case found && op == CreateToken:
+		return nil, Reject("API token %q already exists: change it, revoke it, or choose another name", t.Name)
 	case found:
 		tokens[i] = t
 	case len(tokens) >= MaxTokens:
-		return nil, Refuse("the limit of %d API tokens has been reached: revoke unused tokens first", len(tokens))
+		return nil, Reject("the limit of %d API tokens has been reached: revoke unused tokens first", len(tokens))
 	default:
 		tokens = slices.Insert(tokens, i, t)
 	}
 	// Authentication is on once an admin token exists. From then on, an unrestricted admin token must remain, or no
 	// client could manage the tokens.
 	isAdmin := func(t Token) bool { return t.Role == RoleAdmin }
-	isUnrestrictedAdmin := func(t Token) bool { return isAdmin(t) && t.SKUPrefix == "" && t.Ends == 0 }
+	isUnrestrictedAdmin := func(t Token) bool { return isAdmin(t) && t.SKUPrefix == "" && t.ExpiresAtMS == 0 }
 	authEnabled := slices.ContainsFunc(c.Tokens, isAdmin) || slices.ContainsFunc(tokens, isAdmin)
 	if authEnabled && !slices.ContainsFunc(tokens, isUnrestrictedAdmin) {
-		return nil, Refuse("the cluster needs at least one admin token without a SKU prefix or an expiry: create such a token first")
+		return nil, Reject("the cluster needs at least one admin token without a SKU prefix or an expiry: create such a token first")
 	}
 	next := c.nextRevision(c.Members)
 	next.Tokens = tokens

@@ -12,7 +12,7 @@ import (
 
 // Config configures a member. Meta, Cluster, Port and Log are required.
 type Config struct {
-	Facts Facts
+	Meta Meta
 	// Cluster is the cluster's ID. Messages with another one are dropped.
 	Cluster string
 	// Nodes returns the incarnation of each node in the cluster, by node ID. Other nodes are rejected. If Nodes is
@@ -64,7 +64,7 @@ func (c *Config) validate() error {
 	switch {
 	case c.Cluster == "" || len(c.Cluster) > maxLabelLen:
 		return fmt.Errorf("gossip requires a cluster ID of 1 to %d bytes", maxLabelLen)
-	case c.Facts.ID == "" || c.Facts.Role != Node && c.Facts.Role != Router:
+	case c.Meta.ID == "" || c.Meta.Role != Node && c.Meta.Role != Router:
 		return errors.New("gossip requires a member ID and role")
 	case c.Port == nil || c.Log == nil:
 		return errors.New("gossip requires an open port and a logger")
@@ -74,7 +74,7 @@ func (c *Config) validate() error {
 			return fmt.Errorf("invalid advertised gossip address %q: must be IP or IP:PORT: %w", c.Advertise, err)
 		}
 	}
-	_, err := c.Facts.encode()
+	_, err := c.Meta.encode()
 	return err
 }
 

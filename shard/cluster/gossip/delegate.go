@@ -50,9 +50,9 @@ func (d *delegate) receiveClaims(b []byte) {
 	if len(b) == 0 {
 		return
 	}
-	var claims []Claim
+	var claims []LeaderClaim
 	if len(b) > maxClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil ||
-		len(claims) > maxClaims || slices.ContainsFunc(claims, Claim.isInvalid) {
+		len(claims) > maxClaims || slices.ContainsFunc(claims, LeaderClaim.isInvalid) {
 		d.metrics.rejected.WithLabelValues(rejectedClaims).Inc()
 		return
 	}
@@ -60,7 +60,7 @@ func (d *delegate) receiveClaims(b []byte) {
 }
 
 // isInvalid reports whether the shard or the node ID of the claim is out of bounds.
-func (c Claim) isInvalid() bool { return c.Shard >= maxClaims || len(c.Node) > maxClaimNodeIDLen }
+func (c LeaderClaim) isInvalid() bool { return c.Shard >= maxClaims || len(c.Node) > maxClaimNodeIDLen }
 
 // GetBroadcasts implements memberlist.Delegate.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
@@ -70,14 +70,14 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 // LocalState implements memberlist.Delegate.
 func (d *delegate) LocalState(bool) []byte { return encodeClaims((*Membership)(d).View().Leaders) }
 
-func encodeClaims(claims []Claim) []byte {
+func encodeClaims(claims []LeaderClaim) []byte {
 	b, _ := json.Marshal(claims) // Claims can always be encoded.
 	return b
 }
 
 // claimBroadcast is a queued leader claim. It replaces older queued claims for the same shard.
 type claimBroadcast struct {
-	claim   Claim
+	claim   LeaderClaim
 	encoded []byte
 }
 
@@ -116,12 +116,12 @@ func (d *delegate) recordMember(n *memberlist.Node, state State) {
 		state = Departed
 	}
 	(*Membership)(d).updateMember(Member{
-		Facts:   memberMeta,
-		Gossip:  addressOf(n),
-		State:   state,
-		Since:   time.Now(),
-		Started: time.Unix(0, started),
-		name:    n.Name,
+		Meta:       memberMeta,
+		GossipAddr: addressOf(n),
+		State:      state,
+		Since:      time.Now(),
+		Started:    time.Unix(0, started),
+		name:       n.Name,
 	})
 }
 
@@ -144,14 +144,14 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 }
 
 // checkMember returns an error if a member with this metadata does not belong to the cluster.
-func (c *Config) checkMember(meta *Facts) error {
+func (c *Config) checkMember(meta *Meta) error {
 	switch {
 	case meta.Role != Node && meta.Role != Router:
 		return fmt.Errorf("unknown role %q", meta.Role)
 	case meta.Role == Router:
 		return nil
-	case meta.Fingerprint != "" && c.Facts.Fingerprint != "" && meta.Fingerprint != c.Facts.Fingerprint:
-		return fmt.Errorf("node %q has %s, but the cluster has %s", meta.ID, meta.Fingerprint, c.Facts.Fingerprint)
+	case meta.Fingerprint != "" && c.Meta.Fingerprint != "" && meta.Fingerprint != c.Meta.Fingerprint:
+		return fmt.Errorf("node %q has %s, but the cluster has %s", meta.ID, meta.Fingerprint, c.Meta.Fingerprint)
 	case c.Nodes == nil:
 		return nil
 	}

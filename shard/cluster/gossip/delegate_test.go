@@ -32,9 +32,9 @@ func TestInvalidClaimsAreDropped(t *testing.T) {
 		})
 	}
 	// The largest set of claims must fit the receiver's limit.
-	all := make([]Claim, maxClaims)
+	all := make([]LeaderClaim, maxClaims)
 	for i := range all {
-		all[i] = Claim{Shard: uint16(i), Term: 1<<64 - 1, Node: strings.Repeat("<", maxClaimNodeIDLen)}
+		all[i] = LeaderClaim{Shard: uint16(i), Term: 1<<64 - 1, Node: strings.Repeat("<", maxClaimNodeIDLen)}
 	}
 	if b, err := json.Marshal(all); err != nil || len(b) > maxClaims*maxClaimLen {
 		t.Errorf("the largest set of claims has %d bytes (error %v), want at most %d", len(b), err, maxClaims*maxClaimLen)

@@ -24,11 +24,11 @@ func FuzzMeta(f *testing.F) {
 	f.Add([]byte(`{"i":"a","r":"node","n":"x","f":"3 shards","p":"h:1","z":"z","d":true}`))
 	f.Add([]byte(`{"i":""}`))
 	f.Add([]byte(`[]`))
-	f.Add([]byte(strings.Repeat("[", 2*MaxFacts)))
+	f.Add([]byte(strings.Repeat("[", 2*MaxMetaBytes)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var memberMeta Facts
+		var memberMeta Meta
 		var err error
-		fuzzing.InProportion(t, b, shortPerByte, shortOverhead, func() { memberMeta, err = decodeMeta(b) })
+		fuzzing.CheckAllocationBound(t, b, shortPerByte, shortOverhead, func() { memberMeta, err = decodeMeta(b) })
 		if err != nil {
 			return
 		}
@@ -51,7 +51,7 @@ func FuzzHandshake(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var h handshakeMessage
 		var err error
-		fuzzing.InProportion(t, b, shortPerByte, shortOverhead, func() { h, err = readHandshake(bytes.NewReader(b)) })
+		fuzzing.CheckAllocationBound(t, b, shortPerByte, shortOverhead, func() { h, err = readHandshake(bytes.NewReader(b)) })
 		if err != nil {
 			return
 		}
@@ -84,17 +84,17 @@ func FuzzClaims(f *testing.F) {
 	f.Add([]byte(`[{"s":65536}]`))
 	f.Add([]byte(`null`))
 	f.Add([]byte("[" + strings.Repeat("{},", maxClaims-1) + "{}]"))
-	all := make([]Claim, maxClaims)
+	all := make([]LeaderClaim, maxClaims)
 	for i := range all {
-		all[i] = Claim{Shard: uint16(i), Term: 1}
+		all[i] = LeaderClaim{Shard: uint16(i), Term: 1}
 	}
 	f.Add(encodeClaims(all))
 	f.Add([]byte("[" + strings.Repeat("{},", 5*maxClaims) + "{}]"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, other := newOfflineMember(), newOfflineMember()
-		fuzzing.InProportion(t, b, claimsPerByte, claimsOverhead, func() { (*delegate)(m).NotifyMsg(b) })
+		fuzzing.CheckAllocationBound(t, b, claimsPerByte, claimsOverhead, func() { (*delegate)(m).NotifyMsg(b) })
 		leaders := m.View().Leaders
-		if !slices.IsSortedFunc(leaders, func(a, b Claim) int { return int(a.Shard) - int(b.Shard) }) || len(leaders) > maxClaims {
+		if !slices.IsSortedFunc(leaders, func(a, b LeaderClaim) int { return int(a.Shard) - int(b.Shard) }) || len(leaders) > maxClaims {
 			t.Errorf("%q gave the leaders %+v, want a sorted list of at most maxClaims", b, leaders)
 		}
 		(*delegate)(other).MergeRemoteState((*delegate)(m).LocalState(false), false)
@@ -113,7 +113,7 @@ func FuzzMember(f *testing.F) {
 		m := newOfflineMember()
 		d, n := (*delegate)(m), &memberlist.Node{Name: name, Addr: net.IPv4(127, 0, 0, 1), Port: 8403, Meta: meta}
 		var err error
-		fuzzing.InProportion(t, slices.Concat([]byte(name), meta), shortPerByte, shortOverhead, func() {
+		fuzzing.CheckAllocationBound(t, slices.Concat([]byte(name), meta), shortPerByte, shortOverhead, func() {
 			if err = d.NotifyAlive(n); err == nil {
 				d.NotifyJoin(n)
 			}
@@ -148,7 +148,7 @@ func FuzzKeys(f *testing.F) {
 	f.Fuzz(func(t *testing.T, content []byte) {
 		var keys *Keys
 		var err error
-		fuzzing.InProportion(t, content, keysPerByte, keysOverhead, func() { keys, err = parseKeys(content) })
+		fuzzing.CheckAllocationBound(t, content, keysPerByte, keysOverhead, func() { keys, err = parseKeys(content) })
 		if err != nil {
 			return
 		}

@@ -22,10 +22,10 @@ const (
 
 // handshakeMessage is both the request and the response of a handshake.
 type handshakeMessage struct {
-	Cluster string `json:"cluster,omitempty"` // Empty if the sender does not know its cluster yet.
-	Name    string `json:"name,omitempty"`
-	Facts   *Facts `json:"facts,omitempty"` // The sender's metadata.
-	Refused string `json:"refused,omitempty"`
+	Cluster   string `json:"cluster,omitempty"` // Empty if the sender does not know its cluster yet.
+	Name      string `json:"name,omitempty"`
+	Meta      *Meta  `json:"facts,omitempty"` // The sender's metadata.
+	Rejection string `json:"refused,omitempty"`
 }
 
 // dialHandshake connects to addr and performs a handshake.
@@ -71,9 +71,9 @@ func (m *Membership) serveHandshake(c net.Conn) {
 		return
 	}
 	self := m.currentMeta()
-	resp := handshakeMessage{Cluster: m.cfg.Cluster, Name: m.name, Facts: &self}
+	resp := handshakeMessage{Cluster: m.cfg.Cluster, Name: m.name, Meta: &self}
 	if err := m.checkHandshake(req); err != nil {
-		resp.Refused = err.Error()
+		resp.Rejection = err.Error()
 		m.metrics.rejected.WithLabelValues(rejectedMember).Inc()
 	}
 	_ = writeHandshake(c, resp) // If this fails, the client retries.
@@ -88,10 +88,10 @@ func (m *Membership) checkHandshake(req handshakeMessage) error {
 	if req.Cluster != m.cfg.Cluster {
 		return fmt.Errorf("it belongs to cluster %s, not to cluster %s", m.cfg.Cluster, req.Cluster)
 	}
-	if req.Facts == nil {
+	if req.Meta == nil {
 		return errors.New("the handshake does not identify the sender")
 	}
-	return m.cfg.checkMember(req.Facts)
+	return m.cfg.checkMember(req.Meta)
 }
 
 func writeHandshake(w io.Writer, h handshakeMessage) error {

@@ -63,7 +63,7 @@ func (k *Keys) Reload(path string) (changed bool, err error) {
 	}
 	if first := wanted.ring.GetPrimaryKey(); !bytes.Equal(first, k.ring.GetPrimaryKey()) {
 		changed = true
-		if err := k.Use(first); err != nil {
+		if err := k.SetPrimary(first); err != nil {
 			return true, err
 		}
 	}
@@ -171,7 +171,7 @@ func parseKey(text string) ([]byte, error) {
 func (k *Keys) Add(key []byte) error { return k.ring.AddKey(key) }
 
 // SetPrimary switches encryption to a key that was added before. All members must already have that key.
-func (k *Keys) Use(key []byte) error {
+func (k *Keys) SetPrimary(key []byte) error {
 	if !k.has(key) {
 		return errors.New("the key is not installed: add it on all members first")
 	}

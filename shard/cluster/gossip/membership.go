@@ -36,7 +36,7 @@ type Membership struct {
 
 	view        atomic.Pointer[View]
 	mu          sync.Mutex // Guards the following fields, and writes to view.
-	localMeta   Facts      // The metadata that this member publishes.
+	localMeta   Meta       // The metadata that this member publishes.
 	encodedMeta []byte     // localMeta, encoded.
 	seedAddrs   []string   // The addresses at which to look for members.
 	viewChanged chan struct{}
@@ -51,14 +51,14 @@ func Start(cfg Config) (*Membership, error) {
 	if cfg.Timing == (Timing{}) {
 		cfg.Timing = DefaultTiming()
 	}
-	meta, err := cfg.Facts.encode()
+	meta, err := cfg.Meta.encode()
 	if err != nil {
 		return nil, err
 	}
 	m := &Membership{
 		cfg:         cfg,
-		name:        memberName(cfg.Facts.Role, cfg.Facts.ID, time.Now().UnixNano()),
-		localMeta:   cfg.Facts,
+		name:        memberName(cfg.Meta.Role, cfg.Meta.ID, time.Now().UnixNano()),
+		localMeta:   cfg.Meta,
 		encodedMeta: meta,
 		seedAddrs:   cfg.Join,
 		viewChanged: make(chan struct{}),
@@ -122,7 +122,7 @@ func (m *Membership) Close() error {
 	m.stop()
 	m.done.Wait()
 	// The flag lets other members distinguish a graceful shutdown from a crash.
-	err := m.Update(func(f *Facts) { f.Leaving = true })
+	err := m.UpdateMeta(func(f *Meta) { f.Leaving = true })
 	_ = m.list.Leave(announceRounds * m.cfg.Timing.Gossip) // A timeout is harmless, as in UpdateMeta.
 	if err = errors.Join(err, m.list.Shutdown()); err != nil {
 		return fmt.Errorf("stop gossip: %w", err)
@@ -148,7 +148,7 @@ func (m *Membership) Changed() <-chan struct{} {
 
 // UpdateMeta modifies and republishes this member's metadata. change must not modify the ID or role. It also must
 // not block, because it runs under a lock that memberlist's callbacks need.
-func (m *Membership) Update(change func(*Facts)) error {
+func (m *Membership) UpdateMeta(change func(*Meta)) error {
 	m.mu.Lock()
 	memberMeta := m.localMeta
 	change(&memberMeta)
@@ -166,7 +166,7 @@ func (m *Membership) Update(change func(*Facts)) error {
 }
 
 // AddSeeds adds addresses at which to look for other members.
-func (m *Membership) Meet(addrs ...string) {
+func (m *Membership) AddSeeds(addrs ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.seedAddrs = append(slices.Clone(m.seedAddrs), addrs...)
@@ -181,22 +181,22 @@ func (m *Membership) seeds() []string {
 
 // AnnounceLeadership announces that this node leads the given shards in the given terms. Losing leadership needs no
 // announcement, because the next leader's claim has a higher term.
-func (m *Membership) Lead(claims ...Claim) {
+func (m *Membership) AnnounceLeadership(claims ...LeaderClaim) {
 	for i := range claims {
-		claims[i].Node = m.cfg.Facts.ID
+		claims[i].Node = m.cfg.Meta.ID
 	}
 	m.mergeClaims(claims)
 }
 
 // mergeClaims adds leader claims to the view, and broadcasts those that are new.
-func (m *Membership) mergeClaims(claims []Claim) {
+func (m *Membership) mergeClaims(claims []LeaderClaim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next, fresh := m.View().withClaims(claims)
 	m.publish(next)
 	// Queue under the lock, so that an older claim cannot replace a newer one.
 	for _, c := range fresh {
-		m.queue.QueueBroadcast(claimBroadcast{c, encodeClaims([]Claim{c})})
+		m.queue.QueueBroadcast(claimBroadcast{c, encodeClaims([]LeaderClaim{c})})
 	}
 }
 

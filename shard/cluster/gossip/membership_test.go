@@ -62,9 +62,9 @@ type testMember struct {
 // nodeConfig returns the configuration of a node in a cluster of a, b and c.
 func nodeConfig(id string, join ...string) Config {
 	return Config{
-		Facts: Facts{
+		Meta: Meta{
 			ID: id, Role: Node, Incarnation: "inc-" + id, Fingerprint: "3 shards",
-			Peer: id + ":8402",
+			PeerAddr: id + ":8402",
 		},
 		Cluster: testClusterID, Nodes: func() map[string]string { return map[string]string{"a": "inc-a", "b": "inc-b", "c": "inc-c"} },
 		Join: join, Timing: testTiming,
@@ -73,7 +73,7 @@ func nodeConfig(id string, join ...string) Config {
 
 // routerConfig returns the configuration of a router.
 func routerConfig(id string, join ...string) Config {
-	return Config{Facts: Facts{ID: id, Role: Router}, Cluster: testClusterID, Join: join, Timing: testTiming}
+	return Config{Meta: Meta{ID: id, Role: Router}, Cluster: testClusterID, Join: join, Timing: testTiming}
 }
 
 func openPort(t *testing.T, addr string) *Port {
@@ -169,10 +169,10 @@ func startThreeNodes(t *testing.T) (a, b, c *testMember) {
 // seed.
 func TestMembersFindEachOther(t *testing.T) {
 	a, b, c := startThreeNodes(t)
-	if m, _ := c.View().Member(Node, "b"); m.Facts != b.currentMeta() || m.Gossip != b.Addr() {
-		t.Errorf("c sees b as %+v at %s, want %+v at %s", m.Facts, m.Gossip, b.currentMeta(), b.Addr())
+	if m, _ := c.View().Member(Node, "b"); m.Meta != b.currentMeta() || m.GossipAddr != b.Addr() {
+		t.Errorf("c sees b as %+v at %s, want %+v at %s", m.Meta, m.GossipAddr, b.currentMeta(), b.Addr())
 	}
-	id, err := Discover(t.Context(), []string{b.Addr()})
+	id, err := DiscoverClusterID(t.Context(), []string{b.Addr()})
 	if err != nil || id != testClusterID {
 		t.Fatalf("discovery returned cluster %q and error %v, want %q", id, err, testClusterID)
 	}
@@ -202,17 +202,17 @@ stockade_gossip_members{role="router",state="left"} 0
 // highest term wins.
 func TestLeaderClaimsSpread(t *testing.T) {
 	a, b, c := startThreeNodes(t)
-	a.Lead(Claim{Shard: 0, Term: 2}, Claim{Shard: 1, Term: 5})
-	b.Lead(Claim{Shard: 1, Term: 4}) // This is a deposed leader that has not noticed yet.
-	c.Lead(Claim{Shard: 2, Term: 1})
-	want := []Claim{{0, 2, "a"}, {1, 5, "a"}, {2, 1, "c"}}
+	a.AnnounceLeadership(LeaderClaim{Shard: 0, Term: 2}, LeaderClaim{Shard: 1, Term: 5})
+	b.AnnounceLeadership(LeaderClaim{Shard: 1, Term: 4}) // This is a deposed leader that has not noticed yet.
+	c.AnnounceLeadership(LeaderClaim{Shard: 2, Term: 1})
+	want := []LeaderClaim{{0, 2, "a"}, {1, 5, "a"}, {2, 1, "c"}}
 	led := func(v *View) bool { return slices.Equal(v.Leaders, want) }
 	late := startMember(t, routerConfig("r", c.Addr()))
 	for _, p := range []*testMember{a, b, c, late} {
 		p.waitForView("who leads", led)
 	}
-	b.Lead(Claim{Shard: 1, Term: 6})
-	want[1] = Claim{1, 6, "b"}
+	b.AnnounceLeadership(LeaderClaim{Shard: 1, Term: 6})
+	want[1] = LeaderClaim{1, 6, "b"}
 	for _, p := range []*testMember{a, b, c, late} {
 		p.waitForView("the new leader", led)
 	}
@@ -230,12 +230,12 @@ func (v *View) Member(role Role, id string) (Member, bool) {
 // TestMetaUpdateSpreads checks that updated metadata reaches another member.
 func TestMetaUpdateSpreads(t *testing.T) {
 	a, b, _ := startThreeNodes(t)
-	if err := b.Update(func(f *Facts) { f.Peer = "elsewhere:8402" }); err != nil {
+	if err := b.UpdateMeta(func(f *Meta) { f.PeerAddr = "elsewhere:8402" }); err != nil {
 		t.Fatal(err)
 	}
 	a.waitForView("the new address of b", func(v *View) bool {
 		m, _ := v.Member(Node, "b")
-		return m.Peer == "elsewhere:8402" && m.State == Alive
+		return m.PeerAddr == "elsewhere:8402" && m.State == Alive
 	})
 }
 
@@ -246,12 +246,12 @@ func TestMovedNodeIsFound(t *testing.T) {
 	old := c.Addr()
 	c.crash()
 	moved := nodeConfig("c", b.Addr())
-	moved.Facts.Peer = "elsewhere:8402"
+	moved.Meta.PeerAddr = "elsewhere:8402"
 	again := startMember(t, moved)
 	for _, p := range []*testMember{a, b} {
 		p.waitForView("c elsewhere", func(v *View) bool {
 			m, _ := v.Member(Node, "c")
-			return m.State == Alive && m.Peer == "elsewhere:8402" && m.Gossip == again.Addr() && m.Gossip != old
+			return m.State == Alive && m.PeerAddr == "elsewhere:8402" && m.GossipAddr == again.Addr() && m.GossipAddr != old
 		})
 	}
 	a.waitForView("that all are there", exactlyAlive("a", "b", "c"))
@@ -265,7 +265,7 @@ func TestNodeOutlivesItsCopy(t *testing.T) {
 	at := func(addr string) func(*View) bool {
 		return func(v *View) bool {
 			m, _ := v.Member(Node, "c")
-			return m.State == Alive && m.Gossip == addr
+			return m.State == Alive && m.GossipAddr == addr
 		}
 	}
 	a.waitForView("the copy", at(second.Addr()))
@@ -298,13 +298,13 @@ func TestDeadNodeIsTriedAgain(t *testing.T) {
 func TestForeignMembersAreRejected(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	twin := nodeConfig("c", a.Addr())
-	twin.Facts.Incarnation, twin.Nodes = "inc-x", nil
+	twin.Meta.Incarnation, twin.Nodes = "inc-x", nil
 	other := nodeConfig("b", a.Addr())
 	other.Cluster = strings.Repeat("f", 32)
 	unknown := nodeConfig("d", a.Addr())
 	unknown.Nodes = nil
 	differs := nodeConfig("b", a.Addr())
-	differs.Facts.Fingerprint, differs.Nodes = "16 shards", nil
+	differs.Meta.Fingerprint, differs.Nodes = "16 shards", nil
 	encrypted := nodeConfig("b", a.Addr())
 	encrypted.Keys = keysOf(t, newKey())
 	for _, tt := range []struct {
@@ -328,7 +328,7 @@ func TestForeignMembersAreRejected(t *testing.T) {
 			}
 		}
 		tick.Stop()
-		if !exactlyAlive(p.cfg.Facts.ID)(p.View()) {
+		if !exactlyAlive(p.cfg.Meta.ID)(p.View()) {
 			t.Errorf("%s: the rejected member sees %+v, want only itself", tt.want, p.View())
 		}
 		p.crash()
@@ -351,7 +351,7 @@ func TestDiscoverErrors(t *testing.T) {
 	cfg := nodeConfig("b")
 	cfg.Cluster = strings.Repeat("f", 32)
 	b := startMember(t, cfg)
-	if _, err := Discover(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "belong to different clusters") {
+	if _, err := DiscoverClusterID(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "belong to different clusters") {
 		t.Errorf("discovery of two clusters returned %v, want an error about different clusters", err)
 	}
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -366,7 +366,7 @@ func TestDiscoverErrors(t *testing.T) {
 		}
 	}()
 	for addr, want := range map[string]string{l.Addr().String(): "no response from the gossip port", "no-such-host.invalid:1": "no-such-host.invalid", "port": "missing port"} {
-		if _, err := Discover(t.Context(), []string{addr}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := DiscoverClusterID(t.Context(), []string{addr}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("discovery at %s returned %v, want an error containing %q", addr, err, want)
 		}
 	}
@@ -413,7 +413,7 @@ func TestKeysRotate(t *testing.T) {
 	}
 	for _, step := range []func(*Keys) error{
 		func(k *Keys) error { return k.Add(second) },
-		func(k *Keys) error { return k.Use(second) },
+		func(k *Keys) error { return k.SetPrimary(second) },
 		func(k *Keys) error { return k.Remove(first) },
 	} {
 		for _, p := range all {
@@ -422,12 +422,12 @@ func TestKeysRotate(t *testing.T) {
 			}
 		}
 	}
-	all[2].Lead(Claim{Shard: 7, Term: 1})
+	all[2].AnnounceLeadership(LeaderClaim{Shard: 7, Term: 1})
 	all[0].waitForView("a claim that was sent with the new key", func(v *View) bool { return len(v.Leaders) == 1 })
 	if err := all[0].cfg.Keys.Remove(second); err == nil {
 		t.Error("removing the primary key succeeded, want an error")
 	}
-	if err := all[0].cfg.Keys.Use(first); err == nil {
+	if err := all[0].cfg.Keys.SetPrimary(first); err == nil {
 		t.Error("switching to a removed key succeeded, want an error")
 	}
 }
@@ -446,7 +446,7 @@ func TestGarbageIsCounted(t *testing.T) {
 			b := startMember(t, cfg)
 			a.waitForView("b", exactlyAlive("a", "b"))
 			sendGarbage(t, a.Addr())
-			b.Lead(Claim{Shard: 1, Term: 1}) // The members must still be connected.
+			b.AnnounceLeadership(LeaderClaim{Shard: 1, Term: 1}) // The members must still be connected.
 			a.waitForView("the claim of b", func(v *View) bool { return len(v.Leaders) == 1 })
 			if !exactlyAlive("a", "b")(a.View()) {
 				t.Errorf("a sees %+v, want exactly a and b", a.View())
@@ -530,7 +530,7 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 	cfg.Advertise = "10.1.2.3:8403"
 	a := startMember(t, cfg)
 	addr := fmt.Sprintf("127.0.0.1:%d", a.transport.addr().Port)
-	if _, err := Discover(t.Context(), []string{addr}); err == nil {
+	if _, err := DiscoverClusterID(t.Context(), []string{addr}); err == nil {
 		t.Error("a handshake from outside the allowed networks succeeded, want an error")
 	}
 	if n := testutil.ToFloat64(a.metrics.rejected.WithLabelValues(rejectedNetwork)); n == 0 {
@@ -542,10 +542,10 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 func TestInvalidConfigIsRejected(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"a cluster ID":           func(c *Config) { c.Cluster = "" },
-		"a member ID and role":   func(c *Config) { c.Facts.Role = "king" },
+		"a member ID and role":   func(c *Config) { c.Meta.Role = "king" },
 		"open port and a logger": func(c *Config) { c.Port = nil },
 		"must be IP or IP:PORT":  func(c *Config) { c.Advertise = "host:1" },
-		"the limit is 512":       func(c *Config) { c.Facts.Peer = strings.Repeat("z", 500) },
+		"the limit is 512":       func(c *Config) { c.Meta.PeerAddr = strings.Repeat("z", 500) },
 	} {
 		cfg := nodeConfig("a")
 		cfg.Log, cfg.Port = slog.New(slog.DiscardHandler), openPort(t, "127.0.0.1:0")
@@ -616,7 +616,7 @@ func TestAddrNeedsNoLock(t *testing.T) {
 	m := startMember(t, cfg)
 	started.Store(m)
 	updated := make(chan error)
-	go func() { updated <- m.Update(func(f *Facts) { f.Peer = "elsewhere:8402" }) }()
+	go func() { updated <- m.UpdateMeta(func(f *Meta) { f.PeerAddr = "elsewhere:8402" }) }()
 	select {
 	case err := <-updated:
 		if err != nil {

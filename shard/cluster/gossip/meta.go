@@ -9,7 +9,7 @@ import (
 )
 
 // MaxMetaBytes limits the encoded metadata of a member. memberlist panics on larger metadata.
-const MaxFacts = 512
+const MaxMetaBytes = 512
 
 // Role is the kind of a member.
 type Role string
@@ -21,7 +21,7 @@ const (
 )
 
 // Meta is the metadata that a member publishes about itself.
-type Facts struct {
+type Meta struct {
 	ID   string `json:"i"`
 	Role Role   `json:"r"`
 	// Incarnation identifies a node's data directory.
@@ -31,19 +31,19 @@ type Facts struct {
 	Fingerprint string `json:"f,omitempty"`
 
 	// PeerAddr is the address of the peer port. It is empty for a router.
-	Peer string `json:"p,omitempty"`
+	PeerAddr string `json:"p,omitempty"`
 
 	Leaving bool `json:"l,omitempty"` // The member is shutting down gracefully.
 }
 
-func (f *Facts) encode() ([]byte, error) {
+func (f *Meta) encode() ([]byte, error) {
 	b, err := json.Marshal(f)
 	if err != nil {
 		return nil, err
 	}
-	if len(b) > MaxFacts {
+	if len(b) > MaxMetaBytes {
 		return nil, fmt.Errorf("the gossip metadata of %s %q is %d bytes, but the limit is %d: use shorter hostnames",
-			f.Role, f.ID, len(b), MaxFacts)
+			f.Role, f.ID, len(b), MaxMetaBytes)
 	}
 	return b, nil
 }
@@ -51,8 +51,8 @@ func (f *Facts) encode() ([]byte, error) {
 var errInvalidMeta = errors.New("invalid member metadata")
 
 // decodeMeta decodes and validates a member's metadata. It ignores fields from later versions.
-func decodeMeta(b []byte) (f Facts, err error) {
-	if len(b) > MaxFacts || json.Unmarshal(b, &f) != nil || f.ID == "" {
+func decodeMeta(b []byte) (f Meta, err error) {
+	if len(b) > MaxMetaBytes || json.Unmarshal(b, &f) != nil || f.ID == "" {
 		return f, errInvalidMeta
 	}
 	return f, nil

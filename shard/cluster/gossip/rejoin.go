@@ -62,7 +62,7 @@ func (m *Membership) rejoinTargets() []string {
 	var targets []string
 	for i := range v.Members {
 		if v.Members[i].State == Dead {
-			targets = append(targets, v.Members[i].Gossip)
+			targets = append(targets, v.Members[i].GossipAddr)
 		}
 	}
 	if len(targets) > 0 || m.countAlive() <= 1 || len(v.Alive(Node)) < len(m.cfg.knownNodes()) {
@@ -103,14 +103,14 @@ func (m *Membership) join(ctx context.Context, target string) error {
 		resp, err := dialHandshake(ctx, addr, handshakeMessage{
 			Cluster: m.cfg.Cluster,
 			Name:    m.name,
-			Facts:   &memberMeta,
+			Meta:    &memberMeta,
 		})
 		switch {
 		case err != nil:
 		case resp.Name == m.name:
 			return nil // The address is this member's own.
-		case resp.Refused != "":
-			err = fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Refused)
+		case resp.Rejection != "":
+			err = fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Rejection)
 		default:
 			if _, err = m.list.Join([]string{addr}); err == nil {
 				return nil
@@ -122,7 +122,7 @@ func (m *Membership) join(ctx context.Context, target string) error {
 	return errors.Join(errs...)
 }
 
-func (m *Membership) currentMeta() Facts {
+func (m *Membership) currentMeta() Meta {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.localMeta
@@ -171,7 +171,7 @@ func resolve(ctx context.Context, target string) ([]string, error) {
 
 // DiscoverClusterID asks the members at the given addresses for their cluster ID. It fails if no member responds,
 // or if the members belong to different clusters.
-func Discover(ctx context.Context, join []string) (cluster string, err error) {
+func DiscoverClusterID(ctx context.Context, join []string) (cluster string, err error) {
 	var where []string
 	err = handshakeAll(ctx, join, func(addr string, resp handshakeMessage) error {
 		if cluster != "" && resp.Cluster != cluster {
@@ -186,10 +186,10 @@ func Discover(ctx context.Context, join []string) (cluster string, err error) {
 }
 
 // FindNodes contacts the members at the given addresses, and returns the metadata of those that are nodes.
-func FindNodes(ctx context.Context, join []string) (nodes []Facts, err error) {
+func FindNodes(ctx context.Context, join []string) (nodes []Meta, err error) {
 	err = handshakeAll(ctx, join, func(_ string, resp handshakeMessage) error {
-		if resp.Facts != nil && resp.Facts.Role == Node {
-			nodes = append(nodes, *resp.Facts)
+		if resp.Meta != nil && resp.Meta.Role == Node {
+			nodes = append(nodes, *resp.Meta)
 		}
 		return nil
 	})

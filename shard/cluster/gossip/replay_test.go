@@ -170,9 +170,9 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 			}
 			b, c := join("b"), join("c")
 			a.waitForView("both", exactlyAlive("a", "b", "c"))
-			c.Lead(Claim{Shard: 1, Term: 1})
-			b.Lead(Claim{Shard: 1, Term: 2})
-			leads := func(v *View) bool { return slices.Contains(v.Leaders, Claim{Shard: 1, Term: 2, Node: "b"}) }
+			c.AnnounceLeadership(LeaderClaim{Shard: 1, Term: 1})
+			b.AnnounceLeadership(LeaderClaim{Shard: 1, Term: 2})
+			leads := func(v *View) bool { return slices.Contains(v.Leaders, LeaderClaim{Shard: 1, Term: 2, Node: "b"}) }
 			a.waitForView("that b leads", leads)
 			c.crash()
 			a.waitForView("that c is gone", nodeInState("c", Dead))
@@ -183,7 +183,7 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 			if packets < 1000 || streams < 200 {
 				t.Errorf("%d packets and %d connections were replayed, want at least 1,000 and 200", packets, streams)
 			}
-			b.Lead(Claim{Shard: 2, Term: 1})
+			b.AnnounceLeadership(LeaderClaim{Shard: 2, Term: 1})
 			a.waitForView("a claim that b sends after the replay", func(v *View) bool { return len(v.Leaders) == 2 })
 			if v := a.View(); !leads(v) || !nodeInState("c", Dead)(v) || !nodeInState("b", Alive)(v) {
 				t.Errorf("a sees %+v, want b alive and leading, and c dead", v)

@@ -18,16 +18,16 @@ const (
 
 // Member is a node or a router known by gossip.
 type Member struct {
-	Facts
-	Gossip  string // The address of the member's gossip port.
-	State   State
-	Since   time.Time // When State last changed, by this process's clock.
-	Started time.Time // When the member started, by its own clock.
-	name    string
+	Meta
+	GossipAddr string // The address of the member's gossip port.
+	State      State
+	Since      time.Time // When State last changed, by this process's clock.
+	Started    time.Time // When the member started, by its own clock.
+	name       string
 }
 
 // LeaderClaim is a node's announcement that it leads a shard in a term.
-type Claim struct {
+type LeaderClaim struct {
 	Shard uint16 `json:"s"`
 	Term  uint64 `json:"t"`
 	Node  string `json:"n"`
@@ -35,8 +35,8 @@ type Claim struct {
 
 // View is an immutable snapshot of the cluster.
 type View struct {
-	Members []Member // Nodes and then routers, each sorted by ID.
-	Leaders []Claim  // The newest claim for each shard, sorted by shard.
+	Members []Member      // Nodes and then routers, each sorted by ID.
+	Leaders []LeaderClaim // The newest claim for each shard, sorted by shard.
 }
 
 // Alive returns the live members with a role.
@@ -51,7 +51,7 @@ func (v *View) Alive(role Role) []Member {
 }
 
 func (v *View) find(role Role, id string) (int, bool) {
-	return slices.BinarySearchFunc(v.Members, Member{Facts: Facts{ID: id, Role: role}}, compareMembers)
+	return slices.BinarySearchFunc(v.Members, Member{Meta: Meta{ID: id, Role: role}}, compareMembers)
 }
 
 func compareMembers(a, b Member) int {
@@ -88,10 +88,10 @@ func (v *View) memberOrZero(i int, ok bool) Member {
 
 // withClaims returns a copy of the view that includes the claims, and the claims that were new. Both are nil if no
 // claim was new. For each shard, the highest term wins, because its leader was elected last.
-func (v *View) withClaims(claims []Claim) (next *View, fresh []Claim) {
+func (v *View) withClaims(claims []LeaderClaim) (next *View, fresh []LeaderClaim) {
 	leaders := slices.Clone(v.Leaders)
 	for _, c := range claims {
-		i, ok := slices.BinarySearchFunc(leaders, c, func(a, b Claim) int { return cmp.Compare(a.Shard, b.Shard) })
+		i, ok := slices.BinarySearchFunc(leaders, c, func(a, b LeaderClaim) int { return cmp.Compare(a.Shard, b.Shard) })
 		switch {
 		case !ok:
 			leaders = slices.Insert(leaders, i, c)

@@ -14,11 +14,11 @@ type Action uint8
 
 // These are the actions that NextAction can return.
 const (
-	Wait     Action = iota // The group is as wanted, or a new replica is catching up.
-	Learn                  // Add the server as a non-voter.
-	Promote                // Make the server a voter.
-	Remove                 // Remove the server.
-	HandOver               // Transfer leadership to the server.
+	Wait               Action = iota // The group is as wanted, or a new replica is catching up.
+	AddNonvoter                      // Add the server as a non-voter.
+	Promote                          // Make the server a voter.
+	Remove                           // Remove the server.
+	TransferLeadership               // Transfer leadership to the server.
 )
 
 // NextAction returns the next change to a Raft group and the server that it applies to. have lists the current
@@ -27,7 +27,7 @@ const (
 // The group changes one server at a time. A new replica becomes a voter before an old one is removed, so fault
 // tolerance never decreases. The result depends only on the arguments, so a new leader can continue an unfinished
 // move.
-func Next(have []Server, want []string, leader string) (Action, string) {
+func NextAction(have []Server, want []string, leader string) (Action, string) {
 	for _, s := range have {
 		wanted := slices.Contains(want, s.Name)
 		switch {
@@ -42,7 +42,7 @@ func Next(have []Server, want []string, leader string) (Action, string) {
 	}
 	missing := slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) < 0 })
 	if len(have) <= len(want) && missing >= 0 {
-		return Learn, want[missing]
+		return AddNonvoter, want[missing]
 	}
 	unwanted := slices.DeleteFunc(slices.Clone(have), func(s Server) bool { return slices.Contains(want, s.Name) })
 	switch {
@@ -54,7 +54,7 @@ func Next(have []Server, want []string, leader string) (Action, string) {
 		return Remove, unwanted[1].Name
 	}
 	successor := slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) >= 0 })
-	return HandOver, want[successor]
+	return TransferLeadership, want[successor]
 }
 
 func indexOfServer(all []Server, name string) int {

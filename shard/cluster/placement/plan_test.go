@@ -110,10 +110,10 @@ func TestNextActionConverges(t *testing.T) {
 			if voters := countVoters(have); voters < 3 || voters > 4 {
 				t.Fatalf("the group has %d voters in %v, want 3 or 4", voters, have)
 			}
-			action, server := Next(have, want, leader)
+			action, server := NextAction(have, want, leader)
 			i := slices.IndexFunc(have, func(s Server) bool { return s.Name == server })
 			switch action {
-			case Learn:
+			case AddNonvoter:
 				have = append(have, Server{Name: server})
 			case Promote:
 				have[i].Voter = true
@@ -122,7 +122,7 @@ func TestNextActionConverges(t *testing.T) {
 					t.Fatal("the leader removes itself, want it to transfer leadership first")
 				}
 				have = slices.Delete(have, i, i+1)
-			case HandOver:
+			case TransferLeadership:
 				leader = server
 			case Wait:
 				if server == "" {

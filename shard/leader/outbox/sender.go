@@ -22,7 +22,7 @@ const (
 	// MaxInFlight limits the TransferIn commands in flight to one destination. Each takes as long to commit as a
 	// reservation, so the sender does not wait for one before sending the next. A higher limit would only pile
 	// commands up at an unresponsive destination.
-	MaxSending = 4
+	MaxInFlight = 4
 )
 
 // Outbox gives access to the shard's unacknowledged messages. It must expose only messages from committed log
@@ -31,15 +31,15 @@ type Outbox interface {
 	// Destinations returns the shards that have unacknowledged messages.
 	Destinations() []allocator.ShardID
 	// MessagesAfter returns up to limit messages for a shard, starting after the given sequence number.
-	Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn
+	MessagesAfter(to allocator.ShardID, after uint64, limit int) allocator.TransferIn
 }
 
 // Proposal is a command for the caller to propose: a TransferIn at the destination, or a TransferAck at the source.
 // The caller must report its outcome with OnDelivered, OnAcked or OnFailed.
-type Send struct {
+type Proposal struct {
 	To allocator.ShardID
 	// Command is a TransferAck for the source's log, not a TransferIn for To.
-	Ack     bool
+	IsAck   bool
 	Command []byte
 }
 
@@ -48,7 +48,7 @@ type Send struct {
 // Each destination can have MaxInFlight TransferIn commands and one TransferAck in flight. After a failure, the
 // Sender resends all unacknowledged messages. That is safe because the destination applies each sequence number
 // only once.
-type Courier struct {
+type Sender struct {
 	outbox       Outbox
 	destinations map[allocator.ShardID]*destination
 }
@@ -68,13 +68,13 @@ type destination struct {
 }
 
 // NewSender creates the Sender for a new leader term.
-func NewCourier(outbox Outbox) *Courier {
-	return &Courier{outbox: outbox, destinations: make(map[allocator.ShardID]*destination)}
+func NewSender(outbox Outbox) *Sender {
+	return &Sender{outbox: outbox, destinations: make(map[allocator.ShardID]*destination)}
 }
 
 // Step returns the commands to propose now, and the time at which Step must be called again if no event occurs
 // first. That time is zero if nothing is due until the shard applies another log entry.
-func (s *Courier) Step(now time.Time) (sends []Send, next time.Time) {
+func (s *Sender) Step(now time.Time) (sends []Proposal, next time.Time) {
 	for _, to := range s.outbox.Destinations() {
 		dest := s.destinations[to]
 		if dest == nil {
@@ -94,22 +94,22 @@ func (s *Courier) Step(now time.Time) (sends []Send, next time.Time) {
 			} else {
 				dest.ackInFlight = true
 				dest.ackAt = time.Time{}
-				ack := allocator.TransferAck{To: to, Through: dest.deliveredThrough}
-				sends = append(sends, Send{To: to, Ack: true, Command: ack.AppendTo(nil)})
+				ack := allocator.TransferAck{To: to, ThroughSeq: dest.deliveredThrough}
+				sends = append(sends, Proposal{To: to, IsAck: true, Command: ack.AppendTo(nil)})
 			}
 		}
 		if dest.mustResend && dest.inFlight == 0 {
 			dest.mustResend = false
 			dest.sentThrough = dest.deliveredThrough
 		}
-		for !dest.mustResend && dest.inFlight < MaxSending {
-			in := s.outbox.Head(to, dest.sentThrough, allocator.MaxMessages)
+		for !dest.mustResend && dest.inFlight < MaxInFlight {
+			in := s.outbox.MessagesAfter(to, dest.sentThrough, allocator.MaxMessages)
 			if len(in.Messages) == 0 {
 				break
 			}
 			dest.inFlight++
-			dest.sentThrough = in.First + uint64(len(in.Messages)) - 1
-			sends = append(sends, Send{To: to, Command: in.AppendTo(nil)})
+			dest.sentThrough = in.FirstSeq + uint64(len(in.Messages)) - 1
+			sends = append(sends, Proposal{To: to, Command: in.AppendTo(nil)})
 		}
 	}
 	return sends, next
@@ -125,7 +125,7 @@ func earlier(a, b time.Time) time.Time {
 
 // OnDelivered reports a successful TransferIn. The destination has applied all messages up to the sequence number
 // through.
-func (s *Courier) Taken(to allocator.ShardID, through uint64) {
+func (s *Sender) OnDelivered(to allocator.ShardID, through uint64) {
 	dest := s.destinations[to]
 	dest.inFlight--
 	dest.deliveredThrough = max(dest.deliveredThrough, through)
@@ -134,7 +134,7 @@ func (s *Courier) Taken(to allocator.ShardID, through uint64) {
 }
 
 // OnAcked reports a successful TransferAck. The source has removed all messages up to the sequence number through.
-func (s *Courier) Acked(to allocator.ShardID, through uint64) {
+func (s *Sender) OnAcked(to allocator.ShardID, through uint64) {
 	dest := s.destinations[to]
 	dest.ackInFlight = false
 	dest.ackedThrough = max(dest.ackedThrough, through)
@@ -143,12 +143,12 @@ func (s *Courier) Acked(to allocator.ShardID, through uint64) {
 // OnFailed reports that a proposal failed or has an unknown outcome, and schedules a retry. It returns when the
 // failures for this destination began, and whether the retry pause has reached its maximum. Deliveries that were in
 // flight together count as one failure.
-func (s *Courier) Failed(now time.Time, send Send) (since time.Time, persistent bool) {
+func (s *Sender) OnFailed(now time.Time, send Proposal) (since time.Time, persistent bool) {
 	dest := s.destinations[send.To]
 	if dest.failingSince.IsZero() {
 		dest.failingSince = now
 	}
-	if send.Ack {
+	if send.IsAck {
 		dest.ackInFlight = false
 	} else {
 		dest.inFlight--

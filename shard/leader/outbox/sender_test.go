@@ -19,17 +19,17 @@ func (o fakeOutbox) Destinations() (to []allocator.ShardID) {
 	return to
 }
 
-func (o fakeOutbox) Head(to allocator.ShardID, after uint64, _ int) allocator.TransferIn {
+func (o fakeOutbox) MessagesAfter(to allocator.ShardID, after uint64, _ int) allocator.TransferIn {
 	if o[to] <= after {
 		return allocator.TransferIn{}
 	}
-	return allocator.TransferIn{From: 9, First: o[to], Messages: []allocator.Message{{SKU: "a", Quantity: 1}}}
+	return allocator.TransferIn{From: 9, FirstSeq: o[to], Messages: []allocator.Message{{SKU: "a", Quantity: 1}}}
 }
 
 // destinationsOf lists the destination shards of proposals. Acknowledgements appear as negative numbers.
-func destinationsOf(sends []Send) (to []int) {
+func destinationsOf(sends []Proposal) (to []int) {
 	for _, s := range sends {
-		if s.Ack {
+		if s.IsAck {
 			to = append(to, -int(s.To))
 		} else {
 			to = append(to, int(s.To))
@@ -43,7 +43,7 @@ func destinationsOf(sends []Send) (to []int) {
 func TestMessagesArePipelined(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	box := fakeOutbox{1: 1, 2: 7, 3: 0}
-	c := NewCourier(box)
+	c := NewSender(box)
 	var due time.Time
 	step := func(want ...int) {
 		t.Helper()
@@ -54,26 +54,26 @@ func TestMessagesArePipelined(t *testing.T) {
 	}
 	step(1, 2)
 	step()
-	for box[2] < 7+MaxSending-1 {
+	for box[2] < 7+MaxInFlight-1 {
 		box[2]++
 		step(2)
 	}
 	box[2]++
 	step()
-	c.Taken(2, 7)
+	c.OnDelivered(2, 7)
 	due = now.Add(ackDelay)
 	step(2)
 	now = now.Add(ackDelay / 2)
-	c.Taken(2, box[2])
+	c.OnDelivered(2, box[2])
 	step()
 	now, due = due, time.Time{}
 	step(-2)
 	through := box[2]
 	box[2]++
 	step(2)
-	c.Taken(2, box[2])
+	c.OnDelivered(2, box[2])
 	step() // Only one acknowledgement is in flight at a time.
-	c.Acked(2, through)
+	c.OnAcked(2, through)
 	due = now.Add(ackDelay)
 	step()
 }
@@ -83,22 +83,22 @@ func TestMessagesArePipelined(t *testing.T) {
 func TestUnacknowledgedMessagesAreResent(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	box := fakeOutbox{1: 5}
-	c := NewCourier(box)
+	c := NewSender(box)
 	c.Step(now)
-	c.Taken(1, 5)
-	var gap []Send
+	c.OnDelivered(1, 5)
+	var gap []Proposal
 	for box[1] = 6; box[1] < 8; box[1]++ {
 		sends, _ := c.Step(now)
 		gap = append(gap, sends...)
 	}
 	box[1] = 5
-	c.Failed(now, gap[0])
+	c.OnFailed(now, gap[0])
 	now = now.Add(minRetryPause)
 	if sends, _ := c.Step(now); len(sends) != 0 {
 		t.Errorf("Step sent to %v while a delivery was in flight, want nothing", destinationsOf(sends))
 	}
-	c.Failed(now, gap[1])
-	if sends, _ := c.Step(now); len(sends) != 1 || sends[0].Ack {
+	c.OnFailed(now, gap[1])
+	if sends, _ := c.Step(now); len(sends) != 1 || sends[0].IsAck {
 		t.Errorf("after both failures, Step sent to %v, want one delivery", destinationsOf(sends))
 	}
 }
@@ -108,13 +108,13 @@ func TestUnacknowledgedMessagesAreResent(t *testing.T) {
 func TestRetryPauseGrows(t *testing.T) {
 	began := time.UnixMilli(1_000_000)
 	now := began
-	c := NewCourier(fakeOutbox{1: 1})
+	c := NewSender(fakeOutbox{1: 1})
 	var pauses []time.Duration
 	for range 8 {
 		if sends, _ := c.Step(now); len(sends) != 1 {
 			t.Fatalf("after %v, Step sent to %v, want one retry", now.Sub(began), destinationsOf(sends))
 		}
-		since, persistent := c.Failed(now, Send{To: 1})
+		since, persistent := c.OnFailed(now, Proposal{To: 1})
 		if since != began || persistent != (len(pauses) >= 5) {
 			t.Errorf("after the pauses %v, the failures began at %v and persistent is %v, want 0s and true from the sixth failure on",
 				pauses, since.Sub(began), persistent)
@@ -131,8 +131,8 @@ func TestRetryPauseGrows(t *testing.T) {
 		t.Errorf("the pauses are %v, want %v", pauses, want)
 	}
 	c.Step(now)
-	c.Taken(1, 1)
-	if since, _ := c.Failed(now, Send{To: 1}); since != now {
+	c.OnDelivered(1, 1)
+	if since, _ := c.OnFailed(now, Proposal{To: 1}); since != now {
 		t.Errorf("after a success, the failures began at %v, want the time of the next failure", since)
 	}
 }

@@ -11,36 +11,36 @@ import (
 // once, and how many units another shard gets for a pull.
 
 // Decision says what the leader does with a new reservation.
-type Course uint8
+type Decision uint8
 
 // These are the possible decisions.
 const (
 	// DecisionPropose sends the reservation to the log. Either the units are available, or the log has a different
 	// result, such as a replay.
-	ToLog Course = iota
+	DecisionPropose Decision = iota
 	// DecisionEnqueue queues the reservation. The units are available, but earlier requests are waiting for them.
-	ToLine
+	DecisionEnqueue
 	// DecisionShortage means that this shard has too few units. The reservation is rejected if FindSoldOutLine
 	// finds a line and the request is not willing to wait. Otherwise it is queued.
-	Short
+	DecisionShortage
 	// DecisionAskAnchor means that a SKU has no bucket in this shard. Only its anchor knows whether the SKU exists.
-	ToAnchor
+	DecisionAskAnchor
 )
 
 // Decide returns the decision for a new reservation. outcome is the result that the reservation would have if it
 // were applied now. hasQueue says whether one of its SKUs has a wait queue.
-func Receive(outcome ledger.Outlook, hasQueue bool) Course {
+func Decide(outcome ledger.Prediction, hasQueue bool) Decision {
 	switch {
-	case outcome.Seen: // The key was used before, and only the log can replay its result.
-		return ToLog
+	case outcome.KeySeen: // The key was used before, and only the log can replay its result.
+		return DecisionPropose
 	case outcome.Code == allocator.CodeInsufficientStock:
-		return Short
+		return DecisionShortage
 	case outcome.Code == allocator.CodeOK && hasQueue:
-		return ToLine
-	case outcome.Code == allocator.CodeSKUUnknown, outcome.Code == allocator.CodeSKUNotFound:
-		return ToAnchor
+		return DecisionEnqueue
+	case outcome.Code == allocator.CodeNoBucket, outcome.Code == allocator.CodeSKUNotFound:
+		return DecisionAskAnchor
 	}
-	return ToLog
+	return DecisionPropose
 }
 
 // CanRejectWithoutLog reports whether a queued request can be rejected as out of stock without a log entry. That is
@@ -48,12 +48,12 @@ func Receive(outcome ledger.Outlook, hasQueue bool) Course {
 //
 // Other commands (isReserve is false) have no prediction and must go through the log. For example, another attempt
 // of a late confirmation may have succeeded in the meantime.
-func OnlyShort(outcome ledger.Outlook, isReserve bool) bool {
-	if !isReserve || outcome.Seen {
+func CanRejectWithoutLog(outcome ledger.Prediction, isReserve bool) bool {
+	if !isReserve || outcome.KeySeen {
 		return false
 	}
 	code := outcome.Code
-	return code == allocator.CodeInsufficientStock || code == allocator.CodeSKUUnknown || code == allocator.CodeSKUNotFound
+	return code == allocator.CodeInsufficientStock || code == allocator.CodeNoBucket || code == allocator.CodeSKUNotFound
 }
 
 // NeedsAfterShortage returns the units that a command must wait for after the log has found too few. It also
@@ -62,13 +62,13 @@ func OnlyShort(outcome ledger.Outlook, isReserve bool) bool {
 // A reservation, a late confirmation, an exchange and a change need all their lines, not only the lines that are
 // short now. All attempts of such a command therefore wait in the same queues, and an earlier attempt cannot be
 // served after a later one was rejected.
-func Needs(command []byte, result *allocator.Result) (needs []Need, policyUnchecked bool) {
+func NeedsAfterShortage(command []byte, result *allocator.Result) (needs []Need, policyUnchecked bool) {
 	for _, s := range result.Shortages {
 		needs = append(needs, Need{s.SKU, s.Requested})
-		policyUnchecked = policyUnchecked || !s.Known
+		policyUnchecked = policyUnchecked || !s.HasBucket
 	}
 	if lines := linesTakenBy(command, result); len(lines) > 0 {
-		needs = NeedsFor(lines)
+		needs = NeedsFromLines(lines)
 	}
 	return needs, policyUnchecked
 }
@@ -112,7 +112,7 @@ func addedLines(requested, current []allocator.Line) (added []allocator.Line) {
 }
 
 // NeedsFromLines converts the lines of a cart to needs.
-func NeedsFor(lines []allocator.Line) []Need {
+func NeedsFromLines(lines []allocator.Line) []Need {
 	needs := make([]Need, len(lines))
 	for i, l := range lines {
 		needs[i] = Need(l)
@@ -125,7 +125,7 @@ type Levels interface {
 	// Cut returns the levels of a SKU in all shards, and the time up to which they are complete. It returns false
 	// if the level of any shard is unknown.
 	Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool)
-	// SoldOut reports whether fresh levels prove that all shards together have fewer than the given units,
+	// FindSoldOutLine reports whether fresh levels prove that all shards together have fewer than the given units,
 	// including units in transit.
 	SoldOut(sku allocator.SKU, units allocator.Quantity) bool
 }
@@ -133,7 +133,7 @@ type Levels interface {
 // FindSoldOutLine returns the first line for which all shards together have too few units, and the units that they
 // have. It returns false if the levels prove no such shortage, or if the home replica is behind its own shard's level
 // (see IsCaughtUp). applied is the number of commands that the replica had applied when it found the shortage.
-func SoldOut(
+func FindSoldOutLine(
 	l Levels, lines []allocator.Line, home allocator.ShardID, applied uint64,
 ) (short allocator.Line, available allocator.Quantity, ok bool) {
 	for _, line := range lines {
@@ -141,10 +141,10 @@ func SoldOut(
 			continue
 		}
 		cut, _, known := l.Cut(line.SKU)
-		if !known || !Current(cut, home, applied) {
+		if !known || !IsCaughtUp(cut, home, applied) {
 			return short, 0, false
 		}
-		return line, min(cut.Units(), line.Quantity-1), true
+		return line, min(cut.SellableUnits(), line.Quantity-1), true
 	}
 	return short, 0, false
 }
@@ -152,30 +152,30 @@ func SoldOut(
 // IsCaughtUp reports whether the home replica has applied at least as many commands as its shard's report in cut
 // includes. If not, another node now leads the shard and may have served a key that looks unused here. The replica
 // must then not reject requests.
-func Current(cut allocator.Cut, home allocator.ShardID, applied uint64) bool {
-	own := cut.Of(home)
-	return own != nil && own.Applied <= applied
+func IsCaughtUp(cut allocator.Cut, home allocator.ShardID, applied uint64) bool {
+	own := cut.ReportOf(home)
+	return own != nil && own.AppliedCommands <= applied
 }
 
 // PullRequest is another shard's request for units of a SKU.
-type Asked struct {
-	SKU allocator.SKU
-	By  allocator.ShardID
+type PullRequest struct {
+	SKU       allocator.SKU
+	Requester allocator.ShardID
 	// The requester has no bucket of the SKU, and needs one even if it gets no units.
-	Open   bool
-	Claims []Claim
+	OpenBucket bool
+	Claims     []Claim
 }
 
 // Grant decides how many units another shard gets for a pull. It returns false if there is nothing to send, not
 // even an empty bucket. The shard gets what its claims need and a part of the unclaimed units, so that its next
 // reservations need no pull. A SKU that keeps its stock at the anchor gets only what the claims need.
-func (s *Desk) Give(pull Asked) (units allocator.Quantity, ok bool) {
+func (s *Scheduler) Grant(pull PullRequest) (units allocator.Quantity, ok bool) {
 	bucket := s.local.Level(pull.SKU)
-	units, free := s.Yield(pull.SKU, bucket.Available, pull.By, pull.Claims)
+	units, free := s.UnitsForClaims(pull.SKU, bucket.Available, pull.Requester, pull.Claims)
 	if unclaimed := free - units; units > 0 && unclaimed > 0 && !bucket.Policy.KeepsStockAtAnchor() {
 		units += extraGrant(&bucket, unclaimed)
 	}
-	return min(units, allocator.MaxQuantity), bucket.Known && (units > 0 || pull.Open)
+	return min(units, allocator.MaxQuantity), bucket.HasBucket && (units > 0 || pull.OpenBucket)
 }
 
 // extraGrant returns how many of a bucket's unclaimed units are added to a pull. The grant is proportional, so the
@@ -184,9 +184,9 @@ func (s *Desk) Give(pull Asked) (units allocator.Quantity, ok bool) {
 // The anchor serves all shards, so it adds half of an equal share, rounded to the nearest unit. Another shard is
 // asked only after the anchor has run out, and adds half of its units.
 func extraGrant(bucket *allocator.BucketReport, unclaimed allocator.Quantity) allocator.Quantity {
-	if !bucket.Anchor {
+	if !bucket.IsAnchor {
 		return unclaimed / 2
 	}
-	shards := allocator.Quantity(max(bucket.Shards, 2)) // The replica may not have applied a cluster split yet.
+	shards := allocator.Quantity(max(bucket.ActiveShards, 2)) // The replica may not have applied a cluster split yet.
 	return (unclaimed + shards) / (2 * shards)
 }

@@ -13,24 +13,24 @@ import (
 // TestDecide checks the decision for each predicted outcome, with and without a wait queue.
 func TestDecide(t *testing.T) {
 	for _, tt := range []struct {
-		o             ledger.Outlook
-		alone, behind Course
+		o             ledger.Prediction
+		alone, behind Decision
 		onlyShort     bool
 	}{
-		{ledger.Outlook{Code: allocator.CodeOK}, ToLog, ToLine, false},
-		{ledger.Outlook{Code: allocator.CodeOK, Seen: true}, ToLog, ToLog, false},
-		{ledger.Outlook{Code: allocator.CodeInsufficientStock}, Short, Short, true},
-		{ledger.Outlook{Code: allocator.CodeInsufficientStock, Seen: true}, ToLog, ToLog, false},
-		{ledger.Outlook{Code: allocator.CodeSKUUnknown}, ToAnchor, ToAnchor, true},
-		{ledger.Outlook{Code: allocator.CodeSKUNotFound}, ToAnchor, ToAnchor, true},
-		{ledger.Outlook{Code: allocator.CodeSKUPaused}, ToLog, ToLog, false},
-		{ledger.Outlook{Code: allocator.CodeBuyerLimitExceeded}, ToLog, ToLog, false},
+		{ledger.Prediction{Code: allocator.CodeOK}, DecisionPropose, DecisionEnqueue, false},
+		{ledger.Prediction{Code: allocator.CodeOK, KeySeen: true}, DecisionPropose, DecisionPropose, false},
+		{ledger.Prediction{Code: allocator.CodeInsufficientStock}, DecisionShortage, DecisionShortage, true},
+		{ledger.Prediction{Code: allocator.CodeInsufficientStock, KeySeen: true}, DecisionPropose, DecisionPropose, false},
+		{ledger.Prediction{Code: allocator.CodeNoBucket}, DecisionAskAnchor, DecisionAskAnchor, true},
+		{ledger.Prediction{Code: allocator.CodeSKUNotFound}, DecisionAskAnchor, DecisionAskAnchor, true},
+		{ledger.Prediction{Code: allocator.CodeSKUPaused}, DecisionPropose, DecisionPropose, false},
+		{ledger.Prediction{Code: allocator.CodeBuyerLimitExceeded}, DecisionPropose, DecisionPropose, false},
 	} {
-		if alone, behind := Receive(tt.o, false), Receive(tt.o, true); alone != tt.alone || behind != tt.behind {
+		if alone, behind := Decide(tt.o, false), Decide(tt.o, true); alone != tt.alone || behind != tt.behind {
 			t.Errorf("%+v: the decision is %d without a queue and %d with one, want %d and %d",
 				tt.o, alone, behind, tt.alone, tt.behind)
 		}
-		if OnlyShort(tt.o, true) != tt.onlyShort || OnlyShort(tt.o, false) {
+		if CanRejectWithoutLog(tt.o, true) != tt.onlyShort || CanRejectWithoutLog(tt.o, false) {
 			t.Errorf("%+v: wrong choice of rejecting without the log, want %v for a reservation and false otherwise",
 				tt.o, tt.onlyShort)
 		}
@@ -43,7 +43,7 @@ func TestNeedsAfterShortage(t *testing.T) {
 	a, b := allocator.Line{SKU: "a", Quantity: 1}, allocator.Line{SKU: "b", Quantity: 2}
 	short := allocator.Result{
 		Reservation: allocator.Reservation{Lines: []allocator.Line{a, b}},
-		Shortages:   []allocator.Shortage{{SKU: "b", Requested: 2, Known: true}},
+		Shortages:   []allocator.Shortage{{SKU: "b", Requested: 2, HasBucket: true}},
 	}
 	id := allocator.ReservationID{Seq: 1}
 	for _, tt := range []struct {
@@ -55,12 +55,12 @@ func TestNeedsAfterShortage(t *testing.T) {
 		{&allocator.Confirm{ID: id, Lines: []allocator.Line{b}}, []Need{Need(b)}},
 		{&allocator.Adjust{Key: allocator.Key{1}, SKU: "b", Delta: -2}, []Need{Need(b)}},
 	} {
-		if needs, policyUnchecked := Needs(tt.cmd.AppendTo(nil), &short); !slices.Equal(needs, tt.want) || policyUnchecked {
+		if needs, policyUnchecked := NeedsAfterShortage(tt.cmd.AppendTo(nil), &short); !slices.Equal(needs, tt.want) || policyUnchecked {
 			t.Errorf("%T needs %v, and policyUnchecked is %v; want %v and false", tt.cmd, needs, policyUnchecked, tt.want)
 		}
 	}
 	short.Shortages = append(short.Shortages, allocator.Shortage{SKU: "c", Requested: 1})
-	if _, policyUnchecked := Needs((&allocator.Confirm{ID: id}).AppendTo(nil), &short); !policyUnchecked {
+	if _, policyUnchecked := NeedsAfterShortage((&allocator.Confirm{ID: id}).AppendTo(nil), &short); !policyUnchecked {
 		t.Error("policyUnchecked is false for a SKU without a bucket, want true")
 	}
 }
@@ -74,48 +74,48 @@ func (l fixedLevels) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool) {
 }
 
 func (l fixedLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
-	return l[sku].Units() < units
+	return l[sku].SellableUnits() < units
 }
 
 // TestFindSoldOutLine checks that a rejection needs a report of the home shard that is not ahead of the local
 // replica.
 func TestFindSoldOutLine(t *testing.T) {
 	levels := fixedLevels{
-		"a": {{Shard: 0, Shards: 1, Known: true, Applied: 10, Available: 5}},
-		"b": {{Shard: 0, Shards: 1, Known: true, Applied: 10, Available: 2}},
+		"a": {{Shard: 0, ActiveShards: 1, HasBucket: true, AppliedCommands: 10, Available: 5}},
+		"b": {{Shard: 0, ActiveShards: 1, HasBucket: true, AppliedCommands: 10, Available: 2}},
 	}
 	want := []allocator.Line{{SKU: "a", Quantity: 5}, {SKU: "b", Quantity: 3}}
-	if short, left, ok := SoldOut(levels, want, 0, 10); !ok || short.SKU != "b" || short.Quantity != 3 || left != 2 {
+	if short, left, ok := FindSoldOutLine(levels, want, 0, 10); !ok || short.SKU != "b" || short.Quantity != 3 || left != 2 {
 		t.Errorf("got the line %+v, %d available units and %v, want 3 units of b, 2 and true", short, left, ok)
 	}
-	if _, _, ok := SoldOut(levels, want, 0, 9); ok {
+	if _, _, ok := FindSoldOutLine(levels, want, 0, 9); ok {
 		t.Error("found a sold-out line although the levels are ahead of the replica, want none")
 	}
-	if _, _, ok := SoldOut(levels, want, 1, math.MaxUint64); ok {
+	if _, _, ok := FindSoldOutLine(levels, want, 1, math.MaxUint64); ok {
 		t.Error("found a sold-out line although the levels lack the home shard, want none")
 	}
-	if _, _, ok := SoldOut(levels, want[:1], 0, 10); ok {
+	if _, _, ok := FindSoldOutLine(levels, want[:1], 0, 10); ok {
 		t.Error("found a sold-out line although there are enough units, want none")
 	}
 }
 
 // TestGrant checks that a donor sends something only if it has units for a claim, or can open a requested bucket.
 func TestGrant(t *testing.T) {
-	levels := fixedLocalState{"a": {Known: true, Available: 10}, "b": {Known: true}}
-	d := NewDesk(0, 2, levels)
-	claims := []Claim{{Parked: 1, Units: 4}}
+	levels := fixedLocalState{"a": {HasBucket: true, Available: 10}, "b": {HasBucket: true}}
+	d := NewScheduler(0, 2, levels)
+	claims := []Claim{{QueuedAt: 1, Units: 4}}
 	for _, tt := range []struct {
-		ask Asked
+		ask PullRequest
 		ok  bool
 		min allocator.Quantity
 	}{
-		{Asked{SKU: "a", By: 1, Claims: claims}, true, 4},
-		{Asked{SKU: "a", By: 1}, false, 0},
-		{Asked{SKU: "b", By: 1, Claims: claims}, false, 0},
-		{Asked{SKU: "b", By: 1, Open: true}, true, 0},
-		{Asked{SKU: "c", By: 1, Open: true, Claims: claims}, false, 0},
+		{PullRequest{SKU: "a", Requester: 1, Claims: claims}, true, 4},
+		{PullRequest{SKU: "a", Requester: 1}, false, 0},
+		{PullRequest{SKU: "b", Requester: 1, Claims: claims}, false, 0},
+		{PullRequest{SKU: "b", Requester: 1, OpenBucket: true}, true, 0},
+		{PullRequest{SKU: "c", Requester: 1, OpenBucket: true, Claims: claims}, false, 0},
 	} {
-		if units, ok := d.Give(tt.ask); ok != tt.ok || units < tt.min || units > levels[tt.ask.SKU].Available {
+		if units, ok := d.Grant(tt.ask); ok != tt.ok || units < tt.min || units > levels[tt.ask.SKU].Available {
 			t.Errorf("the pull %+v got %d units and %v, want %d up to the available units and %v", tt.ask, units, ok, tt.min, tt.ok)
 		}
 	}
@@ -129,21 +129,21 @@ func TestGrantsGrowWithTheStock(t *testing.T) {
 		bucket allocator.BucketReport
 		want   allocator.Quantity
 	}{
-		{"the anchor adds half of an equal share", allocator.BucketReport{Anchor: true, Available: 1204}, 104},
-		{"the anchor adds one unit of a small stock", allocator.BucketReport{Anchor: true, Available: 10}, 5},
-		{"the anchor keeps fewer units than there are shards", allocator.BucketReport{Anchor: true, Available: 9}, 4},
+		{"the anchor adds half of an equal share", allocator.BucketReport{IsAnchor: true, Available: 1204}, 104},
+		{"the anchor adds one unit of a small stock", allocator.BucketReport{IsAnchor: true, Available: 10}, 5},
+		{"the anchor keeps fewer units than there are shards", allocator.BucketReport{IsAnchor: true, Available: 9}, 4},
 		{"another shard adds half", allocator.BucketReport{Available: 104}, 54},
 		{"another shard keeps its last unit", allocator.BucketReport{Available: 5}, 4},
 		{"too few units", allocator.BucketReport{Available: 3}, 3},
 		{
 			"a SKU with backorders gets nothing extra",
-			allocator.BucketReport{Anchor: true, Available: 1204, Policy: allocator.Policy{BackorderLimit: 1}}, 4,
+			allocator.BucketReport{IsAnchor: true, Available: 1204, Policy: allocator.Policy{BackorderLimit: 1}}, 4,
 		},
 	} {
-		tt.bucket.Known = true
-		tt.bucket.Shards = 6
-		scheduler := NewDesk(0, 6, fixedLocalState{"a": tt.bucket})
-		got, _ := scheduler.Give(Asked{SKU: "a", By: 1, Claims: []Claim{{Parked: 1, Units: needed}}})
+		tt.bucket.HasBucket = true
+		tt.bucket.ActiveShards = 6
+		scheduler := NewScheduler(0, 6, fixedLocalState{"a": tt.bucket})
+		got, _ := scheduler.Grant(PullRequest{SKU: "a", Requester: 1, Claims: []Claim{{QueuedAt: 1, Units: needed}}})
 		if got != tt.want {
 			t.Errorf("%s: expected %d units, got %d", tt.name, tt.want, got)
 		}
@@ -157,7 +157,7 @@ func (l fixedLocalState) Level(sku allocator.SKU) allocator.BucketReport { retur
 
 func TestScarceSKUsExpireAndAreBounded(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	var s Scarcity
+	var s ScarceSKUs
 	if !s.Empty(now) || s.Has("a", now) {
 		t.Error("a new set has a scarce SKU, want it empty")
 	}

@@ -11,7 +11,7 @@ import (
 // still in the log or in a queue could otherwise reserve units that were released later, for a client that has
 // given up.
 //
-// A leader therefore runs one attempt per allocator.AttemptKey at a time. Attempts that arrive in the meantime
+// A leader therefore runs one attempt per allocator.CartAttemptKey at a time. Attempts that arrive in the meantime
 // share its response, or run afterwards if it was not applied. Attempts with a different body also run afterwards,
 // because only the log knows which request the key belongs to. The attempts of an earlier leader were either
 // applied before this leader began to serve, or never will be. An attempt that arrives after the rejection is a new
@@ -27,7 +27,7 @@ type Attempts[P any] struct {
 
 // Begin registers an attempt. It returns true if no other attempt with the key is running. The caller must then run
 // the attempt and call Finish. Otherwise the attempt waits, and Finish returns it.
-func (a *Attempts[P]) Enter(key allocator.Key, p P) (first bool) {
+func (a *Attempts[P]) Begin(key allocator.Key, p P) (first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if waiting, ok := a.inProgress[key]; ok {
@@ -43,7 +43,7 @@ func (a *Attempts[P]) Enter(key allocator.Key, p P) (first bool) {
 
 // Finish records that the running attempt of a key has its response. It returns the attempts that waited for that
 // response.
-func (a *Attempts[P]) Answered(key allocator.Key) (waiting []P) {
+func (a *Attempts[P]) Finish(key allocator.Key) (waiting []P) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	waiting = a.inProgress[key]

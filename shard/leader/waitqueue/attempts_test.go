@@ -14,13 +14,13 @@ func TestAttempts(t *testing.T) {
 	var all Attempts[string]
 	enter := func(key allocator.Key, p string, first bool) {
 		t.Helper()
-		if got := all.Enter(key, p); got != first {
+		if got := all.Begin(key, p); got != first {
 			t.Errorf("beginning attempt %s returned %v, want %v", p, got, first)
 		}
 	}
 	answered := func(key allocator.Key, want ...string) {
 		t.Helper()
-		if got := all.Answered(key); !slices.Equal(got, want) {
+		if got := all.Finish(key); !slices.Equal(got, want) {
 			t.Errorf("the waiting attempts are %v, want %v", got, want)
 		}
 	}

@@ -14,11 +14,11 @@ func BenchmarkStep(b *testing.B) {
 	for _, entries := range []int{1, 128, 1024, MaxEntries} {
 		b.Run(fmt.Sprint("entries", entries), func(b *testing.B) {
 			c := &schedulerTest{now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}}
-			c.scheduler = NewDesk(0, 3, c)
+			c.scheduler = NewScheduler(0, 3, c)
 			c.setAvailable("a", 0)
 			for range entries {
-				c.scheduler.Park(Arrival{
-					Needs: []Need{{"a", 1}}, Parked: 1, Deadline: simStart.Add(time.Hour), WaitUntil: simStart.Add(time.Hour),
+				c.scheduler.Enqueue(Arrival{
+					Needs: []Need{{"a", 1}}, QueuedAt: 1, Deadline: simStart.Add(time.Hour), WaitUntil: simStart.Add(time.Hour),
 				})
 			}
 			c.deliverView("a", 0, 0, 0)
@@ -40,21 +40,21 @@ func BenchmarkServe(b *testing.B) {
 	const entries = 4096
 	for b.Loop() {
 		c := &schedulerTest{now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}}
-		c.scheduler = NewDesk(0, 3, c)
+		c.scheduler = NewScheduler(0, 3, c)
 		c.setAvailable("a", 0)
 		for range entries {
-			c.scheduler.Park(Arrival{Needs: []Need{{"a", 1}}, Parked: 1, Deadline: simStart.Add(time.Hour), WaitUntil: simStart.Add(time.Hour)})
+			c.scheduler.Enqueue(Arrival{Needs: []Need{{"a", 1}}, QueuedAt: 1, Deadline: simStart.Add(time.Hour), WaitUntil: simStart.Add(time.Hour)})
 		}
 		c.deliverView("a", 0, 0, 0)
 		c.scheduler.Step(c.now)
 		for range entries {
 			c.setAvailable("a", 1)
 			actions, _ := c.scheduler.Step(c.now)
-			if len(actions) != 1 || actions[0].Kind != Propose {
+			if len(actions) != 1 || actions[0].Kind != ActionPropose {
 				b.Fatalf("got the actions %s, want one proposal", describeActions(actions))
 			}
 			c.setAvailable("a", 0)
-			c.scheduler.Done(actions[0].ID)
+			c.scheduler.OnDecided(actions[0].ID)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/entries, "ns/entry")

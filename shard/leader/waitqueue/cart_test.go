@@ -9,25 +9,25 @@ import (
 
 // countingState counts how often the scheduler reads the shard's state, which it does whenever it serves a queue.
 type countingState struct {
-	Local
+	LocalState
 	reads int
 }
 
 func (s *countingState) Level(sku allocator.SKU) allocator.BucketReport {
 	s.reads++
-	return s.Local.Level(sku)
+	return s.LocalState.Level(sku)
 }
 
 func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
 	const lines = 2000
 	c := newSchedulerTest(t)
-	state := &countingState{Local: c}
-	c.scheduler = NewDesk(0, 3, state)
+	state := &countingState{LocalState: c}
+	c.scheduler = NewScheduler(0, 3, state)
 	needs := make([]Need, lines)
 	for i := range needs {
 		needs[i] = Need{SKU: allocator.SKU(fmt.Sprint("sku-", i)), Quantity: 1}
 	}
-	id := c.enqueue(Arrival{Needs: needs, Blind: true, WaitUntil: c.now.Add(MaxPictureAge)})
+	id := c.enqueue(Arrival{Needs: needs, PolicyUnchecked: true, WaitUntil: c.now.Add(MaxViewAgeToReject)})
 	c.scheduler.Step(c.now)
 
 	eachLine := func(phase string, event func(allocator.SKU)) (proposals int) {
@@ -36,7 +36,7 @@ func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
 			event(need.SKU)
 			actions, _ := c.scheduler.Step(c.now)
 			for _, action := range actions {
-				if action.Kind == Propose {
+				if action.Kind == ActionPropose {
 					proposals++
 				}
 			}
@@ -49,7 +49,7 @@ func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
 	if got := eachLine("buckets open", func(sku allocator.SKU) { c.setAvailable(sku, 0) }); got != 1 {
 		t.Fatalf("expected one proposal when all buckets are open, got %d", got)
 	}
-	c.scheduler.Short(id, nil, false)
+	c.scheduler.Requeue(id, nil, false)
 	eachLine("lines sell out", func(sku allocator.SKU) { c.deliverView(sku, 0, 0, 0) })
 	if got := eachLine("stock returns", func(sku allocator.SKU) { c.setAvailable(sku, 1) }); got != 1 {
 		t.Errorf("expected one proposal when all stock has returned, got %d", got)

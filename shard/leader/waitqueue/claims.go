@@ -9,8 +9,8 @@ import (
 // Claim is the number of units that a queued request needs, and the log time at which the request was queued. Older
 // claims have priority.
 type Claim struct {
-	Parked allocator.Millis
-	Units  allocator.Quantity
+	QueuedAt allocator.Millis
+	Units    allocator.Quantity
 }
 
 // MaxClaims limits the claims of one pull. Further claims are merged into the last one, which takes the time of the
@@ -23,8 +23,8 @@ func addClaim(claims []Claim, c Claim) []Claim {
 	switch n := len(claims); {
 	case c.Units <= 0:
 		return claims
-	case n > 0 && (claims[n-1].Parked == c.Parked || n == MaxClaims):
-		claims[n-1].Parked = c.Parked
+	case n > 0 && (claims[n-1].QueuedAt == c.QueuedAt || n == MaxClaims):
+		claims[n-1].QueuedAt = c.QueuedAt
 		claims[n-1].Units += c.Units
 		return claims
 	}
@@ -43,8 +43,8 @@ func totalUnits(claims []Claim) (units allocator.Quantity) {
 func splitClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim) {
 	for i, c := range claims {
 		if c.Units > units {
-			first = addClaim(first, Claim{c.Parked, units})
-			return first, append([]Claim{{c.Parked, c.Units - units}}, claims[i+1:]...)
+			first = addClaim(first, Claim{c.QueuedAt, units})
+			return first, append([]Claim{{c.QueuedAt, c.Units - units}}, claims[i+1:]...)
 		}
 		first = append(first, c)
 		units -= c.Units
@@ -55,13 +55,13 @@ func splitClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim)
 // UnitsForClaims returns how many of a SKU's available units another shard gets for its claims. Units go to the oldest
 // claims first, whether they are this shard's or the requester's. Ties go to the lower shard ID. free is the number of
 // available units that this shard's own entries do not claim.
-func (s *Desk) Yield(
+func (s *Scheduler) UnitsForClaims(
 	sku allocator.SKU, available allocator.Quantity, requester allocator.ShardID, claims []Claim,
 ) (units, free allocator.Quantity) {
 	own := s.localClaims(sku)
 	free = max(0, available-totalUnits(own))
 	for _, c := range claims {
-		for len(own) > 0 && cmp.Or(cmp.Compare(own[0].Parked, c.Parked), cmp.Compare(s.home, requester)) < 0 {
+		for len(own) > 0 && cmp.Or(cmp.Compare(own[0].QueuedAt, c.QueuedAt), cmp.Compare(s.home, requester)) < 0 {
 			available -= own[0].Units
 			own = own[1:]
 		}
@@ -74,14 +74,14 @@ func (s *Desk) Yield(
 
 // localClaims returns the claims of this shard's entries on a SKU, in order of arrival. It includes proposed
 // entries, and omits entries that the cluster has too few units for.
-func (s *Desk) localClaims(sku allocator.SKU) (claims []Claim) {
+func (s *Scheduler) localClaims(sku allocator.SKU) (claims []Claim) {
 	q := s.queues[sku]
 	if q == nil {
 		return nil
 	}
 	for _, e := range q.entries {
 		if !e.removed && (e.proposed || e.isSatisfiable()) {
-			claims = append(claims, Claim{e.Parked, e.positionIn(q).need})
+			claims = append(claims, Claim{e.QueuedAt, e.positionIn(q).need})
 		}
 	}
 	return claims

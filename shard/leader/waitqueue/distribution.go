@@ -23,14 +23,14 @@ type Distribution struct {
 //
 // reports has the levels of the shards that responded. It may be stale or incomplete, which only makes the shares less
 // even. The plan opens at most maxNewBuckets buckets.
-func (s *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
+func (s *Scheduler) Distribute(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
 	anchor := s.local.Level(sku)
-	if !anchor.Known || !anchor.Anchor || !isDistributable(&anchor.Policy, now) {
+	if !anchor.HasBucket || !anchor.IsAnchor || !isDistributable(&anchor.Policy, now) {
 		return Distribution{}
 	}
 	unclaimed := max(0, anchor.Available-totalUnits(s.localClaims(sku)))
 	others := slices.DeleteFunc(slices.Clone(reports), func(r allocator.BucketReport) bool {
-		return r.Shard == s.home || int(r.Shard) >= anchor.Shards
+		return r.Shard == s.home || int(r.Shard) >= anchor.ActiveShards
 	})
 	levels := make([]allocator.Quantity, len(others))
 	total := unclaimed
@@ -38,7 +38,7 @@ func (s *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocato
 		levels[i] = expectedLevel(&others[i], &anchor, others)
 		total += levels[i]
 	}
-	share := total / allocator.Quantity(anchor.Shards)
+	share := total / allocator.Quantity(anchor.ActiveShards)
 	if share < minShare {
 		return Distribution{}
 	}
@@ -54,7 +54,7 @@ func (s *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocato
 			continue
 		}
 		to := others[i].Shard
-		if anchor.With(to) == (allocator.Flow{}) {
+		if anchor.FlowWith(to) == (allocator.TransferFlow{}) {
 			if plan.NewBuckets >= maxNewBuckets {
 				continue
 			}
@@ -69,13 +69,13 @@ func (s *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocato
 
 // isDistributable reports whether other shards can sell units of a SKU, now or when its sale starts.
 func isDistributable(policy *allocator.Policy, now allocator.Millis) bool {
-	return !policy.Paused && !policy.Ended(now) && !policy.Deleted && !policy.Composed && !policy.KeepsStockAtAnchor()
+	return !policy.Paused && !policy.HasSaleEnded(now) && !policy.Deleted && !policy.IsBundle && !policy.KeepsStockAtAnchor()
 }
 
 // expectedLevel returns the available units of a shard plus the units in transit to it.
 func expectedLevel(shard, anchor *allocator.BucketReport, others allocator.Cut) allocator.Quantity {
 	inTransitFrom := func(source *allocator.BucketReport) allocator.Quantity {
-		return max(0, source.With(shard.Shard).Sent-shard.With(source.Shard).Received)
+		return max(0, source.FlowWith(shard.Shard).Sent-shard.FlowWith(source.Shard).Received)
 	}
 	level := shard.Available + inTransitFrom(anchor)
 	for i := range others {
@@ -88,7 +88,7 @@ func expectedLevel(shard, anchor *allocator.BucketReport, others allocator.Cut) 
 // distributed. It returns false for all other commands.
 func LikelyToSell(command []byte) (allocator.SKU, bool) {
 	switch allocator.CommandKind(command) {
-	case allocator.KindPutSKU, allocator.KindSetPaused, allocator.KindRestock, allocator.KindAdjust, allocator.KindCount:
+	case allocator.KindPutSKU, allocator.KindSetPaused, allocator.KindRestock, allocator.KindAdjust, allocator.KindInventoryCount:
 	default: // Frequent commands, such as confirmations, are not decoded.
 		return "", false
 	}
@@ -105,7 +105,7 @@ func LikelyToSell(command []byte) (allocator.SKU, bool) {
 		return c.SKU, true
 	case *allocator.Adjust:
 		return c.SKU, c.Delta > 0
-	case *allocator.Count:
+	case *allocator.InventoryCount:
 		return c.SKU, true
 	}
 	return "", false

@@ -16,7 +16,7 @@ func TestDistribute(t *testing.T) {
 		name      string
 		available [4]allocator.Quantity // by shard; shard 0 is the anchor
 		policy    allocator.Policy
-		flows     []allocator.Flow // of the anchor
+		flows     []allocator.TransferFlow // of the anchor
 		noBudget  bool
 		want      string // the units that each shard gets
 	}{
@@ -33,11 +33,11 @@ func TestDistribute(t *testing.T) {
 		{name: "an unreachable shard", available: [4]allocator.Quantity{40, 0, unreachable, 0}, want: "[0 10 0 10]"},
 		{
 			name: "units in transit count", available: [4]allocator.Quantity{30},
-			flows: []allocator.Flow{{Peer: 1, Sent: 10}}, want: "[0 0 10 10]",
+			flows: []allocator.TransferFlow{{Peer: 1, Sent: 10}}, want: "[0 0 10 10]",
 		},
 		{
 			name: "existing buckets need no budget", available: [4]allocator.Quantity{39}, noBudget: true,
-			flows: []allocator.Flow{{Peer: 2, Sent: 1}}, want: "[0 0 9 0]",
+			flows: []allocator.TransferFlow{{Peer: 2, Sent: 1}}, want: "[0 0 9 0]",
 		},
 		{name: "a scheduled sale", available: [4]allocator.Quantity{8}, policy: allocator.Policy{SaleStarts: now + 1}, want: "[0 2 2 2]"},
 		{name: "an ended sale", available: [4]allocator.Quantity{8}, policy: allocator.Policy{SaleEnds: now}, want: "[0 0 0 0]"},
@@ -47,18 +47,18 @@ func TestDistribute(t *testing.T) {
 		var reports allocator.Cut
 		for shard, available := range tt.available {
 			if available != unreachable {
-				reports = append(reports, allocator.BucketReport{Shard: allocator.ShardID(shard), Shards: 4, Available: available})
+				reports = append(reports, allocator.BucketReport{Shard: allocator.ShardID(shard), ActiveShards: 4, Available: available})
 			}
 		}
 		anchor := allocator.BucketReport{
-			Shards: 4, Known: true, Anchor: true, Available: tt.available[0], Policy: tt.policy, Flows: tt.flows,
+			ActiveShards: 4, HasBucket: true, IsAnchor: true, Available: tt.available[0], Policy: tt.policy, Flows: tt.flows,
 		}
 		budget := 3
 		if tt.noBudget {
 			budget = 0
 		}
 		var sent [4]allocator.Quantity
-		for _, out := range NewDesk(0, 4, fixedLocalState{"a": anchor}).Distribute("a", reports, now, budget).Transfers {
+		for _, out := range NewScheduler(0, 4, fixedLocalState{"a": anchor}).Distribute("a", reports, now, budget).Transfers {
 			sent[out.To] += out.Quantity
 		}
 		if got := fmt.Sprint(sent); got != tt.want {
@@ -79,7 +79,7 @@ func TestLikelyToSell(t *testing.T) {
 		{&allocator.Restock{Key: key, SKU: "a", Quantity: 1}, true},
 		{&allocator.Adjust{Key: key, SKU: "a", Delta: 1}, true},
 		{&allocator.Adjust{Key: key, SKU: "a", Delta: -1}, false},
-		{&allocator.Count{Key: key, SKU: "a", Counted: 1}, true},
+		{&allocator.InventoryCount{Key: key, SKU: "a", Counted: 1}, true},
 		{&allocator.TransferOut{SKU: "a", To: 1, Quantity: 1}, false},
 	} {
 		sku, got := LikelyToSell(tt.command.AppendTo(nil))

@@ -13,23 +13,23 @@ type emptyShard struct{}
 
 // Level implements waitqueue.LocalState.
 func (emptyShard) Level(sku allocator.SKU) allocator.BucketReport {
-	return allocator.BucketReport{SKU: sku, Known: true, Shards: 2}
+	return allocator.BucketReport{SKU: sku, HasBucket: true, ActiveShards: 2}
 }
 
 // TestLongWaitsLeaveRoomForOtherEntries checks that long waits fill only a part of the scheduler, that other
 // requests can use the rest, and that a wait that ends frees its slot.
 func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
-	d := waitqueue.NewDesk(0, 2, emptyShard{})
+	d := waitqueue.NewScheduler(0, 2, emptyShard{})
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	park := func(wait time.Duration) bool {
-		a := waitqueue.Arrival{Needs: []waitqueue.Need{{SKU: "a", Quantity: 1}}, Parked: 1, Deadline: now.Add(time.Hour)}
+		a := waitqueue.Arrival{Needs: []waitqueue.Need{{SKU: "a", Quantity: 1}}, QueuedAt: 1, Deadline: now.Add(time.Hour)}
 		if wait != 0 {
 			a.WaitUntil = now.Add(wait)
 		}
-		_, ok := d.Park(a)
+		_, ok := d.Enqueue(a)
 		return ok
 	}
-	for i := range waitqueue.MaxPatient {
+	for i := range waitqueue.MaxLongWaitEntries {
 		if !park(time.Second) {
 			t.Fatalf("long wait %d was rejected, want it queued", i+1)
 		}
@@ -37,7 +37,7 @@ func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
 	if park(time.Second) {
 		t.Error("a long wait beyond the limit was queued, want it rejected")
 	}
-	for i := range waitqueue.MaxEntries - waitqueue.MaxPatient {
+	for i := range waitqueue.MaxEntries - waitqueue.MaxLongWaitEntries {
 		if !park(0) {
 			t.Fatalf("request %d without a long wait was rejected, want it queued", i+1)
 		}
@@ -46,18 +46,18 @@ func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
 		t.Error("a request beyond MaxEntries was queued, want it rejected")
 	}
 	now = now.Add(2 * time.Second)
-	d.Picture("a", now, allocator.Cut{{Shard: 0, Shards: 2, Known: true}, {Shard: 1, Shards: 2, Known: true}}, nil, true)
+	d.OnRead("a", now, allocator.Cut{{Shard: 0, ActiveShards: 2, HasBucket: true}, {Shard: 1, ActiveShards: 2, HasBucket: true}}, nil, true)
 	rejected := 0
 	actions, _ := d.Step(now)
 	for _, a := range actions {
-		if a.Kind == waitqueue.Refuse {
+		if a.Kind == waitqueue.ActionReject {
 			rejected++
 		}
 	}
-	if rejected != waitqueue.MaxEntries || d.Waiting("a") != 0 {
-		t.Fatalf("%d entries were rejected and %d remain, want all rejected", rejected, d.Waiting("a"))
+	if rejected != waitqueue.MaxEntries || d.QueueLen("a") != 0 {
+		t.Fatalf("%d entries were rejected and %d remain, want all rejected", rejected, d.QueueLen("a"))
 	}
-	for i := range waitqueue.MaxPatient {
+	for i := range waitqueue.MaxLongWaitEntries {
 		if !park(time.Second) {
 			t.Fatalf("after the queue emptied, long wait %d was rejected, want it queued", i+1)
 		}

@@ -12,13 +12,13 @@ import (
 // invariantChecker sends random events to a Scheduler, and checks that its actions are consistent with each other.
 type invariantChecker struct {
 	t           *rapid.T
-	scheduler   *Desk
+	scheduler   *Scheduler
 	now         time.Time
 	buckets     map[allocator.SKU]*allocator.BucketReport
-	queued      map[ID][]Need
-	waitUntil   map[ID]time.Time
-	deadline    map[ID]time.Time
-	proposed    map[ID]bool
+	queued      map[EntryID][]Need
+	waitUntil   map[EntryID]time.Time
+	deadline    map[EntryID]time.Time
+	proposed    map[EntryID]bool
 	activeReads map[allocator.SKU]int
 	activePulls map[allocator.SKU]map[allocator.ShardID]bool
 }
@@ -29,16 +29,16 @@ var checkedSKUs = []allocator.SKU{"a", "b", "c"}
 
 func newInvariantChecker(t *rapid.T) *invariantChecker {
 	w := &invariantChecker{
-		t: t, now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}, queued: map[ID][]Need{},
-		waitUntil: map[ID]time.Time{}, deadline: map[ID]time.Time{}, proposed: map[ID]bool{},
+		t: t, now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}, queued: map[EntryID][]Need{},
+		waitUntil: map[EntryID]time.Time{}, deadline: map[EntryID]time.Time{}, proposed: map[EntryID]bool{},
 		activeReads: map[allocator.SKU]int{}, activePulls: map[allocator.SKU]map[allocator.ShardID]bool{},
 	}
 	home := allocator.ShardID(rapid.IntRange(0, checkedShards-1).Draw(t, "home"))
 	for _, sku := range checkedSKUs {
-		w.buckets[sku] = &allocator.BucketReport{Shard: home, Shards: checkedShards, SKU: sku, Known: rapid.Bool().Draw(t, "known")}
+		w.buckets[sku] = &allocator.BucketReport{Shard: home, ActiveShards: checkedShards, SKU: sku, HasBucket: rapid.Bool().Draw(t, "known")}
 		w.activePulls[sku] = map[allocator.ShardID]bool{}
 	}
-	w.scheduler = NewDesk(home, checkedShards, w)
+	w.scheduler = NewScheduler(home, checkedShards, w)
 	return w
 }
 
@@ -68,43 +68,43 @@ func (w *invariantChecker) step() {
 // checkAction checks one action.
 func (w *invariantChecker) checkAction(a Action) {
 	switch a.Kind {
-	case Propose, Refuse, Late:
+	case ActionPropose, ActionReject, ActionTimeOut:
 		if _, ok := w.queued[a.ID]; !ok || w.proposed[a.ID] {
 			w.t.Fatalf("entry %d has left or is proposed, but got the action %s, want none", a.ID, describeAction(a))
 		}
-		if a.Kind == Propose {
+		if a.Kind == ActionPropose {
 			w.proposed[a.ID] = true
 			return
 		}
-		if a.Kind == Refuse && !a.Unknown && (a.Units >= a.Quantity || w.now.Before(w.waitUntil[a.ID])) {
+		if a.Kind == ActionReject && !a.SKUNotFound && (a.Available >= a.Quantity || w.now.Before(w.waitUntil[a.ID])) {
 			w.t.Fatalf("got %s with %d available units and a wait until %v, want a rejection only for a shortage after the wait",
-				describeAction(a), a.Units, w.waitUntil[a.ID])
+				describeAction(a), a.Available, w.waitUntil[a.ID])
 		}
-		if a.Kind == Late && w.now.Before(w.deadline[a.ID]) {
+		if a.Kind == ActionTimeOut && w.now.Before(w.deadline[a.ID]) {
 			w.t.Fatalf("got %s before the deadline, want the entry to stay", describeAction(a))
 		}
 		delete(w.queued, a.ID)
-	case Look:
+	case ActionRead:
 		w.activeReads[a.SKU]++
 		if w.activeReads[a.SKU] > 1 {
 			w.t.Fatalf("got a second concurrent read of %s, want one at a time", a.SKU)
 		}
-	case Pull:
-		validDonor := a.Giver != w.scheduler.home && a.Giver < checkedShards
+	case ActionPull:
+		validDonor := a.Donor != w.scheduler.home && a.Donor < checkedShards
 		validClaims := totalUnits(a.Claims) == a.Quantity && len(a.Claims) <= MaxClaims
-		if !validDonor || !validClaims || !a.Open && a.Quantity == 0 {
+		if !validDonor || !validClaims || !a.OpenBucket && a.Quantity == 0 {
 			w.t.Fatalf("got %s, want a non-empty pull from another shard with matching claims", describeAction(a))
 		}
-		if w.activePulls[a.SKU][a.Giver] {
-			w.t.Fatalf("shard %d got a second concurrent pull of %s, want one at a time", a.Giver, a.SKU)
+		if w.activePulls[a.SKU][a.Donor] {
+			w.t.Fatalf("shard %d got a second concurrent pull of %s, want one at a time", a.Donor, a.SKU)
 		}
-		w.activePulls[a.SKU][a.Giver] = true
+		w.activePulls[a.SKU][a.Donor] = true
 	}
 }
 
 // enqueue queues a random request.
 func (w *invariantChecker) enqueue(t *rapid.T) {
-	a := Arrival{Blind: rapid.Bool().Draw(t, "blind"), Parked: allocator.Millis(rapid.IntRange(1, 1000).Draw(t, "age"))}
+	a := Arrival{PolicyUnchecked: rapid.Bool().Draw(t, "blind"), QueuedAt: allocator.Millis(rapid.IntRange(1, 1000).Draw(t, "age"))}
 	for _, sku := range checkedSKUs {
 		if n := rapid.IntRange(0, 3).Draw(t, string(sku)); n > 0 {
 			a.Needs = append(a.Needs, Need{sku, allocator.Quantity(n)})
@@ -117,7 +117,7 @@ func (w *invariantChecker) enqueue(t *rapid.T) {
 	if rapid.Bool().Draw(t, "wait") {
 		a.WaitUntil = w.now.Add(drawDuration(t))
 	}
-	id, _ := w.scheduler.Park(a)
+	id, _ := w.scheduler.Enqueue(a)
 	w.queued[id] = a.Needs
 	w.waitUntil[id] = a.WaitUntil
 	w.deadline[id] = a.Deadline
@@ -128,11 +128,11 @@ func drawDuration(t *rapid.T) time.Duration {
 }
 
 // takeProposedEntry draws a proposed entry and marks it as no longer proposed. It returns 0 if there is none.
-func (w *invariantChecker) takeProposedEntry(t *rapid.T) ID {
+func (w *invariantChecker) takeProposedEntry(t *rapid.T) EntryID {
 	if len(w.proposed) == 0 {
 		return 0
 	}
-	id := ID(rapid.IntRange(0, 200).Draw(t, "entry"))
+	id := EntryID(rapid.IntRange(0, 200).Draw(t, "entry"))
 	for !w.proposed[id] {
 		id = (id + 1) % 1000
 	}
@@ -146,24 +146,24 @@ func (w *invariantChecker) deliverView(t *rapid.T) {
 	var cut allocator.Cut
 	var missing []allocator.ShardID
 	for i := range allocator.ShardID(checkedShards) {
-		r := allocator.BucketReport{Shard: i, Shards: checkedShards}
+		r := allocator.BucketReport{Shard: i, ActiveShards: checkedShards}
 		if i == w.scheduler.home {
 			r = w.Level(sku)
 		} else if rapid.IntRange(0, 9).Draw(t, "silent") == 0 {
 			missing = append(missing, i)
 			continue
 		} else if rapid.Bool().Draw(t, "known") {
-			r.Known = true
+			r.HasBucket = true
 			r.Available = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "available"))
 			acked := allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "acked"))
-			r.Flows = []allocator.Flow{{Peer: w.scheduler.home, Sent: acked + allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "sent")), Acked: acked}}
+			r.Flows = []allocator.TransferFlow{{Peer: w.scheduler.home, Sent: acked + allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "sent")), Acked: acked}}
 			r.Deposited = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "deposited"))
 		}
 		cut = append(cut, r)
 	}
 	w.activeReads[sku] = 0
 	asOf := w.now.Add(-time.Duration(rapid.IntRange(0, 60).Draw(t, "age")) * time.Millisecond)
-	w.scheduler.Picture(sku, asOf, cut, missing, rapid.Bool().Draw(t, "final"))
+	w.scheduler.OnRead(sku, asOf, cut, missing, rapid.Bool().Draw(t, "final"))
 }
 
 // finishPull completes one pull of a random SKU, if there is one.
@@ -172,7 +172,7 @@ func (w *invariantChecker) finishPull(t *rapid.T) {
 	for donor := range allocator.ShardID(checkedShards) {
 		if w.activePulls[sku][donor] {
 			delete(w.activePulls[sku], donor)
-			w.scheduler.Granted(w.now, sku, donor, allocator.Quantity(rapid.IntRange(0, 3).Draw(t, "units")))
+			w.scheduler.OnPullFinished(w.now, sku, donor, allocator.Quantity(rapid.IntRange(0, 3).Draw(t, "units")))
 			return
 		}
 	}
@@ -194,23 +194,23 @@ func TestSchedulerIsConsistent(t *testing.T) {
 					if rapid.Bool().Draw(t, "same") {
 						needs = nil
 					}
-					w.scheduler.Short(id, needs, false)
+					w.scheduler.Requeue(id, needs, false)
 				}
 			},
 			"done": func(t *rapid.T) {
 				if id := w.takeProposedEntry(t); id > 0 {
-					w.scheduler.Done(id)
+					w.scheduler.OnDecided(id)
 					delete(w.queued, id)
 				}
 			},
 			"bucket": func(t *rapid.T) {
 				r := w.buckets[rapid.SampledFrom(checkedSKUs).Draw(t, "sku")]
-				r.Known, r.Available = true, allocator.Quantity(rapid.IntRange(0, 5).Draw(t, "available"))
+				r.HasBucket, r.Available = true, allocator.Quantity(rapid.IntRange(0, 5).Draw(t, "available"))
 				if q := w.scheduler.queues[r.SKU]; q != nil {
 					w.scheduler.markDirty(q)
 				}
 			},
-			"changed": func(t *rapid.T) { w.scheduler.Changed(rapid.SampledFrom(checkedSKUs).Draw(t, "sku")) },
+			"changed": func(t *rapid.T) { w.scheduler.OnLevelChanged(rapid.SampledFrom(checkedSKUs).Draw(t, "sku")) },
 			"later":   func(t *rapid.T) { w.now = w.now.Add(drawDuration(t) / 20) },
 			"":        func(t *rapid.T) { w.step() },
 		})

@@ -21,7 +21,7 @@ type donorStock struct {
 
 // plannedPull is the quantity to request from one donor.
 type plannedPull struct {
-	Giver    allocator.ShardID
+	Donor    allocator.ShardID
 	Quantity allocator.Quantity
 }
 

@@ -44,12 +44,12 @@ func TestPlannedPullsCoverTheNeed(t *testing.T) {
 		var asked allocator.Quantity
 		seen := map[allocator.ShardID]bool{home: true}
 		for _, a := range all {
-			if seen[a.Giver] {
-				t.Fatalf("shard %d is the home or appears twice in %+v, want distinct donors", a.Giver, all)
+			if seen[a.Donor] {
+				t.Fatalf("shard %d is the home or appears twice in %+v, want distinct donors", a.Donor, all)
 			}
-			seen[a.Giver] = true
-			if a.Quantity < 1 || a.Quantity > donors[a.Giver].Available {
-				t.Fatalf("planned the pull %+v from %+v, want 1 unit up to the donor's level", a, donors[a.Giver])
+			seen[a.Donor] = true
+			if a.Quantity < 1 || a.Quantity > donors[a.Donor].Available {
+				t.Fatalf("planned the pull %+v from %+v, want 1 unit up to the donor's level", a, donors[a.Donor])
 			}
 			asked += a.Quantity
 		}
@@ -70,17 +70,17 @@ func TestHomesPullFromDifferentDonors(t *testing.T) {
 	}
 	asked := map[allocator.ShardID]int{}
 	for home := range 64 {
-		asked[planPulls(allocator.ShardID(home), 1, donors, 0)[0].Giver]++
+		asked[planPulls(allocator.ShardID(home), 1, donors, 0)[0].Donor]++
 	}
 	if len(asked) < 32 {
 		t.Errorf("64 homes pull from %d donors, want at least 32", len(asked))
 	}
 	donors[9].Available = 100
-	if a := planPulls(3, 1, donors, 0); a[0].Giver != 9 {
+	if a := planPulls(3, 1, donors, 0); a[0].Donor != 9 {
 		t.Errorf("the plan is %+v, want shard 9 first because it has the most units", a)
 	}
 	donors[9].Rate = 100 / pullLagSeconds // The donor runs out before the pull arrives.
-	if a := planPulls(3, 1, donors, 0); a[0].Giver == 9 {
+	if a := planPulls(3, 1, donors, 0); a[0].Donor == 9 {
 		t.Errorf("the plan starts with shard 9, want a shard that is expected to have units")
 	}
 }

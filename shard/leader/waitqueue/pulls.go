@@ -49,7 +49,7 @@ func (t *incomingTransfer) unappliedUnits(local *allocator.BucketReport) allocat
 	if t.units == 0 {
 		return 0
 	}
-	return max(0, t.units-(local.With(t.from).Received-t.receivedBefore))
+	return max(0, t.units-(local.FlowWith(t.from).Received-t.receivedBefore))
 }
 
 // grant records the units that a donor sent for one pull.
@@ -68,7 +68,7 @@ func newPullState() pullState {
 // updateDonors rebuilds the list of donors from a new view, and drops the grants that every later view includes.
 func (p *pullState) updateDonors(home allocator.ShardID, view *stockView) {
 	p.openRequested = false
-	oldest := view.asOf.Add(-MaxPictureAge) // The next view may be slightly older than this one.
+	oldest := view.asOf.Add(-MaxViewAgeToReject) // The next view may be slightly older than this one.
 	for donor, grants := range p.grants {
 		p.grants[donor] = slices.DeleteFunc(grants, func(g grant) bool { return g.at.Before(oldest) })
 	}
@@ -76,7 +76,7 @@ func (p *pullState) updateDonors(home allocator.ShardID, view *stockView) {
 	for i := range view.cut {
 		if r := &view.cut[i]; r.Shard != home {
 			available := max(0, r.Available-p.requested[r.Shard])
-			p.donors = append(p.donors, donorStock{Shard: r.Shard, Available: available, Rate: r.Rate})
+			p.donors = append(p.donors, donorStock{Shard: r.Shard, Available: available, Rate: r.DemandRate})
 		}
 	}
 }
@@ -90,14 +90,14 @@ const anchorSkipDuration = 250 * time.Millisecond
 const outageDuration = time.Second
 
 // isUnresponsive reports whether a shard has recently stopped responding to pulls.
-func (s *Desk) isUnresponsive(shard allocator.ShardID, now time.Time) bool {
+func (s *Scheduler) isUnresponsive(shard allocator.ShardID, now time.Time) bool {
 	return now.Before(s.skipUntil[shard].Add(outageDuration))
 }
 
 // OnPullFailed reports that a donor did not respond to an ActionPull. The call of OnPullFinished for that pull must
 // come next. If the donor still responds to other pulls, it is only overloaded, and turning to other shards would
 // add load.
-func (s *Desk) Unanswered(now time.Time, donor allocator.ShardID) {
+func (s *Scheduler) OnPullFailed(now time.Time, donor allocator.ShardID) {
 	w := s.windowFor(donor)
 	w.nextFailed = true
 	if !w.isResponsive(now) {
@@ -107,7 +107,7 @@ func (s *Desk) Unanswered(now time.Time, donor allocator.ShardID) {
 }
 
 // OnPullFinished reports how many units a donor granted for an ActionPull. units is 0 for a failed pull.
-func (s *Desk) Granted(now time.Time, sku allocator.SKU, donor allocator.ShardID, units allocator.Quantity) {
+func (s *Scheduler) OnPullFinished(now time.Time, sku allocator.SKU, donor allocator.ShardID, units allocator.Quantity) {
 	s.windowFor(donor).finish(now, sku, units)
 	q := s.queues[sku]
 	if q == nil {
@@ -130,14 +130,14 @@ func (s *Desk) Granted(now time.Time, sku allocator.SKU, donor allocator.ShardID
 }
 
 // OnIncomingTransfer reports that a TransferIn with units of a SKU is being proposed in this shard.
-func (s *Desk) Arriving(sku allocator.SKU, from allocator.ShardID, units allocator.Quantity) {
+func (s *Scheduler) OnIncomingTransfer(sku allocator.SKU, from allocator.ShardID, units allocator.Quantity) {
 	q := s.queues[sku]
 	if q == nil || units == 0 {
 		return
 	}
 	if incoming := &q.pulls.incoming; incoming.units == 0 || incoming.from != from {
 		local := s.local.Level(sku)
-		*incoming = incomingTransfer{from: from, receivedBefore: local.With(from).Received}
+		*incoming = incomingTransfer{from: from, receivedBefore: local.FlowWith(from).Received}
 	}
 	q.pulls.incoming.units += units
 	s.markDirty(q)
@@ -148,20 +148,20 @@ func (p *pullState) unitsInTransit(
 	home allocator.ShardID, local *allocator.BucketReport, view *stockView, anchor allocator.ShardID,
 ) (sum allocator.Quantity) {
 	if view.cut == nil {
-		return max(0, p.anchor.granted-(local.With(anchor).Received-p.anchor.receivedBefore))
+		return max(0, p.anchor.granted-(local.FlowWith(anchor).Received-p.anchor.receivedBefore))
 	}
 	for i := range view.cut {
 		r := &view.cut[i]
 		if r.Shard == home {
 			continue
 		}
-		sent := r.With(home).Sent
+		sent := r.FlowWith(home).Sent
 		for _, g := range p.grants[r.Shard] {
 			if !g.at.Before(view.asOf) {
 				sent += g.units
 			}
 		}
-		sum += max(0, sent-local.With(r.Shard).Received)
+		sum += max(0, sent-local.FlowWith(r.Shard).Received)
 	}
 	return sum
 }
@@ -171,7 +171,7 @@ func (p *pullState) unitsInTransit(
 // turn to the other shards instead.
 func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) bool {
 	pulls := &q.pulls
-	anchor := allocator.Anchor(q.sku, q.scheduler.anchorShards)
+	anchor := allocator.AnchorShard(q.sku, q.scheduler.anchorShards)
 	skipAnchor := pulls.anchor.exhausted || now.Before(q.scheduler.skipUntil[anchor])
 	if skipAnchor || anchor == q.scheduler.home || q.view.cut != nil {
 		return false
@@ -185,11 +185,11 @@ func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator
 		return !pulls.anchor.exhausted
 	}
 	if len(pulls.unmetClaims) == 0 {
-		return local.Known && len(q.view.missingShards) == 0 // After a failed read, only another read can find units.
+		return local.HasBucket && len(q.view.missingShards) == 0 // After a failed read, only another read can find units.
 	}
-	pulls.anchor = anchorPull{receivedBefore: local.With(anchor).Received}
-	planned := plannedPull{Giver: anchor, Quantity: totalUnits(pulls.unmetClaims)}
-	q.startPull(planned, slices.Clone(pulls.unmetClaims), !local.Known, now)
+	pulls.anchor = anchorPull{receivedBefore: local.FlowWith(anchor).Received}
+	planned := plannedPull{Donor: anchor, Quantity: totalUnits(pulls.unmetClaims)}
+	q.startPull(planned, slices.Clone(pulls.unmetClaims), !local.HasBucket, now)
 	return true
 }
 
@@ -215,24 +215,24 @@ func (q *queue) pullFromDonors(now time.Time) bool {
 // transfer would open one. It asks only once per view, because the bucket arrives a little later in a message. It
 // reports whether it started a pull.
 func (q *queue) requestBucket(now time.Time) bool {
-	anchor := allocator.Anchor(q.sku, q.scheduler.anchorShards)
+	anchor := allocator.AnchorShard(q.sku, q.scheduler.anchorShards)
 	if len(q.pulls.requested) > 0 || q.pulls.openRequested || !q.view.hasBucket(anchor) {
 		return false
 	}
 	q.pulls.openRequested = true
-	q.startPull(plannedPull{Giver: anchor}, nil, true, now)
+	q.startPull(plannedPull{Donor: anchor}, nil, true, now)
 	return true
 }
 
 // startPull sends one pull, or queues it in the donor's window. With open, the pull opens a bucket in this shard
 // even if it brings no units. A queue has at most one pull per donor at a time.
 func (q *queue) startPull(planned plannedPull, claims []Claim, open bool, now time.Time) {
-	q.pulls.requested[planned.Giver] = planned.Quantity
+	q.pulls.requested[planned.Donor] = planned.Quantity
 	for i := range q.pulls.donors {
-		if donor := &q.pulls.donors[i]; donor.Shard == planned.Giver {
+		if donor := &q.pulls.donors[i]; donor.Shard == planned.Donor {
 			donor.Available = max(0, donor.Available-planned.Quantity)
 		}
 	}
-	pull := Action{Kind: Pull, SKU: q.sku, Giver: planned.Giver, Quantity: planned.Quantity, Open: open, Claims: claims}
+	pull := Action{Kind: ActionPull, SKU: q.sku, Donor: planned.Donor, Quantity: planned.Quantity, OpenBucket: open, Claims: claims}
 	q.scheduler.sendPull(q, pull, now)
 }

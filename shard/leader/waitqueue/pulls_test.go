@@ -14,8 +14,8 @@ func TestPullCarriesAgeOfEntryThatLacksUnits(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
 	c.setAvailable("b", 0)
-	c.enqueue(Arrival{Needs: []Need{{"a", 1}, {"b", 1}}, Parked: 100})
-	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, Parked: 200})
+	c.enqueue(Arrival{Needs: []Need{{"a", 1}, {"b", 1}}, QueuedAt: 100})
+	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, QueuedAt: 200})
 	c.expectActions(readAction("a"), readAction("b"))
 	c.deliverView("a", 1, 1, 0)
 	c.deliverView("b", 0, 1, 0)
@@ -29,15 +29,15 @@ func TestPullCarriesAgeOfEntryThatLacksUnits(t *testing.T) {
 func TestPullSkipsEntriesCoveredByEarlierPulls(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
-	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, Parked: 100})
+	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, QueuedAt: 100})
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 5, 5)
 	c.expectActions(pullAction("a", 1, 1))
 	c.setAvailable("a", 0)
 	c.expectActions() // The other shard gets no pull for the same unit.
-	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, Parked: 200})
+	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, QueuedAt: 200})
 	c.expectActions() // Only one round of pulls runs at a time.
-	c.scheduler.Granted(c.now, "a", 1, 1)
+	c.scheduler.OnPullFinished(c.now, "a", 1, 1)
 	c.receive("a", 1, 1)
 	c.deliverView("a", 1, 4, 5)
 	want := pullAction("a", 1, 1)
@@ -53,7 +53,7 @@ func TestDonorStockIsRequestedOnce(t *testing.T) {
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 1, 0)
 	c.expectActions(pullAction("a", 1, 1))
-	c.scheduler.Granted(c.now, "a", 1, 0) // The donor keeps the unit for an older request.
+	c.scheduler.OnPullFinished(c.now, "a", 1, 0) // The donor keeps the unit for an older request.
 	c.expectActions()
 }
 
@@ -62,7 +62,7 @@ func TestDonorStockIsRequestedOnce(t *testing.T) {
 func TestBucketIsOpenedOnce(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
-	c.enqueue(Arrival{Needs: []Need{{sku, 1}}, Blind: true})
+	c.enqueue(Arrival{Needs: []Need{{sku, 1}}, PolicyUnchecked: true})
 	c.expectAnchorPull(sku, 0)
 	c.expectActions(readAction(sku))
 	c.deliverView(sku, 0, 0, 0)
@@ -74,12 +74,12 @@ func TestBucketIsOpenedOnce(t *testing.T) {
 		}
 		for _, a := range actions {
 			switch {
-			case a.Kind == Look:
+			case a.Kind == ActionRead:
 				c.deliverView(sku, 0, 0, 0)
-			case a.Open:
+			case a.OpenBucket:
 				opens++
 				c.now = c.now.Add(100 * time.Microsecond)
-				c.scheduler.Granted(c.now, sku, a.Giver, 0)
+				c.scheduler.OnPullFinished(c.now, sku, a.Donor, 0)
 			}
 		}
 	}
@@ -100,15 +100,15 @@ func TestDonorHasOnePullAtATime(t *testing.T) {
 	c.setAvailable("a", 1) // A reservation was canceled.
 	c.expectActions(proposeAction(first))
 	c.setAvailable("a", 0)
-	c.scheduler.Done(first)
+	c.scheduler.OnDecided(first)
 	c.expectActions()
-	if c.scheduler.Lined("a") {
+	if c.scheduler.HasQueue("a") {
 		t.Error("the SKU has a queue after its last entry left, want none")
 	}
 	c.enqueueNeeds(Need{"a", 2})
 	c.deliverView("a", 0, 5, 0)
 	c.expectActions() // The donor already has a pull.
-	c.scheduler.Granted(c.now, "a", 1, 3)
+	c.scheduler.OnPullFinished(c.now, "a", 1, 3)
 	c.deliverView("a", 0, 5, 0)
 	c.expectActions() // The grant for the first entry covers the second.
 }
@@ -123,20 +123,20 @@ func TestOlderViewKeepsGrants(t *testing.T) {
 	c.deliverView("a", 0, 5, 0)
 	c.expectActions(pullAction("a", 1, 2))
 	c.now = c.now.Add(10 * time.Millisecond)
-	c.scheduler.Granted(c.now, "a", 1, 2)
+	c.scheduler.OnPullFinished(c.now, "a", 1, 2)
 	c.expectActions(readAction("a"))
 	sent := func(units allocator.Quantity) allocator.Cut {
 		cut := make(allocator.Cut, 3)
 		for i := range cut {
-			cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), Shards: 3, Known: true}
+			cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), ActiveShards: 3, HasBucket: true}
 		}
-		cut[1].Available, cut[1].Flows = 5-units, []allocator.Flow{{Peer: 0, Sent: units}}
+		cut[1].Available, cut[1].Flows = 5-units, []allocator.TransferFlow{{Peer: 0, Sent: units}}
 		return cut
 	}
 	c.now = c.now.Add(10 * time.Millisecond)
-	c.scheduler.Picture("a", c.now, sent(2), nil, true)
+	c.scheduler.OnRead("a", c.now, sent(2), nil, true)
 	c.scheduler.Step(c.now)
-	c.scheduler.Picture("a", c.now.Add(-15*time.Millisecond), sent(0), nil, true)
+	c.scheduler.OnRead("a", c.now.Add(-15*time.Millisecond), sent(0), nil, true)
 	c.expectActions()
 }
 
@@ -157,7 +157,7 @@ func TestUnresponsiveShardDoesNotBlockQueue(t *testing.T) {
 		t.Errorf("after the step, %d units are claimed, want 1", claim)
 	}
 	c.setAvailable("a", 0)
-	c.scheduler.Done(small)
+	c.scheduler.OnDecided(small)
 	c.deliverView("a", 0, 4, -1) // Four remote units and one local unit are enough.
 	c.setAvailable("a", 1)
 	c.expectActions(pullAction("a", 1, 4))
@@ -165,7 +165,7 @@ func TestUnresponsiveShardDoesNotBlockQueue(t *testing.T) {
 		t.Errorf("once the large entry is satisfiable, %d units are claimed, want 5", claim)
 	}
 	c.now = simStart.Add(time.Second)
-	c.expectActions(Action{Kind: Late, ID: large, Missing: []allocator.ShardID{2}})
+	c.expectActions(Action{Kind: ActionTimeOut, ID: large, MissingShards: []allocator.ShardID{2}})
 }
 
 // TestDoubleCountedGrantTriggersPromptRead delivers levels that are newer than their asOf time. They include a unit
@@ -181,16 +181,16 @@ func TestDoubleCountedGrantTriggersPromptRead(t *testing.T) {
 	c.deliverView("a", 0, 1, 0)
 	c.expectActions(pullAction("a", 1, 1))
 	c.now = c.now.Add(10 * time.Millisecond)
-	c.scheduler.Granted(c.now, "a", 1, 1)
+	c.scheduler.OnPullFinished(c.now, "a", 1, 1)
 	c.scheduler.Step(c.now)
 	cut := make(allocator.Cut, 3)
 	for i := range cut {
-		cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), Shards: 3, Known: true}
+		cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), ActiveShards: 3, HasBucket: true}
 	}
-	cut[1].Flows = []allocator.Flow{{Peer: 0, Sent: 1}} // the unit that was granted
-	cut[2].Available = 1                                // a unit that was released
-	c.scheduler.Changed("a")
-	c.scheduler.Picture("a", c.now.Add(-5*time.Millisecond), cut, nil, true)
+	cut[1].Flows = []allocator.TransferFlow{{Peer: 0, Sent: 1}} // the unit that was granted
+	cut[2].Available = 1                                        // a unit that was released
+	c.scheduler.OnLevelChanged("a")
+	c.scheduler.OnRead("a", c.now.Add(-5*time.Millisecond), cut, nil, true)
 	_, next := c.scheduler.Step(c.now)
 	if wait := next.Sub(c.now); next.IsZero() || wait > maxReadPause {
 		t.Errorf("the next read is due after %v, want at most %v", wait, maxReadPause)

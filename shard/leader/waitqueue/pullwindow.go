@@ -117,7 +117,7 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 }
 
 // windowFor returns the window of pulls to a shard.
-func (s *Desk) windowFor(donor allocator.ShardID) *pullWindow {
+func (s *Scheduler) windowFor(donor allocator.ShardID) *pullWindow {
 	for len(s.windows) <= int(donor) {
 		s.windows = append(s.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time), size: s.initialWindow})
 	}
@@ -125,8 +125,8 @@ func (s *Desk) windowFor(donor allocator.ShardID) *pullWindow {
 }
 
 // sendPull emits an ActionPull, or queues the pull if its window is full.
-func (s *Desk) sendPull(q *queue, pull Action, now time.Time) {
-	w := s.windowFor(pull.Giver)
+func (s *Scheduler) sendPull(q *queue, pull Action, now time.Time) {
+	w := s.windowFor(pull.Donor)
 	if len(w.inFlight) == 0 && len(w.backlog) == 0 {
 		*w = pullWindow{inFlight: w.inFlight, size: s.initialWindow, lowestLatency: maxBaseLatency}
 	}
@@ -139,7 +139,7 @@ func (s *Desk) sendPull(q *queue, pull Action, now time.Time) {
 }
 
 // advanceBacklogs sends the queued pulls for which there is room, and sheds those that would wait too long.
-func (s *Desk) advanceBacklogs(now time.Time) {
+func (s *Scheduler) advanceBacklogs(now time.Time) {
 	for _, w := range s.windows {
 		w.newQueues = 0
 		for len(w.backlog) > 0 && w.hasRoom() {
@@ -160,12 +160,12 @@ func (s *Desk) advanceBacklogs(now time.Time) {
 // shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares essential requests and
 // requests in a long wait. It also spares requests that have a pull near the front of the backlog, so that a cart
 // of any size can be served.
-func (s *Desk) shedExcess(w *pullWindow, now time.Time) {
+func (s *Scheduler) shedExcess(w *pullWindow, now time.Time) {
 	keep := max(w.capacity(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {
 		return
 	}
-	var newestSpared ID
+	var newestSpared EntryID
 	for _, pull := range w.backlog[:keep] {
 		if e := pull.queue.firstWaiting(); e != nil {
 			newestSpared = max(newestSpared, e.id)
@@ -178,7 +178,7 @@ func (s *Desk) shedExcess(w *pullWindow, now time.Time) {
 		for _, e := range pull.queue.entries {
 			spared := e.id <= newestSpared || e.Essential || e.isLongWaiting(now)
 			if !spared && e.isWaiting() && !e.positionIn(pull.queue).coveredLocally {
-				s.emit(Action{Kind: Shed, ID: e.id, Request: e.Request})
+				s.emit(Action{Kind: ActionShed, ID: e.id, Request: e.Request})
 				s.removeEntry(e)
 			}
 		}
@@ -187,7 +187,7 @@ func (s *Desk) shedExcess(w *pullWindow, now time.Time) {
 }
 
 // cancelIfUnneeded cancels a queued pull if no request waits for it any longer, and reports whether it did.
-func (s *Desk) cancelIfUnneeded(pull queuedPull) bool {
+func (s *Scheduler) cancelIfUnneeded(pull queuedPull) bool {
 	if pull.queue.firstWaiting() != nil {
 		return false
 	}
@@ -196,7 +196,7 @@ func (s *Desk) cancelIfUnneeded(pull queuedPull) bool {
 }
 
 // cancelBacklog cancels the queued pulls to a shard that does not respond, so that their queues try other shards.
-func (s *Desk) cancelBacklog(donor allocator.ShardID) {
+func (s *Scheduler) cancelBacklog(donor allocator.ShardID) {
 	w := s.windowFor(donor)
 	for _, pull := range w.backlog {
 		s.cancelPull(pull)
@@ -205,24 +205,24 @@ func (s *Desk) cancelBacklog(donor allocator.ShardID) {
 	w.saturated = false
 }
 
-func (s *Desk) cancelPull(pull queuedPull) {
-	delete(pull.queue.pulls.requested, pull.action.Giver)
+func (s *Scheduler) cancelPull(pull queuedPull) {
+	delete(pull.queue.pulls.requested, pull.action.Donor)
 	s.markDirty(pull.queue)
 }
 
 // isCongested reports whether a request needs a new pull that is expected to wait longer than maxPullWait, or longer
 // than half of the time until the request's deadline. Only the pulls of earlier requests count.
-func (s *Desk) isCongested(a *Arrival) bool {
-	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
+func (s *Scheduler) isCongested(a *Arrival) bool {
+	limit := min(maxPullWait, a.Deadline.Sub(a.LocalArrivalTime)/2)
 	for _, need := range a.Needs {
-		anchor := allocator.Anchor(need.SKU, s.anchorShards)
+		anchor := allocator.AnchorShard(need.SKU, s.anchorShards)
 		// Other shards may have the units. BlockedByDownAnchor limits these requests.
-		if s.isUnresponsive(anchor, a.At) {
+		if s.isUnresponsive(anchor, a.LocalArrivalTime) {
 			continue
 		}
 		w := s.windowFor(anchor)
 		queued := len(w.inFlight) + len(w.backlog) + w.newQueues - int(w.size)
-		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.At) || s.Lined(need.SKU) {
+		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.LocalArrivalTime) || s.HasQueue(need.SKU) {
 			continue
 		}
 		if s.local.Level(need.SKU).Available < need.Quantity {

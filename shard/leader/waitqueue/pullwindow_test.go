@@ -32,13 +32,13 @@ func (l *loadTest) request(lines int) {
 	var needs []Need
 	for len(needs) < lines {
 		l.lastSKU++
-		if sku := allocator.SKU(fmt.Sprint("sku-", l.lastSKU)); allocator.Anchor(sku, 3) == 1 {
+		if sku := allocator.SKU(fmt.Sprint("sku-", l.lastSKU)); allocator.AnchorShard(sku, 3) == 1 {
 			l.setAvailable(sku, 0)
 			needs = append(needs, Need{SKU: sku, Quantity: 1})
 		}
 	}
-	arrival := Arrival{Request: l.now, Needs: needs, At: l.now, Deadline: l.now.Add(2 * time.Second), Essential: l.essential}
-	if _, ok := l.scheduler.Park(arrival); !ok {
+	arrival := Arrival{Request: l.now, Needs: needs, LocalArrivalTime: l.now, Deadline: l.now.Add(2 * time.Second), Essential: l.essential}
+	if _, ok := l.scheduler.Enqueue(arrival); !ok {
 		l.overloaded++
 	}
 }
@@ -53,25 +53,25 @@ func (l *loadTest) tick() {
 		if l.now.Sub(pull.sent) > pullTimeout {
 			l.timeouts++
 		}
-		l.scheduler.Granted(l.now, pull.sku, 1, 1)
+		l.scheduler.OnPullFinished(l.now, pull.sku, 1, 1)
 		l.receive(pull.sku, 1, 1)
 	}
 	actions, _ := l.scheduler.Step(l.now)
 	for _, action := range actions {
 		switch action.Kind {
-		case Pull:
+		case ActionPull:
 			if l.busyUntil.Before(l.now) {
 				l.busyUntil = l.now
 			}
 			l.busyUntil = l.busyUntil.Add(l.serviceTime)
 			l.pending = append(l.pending, pendingPull{sku: action.SKU, sent: l.now, due: l.busyUntil.Add(l.latency)})
-		case Propose:
+		case ActionPropose:
 			l.served++
-			l.scheduler.Done(action.ID)
-		case Shed:
+			l.scheduler.OnDecided(action.ID)
+		case ActionShed:
 			l.overloaded++
 			l.slowestRejection = max(l.slowestRejection, l.now.Sub(action.Request.(time.Time)))
-		case Late:
+		case ActionTimeOut:
 			l.late++
 		default:
 			l.t.Fatalf("expected only pulls and outcomes, got %s", describeAction(action))
@@ -141,12 +141,12 @@ func TestQueuedPullsTurnToOtherShardsWhenTheAnchorFails(t *testing.T) {
 	if len(l.pending) != minPullWindow {
 		t.Fatalf("expected %d pulls in flight, got %d", minPullWindow, len(l.pending))
 	}
-	l.scheduler.Unanswered(l.now, 1)
-	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 0)
+	l.scheduler.OnPullFailed(l.now, 1)
+	l.scheduler.OnPullFinished(l.now, l.pending[0].sku, 1, 0)
 	actions, _ := l.scheduler.Step(l.now)
 	reads := 0
 	for _, action := range actions {
-		if action.Kind == Look {
+		if action.Kind == ActionRead {
 			reads++
 		}
 	}
@@ -159,12 +159,12 @@ func TestOneFailedPullDoesNotAbandonAResponsiveAnchor(t *testing.T) {
 	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(2 * minPullWindow)
 	l.tick()
-	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 1)
-	l.scheduler.Unanswered(l.now, 1)
-	l.scheduler.Granted(l.now, l.pending[1].sku, 1, 0)
+	l.scheduler.OnPullFinished(l.now, l.pending[0].sku, 1, 1)
+	l.scheduler.OnPullFailed(l.now, 1)
+	l.scheduler.OnPullFinished(l.now, l.pending[1].sku, 1, 0)
 	actions, _ := l.scheduler.Step(l.now)
 	for _, action := range actions {
-		if action.Kind == Look && action.SKU != l.pending[1].sku {
+		if action.Kind == ActionRead && action.SKU != l.pending[1].sku {
 			t.Fatalf("expected only the failed SKU to be read from all shards, got %s", describeActions(actions))
 		}
 	}
@@ -189,8 +189,8 @@ func TestFullWindowOfAnUnresponsiveAnchorRejectsNothing(t *testing.T) {
 	l.request(minPullWindow)
 	l.tick()
 	l.now = l.now.Add(responsivePeriod)
-	l.scheduler.Unanswered(l.now, 1)
-	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 0)
+	l.scheduler.OnPullFailed(l.now, 1)
+	l.scheduler.OnPullFinished(l.now, l.pending[0].sku, 1, 0)
 	for range 100 {
 		l.request(1)
 	}
@@ -203,8 +203,8 @@ func TestEmptyGrantDoesNotMakeSlowPullsLookDelayed(t *testing.T) {
 	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(2)
 	l.tick()
-	l.scheduler.Granted(l.now.Add(time.Millisecond), l.pending[0].sku, 1, 0)
-	l.scheduler.Granted(l.now.Add(maxBaseLatency), l.pending[1].sku, 1, 1)
+	l.scheduler.OnPullFinished(l.now.Add(time.Millisecond), l.pending[0].sku, 1, 0)
+	l.scheduler.OnPullFinished(l.now.Add(maxBaseLatency), l.pending[1].sku, 1, 1)
 	if w := l.scheduler.windowFor(1); w.saturated {
 		t.Errorf("expected an unsaturated window, got a saturated one with a lowest latency of %v", w.lowestLatency)
 	}
@@ -219,7 +219,7 @@ func TestEssentialRequestsAreNotShed(t *testing.T) {
 	for range requests {
 		l.request(1)
 	}
-	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 1) // The slow response saturates the window.
+	l.scheduler.OnPullFinished(l.now, l.pending[0].sku, 1, 1) // The slow response saturates the window.
 	l.tick()
 	if l.overloaded > 0 {
 		t.Errorf("expected all %d essential requests to be kept, got %d rejections", requests, l.overloaded)

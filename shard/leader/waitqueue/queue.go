@@ -10,20 +10,20 @@ import (
 
 // queue is the wait queue of one SKU.
 type queue struct {
-	scheduler *Desk
+	scheduler *Scheduler
 	sku       allocator.SKU
 	seq       uint64   // increases in order of creation
 	entries   []*entry // in order of arrival; may include removed entries
 	dirty     bool
-	levelMark ledger.LevelMark // the last seen mark of this shard's bucket
-	hasMark   bool             // levelMark has been set.
+	levelMark ledger.LevelFingerprint // the last seen mark of this shard's bucket
+	hasMark   bool                    // levelMark has been set.
 
 	view  stockView
 	reads readSchedule
 	pulls pullState
 }
 
-func newQueue(s *Desk, sku allocator.SKU, seq uint64) *queue {
+func newQueue(s *Scheduler, sku allocator.SKU, seq uint64) *queue {
 	return &queue{scheduler: s, sku: sku, seq: seq, pulls: newPullState()}
 }
 
@@ -42,7 +42,7 @@ func (q *queue) add(e *entry) {
 // log checks policies.
 func (q *queue) recheckPolicy() {
 	for _, e := range q.entries {
-		e.Blind = true
+		e.PolicyUnchecked = true
 	}
 }
 
@@ -72,8 +72,8 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 	if !view.canReject {
 		return
 	}
-	notFound := !local.Known && view.provesSKUAbsent(q.sku, q.scheduler.anchorShards)
-	if !notFound && !local.Known {
+	notFound := !local.HasBucket && view.provesSKUAbsent(q.sku, q.scheduler.anchorShards)
+	if !notFound && !local.HasBucket {
 		// The bucket must arrive first, because its policy may reject the entries for another reason.
 		return
 	}
@@ -84,13 +84,13 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 			continue
 		}
 		// An entry whose policies are unchecked is proposed before it can be rejected as out of stock.
-		mayStay := e.Blind || need <= max(units, local.Available) || e.isLongWaiting(now)
+		mayStay := e.PolicyUnchecked || need <= max(units, local.Available) || e.isLongWaiting(now)
 		if mayStay && !notFound {
 			continue
 		}
-		a := Action{Kind: Refuse, ID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, Unknown: notFound}
+		a := Action{Kind: ActionReject, ID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, SKUNotFound: notFound}
 		if !notFound {
-			a.Units = units
+			a.Available = units
 		}
 		q.scheduler.emit(a)
 		q.scheduler.removeEntry(e)
@@ -103,7 +103,7 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 // transit.
 func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Quantity) {
 	home := q.scheduler.home
-	expected = q.pulls.unitsInTransit(home, local, &q.view, allocator.Anchor(q.sku, q.scheduler.anchorShards))
+	expected = q.pulls.unitsInTransit(home, local, &q.view, allocator.AnchorShard(q.sku, q.scheduler.anchorShards))
 	localUnits := local.Available + q.pulls.incoming.unappliedUnits(local)
 	clusterUnits := q.reachableUnits(local, expected)
 	for _, requested := range q.pulls.requested {
@@ -118,8 +118,8 @@ func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Q
 			clusterUnits -= p.need
 			continue
 		}
-		if e.Blind && q.scheduler.firstSKUWithoutBucket(e) == "" {
-			e.Blind = false
+		if e.PolicyUnchecked && q.scheduler.firstSKUWithoutBucket(e) == "" {
+			e.PolicyUnchecked = false
 			q.scheduler.propose(e)
 			continue
 		}
@@ -136,7 +136,7 @@ func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Q
 			lacking := p.need - max(localUnits, 0)
 			localUnits = 0
 			clusterUnits -= p.need
-			q.pulls.unmetClaims = addClaim(q.pulls.unmetClaims, Claim{e.Parked, lacking - covered})
+			q.pulls.unmetClaims = addClaim(q.pulls.unmetClaims, Claim{e.QueuedAt, lacking - covered})
 			covered = max(0, covered-lacking)
 		}
 	}
@@ -193,11 +193,11 @@ func (q *queue) pullOrRead(local *allocator.BucketReport, expected allocator.Qua
 	// entries that have arrived since.
 	betweenRounds := expected == 0 || len(q.pulls.requested) == 0 && now.Sub(q.pulls.lastGrantAt) > maxReadPause
 	if q.view.isUsableForPulls(now) && betweenRounds {
-		if lacking && q.pullFromDonors(now) || !local.Known && q.requestBucket(now) {
+		if lacking && q.pullFromDonors(now) || !local.HasBucket && q.requestBucket(now) {
 			return
 		}
 	}
 	// Expected units may have been counted twice, once in the view and once as a grant. An entry that waits for
 	// them must not have to wait for idleReadPause.
-	q.scheduleRead(lacking || !local.Known || expected > 0, now)
+	q.scheduleRead(lacking || !local.HasBucket || expected > 0, now)
 }

@@ -17,13 +17,13 @@ const (
 
 // ScarceSKUs is the set of SKUs for which a request was recently rejected as out of stock. The zero value is ready
 // to use. It is not safe for concurrent use.
-type Scarcity struct {
+type ScarceSKUs struct {
 	until      map[allocator.SKU]time.Time
 	lastExpiry time.Time
 }
 
 // Add marks a SKU as scarce for scarceDuration.
-func (s *Scarcity) Add(sku allocator.SKU, now time.Time) {
+func (s *ScarceSKUs) Add(sku allocator.SKU, now time.Time) {
 	if s.until == nil || len(s.until) >= maxScarceSKUs {
 		s.until = make(map[allocator.SKU]time.Time)
 	}
@@ -32,12 +32,12 @@ func (s *Scarcity) Add(sku allocator.SKU, now time.Time) {
 }
 
 // Has reports whether a SKU is currently marked as scarce.
-func (s *Scarcity) Has(sku allocator.SKU, now time.Time) bool {
+func (s *ScarceSKUs) Has(sku allocator.SKU, now time.Time) bool {
 	return len(s.until) > 0 && now.Before(s.until[sku])
 }
 
 // Empty reports whether all marks have expired. If so, it clears the set.
-func (s *Scarcity) Empty(now time.Time) bool {
+func (s *ScarceSKUs) Empty(now time.Time) bool {
 	if now.After(s.lastExpiry) {
 		clear(s.until)
 	}

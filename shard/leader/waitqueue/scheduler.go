@@ -18,15 +18,15 @@ const (
 
 	// MaxLongWaitEntries limits the entries that wait for a sold-out SKU to be back in stock (wait_ms). They can
 	// stay for a long time, so half of the capacity is left for requests that only wait for a transfer.
-	MaxPatient = MaxEntries / 2
+	MaxLongWaitEntries = MaxEntries / 2
 
 	// MaxEntriesPerDownAnchor limits the entries for SKUs of an unresponsive anchor, so that there is room for
 	// requests that can be served. A cart counts once for each such SKU.
-	MaxStranded = MaxEntries / 8
+	MaxEntriesPerDownAnchor = MaxEntries / 8
 )
 
 // EntryID identifies an entry of a Scheduler. IDs increase in order of arrival.
-type ID uint64
+type EntryID uint64
 
 // Need is the number of units of one SKU that an entry requires.
 type Need struct {
@@ -41,33 +41,33 @@ type Arrival struct {
 	// PolicyUnchecked means that one of the SKUs had no bucket in this shard, or that its policy has changed. Once
 	// all SKUs have a bucket, the request is proposed even if units are lacking, because only the log checks
 	// policies.
-	Blind     bool
-	Parked    allocator.Millis // the arrival in log time, by which shards compare the ages of requests
-	At        time.Time        // the arrival on the caller's clock
-	Deadline  time.Time        // when the request times out
-	WaitUntil time.Time        // the end of a long wait; zero if the request does not wait for stock
-	Of        allocator.Key    // the key that the attempts of one any_of request share; otherwise zero
+	PolicyUnchecked  bool
+	QueuedAt         allocator.Millis // the arrival in log time, by which shards compare the ages of requests
+	LocalArrivalTime time.Time        // the arrival on the caller's clock
+	Deadline         time.Time        // when the request times out
+	WaitUntil        time.Time        // the end of a long wait; zero if the request does not wait for stock
+	AnyOfKey         allocator.Key    // the key that the attempts of one any_of request share; otherwise zero
 	// Essential marks a command other than a new reservation. It is admitted and kept however long its pulls wait.
 	Essential bool
 }
 
 // LocalState reads the buckets in this shard's applied state.
-type Local interface {
+type LocalState interface {
 	Level(sku allocator.SKU) allocator.BucketReport
 }
 
 // Scheduler holds the wait queues of one shard during one leader term. The caller reports events to it, and
 // executes the actions that Step returns. It is not safe for concurrent use.
-type Desk struct {
+type Scheduler struct {
 	home         allocator.ShardID
 	anchorShards int
-	local        Local
+	local        LocalState
 
 	queues        map[allocator.SKU]*queue
-	entries       map[ID]*entry
+	entries       map[EntryID]*entry
 	anyOfEntries  map[allocator.Key][]*entry // by AnyOfKey
 	longWaitCount int                        // the number of entries with a WaitUntil
-	lastID        ID
+	lastID        EntryID
 	lastQueueSeq  uint64
 	timers        timerHeap
 	skipUntil     map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
@@ -82,7 +82,7 @@ type Desk struct {
 // entry is a queued request.
 type entry struct {
 	Arrival
-	id       ID
+	id       EntryID
 	proposed bool // The command has been proposed and has no result yet.
 	// The entry has left the scheduler, but may still be listed in its queues.
 	removed   bool
@@ -110,13 +110,13 @@ type position struct {
 
 // NewScheduler creates an empty Scheduler for the shard home. anchorShards is the number of shards that anchor
 // SKUs.
-func NewDesk(home allocator.ShardID, anchorShards int, local Local) *Desk {
-	return &Desk{
+func NewScheduler(home allocator.ShardID, anchorShards int, local LocalState) *Scheduler {
+	return &Scheduler{
 		home:          home,
 		anchorShards:  anchorShards,
 		local:         local,
 		queues:        make(map[allocator.SKU]*queue),
-		entries:       make(map[ID]*entry),
+		entries:       make(map[EntryID]*entry),
 		anyOfEntries:  make(map[allocator.Key][]*entry),
 		skipUntil:     make(map[allocator.ShardID]time.Time),
 		needsByAnchor: make(map[allocator.ShardID]int),
@@ -125,16 +125,16 @@ func NewDesk(home allocator.ShardID, anchorShards int, local Local) *Desk {
 }
 
 // Len returns the number of queued requests.
-func (s *Desk) Len() int { return len(s.entries) }
+func (s *Scheduler) Len() int { return len(s.entries) }
 
 // HasQueue reports whether a SKU has a wait queue that is not empty.
-func (s *Desk) Lined(sku allocator.SKU) bool {
+func (s *Scheduler) HasQueue(sku allocator.SKU) bool {
 	q := s.queues[sku]
 	return q != nil && len(q.entries) > 0
 }
 
 // QueueLen returns the number of entries in the queue of a SKU.
-func (s *Desk) Waiting(sku allocator.SKU) (n int) {
+func (s *Scheduler) QueueLen(sku allocator.SKU) (n int) {
 	if q := s.queues[sku]; q != nil {
 		for _, e := range q.entries {
 			if !e.removed {
@@ -146,7 +146,7 @@ func (s *Desk) Waiting(sku allocator.SKU) (n int) {
 }
 
 // Requests iterates over the requests in the queue of a SKU, oldest first.
-func (s *Desk) Requests(sku allocator.SKU) iter.Seq[any] {
+func (s *Scheduler) Requests(sku allocator.SKU) iter.Seq[any] {
 	return func(yield func(any) bool) {
 		q := s.queues[sku]
 		if q == nil {
@@ -162,14 +162,14 @@ func (s *Desk) Requests(sku allocator.SKU) iter.Seq[any] {
 
 // HasClaim reports whether a request in the queue of a SKU may yet be served with the units that exist. A request
 // that waits for more units than all shards have together has no claim on them.
-func (s *Desk) Claimed(sku allocator.SKU) bool {
+func (s *Scheduler) HasClaim(sku allocator.SKU) bool {
 	q := s.queues[sku]
 	hasClaim := func(e *entry) bool { return !e.removed && (e.proposed || e.isSatisfiable()) }
 	return q != nil && slices.ContainsFunc(q.entries, hasClaim)
 }
 
 // LatestWaitUntil returns the latest WaitUntil in the queue of a SKU, or the zero time if no entry has one.
-func (s *Desk) LastWait(sku allocator.SKU) (until time.Time) {
+func (s *Scheduler) LatestWaitUntil(sku allocator.SKU) (until time.Time) {
 	if q := s.queues[sku]; q != nil {
 		for _, e := range q.entries {
 			if !e.removed && e.WaitUntil.After(until) {
@@ -182,10 +182,10 @@ func (s *Desk) LastWait(sku allocator.SKU) (until time.Time) {
 
 // BlockedByDownAnchor reports whether a request needs a SKU of an unresponsive anchor that has already reached
 // MaxEntriesPerDownAnchor. If so, it returns that anchor.
-func (s *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, ok bool) {
+func (s *Scheduler) BlockedByDownAnchor(now time.Time, needs []Need) (anchor allocator.ShardID, ok bool) {
 	for _, n := range needs {
-		anchor = allocator.Anchor(n.SKU, s.anchorShards)
-		if s.needsByAnchor[anchor] >= MaxStranded && s.isUnresponsive(anchor, now) {
+		anchor = allocator.AnchorShard(n.SKU, s.anchorShards)
+		if s.needsByAnchor[anchor] >= MaxEntriesPerDownAnchor && s.isUnresponsive(anchor, now) {
 			return anchor, true
 		}
 	}
@@ -194,9 +194,9 @@ func (s *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, 
 
 // Enqueue admits a request. It returns false if too many requests are waiting, or if the request is not essential
 // and would wait too long for a pull.
-func (s *Desk) Park(a Arrival) (ID, bool) {
+func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
 	longWait := !a.WaitUntil.IsZero()
-	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxPatient
+	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxLongWaitEntries
 	if full || !a.Essential && s.isCongested(&a) {
 		return 0, false
 	}
@@ -204,8 +204,8 @@ func (s *Desk) Park(a Arrival) (ID, bool) {
 	e := &entry{Arrival: a, id: s.lastID}
 	s.entries[e.id] = e
 	s.joinQueues(e)
-	if e.Of != (allocator.Key{}) {
-		s.anyOfEntries[e.Of] = append(s.anyOfEntries[e.Of], e)
+	if e.AnyOfKey != (allocator.Key{}) {
+		s.anyOfEntries[e.AnyOfKey] = append(s.anyOfEntries[e.AnyOfKey], e)
 	}
 	s.timers.add(timer{at: e.Deadline, entryID: e.id})
 	if longWait {
@@ -216,7 +216,7 @@ func (s *Desk) Park(a Arrival) (ID, bool) {
 }
 
 // joinQueues adds an entry to the queues of its SKUs, and creates the queues that do not exist.
-func (s *Desk) joinQueues(e *entry) {
+func (s *Scheduler) joinQueues(e *entry) {
 	e.positions = make([]position, len(e.Needs))
 	e.shortCount = 0
 	e.localCount = 0
@@ -230,10 +230,10 @@ func (s *Desk) joinQueues(e *entry) {
 			s.lastQueueSeq++
 			q = newQueue(s, n.SKU, s.lastQueueSeq)
 			s.queues[n.SKU] = q
-			s.windowFor(allocator.Anchor(n.SKU, s.anchorShards)).newQueues++
+			s.windowFor(allocator.AnchorShard(n.SKU, s.anchorShards)).newQueues++
 		}
 		q.add(e)
-		s.needsByAnchor[allocator.Anchor(n.SKU, s.anchorShards)]++
+		s.needsByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]++
 		e.positions[i] = position{queue: q, need: n.Quantity}
 		if e.positionIndex != nil {
 			e.positionIndex[q] = i
@@ -245,13 +245,13 @@ func (s *Desk) joinQueues(e *entry) {
 // Requeue reports that the log found too few units for a proposed entry. The entry waits again and keeps its
 // position. needs replaces the entry's needs unless it is nil. policyUnchecked has the same meaning as in Arrival,
 // and is set if an expected bucket has not arrived.
-func (s *Desk) Short(id ID, needs []Need, policyUnchecked bool) {
+func (s *Scheduler) Requeue(id EntryID, needs []Need, policyUnchecked bool) {
 	e := s.entries[id]
 	if e == nil {
 		return
 	}
 	e.proposed = false
-	e.Blind = e.Blind || policyUnchecked
+	e.PolicyUnchecked = e.PolicyUnchecked || policyUnchecked
 	if needs != nil && !slices.Equal(needs, e.Needs) {
 		for _, p := range e.positions {
 			p.queue.entries = slices.DeleteFunc(p.queue.entries, func(o *entry) bool { return o == e })
@@ -271,7 +271,7 @@ func (s *Desk) Short(id ID, needs []Need, policyUnchecked bool) {
 }
 
 // OnDecided removes a proposed entry for which the log has returned a final result.
-func (s *Desk) Done(id ID) {
+func (s *Scheduler) OnDecided(id EntryID) {
 	if e := s.entries[id]; e != nil {
 		for i := range e.positions {
 			e.positions[i].queue.reads.fruitlessCount = 0
@@ -282,7 +282,7 @@ func (s *Desk) Done(id ID) {
 
 // OnAnyOfServed reports that one attempt of an any_of request has reserved units. The other attempts with that key
 // no longer need units, and are proposed so that the log replays the result.
-func (s *Desk) Served(key allocator.Key) {
+func (s *Scheduler) OnAnyOfServed(key allocator.Key) {
 	for _, e := range s.anyOfEntries[key] {
 		if !e.proposed {
 			s.propose(e)
@@ -292,31 +292,31 @@ func (s *Desk) Served(key allocator.Key) {
 
 // removeEntry removes an entry from the scheduler. Its queues drop it in the next step, because many entries are
 // often removed at once.
-func (s *Desk) removeEntry(e *entry) {
+func (s *Scheduler) removeEntry(e *entry) {
 	e.removed = true
 	delete(s.entries, e.id)
 	if !e.WaitUntil.IsZero() {
 		s.longWaitCount--
 	}
-	if all := s.anyOfEntries[e.Of]; len(all) > 1 {
-		s.anyOfEntries[e.Of] = slices.DeleteFunc(all, func(o *entry) bool { return o == e })
+	if all := s.anyOfEntries[e.AnyOfKey]; len(all) > 1 {
+		s.anyOfEntries[e.AnyOfKey] = slices.DeleteFunc(all, func(o *entry) bool { return o == e })
 	} else {
-		delete(s.anyOfEntries, e.Of)
+		delete(s.anyOfEntries, e.AnyOfKey)
 	}
 	s.leaveQueues(e)
 }
 
 // leaveQueues subtracts an entry's needs from the counts per anchor, and marks its queues as dirty.
-func (s *Desk) leaveQueues(e *entry) {
+func (s *Scheduler) leaveQueues(e *entry) {
 	for _, n := range e.Needs {
-		s.needsByAnchor[allocator.Anchor(n.SKU, s.anchorShards)]--
+		s.needsByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]--
 	}
 	s.markQueuesDirty(e)
 }
 
 // Close discards all queues, and returns the requests that are not in the log. The requests of actions that Step
 // has not returned yet come first, followed by the queued requests in order of arrival.
-func (s *Desk) Close() (requests []any) {
+func (s *Scheduler) Close() (requests []any) {
 	for _, a := range s.actions {
 		if a.Request != nil {
 			requests = append(requests, a.Request)
@@ -337,7 +337,7 @@ func (s *Desk) Close() (requests []any) {
 }
 
 // OnLevelChanged reports that another shard's level of a SKU has changed.
-func (s *Desk) Changed(sku allocator.SKU) {
+func (s *Scheduler) OnLevelChanged(sku allocator.SKU) {
 	if q := s.queues[sku]; q != nil {
 		q.reads.levelChanged = true
 		s.markDirty(q)
@@ -346,7 +346,7 @@ func (s *Desk) Changed(sku allocator.SKU) {
 
 // OnApplied reports that this shard has applied log entries. mark returns a value that changes whenever a SKU's
 // bucket changes. The queues whose bucket has changed are served in the next step.
-func (s *Desk) Applied(mark func(allocator.SKU) ledger.LevelMark) {
+func (s *Scheduler) OnApplied(mark func(allocator.SKU) ledger.LevelFingerprint) {
 	for sku, q := range s.queues {
 		m := mark(sku)
 		if m == q.levelMark {
@@ -362,7 +362,7 @@ func (s *Desk) Applied(mark func(allocator.SKU) ledger.LevelMark) {
 }
 
 // markDirty schedules a queue to be served in the next step.
-func (s *Desk) markDirty(q *queue) {
+func (s *Scheduler) markDirty(q *queue) {
 	if !q.dirty {
 		q.dirty = true
 		s.dirtyQueues = append(s.dirtyQueues, q)
@@ -370,7 +370,7 @@ func (s *Desk) markDirty(q *queue) {
 }
 
 // markQueuesDirty schedules all queues of an entry to be served in the next step.
-func (s *Desk) markQueuesDirty(e *entry) {
+func (s *Scheduler) markQueuesDirty(e *entry) {
 	for i := range e.positions {
 		s.markDirty(e.positions[i].queue)
 	}
@@ -378,7 +378,7 @@ func (s *Desk) markQueuesDirty(e *entry) {
 
 // Step fires the due timers and serves the queues that have changed. It returns the actions to execute, and the
 // time at which Step must be called again if no event occurs first. That time is zero if no timer is set.
-func (s *Desk) Step(now time.Time) (actions []Action, next time.Time) {
+func (s *Scheduler) Step(now time.Time) (actions []Action, next time.Time) {
 	s.fireDueTimers(now)
 	s.serveDirtyQueues(now)
 	s.advanceBacklogs(now)
@@ -389,11 +389,11 @@ func (s *Desk) Step(now time.Time) (actions []Action, next time.Time) {
 
 // TakeProposals serves the changed queues like Step, but returns only the ActionPropose actions. The next Step
 // returns the other actions.
-func (s *Desk) Proposals(now time.Time) (proposals []Action) {
+func (s *Scheduler) TakeProposals(now time.Time) (proposals []Action) {
 	s.serveDirtyQueues(now)
 	var rest []Action
 	for _, a := range s.actions {
-		if a.Kind == Propose {
+		if a.Kind == ActionPropose {
 			proposals = append(proposals, a)
 		} else {
 			rest = append(rest, a)
@@ -404,7 +404,7 @@ func (s *Desk) Proposals(now time.Time) (proposals []Action) {
 }
 
 // serveDirtyQueues serves queues until none is dirty.
-func (s *Desk) serveDirtyQueues(now time.Time) {
+func (s *Scheduler) serveDirtyQueues(now time.Time) {
 	// Serve the oldest queue first, so that the actions do not depend on the iteration order of a map.
 	slices.SortFunc(s.dirtyQueues, func(a, b *queue) int { return cmp.Compare(b.seq, a.seq) })
 	for len(s.dirtyQueues) > 0 {
@@ -416,82 +416,82 @@ func (s *Desk) serveDirtyQueues(now time.Time) {
 }
 
 // propose marks an entry as proposed, and emits the action that proposes it.
-func (s *Desk) propose(e *entry) {
+func (s *Scheduler) propose(e *entry) {
 	e.proposed = true
-	s.emit(Action{Kind: Propose, ID: e.id, Request: e.Request})
+	s.emit(Action{Kind: ActionPropose, ID: e.id, Request: e.Request})
 }
 
 // timeOut removes an entry whose deadline has passed. The action names the unreachable shards that prevented a
 // decision, if there are any.
-func (s *Desk) timeOut(e *entry) {
+func (s *Scheduler) timeOut(e *entry) {
 	var missing []allocator.ShardID
 	for i := range e.positions {
 		if p := &e.positions[i]; !p.coveredLocally && len(missing) == 0 {
 			missing = p.queue.view.missingShards
 		}
 	}
-	if len(missing) == 0 && e.Blind {
+	if len(missing) == 0 && e.PolicyUnchecked {
 		if sku := s.firstSKUWithoutBucket(e); sku != "" { // The anchor has not said whether the SKU exists.
-			missing = []allocator.ShardID{allocator.Anchor(sku, s.anchorShards)}
+			missing = []allocator.ShardID{allocator.AnchorShard(sku, s.anchorShards)}
 		}
 	}
-	s.emit(Action{Kind: Late, ID: e.id, Request: e.Request, Missing: missing})
+	s.emit(Action{Kind: ActionTimeOut, ID: e.id, Request: e.Request, MissingShards: missing})
 	s.removeEntry(e)
 }
 
 // firstSKUWithoutBucket returns the first SKU of an entry that has no bucket in this shard and gets none from an
 // incoming transfer. It returns "" if there is no such SKU.
-func (s *Desk) firstSKUWithoutBucket(e *entry) allocator.SKU {
+func (s *Scheduler) firstSKUWithoutBucket(e *entry) allocator.SKU {
 	for ; e.openedCount < len(e.positions); e.openedCount++ {
 		q := e.positions[e.openedCount].queue
-		if q.pulls.incoming.units == 0 && !s.local.Level(q.sku).Known {
+		if q.pulls.incoming.units == 0 && !s.local.Level(q.sku).HasBucket {
 			return q.sku
 		}
 	}
 	return ""
 }
 
-func (s *Desk) emit(a Action) { s.actions = append(s.actions, a) }
+func (s *Scheduler) emit(a Action) { s.actions = append(s.actions, a) }
 
 // ActionKind says what the caller must do for an Action.
-type Kind uint8
+type ActionKind uint8
 
 // These are the kinds of actions.
 const (
 	// ActionPropose proposes the entry ID, whose units are all in this shard. The caller must then call Requeue or
 	// OnDecided.
-	Propose Kind = iota + 1
+	ActionPropose ActionKind = iota + 1
 	// ActionReject rejects the entry ID, which needs Quantity units of SKU while all shards together have only
 	// Available. If SKUNotFound is set, the SKU does not exist. The scheduler has removed the entry.
-	Refuse
+	ActionReject
 	// ActionTimeOut ends the entry ID, whose deadline has passed. MissingShards lists unreachable shards that may
 	// have its units. The scheduler has removed the entry.
-	Late
+	ActionTimeOut
 	// ActionRead reads the stock of SKU in all shards. The caller must then call OnRead.
-	Look
+	ActionRead
 	// ActionReportBadView reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
 	// The scheduler bases no rejection on that read.
-	Unsound
+	ActionReportBadView
 	// ActionPull requests Quantity units of SKU from Donor. With OpenBucket, the donor also opens a bucket if it
 	// grants no units. The caller must then call OnPullFinished.
-	Pull
+	ActionPull
 	// ActionShed rejects the entry ID as overload, because its pulls would wait too long. The scheduler has removed
 	// the entry.
-	Shed
+	ActionShed
 )
 
 // Action is an instruction from the Scheduler to its caller. The ActionKind constants say which fields are set.
 type Action struct {
-	Kind     Kind
-	ID       ID
-	Request  any // the Request of the entry's Arrival
-	SKU      allocator.SKU
-	Units    allocator.Quantity
-	Unknown  bool
-	Missing  []allocator.ShardID
-	Giver    allocator.ShardID
-	Quantity allocator.Quantity
-	Open     bool
+	Kind          ActionKind
+	ID            EntryID
+	Request       any // the Request of the entry's Arrival
+	SKU           allocator.SKU
+	Available     allocator.Quantity
+	SKUNotFound   bool
+	MissingShards []allocator.ShardID
+	Donor         allocator.ShardID
+	Quantity      allocator.Quantity
+	OpenBucket    bool
 	// Claims lists the requests that an ActionPull is for, oldest first. Their units add up to Quantity.
 	Claims []Claim
 }

@@ -12,14 +12,14 @@ import (
 // advances the time.
 type schedulerTest struct {
 	t         *testing.T
-	scheduler *Desk
+	scheduler *Scheduler
 	now       time.Time
 	buckets   map[allocator.SKU]*allocator.BucketReport
 }
 
 func newSchedulerTest(t *testing.T) *schedulerTest {
 	c := &schedulerTest{t: t, now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}}
-	c.scheduler = NewDesk(0, 3, c)
+	c.scheduler = NewScheduler(0, 3, c)
 	return c
 }
 
@@ -28,14 +28,14 @@ func (c *schedulerTest) Level(sku allocator.SKU) allocator.BucketReport {
 	if r := c.buckets[sku]; r != nil {
 		return *r
 	}
-	return allocator.BucketReport{Shard: 0, Shards: 3}
+	return allocator.BucketReport{Shard: 0, ActiveShards: 3}
 }
 
 // setAvailable sets the available units of a local bucket, and creates the bucket if necessary.
 func (c *schedulerTest) setAvailable(sku allocator.SKU, units allocator.Quantity) {
 	r := c.buckets[sku]
 	if r == nil {
-		r = &allocator.BucketReport{Shard: 0, Shards: 3, SKU: sku, Known: true}
+		r = &allocator.BucketReport{Shard: 0, ActiveShards: 3, SKU: sku, HasBucket: true}
 		c.buckets[sku] = r
 	}
 	r.Available = units
@@ -47,24 +47,24 @@ func (c *schedulerTest) setAvailable(sku allocator.SKU, units allocator.Quantity
 // receive adds units that another shard sent.
 func (c *schedulerTest) receive(sku allocator.SKU, from allocator.ShardID, units allocator.Quantity) {
 	r := c.buckets[sku]
-	r.Flows = append(r.Flows, allocator.Flow{Peer: from, Received: units})
+	r.Flows = append(r.Flows, allocator.TransferFlow{Peer: from, Received: units})
 	c.setAvailable(sku, r.Available+units)
 }
 
 // enqueueNeeds queues a request without a long wait.
-func (c *schedulerTest) enqueueNeeds(needs ...Need) ID { return c.enqueue(Arrival{Needs: needs}) }
+func (c *schedulerTest) enqueueNeeds(needs ...Need) EntryID { return c.enqueue(Arrival{Needs: needs}) }
 
 // enqueue queues a request. The age defaults to now, and the deadline to a second from now.
-func (c *schedulerTest) enqueue(a Arrival) ID {
+func (c *schedulerTest) enqueue(a Arrival) EntryID {
 	c.t.Helper()
-	a.At = c.now
-	if a.Parked == 0 {
-		a.Parked = allocator.Millis(c.now.UnixMilli())
+	a.LocalArrivalTime = c.now
+	if a.QueuedAt == 0 {
+		a.QueuedAt = allocator.Millis(c.now.UnixMilli())
 	}
 	if a.Deadline.IsZero() {
 		a.Deadline = c.now.Add(time.Second)
 	}
-	id, ok := c.scheduler.Park(a)
+	id, ok := c.scheduler.Enqueue(a)
 	if !ok {
 		c.t.Fatal("the scheduler rejected the request, want it queued")
 	}
@@ -81,13 +81,13 @@ func (c *schedulerTest) deliverView(sku allocator.SKU, units ...allocator.Quanti
 			missing = append(missing, allocator.ShardID(i))
 			continue
 		}
-		r := allocator.BucketReport{Shard: allocator.ShardID(i), Shards: 3, SKU: sku, Known: true, Available: n}
+		r := allocator.BucketReport{Shard: allocator.ShardID(i), ActiveShards: 3, SKU: sku, HasBucket: true, Available: n}
 		if i == 0 {
 			r = c.Level(sku)
 		}
 		cut = append(cut, r)
 	}
-	c.scheduler.Picture(sku, c.now, cut, missing, true)
+	c.scheduler.OnRead(sku, c.now, cut, missing, true)
 }
 
 // expectActions runs one step and checks its actions. It returns when the next step is due.
@@ -95,7 +95,7 @@ func (c *schedulerTest) expectActions(want ...Action) (next time.Time) {
 	c.t.Helper()
 	got, next := c.scheduler.Step(c.now)
 	for i := range got {
-		if got[i].Kind == Pull && i < len(want) && want[i].Claims == nil {
+		if got[i].Kind == ActionPull && i < len(want) && want[i].Claims == nil {
 			got[i].Claims = nil // The test does not check the claims.
 		}
 	}
@@ -109,7 +109,7 @@ func (c *schedulerTest) expectActions(want ...Action) (next time.Time) {
 // at the given time.
 func (c *schedulerTest) unitsKeptFrom(sku allocator.SKU, queuedAt allocator.Millis) allocator.Quantity {
 	const plenty = 1000
-	units, _ := c.scheduler.Yield(sku, plenty, 1, []Claim{{queuedAt, plenty}})
+	units, _ := c.scheduler.UnitsForClaims(sku, plenty, 1, []Claim{{queuedAt, plenty}})
 	return plenty - units
 }
 
@@ -120,22 +120,22 @@ func describeActions(all []Action) (s string) {
 	return s
 }
 
-func proposeAction(id ID) Action { return Action{Kind: Propose, ID: id} }
+func proposeAction(id EntryID) Action { return Action{Kind: ActionPropose, ID: id} }
 
-func readAction(sku allocator.SKU) Action { return Action{Kind: Look, SKU: sku} }
+func readAction(sku allocator.SKU) Action { return Action{Kind: ActionRead, SKU: sku} }
 
 func pullAction(sku allocator.SKU, donor allocator.ShardID, units allocator.Quantity) Action {
-	return Action{Kind: Pull, SKU: sku, Giver: donor, Quantity: units}
+	return Action{Kind: ActionPull, SKU: sku, Donor: donor, Quantity: units}
 }
 
-func rejectAction(id ID, n Need, units allocator.Quantity) Action {
-	return Action{Kind: Refuse, ID: id, SKU: n.SKU, Quantity: n.Quantity, Units: units}
+func rejectAction(id EntryID, n Need, units allocator.Quantity) Action {
+	return Action{Kind: ActionReject, ID: id, SKU: n.SKU, Quantity: n.Quantity, Available: units}
 }
 
 // skuAnchoredAt returns a SKU whose anchor, in a cluster of three, is shard.
 func skuAnchoredAt(shard allocator.ShardID) allocator.SKU {
 	for i := 'a'; ; i++ {
-		if sku := allocator.SKU("x" + string(i)); allocator.Anchor(sku, 3) == shard {
+		if sku := allocator.SKU("x" + string(i)); allocator.AnchorShard(sku, 3) == shard {
 			return sku
 		}
 	}
@@ -156,16 +156,16 @@ func TestFirstComeFirstServed(t *testing.T) {
 	c.setAvailable("a", 3)
 	c.expectActions() // The units are kept for the proposed entries.
 	c.setAvailable("a", 0)
-	c.scheduler.Done(second)
-	c.scheduler.Done(first)
-	c.scheduler.Granted(c.now, "a", 1, 3)
-	c.scheduler.Granted(c.now, "a", 2, 1)
+	c.scheduler.OnDecided(second)
+	c.scheduler.OnDecided(first)
+	c.scheduler.OnPullFinished(c.now, "a", 1, 3)
+	c.scheduler.OnPullFinished(c.now, "a", 2, 1)
 	c.expectActions(readAction("a"))
 	c.setAvailable("a", 1)
 	c.expectActions(proposeAction(third))
-	c.scheduler.Done(third)
+	c.scheduler.OnDecided(third)
 	c.expectActions()
-	if c.scheduler.Len() != 0 || c.scheduler.Lined("a") {
+	if c.scheduler.Len() != 0 || c.scheduler.HasQueue("a") {
 		t.Error("an entry or a queue remains after all entries were served, want none")
 	}
 }
@@ -182,9 +182,9 @@ func TestLargeRequestDoesNotBlockQueue(t *testing.T) {
 	c.deliverView("a", 2, 0, 0)
 	c.expectActions(rejectAction(large, Need{"a", 5}, 2), proposeAction(small))
 	c.setAvailable("a", 0)
-	c.scheduler.Done(small)
+	c.scheduler.OnDecided(small)
 	c.expectActions()
-	if n := c.scheduler.Waiting("a"); n != 1 {
+	if n := c.scheduler.QueueLen("a"); n != 1 {
 		t.Errorf("the queue has %d entries, want only entry %d", n, waits)
 	}
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 0 {
@@ -197,7 +197,7 @@ func TestLongWaitsAreServedInOrder(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
 	long := Arrival{Needs: []Need{{"a", 1}}, WaitUntil: c.now.Add(time.Hour), Deadline: c.now.Add(time.Hour)}
-	ids := []ID{c.enqueue(long), c.enqueue(long), c.enqueue(long)}
+	ids := []EntryID{c.enqueue(long), c.enqueue(long), c.enqueue(long)}
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 0, 0)
 	c.expectActions()
@@ -207,13 +207,13 @@ func TestLongWaitsAreServedInOrder(t *testing.T) {
 		c.setAvailable("a", 1)
 		c.expectActions(proposeAction(ids[0]))
 		c.setAvailable("a", 0)
-		c.scheduler.Done(ids[0])
+		c.scheduler.OnDecided(ids[0])
 		c.expectActions()
 		ids = ids[1:]
 	}
 	// A level change reveals a unit in another shard, which is then pulled.
 	c.now = c.now.Add(20 * time.Millisecond)
-	c.scheduler.Changed("a")
+	c.scheduler.OnLevelChanged("a")
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 0, 1)
 	c.expectActions(pullAction("a", 2, 1))
@@ -262,8 +262,8 @@ func TestCartNeedsAllItsLines(t *testing.T) {
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 1 {
 		t.Errorf("%d units of a are claimed, want 1", claim)
 	}
-	c.now = c.now.Add(MaxPictureAge)
-	c.scheduler.Granted(c.now, "b", 1, 0) // Another request took the unit first.
+	c.now = c.now.Add(MaxViewAgeToReject)
+	c.scheduler.OnPullFinished(c.now, "b", 1, 0) // Another request took the unit first.
 	c.deliverView("a", 1, 0, 0)
 	c.deliverView("b", 0, 0, 0)
 	c.expectActions(readAction("a"), rejectAction(cart, Need{"b", 1}, 0), proposeAction(small))
@@ -287,7 +287,7 @@ func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 	small := c.enqueueNeeds(Need{"a", 1})
 	c.expectActions(proposeAction(small))
 	c.setAvailable("a", 0)
-	c.scheduler.Done(small)
+	c.scheduler.OnDecided(small)
 	c.setAvailable("b", 1)
 	c.expectActions(readAction("a"))
 	c.setAvailable("a", 1)
@@ -299,17 +299,17 @@ func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 func TestUncheckedEntryIsProposedOnce(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
-	id := c.enqueue(Arrival{Needs: []Need{{sku, 1}}, Blind: true})
+	id := c.enqueue(Arrival{Needs: []Need{{sku, 1}}, PolicyUnchecked: true})
 	c.expectAnchorPull(sku, 0)
 	c.expectActions(readAction(sku))
 	c.deliverView(sku, 0, 0, 0)
 	open := pullAction(sku, 2, 0)
-	open.Open = true
+	open.OpenBucket = true
 	c.expectActions(open)
-	c.scheduler.Granted(c.now, sku, 2, 0)
+	c.scheduler.OnPullFinished(c.now, sku, 2, 0)
 	c.setAvailable(sku, 0) // The bucket and its policy have arrived.
 	c.expectActions(proposeAction(id))
-	c.scheduler.Short(id, nil, false)
+	c.scheduler.Requeue(id, nil, false)
 	c.deliverView(sku, 0, 0, 0)
 	c.expectActions(rejectAction(id, Need{sku, 1}, 0))
 }
@@ -318,9 +318,9 @@ func TestUncheckedEntryIsProposedOnce(t *testing.T) {
 func (c *schedulerTest) expectAnchorPull(sku allocator.SKU, units allocator.Quantity) {
 	c.t.Helper()
 	claim := pullAction(sku, 2, 1)
-	claim.Open = !c.Level(sku).Known
+	claim.OpenBucket = !c.Level(sku).HasBucket
 	c.expectActions(claim)
-	c.scheduler.Granted(c.now, sku, 2, units)
+	c.scheduler.OnPullFinished(c.now, sku, 2, units)
 }
 
 // TestFirstPullGoesToAnchor checks that the queue waits for the anchor's grant without reading other shards, and
@@ -328,12 +328,12 @@ func (c *schedulerTest) expectAnchorPull(sku allocator.SKU, units allocator.Quan
 func TestFirstPullGoesToAnchor(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
-	id := c.enqueue(Arrival{Needs: []Need{{sku, 1}}, Blind: true})
+	id := c.enqueue(Arrival{Needs: []Need{{sku, 1}}, PolicyUnchecked: true})
 	c.expectAnchorPull(sku, 1)
 	c.expectActions()
-	c.scheduler.Arriving(sku, 2, 1)
+	c.scheduler.OnIncomingTransfer(sku, 2, 1)
 	c.expectActions(proposeAction(id))
-	c.scheduler.Short(id, nil, false) // The log entry with the transfer was lost.
+	c.scheduler.Requeue(id, nil, false) // The log entry with the transfer was lost.
 	c.expectActions()
 	c.now = c.now.Add(anchorDeliveryWait)
 	c.expectActions(readAction(sku))
@@ -343,12 +343,12 @@ func TestFirstPullGoesToAnchor(t *testing.T) {
 func TestUnknownSKU(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
-	id := c.enqueue(Arrival{Needs: []Need{{sku, 1}}, Blind: true})
+	id := c.enqueue(Arrival{Needs: []Need{{sku, 1}}, PolicyUnchecked: true})
 	c.expectAnchorPull(sku, 0)
 	c.expectActions(readAction(sku))
-	anchor := allocator.BucketReport{Shard: 2, Shards: 3}
-	c.scheduler.Picture(sku, c.now, allocator.Cut{c.Level(sku), anchor}, []allocator.ShardID{1}, true)
-	c.expectActions(Action{Kind: Refuse, ID: id, SKU: sku, Quantity: 1, Unknown: true})
+	anchor := allocator.BucketReport{Shard: 2, ActiveShards: 3}
+	c.scheduler.OnRead(sku, c.now, allocator.Cut{c.Level(sku), anchor}, []allocator.ShardID{1}, true)
+	c.expectActions(Action{Kind: ActionReject, ID: id, SKU: sku, Quantity: 1, SKUNotFound: true})
 }
 
 // TestMissingShardIsNamed checks that an entry times out, instead of being rejected, if only an unresponsive shard
@@ -364,7 +364,7 @@ func TestMissingShardIsNamed(t *testing.T) {
 		for acted := false; !acted && c.now.Before(simStart.Add(time.Second)); {
 			actions, next := c.scheduler.Step(c.now)
 			acted = len(actions) > 0
-			if acted && actions[0].Kind != Look {
+			if acted && actions[0].Kind != ActionRead {
 				t.Fatalf("got the actions %s, want only reads", describeActions(actions))
 			} else if acted {
 				reads++
@@ -376,7 +376,7 @@ func TestMissingShardIsNamed(t *testing.T) {
 	if reads < 10 || reads > 60 {
 		t.Errorf("got %d reads in a second, want 10 to 60", reads)
 	}
-	c.expectActions(Action{Kind: Late, ID: id, Missing: []allocator.ShardID{1}})
+	c.expectActions(Action{Kind: ActionTimeOut, ID: id, MissingShards: []allocator.ShardID{1}})
 	if next := c.expectActions(); !next.IsZero() {
 		t.Error("a timer remains after the last entry left, want none")
 	}
@@ -386,10 +386,10 @@ func TestMissingShardIsNamed(t *testing.T) {
 // not marked canReject.
 func TestRejectionNeedsValidView(t *testing.T) {
 	empty := func(shard allocator.ShardID) allocator.BucketReport {
-		return allocator.BucketReport{Shard: shard, Shards: 3, Known: true}
+		return allocator.BucketReport{Shard: shard, ActiveShards: 3, HasBucket: true}
 	}
 	acked := empty(1)
-	acked.Flows = []allocator.Flow{{Peer: 2, Sent: 1, Acked: 1}}
+	acked.Flows = []allocator.TransferFlow{{Peer: 2, Sent: 1, Acked: 1}}
 	tests := map[string]struct {
 		cut       allocator.Cut
 		age       time.Duration
@@ -398,8 +398,8 @@ func TestRejectionNeedsValidView(t *testing.T) {
 		rejected  bool
 	}{
 		"a good one":     {cut: allocator.Cut{empty(0), empty(1), empty(2)}, canReject: true, rejected: true},
-		"maximum age":    {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxPictureAge, canReject: true, rejected: true},
-		"too old":        {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxPictureAge + 1, canReject: true},
+		"maximum age":    {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxViewAgeToReject, canReject: true, rejected: true},
+		"too old":        {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxViewAgeToReject + 1, canReject: true},
 		"cannot reject":  {cut: allocator.Cut{empty(0), empty(1), empty(2)}},
 		"not complete":   {cut: allocator.Cut{empty(0), empty(2)}, missing: []allocator.ShardID{1}, canReject: true},
 		"not consistent": {cut: allocator.Cut{empty(0), acked, empty(2)}, canReject: true},
@@ -409,9 +409,9 @@ func TestRejectionNeedsValidView(t *testing.T) {
 		c.setAvailable("a", 0)
 		id := c.enqueueNeeds(Need{"a", 1})
 		c.expectActions(readAction("a"))
-		c.scheduler.Picture("a", c.now.Add(-tt.age), tt.cut, tt.missing, tt.canReject)
+		c.scheduler.OnRead("a", c.now.Add(-tt.age), tt.cut, tt.missing, tt.canReject)
 		got, _ := c.scheduler.Step(c.now)
-		if rejected := len(got) > 0 && got[0].Kind == Refuse && got[0].ID == id; rejected != tt.rejected {
+		if rejected := len(got) > 0 && got[0].Kind == ActionReject && got[0].ID == id; rejected != tt.rejected {
 			t.Errorf("%s: got the actions %s, want a rejection: %v", name, describeActions(got), tt.rejected)
 		}
 	}
@@ -425,11 +425,11 @@ func TestViewWithLostUnitsIsReported(t *testing.T) {
 	c.expectActions(readAction("a"))
 	cut := make(allocator.Cut, 3)
 	for i := range cut {
-		cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), Shards: 3, Known: true}
+		cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), ActiveShards: 3, HasBucket: true}
 	}
 	cut[1].Deposited = 1
-	c.scheduler.Picture("a", c.now, cut, nil, true)
-	c.expectActions(Action{Kind: Unsound, SKU: "a"})
+	c.scheduler.OnRead("a", c.now, cut, nil, true)
+	c.expectActions(Action{Kind: ActionReportBadView, SKU: "a"})
 }
 
 func TestSchedulerIsBounded(t *testing.T) {
@@ -437,7 +437,7 @@ func TestSchedulerIsBounded(t *testing.T) {
 	for range MaxEntries {
 		c.enqueueNeeds(Need{"a", 1})
 	}
-	if _, ok := c.scheduler.Park(Arrival{Needs: []Need{{"b", 1}}}); ok || c.scheduler.Lined("b") {
+	if _, ok := c.scheduler.Enqueue(Arrival{Needs: []Need{{"b", 1}}}); ok || c.scheduler.HasQueue("b") {
 		t.Error("a full scheduler queued another request, want it rejected")
 	}
 }
@@ -445,22 +445,22 @@ func TestSchedulerIsBounded(t *testing.T) {
 func TestEntriesOfDownAnchorAreBounded(t *testing.T) {
 	c := newSchedulerTest(t)
 	gone := []Need{{skuAnchoredAt(1), 1}}
-	for range MaxStranded {
+	for range MaxEntriesPerDownAnchor {
 		c.enqueueNeeds(gone...)
 	}
 	stranded := func(want bool, needs []Need) {
 		t.Helper()
-		if anchor, ok := c.scheduler.Stranded(c.now, needs); ok != want || ok && anchor != 1 {
+		if anchor, ok := c.scheduler.BlockedByDownAnchor(c.now, needs); ok != want || ok && anchor != 1 {
 			t.Errorf("needs %v: blocked is %v by shard %d, want %v by shard 1", needs, ok, anchor, want)
 		}
 	}
 	stranded(false, gone)
-	c.scheduler.Unanswered(c.now, 1)
+	c.scheduler.OnPullFailed(c.now, 1)
 	stranded(true, gone)
 	stranded(true, []Need{{skuAnchoredAt(2), 1}, gone[0]})
 	stranded(false, []Need{{skuAnchoredAt(2), 1}})
-	for id := range ID(MaxStranded) {
-		c.scheduler.Done(id + 1)
+	for id := range EntryID(MaxEntriesPerDownAnchor) {
+		c.scheduler.OnDecided(id + 1)
 	}
 	stranded(false, gone)
 }
@@ -477,9 +477,9 @@ func TestDeadlineComesWhileProposed(t *testing.T) {
 	c.now = c.now.Add(2 * time.Second)
 	c.expectActions()
 	c.setAvailable("a", 0)
-	c.scheduler.Done(good)
-	c.scheduler.Short(bad, nil, false)
-	c.expectActions(Action{Kind: Late, ID: bad})
+	c.scheduler.OnDecided(good)
+	c.scheduler.Requeue(bad, nil, false)
+	c.expectActions(Action{Kind: ActionTimeOut, ID: bad})
 }
 
 // TestCloseReturnsUnproposedRequests checks that Close returns each request that is not in the log exactly once,
@@ -492,14 +492,14 @@ func TestCloseReturnsUnproposedRequests(t *testing.T) {
 	c.enqueue(Arrival{Request: "waits", Needs: []Need{{"b", 1}}})
 	c.expectActions(readAction("a"), readAction("b"))
 	c.deliverView("a", 0, 0, 0)
-	if all := c.scheduler.Proposals(c.now); len(all) > 0 {
+	if all := c.scheduler.TakeProposals(c.now); len(all) > 0 {
 		t.Errorf("got the proposals %s, want none", describeActions(all))
 	}
 	c.setAvailable("b", 1)
 	if left := c.scheduler.Close(); !reflect.DeepEqual(left, []any{"rejected", "waits"}) {
 		t.Errorf("Close returned %v, want [rejected waits]", left)
 	}
-	if all := c.scheduler.Proposals(c.now); len(all) > 0 {
+	if all := c.scheduler.TakeProposals(c.now); len(all) > 0 {
 		t.Errorf("got the proposals %s after Close, want none", describeActions(all))
 	}
 }
@@ -513,18 +513,18 @@ func TestRequeueKeepsPosition(t *testing.T) {
 	first := c.enqueueNeeds(Need{"a", 1})
 	second := c.enqueueNeeds(Need{"a", 1})
 	c.expectActions(proposeAction(first), readAction("a"))
-	c.scheduler.Short(first, nil, false)
+	c.scheduler.Requeue(first, nil, false)
 	c.expectActions(proposeAction(first)) // The second entry does not overtake.
 	third := c.enqueueNeeds(Need{"b", 1})
 	c.setAvailable("b", 0)
 	c.expectActions(readAction("b"))
-	c.scheduler.Short(first, []Need{{"b", 1}}, false)
+	c.scheduler.Requeue(first, []Need{{"b", 1}}, false)
 	c.setAvailable("b", 1)
 	c.expectActions(proposeAction(second), proposeAction(first))
-	if c.scheduler.Waiting("a") != 1 || c.scheduler.Waiting("b") != 2 {
-		t.Errorf("the queues of a and b have %d and %d entries, want 1 and 2", c.scheduler.Waiting("a"), c.scheduler.Waiting("b"))
+	if c.scheduler.QueueLen("a") != 1 || c.scheduler.QueueLen("b") != 2 {
+		t.Errorf("the queues of a and b have %d and %d entries, want 1 and 2", c.scheduler.QueueLen("a"), c.scheduler.QueueLen("b"))
 	}
-	c.scheduler.Done(first)
+	c.scheduler.OnDecided(first)
 	c.expectActions(proposeAction(third))
 }
 
@@ -538,17 +538,17 @@ func TestUnitsInTransitAreNotPulledAgain(t *testing.T) {
 	c.deliverView("a", 0, 3, 3)
 	c.expectActions(pullAction("a", 1, 3), pullAction("a", 2, 1))
 	c.now = c.now.Add(time.Millisecond)
-	c.scheduler.Granted(c.now, "a", 1, 3)
+	c.scheduler.OnPullFinished(c.now, "a", 1, 3)
 	c.expectActions(readAction("a")) // There is no further pull.
-	c.scheduler.Granted(c.now, "a", 2, 0)
+	c.scheduler.OnPullFinished(c.now, "a", 2, 0)
 	// The queue first waits for the granted units, which may include extra units.
 	c.expectActions()
 	c.now = c.now.Add(maxReadPause + time.Millisecond)
 	cut := allocator.Cut{c.Level("a"),
-		{Shard: 1, Shards: 3, Known: true, Flows: []allocator.Flow{{Peer: 0, Sent: 3}}},
-		{Shard: 2, Shards: 3, Known: true, Available: 3},
+		{Shard: 1, ActiveShards: 3, HasBucket: true, Flows: []allocator.TransferFlow{{Peer: 0, Sent: 3}}},
+		{Shard: 2, ActiveShards: 3, HasBucket: true, Available: 3},
 	}
-	c.scheduler.Picture("a", c.now, cut, nil, true)
+	c.scheduler.OnRead("a", c.now, cut, nil, true)
 	c.expectActions(pullAction("a", 2, 1))
 }
 
@@ -557,8 +557,8 @@ func TestUnitsInTransitAreNotPulledAgain(t *testing.T) {
 func TestOlderEntriesKeepTheirUnits(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
-	c.enqueue(Arrival{Needs: []Need{{"a", 2}}, Parked: 100})
-	c.enqueue(Arrival{Needs: []Need{{"a", 3}}, Parked: 200})
+	c.enqueue(Arrival{Needs: []Need{{"a", 2}}, QueuedAt: 100})
+	c.enqueue(Arrival{Needs: []Need{{"a", 3}}, QueuedAt: 200})
 	for queuedAt, want := range map[allocator.Millis]allocator.Quantity{99: 0, 100: 2, 150: 2, 200: 5, 300: 5} {
 		if got := c.unitsKeptFrom("a", queuedAt); got != want {
 			t.Errorf("a remote request queued at %d is denied %d units, want %d", queuedAt, got, want)

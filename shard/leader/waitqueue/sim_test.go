@@ -114,9 +114,9 @@ type order struct {
 	waitUntil           time.Time // zero without a long wait
 	arrivedAt, deadline time.Time
 	took                time.Duration // the time until the outcome
-	id                  ID            // the order's entry in scheduler
-	scheduler           *Desk
-	buyer               allocator.Buyer
+	id                  EntryID       // the order's entry in scheduler
+	scheduler           *Scheduler
+	buyer               allocator.BuyerHash
 	reservation         allocator.ReservationID // the reservation under the order's key; zero if there is none yet
 	confirmed           bool                    // The client has seen a successful confirmation.
 	outcome             string                  // empty while the order is open
@@ -236,10 +236,10 @@ func (sim *simulation) createSKU(sku allocator.SKU) {
 		if sh == anchor {
 			continue
 		}
-		anchor.mustApply(&allocator.TransferOut{SKU: sku, To: sh.shard, Quantity: parts[i], Open: sim.rand.IntN(4) > 0})
+		anchor.mustApply(&allocator.TransferOut{SKU: sku, To: sh.shard, Quantity: parts[i], OpenBucket: sim.rand.IntN(4) > 0})
 		if messages, first := anchor.state.Outbox(sh.shard, 0, 1); first > 0 {
-			sh.mustApply(&allocator.TransferIn{From: anchor.shard, First: first, Messages: messages})
-			anchor.mustApply(&allocator.TransferAck{To: sh.shard, Through: first})
+			sh.mustApply(&allocator.TransferIn{From: anchor.shard, FirstSeq: first, Messages: messages})
+			anchor.mustApply(&allocator.TransferAck{To: sh.shard, ThroughSeq: first})
 		}
 	}
 	sim.returnedSamples[sku] = []returnedSample{{at: sim.now}}
@@ -279,12 +279,12 @@ func (sim *simulation) placeOrder(o *order, lines []allocator.Line, delay time.D
 	if o.rival != nil {
 		o.key, o.buyer = o.rival.key, o.rival.buyer
 	} else {
-		o.key = allocator.KeyAt(o.keyOf(reserveKeyKind), o.home.shard, sim.plan.shards)
+		o.key = allocator.KeyForShard(o.keyOf(reserveKeyKind), o.home.shard, sim.plan.shards)
 		if sim.plan.buyerLimit > 0 {
 			o.buyer[0] = byte(sim.rand.IntN(sim.plan.buyers + 1)) // 0 means no buyer.
 		}
 	}
-	cmd := &allocator.Reserve{Key: o.key, Body: allocator.Fingerprint(o.number), Buyer: o.buyer, Lines: lines}
+	cmd := &allocator.Reserve{Key: o.key, Fingerprint: allocator.Fingerprint(o.number), Buyer: o.buyer, Lines: lines}
 	o.command = cmd.AppendTo(nil)
 	sim.orders = append(sim.orders, o)
 	sim.openOrders++
@@ -411,12 +411,12 @@ func (sim *simulation) checkInvariants() error {
 			for i, o := range sim.shards[:sim.activeShards] {
 				cut[i] = o.state.Bucket(sku)
 			}
-			b := cut.Balance()
+			b := cut.Reconcile()
 			if !b.Balanced {
 				return sim.failure("%s is not balanced: %v", sku, b.Problems)
 			}
-			if b.Stocked != sim.onHand[sku] {
-				return sim.failure("expected a stock of %d units of %s, but the ledgers have %d", sim.onHand[sku], sku, b.Stocked)
+			if b.ExpectedOnHand != sim.onHand[sku] {
+				return sim.failure("expected a stock of %d units of %s, but the ledgers have %d", sim.onHand[sku], sku, b.ExpectedOnHand)
 			}
 			delete(sh.touched, sku)
 			sim.returnedSamples[sku] = append(sim.returnedSamples[sku], returnedSample{sim.now, sim.returned[sku]})
@@ -436,7 +436,7 @@ func (sim *simulation) continuouslyAvailable(sku allocator.SKU, o *order) alloca
 	if o.waitUntil.After(since) {
 		since = o.waitUntil
 	}
-	window := max(sim.now.Sub(since), MaxPictureAge)
+	window := max(sim.now.Sub(since), MaxViewAgeToReject)
 	sums := sim.returnedSamples[sku]
 	at := len(sums) - 1
 	for at > 0 && sim.now.Sub(sums[at].at) <= window {
@@ -451,7 +451,7 @@ func (sim *simulation) clusterUnits(sku allocator.SKU) allocator.Quantity {
 	for i, o := range sim.shards[:sim.activeShards] {
 		cut[i] = o.state.Level(sku)
 	}
-	return cut.Units()
+	return cut.SellableUnits()
 }
 
 func (sim *simulation) hasTransit() bool {

@@ -58,7 +58,7 @@ func (sh *simShard) returnSmallStocks() {
 	const small = 5
 	for _, sku := range sh.sim.skus {
 		anchor, units := sh.sim.anchor(sku), sh.state.Available(sku)
-		if anchor != sh && units > 0 && units < small && sh.state.Unacknowledged(anchor.shard) == 0 {
+		if anchor != sh && units > 0 && units < small && sh.state.UnacknowledgedMessages(anchor.shard) == 0 {
 			sh.apply((&allocator.TransferOut{SKU: sku, To: anchor.shard, Quantity: units}).AppendTo(nil))
 		}
 	}

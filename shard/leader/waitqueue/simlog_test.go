@@ -56,7 +56,7 @@ func (sh *simShard) tick() {
 	for _, sku := range sh.sim.skus {
 		sh.touched[sku] = true
 	}
-	sh.scheduler.Applied(sh.state.LevelMark)
+	sh.scheduler.OnApplied(sh.state.LevelFingerprint)
 	sh.scheduleStep()
 	sh.sim.after(tickInterval, sh.label("ticks"), sh.tick)
 }
@@ -87,7 +87,7 @@ func (sh *simShard) countReturnedUnits(before, after []skuState) {
 
 // drawDroppedCommand randomly decides whether a command from an earlier term never reaches the log. term is the
 // scheduler of the term that proposed the command.
-func (sh *simShard) drawDroppedCommand(term *Desk) bool {
+func (sh *simShard) drawDroppedCommand(term *Scheduler) bool {
 	dropped := term != sh.scheduler && sh.sim.rand.Float64() < sh.sim.plan.drop
 	if dropped {
 		sh.sim.counts.drops++
@@ -127,7 +127,7 @@ func (sh *simShard) replay() *ledger.State {
 	if len(sh.log.snapshot) > 0 {
 		st, err = ledger.Restore(bytes.NewReader(sh.log.snapshot))
 		if sh.shard == 0 {
-			st.Split(sh.log.activeShards)
+			st.SetHomeShardCount(sh.log.activeShards)
 		}
 	}
 	for _, e := range sh.log.entries {
@@ -137,7 +137,7 @@ func (sh *simShard) replay() *ledger.State {
 		case e.command != nil:
 			_, err = st.Apply(e.command, nil)
 		case e.activeShards > 0:
-			st.Split(e.activeShards)
+			st.SetHomeShardCount(e.activeShards)
 		default:
 			err = st.Begin(e.stamp)
 		}

@@ -102,7 +102,7 @@ func (o *order) respondToTask(r allocator.Result) {
 // recordShortage stores the needs of a command for which the log found too few units. It reports whether one of the
 // SKUs has no bucket in the shard.
 func (o *order) recordShortage(r allocator.Result) (policyUnchecked bool) {
-	o.needs, policyUnchecked = Needs(o.command, &r)
+	o.needs, policyUnchecked = NeedsAfterShortage(o.command, &r)
 	return policyUnchecked
 }
 
@@ -138,7 +138,7 @@ func (sim *simulation) scheduleAdminTasks() {
 }
 
 func (sim *simulation) anchor(sku allocator.SKU) *simShard {
-	return sim.shards[allocator.Anchor(sku, sim.shards[0].state.Config().InUse)]
+	return sim.shards[allocator.AnchorShard(sku, sim.shards[0].state.Config().InUse)]
 }
 
 // stockChangeTask returns a task that must change a SKU's stock by delta at most once.
@@ -181,7 +181,7 @@ func (sim *simulation) restock(sku allocator.SKU) {
 	t, anchor := sim.stockChangeTask(sku, units, &sim.counts.restocks), sim.anchor(sku)
 	delay := sim.drawAdminDelay()
 	o := sim.newTaskOrder(anchor, t, func(key allocator.Key) allocator.Command {
-		return &allocator.Restock{Key: key, Body: 1, SKU: sku, Quantity: units}
+		return &allocator.Restock{Key: key, Fingerprint: 1, SKU: sku, Quantity: units}
 	})
 	o.scheduleArrival(delay)
 	o.scheduleRetries(delay)
@@ -196,7 +196,7 @@ func (sim *simulation) adjust(sku allocator.SKU) {
 	}
 	delay := sim.drawAdminDelay()
 	o := sim.newTaskOrder(sim.anchor(sku), sim.stockChangeTask(sku, delta, count), func(key allocator.Key) allocator.Command {
-		return &allocator.Adjust{Key: key, Body: 1, SKU: sku, Delta: delta}
+		return &allocator.Adjust{Key: key, Fingerprint: 1, SKU: sku, Delta: delta}
 	})
 	o.scheduleArrival(delay)
 	o.scheduleRetries(delay)
@@ -254,7 +254,7 @@ func (sim *simulation) awaitPolicyVersion(sku allocator.SKU, version uint64, don
 		lost := sim.drawLoss()
 		sim.after(there, sh.label("reports its policy version"), func() {
 			b := sh.state.Level(sku)
-			if lost || b.Known && b.Policy.Version < version || !b.Known && version > 1 && sim.hasMessagesFor(sh) {
+			if lost || b.HasBucket && b.Policy.Version < version || !b.HasBucket && version > 1 && sim.hasMessagesFor(sh) {
 				behind++
 			}
 		})
@@ -277,7 +277,7 @@ func (sim *simulation) awaitPolicyVersion(sku allocator.SKU, version uint64, don
 
 // hasMessagesFor reports whether any shard has unacknowledged messages for h.
 func (sim *simulation) hasMessagesFor(sh *simShard) bool {
-	return slices.ContainsFunc(sim.shards, func(from *simShard) bool { return slices.Contains(from.state.Destinations(), sh.shard) })
+	return slices.ContainsFunc(sim.shards, func(from *simShard) bool { return slices.Contains(from.state.OutboxDestinations(), sh.shard) })
 }
 
 // checkNoPausedSale records a violation if a command took units of a SKU that is paused in this shard, or whose

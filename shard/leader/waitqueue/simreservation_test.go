@@ -30,7 +30,7 @@ func (o *order) recordReservation(r allocator.Result) {
 		o.home.sim.violation = o.label("got a replay, want a new reservation")()
 	}
 	for _, l := range v.Lines {
-		if limit := o.home.sim.plan.buyerLimit; limit > 0 && o.buyer != (allocator.Buyer{}) && o.home.sim.buyerUnits(o, l.SKU)+l.Quantity > limit {
+		if limit := o.home.sim.plan.buyerLimit; limit > 0 && o.buyer != (allocator.BuyerHash{}) && o.home.sim.buyerUnits(o, l.SKU)+l.Quantity > limit {
 			o.home.sim.violation = o.label("was served beyond the per-buyer limit")()
 		}
 	}
@@ -80,7 +80,7 @@ func (sim *simulation) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Qu
 func (sh *simShard) exceedsBuyerLimit(o *order, sku allocator.SKU) bool {
 	for _, n := range o.needs {
 		if n.SKU == sku {
-			return o.buyer != (allocator.Buyer{}) && sh.buyerUnits(o, sku)+n.Quantity > sh.sim.plan.buyerLimit
+			return o.buyer != (allocator.BuyerHash{}) && sh.buyerUnits(o, sku)+n.Quantity > sh.sim.plan.buyerLimit
 		}
 	}
 	return false
@@ -262,7 +262,7 @@ func (sh *simShard) forbidsLateConfirm(o *order, c *allocator.Confirm) bool {
 		lines = o.expected.lines
 	}
 	return slices.ContainsFunc(lines, func(l allocator.Line) bool {
-		hasLimit := sh.sim.plan.buyerLimit > 0 && o.buyer != (allocator.Buyer{})
+		hasLimit := sh.sim.plan.buyerLimit > 0 && o.buyer != (allocator.BuyerHash{})
 		limited := hasLimit && (sh.sim.buyerUnits(o, l.SKU)+l.Quantity > sh.sim.plan.buyerLimit || sh.hasBuyerMoved(o))
 		return limited || sh.state.Level(l.SKU).Policy.Paused
 	})
@@ -311,6 +311,6 @@ func (o *order) returnUnits(delay time.Duration) {
 		}
 	}
 	o.sendFollowUp(delay, t, func(key allocator.Key) allocator.Command {
-		return &allocator.Return{Key: key, Body: 1, ID: b.reservation, Lines: back}
+		return &allocator.Return{Key: key, Fingerprint: 1, ID: b.reservation, Lines: back}
 	})
 }

@@ -23,13 +23,13 @@ type simShard struct {
 	sim           *simulation
 	shard         allocator.ShardID
 	state         *ledger.State
-	scheduler     *Desk
+	scheduler     *Scheduler
 	skew          time.Duration // the offset of the shard's log time
 	nextStepAt    time.Time     // when the next step of the scheduler is scheduled
 	stepScheduled bool
-	sender        *outbox.Courier
+	sender        *outbox.Sender
 	nextSendAt    time.Time // when the next step of the sender is scheduled
-	scarce        Scarcity
+	scarce        ScarceSKUs
 	attempts      Attempts[*order]                      // outlives terms, as in a real replica
 	touched       map[allocator.SKU]bool                // SKUs that changed since the last check
 	levels        map[allocator.ShardID]publishedLevels // the latest levels from each shard
@@ -42,7 +42,7 @@ type simShard struct {
 type publishedLevels struct {
 	at      time.Time
 	reports map[allocator.SKU]allocator.BucketReport
-	marks   map[allocator.SKU]ledger.LevelMark
+	marks   map[allocator.SKU]ledger.LevelFingerprint
 }
 
 func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
@@ -60,22 +60,22 @@ func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
 
 // newTerm discards all leader state. Only the applied state remains.
 func (sh *simShard) newTerm() {
-	sh.scheduler = NewDesk(sh.shard, sh.state.Config().InUse, sh)
+	sh.scheduler = NewScheduler(sh.shard, sh.state.Config().InUse, sh)
 	if sh.sim.plan.narrowWindows {
 		sh.scheduler.initialWindow = 1
 	}
-	sh.sender = outbox.NewCourier(sh)
-	sh.scarce = Scarcity{}
+	sh.sender = outbox.NewSender(sh)
+	sh.scarce = ScarceSKUs{}
 	sh.nextStepAt, sh.nextSendAt = time.Time{}, time.Time{}
 }
 
 // Destinations implements outbox.Outbox.
-func (sh *simShard) Destinations() []allocator.ShardID { return sh.state.Destinations() }
+func (sh *simShard) Destinations() []allocator.ShardID { return sh.state.OutboxDestinations() }
 
 // MessagesAfter implements outbox.Outbox.
-func (sh *simShard) Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
+func (sh *simShard) MessagesAfter(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
 	messages, first := sh.state.Outbox(to, after, limit)
-	return allocator.TransferIn{From: sh.shard, First: first, Messages: messages}
+	return allocator.TransferIn{From: sh.shard, FirstSeq: first, Messages: messages}
 }
 
 // Level implements LocalState.
@@ -120,7 +120,7 @@ func (sh *simShard) apply(cmd []byte) (r allocator.Result) {
 	if sku, ok := LikelyToSell(cmd); ok && r.Code == allocator.CodeOK {
 		sh.queueDistribution(sku)
 	}
-	sh.scheduler.Applied(sh.state.LevelMark)
+	sh.scheduler.OnApplied(sh.state.LevelFingerprint)
 	sh.stepSender()
 	return r
 }
@@ -140,7 +140,7 @@ func (sh *simShard) receive(o *order) {
 		o.redirect(to)
 		return
 	}
-	if !sh.attempts.Enter(o.key, o) {
+	if !sh.attempts.Begin(o.key, o) {
 		return
 	}
 	o.isActiveAttempt = true
@@ -153,16 +153,16 @@ func (sh *simShard) receive(o *order) {
 		return
 	}
 	var p ledger.Preview
-	p.Read(o.command)
-	switch Receive(p.Reserve(sh.state, sh.state.Now()), sh.hasQueue(o)) {
-	case ToLog:
+	p.DecodeReserve(o.command)
+	switch Decide(p.Predict(sh.state, sh.state.Now()), sh.hasQueue(o)) {
+	case DecisionPropose:
 		sh.propose(o)
-	case ToLine:
+	case DecisionEnqueue:
 		sh.enqueue(o, false)
-	case ToAnchor:
+	case DecisionAskAnchor:
 		sh.enqueue(o, true)
-	case Short:
-		short, left, ok := SoldOut(sh, p.Lines(), sh.shard, sh.state.Applied())
+	case DecisionShortage:
+		short, left, ok := FindSoldOutLine(sh, p.Lines(), sh.shard, sh.state.Applied())
 		if !ok || !o.waitUntil.IsZero() {
 			sh.enqueue(o, false)
 			return
@@ -180,7 +180,7 @@ func (sh *simShard) receive(o *order) {
 // needsPreview reports whether the leader predicts an order's outcome before proposing it.
 func (sh *simShard) needsPreview(o *order) bool {
 	for _, n := range o.needs {
-		if sh.scheduler.Lined(n.SKU) || sh.scarce.Has(n.SKU, sh.sim.now) || sh.state.Available(n.SKU) < 5 {
+		if sh.scheduler.HasQueue(n.SKU) || sh.scarce.Has(n.SKU, sh.sim.now) || sh.state.Available(n.SKU) < 5 {
 			return true
 		}
 	}
@@ -188,7 +188,7 @@ func (sh *simShard) needsPreview(o *order) bool {
 }
 
 func (sh *simShard) hasQueue(o *order) bool {
-	return slices.ContainsFunc(o.needs, func(n Need) bool { return sh.scheduler.Lined(n.SKU) })
+	return slices.ContainsFunc(o.needs, func(n Need) bool { return sh.scheduler.HasQueue(n.SKU) })
 }
 
 // propose sends an order through the log.
@@ -215,8 +215,8 @@ func (sh *simShard) propose(o *order) {
 
 // enqueue adds an order to the wait queues, or makes the client retry if they are full.
 func (sh *simShard) enqueue(o *order, policyUnchecked bool) {
-	id, ok := sh.scheduler.Park(Arrival{
-		Request: o, Needs: o.needs, Blind: policyUnchecked, Parked: sh.logTime(), At: sh.sim.now, Deadline: o.deadline, WaitUntil: o.waitUntil,
+	id, ok := sh.scheduler.Enqueue(Arrival{
+		Request: o, Needs: o.needs, PolicyUnchecked: policyUnchecked, QueuedAt: sh.logTime(), LocalArrivalTime: sh.sim.now, Deadline: o.deadline, WaitUntil: o.waitUntil,
 	})
 	if !ok {
 		o.retry()
@@ -250,26 +250,26 @@ func (sh *simShard) scheduleStep() {
 }
 
 func describeAction(a Action) string {
-	kinds := [...]string{Propose: "propose", Refuse: "refuse", Late: "late", Look: "look", Unsound: "unsound", Pull: "pull", Shed: "shed"}
+	kinds := [...]string{ActionPropose: "propose", ActionReject: "refuse", ActionTimeOut: "late", ActionRead: "look", ActionReportBadView: "unsound", ActionPull: "pull", ActionShed: "shed"}
 	a.Request = nil
 	return fmt.Sprintf("%s %+v", kinds[a.Kind], a)
 }
 
 func (sh *simShard) execute(a Action) {
 	switch a.Kind {
-	case Propose:
+	case ActionPropose:
 		sh.proposeQueued(a.Request.(*order))
-	case Refuse:
+	case ActionReject:
 		sh.rejectOrRecheck(a.Request.(*order), a)
-	case Late:
-		a.Request.(*order).end(fmt.Sprintf("late, missing %v", a.Missing))
-	case Shed:
+	case ActionTimeOut:
+		a.Request.(*order).end(fmt.Sprintf("late, missing %v", a.MissingShards))
+	case ActionShed:
 		a.Request.(*order).retry()
-	case Look:
+	case ActionRead:
 		sh.refreshView(a.SKU)
-	case Unsound:
+	case ActionReportBadView:
 		sh.sim.violation = "a consistent view lacks units"
-	case Pull:
+	case ActionPull:
 		sh.pull(a)
 	}
 }
@@ -290,9 +290,9 @@ func (sh *simShard) proposeQueued(o *order) {
 		}
 		if len(r.Shortages) > 0 {
 			policyUnchecked := o.recordShortage(r)
-			scheduler.Short(id, o.needs, policyUnchecked)
+			scheduler.Requeue(id, o.needs, policyUnchecked)
 		} else {
-			scheduler.Done(id)
+			scheduler.OnDecided(id)
 			o.onLogResult(r)
 		}
 		sh.scheduleStep()
@@ -302,19 +302,19 @@ func (sh *simShard) proposeQueued(o *order) {
 // rejectOrRecheck rejects an order as out of stock, or proposes it once more if the log may have a different
 // result.
 func (sh *simShard) rejectOrRecheck(o *order, a Action) {
-	if a.Unknown {
+	if a.SKUNotFound {
 		sh.sim.violation = fmt.Sprintf("order %d: %s is reported as not found, but it exists", o.number, a.SKU)
 	}
 	var p ledger.Preview
 	available := sh.sim.continuouslyAvailable(a.SKU, o)
-	if p.Read(o.command) && OnlyShort(p.Reserve(sh.state, sh.state.Now()), true) {
+	if p.DecodeReserve(o.command) && CanRejectWithoutLog(p.Predict(sh.state, sh.state.Now()), true) {
 		sh.scarce.Add(a.SKU, sh.sim.now)
 		sh.rejectForShortage(o, Need{a.SKU, a.Quantity}, available)
 		return
 	}
 	scheduler, command := sh.scheduler, o.command
 	if o.task != nil {
-		command = allocator.Left{SKU: a.SKU, Units: a.Units}.AppendTo(slices.Clip(command))
+		command = allocator.ClusterAvailable{SKU: a.SKU, Units: a.Available}.AppendTo(slices.Clip(command))
 	}
 	sh.sim.after(o.drawCommitLatency(), o.label("is applied for a final check"), func() {
 		if sh.drawDroppedCommand(scheduler) {
@@ -371,7 +371,7 @@ func (o *order) onLogResult(r allocator.Result) {
 	switch {
 	case o.task != nil:
 		o.respondToTask(r)
-	case r.Code == allocator.CodeMoved:
+	case r.Code == allocator.CodeHomeShardChanged:
 		o.redirect(o.homeAfterSplit())
 	case r.Code != allocator.CodeOK:
 		o.home.checkPolicyRejection(o, r)
@@ -406,7 +406,7 @@ func (o *order) finishAttempt() []*order {
 		return nil
 	}
 	o.isActiveAttempt = false
-	return o.home.attempts.Answered(o.key)
+	return o.home.attempts.Finish(o.key)
 }
 
 // retry makes the client send the order again, unless it has abandoned the order.
@@ -455,9 +455,9 @@ func (sh *simShard) stepSender() {
 
 // send simulates one delivery or acknowledgement, which may be lost or duplicated. It reports the outcome to the
 // sender, unless that sender's term has ended.
-func (sh *simShard) send(c *outbox.Courier, s outbox.Send) {
+func (sh *simShard) send(c *outbox.Sender, s outbox.Proposal) {
 	at, name := sh.sim.shards[s.To], func() string { return fmt.Sprintf("units arrive at shard %d from shard %d", s.To, sh.shard) }
-	if s.Ack {
+	if s.IsAck {
 		at, name = sh, func() string { return fmt.Sprintf("shard %d acknowledges the delivery to shard %d", sh.shard, s.To) }
 	}
 	end := func(in time.Duration, what string, how func()) {
@@ -468,22 +468,22 @@ func (sh *simShard) send(c *outbox.Courier, s outbox.Send) {
 			}
 		})
 	}
-	failed := func() { c.Failed(sh.sim.now, s) }
+	failed := func() { c.OnFailed(sh.sim.now, s) }
 	if sh.sim.rand.Float64() < sh.sim.plan.duplicateDelivery {
 		sh.sim.after(sh.sim.randomDuration(100*time.Millisecond), name, func() {
 			at.apply(s.Command)
 			at.scheduleStep()
 		})
 	}
-	if !s.Ack && (sh.sim.drawLoss() || sh.sim.dead[s.To]) {
+	if !s.IsAck && (sh.sim.drawLoss() || sh.sim.dead[s.To]) {
 		end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
 		return
 	}
 	sh.sim.after(sh.sim.drawLatency(), name, func() {
-		if s.Ack && c != sh.sender && sh.sim.rand.Float64() < sh.sim.plan.drop {
+		if s.IsAck && c != sh.sender && sh.sim.rand.Float64() < sh.sim.plan.drop {
 			return
 		}
-		if !s.Ack {
+		if !s.IsAck {
 			at.announceTransfer(s.Command)
 			if sh.sim.drawLoss() { // The log entry is lost.
 				end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
@@ -495,10 +495,10 @@ func (sh *simShard) send(c *outbox.Courier, s outbox.Send) {
 		switch {
 		case sh.sim.drawLoss(), r.Code != allocator.CodeOK:
 			end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
-		case s.Ack:
-			end(0, "has delivered", func() { c.Acked(s.To, r.Through) })
+		case s.IsAck:
+			end(0, "has delivered", func() { c.OnAcked(s.To, r.Through) })
 		default:
-			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.Taken(s.To, r.Through) })
+			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.OnDelivered(s.To, r.Through) })
 		}
 	})
 }
@@ -508,7 +508,7 @@ func (sh *simShard) announceTransfer(command []byte) {
 	cmd, _ := allocator.DecodeCommand(command)
 	in := cmd.(*allocator.TransferIn)
 	for _, m := range in.Messages {
-		sh.scheduler.Arriving(m.SKU, in.From, m.Quantity)
+		sh.scheduler.OnIncomingTransfer(m.SKU, in.From, m.Quantity)
 	}
 	sh.scheduleStep()
 }
@@ -517,24 +517,24 @@ func (sh *simShard) announceTransfer(command []byte) {
 func (sh *simShard) pull(a Action) {
 	scheduler := sh.scheduler
 	outcome := func(in time.Duration, units allocator.Quantity) {
-		sh.sim.after(in, func() string { return fmt.Sprintf("shard %d is granted %d by shard %d", sh.shard, units, a.Giver) }, func() {
+		sh.sim.after(in, func() string { return fmt.Sprintf("shard %d is granted %d by shard %d", sh.shard, units, a.Donor) }, func() {
 			if in >= simPullTimeout {
-				scheduler.Unanswered(sh.sim.now, a.Giver)
+				scheduler.OnPullFailed(sh.sim.now, a.Donor)
 			}
-			scheduler.Granted(sh.sim.now, a.SKU, a.Giver, units)
+			scheduler.OnPullFinished(sh.sim.now, a.SKU, a.Donor, units)
 			sh.scheduleStep()
 		})
 	}
-	if sh.sim.drawLoss() || sh.sim.dead[a.Giver] {
+	if sh.sim.drawLoss() || sh.sim.dead[a.Donor] {
 		outcome(sh.sim.randomDuration(simPullTimeout), 0)
 		return
 	}
-	donor := sh.sim.shards[a.Giver]
+	donor := sh.sim.shards[a.Donor]
 	sh.sim.after(sh.sim.drawLatency(), func() string {
 		return fmt.Sprintf("shard %d is asked by shard %d",
-			a.Giver, sh.shard)
+			a.Donor, sh.shard)
 	}, func() {
-		grant, ok := donor.scheduler.Give(Asked{SKU: a.SKU, By: sh.shard, Open: a.Open, Claims: a.Claims})
+		grant, ok := donor.scheduler.Grant(PullRequest{SKU: a.SKU, Requester: sh.shard, OpenBucket: a.OpenBucket, Claims: a.Claims})
 		if grant > a.Quantity {
 			sh.sim.counts.extraGrants++
 		}
@@ -542,13 +542,13 @@ func (sh *simShard) pull(a Action) {
 			outcome(sh.sim.drawLatency(), 0)
 			return
 		}
-		if grant > 0 && !donor.state.HasExchanged(a.SKU, sh.shard) {
+		if grant > 0 && !donor.state.HasTransferredWith(a.SKU, sh.shard) {
 			donor.queueDistribution(a.SKU)
 		}
-		out := (&allocator.TransferOut{SKU: a.SKU, To: sh.shard, Quantity: grant, Open: a.Open}).AppendTo(nil)
+		out := (&allocator.TransferOut{SKU: a.SKU, To: sh.shard, Quantity: grant, OpenBucket: a.OpenBucket}).AppendTo(nil)
 		sh.sim.after(sh.sim.drawLatency(), func() string {
 			return fmt.Sprintf("shard %d sends to shard %d",
-				a.Giver, sh.shard)
+				a.Donor, sh.shard)
 		}, func() {
 			r := donor.apply(out)
 			donor.scheduleStep()
@@ -567,9 +567,9 @@ func (sh *simShard) pull(a Action) {
 // refreshView gives the scheduler a view from the cached levels if they are recent, and otherwise starts a read.
 func (sh *simShard) refreshView(sku allocator.SKU) {
 	scheduler := sh.scheduler
-	if cut, asOf, ok := sh.Cut(sku); ok && sh.sim.now.Sub(asOf) <= UsefulPictureAge {
+	if cut, asOf, ok := sh.Cut(sku); ok && sh.sim.now.Sub(asOf) <= MaxViewAgeToPull {
 		sh.sim.after(0, sh.label("uses cached levels"), func() {
-			scheduler.Picture(sku, asOf, cut, nil, Current(cut, sh.shard, sh.state.Applied()))
+			scheduler.OnRead(sku, asOf, cut, nil, IsCaughtUp(cut, sh.shard, sh.state.Applied()))
 			sh.scheduleStep()
 		})
 		return
@@ -615,7 +615,7 @@ func (sh *simShard) read(sku allocator.SKU) {
 	duration := slowest + sh.sim.drawLatency()
 	sh.sim.after(batching+min(duration, simPullTimeout), sh.label("finishes a read"), func() {
 		cut, missing := collect()
-		scheduler.Picture(sku, began, cut, missing, Current(cut, sh.shard, sh.state.Applied()))
+		scheduler.OnRead(sku, began, cut, missing, IsCaughtUp(cut, sh.shard, sh.state.Applied()))
 		sh.scheduleStep()
 	})
 	if duration <= simPullTimeout {
@@ -624,7 +624,7 @@ func (sh *simShard) read(sku allocator.SKU) {
 	sh.sim.after(batching+duration, sh.label("completes a slow read"), func() {
 		if cut, missing := collect(); len(missing) == 0 {
 			sh.sim.counts.lateReads++
-			scheduler.CompletePicture(sku, began, cut, Current(cut, sh.shard, sh.state.Applied()))
+			scheduler.OnLateRead(sku, began, cut, IsCaughtUp(cut, sh.shard, sh.state.Applied()))
 			sh.scheduleStep()
 		}
 	})
@@ -646,19 +646,19 @@ func (sh *simShard) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 	return cut, asOf, true
 }
 
-// SoldOut implements Levels.
+// FindSoldOutLine implements Levels.
 func (sh *simShard) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, asOf, ok := sh.Cut(sku)
-	return ok && sh.sim.now.Sub(asOf) <= MaxPictureAge && cut.Final() && cut.Units() < units
+	return ok && sh.sim.now.Sub(asOf) <= MaxViewAgeToReject && cut.CanJustifyRejection() && cut.SellableUnits() < units
 }
 
 // publishLevels sends this shard's levels to all shards, and schedules the next update.
 func (sh *simShard) publishLevels() {
-	l := publishedLevels{sh.sim.now, map[allocator.SKU]allocator.BucketReport{}, map[allocator.SKU]ledger.LevelMark{}}
+	l := publishedLevels{sh.sim.now, map[allocator.SKU]allocator.BucketReport{}, map[allocator.SKU]ledger.LevelFingerprint{}}
 	for _, sku := range sh.sim.skus {
 		r := sh.state.Level(sku)
-		r.Rate = sh.sim.rates[sh.shard]
-		l.reports[sku], l.marks[sku] = r, sh.state.LevelMark(sku)
+		r.DemandRate = sh.sim.rates[sh.shard]
+		l.reports[sku], l.marks[sku] = r, sh.state.LevelFingerprint(sku)
 	}
 	for _, o := range sh.sim.shards {
 		lag := sh.sim.drawLatency()
@@ -677,7 +677,7 @@ func (sh *simShard) publishLevels() {
 					now.reports[sku] = before.reports[sku]
 					continue
 				}
-				o.scheduler.Changed(sku)
+				o.scheduler.OnLevelChanged(sku)
 			}
 			o.scheduleStep()
 		})

@@ -12,7 +12,7 @@ import (
 func (sim *simulation) split() {
 	first := sim.shards[0]
 	first.log.entries = append(first.log.entries, logEntry{activeShards: sim.plan.shards})
-	first.state.Split(sim.plan.shards)
+	first.state.SetHomeShardCount(sim.plan.shards)
 	sim.activeShards = sim.plan.shards
 	sim.counts.splits++
 	for _, sh := range sim.shards {
@@ -36,7 +36,7 @@ func (sim *simulation) route(o *order) *simShard {
 // homeAfterSplit returns an order's home shard when all shards are active. Shard 0 still decides the orders of keys
 // and buyers that it already knows.
 func (o *order) homeAfterSplit() allocator.ShardID {
-	return allocator.Home(o.key, o.buyer, o.home.sim.plan.shards)
+	return allocator.HomeShard(o.key, o.buyer, o.home.sim.plan.shards)
 }
 
 // checkHomeAfterSplit reports whether a reservation must be redirected, and to which shard, as
@@ -47,7 +47,7 @@ func (sh *simShard) checkHomeAfterSplit(o *order, cleared bool) (to allocator.Sh
 	case int(sh.shard) >= sh.activeShards:
 		return sh.shard, true // Retry here later.
 	case sh.sim.plan.split && sh.activeShards > 1:
-		return Moved(sh.shard, func(look func(*ledger.State)) { look(sh.state) }, sh.readShard0, o.command)
+		return HomeAfterSplit(sh.shard, func(look func(*ledger.State)) { look(sh.state) }, sh.readShard0, o.command)
 	}
 	return 0, false
 }
@@ -75,7 +75,7 @@ func (o *order) applyAtHome(at *simShard, cleared bool) {
 		o.rejected = false // After a rejection, the duplicate is a new request, as in receive.
 		r := at.apply(o.command)
 		at.scheduleStep()
-		if r.Code != allocator.CodeMoved {
+		if r.Code != allocator.CodeHomeShardChanged {
 			o.recordApplied(r)
 			return
 		}

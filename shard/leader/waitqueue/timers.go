@@ -9,7 +9,7 @@ import (
 // or to a queue, which must be served again.
 type timer struct {
 	at      time.Time
-	entryID ID
+	entryID EntryID
 	queue   *queue // nil if the timer belongs to an entry
 }
 
@@ -34,7 +34,7 @@ func (h *timerHeap) add(x timer) { heap.Push(h, x) }
 
 // fireDueTimers times out the entries whose deadline has passed, and marks the queues of the other due timers as
 // dirty.
-func (s *Desk) fireDueTimers(now time.Time) {
+func (s *Scheduler) fireDueTimers(now time.Time) {
 	for len(s.timers) > 0 && !s.timers[0].at.After(now) {
 		due := heap.Pop(&s.timers).(timer)
 		if due.queue != nil {
@@ -55,7 +55,7 @@ func (s *Desk) fireDueTimers(now time.Time) {
 
 // nextTimer returns when the next timer fires, or the zero time if there is none. It discards leading timers whose
 // entry or queue has been removed.
-func (s *Desk) nextTimer() time.Time {
+func (s *Scheduler) nextTimer() time.Time {
 	for len(s.timers) > 0 {
 		top := s.timers[0]
 		if top.queue != nil && s.queues[top.queue.sku] == top.queue || s.entries[top.entryID] != nil {

@@ -11,11 +11,11 @@ import (
 const (
 	// MaxViewAgeToReject is the maximum age of a stock view that justifies a rejection. A view that was read after
 	// the request arrived, and after its long wait ended, justifies one at any age.
-	MaxPictureAge = allocator.MaxCutAge * time.Millisecond
+	MaxViewAgeToReject = allocator.MaxCutAge * time.Millisecond
 
 	// MaxViewAgeToPull is the maximum age of a stock view that is used to choose donors. A stale view does little
 	// harm, because a donor that has run out grants nothing.
-	UsefulPictureAge = 250 * time.Millisecond
+	MaxViewAgeToPull = 250 * time.Millisecond
 
 	// A read that made no progress is repeated after a pause that doubles from minReadPause to maxReadPause.
 	minReadPause = time.Millisecond
@@ -50,7 +50,7 @@ type readSchedule struct {
 
 // OnRead reports the result of an ActionRead. cut has the stock of the responding shards as of asOf, and missing
 // lists the other shards. canReject says whether the result may justify a rejection.
-func (s *Desk) Picture(
+func (s *Scheduler) OnRead(
 	sku allocator.SKU, asOf time.Time, cut allocator.Cut, missing []allocator.ShardID, canReject bool,
 ) {
 	q := s.queues[sku]
@@ -64,7 +64,7 @@ func (s *Desk) Picture(
 
 // OnLateRead reports the full result of an ActionRead for which OnRead has already reported missing shards. It has
 // no effect if the queue has received a complete view in the meantime.
-func (s *Desk) CompletePicture(sku allocator.SKU, asOf time.Time, cut allocator.Cut, canReject bool) {
+func (s *Scheduler) OnLateRead(sku allocator.SKU, asOf time.Time, cut allocator.Cut, canReject bool) {
 	if q := s.queues[sku]; q != nil && len(q.view.missingShards) > 0 {
 		q.setView(stockView{cut: cut, asOf: asOf, canReject: canReject})
 	}
@@ -76,7 +76,7 @@ func (q *queue) setView(view stockView) {
 	q.pulls.updateDonors(q.scheduler.home, &q.view)
 	if q.view.hasLostUnits() {
 		q.view.canReject = false
-		q.scheduler.emit(Action{Kind: Unsound, SKU: q.sku})
+		q.scheduler.emit(Action{Kind: ActionReportBadView, SKU: q.sku})
 	}
 	q.scheduler.markDirty(q)
 }
@@ -84,21 +84,21 @@ func (q *queue) setView(view stockView) {
 // totalUnits returns the available units of all shards, including units in transit. If the view is incomplete or
 // inconsistent, it proves no upper bound, and totalUnits returns the largest possible quantity.
 func (v *stockView) totalUnits() allocator.Quantity {
-	if v.cut == nil || len(v.missingShards) > 0 || !v.cut.Consistent() {
+	if v.cut == nil || len(v.missingShards) > 0 || !v.cut.IsConsistent() {
 		return math.MaxInt64
 	}
-	return v.cut.Units()
+	return v.cut.SellableUnits()
 }
 
 // hasLostUnits reports whether a complete and consistent view accounts for fewer units than the SKU was stocked
 // with, which must never happen.
 func (v *stockView) hasLostUnits() bool {
-	if len(v.missingShards) > 0 || !v.cut.Consistent() {
+	if len(v.missingShards) > 0 || !v.cut.IsConsistent() {
 		return false
 	}
 	var stocked allocator.Quantity
 	for i := range v.cut {
-		stocked += v.cut[i].Stocked()
+		stocked += v.cut[i].NetInflow()
 	}
 	return v.cut.OnHand() < stocked
 }
@@ -106,19 +106,19 @@ func (v *stockView) hasLostUnits() bool {
 // provesSKUAbsent reports whether the view shows that the SKU does not exist. The anchor's report is enough for
 // that, so other shards may be missing.
 func (v *stockView) provesSKUAbsent(sku allocator.SKU, shards int) bool {
-	anchor := v.cut.Of(allocator.Anchor(sku, shards))
-	return anchor != nil && !anchor.Known && !v.cut.Known()
+	anchor := v.cut.ReportOf(allocator.AnchorShard(sku, shards))
+	return anchor != nil && !anchor.HasBucket && !v.cut.HasBucket()
 }
 
 func (v *stockView) hasBucket(shard allocator.ShardID) bool {
-	r := v.cut.Of(shard)
-	return r != nil && r.Known
+	r := v.cut.ReportOf(shard)
+	return r != nil && r.HasBucket
 }
 
 // isUsableForPulls reports whether the view is recent enough to choose donors. A view that has just arrived always
 // is, because another read would take just as long.
 func (v *stockView) isUsableForPulls(now time.Time) bool {
-	return v.cut != nil && (v.justArrived || now.Sub(v.asOf) <= UsefulPictureAge)
+	return v.cut != nil && (v.justArrived || now.Sub(v.asOf) <= MaxViewAgeToPull)
 }
 
 // canRejectEntry reports whether the view may justify rejecting an entry. The view must either be fresh, or have been
@@ -127,7 +127,7 @@ func (v *stockView) canRejectEntry(e *entry, now time.Time) bool {
 	if !v.canReject {
 		return false
 	}
-	return now.Sub(v.asOf) <= MaxPictureAge || !v.asOf.Before(e.At) && !v.asOf.Before(e.WaitUntil)
+	return now.Sub(v.asOf) <= MaxViewAgeToReject || !v.asOf.Before(e.LocalArrivalTime) && !v.asOf.Before(e.WaitUntil)
 }
 
 // scheduleRead starts a read of all shards if an entry lacks units of this SKU. If the pause since the last read
@@ -151,7 +151,7 @@ func (q *queue) scheduleRead(urgent bool, now time.Time) {
 	reads.inProgress = true
 	reads.startedAt = now
 	reads.levelChanged = false
-	q.scheduler.emit(Action{Kind: Look, SKU: q.sku})
+	q.scheduler.emit(Action{Kind: ActionRead, SKU: q.sku})
 }
 
 // readPause returns the minimum time between two reads. The pause grows with each fruitless read. It has a jitter

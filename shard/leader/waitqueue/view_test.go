@@ -11,18 +11,18 @@ import (
 // After a read to which no shard responded, a request counts as short of stock. Only another read can change that.
 func TestFailedReadIsRepeated(t *testing.T) {
 	const sku = "a"
-	anchor := allocator.Anchor(sku, 2)
-	scheduler := NewDesk(1-anchor, 2, fixedLocalState{sku: {Known: true}})
-	isLook := func(a Action) bool { return a.Kind == Look }
+	anchor := allocator.AnchorShard(sku, 2)
+	scheduler := NewScheduler(1-anchor, 2, fixedLocalState{sku: {HasBucket: true}})
+	isLook := func(a Action) bool { return a.Kind == ActionRead }
 	now := simStart
-	scheduler.Unanswered(now, anchor)
-	scheduler.Park(Arrival{Needs: []Need{{SKU: sku, Quantity: 1}}, At: now, Deadline: now.Add(time.Minute)})
+	scheduler.OnPullFailed(now, anchor)
+	scheduler.Enqueue(Arrival{Needs: []Need{{SKU: sku, Quantity: 1}}, LocalArrivalTime: now, Deadline: now.Add(time.Minute)})
 	if actions, _ := scheduler.Step(now); !slices.ContainsFunc(actions, isLook) {
 		t.Fatalf("expected a read while the anchor is unresponsive, got %+v", actions)
 	}
 
 	now = now.Add(2 * anchorSkipDuration)
-	scheduler.Picture(sku, simStart, nil, []allocator.ShardID{0, 1}, false)
+	scheduler.OnRead(sku, simStart, nil, []allocator.ShardID{0, 1}, false)
 	if actions, _ := scheduler.Step(now); !slices.ContainsFunc(actions, isLook) {
 		t.Errorf("expected another read, got %+v", actions)
 	}

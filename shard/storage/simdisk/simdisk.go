@@ -74,21 +74,21 @@ func New(seed uint64, syncTime func() time.Duration) *Disk {
 
 // FailSyncs makes fsyncs fail, or succeed again. As with a real kernel, no later fsync writes the data of a failed
 // fsync, although that data can still be read.
-func (d *Disk) Fail(fail bool) {
+func (d *Disk) FailSyncs(fail bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.failSyncs = fail
 }
 
 // SetFull makes writes fail for lack of space, or succeed again.
-func (d *Disk) Fill(full bool) {
+func (d *Disk) SetFull(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = full
 }
 
 // StallSyncs makes fsyncs block until it is called with false.
-func (d *Disk) Stall(stall bool) {
+func (d *Disk) StallSyncs(stall bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -102,33 +102,33 @@ func (d *Disk) Stall(stall bool) {
 
 // PowerOff makes all later operations fail. Any fsync in progress fails too.
 func (d *Disk) PowerOff() {
-	d.Stall(false)
+	d.StallSyncs(false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.poweredOff = true
 }
 
 // CrashMode determines which unsynced writes survive a power failure.
-type Leftover int
+type CrashMode int
 
 // These are the crash modes.
 const (
-	Nothing    Leftover = iota // All unsynced writes are lost.
-	Everything                 // All unsynced writes survive.
-	Sectors                    // Random sectors survive, which results in torn writes.
+	KeepNothing       CrashMode = iota // All unsynced writes are lost.
+	KeepEverything                     // All unsynced writes survive.
+	KeepRandomSectors                  // Random sectors survive, which results in torn writes.
 	numCrashModes
 )
 
 // RandomCrashMode returns a crash mode chosen with the disk's random source.
-func (d *Disk) Draw() Leftover {
+func (d *Disk) RandomCrashMode() CrashMode {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Leftover(d.rand.IntN(int(numCrashModes)))
+	return CrashMode(d.rand.IntN(int(numCrashModes)))
 }
 
 // ApplyPowerFailure reverts unsynced writes in the directory to, which must be a copy of the disk's directory from.
 // It returns the number of unsynced sectors. The disk must be powered off.
-func (d *Disk) Lose(from, to string, mode Leftover) (lost int, err error) {
+func (d *Disk) ApplyPowerFailure(from, to string, mode CrashMode) (lost int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.poweredOff {
@@ -149,7 +149,7 @@ func (d *Disk) Lose(from, to string, mode Leftover) (lost int, err error) {
 
 // revertUnsynced restores the on-disk content of a file's unsynced sectors, except those that survive according to
 // mode.
-func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode Leftover) error {
+func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode CrashMode) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // The file was removed directly, and not through the Disk.
@@ -159,7 +159,7 @@ func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode Leftover) error
 	}
 	for _, at := range slices.Sorted(maps.Keys(p.sectors)) {
 		s := p.sectors[at]
-		persisted := s.dirty && (mode == Everything || mode == Sectors && d.rand.IntN(2) == 0)
+		persisted := s.dirty && (mode == KeepEverything || mode == KeepRandomSectors && d.rand.IntN(2) == 0)
 		if !persisted && err == nil {
 			_, err = f.WriteAt(s.onDisk, at)
 		}
@@ -170,7 +170,7 @@ func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode Leftover) error
 // AfterKill returns a new Disk that represents this one after its process was killed. The new Disk uses the
 // directory to, which must be a copy of the directory from. All written data is readable, but unsynced data is
 // still not durable. The receiver must be powered off, and cannot be used afterwards.
-func (d *Disk) Killed(from, to string) (*Disk, error) {
+func (d *Disk) AfterKill(from, to string) (*Disk, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.poweredOff {

@@ -49,14 +49,14 @@ func (r *testDisk) write(b byte, at int64, length int) {
 }
 
 // crash simulates a power failure, and returns the surviving content of the file.
-func (r *testDisk) crash(mode Leftover) []byte {
+func (r *testDisk) crash(mode CrashMode) []byte {
 	r.t.Helper()
 	to := r.t.TempDir()
 	content, err := os.ReadFile(filepath.Join(r.dir, fileName))
 	r.must(err)
 	r.must(os.WriteFile(filepath.Join(to, fileName), content, 0o600))
 	r.disk.PowerOff()
-	_, err = r.disk.Lose(r.dir, to, mode)
+	_, err = r.disk.ApplyPowerFailure(r.dir, to, mode)
 	r.must(err)
 	content, err = os.ReadFile(filepath.Join(to, fileName))
 	r.must(err)
@@ -68,7 +68,7 @@ func TestSyncedDataSurvives(t *testing.T) {
 	r.write('a', 0, 700)
 	r.must(r.file.Sync())
 	r.write('b', 600, 700)
-	got := r.crash(Nothing)
+	got := r.crash(KeepNothing)
 	if want := bytes.Repeat([]byte{'a'}, 700); !bytes.Equal(got[:700], want) || got[700] != 0 {
 		t.Errorf("the crash left %q, want only the 700 synced bytes", got[:1300])
 	}
@@ -78,7 +78,7 @@ func TestUnsyncedDataMaySurvive(t *testing.T) {
 	r := newTestDisk(t, 1)
 	r.must(r.file.Sync())
 	r.write('b', 0, 700)
-	if got := r.crash(Everything); !bytes.Equal(got[:700], bytes.Repeat([]byte{'b'}, 700)) {
+	if got := r.crash(KeepEverything); !bytes.Equal(got[:700], bytes.Repeat([]byte{'b'}, 700)) {
 		t.Errorf("the crash left %q, want the 700 unsynced bytes", got[:700])
 	}
 }
@@ -90,7 +90,7 @@ func TestTornWrite(t *testing.T) {
 		r := newTestDisk(t, seed)
 		r.must(r.file.Sync())
 		r.write('b', 0, 4*sectorSize)
-		got := r.crash(Sectors)
+		got := r.crash(KeepRandomSectors)
 		var made int
 		for s := range 4 {
 			part := got[s*sectorSize : (s+1)*sectorSize]
@@ -116,14 +116,14 @@ func TestFailedSyncDropsDirtyData(t *testing.T) {
 	r.must(r.file.Sync())
 	r.write('a', 0, sectorSize)
 	r.write('a', sectorSize, sectorSize)
-	r.disk.Fail(true)
+	r.disk.FailSyncs(true)
 	if err := r.file.Sync(); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("Sync returned %v, want EIO", err)
 	}
-	r.disk.Fail(false)
+	r.disk.FailSyncs(false)
 	r.write('b', sectorSize, 1)
 	r.must(r.file.Sync())
-	got := r.crash(Everything)
+	got := r.crash(KeepEverything)
 	if got[0] != 0 || got[sectorSize] != 'b' || got[sectorSize+1] != 'a' {
 		t.Errorf("the sectors start with %q and %q, want a zero and ba", got[0], got[sectorSize:sectorSize+2])
 	}
@@ -131,7 +131,7 @@ func TestFailedSyncDropsDirtyData(t *testing.T) {
 
 func TestFullDiskWritesPartially(t *testing.T) {
 	r := newTestDisk(t, 1)
-	r.disk.Fill(true)
+	r.disk.SetFull(true)
 	n, err := r.file.WriteAt(make([]byte, 2*sectorSize), 100)
 	if n != sectorSize-100 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("WriteAt returned %d, %v, want %d, ENOSPC", n, err, sectorSize-100)
@@ -139,14 +139,14 @@ func TestFullDiskWritesPartially(t *testing.T) {
 	if err := r.disk.Create(filepath.Join(r.dir, "other"), 10); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Create returned %v, want ENOSPC", err)
 	}
-	r.disk.Fill(false)
+	r.disk.SetFull(false)
 	r.write('a', 0, 2*sectorSize)
 }
 
 func TestStalledSync(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newTestDisk(t, 1)
-		r.disk.Stall(true)
+		r.disk.StallSyncs(true)
 		synced := make(chan error, 1)
 		go func() { synced <- r.file.Sync() }()
 		synctest.Wait()

@@ -24,7 +24,7 @@ import (
 // exitOnLogConflict stops the node and ends the calling goroutine if the log's entry at the last index of a new
 // snapshot has a different term. That goroutine is Raft's main loop, which must not truncate the log before the
 // next start has seen the conflict.
-func (s *Store) exitOnLogConflict(last Last) {
+func (s *Store) exitOnLogConflict(last LastEntry) {
 	var l raft.Log
 	if err := s.cfg.Log.GetLog(last.Index, &l); err != nil || l.Term == last.Term {
 		return // An error means that the log has no entry at that index.
@@ -37,7 +37,7 @@ func (s *Store) exitOnLogConflict(last Last) {
 
 // reconcileLogWithSnapshot empties the log if it conflicts with the newest snapshot or ends before it. It returns
 // an error if there is a gap between the snapshot and the start of the log.
-func (s *Store) reconcileLogWithSnapshot(last Last) error {
+func (s *Store) reconcileLogWithSnapshot(last LastEntry) error {
 	first, err := s.cfg.Log.FirstIndex()
 	if err != nil {
 		return err
@@ -70,12 +70,12 @@ func (s *Store) reconcileLogWithSnapshot(last Last) error {
 
 // CheckGap returns a *wal.DamageError if entries are missing between a replica's newest snapshot, which ends at
 // last, and its log, which has the entries from first to end.
-func CheckGap(replicaDir string, first, end uint64, last Last) error {
+func CheckGap(replicaDir string, first, end uint64, last LastEntry) error {
 	if end <= last.Index || first <= last.Index+1 {
 		return nil
 	}
 	return &wal.DamageError{
-		Path: replicaDir, Offset: -1, Repair: wal.RepairReplica(replicaDir),
-		What: fmt.Sprintf("the log starts at entry %d, but the latest snapshot ends at entry %d", first, last.Index),
+		Path: replicaDir, Offset: -1, Repair: wal.ReplicaRepairAdvice(replicaDir),
+		Problem: fmt.Sprintf("the log starts at entry %d, but the latest snapshot ends at entry %d", first, last.Index),
 	}
 }

@@ -14,24 +14,24 @@ import (
 func TestLogIsReconciledWithSnapshot(t *testing.T) {
 	tests := map[string]struct {
 		first, last uint64 // of the log, whose entries are of term 1
-		snapshot    Last
+		snapshot    LastEntry
 		left        uint64 // number of entries expected after Open
 		damaged     bool
 	}{
-		"the log matches":              {1, 9, Last{5, 1}, 9, false},
-		"the log follows the snapshot": {6, 9, Last{5, 1}, 4, false},
-		"the log conflicts":            {1, 9, Last{5, 2}, 0, false},
-		"the last entry conflicts":     {1, 5, Last{5, 2}, 0, false},
-		"the log ends too early":       {1, 4, Last{5, 1}, 0, false},
-		"the log is empty":             {0, 0, Last{5, 1}, 0, false},
-		"entries are missing":          {7, 9, Last{5, 1}, 3, true},
-		"no snapshot":                  {1, 9, Last{}, 9, false},
-		"no snapshot and no start":     {2, 9, Last{}, 8, true},
+		"the log matches":              {1, 9, LastEntry{5, 1}, 9, false},
+		"the log follows the snapshot": {6, 9, LastEntry{5, 1}, 4, false},
+		"the log conflicts":            {1, 9, LastEntry{5, 2}, 0, false},
+		"the last entry conflicts":     {1, 5, LastEntry{5, 2}, 0, false},
+		"the log ends too early":       {1, 4, LastEntry{5, 1}, 0, false},
+		"the log is empty":             {0, 0, LastEntry{5, 1}, 0, false},
+		"entries are missing":          {7, 9, LastEntry{5, 1}, 3, true},
+		"no snapshot":                  {1, 9, LastEntry{}, 9, false},
+		"no snapshot and no start":     {2, 9, LastEntry{}, 8, true},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if tt.snapshot != (Last{}) {
+			if tt.snapshot != (LastEntry{}) {
 				writeSnapshot(t, openStore(t, dir), tt.snapshot)
 			}
 			cfg := testConfig(dir)

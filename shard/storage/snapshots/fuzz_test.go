@@ -24,7 +24,7 @@ const snapshotsPerByte, snapshotsBaseBytes = 384, 256 << 10
 func FuzzSnapshotFiles(f *testing.F) {
 	const state = "state"
 	dir := f.TempDir()
-	name := writeSnapshot(f, openStore(f, dir), Last{17, 2})
+	name := writeSnapshot(f, openStore(f, dir), LastEntry{17, 2})
 	written := filepath.Join(dir, snapshotsDir, name)
 	meta, sum := readFile(f, filepath.Join(written, metaFile)), readFile(f, filepath.Join(written, metaChecksumFile))
 	replaced := func(old, with string) []byte { return bytes.Replace(meta, []byte(old), []byte(with), 1) }
@@ -52,7 +52,7 @@ func FuzzSnapshotFiles(f *testing.F) {
 		}
 		var s *Store
 		var err error
-		fuzzing.InProportion(t, meta, snapshotsPerByte, snapshotsBaseBytes, func() { s, err = Open(testConfig(dir)) })
+		fuzzing.CheckAllocationBound(t, meta, snapshotsPerByte, snapshotsBaseBytes, func() { s, err = Open(testConfig(dir)) })
 		var damage *wal.DamageError
 		switch {
 		case err != nil && !errors.As(err, &damage):
@@ -77,7 +77,7 @@ func checkOpened(t *testing.T, s *Store, snapshot string) {
 	if len(list) == 0 {
 		t.Fatalf("List skipped %s, want it listed or reported as damaged", snapshot)
 	}
-	if newest := list[0]; newest.ID != filepath.Base(snapshot) || s.Last() != (Last{newest.Index, newest.Term}) {
-		t.Errorf("%s was opened as %+v with last entry %+v, want them to match", snapshot, newest, s.Last())
+	if newest := list[0]; newest.ID != filepath.Base(snapshot) || s.LastEntry() != (LastEntry{newest.Index, newest.Term}) {
+		t.Errorf("%s was opened as %+v with last entry %+v, want them to match", snapshot, newest, s.LastEntry())
 	}
 }

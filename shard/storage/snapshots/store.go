@@ -45,22 +45,22 @@ type Config struct {
 	Fatal func(error)
 	// OnWritten is called with the size of each snapshot once it is durable, whether it was taken locally or
 	// received.
-	Written func(bytes int64)
-	Logger  *slog.Logger
+	OnWritten func(bytes int64)
+	Logger    *slog.Logger
 }
 
 // Store implements raft.SnapshotStore. The methods that it adds are safe for concurrent use.
 type Store struct {
 	*raft.FileSnapshotStore
 	cfg    Config
-	newest atomic.Pointer[Last]
+	newest atomic.Pointer[LastEntry]
 	// lastCreated holds the time at which the last snapshot was created. It is empty during a creation, and so also
 	// acts as a lock.
 	lastCreated chan time.Time
 }
 
 // LastEntry identifies the last log entry that a snapshot covers. The zero value means that there is no snapshot.
-type Last struct{ Index, Term uint64 }
+type LastEntry struct{ Index, Term uint64 }
 
 // Open verifies and opens the snapshots of a replica. It empties a log that conflicts with the newest snapshot, and
 // removes incomplete snapshots. If it finds damage, it returns an error and modifies nothing.
@@ -102,20 +102,22 @@ func (s *Store) path(snapshot ...string) string {
 }
 
 // LastEntry returns the last entry that the newest snapshot covers.
-func (s *Store) Last() Last { return *s.newest.Load() }
+func (s *Store) LastEntry() LastEntry { return *s.newest.Load() }
 
 // DamageError wraps err, a failure to load the store's snapshots, as NewDamageError does.
-func (s *Store) Damaged(err error) error { return s.damageErrorAt(s.path(), err) }
+func (s *Store) DamageError(err error) error { return s.damageErrorAt(s.path(), err) }
 
-func (s *Store) damageErrorAt(path string, err error) error { return Damage(s.cfg.Dir, path, err) }
+func (s *Store) damageErrorAt(path string, err error) error {
+	return NewDamageError(s.cfg.Dir, path, err)
+}
 
 // NewDamageError returns a *wal.DamageError for a snapshot or snapshot file at path that cannot be read. It returns
 // err unchanged if err is only an access error (see wal.IsAccessError).
-func Damage(replicaDir, path string, err error) error {
-	if wal.Unread(err) {
+func NewDamageError(replicaDir, path string, err error) error {
+	if wal.IsAccessError(err) {
 		return err
 	}
-	return &wal.DamageError{Path: path, Offset: -1, What: "cannot read the snapshot: " + err.Error(), Repair: wal.RepairReplica(replicaDir)}
+	return &wal.DamageError{Path: path, Offset: -1, Problem: "cannot read the snapshot: " + err.Error(), Repair: wal.ReplicaRepairAdvice(replicaDir)}
 }
 
 // Create implements raft.SnapshotStore.
@@ -134,7 +136,7 @@ func (s *Store) Create(
 	if err := platform.SyncDir(s.path(k.ID() + tmpSuffix)); err != nil {
 		return nil, s.fail(errors.Join(err, k.Cancel()))
 	}
-	return &sink{SnapshotSink: k, store: s, last: Last{index, term}}, nil
+	return &sink{SnapshotSink: k, store: s, last: LastEntry{index, term}}, nil
 }
 
 // fail stops the node because a snapshot could not be written, and returns the error that it reported.
@@ -146,12 +148,12 @@ func (s *Store) fail(err error) error {
 
 // recordWritten records that a snapshot is durable. The newest index never decreases, because a snapshot from the
 // leader may be older than one that was taken locally in the meantime.
-func (s *Store) recordWritten(last Last, size int64) {
+func (s *Store) recordWritten(last LastEntry, size int64) {
 	for old := s.newest.Load(); last.Index > old.Index && !s.newest.CompareAndSwap(old, &last); {
 		old = s.newest.Load()
 	}
 	s.cfg.Logger.Debug("snapshot written", "index", last.Index, "term", last.Term, "bytes", size)
-	s.cfg.Written(size)
+	s.cfg.OnWritten(size)
 	s.exitOnLogConflict(last)
 }
 
@@ -159,7 +161,7 @@ func (s *Store) recordWritten(last Last, size int64) {
 type sink struct {
 	raft.SnapshotSink
 	store *Store
-	last  Last
+	last  LastEntry
 	size  int64
 }
 

@@ -34,7 +34,7 @@ func readFile(t testing.TB, path string) []byte {
 func testConfig(dir string) Config {
 	return Config{
 		Dir: dir, Log: raft.NewInmemStore(), Logger: slog.New(slog.DiscardHandler),
-		Fatal: func(err error) { panic(err) }, Written: func(int64) {},
+		Fatal: func(err error) { panic(err) }, OnWritten: func(int64) {},
 	}
 }
 
@@ -46,7 +46,7 @@ func openStore(t testing.TB, dir string) *Store {
 }
 
 // writeSnapshot writes a snapshot with one voter, and returns its name.
-func writeSnapshot(t testing.TB, s *Store, last Last) string {
+func writeSnapshot(t testing.TB, s *Store, last LastEntry) string {
 	t.Helper()
 	_, transport := raft.NewInmemTransport("")
 	voters := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: "a.00000000", Address: "a.00000000"}}}
@@ -61,14 +61,14 @@ func writeSnapshot(t testing.TB, s *Store, last Last) string {
 func TestNewestSnapshotIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := openStore(t, dir)
-	if s.Last() != (Last{}) {
-		t.Errorf("an empty directory has last entry %+v, want zero", s.Last())
+	if s.LastEntry() != (LastEntry{}) {
+		t.Errorf("an empty directory has last entry %+v, want zero", s.LastEntry())
 	}
-	for _, last := range []Last{{5, 1}, {9, 2}, {7, 2}} { // The leader's snapshot can arrive after a newer local one.
+	for _, last := range []LastEntry{{5, 1}, {9, 2}, {7, 2}} { // The leader's snapshot can arrive after a newer local one.
 		writeSnapshot(t, s, last)
 	}
-	if want := (Last{9, 2}); s.Last() != want || openStore(t, dir).Last() != want {
-		t.Errorf("the last entry is %+v, and %+v after reopening, want %+v", s.Last(), openStore(t, dir).Last(), want)
+	if want := (LastEntry{9, 2}); s.LastEntry() != want || openStore(t, dir).LastEntry() != want {
+		t.Errorf("the last entry is %+v, and %+v after reopening, want %+v", s.LastEntry(), openStore(t, dir).LastEntry(), want)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestNewestSnapshotIsFound(t *testing.T) {
 func TestSameSnapshotTwiceInAMillisecond(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		s := openStore(t, t.TempDir())
-		if first, second := writeSnapshot(t, s, Last{5, 1}), writeSnapshot(t, s, Last{5, 1}); first == second {
+		if first, second := writeSnapshot(t, s, LastEntry{5, 1}), writeSnapshot(t, s, LastEntry{5, 1}); first == second {
 			t.Errorf("both snapshots are named %s, want different names", first)
 		}
 	})
@@ -108,10 +108,10 @@ func TestDamagedSnapshotIsRejected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			s := openStore(t, dir)
-			for _, last := range []Last{{3, 1}, {5, 1}} {
+			for _, last := range []LastEntry{{3, 1}, {5, 1}} {
 				writeSnapshot(t, s, last)
 			}
-			newest := filepath.Join(dir, snapshotsDir, writeSnapshot(t, s, Last{9, 2}))
+			newest := filepath.Join(dir, snapshotsDir, writeSnapshot(t, s, LastEntry{9, 2}))
 			damage(t, newest)
 			_, err := Open(testConfig(dir))
 			var found *wal.DamageError
@@ -126,7 +126,7 @@ func TestDamagedSnapshotIsRejected(t *testing.T) {
 // without a checksum is accepted.
 func TestMetadataChecksum(t *testing.T) {
 	dir := t.TempDir()
-	snapshot := filepath.Join(dir, snapshotsDir, writeSnapshot(t, openStore(t, dir), Last{9, 2}))
+	snapshot := filepath.Join(dir, snapshotsDir, writeSnapshot(t, openStore(t, dir), LastEntry{9, 2}))
 	path := filepath.Join(snapshot, metaFile)
 	whole := readFile(t, path)
 	for at := range whole {
@@ -146,8 +146,8 @@ func TestMetadataChecksum(t *testing.T) {
 func TestIncompleteSnapshotsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	s := openStore(t, dir)
-	writeSnapshot(t, s, Last{9, 2})
-	writeSnapshot(t, s, Last{12, 2})
+	writeSnapshot(t, s, LastEntry{9, 2})
+	writeSnapshot(t, s, LastEntry{12, 2})
 	// The last two were being deleted. One of them has the same last entry as a newer snapshot that the leader
 	// resent.
 	for _, name := range []string{"9-999-999.tmp", "1-1-1", "2-9-1"} {

@@ -20,7 +20,7 @@ import (
 
 // verify checks the metadata of all snapshots and the whole content of the newest one. It returns the last entry of
 // the newest snapshot, and the paths of the incomplete snapshots that crashes have left.
-func (s *Store) verify() (last Last, leftovers []string, err error) {
+func (s *Store) verify() (last LastEntry, leftovers []string, err error) {
 	entries, err := os.ReadDir(s.path())
 	if err != nil {
 		return last, nil, fmt.Errorf("read snapshots: %w", err)
@@ -48,7 +48,7 @@ func (s *Store) verify() (last Last, leftovers []string, err error) {
 	if err != nil {
 		return last, nil, s.damageErrorAt(s.path(all[0].ID), err)
 	}
-	return Last{meta.Index, meta.Term}, leftovers, content.Close()
+	return LastEntry{meta.Index, meta.Term}, leftovers, content.Close()
 }
 
 // isPartlyRemoved reports whether a crash interrupted the removal of a snapshot. That is the case if its metadata
@@ -58,7 +58,7 @@ func isPartlyRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
 	if _, err := os.Stat(filepath.Join(snapshot, metaFile)); !errors.Is(err, fs.ErrNotExist) || len(all) < retainedSnapshots {
 		return false
 	}
-	var last Last
+	var last LastEntry
 	name, kept := filepath.Base(snapshot), all[retainedSnapshots-1]
 	if _, err := fmt.Sscanf(name, "%d-%d-", &last.Term, &last.Index); err != nil {
 		return false
@@ -67,34 +67,34 @@ func isPartlyRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
 }
 
 // Info describes a snapshot in a replica's directory.
-type Found struct {
-	Last
-	State string // path of the state file, which Find does not verify
-	Err   error  // damage in the metadata, if any
+type Info struct {
+	LastEntry
+	StatePath string // path of the state file, which Find does not verify
+	Err       error  // damage in the metadata, if any
 }
 
 // Find lists the snapshots of a replica, newest first. It omits the incomplete snapshots that crashes have left,
 // and does not modify any file.
-func Find(replicaDir string) (all []Found, err error) {
+func Find(replicaDir string) (all []Info, err error) {
 	entries, err := os.ReadDir(filepath.Join(replicaDir, snapshotsDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		f := Found{State: filepath.Join(replicaDir, snapshotsDir, e.Name(), StateFile)}
+		f := Info{StatePath: filepath.Join(replicaDir, snapshotsDir, e.Name(), StateFile)}
 		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &f.Term, &f.Index); err == nil && !strings.HasSuffix(e.Name(), tmpSuffix) {
 			all = append(all, f)
 		}
 	}
-	slices.SortFunc(all, func(a, b Found) int { return cmp.Compare(b.Index, a.Index) })
+	slices.SortFunc(all, func(a, b Info) int { return cmp.Compare(b.Index, a.Index) })
 	for i := range all {
-		snapshot := filepath.Dir(all[i].State)
+		snapshot := filepath.Dir(all[i].StatePath)
 		err := checkMeta(snapshot)
 		if errors.Is(err, fs.ErrNotExist) && i >= retainedSnapshots {
 			return all[:i], nil // The removal of this snapshot was interrupted.
 		}
 		if err != nil {
-			all[i].Err = Damage(replicaDir, filepath.Join(snapshot, metaFile), err)
+			all[i].Err = NewDamageError(replicaDir, filepath.Join(snapshot, metaFile), err)
 		}
 	}
 	return all, err

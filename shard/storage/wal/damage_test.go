@@ -162,7 +162,7 @@ func TestHungSegmentStopsTheNode(t *testing.T) {
 	files := &hangingFiles{release: make(chan struct{})}
 	cfg := testConfig(t.TempDir(), files)
 	failed := make(chan error, 1)
-	cfg.Deadline, cfg.Fatal = 200*time.Millisecond, func(err error) { failed <- err }
+	cfg.WriteTimeout, cfg.Fatal = 200*time.Millisecond, func(err error) { failed <- err }
 	j, err := wal.Open(cfg)
 	check(t, err)
 	go func() { // ends with the failure
@@ -193,9 +193,9 @@ func FuzzSegment(f *testing.F) {
 			segment[at%len(segment)] ^= flip
 		}
 		check(t, os.WriteFile(filepath.Join(own, "journal", "000001.log"), segment, 0o600))
-		var j *wal.Journal
+		var j *wal.WAL
 		var err error
-		fuzzing.InProportion(t, segment, 8, 8<<20, func() { j, err = wal.Open(testConfig(own, nil)) })
+		fuzzing.CheckAllocationBound(t, segment, 8, 8<<20, func() { j, err = wal.Open(testConfig(own, nil)) })
 		var damage *wal.DamageError
 		if err != nil {
 			if !errors.As(err, &damage) {

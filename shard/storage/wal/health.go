@@ -18,13 +18,13 @@ const failedWriteAdvice = "The node is exiting because a failed write cannot be 
 // DamageError reports that data on disk is corrupt, or has diverged from the other nodes. The node must not
 // continue, because acknowledged entries may be lost.
 type DamageError struct {
-	Path   string // the file or directory that is damaged
-	Offset int64  // in the file; -1 if unknown
-	What   string // description of the damage
-	Repair string // instructions for the operator
+	Path    string // the file or directory that is damaged
+	Offset  int64  // in the file; -1 if unknown
+	Problem string // description of the damage
+	Repair  string // instructions for the operator
 
 	// Diverged is true if the data is intact but conflicts with the data of the other nodes.
-	Differs bool
+	Diverged bool
 }
 
 // Error implements error.
@@ -34,15 +34,15 @@ func (e *DamageError) Error() string {
 		where = fmt.Sprintf("%s at offset %d", e.Path, e.Offset)
 	}
 	wrong := "is corrupt"
-	if e.Differs {
+	if e.Diverged {
 		wrong = "differs from the other nodes"
 	}
-	return fmt.Sprintf("%s %s: %s. The data was not modified. %s", where, wrong, e.What, e.Repair)
+	return fmt.Sprintf("%s %s: %s. The data was not modified. %s", where, wrong, e.Problem, e.Repair)
 }
 
 // IsAccessError reports whether err means that a file could not be opened, because of permissions, a read-only file
 // system or too many open files. Such an error is no evidence that the file is damaged.
-func Unread(err error) bool {
+func IsAccessError(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) ||
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
@@ -51,8 +51,8 @@ func Unread(err error) bool {
 const repairPrecondition = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
 // damageError returns a *DamageError for a file of the WAL, with advice on how to rebuild the node.
-func (j *Journal) damageError(path string, offset int64, format string, args ...any) error {
-	return &DamageError{Path: path, Offset: offset, What: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
+func (j *WAL) damageError(path string, offset int64, format string, args ...any) error {
+	return &DamageError{Path: path, Offset: offset, Problem: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
 		"To repair the node, "+repairPrecondition+"move the directory %s away and restart the node. "+
 			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", j.cfg.Dir)}
 }
@@ -139,7 +139,7 @@ func (h *health) Failure() error {
 }
 
 // CheckSlowWrite returns an error if a write has been in progress for a second or more.
-func (h *health) Slow() error {
+func (h *health) CheckSlowWrite() error {
 	for _, w := range []*writeTimer{&h.frameWrite, &h.voteWrite} {
 		if began := w.began.Load(); began != nil && time.Since(*began) >= slowWriteThreshold {
 			return fmt.Errorf("%w for %v: a write to %s is still pending; check the disk", ErrHung, time.Since(*began).Round(10*time.Millisecond), h.cfg.Dir)
@@ -158,7 +158,7 @@ func (h *health) Fail(err error) {
 // RunGuarded runs f, which calls into Raft and therefore into the WAL, and returns its error. It uses a separate
 // goroutine, so that Fail cannot end the caller's goroutine. If the WAL has failed, RunGuarded returns that failure
 // instead.
-func (h *health) Try(f func() error) error {
+func (h *health) RunGuarded(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
 		err := errors.New("a write to the write-ahead log failed")

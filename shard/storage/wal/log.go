@@ -11,7 +11,7 @@ import (
 // Log is one replica's part of the WAL, and implements raft.LogStore. If a write fails or a read finds damage, the
 // node stops and the calling goroutine ends. See WAL.Fail.
 type Log struct {
-	wal            *Journal
+	wal            *WAL
 	shard          uint16
 	votes          *Votes
 	replicaDir     string                           // used in error messages
@@ -35,14 +35,14 @@ type diskExtent struct {
 // ProtectCommitted makes the log reject deletions that would lose committed entries. The function progress returns
 // the last index of the newest snapshot, and the last index that is known to be committed. ProtectCommitted must be
 // called before Raft starts.
-func (l *Log) Protect(replicaDir string, progress func() (snapshot, commit uint64)) {
+func (l *Log) ProtectCommitted(replicaDir string, progress func() (snapshot, commit uint64)) {
 	l.replicaDir, l.progress = replicaDir, progress
 }
 
 // AllowAsyncAppend makes StoreLogs return before the entries are durable whenever allow returns true for them. This
 // lets a leader fsync concurrently with its followers. The caller must call Sync before it counts such entries as
 // stored. AllowAsyncAppend must be called before Raft starts.
-func (l *Log) Early(allow func(entries []*raft.Log) bool) { l.mayAppendAsync = allow }
+func (l *Log) AllowAsyncAppend(allow func(entries []*raft.Log) bool) { l.mayAppendAsync = allow }
 
 // Sync blocks until all entries appended so far are durable.
 func (l *Log) Sync() error {
@@ -58,7 +58,7 @@ func (l *Log) Sync() error {
 // Reset durably empties the log and withholds the replica's vote, so that the replica can be rebuilt from the
 // others.
 func (l *Log) Reset() error {
-	l.votes.Withhold(true)
+	l.votes.SetWithheld(true)
 	b := l.bounds()
 	written, err := l.deleteEntries(b.first, b.last)
 	if err != nil || written == nil {
@@ -166,7 +166,7 @@ func (l *Log) appendBoundsRecord() {
 // trimRecent evicts old entries from the cache once the cache has twice its configured size. It keeps all entries
 // that are not on disk yet.
 func (l *Log) trimRecent() {
-	keep := l.wal.cfg.Recent
+	keep := l.wal.cfg.CachedEntries
 	if len(l.recent) < 2*keep {
 		return
 	}
@@ -309,24 +309,24 @@ func (l *Log) checkDeletion(low, high uint64) error {
 		return fmt.Errorf("cannot truncate the log of shard %d, because the snapshot does not include "+
 			"the applied entries from %d onward: the node is exiting without changing any data; restart it", l.shard, firstUncovered)
 	case losesCommitted:
-		return l.Differs(firstUncovered)
+		return l.DivergenceError(firstUncovered)
 	case 0 < first && first < low && low <= snapshot:
-		return l.Differs(low)
+		return l.DivergenceError(low)
 	}
 	return nil
 }
 
 // DivergenceError returns the error for an entry that was committed on this replica but that the other replicas
 // have replaced.
-func (l *Log) Differs(index uint64) error {
-	return &DamageError{Path: l.replicaDir, Offset: -1, Differs: true, What: fmt.Sprintf("their entry %d conflicts with the entry committed on this node", index),
+func (l *Log) DivergenceError(index uint64) error {
+	return &DamageError{Path: l.replicaDir, Offset: -1, Diverged: true, Problem: fmt.Sprintf("their entry %d conflicts with the entry committed on this node", index),
 		Repair: "If other nodes were started from older copies of their disks, this node has the only record of later " +
-			"sales: keep this data directory and see docs/operations/recovery.md#stale-disks. Otherwise, this replica is incorrect. " + RepairReplica(l.replicaDir)}
+			"sales: keep this data directory and see docs/operations/recovery.md#stale-disks. Otherwise, this replica is incorrect. " + ReplicaRepairAdvice(l.replicaDir)}
 }
 
 // ReplicaRepairAdvice returns the repair instructions for the damaged replica in dir, for the case that the WAL is
 // intact.
-func RepairReplica(dir string) string {
+func ReplicaRepairAdvice(dir string) string {
 	return fmt.Sprintf("To repair the replica, "+repairPrecondition+
 		"move the directory %s away and restart the node. The replica is then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", dir)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ShardSummary describes the log and the vote that a WAL holds for one shard.
-type Held struct {
+type ShardSummary struct {
 	First         uint64 `json:"first_index"` // First and Last are 0 if the log is empty.
 	FirstTerm     uint64 `json:"first_term"`  // of the first entry
 	Last          uint64 `json:"last_index"`
@@ -24,9 +24,9 @@ type Held struct {
 
 // Reader gives read-only access to a WAL. No process may write to the WAL while the Reader is open.
 type Reader struct {
-	Held     []Held   // by shard
-	Segments []string // paths of the live segments
-	wal      *Journal
+	Shards   []ShardSummary // by shard
+	Segments []string       // paths of the live segments
+	wal      *WAL
 }
 
 // OpenReader opens a WAL for reading, and verifies it as Open does.
@@ -53,7 +53,7 @@ func (r *Reader) summarize() error {
 	}
 	for shard, l := range j.logs {
 		v := l.votes.vote
-		h := Held{
+		h := ShardSummary{
 			First:         l.current.first,
 			Last:          l.current.last,
 			Term:          v.term,
@@ -68,7 +68,7 @@ func (r *Reader) summarize() error {
 			}
 			h.FirstTerm, h.LastTerm = first.Term, last.Term
 		}
-		r.Held = append(r.Held, h)
+		r.Shards = append(r.Shards, h)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (readOnly) Open(path string) (File, error) {
 }
 
 // SegmentStats summarizes the content of a segment file.
-type Segment struct {
+type SegmentStats struct {
 	Size    int64 `json:"size"`
 	Used    int64 `json:"used"` // bytes of frames
 	Frames  int   `json:"frames"`
@@ -103,7 +103,7 @@ type Segment struct {
 // ReadSegment calls entry for each entry in the segment at path, which must be in its WAL directory. It does not
 // modify any file. If it finds damage, it returns the statistics up to that point together with the error. No
 // process may write to the WAL during the call.
-func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s Segment, err error) {
+func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s SegmentStats, err error) {
 	j := newWAL(Config{Dir: filepath.Dir(path)})
 	// The frame checksums depend on the WAL's ID, which is stored with the votes.
 	if err := j.loadVotes(); err != nil {

@@ -105,7 +105,7 @@ func (s *voteStore) close() error {
 // writes it as one value. With two writes, a crash between them could let a replica vote twice in one term
 // (hashicorp/raft issue 661). A failed write stops the node, as it does for a Log.
 type Votes struct {
-	wal *Journal
+	wal *WAL
 	key string
 
 	mu           sync.Mutex
@@ -165,7 +165,7 @@ func createVotes(cfg Config) (id []byte, err error) {
 }
 
 // loadVotes reads the WAL's ID and the votes of all replicas.
-func (j *Journal) loadVotes() error {
+func (j *WAL) loadVotes() error {
 	path := filepath.Join(j.cfg.Dir, votesFile)
 	err := guardPanic(func() error {
 		db, err := openBolt(j.cfg.Dir, votesFile, bbolt.Options{ReadOnly: true})
@@ -191,7 +191,7 @@ func (j *Journal) loadVotes() error {
 		}
 		return nil
 	})
-	if err != nil && !Unread(err) {
+	if err != nil && !IsAccessError(err) {
 		return j.damageError(path, -1, "%v", err)
 	}
 	return err
@@ -284,7 +284,7 @@ func (v *Votes) Withheld() bool {
 }
 
 // SetWithheld durably sets the value that Withheld returns.
-func (v *Votes) Withhold(withheld bool) {
+func (v *Votes) SetWithheld(withheld bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	to := v.vote

@@ -20,23 +20,23 @@ type Config struct {
 	Shards int // number of logs, which are numbered from 0
 	// Rebuild is true if the replicas have had a log before. If the WAL has to be created now, their votes are
 	// lost, so they must not vote until they are rebuilt. See Votes.Withheld.
-	Rebuild     bool
-	SegmentSize int
-	Recent      int           // number of each log's newest entries to keep in memory
-	Deadline    time.Duration // The node stops if one write takes longer.
-	Files       Files         // defaults to OS
+	Rebuild       bool
+	SegmentSize   int
+	CachedEntries int           // number of each log's newest entries to keep in memory
+	WriteTimeout  time.Duration // The node stops if one write takes longer.
+	Files         Files         // defaults to OS
 	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must end the process,
 	// and must not block.
 	Fatal func(error)
 	// OnWrite is called after each write with its total duration and the duration of its fsync. It may be nil.
-	Wrote func(total, fsync time.Duration)
+	OnWrite func(total, fsync time.Duration)
 }
 
 // WAL stores the Raft logs and votes of all replicas of a node. All methods are safe for concurrent use.
 //
 // Until Close, one goroutine writes and one watches for write timeouts. A third creates a segment when one is
 // needed.
-type Journal struct {
+type WAL struct {
 	health    // also holds the Config
 	votes     voteStore
 	logs      []*Log
@@ -53,7 +53,7 @@ type Journal struct {
 
 // writer writes the frames. After load has initialized its fields, only its own goroutine uses them.
 type writer struct {
-	wal   *Journal
+	wal   *WAL
 	wake  chan struct{} // signals that the next batch is not empty
 	ended chan struct{} // closed when run has returned
 
@@ -113,12 +113,12 @@ var errClosed = errors.New("the write-ahead log is closed")
 
 // Open opens the WAL in cfg.Dir, or creates one if the directory does not exist. It verifies the whole content. If
 // it returns a *DamageError, it has not modified any file.
-func Open(cfg Config) (*Journal, error) {
+func Open(cfg Config) (*WAL, error) {
 	if cfg.Files == nil {
 		cfg.Files = OS{}
 	}
-	if cfg.Wrote == nil {
-		cfg.Wrote = func(time.Duration, time.Duration) {}
+	if cfg.OnWrite == nil {
+		cfg.OnWrite = func(time.Duration, time.Duration) {}
 	}
 	if _, err := os.Stat(cfg.Dir); errors.Is(err, os.ErrNotExist) {
 		if err := create(cfg); err != nil {
@@ -134,12 +134,12 @@ func Open(cfg Config) (*Journal, error) {
 		return nil, errors.Join(fmt.Errorf("open write-ahead log %s: %w", cfg.Dir, err), j.writer.closeFiles())
 	}
 	j.done.Go(j.writer.run)
-	j.done.Go(func() { j.watchWrites(cfg.Deadline, j.closed) })
+	j.done.Go(func() { j.watchWrites(cfg.WriteTimeout, j.closed) })
 	return j, nil
 }
 
-func newWAL(cfg Config) *Journal {
-	j := &Journal{
+func newWAL(cfg Config) *WAL {
+	j := &WAL{
 		health: health{cfg: cfg, failed: make(chan struct{})}, votes: voteStore{dir: cfg.Dir},
 		closed: make(chan struct{}), nextBatch: newBatch(),
 	}
@@ -188,11 +188,11 @@ func create(cfg Config) error {
 }
 
 // Log returns the log of a shard's replica.
-func (j *Journal) Log(shard int) *Log { return j.logs[shard] }
+func (j *WAL) Log(shard int) *Log { return j.logs[shard] }
 
 // Close writes the pending entries and closes the files. The caller must not write afterwards. If the WAL has
 // failed, Close does not wait, because a write may be hung.
-func (j *Journal) Close() (err error) {
+func (j *WAL) Close() (err error) {
 	j.closeOnce.Do(func() {
 		close(j.closed)
 		if j.Failure() == nil {
@@ -247,7 +247,7 @@ func (w *writer) run() {
 	}
 }
 
-func (j *Journal) wakeWriter() {
+func (j *WAL) wakeWriter() {
 	select {
 	case j.writer.wake <- struct{}{}:
 	default:
@@ -313,7 +313,7 @@ func (w *writer) writeFrame(frame []byte) error {
 		return err
 	}
 	ended := time.Now()
-	j.cfg.Wrote(ended.Sub(began), ended.Sub(written))
+	j.cfg.OnWrite(ended.Sub(began), ended.Sub(written))
 	w.active.usedBytes += int64(len(frame))
 	w.position += uint64(len(frame))
 	return nil

@@ -32,8 +32,8 @@ func check(t testing.TB, err error) {
 
 func testConfig(dir string, files wal.Files) wal.Config {
 	return wal.Config{
-		Dir: filepath.Join(dir, "journal"), Shards: testShards, SegmentSize: testSegment, Recent: 4,
-		Deadline: time.Minute, Files: files, Fatal: func(error) {},
+		Dir: filepath.Join(dir, "journal"), Shards: testShards, SegmentSize: testSegment, CachedEntries: 4,
+		WriteTimeout: time.Minute, Files: files, Fatal: func(error) {},
 	}
 }
 
@@ -44,7 +44,7 @@ type crashTest struct {
 	random *rand.Rand
 	disk   *simdisk.Disk
 	dir    string
-	j      *wal.Journal
+	j      *wal.WAL
 	// possible lists the states that each log may have after a crash: the state of the last acknowledged write, and
 	// every state requested since, in order.
 	possible [testShards][]logState
@@ -166,11 +166,11 @@ func (l *crashTest) stop() {
 	cut.Wait()
 	check(l.t, os.CopyFS(to, os.DirFS(l.dir)))
 	if l.random.IntN(3) == 0 { // only the process was killed
-		disk, err := l.disk.Killed(l.dir, to)
+		disk, err := l.disk.AfterKill(l.dir, to)
 		check(l.t, err)
 		l.disk = disk
 	} else {
-		_, err := l.disk.Lose(l.dir, to, l.disk.Draw())
+		_, err := l.disk.ApplyPowerFailure(l.dir, to, l.disk.RandomCrashMode())
 		check(l.t, err)
 		l.disk = newDisk(l.random.Uint64())
 	}

@@ -79,7 +79,7 @@ func NewServer(h http.Handler, log *slog.Logger) *http.Server {
 // Handle registers handler for the requests at path. The handler's context ends when the client disconnects or its
 // deadline passes. An error from the handler is sent as text.
 func Handle[Q, A any](mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error)) {
-	HandleEach(mux, path, func(ctx context.Context, q Q, send func(A) error) error {
+	HandleStreaming(mux, path, func(ctx context.Context, q Q, send func(A) error) error {
 		a, err := handler(ctx, q)
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ func Handle[Q, A any](mux *http.ServeMux, path string, handler func(context.Cont
 
 // HandleStreaming is like Handle for a response of several documents, which need not fit into memory together. The
 // send function fails if the client has disconnected or stops reading.
-func HandleEach[Q, A any](mux *http.ServeMux, path string, handler func(ctx context.Context, q Q, send func(A) error) error) {
+func HandleStreaming[Q, A any](mux *http.ServeMux, path string, handler func(ctx context.Context, q Q, send func(A) error) error) {
 	mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var q Q
 		// Read the whole body before decoding. The decoded value can be much larger, and must not stay in memory
@@ -164,7 +164,7 @@ func dialWithMagic(ctx context.Context, dial func(context.Context) (net.Conn, er
 
 // Call sends a request to path and returns the decoded response.
 func Call[A any](ctx context.Context, c *http.Transport, path string, request any) (a A, err error) {
-	err = CallEach(ctx, c, path, request, func(document A) error {
+	err = CallStreaming(ctx, c, path, request, func(document A) error {
 		a = document
 		return nil
 	})
@@ -173,7 +173,7 @@ func Call[A any](ctx context.Context, c *http.Transport, path string, request an
 
 // CallStreaming is like Call for a response of several documents, and calls consume for each. If consume returns an
 // error, CallStreaming stops and returns it.
-func CallEach[A any](ctx context.Context, c *http.Transport, path string, request any, consume func(A) error) error {
+func CallStreaming[A any](ctx context.Context, c *http.Transport, path string, request any, consume func(A) error) error {
 	response, err := post(ctx, c, path, request)
 	if err != nil {
 		return err

@@ -7,8 +7,8 @@ import "errors"
 //
 // An error means that there is no response. If the error wraps ErrUnsent, the request was not sent. Otherwise the
 // node rejected the request or may have received it.
-type Caller interface {
-	Answered(body []byte, err error)
+type ResponseHandler interface {
+	HandleResponse(body []byte, err error)
 }
 
 var (
@@ -20,6 +20,6 @@ var (
 
 // pendingCall is a request that is awaiting its response.
 type pendingCall struct {
-	handler  Caller
+	handler  ResponseHandler
 	writeSeq uint64 // sequence number of the write that sends the request
 }

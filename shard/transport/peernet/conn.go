@@ -77,7 +77,7 @@ func newConn(nc net.Conn, peer string, dialled bool, h *handlerTable) *Conn {
 func (c *Conn) Peer() string { return c.peer }
 
 // PendingRequests returns the number of the peer's requests that await a response, including the one being handled.
-func (c *Conn) Open() int { return int(c.pendingRequests.Load()) }
+func (c *Conn) PendingRequests() int { return int(c.pendingRequests.Load()) }
 
 // closeWithError closes the connection and fails all pending calls with err. For a call that was still queued, the
 // error also wraps ErrUnsent.
@@ -98,9 +98,9 @@ func (c *Conn) closeWithError(err error) {
 	unsent := fmt.Errorf("%w: %w", ErrUnsent, err)
 	for _, k := range pending {
 		if k.writeSeq == nextWriteSeq {
-			k.handler.Answered(nil, unsent)
+			k.handler.HandleResponse(nil, unsent)
 		} else {
-			k.handler.Answered(nil, err)
+			k.handler.HandleResponse(nil, err)
 		}
 	}
 }
@@ -115,11 +115,11 @@ func signal(wake chan struct{}) {
 
 // Call sends a request, and passes the response or an error to handler. Call assigns h.Call. The request may be
 // held back for up to delay, so that it shares a write with other messages.
-func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration, handler Caller) {
+func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration, handler ResponseHandler) {
 	c.mu.Lock()
 	if err := c.closed.err; err != nil {
 		c.mu.Unlock()
-		handler.Answered(nil, fmt.Errorf("%w: %w", ErrUnsent, err))
+		handler.HandleResponse(nil, fmt.Errorf("%w: %w", ErrUnsent, err))
 		return
 	}
 	c.lastCallID++
@@ -142,15 +142,15 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 }
 
 // Respond sends the response to the request with the given call ID.
-func (c *Conn) Answer(id uint64, m Message) {
+func (c *Conn) Respond(id uint64, m Message) {
 	c.pendingRequests.Add(-1)
-	c.enqueue(Header{Kind: KindAnswer, Call: id}, m)
+	c.enqueue(Header{Kind: KindResponse, Call: id}, m)
 }
 
 // Reject responds with an error to the request with the given call ID.
-func (c *Conn) Refuse(id uint64, reason error) {
+func (c *Conn) Reject(id uint64, reason error) {
 	c.pendingRequests.Add(-1)
-	c.enqueue(Header{Kind: KindRefusal, Call: id}, Text(reason.Error()))
+	c.enqueue(Header{Kind: KindRejection, Call: id}, Text(reason.Error()))
 }
 
 // enqueue queues a message for immediate sending.
@@ -236,7 +236,7 @@ type Request struct {
 
 // RetainBody returns the body in a form that stays valid after the handler has returned. It copies the body if
 // necessary.
-func (r *Request) Keep() []byte {
+func (r *Request) RetainBody() []byte {
 	if r.ownsBody {
 		return r.Body
 	}
@@ -269,9 +269,9 @@ func (c *Conn) dispatch(h Header, body []byte, owned bool) error {
 	case kindPing:
 		c.enqueue(Header{Kind: kindPong}, Text(""))
 	case kindPong:
-	case KindAnswer:
+	case KindResponse:
 		c.completeCall(h.Call, body, nil)
-	case KindRefusal:
+	case KindRejection:
 		c.completeCall(h.Call, nil, errors.New(string(body)))
 	default:
 		if h.Kind >= kindEnd || c.handlers[h.Kind] == nil {
@@ -289,17 +289,17 @@ func (c *Conn) completeCall(id uint64, body []byte, err error) {
 	k, ok := c.calls.Take(id)
 	c.mu.Unlock()
 	if ok {
-		k.handler.Answered(body, err)
+		k.handler.HandleResponse(body, err)
 	}
 }
 
 // expireCalls fails the calls whose deadline has passed with ErrTimeout.
 func (c *Conn) expireCalls() {
 	c.mu.Lock()
-	overdue := c.calls.Due(time.Now())
+	overdue := c.calls.TakeOverdue(time.Now())
 	c.mu.Unlock()
 	for _, k := range overdue {
-		k.handler.Answered(nil, ErrTimeout)
+		k.handler.HandleResponse(nil, ErrTimeout)
 	}
 }
 
@@ -323,10 +323,10 @@ func (c *Conn) checkLiveness() {
 }
 
 // Context returns a context that is canceled when the connection closes.
-func (c *Conn) Life() context.Context { return c.ctx }
+func (c *Conn) Context() context.Context { return c.ctx }
 
 // IsClosed reports whether the connection is closed.
-func (c *Conn) Ended() bool { return c.closeErr() != nil }
+func (c *Conn) IsClosed() bool { return c.closeErr() != nil }
 
 // closeErr returns the error that closed the connection, or nil while it is open.
 func (c *Conn) closeErr() error {

@@ -25,7 +25,7 @@ func TestBrokenConnectionEndsItsCalls(t *testing.T) {
 			synctest.Wait()
 			unsent := a.send("b", kindIgnored, "x", time.Minute, time.Minute)
 			began := time.Now()
-			n.Break("a", "b")
+			n.BreakConnections("a", "b")
 			<-sent.done
 			<-unsent.done
 			if sent.err == nil || errors.Is(sent.err, ErrUnsent) || !errors.Is(unsent.err, ErrUnsent) || !unsent.at.Equal(began) {
@@ -45,9 +45,9 @@ func TestBrokenConnectionEndsItsCalls(t *testing.T) {
 // The connection to a node that stops responding without closing it is closed after idleTimeout.
 func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		w := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
+		w := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
 		defer w.Wait()
-		withTwoNodes(t, memnet.NewOver(w), func(a, b *testNode) {
+		withTwoNodes(t, memnet.NewWithLinks(w), func(a, b *testNode) {
 			a.send("b", kindEcho, "x", time.Minute, 0).expect(t, "x")
 			time.Sleep(time.Minute)
 			a.send("b", kindIgnored, "x", time.Second, 0)
@@ -72,10 +72,10 @@ func TestLateResponses(t *testing.T) {
 		defer a.shutdown()
 		defer b.shutdown()
 		b.Handle(kindEcho, func(r Request) error {
-			text := Text(r.Keep())
+			text := Text(r.RetainBody())
 			time.AfterFunc(time.Second, func() {
-				r.From.Answer(r.Call, text)
-				r.From.Answer(r.Call, Text("twice"))
+				r.From.Respond(r.Call, text)
+				r.From.Respond(r.Call, Text("twice"))
 			})
 			return nil
 		})
@@ -111,7 +111,7 @@ func TestLargeMessagesDoNotDelayShortOnes(t *testing.T) {
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
 		done.Go(c.writeLoop)
-		c.enqueue(Header{Kind: KindAnswer}, Text(strings.Repeat("x", 3*maxBodyLen)))
+		c.enqueue(Header{Kind: KindResponse}, Text(strings.Repeat("x", 3*maxBodyLen)))
 		synctest.Wait() // The first fragment is being sent.
 		c.enqueue(Header{Kind: kindPing}, Text(""))
 		frames := NewReader(far)
@@ -138,7 +138,7 @@ func TestUnreadConnectionIsClosed(t *testing.T) {
 			if i*maxBodyLen > 2*maxQueuedBytes {
 				t.Fatal("the connection is still open after queuing twice maxQueuedBytes")
 			}
-			c.enqueue(Header{Kind: KindAnswer}, body)
+			c.enqueue(Header{Kind: KindResponse}, body)
 		}
 		done.Wait()
 	})
@@ -153,11 +153,11 @@ func TestBothChooseTheSameConnection(t *testing.T) {
 				go a.Peer("b")
 				go b.Peer("a")
 				synctest.Wait()
-				from, to := a.Peer("b").Current(), b.Peer("a").Current()
+				from, to := a.Peer("b").CurrentConn(), b.Peer("a").CurrentConn()
 				if from == nil || to == nil || from.dialled == to.dialled {
 					t.Fatalf("a has %+v, b has %+v, want the two ends of one connection", from, to)
 				}
-				n.Break("a", "b")
+				n.BreakConnections("a", "b")
 				time.Sleep(2 * maxRedialDelay)
 			}
 		})
@@ -206,7 +206,7 @@ func TestInvalidDataIsLogged(t *testing.T) {
 				t.Errorf("a normal close logged %q, want nothing", log.String())
 			}
 			c := dialTo(t, n, "b")
-			_, err := clientHandshake(c, handshake{format: format.First, cluster: testCluster, target: "b", self: "a"}, time.Now().Add(time.Second))
+			_, err := clientHandshake(c, handshake{format: format.FirstReleased, cluster: testCluster, target: "b", self: "a"}, time.Now().Add(time.Second))
 			check(t, err)
 			_, err = c.Write(last)
 			check(t, err)
@@ -227,10 +227,10 @@ func TestRetainPeers(t *testing.T) {
 			before := a.Peer("b")
 			conn, err := before.Conn(t.Context())
 			check(t, err)
-			a.Retain(func(name string) bool { return name != "b" })
+			a.RetainPeers(func(name string) bool { return name != "b" })
 			<-conn.ctx.Done()
 			<-time.After(time.Minute)
-			if before.Current() != nil || len(a.allConns()) != 0 {
+			if before.CurrentConn() != nil || len(a.allConns()) != 0 {
 				t.Error("the removed peer was redialed")
 			}
 			_, err = a.Peer("b").Conn(t.Context())

@@ -23,7 +23,7 @@ const (
 )
 
 // ErrDuplicateNode is the reason why a duplicate process is rejected, and why it eventually exits.
-var ErrTwin = errors.New("another process is running with the same node identity")
+var ErrDuplicateNode = errors.New("another process is running with the same node identity")
 
 // duplicateConn returns an open connection to node that belongs to a process other than processID, or nil if there
 // is none. The caller must hold e.mu.
@@ -32,7 +32,7 @@ func (e *Endpoint) duplicateConn(node string, processID uint16) *Conn {
 		return nil
 	}
 	for c := range e.conns {
-		if c.peer == node && c.processID != 0 && c.processID != processID && !c.Ended() {
+		if c.peer == node && c.processID != 0 && c.processID != processID && !c.IsClosed() {
 			return c
 		}
 	}
@@ -64,14 +64,14 @@ func (e *Endpoint) exitIfDuplicate() {
 	defer e.mu.Unlock()
 	rejected := false
 	for _, p := range e.peers {
-		if p.Current() != nil {
+		if p.CurrentConn() != nil {
 			return
 		}
 		since := p.rejectedAsDuplicateSince()
 		rejected = rejected || !since.IsZero() && time.Since(since) >= duplicateExitDelay
 	}
-	if rejected && e.cfg.Twin != nil {
-		e.cfg.Twin(fmt.Errorf("%w, and the other nodes are connected to that process: if this process runs from a copy of the node's "+
-			"disk, delete the copy. Never copy a data directory; use stockade cluster replace to start a node with an empty one", ErrTwin))
+	if rejected && e.cfg.OnDuplicateNode != nil {
+		e.cfg.OnDuplicateNode(fmt.Errorf("%w, and the other nodes are connected to that process: if this process runs from a copy of the node's "+
+			"disk, delete the copy. Never copy a data directory; use stockade cluster replace to start a node with an empty one", ErrDuplicateNode))
 	}
 }

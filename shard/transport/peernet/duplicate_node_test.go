@@ -19,9 +19,9 @@ import (
 // as after a power failure, another process is accepted within seconds.
 func TestDuplicateNode(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		w := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
+		w := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
 		defer w.Wait()
-		n := memnet.NewOver(w)
+		n := memnet.NewWithLinks(w)
 		var log bytes.Buffer
 		a := openNodeAt(t, n, "a", Config{Self: "a", Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
 		first := openNode(t, n, "c")
@@ -29,22 +29,22 @@ func TestDuplicateNode(t *testing.T) {
 		check(t, err)
 
 		var ended atomic.Pointer[error]
-		copied := openNodeAt(t, n, "copy", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { ended.CompareAndSwap(nil, &err) }})
+		copied := openNodeAt(t, n, "copy", Config{Self: "c", Log: slog.New(slog.DiscardHandler), OnDuplicateNode: func(err error) { ended.CompareAndSwap(nil, &err) }})
 		if _, err := copied.Peer("a").Conn(t.Context()); err == nil {
 			t.Error("the copy is connected, want it rejected")
 		}
 		<-time.After(duplicateExitDelay + time.Second)
-		if err := ended.Load(); err == nil || !errors.Is(*err, ErrTwin) {
+		if err := ended.Load(); err == nil || !errors.Is(*err, ErrDuplicateNode) {
 			t.Error("the copy's duplicate callback was not called with the duplicate-node error")
 		}
-		if conn.Ended() {
+		if conn.IsClosed() {
 			t.Errorf("the original has lost its connection: %v", conn.closeErr())
 		}
 
 		w.Pause("c", true)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		for copied.Peer("a").Current() == nil && ctx.Err() == nil {
+		for copied.Peer("a").CurrentConn() == nil && ctx.Err() == nil {
 			<-time.After(livenessInterval)
 		}
 		check(t, ctx.Err())
@@ -63,10 +63,10 @@ func TestDuplicateNode(t *testing.T) {
 // later, the old rejection must not make it exit.
 func TestConnectionClearsDuplicateRejection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		w := memnet.NewWires(func() time.Duration { return time.Microsecond }, nil)
+		w := memnet.NewLinks(func() time.Duration { return time.Microsecond }, nil)
 		defer w.Wait()
-		n := memnet.NewOver(w)
-		c := openNodeAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { t.Error(err) }})
+		n := memnet.NewWithLinks(w)
+		c := openNodeAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), OnDuplicateNode: func(err error) { t.Error(err) }})
 		_, _ = c.Peer("a").Conn(t.Context()) // Node a is not listening yet.
 		c.Peer("a").setRejectedAsDuplicate(true)
 		a := openNode(t, n, "a")

@@ -24,19 +24,19 @@ type Config struct {
 	// Format returns the format version that the cluster currently uses.
 	Format func() format.Version
 	// NewestFormat is the newest format version that this process can read.
-	Newest format.Version
+	NewestFormat format.Version
 	// Dial connects to a node.
 	Dial func(ctx context.Context, to string) (net.Conn, error)
 	// CheckIdentity returns an error if the process that dialed c is not allowed to identify itself as the given
 	// node. It may be nil.
-	Check func(c net.Conn, node string) error
+	CheckIdentity func(c net.Conn, node string) error
 	// OnDuplicateNode is called when this process must exit, because the other nodes are connected to another
 	// process with the same node identity. It may be nil, and must not block.
-	Twin func(error)
+	OnDuplicateNode func(error)
 	// CountEvent is called with "opened", "failed" or "broken" for each such event on a connection to a node. It
 	// may be nil.
-	Count func(result string)
-	Log   *slog.Logger
+	CountEvent func(result string)
+	Log        *slog.Logger
 }
 
 // Endpoint manages a process's connections to nodes. All methods except Handle and HandleStreams are safe for
@@ -103,8 +103,8 @@ func (e *Endpoint) Close() {
 
 // countEvent reports a connection event to Config.CountEvent, if that is set.
 func (e *Endpoint) countEvent(result string) {
-	if e.cfg.Count != nil {
-		e.cfg.Count(result)
+	if e.cfg.CountEvent != nil {
+		e.cfg.CountEvent(result)
 	}
 }
 
@@ -137,7 +137,7 @@ func (e *Endpoint) monitorConns() {
 }
 
 // ErrHandshakeRejected is wrapped by the error that Accept returns when it rejects a connection.
-var ErrRefused = errors.New("handshake rejected")
+var ErrHandshakeRejected = errors.New("handshake rejected")
 
 // Accept completes the handshake of an incoming connection whose Magic has already been read, and starts to serve
 // it. The connection's deadline limits the handshake. Accept closes the connection if it returns an error.
@@ -147,7 +147,7 @@ func (e *Endpoint) Accept(nc net.Conn) error {
 		v := e.validateHandshake(nc, g)
 		_, err = nc.Write(g.encodeReply(v, e.processID))
 		if err == nil && v != replyAccepted {
-			err = fmt.Errorf("%w: %s", ErrRefused, rejectionMessages[v])
+			err = fmt.Errorf("%w: %s", ErrHandshakeRejected, rejectionMessages[v])
 		}
 	}
 	if err == nil {
@@ -169,7 +169,7 @@ func (e *Endpoint) Accept(nc net.Conn) error {
 func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 	name, _, _ := strings.Cut(e.cfg.Self, ".")
 	switch {
-	case g.format.Check(e.cfg.Newest) != nil:
+	case g.format.CheckReadable(e.cfg.NewestFormat) != nil:
 		return replyUnsupportedFormat
 	case g.cluster != e.cfg.Cluster:
 		return replyWrongCluster
@@ -177,7 +177,7 @@ func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 		return replyWrongNode
 	case g.self == "" && g.purpose != purposeFrames:
 		return replyUnauthorized
-	case g.self != "" && e.cfg.Check != nil && e.cfg.Check(nc, g.self) != nil:
+	case g.self != "" && e.cfg.CheckIdentity != nil && e.cfg.CheckIdentity(nc, g.self) != nil:
 		return replyUnauthorized
 	case e.rejectDuplicate(nc, g.self, g.processID):
 		return replyDuplicateNode
@@ -188,7 +188,7 @@ func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 // serveStream starts the handler for a stream connection that another node has opened. It closes the connection if
 // it returns an error.
 func (e *Endpoint) serveStream(nc net.Conn, g handshake) error {
-	err := fmt.Errorf("%w: unknown connection type %d", ErrRefused, g.purpose)
+	err := fmt.Errorf("%w: unknown connection type %d", ErrHandshakeRejected, g.purpose)
 	if g.purpose < numPurposes && e.streamHandlers[g.purpose] != nil {
 		err = e.Go(func(ctx context.Context) {
 			defer func() { _ = nc.Close() }()
@@ -237,7 +237,7 @@ func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 	}
 	if e.duplicateConn(c.peer, c.processID) != nil {
 		_ = c.nc.Close()
-		return nil, ErrTwin
+		return nil, ErrDuplicateNode
 	}
 	e.conns[c] = struct{}{}
 	if p := e.peers[c.peer]; p != nil {
@@ -257,7 +257,7 @@ func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 }
 
 // OpenStream opens a dedicated connection to a node for one purpose, such as sending a snapshot of the given shard.
-func (e *Endpoint) Open(ctx context.Context, to string, p Purpose, shard uint16) (net.Conn, error) {
+func (e *Endpoint) OpenStream(ctx context.Context, to string, p Purpose, shard uint16) (net.Conn, error) {
 	c, _, err := e.dial(ctx, to, p, shard)
 	return c, err
 }

@@ -18,9 +18,9 @@ const (
 	kindFragment                 // part of a long message; Header.Call is the number of bytes still to come
 
 	// KindResponse is the response to a request.
-	KindAnswer
+	KindResponse
 	// KindRejection is an error response to a request. Its body is the error text.
-	KindRefusal
+	KindRejection
 
 	// KindAppend is a raft.AppendEntriesRequest. Package raftnet handles this kind and the next four.
 	KindAppend
@@ -29,9 +29,9 @@ const (
 	// KindPreVote is a raft.RequestPreVoteRequest.
 	KindPreVote
 	// KindTimeoutNow is a raft.TimeoutNowRequest.
-	KindTakeOver
+	KindTimeoutNow
 	// KindInstallSnapshot is a raft.InstallSnapshotRequest. It is sent on a dedicated connection.
-	KindInstall
+	KindInstallSnapshot
 
 	// KindPropose is a proposal, for package shardrpc.
 	KindPropose

@@ -67,7 +67,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(AppendFrame(nil, Header{Kind: kindFragment, Call: maxMessageLen}, Text("x")))
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		// The reader allocates its buffer, and may reserve four times the size of the fragments received.
-		fuzzing.InProportion(t, stream, 32, 256<<10, func() {
+		fuzzing.CheckAllocationBound(t, stream, 32, 256<<10, func() {
 			for frames := NewReader(bytes.NewReader(stream)); ; {
 				if _, _, _, err := frames.Next(); err != nil {
 					return

@@ -33,9 +33,9 @@ type Purpose uint8
 const (
 	purposeFrames Purpose = iota
 	// PurposeSnapshot marks a stream that carries a Raft snapshot. See Endpoint.OpenStream.
-	Snapshots
+	PurposeSnapshot
 	// PurposeBackup marks a stream for a backup or a restore.
-	Backups
+	PurposeBackup
 
 	numPurposes
 )
@@ -71,7 +71,7 @@ var rejectionMessages = map[handshakeReply]string{
 	replyWrongCluster:      "it belongs to another cluster",
 	replyWrongNode:         "a different node responds at this address",
 	replyUnauthorized:      "the certificate does not match the node named in the handshake",
-	replyDuplicateNode:     ErrTwin.Error(),
+	replyDuplicateNode:     ErrDuplicateNode.Error(),
 }
 
 // clientHandshake performs the dialing side of the handshake, and returns the peer's process ID.
@@ -104,7 +104,7 @@ func readHandshakeReply(r io.Reader) (processID uint16, err error) {
 		_, err := io.ReadFull(r, reply[1:])
 		return binary.BigEndian.Uint16(reply[1:]), err
 	case replyDuplicateNode:
-		return 0, fmt.Errorf("the peer rejected the connection: %w", ErrTwin)
+		return 0, fmt.Errorf("the peer rejected the connection: %w", ErrDuplicateNode)
 	default:
 		why := rejectionMessages[v]
 		if why == "" {

@@ -25,7 +25,7 @@ func TestHandshakeValidation(t *testing.T) {
 			want string
 		}{
 			{handshake{cluster: testCluster, target: "b"}, ""},
-			{handshake{format: format.First, cluster: testCluster, target: "b"}, ""},
+			{handshake{format: format.FirstReleased, cluster: testCluster, target: "b"}, ""},
 			{handshake{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
 			{handshake{cluster: testCluster, target: "b", self: "a.1"}, ""},
 			{handshake{cluster: strings.Repeat("b2", clusterIDLen), target: "b"}, "another cluster"},
@@ -47,13 +47,13 @@ func TestHandshakeValidation(t *testing.T) {
 }
 
 func TestHandshakeFixtures(t *testing.T) {
-	want := handshake{format: format.Newest, purpose: Snapshots, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
+	want := handshake{format: format.Newest, purpose: PurposeSnapshot, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
 	write := func() []byte {
 		b, err := want.encode()
 		check(t, err)
 		return b
 	}
-	formattest.Fixtures(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
+	formattest.RunFixtures(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
 		want.format = written
 		if got, err := readHandshake(bytes.NewReader(b[len(Magic):])); err != nil || got != want {
 			t.Errorf("readHandshake returned %+v, %v, want %+v", got, err, want)
@@ -80,7 +80,7 @@ func FuzzHandshake(f *testing.F) {
 		var g handshake
 		var err error
 		// A handshake has two names of at most 255 bytes.
-		fuzzing.InProportion(t, b, 0, 32<<10, func() { g, err = readHandshake(bytes.NewReader(b[len(Magic):])) })
+		fuzzing.CheckAllocationBound(t, b, 0, 32<<10, func() { g, err = readHandshake(bytes.NewReader(b[len(Magic):])) })
 		if err != nil {
 			return
 		}
@@ -95,10 +95,10 @@ func FuzzHandshake(f *testing.F) {
 // The part of a node's name after the dot identifies its incarnation. A dialer may omit it, but a wrong one must be
 // rejected.
 func TestHandshakeChecksIncarnation(t *testing.T) {
-	e := New(Config{Cluster: testCluster, Self: "b.2", Newest: format.Newest})
+	e := New(Config{Cluster: testCluster, Self: "b.2", NewestFormat: format.Newest})
 	defer e.Close()
 	for target, want := range map[string]handshakeReply{"b": replyAccepted, "b.2": replyAccepted, "b.1": replyWrongNode, "": replyWrongNode} {
-		if got := e.validateHandshake(nil, handshake{format: format.First, cluster: testCluster, target: target}); got != want {
+		if got := e.validateHandshake(nil, handshake{format: format.FirstReleased, cluster: testCluster, target: target}); got != want {
 			t.Errorf("target %q got reply %d, want %d", target, got, want)
 		}
 	}

@@ -47,12 +47,12 @@ func openNodeAt(t testing.TB, n *memnet.Network, addr string, cfg Config) *testN
 	l, err := n.Host(addr).Listen(addr)
 	check(t, err)
 	cfg.Cluster = testCluster
-	cfg.Newest = format.Newest
+	cfg.NewestFormat = format.Newest
 	cfg.Format = func() format.Version { return format.Newest }
 	cfg.Dial = func(ctx context.Context, to string) (net.Conn, error) { return n.Host(addr).Dial(ctx, to, to) }
 	h := &testNode{listener: l, Endpoint: New(cfg)}
 	h.Handle(kindEcho, func(r Request) error {
-		r.From.Answer(r.Call, Text(r.Body))
+		r.From.Respond(r.Call, Text(r.Body))
 		return nil
 	})
 	h.Handle(kindIgnored, func(Request) error { return nil })
@@ -95,7 +95,7 @@ type recordedResponse struct {
 	done chan struct{}
 }
 
-func (r *recordedResponse) Answered(body []byte, err error) {
+func (r *recordedResponse) HandleResponse(body []byte, err error) {
 	r.text = string(body)
 	r.err = err
 	r.at = time.Now()
@@ -107,7 +107,7 @@ func (h *testNode) send(to string, k Kind, text string, timeout, delay time.Dura
 	r := &recordedResponse{done: make(chan struct{})}
 	c, err := h.Peer(to).Conn(context.Background())
 	if err != nil {
-		r.Answered(nil, err)
+		r.HandleResponse(nil, err)
 		return r
 	}
 	c.Call(Header{Kind: k}, Text(text), time.Now().Add(timeout), delay, r)

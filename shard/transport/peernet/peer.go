@@ -64,7 +64,7 @@ func (e *Endpoint) Peer(name string) *Peer {
 
 // RetainPeers removes the peers for which wanted returns false. It closes their connections and stops redialing
 // them, until Peer is called for them again.
-func (e *Endpoint) Retain(wanted func(name string) bool) {
+func (e *Endpoint) RetainPeers(wanted func(name string) bool) {
 	e.mu.Lock()
 	var gone []*Conn
 	for name, p := range e.peers {
@@ -93,7 +93,7 @@ func (p *Peer) Conn(ctx context.Context) (*Conn, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if c := p.Current(); c != nil {
+	if c := p.CurrentConn(); c != nil {
 		return c, nil
 	}
 	return nil, ErrUnreachable
@@ -106,7 +106,7 @@ func (e *Endpoint) maintainConn(p *Peer) {
 	pause := minRedialDelay
 	for first := true; p.ctx.Err() == nil; first = false {
 		var err error
-		c := p.Current()
+		c := p.CurrentConn()
 		if c == nil {
 			c, err = e.connect(p)
 		}
@@ -138,13 +138,13 @@ func (e *Endpoint) maintainConn(p *Peer) {
 // connect dials p and starts to serve the connection.
 func (e *Endpoint) connect(p *Peer) (*Conn, error) {
 	nc, processID, err := e.dial(p.ctx, p.name, purposeFrames, 0)
-	p.setRejectedAsDuplicate(errors.Is(err, ErrTwin))
+	p.setRejectedAsDuplicate(errors.Is(err, ErrDuplicateNode))
 	if err != nil {
 		return nil, err
 	}
 	if e.rejectDuplicate(nc, p.name, processID) {
 		_ = nc.Close()
-		return nil, ErrTwin
+		return nil, ErrDuplicateNode
 	}
 	c := newConn(nc, p.name, true, &e.handlers)
 	c.processID = processID
@@ -172,7 +172,7 @@ func (p *Peer) rejectedAsDuplicateSince() time.Time {
 }
 
 // CurrentConn returns the connection that both sides use for their requests, or nil if there is none.
-func (p *Peer) Current() *Conn {
+func (p *Peer) CurrentConn() *Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	first, second := p.outbound, p.inbound
@@ -189,8 +189,8 @@ func (p *Peer) Current() *Conn {
 
 // DisconnectedSince returns when the last connection was lost, or when the Peer was created if it never had one. It
 // returns the zero time while the peer is connected.
-func (p *Peer) Down() time.Time {
-	if p.Current() != nil {
+func (p *Peer) DisconnectedSince() time.Time {
+	if p.CurrentConn() != nil {
 		return time.Time{}
 	}
 	p.mu.Lock()

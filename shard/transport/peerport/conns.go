@@ -78,7 +78,7 @@ func (c *trackedConn) CheckNode(node string) error { return certs.CheckNode(c.Co
 
 // IsUnauthenticated reports whether the peer connected without a certificate, which is allowed while the cluster
 // migrates to TLS.
-func (c *trackedConn) Unproven() bool { return certs.Unproven(c.Conn) }
+func (c *trackedConn) IsUnauthenticated() bool { return certs.IsUnauthenticated(c.Conn) }
 
 // closeAll closes every tracked connection, and makes add close all later ones.
 func (s *connSet) closeAll() {

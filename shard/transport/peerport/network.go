@@ -30,7 +30,7 @@ const keepAlive = 5 * time.Second
 type TCP struct {
 	Certs *certs.Certs // nil disables TLS
 	// OnRejected is called for each incoming connection that fails the TLS handshake.
-	Refused func(from net.Addr, reason error)
+	OnRejected func(from net.Addr, reason error)
 	// Listener is the peer port, if it is already open. If it is nil, Listen opens the port.
 	Listener net.Listener
 }
@@ -44,7 +44,7 @@ func (t TCP) Listen(addr string) (l net.Listener, err error) {
 	if err != nil || t.Certs == nil {
 		return l, err
 	}
-	return t.Certs.Listen(l, certs.Peers, t.Refused), nil
+	return t.Certs.Listen(l, certs.PeerPort, t.OnRejected), nil
 }
 
 // Dial implements Network.
@@ -54,8 +54,8 @@ func (t TCP) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
 	if err != nil || t.Certs == nil {
 		return c, err
 	}
-	c, err = t.Certs.Secure(ctx, c, node)
-	if errors.Is(err, certs.ErrPlain) {
+	c, err = t.Certs.ClientHandshake(ctx, c, node)
+	if errors.Is(err, certs.ErrPeerWithoutTLS) {
 		return d.DialContext(ctx, "tcp", addr)
 	}
 	return c, err

@@ -88,12 +88,12 @@ func Open(cfg Config) (*Port, error) {
 }
 
 // HTTPListener returns a listener for the connections that carry HTTP requests. Each connection implements
-// clusterconfig.Caller.
-func (p *Port) Requests() net.Listener { return p.httpQueue }
+// clusterconfig.PeerConn.
+func (p *Port) HTTPListener() net.Listener { return p.httpQueue }
 
 // JoinCluster makes the port pass peernet connections to endpoint. It is called once, when the node knows its
 // cluster. Closing the port also closes the endpoint.
-func (p *Port) Admit(cluster string, endpoint *peernet.Endpoint) {
+func (p *Port) JoinCluster(cluster string, endpoint *peernet.Endpoint) {
 	p.membership.Store(&membership{cluster, endpoint})
 	if p.closed.Load() { // The port was closed concurrently.
 		endpoint.Close()
@@ -101,7 +101,7 @@ func (p *Port) Admit(cluster string, endpoint *peernet.Endpoint) {
 }
 
 // ClusterID returns the ID of the cluster, or an empty string until the cluster has formed.
-func (p *Port) Cluster() string {
+func (p *Port) ClusterID() string {
 	if j := p.membership.Load(); j != nil {
 		return j.cluster
 	}
@@ -163,7 +163,7 @@ func (p *Port) route(c *trackedConn) (rejectReason string) {
 	case peernet.Magic:
 		return p.routePeernet(c)
 	}
-	p.rejectLog.Refused("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
+	p.rejectLog.Rejected("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
 	return "unknown"
 }
 
@@ -175,7 +175,7 @@ func (p *Port) routeHTTP(c *trackedConn) {
 	}
 	p.httpQueue.push(&httpConn{c, func(from net.Addr, status string) {
 		p.rejections.WithLabelValues("request").Inc()
-		p.rejectLog.Refused("peer", from, fmt.Errorf("invalid peer request (returned status %q)", status))
+		p.rejectLog.Rejected("peer", from, fmt.Errorf("invalid peer request (returned status %q)", status))
 	}})
 }
 
@@ -190,8 +190,8 @@ func (p *Port) routePeernet(c *trackedConn) (rejectReason string) {
 	switch {
 	case err == nil:
 		return ""
-	case errors.Is(err, peernet.ErrRefused):
-		p.rejectLog.Refused("peer", c.RemoteAddr(), err)
+	case errors.Is(err, peernet.ErrHandshakeRejected):
+		p.rejectLog.Rejected("peer", c.RemoteAddr(), err)
 		return "greeting"
 	}
 	return "silent"

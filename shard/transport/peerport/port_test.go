@@ -37,8 +37,8 @@ func openTestPort(t *testing.T, n *memnet.Network, name string) *Port {
 	t.Helper()
 	p, err := Open(Config{Network: n.Host(name), Listen: name, Log: discardLog})
 	check(t, err)
-	p.Admit(clusterA, peernet.New(peernet.Config{
-		Cluster: clusterA, Self: name, Format: func() format.Version { return format.Newest }, Newest: format.Newest, Log: discardLog,
+	p.JoinCluster(clusterA, peernet.New(peernet.Config{
+		Cluster: clusterA, Self: name, Format: func() format.Version { return format.Newest }, NewestFormat: format.Newest, Log: discardLog,
 	}))
 	return p
 }

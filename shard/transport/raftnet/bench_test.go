@@ -114,7 +114,7 @@ func BenchmarkEntry(b *testing.B) {
 				leaders := openGroups(b, tt.open(b, shards))
 				data := make([]byte, 1000)
 				runtime.GC()
-				before := platform.ProcessorTime()
+				before := platform.CPUTime()
 				b.ResetTimer()
 				var done sync.WaitGroup
 				for i := range 2 * shards {
@@ -129,7 +129,7 @@ func BenchmarkEntry(b *testing.B) {
 				}
 				done.Wait()
 				b.StopTimer()
-				b.ReportMetric(float64((platform.ProcessorTime()-before).Microseconds())/float64(b.N), "cpu-µs/entry")
+				b.ReportMetric(float64((platform.CPUTime()-before).Microseconds())/float64(b.N), "cpu-µs/entry")
 			})
 		}
 	}
@@ -141,12 +141,12 @@ func BenchmarkIdle(b *testing.B) {
 		b.Run(tt.name, func(b *testing.B) {
 			openGroups(b, tt.open(b, 16))
 			<-time.After(time.Second)
-			before := platform.ProcessorTime()
+			before := platform.CPUTime()
 			b.ResetTimer()
 			for range b.N {
 				<-time.After(10 * time.Millisecond)
 			}
-			b.ReportMetric(float64((platform.ProcessorTime()-before).Microseconds())/float64(b.N)/10, "cpu-ms/s")
+			b.ReportMetric(float64((platform.CPUTime()-before).Microseconds())/float64(b.N)/10, "cpu-ms/s")
 		})
 	}
 }

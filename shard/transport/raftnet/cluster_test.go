@@ -56,7 +56,7 @@ func openNodeOn(t testing.TB, n network, listen string) *testNode {
 	check(t, err)
 	name, log := l.Addr().String(), slog.New(slog.DiscardHandler)
 	e := peernet.New(peernet.Config{
-		Cluster: testCluster, Self: name, Format: func() format.Version { return format.Newest }, Newest: format.Newest, Log: log,
+		Cluster: testCluster, Self: name, Format: func() format.Version { return format.Newest }, NewestFormat: format.Newest, Log: log,
 		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.Dial(ctx, to, to) },
 	})
 	h := &testNode{listener: l, Net: New(e, Config{

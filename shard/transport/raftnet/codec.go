@@ -190,7 +190,7 @@ func decodeRequest(k peernet.Kind, body []byte, from raft.RPCHeader) (any, error
 		r := &raft.RequestPreVoteRequest{RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64()}
 		d.u8()
 		return r, d.finish()
-	case peernet.KindTakeOver:
+	case peernet.KindTimeoutNow:
 		return &raft.TimeoutNowRequest{RPCHeader: from}, d.finish()
 	}
 	return nil, errTrailingData

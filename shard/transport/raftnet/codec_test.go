@@ -34,7 +34,7 @@ var sampleRequests = []struct {
 	},
 	{peernet.KindVote, voteRequest{7, 8, 9, flagYes}, &raft.RequestVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9, LeadershipTransfer: true}},
 	{peernet.KindPreVote, voteRequest{7, 8, 9, 0}, &raft.RequestPreVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9}},
-	{peernet.KindTakeOver, peernet.Text(""), &raft.TimeoutNowRequest{RPCHeader: fromB}},
+	{peernet.KindTimeoutNow, peernet.Text(""), &raft.TimeoutNowRequest{RPCHeader: fromB}},
 }
 
 func TestRequestRoundTrip(t *testing.T) {
@@ -69,17 +69,17 @@ func FuzzRequests(f *testing.F) {
 	for _, s := range sampleRequests {
 		f.Add(byte(s.kind), s.message.AppendTo(nil))
 	}
-	f.Add(byte(peernet.KindAnswer), response{1, 2, 3}.AppendTo(nil))
-	f.Add(byte(peernet.KindInstall), installRequest{&raft.InstallSnapshotRequest{Term: 1, Size: 10, Configuration: []byte("c")}}.AppendTo(nil))
+	f.Add(byte(peernet.KindResponse), response{1, 2, 3}.AppendTo(nil))
+	f.Add(byte(peernet.KindInstallSnapshot), installRequest{&raft.InstallSnapshotRequest{Term: 1, Size: 10, Configuration: []byte("c")}}.AppendTo(nil))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		var command any
 		var err error
 		// Each entry of 25 bytes becomes a raft.Log.
-		fuzzing.InProportion(t, body, 32, 4<<10, func() {
+		fuzzing.CheckAllocationBound(t, body, 32, 4<<10, func() {
 			switch k := peernet.Kind(kind); k {
-			case peernet.KindAnswer:
+			case peernet.KindResponse:
 				command, err = decodeResponse(body)
-			case peernet.KindInstall:
+			case peernet.KindInstallSnapshot:
 				command, err = decodeInstall(body, fromB)
 			default:
 				command, err = decodeRequest(k, body, fromB)

@@ -50,9 +50,9 @@ func TestGroupsSurvivePartitions(t *testing.T) {
 
 // slowNetwork returns a network that delays each packet.
 func slowNetwork(t *testing.T, delay time.Duration) *memnet.Network {
-	w := memnet.NewWires(func() time.Duration { return delay }, nil)
+	w := memnet.NewLinks(func() time.Duration { return delay }, nil)
 	t.Cleanup(w.Wait)
-	return memnet.NewOver(w)
+	return memnet.NewWithLinks(w)
 }
 
 // While a replica receives a snapshot that takes seconds, no other shard may lose its leader.

@@ -57,7 +57,7 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, _ raft.ServerAddress,
 	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	nc, err := t.net.endpoint.Open(t.ctx, string(id), peernet.Snapshots, t.shard)
+	nc, err := t.net.endpoint.OpenStream(t.ctx, string(id), peernet.PurposeSnapshot, t.shard)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (t *Transport) InstallSnapshot(
 	defer stop()
 	timeout := t.net.cfg.Timeout
 	out := bufio.NewWriterSize(idleTimeoutConn{nc, timeout}, snapshotBufferSize)
-	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstall, Shard: t.shard}, installRequest{req}))
+	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstallSnapshot, Shard: t.shard}, installRequest{req}))
 	if err == nil {
 		_, err = io.CopyN(out, data, req.Size)
 	}
@@ -89,7 +89,7 @@ func readResponse(r io.Reader) (response, error) {
 	switch {
 	case err != nil:
 		return response{}, err
-	case h.Kind == peernet.KindRefusal:
+	case h.Kind == peernet.KindRejection:
 		return response{}, errors.New(string(body))
 	}
 	return decodeResponse(body)
@@ -134,10 +134,10 @@ func (i *incomingSnapshot) wait(ctx context.Context) {
 func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
 	conn := idleTimeoutConn{nc, n.cfg.Timeout}
 	a, err := n.installSnapshot(nc, peernet.NewReader(conn), raft.ServerID(from), shard)
-	frame := peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindAnswer}, a)
+	frame := peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindResponse}, a)
 	if err != nil {
 		n.cfg.Log.Info("snapshot not installed", "shard", shard, "from", from, "error", err)
-		frame = peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindRefusal}, peernet.Text(err.Error()))
+		frame = peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindRejection}, peernet.Text(err.Error()))
 	}
 	_, _ = conn.Write(frame) // If this write fails, the leader sees an error and retries.
 }

@@ -42,10 +42,10 @@ type Net struct {
 // New returns a Net on an endpoint, which must not have connections yet.
 func New(e *peernet.Endpoint, cfg Config) *Net {
 	n := &Net{cfg: cfg, endpoint: e, shards: make([]atomic.Pointer[Transport], cfg.Shards)}
-	for _, k := range []peernet.Kind{peernet.KindAppend, peernet.KindVote, peernet.KindPreVote, peernet.KindTakeOver} {
+	for _, k := range []peernet.Kind{peernet.KindAppend, peernet.KindVote, peernet.KindPreVote, peernet.KindTimeoutNow} {
 		e.Handle(k, n.serve)
 	}
-	e.HandleStreams(peernet.Snapshots, n.receiveSnapshot)
+	e.HandleStreams(peernet.PurposeSnapshot, n.receiveSnapshot)
 	return n
 }
 
@@ -81,7 +81,7 @@ func (n *Net) serve(r peernet.Request) error {
 	}
 	body := r.Body
 	if len(body) > appendHeaderLen { // entries point into the body
-		body = r.Keep()
+		body = r.RetainBody()
 	}
 	command, err := decodeRequest(r.Kind, body, rpcHeader(raft.ServerID(r.From.Peer())))
 	if err != nil {
@@ -90,9 +90,9 @@ func (n *Net) serve(r peernet.Request) error {
 	t := n.transport(r.Shard)
 	switch {
 	case t == nil:
-		r.From.Refuse(r.Call, errNoReplica)
+		r.From.Reject(r.Call, errNoReplica)
 	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, call: r.Call}):
-		r.From.Refuse(r.Call, errQueueFull)
+		r.From.Reject(r.Call, errQueueFull)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ type Transport struct {
 	net       *Net
 	shard     uint16
 	consumer  chan raft.RPC
-	filter    Gate
+	filter    RPCFilter
 	queue     chan incomingRequest
 	rpc       raft.RPC              // the request that Raft is handling
 	responses chan raft.RPCResponse // receives Raft's response to rpc
@@ -127,18 +127,18 @@ type incomingRequest struct {
 }
 
 // RPCFilter intercepts the requests of other nodes before Raft handles them, and can delay Raft's responses.
-type Gate interface {
+type RPCFilter interface {
 	// Check is called for each request, after Raft has finished the previous one. If it returns false, Raft does
 	// not receive the request, and Check must arrange for the response. Check may replace the reader of a snapshot.
 	Check(*raft.RPC) bool
 	// WaitSynced is called after a successful response to any request but a snapshot, and before that response is
 	// sent. If it returns an error, the request is rejected with that error instead.
-	Settle() error
+	WaitSynced() error
 }
 
 // Transport returns a new transport for a shard, which passes incoming requests to Raft through out. The filter may
 // be nil. The caller must call Run.
-func (n *Net) Transport(shard uint16, out chan raft.RPC, filter Gate) *Transport {
+func (n *Net) Transport(shard uint16, out chan raft.RPC, filter RPCFilter) *Transport {
 	t := &Transport{
 		net: n, shard: shard, consumer: out, filter: filter,
 		queue: make(chan incomingRequest, maxQueuedRequests), responses: make(chan raft.RPCResponse, 1),
@@ -202,7 +202,7 @@ func (t *Transport) handle(r incomingRequest) {
 	select {
 	case a := <-t.responses:
 		if t.filter != nil && a.Error == nil {
-			a.Error = t.filter.Settle()
+			a.Error = t.filter.WaitSynced()
 		}
 		t.respond(r, a)
 	case <-t.ctx.Done():
@@ -214,9 +214,9 @@ func (t *Transport) respond(r incomingRequest, a raft.RPCResponse) {
 	switch {
 	case r.snapshot != nil: // receiveSnapshot returns by itself when the transport closes.
 	case a.Error != nil:
-		r.from.Refuse(r.call, a.Error)
+		r.from.Reject(r.call, a.Error)
 	default:
-		r.from.Answer(r.call, toResponse(a.Response))
+		r.from.Respond(r.call, toResponse(a.Response))
 	}
 }
 
@@ -227,7 +227,7 @@ type pendingCall struct {
 }
 
 // HandleResponse implements peernet.ResponseHandler.
-func (c *pendingCall) Answered(body []byte, err error) {
+func (c *pendingCall) HandleResponse(body []byte, err error) {
 	if err == nil {
 		c.response, err = decodeResponse(body)
 	}
@@ -335,6 +335,6 @@ func (t *Transport) RequestPreVote(
 func (t *Transport) TimeoutNow(
 	id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse,
 ) error {
-	_, err := t.roundTrip(id, peernet.KindTakeOver, peernet.Text(""))
+	_, err := t.roundTrip(id, peernet.KindTimeoutNow, peernet.Text(""))
 	return err
 }

@@ -164,7 +164,7 @@ func (g *oddIndexFilter) Check(rpc *raft.RPC) bool {
 	return true
 }
 
-func (g *oddIndexFilter) Settle() error {
+func (g *oddIndexFilter) WaitSynced() error {
 	if g.syncs.Add(1) == 5 {
 		return errors.New("it is the last one")
 	}
