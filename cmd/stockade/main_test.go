@@ -16,7 +16,6 @@ import (
 	"stockade/internal/platform"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/testseed"
 )
 
 // TestMain gives the tests their own temporary directory, so that leftovers on the machine, such as those of a killed
@@ -28,8 +27,7 @@ func TestMain(m *testing.M) {
 	code := 1
 	dir, err := os.MkdirTemp("", "stockade-test-*")
 	if err == nil {
-		// Commands take every variable that starts with STOCKADE_ for a setting, so they must not see the seed.
-		err = errors.Join(os.Setenv("TMPDIR", dir), os.Unsetenv(testseed.Env))
+		err = os.Setenv("TMPDIR", dir)
 	}
 	if err == nil {
 		code = m.Run()

@@ -7,7 +7,7 @@
 // Clients create reservations while faults are injected. At the end, their responses are checked against the state
 // of the cluster.
 //
-// The seed (STOCKADE_TEST_SEED) determines all random choices, but not the order of goroutines that are ready at
+// The seed (TEST_SEED) determines all random choices, but not the order of goroutines that are ready at
 // the same time. A failing seed can therefore need several attempts to fail again. In contrast, TestProtocol in
 // shard/leader/waitqueue repeats a seed exactly.
 package clustersim

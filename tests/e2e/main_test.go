@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -18,9 +17,6 @@ var repositoryRoot string
 
 // binDir is the temporary directory for the binary under test.
 var binDir string
-
-// seedSetting is the value that testseed.Env had when the tests started.
-var seedSetting string
 
 // TestMain gives the tests their own temporary directory, so that leftovers on the machine, such as those of a killed
 // "stockade dev", do not affect them.
@@ -46,9 +42,7 @@ func runTests(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	binDir = filepath.Join(dir, "bin")
-	// The binary takes every variable that starts with STOCKADE_ for a setting, so it must not inherit the seed.
-	seedSetting = os.Getenv(testseed.Env)
-	if err := errors.Join(os.Unsetenv(testseed.Env), os.Setenv("TMPDIR", dir)); err != nil {
+	if err := os.Setenv("TMPDIR", dir); err != nil {
 		return 1, err
 	}
 	code = m.Run()
@@ -56,15 +50,10 @@ func runTests(m *testing.M) (code int, err error) {
 	return code, os.RemoveAll(dir)
 }
 
-// chooseSeed returns the seed that testseed.Env set when the tests started, or a random seed. A seed repeats the random
-// choices of a run but not its timing, so reproducing a failure can take several attempts. Call chooseSeed before
-// t.Parallel, because it sets the variable for a moment.
+// chooseSeed returns the seed that testseed.Env sets, or a random seed. A seed repeats the random choices of a run but
+// not its timing, so reproducing a failure can take several attempts.
 func chooseSeed(t *testing.T) uint64 {
 	t.Helper()
-	if err := os.Setenv(testseed.Env, seedSetting); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = os.Unsetenv(testseed.Env) }()
 	if seed, ok := testseed.FromEnv(t); ok {
 		return seed
 	}

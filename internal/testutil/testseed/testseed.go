@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// Env is the environment variable that sets the seed.
-const Env = "STOCKADE_TEST_SEED"
+// Env is the environment variable that sets the seed. It does not start with STOCKADE_, because the program reads
+// every such variable as a setting.
+const Env = "TEST_SEED"
 
 // FromEnv returns the seed that Env sets. It returns false if Env is not set, and fails the test if the value is not
 // a number.
