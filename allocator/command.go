@@ -108,8 +108,8 @@ type Extend struct {
 	TTL Millis
 }
 
-// Change replaces the lines, the buyer or the reference of an open reservation, or extends its TTL. The reservation
-// keeps its ID and all values that the command does not set.
+// Change replaces the lines, the buyer or the reference of a reservation with StatusReserved, or extends its TTL.
+// The reservation keeps its ID and all values that the command does not set.
 type Change struct {
 	Key         Key
 	Fingerprint Fingerprint
@@ -273,8 +273,9 @@ type InventoryCount struct {
 	ClusterAvailable ClusterAvailable
 }
 
-// DeleteSKU deletes a SKU. It is applied at the SKU's anchor. It is rejected while the SKU is on sale or has
-// temporary allocations from other SKUs. Open reservations of a deleted SKU can still be confirmed and canceled.
+// DeleteSKU deletes a SKU. It is applied at the SKU's anchor. It is rejected unless the sale is paused or has
+// ended. It is also rejected if the SKU has a temporary allocation from another SKU and available units to move
+// back. Open reservations of a deleted SKU can still be confirmed and canceled.
 type DeleteSKU struct {
 	SKU     SKU
 	IfMatch uint64 // The public version that the SKU must have, or zero for any.
@@ -283,8 +284,9 @@ type DeleteSKU struct {
 // ReportStockLevel reports a SKU's cluster-wide unsold stock to its anchor. The anchor emits an event if the SKU
 // has run low, has sold out or is back in stock.
 type ReportStockLevel struct {
-	SKU    SKU
-	Unsold Quantity // The unsold units in all shards together.
+	SKU SKU
+	// Unsold is the available plus the reserved units of all shards, without safety stock.
+	Unsold Quantity
 }
 
 // MoveStock moves units from SKU to the SKU To, permanently or as a temporary allocation. It is applied at the

@@ -174,8 +174,8 @@ func (p pairFlow) inTransit() Quantity { return max(0, p.sent-p.received) }
 // sold.
 func (c Cut) SellableUnits() Quantity { return c.Available() + c.InTransit() }
 
-// OnHand returns all units in buckets and in transit. In an exact cut, this equals the stock received minus the
-// stock removed.
+// OnHand returns all units in buckets and in transit, including those that are not in stock (see
+// BucketReport.NotInStock). In an exact cut, this equals the sum of BucketReport.NetInflow over all shards.
 func (c Cut) OnHand() Quantity {
 	sum := c.InTransit()
 	for i := range c {

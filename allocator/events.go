@@ -20,8 +20,9 @@ const (
 	EventExtended = EventKind(iota + 1)
 	// EventReturned means that units of a confirmed reservation were returned.
 	EventReturned
-	// EventReturnedAfterPurge is EventReturned for a reservation whose record has been purged. Its Reservation
-	// contains only the ID, the units of this return as Lines, and the totals in Shipped and Returned.
+	// EventReturnedAfterPurge is EventReturned for a reservation whose record has been purged. Its Reservation has
+	// the units of this return as Lines, and the totals in Shipped, Returned and Backordered. The only other fields
+	// that are set are ID, Status and PreorderFilledAt.
 	EventReturnedAfterPurge
 	// EventReservationSnapshot describes the current state of a reservation. It does not represent a change.
 	EventReservationSnapshot

@@ -95,7 +95,8 @@ func (c *TransferIn) RequiredRules() RulesVersion {
 type Message struct {
 	Kind MessageKind
 	SKU  SKU
-	// Quantity is a number of units. It is zero for MessagePolicy, and negative in a report of returned shipments.
+	// Quantity is a number of units. It is zero for MessagePolicy. It can be negative only in MessageShipped,
+	// MessageShippedAt and MessageBackorderTotalChanged.
 	Quantity Quantity
 	// Policy is the sender's policy at the time of sending. A notification carries only its Incarnation.
 	Policy Policy

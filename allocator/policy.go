@@ -19,7 +19,8 @@ const (
 // Policy contains the rules for selling a SKU. Every bucket has a copy. The anchor's copy is authoritative, and a
 // higher Version replaces a lower one.
 type Policy struct {
-	// Version starts at 1 and increases with each change. Clients see PublicVersion instead.
+	// Version increases with each change. It starts at 1, or above the versions of the SKUs that were deleted at
+	// the same anchor. Clients see PublicVersion instead.
 	Version           uint64   `json:"Version"`
 	SafetyStock       Quantity `json:"SafetyStock"`       // Units that the anchor keeps out of the sale.
 	MaxPerReservation Quantity `json:"MaxPerReservation"` // Zero means no limit.
@@ -46,8 +47,8 @@ type Policy struct {
 	Deleted          bool `json:"Deleted"`
 	// IsBundle means that the SKU consists of other SKUs and has no stock. Only routers interpret its components.
 	IsBundle bool `json:"Composed"`
-	// Incarnation distinguishes this SKU from deleted SKUs with the same name. It is zero if no SKU had been deleted when
-	// this one was created.
+	// Incarnation distinguishes this SKU from deleted SKUs with the same name. It is normally the SKU's creation
+	// time. It is zero if no SKU had been deleted at the anchor when this one was created.
 	Incarnation Millis `json:"Born"`
 	// LimitGroup names the group of SKUs that share MaxPerBuyer. Since format 5.
 	LimitGroup LimitGroup `json:"Group,omitzero"`

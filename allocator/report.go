@@ -16,7 +16,7 @@ type TransferFlow struct {
 	Received Quantity `json:"Received"` // The total received from Peer.
 }
 
-// InTransit describes an outbox message that carries units and has not been acknowledged yet.
+// InTransitMessage describes an outbox message that carries units and has not been acknowledged yet.
 type InTransit struct {
 	To       ShardID  `json:"To"`
 	Seq      uint64   `json:"Seq"`
@@ -39,20 +39,22 @@ type BucketReport struct {
 
 	// Deposited is the total of the initial stock and all restocks. Only the anchor sets it.
 	Deposited Quantity `json:"Deposited"`
-	// Adjusted is the net total of adjustments, inventory counts, and moves to and from other SKUs. It may be negative.
+	// Adjusted is the net change from adjustments, inventory counts, the backorder limit, and moves to and from
+	// other SKUs. It may be negative.
 	Adjusted Quantity `json:"Adjusted"`
-	// CountCorrection is the amount that inventory counts have added to the book inventory. It may be negative. Only the
-	// anchor sets it.
+	// CountCorrection is the stock on hand minus the book inventory, which is the net effect of inventory counts.
+	// It may be negative. Only the anchor sets it.
 	CountCorrection Quantity `json:"Counted"`
-	// NotInStock is the number of available, reserved or committed units that are not in the warehouse, because of the
-	// backorder limit or a shortfall.
+	// NotInStock is the number of available, reserved or committed units that are not in the warehouse, because of
+	// the backorder limit or a shortfall. A shard that is not the anchor counts only its available units.
 	NotInStock Quantity `json:"Short"`
-	// TrackedShortfall is the part of NotInStock that is not due to backorders. Only an anchor with Format5 sets it, so use
-	// the Shortfall method instead.
+	// TrackedShortfall is the number of units that should be in the warehouse but are missing. Releases before
+	// format 5 do not set it, so use the Shortfall method instead.
 	TrackedShortfall Quantity `json:"Missing"`
 	Format5          bool     `json:"Facts"` // The shard applies the rules of format 5.
-	Shipped          Quantity `json:"Gone"`  // The units that this shard has shipped, net of returns.
-	// ShippedElsewhere is the sum of Shipped that the other shards have reported so far. Only the anchor sets it.
+	Shipped          Quantity `json:"Gone"`  // The units that this shard has shipped or written off, net of returns.
+	// ShippedElsewhere is the sum of Shipped that the other shards have reported so far, minus the units that they
+	// have moved into this SKU. Only the anchor sets it.
 	ShippedElsewhere  Quantity `json:"Elsewhere"`
 	ShipmentsReported bool     `json:"Shipping"` // A client has reported a shipment of the SKU.
 	Waitlisted        int      `json:"Waiting"`  // The number of waitlist entries whose home is this shard.
@@ -125,7 +127,7 @@ type SKUSummary struct {
 
 // Stats contains the totals of a shard, for metrics.
 type Stats struct {
-	SKUs             int // The number of buckets.
+	SKUs             int // The number of buckets, including those of deleted SKUs.
 	Available        Quantity
 	Reserved         Quantity
 	Committed        Quantity
@@ -138,7 +140,7 @@ type Stats struct {
 	Bytes            int64                     // The estimated memory of records, receipts, indexes and buckets.
 	EndedByStatus    [StatusExpired + 1]uint64 // The total of ended reservations, by final status.
 	LateConfirms     uint64                    // The total of expired reservations that were confirmed.
-	Transfers        uint64                    // The total of TransferOut commands that sent units.
+	Transfers        uint64                    // The total number of times that units were sent to another shard.
 	UnitsSent        Quantity
 	OutboxLen        int
 	ExpiryLag        Millis // The age of the most overdue expiry.

@@ -62,7 +62,7 @@ const (
 	CodeTokenRequired
 	// CodeBuyerRequired means that the SKU requires a buyer ID, and that the request has none.
 	CodeBuyerRequired
-	// CodeSKUPaused means that the SKU's sale is paused.
+	// CodeSKUPaused means that the SKU's sale is paused, or that all sales are stopped.
 	CodeSKUPaused
 	// CodeSaleNotOpen means that the current time is outside the SKU's sale window.
 	CodeSaleNotOpen
@@ -87,8 +87,8 @@ const (
 	// CodeInsufficientStock means that this shard has too few available units. The result has Shortages unless the
 	// command contained a ClusterAvailable for the SKU.
 	CodeInsufficientStock
-	// CodeBelowReserved means that an adjustment or a higher safety stock would need units that are reserved or
-	// committed. If the result has Shortages, a retry after a transfer may succeed.
+	// CodeBelowReserved means that an adjustment, a move, an inventory count or a higher safety stock needs more
+	// units than are available in this shard. If the result has Shortages, a retry after a transfer may succeed.
 	CodeBelowReserved
 	// CodeBuyerHasReservations means that a buyer cannot be erased, because the buyer has open reservations.
 	CodeBuyerHasReservations
@@ -198,8 +198,9 @@ type Result struct {
 	// reservation.
 	Reservation Reservation
 
-	// SKU, Limit, Requested and Available explain a rejection. Available is the stock of this shard, or the
-	// remainder of the buyer's limit.
+	// SKU, Limit, Requested and Available explain a rejection. Available is how many units the command could have
+	// taken, such as the stock of this shard or the remainder of the buyer's limit. For CodeTTLLimitExceeded, Limit
+	// and Requested are milliseconds.
 	SKU       SKU
 	Limit     Quantity
 	Requested Quantity
@@ -210,7 +211,8 @@ type Result struct {
 	// cart for the whole cluster, Shortages lists all units that the cart lacks in all shards together.
 	Shortages []Shortage
 
-	// Version is the SKU's policy version after a PutSKU, SetPaused, Restock or Adjust.
+	// Version is the SKU's policy version after a PutSKU, SetPaused, DeleteSKU, Restock, Adjust, InventoryCount or
+	// MoveStock.
 	Version uint64
 	// InternalChanges is the policy's field of that name. It is set only together with Version. Since format 6.
 	InternalChanges uint64

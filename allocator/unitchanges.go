@@ -23,7 +23,8 @@ type UnitChange struct {
 	Returned             Quantity // Sold units that were returned or given up in an exchange, whether shipped or not.
 	RemovedFromCommitted Quantity // Committed units that were shipped, returned or written off.
 	SetAside             Quantity // The net change of the units that are set aside for a waitlist. It may be negative.
-	OnHand               Quantity // The net change of the stock on hand since the SKU was created. Only the anchor shard reports it.
+	// OnHand is the change of the stock on hand, without a new SKU's initial stock. Only the anchor reports it.
+	OnHand Quantity
 }
 
 // quantities lists the quantities in the order of their encoding.

@@ -187,7 +187,7 @@ func (p *Proposer) awaitEntry(f *inflightEntry, future raft.ApplyFuture) {
 	if err == nil {
 		applied, err = f.results(future.Response())
 	}
-	c := classify(err)
+	c := classifyRaftError(err)
 	if err == nil {
 		f.times.Applying = applied.applyStart
 		c.Times = &f.times

@@ -52,8 +52,8 @@ var ErrEntryDamaged = errors.New("log entry is corrupt")
 // castagnoli is the CRC-32C table. Common CPUs compute this checksum in hardware.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EntryEncoder encodes log entries in a buffer that it reuses. Not safe for
-// concurrent use. The zero value is ready for Begin.
+// EntryEncoder encodes log entries in a buffer that it reuses. It is not safe for concurrent use. The zero value is
+// ready for Begin.
 type EntryEncoder struct {
 	buf   []byte
 	count uint32

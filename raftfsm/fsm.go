@@ -82,7 +82,7 @@ type FSM struct {
 	commandBuf       [ledger.PrefetchBatchSize][]byte // A reusable buffer for commands of the current entry.
 	resultsSizeHint  int                              // The size of the last results that were returned to a caller.
 
-	cached progressCache
+	cachedProgress progressCache
 }
 
 // progressCache has its own lock, so that callers can read the Progress without waiting for a batch to be applied.
@@ -107,7 +107,7 @@ type Progress struct {
 	Commands  uint64 // The number of commands applied since the shard was created.
 	StateHash uint64 // The state hash after those commands.
 
-	// Checkpoint is the value of Commands at the last state hash checkpoint, if HasCheckpoint is set.
+	// Checkpoint is the value of AppliedCommands at the last state hash checkpoint, if HasCheckpoint is set.
 	Checkpoint     uint64
 	CheckpointHash uint64 // The state hash at that checkpoint.
 	HasCheckpoint  bool
@@ -311,9 +311,9 @@ func (f *FSM) publishProgress() {
 	p.Rules = f.state.Rules()
 	f.mu.RUnlock()
 
-	f.cached.mu.Lock()
-	f.cached.progress = p
-	f.cached.mu.Unlock()
+	f.cachedProgress.mu.Lock()
+	f.cachedProgress.progress = p
+	f.cachedProgress.mu.Unlock()
 	if f.cfg.OnApplied != nil {
 		f.cfg.OnApplied(p.Index)
 	}
@@ -345,9 +345,9 @@ func (f *FSM) Read(read func(*ledger.State)) {
 // Progress returns the progress as of the last completed batch. It never waits for a batch that is being applied.
 // The state that a later Read sees is at least as recent.
 func (f *FSM) Progress() Progress {
-	f.cached.mu.Lock()
-	defer f.cached.mu.Unlock()
-	return f.cached.progress
+	f.cachedProgress.mu.Lock()
+	defer f.cachedProgress.mu.Unlock()
+	return f.cachedProgress.progress
 }
 
 // Terms returns a copy of the terms of the applied entries.

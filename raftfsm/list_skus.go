@@ -18,11 +18,11 @@ type sortedSKUCache struct {
 
 // ListSKUs calls read with a view of the state and its sorted SKU names.
 //
-// If brief is set and the cached names are current, read runs on the live state under the read lock. That avoids
+// If isShortRead is set and the cached names are current, read runs on the live state under the read lock. That avoids
 // freezing the state, whose cost grows with the number of SKUs. Otherwise read gets a frozen view, so that neither
 // sorting nor a long read delays the application of entries.
-func (f *FSM) ListSKUs(brief bool, read func(*ledger.View, ledger.SKUIndex)) {
-	if !brief || !f.tryListLive(read) {
+func (f *FSM) ListSKUs(isShortRead bool, read func(*ledger.View, ledger.SKUIndex)) {
+	if !isShortRead || !f.tryListLive(read) {
 		read(f.freezeWithNames())
 	}
 }

@@ -19,9 +19,9 @@ type errorClass struct {
 	reason  outcome.Reason
 }
 
-// errorClasses is the table that classify uses. Its first three NotApplied rows are the only errors after which
-// Raft has certainly not appended the entry. The source of hashicorp/raft v1.8.0 shows the following about the
-// futures of Raft.Apply:
+// errorClasses is the table that classifyRaftError uses. Its first three NotApplied rows are the only errors after
+// which Raft has certainly not appended the entry. The source of hashicorp/raft v1.8.0 shows the following about
+// the futures of Raft.Apply:
 //
 //   - ErrEnqueueTimeout comes only from ApplyLog, if the entry was not taken
 //     from its channel in time (api.go, ApplyLog).
@@ -70,9 +70,9 @@ var errorClasses = []errorClass{
 	{errRestoring, outcome.NotApplied, outcome.Restoring}, // Every replica skips the entry.
 }
 
-// classify is the only place that turns a Raft error into an outcome. Errors
+// classifyRaftError is the only place that turns a Raft error into an outcome. Errors
 // missing in the table are Unknown.
-func classify(err error) Completion {
+func classifyRaftError(err error) Completion {
 	for i := range errorClasses {
 		if errorClasses[i].err == err { //nolint:errorlint // The table's comment explains the use of ==.
 			return Completion{Outcome: errorClasses[i].outcome, Reason: errorClasses[i].reason}

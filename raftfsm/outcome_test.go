@@ -39,7 +39,7 @@ func TestClassify(t *testing.T) {
 		{fmt.Errorf("append: %w", raft.ErrNotLeader), outcome.Unknown, outcome.StoreError},
 		{fmt.Errorf("append: %w", raft.ErrEnqueueTimeout), outcome.Unknown, outcome.StoreError},
 	} {
-		if got := classify(test.err); got.Outcome != test.want || got.Reason != test.why {
+		if got := classifyRaftError(test.err); got.Outcome != test.want || got.Reason != test.why {
 			t.Errorf("classify(%v) = %v %v, want %v %v", test.err, got.Outcome, got.Reason, test.want, test.why)
 		}
 	}

@@ -74,9 +74,9 @@ func (s *pendingSet) rejectAndDrain(reason outcome.Reason) []*Item {
 // admit queues an item and the items in its BatchWith. It returns the items that it rejects.
 func (s *pendingSet) admit(item *Item) (rejected []*Item) {
 	// Decode before locking, so that submitters do that work concurrently.
-	item.inspect()
+	item.validateAndAssignFlow()
 	for _, other := range item.BatchWith {
-		other.inspect()
+		other.validateAndAssignFlow()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +135,8 @@ func (s *pendingSet) isOverloaded(item *Item) bool {
 	if item.Deadline.IsZero() {
 		return false
 	}
-	// The result arrives later than that, because the entries in flight and the item's own entry must be committed
-	// too.
+	// The item's result takes longer than its wait in the queue, because the entries in flight and the item's own
+	// entry must be committed too.
 	for _, f := range s.inflights {
 		ahead += len(f.items)
 	}
@@ -188,8 +188,8 @@ func (s *pendingSet) startEntry(items []*Item) *inflightEntry {
 	return f
 }
 
-// endEntry removes an entry from the entries in flight. It returns false if abandon has already completed the
-// entry's items.
+// endEntry removes an entry from the entries in flight. It returns false if abandonInFlight has already completed
+// the entry's items.
 func (s *pendingSet) endEntry(f *inflightEntry, applied bool) (mustComplete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,10 +219,10 @@ func (s *pendingSet) completeEntry(f *inflightEntry, applied *AppliedEntry, c Co
 	s.markCompleted(len(f.items))
 }
 
-// abandon completes the items in flight with the outcome Unknown and the reason Stopping. A completed item's owner
+// abandonInFlight completes the items in flight with the outcome Unknown and the reason Stopping. A completed item's owner
 // may overwrite its command. The caller must therefore ensure that all started entries are encoded, and that no
 // more entries start.
-func (s *pendingSet) abandon() {
+func (s *pendingSet) abandonInFlight() {
 	s.mu.Lock()
 	var lost []*Item
 	for _, f := range s.inflights {

@@ -59,7 +59,8 @@ type Applier interface {
 // Limits bounds the batches and the queue of a Proposer.
 type Limits struct {
 	MaxBatchCommands int // The commands in one entry.
-	// MaxBatchBytes limits the commands in one entry. It must be at least allocator.MaxCommandLen.
+	// MaxBatchBytes limits the total size of the commands in one entry. It must be at least
+	// allocator.MaxCommandLen.
 	MaxBatchBytes    int
 	MaxInFlight      int // The entries that are proposed but not yet applied.
 	MaxQueueCommands int // The commands in the queue.
@@ -84,8 +85,7 @@ func DefaultLimits() Limits {
 		MaxInFlight:      1,
 		MaxQueueCommands: 65_536,   // This is a tenth of a second at full speed.
 		MaxQueueBytes:    64 << 20, // This is the equivalent limit for large commands.
-		// Absorbs a burst of half a second. A longer queue would add latency without
-		// throughput.
+		// The queue absorbs a burst of half a second. A longer queue would add latency without adding throughput.
 		MaxQueueWait:   500 * time.Millisecond,
 		EnqueueTimeout: time.Second,
 	}
@@ -276,5 +276,5 @@ func (p *Proposer) Close() {
 		close(p.closing)
 	}
 	<-p.runDone // After this, every started entry has been encoded.
-	p.pending.abandon()
+	p.pending.abandonInFlight()
 }

@@ -220,10 +220,10 @@ func (f *fifo[T]) compact() {
 // previewPool provides reusable memory for decoding commands.
 var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
-// inspect sets the item's flow, or marks the item as invalid if its command must not enter the log. A malformed
+// validateAndAssignFlow sets the item's flow, or marks the item as invalid if its command must not enter the log. A malformed
 // command would stop every replica that applies it. So would a VerifyStateHash with a wrong hash, and therefore
 // only the proposer itself may create that command.
-func (item *Item) inspect() {
+func (item *Item) validateAndAssignFlow() {
 	preview := previewPool.Get().(*ledger.Preview)
 	defer previewPool.Put(preview)
 	sku, err := preview.ValidateCommand(item.Command)

@@ -10,9 +10,9 @@ const (
 	minBusyTime = 10 * time.Millisecond
 )
 
-// throughputEstimator measures how fast commands are committed while more are queued than fit into one entry. It
-// has no estimate while every entry empties the queue, because no command then waits long enough to need one. The
-// lock of pendingSet guards it.
+// throughputEstimator measures how fast commands are committed while the shard is busy, which means that more
+// commands are queued each time an entry is applied. It discards its estimate when the queue is empty at that
+// moment, because no command then waits long enough to need one. The lock of pendingSet guards it.
 type throughputEstimator struct {
 	commands   float64 // The decaying count of commands that were committed while busy.
 	busy       time.Duration

@@ -9,7 +9,7 @@ import "stockade/allocator"
 //     the waitlist first. While Policy.KeepsStockAtAnchor holds, other shards keep only the units that they requested
 //     for a reservation, and send all others to the anchor at once.
 //   - Units are set aside for the first waitlist entry only while the SKU is sold out. The anchor assumes that it is
-//     when its own bucket is empty, and corrects that when unsold units arrive from another shard. Units that a
+//     when its own bucket is empty, and corrects that when available units arrive from another shard. Units that a
 //     reservation has just freed prove nothing, so they travel in messages of their own kind.
 //   - An inventory count may already include a returned shipment. Only the anchor knows, so returned units travel there
 //     together with their time, and are not available before they arrive.
@@ -30,9 +30,9 @@ type transferMessageKinds struct {
 	backordered allocator.MessageKind
 }
 
-// messageKindsForUnsoldUnits returns the message kinds for units that were already available at this shard. In an
+// messageKindsForAvailableUnits returns the message kinds for units that were already available at this shard. In an
 // outbox, kind 0 means allocator.MessageUnits.
-func (s *persistentState) messageKindsForUnsoldUnits() transferMessageKinds {
+func (s *persistentState) messageKindsForAvailableUnits() transferMessageKinds {
 	if s.format5Since == 0 {
 		return transferMessageKinds{backordered: allocator.MessageBackorderUnitsFormat4}
 	}
@@ -42,7 +42,7 @@ func (s *persistentState) messageKindsForUnsoldUnits() transferMessageKinds {
 // messageKindsForFreedUnits returns the message kinds for units that a reservation has just freed.
 func (s *persistentState) messageKindsForFreedUnits() transferMessageKinds {
 	if !s.usesRules6() {
-		return s.messageKindsForUnsoldUnits()
+		return s.messageKindsForAvailableUnits()
 	}
 	return transferMessageKinds{inStock: allocator.MessageFreed, backordered: allocator.MessageFreedBackorder}
 }
@@ -57,18 +57,17 @@ func (s *State) sendSurplusToAnchor(bucketNo uint32, kinds transferMessageKinds)
 	}
 }
 
-// onUnsoldUnitsReceived runs after a bucket has received a message with units or a policy. Any available units are
-// then known to be unsold rather than just freed. A non-anchor shard forwards its surplus to the anchor. If the
-// anchor has received unsold units, the SKU is not sold out, so the anchor stops setting units aside for the
-// waitlist.
-func (s *State) onUnsoldUnitsReceived(bucketNo uint32, m *allocator.Message) {
+// onUnitsOrPolicyReceived runs after a bucket has received a message with units or a policy. A non-anchor shard
+// forwards its surplus to the anchor, as units that were already available rather than just freed. If the anchor
+// receives such units, the SKU is not sold out, so the anchor stops setting units aside for the waitlist.
+func (s *State) onUnitsOrPolicyReceived(bucketNo uint32, m *allocator.Message) {
 	b := s.stock.at(bucketNo)
 	if !b.isAnchor {
-		s.sendSurplusToAnchor(bucketNo, s.messageKindsForUnsoldUnits())
+		s.sendSurplusToAnchor(bucketNo, s.messageKindsForAvailableUnits())
 		return
 	}
 	if at, listed := s.waitlists.find(bucketNo); listed && m.Kind.CarriesAvailableUnits() {
-		s.waitlists.lists[at].setsAsideUnits = false
+		s.waitlists.lists[at].shouldSetAside = false
 	}
 }
 

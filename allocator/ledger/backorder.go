@@ -11,7 +11,7 @@ import (
 // stock: the anchor adds the units to the available account as if they had arrived, and counts them in
 // bucket.notInStock. A restock adds to the available account too, so it covers the backorders without further
 // bookkeeping. bucket.notInStock also includes units that an inventory count did not find. While it exceeds the limit,
-// nothing is available, and freed or incoming units cover the excess first (see reconcileBucket).
+// nothing is available, and freed or incoming units cover the excess first (see assignAvailableUnits).
 //
 // A reservation takes the in-stock units first. A line that receives other units records how many of its units are
 // backordered. Units that are not in stock travel between shards in separate messages. In a non-anchor shard,
@@ -20,7 +20,7 @@ import (
 // From format 5 on, the anchor counts in bucket.issuedBackorders all not-in-stock units that it has issued to
 // reservations or to other shards. It can therefore compute the following without asking other shards:
 //
-//	unassigned units in stock == available + issuedBackorders - notInStock
+//	unassigned units in stock == available + setAsideUnits + issuedBackorders - notInStock
 //
 // These units go to the backordered lines (see backorder_queue.go).
 

@@ -134,10 +134,10 @@ func (s *State) serveDeferredTickets() error {
 	s.hasDeferredTickets = false
 	for i := range uint32(s.stock.backorderQueues.Len()) {
 		if bucketNo := s.stock.backorderQueues.At(i).bucket; s.stock.hasBackorderTickets(s.stock.at(bucketNo)) {
-			s.reconcileBucket(bucketNo)
+			s.assignAvailableUnits(bucketNo)
 		}
 	}
-	s.emitReadyAndOfferEvents()
+	s.emitPreorderAndWaitlistEvents()
 	return s.stock.checkTouched()
 }
 

@@ -41,9 +41,11 @@ type bucket struct {
 	purgedCommitted allocator.Quantity // The committed units whose sales have neither a record nor a receipt.
 
 	// Shipped units are net of returns. See ship.go.
-	shipped          allocator.Quantity // The units that this shard has shipped or written off.
-	shippedReported  allocator.Quantity // The part of shipped that was reported to the anchor.
-	shippedElsewhere allocator.Quantity // Anchor only: the shipped units that other shards have reported.
+	shipped         allocator.Quantity // The units that this shard has shipped or written off.
+	shippedReported allocator.Quantity // The part of shipped that was reported to the anchor.
+	// Anchor only: the shipped units that other shards have reported, minus the units that they have moved into
+	// this SKU.
+	shippedElsewhere allocator.Quantity
 	purgedShipped    allocator.Quantity // The units that were shipped after their sale's receipt was purged.
 	shipmentCutoff   allocator.Millis   // All units that were sold before this time count as shipped.
 	hasShipments     bool               // A client has reported a shipment of this SKU.

@@ -11,7 +11,7 @@ import (
 // change applies an allocator.Change to an open reservation. The reservation keeps its ID, and the units that it
 // keeps are never available to other buyers.
 //
-// The result reports whether the outcome is final and must be stored under the idempotency key. A rejection that a
+// It reports whether the outcome is final and must be stored under the idempotency key. A rejection that a
 // later attempt might not get is stored too. Otherwise, a delayed duplicate could change a cart that its owner
 // believes to be unchanged and is about to confirm.
 func (s *State) change(cmd *allocator.Change) (final bool) {

@@ -32,7 +32,7 @@ func (s *State) findReservationOrReject(
 
 // receiptOnlySale returns a sale whose record has been replaced by a receipt, or nil if there is no such sale. It
 // always returns nil before format 5, where only returns and shipments use receipts.
-func (s *State) receiptOnlySale(id allocator.ReservationID) *saleRef {
+func (s *State) receiptOnlySale(id allocator.ReservationID) *loadedSale {
 	if s.format5Since == 0 {
 		return nil
 	}
@@ -197,7 +197,7 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 // It rejects a confirmation that names other quantities than were sold. After an exchange, the original quantities
 // are unknown, so it rejects only larger ones. It also rejects the confirmation if all units have been returned,
 // because a client that sees a success would capture the payment.
-func (s *State) replayConfirm(sale *saleRef, cmd *allocator.Confirm) {
+func (s *State) replayConfirm(sale *loadedSale, cmd *allocator.Confirm) {
 	requested := cmd.Lines
 	s.setSaleResult(sale)
 	hasUnits := false

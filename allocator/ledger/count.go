@@ -36,7 +36,7 @@ func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
 			s.stock.edit(bucketNo).lastUntimedCountAt = s.clock.now
 		}
 		s.recallPulledUnits(bucketNo)
-		s.reconcileBucket(bucketNo)
+		s.assignAvailableUnits(bucketNo)
 		if change != 0 {
 			s.emitSKUEvent(allocator.EventStockCounted, bucketNo, change, cmd.Reason)
 		}
@@ -120,10 +120,10 @@ func (s *State) applyCountCorrection(bucketNo uint32, change allocator.Quantity)
 	b.notInStock = b.policy.BackorderLimit + max(0, deficit-available)
 }
 
-// reconcileBucket decides where the available units of a bucket go after a change. At the anchor, it covers the
+// assignAvailableUnits decides where the available units of a bucket go after a change. At the anchor, it covers the
 // shortfall, applies the backorder limit, serves the waitlist and the backorder tickets, and updates
 // allocator.Policy.AnchorNeedsStock. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
-func (s *State) reconcileBucket(bucketNo uint32) {
+func (s *State) assignAvailableUnits(bucketNo uint32) {
 	s.releaseSetAsideUnits(bucketNo)
 	b := s.stock.at(bucketNo)
 	if b.policy.Deleted {
@@ -131,7 +131,7 @@ func (s *State) reconcileBucket(bucketNo uint32) {
 	}
 	switch {
 	case !b.isAnchor:
-		s.reconcileNonAnchorBucket(bucketNo)
+		s.assignNonAnchorUnits(bucketNo)
 		return
 	case b.policy.Deleted:
 		return
@@ -147,9 +147,9 @@ func (s *State) reconcileBucket(bucketNo uint32) {
 	}
 }
 
-// reconcileNonAnchorBucket sends a bucket's surplus to the anchor. It then caps notInStock and pulledUnits, which
+// assignNonAnchorUnits sends a bucket's surplus to the anchor. It then caps notInStock and pulledUnits, which
 // count subsets of the available units.
-func (s *State) reconcileNonAnchorBucket(bucketNo uint32) {
+func (s *State) assignNonAnchorUnits(bucketNo uint32) {
 	s.sendSurplusToAnchor(bucketNo, s.messageKindsForFreedUnits())
 	b := s.stock.at(bucketNo)
 	available := b.accounts[accountAvailable]
@@ -160,14 +160,14 @@ func (s *State) reconcileNonAnchorBucket(bucketNo uint32) {
 	}
 }
 
-// reconcileTouchedBuckets reconciles the buckets that the current command has changed. It skips ordinary SKUs,
-// which have no shortfall, backorders or waitlist and are not deleted.
-func (s *State) reconcileTouchedBuckets() {
+// assignUnitsOfTouchedBuckets calls assignAvailableUnits for the buckets that the current command has changed. It
+// skips ordinary SKUs, which have no shortfall, backorders or waitlist and are not deleted.
+func (s *State) assignUnitsOfTouchedBuckets() {
 	for _, bucketNo := range s.stock.touchedBuckets {
 		b := s.stock.at(bucketNo)
 		if b.policy.AnchorNeedsStock || b.policy.Deleted || b.notInStock != 0 || b.policy.BackorderLimit != 0 ||
 			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 {
-			s.reconcileBucket(bucketNo)
+			s.assignAvailableUnits(bucketNo)
 		}
 	}
 }

@@ -4,8 +4,8 @@ import "stockade/allocator"
 
 // The anchor's leader uses these reads to distribute stock to other shards. See shard/leader/DESIGN.md.
 
-// RemoteBucketCount returns the number of buckets in other shards that have exchanged units with the SKUs that this
-// shard anchors. The number never decreases, because buckets are never freed.
+// RemoteBucketCount returns the number of buckets in other shards to or from which this shard has transferred units
+// of the SKUs that it anchors. The number never decreases, because buckets are never freed.
 func (s *State) RemoteBucketCount() int { return s.stock.numAnchoredFlows }
 
 // HasTransferredWith reports whether this shard has ever sent units of a SKU to a peer, or received any from it.

@@ -2,8 +2,9 @@
 // reservations, and applies the commands of package allocator to them.
 //
 // The ledger is a pure function from (state, command) to (state, result). It uses no clock, randomness, goroutines,
-// files, sockets or logs. Times and IDs arrive with the commands. Two replicas that apply the same commands have
-// byte-identical states, which they verify by comparing state hashes.
+// files, sockets or logs. Times and idempotency keys arrive through the log, and reservation IDs come from a
+// counter in the state. Two replicas that apply the same commands have byte-identical states, which they verify by
+// comparing state hashes.
 //
 // The design follows TigerBeetle's state machine: balances with pending, posted and voided amounts, idempotent IDs,
 // and outcomes as an ordered enum. For sharded stock, it adds buckets, and exactly-once transfers between buckets

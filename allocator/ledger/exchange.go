@@ -45,7 +45,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 
 // selectExchangedUnits selects the unshipped units that an exchange removes from each line. If the request is
 // invalid, it sets a rejection and returns false.
-func (s *State) selectExchangedUnits(sale *saleRef, requested []allocator.Line) bool {
+func (s *State) selectExchangedUnits(sale *loadedSale, requested []allocator.Line) bool {
 	if !sale.hasUnshippedUnits() {
 		s.result.Code = allocator.CodeReservationShipped
 		return false
@@ -56,7 +56,7 @@ func (s *State) selectExchangedUnits(sale *saleRef, requested []allocator.Line) 
 
 // planExchange compares a sale with an exchange command. The lines of the plan are sorted by SKU, so the existing
 // lines keep their relative order.
-func (s *State) planExchange(sale *saleRef, cmd *allocator.Exchange) (plan changePlan) {
+func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan changePlan) {
 	plan.asReserve.Buyer = sale.buyer
 	plan.asReserve.HasAlternatives = cmd.HasAlternatives
 	plan.buyerCountedHere = s.countsAllUnitsOfBuyer(&sale.buyer)
@@ -110,7 +110,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 
 // rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
 // lines keep their units, and new lines start with zero units.
-func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
+func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSale {
 	var recordLines [allocator.MaxLines]records.RecordLine
 	first, _ := sale.lineProgress.Search(sale.indexInPage, 0)
 	for i := range lines {
@@ -142,7 +142,7 @@ func (s *State) rewriteSaleLines(sale *saleRef, lines []changeLine) *saleRef {
 }
 
 // sellAdditionalUnits commits the units that an exchange adds to each line, and returns the updated sale.
-func (s *State) sellAdditionalUnits(sale *saleRef, plan *changePlan) *saleRef {
+func (s *State) sellAdditionalUnits(sale *loadedSale, plan *changePlan) *loadedSale {
 	orderFlags := sale.orderFlags()
 	for i := range sale.lines() {
 		l := &sale.lineBuf[i]
@@ -175,7 +175,7 @@ func (s *State) sellAdditionalUnits(sale *saleRef, plan *changePlan) *saleRef {
 
 // countAddedSaleUnitsForBuyer adds the units that a sale's line is about to gain to the per-buyer counter. It skips
 // a receipt that the limit backfill has yet to count.
-func (s *State) countAddedSaleUnitsForBuyer(sale *saleRef, l *saleLine, added allocator.Quantity) {
+func (s *State) countAddedSaleUnitsForBuyer(sale *loadedSale, l *saleLine, added allocator.Quantity) {
 	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && sale.buyer != (allocator.BuyerHash{})
 	if l.counterRef != nil {
 		line := records.RecordLine{Bucket: l.bucket, Units: *l.units, BuyerCounter: *l.counterRef}

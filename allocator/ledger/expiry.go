@@ -33,8 +33,8 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	}
 	s.stateHash.addExpiry(at, s.records.Page(h.Slot).Seq(h.RecordIndex))
 	s.emitReservationEvent(kind, h)
-	s.reconcileTouchedBuckets()
-	s.emitReadyAndOfferEvents()
+	s.assignUnitsOfTouchedBuckets()
+	s.emitPreorderAndWaitlistEvents()
 	return s.stock.checkTouched()
 }
 

@@ -7,8 +7,8 @@ import "stockade/allocator"
 // inventory count. A report is true no matter when it arrives. The following rules apply from format 5 on:
 //   - The idempotency key of a successful command is retained for the return window, so that the command never
 //     takes effect twice (see package records).
-//   - A report is not rejected because its key is old. A rejected report is not stored, because a later command can
-//     supply what was missing.
+//   - A report is accepted even if its key is older than the retention period. A rejected report is not stored,
+//     because a later command can supply what was missing.
 //   - A report can state when the event happened (movements.go).
 //   - Units that have not arrived do not count as shipped (preorder.go).
 //   - Backorders and the waitlist receive units before new requests do (backorder_queue.go, waitlist.go).
@@ -35,7 +35,7 @@ func (s *State) enableFormat5() {
 	s.issueTicketsForLegacyBackorders()
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		if b := s.stock.at(bucketNo); b.isAnchor && (b.hasWaitlist || b.notInStock != 0 || b.backorderQueuesRef != 0) {
-			s.reconcileBucket(bucketNo) // Under the new rules, waiting buyers may be entitled to more units.
+			s.assignAvailableUnits(bucketNo) // Under the new rules, waiting buyers may be entitled to more units.
 		}
 	}
 }

@@ -427,7 +427,7 @@ func (m *model) reconcile(skus []allocator.SKU) {
 	}
 }
 
-// reconcileBucket covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
+// assignAvailableUnits covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
 // it sends the surplus to the anchor.
 func (m *model) reconcileBucket(b *modelBucket) {
 	if !b.IsAnchor {

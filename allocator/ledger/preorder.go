@@ -18,7 +18,7 @@ import (
 
 // createPreorder turns a sale with backordered units into a pre-order, and requests a ticket for each backordered
 // line. It has no effect on other sales.
-func (s *State) createPreorder(sale *saleRef) {
+func (s *State) createPreorder(sale *loadedSale) {
 	s.markAsPreorder(sale)
 	for i, l := range sale.lines() {
 		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, sale.backorderedUnits(i))
@@ -27,7 +27,7 @@ func (s *State) createPreorder(sale *saleRef) {
 
 // markAsPreorder marks all lines of a sale as waiting for units, if any line has backordered units. It requests no
 // tickets.
-func (s *State) markAsPreorder(sale *saleRef) {
+func (s *State) markAsPreorder(sale *loadedSale) {
 	if sale.firstBackorderedLine() < 0 {
 		return
 	}
@@ -41,12 +41,12 @@ func (s *State) markAsPreorder(sale *saleRef) {
 }
 
 // backorderedUnits returns the number of a line's units that have not arrived.
-func (sale *saleRef) backorderedUnits(line int) allocator.Quantity {
+func (sale *loadedSale) backorderedUnits(line int) allocator.Quantity {
 	return allocator.Quantity(sale.lineProgress.Get(sale.indexInPage, line).Backordered)
 }
 
 // firstBackorderedLine returns the index of the first line with backordered units, or -1 if there is none.
-func (sale *saleRef) firstBackorderedLine() int {
+func (sale *loadedSale) firstBackorderedLine() int {
 	for i := range sale.numLines {
 		if sale.backorderedUnits(i) > 0 {
 			return i
@@ -57,7 +57,7 @@ func (sale *saleRef) firstBackorderedLine() int {
 
 // findLineForTicket returns the open or confirmed reservation with sequence number seq, and the index of its line
 // for a bucket. It returns nil if the reservation has ended otherwise, was purged, or has no such line.
-func (s *State) findLineForTicket(bucketNo uint32, seq uint64) (sale *saleRef, line int) {
+func (s *State) findLineForTicket(bucketNo uint32, seq uint64) (sale *loadedSale, line int) {
 	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
 	if h, ok := s.records.FindBySeq(seq); !ok {
 		sale = s.saleFromReceipt(id)
@@ -87,7 +87,7 @@ func (s *State) fillBackorder(bucketNo uint32, seq uint64, units allocator.Quant
 
 // markPreorderReadyIfFilled marks a pre-order as ready to ship if it no longer has backordered units, and queues
 // its event. It has no effect on other sales.
-func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
+func (s *State) markPreorderReadyIfFilled(sale *loadedSale) {
 	if !sale.lineProgress.Get(sale.indexInPage, 0).AwaitsUnits() || sale.firstBackorderedLine() >= 0 {
 		return
 	}
@@ -109,7 +109,7 @@ func (s *State) markPreorderReadyIfFilled(sale *saleRef) {
 //
 // Released units reduce the backordered units first. Units that leave the warehouse reduce the in-stock units
 // first. A shipment of more units than have arrived is accepted, and the next restock covers the difference.
-func (s *State) reducePreorderUnshipped(sale *saleRef, i int, units allocator.Quantity, leavesWarehouse bool) {
+func (s *State) reducePreorderUnshipped(sale *loadedSale, i int, units allocator.Quantity, leavesWarehouse bool) {
 	l := &sale.lineBuf[i]
 	if !sale.lineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
 		return

@@ -183,7 +183,7 @@ func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
 type LevelFingerprint struct {
 	shards        int
 	hasBucket     bool
-	policyVersion uint64 // The policy version.
+	policyVersion uint64
 	accounts      [numAccounts]allocator.Quantity
 	netInflow     allocator.Quantity
 	sent          allocator.Quantity

@@ -34,7 +34,7 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 // selectReturnedUnits selects the shipped and the unshipped units that a return takes from each line. It sets a
 // rejection and returns false if the return names more units than a line has. It does the same if a line has both
 // kinds of units and the return does not say which kind it means.
-func (s *State) selectReturnedUnits(sale *saleRef, cmd *allocator.Return) bool {
+func (s *State) selectReturnedUnits(sale *loadedSale, cmd *allocator.Return) bool {
 	returnable := s.lineBuf[:sale.numLines]
 	for i, l := range sale.lines() {
 		quantity := returnableUnits(cmd.From, allocator.Quantity(*l.units), l.shipped)
@@ -74,7 +74,7 @@ func returnableUnits(from allocator.ReturnSource, units, shipped allocator.Quant
 }
 
 // returnSelectedUnits applies the return of the units that selectReturnedUnits has selected.
-func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.Millis) {
+func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocator.Millis) {
 	for i := range sale.lines() {
 		l := &sale.lineBuf[i]
 		q := l.selectedUnshipped + l.selectedShipped
@@ -104,7 +104,7 @@ func (s *State) returnSelectedUnits(sale *saleRef, writeOff bool, at allocator.M
 // unarrivedUnitsInWriteOff returns how many units of a write-off have not arrived yet. They cannot be damaged or
 // lost, so they are released instead. The rules of format 5 write them off, which destroys units of the next
 // restock.
-func (s *persistentState) unarrivedUnitsInWriteOff(sale *saleRef, line int, writeOff bool) allocator.Quantity {
+func (s *persistentState) unarrivedUnitsInWriteOff(sale *loadedSale, line int, writeOff bool) allocator.Quantity {
 	if !writeOff || !s.usesRules6() {
 		return 0
 	}
@@ -114,7 +114,7 @@ func (s *persistentState) unarrivedUnitsInWriteOff(sale *saleRef, line int, writ
 }
 
 // selectedLines lists the units of a sale that the current command has returned or shipped.
-func (s *persistentState) selectedLines(sale *saleRef) (lines []allocator.Line) {
+func (s *persistentState) selectedLines(sale *loadedSale) (lines []allocator.Line) {
 	for _, l := range sale.lines() {
 		if q := l.selectedUnshipped + l.selectedShipped; q > 0 {
 			lines = append(lines, allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: q})
@@ -124,7 +124,7 @@ func (s *persistentState) selectedLines(sale *saleRef) (lines []allocator.Line) 
 }
 
 // subtractReturnFromBuyerCounter removes returned units from the per-buyer counter.
-func (s *State) subtractReturnFromBuyerCounter(sale *saleRef, l *saleLine, q allocator.Quantity) {
+func (s *State) subtractReturnFromBuyerCounter(sale *loadedSale, l *saleLine, q allocator.Quantity) {
 	switch {
 	case l.counterRef == nil:
 		s.buyerCounters.subtractPurgedUnits(&sale.buyer, l.bucket, q)

@@ -7,10 +7,10 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// saleRef gives uniform access to a confirmed reservation, whether it is stored as a record or as a receipt. It points
+// loadedSale gives uniform access to a confirmed reservation, whether it is stored as a record or as a receipt. It points
 // into a writable page and is valid only during the current command. findLineForTicket also uses it for open
 // reservations.
-type saleRef struct {
+type loadedSale struct {
 	id                    allocator.ReservationID
 	record                records.Handle // Valid unless receiptOnly is true.
 	receiptOnly           bool           // The record was purged.
@@ -42,7 +42,7 @@ type saleLine struct {
 // findSaleOrReject loads a confirmed reservation into s.currentSale and returns it. It also finds a sale that has
 // only a receipt, if allowReceipt is true or format 5 is enabled. If there is no such sale, it sets a rejection,
 // returns nil, and reports whether the rejection is final.
-func (s *State) findSaleOrReject(id allocator.ReservationID, allowReceipt bool) (sale *saleRef, final bool) {
+func (s *State) findSaleOrReject(id allocator.ReservationID, allowReceipt bool) (sale *loadedSale, final bool) {
 	if allowReceipt || s.format5Since != 0 {
 		sale = s.saleFromReceipt(id)
 	}
@@ -64,7 +64,7 @@ func (s *State) findSaleOrReject(id allocator.ReservationID, allowReceipt bool) 
 
 // rejectIfReturnWindowExpired rejects the command if the return window of a sale has ended, and reports whether it
 // did. The window of an unfilled pre-order never ends.
-func (s *State) rejectIfReturnWindowExpired(sale *saleRef) bool {
+func (s *State) rejectIfReturnWindowExpired(sale *loadedSale) bool {
 	if !s.returnWindowExpired(sale.returnWindowStart) || s.format5Since != 0 && sale.firstBackorderedLine() >= 0 {
 		return false
 	}
@@ -79,7 +79,7 @@ func (s *persistentState) recordWasPurged(id allocator.ReservationID) bool {
 }
 
 // saleFromRecord loads a record into s.currentSale and returns it.
-func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *saleRef {
+func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *loadedSale {
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
 	sale := &s.currentSale
@@ -108,7 +108,7 @@ func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *sa
 
 // saleFromReceipt loads a receipt into s.currentSale and returns it. It returns nil if the reservation still has a
 // record, or has no receipt.
-func (s *State) saleFromReceipt(id allocator.ReservationID) *saleRef {
+func (s *State) saleFromReceipt(id allocator.ReservationID) *loadedSale {
 	if !s.recordWasPurged(id) {
 		return nil
 	}
@@ -141,15 +141,15 @@ func (s *State) saleFromReceipt(id allocator.ReservationID) *saleRef {
 	return sale
 }
 
-func (sale *saleRef) lines() []saleLine { return sale.lineBuf[:sale.numLines] }
+func (sale *loadedSale) lines() []saleLine { return sale.lineBuf[:sale.numLines] }
 
 // hasUnshippedUnits reports whether any line has units that were neither shipped nor returned.
-func (sale *saleRef) hasUnshippedUnits() bool {
+func (sale *loadedSale) hasUnshippedUnits() bool {
 	return slices.ContainsFunc(sale.lines(), func(l saleLine) bool { return allocator.Quantity(*l.units) > l.shipped })
 }
 
 // orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.LineProgress.OrderFlags.
-func (sale *saleRef) orderFlags() uint8 {
+func (sale *loadedSale) orderFlags() uint8 {
 	at, _ := sale.lineProgress.Search(sale.indexInPage, 0)
 	if at < len(*sale.lineProgress) && (*sale.lineProgress)[at].RecordIndex == sale.indexInPage {
 		return (*sale.lineProgress)[at].OrderFlags
@@ -158,7 +158,7 @@ func (sale *saleRef) orderFlags() uint8 {
 }
 
 // setSaleResult adds the current state of a sale to the result.
-func (s *State) setSaleResult(sale *saleRef) {
+func (s *State) setSaleResult(sale *loadedSale) {
 	if !sale.receiptOnly {
 		s.setReservationResult(sale.record)
 		return
@@ -188,7 +188,7 @@ func (s *State) setSaleResult(sale *saleRef) {
 
 // editLineProgress returns the shipped, returned and backordered units of a line for writing, and creates the entry
 // if needed. The pointer is valid until the next call.
-func (s *State) editLineProgress(sale *saleRef, lineIndex int) *records.LineProgress {
+func (s *State) editLineProgress(sale *loadedSale, lineIndex int) *records.LineProgress {
 	before := len(*sale.lineProgress)
 	m := sale.lineProgress.Edit(sale.indexInPage, lineIndex)
 	s.records.Receipts.ProgressCount += len(*sale.lineProgress) - before

@@ -47,7 +47,7 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 // selectShippedUnits selects the units that a shipment takes from each line. It selects none from a line that
 // already counts as shipped because of the shipment cutoff. If the request is invalid, it sets a rejection and
 // returns false.
-func (s *State) selectShippedUnits(sale *saleRef, requested []allocator.Line) bool {
+func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line) bool {
 	// A shipment of an unfilled pre-order must name its lines. Otherwise, a retry would ship units that arrived since.
 	if i := sale.firstBackorderedLine(); i >= 0 && len(requested) == 0 && s.format5Since != 0 {
 		s.result.Code = allocator.CodeReservationBackordered
@@ -75,7 +75,7 @@ func (s *State) selectShippedUnits(sale *saleRef, requested []allocator.Line) bo
 	return ok
 }
 
-func (s *State) shipLine(sale *saleRef, i int) {
+func (s *State) shipLine(sale *loadedSale, i int) {
 	l := &sale.lineBuf[i]
 	if l.selectedUnshipped == 0 {
 		return
@@ -187,7 +187,7 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 	}
 	s.ensureReceiptsEnabled()
 	before := min(cmd.Before, s.clock.now) // The cutoff must not cover future sales.
-	q := s.sweepUnshippedSales(bucketNo, before)
+	q := s.countAndUnindexUnshippedSales(bucketNo, before)
 	b := s.stock.edit(bucketNo)
 	if before > s.records.Receipts.PurgedSalesUntil {
 		q += b.purgedCommitted
@@ -200,12 +200,12 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 	s.reportShippedUnits(bucketNo, s.clampToSaleTime(before, cmd.At))
 }
 
-// sweepUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those
+// countAndUnindexUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those
 // whose receipts were purged. It removes their sales from the sales index, so the caller must mark the units as
 // shipped.
 //
 // A pre-order counts as sold when its last unit arrives, and an exchanged line when it last grew.
-func (s *State) sweepUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
+func (s *State) countAndUnindexUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
 	b := s.stock.at(bucketNo)
 	units := s.stock.shippableUnits(b) - b.purgedCommitted
 	s.records.SweepSales(bucketNo, before, func(line records.SoldLine) (keep bool) {

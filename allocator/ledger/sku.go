@@ -120,7 +120,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	if policy.LowAt > 0 || policy.BackorderLimit > 0 || b.notInStock > 0 {
 		s.ensureReceiptsEnabled()
 	}
-	s.reconcileBucket(bucketNo) // This can change the version again.
+	s.assignAvailableUnits(bucketNo) // This can change the version again.
 	s.setVersionResult(bucketNo)
 }
 
@@ -174,8 +174,8 @@ func (s *State) setVersionResult(bucketNo uint32) {
 	s.result.Version, s.result.InternalChanges = policy.Version, policy.InternalChanges
 }
 
-// setAnchorNeedsStock changes allocator.Policy.AnchorNeedsStock and replicates the change. From format 6 on, clients cannot see
-// the change: it does not affect the public version or the update time, and it emits no event.
+// setAnchorNeedsStock changes allocator.Policy.AnchorNeedsStock and replicates the change. From format 6 on,
+// clients cannot see the change: it does not affect the public version or the update time, and it emits no event.
 func (s *State) setAnchorNeedsStock(bucketNo uint32, needsStock bool) {
 	policy := s.stock.at(bucketNo).policy
 	policy.Version++

@@ -359,7 +359,7 @@ func (r snapshotReader) readWaitlist(s *State) {
 		l.minUnits = min(l.minUnits, t.units)
 	}
 	if r.Version > 3 {
-		l.setAsideDeadline, l.setsAsideUnits = r.readTime("waitlist accumulation deadline"), r.Flag()
+		l.setAsideDeadline, l.shouldSetAside = r.readTime("waitlist accumulation deadline"), r.Flag()
 	}
 	r.Check(len(l.entries) > 0, "empty waitlist")
 	if r.Err == nil {

@@ -192,7 +192,7 @@ func (w *waitlists) writeTo(out *container.SnapshotWriter) {
 		}
 		if out.Version > 3 {
 			out.Uint64s(uint64(l.setAsideDeadline))
-			out.Flag(l.setsAsideUnits)
+			out.Flag(l.shouldSetAside)
 		}
 	}
 }

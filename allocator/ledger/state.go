@@ -119,7 +119,7 @@ type State struct {
 	linePlanBuf             [allocator.MaxLines]linePlan
 	lineBuf                 [allocator.MaxLines]allocator.Line
 	progressLineBufs        [3][allocator.MaxLines]allocator.Line // For shipped, returned and backordered lines.
-	currentSale             saleRef
+	currentSale             loadedSale
 	changeLineBuf           [2 * allocator.MaxLines]changeLine
 	resolvedWaitlistEntries []records.Handle          // Entries that got an offer or were canceled, and need an event.
 	readyPreorders          []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
@@ -246,7 +246,7 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	if err := s.dispatch(command); err != nil {
 		return out, s.fail(err)
 	}
-	s.reconcileTouchedBuckets()
+	s.assignUnitsOfTouchedBuckets()
 	if err := s.stock.checkTouched(); err != nil {
 		return out, s.fail(err)
 	}
@@ -259,7 +259,7 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	s.stateHash.addCommand(cmd, out[start:])
 	s.emitCommandEvent(out[start:])
 	if len(s.resolvedWaitlistEntries)+len(s.readyPreorders) > 0 {
-		s.emitReadyAndOfferEvents()
+		s.emitPreorderAndWaitlistEvents()
 	}
 	return out, nil
 }
@@ -398,7 +398,7 @@ func (s *State) SkipUsedIDs() { s.records.SkipUsedSeqs(s.clock.now) }
 // Now returns the log time, which is the highest timestamp so far.
 func (s *persistentState) Now() allocator.Millis { return s.clock.now }
 
-// Applied returns the total number of commands applied.
+// AppliedCommands returns the total number of commands applied.
 func (s *persistentState) Applied() uint64 { return s.stateHash.numCommands }
 
 // Hash returns the state hash after the last command. It is equal on all replicas that have applied the same
@@ -409,8 +409,8 @@ func (s *persistentState) Hash() uint64 { return s.stateHash.hash }
 // Config returns the configuration with defaults filled in.
 func (s *persistentState) Config() Config { return s.cfg }
 
-// LatestHashCheckpoint returns the most recent stored pair of Applied and Hash. Replicas that are further ahead can
-// still verify such a pair. It returns false before the first checkpoint.
+// LatestHashCheckpoint returns the number of applied commands and the state hash at the most recent checkpoint.
+// Replicas that are further ahead can still verify such a pair. It returns false before the first checkpoint.
 func (s *persistentState) LatestHashCheckpoint() (applied, hash uint64, ok bool) {
 	return s.stateHash.latestCheckpoint()
 }

@@ -23,6 +23,6 @@ func (s *State) setSalesGeneration(generation allocator.SalesGeneration) {
 	}
 	s.salesGeneration = generation
 	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
-		s.reconcileBucket(l.bucket)
+		s.assignAvailableUnits(l.bucket)
 	}
 }

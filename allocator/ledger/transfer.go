@@ -23,7 +23,7 @@ func (s *State) transferOut(cmd *allocator.TransferOut) {
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
-	s.sendUnits(bucketNo, cmd.To, grant, s.messageKindsForUnsoldUnits())
+	s.sendUnits(bucketNo, cmd.To, grant, s.messageKindsForAvailableUnits())
 	s.result.Granted = grant
 }
 
@@ -116,7 +116,7 @@ func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
 		s.stock.edit(bucketNo).pulledUnits += m.Quantity
 	}
 	if s.usesRules6() && !s.stock.at(bucketNo).policy.Deleted {
-		s.onUnsoldUnitsReceived(bucketNo, m)
+		s.onUnitsOrPolicyReceived(bucketNo, m)
 	}
 }
 

@@ -45,7 +45,7 @@ type waitlist struct {
 	bucket           uint32
 	minUnits         uint32 // No entry requests fewer units than this.
 	entries          []waitlistEntry
-	setsAsideUnits   bool             // The SKU is sold out, so incoming units are set aside for the first entry.
+	shouldSetAside   bool             // The SKU is sold out, so incoming units are set aside for the first entry.
 	setAsideDeadline allocator.Millis // When the set-aside units go to later entries, or zero.
 }
 
@@ -162,7 +162,7 @@ func (s *State) joinWaitlist(
 	s.records.OpenReservation(h, page, s.clock.now+MaxWaitlistTime)
 	s.stock.adjustWaitlistCount(line.bucket, 1)
 	s.updateWaitlistAtAnchor(line.bucket, page.Seq(h.RecordIndex), line.Quantity, cmd.EligibleAt)
-	s.reconcileBucket(line.bucket)
+	s.assignAvailableUnits(line.bucket)
 	s.setReservationResult(h)
 	if s.result.Reservation.Status == allocator.StatusWaiting {
 		s.commandEvent = allocator.EventWaitlisted
@@ -254,9 +254,9 @@ func (s *persistentState) offerTTL(p *records.Page, r *records.Record) allocator
 	return ttl
 }
 
-// emitReadyAndOfferEvents emits the pending events of pre-orders that were filled, and of waitlist entries that got
+// emitPreorderAndWaitlistEvents emits the pending events of pre-orders that were filled, and of waitlist entries that got
 // an offer or were canceled. It overwrites s.result.
-func (s *State) emitReadyAndOfferEvents() {
+func (s *State) emitPreorderAndWaitlistEvents() {
 	s.emitPreorderReadyEvents()
 	for _, h := range s.resolvedWaitlistEntries {
 		kind := allocator.EventOffered
@@ -296,7 +296,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 	blocked := false
 	for ; next < len(list.entries); next++ {
 		offerable := s.offerableUnits(bucketNo)
-		if offerable <= 0 || !list.setsAsideUnits && offerable < allocator.Quantity(list.minUnits) {
+		if offerable <= 0 || !list.shouldSetAside && offerable < allocator.Quantity(list.minUnits) {
 			break
 		}
 		entry := list.entries[next]
@@ -309,7 +309,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 			list.setAsideDeadline = 0
 			continue
 		}
-		if units > s.offerableUnits(bucketNo) && units <= MaxSetAsideQuantity && list.setsAsideUnits {
+		if units > s.offerableUnits(bucketNo) && units <= MaxSetAsideQuantity && list.shouldSetAside {
 			s.setAsideForFirstEntry(bucketNo, list)
 		}
 		skipped = append(skipped, entry)
@@ -318,7 +318,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 	if next == len(list.entries) { // Otherwise, a later entry may request fewer units.
 		list.minUnits = minUnits
 	}
-	list.setsAsideUnits = s.format5Since != 0 && s.offerableUnits(bucketNo) == 0 || list.setsAsideUnits && blocked
+	list.shouldSetAside = s.format5Since != 0 && s.offerableUnits(bucketNo) == 0 || list.shouldSetAside && blocked
 	if s.stock.at(bucketNo).setAsideUnits == 0 {
 		list.setAsideDeadline = 0
 	}
@@ -331,8 +331,8 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 // deadline for that has passed.
 func (s *State) setAsideForFirstEntry(bucketNo uint32, list *waitlist) {
 	list.setAsideDeadline = cmp.Or(list.setAsideDeadline, min(s.clock.now+MaxSetAsideTime, allocator.MaxLogTime))
-	list.setsAsideUnits = s.waitlists.scheduleIfFuture(s.clock.now, list.setAsideDeadline)
-	if list.setsAsideUnits {
+	list.shouldSetAside = s.waitlists.scheduleIfFuture(s.clock.now, list.setAsideDeadline)
+	if list.shouldSetAside {
 		b := s.stock.edit(bucketNo)
 		s.waitlists.scheduleIfFuture(s.clock.now, b.policy.SaleEnds)
 		b.setAsideUnits = uint32(b.accounts[accountAvailable])
@@ -349,8 +349,8 @@ func (s *State) releaseSetAsideUnits(bucketNo uint32) {
 	}
 }
 
-// unblockWaitlistEntry applies an allocator.ActivateWaitlistEntry, which reports that no earlier request is left in the wait queue.
-// The entry can then receive an offer.
+// unblockWaitlistEntry applies an allocator.ActivateWaitlistEntry, which reports that no earlier request is left in
+// the wait queue. The entry can then receive an offer.
 func (s *State) unblockWaitlistEntry(id allocator.ReservationID) {
 	h, ok := s.records.FindBySeq(id.Seq)
 	if !ok || id.Shard != s.cfg.Shard {
@@ -366,7 +366,7 @@ func (s *State) unblockWaitlistEntry(id allocator.ReservationID) {
 		l := &s.waitlists.lists[listIndex]
 		l.entries = slices.Clone(l.entries)
 		l.entries[i].blockedUntil = 0
-		s.stock.edit(bucketNo) // Touch the bucket, so that it is reconciled.
+		s.stock.edit(bucketNo) // Touch the bucket, so that assignAvailableUnits runs for it.
 	}
 }
 
@@ -402,12 +402,12 @@ func (s *State) serveDueWaitlists() error {
 	}
 	s.waitlists.nextDueAt = 0
 	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
-		s.reconcileBucket(l.bucket)
+		s.assignAvailableUnits(l.bucket)
 		for _, t := range l.entries {
 			s.waitlists.scheduleIfFuture(s.clock.now, t.blockedUntil)
 		}
 	}
-	s.emitReadyAndOfferEvents()
+	s.emitPreorderAndWaitlistEvents()
 	return s.stock.checkTouched()
 }
 
@@ -428,7 +428,7 @@ func (s *State) closeWaitlist(bucketNo uint32) {
 // entry for a deleted SKU.
 func (s *State) onWaitlistMessage(bucketNo uint32, from allocator.ShardID, m *allocator.Message) {
 	s.ensureReceiptsEnabled()
-	// Touch the bucket, so that it is reconciled. There may be enough units for the new entry.
+	// Touch the bucket, so that assignAvailableUnits runs for it. There may be enough units for the new entry.
 	b := s.stock.edit(bucketNo)
 	t := ticket{seq: m.Ticket, units: uint32(m.Quantity), homeShard: from}
 	switch {

@@ -43,7 +43,7 @@ type Receipt struct {
 type OperationReceipt struct {
 	key         allocator.Key
 	Fingerprint allocator.Fingerprint
-	// The changed SKU's bucket plus one, or zero for an operation on a reservation.
+	// BucketRef is the changed SKU's bucket plus one, or zero for an operation on a reservation.
 	Bucket      uint32
 	recordIndex uint8 // The index that the record had in its page.
 	Kind        allocator.Kind
@@ -60,8 +60,8 @@ type ReceiptPage struct {
 	Number     uint64
 	epoch      uint64
 	BaseTime   allocator.Millis
-	LastEnded  allocator.Millis
-	Receipts   []Receipt // Sorted by record index.
+	LastEnded  allocator.Millis // The latest time at which a return window in this page started.
+	Receipts   []Receipt        // Sorted by record index.
 	lines      []ReceiptLine
 	Progress   ProgressList
 	operations []OperationReceipt // Sorted by record index.

@@ -10,7 +10,8 @@ import (
 // Record stores one reservation or one completed idempotent operation, together with its idempotency key. It takes
 // 64 bytes and contains no pointers. Its page stores its variable-length data and its expiry time.
 //
-// The record of an operation reuses some fields for the stored result. See Table.StoreResult.
+// The record of an operation reuses some fields for the stored result (see Table.StoreResult). Its FirstLine.Bucket
+// is the changed SKU's bucket plus one, or zero if there is none.
 type Record struct {
 	Key              allocator.Key
 	Fingerprint      allocator.Fingerprint
@@ -45,7 +46,7 @@ type RecordLine struct {
 	Bucket uint32
 	// The reserved or sold units. A cancellation or an expiry does not reset them.
 	Units uint32
-	// BuyerCounter is the number of the per-buyer counter plus one, or zero if there is none.
+	// BuyerCounterRef is the index of the per-buyer counter plus one, or zero if there is none.
 	BuyerCounter uint32
 }
 

@@ -45,7 +45,7 @@ func (r *tableReader) readRecords(t *Table) {
 	if _, ok := t.SlotOf(last); !ok && t.lastSeq%RecordsPerPage != 0 {
 		r.Fail("the last page is missing")
 	}
-	t.fixFirstExpiry()
+	t.makeTopExpiryExact()
 }
 
 func (r *tableReader) readReceipts(table *Table) {

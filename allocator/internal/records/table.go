@@ -120,7 +120,7 @@ func (t *Table) SortedPages() iter.Seq2[uint32, *Page] {
 // with that slot refers to a receipt.
 func (t *Table) Page(slot uint32) *Page { return t.pages[slot] }
 
-// PageNumbers returns the sorted numbers of the pages in the range from (inclusive) to to (exclusive).
+// PageNumbers returns the sorted numbers of the pages in the half-open range [from, to).
 func (t *Table) PageNumbers(from, to uint64) []uint64 {
 	all := make([]uint64, 0, len(t.pages))
 	for _, p := range t.pages {
@@ -222,9 +222,9 @@ func (t *Table) slotForNextRecord(now allocator.Millis) uint32 {
 }
 
 // After a restore or an election, a shard skips ahead to the page number that it would have reached by starting one
-// page every skipMillisPerPage since skipEpoch, which is the year 2000. That rate is 128,000 records per second,
-// which no shard sustains. All earlier records therefore have lower numbers, including records in log entries that
-// were lost.
+// page every skipMillisPerPage since skipEpoch, which is the year 2000. That rate is 128,000 records per second. As
+// long as the shard's average rate since its previous skip is lower, all earlier records have lower numbers,
+// including records in log entries that were lost.
 //
 // The skip never reaches the last quarter of the numbers, so that a clock that is wrong by decades cannot use them
 // up.
@@ -426,7 +426,7 @@ func (t *Table) StoreResult(h Handle, result allocator.StoredResult, now allocat
 // Extend moves the expiry of an open reservation to a later time.
 func (t *Table) Extend(h Handle, expires allocator.Millis) {
 	t.Edit(h.Slot).expires[h.RecordIndex] = uint64(expires)
-	t.fixFirstExpiry()
+	t.makeTopExpiryExact()
 }
 
 // SetExpiry sets the expiry of an open reservation. Unlike Extend, it also accepts an earlier time.
@@ -436,7 +436,7 @@ func (t *Table) SetExpiry(h Handle, at allocator.Millis) {
 	if e := t.expiryQueue.entryFor(h.Slot); at < e.at || at == e.at && h.RecordIndex < int(e.recordIndex) {
 		t.expiryQueue.set(pageDeadline{at, p.Number, h.Slot, uint32(h.RecordIndex)})
 	}
-	t.fixFirstExpiry()
+	t.makeTopExpiryExact()
 }
 
 // EndReservation sets the final status of a reservation. It also accepts an expired reservation that is confirmed
@@ -457,7 +457,7 @@ func (t *Table) EndReservation(h Handle, status allocator.Status, now allocator.
 		t.indexSale(p, h.RecordIndex)
 	}
 	t.reschedulePage(h.Slot)
-	t.fixFirstExpiry()
+	t.makeTopExpiryExact()
 }
 
 // reschedulePage removes a page without open reservations from expiryQueue, and adds it to purgeQueue if it is
@@ -496,8 +496,8 @@ func (t *Table) NextPurge() (slot uint32, at allocator.Millis, ok bool) {
 	return 0, 0, false
 }
 
-// fixFirstExpiry recomputes the top entry of expiryQueue until that entry is exact.
-func (t *Table) fixFirstExpiry() {
+// makeTopExpiryExact recomputes the top entry of expiryQueue until that entry is exact.
+func (t *Table) makeTopExpiryExact() {
 	for e := t.expiryQueue.top(); e != nil; e = t.expiryQueue.top() {
 		p := t.pages[e.slot]
 		if p.expires[e.recordIndex] == uint64(e.at) {
@@ -549,10 +549,10 @@ func (t *Table) Count() (all, open int) { return t.count, t.openCount }
 // MemoryBytes returns an estimate of the memory that records, receipts and their indexes use.
 func (t *Table) MemoryBytes() int64 {
 	const (
-		pageBytes  = RecordsPerPage*(64+8) + 168
-		lineBytes  = 12
-		eventBytes = 24 + 4
+		pageBytes      = RecordsPerPage*(64+8) + 168
+		lineBytes      = 12
+		heapEntryBytes = 24 + 4
 	)
-	pages := int64(t.byNumber.Len())*(pageBytes+eventBytes) + t.lineCount*lineBytes + t.textBytes
+	pages := int64(t.byNumber.Len())*(pageBytes+heapEntryBytes) + t.lineCount*lineBytes + t.textBytes
 	return pages + t.byKey.MemoryBytes() + t.byNumber.MemoryBytes() + t.Receipts.memoryBytes() + t.sales.memoryBytes()
 }
