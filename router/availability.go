@@ -12,7 +12,7 @@ import (
 
 // AvailabilityAsync reports how many units of a SKU can be reserved. A strong read is linearizable. Other reads may
 // be stale by a few milliseconds, and use the cached levels if possible. A read that needs the shards runs on its
-// own goroutine. It can be rejected with CodeSKUNotFound.
+// own goroutine. Any read can be rejected with CodeSKUNotFound.
 func (r *stockOps) AvailabilityAsync(ctx context.Context, sku string, strong bool, done func(api.Availability, error)) {
 	if err := r.acquirePermits(ctx, priorityRead, onePermit); err != nil {
 		done(api.Availability{}, err)
@@ -158,8 +158,9 @@ func (r *stockOps) availabilityFromLevels(sku allocator.SKU) (a api.Availability
 	return a, err == nil && len(bundleList{}.appendIfBundle(cut, &a)) == 0
 }
 
-// computeAvailability sums up the shards' reports on a SKU. The result counts sets of the given number of units, as a
-// bundle needs them. It returns a *Rejection if the SKU does not exist.
+// computeAvailability sums up the shards' reports on a SKU. The result counts sets of the given number of units: 1
+// for an ordinary read, or the quantity that one bundle needs of a component. It returns a *Rejection if the SKU
+// does not exist.
 func (r *stockOps) computeAvailability(
 	sku allocator.SKU, units allocator.Quantity, cut shardrpc.CutResult, asOf time.Time,
 ) (api.Availability, error) {

@@ -123,6 +123,7 @@ type bundleAvailability struct {
 	maxBundles int64
 }
 
+// bundleList collects the bundles among the SKUs of a read, for fillBundleAvailability.
 type bundleList []bundleAvailability
 
 // appendIfBundle appends the SKU of a cut to the list if that SKU is a bundle.
@@ -136,6 +137,7 @@ func (b bundleList) appendIfBundle(cut allocator.Cut, result *api.Availability) 
 	return b
 }
 
+// componentCheckKey is the context key of the function that WithComponentCheck stores.
 type componentCheckKey struct{}
 
 // WithComponentCheck returns a context whose requests may reserve a bundle only if check returns nil for each

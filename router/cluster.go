@@ -27,7 +27,7 @@ const (
 type clusterOps struct {
 	*core
 
-	// Nodes holds it while reading, so that concurrent requests share the result.
+	// mu guards the cached status. Nodes holds mu while it reads, so that concurrent requests share the result.
 	mu           sync.Mutex
 	cachedStatus api.Cluster
 	cachedAt     time.Time

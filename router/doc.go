@@ -10,6 +10,7 @@
 //   - Reads of stock: availability.go, stock.go and list.go.
 //   - Changes of SKUs: skus.go, count.go, move.go and delete.go.
 //   - The cluster: cluster.go, members.go and cluster_settings.go.
+//   - The event stream: events.go.
 //
 // All operations pass the admission control in admission.go. Every write to a shard becomes a proposal
 // (proposal.go).

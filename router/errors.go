@@ -11,7 +11,7 @@ import (
 
 // Rejection is a business decision against a request, such as insufficient stock. Nothing was changed.
 type Rejection struct {
-	Code allocator.Code // It is never CodeOK or an internal code.
+	Code allocator.Code // Code is never CodeOK or an internal code.
 
 	// SKU, Requested, Available and Limit give details for the codes to which they apply.
 	SKU       allocator.SKU

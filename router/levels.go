@@ -11,8 +11,8 @@ import (
 )
 
 // This file contains the two decisions that a router makes from cached stock levels: which shard gets a request
-// that any shard may process, and which requests it rejects immediately. Only a shard's log can grant a
-// reservation.
+// that any shard may process, and which requests the router rejects immediately. The router never accepts a
+// reservation by itself. Only a command in a shard's log can do that.
 //
 // Both decisions apply only to requests without an idempotency key and without a buyer. A buyer determines the home
 // shard. A request with a key may be a retry, and only its home shard has the first result. That shard's leader
@@ -21,16 +21,17 @@ import (
 // Levels is the router's cache of the shards' stock levels. *levels.Table implements it, even if the pointer is
 // nil.
 type Levels interface {
-	// Want keeps the levels of a SKU up to date for a while. It returns false if the cache is full.
+	// RecordUse records a use of a SKU, so that the cache keeps its levels up to date for a while. It returns false
+	// if the SKU is not tracked, because it is rarely used or the cache is full.
 	RecordUse(sku allocator.SKU) bool
 	// Cut returns the levels of all shards if they are cached. They include every change before asOf.
 	Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool)
-	// Left returns the number of units that are available or in transit, according to the cached levels.
+	// AvailableUnits returns the number of units that are available or in transit, according to the cached levels.
 	AvailableUnits(sku allocator.SKU) (units allocator.Quantity, ok bool)
 	// SoldOut reports whether fresh levels prove that fewer than the given units are available or in transit on all
 	// shards together.
 	SoldOut(sku allocator.SKU, units allocator.Quantity) bool
-	// Stocked returns the shards that have available units, in descending order of units.
+	// ShardsWithStock returns the shards that have available units, in descending order of units.
 	ShardsWithStock(sku allocator.SKU) []levels.ShardStock
 }
 

@@ -228,6 +228,8 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 	return api.Operations{Operations: ops}
 }
 
+// shardOperations returns the steps that remain until a shard has the replicas and the leader that the
+// configuration specifies.
 func shardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
 	hosts := config.Hosts[s.Shard]
 	if diagnose.SpareVoters(status, s) < 0 {

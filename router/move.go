@@ -9,8 +9,9 @@ import (
 	"stockade/router/api"
 )
 
-// Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. It can be
-// rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUComposed, CodeBelowReserved or CodeQuantityLimitExceeded.
+// Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. The move
+// can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUHasComponents, CodeBelowReserved or
+// CodeQuantityLimitExceeded.
 func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (SKUChange, error) {
 	switch {
 	case req.ToSKU == sku:

@@ -19,12 +19,12 @@ type proposal struct {
 	// The lines whose levels can route later requests. It is set only if any shard may process the request.
 	linesToSubscribe []allocator.Line
 
-	search         *cartSearch            // It is nil unless the cart has flexible lines or bundles.
+	search         *cartSearch            // search is nil unless the cart has flexible lines or bundles.
 	checkSKUAccess func(sku string) error // See WithComponentCheck. If it is nil, all SKUs are allowed.
 
 	router   *core
-	permits  permits                       // They are released when the request completes.
-	done     func(allocator.Result, error) // The goroutine that sets finished calls it.
+	permits  permits                       // The permits are released when the request completes.
+	done     func(allocator.Result, error) // The goroutine that sets finished calls done.
 	finished atomic.Bool                   // The request has its result, or its client has disconnected.
 }
 

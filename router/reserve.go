@@ -110,9 +110,9 @@ func (r *reservationOps) chooseHomeShard(req *api.ReserveBatchItem, cmd *allocat
 // isSplit reports whether more shards are active than when the cluster was created.
 func (r *core) isSplit() bool { return r.activeShards() != r.anchorShards }
 
-// homeShardOf returns the home shard of a buyer, or of a key if there is no buyer. routingKey is that buyer ID or
-// key as the client sent it. After a split, the home depends only on the hashes key and buyer, because shards must
-// be able to compute it from a command.
+// homeShardOf returns the home shard of a buyer, or of an idempotency key if there is no buyer. routingKey is that
+// buyer ID or key as the client sent it. After a split of the cluster, the home depends only on the hashed values
+// in key and buyer, because shards must be able to compute it from a command.
 func (r *core) homeShardOf(routingKey string, key allocator.Key, buyer allocator.BuyerHash) allocator.ShardID {
 	if r.isSplit() {
 		return allocator.HomeShard(key, buyer, r.activeShards())

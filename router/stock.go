@@ -155,7 +155,7 @@ func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
 // Sums returns the SKU's stock levels, summed over all shards.
 func (s *Stock) Sums() api.Sums {
 	a := s.Anchor
-	// It is negative if a wrong count let more units ship than were on hand.
+	// onHand is negative if a wrong count let more units ship than were on hand.
 	onHand := int64(s.OnHand() - a.NotInStock)
 	missing := max(0, a.NotInStock-s.SellableUnits())
 	short := min(a.Shortfall(), missing) // The anchor shard does not know yet about units in transit to it.

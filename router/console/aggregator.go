@@ -23,7 +23,7 @@ const (
 	// selected SKU.
 	queryTimeout = 600 * time.Millisecond
 	// resendSeconds is the number of past seconds that each update repeats, because the sample of a slow node may
-	// be late.
+	// be late. The list of busy SKUs and the forecast tolerate the same delay.
 	resendSeconds = 3
 	// busiestWindowSeconds is the period over which the busiest SKU is determined, when the viewer has not selected
 	// one. It keeps the choice from changing every second.
@@ -182,7 +182,7 @@ func (agg *Aggregator) refresh(ctx context.Context, r Router, m *api.Moment) (at
 	return agg.refreshedAt, slices.Clone(agg.seconds)
 }
 
-// fetchSamples requests the new samples from all nodes and adds them to w.seconds. It drops the expired seconds.
+// fetchSamples requests the new samples from all nodes and adds them to agg.seconds. It drops the expired seconds.
 // The caller holds mu.
 func (agg *Aggregator) fetchSamples(ctx context.Context) {
 	type response struct {

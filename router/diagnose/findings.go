@@ -23,10 +23,11 @@ const (
 	MemoryWarningRatio = 0.7
 	MinDiskFreeRatio   = 0.1                    // The fraction of a disk that must be free.
 	MaxClockSkew       = 500 * time.Millisecond // The largest acceptable difference between clocks.
-	// The duration of a slow WAL write. It must be a histogram bucket boundary.
+	// SlowWriteSeconds is the duration from which a WAL write is slow. It must be a histogram bucket boundary.
 	SlowWriteSeconds  = 0.1
 	CertExpiryWarning = 14 * 24 * time.Hour // The remaining certificate lifetime that triggers a warning.
-	// The remaining lifetime that is urgent, because no process starts with an expired certificate.
+	// CertExpiryCritical is the remaining certificate lifetime that is urgent. No process starts with an expired
+	// certificate.
 	CertExpiryCritical = 2 * 24 * time.Hour
 	MaxBackupAge       = 24 * time.Hour  // The age at which the latest backup counts as outdated.
 	MaxExpiryLag       = 5 * time.Second // How late reservations may be expired.
@@ -43,8 +44,8 @@ const (
 	checkMemory     = "memory"
 )
 
-// Findings returns the problems of a cluster, the most severe first and informational notes last. Each description
-// begins with the effect on buyers.
+// Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions
+// begin with the effect on buyers.
 func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	if out := Outage(cluster); out != nil {
 		findings = append(findings, *out)

@@ -52,7 +52,7 @@ const (
 // maxInput stays in the kernel.
 type conn struct {
 	loop *loop
-	// It carries HTTP, and is the socket or the TLS connection on top of it.
+	// stream carries the HTTP messages. It is the socket, or the TLS connection on top of the socket.
 	stream             net.Conn
 	socket             *socket
 	tlsState           *tls.ConnectionState // It is nil without TLS.

@@ -74,7 +74,7 @@ func decodeMessage(b []byte, into any) error {
 }
 
 // HandleRequest executes an encoded request from a Recorder, and returns the encoded response. It serves the
-// History method of shardrpc.Node. A nil Store returns an error.
+// CallSalesHistory method of shardrpc.Node. A nil Store returns an error.
 func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, error) {
 	if s == nil {
 		return nil, errors.New("history database is not open yet")

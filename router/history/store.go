@@ -27,8 +27,8 @@ const (
 	lockTimeout = time.Second
 )
 
-// The file has one bucket for each kind of data and hour. The name of a bucket is the kind, followed by the hours
-// since 1970 as a big-endian uint32.
+// The file has one bbolt bucket for each kind of data and hour. The name of a bucket is the kind, followed by the
+// hours since 1970 as a big-endian uint32.
 //
 // The key of a list of rows consists of the SKU, the source and the minute of the hour, separated by zero bytes,
 // which no SKU contains. In a bucket of rows per minute, the minute is always 0.

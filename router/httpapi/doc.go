@@ -10,6 +10,6 @@
 //   - Package problems defines the error responses.
 //
 // The handlers are safe for concurrent use, and keep no data of a request after its response. Event loops can serve
-// the operations that only wait for a shard (see portHandler.ServeAsync). Such an operation starts a goroutine only
-// if it must look up a reservation for a token that is restricted to a SKU prefix.
+// the operations that only wait for a shard (see portHandler.ServeAsync). The handler of such an operation starts a
+// goroutine only if it must look up a reservation for a token that is restricted to a SKU prefix.
 package httpapi

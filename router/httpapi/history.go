@@ -19,7 +19,8 @@ import (
 
 const (
 	defaultHistoryRange = 24 * time.Hour // defaultHistoryRange applies if the request has no since parameter.
-	// A step is chosen automatically so that the response has at most this many rows.
+	// A step is chosen automatically so that the response has at most this many rows, if any of historySteps allows
+	// it.
 	maxAutoStepRows = 4000
 	// maxHistoryRows limits a response with an explicit step, and allows one day in steps of a second.
 	maxHistoryRows         = 100_000

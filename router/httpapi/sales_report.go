@@ -12,8 +12,8 @@ import (
 	"stockade/router/history"
 )
 
-// getSalesReport handles GET /v1/sales. It responds with the totals of each SKU that had reserve requests in a time
-// range.
+// getSalesReport handles GET /v1/sales. It responds with the totals of each SKU that had reserve requests, sales,
+// releases or returns in a time range.
 func getSalesReport(c *call) error {
 	after, err := base64.RawURLEncoding.DecodeString(c.query.Get("cursor"))
 	if err != nil {

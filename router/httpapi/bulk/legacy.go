@@ -51,7 +51,8 @@ type legacyChange struct {
 	unreachableNodes []string    // The nodes that did not respond when the chunks were read.
 }
 
-// legacyOutcome is the outcome for one SKU. It keeps what is known when a command is retried.
+// legacyOutcome is the outcome for one SKU. Retries of a command share it, so a retry that is replayed still counts
+// as a change if the first attempt made one.
 type legacyOutcome struct {
 	changed       bool
 	needsUndoData bool // The SKU belongs in an undoChunk.

@@ -22,10 +22,11 @@ import (
 const MaxBatchItems = 1000
 
 const (
-	maxQuantity       = int64(allocator.MaxQuantity)
-	maxTTLSeconds     = int64(allocator.MaxTTL / 1000)
-	maxPageSize       = 1000    // maxPageSize keeps a page of SKUs below 1 MiB.
-	maxKeyLen         = 128     // An idempotency key can be any UUID or ULID with a prefix.
+	maxQuantity   = int64(allocator.MaxQuantity)
+	maxTTLSeconds = int64(allocator.MaxTTL / 1000)
+	maxPageSize   = 1000 // maxPageSize keeps a page of SKUs below 1 MiB.
+	// maxKeyLen limits idempotency keys. It leaves room for a prefix before a UUID or ULID.
+	maxKeyLen         = 128
 	maxBooked         = 1 << 50 // maxBooked exceeds any real book inventory.
 	maxBulkSKUs       = 100_000 // A bulk change can list about as many SKUs as fit into its body.
 	maxEventCursorLen = 8192    // maxEventCursorLen is enough for the event cursor of a thousand shards.

@@ -44,9 +44,12 @@ const (
 	BackupIncomplete = "backup-incomplete"
 )
 
-// definition specifies the response for one error code, and its explanation. Done, Retry and Retryable have
-// defaults that follow from the status. The definitions are the only source of this information: the pages under
-// /problems/, the CLI's explanations and the metrics all use them.
+// definition specifies the response for one error code, and its explanation. In the embedded Explanation, What
+// describes the error, Done says what was changed, and Do is the advice. Done, Retry and Retryable have defaults
+// (see init).
+//
+// The definitions are the only source of this information: the pages under /problems/, the CLI's explanations and
+// the metrics all use them.
 type definition struct {
 	api.Explanation
 	outcome allocator.Code // The ledger's result code, if the problem is a rejection.

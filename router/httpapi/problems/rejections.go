@@ -8,7 +8,7 @@ import (
 )
 
 // purgedDetailPrefix begins the detail for a reservation that its shard does not have. The ID has this cluster's
-// check characters, so the reservation once existed. unknownIDProblem handles all other IDs.
+// checksum, so the reservation once existed. unknownIDProblem handles all other IDs.
 const purgedDetailPrefix = "The reservation ID is valid, but the reservation ended and was purged after the retention period. "
 
 // purgedDetail is the whole detail for operations that need no further action after the purge.
