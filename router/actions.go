@@ -65,7 +65,7 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 		cmd, err = r.shipCommand(a, id, lines), r.requireFormat4()
 	}
 	if err == nil {
-		err = r.checkEventTime("/happened_at", a.HappenedAt)
+		err = r.checkMovementTime("/happened_at", a.HappenedAt)
 	}
 	if err != nil {
 		return nil, err

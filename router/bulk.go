@@ -50,8 +50,8 @@ func (r *skuOps) jobFingerprint(job string) uint64 {
 	return uint64(r.hasher.fingerprint(newBody(domainBulkJob).text(job)))
 }
 
-// keyDomains are the domains of the idempotency keys that SealKey supports.
-var keyDomains = map[allocator.Kind]hashDomain{
+// sealableKeyDomains are the domains of the idempotency keys that SealKey supports.
+var sealableKeyDomains = map[allocator.Kind]hashDomain{
 	allocator.KindRestock: domainRestock,
 	allocator.KindAdjust:  domainAdjust,
 	allocator.KindPutSKU:  domainPut,
@@ -62,7 +62,7 @@ var keyDomains = map[allocator.Kind]hashDomain{
 // never will be. It is rejected with CodeKeyExpired if the outcome is no longer known.
 func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
 	command := &allocator.SealKey{
-		Key:   r.hasher.commandKey(keyDomains[kind], sku, key),
+		Key:   r.hasher.commandKey(sealableKeyDomains[kind], sku, key),
 		SKU:   allocator.SKU(sku),
 		Since: allocator.Millis(since),
 	}

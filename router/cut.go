@@ -29,15 +29,15 @@ func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool)
 		if cut.IsExact() {
 			return cut, nil
 		}
-		if err := r.pauseBeforeCut(ctx, sku, pause); err != nil {
+		if err := r.sleepBeforeReread(ctx, sku, pause); err != nil {
 			return cut, err
 		}
 	}
 }
 
-// pauseBeforeCut waits for at most pause before a SKU is read again. If ctx ends first, it returns an *Unavailable
+// sleepBeforeReread waits for at most pause before a SKU is read again. If ctx ends first, it returns an *Unavailable
 // that names the SKU's anchor shard.
-func (r *core) pauseBeforeCut(ctx context.Context, sku allocator.SKU, pause time.Duration) error {
+func (r *core) sleepBeforeReread(ctx context.Context, sku allocator.SKU, pause time.Duration) error {
 	if !sleep.For(ctx, pause/2+rand.N(pause/2)) {
 		return shardUnavailable(allocator.AnchorShard(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
 	}

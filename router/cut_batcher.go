@@ -34,9 +34,9 @@ func (r *core) forEachCut(
 	return nil
 }
 
-// maxConcurrentBatches is the number of batched reads in progress at once. With two, shards can serve one batch
+// maxConcurrentCutBatches is the number of batched reads in progress at once. With two, shards can serve one batch
 // while the other is on the network.
-const maxConcurrentBatches = 2
+const maxConcurrentCutBatches = 2
 
 // cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
 // grows. It is safe for concurrent use.
@@ -88,7 +88,7 @@ func (b *cutBatcher) enqueue(sku allocator.SKU) (batch *cutBatch, index int) {
 		index = len(batch.skus)
 		batch.indexBySKU[sku], batch.skus = index, append(batch.skus, sku)
 	}
-	if b.running < maxConcurrentBatches {
+	if b.running < maxConcurrentCutBatches {
 		b.running++
 		go b.run()
 	}

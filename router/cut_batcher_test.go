@@ -38,7 +38,7 @@ func TestCutBatcherSharesReads(t *testing.T) {
 				}
 			})
 		}
-		for range maxConcurrentBatches {
+		for range maxConcurrentCutBatches {
 			read(t.Context(), "first", true)
 			synctest.Wait()
 		}
@@ -50,8 +50,8 @@ func TestCutBatcherSharesReads(t *testing.T) {
 		read(gone, "0", false)
 		readers.Wait()
 		synctest.Wait()
-		if len(asked) != maxConcurrentBatches+2 || slices.Max(asked) != shardrpc.MaxSKUsPerRead || l.running != 0 || len(l.queued) != 0 {
-			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.running, maxConcurrentBatches+2)
+		if len(asked) != maxConcurrentCutBatches+2 || slices.Max(asked) != shardrpc.MaxSKUsPerRead || l.running != 0 || len(l.queued) != 0 {
+			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.running, maxConcurrentCutBatches+2)
 		}
 	})
 }
@@ -75,8 +75,8 @@ func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if n := asked.Load(); n > maxConcurrentBatches || l.running != 0 {
-			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.running, maxConcurrentBatches)
+		if n := asked.Load(); n > maxConcurrentCutBatches || l.running != 0 {
+			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.running, maxConcurrentCutBatches)
 		}
 	})
 }

@@ -16,7 +16,7 @@ const maxAllocPerInputByte, maxAllocOverhead = 8, 32 << 10
 // FuzzCursor decodes arbitrary cursors. An accepted cursor must be the only encoding of its position.
 func FuzzCursor(f *testing.F) {
 	for _, sku := range []allocator.SKU{"a", "shoe-42", "x.y_z"} {
-		f.Add(encodeCursor(sku))
+		f.Add(encodeSKUCursor(sku))
 	}
 	f.Add("")
 	f.Add("MQ")
@@ -26,7 +26,7 @@ func FuzzCursor(f *testing.F) {
 	f.Fuzz(func(t *testing.T, cursor string) {
 		var after allocator.SKU
 		var err error
-		fuzzing.CheckAllocationBound(t, []byte(cursor), maxAllocPerInputByte, maxAllocOverhead, func() { after, err = decodeCursor(cursor) })
+		fuzzing.CheckAllocationBound(t, []byte(cursor), maxAllocPerInputByte, maxAllocOverhead, func() { after, err = decodeSKUCursor(cursor) })
 		switch {
 		case err != nil || cursor == "":
 			if after != "" {
@@ -34,8 +34,8 @@ func FuzzCursor(f *testing.F) {
 			}
 		case !allocator.ValidSKU(after):
 			t.Errorf("the cursor %q decoded to %q, want a valid SKU", cursor, after)
-		case encodeCursor(after) != cursor:
-			t.Errorf("the cursors %q and %q both decode to %s, want only one accepted", cursor, encodeCursor(after), after)
+		case encodeSKUCursor(after) != cursor:
+			t.Errorf("the cursors %q and %q both decode to %s, want only one accepted", cursor, encodeSKUCursor(after), after)
 		}
 	})
 }

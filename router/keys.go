@@ -22,11 +22,11 @@ const (
 	domainRestock                           // A restock's key, scoped to its SKU.
 	domainAdjust                            // An adjustment's key, scoped to its SKU.
 	domainBody                              // The fingerprint of a request body.
-	domainIDs                               // The cluster-specific value in reservation IDs.
+	domainIDSalt                            // The cluster-specific value in reservation IDs.
 	domainShip                              // A shipment's key, scoped to its reservation.
 	domainCount                             // An inventory count's key, scoped to its SKU.
 	domainChange                            // A change's key, scoped to its reservation.
-	domainWait                              // A waitlist request's body. Its key uses domainIdempotency.
+	domainWaitlist                          // A waitlist request's body. Its key uses domainIdempotency.
 	domainMove                              // A move's key, scoped to its source SKU.
 	domainExchange                          // An exchange's key, scoped to its reservation.
 	domainBulkJob                           // The ID of a bulk job.
@@ -82,9 +82,9 @@ func (h hasher) commandKey(d hashDomain, scope, key string) allocator.Key {
 	return allocator.Key(h.sum(d, scope, key))
 }
 
-// idMark returns the value that distinguishes this cluster's reservation IDs from those of other clusters.
-func (h hasher) idMark() allocator.IDSalt {
-	sum := h.sum(domainIDs)
+// idSalt returns the value that distinguishes this cluster's reservation IDs from those of other clusters.
+func (h hasher) idSalt() allocator.IDSalt {
+	sum := h.sum(domainIDSalt)
 	return allocator.IDSalt(binary.LittleEndian.Uint16(sum[:2]))
 }
 

@@ -26,7 +26,7 @@ func TestHashesNeverChange(t *testing.T) {
 		{"key", hex.EncodeToString(key[:]), "6c87afe0eee7b14d047ae4c2842a8caf"},
 		{"buyer", hex.EncodeToString(buyer[:]), "6d5c5c11aedd5ce29765086debe21f5d"},
 		{"body", fmt.Sprintf("%016x", uint64(body)), "220e8d0629f592ed"},
-		{"ids", fmt.Sprintf("%04x", uint16(h.idMark())), "0c13"},
+		{"ids", fmt.Sprintf("%04x", uint16(h.idSalt())), "0c13"},
 		{"home", fmt.Sprint(h.homeShard("buyer", 1000)), "533"},
 	} {
 		if c.got != c.want {
@@ -231,7 +231,7 @@ func TestMergeLines(t *testing.T) {
 func TestIDMarkDependsOnSecret(t *testing.T) {
 	other := testSecret
 	other[0]++
-	if newHasher(testSecret).idMark() == newHasher(other).idMark() {
+	if newHasher(testSecret).idSalt() == newHasher(other).idSalt() {
 		t.Error("two secrets give the same ID mark, want different ones (the chance of a coincidence is 1 in 65,536)")
 	}
 }

@@ -28,7 +28,7 @@ type SKUSelection struct {
 func (r *stockOps) SKUs(
 	ctx context.Context, s SKUSelection, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
-	after, err := decodeCursor(cursor)
+	after, err := decodeSKUCursor(cursor)
 	if err != nil {
 		return nil, "", err
 	}
@@ -49,7 +49,7 @@ func (r *stockOps) SKUs(
 		rows = append(rows, batch...)
 	}
 	if err == nil && (more || len(rows) > limit) {
-		rows, next = rows[:limit], encodeCursor(rows[limit-1].SKU)
+		rows, next = rows[:limit], encodeSKUCursor(rows[limit-1].SKU)
 	}
 	return rows, next, asUnavailable(err)
 }
@@ -130,23 +130,23 @@ func (r *stockOps) CountSKUs(ctx context.Context, s SKUSelection) (int, error) {
 	return int(total.Load()), asUnavailable(err)
 }
 
-// cursorVersion is the prefix of every SKU list cursor, so that the cursor's format can change.
-const cursorVersion = "1"
+// skuCursorVersion is the prefix of every SKU list cursor, so that the cursor's format can change.
+const skuCursorVersion = "1"
 
-// encodeCursor returns the cursor that follows the last SKU of a page. The cursor is opaque to clients.
-func encodeCursor(last allocator.SKU) string {
-	return base64.RawURLEncoding.EncodeToString([]byte(cursorVersion + string(last)))
+// encodeSKUCursor returns the cursor that follows the last SKU of a page. The cursor is opaque to clients.
+func encodeSKUCursor(last allocator.SKU) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(skuCursorVersion + string(last)))
 }
 
-func decodeCursor(cursor string) (allocator.SKU, error) {
+func decodeSKUCursor(cursor string) (allocator.SKU, error) {
 	if cursor == "" {
 		return "", nil
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(cursor)
-	text, ok := strings.CutPrefix(string(raw), cursorVersion)
+	text, ok := strings.CutPrefix(string(raw), skuCursorVersion)
 	last := allocator.SKU(text)
 	// Several base64 texts decode to the same bytes. Accept only the canonical one.
-	if err != nil || !ok || !allocator.ValidSKU(last) || encodeCursor(last) != cursor {
+	if err != nil || !ok || !allocator.ValidSKU(last) || encodeSKUCursor(last) != cursor {
 		return "", invalidCursorError()
 	}
 	return last, nil
@@ -157,11 +157,11 @@ func decodeCursor(cursor string) (allocator.SKU, error) {
 type skuListMerger struct {
 	router  *core
 	request shardrpc.ListSKUsRequest // The template for requests, without Shard and After.
-	sources []anchorList
+	sources []anchorSKUList
 }
 
-// anchorList is the read position in the SKU list of one anchor shard.
-type anchorList struct {
+// anchorSKUList is the read position in the SKU list of one anchor shard.
+type anchorSKUList struct {
 	shard     allocator.ShardID
 	rows      []allocator.SKUSummary // The rows that are fetched but not yet returned.
 	after     allocator.SKU          // The last SKU that was fetched.
@@ -176,7 +176,7 @@ func newSKUListMerger(r *core, request shardrpc.ListSKUsRequest, after allocator
 	request.Limit = min(2*limit/r.anchorShards+extraRowsPerFetch, limit+1, shardrpc.MaxSKUsPerRequest)
 	m := &skuListMerger{router: r, request: request}
 	for shard := range r.anchorShards {
-		m.sources = append(m.sources, anchorList{shard: allocator.ShardID(shard), after: after})
+		m.sources = append(m.sources, anchorSKUList{shard: allocator.ShardID(shard), after: after})
 	}
 	return m
 }
@@ -185,7 +185,7 @@ func newSKUListMerger(r *core, request shardrpc.ListSKUsRequest, after allocator
 const maxParallelShardReads = 32
 
 // fetchRows reads the next rows from one anchor shard.
-func (m *skuListMerger) fetchRows(ctx context.Context, s *anchorList) error {
+func (m *skuListMerger) fetchRows(ctx context.Context, s *anchorSKUList) error {
 	request := m.request
 	request.Shard, request.After = s.shard, s.after
 	a, err := m.router.dispatcher.ListSKUs(ctx, request)
@@ -219,8 +219,8 @@ func (m *skuListMerger) nextRows(ctx context.Context, limit int) (rows []allocat
 }
 
 // sourceWithFirstSKU returns the list whose next SKU sorts first. It returns nil if all lists are empty.
-func (m *skuListMerger) sourceWithFirstSKU() *anchorList {
-	var best *anchorList
+func (m *skuListMerger) sourceWithFirstSKU() *anchorSKUList {
+	var best *anchorSKUList
 	for i := range m.sources {
 		s := &m.sources[i]
 		if len(s.rows) > 0 && (best == nil || s.rows[0].SKU < best.rows[0].SKU) {

@@ -21,8 +21,8 @@ type Members interface {
 	Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error)
 }
 
-// changeRetryInterval is the pause before a configuration change without a result is retried.
-const changeRetryInterval = 50 * time.Millisecond
+// configChangeRetryInterval is the pause before a configuration change without a result is retried.
+const configChangeRetryInterval = 50 * time.Millisecond
 
 // These constants are the kinds of an api.Operation. Each describes a pending step for a node or a replica.
 const (
@@ -58,7 +58,7 @@ func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Cha
 		} else if err := r.checkQuorum(&status, 0); err != nil && !sent {
 			return err
 		}
-		if sleep.For(ctx, changeRetryInterval) { // Shard 0 may be electing a leader, and changes are idempotent.
+		if sleep.For(ctx, configChangeRetryInterval) { // Shard 0 may be electing a leader, and changes are idempotent.
 			continue
 		}
 		if sent {
@@ -223,14 +223,14 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 		}
 	}
 	for i := range status.Shards {
-		ops = append(ops, shardOperations(config, status, &status.Shards[i])...)
+		ops = append(ops, pendingShardOperations(config, status, &status.Shards[i])...)
 	}
 	return api.Operations{Operations: ops}
 }
 
-// shardOperations returns the steps that remain until a shard has the replicas and the leader that the
+// pendingShardOperations returns the steps that remain until a shard has the replicas and the leader that the
 // configuration specifies.
-func shardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
+func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
 	hosts := config.Hosts[s.Shard]
 	if diagnose.SpareVoters(status, s) < 0 {
 		for _, h := range hosts {

@@ -99,7 +99,7 @@ func (r *reservationOps) chooseHomeShard(req *api.ReserveBatchItem, cmd *allocat
 		return r.homeShardOf(key, cmd.Key, cmd.Buyer)
 	}
 	if shard, ok := r.pickShardByStock(cmd.Lines); ok {
-		if r.isSplit() {
+		if r.isClusterSplit() {
 			cmd.Key = allocator.KeyForShard(cmd.Key, shard, r.activeShards())
 		}
 		return shard
@@ -107,14 +107,14 @@ func (r *reservationOps) chooseHomeShard(req *api.ReserveBatchItem, cmd *allocat
 	return r.homeShardOf(string(cmd.Key[:]), cmd.Key, cmd.Buyer)
 }
 
-// isSplit reports whether more shards are active than when the cluster was created.
-func (r *core) isSplit() bool { return r.activeShards() != r.anchorShards }
+// isClusterSplit reports whether more shards are active than when the cluster was created.
+func (r *core) isClusterSplit() bool { return r.activeShards() != r.anchorShards }
 
 // homeShardOf returns the home shard of a buyer, or of an idempotency key if there is no buyer. routingKey is that
 // buyer ID or key as the client sent it. After a split of the cluster, the home depends only on the hashed values
 // in key and buyer, because shards must be able to compute it from a command.
 func (r *core) homeShardOf(routingKey string, key allocator.Key, buyer allocator.BuyerHash) allocator.ShardID {
-	if r.isSplit() {
+	if r.isClusterSplit() {
 		return allocator.HomeShard(key, buyer, r.activeShards())
 	}
 	return r.hasher.homeShard(routingKey, r.anchorShards)
@@ -156,7 +156,7 @@ func (r *reservationOps) readReservation(
 // parseID parses a reservation ID. It returns an UnknownID if the text or its checksum is invalid, and a *Rejection
 // if the ID names a shard that does not exist.
 func (r *core) parseID(text string) (allocator.ReservationID, error) {
-	id, err := r.idMark.Parse(text)
+	id, err := r.idSalt.Parse(text)
 	switch {
 	case err != nil:
 		return id, UnknownID(text)

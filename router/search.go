@@ -95,7 +95,7 @@ func (r *stockOps) shardsToSearch(query *ReservationQuery) (homes []allocator.Sh
 	if query.Key != "" {
 		key := r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
 		homes = append(homes, r.homeShardOf(cmp.Or(query.BuyerID, query.Key), key, r.hasher.buyerHash(query.BuyerID)))
-		if r.isSplit() && homes[0] != 0 {
+		if r.isClusterSplit() && homes[0] != 0 {
 			homes = append(homes, 0) // Shard 0 has the reservations from before the split.
 		}
 		return homes

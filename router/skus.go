@@ -22,10 +22,10 @@ type skuOps struct {
 	shipSoldSlots []chan struct{} // A semaphore per shard, for proposeShipSold.
 }
 
-// maxAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and the
+// maxConcurrentAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and the
 // connections that nodes keep open. When thousands of SKUs change at once, more reads would leave leaders no time
 // for their followers.
-const maxAnchorReads = 16
+const maxConcurrentAnchorReads = 16
 
 func newSKUOps(r *core) skuOps {
 	s := skuOps{
@@ -35,7 +35,7 @@ func newSKUOps(r *core) skuOps {
 		shipSoldSlots:   make([]chan struct{}, r.shardCount),
 	}
 	for i := range s.anchorReadSlots {
-		s.anchorReadSlots[i] = make(chan struct{}, maxAnchorReads)
+		s.anchorReadSlots[i] = make(chan struct{}, maxConcurrentAnchorReads)
 	}
 	for i := range s.shipSoldSlots {
 		s.shipSoldSlots[i] = make(chan struct{}, maxShipSoldInFlight)
@@ -221,7 +221,7 @@ func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (b allocator.Buck
 // Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound or
 // CodeQuantityLimitExceeded.
 func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (SKUChange, error) {
-	if err := r.checkEventTime("/happened_at", req.HappenedAt); err != nil {
+	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
 		return SKUChange{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.restockCommand(sku, key, req))
@@ -276,9 +276,9 @@ func (r *skuOps) CheckRestocked(
 // written with a Z.
 const maxClientClockSkew = 10 * time.Minute
 
-// checkEventTime validates a field that states when something happened, such as happened_at. A time slightly in the
+// checkMovementTime validates a field that states when something happened, such as happened_at. A time slightly in the
 // future is accepted, and counts as now. Such fields require format 5.
-func (r *core) checkEventTime(field string, at api.Time) error {
+func (r *core) checkMovementTime(field string, at api.Time) error {
 	switch {
 	case at == 0:
 		return nil
@@ -298,7 +298,7 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 	if req.Delta == 0 {
 		return SKUChange{}, invalidField(api.FieldAt("/delta", "must not be 0"))
 	}
-	if err := r.checkEventTime("/happened_at", req.HappenedAt); err != nil {
+	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
 		return SKUChange{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.adjustCommand(sku, key, req))
@@ -323,7 +323,7 @@ func (r *skuOps) adjustCommand(sku, key string, req *api.AdjustRequest) *allocat
 // ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. It is
 // idempotent. It can be rejected with CodeSKUNotFound.
 func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (SKUChange, error) {
-	if err := cmp.Or(r.requireFormat4(), r.checkEventTime("/happened_at", req.HappenedAt)); err != nil {
+	if err := cmp.Or(r.requireFormat4(), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
 		return SKUChange{}, err
 	}
 	anchor, err := r.ReadAtAnchor(ctx, sku)

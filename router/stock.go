@@ -92,7 +92,7 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 			break
 		}
 		pending = inexact
-		if err := r.pauseBeforeCut(ctx, pending[0], pause); err != nil {
+		if err := r.sleepBeforeReread(ctx, pending[0], pause); err != nil {
 			return nil, err
 		}
 	}
@@ -106,17 +106,17 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 // SKUDocuments returns the API representation of each listed SKU that exists. The available quantity of a bundle is
 // computed from its components.
 func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
-	all, composed := []api.SKU{}, []allocator.SKU(nil)
+	all, bundles := []api.SKU{}, []allocator.SKU(nil)
 	err := r.ForEachStock(ctx, skus, func(s *Stock) {
 		all = append(all, s.Document())
 		if s.Anchor.Policy.IsBundle {
-			composed = append(composed, s.Anchor.SKU)
+			bundles = append(bundles, s.Anchor.SKU)
 		}
 	})
-	if err != nil || composed == nil {
+	if err != nil || bundles == nil {
 		return all, err
 	}
-	available, err := r.AvailableUnits(ctx, composed)
+	available, err := r.AvailableUnits(ctx, bundles)
 	for i := range all {
 		all[i].Available += available[allocator.SKU(all[i].SKU)]
 	}
@@ -224,15 +224,15 @@ func (s *Stock) Audit() api.Audit {
 		AsOf:     api.TimeOf(s.AsOf),
 	}
 	for i := range s.Cut {
-		shard := auditShard(&s.Cut[i])
+		shard := shardReconciliation(&s.Cut[i])
 		shard.Waiting = s.Waiting[i]
 		audit.Shards = append(audit.Shards, shard)
 	}
 	return audit
 }
 
-// auditShard returns one shard's part of a stock reconciliation.
-func auditShard(r *allocator.BucketReport) api.AuditShard {
+// shardReconciliation returns one shard's part of a stock reconciliation.
+func shardReconciliation(r *allocator.BucketReport) api.AuditShard {
 	s := api.AuditShard{
 		Shard: int(r.Shard), Anchor: r.IsAnchor,
 		Books: api.Books{

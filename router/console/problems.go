@@ -37,7 +37,7 @@ func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 	if s.Stranded > 0 {
 		all = append(all, api.Trouble{
 			Command: audit, Runbook: "StockadeStockStranded",
-			What: fmt.Sprintf("SKU %s has %s stranded in a transfer between shards for more than %.0f s.", s.SKU, formatCount(s.Stranded, "unit"), strandedAfter.Seconds()),
+			What: fmt.Sprintf("SKU %s has %s stranded in a transfer between shards for more than %.0f s.", s.SKU, formatCount(s.Stranded, "unit"), strandedTransferAge.Seconds()),
 			Do:   "Stranded stock is not lost. It can be sold again once the receiving shard has a leader.",
 		})
 	}

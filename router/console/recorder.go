@@ -14,8 +14,8 @@ import (
 const (
 	// SampleRetention is how long samples are kept.
 	SampleRetention = 5 * time.Minute
-	// watchTimeout is how long a console counts as open after a request for samples.
-	watchTimeout = 30 * time.Second
+	// openConsoleTimeout is how long a console counts as open after a request for samples.
+	openConsoleTimeout = 30 * time.Second
 )
 
 // Source provides the measurements that a Recorder samples.
@@ -40,7 +40,7 @@ type Recorder struct {
 }
 
 // SamplesSince returns, as JSON, the samples that are newer than a time in Unix seconds. The Aggregator of any
-// process may call it. It makes the recorder take full samples for the next watchTimeout.
+// process may call it. It makes the recorder take full samples for the next openConsoleTimeout.
 func (r *Recorder) SamplesSince(after int64) []byte {
 	if r.isWatched() {
 		r.markWatched()
@@ -68,7 +68,7 @@ func (r *Recorder) isWatched() bool {
 func (r *Recorder) markWatched() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.watchedUntil = time.Now().Add(watchTimeout)
+	r.watchedUntil = time.Now().Add(openConsoleTimeout)
 }
 
 // startWatching switches to full samples. It also completes the last sample, so that the first response to a console

@@ -100,8 +100,8 @@ func TestOpenedConsoleShowsDataImmediately(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(moment.Busy) != maxSKUs {
-				t.Fatalf("update %d: expected %d busy SKUs, got %d", update, maxSKUs, len(moment.Busy))
+			if len(moment.Busy) != maxSampledSKUs {
+				t.Fatalf("update %d: expected %d busy SKUs, got %d", update, maxSampledSKUs, len(moment.Busy))
 			}
 			for _, sku := range moment.Busy {
 				if sku.Rate != unitsPerSecond {

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// maxSKUs limits a sample to the busiest SKUs.
-	maxSKUs = 16
-	// maxUnwatchedSKUs replaces maxSKUs while no console is open. A console that is opened during a flash sale, or
+	// maxSampledSKUs limits a sample to the busiest SKUs.
+	maxSampledSKUs = 16
+	// maxUnwatchedSKUs replaces maxSampledSKUs while no console is open. A console that is opened during a flash sale, or
 	// just after it, still finds the chart of the busiest SKU.
 	maxUnwatchedSKUs = 2
 	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalog. While no console is
@@ -20,16 +20,16 @@ const (
 	rankingPausePerSKU = 500 * time.Microsecond
 	// stockReadTimeout limits the stock reads of one sample.
 	stockReadTimeout = 500 * time.Millisecond
-	// strandedAfter is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
+	// strandedTransferAge is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
 	// seconds when a leader is killed.
-	strandedAfter = 3 * time.Second
+	strandedTransferAge = 3 * time.Second
 )
 
 // skuSampler reads the stock levels of the busiest SKUs. It is not safe for concurrent use.
 type skuSampler struct {
 	source *Source
 
-	busiest        []allocator.SKU          // The first maxSKUs of the last ranking.
+	busiest        []allocator.SKU          // The first maxSampledSKUs of the last ranking.
 	nextRanking    time.Time                // The end of the pause after the last ranking.
 	inTransitSince map[transferID]time.Time // When each transfer in transit was first seen.
 }
@@ -51,7 +51,7 @@ func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, pa
 // rankSKUs finds the busiest SKUs, and starts the pause until the next ranking.
 func (s *skuSampler) rankSKUs(now time.Time) {
 	busy := s.source.BusySKUs()
-	s.busiest = slices.Clone(busy[:min(len(busy), maxSKUs)])
+	s.busiest = slices.Clone(busy[:min(len(busy), maxSampledSKUs)])
 	s.nextRanking = now.Add(min(time.Duration(len(busy))*rankingPausePerSKU, SampleRetention))
 }
 
@@ -73,7 +73,7 @@ func (s *skuSampler) readStock(names []allocator.SKU, now time.Time) (all []api.
 				since = now
 			}
 			s.inTransitSince[m] = since
-			if now.Sub(since) >= strandedAfter {
+			if now.Sub(since) >= strandedTransferAge {
 				sku.Stranded += units
 			}
 		}

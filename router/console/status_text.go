@@ -42,9 +42,9 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 	case v.OnHand == 0:
 		return "Out of stock"
 	case v.Reserved > 0:
-		return fmt.Sprintf("Sold out%s. %s may be released", describeSellOutTime(m.Seconds), formatCount(v.Reserved, "reserved unit"))
+		return fmt.Sprintf("Sold out%s. %s may be released", describeSellOutDuration(m.Seconds), formatCount(v.Reserved, "reserved unit"))
 	}
-	return "Sold out" + describeSellOutTime(m.Seconds)
+	return "Sold out" + describeSellOutDuration(m.Seconds)
 }
 
 // explainMissingData returns the reason why sales cannot be counted at the moment, or an empty string if they can.
@@ -75,9 +75,9 @@ func explainMissingData(m *api.Moment, err error) string {
 	return ""
 }
 
-// describeSellOutTime returns how long the SKU took to sell out, such as " after 3 s". It returns an empty string
+// describeSellOutDuration returns how long the SKU took to sell out, such as " after 3 s". It returns an empty string
 // unless the seconds cover the whole sale.
-func describeSellOutTime(seconds []api.Second) string {
+func describeSellOutDuration(seconds []api.Second) string {
 	var began int64
 	for i := range seconds {
 		s := seconds[i].Stock

@@ -16,13 +16,13 @@ import (
 
 // These constants limit the memory that a connection uses for input.
 const (
-	// maxLoopBody fits a cart of 32 lines with all fields at their maximum. Larger bodies are left
+	// maxLoopBodyBytes fits a cart of 32 lines with all fields at their maximum. Larger bodies are left
 	// to net/http.
-	maxLoopBody = 8 << 10
-	// maxInput is the largest read from a connection. It also limits the pipelined requests that are buffered.
-	maxInput = 32 << 10
-	// maxKeptFields is the largest number of header fields whose memory is reused for the next request.
-	maxKeptFields = 64
+	maxLoopBodyBytes = 8 << 10
+	// maxInputBytes is the largest read from a connection. It also limits the pipelined requests that are buffered.
+	maxInputBytes = 32 << 10
+	// maxReusedHeaderFields is the largest number of header fields whose memory is reused for the next request.
+	maxReusedHeaderFields = 64
 )
 
 // maxReadsPerTurn keeps one client from occupying a loop. Each read returns only one TLS record, however small.
@@ -49,7 +49,7 @@ const (
 )
 
 // conn is a client connection. Only its loop may use it. Requests are served one at a time, and input beyond
-// maxInput stays in the kernel.
+// maxInputBytes stays in the kernel.
 type conn struct {
 	loop *loop
 	// stream carries the HTTP messages. It is the socket, or the TLS connection on top of the socket.
@@ -70,11 +70,11 @@ type conn struct {
 }
 
 // onOpen starts to serve a new connection.
-func (c *conn) onOpen() { c.attach(c.loop.server.http.ReadHeaderTimeout) }
+func (c *conn) onOpen() { c.registerWithPoller(c.loop.server.http.ReadHeaderTimeout) }
 
-// attach registers the connection for events, edge-triggered. The kernel reports the first event as soon as the
+// registerWithPoller registers the connection for events, edge-triggered. The kernel reports the first event as soon as the
 // connection is writable, so the loop also finds input that TLS has already buffered.
-func (c *conn) attach(timeout time.Duration) {
+func (c *conn) registerWithPoller(timeout time.Duration) {
 	c.state, c.deadline = stateReading, c.loop.deadlineAfter(timeout)
 	fd := c.socket.fd
 	c.loop.conns[int32(fd)] = c
@@ -100,10 +100,10 @@ func (c *conn) onEvent(events uint32) {
 // readAhead reads the start of a new request into free, for the next call of advance. It returns the part of free that
 // it has not used.
 func (c *conn) readAhead(free []byte) []byte {
-	if c.state != stateReading || len(c.input) > 0 || len(c.socket.unsent) > 0 || len(free) < maxInput {
+	if c.state != stateReading || len(c.input) > 0 || len(c.socket.unsent) > 0 || len(free) < maxInputBytes {
 		return free
 	}
-	n, _ := c.stream.Read(free[:maxInput]) // The next read reports any error again.
+	n, _ := c.stream.Read(free[:maxInputBytes]) // The next read reports any error again.
 	c.readAheadInput = free[:n]
 	return free[n:]
 }
@@ -147,7 +147,7 @@ func (c *conn) advanceLater() {
 
 // read reads once from the connection and processes the input. It returns false if no input is available.
 func (c *conn) read() bool {
-	buf := c.loop.input[:maxInput]
+	buf := c.loop.input[:maxInputBytes]
 	buffered := copy(buf, c.input)
 	n, err := c.stream.Read(buf[buffered:])
 	switch {
@@ -230,7 +230,7 @@ func (c *conn) canServeOnLoop(head requestHead) bool {
 	c.closeAfterResponse = count == 1 && equalFoldASCII(connection, "close")
 	simpleConnection := count == 0 || c.closeAfterResponse || count == 1 && equalFoldASCII(connection, "keep-alive")
 	return simpleConnection && !head.http10 && (r.Method == http.MethodPost || r.Method == http.MethodGet) &&
-		head.contentLength >= 0 && head.contentLength <= maxLoopBody && !r.Header.Has("Expect")
+		head.contentLength >= 0 && head.contentLength <= maxLoopBodyBytes && !r.Header.Has("Expect")
 }
 
 // callHandler passes the request to ServeAsync. accepted is the handler's result, and ok is false if the handler
@@ -266,7 +266,7 @@ func (c *conn) sendResponse() {
 	}
 	l, response := c.loop, &c.exchange.Response
 	c.exchange.Pending = nil
-	if cap(c.exchange.Request.Header) > maxKeptFields {
+	if cap(c.exchange.Request.Header) > maxReusedHeaderFields {
 		c.exchange.Request.Header = nil
 	}
 	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.draining.Load() || response.Close

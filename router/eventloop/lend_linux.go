@@ -40,8 +40,8 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 	}
 }
 
-// takeBack resumes a connection that net/http has returned. input is what was already received of the next request.
-func (c *conn) takeBack(input []byte) {
+// takeBackFromNetHTTP resumes a connection that net/http has returned. input is what was already received of the next request.
+func (c *conn) takeBackFromNetHTTP(input []byte) {
 	c.loop.lentConns--
 	c.hasServed, c.input = true, nil
 	if err := c.socket.stopBlocking(); err != nil { // The process probably has too many open files.
@@ -49,7 +49,7 @@ func (c *conn) takeBack(input []byte) {
 		c.onClosed()
 		return
 	}
-	c.attach(c.loop.server.http.IdleTimeout)
+	c.registerWithPoller(c.loop.server.http.IdleTimeout)
 	switch {
 	case c.loop.stopping, len(input) == 0 && c.loop.server.draining.Load():
 		c.close()
@@ -184,7 +184,7 @@ func (c *lentConn) Close() error {
 	c.closeOnce.Do(func() {
 		if c.reusable.Load() {
 			err = nil
-			c.conn.loop.post(task{do: func() { c.conn.takeBack(c.buffered) }})
+			c.conn.loop.post(task{do: func() { c.conn.takeBackFromNetHTTP(c.buffered) }})
 			return
 		}
 		err = c.conn.stream.Close()

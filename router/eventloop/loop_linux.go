@@ -15,8 +15,8 @@ import (
 // sweepInterval is how often a loop checks for timeouts, and therefore how late it may notice one.
 const sweepInterval = 500 * time.Millisecond
 
-// inputBufferSize is the size of a loop's input buffer. It has room for about maxEvents requests of the usual size.
-const inputBufferSize = 5 * maxInput
+// inputBufferSize is the size of a loop's input buffer. It has room for about maxEpollEvents requests of the usual size.
+const inputBufferSize = 5 * maxInputBytes
 
 // loop serves connections on one goroutine. Only that goroutine may use the connections and the loop's fields,
 // except for tasks, which mu guards.
@@ -80,7 +80,7 @@ func (l *loop) run() {
 // handleEvents reads from all connections that are ready, and only then serves their requests. Alternating between
 // system calls and handlers is slower, because each evicts the other from the CPU's caches.
 func (l *loop) handleEvents(events []unix.EpollEvent) {
-	free := l.input[maxInput:] // The start is for conn.read.
+	free := l.input[maxInputBytes:] // The start is for conn.read.
 	for _, e := range events {
 		if c := l.conns[e.Fd]; c != nil {
 			c.onEvent(e.Events)

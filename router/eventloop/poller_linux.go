@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxEvents is the largest number of epoll events that a loop handles in one batch.
-const maxEvents = 256
+// maxEpollEvents is the largest number of epoll events that a loop handles in one batch.
+const maxEpollEvents = 256
 
 // poller gets the events of a loop's connections from epoll. It waits for the epoll instance through the Go
 // runtime's poller, like a goroutine that waits for a file. No thread is therefore blocked, and wake needs no
@@ -24,7 +24,7 @@ type poller struct {
 	file            *os.File // It wraps fd for the runtime's poller.
 	raw             syscall.RawConn
 	pollOnce        func(uintptr) bool // It fetches events without blocking, and reports whether there are any.
-	events          [maxEvents]unix.EpollEvent
+	events          [maxEpollEvents]unix.EpollEvent
 	ready           int         // The number of valid entries in events.
 	deadline        time.Time   // When wait must return. It is zero if there is no deadline.
 	deadlineExpired bool        // The file's read deadline has expired, by itself or through wake.

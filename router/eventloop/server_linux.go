@@ -25,7 +25,7 @@ func New(server *http.Server, maxConns int, secure Secure) Server {
 	s := &loopServer{http: server, maxConns: maxConns, secure: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
-	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInput-maxLoopBody)
+	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInputBytes-maxLoopBodyBytes)
 	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // net/http has the same defaults.
 	server.IdleTimeout = cmp.Or(server.IdleTimeout, server.ReadTimeout)
 	s.lentQueue = newConnQueue(maxConns)

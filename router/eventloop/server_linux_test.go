@@ -128,7 +128,7 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 		last = "GET /async/close" + host + "\r\n"
 		slow = "GET /slow" + host + "Connection: close\r\n\r\n"
 	)
-	large := strings.Repeat("x", maxLoopBody+1)
+	large := strings.Repeat("x", maxLoopBodyBytes+1)
 	ours, theirs := tr.serve(t, newHTTPServer(newEchoHandler()), 100), tr.serveNetHTTP(t, newHTTPServer(newEchoHandler()))
 	for name, pieces := range map[string][]string{
 		"one":               {last},

@@ -105,7 +105,7 @@ func (l recordingNode) CallSalesHistory(_ context.Context, encoded []byte) ([]by
 // requestsFromOtherNodes returns the requests of each second from the two nodes that send their rows to this one.
 func requestsFromOtherNodes(skus []string, every int) [][][]byte {
 	incoming := make([][][]byte, saleSeconds)
-	for node := 1; node < responseCopies; node++ {
+	for node := 1; node < responseCountCopies; node++ {
 		r, random := NewRecorder(Config{Self: fmt.Sprint("n", node)}), rand.New(rand.NewPCG(uint64(node), 0))
 		for second := range saleSeconds {
 			countResponsesOfSecond(r, second, skus, random)

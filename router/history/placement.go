@@ -11,9 +11,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// responseCopies is the number of nodes that store the response counts of a process. It matches the default number
+// responseCountCopies is the number of nodes that store the response counts of a process. It matches the default number
 // of replicas of a shard, which store the unit counts.
-const responseCopies = 3
+const responseCountCopies = 3
 
 // placement names the nodes that store the response counts of one process.
 type placement struct {
@@ -30,13 +30,13 @@ type placement struct {
 	spares []shardrpc.NodeID
 }
 
-// placeRows chooses the nodes that store the response counts of the process self. In a cluster of up to three nodes,
+// placeResponseCounts chooses the nodes that store the response counts of the process self. In a cluster of up to three nodes,
 // these are all nodes. Otherwise, they are the first connected nodes on the ring, in distinct zones where possible.
 //
 // A node is always its own first target, so its response to a report includes the rows that it has just flushed.
-func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[shardrpc.NodeID]string) placement {
+func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[shardrpc.NodeID]string) placement {
 	ids := slices.Sorted(maps.Keys(nodes))
-	if len(ids) <= responseCopies {
+	if len(ids) <= responseCountCopies {
 		return placement{source: self, targets: ids}
 	}
 	var connected, disconnected []shardrpc.NodeID
@@ -48,11 +48,11 @@ func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[s
 		}
 	}
 	connected = distinctZonesFirst(connected, zones)
-	targets := slices.Concat(connected, disconnected)[:responseCopies]
+	targets := slices.Concat(connected, disconnected)[:responseCountCopies]
 	return placement{
 		source:  self + "@" + nodeSetFingerprint(targets),
 		targets: targets,
-		spares:  connected[min(responseCopies, len(connected)):],
+		spares:  connected[min(responseCountCopies, len(connected)):],
 	}
 }
 

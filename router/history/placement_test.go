@@ -196,7 +196,7 @@ func TestSmallClusterKeepsThePlainSource(t *testing.T) {
 	c := newTestCluster(t, 3)
 	c.nodes["n2"].down = true
 	want := placement{source: "n1", targets: []shardrpc.NodeID{"n1", "n2", "n3"}}
-	if got := placeRows("n1", c.members(), nil); !reflect.DeepEqual(got, want) {
+	if got := placeResponseCounts("n1", c.members(), nil); !reflect.DeepEqual(got, want) {
 		t.Errorf("expected %+v, got %+v", want, got)
 	}
 }

@@ -121,10 +121,10 @@ func trimAuditRecords(hour []byte, size int64) cleanup {
 		}
 		var keys [][]byte
 		c := records.Cursor()
-		key, note := c.First()
-		for remaining := size; key != nil && remaining > 0; key, note = c.Next() {
+		key, record := c.First()
+		for remaining := size; key != nil && remaining > 0; key, record = c.Next() {
 			keys = append(keys, key)
-			remaining -= int64(len(key) + len(note))
+			remaining -= int64(len(key) + len(record))
 		}
 		if key == nil {
 			return tx.DeleteBucket(hour)

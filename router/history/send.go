@@ -11,7 +11,7 @@ import (
 )
 
 // sendBatch sends a batch of this process to the nodes that store it. It sets the source of the rows and sends them
-// to the nodes that placeRows chooses. Audit records and token uses go to all nodes.
+// to the nodes that placeResponseCounts chooses. Audit records and token uses go to all nodes.
 func (r *Recorder) sendBatch(batch *Batch) {
 	if batch.isEmpty() {
 		return
@@ -21,7 +21,7 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	if r.cfg.Zones != nil {
 		zones = r.cfg.Zones()
 	}
-	chosen := placeRows(r.cfg.Self, nodes, zones)
+	chosen := placeResponseCounts(r.cfg.Self, nodes, zones)
 	for i := range batch.Rows {
 		batch.Rows[i].Source = chosen.source
 	}

@@ -38,8 +38,8 @@ const (
 	kindAuditRecords = 'n' // The keys are audit cursors.
 )
 
-// positionsBucket stores, for each shard, the log index from which events remain to be counted.
-var positionsBucket = []byte("places")
+// eventPositionsBucket stores, for each shard, the log index from which events remain to be counted.
+var eventPositionsBucket = []byte("places")
 
 // Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.
 type Store struct {
@@ -207,7 +207,7 @@ func putRows(tx *bbolt.Tx, all []Series) error {
 }
 
 func putPositions(tx *bbolt.Tx, positions map[string]events.Position) error {
-	b, err := tx.CreateBucketIfNotExists(positionsBucket)
+	b, err := tx.CreateBucketIfNotExists(eventPositionsBucket)
 	for shard, at := range positions {
 		if err == nil {
 			err = b.Put([]byte(shard), binary.BigEndian.AppendUint64(nil, at.Index))
@@ -221,7 +221,7 @@ func putPositions(tx *bbolt.Tx, positions map[string]events.Position) error {
 func (s *Store) EventPosition(shard string) (at events.Position) {
 	at = events.Position{Index: 1}
 	_ = s.view(func(tx *bbolt.Tx) error { // After an error, counting starts from the first entry.
-		if b := tx.Bucket(positionsBucket); b != nil {
+		if b := tx.Bucket(eventPositionsBucket); b != nil {
 			if v := b.Get([]byte(shard)); len(v) == 8 {
 				at = events.Position{Index: binary.BigEndian.Uint64(v)}
 			}

@@ -236,8 +236,8 @@ func (c *call) authorizeAction(a *api.Action) error {
 	return err
 }
 
-// maxParallelLookups is the number of a batch's reservations that are read concurrently to authorize the batch.
-const maxParallelLookups = 32
+// maxParallelReservationReads is the number of a batch's reservations that are read concurrently to authorize the batch.
+const maxParallelReservationReads = 32
 
 // authorizeBatchActions marks each action that the token does not permit as a rejected item of the batch.
 func (c *call) authorizeBatchActions(items []api.Action) {
@@ -245,7 +245,7 @@ func (c *call) authorizeBatchActions(items []api.Action) {
 		return
 	}
 	denials := make([]error, len(items))
-	_ = router.InParallel(maxParallelLookups, len(items), func(i int) error {
+	_ = router.InParallel(maxParallelReservationReads, len(items), func(i int) error {
 		if c.decoder.RejectedItems[i] == nil {
 			denials[i] = c.authorizeAction(&items[i])
 		}

@@ -220,7 +220,7 @@ func stateOfBuyer(ctx context.Context, c *call) (any, error) {
 
 func stateOfReservation(ctx context.Context, c *call) (any, error) {
 	r, err := c.Router.Reservation(ctx, c.pathArgs[1])
-	return router.ReservationDocument(c.idCodec, &r), err
+	return router.ReservationDocument(c.idSalt, &r), err
 }
 
 func stateOfToken(_ context.Context, c *call) (any, error) {

@@ -24,7 +24,7 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	}
 	originOf := func(i int) problems.Origin {
 		pointer := "/reservations/" + strconv.Itoa(i)
-		return problems.Origin{IDs: c.idCodec, Op: opReserve, Pointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
+		return problems.Origin{IDs: c.idSalt, Op: opReserve, Pointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
 	}
 	reserveRequestOf := func(i int) *api.ReserveRequest { return &items[i].ReserveRequest }
 	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, originOf, reserveRequestOf)
@@ -41,7 +41,7 @@ func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	originOf := func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
-		return problems.Origin{IDs: c.idCodec, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
+		return problems.Origin{IDs: c.idSalt, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
 	}
 	return c.writeBatchResults(http.StatusOK, len(items), outcomes, originOf, func(int) *api.ReserveRequest { return nil })
 }
@@ -81,7 +81,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		}
 		code := codeOK
 		if err != nil {
-			p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
+			p := problems.Describe(err, problems.Origin{IDs: c.idSalt, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
 			*result = api.CountResult{Status: p.Status, Problem: p}
 			code = p.Code
 		}
@@ -140,7 +140,7 @@ func (c *call) writeBatchResults(successStatus, n int, outcomes []router.BatchOu
 				if !outcome.Replayed {
 					c.recordInSalesHistory(reserveRequestOf(i), codeOK, outcome)
 				}
-				c.out = appendBatchSuccess(c.out, successStatus, c.idCodec, &outcome.Result)
+				c.out = appendBatchSuccess(c.out, successStatus, c.idSalt, &outcome.Result)
 				continue
 			}
 		}

@@ -55,7 +55,7 @@ func (c *call) begin(head *eventloop.Request) {
 	c.head, c.ctx = head, head.Context
 	c.id = appendRequestID(c.id, head.Header.Only(headerRequestID))
 	c.code = codeOK
-	c.noBody = head.Method == http.MethodHead
+	c.isHeadRequest = head.Method == http.MethodHead
 	c.record.span = c.Traces.StartRequest(head.Header.Only("Traceparent"))
 	if c.record.span != nil {
 		c.ctx = trace.ContextWithSpan(c.ctx, c.record.span)

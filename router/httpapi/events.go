@@ -81,7 +81,7 @@ func streamEvents(c *call) error {
 		return nil // The response has begun. The client gets the error when it reconnects.
 	}
 	if err != nil && w.useSSE && isBrowserEventSource(c.r.Header) {
-		p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: c.operationName()})
+		p := problems.Describe(err, problems.Origin{IDs: c.idSalt, Op: c.operationName()})
 		if p.Retryable || p.Code == problems.EventsCompacted {
 			return w.writeProblemEvent(p)
 		}
@@ -102,7 +102,7 @@ func isBrowserEventSource(h http.Header) bool {
 func (w *eventWriter) writeProblemEvent(p *api.Problem) error {
 	w.code = p.Code
 	w.writeHeader()
-	if w.noBody {
+	if w.isHeadRequest {
 		return nil
 	}
 	if p.Code == problems.EventsCompacted {
@@ -141,7 +141,7 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 	if w.status == 0 {
 		w.writeHeader()
 	}
-	if w.noBody {
+	if w.isHeadRequest {
 		return errStreamClosed
 	}
 	for _, p := range pages {
@@ -270,7 +270,7 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 	case e.Kind == allocator.EventBuyerErased:
 		return append(appendString(append(b, `,"data":{"buyer_id":`...), e.Reservation.BuyerID), "}}"...)
 	case !e.Kind.IsSKUEvent():
-		b = appendReservation(append(b, `,"data":{"reservation":`...), w.idCodec, &e.Reservation)
+		b = appendReservation(append(b, `,"data":{"reservation":`...), w.idSalt, &e.Reservation)
 		return append(b, "}}"...)
 	}
 	sku := router.SummaryDocument(&e.SKU)
@@ -287,11 +287,11 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 // gets a reservation field. Clients of earlier releases expect that field for returns, but would mistake it for a
 // complete reservation in other events.
 func (w *eventWriter) appendReceiptData(b []byte, e *events.Event) []byte {
-	sale := router.ReservationDocument(w.idCodec, &e.Reservation)
+	sale := router.ReservationDocument(w.idSalt, &e.Reservation)
 	comma := ""
 	if e.Kind == allocator.EventReturnedAfterPurge {
 		returned := allocator.Reservation{ID: e.Reservation.ID, Status: e.Reservation.Status, Lines: e.Reservation.Lines}
-		b = appendReservation(append(b, `"reservation":`...), w.idCodec, &returned)
+		b = appendReservation(append(b, `"reservation":`...), w.idSalt, &returned)
 		comma = ","
 	}
 	if len(sale.Shipped)+len(sale.Returned) > 0 || carriesOnlyReceipt(e.Kind) {

@@ -52,16 +52,16 @@ func (c *call) parseTimeRange(defaultLength time.Duration) (s history.RowQuery, 
 
 // getSalesHistory handles GET /v1/skus/{sku}/history.
 func getSalesHistory(c *call) error {
-	span, err := c.parseTimeRange(defaultHistoryRange)
+	timeRange, err := c.parseTimeRange(defaultHistoryRange)
 	if err != nil {
 		return err
 	}
-	length := time.Duration(span.To-span.From) * time.Second
-	span.Step, _ = time.ParseDuration(c.query.Get("step") + "s")
-	if span.Step == 0 {
+	length := time.Duration(timeRange.To-timeRange.From) * time.Second
+	timeRange.Step, _ = time.ParseDuration(c.query.Get("step") + "s")
+	if timeRange.Step == 0 {
 		at := slices.IndexFunc(historySteps, func(step time.Duration) bool { return length/step <= maxAutoStepRows })
-		span.Step = historySteps[max(at, 0)]
-	} else if length/span.Step > maxHistoryRows {
+		timeRange.Step = historySteps[max(at, 0)]
+	} else if length/timeRange.Step > maxHistoryRows {
 		c.addParamError("step", "is too small for this time range: the response would exceed "+strconv.Itoa(maxHistoryRows)+" rows")
 		return c.validationError()
 	}
@@ -70,15 +70,15 @@ func getSalesHistory(c *call) error {
 		return err
 	}
 	current := stock.Document()
-	rowQuery := span
+	rowQuery := timeRange
 	rowQuery.SKU = current.SKU
 	if length/time.Second <= maxHistoryRows {
 		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
 	}
 	rows, unreachable := c.History.QueryTimeline(c.ctx, rowQuery, current)
 	entries, _ := c.History.QueryAuditLog(c.ctx, history.AuditQuery{
-		From:          span.From,
-		Before:        history.AuditCursorAt(span.To * 1000),
+		From:          timeRange.From,
+		Before:        history.AuditCursorAt(timeRange.To * 1000),
 		SKU:           current.SKU,
 		IncludeGlobal: !c.isRestrictedToPrefix(),
 		Limit:         maxHistoryAuditEntries,
@@ -88,26 +88,26 @@ func getSalesHistory(c *call) error {
 	}
 	h := api.History{
 		SKU:         current.SKU,
-		Since:       api.Time(span.From * 1000),
-		Until:       api.Time(span.To * 1000),
-		StepSeconds: int64(span.Step / time.Second),
+		Since:       api.Time(timeRange.From * 1000),
+		Until:       api.Time(timeRange.To * 1000),
+		StepSeconds: int64(timeRange.Step / time.Second),
 		Data:        append([]api.HistoryRow{}, rows...),
 		Notes:       toAPIAuditEntries(entries),
 		Silent:      append([]string{}, unreachable...),
 	}
 	h.SoldOutAt = firstSoldOutAt(h.Data)
-	h.Data = history.SumByInterval(h.Data, span.Step)
+	h.Data = history.SumByInterval(h.Data, timeRange.Step)
 	return c.writeJSONOrFail(&h, nil)
 }
 
 // listAuditLog handles GET /v1/diary.
 func listAuditLog(c *call) error {
-	span, err := c.parseTimeRange(defaultAuditLogRange)
+	timeRange, err := c.parseTimeRange(defaultAuditLogRange)
 	if err != nil {
 		return err
 	}
 	limit := c.pageSize()
-	query := history.AuditQuery{From: span.From, Before: history.AuditCursorAt(span.To * 1000), SKU: c.query.Get("sku"), Limit: limit + 1}
+	query := history.AuditQuery{From: timeRange.From, Before: history.AuditCursorAt(timeRange.To * 1000), SKU: c.query.Get("sku"), Limit: limit + 1}
 	if cursor := c.query.Get("cursor"); cursor != "" {
 		query.Before, err = base64.RawURLEncoding.DecodeString(cursor)
 		if err != nil || len(query.Before) < len(history.AuditCursorAt(0)) {

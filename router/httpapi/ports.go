@@ -69,7 +69,7 @@ func newPortHandler(c Config, routes []route) *portHandler {
 		deniedClients: rejectlog.NewLog(c.Log),
 	}
 	if c.Router != nil {
-		a.idCodec = c.Router.IDMark()
+		a.idSalt = c.Router.IDMark()
 	}
 	return a
 }
@@ -242,7 +242,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: skuPath + "/count", op: "count", role: roleStock,
-		requiresKey: true, readState: stateOfSKU, handle: withBody(countSKU),
+		requiresKey: true, readState: stateOfSKU, handle: withBody(recordInventoryCount),
 	},
 	{
 		method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: roleStock,
@@ -345,11 +345,11 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(true)),
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
 	},
 	{
 		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(false)),
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
 	},
 	{
 		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: roleAdmin,

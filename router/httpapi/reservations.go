@@ -13,7 +13,7 @@ func (c *call) writeReservation(status int, res *allocator.Result) {
 	if res.Replayed {
 		c.setHeader(headerReplayed, "true")
 	}
-	c.out = appendReservation(c.out[:0], c.idCodec, &res.Reservation)
+	c.out = appendReservation(c.out[:0], c.idSalt, &res.Reservation)
 	c.write(status, jsonType)
 }
 
@@ -22,7 +22,7 @@ func reserve(c *call, body *api.ReserveRequest) error {
 	if err := c.authorizeLines(body.SKU, body.Lines); err != nil {
 		return err
 	}
-	c.created = true
+	c.createsReservation = true
 	c.record.reserveRequest = body
 	item := &api.ReserveBatchItem{IdempotencyKey: c.idempotencyKey, ReserveRequest: *body}
 	c.inFlight = c.Router.ReserveAsync(c.ctx, item, c.onReservationResult)
@@ -34,7 +34,7 @@ func joinWaitlist(c *call, body *api.WaitlistRequest) error {
 	if err := c.authorizeSKU(body.SKU); err != nil {
 		return err
 	}
-	c.created = true
+	c.createsReservation = true
 	c.outcome.Result, c.outcome.Err = c.Router.JoinWaitlist(c.ctx, c.idempotencyKey, body)
 	return c.writeReservationOutcome()
 }
@@ -45,10 +45,10 @@ func (c *call) writeReservationOutcome() error {
 		return c.outcome.Err
 	}
 	status := http.StatusOK
-	if c.created {
+	if c.createsReservation {
 		status = http.StatusCreated
 		var buffer [64]byte
-		c.setHeaderBytes("Location", c.idCodec.AppendFormat(append(buffer[:0], "/v1/reservations/"...), c.outcome.Reservation.ID))
+		c.setHeaderBytes("Location", c.idSalt.AppendFormat(append(buffer[:0], "/v1/reservations/"...), c.outcome.Reservation.ID))
 	}
 	if revision := c.outcome.Reservation.Revision; revision != 0 {
 		c.setETag(revision)
@@ -122,7 +122,7 @@ func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
 	if err := c.authorizeReservation(reservation); err != nil {
 		return err
 	}
-	outcomes, err := c.Router.ActBatch(c.ctx, []api.Action{{Op: api.ActionCancel, ID: c.idCodec.Format(reservation.ID)}})
+	outcomes, err := c.Router.ActBatch(c.ctx, []api.Action{{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)}})
 	if err == nil {
 		err = outcomes[0].Err
 	}

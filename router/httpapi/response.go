@@ -16,10 +16,10 @@ type response struct {
 	loopResponse *eventloop.Response // loopResponse is nil unless the request is served on an event loop.
 	w            http.ResponseWriter // w is nil on an event loop.
 
-	id      []byte // The value of the Request-Id header.
-	noBody  bool   // The method is HEAD.
-	created bool   // The request creates a reservation, so success is status 201.
-	out     []byte // The buffer for the body.
+	id                 []byte // The value of the Request-Id header.
+	isHeadRequest      bool   // The method is HEAD.
+	createsReservation bool   // The request creates a reservation, so success is status 201.
+	out                []byte // The buffer for the body.
 
 	retryAfterSeconds int // The value of Retry-After, or 0 for the default.
 
@@ -109,11 +109,11 @@ func (r *response) write(status int, contentType string) {
 		r.loopResponse.Body = append(r.loopResponse.Body, r.out...)
 		return
 	}
-	if len(r.out) > maxAutoContentLength || r.noBody {
+	if len(r.out) > maxAutoContentLength || r.isHeadRequest {
 		r.setHeader("Content-Length", strconv.Itoa(len(r.out)))
 	}
 	r.w.WriteHeader(status)
-	if !r.noBody {
+	if !r.isHeadRequest {
 		r.w.Write(r.out)
 	}
 }

@@ -19,11 +19,11 @@ func getSalesReport(c *call) error {
 	if err != nil {
 		c.addParamError("cursor", "must be the next_cursor value of a previous page")
 	}
-	span, err := c.parseTimeRange(defaultHistoryRange)
+	timeRange, err := c.parseTimeRange(defaultHistoryRange)
 	if err != nil {
 		return err
 	}
-	sales, last, unreachable := c.History.QuerySales(c.ctx, span, string(after), c.pageSize())
+	sales, last, unreachable := c.History.QuerySales(c.ctx, timeRange, string(after), c.pageSize())
 	names := make([]allocator.SKU, len(sales))
 	for i := range sales {
 		names[i] = allocator.SKU(sales[i].SKU)
@@ -38,15 +38,15 @@ func getSalesReport(c *call) error {
 		bySKU[current[i].SKU] = &current[i]
 	}
 	page := api.SalesPage{
-		Since:      api.Time(span.From * 1000),
-		Until:      api.Time(span.To * 1000),
+		Since:      api.Time(timeRange.From * 1000),
+		Until:      api.Time(timeRange.To * 1000),
 		Data:       make([]api.SKUSale, len(sales)),
 		NextCursor: nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(last))),
 		Silent:     append([]string{}, unreachable...),
 	}
 	const parallel = 4 // Each summary may query all nodes.
 	_ = router.InParallel(parallel, len(sales), func(i int) error {
-		page.Data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], span)
+		page.Data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
 		return nil
 	})
 	// The original write deadline may have passed.
@@ -74,9 +74,9 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		return s
 	}
 	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
-	for _, span := range sale.SellOutWindows(current.Available) {
-		span.From, span.To = max(span.From, within.From), min(span.To, within.To)
-		rows, _ := c.History.QueryTimeline(c.ctx, span, *current)
+	for _, window := range sale.SellOutWindows(current.Available) {
+		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
+		rows, _ := c.History.QueryTimeline(c.ctx, window, *current)
 		s.SoldOutAt = firstSoldOutAt(rows)
 		if s.SoldOutAt != 0 {
 			break

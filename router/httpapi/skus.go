@@ -87,8 +87,8 @@ func moveStock(c *call, body *api.MoveRequest) error {
 	return c.writeChangedSKU(c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
-// countSKU handles POST /v1/skus/{sku}/count.
-func countSKU(c *call, body *api.CountRequest) error {
+// recordInventoryCount handles POST /v1/skus/{sku}/count.
+func recordInventoryCount(c *call, body *api.CountRequest) error {
 	c.record.auditDetail = body
 	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
 	return c.writeChangedSKU(c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(0)}))
@@ -225,7 +225,7 @@ func (c *call) writeReservationPage(found []allocator.Reservation, cursor string
 	page := api.ReservationPage{Data: []api.Reservation{}, NextCursor: nextCursorOrNil(cursor)}
 	for i := range found {
 		if c.authorizeReservation(&found[i]) == nil {
-			page.Data = append(page.Data, router.ReservationDocument(c.idCodec, &found[i]))
+			page.Data = append(page.Data, router.ReservationDocument(c.idSalt, &found[i]))
 		}
 	}
 	return c.writeJSONOrFail(page, err)

@@ -11,8 +11,8 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// salesSwitchHandler returns the handler of POST /v1/cluster/stop-sales or, if stop is false, of /resume-sales.
-func salesSwitchHandler(stop bool) func(*call, *struct{}) error {
+// stopOrResumeHandler returns the handler of POST /v1/cluster/stop-sales or, if stop is false, of /resume-sales.
+func stopOrResumeHandler(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
 		if c.Router.ClusterConfig().Format >= format.Version5 {
 			return c.setClusterSales(stop)

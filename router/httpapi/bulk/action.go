@@ -7,28 +7,28 @@ import (
 	"stockade/router/api"
 )
 
-// action implements the transitions of a step for one kind of change.
+// actionRunner implements the transitions of a step for one kind of change.
 //
 //	Kind         A plan takes effect at most once because      A plan is canceled by
 //	paused       its command requires the planned version      raising the SKU's version
 //	rules        its command requires the planned version      raising the SKU's version
 //	delta        its command has an idempotency key            sealing that key
 //	sold_before  repeating its command has no effect           nothing, as it cannot be undone
-type action interface {
+type actionRunner interface {
 	// plan moves a pending step to planned or unchanged. It does not modify the SKU.
-	plan(ctx context.Context, t *task) error
+	plan(ctx context.Context, t *skuTask) error
 	// apply moves a planned step to changed, or back to pending if the plan is outdated. If it returns a rejection,
 	// no other attempt can apply the plan either.
-	apply(ctx context.Context, t *task) error
+	apply(ctx context.Context, t *skuTask) error
 	// cancel moves a planned step to changed if the plan was applied. Otherwise, it invalidates the plan and moves the
 	// step to pending.
-	cancel(ctx context.Context, t *task) error
+	cancel(ctx context.Context, t *skuTask) error
 	// revert moves a changed step to reverted. It returns an error if that would override a later change.
-	revert(ctx context.Context, t *task) error
+	revert(ctx context.Context, t *skuTask) error
 }
 
-// action returns the implementation of the job's action.
-func (j *job) action() action {
+// actionRunner returns the implementation of the job's action.
+func (j *job) actionRunner() actionRunner {
 	switch a := &j.header.Action; {
 	case a.Paused != nil:
 		return editAction{j.router, pauseEdit{j.router, j.id, *a.Paused}}
@@ -47,21 +47,21 @@ type shipAction struct {
 	soldBefore api.Time
 }
 
-func (shipAction) plan(_ context.Context, t *task) error {
-	t.step.State = planned
+func (shipAction) plan(_ context.Context, t *skuTask) error {
+	t.step.State = stepPlanned
 	return nil
 }
 
-func (a shipAction) apply(ctx context.Context, t *task) error {
+func (a shipAction) apply(ctx context.Context, t *skuTask) error {
 	_, err := a.router.ShipSold(ctx, t.sku, &api.ShipSKURequest{SoldBefore: a.soldBefore})
 	if err == nil {
-		t.step.State = changed
+		t.step.State = stepChanged
 	}
 	return err
 }
 
-func (shipAction) cancel(context.Context, *task) error { return errNoUndo }
+func (shipAction) cancel(context.Context, *skuTask) error { return errNoUndo }
 
-func (shipAction) revert(context.Context, *task) error { return errNoUndo }
+func (shipAction) revert(context.Context, *skuTask) error { return errNoUndo }
 
 var errNoUndo = invalidIDError("belongs to a bulk change with sold_before, which cannot be undone")

@@ -33,9 +33,9 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// roundSize is the number of SKUs that are changed concurrently. It is large enough to share log entries, and small
+// skusPerRound is the number of SKUs that are changed concurrently. It is large enough to share log entries, and small
 // enough to leave room for sales.
-const roundSize = 1000
+const skusPerRound = 1000
 
 // Change is a bulk change with a given ID. It may not have started yet. A Change serves one request, and is not safe
 // for concurrent use.
@@ -85,7 +85,7 @@ func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id str
 		return loadLegacy(ctx, r, audit, id)
 	}
 	stored := newJob(r, id)
-	if err := stored.catchUp(ctx); err != nil || stored.entryCount > 0 {
+	if err := stored.loadNewEntries(ctx); err != nil || stored.entryCount > 0 {
 		return stored, err
 	}
 	legacy, err := loadLegacy(ctx, r, audit, id)
@@ -95,8 +95,8 @@ func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id str
 	return stored, nil
 }
 
-// fingerprint returns a hash of what a request selects and does. It ignores expect, which a retry may omit.
-func fingerprint(req api.BulkRequest) string {
+// requestFingerprint returns a hash of what a request selects and does. It ignores expect, which a retry may omit.
+func requestFingerprint(req api.BulkRequest) string {
 	req.Expect = nil
 	text, _ := json.Marshal(req) // The request was decoded from JSON.
 	sum := sha256.Sum256(text)

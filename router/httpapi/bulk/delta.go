@@ -27,8 +27,8 @@ type deltaAction struct {
 	undoStartedAt api.Time
 }
 
-func (a deltaAction) plan(_ context.Context, t *task) error {
-	t.step.State = planned
+func (a deltaAction) plan(_ context.Context, t *skuTask) error {
+	t.step.State = stepPlanned
 	t.step.Version++
 	return nil
 }
@@ -45,7 +45,7 @@ func (a deltaAction) idempotencyKey(s *step) string {
 // apply sends the stock movement and then seals its idempotency key, after which no command with that key can take
 // effect. Sealing yields the time of the movement. It also makes a rejection final: the ledger does not store a
 // rejected movement, so a concurrent attempt could otherwise still succeed.
-func (a deltaAction) apply(ctx context.Context, t *task) error {
+func (a deltaAction) apply(ctx context.Context, t *skuTask) error {
 	if a.router.Now().Sub(t.step.At.Time()) > maxPlanAge {
 		return a.cancel(ctx, t)
 	}
@@ -56,7 +56,7 @@ func (a deltaAction) apply(ctx context.Context, t *task) error {
 	if err := a.cancel(ctx, t); err != nil {
 		return err
 	}
-	applied := t.step.State == changed
+	applied := t.step.State == stepChanged
 	reused := hasCode(sendErr, allocator.CodeKeyReused)
 	switch {
 	case reused && applied: // The key belongs to an older change that is no longer stored.
@@ -67,7 +67,7 @@ func (a deltaAction) apply(ctx context.Context, t *task) error {
 	return sendErr
 }
 
-func (a deltaAction) cancel(ctx context.Context, t *task) error {
+func (a deltaAction) cancel(ctx context.Context, t *skuTask) error {
 	kind := allocator.KindAdjust
 	if a.delta > 0 {
 		kind = allocator.KindRestock
@@ -79,9 +79,9 @@ func (a deltaAction) cancel(ctx context.Context, t *task) error {
 	case err != nil:
 		return err
 	case appliedAt == 0:
-		t.step.State = pending
+		t.step.State = stepPending
 	default:
-		t.step.State = changed
+		t.step.State = stepChanged
 		t.step.At = appliedAt
 	}
 	return nil
@@ -89,7 +89,7 @@ func (a deltaAction) cancel(ctx context.Context, t *task) error {
 
 // revert gives the opposite movement the time of the original one. A count that is reported afterward then includes
 // either both movements or neither.
-func (a deltaAction) revert(ctx context.Context, t *task) error {
+func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
 	opposite := &api.AdjustRequest{Delta: -a.delta, Reason: "undone", HappenedAt: t.step.At}
 	result, err := a.router.UndoMovement(ctx, t.sku, "undo "+a.jobID, opposite, a.undoStartedAt)
 	t.sentRevert = t.sentRevert || !result.Replayed
@@ -101,7 +101,7 @@ func (a deltaAction) revert(ctx context.Context, t *task) error {
 	case hasCode(err, allocator.CodeBelowReserved):
 		return unitsUnavailableError(t.sku)
 	case err == nil:
-		t.step.State = reverted
+		t.step.State = stepReverted
 	}
 	return err
 }

@@ -7,9 +7,9 @@ import (
 	"stockade/router"
 )
 
-// edit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported it.
+// skuEdit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported it.
 // Their commands must require that version, which makes the check and the change atomic.
-type edit interface {
+type skuEdit interface {
 	// plan stores the previous values in the step. It reports whether the SKU needs the change.
 	plan(sku *allocator.BucketReport, s *step) (needed bool, err error)
 	// send sends the command that makes the change.
@@ -25,15 +25,15 @@ type edit interface {
 // editAction is the action for an edit.
 type editAction struct {
 	router *router.Router
-	edit   edit
+	edit   skuEdit
 }
 
-func (a editAction) plan(ctx context.Context, t *task) error {
+func (a editAction) plan(ctx context.Context, t *skuTask) error {
 	sku, err := a.router.ReadAtAnchor(ctx, t.sku)
 	if err != nil {
 		return err
 	}
-	plan := step{Index: t.index, State: planned, Version: sku.Policy.PublicVersion(), Incarnation: sku.Policy.Incarnation}
+	plan := step{Index: t.index, State: stepPlanned, Version: sku.Policy.PublicVersion(), Incarnation: sku.Policy.Incarnation}
 	needed, err := a.edit.plan(&sku, &plan)
 	switch {
 	case err != nil:
@@ -42,30 +42,30 @@ func (a editAction) plan(ctx context.Context, t *task) error {
 		t.step = plan
 		t.plannedFrom = &sku
 	default:
-		t.step = step{Index: t.index, State: unchanged}
+		t.step = step{Index: t.index, State: stepUnchanged}
 	}
 	return nil
 }
 
-func (a editAction) apply(ctx context.Context, t *task) error {
-	return a.resolvePlan(ctx, t, changed, a.edit.send)
+func (a editAction) apply(ctx context.Context, t *skuTask) error {
+	return a.resolvePlan(ctx, t, stepChanged, a.edit.send)
 }
 
-func (a editAction) cancel(ctx context.Context, t *task) error {
-	return a.resolvePlan(ctx, t, pending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
+func (a editAction) cancel(ctx context.Context, t *skuTask) error {
+	return a.resolvePlan(ctx, t, stepPending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
 		return putPolicy(ctx, a.router, sku, "", "{}") // This raises only the version.
 	})
 }
 
 // resolvePlan ends a plan. If the SKU still has the planned version, resolvePlan calls send and moves the step to
 // the state next. Otherwise, it finds out whether the plan was applied.
-func (a editAction) resolvePlan(ctx context.Context, t *task, next state,
+func (a editAction) resolvePlan(ctx context.Context, t *skuTask, next stepState,
 	send func(context.Context, *allocator.BucketReport) (router.SKUChange, error),
 ) error {
 	err := a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Incarnation != t.step.Incarnation:
-			t.step.State = pending
+			t.step.State = stepPending
 		case sku.Policy.PublicVersion() == t.step.Version:
 			result, err := send(ctx, sku)
 			if err != nil {
@@ -79,28 +79,28 @@ func (a editAction) resolvePlan(ctx context.Context, t *task, next state,
 		return nil
 	})
 	if hasCode(err, allocator.CodeSKUNotFound) { // The SKU was deleted, so the plan can have no effect.
-		t.step.State = pending
+		t.step.State = stepPending
 		return nil
 	}
 	return err
 }
 
 // resolveOutdatedPlan ends a plan whose SKU no longer has the planned version.
-func (a editAction) resolveOutdatedPlan(ctx context.Context, t *task, sku *allocator.BucketReport) error {
+func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *allocator.BucketReport) error {
 	applied, err := a.edit.wasApplied(ctx, sku, &t.step)
 	switch {
 	case err != nil:
 		return err
 	case applied:
 		t.effect = a.router.AwaitPolicy(ctx, sku)
-		t.step.State = changed
+		t.step.State = stepChanged
 	default:
-		t.step.State = pending
+		t.step.State = stepPending
 	}
 	return nil
 }
 
-func (a editAction) revert(ctx context.Context, t *task) error {
+func (a editAction) revert(ctx context.Context, t *skuTask) error {
 	return a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Incarnation != t.step.Incarnation:
@@ -115,15 +115,15 @@ func (a editAction) revert(ctx context.Context, t *task) error {
 			}
 			t.effect = result.Effect
 		}
-		t.step.State = reverted
+		t.step.State = stepReverted
 		return nil
 	})
 }
 
 // retryWithSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since
 // the read. Another attempt may have sealed the command's key for the same reason.
-func (a editAction) retryWithSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
-	for range maxConflicts {
+func (a editAction) retryWithSKU(ctx context.Context, t *skuTask, do func(*allocator.BucketReport) error) error {
+	for range maxConflictRetries {
 		sku, err := a.readSKU(ctx, t)
 		if err == nil {
 			err = do(&sku)
@@ -137,7 +137,7 @@ func (a editAction) retryWithSKU(ctx context.Context, t *task, do func(*allocato
 
 // readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored
 // plan. The read may be outdated, but it leads only to a command that requires the planned version.
-func (a editAction) readSKU(ctx context.Context, t *task) (allocator.BucketReport, error) {
+func (a editAction) readSKU(ctx context.Context, t *skuTask) (allocator.BucketReport, error) {
 	sku := t.plannedFrom
 	t.plannedFrom = nil
 	if sku != nil && sku.Policy.PublicVersion() == t.step.Version && sku.Policy.Incarnation == t.step.Incarnation {

@@ -23,48 +23,48 @@ type job struct {
 	entryCount int  // The number of entries that this copy includes.
 	evicted    bool // Shard 0 no longer stores the job's entries.
 
-	uploads       map[string][]string // The selections that attempts have stored before the start, by attempt.
-	header        *header             // header is nil until the job has started.
-	skus          []string            // The selection, sorted.
-	steps         []step              // The step of each SKU in skus.
-	undoStartedAt api.Time            // The time of the first undo, or zero.
+	selectionsByAttempt map[string][]string // The selections that attempts have stored before the start, by attempt.
+	header              *jobHeader          // header is nil until the job has started.
+	skus                []string            // The selection, sorted.
+	steps               []step              // The step of each SKU in skus.
+	undoStartedAt       api.Time            // The time of the first undo, or zero.
 
 	// writeErr is the error with which an entry could not be stored. The attempt changes no further SKUs after that.
 	writeErr error
 }
 
-// entry is one entry of a job. It is stored as compressed JSON, which is part of format 6.
-type entry struct {
-	Attempt string   `json:"attempt,omitempty"` // A random name for the attempt that stores SKUs or Header.
-	SKUs    []string `json:"skus,omitempty"`    // The next part of that attempt's selection.
-	Header  *header  `json:"header,omitempty"`  // Header starts the job with that attempt's selection.
+// jobEntry is one entry of a job. It is stored as compressed JSON, which is part of format 6.
+type jobEntry struct {
+	Attempt string     `json:"attempt,omitempty"` // A random name for the attempt that stores SKUs or Header.
+	SKUs    []string   `json:"skus,omitempty"`    // The next part of that attempt's selection.
+	Header  *jobHeader `json:"header,omitempty"`  // Header starts the job with that attempt's selection.
 
 	Steps []step `json:"steps,omitempty"` // Steps replace the stored steps with the same index.
 	Undo  bool   `json:"undo,omitzero"`   // Undo starts the undo. No plan is stored afterward.
 }
 
-// header describes the request that started a job.
-type header struct {
+// jobHeader describes the request that started a job.
+type jobHeader struct {
 	Fingerprint string `json:"fingerprint"`
 	Action
 }
 
-// state is the progress of a job for one SKU. The package comment shows the transitions.
-type state string
+// stepState is the progress of a job for one SKU. The package comment shows the transitions.
+type stepState string
 
 const (
-	pending   state = ""         // No command for the SKU has taken effect, and none can.
-	planned   state = "planned"  // The planned command may have taken effect, or may still do so.
-	changed   state = "changed"  // The job changed the SKU.
-	unchanged state = "same"     // The SKU needed no change.
-	rejected  state = "rejected" // The change was rejected, and will not be retried.
-	reverted  state = "reverted" // The job changed the SKU, and there is nothing left to undo.
+	stepPending   stepState = ""         // No command for the SKU has taken effect, and none can.
+	stepPlanned   stepState = "planned"  // The planned command may have taken effect, or may still do so.
+	stepChanged   stepState = "changed"  // The job changed the SKU.
+	stepUnchanged stepState = "same"     // The SKU needed no change.
+	stepRejected  stepState = "rejected" // The change was rejected, and will not be retried.
+	stepReverted  stepState = "reverted" // The job changed the SKU, and there is nothing left to undo.
 )
 
 // step is everything that a job stores about one SKU.
 type step struct {
-	Index int   `json:"i"`
-	State state `json:"state,omitempty"`
+	Index int       `json:"i"`
+	State stepState `json:"state,omitempty"`
 
 	// Version identifies the plan. For a pause or a policy change, it is the public version of the SKU that the plan
 	// applies to. For a stock change, it counts the plans.
@@ -86,11 +86,11 @@ var errEvicted = &problems.Error{
 }
 
 func newJob(r *router.Router, id string) *job {
-	return &job{router: r, id: id, uploads: make(map[string][]string)}
+	return &job{router: r, id: id, selectionsByAttempt: make(map[string][]string)}
 }
 
-// catchUp applies the stored entries that this copy does not include yet.
-func (j *job) catchUp(ctx context.Context) error {
+// loadNewEntries applies the stored entries that this copy does not include yet.
+func (j *job) loadNewEntries(ctx context.Context) error {
 	for page := (allocator.BulkJobPage{More: true}); page.More; {
 		err := router.Retry(ctx, func() (err error) {
 			page, err = j.router.BulkJob(ctx, j.id, j.entryCount)
@@ -101,7 +101,7 @@ func (j *job) catchUp(ctx context.Context) error {
 		}
 		j.evicted = page.Evicted
 		for _, stored := range page.Entries {
-			var e entry
+			var e jobEntry
 			if err := json.NewDecoder(flate.NewReader(bytes.NewReader(stored.Data))).Decode(&e); err != nil {
 				return fmt.Errorf("decode entry %d of bulk job %q: %w", j.entryCount, j.id, err)
 			}
@@ -112,22 +112,22 @@ func (j *job) catchUp(ctx context.Context) error {
 }
 
 // applyEntry applies the next entry to this copy. It takes all times from the log, because a node's clock may be wrong.
-func (j *job) applyEntry(e *entry, at api.Time) {
+func (j *job) applyEntry(e *jobEntry, at api.Time) {
 	j.entryCount++
 	if len(e.SKUs) > 0 {
-		j.uploads[e.Attempt] = append(j.uploads[e.Attempt], e.SKUs...)
+		j.selectionsByAttempt[e.Attempt] = append(j.selectionsByAttempt[e.Attempt], e.SKUs...)
 	}
 	if e.Header != nil {
 		j.header = e.Header
-		j.skus = j.uploads[e.Attempt]
+		j.skus = j.selectionsByAttempt[e.Attempt]
 		j.steps = make([]step, len(j.skus))
 		for i := range j.steps {
 			j.steps[i].Index = i
 		}
-		clear(j.uploads)
+		clear(j.selectionsByAttempt)
 	}
 	for _, s := range e.Steps {
-		if s.State == planned {
+		if s.State == stepPlanned {
 			s.At = at
 		}
 		j.steps[s.Index] = s
@@ -139,7 +139,7 @@ func (j *job) applyEntry(e *entry, at api.Time) {
 
 // appendEntries stores the entries that next returns, until next returns nil. next must derive each entry from the
 // current state of the job, because another attempt may have stored entries in the meantime.
-func (j *job) appendEntries(ctx context.Context, next func() *entry) error {
+func (j *job) appendEntries(ctx context.Context, next func() *jobEntry) error {
 	for e := next(); e != nil && j.writeErr == nil; e = next() {
 		j.writeErr = j.tryAppend(ctx, e)
 	}
@@ -147,7 +147,7 @@ func (j *job) appendEntries(ctx context.Context, next func() *entry) error {
 }
 
 // tryAppend stores an entry. If another entry was stored first, it catches up instead.
-func (j *job) tryAppend(ctx context.Context, e *entry) error {
+func (j *job) tryAppend(ctx context.Context, e *jobEntry) error {
 	encoded := e.encode()
 	if len(encoded) > allocator.MaxBulkEntryLen {
 		return fmt.Errorf("entry %d of bulk job %q is too long: %d bytes", j.entryCount, j.id, len(encoded))
@@ -161,7 +161,7 @@ func (j *job) tryAppend(ctx context.Context, e *entry) error {
 	case err == nil:
 		j.applyEntry(e, at)
 	case hasCode(err, allocator.CodePreconditionFailed):
-		return j.catchUp(ctx)
+		return j.loadNewEntries(ctx)
 	case hasCode(err, allocator.CodeKeyExpired):
 		return errEvicted
 	}
@@ -169,7 +169,7 @@ func (j *job) tryAppend(ctx context.Context, e *entry) error {
 }
 
 // encode returns the stored form of an entry.
-func (e *entry) encode() []byte {
+func (e *jobEntry) encode() []byte {
 	var encoded bytes.Buffer
 	// The level is valid, every entry can be marshaled, and a buffer does not fail.
 	w, _ := flate.NewWriter(&encoded, flate.DefaultCompression)

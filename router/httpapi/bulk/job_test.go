@@ -14,12 +14,12 @@ import (
 
 // TestStoredNames pins the JSON names of stored data, which other releases must be able to read.
 func TestStoredNames(t *testing.T) {
-	e := entry{
+	e := jobEntry{
 		Attempt: "a", SKUs: []string{"mug"}, Undo: true,
-		Header: &header{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Reference: "r"}},
+		Header: &jobHeader{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Reference: "r"}},
 		Steps: []step{
-			{Index: 1, State: planned, Version: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
-			{State: rejected, Code: "c", Detail: "d"}, {State: changed}, {State: unchanged}, {State: reverted}, {State: pending},
+			{Index: 1, State: stepPlanned, Version: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
+			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged}, {State: stepReverted}, {State: stepPending},
 		},
 	}
 	const wantEntry = `{"attempt":"a","skus":["mug"],"header":{"fingerprint":"f","paused":true,"rules":{"low_at":1},` +
@@ -44,8 +44,8 @@ func TestStoredNames(t *testing.T) {
 
 func TestLongestNamesFitInAnEntry(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var e entry
-	for range roundSize {
+	var e jobEntry
+	for range skusPerRound {
 		name := make([]byte, allocator.MaxSKULen)
 		for i := range name {
 			name[i] = byte(' ' + random.IntN('~'-' '))

@@ -62,10 +62,10 @@ type legacyOutcome struct {
 }
 
 func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (*legacyChange, error) {
-	notes, unreachable := audit.QueryUndoChunks(ctx, id)
-	c := &legacyChange{router: r, audit: audit, id: id, chunks: make([]undoChunk, len(notes)), unreachableNodes: unreachable}
-	for i := range notes {
-		if err := json.Unmarshal(notes[i], &c.chunks[i]); err != nil {
+	encoded, unreachable := audit.QueryUndoChunks(ctx, id)
+	c := &legacyChange{router: r, audit: audit, id: id, chunks: make([]undoChunk, len(encoded)), unreachableNodes: unreachable}
+	for i := range encoded {
+		if err := json.Unmarshal(encoded[i], &c.chunks[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +91,7 @@ func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match fun
 	if err != nil {
 		return nil, err
 	}
-	sum := fingerprint(*req)
+	sum := requestFingerprint(*req)
 	if slices.ContainsFunc(c.chunks, func(p undoChunk) bool { return p.Fingerprint != sum }) {
 		return nil, &problems.Error{
 			Code: allocator.CodeKeyReused.String(),
@@ -112,10 +112,10 @@ func (*legacyChange) Finished() bool { return false }
 
 // Apply implements Change.
 func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
-	template := undoChunk{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: fingerprint(*req)}
+	template := undoChunk{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: requestFingerprint(*req)}
 	done := c.chunksBySKU()
 	progress.Begin(skus)
-	for round := range slices.Chunk(skus, roundSize) {
+	for round := range slices.Chunk(skus, skusPerRound) {
 		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
 			if done[sku] != nil {
 				return nil
@@ -164,7 +164,7 @@ func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
 	chunks := c.chunksBySKU()
 	skus := slices.Sorted(maps.Keys(chunks))
 	progress.Begin(skus)
-	for round := range slices.Chunk(skus, roundSize) {
+	for round := range slices.Chunk(skus, skusPerRound) {
 		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
 			return c.revert(ctx, sku, chunks[sku], o)
 		})
@@ -219,7 +219,7 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 	do func(string, *legacyOutcome) error,
 ) []legacyOutcome {
 	outcomes := make([]legacyOutcome, len(skus))
-	_ = router.InParallel(roundSize, len(skus), func(i int) error {
+	_ = router.InParallel(skusPerRound, len(skus), func(i int) error {
 		outcomes[i].err = router.Retry(ctx, func() error { return do(skus[i], &outcomes[i]) })
 		return nil
 	})
@@ -243,8 +243,8 @@ func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcom
 	flush := func(data undoData) {
 		template.undoData = data
 		template.SKUs = groups[data]
-		note, _ := json.Marshal(&template) // Every chunk can be marshaled.
-		c.audit.SaveUndoChunk(c.id, note)
+		encoded, _ := json.Marshal(&template) // Every chunk can be marshaled.
+		c.audit.SaveUndoChunk(c.id, encoded)
 		delete(groups, data)
 		delete(sizes, data)
 	}

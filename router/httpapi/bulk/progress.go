@@ -7,8 +7,8 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// previewSize is the number of SKUs that a result names.
-const previewSize = 10
+// maxListedSKUs is the number of SKUs that a result names.
+const maxListedSKUs = 10
 
 // Progress adds up the result of a bulk change or of an undo.
 type Progress struct {
@@ -20,7 +20,7 @@ type Progress struct {
 // Begin reports the selected SKUs.
 func (p *Progress) Begin(skus []string) {
 	p.Result.Total = len(skus)
-	p.Result.SKUs = append([]string{}, skus[:min(len(skus), previewSize)]...)
+	p.Result.SKUs = append([]string{}, skus[:min(len(skus), maxListedSKUs)]...)
 	p.Result.Reasons = []api.BulkReason{}
 	p.OnRound()
 }

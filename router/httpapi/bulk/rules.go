@@ -50,11 +50,11 @@ func (e rulesEdit) wasApplied(ctx context.Context, sku *allocator.BucketReport, 
 }
 
 func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
-	return hasValues(sku, s.Before)
+	return policyHasValues(sku, s.Before)
 }
 
 func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error) {
-	if !hasValues(sku, s.After) {
+	if !policyHasValues(sku, s.After) {
 		return router.SKUChange{}, fieldsModifiedError(string(sku.SKU))
 	}
 	return putPolicy(ctx, e.router, sku, "", s.Before)
@@ -65,8 +65,8 @@ func fieldsModifiedError(sku string) error {
 	return preconditionError("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
 }
 
-// hasValues reports whether a SKU's policy already has the values of a patch.
-func hasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
+// policyHasValues reports whether a SKU's policy already has the values of a patch.
+func policyHasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
 	current := router.AsPatch(sku)
 	wanted, err := patchedPolicy(sku, patch)
 	return err == nil && router.PolicyDiff(&current, &wanted) == ""

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// maxConflicts limits how often an attempt starts over with a SKU that other requests are editing.
-	maxConflicts = 8
-	// bytesPerSKU estimates the stored size of all steps of one SKU, including those of the undo.
-	bytesPerSKU = 24
+	// maxConflictRetries limits how often an attempt starts over with a SKU that other requests are editing.
+	maxConflictRetries = 8
+	// estimatedBytesPerSKU estimates the stored size of all steps of one SKU, including those of the undo.
+	estimatedBytesPerSKU = 24
 )
 
 var (
@@ -44,8 +44,8 @@ var (
 	}
 )
 
-// task is one attempt's work on one SKU.
-type task struct {
+// skuTask is one attempt's work on one SKU.
+type skuTask struct {
 	sku        string
 	index      int
 	step       step       // The step that a transition reads and updates.
@@ -57,7 +57,7 @@ type task struct {
 }
 
 // transition moves a task's step to its next state. It is called again after a temporary error.
-type transition func(ctx context.Context, t *task) error
+type transition func(ctx context.Context, t *skuTask) error
 
 // Select implements Change. Once the job has started, it returns the stored selection.
 func (j *job) Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
@@ -69,7 +69,7 @@ func (j *job) Select(ctx context.Context, req *api.BulkRequest, match func() ([]
 		return nil, err
 	}
 	skus, err = applyExclusions(req, skus)
-	if err != nil && j.catchUp(ctx) == nil && j.header != nil { // A concurrent attempt has changed what matches.
+	if err != nil && j.loadNewEntries(ctx) == nil && j.header != nil { // A concurrent attempt has changed what matches.
 		return j.skus, j.checkRetry(req)
 	}
 	return skus, err
@@ -80,7 +80,7 @@ func (j *job) checkRetry(req *api.BulkRequest) error {
 	switch {
 	case j.evicted:
 		return errEvicted
-	case j.header.Fingerprint != fingerprint(*req):
+	case j.header.Fingerprint != requestFingerprint(*req):
 		return errKeyReused
 	case j.undoStartedAt != 0:
 		return errUndone
@@ -93,7 +93,7 @@ func (j *job) Finished() bool {
 	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.isUnfinished() })
 }
 
-func (s *step) isUnfinished() bool { return s.State == pending || s.State == planned }
+func (s *step) isUnfinished() bool { return s.State == stepPending || s.State == stepPlanned }
 
 // Apply implements Change. The result includes the SKUs that earlier attempts have finished.
 func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
@@ -104,7 +104,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 		return err
 	}
 	progress.Begin(j.skus)
-	for round := range slices.Chunk(j.newTasks(func(*step) bool { return true }), roundSize) {
+	for round := range slices.Chunk(j.newTasks(func(*step) bool { return true }), skusPerRound) {
 		j.applyRound(ctx, round)
 		for _, t := range round {
 			j.reportApplied(t, progress)
@@ -119,68 +119,68 @@ func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) er
 	if j.header != nil {
 		return nil
 	}
-	size := len(skus) * bytesPerSKU
-	for part := range slices.Chunk(skus, roundSize) {
-		size += len((&entry{SKUs: part}).encode())
+	size := len(skus) * estimatedBytesPerSKU
+	for part := range slices.Chunk(skus, skusPerRound) {
+		size += len((&jobEntry{SKUs: part}).encode())
 	}
 	if size > allocator.BulkJobBudget {
 		return errTooLarge
 	}
 	attempt := rand.Text()
-	return j.appendEntries(ctx, func() *entry {
+	return j.appendEntries(ctx, func() *jobEntry {
 		if j.header != nil {
 			return nil
 		}
-		rest := skus[len(j.uploads[attempt]):]
-		if len(rest) > roundSize {
-			return &entry{Attempt: attempt, SKUs: rest[:roundSize]}
+		rest := skus[len(j.selectionsByAttempt[attempt]):]
+		if len(rest) > skusPerRound {
+			return &jobEntry{Attempt: attempt, SKUs: rest[:skusPerRound]}
 		}
-		return &entry{Attempt: attempt, SKUs: rest, Header: &header{fingerprint(*req), ActionOf(req)}}
+		return &jobEntry{Attempt: attempt, SKUs: rest, Header: &jobHeader{requestFingerprint(*req), ActionOf(req)}}
 	})
 }
 
 // applyRound plans and applies the change for the unfinished SKUs of one round.
-func (j *job) applyRound(ctx context.Context, round []*task) {
-	act := j.action()
-	for range maxConflicts {
+func (j *job) applyRound(ctx context.Context, round []*skuTask) {
+	act := j.actionRunner()
+	for range maxConflictRetries {
 		if j.undoStartedAt != 0 {
 			return
 		}
-		j.advance(ctx, round, pending, storingRejections(act.plan))
+		j.runTransition(ctx, round, stepPending, storingRejections(act.plan))
 		if j.undoStartedAt == 0 {
-			j.advance(ctx, round, planned, storingRejections(act.apply))
+			j.runTransition(ctx, round, stepPlanned, storingRejections(act.apply))
 		}
 	}
 }
 
 // storingRejections returns a transition that makes a rejection final. Any other error leaves the step for a retry.
 func storingRejections(next transition) transition {
-	return func(ctx context.Context, t *task) error {
+	return func(ctx context.Context, t *skuTask) error {
 		err := next(ctx, t)
 		if !isRejection(err) {
 			return err
 		}
 		problem := toProblem(err)
-		t.step = step{Index: t.index, State: rejected, Code: problem.Code, Detail: problem.Detail}
+		t.step = step{Index: t.index, State: stepRejected, Code: problem.Code, Detail: problem.Detail}
 		return nil
 	}
 }
 
 // isRejection reports whether an error says that the change is not possible for a SKU.
 func isRejection(err error) bool {
-	_, isRefusal := errors.AsType[*router.Rejection](err)
+	_, rejectedByShard := errors.AsType[*router.Rejection](err)
 	_, invalid := errors.AsType[*router.Invalid](err)
-	return isRefusal || invalid
+	return rejectedByShard || invalid
 }
 
 // reportApplied adds the stored outcome of a SKU to the result.
-func (j *job) reportApplied(t *task, progress *Progress) {
+func (j *job) reportApplied(t *skuTask, progress *Progress) {
 	progress.addEffect(t.effect)
 	switch s := &j.steps[t.index]; {
-	case s.State == rejected:
+	case s.State == stepRejected:
 		progress.addRejected(t.sku, s.Code, s.Detail)
 	case !s.isUnfinished():
-		progress.addDone(t.sku, s.State != unchanged)
+		progress.addDone(t.sku, s.State != stepUnchanged)
 	case j.undoStartedAt != 0:
 		progress.addError(t.sku, errUndone)
 	default:
@@ -189,9 +189,9 @@ func (j *job) reportApplied(t *task, progress *Progress) {
 }
 
 // unfinishedError returns the reason why an attempt has not finished a SKU.
-func (j *job) unfinishedError(t *task) error {
+func (j *job) unfinishedError(t *skuTask) error {
 	err := cmp.Or[error](t.err, j.writeErr, errContended)
-	mayBeApplied := j.steps[t.index].State == planned || t.sentRevert
+	mayBeApplied := j.steps[t.index].State == stepPlanned || t.sentRevert
 	if mayBeApplied && router.IsTransient(err) { // The error would claim that nothing was changed.
 		return errOutcomeUnknown
 	}
@@ -215,11 +215,11 @@ func (j *job) Undoable() (Action, []string, error) {
 // Undo implements Change. It first stops the job and cancels its open plans, which makes the set of changed SKUs
 // final. The result covers those SKUs, and every SKU whose plan could not be canceled.
 func (j *job) Undo(ctx context.Context, progress *Progress) error {
-	err := j.appendEntries(ctx, func() *entry {
+	err := j.appendEntries(ctx, func() *jobEntry {
 		if j.undoStartedAt != 0 {
 			return nil
 		}
-		return &entry{Undo: true}
+		return &jobEntry{Undo: true}
 	})
 	if errors.Is(err, errEvicted) {
 		j.evicted = true
@@ -228,22 +228,22 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 	if err != nil {
 		return err
 	}
-	act := j.action()
-	tasks := j.newTasks(func(s *step) bool { return s.State == planned || s.State == changed || s.State == reverted })
-	for round := range slices.Chunk(tasks, roundSize) {
-		j.advance(ctx, round, planned, act.cancel)
+	act := j.actionRunner()
+	tasks := j.newTasks(func(s *step) bool { return s.State == stepPlanned || s.State == stepChanged || s.State == stepReverted })
+	for round := range slices.Chunk(tasks, skusPerRound) {
+		j.runTransition(ctx, round, stepPlanned, act.cancel)
 	}
-	tasks = slices.DeleteFunc(tasks, func(t *task) bool {
+	tasks = slices.DeleteFunc(tasks, func(t *skuTask) bool {
 		s := j.steps[t.index].State
-		return s == pending || s == rejected
+		return s == stepPending || s == stepRejected
 	})
 	skus := make([]string, len(tasks))
 	for i, t := range tasks {
 		skus[i] = t.sku
 	}
 	progress.Begin(skus)
-	for round := range slices.Chunk(tasks, roundSize) {
-		j.advance(ctx, round, changed, act.revert)
+	for round := range slices.Chunk(tasks, skusPerRound) {
+		j.runTransition(ctx, round, stepChanged, act.revert)
 		for _, t := range round {
 			j.reportReverted(t, progress)
 		}
@@ -253,9 +253,9 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 }
 
 // reportReverted adds the stored outcome of a SKU to the result of an undo.
-func (j *job) reportReverted(t *task, progress *Progress) {
+func (j *job) reportReverted(t *skuTask, progress *Progress) {
 	progress.addEffect(t.effect)
-	if s := j.steps[t.index].State; s == planned || s == changed {
+	if s := j.steps[t.index].State; s == stepPlanned || s == stepChanged {
 		progress.addError(t.sku, j.unfinishedError(t))
 		return
 	}
@@ -263,22 +263,22 @@ func (j *job) reportReverted(t *task, progress *Progress) {
 }
 
 // newTasks returns a task for each SKU whose step meets a condition.
-func (j *job) newTasks(wanted func(*step) bool) []*task {
-	var tasks []*task
+func (j *job) newTasks(wanted func(*step) bool) []*skuTask {
+	var tasks []*skuTask
 	for i := range j.steps {
 		if wanted(&j.steps[i]) {
-			tasks = append(tasks, &task{sku: j.skus[i], index: i})
+			tasks = append(tasks, &skuTask{sku: j.skus[i], index: i})
 		}
 	}
 	return tasks
 }
 
-// advance runs a transition concurrently for the SKUs that are in the given state, and stores their new steps.
-func (j *job) advance(ctx context.Context, round []*task, from state, next transition) {
+// runTransition runs a transition concurrently for the SKUs that are in the given state, and stores their new steps.
+func (j *job) runTransition(ctx context.Context, round []*skuTask, from stepState, next transition) {
 	if j.writeErr != nil {
 		return
 	}
-	var due []*task
+	var due []*skuTask
 	var before []step
 	for _, t := range round {
 		t.step = j.steps[t.index]
@@ -287,22 +287,22 @@ func (j *job) advance(ctx context.Context, round []*task, from state, next trans
 			before = append(before, t.step)
 		}
 	}
-	_ = router.InParallel(roundSize, len(due), func(i int) error {
+	_ = router.InParallel(skusPerRound, len(due), func(i int) error {
 		due[i].err = router.Retry(ctx, func() error { return next(ctx, due[i]) })
 		return nil
 	})
-	_ = j.appendEntries(ctx, func() *entry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.
+	_ = j.appendEntries(ctx, func() *jobEntry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.
 }
 
 // entryWithNewSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store.
 // It skips a step if the stored step differs from the one that the task started from, because the first outcome is
 // binding.
-func (j *job) entryWithNewSteps(tasks []*task, before []step) *entry {
-	var e entry
+func (j *job) entryWithNewSteps(tasks []*skuTask, before []step) *jobEntry {
+	var e jobEntry
 	hasDetail := make(map[string]bool)
 	for i, t := range tasks {
 		s := t.step
-		tooLate := s.State == planned && j.undoStartedAt != 0
+		tooLate := s.State == stepPlanned && j.undoStartedAt != 0
 		if t.err != nil || s == before[i] || j.steps[t.index] != before[i] || tooLate {
 			continue
 		}

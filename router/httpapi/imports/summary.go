@@ -175,7 +175,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 		{"largest", func(i int) int64 { return -results[i].After }},
 		{"strangest", func(i int) int64 { return int64(patternCounts[patterns[i]]) }},
 	} {
-		for n := 0; len(candidates) > 0 && (n < samplesPerKind || len(candidates)+len(s.New) <= 3*samplesPerKind); n++ {
+		for n := 0; len(candidates) > 0 && (n < examplesPerKind || len(candidates)+len(s.New) <= 3*examplesPerKind); n++ {
 			i := slices.MinFunc(candidates, func(a, b int) int { return cmp.Compare(kind.rank(a), kind.rank(b)) })
 			if kind.why == "strangest" && 2*patternCounts[patterns[i]] > len(candidates)+len(s.New) {
 				break // Most names have this pattern, so it is not unusual.
@@ -189,9 +189,9 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 	}
 }
 
-// samplesPerKind is the number of examples that a summary shows of the first, the largest and the most unusual new
+// examplesPerKind is the number of examples that a summary shows of the first, the largest and the most unusual new
 // SKUs.
-const samplesPerKind = 3
+const examplesPerKind = 3
 
 // namePattern reduces a name to its sequence of character classes. For example, TEE-1 and SHIRT-27 both become A-9.
 func namePattern(name string) string {

@@ -275,8 +275,8 @@ func (d *Decoder) readObject(o *objectSchema, v reflect.Value) {
 		prefixPointers(f.name, d.Errors[n:])
 	}
 	for i, f := range o.fields {
-		if f.required && given&(1<<i) == 0 && given&o.fieldMask(f.constraint.alternative) == 0 {
-			d.addError("/"+cmp.Or(f.constraint.alternative, f.name), "is missing")
+		if f.required && given&(1<<i) == 0 && given&o.fieldMask(f.constraint.alternativeField) == 0 {
+			d.addError("/"+cmp.Or(f.constraint.alternativeField, f.name), "is missing")
 		}
 	}
 	if o.hasValidate && len(d.Errors) == before {

@@ -38,10 +38,10 @@ type constraint struct {
 	min, max int64
 	isValid  func(string) bool // If isValid is set, it validates a string instead of min and max.
 	// The error if isValid fails. It follows the field's name in a sentence.
-	errorDetail string
-	isBatch     bool   // Each item of the list is accepted or rejected individually.
-	isSKUName   bool   // The value is a SKU name or a prefix of one.
-	alternative string // Another field that may be given instead of this required one.
+	errorDetail      string
+	isBatch          bool   // Each item of the list is accepted or rejected individually.
+	isSKUName        bool   // The value is a SKU name or a prefix of one.
+	alternativeField string // Another field that may be given instead of this required one.
 }
 
 // constraints has an entry for every body field and every parameter, by JSON name. An entry applies wherever the
@@ -54,7 +54,7 @@ var constraints = map[string]constraint{
 	"at_least":            {min: 1, max: maxQuantity},
 	"back_at":             {},
 	"backorder_limit":     {min: 0, max: maxQuantity},
-	"booked":              {min: -maxBooked, max: maxBooked, isValid: isNow, errorDetail: "must be now, or omitted", alternative: "counted_at"},
+	"booked":              {min: -maxBooked, max: maxBooked, isValid: isNow, errorDetail: "must be now, or omitted", alternativeField: "counted_at"},
 	"buyer":               {isValid: isBuyerID, errorDetail: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerLen) + " bytes"},
 	"buyer_id":            {min: 1, max: allocator.MaxBuyerLen},
 	"buyer_required":      {},

@@ -112,14 +112,14 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 
 // New returns a problem with the given code and detail, and with the status and title of that code.
 func New(code, detail string) *api.Problem {
-	row := byCode[code]
+	def := byCode[code]
 	return &api.Problem{
-		Type:      "/problems/" + row.Code,
-		Title:     row.Title,
-		Status:    row.Status,
+		Type:      "/problems/" + def.Code,
+		Title:     def.Title,
+		Status:    def.Status,
 		Detail:    detail,
-		Code:      row.Code,
-		Retryable: row.Retryable,
+		Code:      def.Code,
+		Retryable: def.Retryable,
 	}
 }
 
@@ -179,14 +179,14 @@ func errorLocation(e api.FieldError) string {
 
 // rejectionProblem returns the problem for a command that a shard has rejected.
 func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
-	if int(r.Code) >= len(byOutcome) || byOutcome[r.Code] == nil { // An internal code must never reach the API.
+	if int(r.Code) >= len(byResultCode) || byResultCode[r.Code] == nil { // An internal code must never reach the API.
 		return NewInternalError()
 	}
-	row := byOutcome[r.Code]
-	p := New(row.Code, "")
-	p.Detail = expandTemplate(row.detailByOp[o.Op], r, o.IDs, p)
+	def := byResultCode[r.Code]
+	p := New(def.Code, "")
+	p.Detail = expandTemplate(def.detailByOp[o.Op], r, o.IDs, p)
 	if p.Detail == "" {
-		p.Detail = cmp.Or(expandTemplate(row.detail, r, o.IDs, p), row.fallbackDetail, row.What) + " " + row.adviceFor(o.Op)
+		p.Detail = cmp.Or(expandTemplate(def.detail, r, o.IDs, p), def.fallbackDetail, def.What) + " " + def.adviceFor(o.Op)
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
 		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDs, p), p.Detail)
@@ -194,7 +194,7 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if r.Code == allocator.CodeReservationExpired && o.Op == "return" {
 		p.Status = http.StatusConflict
 	}
-	if field := row.fieldPointer; field != "" {
+	if field := def.fieldPointer; field != "" {
 		if r.Code == allocator.CodeLinesExceedReservation && o.Op == "exchange" {
 			field = "/instead_of"
 		}
@@ -204,10 +204,10 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.DifferingFields, " and "), "/", "") + ". " + p.Detail
 	}
 	if len(r.AnyOf) > 0 {
-		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + row.adviceFor(o.Op)
+		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + def.adviceFor(o.Op)
 	}
 	if r.Split && r.Code == allocator.CodeInsufficientStock {
-		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + row.adviceFor(o.Op)
+		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + def.adviceFor(o.Op)
 	}
 	addRejectionLists(r, o, p)
 	return p

@@ -52,7 +52,7 @@ const (
 // the metrics all use them.
 type definition struct {
 	api.Explanation
-	outcome allocator.Code // The ledger's result code, if the problem is a rejection.
+	resultCode allocator.Code // The ledger's result code, if the problem is a rejection.
 
 	// detail is the template for the start of the response's detail field, which ends with Do. Its placeholders are
 	// replaced with values that also become fields of the response (see placeholderValue). If detail is empty or a
@@ -77,19 +77,19 @@ func (p *definition) adviceFor(op string) string { return cmp.Or(p.advice[op], p
 // definitions lists all error codes. Rejections come first, in their order of precedence.
 var definitions = slices.Concat(rejections, otherProblems)
 
-// byCode indexes the definitions by error code, and byOutcome by the ledger's result code. byOutcome contains nil
+// byCode indexes the definitions by error code, and byResultCode by the ledger's result code. byResultCode contains nil
 // for result codes that are internal to the cluster.
 var (
-	byCode    = make(map[string]*definition, len(definitions))
-	byOutcome = make([]*definition, len(allocator.Codes()))
+	byCode       = make(map[string]*definition, len(definitions))
+	byResultCode = make([]*definition, len(allocator.Codes()))
 )
 
 func init() {
 	for i := range definitions {
 		p := &definitions[i]
-		if p.outcome != allocator.CodeOK {
-			p.Code = p.outcome.String()
-			byOutcome[p.outcome] = p
+		if p.resultCode != allocator.CodeOK {
+			p.Code = p.resultCode.String()
+			byResultCode[p.resultCode] = p
 		}
 		byCode[p.Code] = p
 		p.Done = cmp.Or(p.Done, nothingChanged)
@@ -295,11 +295,11 @@ var otherProblems = []definition{
 // Explain returns the explanation of an error code, which `stockade explain CODE` prints. It returns false if the
 // code does not exist.
 func Explain(code string) (api.Explanation, bool) {
-	row, ok := byCode[code]
+	def, ok := byCode[code]
 	if !ok {
 		return api.Explanation{}, false
 	}
-	return row.Explanation, true
+	return def.Explanation, true
 }
 
 // All returns the explanations of all error codes. Rejections come first, in their order of precedence.

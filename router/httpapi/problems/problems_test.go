@@ -21,11 +21,11 @@ import (
 func TestEveryOutcomeHasARow(t *testing.T) {
 	for _, code := range allocator.Codes() {
 		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeNoBucket, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeHomeShardChanged, allocator.CodeNotInStock}, code)
-		if row := byOutcome[code]; internal != (row == nil) {
-			t.Errorf("code %s: internal is %v and defined is %v, want exactly one of them", code, internal, row != nil)
+		if def := byResultCode[code]; internal != (def == nil) {
+			t.Errorf("code %s: internal is %v and defined is %v, want exactly one of them", code, internal, def != nil)
 		}
 	}
-	if !slices.IsSortedFunc(rejections, func(a, b definition) int { return int(a.outcome) - int(b.outcome) }) {
+	if !slices.IsSortedFunc(rejections, func(a, b definition) int { return int(a.resultCode) - int(b.resultCode) }) {
 		t.Error("the rejections are not in the order of their result codes")
 	}
 }
@@ -39,16 +39,16 @@ func TestEveryRejection(t *testing.T) {
 	}
 	full := router.Rejection{SKU: "demo", Requested: 3, Available: 2, Limit: 1, Reservation: held}
 	for i := range rejections {
-		row := &rejections[i]
+		def := &rejections[i]
 		for _, op := range []string{"extend", "confirm", "return", "cancel", "put_sku", "reserve"} {
 			for _, r := range []router.Rejection{{}, full} {
 				known := r.SKU != ""
-				r.Code = row.outcome
+				r.Code = def.resultCode
 				p := Describe(fmt.Errorf("wrapped: %w", &r), Origin{Op: op})
-				if p.Code != row.outcome.String() || p.Retryable || known && strings.Contains(p.Detail, "{") || !strings.HasSuffix(p.Detail, ".") {
-					t.Errorf("%s for %s returned %+v, want that code, not retryable, with a complete detail", row.outcome, op, p)
+				if p.Code != def.resultCode.String() || p.Retryable || known && strings.Contains(p.Detail, "{") || !strings.HasSuffix(p.Detail, ".") {
+					t.Errorf("%s for %s returned %+v, want that code, not retryable, with a complete detail", def.resultCode, op, p)
 				}
-				words := cmp.Or(row.detailByOp[op], row.detail)
+				words := cmp.Or(def.detailByOp[op], def.detail)
 				for name, shown := range map[string]bool{
 					"sku": p.SKU != "", "requested": p.Requested != nil, "available": p.Available != nil, "limit": p.Limit != nil, "reservation": p.Reservation != nil,
 				} {
@@ -78,7 +78,7 @@ func TestPurgedSaleShowsOnlyItsID(t *testing.T) {
 // TestOtherErrors covers every error that is not a rejection by the ledger.
 func TestOtherErrors(t *testing.T) {
 	since := time.UnixMilli(1_790_000_000_123).In(time.FixedZone("", 3600))
-	for _, row := range []struct {
+	for _, def := range []struct {
 		err    error
 		code   string
 		detail string
@@ -103,12 +103,12 @@ func TestOtherErrors(t *testing.T) {
 		{&router.Rejection{Code: 250}, Internal, "Request-Id", false},
 		{errors.New("a bug"), Internal, "Request-Id", false},
 	} {
-		p := Describe(row.err, Origin{Op: "reserve"})
-		if p.Code != row.code || !strings.Contains(p.Detail, row.detail) {
-			t.Errorf("Describe(%v) returned %+v, want code %s and a detail with %q", row.err, p, row.code, row.detail)
+		p := Describe(def.err, Origin{Op: "reserve"})
+		if p.Code != def.code || !strings.Contains(p.Detail, def.detail) {
+			t.Errorf("Describe(%v) returned %+v, want code %s and a detail with %q", def.err, p, def.code, def.detail)
 		}
-		if row.shard != (p.Shard != nil) || row.shard && *p.Shard != 5 || strings.Contains(p.Detail, "since") != (p.Since != 0) {
-			t.Errorf("got shard %v and since %v, want both fields to match the error %v", p.Shard, p.Since, row.err)
+		if def.shard != (p.Shard != nil) || def.shard && *p.Shard != 5 || strings.Contains(p.Detail, "since") != (p.Since != 0) {
+			t.Errorf("got shard %v and since %v, want both fields to match the error %v", p.Shard, p.Since, def.err)
 		}
 	}
 }

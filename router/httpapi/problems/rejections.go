@@ -29,7 +29,7 @@ const (
 // rejections defines the error code for each of the ledger's result codes that can reach a client, except OK.
 var rejections = []definition{
 	{
-		outcome:        allocator.CodeKeyReused,
+		resultCode:     allocator.CodeKeyReused,
 		detail:         "This Idempotency-Key already created reservation {reservation} (status: {status}).",
 		fallbackDetail: "This Idempotency-Key was already used for a different request.",
 		advice: map[string]string{
@@ -46,7 +46,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:        allocator.CodeKeyExpired,
+		resultCode:     allocator.CodeKeyExpired,
 		fallbackDetail: "The timestamp in this Idempotency-Key (a UUIDv7 or ULID) is too old for Stockade to know whether the key was already used.",
 		advice: map[string]string{
 			anyOp:    "Check your own records for an earlier request with this key. If you still need to send this request, use a new key.",
@@ -61,7 +61,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationNotFound,
+		resultCode: allocator.CodeReservationNotFound,
 		detailByOp: map[string]string{
 			"get_reservation": purgedDetail, "extend": purgedDetail, "change": purgedDetail, "release": purgedDetail, "cancel": purgedDetail, "exchange": purgedDetail,
 			"confirm":    purgedDetailPrefix + "Its units were released. Create a new reservation, or refund the payment.",
@@ -77,8 +77,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationCanceled,
-		detail:  "Reservation {reservation} was canceled at {ended}.",
+		resultCode: allocator.CodeReservationCanceled,
+		detail:     "Reservation {reservation} was canceled at {ended}.",
 		detailByOp: map[string]string{
 			"confirm": "Cannot confirm reservation {reservation} (status: {status}): it was canceled, or all of its units were returned. Create a new reservation if the buyer still wants the units.",
 		},
@@ -90,8 +90,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationConfirmed,
-		detail:  "Reservation {reservation} was already confirmed at {ended}.",
+		resultCode: allocator.CodeReservationConfirmed,
+		detail:     "Reservation {reservation} was already confirmed at {ended}.",
 		detailByOp: map[string]string{
 			"confirm": "Reservation {reservation} was already confirmed with different lines. Compare the lines in the reservation field with what the buyer paid for, and use /exchange to add or remove units.",
 		},
@@ -103,8 +103,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationWaiting,
-		detail:  "Reservation {reservation} is still on the waitlist and has no units yet.",
+		resultCode: allocator.CodeReservationWaiting,
+		detail:     "Reservation {reservation} is still on the waitlist and has no units yet.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation still on the waitlist",
@@ -113,8 +113,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationNotConfirmed,
-		detail:  "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
+		resultCode: allocator.CodeReservationNotConfirmed,
+		detail:     "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
 		detailByOp: map[string]string{
 			"exchange": "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
 		},
@@ -126,7 +126,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:        allocator.CodeReturnPeriodOver,
+		resultCode:     allocator.CodeReturnPeriodOver,
 		detail:         "Reservation {reservation} is past its return window.",
 		fallbackDetail: "The reservation is past its return window.",
 		detailByOp: map[string]string{
@@ -145,7 +145,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:      allocator.CodeLinesExceedReservation,
+		resultCode:   allocator.CodeLinesExceedReservation,
 		fieldPointer: "/lines",
 		detail:       "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
 		detailByOp: map[string]string{
@@ -161,7 +161,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:      allocator.CodeReturnSourceRequired,
+		resultCode:   allocator.CodeReturnSourceRequired,
 		fieldPointer: "/from",
 		detail:       "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
 		Explanation: api.Explanation{
@@ -172,8 +172,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationBackordered,
-		detail:  "Cannot ship all of reservation {reservation}: it still has {requested} of SKU {sku} on backorder.",
+		resultCode: allocator.CodeReservationBackordered,
+		detail:     "Cannot ship all of reservation {reservation}: it still has {requested} of SKU {sku} on backorder.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation has backordered units",
@@ -182,8 +182,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationShipped,
-		detail:  "Cannot exchange units of reservation {reservation}: all of them were shipped or returned.",
+		resultCode: allocator.CodeReservationShipped,
+		detail:     "Cannot exchange units of reservation {reservation}: all of them were shipped or returned.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation already shipped",
@@ -192,8 +192,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeReservationFull,
-		detail:  "Reservation {reservation} would exceed its size limit with SKU {sku}.",
+		resultCode: allocator.CodeReservationFull,
+		detail:     "Reservation {reservation} would exceed its size limit with SKU {sku}.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation size limit reached",
@@ -202,7 +202,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:        allocator.CodeReservationExpired,
+		resultCode:     allocator.CodeReservationExpired,
 		detail:         "Reservation {reservation} expired at {expires}.",
 		fallbackDetail: "The reservation expired, and its units were released.",
 		detailByOp: map[string]string{
@@ -221,8 +221,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSKUNotFound,
-		detail:  "SKU {sku} does not exist.",
+		resultCode: allocator.CodeSKUNotFound,
+		detail:     "SKU {sku} does not exist.",
 		detailByOp: map[string]string{
 			"put_sku": "SKU {sku} does not exist. To create it, set on_hand or components.",
 		},
@@ -237,8 +237,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodePreconditionFailed,
-		detail:  "SKU {sku} has changed since you read it, or already exists.",
+		resultCode: allocator.CodePreconditionFailed,
+		detail:     "SKU {sku} has changed since you read it, or already exists.",
 		detailByOp: map[string]string{
 			"change":      "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
 			"confirm":     "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
@@ -255,7 +255,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:      allocator.CodeBookedTooHigh,
+		resultCode:   allocator.CodeBookedTooHigh,
 		fieldPointer: "/booked",
 		detail:       "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
 		Explanation: api.Explanation{
@@ -266,8 +266,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeCountTooOld,
-		detail:  "SKU {sku} was counted too long ago for the count to be applied.",
+		resultCode: allocator.CodeCountTooOld,
+		detail:     "SKU {sku} was counted too long ago for the count to be applied.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Inventory count too old",
@@ -276,8 +276,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSKUExists,
-		detail:  "SKU {sku} already exists, and on_hand can be set only when a SKU is created.",
+		resultCode: allocator.CodeSKUExists,
+		detail:     "SKU {sku} already exists, and on_hand can be set only when a SKU is created.",
 		detailByOp: map[string]string{
 			"import_skus": "SKU {sku} already exists and was not changed. Import with existing=policy to update its policy, existing=count to record an inventory count, or existing=policy,count for both.",
 		},
@@ -289,8 +289,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSKUOnSale,
-		detail:  "Cannot delete SKU {sku} while it is on sale.",
+		resultCode: allocator.CodeSKUOnSale,
+		detail:     "Cannot delete SKU {sku} while it is on sale.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU still on sale",
@@ -299,8 +299,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeTokenRequired,
-		detail:  "SKU {sku} must be reserved on its own, with an unexpired purchase token for this SKU and buyer as the Idempotency-Key.",
+		resultCode: allocator.CodeTokenRequired,
+		detail:     "SKU {sku} must be reserved on its own, with an unexpired purchase token for this SKU and buyer as the Idempotency-Key.",
 		detailByOp: map[string]string{
 			"change":   "SKU {sku} requires a purchase token, so it cannot be added to an existing reservation. Create a separate reservation for it.",
 			"exchange": "SKU {sku} requires a purchase token, so it cannot be added in an exchange. Create a separate reservation for it.",
@@ -313,7 +313,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:      allocator.CodeBuyerRequired,
+		resultCode:   allocator.CodeBuyerRequired,
 		fieldPointer: "/buyer_id",
 		detail:       "SKU {sku} can be reserved only with a buyer_id.",
 		detailByOp: map[string]string{
@@ -327,8 +327,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSKUPaused,
-		detail:  "Sales of SKU {sku} are paused.",
+		resultCode: allocator.CodeSKUPaused,
+		detail:     "Sales of SKU {sku} are paused.",
 		detailByOp: map[string]string{
 			"confirm":  "The reservation expired, and sales of SKU {sku} are paused. Retry the same request after sales resume. It will succeed if the units are still available.",
 			"exchange": "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
@@ -342,8 +342,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSaleNotOpen,
-		detail:  "The sale of SKU {sku} has not started or has already ended.",
+		resultCode: allocator.CodeSaleNotOpen,
+		detail:     "The sale of SKU {sku} has not started or has already ended.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Sale not open",
@@ -352,8 +352,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeQuantityLimitExceeded,
-		detail:  "SKU {sku} can have at most {limit} units in total. It has room for {available} more, but the request adds {requested}.",
+		resultCode: allocator.CodeQuantityLimitExceeded,
+		detail:     "SKU {sku} can have at most {limit} units in total. It has room for {available} more, but the request adds {requested}.",
 		detailByOp: map[string]string{
 			"reserve": overQuantityDetail, "join_waitlist": overQuantityDetail, "change": overQuantityDetail, "exchange": overQuantityDetail,
 		},
@@ -366,7 +366,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome:      allocator.CodeTTLLimitExceeded,
+		resultCode:   allocator.CodeTTLLimitExceeded,
 		fieldPointer: "/ttl_seconds",
 		detail:       "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
 		detailByOp: map[string]string{
@@ -380,8 +380,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeBuyerLimitExceeded,
-		detail:  "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
+		resultCode: allocator.CodeBuyerLimitExceeded,
+		detail:     "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
 		detailByOp: map[string]string{
 			"exchange": "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The exchange needs {requested} more, but the limit allows {available}. The reservation is unchanged.",
 			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Request fewer units or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
@@ -395,8 +395,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeBuyerCountedElsewhere,
-		detail:  "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
+		resultCode: allocator.CodeBuyerCountedElsewhere,
+		detail:     "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit tracked in another shard",
@@ -405,8 +405,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeWaitlistFull,
-		detail:  "The waitlist of SKU {sku} is full.",
+		resultCode: allocator.CodeWaitlistFull,
+		detail:     "The waitlist of SKU {sku} is full.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Waitlist full",
@@ -415,8 +415,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeSKUHasComponents,
-		detail:  "SKU {sku} is a bundle and has no stock of its own.",
+		resultCode: allocator.CodeSKUHasComponents,
+		detail:     "SKU {sku} is a bundle and has no stock of its own.",
 		detailByOp: map[string]string{
 			"put_sku": bundleConversionDetail, "patch_sku": bundleConversionDetail,
 		},
@@ -428,8 +428,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeInsufficientStock,
-		detail:  "Not enough stock of SKU {sku}: {requested} requested, {available} available.",
+		resultCode: allocator.CodeInsufficientStock,
+		detail:     "Not enough stock of SKU {sku}: {requested} requested, {available} available.",
 		detailByOp: map[string]string{
 			"exchange": "Not enough stock of SKU {sku} for the exchange: {requested} needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
@@ -443,8 +443,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeBelowReserved,
-		detail:  "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
+		resultCode: allocator.CodeBelowReserved,
+		detail:     "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
 		detailByOp: map[string]string{
 			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
 		},
@@ -462,7 +462,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		outcome: allocator.CodeBuyerHasReservations,
+		resultCode: allocator.CodeBuyerHasReservations,
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Buyer has open reservations",
