@@ -12,14 +12,15 @@ import (
 )
 
 // These constants bound the backoff before an inexact cut is read again. A cut is the set of all shards' reports on
-// one SKU. It is inexact while a transfer is in transit, which takes only milliseconds.
+// one SKU. It is inexact if it may count units twice or miss them, because a transfer progressed between the
+// reports of two shards. A transfer takes only milliseconds.
 const (
 	minCutBackoff = time.Millisecond
 	maxCutBackoff = 20 * time.Millisecond
 )
 
-// readExactCut reads a SKU from all active shards until their reports are consistent, as if they were read at the
-// same instant. On failure, it returns an *Unavailable that names a shard.
+// readExactCut reads a SKU from all active shards until their reports count every unit exactly once, as if they
+// were read at the same instant. On failure, it returns an *Unavailable that names a shard.
 func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.CutResult, error) {
 	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
 		cut, err := r.readCut(ctx, sku, strong)
@@ -62,7 +63,7 @@ func availableWithoutDuplicates(cut allocator.Cut) allocator.Quantity {
 	return max(0, cut.Available()-unitsCountedTwice(cut))
 }
 
-// readCut reads a SKU once from all active shards. The reports may be inconsistent with each other.
+// readCut reads a SKU once from all active shards. The cut may be inexact.
 func (r *core) readCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.CutResult, error) {
 	r.metrics.cutRounds.Inc()
 	cut := r.dispatcher.ReadBuckets(ctx, sku, strong)

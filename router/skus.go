@@ -22,8 +22,8 @@ type skuOps struct {
 	shipSoldSlots []chan struct{} // A semaphore per shard, for proposeShipSold.
 }
 
-// maxConcurrentAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and the
-// connections that nodes keep open. When thousands of SKUs change at once, more reads would leave leaders no time
+// maxConcurrentAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and
+// the connections that nodes keep open. When thousands of SKUs change at once, more reads would leave leaders no time
 // for their followers.
 const maxConcurrentAnchorReads = 16
 

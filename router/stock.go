@@ -26,8 +26,8 @@ type Stock struct {
 	bundleAvailable int64 // For a bundle, the available quantity that its components allow.
 }
 
-// Stock reads a SKU from all active shards until their reports are consistent. A strong read is linearizable. It
-// can be rejected with CodeSKUNotFound.
+// Stock reads a SKU from all active shards until their reports count every unit exactly once. A strong read is
+// linearizable. The read can be rejected with CodeSKUNotFound.
 func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock, err error) {
 	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {

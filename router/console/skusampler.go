@@ -12,16 +12,16 @@ import (
 const (
 	// maxSampledSKUs limits a sample to the busiest SKUs.
 	maxSampledSKUs = 16
-	// maxUnwatchedSKUs replaces maxSampledSKUs while no console is open. A console that is opened during a flash sale, or
-	// just after it, still finds the chart of the busiest SKU.
+	// maxUnwatchedSKUs replaces maxSampledSKUs while no console is open. A console that is opened during a flash sale,
+	// or just after it, still finds the chart of the busiest SKU.
 	maxUnwatchedSKUs = 2
 	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalog. While no console is
 	// open, each ranking is followed by a pause of this length for each ranked SKU, up to SampleRetention.
 	rankingPausePerSKU = 500 * time.Microsecond
 	// stockReadTimeout limits the stock reads of one sample.
 	stockReadTimeout = 500 * time.Millisecond
-	// strandedTransferAge is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
-	// seconds when a leader is killed.
+	// strandedTransferAge is how long units may be in transit between shards. A transfer takes milliseconds, and up to
+	// two seconds when a leader is killed.
 	strandedTransferAge = 3 * time.Second
 )
 

@@ -72,8 +72,8 @@ type conn struct {
 // onOpen starts to serve a new connection.
 func (c *conn) onOpen() { c.registerWithPoller(c.loop.server.http.ReadHeaderTimeout) }
 
-// registerWithPoller registers the connection for events, edge-triggered. The kernel reports the first event as soon as the
-// connection is writable, so the loop also finds input that TLS has already buffered.
+// registerWithPoller registers the connection for events, edge-triggered. The kernel reports the first event as soon as
+// the connection is writable, so the loop also finds input that TLS has already buffered.
 func (c *conn) registerWithPoller(timeout time.Duration) {
 	c.state, c.deadline = stateReading, c.loop.deadlineAfter(timeout)
 	fd := c.socket.fd

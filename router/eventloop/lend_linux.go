@@ -40,7 +40,8 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 	}
 }
 
-// takeBackFromNetHTTP resumes a connection that net/http has returned. input is what was already received of the next request.
+// takeBackFromNetHTTP resumes a connection that net/http has returned. input is what was already received of the next
+// request.
 func (c *conn) takeBackFromNetHTTP(input []byte) {
 	c.loop.lentConns--
 	c.hasServed, c.input = true, nil

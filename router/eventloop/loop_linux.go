@@ -15,7 +15,8 @@ import (
 // sweepInterval is how often a loop checks for timeouts, and therefore how late it may notice one.
 const sweepInterval = 500 * time.Millisecond
 
-// inputBufferSize is the size of a loop's input buffer. It has room for about maxEpollEvents requests of the usual size.
+// inputBufferSize is the size of a loop's input buffer. It has room for about maxEpollEvents requests of the usual
+// size.
 const inputBufferSize = 5 * maxInputBytes
 
 // loop serves connections on one goroutine. Only that goroutine may use the connections and the loop's fields,

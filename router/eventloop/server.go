@@ -24,7 +24,7 @@ type Server interface {
 
 // Secure adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a
 // connection without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method,
-// as tls.Conn does. A nil Secure means that the server does not use TLS.
+// as tls.Conn does. A nil TLSWrapper means that the server does not use TLS.
 type Secure func(net.Listener) net.Listener
 
 // apply returns the listener from which the server accepts its connections.

@@ -30,8 +30,9 @@ type placement struct {
 	spares []shardrpc.NodeID
 }
 
-// placeResponseCounts chooses the nodes that store the response counts of the process self. In a cluster of up to three nodes,
-// these are all nodes. Otherwise, they are the first connected nodes on the ring, in distinct zones where possible.
+// placeResponseCounts chooses the nodes that store the response counts of the process self. In a cluster of up to three
+// nodes, these are all nodes. Otherwise, they are the first connected nodes on the ring, in distinct zones where
+// possible.
 //
 // A node is always its own first target, so its response to a report includes the rows that it has just flushed.
 func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[shardrpc.NodeID]string) placement {

@@ -16,7 +16,7 @@ import (
 // Row contains the activity of one SKU in one second or a longer interval, as counted by one source.
 //
 // allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned,
-// Settled or SetAside.
+// RemovedFromCommitted or SetAside.
 type Row struct {
 	At           int64          `json:"t"` // The start of the interval in Unix seconds.
 	Reserved     int64          `json:"h,omitempty"`

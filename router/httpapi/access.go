@@ -236,7 +236,8 @@ func (c *call) authorizeAction(a *api.Action) error {
 	return err
 }
 
-// maxParallelReservationReads is the number of a batch's reservations that are read concurrently to authorize the batch.
+// maxParallelReservationReads is the number of a batch's reservations that are read concurrently to authorize the
+// batch.
 const maxParallelReservationReads = 32
 
 // authorizeBatchActions marks each action that the token does not permit as a rejected item of the batch.

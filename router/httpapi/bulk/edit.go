@@ -7,8 +7,8 @@ import (
 	"stockade/router"
 )
 
-// skuEdit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported it.
-// Their commands must require that version, which makes the check and the change atomic.
+// skuEdit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported
+// it. Their commands must require that version, which makes the check and the change atomic.
 type skuEdit interface {
 	// plan stores the previous values in the step. It reports whether the SKU needs the change.
 	plan(sku *allocator.BucketReport, s *step) (needed bool, err error)
