@@ -323,7 +323,8 @@ func (m *clusterManager) closeUnusedConnections() {
 
 // hasLeftGroup reports whether the group's leader confirms that r is no longer a member. The leader's Raft
 // configuration must be at least as new as the replica's own, because a replica that left and rejoined may have
-// entries that the group needs.
+// entries that the group needs. This comparison has no effect while Raft reports every configuration index as 0
+// (see raftgroup.Group.Servers).
 func (m *clusterManager) hasLeftGroup(ctx context.Context, r *replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()

@@ -18,7 +18,7 @@ const (
 	catchUpPoll = 2 * time.Millisecond
 )
 
-// Events implements shardrpc.Node. Any replica may respond, because it applies only committed entries. A replica
+// ReadEvents implements shardrpc.Node. Any replica may respond, because it applies only committed entries. A replica
 // that knows no leader rejects the request, because it may be partitioned and miss newer events.
 func (srv rpcServer) ReadEvents(
 	ctx context.Context, req shardrpc.EventsRequest, emit func(entries []byte) error,

@@ -52,8 +52,8 @@ func (l *leadership) setLeading(won bool) {
 	l.setLeadingLocked(won)
 }
 
-// restartTerm makes a ready leader run its leader duties again from the start, in the same Raft term. A restore
-// needs this because it replaces the state.
+// restartLeaderDuties makes a ready leader run its leader duties again from the start, in the same Raft term. A
+// restore needs this because it replaces the state.
 func (l *leadership) restartTerm() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

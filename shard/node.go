@@ -305,7 +305,8 @@ func (n *Node) openWAL() (err error) {
 
 // openReplicas starts the replicas that are assigned to this node, and then the cluster manager.
 func (n *Node) openReplicas() error {
-	// A separate call, because an earlier start may have crashed before the directory's name was synced.
+	// MakeDir also syncs an existing directory, because an earlier start may have crashed before its name was
+	// durable.
 	if err := atomicfile.MakeDir(filepath.Join(n.cfg.DataDir, clusterconfig.ShardsDir)); err != nil {
 		return fmt.Errorf("create shard directory: %w", err)
 	}

@@ -34,7 +34,7 @@ type peerMonitor struct {
 	memory       *memoryPressure
 	reachability *reachability
 	// onStatuses receives the responses of each poll. someMissing is true if a peer did not respond.
-	onStatuses func(others []shardrpc.Status, silent bool)
+	onStatuses func(others []shardrpc.Status, someMissing bool)
 	log        *slog.Logger
 }
 

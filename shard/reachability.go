@@ -17,8 +17,8 @@ type reachability struct {
 	partitionedPolls map[shardrpc.NodeID]int
 }
 
-// update records one poll. The map contains the connected peers of each node. The list is nil for nodes of older
-// versions, which do not report it.
+// update records one poll. connected contains the connected peers of each node. A list is nil if the node did not
+// respond, or runs an older version that does not report its peers.
 func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -47,7 +47,7 @@ type replica struct {
 type replicaEnv struct {
 	cfg     Config
 	cluster func() *clusterconfig.Cluster // Returns the newest configuration.
-	// group and stock are templates, to which each replica adds its own fields.
+	// groupConfig and frontendConfig are templates, to which each replica adds its own fields.
 	group         raftgroup.Config
 	stock         leader.Config
 	memory        *memoryPressure

@@ -28,7 +28,7 @@ func (r *replica) VotingTerm() (term uint64, ok bool) {
 	return r.group.Raft.CurrentTerm(), !r.group.IsRebuilding()
 }
 
-// Rate returns the recent demand for a SKU on this shard, in units per second.
+// DemandRate returns the recent demand for a SKU on this shard, in units per second.
 func (r *replica) DemandRate(sku allocator.SKU) float64 { return r.stock.DemandRate(sku) }
 
 // Read calls read with the applied state.
@@ -37,10 +37,10 @@ func (r *replica) Read(read func(*ledger.State)) { r.fsm.Read(read) }
 // AppliedIndex returns the index of the last applied log entry.
 func (r *replica) AppliedIndex() uint64 { return r.fsm.Progress().Index }
 
-// Applied returns a channel that is closed when the next log entry has been applied.
+// NextApply returns a channel that is closed when the next log entry has been applied.
 func (r *replica) NextApply() <-chan struct{} { return r.appliedSignal.nextSignal() }
 
-// Now implements leader.Replica.
+// Now returns the current log time.
 func (r *replica) Now() allocator.Millis {
 	now, _ := r.logTime.clock.Reading()
 	return now
@@ -69,8 +69,9 @@ func (r *replica) Response(c raftfsm.Completion) shardrpc.Response {
 // memoryFullFormat is the first format in which nodes understand ReasonMemoryFull.
 const memoryFullFormat format.Version = 4
 
-// NoRoom implements leader.Replica. It returns the reason to reject new reservations if a node with a replica of
-// the shard has reached its memory limit, and otherwise ReasonNone. It takes no lock while no node is full.
+// CapacityRejection implements leader.Replica. It returns the reason to reject new reservations if a node with a
+// replica of the shard has reached its memory limit, and otherwise ReasonNone. It takes no lock while no node is
+// full.
 func (r *replica) CapacityRejection() shardrpc.Reason {
 	memory := r.env.memory
 	localFull, fullPeers := memory.localUsage() >= 1, memory.fullPeers.Load()

@@ -225,8 +225,8 @@ func (s *replicaSet) forBackup(shard allocator.ShardID) *backup.Replica {
 	return &backup.Replica{Group: r.group, FSM: r.fsm, LogTime: r.logTime.now, CheckServing: r.checkServing}
 }
 
-// readPreSplitState implements leader.Former. It calls read with the state of shard 0 if the node has a replica of
-// that shard and the shard has been split. It reports whether it called read.
+// readShard0IfSplit is a waitqueue.Shard0Reader. It calls read with the state of shard 0 if the node has a replica
+// of that shard and the replica has applied the cluster split. It reports whether it called read.
 func (s *replicaSet) readPreSplitState(read func(*ledger.State)) (split bool) {
 	r := s.get(0)
 	if r == nil {

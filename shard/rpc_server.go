@@ -30,8 +30,8 @@ func (srv rpcServer) Propose(p *shardrpc.Proposal) {
 	r.stock.Propose(p)
 }
 
-// Buckets implements shardrpc.Node. Linearizable reads of several shards run in parallel, because each waits for a
-// barrier to commit.
+// ReadBuckets implements shardrpc.Node. Linearizable reads of several shards run in parallel, because each waits
+// for a barrier to commit.
 func (srv rpcServer) ReadBuckets(ctx context.Context, req shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
 	all := make([]shardrpc.BucketResponse, len(req.Shards))
 	var wg sync.WaitGroup
@@ -77,7 +77,7 @@ func (srv rpcServer) readBucket(
 	return resp
 }
 
-// Reservation implements shardrpc.Node.
+// ReadReservation implements shardrpc.Node.
 func (srv rpcServer) ReadReservation(
 	ctx context.Context, req shardrpc.ReservationRequest,
 ) (resp shardrpc.ReservationResponse, err error) {
@@ -96,7 +96,7 @@ func (srv rpcServer) ReadReservation(
 	return resp, nil
 }
 
-// SKUs implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
+// ListSKUs implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
 // machine.
 func (srv rpcServer) ListSKUs(ctx context.Context, req shardrpc.ListSKUsRequest) (resp shardrpc.ListSKUsResponse, err error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, false)
@@ -108,7 +108,7 @@ func (srv rpcServer) ListSKUs(ctx context.Context, req shardrpc.ListSKUsRequest)
 	return resp, nil
 }
 
-// Exist implements shardrpc.Node.
+// LookupSKUs implements shardrpc.Node.
 func (srv rpcServer) LookupSKUs(ctx context.Context, req shardrpc.SKULookupRequest) (resp shardrpc.SKULookupResponse, err error) {
 	// The read must be linearizable. Callers treat a missing SKU as final, so a deposed leader must not report one.
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, true)
@@ -137,7 +137,7 @@ func (srv rpcServer) LookupSKUs(ctx context.Context, req shardrpc.SKULookupReque
 	return resp, nil
 }
 
-// BulkJob implements shardrpc.Node.
+// ReadBulkJob implements shardrpc.Node.
 func (srv rpcServer) ReadBulkJob(ctx context.Context, req shardrpc.BulkJobRequest) (shardrpc.BulkJobResponse, error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, allocator.BulkJobShard, true)
 	resp := shardrpc.BulkJobResponse{Reason: reason, Leader: leader}
@@ -147,7 +147,7 @@ func (srv rpcServer) ReadBulkJob(ctx context.Context, req shardrpc.BulkJobReques
 	return resp, nil
 }
 
-// Levels implements shardrpc.Node.
+// OpenLevelStream implements shardrpc.Node.
 func (srv rpcServer) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 	if !srv.node.replicas.isStarted() {
 		return nil, errOpening
@@ -191,7 +191,7 @@ func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
 	return s, nil
 }
 
-// Samples implements shardrpc.Node.
+// ReadConsoleSamples implements shardrpc.Node.
 func (srv rpcServer) ReadConsoleSamples(_ context.Context, after int64) ([]byte, error) {
 	if srv.node.cfg.ConsoleSamples == nil {
 		return nil, nil
@@ -201,7 +201,7 @@ func (srv rpcServer) ReadConsoleSamples(_ context.Context, after int64) ([]byte,
 
 var errNoHistory = errors.New("the node does not record history")
 
-// History implements shardrpc.Node.
+// CallSalesHistory implements shardrpc.Node.
 func (srv rpcServer) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
 	if srv.node.cfg.SalesHistory == nil {
 		return nil, errNoHistory
@@ -209,8 +209,8 @@ func (srv rpcServer) CallSalesHistory(ctx context.Context, request []byte) ([]by
 	return srv.node.cfg.SalesHistory(ctx, request)
 }
 
-// Open implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
-// machine.
+// SearchReservations implements shardrpc.Node. A search by anything but the idempotency key reads a frozen view of
+// the state, so that it does not block the state machine.
 func (srv rpcServer) SearchReservations(ctx context.Context, req shardrpc.SearchRequest) (resp shardrpc.SearchResponse, err error) {
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, true)
 	resp.Reason, resp.Leader = reason, leader

@@ -76,7 +76,8 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.closeResources(ctx)
 }
 
-// closeResources closes everything that Node.open has opened, in reverse order.
+// closeResources closes the parts of the node that Node.open has opened. The write-ahead log and the data directory
+// come last, because the other parts use them.
 func (n *Node) closeResources(ctx context.Context) error {
 	n.shutdown.closing.Store(true)
 	n.sendFaultReport()

@@ -29,7 +29,7 @@ import (
 // only some of the shards would be open.
 const reopenTimeout = time.Minute
 
-// Restore returns these errors, raftfsm.ErrBackupDamaged and *shardrpc.UnavailableError before it loads any data.
+// Restore returns the following errors before it loads any data. The same holds for raftfsm.ErrBackupDamaged.
 var (
 	// ErrClusterNotEmpty means that the restore would overwrite existing data.
 	ErrClusterNotEmpty = errors.New("the cluster already contains stock or reservations: restore into a new, empty cluster")
@@ -267,8 +267,8 @@ func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
 	return r.openShards(ctx, func(shard int) uint64 { return states[shard].BackupID })
 }
 
-// openShards opens the closed shards. number returns the ID of the restore that closed a shard, or 0 if the shard
-// is open.
+// openShards opens the closed shards. restoreID returns the ID of the restore that closed a shard, or 0 if the
+// shard is open.
 func (r *restoreRun) openShards(ctx context.Context, number func(shard int) uint64) error {
 	for shard := range r.leaders {
 		if n := number(shard); n != 0 {

@@ -115,6 +115,7 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 	}
 }
 
+// runRestoreStep executes one restore request on the local leader of a shard.
 func (s *server) restoreStep(r *Replica, sess *session, req request) error {
 	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
 	switch req.Op {

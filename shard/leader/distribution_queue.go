@@ -20,8 +20,10 @@ const (
 // distributionQueue holds the SKUs that are waiting to be distributed, each once and oldest first. It is safe for
 // concurrent use.
 type distributionQueue struct {
-	nonEmpty chan struct{}    // signals that the first SKU was added to an empty queue
-	pending  prometheus.Gauge // The caller of takeDue subtracts the SKUs that it has finished.
+	nonEmpty chan struct{} // signals that the first SKU was added to an empty queue
+	// The number of SKUs that are queued or being distributed. The caller of takeDue subtracts the SKUs that it has
+	// finished.
+	pending prometheus.Gauge
 
 	mu      sync.Mutex // guards the following fields
 	entries []queuedSKU

@@ -41,12 +41,12 @@ type Replica interface {
 type Cluster interface {
 	// Propose sends a command to the leader of its shard.
 	Propose(p *shardrpc.Proposal)
-	// Buckets reads a SKU's bucket from every shard, and lists the shards that did not respond. With strong, each
-	// leader first confirms its leadership with a barrier, so the read is linearizable.
+	// ReadBuckets reads a SKU's bucket from every shard, and lists the shards that did not respond. With strong,
+	// each leader first confirms its leadership with a barrier, so the read is linearizable.
 	ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.CutResult
 	// ReadStock reads the quantities of several SKUs from every shard.
 	ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult
-	// Exist asks an anchor shard which of the given SKUs exist.
+	// SKUsExist asks an anchor shard which of the given SKUs exist.
 	SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error)
 }
 

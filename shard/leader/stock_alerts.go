@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose level in this
-	// shard differs from the last reported one. Up to alertBatchSize of them are then read from all shards.
+	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose alert state,
+	// judged by this shard's bucket alone, differs from the last reported one. Up to alertBatchSize of them are
+	// then read from all shards.
 	alertScanInterval = 250 * time.Millisecond
 	alertScanBuckets  = 4096
 	alertBatchSize    = 64
 
-	// recoveryInterval is the time between two scans of recoveryScanBuckets buckets for low and sold-out SKUs that may
-	// have units again in other shards. Such SKUs accumulate, so they have their own, slower scan.
+	// backInStockScanInterval is the time between two scans of backInStockScanBuckets buckets for low and sold-out
+	// SKUs that may have units again in other shards. Such SKUs accumulate, so they have their own, slower scan.
 	recoveryInterval    = 2 * time.Second
 	recoveryScanBuckets = 32_768
 
@@ -26,8 +27,8 @@ const (
 	alertTimeout = time.Second
 )
 
-// stockAlerter records in the log when a SKU that this shard anchors runs low, sells out, or is back in stock. The
-// state machine then emits the event.
+// stockAlerter records in the log when the alert state of a SKU that this shard anchors changes: the SKU runs low,
+// sells out, or is back in stock. The state machine then emits the event.
 type stockAlerter struct {
 	*Frontend
 	// These fields hold the bucket at which each scan continues.
@@ -53,7 +54,8 @@ func (a *stockAlerter) run(ctx context.Context) {
 	}
 }
 
-// scanChanged checks the SKUs whose level in this shard differs from the last reported one.
+// scanChanged checks the SKUs whose alert state, judged by this shard's bucket alone, differs from the last
+// reported one.
 func (a *stockAlerter) scanChanged(ctx context.Context) {
 	onlyShard := a.ActiveShards() == 1
 	limit := alertBatchSize
@@ -84,14 +86,16 @@ func (a *stockAlerter) scanRecovered(ctx context.Context) {
 	a.proposeLevels(a.changedInAllShards(ctx, found))
 }
 
-// changedInAllShards returns the candidates whose level over all shards differs from the last reported one, with their
-// unsold units. An event needs a linearizable read, but a cheaper read first rules out most candidates.
+// confirmChanges returns the candidates whose alert state over all shards differs from the last reported one, with
+// their available and reserved units. An event needs a linearizable read, but a cheaper read first rules out most
+// candidates.
 func (a *stockAlerter) changedInAllShards(ctx context.Context, candidates []allocator.Line) []allocator.Line {
 	candidates = a.readChanged(ctx, candidates, false)
 	return a.readChanged(ctx, candidates, true)
 }
 
-// readChanged performs one read for changedInAllShards. It omits a SKU whose reports are incomplete or inconsistent.
+// readChangedSKUs performs one read for confirmChanges. It omits a SKU whose reports are incomplete or
+// inconsistent.
 func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.Line, strong bool) []allocator.Line {
 	if len(candidates) == 0 {
 		return nil
@@ -122,7 +126,7 @@ func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.L
 	return changed
 }
 
-// proposeLevels proposes the new levels of SKUs.
+// proposeStockReports proposes a ReportStockLevel command for each SKU, with the given total of all shards.
 func (a *stockAlerter) proposeLevels(levels []allocator.Line) {
 	deadline := time.Now().Add(alertTimeout)
 	for _, level := range levels {

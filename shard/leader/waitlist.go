@@ -15,9 +15,9 @@ import (
 // queue. The ledger skips that buyer's ticket until the position reaches the front. If the leader changes, the
 // ledger skips the ticket until the waits of those requests would have ended.
 
-// proposeWaitlistBehindQueue proposes a Wait command whose ticket stays behind the requests that are already queued
-// for its SKU. It returns false, and does nothing, for other commands, if no queued request waits for stock, if the
-// SKU's anchor is another shard, or if the shard does not use format 5 yet.
+// proposeWaitlistBehindQueue proposes a JoinWaitlist command whose ticket stays behind the requests that are
+// already queued for its SKU. It returns false, and does nothing, for other commands, if no queued request waits
+// for stock, if the SKU's anchor is another shard, or if the shard does not use format 5 yet.
 func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 	if allocator.CommandKind(p.Command) != allocator.KindJoinWaitlist {
 		return false
@@ -45,9 +45,9 @@ func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 	return true
 }
 
-// enqueueWaitlistRelease queues the command that lets a new waitlist entry receive units. The command is proposed
-// when it reaches the front of the wait queue, and waits no longer than until. result is the encoded result of the
-// Wait command.
+// enqueueWaitlistActivation queues the command that lets a new waitlist entry receive units. The command is
+// proposed when it reaches the front of the wait queue, and waits no longer than until. result is the encoded
+// result of the JoinWaitlist command.
 func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
 	var joined allocator.Result
 	if allocator.DecodeResult(result, &joined) != nil {
@@ -63,7 +63,7 @@ func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
 		Deadline:  until.Add(shardrpc.DefaultTimeout),
 		Done:      func(shardrpc.Response) {},
 	}
-	// One unit is enough to release the entry, so that further units can accumulate for it on the waitlist.
+	// One unit is enough to activate the entry, so that further units can accumulate for it on the waitlist.
 	oneUnit := []waitqueue.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}}
 	a.queues.add(&queuedRequest{Proposal: release}, waitqueue.Arrival{Needs: oneUnit, QueuedAt: joined.At})
 }

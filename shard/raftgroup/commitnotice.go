@@ -40,7 +40,7 @@ type logProgress struct {
 	lastIndex   uint64
 }
 
-// noticeTarget is what a follower is known to have received.
+// noticeTarget records which entries and which commit index a follower is known to have received.
 type noticeTarget struct {
 	matched     ackPosition // The last entry that it acknowledged, and the leader's term at that time.
 	matchedTerm uint64      // The term of that entry.

@@ -107,9 +107,9 @@ func (f *rpcFilter) observeCommit(committed uint64) {
 	}
 }
 
-// Settle implements raftnet.RPCFilter. It waits until the local log is durable, so that a response never acknowledges
-// entries that are not on disk. It is called after Raft has produced the response, because a leader may append
-// entries right up to the request that ends its term.
+// WaitSynced implements raftnet.RPCFilter. It waits until the local log is durable, so that a response never
+// acknowledges entries that are not on disk. It is called after Raft has produced the response, because a leader
+// may append entries right up to the request that ends its term.
 func (f *rpcFilter) WaitSynced() error { return f.state.waitSynced() }
 
 // checkEntries returns an error for entries that a correct leader never sends. Raft would panic on them.

@@ -319,8 +319,8 @@ func (c *Cluster) withoutMember(m Member) (*Cluster, error) {
 	return c.nextRevision(slices.DeleteFunc(slices.Clone(c.Members), func(o Member) bool { return o.ID == m.ID })), nil
 }
 
-// withPreferredLeader makes the node to the preferred leader of a shard, by moving it to the front of the shard's
-// hosts. If to is empty, it picks the next host that is serving.
+// withPreferredLeader changes the preferred leader of a shard, by swapping the given node with the first of the
+// shard's hosts. If the node ID is empty, it picks the next host that is serving.
 func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	if shard < 0 || shard >= c.Shards {
 		return nil, &RejectedError{

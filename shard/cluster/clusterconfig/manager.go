@@ -131,8 +131,10 @@ type Dialer interface {
 }
 
 // Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
-// and Join in this order, and then Adopt for each new revision. Only Cluster and the registered handlers are safe
-// for concurrent use.
+// and Join in this order, and then Adopt for each new revision.
+//
+// Join, Adopt and SetBootstrapped write to the data directory, and must not run concurrently with each other.
+// Cluster and the registered handlers are always safe for concurrent use.
 type Manager struct {
 	cfg          Config
 	dialer       Dialer

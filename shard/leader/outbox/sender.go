@@ -38,7 +38,7 @@ type Outbox interface {
 // The caller must report its outcome with OnDelivered, OnAcked or OnFailed.
 type Proposal struct {
 	To allocator.ShardID
-	// Command is a TransferAck for the source's log, not a TransferIn for To.
+	// IsAck is true if Command is a TransferAck for the source's own log, and false if it is a TransferIn for To.
 	IsAck   bool
 	Command []byte
 }

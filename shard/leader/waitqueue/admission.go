@@ -125,7 +125,7 @@ type Levels interface {
 	// Cut returns the levels of a SKU in all shards, and the time up to which they are complete. It returns false
 	// if the level of any shard is unknown.
 	Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool)
-	// FindSoldOutLine reports whether fresh levels prove that all shards together have fewer than the given units,
+	// SoldOut reports whether fresh levels prove that all shards together have fewer than the given units,
 	// including units in transit.
 	SoldOut(sku allocator.SKU, units allocator.Quantity) bool
 }

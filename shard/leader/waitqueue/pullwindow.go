@@ -71,8 +71,8 @@ func (w *pullWindow) isResponsive(now time.Time) bool {
 	return now.Sub(w.lastResponse) < responsivePeriod
 }
 
-// capacity returns how many queued pulls can be sent within a time if the window keeps its size. The age of the oldest
-// pull in flight reveals a burst before the average latency does.
+// sendableWithin returns how many queued pulls can be sent within a time if the window keeps its size. The age of
+// the oldest pull in flight reveals a burst before the average latency does.
 func (w *pullWindow) capacity(within time.Duration, now time.Time) int {
 	latency := max(w.latency, time.Millisecond)
 	if len(w.sent) > 0 {
@@ -157,9 +157,9 @@ func (s *Scheduler) advanceBacklogs(now time.Time) {
 	}
 }
 
-// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares essential requests and
-// requests in a long wait. It also spares requests that have a pull near the front of the backlog, so that a cart
-// of any size can be served.
+// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares requests that are
+// exempt from shedding or in a long wait. It also spares requests that have a pull near the front of the backlog,
+// so that a cart of any size can be served.
 func (s *Scheduler) shedExcess(w *pullWindow, now time.Time) {
 	keep := max(w.capacity(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {

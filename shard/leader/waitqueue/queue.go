@@ -15,7 +15,7 @@ type queue struct {
 	seq       uint64   // increases in order of creation
 	entries   []*entry // in order of arrival; may include removed entries
 	dirty     bool
-	levelMark ledger.LevelFingerprint // the last seen mark of this shard's bucket
+	levelMark ledger.LevelFingerprint // the last seen fingerprint of this shard's bucket
 	hasMark   bool                    // levelMark has been set.
 
 	view  stockView

@@ -47,7 +47,8 @@ type Arrival struct {
 	Deadline         time.Time        // when the request times out
 	WaitUntil        time.Time        // the end of a long wait; zero if the request does not wait for stock
 	AnyOfKey         allocator.Key    // the key that the attempts of one any_of request share; otherwise zero
-	// Essential marks a command other than a new reservation. It is admitted and kept however long its pulls wait.
+	// ExemptFromShedding is set for a command other than a new reservation. Such a command is admitted and kept
+	// however long its pulls wait.
 	Essential bool
 }
 
@@ -192,8 +193,8 @@ func (s *Scheduler) BlockedByDownAnchor(now time.Time, needs []Need) (anchor all
 	return 0, false
 }
 
-// Enqueue admits a request. It returns false if too many requests are waiting, or if the request is not essential
-// and would wait too long for a pull.
+// Enqueue admits a request. It returns false if too many requests are waiting, or if the request would wait too
+// long for a pull and is not exempt from shedding.
 func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
 	longWait := !a.WaitUntil.IsZero()
 	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxLongWaitEntries
@@ -344,8 +345,8 @@ func (s *Scheduler) OnLevelChanged(sku allocator.SKU) {
 	}
 }
 
-// OnApplied reports that this shard has applied log entries. mark returns a value that changes whenever a SKU's
-// bucket changes. The queues whose bucket has changed are served in the next step.
+// OnApplied reports that this shard has applied log entries. fingerprint returns a value that changes whenever a
+// SKU's bucket changes. The queues whose bucket has changed are served in the next step.
 func (s *Scheduler) OnApplied(mark func(allocator.SKU) ledger.LevelFingerprint) {
 	for sku, q := range s.queues {
 		m := mark(sku)
