@@ -138,7 +138,7 @@ func (m *clusterManager) checkChange(
 	if change.Op == clusterconfig.Replace && m.isReachable(change.Node) {
 		return clusterconfig.Reject("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
 	}
-	if change.Format > current.Format && m.commonFormat(ctx, current) < change.Format {
+	if change.Format > current.Format && m.newestCommonFormat(ctx, current) < change.Format {
 		return clusterconfig.Reject("not all nodes support format %d", change.Format)
 	}
 	known, _ := current.Member(change.Member.ID)

@@ -45,13 +45,13 @@ func RequiresOperator(err error) bool {
 func (n *Node) saveFault(err error) {
 	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
-	var broken *stateMachineError
+	var stateMachineErr *stateMachineError
 	var damage *wal.DamageError
 	switch {
 	case errors.Is(err, format.ErrUnknown), wal.IsAccessError(err): // The wrong version or user started the node.
 		return
-	case errors.As(err, &broken):
-		f.Shard = &broken.shard
+	case errors.As(err, &stateMachineErr):
+		f.Shard = &stateMachineErr.shard
 	case !errors.As(err, &damage):
 		return
 	default:
@@ -72,9 +72,9 @@ func (n *Node) saveFault(err error) {
 	}
 }
 
-// clearDataFault deletes a saved corruption fault. It is called after the node has opened all its data
+// clearStorageFault deletes a saved corruption fault. It is called after the node has opened all its data
 // successfully.
-func (n *Node) clearDataFault() error {
+func (n *Node) clearStorageFault() error {
 	if f := clusterconfig.LoadFault(n.cfg.DataDir); f != nil && f.IsStorageFault {
 		n.log.Info("previous data fault is resolved", "was", f.Reason)
 		return os.Remove(filepath.Join(n.cfg.DataDir, clusterconfig.FaultFile))

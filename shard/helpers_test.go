@@ -252,7 +252,7 @@ func putSKU(sku string, units allocator.Quantity) *allocator.PutSKU {
 func (n *Node) replica(s allocator.ShardID) *replica { return n.replicas.get(s) }
 
 // server returns the replica's Raft server ID.
-func (r *replica) server() raft.ServerID { return r.env.group.Self }
+func (r *replica) server() raft.ServerID { return r.env.groupConfig.Self }
 
 // status returns the node's own status.
 func (n *Node) status() shardrpc.Status {

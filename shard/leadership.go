@@ -54,7 +54,7 @@ func (l *leadership) setLeading(won bool) {
 
 // restartLeaderDuties makes a ready leader run its leader duties again from the start, in the same Raft term. A
 // restore needs this because it replaces the state.
-func (l *leadership) restartTerm() {
+func (l *leadership) restartLeaderDuties() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.readyTerm.Load() != 0 {
@@ -128,7 +128,7 @@ func (r *replica) leadTerm(ctx context.Context) {
 	r.log.Info("leader", "term", term, "ready_after", time.Since(start))
 	r.env.onLeaderReady(r.shard, term)
 	background.Go(func() { newPlacer(r, term).run(ctx) })
-	r.stock.Run(ctx) // This blocks until the term ends.
+	r.frontend.Run(ctx) // This blocks until the term ends.
 }
 
 // prepareToLead retries tryPrepareToLead until the replica is ready to serve as the leader. It returns false if the

@@ -22,11 +22,11 @@ const (
 // logTimeSync obtains a shard's log time after a restart. The log entries give only a lower bound, because the last
 // entry of an idle shard may be hours old. The replica therefore asks nodes that have not restarted.
 type logTimeSync struct {
-	shard  allocator.ShardID
-	self   shardrpc.NodeID
-	leader func() (node shardrpc.NodeID, since time.Time)
-	clock  *raftfsm.LogClock
-	wall   raftfsm.Clock
+	shard     allocator.ShardID
+	self      shardrpc.NodeID
+	leader    func() (node shardrpc.NodeID, since time.Time)
+	clock     *raftfsm.LogClock
+	wallClock raftfsm.Clock
 	// fetchStatuses requests the status of other nodes. It returns the responses that arrive before ctx ends.
 	fetchStatuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 }
@@ -66,7 +66,7 @@ func (t *logTimeSync) initForLeader(ctx context.Context, voters []shardrpc.NodeI
 	if t.observeStatuses(statuses) {
 		return nil
 	}
-	walls := []time.Time{t.wall.Wall()}
+	walls := []time.Time{t.wallClock.Wall()}
 	for _, s := range statuses {
 		if !s.WallClock.IsZero() {
 			walls = append(walls, s.WallClock)

@@ -136,7 +136,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openReplicas(); err != nil || n.shutdown.failed.Load() {
 		return err
 	}
-	return n.clearDataFault()
+	return n.clearStorageFault()
 }
 
 // openPort opens the peer port and starts to serve HTTP requests on it.
@@ -221,7 +221,7 @@ func (n *Node) connectPeers() {
 	directory.SetMember(n.cfg.NodeID, rpcServer{n})
 	n.levels = levels.NewTable(levels.Config{
 		Directory: directory,
-		OnChange:  n.replicas.levelsChanged,
+		OnChange:  n.replicas.onLevelsChanged,
 		Metrics:   n.cfg.Metrics,
 		Log:       n.log,
 	})
@@ -318,8 +318,8 @@ func (n *Node) openReplicas() error {
 	if n.cfg.Metrics != nil {
 		return errors.Join(
 			n.cfg.Metrics.Register(newFaultCollector(&n.cfg)),
-			n.cfg.Metrics.Register(newStateCollector(n.replicas.all)),
-			n.cfg.Metrics.Register(leader.NewCollector(n.replicas.stocks)),
+			n.cfg.Metrics.Register(newRaftStateCollector(n.replicas.all)),
+			n.cfg.Metrics.Register(leader.NewCollector(n.replicas.frontends)),
 		)
 	}
 	return nil
@@ -330,7 +330,7 @@ func (n *Node) newReplicaEnv() *replicaEnv {
 	return &replicaEnv{
 		cfg: n.cfg, cluster: n.Cluster, memory: n.memory, reachability: &n.reachability,
 		onConfigApplied: n.clusterManager.wake,
-		group: raftgroup.Config{
+		groupConfig: raftgroup.Config{
 			Self:            raft.ServerID(n.clusterConfig.Self().ServerID()),
 			Bootstrapped:    n.clusterConfig.Bootstrapped(),
 			WAL:             n.wal,
@@ -341,10 +341,10 @@ func (n *Node) newReplicaEnv() *replicaEnv {
 			Metrics:         raftgroup.NewMetrics(n.cfg.Metrics),
 			Fatal:           n.fatal,
 		},
-		stock: leader.Config{
+		frontendConfig: leader.Config{
 			ActiveShards: n.dispatcher.Directory().ActiveShards,
 			AnchorShards: func() int { return n.Cluster().AnchorShards() },
-			ReadShard0:   n.replicas.readPreSplitState,
+			ReadShard0:   n.replicas.readShard0IfSplit,
 			Cluster:      n.dispatcher,
 			Levels:       n.levels,
 			Metrics:      leader.NewMetrics(n.cfg.Metrics),
@@ -398,7 +398,7 @@ func (n *Node) BusySKUs() (all []allocator.SKU) {
 		rate float64
 	}
 	var busy []rated // This can include the whole catalog.
-	for _, s := range n.replicas.stocks() {
+	for _, s := range n.replicas.frontends() {
 		for _, sku := range s.RecentlyRequestedSKUs() {
 			busy = append(busy, rated{sku, s.DemandRate(sku)})
 		}

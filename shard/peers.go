@@ -34,8 +34,8 @@ func NewPeers(
 // peer is another node and the client for it.
 type peer struct {
 	clusterconfig.Peer
-	server string
-	client *shardrpc.Client
+	serverID string
+	client   *shardrpc.Client
 }
 
 // SyncMembers creates clients for the new members of c, and closes the clients of removed or replaced members. New
@@ -45,7 +45,7 @@ func (p *Peers) SyncMembers(c *clusterconfig.Cluster, known []clusterconfig.Peer
 	defer p.mu.Unlock()
 	p.directory.SetActiveShards(c.ActiveShards())
 	for id, old := range p.byID {
-		if m, ok := c.Member(id); !ok || m.ServerID() != old.server {
+		if m, ok := c.Member(id); !ok || m.ServerID() != old.serverID {
 			delete(p.byID, id)
 			p.directory.RemoveMember(id)
 			old.client.Close()

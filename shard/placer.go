@@ -40,7 +40,7 @@ func newPlacer(r *replica, term uint64) *placer {
 	return &placer{
 		replica:         r,
 		group:           r.group,
-		self:            string(r.env.group.Self),
+		self:            string(r.env.groupConfig.Self),
 		term:            term,
 		failedTransfers: make(map[string]int),
 	}

@@ -22,16 +22,16 @@ type reachability struct {
 func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	broken := make(map[shardrpc.NodeID]int)
+	partitionedPolls := make(map[shardrpc.NodeID]int)
 	for id, own := range connected {
 		isMissing := func(other shardrpc.NodeID) bool { return other != id && !slices.Contains(own, other) }
 		for _, others := range connected {
 			if own != nil && slices.ContainsFunc(others, isMissing) {
-				broken[id] = r.partitionedPolls[id] + 1
+				partitionedPolls[id] = r.partitionedPolls[id] + 1
 			}
 		}
 	}
-	r.partitionedPolls = broken
+	r.partitionedPolls = partitionedPolls
 }
 
 // isPartitioned reports whether, in at least the last two polls, a node lacked a connection to a peer that other

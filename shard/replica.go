@@ -33,7 +33,7 @@ type replica struct {
 	logTime    *logTimeSync
 	proposer   *raftfsm.Proposer
 	leadership *leadership
-	stock      *leader.Frontend
+	frontend   *leader.Frontend
 	// appliedSignal fires after a batch is applied or a snapshot is restored. To miss no change, call nextSignal
 	// before reading the state.
 	appliedSignal broadcast
@@ -48,11 +48,11 @@ type replicaEnv struct {
 	cfg     Config
 	cluster func() *clusterconfig.Cluster // Returns the newest configuration.
 	// groupConfig and frontendConfig are templates, to which each replica adds its own fields.
-	group         raftgroup.Config
-	stock         leader.Config
-	memory        *memoryPressure
-	reachability  *reachability
-	fetchStatuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
+	groupConfig    raftgroup.Config
+	frontendConfig leader.Config
+	memory         *memoryPressure
+	reachability   *reachability
+	fetchStatuses  func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 	// onLeaderReady is called when a local replica becomes the ready leader of its shard.
 	onLeaderReady func(shard allocator.ShardID, term uint64)
 	// onConfigApplied is called when the cluster configuration in shard 0 may have changed.
@@ -84,7 +84,7 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 		tasks:      newTaskGroup(),
 		stopped:    make(chan struct{}),
 	}
-	cfg := env.group
+	cfg := env.groupConfig
 	cfg.Shard = shard
 	cfg.Dir = clusterconfig.ReplicaDir(env.cfg.DataDir, int(shard))
 	cfg.Log = r.log
@@ -93,7 +93,7 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 	if err == nil {
 		r.logTime = &logTimeSync{
 			shard: shard, self: env.cfg.NodeID, leader: r.group.Leader,
-			clock: raftfsm.NewLogClock(env.cfg.Clock), wall: env.cfg.Clock, fetchStatuses: env.fetchStatuses,
+			clock: raftfsm.NewLogClock(env.cfg.Clock), wallClock: env.cfg.Clock, fetchStatuses: env.fetchStatuses,
 		}
 		err = r.createFSM(metrics)
 	}
@@ -119,7 +119,7 @@ func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 		OnApplied:       r.onApplied,
 		OnMetaRecord:    func(raftfsm.MetaRecord) { r.env.onConfigApplied() },
 		ActiveShards:    activeShardsInRecord,
-		Fatal:           func(err error) { r.env.group.Fatal(&stateMachineError{r.shard, err}) },
+		Fatal:           func(err error) { r.env.groupConfig.Fatal(&stateMachineError{r.shard, err}) },
 	})
 	return err
 }
@@ -138,7 +138,7 @@ func activeShardsInRecord(r raftfsm.MetaRecord) int {
 func (r *replica) onApplied(uint64) {
 	r.appliedSignal.wakeAll()
 	if r.fsm.IsRestoring() {
-		r.leadership.restartTerm() // Stop managing stock that the restore is replacing.
+		r.leadership.restartLeaderDuties() // Stop managing stock that the restore is replacing.
 	}
 }
 
@@ -157,11 +157,11 @@ func (r *replica) start() (err error) {
 	if err != nil {
 		return fmt.Errorf("start shard %d: %w", r.shard, err)
 	}
-	cfg := r.env.stock
+	cfg := r.env.frontendConfig
 	cfg.Shard = r.shard
 	cfg.Replica = r
 	cfg.Log = r.log
-	r.stock = leader.New(cfg)
+	r.frontend = leader.New(cfg)
 	r.tasks.run(func(ctx context.Context) { r.leadership.forEachTerm(ctx, r.leadTerm) })
 	r.tasks.run(r.group.Run)
 	r.tasks.run(r.logTime.learnFromLeader)
@@ -280,7 +280,7 @@ func (r *replica) close(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		err := fmt.Errorf("shard %d did not shut down: %w", r.shard, context.Cause(ctx))
-		if hung := r.env.group.WAL.CheckSlowWrite(); hung != nil {
+		if hung := r.env.groupConfig.WAL.CheckSlowWrite(); hung != nil {
 			err = fmt.Errorf("%w: %w", err, hung)
 		}
 		return err

@@ -29,7 +29,7 @@ func (r *replica) VotingTerm() (term uint64, ok bool) {
 }
 
 // DemandRate returns the recent demand for a SKU on this shard, in units per second.
-func (r *replica) DemandRate(sku allocator.SKU) float64 { return r.stock.DemandRate(sku) }
+func (r *replica) DemandRate(sku allocator.SKU) float64 { return r.frontend.DemandRate(sku) }
 
 // Read calls read with the applied state.
 func (r *replica) Read(read func(*ledger.State)) { r.fsm.Read(read) }

@@ -7,19 +7,19 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// stateCollector exports the Raft state of each replica as metrics. It reads the state during a scrape, so no gauge
+// raftStateCollector exports the Raft state of each replica as metrics. It reads the state during a scrape, so no gauge
 // needs to be kept up to date.
-type stateCollector struct {
+type raftStateCollector struct {
 	replicas func() []*replica
 
 	leader, ready, term, commit, applied, lag, salesStopped *prometheus.Desc
 }
 
-func newStateCollector(replicas func() []*replica) *stateCollector {
+func newRaftStateCollector(replicas func() []*replica) *raftStateCollector {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("stockade_shard_"+name, help, append([]string{"shard"}, labels...), nil)
 	}
-	return &stateCollector{
+	return &raftStateCollector{
 		replicas:     replicas,
 		leader:       desc("leader", "1 if this node is the shard's leader, otherwise 0."),
 		ready:        desc("ready", "1 if this node is the shard's leader and is ready to serve requests, otherwise 0."),
@@ -32,20 +32,20 @@ func newStateCollector(replicas func() []*replica) *stateCollector {
 }
 
 // Describe implements prometheus.Collector.
-func (c *stateCollector) Describe(ch chan<- *prometheus.Desc) {
+func (c *raftStateCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.ready, c.term, c.commit, c.applied, c.lag, c.salesStopped} {
 		ch <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
+func (c *raftStateCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, r := range c.replicas() {
 		c.collectReplica(ch, r)
 	}
 }
 
-func (c *stateCollector) collectReplica(ch chan<- prometheus.Metric, r *replica) {
+func (c *raftStateCollector) collectReplica(ch chan<- prometheus.Metric, r *replica) {
 	shard := shardLabel(r.shard)
 	gauge := func(d *prometheus.Desc, v uint64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), append([]string{shard}, labels...)...)

@@ -44,7 +44,7 @@ type replicaList struct {
 
 // start opens the replicas that belong on this node. In a new cluster, it writes their first log entries. It starts
 // the replicas only when all of them have that entry on disk.
-func (s *replicaSet) start(env *replicaEnv, f *clusterconfig.Manager) error {
+func (s *replicaSet) start(env *replicaEnv, clusterConfig *clusterconfig.Manager) error {
 	s.env, s.metrics = env, make(map[allocator.ShardID]*raftfsm.Metrics)
 	cluster := env.cluster()
 	for i, hosts := range cluster.Hosts {
@@ -60,7 +60,7 @@ func (s *replicaSet) start(env *replicaEnv, f *clusterconfig.Manager) error {
 			return err
 		}
 	}
-	if err := s.bootstrap(cluster, f); err != nil {
+	if err := s.bootstrap(cluster, clusterConfig); err != nil {
 		return err
 	}
 	for _, r := range s.opened {
@@ -87,16 +87,16 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err == nil, err
 	}
-	log := s.env.group.WAL.Log(int(shard))
+	log := s.env.groupConfig.WAL.Log(int(shard))
 	if last, err := log.LastIndex(); last == 0 {
 		return false, err
 	}
-	return false, s.env.group.WAL.RunGuarded(log.Reset)
+	return false, s.env.groupConfig.WAL.RunGuarded(log.Reset)
 }
 
 // openOne opens the replica of a shard and adds it to s.opened.
 func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica, error) {
-	s.env.group.Metrics.InitAlarmCounters(shard, hosts, s.env.cfg.NodeID)
+	s.env.groupConfig.Metrics.InitAlarmCounters(shard, hosts, s.env.cfg.NodeID)
 	if s.metrics[shard] == nil {
 		s.metrics[shard] = raftfsm.NewMetrics(s.env.cfg.Metrics, shard)
 	}
@@ -110,8 +110,8 @@ func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica,
 // bootstrap writes the first log entry of each replica of a new cluster, and then records that the node is
 // bootstrapped. After a crash in between, it is repeated for the replicas without an entry. That is safe because no
 // replica has voted yet.
-func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.Manager) error {
-	if f.Bootstrapped() {
+func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, clusterConfig *clusterconfig.Manager) error {
+	if clusterConfig.Bootstrapped() {
 		return nil
 	}
 	for _, r := range s.opened {
@@ -119,7 +119,7 @@ func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.
 			return err
 		}
 	}
-	return f.SetBootstrapped()
+	return clusterConfig.SetBootstrapped()
 }
 
 // add starts an empty replica that has been assigned to this node. The shard's leader then sends it the data.
@@ -166,7 +166,7 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 		return fmt.Errorf("delete relocated replica: %w", err)
 	}
 	r.log.Info("deleted local copy of relocated replica")
-	return s.env.group.WAL.RunGuarded(s.env.group.WAL.Log(int(r.shard)).Reset)
+	return s.env.groupConfig.WAL.RunGuarded(s.env.groupConfig.WAL.Log(int(r.shard)).Reset)
 }
 
 // publish makes the opened replicas visible to other goroutines. All of them must be running.
@@ -227,7 +227,7 @@ func (s *replicaSet) forBackup(shard allocator.ShardID) *backup.Replica {
 
 // readShard0IfSplit is a waitqueue.Shard0Reader. It calls read with the state of shard 0 if the node has a replica
 // of that shard and the replica has applied the cluster split. It reports whether it called read.
-func (s *replicaSet) readPreSplitState(read func(*ledger.State)) (split bool) {
+func (s *replicaSet) readShard0IfSplit(read func(*ledger.State)) (split bool) {
 	r := s.get(0)
 	if r == nil {
 		return false
@@ -251,19 +251,19 @@ func (s *replicaSet) leaderlessSince(shard allocator.ShardID) time.Time {
 	return time.Time{}
 }
 
-// stocks returns the leader.Frontend of each running replica.
-func (s *replicaSet) stocks() (all []*leader.Frontend) {
+// frontends returns the leader.Frontend of each running replica.
+func (s *replicaSet) frontends() (all []*leader.Frontend) {
 	for _, r := range s.all() {
-		all = append(all, r.stock)
+		all = append(all, r.frontend)
 	}
 	return all
 }
 
-// levelsChanged notifies the local leaders that the levels of some SKUs changed, because requests in their wait
+// onLevelsChanged notifies the local leaders that the levels of some SKUs changed, because requests in their wait
 // queues may now proceed.
-func (s *replicaSet) levelsChanged(skus []allocator.SKU) {
+func (s *replicaSet) onLevelsChanged(skus []allocator.SKU) {
 	for _, r := range s.all() {
-		r.stock.OnLevelsChanged(skus)
+		r.frontend.OnLevelsChanged(skus)
 	}
 }
 

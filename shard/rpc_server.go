@@ -27,7 +27,7 @@ func (srv rpcServer) Propose(p *shardrpc.Proposal) {
 		p.Done(shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonNoReplica, Shard: p.Shard})
 		return
 	}
-	r.stock.Propose(p)
+	r.frontend.Propose(p)
 }
 
 // ReadBuckets implements shardrpc.Node. Linearizable reads of several shards run in parallel, because each waits
@@ -56,7 +56,7 @@ func (srv rpcServer) readBucket(
 	if r == nil {
 		return resp
 	}
-	report, waiting := r.stock.ReportBucket(req.SKU)
+	report, waiting := r.frontend.ReportBucket(req.SKU)
 	resp.Report, resp.Waiting = &report, waiting
 	if req.Packed {
 		r.fsm.Read(func(st *ledger.State) { resp.Packed = shardrpc.PackStock(req.ExtraSKUs, st.Level) })
@@ -150,7 +150,7 @@ func (srv rpcServer) ReadBulkJob(ctx context.Context, req shardrpc.BulkJobReques
 // OpenLevelStream implements shardrpc.Node.
 func (srv rpcServer) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 	if !srv.node.replicas.isStarted() {
-		return nil, errOpening
+		return nil, errReplicasNotStarted
 	}
 	local := func() (local []levels.Replica) {
 		for _, r := range srv.node.replicas.all() {
@@ -161,7 +161,7 @@ func (srv rpcServer) OpenLevelStream(context.Context) (shardrpc.LevelStream, err
 	return srv.node.levels.OpenStream(srv.node.cfg.NodeID, local, srv.node.metrics.levelsSent), nil
 }
 
-var errOpening = errors.New("the node is still opening its replicas")
+var errReplicasNotStarted = errors.New("the node is still opening its replicas")
 
 // Status implements shardrpc.Node.
 func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
@@ -199,12 +199,12 @@ func (srv rpcServer) ReadConsoleSamples(_ context.Context, after int64) ([]byte,
 	return srv.node.cfg.ConsoleSamples(after), nil
 }
 
-var errNoHistory = errors.New("the node does not record history")
+var errNoSalesHistory = errors.New("the node does not record history")
 
 // CallSalesHistory implements shardrpc.Node.
 func (srv rpcServer) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
 	if srv.node.cfg.SalesHistory == nil {
-		return nil, errNoHistory
+		return nil, errNoSalesHistory
 	}
 	return srv.node.cfg.SalesHistory(ctx, request)
 }

@@ -77,7 +77,7 @@ func (m *clusterManager) upgradeIfDue(ctx context.Context) {
 	if m.rollbackTimeLeft() != rollbackWindowExpired || r == nil || !r.isReadyLeader() {
 		return
 	}
-	if m.commonFormat(ctx, m.Cluster()) < m.newestFormat {
+	if m.newestCommonFormat(ctx, m.Cluster()) < m.newestFormat {
 		return
 	}
 	if _, err := m.changeAsLeader(ctx, clusterconfig.Change{Op: clusterconfig.Upgrade, Format: m.newestFormat}); err != nil {
@@ -85,8 +85,8 @@ func (m *clusterManager) upgradeIfDue(ctx context.Context) {
 	}
 }
 
-// commonFormat returns the newest format that all members of c support, or 0 if a member does not respond.
-func (m *clusterManager) commonFormat(ctx context.Context, c *clusterconfig.Cluster) format.Version {
+// newestCommonFormat returns the newest format that all members of c support, or 0 if a member does not respond.
+func (m *clusterManager) newestCommonFormat(ctx context.Context, c *clusterconfig.Cluster) format.Version {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	newestByNode := make(map[shardrpc.NodeID]format.Version)

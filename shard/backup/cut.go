@@ -17,8 +17,8 @@ import (
 
 // A backup is a consistent cut of the whole cluster, taken without stopping sales. The leader of each shard freezes
 // its state, which takes microseconds, and reports its transfer vector. States that lag behind the others
-// (allocator.StaleShards) are frozen again until all vectors are consistent. The leaders then send their states one at a
-// time. Each state includes every write that its shard acknowledged before the backup started.
+// (allocator.StaleShards) are frozen again until all vectors are consistent. The leaders then send their states one
+// at a time. Each state includes every write that its shard acknowledged before the backup started.
 
 // cutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take milliseconds, so
 // a few rounds normally suffice.
@@ -55,15 +55,15 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)
 	}
-	for i, held := range cut {
-		err := held.send(request{Op: opSendSnapshot})
+	for i, frozen := range cut {
+		err := frozen.send(request{Op: opSendSnapshot})
 		if err == nil {
-			err = file.WriteShard(raftfsm.NewBlockReader(held.in))
+			err = file.WriteShard(raftfsm.NewBlockReader(frozen.in))
 		}
 		if err != nil {
 			return fmt.Errorf("back up shard %d: %w", i, errors.Join(context.Cause(ctx), err))
 		}
-		_ = held.Close() // This makes the leader release its frozen state.
+		_ = frozen.Close() // This makes the leader release its frozen state.
 	}
 	if err := file.Close(); err != nil {
 		return fmt.Errorf("finish backup: %w", err)
@@ -88,24 +88,24 @@ type frozenShard struct {
 
 // close closes all sessions, which makes the leaders release their states.
 func (f frozenCut) close() {
-	for _, held := range f {
-		if held.session != nil {
-			_ = held.Close()
+	for _, frozen := range f {
+		if frozen.session != nil {
+			_ = frozen.Close()
 		}
 	}
 }
 
 func (f frozenCut) states() []raftfsm.ShardBackupInfo {
 	all := make([]raftfsm.ShardBackupInfo, len(f))
-	for i, held := range f {
-		all[i] = held.state
+	for i, frozen := range f {
+		all[i] = frozen.state
 	}
 	return all
 }
 
 // includesSplit reports whether any of the states may contain reservations from after a split.
 func (f frozenCut) includesSplit() bool {
-	return slices.ContainsFunc(f, func(held *frozenShard) bool { return held.split })
+	return slices.ContainsFunc(f, func(frozen *frozenShard) bool { return frozen.split })
 }
 
 // freezeCut makes the leaders freeze mutually consistent states. The caller must close the result, even after an
@@ -132,8 +132,8 @@ func (s *Service) freezeCut(ctx context.Context) (frozenCut, error) {
 			return all, context.Cause(ctx)
 		}
 		vectors := make([]allocator.TransferVector, len(all))
-		for i, held := range all {
-			vectors[i] = held.state.Vector
+		for i, frozen := range all {
+			vectors[i] = frozen.state.Vector
 		}
 		stale = allocator.StaleShards(vectors)
 	}
@@ -141,20 +141,20 @@ func (s *Service) freezeCut(ctx context.Context) (frozenCut, error) {
 }
 
 // freezeShard makes the leader of a shard freeze its current state, replacing the state in held, if any.
-func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, held *frozenShard) error {
-	if held.session != nil {
-		if resp, err := held.call(ctx, request{Op: opFreeze}); err == nil {
-			held.state, held.split = resp.Frozen, resp.Split
+func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, frozen *frozenShard) error {
+	if frozen.session != nil {
+		if resp, err := frozen.call(ctx, request{Op: opFreeze}); err == nil {
+			frozen.state, frozen.split = resp.Frozen, resp.Split
 			return nil
 		}
-		_ = held.Close() // The leader is gone, so find the next one.
-		held.session = nil
+		_ = frozen.Close() // The leader is gone, so find the next one.
+		frozen.session = nil
 	}
 	sess, resp, err := s.openLeaderSession(ctx, shard, request{Op: opFreeze})
 	if err == nil {
-		held.session = sess
-		held.state = resp.Frozen
-		held.split = resp.Split
+		frozen.session = sess
+		frozen.state = resp.Frozen
+		frozen.split = resp.Split
 	}
 	return err
 }

@@ -95,7 +95,7 @@ func Recover(dirs []string) (*Recovery, error) {
 			r.Cluster = s.Cluster
 		}
 	}
-	return r, r.rebuildShards(all)
+	return r, r.replayShards(all)
 }
 
 // openOfflineNode opens a data directory for reading. It fails if the node is still running.
@@ -119,9 +119,9 @@ func openOfflineNode(dir string) (*offlineNode, error) {
 	return &offlineNode{DirInfo: found, dir: dir, log: log}, err
 }
 
-// rebuildShards replays each shard up to the newest cut at which all shards are consistent, and stores the results
+// replayShards replays each shard up to the newest cut at which all shards are consistent, and stores the results
 // in r.
-func (r *Recovery) rebuildShards(all []*offlineNode) error {
+func (r *Recovery) replayShards(all []*offlineNode) error {
 	replayed := make([]*replayedReplica, r.Cluster.Shards)
 	vectors := make([][]allocator.TransferVector, len(replayed))
 	for shard := range replayed {
@@ -190,8 +190,8 @@ func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *repla
 // lastEntry returns the index and term of a shard's last entry in the log or the latest snapshot. It returns the
 // zero value if the node has no entry.
 func (s *offlineNode) lastEntry(shard int) snapshots.LastEntry {
-	held := s.log.Shards[shard]
-	last := snapshots.LastEntry{Index: held.Last, Term: held.LastTerm}
+	logRange := s.log.Shards[shard]
+	last := snapshots.LastEntry{Index: logRange.Last, Term: logRange.LastTerm}
 	found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)) // loadSnapshot reports the error.
 	if len(found) > 0 && found[0].Index > last.Index {
 		last = found[0].LastEntry
@@ -250,7 +250,7 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 // loadSnapshot restores the latest snapshot, if there is one. It returns the inclusive range of the log entries to
 // apply after it.
 func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error) {
-	dir, held := clusterconfig.ReplicaDir(p.source.dir, shard), p.source.log.Shards[shard]
+	dir, logRange := clusterconfig.ReplicaDir(p.source.dir, shard), p.source.log.Shards[shard]
 	found, err := snapshots.Find(dir)
 	if err != nil {
 		return 0, 0, err
@@ -271,16 +271,16 @@ func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error)
 		}
 		p.lastIndex = newest.Index
 	}
-	if err := snapshots.CheckGap(dir, held.First, held.Last, newest.LastEntry); err != nil {
+	if err := snapshots.CheckGap(dir, logRange.First, logRange.Last, newest.LastEntry); err != nil {
 		return 0, 0, err
 	}
-	if held.First > 0 && held.First <= newest.Index && newest.Index <= held.Last {
+	if logRange.First > 0 && logRange.First <= newest.Index && newest.Index <= logRange.Last {
 		var same raft.Log
 		if err := p.source.log.Entry(shard, newest.Index, &same); err != nil || same.Term != newest.Term {
 			return 1, 0, err // The log conflicts with the snapshot, so it was never committed.
 		}
 	}
-	return max(held.First, newest.Index+1), held.Last, nil
+	return max(logRange.First, newest.Index+1), logRange.Last, nil
 }
 
 // recordVector appends the current transfer vector to p.vectors if it has changed.

@@ -269,9 +269,9 @@ func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
 
 // openShards opens the closed shards. restoreID returns the ID of the restore that closed a shard, or 0 if the
 // shard is open.
-func (r *restoreRun) openShards(ctx context.Context, number func(shard int) uint64) error {
+func (r *restoreRun) openShards(ctx context.Context, restoreID func(shard int) uint64) error {
 	for shard := range r.leaders {
-		if n := number(shard); n != 0 {
+		if n := restoreID(shard); n != 0 {
 			if _, err := r.callLeader(ctx, shard, request{Op: opOpenShard, RestoreID: n}); err != nil {
 				return err
 			}

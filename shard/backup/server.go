@@ -97,9 +97,9 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 		var resp response
 		var err error
 		if req.Op == opSetSecret {
-			resp.Cluster, err = s.rekey(req)
+			resp.Cluster, err = s.setHashSecret(req)
 		} else {
-			err = s.restoreStep(r, sess, req)
+			err = s.runRestoreStep(r, sess, req)
 		}
 		if err != nil {
 			resp.Error = err.Error()
@@ -116,7 +116,7 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 }
 
 // runRestoreStep executes one restore request on the local leader of a shard.
-func (s *server) restoreStep(r *Replica, sess *session, req request) error {
+func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
 	switch req.Op {
 	case opRestoreState:
@@ -161,9 +161,9 @@ func (s *server) waitUntilServing(r *Replica) error {
 	return nil
 }
 
-// rekey changes the cluster configuration to the hash secret and active shards of a backup. It returns the new
+// setHashSecret changes the cluster configuration to the hash secret and active shards of a backup. It returns the new
 // configuration, encoded.
-func (s *server) rekey(req request) ([]byte, error) {
+func (s *server) setHashSecret(req request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
 	defer cancel()
 	if len(req.Secret) != len([16]byte{}) {

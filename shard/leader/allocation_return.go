@@ -13,8 +13,8 @@ import (
 const (
 	// allocationScanInterval is the time between two scans for allocations that are due.
 	allocationScanInterval = time.Second
-	// moveTimeout limits one move or transfer. The next scan finds the units that were not moved.
-	moveTimeout = 250 * time.Millisecond
+	// allocationMoveTimeout limits one move or transfer. The next scan finds the units that were not moved.
+	allocationMoveTimeout = 250 * time.Millisecond
 )
 
 // allocationReturner ends temporary allocations. When an allocation is due, it moves the unsold units back to the
@@ -57,7 +57,7 @@ func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Alloca
 		r.Cluster.Propose(p)
 	}
 	if move != nil {
-		r.submit(nil, move.AppendTo(nil), time.Now().Add(moveTimeout), func(raftfsm.Completion) {})
+		r.submit(nil, move.AppendTo(nil), time.Now().Add(allocationMoveTimeout), func(raftfsm.Completion) {})
 	}
 }
 
@@ -94,7 +94,7 @@ func (r *allocationReturner) planMoveBack(
 			transfers = append(transfers, &shardrpc.Proposal{
 				Shard:    b.Shard,
 				Command:  out.AppendTo(nil),
-				Deadline: time.Now().Add(moveTimeout),
+				Deadline: time.Now().Add(allocationMoveTimeout),
 				NoPull:   true,
 				NoRetry:  true,
 				Done:     func(shardrpc.Response) {},

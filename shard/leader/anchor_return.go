@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// returnScanInterval is the time between two scans of returnScanBuckets buckets. At this rate, scanning a
-	// million buckets takes about two minutes.
-	returnScanInterval = 100 * time.Millisecond
-	returnScanBuckets  = 1024
-	// returnTimeout limits a transfer to the anchor. A later scan finds the units that were not sent.
-	returnTimeout = time.Second
+	// anchorReturnScanInterval is the time between two scans of anchorReturnScanBuckets buckets. At this rate,
+	// scanning a million buckets takes about two minutes.
+	anchorReturnScanInterval = 100 * time.Millisecond
+	anchorReturnScanBuckets  = 1024
+	// anchorReturnTimeout limits a transfer to the anchor. A later scan finds the units that were not sent.
+	anchorReturnTimeout = time.Second
 )
 
 // anchorReturner sends units back to the anchor if their SKU keeps its stock there. The state machine returns most
@@ -28,7 +28,7 @@ type anchorReturner struct {
 
 // run scans the buckets until ctx ends.
 func (r *anchorReturner) run(ctx context.Context) {
-	tick := time.NewTicker(returnScanInterval)
+	tick := time.NewTicker(anchorReturnScanInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -46,8 +46,10 @@ func (r *anchorReturner) scan() {
 		return
 	}
 	var found []allocator.Line
-	r.Replica.Read(func(s *ledger.State) { found, r.nextBucket = s.UnitsToReturnToAnchor(r.nextBucket, returnScanBuckets) })
-	deadline := time.Now().Add(returnTimeout)
+	r.Replica.Read(func(s *ledger.State) {
+		found, r.nextBucket = s.UnitsToReturnToAnchor(r.nextBucket, anchorReturnScanBuckets)
+	})
+	deadline := time.Now().Add(anchorReturnTimeout)
 	for _, units := range found {
 		if r.queues.hasClaim(units.SKU) {
 			continue

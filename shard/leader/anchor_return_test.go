@@ -48,7 +48,7 @@ func TestUnusedUnitsOfSKUWithBackorderLimitGoBack(t *testing.T) {
 		if res, _ := c.shards[1].proposeAndWait(t, cart, time.Minute); res.Code != allocator.CodeInsufficientStock {
 			t.Fatalf("expected the cart to be rejected, got %v", res.Code)
 		}
-		<-time.After(3 * returnScanInterval)
+		<-time.After(3 * anchorReturnScanInterval)
 
 		res, _ := c.shards[2].proposeAndWait(t, newReserve(2, sku, 100), time.Minute)
 		expectInStock(t, res)

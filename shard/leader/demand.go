@@ -14,12 +14,12 @@ import (
 // read of the state per SKU to fill it again.
 const maxTrackedSKUs = 65_536
 
-// minActiveRate is the demand, in units per second, at which a SKU counts as recently requested. A SKU that sold a
-// few units per second falls below it within half a minute after the last request.
-const minActiveRate = 0.1
+// minRecentDemandRate is the demand, in units per second, at which a SKU counts as recently requested. A SKU that
+// sold a few units per second falls below it within half a minute after the last request.
+const minRecentDemandRate = 0.1
 
-// minHotRate is the demand, in units per second, at which a SKU counts as selling quickly.
-const minHotRate = 10
+// minQuickSaleRate is the demand, in units per second, at which a SKU counts as selling quickly.
+const minQuickSaleRate = 10
 
 // demandTracker counts the units requested from this shard, whether or not the requests succeed. It tracks only
 // SKUs that have a bucket in this shard. It is safe for concurrent use.
@@ -108,16 +108,16 @@ func (d *demandTracker) requestedUnits(sku allocator.SKU) int64 {
 // sellsQuickly reports whether a SKU is in high demand at this shard. A single order does not count, although it
 // briefly gives a new meter a high rate.
 func (d *demandTracker) sellsQuickly(sku allocator.SKU) bool {
-	return d.rate(sku) >= minHotRate && d.requestedUnits(sku) >= minHotRate
+	return d.rate(sku) >= minQuickSaleRate && d.requestedUnits(sku) >= minQuickSaleRate
 }
 
-// activeSKUs returns the SKUs that were requested recently.
-func (d *demandTracker) activeSKUs() (skus []allocator.SKU) {
+// recentlyRequestedSKUs returns the SKUs that were requested recently.
+func (d *demandTracker) recentlyRequestedSKUs() (skus []allocator.SKU) {
 	now := time.Since(d.startedAt)
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	for sku, counter := range d.skus {
-		if counter.rate(now) >= minActiveRate {
+		if counter.rate(now) >= minRecentDemandRate {
 			skus = append(skus, sku)
 		}
 	}

@@ -17,7 +17,7 @@ func TestSingleOrderDoesNotMakeSKUHot(t *testing.T) {
 	if book, console := d.sellsQuickly("book"), d.sellsQuickly("console"); book || !console {
 		t.Errorf("expected only the console to sell quickly, got book %v, console %v", book, console)
 	}
-	if busy := d.activeSKUs(); len(busy) != 2 {
+	if busy := d.recentlyRequestedSKUs(); len(busy) != 2 {
 		t.Errorf("activeSKUs returned %v, want both SKUs", busy)
 	}
 }

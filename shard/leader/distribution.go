@@ -18,9 +18,9 @@ const (
 	remoteBucketBudget = 1 << 18
 
 	// maxBatchTransfers limits the transfers of one batch to a quarter of a log entry. Transfers have priority over
-	// reservations, so only one batch is in progress at a time, and batchPause follows it.
-	maxBatchTransfers = 1024
-	batchPause        = 25 * time.Millisecond
+	// reservations, so only one batch is in progress at a time, and distributionBatchPause follows it.
+	maxBatchTransfers      = 1024
+	distributionBatchPause = 25 * time.Millisecond
 	// maxDeliveryBacklog is the number of unacknowledged messages to a responsive shard at which distribution waits.
 	// The transfers for waiting requests queue behind those messages.
 	maxDeliveryBacklog = 4 * allocator.MaxMessages
@@ -74,7 +74,7 @@ func (d *distributor) run(ctx context.Context) {
 	for {
 		var nextBatch <-chan time.Time
 		if due, ok := d.queue.nextDue(); ok {
-			nextBatch = time.After(max(time.Until(due), batchPause))
+			nextBatch = time.After(max(time.Until(due), distributionBatchPause))
 		}
 		select {
 		case <-nextBatch:

@@ -333,7 +333,7 @@ func (f *Frontend) RecentlyRequestedSKUs() (skus []allocator.SKU) {
 		return nil
 	}
 	anchoredElsewhere := func(sku allocator.SKU) bool { return allocator.AnchorShard(sku, f.AnchorShards()) != f.Shard }
-	return slices.DeleteFunc(term.demand.activeSKUs(), anchoredElsewhere)
+	return slices.DeleteFunc(term.demand.recentlyRequestedSKUs(), anchoredElsewhere)
 }
 
 // ReportBucket returns this shard's bucket of a SKU, and the number of requests in the SKU's wait queue at the same

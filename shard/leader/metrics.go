@@ -8,11 +8,11 @@ import (
 
 // Metrics holds the metrics of wait queues, pulls and distribution. All shards of a node share one Metrics.
 type Metrics struct {
-	queuedRequests prometheus.Gauge
-	queueDuration  prometheus.Histogram
-	pullDuration   prometheus.Histogram
-	rejections     prometheus.Counter
-	badViews       prometheus.Counter
+	queuedRequests     prometheus.Gauge
+	queueDuration      prometheus.Histogram
+	pullDuration       prometheus.Histogram
+	rejections         prometheus.Counter
+	viewsWithLostUnits prometheus.Counter
 
 	returnedToAnchor    prometheus.Counter
 	distributedUnits    prometheus.Counter
@@ -44,7 +44,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_shard_refusals_total",
 			Help: "Requests that a leader rejected as out of stock without writing a log entry. The shards' combined stock was too low for these requests.",
 		}),
-		badViews: prometheus.NewCounter(prometheus.CounterOpts{
+		viewsWithLostUnits: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_false_refusals_total",
 			Help: "Reads of a SKU's stock across all shards that missed some units. Stockade discards such a read, so that it cannot cause a false out-of-stock rejection. Any value above 0 indicates a bug.",
 		}),
@@ -62,7 +62,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.queuedRequests, m.queueDuration, m.pullDuration, m.rejections, m.badViews)
+		reg.MustRegister(m.queuedRequests, m.queueDuration, m.pullDuration, m.rejections, m.viewsWithLostUnits)
 		reg.MustRegister(m.returnedToAnchor, m.distributedUnits, m.pendingDistribution)
 		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // Released dashboards may use this metric.
 			Name: "stockade_shard_level_moves_total",

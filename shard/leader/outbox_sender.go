@@ -26,7 +26,7 @@ type outboxSender struct {
 
 // sendResult is the response to one proposal of the sender.
 type sendResult struct {
-	send     outbox.Proposal
+	proposal outbox.Proposal
 	response shardrpc.Response
 }
 
@@ -76,7 +76,7 @@ func (o *outboxSender) run(ctx context.Context) {
 // send proposes a TransferIn to the destination shard, or a TransferAck to this shard's own log.
 func (o *outboxSender) send(s outbox.Proposal) {
 	deadline := time.Now().Add(deliveryTimeout)
-	done := func(r shardrpc.Response) { o.results <- sendResult{send: s, response: r} }
+	done := func(r shardrpc.Response) { o.results <- sendResult{proposal: s, response: r} }
 	if s.IsAck {
 		o.submit(nil, s.Command, deadline, func(r raftfsm.Completion) { done(o.responseFor(s.Command, r)) })
 		return
@@ -87,12 +87,12 @@ func (o *outboxSender) send(s outbox.Proposal) {
 // handleResult reports the outcome of a proposal to the sender.
 func (o *outboxSender) handleResult(result sendResult) {
 	var res allocator.Result
-	switch to := result.send.To; {
+	switch to := result.proposal.To; {
 	case result.response.Outcome != shardrpc.Applied || allocator.DecodeResult(result.response.Result, &res) != nil:
-		o.handleFailure(result.send, result.response.Reason.String())
+		o.handleFailure(result.proposal, result.response.Reason.String())
 	case res.Code != allocator.CodeOK:
-		o.handleFailure(result.send, res.Code.String()) // The destination is missing an earlier message.
-	case result.send.IsAck:
+		o.handleFailure(result.proposal, res.Code.String()) // The destination is missing an earlier message.
+	case result.proposal.IsAck:
 		o.sender.OnAcked(to, res.Through)
 	default:
 		o.sender.OnDelivered(to, res.Through)

@@ -107,7 +107,7 @@ func (pl *puller) execute(a waitqueue.Action) {
 	case waitqueue.ActionPull:
 		pl.pull(a)
 	case waitqueue.ActionReportBadView:
-		pl.Metrics.badViews.Inc()
+		pl.Metrics.viewsWithLostUnits.Inc()
 	}
 }
 

@@ -32,8 +32,8 @@ func (f *Frontend) rejectOutOfStock(
 		case need.SKU == res.SKU:
 			cart.shortages[i] = allocator.Shortage{SKU: need.SKU, Requested: res.Requested, Available: res.Available, HasBucket: true}
 		case ok && time.Since(asOf) <= waitqueue.MaxViewAgeToPull:
-			cart.shortages[i] = shortageIn(need, cut)
-		case !f.hasLocally(need):
+			cart.shortages[i] = lineShortage(need, cut)
+		case !f.hasEnoughLocally(need):
 			f.Levels.RecordUse(need.SKU)
 			record := func(_ time.Time, stock shardrpc.CutResult) { cart.record(i, need, stock) }
 			reads = append(reads, readRequest{sku: need.SKU, done: record})
@@ -52,8 +52,8 @@ func (f *Frontend) rejectOutOfStock(
 	}
 }
 
-// hasLocally reports whether this shard alone has enough stock for a line.
-func (f *Frontend) hasLocally(need waitqueue.Need) (enough bool) {
+// hasEnoughLocally reports whether this shard alone has enough stock for a line.
+func (f *Frontend) hasEnoughLocally(need waitqueue.Need) (enough bool) {
 	f.Replica.Read(func(st *ledger.State) { enough = st.Available(need.SKU) >= need.Quantity })
 	return enough
 }
@@ -74,7 +74,7 @@ type cartRejection struct {
 func (c *cartRejection) record(index int, need waitqueue.Need, stock shardrpc.CutResult) {
 	c.mu.Lock()
 	if !c.finished && len(stock.Missing) == 0 {
-		c.shortages[index] = shortageIn(need, stock.Cut)
+		c.shortages[index] = lineShortage(need, stock.Cut)
 	}
 	c.pendingReads--
 	last := c.pendingReads == 0
@@ -107,9 +107,9 @@ func (c *cartRejection) finish() {
 	c.respond(result)
 }
 
-// shortageIn returns the shortage of a line according to cut. It returns the zero value if all shards together have
+// lineShortage returns the shortage of a line according to cut. It returns the zero value if all shards together have
 // enough units.
-func shortageIn(n waitqueue.Need, cut allocator.Cut) (s allocator.Shortage) {
+func lineShortage(n waitqueue.Need, cut allocator.Cut) (s allocator.Shortage) {
 	if units := cut.SellableUnits(); units < n.Quantity {
 		s = allocator.Shortage{SKU: n.SKU, Requested: n.Quantity, Available: units, HasBucket: true}
 	}

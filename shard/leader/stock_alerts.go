@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose alert state,
+	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose alert level,
 	// judged by this shard's bucket alone, differs from the last reported one. Up to alertBatchSize of them are
 	// then read from all shards.
 	alertScanInterval = 250 * time.Millisecond
@@ -20,41 +20,41 @@ const (
 
 	// backInStockScanInterval is the time between two scans of backInStockScanBuckets buckets for low and sold-out
 	// SKUs that may have units again in other shards. Such SKUs accumulate, so they have their own, slower scan.
-	recoveryInterval    = 2 * time.Second
-	recoveryScanBuckets = 32_768
+	backInStockScanInterval = 2 * time.Second
+	backInStockScanBuckets  = 32_768
 
 	// alertTimeout limits a read of all shards, and a proposal. A later scan finds the changes that were not recorded.
 	alertTimeout = time.Second
 )
 
-// stockAlerter records in the log when the alert state of a SKU that this shard anchors changes: the SKU runs low,
+// stockAlerter records in the log when the alert level of a SKU that this shard anchors changes: the SKU runs low,
 // sells out, or is back in stock. The state machine then emits the event.
 type stockAlerter struct {
 	*Frontend
 	// These fields hold the bucket at which each scan continues.
-	nextChanged   int
-	nextRecovered int
+	nextChangedBucket     int
+	nextBackInStockBucket int
 }
 
 // run scans the buckets until ctx ends.
 func (a *stockAlerter) run(ctx context.Context) {
 	changed := time.NewTicker(alertScanInterval)
 	defer changed.Stop()
-	recovered := time.NewTicker(recoveryInterval)
+	recovered := time.NewTicker(backInStockScanInterval)
 	defer recovered.Stop()
 	for {
 		select {
 		case <-changed.C:
 			a.scanChanged(ctx)
 		case <-recovered.C:
-			a.scanRecovered(ctx)
+			a.scanBackInStock(ctx)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// scanChanged checks the SKUs whose alert state, judged by this shard's bucket alone, differs from the last
+// scanChanged checks the SKUs whose alert level, judged by this shard's bucket alone, differs from the last
 // reported one.
 func (a *stockAlerter) scanChanged(ctx context.Context) {
 	onlyShard := a.ActiveShards() == 1
@@ -65,38 +65,38 @@ func (a *stockAlerter) scanChanged(ctx context.Context) {
 	now := a.Replica.Now()
 	var found []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
-		found, a.nextChanged = st.PendingStockAlerts(a.nextChanged, alertScanBuckets, limit, now)
+		found, a.nextChangedBucket = st.PendingStockAlerts(a.nextChangedBucket, alertScanBuckets, limit, now)
 	})
 	if !onlyShard {
-		found = a.changedInAllShards(ctx, found)
+		found = a.confirmChanges(ctx, found)
 	}
-	a.proposeLevels(found)
+	a.proposeStockReports(found)
 }
 
-// scanRecovered checks the low and sold-out SKUs that have buckets in other shards.
-func (a *stockAlerter) scanRecovered(ctx context.Context) {
+// scanBackInStock checks the low and sold-out SKUs that have buckets in other shards.
+func (a *stockAlerter) scanBackInStock(ctx context.Context) {
 	if a.ActiveShards() == 1 {
 		return
 	}
 	now := a.Replica.Now()
 	var found []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
-		found, a.nextRecovered = st.PossiblyBackInStock(a.nextRecovered, recoveryScanBuckets, shardrpc.MaxSKUsPerRead, now)
+		found, a.nextBackInStockBucket = st.PossiblyBackInStock(a.nextBackInStockBucket, backInStockScanBuckets, shardrpc.MaxSKUsPerRead, now)
 	})
-	a.proposeLevels(a.changedInAllShards(ctx, found))
+	a.proposeStockReports(a.confirmChanges(ctx, found))
 }
 
-// confirmChanges returns the candidates whose alert state over all shards differs from the last reported one, with
+// confirmChanges returns the candidates whose alert level over all shards differs from the last reported one, with
 // their available and reserved units. An event needs a linearizable read, but a cheaper read first rules out most
 // candidates.
-func (a *stockAlerter) changedInAllShards(ctx context.Context, candidates []allocator.Line) []allocator.Line {
-	candidates = a.readChanged(ctx, candidates, false)
-	return a.readChanged(ctx, candidates, true)
+func (a *stockAlerter) confirmChanges(ctx context.Context, candidates []allocator.Line) []allocator.Line {
+	candidates = a.readChangedSKUs(ctx, candidates, false)
+	return a.readChangedSKUs(ctx, candidates, true)
 }
 
 // readChangedSKUs performs one read for confirmChanges. It omits a SKU whose reports are incomplete or
 // inconsistent.
-func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.Line, strong bool) []allocator.Line {
+func (a *stockAlerter) readChangedSKUs(ctx context.Context, candidates []allocator.Line, strong bool) []allocator.Line {
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.L
 }
 
 // proposeStockReports proposes a ReportStockLevel command for each SKU, with the given total of all shards.
-func (a *stockAlerter) proposeLevels(levels []allocator.Line) {
+func (a *stockAlerter) proposeStockReports(levels []allocator.Line) {
 	deadline := time.Now().Add(alertTimeout)
 	for _, level := range levels {
 		report := allocator.ReportStockLevel{SKU: level.SKU, Unsold: level.Quantity}

@@ -98,7 +98,7 @@ func TestStockAlertsCountAllShards(t *testing.T) {
 
 		<-time.After(time.Minute)
 		c.shards[2].mustApply(t, &allocator.Return{ID: last, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}})
-		<-time.After(recoveryInterval + time.Second)
+		<-time.After(backInStockScanInterval + time.Second)
 		notes.expect(t, "after a return", sku, "[7 0 1]")
 		c.expectLevels(t, "after a return", sku, 0, 0, 1)
 	}, notes.record)
@@ -118,7 +118,7 @@ func TestSoldOutSKUsCostFewReads(t *testing.T) {
 		<-time.After(time.Minute)
 
 		before := sent.reads.Load()
-		<-time.After(10 * recoveryInterval)
+		<-time.After(10 * backInStockScanInterval)
 		if reads := sent.reads.Load() - before; reads == 0 || reads > 10 {
 			t.Errorf("expected up to 10 reads in an idle cluster, got %d", reads)
 		}

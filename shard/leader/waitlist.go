@@ -26,8 +26,8 @@ func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 	if err != nil {
 		return false
 	}
-	wait := command.(*allocator.JoinWaitlist)
-	sku := wait.Lines[0].SKU
+	join := command.(*allocator.JoinWaitlist)
+	sku := join.Lines[0].SKU
 	format5 := false
 	until := a.queues.latestWaitUntil(sku)
 	a.Replica.Read(func(s *ledger.State) { format5 = s.UsesFormat5() })
@@ -36,10 +36,10 @@ func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 	}
 	end := a.Replica.Now() + allocator.Millis(time.Until(until).Milliseconds())
 	// Round up to a second, because each distinct time makes the ledger scan the waitlists.
-	wait.EligibleAt = end/1000*1000 + 1000
-	a.submit(p.Span, wait.AppendTo(nil), p.Deadline, func(c raftfsm.Completion) {
+	join.EligibleAt = end/1000*1000 + 1000
+	a.submit(p.Span, join.AppendTo(nil), p.Deadline, func(c raftfsm.Completion) {
 		r := a.responseFor(p.Command, c)
-		a.enqueueWaitlistRelease(r.Result, until)
+		a.enqueueWaitlistActivation(r.Result, until)
 		a.onLogResult(p, r)
 	})
 	return true
@@ -48,7 +48,7 @@ func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 // enqueueWaitlistActivation queues the command that lets a new waitlist entry receive units. The command is
 // proposed when it reaches the front of the wait queue, and waits no longer than until. result is the encoded
 // result of the JoinWaitlist command.
-func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
+func (a *admission) enqueueWaitlistActivation(result []byte, until time.Time) {
 	var joined allocator.Result
 	if allocator.DecodeResult(result, &joined) != nil {
 		return
@@ -56,7 +56,7 @@ func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
 	if joined.Replayed || joined.Reservation.Status != allocator.StatusWaiting {
 		return
 	}
-	release := &shardrpc.Proposal{
+	activation := &shardrpc.Proposal{
 		Command:   allocator.ActivateWaitlistEntry{ID: joined.Reservation.ID}.AppendTo(nil),
 		NoPull:    true,
 		WaitUntil: until,
@@ -65,5 +65,5 @@ func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
 	}
 	// One unit is enough to activate the entry, so that further units can accumulate for it on the waitlist.
 	oneUnit := []waitqueue.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}}
-	a.queues.add(&queuedRequest{Proposal: release}, waitqueue.Arrival{Needs: oneUnit, QueuedAt: joined.At})
+	a.queues.add(&queuedRequest{Proposal: activation}, waitqueue.Arrival{Needs: oneUnit, QueuedAt: joined.At})
 }

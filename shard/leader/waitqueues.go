@@ -27,9 +27,9 @@ type waitQueues struct {
 	*Frontend
 	wake chan struct{} // signals the puller that the scheduler may have new actions
 
-	// inUse is false while no request is queued and no SKU is scarce, so that a typical reservation does not have
-	// to lock mu.
-	inUse atomic.Bool
+	// hasQueuedOrScarce is false while no request is queued and no SKU is scarce, so that a typical reservation
+	// does not have to lock mu.
+	hasQueuedOrScarce atomic.Bool
 
 	// mu guards the following fields. Its holder may read the replica's state, but must not call anything else.
 	mu          sync.Mutex
@@ -76,7 +76,7 @@ func (w *waitQueues) add(r *queuedRequest, a waitqueue.Arrival) {
 	var rejection *shardrpc.Response
 	w.update(func(s *waitqueue.Scheduler) {
 		rejection = w.enqueueLocked(s, r, a)
-		w.inUse.Store(true)
+		w.hasQueuedOrScarce.Store(true)
 		if a.AnyOfKey != (allocator.Key{}) && w.isKeyUsed(r.Command) { // Another any_of attempt has just succeeded.
 			s.OnAnyOfServed(a.AnyOfKey)
 		}
@@ -116,7 +116,7 @@ func (w *waitQueues) isKeyUsed(command []byte) (known bool) {
 // onServed handles a successful reservation. If it is an attempt of an any_of request, the other attempts stop
 // waiting for units.
 func (w *waitQueues) onServed(command []byte) {
-	if key, ok := allocator.ReserveKeyIfAlternatives(command); ok && w.inUse.Load() {
+	if key, ok := allocator.ReserveKeyIfAlternatives(command); ok && w.hasQueuedOrScarce.Load() {
 		w.update(func(s *waitqueue.Scheduler) { s.OnAnyOfServed(key) })
 	}
 }
@@ -124,7 +124,7 @@ func (w *waitQueues) onServed(command []byte) {
 // onIncomingTransfer reports the units of an encoded TransferIn to the scheduler. It returns the actions that
 // propose the requests that these units can serve.
 func (w *waitQueues) onIncomingTransfer(command []byte) (proposals []waitqueue.Action) {
-	if !w.inUse.Load() {
+	if !w.hasQueuedOrScarce.Load() {
 		return nil
 	}
 	cmd, err := allocator.DecodeCommand(command)
@@ -185,7 +185,7 @@ func (w *waitQueues) requeue(id waitqueue.EntryID, needs []waitqueue.Need, polic
 
 // onLevelsChanged notifies the scheduler that the levels of SKUs have changed in other shards.
 func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
-	if !w.inUse.Load() {
+	if !w.hasQueuedOrScarce.Load() {
 		return
 	}
 	w.update(func(s *waitqueue.Scheduler) {
@@ -209,13 +209,13 @@ func (w *waitQueues) step() ([]waitqueue.Action, time.Time) {
 	return w.scheduler.Step(time.Now())
 }
 
-// checkEmpty reports whether no request is queued. If no SKU is scarce either, it clears inUse.
+// checkEmpty reports whether no request is queued. If no SKU is scarce either, it clears hasQueuedOrScarce.
 func (w *waitQueues) checkEmpty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	empty := w.scheduler.Len() == 0
 	if empty && w.scarce.Empty(time.Now()) {
-		w.inUse.Store(false)
+		w.hasQueuedOrScarce.Store(false)
 	}
 	return empty
 }
@@ -236,7 +236,7 @@ func (w *waitQueues) grant(pull waitqueue.PullRequest) (allocator.Quantity, bool
 	return w.scheduler.Grant(pull)
 }
 
-// planDistribution plans the distribution of a SKU. See waitqueue.Scheduler.Distribute.
+// planDistribution plans the distribution of a SKU. See waitqueue.Scheduler.PlanDistribution.
 func (w *waitQueues) planDistribution(
 	sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int,
 ) waitqueue.Distribution {
@@ -276,12 +276,12 @@ func (w *waitQueues) markScarce(sku allocator.SKU) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.scarce.Add(sku, time.Now())
-	w.inUse.Store(true)
+	w.hasQueuedOrScarce.Store(true)
 }
 
 // queuedOrScarce reports whether any SKU of a reservation has a wait queue, and whether any was recently sold out.
 func (w *waitQueues) queuedOrScarce(preview *ledger.Preview) (hasQueue, scarce bool) {
-	if !w.inUse.Load() {
+	if !w.hasQueuedOrScarce.Load() {
 		return false, false
 	}
 	now := time.Now()

@@ -173,7 +173,7 @@ type skuView struct {
 	version, epoch  uint64
 	cut             allocator.Cut // nil if the level of an active shard is unknown
 	canReject       bool          // The cut may justify a rejection.
-	units           allocator.Quantity
+	sellableUnits   allocator.Quantity
 	shardsWithStock []ShardStock // sorted by available units, highest first
 }
 
@@ -217,5 +217,5 @@ func (v *skuView) computeSummary() {
 		return cmp.Or(cmp.Compare(b.Available, a.Available), cmp.Compare(a.Shard, b.Shard))
 	})
 	v.canReject = v.cut != nil && v.cut.CanJustifyRejection()
-	v.units = v.cut.SellableUnits()
+	v.sellableUnits = v.cut.SellableUnits()
 }

@@ -67,7 +67,7 @@ type receivedPoll struct {
 
 // sentState records what the subscriber has been sent for one shard.
 type sentState struct {
-	marks               map[allocator.SKU]ledger.LevelFingerprint
+	fingerprints        map[allocator.SKU]ledger.LevelFingerprint
 	appliedIndex        uint64 // the last applied log entry before the state was read
 	subscriptionVersion int    // the stream's subscriptionVersion at that time
 	complete            bool   // All changes fitted into the reply.
@@ -111,7 +111,7 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 		voters = max(voters, shardVoters)
 		sent := previous[r.Shard()]
 		if sent == nil {
-			sent = &sentState{marks: make(map[allocator.SKU]ledger.LevelFingerprint)}
+			sent = &sentState{fingerprints: make(map[allocator.SKU]ledger.LevelFingerprint)}
 		}
 		s.sent[r.Shard()] = sent
 		// The state must be read after the proof of leadership.
@@ -138,7 +138,7 @@ func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
 	for _, sku := range r.Drop {
 		delete(s.skus, sku)
 		for _, sent := range s.sent {
-			delete(sent.marks, sku)
+			delete(sent.fingerprints, sku)
 		}
 	}
 	for _, sku := range r.Add {
@@ -199,8 +199,8 @@ func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int)
 	sent.complete = true
 	r.Read(func(st *ledger.State) {
 		for sku := range s.skus {
-			mark := st.LevelFingerprint(sku)
-			if last, ok := sent.marks[sku]; ok && last == mark {
+			fingerprint := st.LevelFingerprint(sku)
+			if last, ok := sent.fingerprints[sku]; ok && last == fingerprint {
 				continue
 			}
 			if *rowsLeft <= 0 {
@@ -209,7 +209,7 @@ func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int)
 			}
 			report := st.Level(sku)
 			report.DemandRate = r.DemandRate(sku)
-			sent.marks[sku] = mark
+			sent.fingerprints[sku] = fingerprint
 			reports = append(reports, report)
 			*rowsLeft -= 1 + len(report.Flows)
 		}

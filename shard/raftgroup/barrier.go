@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// acceptTimeout limits how long Raft's main loop may take to accept a request. It allows for one slow write.
-const acceptTimeout = time.Second
+// raftEnqueueTimeout limits how long Raft's main loop may take to accept a request. It allows for one slow write.
+const raftEnqueueTimeout = time.Second
 
 // barrierBatcher lets concurrent callers share one Raft barrier, and therefore one log entry.
 type barrierBatcher struct {
@@ -64,7 +64,7 @@ func (b *barrierBatcher) joinNextRound() *barrierRound {
 // run executes rounds until no caller is waiting.
 func (b *barrierBatcher) run() {
 	for round := b.takeNextRound(); round != nil; round = b.takeNextRound() {
-		round.err = b.raft.Barrier(acceptTimeout).Error()
+		round.err = b.raft.Barrier(raftEnqueueTimeout).Error()
 		close(round.done)
 	}
 }

@@ -24,9 +24,9 @@ type followerTracker struct {
 
 // follower is the leader's record of one other replica.
 type follower struct {
-	lastAck     ackPosition
-	respondedAt time.Time // When the follower last accepted a request.
-	installs    snapshotLoopDetector
+	lastAck      ackPosition
+	respondedAt  time.Time // When the follower last accepted a request.
+	snapshotLoop snapshotLoopDetector
 }
 
 func newFollowerTracker() *followerTracker {
@@ -66,7 +66,7 @@ func (f *followerTracker) progress(id raft.ServerID) (index uint64, respondedAt 
 func (f *followerTracker) recordSnapshotInstall(id raft.ServerID, now time.Time) (alarm bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.get(id).installs.recordInstall(now)
+	return f.get(id).snapshotLoop.recordInstall(now)
 }
 
 // The leader raises an alarm if a follower needs snapshotAlarmCount snapshots within snapshotAlarmWindow. Such a

@@ -34,7 +34,7 @@ type Group struct {
 
 	cfg             Config
 	logAdapter      *logAdapter
-	store           *wal.Log
+	logStore        *wal.Log
 	snapshots       *snapshots.Store
 	logTracker      *logTracker
 	transport       *transport
@@ -47,17 +47,17 @@ type Group struct {
 // Open opens the stored Raft state of a shard on this node. If the state is corrupt, it fails without modifying
 // anything.
 func Open(cfg Config) (g *Group, err error) {
-	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), store: cfg.WAL.Log(int(cfg.Shard))}
+	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), logStore: cfg.WAL.Log(int(cfg.Shard))}
 	return g, cfg.WAL.RunGuarded(g.open)
 }
 
 func (g *Group) open() (err error) {
-	if err := g.resetIfMovedAway(); err != nil {
+	if err := g.resetLogIfDirMissing(); err != nil {
 		return err
 	}
 	g.snapshots, err = snapshots.Open(snapshots.Config{
 		Dir:       g.cfg.Dir,
-		Log:       g.store,
+		Log:       g.logStore,
 		Logger:    g.cfg.Log,
 		Fatal:     g.cfg.Fatal,
 		OnWritten: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
@@ -65,23 +65,23 @@ func (g *Group) open() (err error) {
 	if err != nil {
 		return err
 	}
-	g.logTracker, err = newLogTracker(g.cfg.Self, g.store, g.snapshots, g.cfg.Fatal)
+	g.logTracker, err = newLogTracker(g.cfg.Self, g.logStore, g.snapshots, g.cfg.Fatal)
 	if err != nil {
 		return err
 	}
-	g.store.ProtectCommitted(g.cfg.Dir, g.logTracker.protectedIndexes)
-	g.store.AllowAsyncAppend(g.logTracker.canDeferSync)
+	g.logStore.ProtectCommitted(g.cfg.Dir, g.logTracker.protectedIndexes)
+	g.logStore.AllowAsyncAppend(g.logTracker.canDeferSync)
 	g.initialPosition = g.logTracker.positionOnDisk()
-	g.hasState, err = raft.HasExistingState(g.store, g.store.Votes(), g.snapshots)
+	g.hasState, err = raft.HasExistingState(g.logStore, g.logStore.Votes(), g.snapshots)
 	return err
 }
 
-// resetIfMovedAway clears the log of a replica whose directory is missing. Operators move the directory of a
+// resetLogIfDirMissing clears the log of a replica whose directory is missing. Operators move the directory of a
 // corrupt replica away to have it rebuilt from the other replicas.
-func (g *Group) resetIfMovedAway() error {
+func (g *Group) resetLogIfDirMissing() error {
 	_, err := os.Stat(g.cfg.Dir)
 	if errors.Is(err, fs.ErrNotExist) && g.cfg.Bootstrapped {
-		return g.store.Reset()
+		return g.logStore.Reset()
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (g *Group) Bootstrap(servers []string) error {
 		first.Servers = append(first.Servers, voter)
 	}
 	err := g.cfg.WAL.RunGuarded(func() error {
-		return raft.BootstrapCluster(g.raftConfig(nil), g.store, g.store.Votes(), g.snapshots, nil, first)
+		return raft.BootstrapCluster(g.raftConfig(nil), g.logStore, g.logStore.Votes(), g.snapshots, nil, first)
 	})
 	if err != nil {
 		return fmt.Errorf("bootstrap shard %d: %w", g.cfg.Shard, err)
@@ -121,7 +121,7 @@ func (g *Group) raftConfig(notifications chan<- bool) *raft.Config {
 func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	g.logTracker.terms = fsm.Terms
 	filter := newRPCFilter(g.logTracker, g.cfg.Log)
-	if g.store.Votes().Withheld() || g.hasState {
+	if g.logStore.Votes().Withheld() || g.hasState {
 		filter.votes = new(voteFilter)
 	}
 	if !g.hasState {
@@ -130,7 +130,7 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
 	return g.cfg.WAL.RunGuarded(func() (err error) {
 		g.Raft, err = raft.NewRaft(
-			g.raftConfig(notifications), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.transport)
+			g.raftConfig(notifications), failStopFSM{fsm, g}, g.logStore, g.logStore.Votes(), g.snapshots, g.transport)
 		if err == nil {
 			g.logTracker.raft.Store(g.Raft)
 			g.barriers = newBarrierBatcher(g.Raft)
@@ -139,15 +139,15 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	})
 }
 
-// strictFSM wraps the state machine so that a failure to restore a snapshot stops the node. Raft would only log the
+// failStopFSM wraps the state machine so that a failure to restore a snapshot stops the node. Raft would only log the
 // error and fall back to an older snapshot.
-type strictFSM struct {
+type failStopFSM struct {
 	*raftfsm.FSM
 	group *Group
 }
 
 // Restore implements raft.FSM.
-func (f strictFSM) Restore(content io.ReadCloser) error {
+func (f failStopFSM) Restore(content io.ReadCloser) error {
 	err := f.FSM.Restore(content)
 	if err != nil && !errors.Is(err, format.ErrUnknown) {
 		err = f.group.snapshots.DamageError(err)

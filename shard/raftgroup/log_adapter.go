@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// repeatInterval is how long repetitions of a Raft log message are suppressed. Raft repeats some messages with
+// repeatSuppressionPeriod is how long repetitions of a Raft log message are suppressed. Raft repeats some messages with
 // every failed heartbeat.
-const repeatInterval = 10 * time.Second
+const repeatSuppressionPeriod = 10 * time.Second
 
 // routineErrors contains the errors that Raft logs whenever a node is down or the leader changes. Every shard would
 // repeat them during an outage, so they are logged at debug level, and the node logs the outage once.
@@ -65,7 +65,7 @@ func (l *logAdapter) allow(msg string, now time.Time) (suppressed int, ok bool) 
 		l.seen[msg] = &loggedMessage{at: now}
 		return 0, true
 	}
-	if now.Sub(s.at) < repeatInterval {
+	if now.Sub(s.at) < repeatSuppressionPeriod {
 		s.suppressed++
 		return 0, false
 	}

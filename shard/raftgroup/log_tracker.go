@@ -19,19 +19,19 @@ type logTracker struct {
 	fatal        func(error)               // Stops the node.
 	terms        func() raftfsm.LogTerms   // Returns the terms of the applied entries. Set before Raft starts.
 	raft         atomic.Pointer[raft.Raft] // nil until Raft has started.
-	store        *wal.Log
+	logStore     *wal.Log
 	snapshots    *snapshots.Store
 }
 
 func newLogTracker(self raft.ServerID, log *wal.Log, s *snapshots.Store, fatal func(error)) (*logTracker, error) {
 	proven, err := findProvenCommit(log)
-	return &logTracker{self: self, provenCommit: proven, fatal: fatal, store: log, snapshots: s}, err
+	return &logTracker{self: self, provenCommit: proven, fatal: fatal, logStore: log, snapshots: s}, err
 }
 
 // positionOnDisk returns the stored current term, and the last index in the log or the latest snapshot.
 func (t *logTracker) positionOnDisk() ackPosition {
-	term, _ := t.store.Votes().GetUint64([]byte("CurrentTerm")) // An error means that no term is stored.
-	last, _ := t.store.LastIndex()                              // LastIndex cannot fail.
+	term, _ := t.logStore.Votes().GetUint64([]byte("CurrentTerm")) // An error means that no term is stored.
+	last, _ := t.logStore.LastIndex()                              // LastIndex cannot fail.
 	return ackPosition{term, max(last, t.snapshots.LastEntry().Index)}
 }
 
@@ -63,7 +63,7 @@ func (t *logTracker) leaderProgress() (logProgress, bool) {
 
 // firstIndex returns the index of the first entry in the log, or 0 if the log is empty.
 func (t *logTracker) firstIndex() uint64 {
-	index, _ := t.store.FirstIndex() // FirstIndex cannot fail.
+	index, _ := t.logStore.FirstIndex() // FirstIndex cannot fail.
 	return index
 }
 
@@ -73,7 +73,7 @@ func (t *logTracker) containsEntry(index, term uint64) bool {
 		return true
 	}
 	var l raft.Log
-	return t.store.GetLog(index, &l) == nil && l.Term == term
+	return t.logStore.GetLog(index, &l) == nil && l.Term == term
 }
 
 // hasCaughtUp reports whether the replica has committed all entries up to commit, which is the commit index of the
@@ -87,11 +87,11 @@ func (t *logTracker) hasCaughtUp(term, commit uint64) bool {
 		return true // The entry is the last one of the latest snapshot.
 	}
 	var l raft.Log
-	return t.store.GetLog(commit, &l) == nil && l.Term == term
+	return t.logStore.GetLog(commit, &l) == nil && l.Term == term
 }
 
 // waitSynced waits until all log entries are on disk.
-func (t *logTracker) waitSynced() error { return t.store.Sync() }
+func (t *logTracker) waitSynced() error { return t.logStore.Sync() }
 
 // protectedIndexes returns the last index of the latest snapshot, and the highest index that is known to be
 // committed. The write-ahead log uses them to detect a deletion of committed entries.
@@ -111,13 +111,13 @@ func (t *logTracker) failIfEntryConflicts(index, term uint64) bool {
 	switch {
 	case index == 0 || index > max(t.provenCommit, t.snapshots.LastEntry().Index):
 		return false
-	case t.store.GetLog(index, &l) != nil:
+	case t.logStore.GetLog(index, &l) != nil:
 		l.Term = t.terms().TermAt(index) // The entry has been compacted.
 	}
 	if l.Term == 0 || l.Term == term {
 		return false
 	}
-	t.fatal(t.store.DivergenceError(index))
+	t.fatal(t.logStore.DivergenceError(index))
 	return true
 }
 
@@ -127,7 +127,7 @@ func (t *logTracker) failIfTermsDiverge(theirs raftfsm.LogTerms) bool {
 	ours := t.terms()
 	for index := t.provenCommit; index > t.snapshots.LastEntry().Index; index-- {
 		var l raft.Log
-		if t.store.GetLog(index, &l) == nil && l.Type == raft.LogCommand { // The state machine sees only commands.
+		if t.logStore.GetLog(index, &l) == nil && l.Type == raft.LogCommand { // The state machine sees only commands.
 			ours = append(ours, raftfsm.TermSpan{Term: l.Term, First: index, Last: index})
 			break
 		}
@@ -136,7 +136,7 @@ func (t *logTracker) failIfTermsDiverge(theirs raftfsm.LogTerms) bool {
 	if index == 0 {
 		return false
 	}
-	t.fatal(t.store.DivergenceError(index))
+	t.fatal(t.logStore.DivergenceError(index))
 	return true
 }
 

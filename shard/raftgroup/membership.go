@@ -28,7 +28,7 @@ func (g *Group) IsRebuilding() bool { return g.transport.filter.votes.isWithheld
 
 // CommitIndex returns the highest commit index that this replica has reached or has received from a leader.
 func (g *Group) CommitIndex() uint64 {
-	return max(g.Raft.CommitIndex(), g.transport.filter.committed.Load())
+	return max(g.Raft.CommitIndex(), g.transport.filter.highestLeaderCommit.Load())
 }
 
 // PeerAcks returns the last log position that each other server is known to have had on disk.
@@ -81,11 +81,11 @@ func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, s
 	return awaitFuture(ctx, func() raft.Future {
 		switch action {
 		case placement.AddNonvoter:
-			return g.Raft.AddNonvoter(id, address, index, acceptTimeout)
+			return g.Raft.AddNonvoter(id, address, index, raftEnqueueTimeout)
 		case placement.Promote:
-			return g.Raft.AddVoter(id, address, index, acceptTimeout)
+			return g.Raft.AddVoter(id, address, index, raftEnqueueTimeout)
 		default:
-			return g.Raft.RemoveServer(id, index, acceptTimeout)
+			return g.Raft.RemoveServer(id, index, raftEnqueueTimeout)
 		}
 	})
 }

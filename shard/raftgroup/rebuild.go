@@ -38,7 +38,7 @@ type rebuilder struct {
 
 // run returns when voting is enabled or ctx ends.
 func (r *rebuilder) run(ctx context.Context) {
-	storedVotes := r.logTracker.store.Votes()
+	storedVotes := r.logTracker.logStore.Votes()
 	switch {
 	case r.votes == nil:
 		return
@@ -76,9 +76,9 @@ func (r *rebuilder) run(ctx context.Context) {
 type voteFilter struct {
 	votingEnabled atomic.Bool
 
-	mu     sync.Mutex
-	term   uint64
-	commit uint64
+	mu                sync.Mutex
+	leaderTerm        uint64
+	leaderCommitIndex uint64
 	// minCandidate is the log position that a candidate needs to get a vote while voting is disabled. If it is
 	// zero, no candidate gets one.
 	minCandidate ackPosition
@@ -133,11 +133,11 @@ func (v *voteFilter) intercept(rpc *raft.RPC) bool {
 func (v *voteFilter) recordLeaderCommit(term, commit uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if term > v.term {
-		v.term, v.commit = term, 0
+	if term > v.leaderTerm {
+		v.leaderTerm, v.leaderCommitIndex = term, 0
 	}
-	if term == v.term {
-		v.commit = max(v.commit, commit)
+	if term == v.leaderTerm {
+		v.leaderCommitIndex = max(v.leaderCommitIndex, commit)
 	}
 }
 
@@ -145,5 +145,5 @@ func (v *voteFilter) recordLeaderCommit(term, commit uint64) {
 func (v *voteFilter) leaderCommit() (term, commit uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.term, v.commit
+	return v.leaderTerm, v.leaderCommitIndex
 }

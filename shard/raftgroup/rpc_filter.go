@@ -25,20 +25,20 @@ import (
 //
 // The workarounds are on the receiving side, so they do not depend on the sender's version.
 type rpcFilter struct {
-	out       chan raft.RPC
+	toRaft    chan raft.RPC
 	votes     *voteFilter
 	state     logState
 	coldStart coldStart
 	peerAcks  peerAcks
 	log       *slog.Logger
 
-	// committed is the highest commit index that any leader has sent. Raft's own commit index never exceeds the
-	// local log, so it does not show that the replica lags.
-	committed atomic.Uint64
+	// highestLeaderCommit is the highest commit index that any leader has sent. Raft's own commit index never
+	// exceeds the local log, so it does not show that the replica lags.
+	highestLeaderCommit atomic.Uint64
 }
 
 func newRPCFilter(state logState, log *slog.Logger) *rpcFilter {
-	return &rpcFilter{out: make(chan raft.RPC), state: state, log: log}
+	return &rpcFilter{toRaft: make(chan raft.RPC), state: state, log: log}
 }
 
 var errDivergedLog = errors.New("this replica has committed conflicting entries and is shutting down")
@@ -100,10 +100,10 @@ func (f *rpcFilter) Check(rpc *raft.RPC) bool {
 	return true
 }
 
-// observeCommit raises f.committed to a commit index that a leader has sent.
+// observeCommit raises f.highestLeaderCommit to a commit index that a leader has sent.
 func (f *rpcFilter) observeCommit(committed uint64) {
-	for known := f.committed.Load(); committed > known && !f.committed.CompareAndSwap(known, committed); {
-		known = f.committed.Load()
+	for known := f.highestLeaderCommit.Load(); committed > known && !f.highestLeaderCommit.CompareAndSwap(known, committed); {
+		known = f.highestLeaderCommit.Load()
 	}
 }
 

@@ -192,7 +192,7 @@ func TestRebuildUsesLeadersFullCommitIndex(t *testing.T) {
 	if !g.Check(&raft.RPC{Command: req}) || req.LeaderCommitIndex != 2 {
 		t.Errorf("Raft receives commit index %d, want the request to pass with 2", req.LeaderCommitIndex)
 	}
-	if term, commit := g.votes.leaderCommit(); term != 2 || commit != 200 || g.committed.Load() != 200 {
+	if term, commit := g.votes.leaderCommit(); term != 2 || commit != 200 || g.highestLeaderCommit.Load() != 200 {
 		t.Errorf("the filter recorded term %d and commit index %d, want 2 and 200", term, commit)
 	}
 }
@@ -235,7 +235,7 @@ func TestLogTracker(t *testing.T) {
 				h.currentTerm(), h.appliedIndex(), commit, h.firstIndex(), term, last)
 		}
 		// Append an entry that is not known to be committed.
-		_ = s.store.StoreLog(&raft.Log{Index: last + 1, Term: term, Type: raft.LogNoop})
+		_ = s.logStore.StoreLog(&raft.Log{Index: last + 1, Term: term, Type: raft.LogNoop})
 		for _, tt := range []struct {
 			index, term uint64
 			want        bool
@@ -263,13 +263,13 @@ func sendLateSnapshot(t *testing.T, withFilter bool) {
 	req, data := takeSnapshot(t, leader)
 	newest := commitNextRecord(t, leader)
 	eventually(t, "the follower has everything", func() bool { return follower.fsm.MetaRecord().Revision == newest })
-	first, last := logBounds(follower.store)
+	first, last := logBounds(follower.logStore)
 
 	var resp raft.InstallSnapshotResponse
 	if withFilter {
 		id := follower.cfg.Self
 		must(t, leader.transport.InstallSnapshot(id, raft.ServerAddress(id), req, &resp, bytes.NewReader(data)))
-		if gotFirst, gotLast := logBounds(follower.store); gotFirst != first || gotLast != last || !resp.Success {
+		if gotFirst, gotLast := logBounds(follower.logStore); gotFirst != first || gotLast != last || !resp.Success {
 			t.Errorf("the log has entries %d to %d (success: %v), want %d to %d and success",
 				gotFirst, gotLast, resp.Success, first, last)
 		}
@@ -277,7 +277,7 @@ func sendLateSnapshot(t *testing.T, withFilter bool) {
 		eventually(t, "the follower applies new entries", func() bool { return follower.fsm.MetaRecord().Revision == newest })
 		return
 	}
-	follower.transport.filter.out <- raft.RPC{Command: req, Reader: bytes.NewReader(data), RespChan: make(chan raft.RPCResponse, 1)}
+	follower.transport.filter.toRaft <- raft.RPC{Command: req, Reader: bytes.NewReader(data), RespChan: make(chan raft.RPCResponse, 1)}
 	// The write-ahead log does not delete the entries, but Raft has already rolled the state back by then.
 	if err := <-follower.fatal; !strings.Contains(err.Error(), "the snapshot does not include the applied entries") || !strings.Contains(err.Error(), "restart it") {
 		t.Errorf("the follower failed with %v, want an error about the outdated snapshot", err)

@@ -55,7 +55,7 @@ func TestRepeatedSnapshotInstallsRaiseAlarm(t *testing.T) {
 	if f.recordSnapshotInstall("c", began.Add(62*time.Minute)) {
 		t.Error("the first install of another follower raised an alarm, want separate counts")
 	}
-	if n := len(f.byID["b"].installs.recent); n > snapshotAlarmCount {
+	if n := len(f.byID["b"].snapshotLoop.recent); n > snapshotAlarmCount {
 		t.Errorf("the detector keeps %d installs, want at most %d", n, snapshotAlarmCount)
 	}
 }

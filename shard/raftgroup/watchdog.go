@@ -60,7 +60,7 @@ func (g *Group) checkFollowers(now time.Time, stuck map[raft.ServerID]*stuckFoll
 			stuck[id] = w
 		}
 		matched, respondedAt := g.transport.followers.progress(id)
-		if w.shouldAlarm(now, followerState{lag: lag, matched: matched, responsive: now.Sub(respondedAt) < responsiveWindow}) {
+		if w.shouldAlarm(now, followerState{lag: lag, ackedIndex: matched, responsive: now.Sub(respondedAt) < responsiveWindow}) {
 			peer := clusterconfig.NodeOf(id)
 			g.cfg.Metrics.countAlarm(g.cfg.Shard, peer, alarmStuck)
 			g.cfg.Log.Error("follower responds to heartbeats but accepts no log entries; restart its node",
@@ -73,7 +73,7 @@ func (g *Group) checkFollowers(now time.Time, stuck map[raft.ServerID]*stuckFoll
 // this, so the method inspects the error of a membership change that always fails because of its invalid index.
 func (g *Group) isTransferringLeadership(ctx context.Context) bool {
 	const invalidIndex = 1<<64 - 1
-	err := awaitFuture(ctx, func() raft.Future { return g.Raft.DemoteVoter(g.cfg.Self, invalidIndex, acceptTimeout) })
+	err := awaitFuture(ctx, func() raft.Future { return g.Raft.DemoteVoter(g.cfg.Self, invalidIndex, raftEnqueueTimeout) })
 	return errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
@@ -93,21 +93,21 @@ func (w *transferTimer) isOverdue(now time.Time, transferring bool) bool {
 
 // followerState is the leader's current view of a follower.
 type followerState struct {
-	lag, matched uint64
-	responsive   bool
+	lag, ackedIndex uint64
+	responsive      bool
 }
 
 // stuckFollowerDetector detects a responsive follower that makes no progress. The zero value is ready to use.
 type stuckFollowerDetector struct {
-	since     time.Time // When progress stopped. It is zero if the follower is idle or down.
-	matched   uint64
-	alarmedAt time.Time
+	since      time.Time // When progress stopped. It is zero if the follower is idle or down.
+	ackedIndex uint64
+	alarmedAt  time.Time
 }
 
 // shouldAlarm records the state of the follower, and reports whether to raise an alarm now.
 func (w *stuckFollowerDetector) shouldAlarm(now time.Time, s followerState) bool {
-	if s.lag == 0 || !s.responsive || s.matched != w.matched || w.since.IsZero() {
-		w.matched, w.since = s.matched, now
+	if s.lag == 0 || !s.responsive || s.ackedIndex != w.ackedIndex || w.since.IsZero() {
+		w.ackedIndex, w.since = s.ackedIndex, now
 		if s.lag == 0 || !s.responsive {
 			w.since = time.Time{}
 		}

@@ -58,17 +58,17 @@ func TestStuckFollowerIsNoticed(t *testing.T) {
 		state followerState
 		want  bool
 	}{
-		{0, followerState{lag: 5, matched: 7, responsive: true}, false},
-		{9 * time.Second, followerState{lag: 9, matched: 7, responsive: true}, false},
-		{10 * time.Second, followerState{lag: 9, matched: 8, responsive: true}, false}, // It made progress.
-		{19 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false},
-		{20 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, true},
-		{22 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false}, // At most once per minute.
-		{81 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, true},
-		{100 * time.Second, followerState{lag: 20, matched: 8}, false}, // It is down, not stuck.
-		{120 * time.Second, followerState{lag: 0, matched: 28, responsive: true}, false},
-		{200 * time.Second, followerState{lag: 1, matched: 28, responsive: true}, false}, // It was idle until now.
-		{202 * time.Second, followerState{lag: 0, matched: 29, responsive: true}, false},
+		{0, followerState{lag: 5, ackedIndex: 7, responsive: true}, false},
+		{9 * time.Second, followerState{lag: 9, ackedIndex: 7, responsive: true}, false},
+		{10 * time.Second, followerState{lag: 9, ackedIndex: 8, responsive: true}, false}, // It made progress.
+		{19 * time.Second, followerState{lag: 20, ackedIndex: 8, responsive: true}, false},
+		{20 * time.Second, followerState{lag: 20, ackedIndex: 8, responsive: true}, true},
+		{22 * time.Second, followerState{lag: 20, ackedIndex: 8, responsive: true}, false}, // At most once per minute.
+		{81 * time.Second, followerState{lag: 20, ackedIndex: 8, responsive: true}, true},
+		{100 * time.Second, followerState{lag: 20, ackedIndex: 8}, false}, // It is down, not stuck.
+		{120 * time.Second, followerState{lag: 0, ackedIndex: 28, responsive: true}, false},
+		{200 * time.Second, followerState{lag: 1, ackedIndex: 28, responsive: true}, false}, // It was idle until now.
+		{202 * time.Second, followerState{lag: 0, ackedIndex: 29, responsive: true}, false},
 	}
 	var w stuckFollowerDetector
 	for _, s := range steps {

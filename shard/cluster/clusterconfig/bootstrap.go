@@ -13,21 +13,21 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// bootstrap is the protocol by which the initial nodes agree on one cluster.
+// clusterFormation is the protocol by which the initial nodes agree on one cluster.
 //
 // Each node sends a hello message with its cluster settings to all the others. A node forms the cluster once it has
 // seen all initial nodes, their settings match, and each of them proposes the same cluster ID. The ID is a hash of
 // the members, so no two nodes can form different clusters, even if a node loses its disk in between. From then on,
 // the node includes the cluster configuration in its responses, so that slower nodes can adopt it.
 //
-// bootstrap also holds the current configuration and serves it to other nodes for as long as the node runs. Its
+// clusterFormation also holds the current configuration and serves it to other nodes for as long as the node runs. Its
 // methods are safe for concurrent use.
-type bootstrap struct {
+type clusterFormation struct {
 	cfg  Config
 	self Member
 
 	mu             sync.Mutex
-	seen           map[shardrpc.NodeID]Member // This node, and the nodes that have sent a hello.
+	seenMembers    map[shardrpc.NodeID]Member // This node, and the nodes that have sent a hello.
 	proposedIDs    map[shardrpc.NodeID]string // The cluster ID that each node proposes.
 	cluster        *Cluster                   // nil until the cluster has formed.
 	clusterChanged chan struct{}              // Closed when cluster is replaced.
@@ -37,12 +37,12 @@ type bootstrap struct {
 	fetchConfig    func(context.Context, shardrpc.NodeID) // nil until the node has started its replicas.
 }
 
-// newBootstrap returns the bootstrap state of a node. cluster is the stored configuration, or nil on the first
+// newClusterFormation returns the formation state of a node. cluster is the stored configuration, or nil on the first
 // start.
-func newBootstrap(cfg Config, self Member, cluster *Cluster) *bootstrap {
-	b := &bootstrap{
+func newClusterFormation(cfg Config, self Member, cluster *Cluster) *clusterFormation {
+	b := &clusterFormation{
 		cfg: cfg, self: self, cluster: cluster,
-		seen:           map[shardrpc.NodeID]Member{self.ID: self},
+		seenMembers:    map[shardrpc.NodeID]Member{self.ID: self},
 		proposedIDs:    make(map[shardrpc.NodeID]string),
 		done:           make(chan struct{}),
 		clusterChanged: make(chan struct{}),
@@ -57,10 +57,10 @@ func newBootstrap(cfg Config, self Member, cluster *Cluster) *bootstrap {
 
 // result returns the current configuration, or the reason why the cluster cannot form. Both are nil until done is
 // closed.
-func (b *bootstrap) result() (*Cluster, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.cluster, b.err
+func (f *clusterFormation) result() (*Cluster, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.cluster, f.err
 }
 
 // helloMessage describes a node to another node.
@@ -83,26 +83,26 @@ type response struct {
 }
 
 // handleHello processes the hello message of another node, and responds with this node's own.
-func (b *bootstrap) handleHello(ctx context.Context, hello helloMessage) (r response, err error) {
+func (f *clusterFormation) handleHello(ctx context.Context, hello helloMessage) (r response, err error) {
 	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && from.CheckNode(string(hello.ID)) != nil {
 		return r, Reject("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", hello.ID)
 	}
-	if err := b.recordHello(&hello); errors.Is(err, errOutdated) {
+	if err := f.recordHello(&hello); errors.Is(err, errOutdated) {
 		return r, err
 	} else if err != nil {
 		return r, &RejectedError{Reason: err.Error()}
 	}
-	b.fetchIfNewer(ctx, &hello)
-	return b.ownResponse(), nil
+	f.fetchIfNewer(ctx, &hello)
+	return f.ownResponse(), nil
 }
 
 // fetchIfNewer fetches the configuration of a member whose hello announces a newer revision. It contacts the member
 // at its known address, because anyone could have sent the hello.
-func (b *bootstrap) fetchIfNewer(ctx context.Context, hello *helloMessage) {
-	b.mu.Lock()
-	fetch := b.fetchConfig
-	newer := b.cluster != nil && hello.ClusterID == b.cluster.ID && hello.Revision > b.cluster.Revision
-	b.mu.Unlock()
+func (f *clusterFormation) fetchIfNewer(ctx context.Context, hello *helloMessage) {
+	f.mu.Lock()
+	fetch := f.fetchConfig
+	newer := f.cluster != nil && hello.ClusterID == f.cluster.ID && hello.Revision > f.cluster.Revision
+	f.mu.Unlock()
 	if fetch != nil && newer {
 		fetch(ctx, hello.ID)
 	}
@@ -118,9 +118,9 @@ type clusterRequest struct {
 const revisionWaitTimeout = requestTimeout / 2
 
 // handleClusterRequest returns the cluster configuration to any process that may connect to the peer port.
-func (b *bootstrap) handleClusterRequest(ctx context.Context, req clusterRequest) (response, error) {
-	b.awaitRevision(ctx, req.Revision)
-	r := b.ownResponse()
+func (f *clusterFormation) handleClusterRequest(ctx context.Context, req clusterRequest) (response, error) {
+	f.awaitRevision(ctx, req.Revision)
+	r := f.ownResponse()
 	if r.Cluster == nil {
 		return r, errors.New("the cluster has not formed yet")
 	}
@@ -129,13 +129,13 @@ func (b *bootstrap) handleClusterRequest(ctx context.Context, req clusterRequest
 
 // awaitRevision waits until the node has at least the given revision, for up to revisionWaitTimeout. It returns
 // immediately if the cluster has not formed.
-func (b *bootstrap) awaitRevision(ctx context.Context, revision uint64) {
+func (f *clusterFormation) awaitRevision(ctx context.Context, revision uint64) {
 	ctx, cancel := context.WithTimeout(ctx, revisionWaitTimeout)
 	defer cancel()
 	for {
-		b.mu.Lock()
-		c, changed := b.cluster, b.clusterChanged
-		b.mu.Unlock()
+		f.mu.Lock()
+		c, changed := f.cluster, f.clusterChanged
+		f.mu.Unlock()
 		if c == nil || c.Revision >= revision {
 			return
 		}
@@ -148,79 +148,79 @@ func (b *bootstrap) awaitRevision(ctx context.Context, revision uint64) {
 }
 
 // ownHello returns the current hello message of this node.
-func (b *bootstrap) ownHello() helloMessage { return b.ownResponse().helloMessage }
+func (f *clusterFormation) ownHello() helloMessage { return f.ownResponse().helloMessage }
 
 // ownResponse returns this node's hello message together with its cluster configuration.
-func (b *bootstrap) ownResponse() response {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	hello := helloMessage{Member: b.self, Settings: b.cfg.sharedSettings(), ClusterID: b.proposedClusterID()}
-	if b.cluster != nil {
-		hello.Formed, hello.Revision = true, b.cluster.Revision
+func (f *clusterFormation) ownResponse() response {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	hello := helloMessage{Member: f.self, Settings: f.cfg.sharedSettings(), ClusterID: f.proposedClusterID()}
+	if f.cluster != nil {
+		hello.Formed, hello.Revision = true, f.cluster.Revision
 	}
-	return response{helloMessage: hello, Cluster: b.cluster}
+	return response{helloMessage: hello, Cluster: f.cluster}
 }
 
 // proposedClusterID returns the ID of the existing cluster, or of the cluster that the nodes seen so far would
-// form. It returns "" while an initial node is missing. The caller must hold b.mu.
-func (b *bootstrap) proposedClusterID() string {
-	if b.cluster != nil {
-		return b.cluster.ID
+// form. It returns "" while an initial node is missing. The caller must hold f.mu.
+func (f *clusterFormation) proposedClusterID() string {
+	if f.cluster != nil {
+		return f.cluster.ID
 	}
-	if len(b.seen) < len(b.cfg.InitialPeers) || b.cfg.isJoining() { // A joining node never forms a cluster.
+	if len(f.seenMembers) < len(f.cfg.InitialPeers) || f.cfg.isJoining() { // A joining node never forms a cluster.
 		return ""
 	}
-	return b.candidateCluster().ID
+	return f.candidateCluster().ID
 }
 
-// candidateCluster returns the cluster that the nodes seen so far would form. The caller must hold b.mu.
-func (b *bootstrap) candidateCluster() *Cluster {
-	members := make([]Member, 0, len(b.seen))
-	for _, m := range b.seen {
+// candidateCluster returns the cluster that the nodes seen so far would form. The caller must hold f.mu.
+func (f *clusterFormation) candidateCluster() *Cluster {
+	members := make([]Member, 0, len(f.seenMembers))
+	for _, m := range f.seenMembers {
 		members = append(members, m)
 	}
-	return newCluster(b.cfg, members)
+	return newCluster(f.cfg, members)
 }
 
 // recordHello validates and stores a hello message, and forms the cluster if all nodes now agree. The error is sent
 // back to the other node.
-func (b *bootstrap) recordHello(hello *helloMessage) error {
+func (f *clusterFormation) recordHello(hello *helloMessage) error {
 	id := hello.ID
 	if !validNodeID(id) || !validIncarnation(hello.Incarnation) {
 		return fmt.Errorf("malformed handshake from node %q", id)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.cluster != nil {
-		return b.checkMember(hello)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.cluster != nil {
+		return f.checkMember(hello)
 	}
-	if b.err != nil {
-		return b.err
+	if f.err != nil {
+		return f.err
 	}
-	addr, ok := b.cfg.initialAddress(id)
+	addr, ok := f.cfg.initialAddress(id)
 	if !ok {
 		return fmt.Errorf("node %q is not in the --initial-cluster list of node %q (%s)",
-			id, b.self.ID, joinPeerIDs(b.cfg.InitialPeers))
+			id, f.self.ID, joinPeerIDs(f.cfg.InitialPeers))
 	}
-	if err := b.checkCompatible(hello); err != nil {
-		b.finish(nil, err)
+	if err := f.checkCompatible(hello); err != nil {
+		f.finish(nil, err)
 		return err
 	}
-	b.seen[id] = Member{ID: id, Incarnation: hello.Incarnation, Address: addr, Zone: hello.Zone}
-	b.proposedIDs[id] = hello.ClusterID
-	b.formIfAgreed()
+	f.seenMembers[id] = Member{ID: id, Incarnation: hello.Incarnation, Address: addr, Zone: hello.Zone}
+	f.proposedIDs[id] = hello.ClusterID
+	f.formIfAgreed()
 	return nil
 }
 
 // checkMember returns an error if the sender of hello does not belong to the existing cluster. A node without a
 // cluster is accepted, so that it can learn the configuration and ask to join. A node with a newer revision gets
-// errOutdated, because it may have become a member in that revision. The caller must hold b.mu.
-func (b *bootstrap) checkMember(hello *helloMessage) error {
-	err := b.cluster.checkIdentity(hello.ID, hello.Incarnation)
+// errOutdated, because it may have become a member in that revision. The caller must hold f.mu.
+func (f *clusterFormation) checkMember(hello *helloMessage) error {
+	err := f.cluster.checkIdentity(hello.ID, hello.Incarnation)
 	if err == nil || !hello.Formed {
 		return nil
 	}
-	if hello.ClusterID == b.cluster.ID && hello.Revision > b.cluster.Revision {
+	if hello.ClusterID == f.cluster.ID && hello.Revision > f.cluster.Revision {
 		return errOutdated
 	}
 	return err
@@ -230,12 +230,12 @@ func (b *bootstrap) checkMember(hello *helloMessage) error {
 var errOutdated = errors.New("the node does not have the latest cluster configuration yet")
 
 // checkCompatible returns an error if this node cannot form a cluster with the sender of hello. The caller must
-// hold b.mu.
-func (b *bootstrap) checkCompatible(hello *helloMessage) error {
-	if d := describeDifferences(b.cfg.sharedSettings(), hello.Settings); d != "" {
-		return fmt.Errorf("nodes %q and %q have conflicting cluster settings: %s; start all initial nodes with the same version and settings", b.self.ID, hello.ID, d)
+// hold f.mu.
+func (f *clusterFormation) checkCompatible(hello *helloMessage) error {
+	if d := describeDifferences(f.cfg.sharedSettings(), hello.Settings); d != "" {
+		return fmt.Errorf("nodes %q and %q have conflicting cluster settings: %s; start all initial nodes with the same version and settings", f.self.ID, hello.ID, d)
 	}
-	if m, ok := b.seen[hello.ID]; ok && m.Incarnation != hello.Incarnation {
+	if m, ok := f.seenMembers[hello.ID]; ok && m.Incarnation != hello.Incarnation {
 		return fmt.Errorf("node %q is running twice, or its data directory was replaced while the cluster was forming "+
 			"(identities %s and %s): stop all nodes, delete their data directories, and start each node once", hello.ID, m.ShortIncarnation(), hello.ShortIncarnation())
 	}
@@ -244,66 +244,66 @@ func (b *bootstrap) checkCompatible(hello *helloMessage) error {
 
 // processResponse handles the response of peer p to this node's hello. If p already has a cluster, this node takes
 // that configuration.
-func (b *bootstrap) processResponse(p Peer, resp *response) error {
+func (f *clusterFormation) processResponse(p Peer, resp *response) error {
 	if resp.ID != p.ID {
-		return b.fail(fmt.Errorf("the node at %s should be %q but is %q: check --initial-cluster", p.Addr, p.ID, resp.ID))
+		return f.fail(fmt.Errorf("the node at %s should be %q but is %q: check --initial-cluster", p.Addr, p.ID, resp.ID))
 	}
 	c := resp.Cluster
 	if c == nil {
-		return b.recordHello(&resp.helloMessage)
+		return f.recordHello(&resp.helloMessage)
 	}
 	if err := c.validate("the cluster configuration from node " + string(p.ID)); err != nil {
 		return err
 	}
-	if c.hasMember(b.self) { // A node that is not yet a member accepts any settings.
-		if err := c.checkMatchesConfig(b.cfg); err != nil {
-			return b.fail(err)
+	if c.hasMember(f.self) { // A node that is not yet a member accepts any settings.
+		if err := c.checkMatchesConfig(f.cfg); err != nil {
+			return f.fail(err)
 		}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.finish(c, nil)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.finish(c, nil)
 	return nil
 }
 
 // setCluster replaces the configuration with a newer one, and wakes the requests that wait for a revision.
-func (b *bootstrap) setCluster(c *Cluster) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.cluster = c
-	close(b.clusterChanged)
-	b.clusterChanged = make(chan struct{})
+func (f *clusterFormation) setCluster(c *Cluster) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cluster = c
+	close(f.clusterChanged)
+	f.clusterChanged = make(chan struct{})
 }
 
-// formIfAgreed forms the cluster if all initial nodes propose the same cluster ID. The caller must hold b.mu.
-func (b *bootstrap) formIfAgreed() {
-	id := b.proposedClusterID()
+// formIfAgreed forms the cluster if all initial nodes propose the same cluster ID. The caller must hold f.mu.
+func (f *clusterFormation) formIfAgreed() {
+	id := f.proposedClusterID()
 	if id == "" {
 		return
 	}
-	for _, p := range b.cfg.InitialPeers {
-		if p.ID != b.self.ID && b.proposedIDs[p.ID] != id {
+	for _, p := range f.cfg.InitialPeers {
+		if p.ID != f.self.ID && f.proposedIDs[p.ID] != id {
 			return
 		}
 	}
-	c := b.candidateCluster()
+	c := f.candidateCluster()
 	c.FormedAt = time.Now().UTC()
-	b.finish(c, nil)
+	f.finish(c, nil)
 }
 
-// fail ends the bootstrap with err, and returns err.
-func (b *bootstrap) fail(err error) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.finish(nil, err)
+// fail ends the formation with err, and returns err.
+func (f *clusterFormation) fail(err error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.finish(nil, err)
 	return err
 }
 
-// finish sets the result of the bootstrap, unless it is already set. The caller must hold b.mu.
-func (b *bootstrap) finish(c *Cluster, err error) {
-	if b.cluster == nil && b.err == nil {
-		b.cluster, b.err = c, err
-		close(b.done)
+// finish sets the result of the formation, unless it is already set. The caller must hold f.mu.
+func (f *clusterFormation) finish(c *Cluster, err error) {
+	if f.cluster == nil && f.err == nil {
+		f.cluster, f.err = c, err
+		close(f.done)
 	}
 }
 
@@ -320,7 +320,7 @@ type sharedSettings struct {
 func (c Config) sharedSettings() sharedSettings {
 	byID := func(a, b Peer) int { return strings.Compare(string(a.ID), string(b.ID)) }
 	sorted := slices.SortedFunc(slices.Values(c.InitialPeers), byID)
-	return sharedSettings{c.NewestFormat, c.Shards, c.inUse(), c.replicas(), c.Retention.Milliseconds(), sorted}
+	return sharedSettings{c.NewestFormat, c.Shards, c.initialActiveShards(), c.replicas(), c.Retention.Milliseconds(), sorted}
 }
 
 // describeDifferences lists the differences between the settings of two nodes. It returns "" if there are none.

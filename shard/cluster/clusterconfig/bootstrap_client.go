@@ -24,7 +24,7 @@ const (
 	progressLogInterval = 5 * time.Second
 )
 
-// formCluster exchanges hello messages with the other initial nodes until the bootstrap has a result or ctx ends.
+// formCluster exchanges hello messages with the other initial nodes until the formation has a result or ctx ends.
 func (m *Manager) formCluster(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	missing := &unreachablePeers{nodes: make(map[shardrpc.NodeID]failedContact)}
@@ -40,7 +40,7 @@ func (m *Manager) formCluster(ctx context.Context) error {
 	defer ticker.Stop()
 	for {
 		select {
-		case <-m.bootstrap.done:
+		case <-m.formation.done:
 			return nil
 		case <-ctx.Done():
 			return fmt.Errorf("the cluster has not formed: %w: %s", context.Cause(ctx), missing.describe(m.cfg.InitialPeers))
@@ -53,24 +53,24 @@ func (m *Manager) formCluster(ctx context.Context) error {
 	}
 }
 
-// helloUntilDone sends hello messages to p until the bootstrap has a result or ctx ends.
+// helloUntilDone sends hello messages to p until the formation has a result or ctx ends.
 func (m *Manager) helloUntilDone(ctx context.Context, p Peer, missing *unreachablePeers) {
 	missing.recordAttempt(p.ID, errRequestTimeout)
 	for {
 		resp, err := m.sendHello(ctx, p)
 		if err == nil {
-			err = m.bootstrap.processResponse(p, resp)
+			err = m.formation.processResponse(p, resp)
 		} else if ctx.Err() != nil {
 			return // Keep the previous error, which is more informative.
 		}
 		missing.recordAttempt(p.ID, err)
 		if rejection, ok := errors.AsType[*RejectedError](err); ok {
-			_ = m.bootstrap.fail(rejection)
+			_ = m.formation.fail(rejection)
 		}
 		timer := time.NewTimer(helloRetryInterval)
 		select {
 		case <-timer.C:
-		case <-m.bootstrap.done:
+		case <-m.formation.done:
 			timer.Stop()
 			return
 		case <-ctx.Done():
@@ -127,7 +127,7 @@ func (m *unreachablePeers) describe(nodes []Peer) string {
 
 // sendHello sends one hello message to p and returns the response.
 func (m *Manager) sendHello(ctx context.Context, p Peer) (*response, error) {
-	return callPeer(ctx, m.dialer, p, pathHello, m.bootstrap.ownHello())
+	return callPeer(ctx, m.dialer, p, pathHello, m.formation.ownHello())
 }
 
 var errRequestTimeout = fmt.Errorf("no response within %v", requestTimeout)

@@ -97,7 +97,7 @@ func (c *Cluster) ApplyChange(change Change) (*Cluster, error) {
 	if err != nil || c.Format < format.Version6 {
 		return next, err
 	}
-	return c.guardRequest(change, next)
+	return c.checkAndRecordRequest(change, next)
 }
 
 // apply returns the cluster after a change, regardless of the change's idempotency key and precondition.
@@ -138,7 +138,7 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case Replace:
 		return c.withMemberState(m, Lost), nil
 	case Remove:
-		return c.replan(c.withMemberState(m, Leaving))
+		return c.replanPlacement(c.withMemberState(m, Leaving))
 	case opFinishRemoval:
 		return c.withoutMember(m)
 	}
@@ -274,18 +274,19 @@ func (c *Cluster) withMemberZone(m Member) (*Cluster, error) {
 	return c.replanIfEnoughNodes(c.withMember(known))
 }
 
-// replanIfEnoughNodes calls replan if there are enough nodes for the configured number of replicas. Until then, the
-// replicas stay where they are, because spreading them over more nodes without adding replicas only adds points of
-// failure.
+// replanIfEnoughNodes calls replanPlacement if there are enough nodes for the configured number of replicas. Until
+// then, the replicas stay where they are, because spreading them over more nodes without adding replicas only adds
+// points of failure.
 func (c *Cluster) replanIfEnoughNodes(next *Cluster) (*Cluster, error) {
 	if len(placementNodes(next.Members)) < c.Replicas {
 		return next, nil
 	}
-	return c.replan(next)
+	return c.replanPlacement(next)
 }
 
-// replan recomputes the replica placement of next, which is a successor of c. It does nothing if next is c itself.
-func (c *Cluster) replan(next *Cluster) (*Cluster, error) {
+// replanPlacement recomputes the replica placement of next, which is a successor of c. It does nothing if next is c
+// itself.
+func (c *Cluster) replanPlacement(next *Cluster) (*Cluster, error) {
 	if next == c {
 		return c, nil
 	}

@@ -121,20 +121,20 @@ func newCluster(cfg Config, members []Member) *Cluster {
 	return &Cluster{
 		Hosts:       hosts,
 		Format:      cfg.NewestFormat,
-		ID:          hashMembers(idPurpose, members),
+		ID:          hashMembers(clusterIDHashPrefix, members),
 		Shards:      cfg.Shards,
-		InUse:       cfg.inUse(),
+		InUse:       cfg.initialActiveShards(),
 		Replicas:    replicas,
 		RetentionMS: cfg.Retention.Milliseconds(),
-		HashSecret:  hashMembers(secretPurpose, members),
+		HashSecret:  hashMembers(secretHashPrefix, members),
 		Members:     members,
 	}
 }
 
 // These prefixes separate the two hashes of the members. The cluster ID is public and must not reveal the secret.
 const (
-	idPurpose     = "stockade cluster id"
-	secretPurpose = "stockade hash secret"
+	clusterIDHashPrefix = "stockade cluster id"
+	secretHashPrefix    = "stockade hash secret"
 )
 
 // hashMembers returns a hex-encoded hash of purpose and the IDs, incarnations and zones of the members.

@@ -33,7 +33,7 @@ func (m *Manager) ConfirmMembership(ctx context.Context) error {
 	if !m.wasFormed {
 		return nil
 	}
-	cluster, _ := m.bootstrap.result()
+	cluster, _ := m.formation.result()
 	others := slices.DeleteFunc(cluster.Peers(m.cfg.InitialPeers), func(p Peer) bool { return p.ID == m.cfg.NodeID })
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

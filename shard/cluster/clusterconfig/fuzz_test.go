@@ -50,7 +50,7 @@ func TestInvalidClusterFileIsRejected(t *testing.T) {
 		c := sampleCluster()
 		check(t, c.validate("it"))
 		change(c)
-		c.ID, c.HashSecret = hashMembers(idPurpose, c.Members), hashMembers(secretPurpose, c.Members)
+		c.ID, c.HashSecret = hashMembers(clusterIDHashPrefix, c.Members), hashMembers(secretHashPrefix, c.Members)
 		if err := c.validate("it"); err == nil || !strings.Contains(err.Error(), "corrupt") {
 			t.Errorf("%s: validate returned %v, want an error about corruption", name, err)
 		}
@@ -152,9 +152,9 @@ func FuzzHelloMessage(f *testing.F) {
 	introduce(func(in *response) { in.Settings.Initial = make([]Peer, 5000) })
 	f.Add([]byte(`{"Cluster":{"members":[` + repeatJSONItem("{}") + `]}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		asked := newBootstrap(cfg, self, nil)
-		asking := newBootstrap(cfg, self, nil)
-		member := newBootstrap(cfg, self, formed)
+		asked := newClusterFormation(cfg, self, nil)
+		asking := newClusterFormation(cfg, self, nil)
+		member := newClusterFormation(cfg, self, formed)
 		fuzzing.CheckAllocationBound(t, data, helloPerByte, helloOverhead, func() {
 			var in response
 			if peerhttp.Decode(data, &in) != nil {
@@ -166,7 +166,7 @@ func FuzzHelloMessage(f *testing.F) {
 			_, _ = member.handleHello(t.Context(), in.helloMessage)
 			_ = checkSameCluster(formed.ID, other.ID, &in)
 		})
-		for _, a := range []*bootstrap{asked, asking, member} {
+		for _, a := range []*clusterFormation{asked, asking, member} {
 			checkBootstrap(t, a)
 		}
 	})
@@ -176,9 +176,9 @@ func FuzzHelloMessage(f *testing.F) {
 func repeatJSONItem(item string) string { return strings.Repeat(item+",", 5000) + item }
 
 // checkBootstrap checks the invariants of a bootstrap, and that its configuration can be sent to other nodes.
-func checkBootstrap(t *testing.T, a *bootstrap) {
+func checkBootstrap(t *testing.T, a *clusterFormation) {
 	t.Helper()
-	for id := range a.seen {
+	for id := range a.seenMembers {
 		if _, ok := a.cfg.initialAddress(id); !ok {
 			t.Errorf("the bootstrap recorded node %q, want only initial nodes", id)
 		}

@@ -31,12 +31,12 @@ func (change *Change) requestID() string {
 // Version returns a number that increases with every request to stop or resume sales. It is never 0.
 func (s SalesState) Version() uint64 { return s.RequestCount + 1 }
 
-// guardRequest rejects a change that is outdated, and otherwise records the request. The argument next is the result
+// checkAndRecordRequest rejects a change that is outdated, and otherwise records the request. The argument next is the result
 // of applying the change to c, and is c itself if the change has no effect.
 //
 // A request without an effect is recorded too. Otherwise, a delayed copy of the request could take effect later, and
 // a second stop would not invalidate a delayed request to end the first stop.
-func (c *Cluster) guardRequest(change Change, next *Cluster) (*Cluster, error) {
+func (c *Cluster) checkAndRecordRequest(change Change, next *Cluster) (*Cluster, error) {
 	if change.IdempotencyKey == "" && change.Op != SetSales {
 		return next, nil
 	}

@@ -18,15 +18,15 @@ var ErrNotLeader = errors.New("the node is not the leader of shard 0")
 // SetChangeHandler sets the function that executes the changes that other processes request. It must be called
 // before RegisterHandlers.
 func (m *Manager) SetChangeHandler(change func(context.Context, Change) (*Cluster, error)) {
-	m.bootstrap.changeHandler = change
+	m.formation.changeHandler = change
 }
 
 // OnNewerRevision sets the function to call when another node announces a newer revision. The function should fetch
 // the configuration from that node.
 func (m *Manager) OnNewerRevision(fetch func(context.Context, shardrpc.NodeID)) {
-	m.bootstrap.mu.Lock()
-	defer m.bootstrap.mu.Unlock()
-	m.bootstrap.fetchConfig = fetch
+	m.formation.mu.Lock()
+	defer m.formation.mu.Unlock()
+	m.formation.fetchConfig = fetch
 }
 
 // NotifyPeers announces this node's revision to the given nodes in parallel. It returns when they have adopted the
@@ -47,12 +47,12 @@ func (m *Manager) NotifyPeers(ctx context.Context, nodes []Peer) {
 // handleChange executes a requested change, and responds with the resulting configuration. While a cluster is
 // migrating to TLS, the peer port accepts processes without a certificate. They must not change API tokens, which
 // would remain valid after the migration.
-func (b *bootstrap) handleChange(ctx context.Context, change Change) (response, error) {
+func (f *clusterFormation) handleChange(ctx context.Context, change Change) (response, error) {
 	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && change.Token.Name != "" && from.IsUnauthenticated() {
-		return response{}, Reject("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", b.self.ID)
+		return response{}, Reject("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", f.self.ID)
 	}
-	c, err := b.changeHandler(ctx, change)
-	return response{helloMessage: helloMessage{Member: b.self}, Cluster: c}, err
+	c, err := f.changeHandler(ctx, change)
+	return response{helloMessage: helloMessage{Member: f.self}, Cluster: c}, err
 }
 
 // RequestChange sends a change to each node in turn until one applies or rejects it. It returns the resulting
@@ -83,7 +83,7 @@ func CheckMemberAddress(ctx context.Context, d Dialer, m Member) error {
 }
 
 // discoverCluster makes one attempt to fetch the configuration of an existing cluster. On success, it ends the
-// bootstrap with that configuration.
+// formation with that configuration.
 func (m *Manager) discoverCluster(ctx context.Context) error {
 	nodes := m.cfg.InitialPeers
 	if m.cfg.FindPeers != nil {
@@ -95,9 +95,9 @@ func (m *Manager) discoverCluster(ctx context.Context) error {
 	}
 	c, err := FetchCluster(ctx, m.dialer, nodes, 0)
 	if err == nil {
-		m.bootstrap.mu.Lock()
-		defer m.bootstrap.mu.Unlock()
-		m.bootstrap.finish(c, nil)
+		m.formation.mu.Lock()
+		defer m.formation.mu.Unlock()
+		m.formation.finish(c, nil)
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (m *Manager) requestMembership(ctx context.Context, c *Cluster) (*Cluster, 
 		return err
 	})
 	if err == nil {
-		m.bootstrap.setCluster(c)
+		m.formation.setCluster(c)
 	}
 	return c, err
 }

@@ -101,8 +101,8 @@ func (c Config) replicas() int { return cmp.Or(c.Replicas, DefaultReplicas) }
 // inactiveShardsFormat is the first format that supports inactive shards.
 const inactiveShardsFormat format.Version = 4
 
-// inUse returns the number of active shards for a new cluster. 0 means all shards.
-func (c Config) inUse() int {
+// initialActiveShards returns the number of active shards for a new cluster. 0 means all shards.
+func (c Config) initialActiveShards() int {
 	if c.NewestFormat < inactiveShardsFormat {
 		return 0
 	}
@@ -140,7 +140,7 @@ type Manager struct {
 	dialer       Dialer
 	log          *slog.Logger
 	dir          *dataDir
-	bootstrap    *bootstrap
+	formation    *clusterFormation
 	wasFormed    bool // The cluster had formed before this start.
 	bootstrapped bool // See Bootstrapped.
 }
@@ -164,7 +164,7 @@ func Open(cfg Config, d Dialer, log *slog.Logger) (*Manager, error) {
 		return nil, errors.Join(err, dir.close())
 	}
 	m.wasFormed = cluster != nil
-	m.bootstrap = newBootstrap(cfg, m.Self(), cluster)
+	m.formation = newClusterFormation(cfg, m.Self(), cluster)
 	return m, nil
 }
 
@@ -219,9 +219,9 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 // RegisterHandlers adds the handlers for hello messages, FetchCluster and RequestChange to the HTTP server of the
 // peer port.
 func (m *Manager) RegisterHandlers(mux *http.ServeMux) {
-	registerHandler(mux, pathHello, m.bootstrap.handleHello)
-	registerHandler(mux, pathCluster, m.bootstrap.handleClusterRequest)
-	registerHandler(mux, pathChange, m.bootstrap.handleChange)
+	registerHandler(mux, pathHello, m.formation.handleHello)
+	registerHandler(mux, pathCluster, m.formation.handleClusterRequest)
+	registerHandler(mux, pathChange, m.formation.handleChange)
 }
 
 // These are the HTTP paths of this package on the peer port.
@@ -265,7 +265,7 @@ func PeerConnFromContext(ctx context.Context) PeerConn { return ctx.Value(peerCo
 // other nodes until ctx ends. The configuration is on disk when Join returns.
 func (m *Manager) Join(ctx context.Context) (*Cluster, error) {
 	if m.wasFormed {
-		cluster, err := m.bootstrap.result()
+		cluster, err := m.formation.result()
 		if err != nil {
 			return nil, err
 		}
@@ -280,7 +280,7 @@ func (m *Manager) Join(ctx context.Context) (*Cluster, error) {
 	if err := findCluster(ctx); err != nil {
 		return nil, err
 	}
-	cluster, err := m.bootstrap.result()
+	cluster, err := m.formation.result()
 	if err != nil {
 		return nil, err
 	}
@@ -312,7 +312,7 @@ func (m *Manager) saveClusterID(c *Cluster) error {
 
 // Cluster returns the newest configuration that this node knows, or nil if the cluster has not formed yet.
 func (m *Manager) Cluster() *Cluster {
-	c, _ := m.bootstrap.result()
+	c, _ := m.formation.result()
 	return c
 }
 
@@ -330,7 +330,7 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 	if err := m.dir.saveCluster(clusterJSON{*c, m.bootstrapped}); err != nil {
 		return false, err
 	}
-	m.bootstrap.setCluster(c)
+	m.formation.setCluster(c)
 	if !c.hasMember(m.Self()) {
 		return true, c.removalError(m.cfg.NodeID)
 	}
@@ -346,7 +346,7 @@ func (m *Manager) Bootstrapped() bool { return m.bootstrapped }
 
 // SetBootstrapped records durably that each replica has its first log entry.
 func (m *Manager) SetBootstrapped() error {
-	cluster, err := m.bootstrap.result()
+	cluster, err := m.formation.result()
 	if err != nil {
 		return err
 	}
@@ -371,7 +371,7 @@ func (m *Manager) Address() string {
 	if addr, ok := m.cfg.initialAddress(m.cfg.NodeID); ok {
 		return addr
 	}
-	if c, _ := m.bootstrap.result(); c != nil && len(c.Members) > 1 {
+	if c, _ := m.formation.result(); c != nil && len(c.Members) > 1 {
 		m, _ := c.Member(m.cfg.NodeID)
 		return m.Address
 	}

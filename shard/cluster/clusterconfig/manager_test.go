@@ -405,7 +405,7 @@ func TestFirstStartRequiresInitialCluster(t *testing.T) {
 // TestBootstrapDetectsDuplicateNode checks that two processes with the same node ID are detected while the cluster
 // forms.
 func TestBootstrapDetectsDuplicateNode(t *testing.T) {
-	a := newBootstrap(twoNodeConfig(), Member{ID: "a", Incarnation: newIncarnation()}, nil)
+	a := newClusterFormation(twoNodeConfig(), Member{ID: "a", Incarnation: newIncarnation()}, nil)
 	for i, want := range []string{"", "running twice"} {
 		in := a.ownHello()
 		in.ID, in.Incarnation = "b", newIncarnation()

@@ -17,7 +17,7 @@ var errDifferentNode = errors.New("a different node responds at that address")
 // comparing them is inconclusive, the node dials itself at the address that the other nodes use.
 func (m *Manager) CheckReachable(ctx context.Context, listenAddr string) error {
 	known := m.Address()
-	if known == "" || m.bootstrap.isSingleNode() || addressReachesListener(known, listenAddr) {
+	if known == "" || m.formation.isSingleNode() || addressReachesListener(known, listenAddr) {
 		return nil
 	}
 	err := m.dialSelf(ctx, known)
@@ -29,11 +29,11 @@ func (m *Manager) CheckReachable(ctx context.Context, listenAddr string) error {
 }
 
 // isSingleNode reports whether this node is, or is going to be, the only member of its cluster.
-func (b *bootstrap) isSingleNode() bool {
-	if c, _ := b.result(); c != nil {
+func (f *clusterFormation) isSingleNode() bool {
+	if c, _ := f.result(); c != nil {
 		return len(c.Members) < 2
 	}
-	return len(b.cfg.InitialPeers) < 2
+	return len(f.cfg.InitialPeers) < 2
 }
 
 // dialSelf sends a hello to addr, and returns an error unless this node itself responds.

@@ -84,7 +84,7 @@ func (unauthenticatedConn) IsUnauthenticated() bool { return true }
 // TestTokenChangesRequireCertificate checks that, during the migration to TLS, a process without a certificate
 // cannot change tokens but can make other changes.
 func TestTokenChangesRequireCertificate(t *testing.T) {
-	a := newBootstrap(twoNodeConfig(), sampleCluster().Members[0], sampleCluster())
+	a := newClusterFormation(twoNodeConfig(), sampleCluster().Members[0], sampleCluster())
 	a.changeHandler = func(_ context.Context, change Change) (*Cluster, error) { return a.cluster.ApplyChange(change) }
 	for _, op := range []Op{CreateToken, SetToken, RevokeToken} {
 		_, err := a.handleChange(WithPeerConn(t.Context(), unauthenticatedConn{}), Change{Op: op, Token: sampleToken("shop")})

@@ -10,25 +10,25 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Config configures a member. Meta, Cluster, Port and Log are required.
+// Config configures a member. Meta, ClusterID, Port and Log are required.
 type Config struct {
 	Meta Meta
-	// Cluster is the cluster's ID. Messages with another one are dropped.
+	// ClusterID is the cluster's ID. Messages with another one are dropped.
 	Cluster string
-	// Nodes returns the incarnation of each node in the cluster, by node ID. Other nodes are rejected. If Nodes is
-	// nil, this check is skipped.
+	// NodeIncarnations returns the incarnation of each node in the cluster, by node ID. Other nodes are rejected.
+	// If the function is nil, this check is skipped.
 	Nodes func() map[string]string
 
 	// Port is the open gossip port.
 	Port *Port
-	// Advertise is the address at which other members reach the gossip port, as IP or IP:PORT. It defaults to the
+	// AdvertiseAddr is the address at which other members reach the gossip port, as IP or IP:PORT. It defaults to the
 	// listen address, or to a private address of this machine if the listen address is a wildcard.
 	Advertise string
-	// Join lists seed addresses of other members, as HOST:PORT. Host names are resolved again for each attempt.
+	// SeedAddrs lists addresses of other members, as HOST:PORT. Host names are resolved again for each attempt.
 	Join []string
 	// Keys encrypts all messages. If it is nil, messages are not encrypted.
 	Keys *Keys
-	// Allow lists the networks from which traffic is accepted. If it is empty, all networks are allowed.
+	// AllowedNetworks lists the networks from which traffic is accepted. If it is empty, all networks are allowed.
 	Allow []netip.Prefix
 
 	Timing  Timing
@@ -38,12 +38,12 @@ type Config struct {
 
 // Timing sets how fast changes are detected and spread.
 type Timing struct {
-	// Probe is the interval between probes of random members. A member that does not respond is considered dead
+	// ProbeInterval is the interval between probes of random members. A member that does not respond is considered dead
 	// after four to ten intervals.
 	Probe time.Duration
-	// Gossip is the interval at which updates are passed on.
+	// GossipInterval is the interval at which updates are passed on.
 	Gossip time.Duration
-	// Rejoin is the interval between attempts to contact dead members and the seed addresses.
+	// RejoinInterval is the interval between attempts to contact dead members and the seed addresses.
 	Rejoin time.Duration
 }
 
@@ -52,7 +52,7 @@ func DefaultTiming() Timing {
 	return Timing{Probe: time.Second, Gossip: 200 * time.Millisecond, Rejoin: 10 * time.Second}
 }
 
-// knownNodes returns the result of c.Nodes, or nil if that function is not set.
+// knownNodes returns the result of c.NodeIncarnations, or nil if that function is not set.
 func (c *Config) knownNodes() map[string]string {
 	if c.Nodes == nil {
 		return nil

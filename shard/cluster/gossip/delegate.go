@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// maxClaims limits the leader claims in a message to one per possible shard.
-const maxClaims = 1024
+// maxLeaderClaims limits the leader claims in a message to one per possible shard.
+const maxLeaderClaims = 1024
 
 // maxClaimLen limits the average encoded length of the claims in a message. maxClaimNodeIDLen limits the node ID in
 // a claim, each byte of which JSON may escape as six bytes.
@@ -51,8 +51,8 @@ func (d *delegate) receiveClaims(b []byte) {
 		return
 	}
 	var claims []LeaderClaim
-	if len(b) > maxClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil ||
-		len(claims) > maxClaims || slices.ContainsFunc(claims, LeaderClaim.isInvalid) {
+	if len(b) > maxLeaderClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil ||
+		len(claims) > maxLeaderClaims || slices.ContainsFunc(claims, LeaderClaim.isInvalid) {
 		d.metrics.rejected.WithLabelValues(rejectedClaims).Inc()
 		return
 	}
@@ -60,7 +60,9 @@ func (d *delegate) receiveClaims(b []byte) {
 }
 
 // isInvalid reports whether the shard or the node ID of the claim is out of bounds.
-func (c LeaderClaim) isInvalid() bool { return c.Shard >= maxClaims || len(c.Node) > maxClaimNodeIDLen }
+func (c LeaderClaim) isInvalid() bool {
+	return c.Shard >= maxLeaderClaims || len(c.Node) > maxClaimNodeIDLen
+}
 
 // GetBroadcasts implements memberlist.Delegate.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {

@@ -19,8 +19,8 @@ func TestInvalidClaimsAreDropped(t *testing.T) {
 		"good":             {[]byte(`[{"s":1023,"t":1,"n":"` + long + `"}]`), 1},
 		"no such shard":    {[]byte(`[{"s":1,"t":1,"n":"a"},{"s":1024,"t":1,"n":"a"}]`), 0},
 		"no such node":     {[]byte(`[{"s":1,"t":1,"n":"` + long + `n"}]`), 0},
-		"too many":         {[]byte(`[` + strings.Repeat(`{},`, maxClaims) + `{}]`), 0},
-		"too long to read": {[]byte(`[` + strings.Repeat(" ", maxClaims*maxClaimLen) + `]`), 0},
+		"too many":         {[]byte(`[` + strings.Repeat(`{},`, maxLeaderClaims) + `{}]`), 0},
+		"too long to read": {[]byte(`[` + strings.Repeat(" ", maxLeaderClaims*maxClaimLen) + `]`), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newOfflineMember()
@@ -32,11 +32,11 @@ func TestInvalidClaimsAreDropped(t *testing.T) {
 		})
 	}
 	// The largest set of claims must fit the receiver's limit.
-	all := make([]LeaderClaim, maxClaims)
+	all := make([]LeaderClaim, maxLeaderClaims)
 	for i := range all {
 		all[i] = LeaderClaim{Shard: uint16(i), Term: 1<<64 - 1, Node: strings.Repeat("<", maxClaimNodeIDLen)}
 	}
-	if b, err := json.Marshal(all); err != nil || len(b) > maxClaims*maxClaimLen {
-		t.Errorf("the largest set of claims has %d bytes (error %v), want at most %d", len(b), err, maxClaims*maxClaimLen)
+	if b, err := json.Marshal(all); err != nil || len(b) > maxLeaderClaims*maxClaimLen {
+		t.Errorf("the largest set of claims has %d bytes (error %v), want at most %d", len(b), err, maxLeaderClaims*maxClaimLen)
 	}
 }

@@ -83,18 +83,18 @@ func FuzzClaims(f *testing.F) {
 	f.Add([]byte(`[{"s":1,"t":7,"n":"a"},{"s":1,"t":8,"n":"b"},{"s":65535,"t":18446744073709551615,"n":"<\u2028"}]`))
 	f.Add([]byte(`[{"s":65536}]`))
 	f.Add([]byte(`null`))
-	f.Add([]byte("[" + strings.Repeat("{},", maxClaims-1) + "{}]"))
-	all := make([]LeaderClaim, maxClaims)
+	f.Add([]byte("[" + strings.Repeat("{},", maxLeaderClaims-1) + "{}]"))
+	all := make([]LeaderClaim, maxLeaderClaims)
 	for i := range all {
 		all[i] = LeaderClaim{Shard: uint16(i), Term: 1}
 	}
 	f.Add(encodeClaims(all))
-	f.Add([]byte("[" + strings.Repeat("{},", 5*maxClaims) + "{}]"))
+	f.Add([]byte("[" + strings.Repeat("{},", 5*maxLeaderClaims) + "{}]"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, other := newOfflineMember(), newOfflineMember()
 		fuzzing.CheckAllocationBound(t, b, claimsPerByte, claimsOverhead, func() { (*delegate)(m).NotifyMsg(b) })
 		leaders := m.View().Leaders
-		if !slices.IsSortedFunc(leaders, func(a, b LeaderClaim) int { return int(a.Shard) - int(b.Shard) }) || len(leaders) > maxClaims {
+		if !slices.IsSortedFunc(leaders, func(a, b LeaderClaim) int { return int(a.Shard) - int(b.Shard) }) || len(leaders) > maxLeaderClaims {
 			t.Errorf("%q gave the leaders %+v, want a sorted list of at most maxClaims", b, leaders)
 		}
 		(*delegate)(other).MergeRemoteState((*delegate)(m).LocalState(false), false)

@@ -32,7 +32,7 @@ type Membership struct {
 	metrics   *metrics
 	log       *logAdapter
 	stop      context.CancelFunc
-	done      sync.WaitGroup
+	running   sync.WaitGroup
 
 	view        atomic.Pointer[View]
 	mu          sync.Mutex // Guards the following fields, and writes to view.
@@ -75,7 +75,7 @@ func Start(cfg Config) (*Membership, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop = cancel
-	m.done.Go(func() { m.rejoinLoop(ctx) })
+	m.running.Go(func() { m.rejoinLoop(ctx) })
 	return m, nil
 }
 
@@ -111,7 +111,7 @@ func (m *Membership) memberlistConfig() *memberlist.Config {
 // advertisedAddr returns the configured address for other members. If ip is empty, the transport chooses one.
 func (m *Membership) advertisedAddr() (ip string, port int) {
 	addr, err := netip.ParseAddrPort(m.cfg.Advertise)
-	if err != nil { // Advertise is empty or has no port.
+	if err != nil { // AdvertiseAddr is empty or has no port.
 		return m.cfg.Advertise, m.transport.addr().Port
 	}
 	return addr.Addr().String(), int(addr.Port())
@@ -120,7 +120,7 @@ func (m *Membership) advertisedAddr() (ip string, port int) {
 // Close announces that this member is leaving, and stops all goroutines.
 func (m *Membership) Close() error {
 	m.stop()
-	m.done.Wait()
+	m.running.Wait()
 	// The flag lets other members distinguish a graceful shutdown from a crash.
 	err := m.UpdateMeta(func(f *Meta) { f.Leaving = true })
 	_ = m.list.Leave(announceRounds * m.cfg.Timing.Gossip) // A timeout is harmless, as in UpdateMeta.

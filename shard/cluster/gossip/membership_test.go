@@ -105,7 +105,7 @@ func startMember(t *testing.T, cfg Config) *testMember {
 // crash stops a member without an announcement, like a crash.
 func (p *testMember) crash() {
 	p.stop()
-	p.done.Wait()
+	p.running.Wait()
 	if err := p.list.Shutdown(); err != nil {
 		p.t.Errorf("shut down: %v", err)
 	}

@@ -73,7 +73,7 @@ type transport struct {
 	pendingPermits chan struct{}
 	closed         chan struct{}
 	once           sync.Once
-	done           sync.WaitGroup
+	running        sync.WaitGroup
 }
 
 // newTransport starts to read from the port. For each connection that begins with the handshake magic, it consumes
@@ -84,8 +84,8 @@ func newTransport(cfg *Config, serveHandshake func(net.Conn), m *metrics) *trans
 		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn),
 		pendingPermits: make(chan struct{}, maxPendingConns), closed: make(chan struct{}),
 	}
-	t.done.Go(t.readPackets)
-	t.done.Go(t.accept)
+	t.running.Go(t.readPackets)
+	t.running.Go(t.accept)
 	return t
 }
 
@@ -136,7 +136,7 @@ func (t *transport) Shutdown() (err error) {
 	t.once.Do(func() {
 		close(t.closed)
 		err = t.Close()
-		t.done.Wait()
+		t.running.Wait()
 	})
 	return err
 }
@@ -209,7 +209,7 @@ func (t *transport) admitConn(c net.Conn) {
 	} else {
 		select {
 		case t.pendingPermits <- struct{}{}:
-			t.done.Go(func() {
+			t.running.Go(func() {
 				defer func() { <-t.pendingPermits }()
 				t.routeConn(c)
 			})

@@ -17,7 +17,7 @@ type Distribution struct {
 	NewBuckets int
 }
 
-// Distribute plans how the anchor tops up the other shards with a SKU. A shard that has less than half of an equal
+// PlanDistribution plans how the anchor tops up the other shards with a SKU. A shard that has less than half of an equal
 // share is topped up to a full share. The anchor keeps its own share and the units that its waiting requests claim.
 // If its share does not exceed the SKU's LowAt, it keeps LowAt+1 units instead.
 //
@@ -84,7 +84,7 @@ func expectedLevel(shard, anchor *allocator.BucketReport, others allocator.Cut) 
 	return level
 }
 
-// LikelyToSell returns the SKU of an encoded command whose success makes sales likely, so that the SKU should be
+// SKUToDistribute returns the SKU of an encoded command whose success makes sales likely, so that the SKU should be
 // distributed. It returns false for all other commands.
 func LikelyToSell(command []byte) (allocator.SKU, bool) {
 	switch allocator.CommandKind(command) {

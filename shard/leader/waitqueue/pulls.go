@@ -13,11 +13,11 @@ type pullState struct {
 	requested map[allocator.ShardID]allocator.Quantity // the quantity of the unfinished pull from each donor
 	round     int                                      // the number of calls of planPulls
 	// The anchor was asked to open the bucket after the current view arrived.
-	openRequested bool
-	unmetClaims   []Claim   // the units that no pull covers yet, as of the last step
-	lastGrantAt   time.Time // when a donor last granted units
-	anchor        anchorPull
-	incoming      incomingTransfer
+	bucketRequested bool
+	unmetClaims     []Claim   // the units that no pull covers yet, as of the last step
+	lastGrantAt     time.Time // when a donor last granted units
+	anchor          anchorPull
+	incoming        incomingTransfer
 	// grants holds the recent grants of each donor. Units that were granted after the view was read are in transit,
 	// although the view does not show them.
 	grants map[allocator.ShardID][]grant
@@ -67,7 +67,7 @@ func newPullState() pullState {
 
 // updateDonors rebuilds the list of donors from a new view, and drops the grants that every later view includes.
 func (p *pullState) updateDonors(home allocator.ShardID, view *stockView) {
-	p.openRequested = false
+	p.bucketRequested = false
 	oldest := view.asOf.Add(-MaxViewAgeToReject) // The next view may be slightly older than this one.
 	for donor, grants := range p.grants {
 		p.grants[donor] = slices.DeleteFunc(grants, func(g grant) bool { return g.at.Before(oldest) })
@@ -91,7 +91,7 @@ const outageDuration = time.Second
 
 // isUnresponsive reports whether a shard has recently stopped responding to pulls.
 func (s *Scheduler) isUnresponsive(shard allocator.ShardID, now time.Time) bool {
-	return now.Before(s.skipUntil[shard].Add(outageDuration))
+	return now.Before(s.skipAnchorUntil[shard].Add(outageDuration))
 }
 
 // OnPullFailed reports that a donor did not respond to an ActionPull. The call of OnPullFinished for that pull must
@@ -99,9 +99,9 @@ func (s *Scheduler) isUnresponsive(shard allocator.ShardID, now time.Time) bool 
 // add load.
 func (s *Scheduler) OnPullFailed(now time.Time, donor allocator.ShardID) {
 	w := s.windowFor(donor)
-	w.nextFailed = true
+	w.finishingPullFailed = true
 	if !w.isResponsive(now) {
-		s.skipUntil[donor] = now.Add(anchorSkipDuration)
+		s.skipAnchorUntil[donor] = now.Add(anchorSkipDuration)
 		s.cancelBacklog(donor)
 	}
 }
@@ -172,7 +172,7 @@ func (p *pullState) unitsInTransit(
 func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) bool {
 	pulls := &q.pulls
 	anchor := allocator.AnchorShard(q.sku, q.scheduler.anchorShards)
-	skipAnchor := pulls.anchor.exhausted || now.Before(q.scheduler.skipUntil[anchor])
+	skipAnchor := pulls.anchor.exhausted || now.Before(q.scheduler.skipAnchorUntil[anchor])
 	if skipAnchor || anchor == q.scheduler.home || q.view.cut != nil {
 		return false
 	}
@@ -216,10 +216,10 @@ func (q *queue) pullFromDonors(now time.Time) bool {
 // reports whether it started a pull.
 func (q *queue) requestBucket(now time.Time) bool {
 	anchor := allocator.AnchorShard(q.sku, q.scheduler.anchorShards)
-	if len(q.pulls.requested) > 0 || q.pulls.openRequested || !q.view.hasBucket(anchor) {
+	if len(q.pulls.requested) > 0 || q.pulls.bucketRequested || !q.view.hasBucket(anchor) {
 		return false
 	}
-	q.pulls.openRequested = true
+	q.pulls.bucketRequested = true
 	q.startPull(plannedPull{Donor: anchor}, nil, true, now)
 	return true
 }

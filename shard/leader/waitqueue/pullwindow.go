@@ -40,12 +40,12 @@ type pullWindow struct {
 	sent      []sentPull                  // oldest first; includes finished pulls, except at the front
 	newQueues int                         // new queues for SKUs of this anchor that have not been served yet
 
-	size          float64       // the limit of inFlight
-	lowestLatency time.Duration // the lowest latency of a pull that granted units
-	latency       time.Duration // a moving average; zero before the first response
-	lastResponse  time.Time
-	nextFailed    bool // The pull that finishes next got no response.
-	saturated     bool // A larger window would only add delay, so size/latency is the highest throughput.
+	size                float64       // the limit of inFlight
+	lowestLatency       time.Duration // the lowest latency of a pull that granted units
+	latency             time.Duration // a moving average; zero before the first response
+	lastResponse        time.Time
+	finishingPullFailed bool // The pull that finishes next got no response.
+	saturated           bool // A larger window would only add delay, so size/latency is the highest throughput.
 }
 
 // queuedPull is a pull that waits for a slot in its window.
@@ -73,7 +73,7 @@ func (w *pullWindow) isResponsive(now time.Time) bool {
 
 // sendableWithin returns how many queued pulls can be sent within a time if the window keeps its size. The age of
 // the oldest pull in flight reveals a burst before the average latency does.
-func (w *pullWindow) capacity(within time.Duration, now time.Time) int {
+func (w *pullWindow) sendableWithin(within time.Duration, now time.Time) int {
 	latency := max(w.latency, time.Millisecond)
 	if len(w.sent) > 0 {
 		latency = max(latency, now.Sub(w.sent[0].at))
@@ -96,13 +96,13 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 		w.latency = latency
 	}
 	w.latency += (latency - w.latency) / latencySmoothing
-	if !w.nextFailed {
+	if !w.finishingPullFailed {
 		w.lastResponse = now
 	}
 	if granted > 0 { // An empty grant needs no commit, so it is faster than any real pull.
 		w.lowestLatency = min(w.lowestLatency, latency)
 	}
-	w.nextFailed = false
+	w.finishingPullFailed = false
 	switch delay := latency - w.lowestLatency; {
 	case delay > targetPullDelay:
 		w.size = max(w.size-0.5, minPullWindow) // halves the window in one round trip
@@ -161,7 +161,7 @@ func (s *Scheduler) advanceBacklogs(now time.Time) {
 // exempt from shedding or in a long wait. It also spares requests that have a pull near the front of the backlog,
 // so that a cart of any size can be served.
 func (s *Scheduler) shedExcess(w *pullWindow, now time.Time) {
-	keep := max(w.capacity(shedPullWait, now), 1)
+	keep := max(w.sendableWithin(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {
 		return
 	}
@@ -222,7 +222,7 @@ func (s *Scheduler) isCongested(a *Arrival) bool {
 		}
 		w := s.windowFor(anchor)
 		queued := len(w.inFlight) + len(w.backlog) + w.newQueues - int(w.size)
-		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.LocalArrivalTime) || s.HasQueue(need.SKU) {
+		if len(w.inFlight) == 0 || queued <= w.sendableWithin(limit, a.LocalArrivalTime) || s.HasQueue(need.SKU) {
 			continue
 		}
 		if s.local.Level(need.SKU).Available < need.Quantity {

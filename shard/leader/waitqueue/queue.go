@@ -10,13 +10,13 @@ import (
 
 // queue is the wait queue of one SKU.
 type queue struct {
-	scheduler *Scheduler
-	sku       allocator.SKU
-	seq       uint64   // increases in order of creation
-	entries   []*entry // in order of arrival; may include removed entries
-	dirty     bool
-	levelMark ledger.LevelFingerprint // the last seen fingerprint of this shard's bucket
-	hasMark   bool                    // levelMark has been set.
+	scheduler           *Scheduler
+	sku                 allocator.SKU
+	seq                 uint64   // increases in order of creation
+	entries             []*entry // in order of arrival; may include removed entries
+	dirty               bool
+	levelFingerprint    ledger.LevelFingerprint // the last seen fingerprint of this shard's bucket
+	hasLevelFingerprint bool                    // levelFingerprint has been set.
 
 	view  stockView
 	reads readSchedule
@@ -35,7 +35,7 @@ func (q *queue) add(e *entry) {
 		at--
 	}
 	q.entries = slices.Insert(q.entries, at, e)
-	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxBackoffAfterJoin)
+	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxFruitlessCountAfterJoin)
 }
 
 // recheckPolicy makes all entries go through the log once more after the SKU's policy has changed, because only the
@@ -168,9 +168,9 @@ func (q *queue) setShortInCluster(e *entry, p *position, short bool) {
 	wasSatisfiable := e.isSatisfiable()
 	p.shortInCluster = short
 	if short {
-		e.shortCount++
+		e.shortInClusterCount++
 	} else {
-		e.shortCount--
+		e.shortInClusterCount--
 	}
 	if e.isSatisfiable() == wasSatisfiable {
 		return

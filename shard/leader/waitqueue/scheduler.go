@@ -64,17 +64,17 @@ type Scheduler struct {
 	anchorShards int
 	local        LocalState
 
-	queues        map[allocator.SKU]*queue
-	entries       map[EntryID]*entry
-	anyOfEntries  map[allocator.Key][]*entry // by AnyOfKey
-	longWaitCount int                        // the number of entries with a WaitUntil
-	lastID        EntryID
-	lastQueueSeq  uint64
-	timers        timerHeap
-	skipUntil     map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
-	needsByAnchor map[allocator.ShardID]int       // the number of needs of all entries, by their SKU's anchor
-	dirtyQueues   []*queue                        // the queues to serve in the next step
-	actions       []Action                        // the actions that the next Step returns
+	queues          map[allocator.SKU]*queue
+	entries         map[EntryID]*entry
+	anyOfEntries    map[allocator.Key][]*entry // by AnyOfKey
+	longWaitCount   int                        // the number of entries with a WaitUntil
+	lastID          EntryID
+	lastQueueSeq    uint64
+	timers          timerHeap
+	skipAnchorUntil map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
+	needsByAnchor   map[allocator.ShardID]int       // the number of needs of all entries, by their SKU's anchor
+	dirtyQueues     []*queue                        // the queues to serve in the next step
+	actions         []Action                        // the actions that the next Step returns
 
 	windows       []*pullWindow // by the shard that is pulled from
 	initialWindow float64       // minPullWindow, except in simulations
@@ -91,10 +91,10 @@ type entry struct {
 
 	// These fields summarize positions, so that serving one queue takes constant time per entry, however large its
 	// cart.
-	positionIndex map[*queue]int // nil for up to maxScannedPositions positions
-	shortCount    int            // positions with shortInCluster set
-	localCount    int            // positions with coveredLocally set
-	openedCount   int            // leading positions that are known to have a bucket in this shard
+	positionIndex       map[*queue]int // nil for up to maxScannedPositions positions
+	shortInClusterCount int            // positions with shortInCluster set
+	coveredLocallyCount int            // positions with coveredLocally set
+	withBucketCount     int            // leading positions that are known to have a bucket in this shard
 }
 
 // maxScannedPositions is the size of a cart up to which a linear search is faster than a map.
@@ -113,15 +113,15 @@ type position struct {
 // SKUs.
 func NewScheduler(home allocator.ShardID, anchorShards int, local LocalState) *Scheduler {
 	return &Scheduler{
-		home:          home,
-		anchorShards:  anchorShards,
-		local:         local,
-		queues:        make(map[allocator.SKU]*queue),
-		entries:       make(map[EntryID]*entry),
-		anyOfEntries:  make(map[allocator.Key][]*entry),
-		skipUntil:     make(map[allocator.ShardID]time.Time),
-		needsByAnchor: make(map[allocator.ShardID]int),
-		initialWindow: minPullWindow,
+		home:            home,
+		anchorShards:    anchorShards,
+		local:           local,
+		queues:          make(map[allocator.SKU]*queue),
+		entries:         make(map[EntryID]*entry),
+		anyOfEntries:    make(map[allocator.Key][]*entry),
+		skipAnchorUntil: make(map[allocator.ShardID]time.Time),
+		needsByAnchor:   make(map[allocator.ShardID]int),
+		initialWindow:   minPullWindow,
 	}
 }
 
@@ -219,8 +219,8 @@ func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
 // joinQueues adds an entry to the queues of its SKUs, and creates the queues that do not exist.
 func (s *Scheduler) joinQueues(e *entry) {
 	e.positions = make([]position, len(e.Needs))
-	e.shortCount = 0
-	e.localCount = 0
+	e.shortInClusterCount = 0
+	e.coveredLocallyCount = 0
 	e.positionIndex = nil
 	if len(e.Needs) > maxScannedPositions {
 		e.positionIndex = make(map[*queue]int, len(e.Needs))
@@ -261,7 +261,7 @@ func (s *Scheduler) Requeue(id EntryID, needs []Need, policyUnchecked bool) {
 		e.Needs = needs
 		s.joinQueues(e)
 	}
-	e.openedCount = 0
+	e.withBucketCount = 0
 	for i := range e.positions {
 		e.setCoveredLocally(&e.positions[i], false) // The log has shown otherwise.
 		e.positions[i].queue.reads.fruitlessCount++
@@ -347,17 +347,17 @@ func (s *Scheduler) OnLevelChanged(sku allocator.SKU) {
 
 // OnApplied reports that this shard has applied log entries. fingerprint returns a value that changes whenever a
 // SKU's bucket changes. The queues whose bucket has changed are served in the next step.
-func (s *Scheduler) OnApplied(mark func(allocator.SKU) ledger.LevelFingerprint) {
+func (s *Scheduler) OnApplied(fingerprint func(allocator.SKU) ledger.LevelFingerprint) {
 	for sku, q := range s.queues {
-		m := mark(sku)
-		if m == q.levelMark {
+		m := fingerprint(sku)
+		if m == q.levelFingerprint {
 			continue
 		}
-		if q.hasMark && !m.SamePolicy(q.levelMark) {
+		if q.hasLevelFingerprint && !m.SamePolicy(q.levelFingerprint) {
 			q.recheckPolicy()
 		}
-		q.levelMark = m
-		q.hasMark = true
+		q.levelFingerprint = m
+		q.hasLevelFingerprint = true
 		s.markDirty(q)
 	}
 }
@@ -443,8 +443,8 @@ func (s *Scheduler) timeOut(e *entry) {
 // firstSKUWithoutBucket returns the first SKU of an entry that has no bucket in this shard and gets none from an
 // incoming transfer. It returns "" if there is no such SKU.
 func (s *Scheduler) firstSKUWithoutBucket(e *entry) allocator.SKU {
-	for ; e.openedCount < len(e.positions); e.openedCount++ {
-		q := e.positions[e.openedCount].queue
+	for ; e.withBucketCount < len(e.positions); e.withBucketCount++ {
+		q := e.positions[e.withBucketCount].queue
 		if q.pulls.incoming.units == 0 && !s.local.Level(q.sku).HasBucket {
 			return q.sku
 		}
@@ -470,7 +470,7 @@ const (
 	ActionTimeOut
 	// ActionRead reads the stock of SKU in all shards. The caller must then call OnRead.
 	ActionRead
-	// ActionReportBadView reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
+	// ActionReportLostUnits reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
 	// The scheduler bases no rejection on that read.
 	ActionReportBadView
 	// ActionPull requests Quantity units of SKU from Donor. With OpenBucket, the donor also opens a bucket if it
@@ -513,20 +513,20 @@ func (e *entry) positionIn(q *queue) *position {
 // isSatisfiable reports whether all shards together may have enough units for every need of the entry. Only such an
 // entry withholds units from the entries behind it.
 func (e *entry) isSatisfiable() bool {
-	return e.shortCount == 0
+	return e.shortInClusterCount == 0
 }
 
 // isCoveredLocally reports whether this shard has the units for every need of the entry.
 func (e *entry) isCoveredLocally() bool {
-	return e.localCount == len(e.positions)
+	return e.coveredLocallyCount == len(e.positions)
 }
 
 // setCoveredLocally records whether this shard has the units for one of the entry's positions.
 func (e *entry) setCoveredLocally(p *position, covered bool) {
 	if covered && !p.coveredLocally {
-		e.localCount++
+		e.coveredLocallyCount++
 	} else if !covered && p.coveredLocally {
-		e.localCount--
+		e.coveredLocallyCount--
 	}
 	p.coveredLocally = covered
 }

@@ -25,9 +25,9 @@ const (
 	// OnLevelChanged normally reports new stock.
 	idleReadPause = 250 * time.Millisecond
 
-	// maxBackoffAfterJoin caps readSchedule.fruitlessCount when an entry joins the queue, so that the new entry
+	// maxFruitlessCountAfterJoin caps readSchedule.fruitlessCount when an entry joins the queue, so that the new entry
 	// does not inherit a long pause.
-	maxBackoffAfterJoin = 3
+	maxFruitlessCountAfterJoin = 3
 )
 
 // stockView is the result of reading a SKU's stock in all shards.
