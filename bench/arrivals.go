@@ -44,7 +44,7 @@ type openLoop struct {
 	issued             int64
 	cumulativeRequests float64 // The expected number of requests up to the last arrival.
 	nextGap            func() float64
-	timeOf             func(work float64) time.Duration
+	timeOf             func(requests float64) time.Duration
 	duration           time.Duration
 }
 

@@ -29,7 +29,8 @@ const (
 	ClosedLoop Arrivals = "closed"
 )
 
-// Config configures a run. Run copies it. If Stock, SKUs, Cart or Batch is 0, the workload's default applies.
+// Config configures a run. Run copies it. If Stock, SKUs, CartSize or BatchSize is 0, the workload's default
+// applies.
 type Config struct {
 	Target
 	Workload string

@@ -38,7 +38,7 @@ type DispatcherConfig struct {
 //
 // The response to an attempt determines what happens next:
 //   - Applied: the result is returned.
-//   - Overloaded, invalid or stock unreachable: the error is returned immediately.
+//   - A rejection that another node would repeat, such as overload or an invalid command: it is returned immediately.
 //   - Moved: the proposal is redirected to the shard that handles it since a split.
 //   - Unknown: the same command is sent again, which is safe unless it is marked NoRetry. After one unknown
 //     outcome, the proposal cannot end as NotApplied, whatever later attempts return.

@@ -7,9 +7,9 @@ import (
 	"stockade/allocator"
 )
 
-// This file has one Dispatcher method for each question about SKUs that a shard's leader can respond to. All of them
-// are sent as a SKULookupRequest, because released nodes know only that message. Each method takes at most
-// MaxSKUsPerRequest SKUs, is linearizable, and retries until ctx ends. Its error is an *UnavailableError.
+// This file has one Dispatcher method for each kind of SKU lookup at a shard's leader. All lookups are sent as a
+// SKULookupRequest, because released nodes know only that message. Each method takes at most MaxSKUsPerRequest
+// SKUs, is linearizable, and retries until ctx ends. Its error is an *UnavailableError.
 
 // SKUsExist reports for each SKU whether it exists. anchor must be the anchor shard of all the SKUs.
 func (d *Dispatcher) SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {

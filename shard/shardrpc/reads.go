@@ -36,7 +36,8 @@ func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError
 	return &UnavailableError{Shard: shard, Reason: reason, Since: since}
 }
 
-// CutResult is the result of reading one SKU from all active shards.
+// CutResult is the result of reading one SKU from all active shards. ReadStock leaves Waiting empty, and ReadLevels
+// guarantees it only for its first SKU.
 type CutResult struct {
 	allocator.Cut                     // one report per shard that responded, in shard order
 	Waiting       []int               // number of requests in the wait queue, for each report

@@ -25,8 +25,8 @@ type StockQuery struct {
 }
 
 // ReadStock reads the quantities and transfer totals of several SKUs from all active shards, with one request per
-// node. It returns one result per SKU. The reports support the sums and checks of allocator.Cut, except Final and
-// Balance, which need policies and outboxes.
+// node. It returns one result per SKU. The reports support the sums and checks of allocator.Cut, except
+// CanJustifyRejection and Reconcile, which need policies and outboxes.
 //
 // Unlike ReadBuckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as
 // missing.
@@ -162,7 +162,7 @@ func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
 		return
 	}
 	report.HasBucket = true
-	report.Deposited = d.next() // the net total, so that Stocked returns it
+	report.Deposited = d.next() // the net total, so that NetInflow returns it
 	report.Available = d.next()
 	report.Reserved = d.next()
 	report.Committed = d.next()

@@ -138,7 +138,8 @@ type checker struct {
 	holds      map[string][]unitHold // by SKU
 	changes    map[string][]unitChange
 	rejections map[string][]stockRejection
-	// Units by SKU that an attempt may have reserved by arriving after its retry was rejected.
+	// delayedReserveUnits has, for each SKU, the units that a delayed attempt may have reserved after its retry was
+	// rejected.
 	delayedReserveUnits map[string]int
 }
 
@@ -202,8 +203,8 @@ func (c *checker) checkKey(key string, calls []Call, final *FinalState) {
 	}
 }
 
-// finalReads returns the final state of a key's reservation as a read call. It returns nil if that state is not
-// known.
+// finalReads returns at most one read call, which reports the final state of a key's reservation. It returns nil if
+// that state is not known.
 func finalReads(calls []Call, final *FinalState, end time.Duration) (reads []Call) {
 	for _, call := range calls {
 		status, known := final.Status[call.ID]

@@ -234,8 +234,8 @@ type skuOperation struct {
 	outcomeUnknown bool // The change may or may not have taken effect.
 }
 
-// skuOperations converts holds, stock changes and rejections to porcupine operations. ok is false if a hold has
-// expired, because such a hold may have ended at any later time, which makes the search too slow.
+// skuOperations converts holds, stock changes and rejections to porcupine operations. ok is false if a hold may
+// have expired, because such a hold may have ended at any later time, which makes the search too slow.
 func skuOperations(holds []unitHold, changes []unitChange, rejections []stockRejection) (all []porcupine.Operation, ok bool) {
 	add := func(from, to time.Duration, c skuOperation) {
 		c.outcomeUnknown = to == forever

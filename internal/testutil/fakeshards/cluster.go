@@ -21,13 +21,13 @@ import (
 type Cluster struct {
 	nodes []shardrpc.NodeID
 
-	Mu              sync.Mutex      // It guards the fields below.
+	Mu              sync.Mutex      // Mu guards the fields below.
 	States          []*ledger.State // The ledger of each shard.
 	events          []*events.Log
 	index           uint64              // The simulated log index of the last command.
 	Now             allocator.Millis    // The log time.
 	AppliedCommands []allocator.Command // Every command that was applied for a proposal.
-	BucketReads     int                 // The number of Buckets requests that nodes have served.
+	BucketReads     int                 // The number of ReadBuckets requests that nodes have served.
 	// fault chooses the fault for each proposal. If it is nil, all proposals are applied.
 	fault func(p *shardrpc.Proposal) Fault
 	// AlterReport, if set, modifies each bucket report before a node returns it.
@@ -216,7 +216,8 @@ func (c *Cluster) DeliverBetween(from, to allocator.ShardID) {
 	c.MustApply(from, ack.AppendTo(nil))
 }
 
-// Pull transfers all available units of a SKU to one shard.
+// Pull transfers all available units of a SKU to one shard. The caller must hold c.Mu if other goroutines use the
+// cluster.
 func (c *Cluster) Pull(to allocator.ShardID, sku allocator.SKU) {
 	for i, s := range c.States {
 		from := allocator.ShardID(i)
@@ -302,7 +303,7 @@ func (n *node) checkLeader(shard allocator.ShardID) (reason shardrpc.Reason, lea
 	return shardrpc.ReasonNone, ""
 }
 
-// Buckets implements shardrpc.Node.
+// ReadBuckets implements shardrpc.Node.
 func (n *node) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
@@ -341,7 +342,7 @@ func (n *node) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shar
 	return all, nil
 }
 
-// Reservation implements shardrpc.Node.
+// ReadReservation implements shardrpc.Node.
 func (n *node) ReadReservation(_ context.Context, r shardrpc.ReservationRequest) (a shardrpc.ReservationResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
@@ -356,7 +357,7 @@ func (n *node) ReadReservation(_ context.Context, r shardrpc.ReservationRequest)
 	return a, nil
 }
 
-// SKUs implements shardrpc.Node.
+// ListSKUs implements shardrpc.Node.
 func (n *node) ListSKUs(_ context.Context, r shardrpc.ListSKUsRequest) (a shardrpc.ListSKUsResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
@@ -390,7 +391,7 @@ func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a sha
 	return a, nil
 }
 
-// BulkJob implements shardrpc.Node.
+// ReadBulkJob implements shardrpc.Node.
 func (n *node) ReadBulkJob(_ context.Context, r shardrpc.BulkJobRequest) (a shardrpc.BulkJobResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()

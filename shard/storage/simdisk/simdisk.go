@@ -127,7 +127,7 @@ func (d *Disk) RandomCrashMode() CrashMode {
 }
 
 // ApplyPowerFailure reverts unsynced writes in the directory to, which must be a copy of the disk's directory from.
-// It returns the number of unsynced sectors. The disk must be powered off.
+// It returns the number of unsynced sectors, including those that survive. The disk must be powered off.
 func (d *Disk) ApplyPowerFailure(from, to string, mode CrashMode) (lost int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

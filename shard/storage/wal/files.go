@@ -79,7 +79,7 @@ func (OS) Remove(path string) error { return os.Remove(path) }
 
 type osFile struct{ *os.File }
 
-// Sync implements File. The file size never changes, so only data must be synced.
+// Sync implements File. It skips the metadata that is not needed to read the data, such as timestamps.
 func (f osFile) Sync() error { return syncData(f.File) }
 
 // Size implements File.

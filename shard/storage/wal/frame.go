@@ -31,7 +31,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// bounds are the first and the last index of a log; both 0 if it is empty.
+// bounds holds the first and the last index of a log. Both are 0 if the log is empty.
 type bounds struct{ first, last uint64 }
 
 func (b bounds) len() uint64 {

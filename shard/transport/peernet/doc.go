@@ -13,7 +13,7 @@
 // After the handshake (see handshake.go), each side sends frames. A frame consists of a 16-byte header and a body.
 // Numbers in the header are little-endian.
 //
-//	length  4 bytes  of the body, at most maxBodyLenLen
+//	length  4 bytes  of the body, at most maxBodyLen
 //	kind    1 byte
 //	0       1 byte
 //	shard   2 bytes
