@@ -32,9 +32,9 @@ type skuAccount struct {
 func newStockAccounts(skus int) *stockAccounts { return &stockAccounts{skus: make([]skuAccount, skus)} }
 
 // recordReserve records the outcome of a request for one unit of each of the SKUs.
-func (b *stockAccounts) recordReserve(skus []int, o Outcome, sent time.Time) {
+func (s *stockAccounts) recordReserve(skus []int, o Outcome, sent time.Time) {
 	for _, sku := range skus {
-		a := &b.skus[sku]
+		a := &s.skus[sku]
 		switch o {
 		case Accepted:
 			a.accepted.Add(1)
@@ -75,23 +75,23 @@ func (a *skuAccount) rejectedAfterUnitsAdded() bool {
 
 // recordAbandoned records a reservation that is left to expire, and whose units will be available by the given
 // time.
-func (b *stockAccounts) recordAbandoned(skus []int, expiresBy time.Time) {
+func (s *stockAccounts) recordAbandoned(skus []int, expiresBy time.Time) {
 	for _, sku := range skus {
-		b.skus[sku].released.Add(1)
-		b.skus[sku].recordUnitsAdded(expiresBy)
+		s.skus[sku].released.Add(1)
+		s.skus[sku].recordUnitsAdded(expiresBy)
 	}
 	for at := expiresBy.UnixNano(); ; {
-		last := b.lastExpiryNanos.Load()
-		if last >= at || b.lastExpiryNanos.CompareAndSwap(last, at) {
+		last := s.lastExpiryNanos.Load()
+		if last >= at || s.lastExpiryNanos.CompareAndSwap(last, at) {
 			return
 		}
 	}
 }
 
 // recordFollowUp records the outcome of a confirm or cancel request.
-func (b *stockAccounts) recordFollowUp(f followUp, o Outcome) {
+func (s *stockAccounts) recordFollowUp(f followUp, o Outcome) {
 	for _, sku := range f.skus {
-		a := &b.skus[sku]
+		a := &s.skus[sku]
 		switch {
 		case o == Accepted && f.action == Confirm:
 			a.confirmed.Add(1)
@@ -106,19 +106,19 @@ func (b *stockAccounts) recordFollowUp(f followUp, o Outcome) {
 }
 
 // recordRestock records that all SKUs were restocked.
-func (b *stockAccounts) recordRestock(at time.Time) {
-	for sku := range b.skus {
-		b.skus[sku].recordUnitsAdded(at)
+func (s *stockAccounts) recordRestock(at time.Time) {
+	for sku := range s.skus {
+		s.skus[sku].recordUnitsAdded(at)
 	}
 }
 
 // recordRetry records the outcome of a deliberate retry, and whether it returned a different reservation.
-func (b *stockAccounts) recordRetry(o Outcome, differentID bool) {
+func (s *stockAccounts) recordRetry(o Outcome, differentID bool) {
 	if o != Accepted {
 		return
 	}
-	b.acceptedRetries.Add(1)
+	s.acceptedRetries.Add(1)
 	if differentID {
-		b.duplicates.Add(1)
+		s.duplicates.Add(1)
 	}
 }

@@ -28,14 +28,14 @@ const (
 	adminConcurrency      = 16       // concurrent requests, for runs with many SKUs
 	maxAdminResponseBytes = 16 << 20 // the limit on the size of a response body
 	maxSKUsPerImport      = 1000     // SKUs per import request
-	// finalTimeoutPerSKU is how much each SKU adds to finalTimeout.
-	finalTimeoutPerSKU = 10 * time.Millisecond
+	// finalPassTimeoutPerSKU is how much each SKU adds to finalPassTimeout.
+	finalPassTimeoutPerSKU = 10 * time.Millisecond
 )
 
-// finalTimeout returns the time limit for a pass over all SKUs at the end of a run. Such a pass also runs after an
+// finalPassTimeout returns the time limit for a pass over all SKUs at the end of a run. Such a pass also runs after an
 // interruption.
-func finalTimeout(skus int) time.Duration {
-	return adminTimeout + time.Duration(skus)*finalTimeoutPerSKU
+func finalPassTimeout(skus int) time.Duration {
+	return adminTimeout + time.Duration(skus)*finalPassTimeoutPerSKU
 }
 
 func newAdminClient(c *Config) *adminClient {
@@ -43,22 +43,22 @@ func newAdminClient(c *Config) *adminClient {
 	return &adminClient{baseURL: c.AdminURL, token: c.Token, http: &http.Client{Timeout: adminTimeout, Transport: transport}}
 }
 
-func (o *adminClient) close() { o.http.CloseIdleConnections() }
+func (a *adminClient) close() { a.http.CloseIdleConnections() }
 
 // getCluster returns the status of the cluster.
-func (o *adminClient) getCluster(ctx context.Context) (c api.Cluster, err error) {
-	return c, o.do(ctx, adminRequest{method: http.MethodGet, path: "/v1/cluster", result: &c})
+func (a *adminClient) getCluster(ctx context.Context) (c api.Cluster, err error) {
+	return c, a.do(ctx, adminRequest{method: http.MethodGet, path: "/v1/cluster", result: &c})
 }
 
 // createSKUs creates SKUs whose sale ends at the given time. It imports them in bulk, because creating 20,000 SKUs
 // individually takes minutes.
-func (o *adminClient) createSKUs(ctx context.Context, skus []string, units int64, end time.Time) error {
+func (a *adminClient) createSKUs(ctx context.Context, skus []string, units int64, end time.Time) error {
 	for part := range slices.Chunk(skus, maxSKUsPerImport) {
 		rows := csvBody("sku,on_hand,sale_ends_at\n")
 		for _, sku := range part {
 			rows = fmt.Appendf(rows, "%s,%d,%s\n", sku, units, end.UTC().Format(time.RFC3339))
 		}
-		responseBody, err := o.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import", body: rows})
+		responseBody, err := a.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import", body: rows})
 		if err != nil {
 			return fmt.Errorf("import: %w", err)
 		}
@@ -76,9 +76,9 @@ func (o *adminClient) createSKUs(ctx context.Context, skus []string, units int64
 }
 
 // restock adds units to the SKUs of a run. It is idempotent.
-func (o *adminClient) restock(ctx context.Context, skus []string, units int64, key string) error {
+func (a *adminClient) restock(ctx context.Context, skus []string, units int64, key string) error {
 	return forEachParallel(len(skus), func(i int) error {
-		return o.do(ctx, adminRequest{
+		return a.do(ctx, adminRequest{
 			method: http.MethodPost,
 			path:   skuPath(skus[i], "/restock"),
 			key:    key,
@@ -89,23 +89,23 @@ func (o *adminClient) restock(ctx context.Context, skus []string, units int64, k
 
 // removeUnsoldStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
 // cluster's totals. It ignores errors, which leave the stock in place.
-func (o *adminClient) removeUnsoldStock(skus []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), finalTimeout(len(skus)))
+func (a *adminClient) removeUnsoldStock(skus []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), finalPassTimeout(len(skus)))
 	defer cancel()
 	_ = forEachParallel(len(skus), func(i int) error {
-		var timeout api.SKU
-		if err := o.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "?consistency=strong"), result: &timeout}); err != nil {
+		var sku api.SKU
+		if err := a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "?consistency=strong"), result: &sku}); err != nil {
 			return err
 		}
-		adjustment := api.AdjustRequest{Delta: -(timeout.Available + timeout.InTransit), Reason: "benchmark"}
-		return o.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), key: skus[i] + "-empty", body: adjustment})
+		adjustment := api.AdjustRequest{Delta: -(sku.Available + sku.InTransit), Reason: "benchmark"}
+		return a.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), key: skus[i] + "-empty", body: adjustment})
 	})
 }
 
-func (o *adminClient) getAudits(ctx context.Context, skus []string) ([]api.Audit, error) {
+func (a *adminClient) getAudits(ctx context.Context, skus []string) ([]api.Audit, error) {
 	all := make([]api.Audit, len(skus))
 	return all, forEachParallel(len(skus), func(i int) error {
-		return o.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "/audit"), result: &all[i]})
+		return a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "/audit"), result: &all[i]})
 	})
 }
 
@@ -145,8 +145,8 @@ type adminRequest struct {
 	result       any    // The value to decode the response into, or nil.
 }
 
-func (o *adminClient) do(ctx context.Context, c adminRequest) error {
-	responseBody, err := o.send(ctx, c)
+func (a *adminClient) do(ctx context.Context, c adminRequest) error {
+	responseBody, err := a.send(ctx, c)
 	if err == nil && c.result != nil {
 		err = json.Unmarshal(responseBody, c.result)
 	}
@@ -157,7 +157,7 @@ func (o *adminClient) do(ctx context.Context, c adminRequest) error {
 }
 
 // send sends a request and returns the response body. It returns an error unless the status is 2xx.
-func (o *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) {
+func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) {
 	rows, isTable := c.body.(csvBody)
 	body := []byte(rows)
 	if c.body != nil && !isTable {
@@ -167,7 +167,7 @@ func (o *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) 
 		}
 		body = encoded
 	}
-	req, err := http.NewRequestWithContext(ctx, c.method, o.baseURL+c.path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, c.method, a.baseURL+c.path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -176,13 +176,13 @@ func (o *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) 
 		req.Header.Set("Content-Type", "text/csv")
 		req.Header.Set("X-Timeout-Ms", strconv.FormatInt(adminTimeout.Milliseconds(), 10))
 	}
-	if o.token != "" {
-		req.Header.Set("Authorization", "Bearer "+o.token)
+	if a.token != "" {
+		req.Header.Set("Authorization", "Bearer "+a.token)
 	}
 	if c.key != "" {
 		req.Header.Set("Idempotency-Key", c.key)
 	}
-	res, err := o.http.Do(req)
+	res, err := a.http.Do(req)
 	if err != nil {
 		return nil, errors.Unwrap(err) // The caller adds the method and the path.
 	}

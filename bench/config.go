@@ -140,8 +140,8 @@ func (c *Config) validateSizes(w *Workload) error {
 		return errors.New("--batch cannot be used with --client, because the Go client batches requests automatically")
 	case c.CartSize < 0 || c.CartSize > maxCartLines || c.CartSize > 0 && w.defaultCartSize == 0:
 		return fmt.Errorf("--cart must be from 1 to %d, and applies only to the carts and catalogue workloads", maxCartLines)
-	case c.Stock < 0 || c.Stock > maxUnits:
-		return fmt.Errorf("--stock must be from 1 to %d", maxUnits)
+	case c.Stock < 0 || c.Stock > maxUnitsPerSKU:
+		return fmt.Errorf("--stock must be from 1 to %d", maxUnitsPerSKU)
 	case c.SKUs < 0 || c.SKUs > maxSKUs:
 		return fmt.Errorf("--skus must be from 1 to %d", maxSKUs)
 	}

@@ -94,7 +94,7 @@ func (w *worker) run() {
 		if !ok || !w.waitUntilDue(a) {
 			return
 		}
-		w.recorder.offered.Add(int64(w.batchSize))
+		w.recorder.offeredReservations.Add(int64(w.batchSize))
 		switch waited := time.Since(w.startedAt) - a.due; {
 		case waited > w.cfg.MaxConnectionWait: // The simulated buyer has given up.
 			w.recorder.record(w.index, opReserve, GaveUp, waited, int64(w.batchSize))
@@ -111,7 +111,7 @@ func (w *worker) waitUntilDue(a arrival) bool {
 	early := a.due - time.Since(w.startedAt)
 	if early <= 0 {
 		if w.cfg.Arrivals != ClosedLoop {
-			w.recorder.noIdleConnection.Add(1)
+			w.recorder.requestsWithoutIdleConn.Add(1)
 		}
 		return true
 	}

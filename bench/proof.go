@@ -28,14 +28,14 @@ func (p *Proof) Holds() bool {
 
 // addSKU compares the driver's account of one SKU with its stock reconciliation, and adds the result to p.
 func (p *Proof) addSKU(a *skuAccount, audit *api.Audit) {
-	reservation := audit.Reserved + audit.Committed
+	taken := audit.Reserved + audit.Committed
 	acknowledged := a.accepted.Load() - a.released.Load()
 	unknownReserves, unknownFollowUps := a.unknownReserves.Load(), a.unknownFollowUps.Load()
 	p.OnHand += audit.OnHand
-	p.Sold += reservation
-	p.Oversold += max(0, reservation-audit.OnHand, acknowledged-unknownFollowUps-audit.OnHand)
-	p.Lost += max(0, acknowledged-unknownFollowUps-reservation, a.confirmed.Load()-audit.Committed)
-	p.Duplicates += max(0, reservation-acknowledged-unknownReserves)
+	p.Sold += taken
+	p.Oversold += max(0, taken-audit.OnHand, acknowledged-unknownFollowUps-audit.OnHand)
+	p.Lost += max(0, acknowledged-unknownFollowUps-taken, a.confirmed.Load()-audit.Committed)
+	p.Duplicates += max(0, taken-acknowledged-unknownReserves)
 	p.Unknown += unknownReserves + unknownFollowUps
 	if a.rejectedAfterUnitsAdded() {
 		p.Stranded += audit.Available

@@ -46,7 +46,7 @@ var operationNames = [operationCount]string{"reserve", "confirm", "cancel", "rep
 const (
 	maxLatencyMicros = int64(time.Minute / time.Microsecond)
 	latencyDigits    = 3
-	recorderStripes  = 4 // per CPU core, so that workers rarely contend for a lock
+	stripesPerCPU    = 4 // several, so that workers rarely contend for a lock
 )
 
 func newHistogram() *hdrhistogram.Histogram {
@@ -102,10 +102,10 @@ func (s *histogramSet) reserveCount(o Outcome) int64 {
 
 // recorder collects latencies from many workers. The window collector drains it once per second.
 type recorder struct {
-	stripes          []recorderStripe
-	wakeDelay        lockedHistogram // How late idle workers woke up for a due request.
-	noIdleConnection atomic.Int64
-	offered          atomic.Int64
+	stripes                 []recorderStripe
+	wakeDelay               lockedHistogram // How late idle workers woke up for a due request.
+	requestsWithoutIdleConn atomic.Int64
+	offeredReservations     atomic.Int64
 }
 
 // recorderStripe holds the samples that some of the workers have recorded since the last drain.
@@ -129,7 +129,7 @@ func (l *lockedHistogram) record(d time.Duration) {
 
 func newRecorder() *recorder {
 	r := &recorder{
-		stripes:   make([]recorderStripe, recorderStripes*runtime.GOMAXPROCS(0)),
+		stripes:   make([]recorderStripe, stripesPerCPU*runtime.GOMAXPROCS(0)),
 		wakeDelay: lockedHistogram{h: newHistogram()},
 	}
 	for i := range r.stripes {

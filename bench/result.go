@@ -93,7 +93,7 @@ type Window struct {
 	Max      float64          `json:"max_ms"`
 }
 
-// Driver describes the resource usage of the load generator. If Limit is not empty, it explains why the load
+// Driver describes the resource usage of the load generator. If Bottleneck is not empty, it explains why the load
 // generator, and not the cluster, was the bottleneck.
 type Driver struct {
 	CPU     float64 `json:"cpu"`         // The average number of CPU cores in use.
@@ -109,7 +109,7 @@ const (
 	maxCPUFraction     = 0.85
 )
 
-// detectBottleneck sets Limit if the load generator was the bottleneck.
+// detectBottleneck sets Bottleneck if the load generator was the bottleneck.
 func (d *Driver) detectBottleneck() {
 	switch {
 	case d.CPU > maxCPUFraction*float64(d.CPUs):

@@ -262,7 +262,7 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 		CPU:     (platform.CPUTime() - cpu).Seconds() / took.Seconds(),
 		CPUs:    runtime.NumCPU(),
 		WakeP99: microsToMillis(d.recorder.wakeDelay.h.ValueAtPercentile(99)),
-		Crowded: float64(d.recorder.noIdleConnection.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offered.Load())),
+		Crowded: float64(d.recorder.requestsWithoutIdleConn.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offeredReservations.Load())),
 	}
 	r.result.Driver.detectBottleneck()
 }
@@ -276,7 +276,7 @@ func (r *benchmarkRun) computeRates(d *driver, w *windowCollector) {
 	}
 	seconds := r.result.Seconds
 	r.result.Rates = Rates{
-		Offered:  float64(d.recorder.offered.Load()) / seconds,
+		Offered:  float64(d.recorder.offeredReservations.Load()) / seconds,
 		Answered: float64(answered) / seconds,
 		Accepted: float64(w.total.reserveCount(Accepted)) / seconds,
 	}
@@ -308,7 +308,7 @@ func (r *benchmarkRun) scheduleRestock(d *driver) (stop func()) {
 // verifyStock compares the responses that the driver received with the cluster's stock reconciliations, and stores
 // the outcome in the result's Proof.
 func (r *benchmarkRun) verifyStock() {
-	ctx, cancel := context.WithTimeout(context.Background(), finalTimeout(len(r.skus)))
+	ctx, cancel := context.WithTimeout(context.Background(), finalPassTimeout(len(r.skus)))
 	defer cancel()
 	if last := r.accounts.lastExpiryNanos.Load(); last != 0 {
 		time.Sleep(time.Until(time.Unix(0, last).Add(expiryGracePeriod)))

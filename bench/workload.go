@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	maxUnits       = 1_000_000_000
+	maxUnitsPerSKU = 1_000_000_000
 	maxSKUs        = 100_000
-	maxCartLines   = 32       // the API's limit
-	unlimitedStock = maxUnits // more units than any run requests
+	maxCartLines   = 32             // the API's limit
+	unlimitedStock = maxUnitsPerSKU // more units than any run requests
 
 	// longTTL is the TTL of all reservations that are not left to expire. It outlasts a run, so that the
 	// reservations can be counted at the end.

@@ -142,24 +142,24 @@ func (c *Certs) Reload() (changed bool, err error) {
 	return true, nil
 }
 
-// load initializes l from the contents of the files, which are in the order in which Reload reads them.
-func (l *certSet) load(files [][]byte) error {
+// load initializes s from the contents of the files, which are in the order in which Reload reads them.
+func (s *certSet) load(files [][]byte) error {
 	authorities, err := parseCertificates(files[0])
 	if err != nil {
 		return fmt.Errorf("%s: %w", authorityFile, err)
 	}
-	l.roots = newCertPool(authorities)
-	l.own, err = parseKeyPair(files[1:3], certFile, keyFile)
+	s.roots = newCertPool(authorities)
+	s.own, err = parseKeyPair(files[1:3], certFile, keyFile)
 	if err != nil {
 		return err
 	}
-	if err := verifyChain(l.own, l.roots); IsExpiredError(err) {
+	if err := verifyChain(s.own, s.roots); IsExpiredError(err) {
 		return fmt.Errorf("%s: %w (%w)", certFile, ErrExpired, err)
 	} else if err != nil {
 		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
 	}
-	all := append([]*x509.Certificate{l.own.Leaf}, authorities...)
-	presented := []tls.Certificate{l.own}
+	all := append([]*x509.Certificate{s.own.Leaf}, authorities...)
+	presented := []tls.Certificate{s.own}
 	if len(files[3])+len(files[4]) > 0 {
 		public, err := parseKeyPair(files[3:], httpCertFile, httpKeyFile)
 		if err != nil {
@@ -168,10 +168,10 @@ func (l *certSet) load(files [][]byte) error {
 		all = append(all, public.Leaf)
 		presented = append(presented, public)
 	}
-	l.earliestExpiry = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
-	l.serverConfigs = [numPortKinds]*tls.Config{
-		PeerPort: l.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
-		HTTPPort: l.tlsConfig(func(t *tls.Config) {
+	s.earliestExpiry = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+	s.serverConfigs = [numPortKinds]*tls.Config{
+		PeerPort: s.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
+		HTTPPort: s.tlsConfig(func(t *tls.Config) {
 			// The server presents the first certificate that is valid for the requested name, or else the first
 			// one.
 			t.Certificates = presented
@@ -184,9 +184,9 @@ func (l *certSet) load(files [][]byte) error {
 }
 
 // tlsConfig returns the TLS configuration that all connections share, after change has adjusted it.
-func (l *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
+func (s *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 	t := &tls.Config{
-		Certificates: []tls.Certificate{l.own}, RootCAs: l.roots, ClientCAs: l.roots,
+		Certificates: []tls.Certificate{s.own}, RootCAs: s.roots, ClientCAs: s.roots,
 		MinVersion: tls.VersionTLS13,
 		// A resumed session could have been authenticated by a CA that is no longer trusted.
 		SessionTicketsDisabled: true,

@@ -2,5 +2,5 @@ package platform
 
 import "golang.org/x/sys/unix"
 
-// sleepClock is a monotonic clock that keeps running while the machine is suspended.
-const sleepClock = unix.CLOCK_BOOTTIME
+// suspendAwareClock is a monotonic clock that keeps running while the machine is suspended.
+const suspendAwareClock = unix.CLOCK_BOOTTIME

@@ -14,12 +14,12 @@ import (
 
 // TryLock tries to take an exclusive lock on f without blocking, and reports whether it succeeded. The lock is held
 // until f is closed or the process ends. It is advisory, so other processes can still read and write the file.
-func TryLock(f *os.File) (free bool, err error) { return tryLock(f, unix.LOCK_EX) }
+func TryLock(f *os.File) (locked bool, err error) { return tryLock(f, unix.LOCK_EX) }
 
 // TryRLock is like TryLock, but takes a shared lock that several processes can hold at once.
-func TryRLock(f *os.File) (free bool, err error) { return tryLock(f, unix.LOCK_SH) }
+func TryRLock(f *os.File) (locked bool, err error) { return tryLock(f, unix.LOCK_SH) }
 
-func tryLock(f *os.File, how int) (free bool, err error) {
+func tryLock(f *os.File, how int) (locked bool, err error) {
 	err = unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return false, nil
@@ -49,7 +49,7 @@ func SyncDir(path string) error {
 // during which the machine was suspended.
 func Monotonic() time.Duration {
 	var t unix.Timespec
-	if err := unix.ClockGettime(sleepClock, &t); err != nil {
+	if err := unix.ClockGettime(suspendAwareClock, &t); err != nil {
 		panic(err) // Every kernel that Go supports has this clock.
 	}
 	return time.Duration(t.Nano())

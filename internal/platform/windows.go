@@ -13,12 +13,12 @@ import (
 
 // TryLock tries to take an exclusive lock on f without blocking, and reports whether it succeeded. The lock is held
 // until f is closed or the process ends. Other processes can still read and write the file.
-func TryLock(f *os.File) (free bool, err error) { return tryLock(f, windows.LOCKFILE_EXCLUSIVE_LOCK) }
+func TryLock(f *os.File) (locked bool, err error) { return tryLock(f, windows.LOCKFILE_EXCLUSIVE_LOCK) }
 
 // TryRLock is like TryLock, but takes a shared lock that several processes can hold at once.
-func TryRLock(f *os.File) (free bool, err error) { return tryLock(f, 0) }
+func TryRLock(f *os.File) (locked bool, err error) { return tryLock(f, 0) }
 
-func tryLock(f *os.File, how uint32) (free bool, err error) {
+func tryLock(f *os.File, how uint32) (locked bool, err error) {
 	// Windows prevents other processes from reading a locked range, so lock a byte beyond the end of any file.
 	last := windows.Overlapped{Offset: ^uint32(0), OffsetHigh: ^uint32(0)}
 	err = windows.LockFileEx(windows.Handle(f.Fd()), how|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &last)
@@ -47,10 +47,10 @@ func SyncDir(string) error { return nil }
 
 // Monotonic returns the time since an arbitrary fixed point, including the time during which the machine was
 // suspended.
-func Monotonic() time.Duration { return time.Since(start) }
+func Monotonic() time.Duration { return time.Since(monotonicOrigin) }
 
-// start is the origin of Monotonic. On Windows, Go's clock keeps running while the machine is suspended.
-var start = time.Now()
+// monotonicOrigin is the origin of Monotonic. On Windows, Go's clock keeps running while the machine is suspended.
+var monotonicOrigin = time.Now()
 
 // IsAddrInUse reports whether err means that a port could not be opened because it is in use.
 func IsAddrInUse(err error) bool { return errors.Is(err, windows.WSAEADDRINUSE) }

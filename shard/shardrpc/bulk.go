@@ -12,7 +12,7 @@ type BulkJobRequest struct {
 	From int           `json:"From"` // The index of the first entry to return.
 }
 
-func (r BulkJobRequest) valid() bool { return r.From >= 0 }
+func (r BulkJobRequest) isValid() bool { return r.From >= 0 }
 
 // BulkJobResponse is the response to a BulkJobRequest.
 type BulkJobResponse struct {

@@ -38,20 +38,20 @@ type DirectoryConfig struct {
 // Until Close, a Directory runs one goroutine, plus one for each status request in progress. All methods are safe
 // for concurrent use.
 type Directory struct {
-	metrics         *Metrics
-	leaderlessSince func(allocator.ShardID) time.Time // from DirectoryConfig; never nil
-	createdAt       time.Time
-	cancel          context.CancelFunc
-	stopped         chan struct{} // closed when run has returned
-	wake            chan struct{} // requests a refresh
+	metrics          *Metrics
+	leaderlessSince  func(allocator.ShardID) time.Time // from DirectoryConfig; never nil
+	createdAt        time.Time
+	cancel           context.CancelFunc
+	stopped          chan struct{} // closed when run has returned
+	refreshRequested chan struct{}
 
-	lastSuccess  []atomic.Int64 // time of each shard's last success, in nanoseconds since createdAt
-	activeShards atomic.Int32
-	logTime      atomic.Pointer[logTimeSample] // nil until a leader has reported its log time
+	lastSuccessNanos []atomic.Int64 // time of each shard's last success, in nanoseconds since createdAt
+	activeShards     atomic.Int32
+	logTime          atomic.Pointer[logTimeSample] // nil until a leader has reported its log time
 
 	mu      sync.RWMutex
 	members map[NodeID]*member
-	routes  []route // by shard
+	routes  []shardRoute // by shard
 }
 
 // member is a node with its last status. Directory.mu guards it.
@@ -62,8 +62,8 @@ type member struct {
 	err           error // of the last status request; nil before the first
 }
 
-// route holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
-type route struct {
+// shardRoute holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
+type shardRoute struct {
 	leader       NodeID    // empty if unknown
 	term         uint64    // highest term with a leader in any status; never decreases
 	failingSince time.Time // first failure since the last success; zero if there is none
@@ -74,15 +74,15 @@ type route struct {
 func NewDirectory(cfg DirectoryConfig) *Directory {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Directory{
-		metrics:         cfg.Metrics.orUnregistered(),
-		leaderlessSince: cfg.LeaderlessSince,
-		createdAt:       time.Now(),
-		cancel:          cancel,
-		stopped:         make(chan struct{}),
-		wake:            make(chan struct{}, 1),
-		lastSuccess:     make([]atomic.Int64, cfg.Shards),
-		members:         make(map[NodeID]*member),
-		routes:          make([]route, cfg.Shards),
+		metrics:          cfg.Metrics.orUnregistered(),
+		leaderlessSince:  cfg.LeaderlessSince,
+		createdAt:        time.Now(),
+		cancel:           cancel,
+		stopped:          make(chan struct{}),
+		refreshRequested: make(chan struct{}, 1),
+		lastSuccessNanos: make([]atomic.Int64, cfg.Shards),
+		members:          make(map[NodeID]*member),
+		routes:           make([]shardRoute, cfg.Shards),
 	}
 	d.SetActiveShards(cfg.Shards)
 	if d.leaderlessSince == nil {
@@ -194,8 +194,8 @@ func (d *Directory) ForgetLeader(shard allocator.ShardID, node NodeID) {
 
 // RecordSuccess records that a request to shard succeeded, which ends any recorded outage.
 func (d *Directory) RecordSuccess(shard allocator.ShardID) {
-	if int(shard) < len(d.lastSuccess) {
-		d.lastSuccess[shard].Store(int64(time.Since(d.createdAt)))
+	if int(shard) < len(d.lastSuccessNanos) {
+		d.lastSuccessNanos[shard].Store(int64(time.Since(d.createdAt)))
 	}
 	if reason, since := d.lastFailure(shard); reason == ReasonNone && since.IsZero() {
 		return // the usual case, without the write lock
@@ -249,8 +249,8 @@ func (d *Directory) Outage(shard allocator.ShardID) (Reason, time.Time) {
 	if leaderlessSince := d.leaderlessSince(shard); !leaderlessSince.IsZero() && leaderlessSince.Before(since) {
 		since = leaderlessSince
 	}
-	if int(shard) < len(d.lastSuccess) {
-		if lastSuccess := d.lastSuccess[shard].Load(); lastSuccess > 0 && since.Sub(d.createdAt) < time.Duration(lastSuccess) {
+	if int(shard) < len(d.lastSuccessNanos) {
+		if lastSuccess := d.lastSuccessNanos[shard].Load(); lastSuccess > 0 && since.Sub(d.createdAt) < time.Duration(lastSuccess) {
 			since = d.createdAt.Add(time.Duration(lastSuccess))
 		}
 	}
@@ -270,7 +270,7 @@ func (d *Directory) lastFailure(shard allocator.ShardID) (Reason, time.Time) {
 // Refresh schedules a background query of all nodes for their leaders. It does not block.
 func (d *Directory) Refresh() {
 	select {
-	case d.wake <- struct{}{}:
+	case d.refreshRequested <- struct{}{}:
 	default: // A refresh is already scheduled.
 	}
 }
@@ -321,7 +321,7 @@ func (d *Directory) run(ctx context.Context) {
 	defer requests.Wait()
 	for {
 		select {
-		case <-d.wake:
+		case <-d.refreshRequested:
 		case <-ctx.Done():
 			return
 		}

@@ -165,7 +165,7 @@ func (d *Dispatcher) finish(p *Proposal, r Response) {
 	p.Done(r)
 }
 
-// Do proposes a command and waits for the outcome until ctx ends. If ctx has no deadline, Do waits for
+// ProposeAndWait proposes a command and waits for the outcome until ctx ends. If ctx has no deadline, it waits for
 // DefaultTimeout. If ctx is canceled, the outcome is Unknown, and the command may still be applied.
 func (d *Dispatcher) Do(ctx context.Context, shard allocator.ShardID, command []byte) Response {
 	deadline, ok := ctx.Deadline()
@@ -200,12 +200,12 @@ type pendingProposal struct {
 	// called.
 	mu            sync.Mutex
 	finished      bool     // Done was or will be called
-	attempt       int      // number of the last attempt
+	attemptNumber int      // number of the last attempt
 	currentNode   NodeID   // node that has the current attempt; empty between attempts
 	maybeApplied  bool     // Some attempt had an unknown outcome.
 	unknownReason Reason   // reason of the last unknown outcome
 	followedHint  bool     // The last retry followed a leader hint.
-	backoffs      int      // number of pauses so far
+	backoffCount  int      // number of pauses so far
 	lastResponse  Response // outcome of the last attempt
 }
 
@@ -230,9 +230,9 @@ func (f *pendingProposal) startAttemptAt(now time.Time) {
 		f.mu.Unlock()
 		return
 	}
-	f.attempt++
+	f.attemptNumber++
 	f.currentNode = id
-	attempt := f.attempt
+	attempt := f.attemptNumber
 	f.mu.Unlock()
 
 	p := &f.firstAttempt
@@ -290,7 +290,7 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	}
 	f.mu.Lock()
 	from := f.currentNode
-	if attempt != f.attempt || from == "" {
+	if attempt != f.attemptNumber || from == "" {
 		f.mu.Unlock()
 		return
 	}
@@ -346,13 +346,13 @@ func (f *pendingProposal) retryAfterBackoff(r Response) {
 	if f.finished {
 		return
 	}
-	pause := min(minBackoff<<min(f.backoffs, 10), maxBackoff)
-	f.backoffs++
+	pause := min(minBackoff<<min(f.backoffCount, 10), maxBackoff)
+	f.backoffCount++
 	time.AfterFunc(pause/2+rand.N(pause/2), f.startAttempt)
 }
 
-// complete finishes the proposal with the response r, or redirects it if r has ReasonMoved. If any attempt may have
-// been applied, a failure is reported as Unknown.
+// complete finishes the proposal with the response r, or redirects it if r has ReasonHomeShardChanged. If any
+// attempt may have been applied, a failure is reported as Unknown.
 func (f *pendingProposal) complete(r Response) {
 	if !f.d.removeInFlight(f) {
 		return

@@ -52,13 +52,13 @@ const maxLogTime = 1 << 50
 // in a time.Duration.
 const maxOutageAge = 100 * 365 * 24 * 3600 * 1000
 
-// These errors report a malformed frame. The specific ones wrap errFrame.
+// These errors report a malformed frame. The specific ones wrap errCorruptFrame.
 var (
-	errFrame          = errors.New("corrupt frame")
-	errTruncated      = fmt.Errorf("%w: truncated", errFrame)
-	errOutOfRange     = fmt.Errorf("%w: a number is out of range", errFrame)
-	errUnknownFlags   = fmt.Errorf("%w: unknown flags", errFrame)
-	errUnknownOutcome = fmt.Errorf("%w: unknown outcome or reason", errFrame)
+	errCorruptFrame   = errors.New("corrupt frame")
+	errTruncated      = fmt.Errorf("%w: truncated", errCorruptFrame)
+	errOutOfRange     = fmt.Errorf("%w: a number is out of range", errCorruptFrame)
+	errUnknownFlags   = fmt.Errorf("%w: unknown flags", errCorruptFrame)
+	errUnknownOutcome = fmt.Errorf("%w: unknown outcome or reason", errCorruptFrame)
 )
 
 // wireRequest holds the fields of a proposal that are sent to another node.

@@ -143,7 +143,7 @@ func TestMalformedFramesAreRejected(t *testing.T) {
 		} else {
 			_, err = decodeRequest(c.body)
 		}
-		if !errors.Is(err, c.want) || !errors.Is(err, errFrame) {
+		if !errors.Is(err, c.want) || !errors.Is(err, errCorruptFrame) {
 			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
 		}
 	}

@@ -28,9 +28,9 @@ type levelsStreamRequest struct {
 
 // clientLevelStream implements LevelStream over a peernet connection.
 type clientLevelStream struct {
-	client *Client
-	conn   *peernet.Conn
-	stream uint64
+	client   *Client
+	conn     *peernet.Conn
+	streamID uint64
 }
 
 // OpenLevelStream implements Node. The node creates its side of the stream at the first poll.
@@ -60,7 +60,7 @@ func (s *clientLevelStream) Poll(ctx context.Context, r LevelsRequest) (reply Le
 	if !ok {
 		deadline = time.Now().Add(MaxTimeout)
 	}
-	request, err := peerhttp.Encode(levelsStreamRequest{s.stream, r})
+	request, err := peerhttp.Encode(levelsStreamRequest{s.streamID, r})
 	if err != nil {
 		return reply, err
 	}
@@ -102,9 +102,9 @@ type levelServer struct {
 
 // serverLevelStream is the server's side of a level stream.
 type serverLevelStream struct {
-	stream uint64
-	mu     sync.Mutex // guards levels
-	levels LevelStream
+	streamID uint64
+	mu       sync.Mutex // guards levels
+	levels   LevelStream
 }
 
 // serve handles a poll on its own goroutine, because a poll can block.
@@ -127,7 +127,7 @@ func (s *levelServer) handlePoll(ctx context.Context, from *peernet.Conn, body [
 	if err := peerhttp.Decode(body, &r); err != nil {
 		return nil, err
 	}
-	if !r.valid() {
+	if !r.isValid() {
 		return nil, errLimitExceeded
 	}
 	served, err := s.findOrOpenStream(ctx, from, r.Stream, r.Probe == 1)
@@ -151,7 +151,7 @@ func (s *levelServer) findOrOpenStream(
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, served := range s.streams[from] {
-		if served.stream == stream {
+		if served.streamID == stream {
 			return served, nil
 		}
 	}
@@ -163,7 +163,7 @@ func (s *levelServer) findOrOpenStream(
 		return nil, err
 	}
 	maps.DeleteFunc(s.streams, func(c *peernet.Conn, _ []*serverLevelStream) bool { return c.IsClosed() })
-	served := &serverLevelStream{stream: stream, levels: levels}
+	served := &serverLevelStream{streamID: stream, levels: levels}
 	if open := s.streams[from]; len(open) == maxLevelStreams {
 		s.streams[from] = slices.Delete(open, 0, 1) // the oldest
 	}

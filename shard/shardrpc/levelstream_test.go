@@ -8,7 +8,7 @@ import (
 	"stockade/allocator"
 )
 
-// countingLevelStream is a LevelStream that reports its number of polls in AsOfProbe.
+// countingLevelStream is a LevelStream that reports its number of polls in AsOfPoll.
 type countingLevelStream struct{ polls uint64 }
 
 func (l *countingLevelStream) Poll(_ context.Context, r LevelsRequest) (LevelsResponse, error) {

@@ -8,19 +8,19 @@ import (
 
 // Metrics are the package's metrics, shared by all its types in a process.
 type Metrics struct {
-	connects   *prometheus.CounterVec // by result
-	attempts   *prometheus.CounterVec // by outcome, reason
-	proposals  *prometheus.CounterVec // by outcome, reason
-	inFlight   prometheus.Gauge
-	refreshes  prometheus.Counter
-	readRounds prometheus.Counter
+	connectionEvents *prometheus.CounterVec // by result
+	attempts         *prometheus.CounterVec // by outcome, reason
+	proposals        *prometheus.CounterVec // by outcome, reason
+	inFlight         prometheus.Gauge
+	refreshes        prometheus.Counter
+	readRounds       prometheus.Counter
 }
 
 // NewMetrics creates the metrics, and registers them with r unless r is nil. It panics if they are already
 // registered.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
-		connects: prometheus.NewCounterVec(prometheus.CounterOpts{
+		connectionEvents: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_rpc_connects_total",
 			Help: "Events on connections to nodes. Values of `result`: `opened`, `failed` (the connection could not be opened) and `broken` (an open connection was lost).",
 		}, []string{"result"}),
@@ -46,7 +46,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 	}
 	if r != nil {
-		r.MustRegister(m.connects, m.attempts, m.proposals, m.inFlight, m.refreshes, m.readRounds)
+		r.MustRegister(m.connectionEvents, m.attempts, m.proposals, m.inFlight, m.refreshes, m.readRounds)
 	}
 	return m
 }
@@ -60,7 +60,9 @@ func (m *Metrics) orUnregistered() *Metrics {
 }
 
 // CountConnectionEvent counts an event on a connection to a node. The result is "opened", "failed" or "broken".
-func (m *Metrics) CountConnectionEvent(result string) { m.connects.WithLabelValues(result).Inc() }
+func (m *Metrics) CountConnectionEvent(result string) {
+	m.connectionEvents.WithLabelValues(result).Inc()
+}
 
 // outcomeCounters holds one counter per outcome and reason, which avoids a label lookup for each proposal.
 type outcomeCounters [Unknown + 1][outcome.ReasonCount]prometheus.Counter

@@ -87,10 +87,10 @@ type bucketRead struct {
 }
 
 // run repeats rounds of requests, with backoff, until all shards have responded or ctx ends.
-func (g *bucketRead) run(ctx context.Context) CutResult {
+func (b *bucketRead) run(ctx context.Context) CutResult {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		g.runRound(ctx)
-		all := g.result()
+		b.runRound(ctx)
+		all := b.result()
 		if len(all.Missing) == 0 || ctx.Err() != nil {
 			return all
 		}
@@ -103,9 +103,9 @@ func (g *bucketRead) run(ctx context.Context) CutResult {
 
 // extraSKUResult returns the result that run received for element i of the request's ExtraSKUs. It returns false if
 // a node of an older release ignored that SKU.
-func (g *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all CutResult, ok bool) {
+func (b *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all CutResult, ok bool) {
 	all.Missing = missing
-	for _, a := range g.responses {
+	for _, a := range b.responses {
 		switch {
 		case a.Report == nil:
 		case i >= len(a.Levels):
@@ -127,23 +127,23 @@ type nodeBatch struct {
 }
 
 // runRound sends one request for each missing shard that has a known leader, and waits for the responses.
-func (g *bucketRead) runRound(ctx context.Context) {
-	g.d.metrics.readRounds.Inc()
+func (b *bucketRead) runRound(ctx context.Context) {
+	b.d.metrics.readRounds.Inc()
 	var wait sync.WaitGroup
-	for _, q := range g.groupMissingByLeader() {
-		wait.Go(func() { g.readFromNode(ctx, q) })
+	for _, q := range b.groupMissingByLeader() {
+		wait.Go(func() { b.readFromNode(ctx, q) })
 	}
 	wait.Wait()
 }
 
 // groupMissingByLeader groups the missing shards by leader node, in batches of at most MaxBucketsPerRequest.
-func (g *bucketRead) groupMissingByLeader() []nodeBatch {
+func (b *bucketRead) groupMissingByLeader() []nodeBatch {
 	batchIndex := make(map[NodeID]int) // index of each node's latest batch
 	var all []nodeBatch
-	for _, shard := range g.result().Missing {
-		id, node, ok := g.d.dir.Leader(shard)
+	for _, shard := range b.result().Missing {
+		id, node, ok := b.d.dir.Leader(shard)
 		if !ok {
-			g.d.dir.recordNoLeader(shard)
+			b.d.dir.recordNoLeader(shard)
 			continue
 		}
 		i, ok := batchIndex[id]
@@ -158,13 +158,13 @@ func (g *bucketRead) groupMissingByLeader() []nodeBatch {
 }
 
 // readFromNode sends the request for one batch, and stores the responses.
-func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
-	request := g.request
+func (b *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
+	request := b.request
 	request.Shards = q.shards
 	responses, err := q.node.ReadBuckets(ctx, request)
 	if err != nil {
 		for _, shard := range q.shards {
-			g.d.recordReadError(ctx, shard, q.id, ReasonUnreachable)
+			b.d.recordReadError(ctx, shard, q.id, ReasonUnreachable)
 		}
 		return
 	}
@@ -172,24 +172,24 @@ func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 		readSkippedSKUs(ctx, q.node, request, responses)
 	}
 	for _, a := range responses {
-		if a.Report == nil || int(a.Shard) >= len(g.responses) {
-			g.d.recordReadRejection(a.Shard, q.id, a.Reason, a.Leader)
+		if a.Report == nil || int(a.Shard) >= len(b.responses) {
+			b.d.recordReadRejection(a.Shard, q.id, a.Reason, a.Leader)
 			continue
 		}
-		g.d.dir.RecordSuccess(a.Shard)
-		g.mu.Lock()
-		g.responses[a.Shard] = a
-		g.mu.Unlock()
+		b.d.dir.RecordSuccess(a.Shard)
+		b.mu.Lock()
+		b.responses[a.Shard] = a
+		b.mu.Unlock()
 	}
 }
 
 // result assembles the responses received so far for the request's main SKU.
-func (g *bucketRead) result() (all CutResult) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	all.Cut = make(allocator.Cut, 0, len(g.responses))
-	all.Waiting = make([]int, 0, len(g.responses))
-	for i, a := range g.responses {
+func (b *bucketRead) result() (all CutResult) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all.Cut = make(allocator.Cut, 0, len(b.responses))
+	all.Waiting = make([]int, 0, len(b.responses))
+	for i, a := range b.responses {
 		if a.Report == nil {
 			all.Missing = append(all.Missing, allocator.ShardID(i))
 			continue

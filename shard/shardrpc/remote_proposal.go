@@ -40,35 +40,35 @@ func (c *Client) Propose(p *Proposal) {
 }
 
 // Size implements peernet.Message.
-func (a *remoteProposal) Size() int { return a.toWireRequest().size() }
+func (rp *remoteProposal) Size() int { return rp.toWireRequest().size() }
 
 // AppendTo implements peernet.Message.
-func (a *remoteProposal) AppendTo(b []byte) []byte { return a.toWireRequest().appendTo(b) }
+func (rp *remoteProposal) AppendTo(b []byte) []byte { return rp.toWireRequest().appendTo(b) }
 
-func (a *remoteProposal) toWireRequest() wireRequest {
+func (rp *remoteProposal) toWireRequest() wireRequest {
 	item := wireRequest{
-		noPull:     a.p.NoPull,
-		redirected: a.p.RedirectedFromShard0,
-		demands:    a.p.Demands,
-		command:    a.p.Command,
-		timeout:    attemptDeadline(a.sentAt, a.p.Deadline).Sub(a.sentAt),
-		spanID:     a.p.Span.ID(),
+		noPull:     rp.p.NoPull,
+		redirected: rp.p.RedirectedFromShard0,
+		demands:    rp.p.Demands,
+		command:    rp.p.Command,
+		timeout:    attemptDeadline(rp.sentAt, rp.p.Deadline).Sub(rp.sentAt),
+		spanID:     rp.p.Span.ID(),
 	}
-	if !a.p.WaitUntil.IsZero() {
-		item.wait = a.p.WaitUntil.Sub(a.sentAt)
+	if !rp.p.WaitUntil.IsZero() {
+		item.wait = rp.p.WaitUntil.Sub(rp.sentAt)
 	}
 	return item
 }
 
 // HandleResponse implements peernet.ResponseHandler.
-func (a *remoteProposal) HandleResponse(body []byte, err error) {
-	a.client.inFlight.Add(-1)
+func (rp *remoteProposal) HandleResponse(body []byte, err error) {
+	rp.client.inFlight.Add(-1)
 	now := time.Now()
-	r := Response{Outcome: Unknown, Reason: ReasonUnreachable, Shard: a.p.Shard}
+	r := Response{Outcome: Unknown, Reason: ReasonUnreachable, Shard: rp.p.Shard}
 	switch {
 	case err == nil:
 		if r, err = decodeResponse(body, now); err != nil {
-			r = Response{Outcome: Unknown, Reason: ReasonInvalid, Shard: a.p.Shard}
+			r = Response{Outcome: Unknown, Reason: ReasonInvalid, Shard: rp.p.Shard}
 		}
 	case errors.Is(err, peernet.ErrTimeout):
 		r.Reason = ReasonDeadline
@@ -77,7 +77,7 @@ func (a *remoteProposal) HandleResponse(body []byte, err error) {
 	default:
 		r.UnavailableSince = now
 	}
-	a.p.Done(r)
+	rp.p.Done(r)
 }
 
 // Serve makes an endpoint serve proposals and level streams for a node. It must be called before the endpoint has

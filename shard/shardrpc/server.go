@@ -39,11 +39,11 @@ func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
 }
 
 // handleValidated registers a handler for path that only receives requests within the protocol's limits.
-func handleValidated[Q interface{ valid() bool }, A any](
+func handleValidated[Q interface{ isValid() bool }, A any](
 	mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error),
 ) {
 	peerhttp.Handle(mux, path, func(ctx context.Context, q Q) (a A, err error) {
-		if !q.valid() {
+		if !q.isValid() {
 			return a, errLimitExceeded
 		}
 		return handler(ctx, q)

@@ -24,7 +24,7 @@ type ListSKUsRequest struct {
 	CountOnly bool      `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
 }
 
-func (r ListSKUsRequest) valid() bool {
+func (r ListSKUsRequest) isValid() bool {
 	return r.Limit <= MaxSKUsPerRequest && !slices.Contains(r.Filter.Words, "")
 }
 

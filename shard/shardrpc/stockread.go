@@ -60,10 +60,10 @@ func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []CutResul
 }
 
 // stockResults arranges the responses received so far by SKU.
-func (g *bucketRead) stockResults(skus []allocator.SKU) []CutResult {
-	g.mu.Lock()
-	responses := slices.Clone(g.responses)
-	g.mu.Unlock()
+func (b *bucketRead) stockResults(skus []allocator.SKU) []CutResult {
+	b.mu.Lock()
+	responses := slices.Clone(b.responses)
+	b.mu.Unlock()
 
 	results := make([]CutResult, len(skus))
 	for i := range results {

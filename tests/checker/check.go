@@ -111,10 +111,10 @@ func Check(calls []Call, rules Rules, final *FinalState) Report {
 		holds: map[string][]unitHold{}, rejections: map[string][]stockRejection{}, delayedReserveUnits: map[string]int{},
 	}
 	for i := range calls {
-		c.end = max(c.end, calls[i].End+1)
+		c.historyEnd = max(c.historyEnd, calls[i].End+1)
 		c.checkCall(&calls[i])
 	}
-	calls, c.changes = splitStockChanges(calls)
+	calls, c.stockChanges = splitStockChanges(calls)
 	keys, callsByKey := groupByKey(calls)
 	c.report.Keys = len(keys)
 	c.checkUniqueIDs(calls)
@@ -132,12 +132,12 @@ func Check(calls []Call, rules Rules, final *FinalState) Report {
 
 // checker holds the state of one call of Check.
 type checker struct {
-	rules      Rules
-	end        time.Duration // A time after the end of all calls.
-	report     Report
-	holds      map[string][]unitHold // by SKU
-	changes    map[string][]unitChange
-	rejections map[string][]stockRejection
+	rules        Rules
+	historyEnd   time.Duration // A time after the end of all calls.
+	report       Report
+	holds        map[string][]unitHold // by SKU
+	stockChanges map[string][]unitChange
+	rejections   map[string][]stockRejection
 	// delayedReserveUnits has, for each SKU, the units that a delayed attempt may have reserved after its retry was
 	// rejected.
 	delayedReserveUnits map[string]int
@@ -184,12 +184,12 @@ func (c *checker) checkUniqueIDs(calls []Call) {
 func (c *checker) checkKey(key string, calls []Call, final *FinalState) {
 	all := calls
 	if final != nil {
-		all = append(slices.Clone(calls), finalReads(calls, final, max(c.end, final.At))...)
+		all = append(slices.Clone(calls), finalReads(calls, final, max(c.historyEnd, final.At))...)
 	}
 	if !porcupine.CheckOperations(keyModel(&c.rules), toOperations(all)) {
 		c.addViolation(all, "the calls of key %s are not linearizable", key)
 	}
-	if h, mayExist := holdFromCalls(key, all, c.rules.MaxClockAhead, c.end); mayExist {
+	if h, mayExist := holdFromCalls(key, all, c.rules.MaxClockAhead, c.historyEnd); mayExist {
 		c.holds[h.sku] = append(c.holds[h.sku], h.splitByCartChanges(calls)...)
 	} else if slices.ContainsFunc(calls, func(call Call) bool { return call.Kind == Reserve && call.hasUnknownOutcome() }) {
 		c.delayedReserveUnits[h.sku] += h.units
@@ -222,7 +222,7 @@ func finalReads(calls []Call, final *FinalState, end time.Duration) (reads []Cal
 func (c *checker) checkSKU(sku string) {
 	stock := c.rules.InitialStock[sku]
 	holds := c.holds[sku]
-	changes := c.changes[sku]
+	changes := c.stockChanges[sku]
 	for _, l := range minTakenLevels(holds, changes) {
 		if l.units > stock {
 			_, upper := stockBoundsAt(stock, changes, l.at)
@@ -250,7 +250,7 @@ func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockR
 	if c.rules.SearchTimeout == 0 {
 		return
 	}
-	all, ok := skuOperations(holds, c.changes[sku], rejections)
+	all, ok := skuOperations(holds, c.stockChanges[sku], rejections)
 	if !ok {
 		return
 	}
@@ -298,7 +298,7 @@ func (c *checker) checkFinalState(sku string, final *FinalState) {
 			taken, sku, lower, upper)
 	}
 	onHand, known := final.OnHand[sku]
-	lower, upper = stockBoundsAt(c.rules.InitialStock[sku], c.changes[sku], forever-1)
+	lower, upper = stockBoundsAt(c.rules.InitialStock[sku], c.stockChanges[sku], forever-1)
 	lower, upper = lower-maxShipped, upper-minShipped
 	if known && (onHand < lower || onHand > upper) {
 		c.addViolation(nil, "in the end %d units of %s are on hand, but the responses imply %d to %d",

@@ -182,14 +182,14 @@ func (r *reservationState) matchID(c *Call) bool {
 // matchResponse reports whether a call's response is consistent with this state. It may adopt the ID and the expiry
 // time from the response.
 func (r *reservationState) matchResponse(c *Call, maxClockAhead time.Duration) bool {
-	want, unitsAfter := c.Outcome, (c.ReservationUnits == 0 || c.ReservationUnits == r.units) && (c.ShippedUnits == 0 || c.ShippedUnits == r.shippedUnits)
+	want, unitsMatch := c.Outcome, (c.ReservationUnits == 0 || c.ReservationUnits == r.units) && (c.ShippedUnits == 0 || c.ShippedUnits == r.shippedUnits)
 	switch want {
 	case Returned:
-		want, unitsAfter = Sold, r.units == 0
+		want, unitsMatch = Sold, r.units == 0
 	case InsufficientStock:
 		want = Expired // A late confirmation found too few units.
 	}
-	return r.status == want && unitsAfter && r.matchID(c) && r.matchExpiry(c, maxClockAhead)
+	return r.status == want && unitsMatch && r.matchID(c) && r.matchExpiry(c, maxClockAhead)
 }
 
 // matchExpiry reports whether a response's expiry time is consistent with this state. If the state's expiry time is

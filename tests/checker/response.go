@@ -78,12 +78,12 @@ func parseReservation(kind Kind, status int, body []byte) Response {
 		Quantity int `json:"quantity"`
 	}
 	var document struct {
-		ID        string    `json:"id"`
-		Status    string    `json:"status"`
-		Lines     []line    `json:"lines"`
-		Shipped   []line    `json:"shipped"`
-		Lacking   []line    `json:"backordered"`
-		ExpiresAt time.Time `json:"expires_at"`
+		ID          string    `json:"id"`
+		Status      string    `json:"status"`
+		Lines       []line    `json:"lines"`
+		Shipped     []line    `json:"shipped"`
+		Backordered []line    `json:"backordered"`
+		ExpiresAt   time.Time `json:"expires_at"`
 	}
 	if err := json.Unmarshal(body, &document); err != nil {
 		return invalidResponse(status, body)
@@ -91,7 +91,7 @@ func parseReservation(kind Kind, status int, body []byte) Response {
 	a := Response{
 		Outcome:      outcomeByStatus[document.Status],
 		ID:           document.ID,
-		HasBackorder: len(document.Lacking) > 0,
+		HasBackorder: len(document.Backordered) > 0,
 		Expires:      document.ExpiresAt,
 	}
 	for _, l := range document.Lines {

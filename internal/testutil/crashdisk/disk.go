@@ -14,40 +14,42 @@ import (
 type Disk struct {
 	recording *Recording
 	nextStep  int
-	root      *node
+	root      *inode
 	syncs     map[int]*pendingSync
 }
 
-// node is a file or a directory.
-type node struct {
-	dir bool
+// inode is a file or a directory.
+type inode struct {
+	isDir bool
 
-	// For a file, content is what a read returns, and synced is the content as of the last fsync.
-	content, synced []byte
+	// For a file, content is what a read returns, and syncedContent is the content as of the last fsync.
+	content, syncedContent []byte
 
-	// For a directory, names has the current entries, and durable has the entries as of the last fsync. The field
-	// changes lists the changes since that fsync, in order.
-	names, durable map[string]*node
-	changes        []dirChange
+	// For a directory, entries has the current entries, and durableEntries has the entries as of the last fsync.
+	// The field unsyncedChanges lists the changes since that fsync, in order.
+	entries, durableEntries map[string]*inode
+	unsyncedChanges         []dirChange
 
 	lastSyncID int // ID of the latest fsync of this node that has completed
 }
 
-// dirChange is one atomic change to a directory's entries. A rename both sets and unsets a name.
+// dirChange is one atomic change to a directory's entries. A rename both adds and removes a name.
 type dirChange struct {
-	set, unset string
-	node       *node
+	addedName, removedName string
+	node                   *inode
 }
 
 // pendingSync is an fsync in progress. It makes durable the state that the node had when the fsync started.
 type pendingSync struct {
-	node    *node
-	content []byte
-	names   map[string]*node
-	changes int
+	node        *inode
+	content     []byte
+	entries     map[string]*inode
+	changeCount int
 }
 
-func newDir() *node { return &node{dir: true, names: map[string]*node{}, durable: map[string]*node{}} }
+func newDir() *inode {
+	return &inode{isDir: true, entries: map[string]*inode{}, durableEntries: map[string]*inode{}}
+}
 
 // NewDisk returns an empty disk, positioned before the first step of the recording.
 func (r *Recording) NewDisk() *Disk {
@@ -61,24 +63,24 @@ func (r *Recording) NewDiskFrom(dir string) (*Disk, error) {
 }
 
 // load adds the content of dir to n, recursively, and marks all of it as durable.
-func (n *node) load(dir string) error {
+func (n *inode) load(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		path, child := filepath.Join(dir, e.Name()), &node{}
+		path, child := filepath.Join(dir, e.Name()), &inode{}
 		if e.IsDir() {
 			child = newDir()
 			err = child.load(path)
 		} else {
 			child.content, err = os.ReadFile(path)
-			child.synced = slices.Clone(child.content)
+			child.syncedContent = slices.Clone(child.content)
 		}
 		if err != nil {
 			return err
 		}
-		n.names[e.Name()], n.durable[e.Name()] = child, child
+		n.entries[e.Name()], n.durableEntries[e.Name()] = child, child
 	}
 	return nil
 }
@@ -94,9 +96,9 @@ func (d *Disk) ContinueWith(r *Recording) {
 
 // resetSyncIDs makes all completed fsyncs count as older than those of the next recording, whose IDs start at 1
 // again.
-func (n *node) resetSyncIDs() {
+func (n *inode) resetSyncIDs() {
 	n.lastSyncID = 0
-	for _, child := range n.names {
+	for _, child := range n.entries {
 		child.resetSyncIDs()
 	}
 }
@@ -124,11 +126,11 @@ func (d *Disk) Content(name string) []byte {
 
 var errNoSuchFile = errors.New("there is no such file")
 
-func (d *Disk) find(path string) (*node, error) {
+func (d *Disk) find(path string) (*inode, error) {
 	n := d.root
 	rest := strings.TrimPrefix(path, d.recording.root)
 	for _, name := range strings.FieldsFunc(rest, func(c rune) bool { return c == '/' }) {
-		if n = n.names[name]; n == nil {
+		if n = n.entries[name]; n == nil {
 			return nil, errNoSuchFile
 		}
 	}
@@ -136,23 +138,23 @@ func (d *Disk) find(path string) (*node, error) {
 }
 
 // parent returns the directory that contains path, and the last element of path.
-func (d *Disk) parent(path string) (dir *node, name string, err error) {
+func (d *Disk) parent(path string) (dir *inode, name string, err error) {
 	dir, err = d.find(filepath.Dir(path))
 	return dir, filepath.Base(path), err
 }
 
 // addChange applies c to the directory's current entries, and records it as not yet durable.
-func (n *node) addChange(c dirChange) {
-	n.changes = append(n.changes, c)
-	c.apply(n.names)
+func (n *inode) addChange(c dirChange) {
+	n.unsyncedChanges = append(n.unsyncedChanges, c)
+	c.apply(n.entries)
 }
 
-func (c dirChange) apply(names map[string]*node) {
-	if c.unset != "" {
-		delete(names, c.unset)
+func (c dirChange) apply(names map[string]*inode) {
+	if c.removedName != "" {
+		delete(names, c.removedName)
 	}
-	if c.set != "" {
-		names[c.set] = c.node
+	if c.addedName != "" {
+		names[c.addedName] = c.node
 	}
 }
 
@@ -163,82 +165,82 @@ type step interface {
 }
 
 type (
-	create struct{ path string }
-	write  struct {
+	createStep struct{ path string }
+	writeStep  struct {
 		path   string
 		offset int64 // -1 appends to the file
 		b      []byte
 	}
-	resize struct {
+	resizeStep struct {
 		path   string
 		size   int64
 		shrink bool // also truncate a longer file
 	}
-	rename    struct{ from, to string }
-	remove    struct{ path string }
-	makeDir   struct{ path string }
-	beginSync struct {
+	renameStep    struct{ from, to string }
+	removeStep    struct{ path string }
+	makeDirStep   struct{ path string }
+	beginSyncStep struct {
 		path string
 		id   int
 	}
-	endSync struct{ id int }
+	endSyncStep struct{ id int }
 )
 
-func (s *create) String() string { return "create " + s.path }
-func (s *write) String() string {
+func (s *createStep) String() string { return "create " + s.path }
+func (s *writeStep) String() string {
 	return fmt.Sprintf("write %d bytes at %d of %s", len(s.b), s.offset, s.path)
 }
-func (s *resize) String() string    { return fmt.Sprintf("make %s %d bytes long", s.path, s.size) }
-func (s *rename) String() string    { return "rename " + s.from + " to " + filepath.Base(s.to) }
-func (s *remove) String() string    { return "remove " + s.path }
-func (s *makeDir) String() string   { return "make directory " + s.path }
-func (s *beginSync) String() string { return fmt.Sprintf("begin sync %d of %s", s.id, s.path) }
-func (s *endSync) String() string   { return fmt.Sprintf("end sync %d", s.id) }
+func (s *resizeStep) String() string    { return fmt.Sprintf("make %s %d bytes long", s.path, s.size) }
+func (s *renameStep) String() string    { return "rename " + s.from + " to " + filepath.Base(s.to) }
+func (s *removeStep) String() string    { return "remove " + s.path }
+func (s *makeDirStep) String() string   { return "make directory " + s.path }
+func (s *beginSyncStep) String() string { return fmt.Sprintf("begin sync %d of %s", s.id, s.path) }
+func (s *endSyncStep) String() string   { return fmt.Sprintf("end sync %d", s.id) }
 
-func (s *create) apply(d *Disk) error {
+func (s *createStep) apply(d *Disk) error {
 	dir, name, err := d.parent(s.path)
-	if err == nil && dir.names[name] == nil {
-		dir.addChange(dirChange{set: name, node: &node{}})
+	if err == nil && dir.entries[name] == nil {
+		dir.addChange(dirChange{addedName: name, node: &inode{}})
 	}
 	return err
 }
 
-func (s *makeDir) apply(d *Disk) error {
+func (s *makeDirStep) apply(d *Disk) error {
 	if s.path == d.recording.root {
 		return nil
 	}
 	dir, name, err := d.parent(s.path)
 	if err == nil {
-		dir.addChange(dirChange{set: name, node: newDir()})
+		dir.addChange(dirChange{addedName: name, node: newDir()})
 	}
 	return err
 }
 
-func (s *remove) apply(d *Disk) error {
+func (s *removeStep) apply(d *Disk) error {
 	if s.path == d.recording.root {
 		return nil
 	}
 	dir, name, err := d.parent(s.path)
 	if err == nil {
-		dir.addChange(dirChange{unset: name})
+		dir.addChange(dirChange{removedName: name})
 	}
 	return err
 }
 
-func (s *rename) apply(d *Disk) error {
+func (s *renameStep) apply(d *Disk) error {
 	dir, name, err := d.parent(s.from)
 	if err != nil {
 		return err
 	}
-	moved := dir.names[name]
+	moved := dir.entries[name]
 	if moved == nil {
 		return errNoSuchFile
 	}
-	dir.addChange(dirChange{unset: name, set: filepath.Base(s.to), node: moved})
+	dir.addChange(dirChange{removedName: name, addedName: filepath.Base(s.to), node: moved})
 	return nil
 }
 
-func (s *write) apply(d *Disk) error {
+func (s *writeStep) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err != nil {
 		return err
@@ -253,13 +255,13 @@ func (s *write) apply(d *Disk) error {
 }
 
 // grow appends zeros to a file until it has at least that size.
-func (n *node) grow(size int64) {
+func (n *inode) grow(size int64) {
 	if more := size - int64(len(n.content)); more > 0 {
 		n.content = append(n.content, make([]byte, more)...)
 	}
 }
 
-func (s *resize) apply(d *Disk) error {
+func (s *resizeStep) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err != nil {
 		return err
@@ -271,20 +273,20 @@ func (s *resize) apply(d *Disk) error {
 	return nil
 }
 
-func (s *beginSync) apply(d *Disk) error {
+func (s *beginSyncStep) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err == nil {
 		d.syncs[s.id] = &pendingSync{
-			node:    n,
-			content: slices.Clone(n.content),
-			names:   maps.Clone(n.names),
-			changes: len(n.changes),
+			node:        n,
+			content:     slices.Clone(n.content),
+			entries:     maps.Clone(n.entries),
+			changeCount: len(n.unsyncedChanges),
 		}
 	}
 	return err
 }
 
-func (s *endSync) apply(d *Disk) error {
+func (s *endSyncStep) apply(d *Disk) error {
 	w := d.syncs[s.id]
 	delete(d.syncs, s.id)
 	n := w.node
@@ -292,15 +294,15 @@ func (s *endSync) apply(d *Disk) error {
 		return nil
 	}
 	n.lastSyncID = s.id
-	if !n.dir {
-		n.synced = w.content
+	if !n.isDir {
+		n.syncedContent = w.content
 		return nil
 	}
-	n.durable = w.names
-	n.changes = slices.Clone(n.changes[w.changes:])
+	n.durableEntries = w.entries
+	n.unsyncedChanges = slices.Clone(n.unsyncedChanges[w.changeCount:])
 	for id, other := range d.syncs { // Adjust the other pending fsyncs to the shortened list of changes.
 		if other.node == n && id != s.id {
-			other.changes = max(0, other.changes-w.changes)
+			other.changeCount = max(0, other.changeCount-w.changeCount)
 		}
 	}
 	return nil

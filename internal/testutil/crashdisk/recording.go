@@ -26,7 +26,7 @@ import (
 )
 
 // tracedSyscalls lists the system calls that modify a file or its write offset. This package cannot replay all of
-// them. The unsupported ones are recorded so that Read can reject them.
+// them. The unsupported ones are recorded so that ParseRecording can reject them.
 const tracedSyscalls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,renameat,renameat2,unlinkat,mkdirat,fsync,fdatasync," +
 	"open,creat,writev,pwritev,pwritev2,truncate,rename,unlink,mkdir,rmdir,link,linkat,symlink,symlinkat," +
 	"copy_file_range,sendfile,splice,sync,syncfs,sync_file_range"
@@ -34,7 +34,7 @@ const tracedSyscalls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,ren
 // maxRecordedBuffer is the size of the largest buffer that strace records without truncating it.
 const maxRecordedBuffer = 64 << 20
 
-// Command returns the command line that runs command under strace and writes the recording to file.
+// StraceCommand returns the command line that runs command under strace and writes the recording to file.
 func Command(file string, command ...string) []string {
 	return append([]string{
 		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(maxRecordedBuffer), "--seccomp-bpf", "-e", "trace=" + tracedSyscalls, "-e", "signal=none", "-o", file,
@@ -70,8 +70,8 @@ func (r *Recording) RandomCrashPoint(random *rand.Rand) int {
 	return r.nameChanges[random.IntN(len(r.nameChanges))] + 1
 }
 
-// Read parses the output of strace into a Recording of the files under root. It returns an error if an unsupported
-// system call touches those files, or if strace truncated a buffer.
+// ParseRecording parses the output of strace into a Recording of the files under root. It returns an error if an
+// unsupported system call touches those files, or if strace truncated a buffer.
 func Read(from io.Reader, root string) (*Recording, error) {
 	p := &parser{root: root, unfinishedCalls: map[string]string{}, syncs: map[string]int{}, files: map[string]*openFile{}}
 	lines := bufio.NewReaderSize(from, 1<<20)
@@ -107,8 +107,8 @@ type openFile struct {
 }
 
 const (
-	unfinished = " <unfinished ...>"
-	resumed    = " resumed>"
+	unfinishedMarker = " <unfinished ...>"
+	resumedMarker    = " resumed>"
 )
 
 // parseLine parses one line, which has a thread ID followed by a complete call, the start of a call, or the end of
@@ -121,12 +121,12 @@ func (p *parser) parseLine(line string) error {
 		return fmt.Errorf("not a system call: %.100q", line)
 	case strings.HasPrefix(text, "---"), strings.HasPrefix(text, "+++"):
 		return nil // a signal or an exit
-	case strings.HasSuffix(text, unfinished):
-		begin := strings.TrimSuffix(text, unfinished)
+	case strings.HasSuffix(text, unfinishedMarker):
+		begin := strings.TrimSuffix(text, unfinishedMarker)
 		p.unfinishedCalls[thread] = begin
 		return p.beginSync(thread, begin)
 	case strings.HasPrefix(text, "<... "):
-		_, rest, ok := strings.Cut(text, resumed)
+		_, rest, ok := strings.Cut(text, resumedMarker)
 		begin, known := p.unfinishedCalls[thread]
 		if !ok || !known {
 			return fmt.Errorf("the end of a call whose start was not recorded: %.100q", line)
@@ -152,7 +152,7 @@ func (p *parser) beginSync(thread, text string) error {
 	}
 	p.syncCount++
 	p.syncs[thread] = p.syncCount
-	p.add(&beginSync{path, p.syncCount})
+	p.add(&beginSyncStep{path, p.syncCount})
 	return nil
 }
 
@@ -199,13 +199,13 @@ func (p *parser) dispatchCall(name, thread string, args []string, result string)
 	case "renameat", "renameat2":
 		return p.rename(args)
 	case "unlinkat":
-		return p.addPathStep(args, func(path string) step { return &remove{path} })
+		return p.addPathStep(args, func(path string) step { return &removeStep{path} })
 	case "mkdirat":
-		return p.addPathStep(args, func(path string) step { return &makeDir{path} })
+		return p.addPathStep(args, func(path string) step { return &makeDirStep{path} })
 	case "fsync", "fdatasync":
 		if sync, ok := p.syncs[thread]; ok {
 			delete(p.syncs, thread)
-			p.add(&endSync{sync})
+			p.add(&endSyncStep{sync})
 		}
 		return nil
 	}
@@ -217,7 +217,7 @@ func (p *parser) dispatchCall(name, thread string, args []string, result string)
 
 func (p *parser) add(s step) {
 	switch s.(type) {
-	case *create, *makeDir, *rename, *remove:
+	case *createStep, *makeDirStep, *renameStep, *removeStep:
 		p.nameChanges = append(p.nameChanges, len(p.steps))
 	}
 	p.steps = append(p.steps, s)
@@ -274,10 +274,10 @@ func (p *parser) openat(args []string, result string) error {
 	}
 	flags := args[2]
 	if strings.Contains(flags, "O_CREAT") {
-		p.add(&create{path})
+		p.add(&createStep{path})
 	}
 	if strings.Contains(flags, "O_TRUNC") {
-		p.add(&resize{path, 0, true})
+		p.add(&resizeStep{path, 0, true})
 	}
 	fd, _, _ := strings.Cut(result, "<")
 	p.files[fd] = &openFile{append: strings.Contains(flags, "O_APPEND")}
@@ -313,9 +313,9 @@ func (p *parser) write(args []string, result string) error {
 	case f == nil:
 		return errors.New("write to a descriptor whose offset is unknown")
 	case f.append:
-		p.add(&write{path, -1, b})
+		p.add(&writeStep{path, -1, b})
 	default:
-		p.add(&write{path, f.offset, b})
+		p.add(&writeStep{path, f.offset, b})
 		f.offset += int64(len(b))
 	}
 	return nil
@@ -343,7 +343,7 @@ func (p *parser) pwrite(args []string, result string) error {
 		return err
 	}
 	at, err := strconv.ParseInt(args[3], 10, 64)
-	p.add(&write{path, at, b})
+	p.add(&writeStep{path, at, b})
 	return err
 }
 
@@ -370,7 +370,7 @@ func (p *parser) resize(fd, size string, shrink bool) error {
 		return err
 	}
 	n, err := strconv.ParseInt(size, 10, 64)
-	p.add(&resize{path, n, shrink})
+	p.add(&resizeStep{path, n, shrink})
 	return err
 }
 
@@ -386,7 +386,7 @@ func (p *parser) rename(args []string) error {
 	case filepath.Dir(from) != filepath.Dir(to):
 		return errors.New("unsupported rename into another directory")
 	}
-	p.add(&rename{from, to})
+	p.add(&renameStep{from, to})
 	return nil
 }
 

@@ -16,7 +16,7 @@ const maxPacketsInFlight = 4096
 // Links simulates the latency and the faults of the links between hosts.
 //
 // While a host is paused, its connections deliver nothing but stay open, as if its process had received SIGSTOP.
-// While a link is cut in one direction, nothing is delivered in that direction, as if the packets were being lost
+// While a link is blocked in one direction, nothing is delivered in that direction, as if the packets were being lost
 // and retransmitted.
 //
 // All methods are safe for concurrent use. A Network with nil Links uses plain pipes.
@@ -42,8 +42,8 @@ func (w *Links) Pause(host string, stop bool) { w.setBlocked("host "+host, stop)
 // PauseMarked is like Pause, but affects only the host's marked connections.
 func (w *Links) PauseMarked(host string, stop bool) { w.setBlocked("marked "+host, stop) }
 
-// Cut stops or resumes the traffic from one host to another, without affecting the opposite direction. Data that
-// was sent during the cut is delivered afterwards, if the connection is still open.
+// BlockDirection stops or resumes the traffic from one host to another, without affecting the opposite direction.
+// Data that was sent while the direction was blocked is delivered afterwards, if the connection is still open.
 func (w *Links) Cut(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
 
 func linkKey(from, to string) string { return "link " + from + " > " + to }
@@ -60,7 +60,7 @@ func (w *Links) setBlocked(key string, stop bool) {
 	}
 }
 
-// Resume ends all pauses and cuts.
+// UnblockAll ends all pauses and unblocks all directions.
 func (w *Links) Resume() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -161,7 +161,7 @@ func (s *stream) read(in net.Conn, packets chan<- packet) {
 	}
 }
 
-// waitUnblocked blocks while either host is paused or the given direction is cut.
+// waitUnblocked blocks while either host is paused or the given direction is blocked.
 func (s *stream) waitUnblocked(direction string) {
 	if gate := s.links.gate(direction); gate != nil {
 		<-gate

@@ -2,7 +2,7 @@
 // connections are pipes. No goroutine ever blocks on a socket, so virtual time can advance whenever all goroutines
 // are blocked.
 //
-// A host's name is also its address. A test can isolate or pause hosts, delay packets, and cut a link in one
+// A host's name is also its address. A test can isolate or pause hosts, delay packets, and block a link in one
 // direction.
 package memnet
 
@@ -110,7 +110,7 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to an address, without verifying which node listens there. If the link between the hosts is cut in
+// Dial connects to an address, without verifying which node listens there. If the link between the hosts is blocked in
 // either direction, Dial blocks until the link is restored or ctx ends.
 func (h *Host) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	if err := h.net.links.waitConnectable(ctx, h.name, addr); err != nil {

@@ -128,7 +128,7 @@ func (d *Disk) RandomCrashMode() CrashMode {
 
 // ApplyPowerFailure reverts unsynced writes in the directory to, which must be a copy of the disk's directory from.
 // It returns the number of unsynced sectors, including those that survive. The disk must be powered off.
-func (d *Disk) ApplyPowerFailure(from, to string, mode CrashMode) (lost int, err error) {
+func (d *Disk) ApplyPowerFailure(from, to string, mode CrashMode) (unsyncedSectors int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.poweredOff {
@@ -137,14 +137,14 @@ func (d *Disk) ApplyPowerFailure(from, to string, mode CrashMode) (lost int, err
 	for _, path := range slices.Sorted(maps.Keys(d.unsynced)) {
 		name, err := filepath.Rel(from, path)
 		if err != nil {
-			return lost, err
+			return unsyncedSectors, err
 		}
-		lost += len(d.unsynced[path].sectors)
+		unsyncedSectors += len(d.unsynced[path].sectors)
 		if err := d.revertUnsynced(filepath.Join(to, name), d.unsynced[path], mode); err != nil {
-			return lost, err
+			return unsyncedSectors, err
 		}
 	}
-	return lost, nil
+	return unsyncedSectors, nil
 }
 
 // revertUnsynced restores the on-disk content of a file's unsynced sectors, except those that survive according to
@@ -176,16 +176,16 @@ func (d *Disk) AfterKill(from, to string) (*Disk, error) {
 	if !d.poweredOff {
 		return nil, errors.New("the disk still has power")
 	}
-	again := New(d.rand.Uint64(), d.syncTime)
-	again.failSyncs, again.full = d.failSyncs, d.full
+	restarted := New(d.rand.Uint64(), d.syncTime)
+	restarted.failSyncs, restarted.full = d.failSyncs, d.full
 	for path, p := range d.unsynced {
 		name, err := filepath.Rel(from, path)
 		if err != nil {
 			return nil, err
 		}
-		again.unsynced[filepath.Join(to, name)] = p
+		restarted.unsynced[filepath.Join(to, name)] = p
 	}
-	return again, nil
+	return restarted, nil
 }
 
 // List implements wal.Files.

@@ -130,17 +130,18 @@ func (s *Store) Create(
 	k, err := s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
 	s.lastCreated <- time.Now()
 	if err != nil {
-		return nil, s.fail(err)
+		return nil, s.stopNodeAfterWriteError(err)
 	}
 	// Raft fsyncs the files, but not the new directory that holds their names.
 	if err := platform.SyncDir(s.path(k.ID() + tmpSuffix)); err != nil {
-		return nil, s.fail(errors.Join(err, k.Cancel()))
+		return nil, s.stopNodeAfterWriteError(errors.Join(err, k.Cancel()))
 	}
 	return &sink{SnapshotSink: k, store: s, last: LastEntry{index, term}}, nil
 }
 
-// fail stops the node because a snapshot could not be written, and returns the error that it reported.
-func (s *Store) fail(err error) error {
+// stopNodeAfterWriteError stops the node because a snapshot could not be written, and returns the error that it
+// reported.
+func (s *Store) stopNodeAfterWriteError(err error) error {
 	err = fmt.Errorf("cannot write a snapshot to %s: %w. The node is exiting. Check the disk and its free space, then restart the node", s.cfg.Dir, err)
 	s.cfg.Fatal(err)
 	return err
@@ -166,24 +167,24 @@ type sink struct {
 }
 
 // Write implements io.Writer.
-func (k *sink) Write(b []byte) (int, error) {
-	n, err := k.SnapshotSink.Write(b)
-	k.size += int64(n)
+func (s *sink) Write(b []byte) (int, error) {
+	n, err := s.SnapshotSink.Write(b)
+	s.size += int64(n)
 	if err != nil {
-		return n, k.store.fail(err)
+		return n, s.store.stopNodeAfterWriteError(err)
 	}
 	return n, nil
 }
 
 // Close implements io.Closer. When it returns nil the snapshot is durable.
-func (k *sink) Close() error {
-	err := k.SnapshotSink.Close()
+func (s *sink) Close() error {
+	err := s.SnapshotSink.Close()
 	if err == nil {
-		err = writeMetaChecksum(k.store.path(k.ID()))
+		err = writeMetaChecksum(s.store.path(s.ID()))
 	}
 	if err != nil {
-		return k.store.fail(err)
+		return s.store.stopNodeAfterWriteError(err)
 	}
-	k.store.recordWritten(k.last, k.size)
+	s.store.recordWritten(s.last, s.size)
 	return nil
 }

@@ -51,26 +51,26 @@ func IsAccessError(err error) bool {
 const repairPrecondition = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
 // damageError returns a *DamageError for a file of the WAL, with advice on how to rebuild the node.
-func (j *WAL) damageError(path string, offset int64, format string, args ...any) error {
+func (wal *WAL) damageError(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, Problem: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
 		"To repair the node, "+repairPrecondition+"move the directory %s away and restart the node. "+
-			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", j.cfg.Dir)}
+			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", wal.cfg.Dir)}
 }
 
 // ErrHung is wrapped by errors about a write that does not return.
 var ErrHung = errors.New("the disk has not responded")
 
 const (
-	// deadlineSteps is the number of timer ticks into which the write timeout is divided. Time during which the
+	// ticksPerWriteTimeout is the number of timer ticks into which the write timeout is divided. Time during which the
 	// process was suspended counts as only one tick, so a suspension does not look like a hung disk.
-	deadlineSteps = 20
+	ticksPerWriteTimeout = 20
 
 	// slowWriteThreshold is how long a write may take before CheckSlowWrite reports it.
 	slowWriteThreshold = time.Second
 )
 
-// health monitors the WAL's writes, and stops the node after the first write that fails or times out.
-type health struct {
+// writeMonitor watches the WAL's writes, and stops the node after the first write that fails or times out.
+type writeMonitor struct {
 	cfg    Config
 	once   sync.Once
 	err    error
@@ -80,19 +80,19 @@ type health struct {
 }
 
 // writeTimer holds the start time of the write in progress, or nil if there is none.
-type writeTimer struct{ began atomic.Pointer[time.Time] }
+type writeTimer struct{ startedAt atomic.Pointer[time.Time] }
 
 // beginWrite records the start of a write, and returns a function that records its end.
-func (h *health) beginWrite(w *writeTimer) (end func()) {
+func (h *writeMonitor) beginWrite(w *writeTimer) (end func()) {
 	now := time.Now()
-	w.began.Store(&now)
-	return func() { w.began.Store(nil) }
+	w.startedAt.Store(&now)
+	return func() { w.startedAt.Store(nil) }
 }
 
 // watchWrites stops the node if a single write takes longer than deadline. It runs until the WAL fails or is
 // closed.
-func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
-	step := time.NewTicker(deadline / deadlineSteps)
+func (h *writeMonitor) watchWrites(deadline time.Duration, closed <-chan struct{}) {
+	step := time.NewTicker(deadline / ticksPerWriteTimeout)
 	defer step.Stop()
 	var seen [2]*time.Time
 	var steps [2]int
@@ -105,13 +105,13 @@ func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 			return
 		}
 		for i, w := range []*writeTimer{&h.frameWrite, &h.voteWrite} {
-			began := w.began.Load()
+			began := w.startedAt.Load()
 			if began == nil || began != seen[i] {
 				seen[i], steps[i] = began, 0
 				continue
 			}
 			steps[i]++
-			if steps[i] >= deadlineSteps-1 {
+			if steps[i] >= ticksPerWriteTimeout-1 {
 				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, failedWriteAdvice))
 				return
 			}
@@ -120,7 +120,7 @@ func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 }
 
 // fail records err and stops the node through Config.Fatal. Only the first call has an effect.
-func (h *health) fail(err error) {
+func (h *writeMonitor) fail(err error) {
 	h.once.Do(func() {
 		h.err = err
 		close(h.failed)
@@ -129,7 +129,7 @@ func (h *health) fail(err error) {
 }
 
 // Failure returns the error that made the WAL fail, or nil if it has not failed.
-func (h *health) Failure() error {
+func (h *writeMonitor) Failure() error {
 	select {
 	case <-h.failed:
 		return h.err
@@ -139,9 +139,9 @@ func (h *health) Failure() error {
 }
 
 // CheckSlowWrite returns an error if a write has been in progress for a second or more.
-func (h *health) CheckSlowWrite() error {
+func (h *writeMonitor) CheckSlowWrite() error {
 	for _, w := range []*writeTimer{&h.frameWrite, &h.voteWrite} {
-		if began := w.began.Load(); began != nil && time.Since(*began) >= slowWriteThreshold {
+		if began := w.startedAt.Load(); began != nil && time.Since(*began) >= slowWriteThreshold {
 			return fmt.Errorf("%w for %v: a write to %s is still pending; check the disk", ErrHung, time.Since(*began).Round(10*time.Millisecond), h.cfg.Dir)
 		}
 	}
@@ -150,15 +150,15 @@ func (h *health) CheckSlowWrite() error {
 
 // Fail stops the node, and ends the calling goroutine with runtime.Goexit, so that Raft cannot continue after a
 // failed write.
-func (h *health) Fail(err error) {
+func (h *writeMonitor) Fail(err error) {
 	h.fail(err)
 	runtime.Goexit()
 }
 
-// RunGuarded runs f, which calls into Raft and therefore into the WAL, and returns its error. It uses a separate
-// goroutine, so that Fail cannot end the caller's goroutine. If the WAL has failed, RunGuarded returns that failure
-// instead.
-func (h *health) RunGuarded(f func() error) error {
+// RunAndCatchFailure runs f, which calls into Raft and therefore into the WAL, and returns its error. It uses a
+// separate goroutine, so that Fail cannot end the caller's goroutine. If the WAL has failed, RunAndCatchFailure
+// returns that failure instead.
+func (h *writeMonitor) RunGuarded(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
 		err := errors.New("a write to the write-ahead log failed")
@@ -168,14 +168,14 @@ func (h *health) RunGuarded(f func() error) error {
 			}
 			result <- err
 		}()
-		err = guardPanic(f)
+		err = callAndRecover(f)
 	}()
 	return <-result
 }
 
-// guardPanic calls f, and converts a panic or a memory fault into an error. Bolt panics on invalid pages, and
+// callAndRecover calls f, and converts a panic or a memory fault into an error. Bolt panics on invalid pages, and
 // reading its memory-mapped file faults on a disk error.
-func guardPanic(f func() error) (err error) {
+func callAndRecover(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {

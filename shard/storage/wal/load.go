@@ -8,14 +8,14 @@ import (
 
 // load reads and verifies the votes and all live segments, and returns the last frame. It does not modify any file.
 func (w *writer) load() (last []byte, err error) {
-	j := w.wal
-	if err := j.loadVotes(); err != nil {
+	wal := w.wal
+	if err := wal.loadVotes(); err != nil {
 		return nil, err
 	}
 	if err := w.findSegments(); err != nil {
 		return nil, err
 	}
-	l := loader{writer: w, entries: make([]map[uint64]diskExtent, len(j.logs))}
+	l := loader{writer: w, entries: make([]map[uint64]diskExtent, len(wal.logs))}
 	for i := range l.entries {
 		l.entries[i] = make(map[uint64]diskExtent)
 	}
@@ -33,12 +33,12 @@ func (w *writer) load() (last []byte, err error) {
 // findSegments opens all segment files, and sorts them into active, sealed and spare. The segment whose first frame
 // has the highest position is the active one, and that frame lists the live segments.
 func (w *writer) findSegments() error {
-	j := w.wal
-	names, err := j.cfg.Files.List(j.cfg.Dir)
+	wal := w.wal
+	names, err := wal.cfg.Files.List(wal.cfg.Dir)
 	if err != nil {
 		return err
 	}
-	j.segments = make(map[uint32]*segment)
+	wal.segments = make(map[uint32]*segment)
 	var liveSegments []segmentRange
 	for _, name := range names {
 		file, ok := parseSegmentName(name)
@@ -49,8 +49,8 @@ func (w *writer) findSegments() error {
 		if err != nil {
 			return err
 		}
-		j.segments[file] = s
-		w.lastFile = max(w.lastFile, file)
+		wal.segments[file] = s
+		w.lastFileNumber = max(w.lastFileNumber, file)
 		all, begin, err := w.readSegmentList(s)
 		if err != nil {
 			return err
@@ -62,18 +62,18 @@ func (w *writer) findSegments() error {
 		}
 	}
 	if w.active == nil {
-		return j.damageError(j.cfg.Dir, -1, "no readable segment found")
+		return wal.damageError(wal.cfg.Dir, -1, "no readable segment found")
 	}
 	for _, n := range liveSegments[:len(liveSegments)-1] {
-		s := j.segments[n.file]
+		s := wal.segments[n.file]
 		if s == nil {
-			return j.damageError(segmentPath(j.cfg.Dir, n.file), -1, "the segment is missing")
+			return wal.damageError(segmentPath(wal.cfg.Dir, n.file), -1, "the segment is missing")
 		}
 		s.segmentRange = n
 		w.sealed = append(w.sealed, s)
 	}
-	for _, file := range slices.Sorted(maps.Keys(j.segments)) {
-		if s := j.segments[file]; s != w.active && !slices.Contains(w.sealed, s) {
+	for _, file := range slices.Sorted(maps.Keys(wal.segments)) {
+		if s := wal.segments[file]; s != w.active && !slices.Contains(w.sealed, s) {
 			w.spare = append(w.spare, s)
 		}
 	}
@@ -83,7 +83,7 @@ func (w *writer) findSegments() error {
 // readSegmentList returns the live segments that the first frame of s lists, and the position of that frame. It
 // returns nil if the frame is not valid.
 func (w *writer) readSegmentList(s *segment) (liveSegments []segmentRange, begin uint64, err error) {
-	j := w.wal
+	wal := w.wal
 	size, err := s.Size()
 	if err != nil {
 		return nil, 0, err
@@ -99,7 +99,7 @@ func (w *writer) readSegmentList(s *segment) (liveSegments []segmentRange, begin
 	if _, err := s.ReadAt(frame, 0); err != nil {
 		return nil, 0, err
 	}
-	frame, begin, ok := decodeFrame(frame, j.votes.walID)
+	frame, begin, ok := decodeFrame(frame, wal.votes.walID)
 	if !ok {
 		return nil, 0, nil
 	}
@@ -150,7 +150,7 @@ func (l *loader) bounds(shard uint16, b bounds) {
 		l.unknownShard = true
 		return
 	}
-	l.writer.wal.logs[shard].durable = b
+	l.writer.wal.logs[shard].durableBounds = b
 }
 
 func (l *loader) segments([]segmentRange) {}
@@ -158,27 +158,27 @@ func (l *loader) segments([]segmentRange) {}
 // loadSegment replays the frames of s up to the first invalid one. A sealed segment must be complete. For the
 // active segment, checkNoFramesAfterEnd later verifies that the invalid frame is really the end of the WAL.
 func (l *loader) loadSegment(s *segment) error {
-	w, j := l.writer, l.writer.wal
+	w, wal := l.writer, l.writer.wal
 	content, err := s.readAll()
 	if err != nil {
 		return err
 	}
 	l.segment, w.position = s, s.begin
 	for {
-		frame, position, ok := decodeFrame(content[s.usedBytes:], j.votes.walID)
+		frame, position, ok := decodeFrame(content[s.usedBytes:], wal.votes.walID)
 		if !ok || position != w.position {
 			break
 		}
 		l.recordsOffset = uint32(s.usedBytes) + frameHeaderLen
 		if err := readRecords(frameRecords(frame), l); err != nil || l.unknownShard {
-			return j.damageError(s.path, s.usedBytes, "a frame contains invalid records")
+			return wal.damageError(s.path, s.usedBytes, "a frame contains invalid records")
 		}
 		l.lastFrame = frame
 		s.usedBytes += int64(len(frame))
 		w.position += uint64(len(frame))
 	}
 	if s != w.active && w.position != s.end {
-		return j.damageError(s.path, s.usedBytes, "a frame is unreadable")
+		return wal.damageError(s.path, s.usedBytes, "a frame is unreadable")
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (l *loader) loadSegment(s *segment) error {
 // earlier frame is damaged. It also searches the spare segments. If the first frame of the true active segment is
 // damaged, that segment looks like a spare one, and starts at the apparent end.
 func (w *writer) checkNoFramesAfterEnd() error {
-	j := w.wal
+	wal := w.wal
 	for _, s := range append(slices.Clone(w.spare), w.active) {
 		content, err := s.readAll()
 		if err != nil {
@@ -197,8 +197,8 @@ func (w *writer) checkNoFramesAfterEnd() error {
 		if s == w.active {
 			begin = s.begin
 		}
-		if at := findValidFrame(content, s.usedBytes, begin, j.votes.walID); at >= 0 {
-			return j.damageError(w.active.path, w.active.usedBytes, "an unreadable frame is followed by a valid one (%s at offset %d)", s.path, at)
+		if at := findValidFrame(content, s.usedBytes, begin, wal.votes.walID); at >= 0 {
+			return wal.damageError(w.active.path, w.active.usedBytes, "an unreadable frame is followed by a valid one (%s at offset %d)", s.path, at)
 		}
 	}
 	return nil
@@ -221,18 +221,18 @@ func findValidFrame(content []byte, from int64, begin uint64, id []byte) int64 {
 
 // buildLogs initializes each Log from the replayed records. It fails if an entry within a log's bounds is missing.
 func (l *loader) buildLogs() error {
-	j := l.writer.wal
-	for shard, log := range j.logs {
-		log.current = log.durable
-		log.extents = make([]diskExtent, log.current.len())
+	wal := l.writer.wal
+	for shard, log := range wal.logs {
+		log.currentBounds = log.durableBounds
+		log.extents = make([]diskExtent, log.currentBounds.len())
 		for i := range log.extents {
-			index := log.current.first + uint64(i)
+			index := log.currentBounds.first + uint64(i)
 			at, ok := l.entries[shard][index]
 			if !ok {
-				return j.damageError(j.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.current.first, log.current.last)
+				return wal.damageError(wal.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.currentBounds.first, log.currentBounds.last)
 			}
 			log.extents[i] = at
-			j.segments[at.file].liveBytes += int64(at.size)
+			wal.segments[at.file].liveBytes += int64(at.size)
 		}
 	}
 	return nil

@@ -11,19 +11,19 @@ import (
 // Log is one replica's part of the WAL, and implements raft.LogStore. If a write fails or a read finds damage, the
 // node stops and the calling goroutine ends. See WAL.Fail.
 type Log struct {
-	wal            *WAL
-	shard          uint16
-	votes          *Votes
-	replicaDir     string                           // used in error messages
-	progress       func() (snapshot, commit uint64) // see ProtectCommitted
-	mayAppendAsync func(entries []*raft.Log) bool   // see AllowAsyncAppend; may be nil
+	wal                      *WAL
+	shard                    uint16
+	votes                    *Votes
+	replicaDir               string                           // used in error messages
+	snapshotAndCommitIndexes func() (snapshot, commit uint64) // see ProtectCommitted
+	mayAppendAsync           func(entries []*raft.Log) bool   // see AllowAsyncAppend; may be nil
 
 	// WAL.mu guards the following fields.
-	current bounds       // includes changes that are not durable yet
-	durable bounds       // the bounds on disk
-	extents []diskExtent // one per entry, in index order
-	// recent caches the newest entries, including all that are not durable yet.
-	recent         []*raft.Log
+	currentBounds bounds       // includes changes that are not durable yet
+	durableBounds bounds       // the bounds on disk
+	extents       []diskExtent // one per entry, in index order
+	// cachedEntries holds the newest entries, including all that are not durable yet.
+	cachedEntries  []*raft.Log
 	lastAppendDone <-chan struct{} // closed once the last append is durable; nil before the first
 }
 
@@ -36,7 +36,7 @@ type diskExtent struct {
 // the last index of the newest snapshot, and the last index that is known to be committed. ProtectCommitted must be
 // called before Raft starts.
 func (l *Log) ProtectCommitted(replicaDir string, progress func() (snapshot, commit uint64)) {
-	l.replicaDir, l.progress = replicaDir, progress
+	l.replicaDir, l.snapshotAndCommitIndexes = replicaDir, progress
 }
 
 // AllowAsyncAppend makes StoreLogs return before the entries are durable whenever allow returns true for them. This
@@ -81,7 +81,7 @@ func (l *Log) LastIndex() (uint64, error) { return l.bounds().last, nil }
 func (l *Log) bounds() bounds {
 	l.wal.mu.Lock()
 	defer l.wal.mu.Unlock()
-	return l.current
+	return l.currentBounds
 }
 
 // StoreLog implements raft.LogStore.
@@ -130,11 +130,11 @@ func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 	defer l.wal.mu.Unlock()
 	b := l.wal.nextBatch
 	for _, e := range entries {
-		if l.current.first == 0 {
-			l.current = bounds{e.Index, e.Index - 1}
+		if l.currentBounds.first == 0 {
+			l.currentBounds = bounds{e.Index, e.Index - 1}
 		}
-		if e.Index != l.current.last+1 {
-			return nil, fmt.Errorf("entry %d of shard %d does not follow entry %d", e.Index, l.shard, l.current.last)
+		if e.Index != l.currentBounds.last+1 {
+			return nil, fmt.Errorf("entry %d of shard %d does not follow entry %d", e.Index, l.shard, l.currentBounds.last)
 		}
 		b.entries = append(b.entries, batchEntry{
 			log:    l,
@@ -144,11 +144,11 @@ func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 			size:   uint32(entryHeaderLen + len(e.Data)),
 		})
 		b.frame = appendEntry(b.frame, l.shard, e)
-		l.current.last = e.Index
+		l.currentBounds.last = e.Index
 		l.extents = append(l.extents, diskExtent{})
-		l.recent = append(l.recent, e)
+		l.cachedEntries = append(l.cachedEntries, e)
 	}
-	l.trimRecent()
+	l.trimCache()
 	l.appendBoundsRecord()
 	l.lastAppendDone = b.done
 	return b.done, nil
@@ -158,47 +158,47 @@ func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 // WAL.mu.
 func (l *Log) appendBoundsRecord() {
 	b := l.wal.nextBatch
-	b.frame = appendBounds(b.frame, l.shard, l.current)
-	b.bounds = append(b.bounds, boundsChange{l, l.current})
+	b.frame = appendBounds(b.frame, l.shard, l.currentBounds)
+	b.bounds = append(b.bounds, boundsChange{l, l.currentBounds})
 	l.wal.wakeWriter()
 }
 
-// trimRecent evicts old entries from the cache once the cache has twice its configured size. It keeps all entries
+// trimCache evicts old entries from the cache once the cache has twice its configured size. It keeps all entries
 // that are not on disk yet.
-func (l *Log) trimRecent() {
+func (l *Log) trimCache() {
 	keep := l.wal.cfg.CachedEntries
-	if len(l.recent) < 2*keep {
+	if len(l.cachedEntries) < 2*keep {
 		return
 	}
-	old := l.extents[len(l.extents)-len(l.recent) : len(l.extents)-keep]
+	old := l.extents[len(l.extents)-len(l.cachedEntries) : len(l.extents)-keep]
 	if unwritten := slices.Index(old, diskExtent{}); unwritten >= 0 {
 		old = old[:unwritten]
 	}
-	l.recent = slices.Delete(l.recent, 0, len(old))
+	l.cachedEntries = slices.Delete(l.cachedEntries, 0, len(old))
 }
 
 // recordExtent stores the disk location of an entry that has been written. It returns false if the entry was
 // deleted or replaced in the meantime.
 func (l *Log) recordExtent(e *batchEntry, at diskExtent) bool {
-	if !l.current.contains(e.index) {
+	if !l.currentBounds.contains(e.index) {
 		return false
 	}
-	p := &l.extents[e.index-l.current.first]
+	p := &l.extents[e.index-l.currentBounds.first]
 	if e.entry == nil {
 		if *p != e.copiedFrom {
 			return false
 		}
-	} else if i := l.recentIndex(e.index); i < 0 || l.recent[i] != e.entry {
+	} else if i := l.indexInCache(e.index); i < 0 || l.cachedEntries[i] != e.entry {
 		return false
 	}
 	*p = at
 	return true
 }
 
-// recentIndex returns the position in l.recent of the entry with the given index. The result is negative if the
+// indexInCache returns the position in l.cachedEntries of the entry with the given index. The result is negative if the
 // entry is not cached.
-func (l *Log) recentIndex(index uint64) int {
-	return int(index-l.current.first) - (len(l.extents) - len(l.recent))
+func (l *Log) indexInCache(index uint64) int {
+	return int(index-l.currentBounds.first) - (len(l.extents) - len(l.cachedEntries))
 }
 
 // GetLog implements raft.LogStore.
@@ -227,14 +227,14 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 func (l *Log) find(index uint64, entry *raft.Log) (at diskExtent, s *segment, ok bool) {
 	l.wal.mu.Lock()
 	defer l.wal.mu.Unlock()
-	if !l.current.contains(index) {
+	if !l.currentBounds.contains(index) {
 		return at, nil, false
 	}
-	if i := l.recentIndex(index); i >= 0 {
-		*entry = *l.recent[i]
+	if i := l.indexInCache(index); i >= 0 {
+		*entry = *l.cachedEntries[i]
 		return at, nil, true
 	}
-	at = l.extents[index-l.current.first]
+	at = l.extents[index-l.currentBounds.first]
 	return at, l.wal.segments[at.file], true
 }
 
@@ -263,45 +263,45 @@ func (l *Log) DeleteRange(low, high uint64) error {
 // deleteEntries removes the entries from low to high, which must be a prefix or a suffix of the log. It returns a
 // channel that is closed when the deletion is durable, or nil if there was nothing to delete.
 func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err error) {
-	j := l.wal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	low, high = max(low, l.current.first), min(high, l.current.last)
-	if l.current.first == 0 || low > high {
+	wal := l.wal
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
+	low, high = max(low, l.currentBounds.first), min(high, l.currentBounds.last)
+	if l.currentBounds.first == 0 || low > high {
 		return nil, nil
 	}
-	deleted := l.extents[low-l.current.first : high-l.current.first+1]
+	deleted := l.extents[low-l.currentBounds.first : high-l.currentBounds.first+1]
 	switch {
-	case low == l.current.first && high == l.current.last:
-		l.current = bounds{}
+	case low == l.currentBounds.first && high == l.currentBounds.last:
+		l.currentBounds = bounds{}
 		l.extents = nil
-		l.recent = nil
-	case low == l.current.first:
-		l.current.first = high + 1
+		l.cachedEntries = nil
+	case low == l.currentBounds.first:
+		l.currentBounds.first = high + 1
 		l.extents = l.extents[len(deleted):]
-		l.recent = l.recent[max(0, len(l.recent)-len(l.extents)):]
-	case high == l.current.last:
-		l.current.last = low - 1
+		l.cachedEntries = l.cachedEntries[max(0, len(l.cachedEntries)-len(l.extents)):]
+	case high == l.currentBounds.last:
+		l.currentBounds.last = low - 1
 		l.extents = l.extents[:len(l.extents)-len(deleted)]
-		left := max(0, len(l.recent)-len(deleted))
-		clear(l.recent[left:])
-		l.recent = l.recent[:left]
+		left := max(0, len(l.cachedEntries)-len(deleted))
+		clear(l.cachedEntries[left:])
+		l.cachedEntries = l.cachedEntries[:left]
 	default:
 		return nil, fmt.Errorf("cannot delete entries %d to %d from the middle of the log of shard %d", low, high, l.shard)
 	}
 	for _, p := range deleted {
 		if p != (diskExtent{}) {
-			j.nextBatch.freedBytes[p.file] += int64(p.size)
+			wal.nextBatch.freedBytes[p.file] += int64(p.size)
 		}
 	}
 	l.appendBoundsRecord()
-	return j.nextBatch.done, nil
+	return wal.nextBatch.done, nil
 }
 
 // checkDeletion returns an error if deleting the entries from low to high would lose committed entries that no
 // snapshot covers, or would truncate the log in conflict with a snapshot.
 func (l *Log) checkDeletion(low, high uint64) error {
-	snapshot, commit := l.progress()
+	snapshot, commit := l.snapshotAndCommitIndexes()
 	first := l.bounds().first
 	firstUncovered := max(low, snapshot+1)
 	switch losesCommitted := firstUncovered <= min(high, commit); {

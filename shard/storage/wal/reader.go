@@ -47,15 +47,15 @@ func (r *Reader) Close() error { return r.wal.writer.closeFiles() }
 
 // summarize fills in the Reader's exported fields from the loaded WAL.
 func (r *Reader) summarize() error {
-	j := r.wal
-	for _, s := range append(slices.Clone(j.writer.sealed), j.writer.active) {
+	wal := r.wal
+	for _, s := range append(slices.Clone(wal.writer.sealed), wal.writer.active) {
 		r.Segments = append(r.Segments, s.path)
 	}
-	for shard, l := range j.logs {
+	for shard, l := range wal.logs {
 		v := l.votes.vote
 		h := ShardSummary{
-			First:         l.current.first,
-			Last:          l.current.last,
+			First:         l.currentBounds.first,
+			Last:          l.currentBounds.last,
 			Term:          v.term,
 			VotedTerm:     v.votedTerm,
 			VotedFor:      string(v.votedFor),
@@ -76,7 +76,7 @@ func (r *Reader) summarize() error {
 // Entry reads a shard's entry with the given index. The index must be within the bounds of the shard's log.
 func (r *Reader) Entry(shard int, index uint64, entry *raft.Log) error {
 	l := r.wal.logs[shard]
-	at := l.extents[index-l.current.first]
+	at := l.extents[index-l.currentBounds.first]
 	return readEntry(r.wal.segments[at.file], at, entry)
 }
 
@@ -104,9 +104,9 @@ type SegmentStats struct {
 // modify any file. If it finds damage, it returns the statistics up to that point together with the error. No
 // process may write to the WAL during the call.
 func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s SegmentStats, err error) {
-	j := newWAL(Config{Dir: filepath.Dir(path)})
+	wal := newWAL(Config{Dir: filepath.Dir(path)})
 	// The frame checksums depend on the WAL's ID, which is stored with the votes.
-	if err := j.loadVotes(); err != nil {
+	if err := wal.loadVotes(); err != nil {
 		return s, err
 	}
 	content, err := os.ReadFile(path)
@@ -116,20 +116,20 @@ func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s SegmentStat
 	s.Size = int64(len(content))
 	begin := binary.LittleEndian.Uint64(content[8:])
 	for {
-		frame, position, ok := decodeFrame(content[s.Used:], j.votes.walID)
+		frame, position, ok := decodeFrame(content[s.Used:], wal.votes.walID)
 		if !ok || position != begin+uint64(s.Used) {
 			break
 		}
 		r := entryVisitor{records: frameRecords(frame), visit: entry}
 		if err := errors.Join(readRecords(r.records, &r), r.err); err != nil {
-			return s, j.damageError(path, s.Used, "a frame contains invalid records")
+			return s, wal.damageError(path, s.Used, "a frame contains invalid records")
 		}
 		s.Frames++
 		s.Entries += r.entries
 		s.Used += int64(len(frame))
 	}
-	if at := findValidFrame(content, s.Used, begin, j.votes.walID); at >= 0 {
-		return s, j.damageError(path, s.Used, "an unreadable frame is followed by a valid one (at offset %d)", at)
+	if at := findValidFrame(content, s.Used, begin, wal.votes.walID); at >= 0 {
+		return s, wal.damageError(path, s.Used, "an unreadable frame is followed by a valid one (at offset %d)", at)
 	}
 	return s, nil
 }

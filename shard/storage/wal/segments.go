@@ -42,25 +42,25 @@ type segmentResult struct {
 
 // createSegmentAsync starts to create a segment in the background. The result arrives on w.pendingSegment.
 func (w *writer) createSegmentAsync() {
-	j := w.wal
-	w.lastFile++
-	file, created := w.lastFile, make(chan segmentResult, 1)
+	wal := w.wal
+	w.lastFileNumber++
+	file, created := w.lastFileNumber, make(chan segmentResult, 1)
 	w.pendingSegment = created
-	j.done.Go(func() {
+	wal.done.Go(func() {
 		s, err := w.openSegment(file, true)
 		created <- segmentResult{s, err}
 	})
 }
 
 func (w *writer) openSegment(file uint32, create bool) (*segment, error) {
-	j := w.wal
-	path := segmentPath(j.cfg.Dir, file)
+	wal := w.wal
+	path := segmentPath(wal.cfg.Dir, file)
 	if create {
-		if err := j.cfg.Files.Create(path, int64(j.cfg.SegmentSize)); err != nil {
+		if err := wal.cfg.Files.Create(path, int64(wal.cfg.SegmentSize)); err != nil {
 			return nil, fmt.Errorf("create %s: %w", path, err)
 		}
 	}
-	f, err := j.cfg.Files.Open(path)
+	f, err := wal.cfg.Files.Open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -95,13 +95,13 @@ func (w *writer) rotate() error {
 
 // recycleSegments keeps the freed segments as spares, up to maxSpareSegments, and deletes the rest.
 func (w *writer) recycleSegments(free []*segment) error {
-	j := w.wal
+	wal := w.wal
 	for _, s := range free {
 		if len(w.spare) < maxSpareSegments {
 			w.spare = append(w.spare, s)
 			continue
 		}
-		if err := errors.Join(s.Close(), j.cfg.Files.Remove(s.path)); err != nil {
+		if err := errors.Join(s.Close(), wal.cfg.Files.Remove(s.path)); err != nil {
 			return err
 		}
 	}
@@ -111,19 +111,19 @@ func (w *writer) recycleSegments(free []*segment) error {
 // compactSparsestSegment adds copies of the live entries of the sparsest segment to the next batch, if any segment
 // is sparse. That segment has no live entries once the batch is durable.
 func (w *writer) compactSparsestSegment() error {
-	j := w.wal
+	wal := w.wal
 	from, copies := w.sparsestSegment()
 	for i := range copies {
 		c := &copies[i]
 		if err := readEntry(from, c.copiedFrom, c.entry); err != nil {
-			return j.damageError(from.path, int64(c.copiedFrom.offset), "cannot read entry %d of shard %d: %v", c.index, c.log.shard, err)
+			return wal.damageError(from.path, int64(c.copiedFrom.offset), "cannot read entry %d of shard %d: %v", c.index, c.log.shard, err)
 		}
 	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	b := j.nextBatch
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
+	b := wal.nextBatch
 	for _, c := range copies {
-		if !c.log.current.contains(c.index) || c.log.extents[c.index-c.log.current.first] != c.copiedFrom {
+		if !c.log.currentBounds.contains(c.index) || c.log.extents[c.index-c.log.currentBounds.first] != c.copiedFrom {
 			continue // The entry was deleted in the meantime.
 		}
 		c.offset = uint32(len(b.frame)) + entryPrefixLen
@@ -137,23 +137,23 @@ func (w *writer) compactSparsestSegment() error {
 // sparsestSegment returns the sealed segment with the least live data, and a batchEntry for each of its live
 // entries. It returns nil if no segment is sparse.
 func (w *writer) sparsestSegment() (from *segment, copies []batchEntry) {
-	j := w.wal
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	wal := w.wal
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
 	for _, s := range w.sealed {
 		if s.liveBytes > 0 && (from == nil || s.liveBytes < from.liveBytes) {
 			from = s
 		}
 	}
-	if from == nil || from.liveBytes > int64(j.cfg.SegmentSize)/sparseDivisor {
+	if from == nil || from.liveBytes > int64(wal.cfg.SegmentSize)/sparseDivisor {
 		return nil, nil
 	}
-	for _, l := range j.logs {
+	for _, l := range wal.logs {
 		for i, p := range l.extents {
 			if p.file == from.file {
 				copies = append(copies, batchEntry{
 					log:        l,
-					index:      l.current.first + uint64(i),
+					index:      l.currentBounds.first + uint64(i),
 					entry:      new(raft.Log),
 					copiedFrom: p,
 					size:       p.size,
@@ -166,7 +166,7 @@ func (w *writer) sparsestSegment() (from *segment, copies []batchEntry) {
 
 // takeSpareSegment returns an unused segment. If there is none, it waits until one has been created.
 func (w *writer) takeSpareSegment() (*segment, error) {
-	j := w.wal
+	wal := w.wal
 	if n := len(w.spare); n > 0 {
 		s := w.spare[n-1]
 		w.spare = w.spare[:n-1]
@@ -180,9 +180,9 @@ func (w *writer) takeSpareSegment() (*segment, error) {
 	if created.err != nil {
 		return nil, created.err
 	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.segments[created.file] = created.segment
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
+	wal.segments[created.file] = created.segment
 	return created.segment, nil
 }
 
@@ -190,9 +190,9 @@ func (w *writer) takeSpareSegment() (*segment, error) {
 // from w.sealed, and returns them. The previously active segment always stays live until the next rotation, because
 // the deletion of its entries may not be durable yet.
 func (w *writer) buildFirstFrame(next *segment) (frame []byte, free []*segment) {
-	j := w.wal
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	wal := w.wal
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
 	var liveSegments []segmentRange
 	w.sealed = slices.DeleteFunc(w.sealed, func(s *segment) bool {
 		if s.liveBytes == 0 {
@@ -204,8 +204,8 @@ func (w *writer) buildFirstFrame(next *segment) (frame []byte, free []*segment) 
 	})
 	liveSegments = append(liveSegments, w.active.segmentRange, segmentRange{file: next.file, begin: w.position})
 	frame = appendSegments(newFrame(nil), liveSegments)
-	for _, l := range j.logs {
-		frame = appendBounds(frame, l.shard, l.durable)
+	for _, l := range wal.logs {
+		frame = appendBounds(frame, l.shard, l.durableBounds)
 	}
 	return frame, free
 }

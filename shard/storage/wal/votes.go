@@ -98,7 +98,7 @@ func (s *voteStore) close() error {
 	if s.db == nil {
 		return nil
 	}
-	return guardPanic(s.db.Close)
+	return callAndRecover(s.db.Close)
 }
 
 // Votes stores a replica's term and vote, and implements raft.StableStore. Raft sets a vote in two steps, but Votes
@@ -165,25 +165,25 @@ func createVotes(cfg Config) (id []byte, err error) {
 }
 
 // loadVotes reads the WAL's ID and the votes of all replicas.
-func (j *WAL) loadVotes() error {
-	path := filepath.Join(j.cfg.Dir, votesFile)
-	err := guardPanic(func() error {
-		db, err := openBolt(j.cfg.Dir, votesFile, bbolt.Options{ReadOnly: true})
+func (wal *WAL) loadVotes() error {
+	path := filepath.Join(wal.cfg.Dir, votesFile)
+	err := callAndRecover(func() error {
+		db, err := openBolt(wal.cfg.Dir, votesFile, bbolt.Options{ReadOnly: true})
 		if err != nil {
 			return err
 		}
 		defer func() { _ = db.Close() }() // opened for reading
-		j.votes.walID, err = db.Get([]byte(idKey))
+		wal.votes.walID, err = db.Get([]byte(idKey))
 		if err != nil {
 			return fmt.Errorf("write-ahead log ID: %w", err)
 		}
-		j.votes.initialValues = map[string][]byte{idKey: j.votes.walID}
-		for shard, l := range j.logs {
-			l.votes = &Votes{wal: j, key: voteKey(shard)}
+		wal.votes.initialValues = map[string][]byte{idKey: wal.votes.walID}
+		for shard, l := range wal.logs {
+			l.votes = &Votes{wal: wal, key: voteKey(shard)}
 			value, err := db.Get([]byte(l.votes.key))
 			if err == nil {
 				l.votes.vote, err = decodeVote(value)
-				j.votes.initialValues[l.votes.key] = value
+				wal.votes.initialValues[l.votes.key] = value
 			}
 			if err != nil {
 				return fmt.Errorf("vote for shard %d: %w", shard, err)
@@ -192,7 +192,7 @@ func (j *WAL) loadVotes() error {
 		return nil
 	})
 	if err != nil && !IsAccessError(err) {
-		return j.damageError(path, -1, "%v", err)
+		return wal.damageError(path, -1, "%v", err)
 	}
 	return err
 }
@@ -207,7 +207,7 @@ func (v *Votes) persist(to vote) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		defer v.wal.beginWrite(&v.wal.voteWrite)()
-		return guardPanic(func() error { return s.set([]byte(v.key), to.encode()) })
+		return callAndRecover(func() error { return s.set([]byte(v.key), to.encode()) })
 	}()
 	if err != nil {
 		v.wal.Fail(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.wal.cfg.Dir, err, failedWriteAdvice))

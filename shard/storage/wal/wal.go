@@ -18,7 +18,7 @@ import (
 type Config struct {
 	Dir    string
 	Shards int // number of logs, which are numbered from 0
-	// Rebuild is true if the replicas have had a log before. If the WAL has to be created now, their votes are
+	// RebuildIfMissing is true if the replicas have had a log before. If the WAL has to be created now, their votes are
 	// lost, so they must not vote until they are rebuilt. See Votes.Withheld.
 	Rebuild       bool
 	SegmentSize   int
@@ -37,13 +37,13 @@ type Config struct {
 // Until Close, one goroutine writes and one watches for write timeouts. A third creates a segment when one is
 // needed.
 type WAL struct {
-	health    // also holds the Config
-	votes     voteStore
-	logs      []*Log
-	closed    chan struct{}
-	closeOnce sync.Once
-	done      sync.WaitGroup
-	writer    *writer
+	writeMonitor // also holds the Config
+	votes        voteStore
+	logs         []*Log
+	closed       chan struct{}
+	closeOnce    sync.Once
+	done         sync.WaitGroup
+	writer       *writer
 
 	// mu guards the logs and the following fields. It is never held during a read, a write or an fsync.
 	mu        sync.Mutex
@@ -62,7 +62,7 @@ type writer struct {
 	sealed         []*segment         // the other live segments, oldest first
 	spare          []*segment         // unused segments that can be reused
 	pendingSegment chan segmentResult // delivers the segment that is being created; nil if there is none
-	lastFile       uint32             // highest file number so far
+	lastFileNumber uint32             // highest file number so far
 }
 
 // segment is an open segment file.
@@ -121,38 +121,38 @@ func Open(cfg Config) (*WAL, error) {
 		cfg.OnWrite = func(time.Duration, time.Duration) {}
 	}
 	if _, err := os.Stat(cfg.Dir); errors.Is(err, os.ErrNotExist) {
-		if err := create(cfg); err != nil {
+		if err := createEmptyWAL(cfg); err != nil {
 			return nil, fmt.Errorf("create write-ahead log %s: %w", cfg.Dir, err)
 		}
 	}
-	j := newWAL(cfg)
-	last, err := j.writer.load()
+	wal := newWAL(cfg)
+	last, err := wal.writer.load()
 	if err == nil {
-		err = j.writer.rewriteLastFrame(last)
+		err = wal.writer.rewriteLastFrame(last)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open write-ahead log %s: %w", cfg.Dir, err), j.writer.closeFiles())
+		return nil, errors.Join(fmt.Errorf("open write-ahead log %s: %w", cfg.Dir, err), wal.writer.closeFiles())
 	}
-	j.done.Go(j.writer.run)
-	j.done.Go(func() { j.watchWrites(cfg.WriteTimeout, j.closed) })
-	return j, nil
+	wal.done.Go(wal.writer.run)
+	wal.done.Go(func() { wal.watchWrites(cfg.WriteTimeout, wal.closed) })
+	return wal, nil
 }
 
 func newWAL(cfg Config) *WAL {
-	j := &WAL{
-		health: health{cfg: cfg, failed: make(chan struct{})}, votes: voteStore{dir: cfg.Dir},
+	wal := &WAL{
+		writeMonitor: writeMonitor{cfg: cfg, failed: make(chan struct{})}, votes: voteStore{dir: cfg.Dir},
 		closed: make(chan struct{}), nextBatch: newBatch(),
 	}
-	j.writer = &writer{wal: j, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	wal.writer = &writer{wal: wal, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	for shard := range cfg.Shards {
-		j.logs = append(j.logs, &Log{wal: j, shard: uint16(shard), progress: func() (uint64, uint64) { return 0, 0 }})
+		wal.logs = append(wal.logs, &Log{wal: wal, shard: uint16(shard), snapshotAndCommitIndexes: func() (uint64, uint64) { return 0, 0 }})
 	}
-	return j
+	return wal
 }
 
-// create builds an empty WAL in a temporary directory and renames that directory, so that the creation is atomic
-// even across a crash.
-func create(cfg Config) error {
+// createEmptyWAL builds an empty WAL in a temporary directory and renames that directory, so that the creation is
+// atomic even across a crash.
+func createEmptyWAL(cfg Config) error {
 	tmpCfg := cfg
 	tmpCfg.Dir += ".tmp"
 	if err := os.RemoveAll(tmpCfg.Dir); err != nil {
@@ -188,29 +188,29 @@ func create(cfg Config) error {
 }
 
 // Log returns the log of a shard's replica.
-func (j *WAL) Log(shard int) *Log { return j.logs[shard] }
+func (wal *WAL) Log(shard int) *Log { return wal.logs[shard] }
 
 // Close writes the pending entries and closes the files. The caller must not write afterwards. If the WAL has
 // failed, Close does not wait, because a write may be hung.
-func (j *WAL) Close() (err error) {
-	j.closeOnce.Do(func() {
-		close(j.closed)
-		if j.Failure() == nil {
-			j.done.Wait()
-			err = j.writer.closeFiles()
+func (wal *WAL) Close() (err error) {
+	wal.closeOnce.Do(func() {
+		close(wal.closed)
+		if wal.Failure() == nil {
+			wal.done.Wait()
+			err = wal.writer.closeFiles()
 			return
 		}
 		go func() {
-			j.done.Wait()
-			_ = j.writer.closeFiles() // The earlier failure is the error that matters.
+			wal.done.Wait()
+			_ = wal.writer.closeFiles() // The earlier failure is the error that matters.
 		}()
 	})
 	return err
 }
 
 func (w *writer) closeFiles() error {
-	j := w.wal
-	errs := []error{j.votes.close()}
+	wal := w.wal
+	errs := []error{wal.votes.close()}
 	for _, s := range slices.Concat(w.sealed, w.spare, []*segment{w.active}) {
 		if s != nil {
 			errs = append(errs, s.Close())
@@ -224,18 +224,18 @@ func (w *writer) closeFiles() error {
 
 // run writes batches until the WAL is closed or a write fails.
 func (w *writer) run() {
-	j := w.wal
+	wal := w.wal
 	defer close(w.ended)
 	spare := newBatch()
 	for closing := false; !closing; {
 		select {
 		case <-w.wake:
-		case <-j.closed:
+		case <-wal.closed:
 			closing = true // Write the remaining batches, then stop.
 		}
 		for b := w.swapBatch(spare); b != nil; b = w.swapBatch(spare) {
 			if err := w.write(b); err != nil {
-				j.fail(fmt.Errorf("cannot write to the write-ahead log in %s: %w. %s", j.cfg.Dir, err, failedWriteAdvice))
+				wal.fail(fmt.Errorf("cannot write to the write-ahead log in %s: %w. %s", wal.cfg.Dir, err, failedWriteAdvice))
 				return
 			}
 			spare = b
@@ -247,9 +247,9 @@ func (w *writer) run() {
 	}
 }
 
-func (j *WAL) wakeWriter() {
+func (wal *WAL) wakeWriter() {
 	select {
-	case j.writer.wake <- struct{}{}:
+	case wal.writer.wake <- struct{}{}:
 	default:
 	}
 }
@@ -257,10 +257,10 @@ func (j *WAL) wakeWriter() {
 // swapBatch returns the next batch to write, and resets spare to collect further appends. It returns nil if there
 // is nothing to write.
 func (w *writer) swapBatch(spare *batch) *batch {
-	j := w.wal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	b := j.nextBatch
+	wal := w.wal
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
+	b := wal.nextBatch
 	if b.isEmpty() {
 		return nil
 	}
@@ -276,17 +276,17 @@ func (w *writer) swapBatch(spare *batch) *batch {
 		freedBytes: spare.freedBytes,
 		done:       make(chan struct{}),
 	}
-	j.nextBatch = spare
+	wal.nextBatch = spare
 	return b
 }
 
 // write makes a batch durable and wakes its callers. The write timeout includes the time to switch to a new
 // segment.
 func (w *writer) write(b *batch) error {
-	j := w.wal
-	end := j.beginWrite(&j.frameWrite)
+	wal := w.wal
+	end := wal.beginWrite(&wal.frameWrite)
 	defer end()
-	if size := int64(len(b.frame)); w.active.usedBytes > 0 && w.active.usedBytes+size > int64(j.cfg.SegmentSize) {
+	if size := int64(len(b.frame)); w.active.usedBytes > 0 && w.active.usedBytes+size > int64(wal.cfg.SegmentSize) {
 		if err := w.rotate(); err != nil {
 			return err
 		}
@@ -295,15 +295,15 @@ func (w *writer) write(b *batch) error {
 	if err := w.writeFrame(b.frame); err != nil {
 		return err
 	}
-	w.publish(b, at)
+	w.recordDurableBatch(b, at)
 	close(b.done)
 	return nil
 }
 
 // writeFrame appends a frame to the active segment and fsyncs it.
 func (w *writer) writeFrame(frame []byte) error {
-	j := w.wal
-	frame = sealFrame(frame, j.votes.walID, w.position)
+	wal := w.wal
+	frame = sealFrame(frame, wal.votes.walID, w.position)
 	began := time.Now()
 	if _, err := w.active.WriteAt(frame, w.active.usedBytes); err != nil {
 		return err
@@ -313,31 +313,31 @@ func (w *writer) writeFrame(frame []byte) error {
 		return err
 	}
 	ended := time.Now()
-	j.cfg.OnWrite(ended.Sub(began), ended.Sub(written))
+	wal.cfg.OnWrite(ended.Sub(began), ended.Sub(written))
 	w.active.usedBytes += int64(len(frame))
 	w.position += uint64(len(frame))
 	return nil
 }
 
-// publish records where the batch's entries are on disk, and updates the live sizes of the segments and the durable
-// bounds of the logs. The batch was written at offset at of the active segment.
-func (w *writer) publish(b *batch, at int64) {
-	j := w.wal
-	j.mu.Lock()
-	defer j.mu.Unlock()
+// recordDurableBatch records where the batch's entries are on disk, and updates the live sizes of the segments and
+// the durable bounds of the logs. The batch was written at offset at of the active segment.
+func (w *writer) recordDurableBatch(b *batch, at int64) {
+	wal := w.wal
+	wal.mu.Lock()
+	defer wal.mu.Unlock()
 	for file, bytes := range b.freedBytes {
-		j.segments[file].liveBytes -= bytes
+		wal.segments[file].liveBytes -= bytes
 	}
 	for i := range b.entries {
 		e := &b.entries[i]
 		if e.log.recordExtent(e, diskExtent{w.active.file, uint32(at) + e.offset, e.size}) {
 			w.active.liveBytes += int64(e.size)
 			if e.entry == nil {
-				j.segments[e.copiedFrom.file].liveBytes -= int64(e.copiedFrom.size)
+				wal.segments[e.copiedFrom.file].liveBytes -= int64(e.copiedFrom.size)
 			}
 		}
 	}
 	for _, c := range b.bounds {
-		c.log.durable = c.bounds
+		c.log.durableBounds = c.bounds
 	}
 }

@@ -113,7 +113,7 @@ func signal(wake chan struct{}) {
 	}
 }
 
-// Call sends a request, and passes the response or an error to handler. Call assigns h.Call. The request may be
+// Call sends a request, and passes the response or an error to handler. Call assigns h.CallID. The request may be
 // held back for up to delay, so that it shares a write with other messages.
 func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration, handler ResponseHandler) {
 	c.mu.Lock()
@@ -163,7 +163,7 @@ func (c *Conn) enqueue(h Header, m Message) {
 	switch {
 	case c.closed.err != nil:
 	case frame != nil:
-		c.queue.addLarge(frame)
+		c.queue.addLongMessage(frame)
 	default:
 		c.queue.add(h, m)
 	}
@@ -183,7 +183,7 @@ func (c *Conn) wakeWriter(full bool) {
 // flush sends delayed frames.
 func (c *Conn) flush() {
 	c.mu.Lock()
-	c.queue.armed = false
+	c.queue.flushScheduled = false
 	c.mu.Unlock()
 	signal(c.wake)
 }
@@ -223,7 +223,7 @@ func (c *Conn) nextWrite(spare []byte) ([]byte, error) {
 	if c.closed.err != nil {
 		return nil, c.closed.err
 	}
-	return c.queue.next(spare), nil
+	return c.queue.takeNextWrite(spare), nil
 }
 
 // Request is a request from the peer. Its handler must call Respond or Reject on From.

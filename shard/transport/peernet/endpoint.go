@@ -142,10 +142,10 @@ var ErrHandshakeRejected = errors.New("handshake rejected")
 // Accept completes the handshake of an incoming connection whose Magic has already been read, and starts to serve
 // it. The connection's deadline limits the handshake. Accept closes the connection if it returns an error.
 func (e *Endpoint) Accept(nc net.Conn) error {
-	g, err := readHandshake(nc)
+	hello, err := readHandshake(nc)
 	if err == nil {
-		v := e.validateHandshake(nc, g)
-		_, err = nc.Write(g.encodeReply(v, e.processID))
+		v := e.validateHandshake(nc, hello)
+		_, err = nc.Write(hello.encodeReply(v, e.processID))
 		if err == nil && v != replyAccepted {
 			err = fmt.Errorf("%w: %s", ErrHandshakeRejected, rejectionMessages[v])
 		}
@@ -157,29 +157,29 @@ func (e *Endpoint) Accept(nc net.Conn) error {
 		_ = nc.Close()
 		return err
 	}
-	if g.purpose != purposeFrames {
-		return e.serveStream(nc, g)
+	if hello.purpose != purposeFrames {
+		return e.serveStream(nc, hello)
 	}
-	c := newConn(nc, g.self, false, &e.handlers)
-	c.processID = g.processID
+	c := newConn(nc, hello.sender, false, &e.handlers)
+	c.processID = hello.processID
 	return e.serveConn(c)
 }
 
 // validateHandshake decides whether to accept an incoming connection, and returns the reply to send.
-func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
+func (e *Endpoint) validateHandshake(nc net.Conn, hello handshake) handshakeReply {
 	name, _, _ := strings.Cut(e.cfg.Self, ".")
 	switch {
-	case g.format.CheckReadable(e.cfg.NewestFormat) != nil:
+	case hello.format.CheckReadable(e.cfg.NewestFormat) != nil:
 		return replyUnsupportedFormat
-	case g.cluster != e.cfg.Cluster:
+	case hello.cluster != e.cfg.Cluster:
 		return replyWrongCluster
-	case g.target != e.cfg.Self && g.target != name:
+	case hello.target != e.cfg.Self && hello.target != name:
 		return replyWrongNode
-	case g.self == "" && g.purpose != purposeFrames:
+	case hello.sender == "" && hello.purpose != purposeFrames:
 		return replyUnauthorized
-	case g.self != "" && e.cfg.CheckIdentity != nil && e.cfg.CheckIdentity(nc, g.self) != nil:
+	case hello.sender != "" && e.cfg.CheckIdentity != nil && e.cfg.CheckIdentity(nc, hello.sender) != nil:
 		return replyUnauthorized
-	case e.rejectDuplicate(nc, g.self, g.processID):
+	case e.rejectDuplicate(nc, hello.sender, hello.processID):
 		return replyDuplicateNode
 	}
 	return replyAccepted
@@ -187,14 +187,14 @@ func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 
 // serveStream starts the handler for a stream connection that another node has opened. It closes the connection if
 // it returns an error.
-func (e *Endpoint) serveStream(nc net.Conn, g handshake) error {
-	err := fmt.Errorf("%w: unknown connection type %d", ErrHandshakeRejected, g.purpose)
-	if g.purpose < numPurposes && e.streamHandlers[g.purpose] != nil {
+func (e *Endpoint) serveStream(nc net.Conn, hello handshake) error {
+	err := fmt.Errorf("%w: unknown connection type %d", ErrHandshakeRejected, hello.purpose)
+	if hello.purpose < numPurposes && e.streamHandlers[hello.purpose] != nil {
 		err = e.Go(func(ctx context.Context) {
 			defer func() { _ = nc.Close() }()
 			stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 			defer stop()
-			e.streamHandlers[g.purpose](nc, g.self, g.shard)
+			e.streamHandlers[hello.purpose](nc, hello.sender, hello.shard)
 		})
 	}
 	if err != nil {
@@ -278,7 +278,7 @@ func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard u
 		shard:     shard,
 		cluster:   e.cfg.Cluster,
 		target:    to,
-		self:      e.cfg.Self,
+		sender:    e.cfg.Self,
 		processID: e.processID,
 	}, deadline)
 	if !stop() && err == nil {

@@ -15,7 +15,7 @@ type Kind uint8
 const (
 	kindPing     Kind = iota + 1 // asks for a pong
 	kindPong                     // responds to a ping
-	kindFragment                 // part of a long message; Header.Call is the number of bytes still to come
+	kindFragment                 // part of a long message; Header.CallID is the number of bytes still to come
 
 	// KindResponse is the response to a request.
 	KindResponse
@@ -57,7 +57,7 @@ const (
 )
 
 var (
-	// ErrFrame is wrapped by errors about invalid data.
+	// ErrCorruptFrame is wrapped by errors about invalid data.
 	ErrFrame = errors.New("corrupt frame")
 
 	errTooLong     = fmt.Errorf("%w: too long", ErrFrame)
@@ -66,7 +66,7 @@ var (
 	errBadFragment = fmt.Errorf("%w: fragment of another message", ErrFrame)
 )
 
-// Header is the header of a frame. Call is the ID that matches a response to its request.
+// Header is the header of a frame. CallID is the ID that matches a response to its request.
 type Header struct {
 	Kind  Kind
 	Shard uint16
@@ -117,7 +117,7 @@ type Reader struct {
 	r            *bufio.Reader
 	lastFrameLen int    // bytes of the last frame that are still buffered in r
 	assembled    []byte // the fragments of the current long message received so far
-	missing      uint64 // bytes of the long message that have not arrived yet
+	missingBytes uint64 // bytes of the long message that have not arrived yet
 }
 
 // NewReader returns a Reader that reads frames from r.
@@ -182,7 +182,7 @@ func (f *Reader) readFrame() (h Header, body []byte, err error) {
 func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
 	size := uint64(len(fragment))
 	switch {
-	case size == 0 || h.Call > maxMessageLen || f.missing > 0 && f.missing != h.Call+size:
+	case size == 0 || h.Call > maxMessageLen || f.missingBytes > 0 && f.missingBytes != h.Call+size:
 		return nil, errBadFragment
 	case uint64(len(f.assembled))+size+h.Call < headerLen:
 		return nil, errTruncated
@@ -191,8 +191,8 @@ func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
 		f.assembled = slices.Grow(f.assembled, min(len(fragment)+int(h.Call), len(fragment)+4*have))
 	}
 	f.assembled = append(f.assembled, fragment...)
-	f.missing = h.Call
-	if f.missing > 0 {
+	f.missingBytes = h.Call
+	if f.missingBytes > 0 {
 		return nil, nil
 	}
 	whole := f.assembled

@@ -37,7 +37,7 @@ func TestFragmentsAreReassembled(t *testing.T) {
 	}
 }
 
-// A malformed frame causes ErrFrame, which is distinct from the normal end of a connection.
+// A malformed frame causes ErrCorruptFrame, which is distinct from the normal end of a connection.
 func TestDamagedFrames(t *testing.T) {
 	ping := Header{Kind: kindPing}.appendTo(nil, 0)
 	fragment := func(left uint64, content string) []byte {

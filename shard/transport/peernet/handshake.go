@@ -44,12 +44,12 @@ const (
 // that reaches a different node (because an address was reassigned) is closed before it carries a message. Its
 // format version applies to everything that follows, in both directions.
 type handshake struct {
-	format       format.Version
-	purpose      Purpose
-	shard        uint16
-	cluster      string // hex
-	target, self string
-	processID    uint16 // random; 0 for a router or an older release
+	format         format.Version
+	purpose        Purpose
+	shard          uint16
+	cluster        string // hex
+	target, sender string
+	processID      uint16 // random; 0 for a router or an older release
 }
 
 // handshakeReply is the accepting side's one-byte reply to a handshake. If the dialing side sent a process ID, a
@@ -75,8 +75,8 @@ var rejectionMessages = map[handshakeReply]string{
 }
 
 // clientHandshake performs the dialing side of the handshake, and returns the peer's process ID.
-func clientHandshake(c net.Conn, g handshake, deadline time.Time) (processID uint16, err error) {
-	b, err := g.encode()
+func clientHandshake(c net.Conn, hello handshake, deadline time.Time) (processID uint16, err error) {
+	b, err := hello.encode()
 	if err != nil {
 		return 0, err
 	}
@@ -114,44 +114,44 @@ func readHandshakeReply(r io.Reader) (processID uint16, err error) {
 	}
 }
 
-// encodeReply encodes the accepting side's reply to the handshake g.
-func (g handshake) encodeReply(v handshakeReply, processID uint16) []byte {
-	if v == replyAccepted && g.processID != 0 {
+// encodeReply encodes the accepting side's reply to the handshake h.
+func (h handshake) encodeReply(v handshakeReply, processID uint16) []byte {
+	if v == replyAccepted && h.processID != 0 {
 		return binary.BigEndian.AppendUint16([]byte{byte(replyAcceptedWithID)}, processID)
 	}
 	return []byte{byte(v)}
 }
 
-func (g handshake) encode() (b []byte, err error) {
-	cluster, err := hex.DecodeString(g.cluster)
-	if err != nil || len(cluster) != clusterIDLen || len(g.target) > 255 || len(g.self) > 255 {
-		return nil, fmt.Errorf("cannot encode handshake: cluster %q, from %q to %q", g.cluster, g.self, g.target)
+func (h handshake) encode() (b []byte, err error) {
+	cluster, err := hex.DecodeString(h.cluster)
+	if err != nil || len(cluster) != clusterIDLen || len(h.target) > 255 || len(h.sender) > 255 {
+		return nil, fmt.Errorf("cannot encode handshake: cluster %q, from %q to %q", h.cluster, h.sender, h.target)
 	}
 	b = append(b, Magic...)
-	b = append(b, byte(g.format), byte(g.purpose))
-	b = binary.BigEndian.AppendUint16(b, g.shard)
+	b = append(b, byte(h.format), byte(h.purpose))
+	b = binary.BigEndian.AppendUint16(b, h.shard)
 	b = append(b, cluster...)
-	b = append(b, byte(len(g.target)), byte(len(g.self)))
-	b = binary.BigEndian.AppendUint16(b, g.processID)
-	return append(append(b, g.target...), g.self...), nil
+	b = append(b, byte(len(h.target)), byte(len(h.sender)))
+	b = binary.BigEndian.AppendUint16(b, h.processID)
+	return append(append(b, h.target...), h.sender...), nil
 }
 
 // readHandshake reads a handshake whose magic has already been read. It reads nothing beyond the handshake. The two
 // one-byte name lengths bound its allocation.
-func readHandshake(r io.Reader) (g handshake, err error) {
+func readHandshake(r io.Reader) (hello handshake, err error) {
 	var fixed [handshakeLen - len(Magic)]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
-		return g, err
+		return hello, err
 	}
-	g.format = format.Version(fixed[0])
-	g.purpose = Purpose(fixed[1])
-	g.shard = binary.BigEndian.Uint16(fixed[2:])
-	g.cluster = hex.EncodeToString(fixed[4 : 4+clusterIDLen])
-	g.processID = binary.BigEndian.Uint16(fixed[22:])
+	hello.format = format.Version(fixed[0])
+	hello.purpose = Purpose(fixed[1])
+	hello.shard = binary.BigEndian.Uint16(fixed[2:])
+	hello.cluster = hex.EncodeToString(fixed[4 : 4+clusterIDLen])
+	hello.processID = binary.BigEndian.Uint16(fixed[22:])
 	names := make([]byte, int(fixed[20])+int(fixed[21]))
 	if _, err := io.ReadFull(r, names); err != nil {
-		return g, err
+		return hello, err
 	}
-	g.target, g.self = string(names[:fixed[20]]), string(names[fixed[20]:])
-	return g, nil
+	hello.target, hello.sender = string(names[:fixed[20]]), string(names[fixed[20]:])
+	return hello, nil
 }

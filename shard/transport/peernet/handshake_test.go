@@ -27,7 +27,7 @@ func TestHandshakeValidation(t *testing.T) {
 			{handshake{cluster: testCluster, target: "b"}, ""},
 			{handshake{format: format.FirstReleased, cluster: testCluster, target: "b"}, ""},
 			{handshake{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
-			{handshake{cluster: testCluster, target: "b", self: "a.1"}, ""},
+			{handshake{cluster: testCluster, target: "b", sender: "a.1"}, ""},
 			{handshake{cluster: strings.Repeat("b2", clusterIDLen), target: "b"}, "another cluster"},
 			{handshake{cluster: testCluster, target: "c"}, "a different node responds"},
 			{handshake{cluster: testCluster, target: "b.2"}, "a different node responds"},
@@ -47,7 +47,7 @@ func TestHandshakeValidation(t *testing.T) {
 }
 
 func TestHandshakeFixtures(t *testing.T) {
-	want := handshake{format: format.Newest, purpose: PurposeSnapshot, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
+	want := handshake{format: format.Newest, purpose: PurposeSnapshot, shard: 3, cluster: testCluster, target: "n1.12345678", sender: "n2"}
 	write := func() []byte {
 		b, err := want.encode()
 		check(t, err)
@@ -70,7 +70,7 @@ func dialTo(t *testing.T, n *memnet.Network, addr string) net.Conn {
 }
 
 func FuzzHandshake(f *testing.F) {
-	good, _ := handshake{shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}.encode()
+	good, _ := handshake{shard: 3, cluster: testCluster, target: "n1.12345678", sender: "n2"}.encode()
 	f.Add(good)
 	f.Add(good[:20])
 	f.Fuzz(func(t *testing.T, b []byte) {

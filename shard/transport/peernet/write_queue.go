@@ -13,33 +13,33 @@ const (
 
 // writeQueue holds the frames that are waiting to be written to a connection. It is not safe for concurrent use.
 type writeQueue struct {
-	frames        []byte      // encoded frames for the next write
-	largeMessages [][]byte    // messages to send in fragments, oldest first
-	largeBytes    int         // unsent bytes in largeMessages
-	writeSeq      uint64      // sequence number of the next write
-	timer         *time.Timer // sends delayed frames; nil until needed
-	armed         bool        // timer is running
+	frames           []byte      // encoded frames for the next write
+	longMessages     [][]byte    // messages to send in fragments, oldest first
+	longMessageBytes int         // unsent bytes in longMessages
+	writeSeq         uint64      // sequence number of the next write
+	timer            *time.Timer // sends delayed frames; nil until needed
+	flushScheduled   bool        // timer is running
 }
 
 // add adds a frame to the next write.
 func (q *writeQueue) add(h Header, m Message) { q.frames = AppendFrame(q.frames, h, m) }
 
-// addLarge queues an encoded frame whose body exceeds maxBodyLen, to be sent in fragments.
-func (q *writeQueue) addLarge(frame []byte) {
-	q.largeMessages = append(q.largeMessages, frame)
-	q.largeBytes += len(frame)
+// addLongMessage queues an encoded frame whose body exceeds maxBodyLen, to be sent in fragments.
+func (q *writeQueue) addLongMessage(frame []byte) {
+	q.longMessages = append(q.longMessages, frame)
+	q.longMessageBytes += len(frame)
 }
 
 // isFull reports whether the queue exceeds maxQueuedBytes.
 func (q *writeQueue) isFull() bool {
-	return len(q.frames) > maxQueuedBytes || q.largeBytes > maxQueuedBytes
+	return len(q.frames) > maxQueuedBytes || q.longMessageBytes > maxQueuedBytes
 }
 
-// next returns the data for the next write: all short frames, followed by one fragment of a long message. The queue
-// uses spare as its next buffer.
-func (q *writeQueue) next(spare []byte) []byte {
+// takeNextWrite returns the data for the next write: all short frames, followed by one fragment of a long message.
+// The queue uses spare as its next buffer.
+func (q *writeQueue) takeNextWrite(spare []byte) []byte {
 	b := q.frames
-	if len(q.largeMessages) > 0 {
+	if len(q.longMessages) > 0 {
 		b = q.appendFragment(b)
 	}
 	if len(b) > 0 {
@@ -52,14 +52,14 @@ func (q *writeQueue) next(spare []byte) []byte {
 // appendFragment appends the next fragment of the oldest long message to b, and removes that fragment from the
 // queue.
 func (q *writeQueue) appendFragment(b []byte) []byte {
-	rest := q.largeMessages[0]
+	rest := q.longMessages[0]
 	fragment := rest[:min(len(rest), maxBodyLen)]
 	rest = rest[len(fragment):]
-	q.largeBytes -= len(fragment)
-	q.largeMessages[0] = rest
+	q.longMessageBytes -= len(fragment)
+	q.longMessages[0] = rest
 	if len(rest) == 0 {
-		q.largeMessages[0] = nil
-		q.largeMessages = q.largeMessages[1:]
+		q.longMessages[0] = nil
+		q.longMessages = q.longMessages[1:]
 	}
 	header := Header{Kind: kindFragment, Call: uint64(len(rest))}
 	return append(header.appendTo(b, len(fragment)), fragment...)
@@ -68,10 +68,10 @@ func (q *writeQueue) appendFragment(b []byte) []byte {
 // scheduleFlush calls send at the next wall-clock multiple of delay, unless a call is already scheduled. That time
 // is the same for all connections, so one wake-up of the process serves many of them.
 func (q *writeQueue) scheduleFlush(delay time.Duration, send func()) {
-	if q.armed {
+	if q.flushScheduled {
 		return
 	}
-	q.armed = true
+	q.flushScheduled = true
 	wait := delay - time.Duration(time.Now().UnixNano())%delay
 	if q.timer != nil {
 		q.timer.Reset(wait)
@@ -82,7 +82,7 @@ func (q *writeQueue) scheduleFlush(delay time.Duration, send func()) {
 
 // discard drops the queued frames and stops the timer.
 func (q *writeQueue) discard() {
-	q.frames, q.largeMessages = nil, nil
+	q.frames, q.longMessages = nil, nil
 	if q.timer != nil {
 		q.timer.Stop()
 	}

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// maxHandshakes limits the connections whose handshake is in progress. The limit is high, because legitimate
+	// maxPendingHandshakes limits the connections whose handshake is in progress. The limit is high, because legitimate
 	// nodes are also rejected when it is reached.
-	maxHandshakes = 4096
+	maxPendingHandshakes = 4096
 
 	// maxAcceptPause bounds the pause after a failed Accept, for instance when
 	// the process has too many open files.
@@ -74,7 +74,7 @@ func Open(cfg Config) (*Port, error) {
 		listener:       l,
 		httpQueue:      newConnQueue(l.Addr()),
 		rejectLog:      rejectlog.NewLog(cfg.Log),
-		handshakeSlots: make(chan struct{}, maxHandshakes),
+		handshakeSlots: make(chan struct{}, maxPendingHandshakes),
 		rejections: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_peer_refused_total",
 			Help: "Connections and requests rejected on the peer port. Values of `why`: `silent` (the client sent nothing), `unknown` (unknown protocol), `greeting` (meant for another node or cluster), `busy` (too many connections) and `request` (invalid request).",
@@ -102,8 +102,8 @@ func (p *Port) JoinCluster(cluster string, endpoint *peernet.Endpoint) {
 
 // ClusterID returns the ID of the cluster, or an empty string until the cluster has formed.
 func (p *Port) ClusterID() string {
-	if j := p.membership.Load(); j != nil {
-		return j.cluster
+	if joined := p.membership.Load(); joined != nil {
+		return joined.cluster
 	}
 	return ""
 }
@@ -182,11 +182,11 @@ func (p *Port) routeHTTP(c *trackedConn) {
 // routePeernet passes c to the peernet endpoint, and returns a result like route. It rejects c until the cluster
 // has formed, because there is no endpoint before that.
 func (p *Port) routePeernet(c *trackedConn) (rejectReason string) {
-	j := p.membership.Load()
-	if j == nil {
+	joined := p.membership.Load()
+	if joined == nil {
 		return "greeting"
 	}
-	err := j.endpoint.Accept(c)
+	err := joined.endpoint.Accept(c)
 	switch {
 	case err == nil:
 		return ""
@@ -216,8 +216,8 @@ func (p *Port) Close() {
 		_ = p.listener.Close()
 		_ = p.httpQueue.Close()
 		p.conns.closeAll()
-		if j := p.membership.Load(); j != nil {
-			j.endpoint.Close()
+		if joined := p.membership.Load(); joined != nil {
+			joined.endpoint.Close()
 		}
 		p.done.Wait()
 	})

@@ -126,7 +126,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 		p := openTestPort(t, n, "b")
 		defer p.Close()
 		var open []net.Conn
-		for range maxHandshakes {
+		for range maxPendingHandshakes {
 			open = append(open, dialTo(t, n, "b", nil))
 		}
 		waitClosed(t, dialTo(t, n, "b", nil))

@@ -38,10 +38,10 @@ const (
 	flagNoBackoff // raft.AppendEntriesResponse.NoRetryBackoff
 )
 
-// appendRequest encodes a raft.AppendEntriesRequest as a peernet.Message.
-type appendRequest raft.AppendEntriesRequest
+// appendEntriesMessage encodes a raft.AppendEntriesRequest as a peernet.Message.
+type appendEntriesMessage raft.AppendEntriesRequest
 
-func (r *appendRequest) Size() int {
+func (r *appendEntriesMessage) Size() int {
 	n := appendHeaderLen
 	for _, l := range r.Entries {
 		n += entryHeaderLen + len(l.Data) + len(l.Extensions)
@@ -49,7 +49,7 @@ func (r *appendRequest) Size() int {
 	return n
 }
 
-func (r *appendRequest) AppendTo(b []byte) []byte {
+func (r *appendEntriesMessage) AppendTo(b []byte) []byte {
 	b = appendUint64s(b, r.Term, r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex)
 	for _, l := range r.Entries {
 		b = appendUint64s(b, l.Index, l.Term)
@@ -63,7 +63,7 @@ func (r *appendRequest) AppendTo(b []byte) []byte {
 
 // isHeartbeat reports whether a request has no other purpose than to show that the leader is
 // alive.
-func (r *appendRequest) isHeartbeat() bool { return r.PrevLogEntry == 0 && len(r.Entries) == 0 }
+func (r *appendEntriesMessage) isHeartbeat() bool { return r.PrevLogEntry == 0 && len(r.Entries) == 0 }
 
 func appendUint64s(b []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {

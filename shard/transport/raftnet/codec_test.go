@@ -19,10 +19,10 @@ var sampleRequests = []struct {
 	message peernet.Message
 	command any
 }{
-	{peernet.KindAppend, &appendRequest{Term: 3}, &raft.AppendEntriesRequest{RPCHeader: fromB, Term: 3}},
+	{peernet.KindAppend, &appendEntriesMessage{Term: 3}, &raft.AppendEntriesRequest{RPCHeader: fromB, Term: 3}},
 	{
 		peernet.KindAppend,
-		&appendRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 1 << 40, Entries: []*raft.Log{
+		&appendEntriesMessage{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 1 << 40, Entries: []*raft.Log{
 			{Index: 5, Term: 3, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("more")}, {Index: 6, Term: 3, Data: []byte("x")},
 		}},
 		&raft.AppendEntriesRequest{
@@ -70,7 +70,7 @@ func FuzzRequests(f *testing.F) {
 		f.Add(byte(s.kind), s.message.AppendTo(nil))
 	}
 	f.Add(byte(peernet.KindResponse), response{1, 2, 3}.AppendTo(nil))
-	f.Add(byte(peernet.KindInstallSnapshot), installRequest{&raft.InstallSnapshotRequest{Term: 1, Size: 10, Configuration: []byte("c")}}.AppendTo(nil))
+	f.Add(byte(peernet.KindInstallSnapshot), installSnapshotMessage{&raft.InstallSnapshotRequest{Term: 1, Size: 10, Configuration: []byte("c")}}.AppendTo(nil))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		var command any
 		var err error
@@ -80,7 +80,7 @@ func FuzzRequests(f *testing.F) {
 			case peernet.KindResponse:
 				command, err = decodeResponse(body)
 			case peernet.KindInstallSnapshot:
-				command, err = decodeInstall(body, fromB)
+				command, err = decodeInstallSnapshot(body, fromB)
 			default:
 				command, err = decodeRequest(k, body, fromB)
 			}
@@ -93,9 +93,9 @@ func FuzzRequests(f *testing.F) {
 		case response:
 			again = c.AppendTo(nil)
 		case *raft.AppendEntriesRequest:
-			again = (*appendRequest)(c).AppendTo(nil)
+			again = (*appendEntriesMessage)(c).AppendTo(nil)
 		case *raft.InstallSnapshotRequest:
-			again = installRequest{c}.AppendTo(nil)
+			again = installSnapshotMessage{c}.AppendTo(nil)
 		default: // unknown flags of votes are dropped
 			return
 		}

@@ -28,18 +28,18 @@ const (
 //	version 8, term 8, last index 8, last term 8, configuration index 8, snapshot size 8,
 //	then the configuration up to the end of the frame
 
-// installRequest encodes a raft.InstallSnapshotRequest as a peernet.Message.
-type installRequest struct{ *raft.InstallSnapshotRequest }
+// installSnapshotMessage encodes a raft.InstallSnapshotRequest as a peernet.Message.
+type installSnapshotMessage struct{ *raft.InstallSnapshotRequest }
 
-func (r installRequest) Size() int { return 48 + len(r.Configuration) }
+func (r installSnapshotMessage) Size() int { return 48 + len(r.Configuration) }
 
-func (r installRequest) AppendTo(b []byte) []byte {
+func (r installSnapshotMessage) AppendTo(b []byte) []byte {
 	b = appendUint64s(b, uint64(r.SnapshotVersion), r.Term, r.LastLogIndex, r.LastLogTerm)
 	b = appendUint64s(b, r.ConfigurationIndex, uint64(r.InstallSnapshotRequest.Size))
 	return append(b, r.Configuration...)
 }
 
-func decodeInstall(body []byte, from raft.RPCHeader) (*raft.InstallSnapshotRequest, error) {
+func decodeInstallSnapshot(body []byte, from raft.RPCHeader) (*raft.InstallSnapshotRequest, error) {
 	d := decoder{b: body}
 	r := &raft.InstallSnapshotRequest{
 		RPCHeader: from, SnapshotVersion: raft.SnapshotVersion(d.u64()),
@@ -66,7 +66,7 @@ func (t *Transport) InstallSnapshot(
 	defer stop()
 	timeout := t.net.cfg.Timeout
 	out := bufio.NewWriterSize(idleTimeoutConn{nc, timeout}, snapshotBufferSize)
-	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstallSnapshot, Shard: t.shard}, installRequest{req}))
+	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstallSnapshot, Shard: t.shard}, installSnapshotMessage{req}))
 	if err == nil {
 		_, err = io.CopyN(out, data, req.Size)
 	}
@@ -154,7 +154,7 @@ func (n *Net) installSnapshot(nc net.Conn, r *peernet.Reader, from raft.ServerID
 	if err != nil {
 		return response{}, err
 	}
-	req, err := decodeInstall(body, rpcHeader(from))
+	req, err := decodeInstallSnapshot(body, rpcHeader(from))
 	if err != nil {
 		return response{}, err
 	}

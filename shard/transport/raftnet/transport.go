@@ -136,7 +136,7 @@ type RPCFilter interface {
 	WaitSynced() error
 }
 
-// Transport returns a new transport for a shard, which passes incoming requests to Raft through out. The filter may
+// NewTransport returns a new transport for a shard, which passes incoming requests to Raft through out. The filter may
 // be nil. The caller must call Run.
 func (n *Net) Transport(shard uint16, out chan raft.RPC, filter RPCFilter) *Transport {
 	t := &Transport{
@@ -258,7 +258,7 @@ func (t *Transport) conn(id raft.ServerID, wait bool) (*peernet.Conn, error) {
 
 // roundTrip sends a Raft request to a server and waits for the response.
 func (t *Transport) roundTrip(id raft.ServerID, k peernet.Kind, m peernet.Message) (response, error) {
-	r, isAppend := m.(*appendRequest)
+	r, isAppend := m.(*appendEntriesMessage)
 	isHeartbeat := isAppend && r.isHeartbeat()
 	delay := time.Duration(0)
 	if isHeartbeat {
@@ -305,7 +305,7 @@ func (*Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft
 func (t *Transport) AppendEntries(
 	id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	a, err := t.roundTrip(id, peernet.KindAppend, (*appendRequest)(req))
+	a, err := t.roundTrip(id, peernet.KindAppend, (*appendEntriesMessage)(req))
 	resp.Term, resp.LastLog = a.term, a.lastIndex
 	resp.Success = a.flags&flagYes != 0
 	resp.NoRetryBackoff = a.flags&flagNoBackoff != 0
