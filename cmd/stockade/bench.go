@@ -23,19 +23,19 @@ type benchCommand struct {
 	cfg      bench.Config
 	arrivals string
 	quiet    bool
-	files    []resultFile
+	files    []reportFile
 }
 
-// resultFile is a report file that a flag of "stockade bench" can request. The file is opened before the run, so
+// reportFile is a report file that a flag of "stockade bench" can request. The file is opened before the run, so
 // that an unwritable path fails immediately. An existing file keeps its content until the run has a result.
-type resultFile struct {
+type reportFile struct {
 	flag, usage string
 	write       func(io.Writer, *bench.Result) error
 	file        *os.File // Nil if the flag was not given.
 }
 
 func newBenchCommand() *cobra.Command {
-	b := &benchCommand{cfg: bench.DefaultConfig(), files: []resultFile{
+	b := &benchCommand{cfg: bench.DefaultConfig(), files: []reportFile{
 		{flag: "html", usage: "write an HTML report with charts to `FILE`", write: report.WriteHTML},
 		{flag: "csv", usage: "write per-second results as CSV to `FILE`", write: report.WriteCSV},
 		{flag: "result", usage: "write the result as JSON to `FILE`", write: writeResultJSON},
@@ -204,7 +204,7 @@ type benchProgress struct {
 	out           io.Writer
 	quiet         bool
 	lastPrintedAt time.Duration // The elapsed time of the current phase at the last line.
-	lineOpen      bool          // True once a line without a final newline is on the terminal.
+	needsNewline  bool          // True once a line without a final newline is on the terminal.
 }
 
 const benchProgressInterval = 10 * time.Second
@@ -221,10 +221,10 @@ func (v *benchProgress) show(l bench.Progress) {
 	if l.Window.P50 > 0 { // Latencies exist only if a request was accepted.
 		line += fmt.Sprintf(", p50 %.2f ms, p99 %.2f, p99.9 %.2f", l.Window.P50, l.Window.P99, l.Window.P999)
 	}
-	line += formatOtherOutcomes(&l.Window)
+	line += formatUnsuccessfulOutcomes(&l.Window)
 	if isTerminal(v.out) {
 		fmt.Fprintf(v.out, "\r\x1b[K%s", line)
-		v.lineOpen = true
+		v.needsNewline = true
 		return
 	}
 	if l.Elapsed < v.lastPrintedAt { // The next phase has begun.
@@ -236,8 +236,8 @@ func (v *benchProgress) show(l bench.Progress) {
 	}
 }
 
-// formatOtherOutcomes lists how many requests in a measurement window had each outcome other than "accepted".
-func formatOtherOutcomes(w *bench.Window) (text string) {
+// formatUnsuccessfulOutcomes lists how many requests in a measurement window had each outcome other than "accepted".
+func formatUnsuccessfulOutcomes(w *bench.Window) (text string) {
 	for _, o := range []bench.Outcome{bench.SoldOut, bench.Rejected, bench.NotExecuted, bench.Unknown, bench.GaveUp} {
 		if n := w.Outcomes[o.String()]; n > 0 {
 			text += fmt.Sprintf(", %d %s", n, strings.ReplaceAll(o.String(), "_", " "))
@@ -248,7 +248,7 @@ func formatOtherOutcomes(w *bench.Window) (text string) {
 
 // finishLine ends the progress line on a terminal with a newline.
 func (v *benchProgress) finishLine() {
-	if v.lineOpen {
+	if v.needsNewline {
 		fmt.Fprintln(v.out)
 	}
 }

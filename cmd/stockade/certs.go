@@ -44,7 +44,7 @@ files to all machines.
   stockade certs create certs
   stockade certs add-authority certs`,
 	}
-	cmd.AddCommand(withMakeSynonym(newCertsCreateCommand)...)
+	cmd.AddCommand(newCreateAndMakeCommands(newCertsCreateCommand)...)
 	cmd.AddCommand(
 		newAuthorityCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).Renew),
 		markDestructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),

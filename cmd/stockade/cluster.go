@@ -38,14 +38,14 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
   stockade cluster remove b --wait
   stockade cluster replace c`,
 	}
-	cmd.AddCommand(newMembersCommands()...)
+	cmd.AddCommand(newNodeAdminCommands()...)
 	cmd.AddCommand(newSalesCommands()...)
 	cmd.AddCommand(newClusterSetCommand(), newSplitCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
 	return cmd
 }
 
-// newMembersCommands returns the "stockade cluster" subcommands that show or change nodes and shard leadership.
-func newMembersCommands() []*cobra.Command {
+// newNodeAdminCommands returns the "stockade cluster" subcommands that show or change nodes and shard leadership.
+func newNodeAdminCommands() []*cobra.Command {
 	nodeCommand := func(use, short, long, method, action string) *cobra.Command {
 		return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
 			return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
@@ -195,9 +195,9 @@ func showOperations(w io.Writer, pending *api.Operations) {
 // operationsProgress prints the progress of pending cluster operations across several polls. It measures the
 // remaining work in percent of one operation, so an operation that has not started counts as 100.
 type operationsProgress struct {
-	lastLines []string  // The lines that described the previous poll.
-	peakWork  int       // The remaining work from which progress is measured.
-	peakAt    time.Time // When peakWork was recorded.
+	lastLines    []string  // The lines that described the previous poll.
+	baselineWork int       // The remaining work from which progress is measured.
+	baselineAt   time.Time // When baselineWork was recorded.
 }
 
 // show prints the lines that are new since the previous call, and an estimate of the remaining time.
@@ -218,11 +218,11 @@ func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time
 			fmt.Fprintln(w, "- "+line)
 		}
 	}
-	if work >= p.peakWork || work == 0 { // There is no progress to base an estimate on.
-		p.peakWork = work
-		p.peakAt = now
+	if work >= p.baselineWork || work == 0 { // There is no progress to base an estimate on.
+		p.baselineWork = work
+		p.baselineAt = now
 	} else if !slices.Equal(lines, p.lastLines) {
-		remaining := now.Sub(p.peakAt) * time.Duration(work) / time.Duration(p.peakWork-work)
+		remaining := now.Sub(p.baselineAt) * time.Duration(work) / time.Duration(p.baselineWork-work)
 		fmt.Fprintf(w, "%s pending, about %v remaining\n", formatCount(len(pending), "operation"), remaining.Round(time.Second))
 	}
 	p.lastLines = lines

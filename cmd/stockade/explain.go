@@ -86,11 +86,11 @@ func searchExplanations(all []api.Explanation, typed string) []api.Explanation {
 // formatExplanation formats the explanation of an error code as plain text, wrapped to width.
 func formatExplanation(e api.Explanation, width int) string {
 	var b strings.Builder
-	b.WriteString(wrap("", e.Code+" (HTTP "+strconv.Itoa(e.Status)+"): "+e.Title, width) + "\n")
+	b.WriteString(wrapText("", e.Code+" (HTTP "+strconv.Itoa(e.Status)+"): "+e.Title, width) + "\n")
 	for _, part := range []struct{ head, text string }{
 		{"What happened", e.What}, {"Was anything changed?", e.Done}, {"Should you retry?", e.Retry}, {"What to do", e.Do},
 	} {
-		b.WriteString(part.head + "\n" + wrap("  ", part.text, width))
+		b.WriteString(part.head + "\n" + wrapText("  ", part.text, width))
 	}
 	return b.String()
 }

@@ -57,8 +57,8 @@ func FuzzServerDocument(f *testing.F) {
 		if errors.As(err, &p) && p.Code != "invalid-request" && !strings.HasSuffix(errorTranslator{flags: flags}.formatProblem(p), "(stockade explain "+p.Code+")") {
 			t.Errorf("the error message is %q, want it to end with the explain command", errorTranslator{flags: flags}.formatProblem(p))
 		}
-		if !json.Valid(encodeProblem(translatedError{retryKey: "k", err: err})) || !json.Valid(encodeProblem(err)) {
-			t.Errorf("the problem document is not valid JSON: %s", encodeProblem(translatedError{retryKey: "k", err: err}))
+		if !json.Valid(encodeProblem(translatedError{idempotencyKey: "k", err: err})) || !json.Valid(encodeProblem(err)) {
+			t.Errorf("the problem document is not valid JSON: %s", encodeProblem(translatedError{idempotencyKey: "k", err: err}))
 		}
 	})
 }

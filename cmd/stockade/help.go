@@ -17,23 +17,23 @@ import (
 
 // Widths of help text, in columns.
 const (
-	defaultWidth = 80  // Used if the output is not a terminal.
-	minWidth     = 40  // pflag does not wrap to fewer columns.
-	maxWidth     = 120 // Longer lines are hard to read.
+	defaultTextWidth = 80  // Used if the output is not a terminal.
+	minTextWidth     = 40  // pflag does not wrap to fewer columns.
+	maxTextWidth     = 120 // Longer lines are hard to read.
 )
 
 // textWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w writes to.
 func textWidth(w io.Writer) int {
 	width, err := strconv.Atoi(os.Getenv("COLUMNS"))
 	if err != nil || width <= 0 {
-		width = defaultWidth
+		width = defaultTextWidth
 		if file, ok := w.(*os.File); ok {
 			if columns, _, err := term.GetSize(int(file.Fd())); err == nil && columns > 0 {
 				width = columns
 			}
 		}
 	}
-	return min(max(width, minWidth), maxWidth)
+	return min(max(width, minTextWidth), maxTextWidth)
 }
 
 // printHelp prints a command's help in cobra's layout, wrapped to the width of the output. Usage lines and examples
@@ -51,7 +51,7 @@ func printHelp(cmd *cobra.Command, _ []string) {
 	if cmd.HasAvailableSubCommands() {
 		usage += "\n  " + cmd.CommandPath() + " [command]"
 	}
-	b.WriteString(reflow(cmp.Or(cmd.Long, cmd.Short), width))
+	b.WriteString(reflowDescription(cmp.Or(cmd.Long, cmd.Short), width))
 	section("Usage:", usage)
 	section("Examples:", cmd.Example)
 	for _, group := range cmd.Groups() {
@@ -61,7 +61,7 @@ func printHelp(cmd *cobra.Command, _ []string) {
 	section("Flags:", formatFlagList(cmd.LocalFlags(), width))
 	section("Global Flags:", formatFlagList(cmd.InheritedFlags(), width))
 	if cmd.HasAvailableSubCommands() {
-		b.WriteString("\n" + wrap("", `Use "`+cmd.CommandPath()+` [command] --help" for more information about a command.`, width))
+		b.WriteString("\n" + wrapText("", `Use "`+cmd.CommandPath()+` [command] --help" for more information about a command.`, width))
 	}
 	fmt.Fprint(out, b.String())
 }
@@ -71,23 +71,23 @@ func formatCommandList(parent *cobra.Command, groupID string, width int) string 
 	var b strings.Builder
 	for _, sub := range parent.Commands() {
 		if !sub.Hidden && sub.GroupID == groupID {
-			b.WriteString(wrap(fmt.Sprintf("  %-*s  ", sub.NamePadding(), sub.Name()), sub.Short, width))
+			b.WriteString(wrapText(fmt.Sprintf("  %-*s  ", sub.NamePadding(), sub.Name()), sub.Short, width))
 		}
 	}
 	return b.String()
 }
 
-// flagColumn matches a line of pflag's list up to the description.
-var flagColumn = regexp.MustCompile(`^.*  `)
+// flagPrefixPattern matches a line of pflag's list up to the description.
+var flagPrefixPattern = regexp.MustCompile(`^.*  `)
 
 // formatFlagList formats flags with their descriptions, wrapped to width.
 func formatFlagList(flags *pflag.FlagSet, width int) string {
 	var b strings.Builder
 	for line := range strings.Lines(flags.FlagUsagesWrapped(width)) {
 		line = strings.TrimRight(line, " \n")
-		if column := flagColumn.FindString(line); len(line) > width {
+		if column := flagPrefixPattern.FindString(line); len(line) > width {
 			// pflag stops wrapping a description at the first word that is wider than its column, such as a URL.
-			b.WriteString(wrap(column, line[len(column):], width))
+			b.WriteString(wrapText(column, line[len(column):], width))
 		} else {
 			b.WriteString(line + "\n")
 		}
@@ -95,16 +95,16 @@ func formatFlagList(flags *pflag.FlagSet, width int) string {
 	return b.String()
 }
 
-// listMarker matches the start of a list item in a command's description.
-var listMarker = regexp.MustCompile(`^  (-|\d\.) `)
+// listMarkerPattern matches the start of a list item in a command's description.
+var listMarkerPattern = regexp.MustCompile(`^  (-|\d\.) `)
 
-// reflow wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "  1. ", and
+// reflowDescription wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "  1. ", and
 // its other lines are aligned with its text. All other indented lines are kept as they are.
-func reflow(text string, width int) string {
+func reflowDescription(text string, width int) string {
 	var b strings.Builder
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for len(lines) > 0 {
-		marker := listMarker.FindString(lines[0])
+		marker := listMarkerPattern.FindString(lines[0])
 		if marker == "" && !hasIndent(lines[0], 0) {
 			b.WriteString(lines[0] + "\n")
 			lines = lines[1:]
@@ -114,7 +114,7 @@ func reflow(text string, width int) string {
 		for end < len(lines) && hasIndent(lines[end], len(marker)) {
 			end++
 		}
-		b.WriteString(wrap(marker, strings.Join(lines[:end], " ")[len(marker):], width))
+		b.WriteString(wrapText(marker, strings.Join(lines[:end], " ")[len(marker):], width))
 		lines = lines[end:]
 	}
 	return b.String()
@@ -126,9 +126,9 @@ func hasIndent(line string, indent int) bool {
 	return text != "" && len(line)-len(text) == indent
 }
 
-// wrap breaks text into lines of at most width columns. The first line starts with prefix, and the others are indented
+// wrapText breaks text into lines of at most width columns. The first line starts with prefix, and the others are indented
 // to match. A word that is too long for a line is not split.
-func wrap(prefix, text string, width int) string {
+func wrapText(prefix, text string, width int) string {
 	var b strings.Builder
 	indent := utf8.RuneCountInString(prefix)
 	column := indent

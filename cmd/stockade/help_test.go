@@ -27,7 +27,7 @@ func unwrappableLines(c *cobra.Command) []string {
 	fixed := strings.Split(c.Example, "\n")
 	inList := false
 	for line := range strings.SplitSeq(c.Long, "\n") {
-		inList = listMarker.MatchString(line) || inList && line != ""
+		inList = listMarkerPattern.MatchString(line) || inList && line != ""
 		if !inList && !hasIndent(line, 0) {
 			fixed = append(fixed, line)
 		}
@@ -38,7 +38,7 @@ func unwrappableLines(c *cobra.Command) []string {
 func TestHelpIsWrapped(t *testing.T) {
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		args := strings.Fields(c.CommandPath() + " --help")[1:]
-		words := strings.Fields(outputAtWidth(t, maxWidth, args...))
+		words := strings.Fields(outputAtWidth(t, maxTextWidth, args...))
 		fixed := unwrappableLines(c)
 		for _, width := range []int{60, 80, 100} {
 			help := outputAtWidth(t, width, args...)
@@ -46,7 +46,7 @@ func TestHelpIsWrapped(t *testing.T) {
 			for _, line := range lines {
 				// The lines that cannot be wrapped must fit the default width, except in cobra's own text.
 				exempt := (slices.Contains(fixed, line) || strings.HasPrefix(line, "  "+c.CommandPath())) &&
-					(width < defaultWidth || strings.Contains(c.CommandPath(), "completion"))
+					(width < defaultTextWidth || strings.Contains(c.CommandPath(), "completion"))
 				if !exempt && utf8.RuneCountInString(line) > width || strings.HasSuffix(line, " ") {
 					t.Errorf("%s at %d columns: line is too long or ends with a space: %q", c.CommandPath(), width, line)
 				}
@@ -57,7 +57,7 @@ func TestHelpIsWrapped(t *testing.T) {
 				}
 			}
 			if !slices.Equal(strings.Fields(help), words) {
-				t.Errorf("%s at %d columns: the words differ from those at %d columns", c.CommandPath(), width, maxWidth)
+				t.Errorf("%s at %d columns: the words differ from those at %d columns", c.CommandPath(), width, maxTextWidth)
 			}
 			checkHelpLists(t, c, help)
 		}
@@ -92,7 +92,7 @@ func TestExplainIsWrapped(t *testing.T) {
 }
 
 func TestTextWidth(t *testing.T) {
-	for columns, want := range map[string]int{"": 80, "wide": 80, "0": 80, "-5": 80, "72": 72, "10": minWidth, "500": maxWidth} {
+	for columns, want := range map[string]int{"": 80, "wide": 80, "0": 80, "-5": 80, "72": 72, "10": minTextWidth, "500": maxTextWidth} {
 		t.Setenv("COLUMNS", columns)
 		if got := textWidth(io.Discard); got != want {
 			t.Errorf("COLUMNS=%q gives width %d, want %d", columns, got, want)
@@ -121,7 +121,7 @@ five six.
   a command that is longer than the width
 Last.
 `
-	if got := reflow(text, 19); got != want {
+	if got := reflowDescription(text, 19); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -121,9 +121,9 @@ func (t errorTranslator) retryFlags() string {
 
 // translatedError wraps an error with a message that uses the flags and arguments of the failed command.
 type translatedError struct {
-	err      error
-	message  string
-	retryKey string // The generated idempotency key that makes a retry safe, or "".
+	err            error
+	message        string
+	idempotencyKey string // The generated idempotency key that makes a retry safe, or "".
 }
 
 // Error implements error.
@@ -187,8 +187,8 @@ func encodeProblem(err error) []byte {
 	var t translatedError
 	var line bytes.Buffer
 	if errors.As(err, &p) && json.Compact(&line, p.Document) == nil {
-		if errors.As(err, &t) && t.retryKey != "" {
-			return append(line.Bytes()[:line.Len()-1], `,"idempotency_key":"`+t.retryKey+`"}`...)
+		if errors.As(err, &t) && t.idempotencyKey != "" {
+			return append(line.Bytes()[:line.Len()-1], `,"idempotency_key":"`+t.idempotencyKey+`"}`...)
 		}
 		return line.Bytes()
 	}

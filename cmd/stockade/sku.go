@@ -396,9 +396,9 @@ On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
 // listPageSize is the number of items that list commands request per page. It is the API's maximum.
 const listPageSize = 1000
 
-// listTimeout is the timeout for one page of a list. It is longer than the API's default, because the node reads
+// listPageTimeout is the timeout for one page of a list. It is longer than the API's default, because the node reads
 // each SKU of the page from all shards.
-const listTimeout = 10 * time.Second
+const listPageTimeout = 10 * time.Second
 
 func newSKUListCommand() *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
@@ -423,7 +423,7 @@ func printAllPages[T any](cmd *cobra.Command, path string, query map[string]stri
 	if err != nil {
 		return err
 	}
-	header := map[string]string{"X-Timeout-Ms": strconv.FormatInt(listTimeout.Milliseconds(), 10)}
+	header := map[string]string{"X-Timeout-Ms": strconv.FormatInt(listPageTimeout.Milliseconds(), 10)}
 	var all []T
 	for more := true; more; {
 		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodGet, Path: path, Query: query, Header: header})

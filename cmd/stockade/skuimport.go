@@ -284,7 +284,7 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	for _, i := range rows {
 		body = im.File.Rows[i].AppendJSON(body, im.RecordsInventoryCounts)
 	}
-	results, err := im.postLines(ctx, query, body, len(rows))
+	results, err := im.postJSONLines(ctx, query, body, len(rows))
 	var ambiguous []int // These are indexes into rows and results.
 	for n, result := range results {
 		im.results[rows[n]] = im.MapRemoteResult(rows[n], result, false)
@@ -299,7 +299,7 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	for k, n := range ambiguous {
 		skus[k] = im.File.Rows[rows[n]].SKU
 	}
-	missing := im.missingSKUs(ctx, skus)
+	missing := im.findMissingSKUs(ctx, skus)
 	for k, n := range ambiguous {
 		if missing[skus[k]] {
 			im.results[rows[n]] = im.MapRemoteResult(rows[n], results[n], true)
@@ -308,16 +308,16 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	return nil
 }
 
-// missingSKUs returns the set of the given SKUs that do not exist. It uses a dry run of an import, because every release
+// findMissingSKUs returns the set of the given SKUs that do not exist. It uses a dry run of an import, because every release
 // that imports counts supports that request. The set only selects the message for rows that are rejected anyway, so a
 // failed lookup is not an error and leaves the set incomplete.
-func (im *importer) missingSKUs(ctx context.Context, skus []string) map[string]bool {
+func (im *importer) findMissingSKUs(ctx context.Context, skus []string) map[string]bool {
 	var body []byte
 	for _, sku := range skus {
 		name, _ := json.Marshal(sku) // A string can always be encoded.
 		body = fmt.Appendf(body, `{"sku":%s,"on_hand":0}`+"\n", name)
 	}
-	results, _ := im.postLines(ctx, map[string]string{"dry_run": "1"}, body, len(skus))
+	results, _ := im.postJSONLines(ctx, map[string]string{"dry_run": "1"}, body, len(skus))
 	missing := make(map[string]bool)
 	for i, result := range results {
 		missing[skus[i]] = result.Problem == nil || result.Problem.Code != allocator.CodeSKUExists.String()
@@ -325,9 +325,9 @@ func (im *importer) missingSKUs(ctx context.Context, skus []string) map[string]b
 	return missing
 }
 
-// postLines sends an import request with one JSON row per line, and reads count results. If the response breaks off,
+// postJSONLines sends an import request with one JSON row per line, and reads count results. If the response breaks off,
 // it returns the results that have arrived together with the error.
-func (im *importer) postLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
+func (im *importer) postJSONLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
 	response, err := im.client.Stream(ctx, admin.Request{
 		Method: http.MethodPost, Path: "/v1/skus/import", Query: query,
 		Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),

@@ -14,9 +14,9 @@ import (
 )
 
 var (
-	// importChoicePattern matches advice such as "specify rows=add or rows=first", up to the end of the sentence.
-	importChoicePattern = regexp.MustCompile(`specify [a-z_]+=.*?(\. |\.?$)`)
-	importFlagReplacer  = strings.NewReplacer("existing=", "--existing ")
+	// parameterAdvicePattern matches advice such as "specify rows=add or rows=first", up to the end of the sentence.
+	parameterAdvicePattern = regexp.MustCompile(`specify [a-z_]+=.*?(\. |\.?$)`)
+	importFlagReplacer     = strings.NewReplacer("existing=", "--existing ")
 )
 
 // replaceParametersWithFlags rewrites an import message of the API so that it names flags instead of query
@@ -24,7 +24,7 @@ var (
 func replaceParametersWithFlags(text string) string {
 	text = strings.ReplaceAll(text, "choose with ", "specify ") // Older nodes use this wording.
 	text = replacePathsWithCommands(text)
-	text = importChoicePattern.ReplaceAllStringFunc(text, func(choice string) string {
+	text = parameterAdvicePattern.ReplaceAllStringFunc(text, func(choice string) string {
 		rest := strings.TrimRight(choice, ". ")
 		options := strings.Split(strings.TrimPrefix(rest, "specify "), " or ")
 		for i, option := range options {

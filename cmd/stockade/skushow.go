@@ -13,7 +13,7 @@ import (
 // showSKU prints a SKU's stock levels and policy.
 func showSKU(w io.Writer, sku *api.SKU) {
 	if sku.AsOf == 0 { // The change was applied, but reading the SKU back failed.
-		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, formatPropagation(sku.Effect))
+		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, formatShardPropagation(sku.Effect))
 		return
 	}
 	fmt.Fprintf(w, "sku\t%s\n", sku.SKU)
@@ -43,7 +43,7 @@ func showSKU(w io.Writer, sku *api.SKU) {
 			fmt.Fprintf(w, "%d\t%d\t%d\t%d\n", b.Shard, b.Available, b.Reserved, b.Committed)
 		}
 	}
-	if words := formatPropagation(sku.Effect); words != "" {
+	if words := formatShardPropagation(sku.Effect); words != "" {
 		fmt.Fprintf(w, "\n%s", words)
 	}
 }
@@ -79,9 +79,9 @@ func inTransitNote(units int64) string {
 	return " (moving between shards; available again shortly)"
 }
 
-// formatPropagation returns a line that says whether a policy change has reached all shards. It returns "" if the
+// formatShardPropagation returns a line that says whether a policy change has reached all shards. It returns "" if the
 // response does not describe a change.
-func formatPropagation(e api.Effect) string {
+func formatShardPropagation(e api.Effect) string {
 	switch {
 	case len(e.PendingShards) > 0:
 		return fmt.Sprintf("NOT YET IN EFFECT on %s: no acknowledgment arrived in time. The change is stored, and each shard applies it as soon as it is reachable. Run the command again to check.\n", api.ShardList(e.PendingShards))

@@ -60,7 +60,7 @@ by an admin action.`,
 		b.addJSON("doctor.json", doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir")), nil)
 		b.addNodeFiles(cmd.Context(), s.OpsURLs())
 		b.addMachineFiles(cmd.Context(), s.Text("data-dir"))
-		missing := strings.Join(b.missing, "")
+		missing := strings.Join(b.missingFileNotes, "")
 		b.addFile("missing.txt", []byte(missing), nil)
 		if err := errors.Join(b.writeErr, b.zip.Close(), file.Close()); err != nil {
 			return errors.Join(err, os.Remove(name))
@@ -73,16 +73,16 @@ by an admin action.`,
 
 // supportBundle collects diagnostic files and writes them to a ZIP archive.
 type supportBundle struct {
-	zip      *zip.Writer
-	client   *http.Client
-	missing  []string // One line for each file that could not be collected.
-	writeErr error    // The first error from writing the archive.
+	zip              *zip.Writer
+	client           *http.Client
+	missingFileNotes []string // One line for each file that could not be collected.
+	writeErr         error    // The first error from writing the archive.
 }
 
 // addFile adds a file to the bundle. If collectErr is not nil, it records the file as missing instead.
 func (b *supportBundle) addFile(name string, content []byte, collectErr error) {
 	if collectErr != nil {
-		b.missing = append(b.missing, fmt.Sprintf("could not collect %s: %v\n", name, collectErr))
+		b.missingFileNotes = append(b.missingFileNotes, fmt.Sprintf("could not collect %s: %v\n", name, collectErr))
 		return
 	}
 	w, err := b.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: time.Now()})

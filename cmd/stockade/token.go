@@ -49,7 +49,7 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
   stockade token change shop --new-secret
   stockade token revoke shop`,
 	}
-	group.AddCommand(withMakeSynonym(newTokenCreateCommand)...)
+	group.AddCommand(newCreateAndMakeCommands(newTokenCreateCommand)...)
 	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }

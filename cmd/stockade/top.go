@@ -51,9 +51,9 @@ terminal, the command prints the display once and exits.`,
 
 // topView draws the display of "stockade top" from the console's event stream.
 type topView struct {
-	out        io.Writer
-	isTerminal bool
-	seconds    []api.Second // Recent per-second statistics, oldest first.
+	out         io.Writer
+	isTerminal  bool
+	recentStats []api.Second // Recent per-second statistics, oldest first.
 }
 
 // run draws each update from the console stream until ctx is canceled. If the output is not a terminal, it returns
@@ -90,21 +90,21 @@ func (t *topView) run(ctx context.Context, client *admin.Client, sku string) err
 	return errors.Join(errors.New("the node closed the stream, probably because it is shutting down"), events.Err())
 }
 
-// mergeSeconds appends the per-second statistics of an update, replacing those that it overlaps. It keeps the last
+// mergeRecentStats appends the per-second statistics of an update, replacing those that it overlaps. It keeps the last
 // topChartSeconds seconds.
-func (t *topView) mergeSeconds(m *api.Moment) {
+func (t *topView) mergeRecentStats(m *api.Moment) {
 	if len(m.Seconds) > 0 {
-		for len(t.seconds) > 0 && t.seconds[len(t.seconds)-1].At >= m.Seconds[0].At {
-			t.seconds = t.seconds[:len(t.seconds)-1]
+		for len(t.recentStats) > 0 && t.recentStats[len(t.recentStats)-1].At >= m.Seconds[0].At {
+			t.recentStats = t.recentStats[:len(t.recentStats)-1]
 		}
 	}
-	t.seconds = append(t.seconds, m.Seconds...)
-	t.seconds = t.seconds[max(0, len(t.seconds)-topChartSeconds):]
+	t.recentStats = append(t.recentStats, m.Seconds...)
+	t.recentStats = t.recentStats[max(0, len(t.recentStats)-topChartSeconds):]
 }
 
 // show draws one update. On a terminal, it overwrites the previous one.
 func (t *topView) show(m *api.Moment) {
-	t.mergeSeconds(m)
+	t.mergeRecentStats(m)
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+t.escapeSequence("K")+"\n", args...) }
 	line("%s%s %s", t.bold(m.Health.What), formatSince(m.Health.Since), m.Health.Do)
@@ -186,8 +186,8 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 // drawRequests draws charts of the request rate and the p99 latency.
 func (t *topView) drawRequests(line func(string, ...any)) {
 	var rates, latencies []float64
-	for i := range t.seconds {
-		s := &t.seconds[i]
+	for i := range t.recentStats {
+		s := &t.recentStats[i]
 		rates = append(rates, float64(s.Reserved+s.SoldOut+s.Refused+s.Failed))
 		latencies = append(latencies, s.P99)
 	}

@@ -43,7 +43,7 @@ func TestTop(t *testing.T) {
 	}
 	m.SKU, m.Busy, m.Seconds, m.Uncounted = nil, nil, nil, "shard 1 has no leader"
 	out.Reset()
-	(&topView{out: &out, seconds: []api.Second{{At: 1}}}).show(&m)
+	(&topView{out: &out, recentStats: []api.Second{{At: 1}}}).show(&m)
 	for _, want := range []string{"figures are unavailable: shard 1 has no leader.", "oversold –   stranded –", "standalone routers"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, out.String())

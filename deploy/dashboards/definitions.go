@@ -2,12 +2,12 @@ package dashboards
 
 import "stockade/router/diagnose"
 
-// onlyLeaders is a PromQL suffix that selects the current leader of each shard. Only leaders report stock, but a
+// leadersOnlyFilter is a PromQL suffix that selects the current leader of each shard. Only leaders report stock, but a
 // rate would also include earlier leaders.
-const onlyLeaders = " * on (cluster, instance, shard) group_left () stockade_shard_ready"
+const leadersOnlyFilter = " * on (cluster, instance, shard) group_left () stockade_shard_ready"
 
-// threshold returns a value for Panel.RedThreshold.
-func threshold(v float64) *float64 { return &v }
+// redThreshold returns a value for Panel.RedThreshold.
+func redThreshold(v float64) *float64 { return &v }
 
 // singleQuery returns the queries of a panel that has only one.
 func singleQuery(expr, legend string) []Query { return []Query{{expr, legend}} }
@@ -28,7 +28,7 @@ func reserveRateExpr(extraLabels string) string {
 
 // unitsExpr returns an expression for the units of all SKUs in the given state.
 func unitsExpr(state string) string {
-	return `sum(stockade_shard_units{state="` + state + `"}` + onlyLeaders + `) or vector(0)`
+	return `sum(stockade_shard_units{state="` + state + `"}` + leadersOnlyFilter + `) or vector(0)`
 }
 
 // All returns all dashboards.
@@ -46,9 +46,9 @@ func flashSaleDashboard() Dashboard {
 				{"Reserved", "Units in open reservations, which buyers have not confirmed yet.", Stat, Count, singleQuery(unitsExpr("reserved"), ""), nil},
 				{"Available", "Units that buyers can reserve now.", Stat, Count, singleQuery(unitsExpr("available"), ""), nil},
 				{"Sell-through", "Reserved and committed units, as a percentage of all units except safety stock.", Stat, Ratio,
-					singleQuery(`sum(stockade_shard_units{state=~"reserved|committed"}`+onlyLeaders+`) / sum(stockade_shard_units{state!="safety_stock"}`+onlyLeaders+`) or vector(0)`, ""), nil},
+					singleQuery(`sum(stockade_shard_units{state=~"reserved|committed"}`+leadersOnlyFilter+`) / sum(stockade_shard_units{state!="safety_stock"}`+leadersOnlyFilter+`) or vector(0)`, ""), nil},
 				{"Invariant violations", "Failed consistency checks that caused a node to exit instead of returning incorrect results. Must be 0.", Stat, Count,
-					singleQuery(`sum(stockade_invariant_violations_total)`, ""), threshold(1)},
+					singleQuery(`sum(stockade_invariant_violations_total)`, ""), redThreshold(1)},
 				{"In transit", "Units being transferred between shards. Normally returns to 0 within a second after the last transfer.", Stat, Count, singleQuery(unitsExpr("in_transit"), ""), nil},
 				{"Waiting requests", "Requests that are waiting for units to be released, or for units to arrive from another shard.", Stat, Count,
 					singleQuery(`sum(stockade_shard_parked_requests) or vector(0)`, ""), nil},
@@ -59,13 +59,13 @@ func flashSaleDashboard() Dashboard {
 				{"Out-of-stock rejections", "Percentage of reservation requests rejected with insufficient-stock. A value near 100% is normal after a sellout, and these rejections cost little CPU time.", Graph, Ratio,
 					singleQuery(`sum(`+reserveRateExpr(`,code="insufficient-stock"`)+`) / sum(`+reserveRateExpr("")+`) or vector(0)`, "rejected"), nil},
 				{"Units by state", "Units of all SKUs, by state. Reserved units become available again if their reservation is canceled or expires.", Graph, Count,
-					singleQuery(`sum by (state) (stockade_shard_units`+onlyLeaders+`)`, "{{state}}"), nil},
+					singleQuery(`sum by (state) (stockade_shard_units`+leadersOnlyFilter+`)`, "{{state}}"), nil},
 				{"Watched SKUs", "Available units of each SKU that has watch set in its policy, for up to 50 SKUs.", Graph, Count,
 					singleQuery(`sum by (sku) (stockade_watched_units{state="available"})`, "{{sku}}"), nil},
 				{"Reservation outcomes", "Reservations that end per second, by outcome. If many expire, a shorter TTL makes their units available again sooner.", Graph, PerSecond,
-					singleQuery(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+onlyLeaders+`)`, "{{how}}"), nil},
+					singleQuery(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+leadersOnlyFilter+`)`, "{{how}}"), nil},
 				{"Expiry lag", "How long the most overdue reservation has been past its expiry time. Its units cannot be sold until the shard releases them.", Graph, Seconds,
-					singleQuery(`max by (shard) (stockade_shard_expiry_lag_seconds`+onlyLeaders+`)`, "shard {{shard}}"), threshold(diagnose.MaxExpiryLag.Seconds())},
+					singleQuery(`max by (shard) (stockade_shard_expiry_lag_seconds`+leadersOnlyFilter+`)`, "shard {{shard}}"), redThreshold(diagnose.MaxExpiryLag.Seconds())},
 			}},
 		},
 	}
@@ -79,16 +79,16 @@ func serviceDashboard() Dashboard {
 			{"Requests", []Panel{
 				{"Request rate", "Completed requests per second, by operation.", Graph, PerSecond, singleQuery(`sum by (operation) (rate(stockade_http_requests_total[1m]))`, "{{operation}}"), nil},
 				{"Error rate", "Percentage of storefront requests that failed with a server error, excluding overload. The objective is 0.1%. Traffic below one request per second is counted as one request per second.", Graph, Ratio,
-					[]Query{{`stockade:request_error_ratio:rate5m`, "5 min"}, {`stockade:request_error_ratio:rate1h`, "1 h"}}, threshold(0.001)},
+					[]Query{{`stockade:request_error_ratio:rate5m`, "5 min"}, {`stockade:request_error_ratio:rate1h`, "1 h"}}, redThreshold(0.001)},
 				{"Reservation latency", "Time from receiving a reservation request to finishing the response, including any wait for stock. Excludes batch requests.", Graph, Seconds,
-					quantileQueries(`sum by (le) (rate(stockade_http_request_duration_seconds_bucket{operation="reserve"}[1m]))`), threshold(0.5)},
+					quantileQueries(`sum by (le) (rate(stockade_http_request_duration_seconds_bucket{operation="reserve"}[1m]))`), redThreshold(0.5)},
 				{"Errors by status and code", "Error responses per second, by HTTP status and error code. See docs/errors.md for the codes.", Graph, PerSecond,
 					singleQuery(`sum by (status, code) (rate(stockade_http_requests_total{code!="ok",operation!="readyz"}[1m]))`, "{{status}} {{code}}"), nil},
 			}},
 			{"Saturation", []Panel{
 				{"Requests in flight", "HTTP requests that each node or router is currently serving.", Graph, Count, singleQuery(`stockade_http_in_flight`, "{{instance}}"), nil},
 				{"Load shedding", "Percentage of storefront requests rejected with 503 overloaded.", Graph, Ratio,
-					singleQuery(`stockade:request_shed_ratio:rate1m`, "rejected"), threshold(0.01)},
+					singleQuery(`stockade:request_shed_ratio:rate1m`, "rejected"), redThreshold(0.01)},
 				{"Raft queue length", "Commands waiting to be added to a Raft log entry, by shard. A reservation is rejected if it would wait in this queue for more than 500 ms.", Graph, Count,
 					singleQuery(`max by (shard) (stockade_raft_queue_commands)`, "shard {{shard}}"), nil},
 				{"Idempotent replays", "Retried requests per second that returned the stored result for their idempotency key.", Graph, PerSecond,
@@ -105,7 +105,7 @@ func shardsDashboard() Dashboard {
 		Rows: []Row{
 			{"Leadership", []Panel{
 				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about a second).", Stat, Count,
-					singleQuery(`count(max by (shard) (stockade_shard_ready) == 0) or vector(0)`, ""), threshold(1)},
+					singleQuery(`count(max by (shard) (stockade_shard_ready) == 0) or vector(0)`, ""), redThreshold(1)},
 				{"Failure tolerance", "Number of additional node failures that every shard can tolerate. In a three-node cluster, the value is 0 while one node is down.", Stat, Count, singleQuery(`max(stockade_failure_tolerance)`, ""), nil},
 				{"Leaders per node", "Number of shards that each node leads. Leaders should be spread evenly across the nodes.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
 				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about a second.", Graph, Count,
@@ -114,15 +114,15 @@ func shardsDashboard() Dashboard {
 			}},
 			{"Replication", []Panel{
 				{"Commit latency", "Time from proposing a log entry until it is applied. This includes two fsyncs and a network round trip.", Graph, Seconds,
-					quantileQueries(`sum by (le) (rate(stockade_raft_commit_seconds_bucket[1m]))`), threshold(0.1)},
+					quantileQueries(`sum by (le) (rate(stockade_raft_commit_seconds_bucket[1m]))`), redThreshold(0.1)},
 				{"Log write latency", "p99 latency of writes to each node's write-ahead log, including fsync.", Graph, Seconds,
-					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`, "{{instance}}"), threshold(diagnose.SlowWriteSeconds)},
+					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`, "{{instance}}"), redThreshold(diagnose.SlowWriteSeconds)},
 				{"Fsync latency", "p99 latency of fsync on each node's write-ahead log. This is the part of the log write latency that is spent waiting for the disk.", Graph, Seconds,
-					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[1m])))`, "{{instance}}"), threshold(diagnose.SlowWriteSeconds)},
+					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[1m])))`, "{{instance}}"), redThreshold(diagnose.SlowWriteSeconds)},
 				{"Commands per log entry", "Average number of commands in a Raft log entry. Under load, the leader batches more commands into each entry.", Graph, Count,
 					singleQuery(`sum by (shard) (rate(stockade_raft_batch_commands_sum[1m])) / sum by (shard) (rate(stockade_raft_batch_commands_count[1m]))`, "shard {{shard}}"), nil},
 				{"Follower lag", "Entries in the leader's log that each follower has not acknowledged.", Graph, Count,
-					singleQuery(`max by (shard, peer) (stockade_shard_follower_lag_entries)`, "shard {{shard}} on {{peer}}"), threshold(diagnose.MaxReplicaLag)},
+					singleQuery(`max by (shard, peer) (stockade_shard_follower_lag_entries)`, "shard {{shard}} on {{peer}}"), redThreshold(diagnose.MaxReplicaLag)},
 				{"Snapshots written", "Snapshots that each node wrote in the last hour, including snapshots received from a leader.", Graph, Count,
 					singleQuery(`sum by (instance) (increase(stockade_snapshots_written_total[1h]))`, "{{instance}}"), nil},
 				{"Snapshot size", "Size of each shard's latest snapshot. It grows with the number of SKUs and retained reservations.", Graph, Bytes, singleQuery(`max by (shard) (stockade_snapshot_size_bytes)`, "shard {{shard}}"), nil},
@@ -142,17 +142,17 @@ func nodesDashboard() Dashboard {
 				{"CPU usage", "CPU usage of each process, in cores.", Graph, Count, singleQuery(`rate(process_cpu_seconds_total{job="stockade"}[1m])`, "{{instance}}"), nil},
 				{"Memory usage", "Resident memory of each process.", Graph, Bytes, singleQuery(`process_resident_memory_bytes{job="stockade"}`, "{{instance}}"), nil},
 				{"Open files", "Open file descriptors of each process, as a percentage of its limit.", Graph, Ratio,
-					singleQuery(`process_open_fds{job="stockade"} / process_max_fds{job="stockade"}`, "{{instance}}"), threshold(0.8)},
+					singleQuery(`process_open_fds{job="stockade"} / process_max_fds{job="stockade"}`, "{{instance}}"), redThreshold(0.8)},
 				{"Disk usage", "Used space on the file system that contains each node's data directory. A node exits if its disk fills up.", Graph, Ratio,
-					singleQuery(`1 - stockade_data_free_bytes / stockade_data_size_bytes`, "{{instance}}"), threshold(1 - diagnose.MinDiskFreeRatio)},
+					singleQuery(`1 - stockade_data_free_bytes / stockade_data_size_bytes`, "{{instance}}"), redThreshold(1 - diagnose.MinDiskFreeRatio)},
 				{"Goroutines", "Goroutines in each process. The number grows with open connections and waiting requests.", Graph, Count, singleQuery(`go_goroutines{job="stockade"}`, "{{instance}}"), nil},
 			}},
 			{"Network and clocks", []Panel{
-				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, singleQuery(`stockade_peer_round_trip_seconds`, "{{instance}} to {{peer}}"), threshold(0.05)},
+				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, singleQuery(`stockade_peer_round_trip_seconds`, "{{instance}} to {{peer}}"), redThreshold(0.05)},
 				{"Clock offset", "Difference between the wall clocks of two nodes. Clock skew cannot cause overselling, but it can shift reservation expiry and sale windows.", Graph, Seconds,
-					singleQuery(`abs(stockade_peer_clock_offset_seconds)`, "{{instance}} to {{peer}}"), threshold(diagnose.MaxClockSkew.Seconds())},
+					singleQuery(`abs(stockade_peer_clock_offset_seconds)`, "{{instance}} to {{peer}}"), redThreshold(diagnose.MaxClockSkew.Seconds())},
 				{"Unresponsive gossip members", "Number of nodes and routers that each process considers dead because they do not respond to gossip.", Graph, Count,
-					singleQuery(`sum by (instance) (stockade_gossip_members{state="dead"})`, "{{instance}}"), threshold(1)},
+					singleQuery(`sum by (instance) (stockade_gossip_members{state="dead"})`, "{{instance}}"), redThreshold(1)},
 				{"Broken peer connections", "Connections from each process to nodes that broke in the last 5 minutes.", Graph, Count,
 					singleQuery(`sum by (instance) (increase(stockade_rpc_connects_total{result="broken"}[5m]))`, "{{instance}}"), nil},
 			}},

@@ -11,7 +11,7 @@ import (
 )
 
 // commonResponses names the response components whose errors the index page describes once, by status.
-var commonResponses = ordered[string]{
+var commonResponses = orderedObject[string]{
 	{"400", "BadRequest"},
 	{"401", "Unauthorized"},
 	{"403", "Forbidden"},
@@ -23,15 +23,15 @@ var commonResponses = ordered[string]{
 	{"504", "UnknownOutcome"},
 }
 
-// errorItem matches one list item in the description of an error response.
-var errorItem = regexp.MustCompile("(?m)^- `([a-z-]+)`: (.*)$")
+// errorItemPattern matches one list item in the description of an error response.
+var errorItemPattern = regexp.MustCompile("(?m)^- `([a-z-]+)`: (.*)$")
 
 // apiError is one way in which a request can fail.
 type apiError struct{ status, code, cause string }
 
 func parseErrors(status, description string) []apiError {
 	var all []apiError
-	for _, match := range errorItem.FindAllStringSubmatch(description, -1) {
+	for _, match := range errorItemPattern.FindAllStringSubmatch(description, -1) {
 		all = append(all, apiError{status, match[1], match[2]})
 	}
 	return all
@@ -72,7 +72,7 @@ func (r *renderer) addErrorTable(p *page, all []apiError) {
 	var rows [][]string
 	for _, e := range all {
 		code := fmt.Sprintf("[`%s`](../errors.md#%s)", e.code, docs.Anchor(e.code))
-		rows = append(rows, []string{e.status, code, r.links.Replace(e.cause)})
+		rows = append(rows, []string{e.status, code, r.linkReplacer.Replace(e.cause)})
 	}
 	p.addTable([]string{"Status", "Code", "Cause"}, rows)
 }

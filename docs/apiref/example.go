@@ -32,7 +32,7 @@ func addExample(p *page, op operation) {
 }
 
 // formatHeaders returns a line for each header. Every line starts with a line break.
-func formatHeaders(headers ordered[string]) string {
+func formatHeaders(headers orderedObject[string]) string {
 	var text strings.Builder
 	for _, header := range headers {
 		text.WriteString("\n" + header.name + ": " + header.value)
@@ -52,7 +52,7 @@ func exampleResponse(op operation) (status string, res response) {
 }
 
 // firstExample returns the first media type that has an example. The body is nil if there is none.
-func firstExample(content ordered[mediaType]) (media string, body jsontext.Value) {
+func firstExample(content orderedObject[mediaType]) (media string, body jsontext.Value) {
 	for _, entry := range content {
 		if entry.value.Example != nil {
 			return entry.name, entry.value.Example
@@ -129,7 +129,7 @@ func indentJSON(value jsontext.Value, indent string) string {
 	}
 	inner := indent + "  "
 	var lines []string
-	var object ordered[jsontext.Value]
+	var object orderedObject[jsontext.Value]
 	var array []jsontext.Value
 	switch {
 	case value.Kind() == '{' && json.Unmarshal(value, &object) == nil:

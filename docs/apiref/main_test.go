@@ -84,7 +84,7 @@ func TestCommonPartsAppearOnce(t *testing.T) {
 }
 
 func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
-	r := &renderer{spec: new(spec), links: strings.NewReplacer()}
+	r := &renderer{spec: new(spec), linkReplacer: strings.NewReplacer()}
 	low, high := int64(1), int64(1000)
 	for _, c := range []struct {
 		description string
@@ -98,7 +98,7 @@ func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
 		{"A code.", schema{Enum: []any{"a"}, EnumGuide: "errors.md"}, " See the [list of values](../errors.md)."},
 		{"A prefix.", schema{Default: []byte(`""`)}, ""},
 	} {
-		if got, want := r.describe(c.description, &c.schema), c.description+c.added; got != want {
+		if got, want := r.describeWithConstraints(c.description, &c.schema), c.description+c.added; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -107,13 +107,13 @@ func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
 func TestBodyRulesAppearOnce(t *testing.T) {
 	const rule = "Omit the body to confirm all units."
 	for _, description := range []string{"Sells the units.", "Sells the units. " + rule} {
-		r := &renderer{spec: new(spec), links: strings.NewReplacer()}
+		r := &renderer{spec: new(spec), linkReplacer: strings.NewReplacer()}
 		body := &schema{Description: "A request. " + rule}
 		p := newPage("Title")
 		p.add(description)
 		r.addRequestBody(p, operation{
 			Description: description,
-			RequestBody: &requestBody{Required: true, Content: ordered[mediaType]{{jsonType, mediaType{Schema: body}}}},
+			RequestBody: &requestBody{Required: true, Content: orderedObject[mediaType]{{jsonType, mediaType{Schema: body}}}},
 		})
 		if got := strings.Count(p.String(), rule); got != 1 {
 			t.Errorf("with the description %q, the rule appears %d times, want 1", description, got)
@@ -164,8 +164,8 @@ func TestCurlCommandQuotesForTheShell(t *testing.T) {
 	op := operation{
 		method:      "POST",
 		Servers:     []server{{URL: "http://host"}},
-		Example:     &example{Target: "/a?b=1&c=2", Headers: ordered[string]{{"If-None-Match", "*"}}},
-		RequestBody: &requestBody{Content: ordered[mediaType]{{jsonType, mediaType{Example: []byte(`{ "reason": "it's broken" }`)}}}},
+		Example:     &example{Target: "/a?b=1&c=2", Headers: orderedObject[string]{{"If-None-Match", "*"}}},
+		RequestBody: &requestBody{Content: orderedObject[mediaType]{{jsonType, mediaType{Example: []byte(`{ "reason": "it's broken" }`)}}}},
 	}
 	want := `curl -X POST 'http://host/a?b=1&c=2' \
   -H 'If-None-Match: *' \

@@ -39,7 +39,7 @@ func (r *renderer) objectsPage() string {
 	p.add(strings.Join(index, " ·\n"))
 	for _, name := range names {
 		p.addf("## %s", name)
-		p.add(r.links.Replace(r.Components.Schemas[name].Description))
+		p.add(r.linkReplacer.Replace(r.Components.Schemas[name].Description))
 		p.addTable(fieldHeadings, fields[name])
 	}
 	return p.String()
@@ -61,7 +61,7 @@ func (r *renderer) fieldRows(object *schema, prefix string) [][]string {
 		rows = append(rows, []string{
 			"`" + name + "`",
 			r.describeType(field, slices.Contains(object.Required, property.name)),
-			r.describe(r.resolveSchema(field).Description, field),
+			r.describeWithConstraints(r.resolveSchema(field).Description, field),
 		})
 		if field.Items != nil {
 			name, field = name+"[]", field.Items
@@ -109,10 +109,10 @@ func (r *renderer) typeName(sc *schema) string {
 	return strings.Join(names, " or ")
 }
 
-// describe extends a description with sentences on the schema's allowed values, bounds and default.
-func (r *renderer) describe(description string, sc *schema) string {
+// describeWithConstraints extends a description with sentences on the schema's allowed values, bounds and default.
+func (r *renderer) describeWithConstraints(description string, sc *schema) string {
 	sc = r.resolveSchema(sc)
-	text := r.links.Replace(description) + describeValues(description, sc)
+	text := r.linkReplacer.Replace(description) + describeValues(description, sc)
 	if sc.Items != nil {
 		text += describeValues(description, r.resolveSchema(sc.Items))
 	}
@@ -142,8 +142,8 @@ func describeValues(description string, sc *schema) string {
 	return " Values: " + strings.Join(values, ", ") + "."
 }
 
-// statedMaximum matches the upper bound in phrases such as "up to 255 bytes" and "from 1 to 1,000".
-var statedMaximum = regexp.MustCompile(` to (\d+(?:,\d{3})*)`)
+// statedMaximumPattern matches the upper bound in phrases such as "up to 255 bytes" and "from 1 to 1,000".
+var statedMaximumPattern = regexp.MustCompile(` to (\d+(?:,\d{3})*)`)
 
 // describeBounds returns "" if there is no upper bound, or if the description already states it.
 func describeBounds(description, label string, low, high *int64) string {
@@ -151,7 +151,7 @@ func describeBounds(description, label string, low, high *int64) string {
 		return ""
 	}
 	english := message.NewPrinter(language.English) // separates thousands
-	for _, match := range statedMaximum.FindAllStringSubmatch(description, -1) {
+	for _, match := range statedMaximumPattern.FindAllStringSubmatch(description, -1) {
 		if match[1] == english.Sprint(*high) {
 			return ""
 		}

@@ -39,7 +39,7 @@ func (r *renderer) addOperation(p *page, op operation) {
 	p.addf("## %s", op.heading())
 	p.addf("**%s**", op.Summary)
 	p.addf("Port: %s. Minimum [role](../authentication.md): %s.", op.ports(), op.role())
-	p.add(r.links.Replace(op.Description))
+	p.add(r.linkReplacer.Replace(op.Description))
 	r.addParameters(p, op)
 	r.addRequestBody(p, op)
 	r.addSuccessResponses(p, op)
@@ -66,7 +66,7 @@ func (r *renderer) addParameterTable(p *page, parameters []parameter) {
 			"`" + param.Name + "`",
 			param.In,
 			r.describeType(param.Schema, param.Required),
-			r.describe(param.Description, param.Schema),
+			r.describeWithConstraints(param.Description, param.Schema),
 		})
 	}
 	p.addTable([]string{"Name", "In", "Type", "Description"}, rows)
@@ -112,7 +112,7 @@ func (r *renderer) addSuccessResponses(p *page, op operation) {
 		for _, media := range res.value.Content {
 			item := fmt.Sprintf("  - Body (`%s`): %s", media.name, r.typeName(media.value.Schema))
 			if body := r.resolveSchema(media.value.Schema); len(body.AnyOf) > 0 {
-				item += ". " + r.links.Replace(body.Description) // says which alternative applies
+				item += ". " + r.linkReplacer.Replace(body.Description) // says which alternative applies
 			}
 			items = append(items, item)
 		}

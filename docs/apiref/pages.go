@@ -17,7 +17,7 @@ const (
 
 	generatedNotice = `<!-- Generated from router/httpapi/openapi.json by "go generate ./docs". Do not edit. -->`
 
-	createExampleSKUs = `curl http://127.0.0.1:8401/v1/skus/import -H 'Content-Type: text/csv' --data-binary 'sku,on_hand
+	createExampleSKUsCommand = `curl http://127.0.0.1:8401/v1/skus/import -H 'Content-Type: text/csv' --data-binary 'sku,on_hand
 mug,500
 mug:outlet,0
 tee-m,120
@@ -74,7 +74,7 @@ func (p *page) String() string { return strings.Join(p.blocks, "\n\n") + "\n" }
 type renderer struct {
 	*spec
 
-	links         *strings.Replacer // turns the name of an operation, such as `GET /v1/skus`, into a link
+	linkReplacer  *strings.Replacer // turns the name of an operation, such as `GET /v1/skus`, into a link
 	linkedObjects map[string]bool   // the objects that the objects page must describe
 }
 
@@ -84,7 +84,7 @@ func renderPages(s *spec) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &renderer{spec: s, links: descriptionLinks(s.operations(s.Paths)), linkedObjects: make(map[string]bool)}
+	r := &renderer{spec: s, linkReplacer: newLinkReplacer(s.operations(s.Paths)), linkedObjects: make(map[string]bool)}
 	pages := make(map[string]string)
 	for _, t := range s.Tags {
 		if len(byTag[t.Name]) > 0 {
@@ -120,8 +120,8 @@ func (op operation) link() string {
 	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), docs.Anchor(op.heading()))
 }
 
-// descriptionLinks links the mentions of operations, and of the upgrade guide, in a description.
-func descriptionLinks(operations []operation) *strings.Replacer {
+// newLinkReplacer links the mentions of operations, and of the upgrade guide, in a description.
+func newLinkReplacer(operations []operation) *strings.Replacer {
 	pairs := []string{"`docs/operations/upgrades.md`", "[Upgrades](../operations/upgrades.md)"}
 	for _, op := range operations {
 		pairs = append(pairs, "`"+op.heading()+"`", op.link())
@@ -162,7 +162,7 @@ func (r *renderer) webhooksPage() string {
 	for _, op := range r.operations(r.Webhooks) {
 		p.addf("## %s to your webhook URL", op.method)
 		p.addf("**%s**", op.Summary)
-		p.add(r.links.Replace(op.Description))
+		p.add(r.linkReplacer.Replace(op.Description))
 		r.addParameters(p, op)
 		p.add("### Request body")
 		p.addf("The body is one %s. %s", r.typeName(op.RequestBody.Content[0].value.Schema), op.RequestBody.Description)
@@ -198,7 +198,7 @@ func (r *renderer) indexPage(byTag map[string][]operation) string {
 		"If [authentication](../authentication.md) is on, add `-H 'Authorization: Bearer TOKEN'`.")
 	p.add("The following command creates the SKUs that most examples use. " +
 		"To try `PUT /v1/skus/mug`, which creates `mug`, leave out that row.")
-	p.addCode("sh", createExampleSKUs)
+	p.addCode("sh", createExampleSKUsCommand)
 	for _, t := range r.Tags {
 		if len(byTag[t.Name]) > 0 {
 			p.addf("## %s", t.Name)

@@ -15,12 +15,12 @@ import (
 type spec struct {
 	Servers    []server
 	Tags       []tag
-	Paths      ordered[pathItem]
-	Webhooks   ordered[pathItem]
+	Paths      orderedObject[pathItem]
+	Webhooks   orderedObject[pathItem]
 	Components struct {
 		Schemas    map[string]*schema
 		Parameters map[string]parameter
-		Headers    ordered[struct{ Description string }]
+		Headers    orderedObject[struct{ Description string }]
 		Responses  map[string]response
 	}
 }
@@ -29,7 +29,7 @@ type server struct{ URL, Description string }
 
 type tag struct {
 	Name, Description string
-	Guides            ordered[string] `json:"x-guides"` // paths in the manual, by title
+	Guides            orderedObject[string] `json:"x-guides"` // paths in the manual, by title
 }
 
 type pathItem struct {
@@ -45,7 +45,7 @@ type operation struct {
 	Security             []struct{ Token []string }
 	Parameters           []parameter
 	RequestBody          *requestBody
-	Responses            ordered[response]
+	Responses            orderedObject[response]
 	Example              *example `json:"x-example"`
 
 	method, path string
@@ -56,9 +56,9 @@ type operation struct {
 type example struct {
 	Note            string // what the reader must know to follow the example
 	Target          string // the path and query
-	Headers         ordered[string]
+	Headers         orderedObject[string]
 	File            string // the file that curl uploads or, if the request has no body, downloads to
-	ResponseHeaders ordered[string]
+	ResponseHeaders orderedObject[string]
 }
 
 type parameter struct {
@@ -71,14 +71,14 @@ type parameter struct {
 type requestBody struct {
 	Description string
 	Required    bool
-	Content     ordered[mediaType]
+	Content     orderedObject[mediaType]
 }
 
 type response struct {
 	Ref         string `json:"$ref"`
 	Description string
-	Headers     ordered[struct{}]
-	Content     ordered[mediaType]
+	Headers     orderedObject[struct{}]
+	Content     orderedObject[mediaType]
 }
 
 type mediaType struct {
@@ -90,7 +90,7 @@ type schema struct {
 	Ref                  string `json:"$ref"`
 	Type                 any    // a name or a list of names
 	Format, Description  string
-	Properties           ordered[*schema]
+	Properties           orderedObject[*schema]
 	Required             []string
 	Items                *schema
 	AnyOf                []*schema
@@ -102,8 +102,8 @@ type schema struct {
 	MinItems, MaxItems   *int64
 }
 
-// ordered is a JSON object that keeps the order of its members.
-type ordered[T any] []member[T]
+// orderedObject is a JSON object that keeps the order of its members.
+type orderedObject[T any] []member[T]
 
 type member[T any] struct {
 	name  string
@@ -111,7 +111,7 @@ type member[T any] struct {
 }
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
-func (o *ordered[T]) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+func (o *orderedObject[T]) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 	if kind := decoder.PeekKind(); kind != '{' {
 		return fmt.Errorf("found %v, want an object", kind)
 	}
@@ -146,11 +146,11 @@ func readSpec(name string) (*spec, error) {
 
 // operations returns the operations of the path items in document order. Each has the
 // servers and parameters that it inherits, and its parameter references are resolved.
-func (s *spec) operations(items ordered[pathItem]) []operation {
+func (s *spec) operations(items orderedObject[pathItem]) []operation {
 	var all []operation
 	for _, entry := range items {
 		item := entry.value
-		methods := ordered[*operation]{
+		methods := orderedObject[*operation]{
 			{"POST", item.Post}, {"PUT", item.Put}, {"GET", item.Get}, {"PATCH", item.Patch}, {"DELETE", item.Delete},
 		}
 		for _, method := range methods {

@@ -31,13 +31,13 @@ const (
 
 // request is an HTTP request that can be sent to any node.
 type request struct {
-	method     string
-	path       string
-	key        string
-	body       []byte
-	timeout    time.Duration // The timeout that the server should apply.
-	ifMatch    int64         // The revision that the reservation must have, or 0 for any.
-	createOnly bool          // The request must fail if the resource exists.
+	method         string
+	path           string
+	idempotencyKey string
+	body           []byte
+	timeout        time.Duration // The timeout that the server should apply.
+	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
+	createOnly     bool          // The request must fail if the resource exists.
 }
 
 // rawResponse is the undecoded result of an HTTP request. If no response arrived, status is 0 and err is the
@@ -57,7 +57,7 @@ type rawResponse struct {
 func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) rawResponse {
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
-	stopMonitor := c.monitor(n, probeDelay, abandon)
+	stopMonitor := c.monitorResponsiveness(n, probeDelay, abandon)
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	switch {
@@ -81,8 +81,8 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	if r.body != nil {
 		req.Header["Content-Type"] = []string{"application/json"}
 	}
-	if r.key != "" {
-		req.Header["Idempotency-Key"] = []string{r.key}
+	if r.idempotencyKey != "" {
+		req.Header["Idempotency-Key"] = []string{r.idempotencyKey}
 	}
 	if r.ifMatch != 0 {
 		req.Header["If-Match"] = []string{strconv.Quote(strconv.FormatInt(r.ifMatch, 10))}

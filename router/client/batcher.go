@@ -39,7 +39,7 @@ type batcher[T any] struct {
 type batchItem[T any] struct {
 	value       T
 	deadline    time.Time
-	avoid       *node
+	nodeToAvoid *node
 	dequeued    bool          // The item was sent or withdrawn. Guarded by batcher.mu.
 	completed   chan struct{} // It is closed when result and reservation are set.
 	result      attemptResult
@@ -51,10 +51,10 @@ type batchItem[T any] struct {
 // submit queues one attempt of a call, and waits for its result or for the end of the call's context.
 func (b *batcher[T]) submit(k *call, value T) (attemptResult, *api.Reservation) {
 	item := &batchItem[T]{
-		value:     value,
-		deadline:  time.Now().Add(k.nextAttemptTimeout()),
-		avoid:     k.lastResult.node,
-		completed: make(chan struct{}),
+		value:       value,
+		deadline:    time.Now().Add(k.nextAttemptTimeout()),
+		nodeToAvoid: k.lastResult.node,
+		completed:   make(chan struct{}),
 	}
 	item.probeDelay = k.probeDelay()
 	b.enqueue(item)
@@ -131,7 +131,7 @@ func (b *batcher[T]) send(batch []*batchItem[T]) {
 		b.completeAll(batch, result)
 		return
 	}
-	n := b.client.nodes.pick(time.Now(), batch[0].avoid)
+	n := b.client.nodes.pick(time.Now(), batch[0].nodeToAvoid)
 	delay := maxProbeDelay
 	for _, item := range batch {
 		delay = min(delay, item.probeDelay)
@@ -215,7 +215,7 @@ func newPost(path, key string, document any) (*request, error) {
 	if strings.ContainsFunc(key, unicode.IsControl) {
 		return nil, fmt.Errorf("invalid idempotency key %q: it must not contain control characters", key)
 	}
-	r := &request{method: http.MethodPost, path: path, key: key}
+	r := &request{method: http.MethodPost, path: path, idempotencyKey: key}
 	if document == nil {
 		return r, nil
 	}

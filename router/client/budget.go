@@ -10,7 +10,7 @@ import (
 const (
 	retriesPerFirstAttempt = 0.5
 	freeRetriesPerSecond   = 10.0
-	maxSavedRetries        = 1_000 // This absorbs the burst of retries during one election.
+	retryBudgetCapacity    = 1_000 // This absorbs the burst of retries during one election.
 )
 
 // retryBudget is a token bucket that limits the load from retries. Each first attempt earns a fraction of a retry,
@@ -23,14 +23,14 @@ type retryBudget struct {
 }
 
 func newRetryBudget(now time.Time) *retryBudget {
-	return &retryBudget{tokens: maxSavedRetries, refilledAt: now}
+	return &retryBudget{tokens: retryBudgetCapacity, refilledAt: now}
 }
 
 // recordFirstAttempt adds the fraction of a retry that a first attempt earns.
 func (b *retryBudget) recordFirstAttempt() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens = min(b.tokens+retriesPerFirstAttempt, maxSavedRetries)
+	b.tokens = min(b.tokens+retriesPerFirstAttempt, retryBudgetCapacity)
 }
 
 // reserveRetry takes one retry from the budget, and returns how long the caller must wait before using it. If the
@@ -39,7 +39,7 @@ func (b *retryBudget) recordFirstAttempt() {
 func (b *retryBudget) reserveRetry(now, deadline time.Time) (wait time.Duration, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens = min(b.tokens+freeRetriesPerSecond*now.Sub(b.refilledAt).Seconds(), maxSavedRetries)
+	b.tokens = min(b.tokens+freeRetriesPerSecond*now.Sub(b.refilledAt).Seconds(), retryBudgetCapacity)
 	b.refilledAt = now
 	if b.tokens < 1 {
 		wait = time.Duration((1 - b.tokens) / freeRetriesPerSecond * float64(time.Second))

@@ -7,13 +7,13 @@ import (
 
 // call holds the retry state of one call of a client method. Only one goroutine uses it.
 type call struct {
-	client    *Client
-	op        string
-	key       string
-	startedAt time.Time
-	deadline  time.Time
-	ctx       context.Context
-	cancel    context.CancelFunc
+	client         *Client
+	op             string
+	idempotencyKey string
+	startedAt      time.Time
+	deadline       time.Time
+	ctx            context.Context
+	cancel         context.CancelFunc
 
 	isRead bool // The call changes nothing, so its outcome is never unknown.
 	// The call has no idempotency key, so a rejection says nothing about earlier attempts.
@@ -26,7 +26,7 @@ type call struct {
 
 // newCall starts a call. The caller must call its cancel function.
 func (c *Client) newCall(ctx context.Context, op, key string) *call {
-	k := &call{client: c, op: op, key: key, startedAt: time.Now()}
+	k := &call{client: c, op: op, idempotencyKey: key, startedAt: time.Now()}
 	deadline, hasDeadline := ctx.Deadline()
 	k.deadline = deadline
 	if !hasDeadline {
@@ -103,7 +103,7 @@ func (k *call) newError(cause error) error {
 		Problem:   k.lastResult.problem,
 		Unknown:   k.mayHaveTakenEffect,
 		Final:     k.lastResult.outcome == outcomeRejected && !k.mayHaveTakenEffect,
-		Key:       k.key,
+		Key:       k.idempotencyKey,
 		Attempts:  k.attempts,
 		Took:      time.Since(k.startedAt),
 		Err:       cause,

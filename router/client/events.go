@@ -102,7 +102,7 @@ func readEvents(
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
-	stopMonitor := c.monitor(n, probeDelay(c.timeout), cancel)
+	stopMonitor := c.monitorResponsiveness(n, probeDelay(c.timeout), cancel)
 	res, err := c.http.Do(req)
 	stopMonitor()
 	if err != nil {
@@ -120,7 +120,7 @@ func readEvents(
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
 			if errors.Is(context.Cause(ctx), errUnresponsive) {
-				c.nodes.suspend(n, time.Now())
+				c.nodes.pauseUnresponsive(n, time.Now())
 			}
 			return true, fmt.Errorf("read events from %s: %w", n.baseURL, err)
 		}

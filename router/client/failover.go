@@ -15,12 +15,12 @@ const (
 	// unresponsive node takes two probe delays, which leaves most of the timeout for the retry.
 	probeDelayDivisor = 5
 	maxProbeDelay     = 250 * time.Millisecond
-	// minHeadStart keeps a call that has almost no time left from suspending a healthy node for all other calls.
-	minHeadStart = 20 * time.Millisecond
+	// minProbeHeadStart keeps a call that has almost no time left from suspending a healthy node for all other calls.
+	minProbeHeadStart = 20 * time.Millisecond
 	// recheckInterval is the time between the checks of a node during a long attempt.
 	recheckInterval = time.Second
-	// checkTimeout limits a check in which no node responds.
-	checkTimeout = 2 * time.Second
+	// responsivenessCheckTimeout limits a check in which no node responds.
+	responsivenessCheckTimeout = 2 * time.Second
 	// probePath is a small static page that both ports serve without a token.
 	probePath = "/problems/overloaded"
 )
@@ -32,16 +32,16 @@ func probeDelay(timeout time.Duration) time.Duration {
 	return min(timeout/probeDelayDivisor, maxProbeDelay)
 }
 
-// nodeCheck is one check of a node, which concurrent attempts share.
-type nodeCheck struct {
+// responsivenessCheck is one check of a node, which concurrent attempts share.
+type responsivenessCheck struct {
 	started      time.Time
 	done         chan struct{} // It is closed when the check has ended.
 	unresponsive bool          // It may be read after done is closed.
 }
 
-// monitor calls abandon if the node of an attempt turns out to be unresponsive. The caller must call stop when the
+// monitorResponsiveness calls abandon if the node of an attempt turns out to be unresponsive. The caller must call stop when the
 // attempt has its response, which ends the monitoring goroutine.
-func (c *Client) monitor(n *node, delay time.Duration, abandon context.CancelCauseFunc) (stop func()) {
+func (c *Client) monitorResponsiveness(n *node, delay time.Duration, abandon context.CancelCauseFunc) (stop func()) {
 	if !c.nodes.hasAlternative(n) {
 		return func() {}
 	}
@@ -49,7 +49,7 @@ func (c *Client) monitor(n *node, delay time.Duration, abandon context.CancelCau
 	since := time.Now()
 	timer := time.AfterFunc(delay, func() {
 		for {
-			check := c.checkSince(n, since, max(delay, minHeadStart))
+			check := c.findOrStartCheck(n, since, max(delay, minProbeHeadStart))
 			select {
 			case <-ctx.Done():
 				return
@@ -71,21 +71,21 @@ func (c *Client) monitor(n *node, delay time.Duration, abandon context.CancelCau
 	}
 }
 
-// checkSince returns a check of the node that started after since, and starts one if there is none. The check
-// outlives the attempt that started it, so that later calls avoid the node. It ends within checkTimeout.
-func (c *Client) checkSince(n *node, since time.Time, headStart time.Duration) *nodeCheck {
+// findOrStartCheck returns a check of the node that started after since, and starts one if there is none. The check
+// outlives the attempt that started it, so that later calls avoid the node. It ends within responsivenessCheckTimeout.
+func (c *Client) findOrStartCheck(n *node, since time.Time, headStart time.Duration) *responsivenessCheck {
 	c.nodes.mu.Lock()
 	defer c.nodes.mu.Unlock()
 	if n.check != nil && n.check.started.After(since) {
 		return n.check
 	}
-	check := &nodeCheck{started: time.Now(), done: make(chan struct{})}
+	check := &responsivenessCheck{started: time.Now(), done: make(chan struct{})}
 	n.check = check
 	go func() {
 		defer close(check.done)
 		check.unresponsive = c.isUnresponsive(n, headStart)
 		if check.unresponsive {
-			c.nodes.suspend(n, time.Now())
+			c.nodes.pauseUnresponsive(n, time.Now())
 			c.triggerDiscovery()
 		}
 	}()
@@ -95,7 +95,7 @@ func (c *Client) checkSince(n *node, since time.Time, headStart time.Duration) *
 // isUnresponsive probes n, and after headStart also the other nodes. It reports whether another node responds, and n
 // still has not responded after twice the time that the other node needed. This margin grows when everything is slow.
 func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
-	ctx, cancel := context.WithTimeout(c.lifetime, checkTimeout)
+	ctx, cancel := context.WithTimeout(c.lifetime, responsivenessCheckTimeout)
 	defer cancel()
 	others := c.nodes.alternatives(n)
 	nodeResponded := make(chan struct{}, 1)
@@ -129,7 +129,7 @@ func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
 
 // probe signals on responded if the node responds, with any status.
 func (c *Client) probe(ctx context.Context, n *node, responded chan<- struct{}) {
-	response := c.roundTrip(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: checkTimeout})
+	response := c.roundTrip(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: responsivenessCheckTimeout})
 	if response.status != 0 {
 		responded <- struct{}{}
 	}

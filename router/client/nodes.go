@@ -29,15 +29,15 @@ type node struct {
 	baseURL     string // The scheme, host and port.
 	failures    int    // The number of consecutive failures.
 	pausedUntil time.Time
-	check       *nodeCheck // The latest check, or nil. It is guarded by nodeList.mu.
+	check       *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
 
 // nodeList chooses nodes for requests. It is safe for concurrent use.
 type nodeList struct {
-	mu    sync.Mutex
-	seeds []*node // The configured nodes, which are used if no known node works.
-	known []*node // The discovered nodes. The list is empty at first.
-	next  int
+	mu              sync.Mutex
+	seeds           []*node // The configured nodes, which are used if no known node works.
+	discovered      []*node // The discovered nodes. The list is empty at first.
+	roundRobinIndex int
 
 	preferred []*node // The known nodes that the cluster does not report as fallback nodes.
 }
@@ -83,14 +83,14 @@ func parseBaseURL(address string) (string, error) {
 func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.next++
-	lists := [][]*node{l.preferred, l.known, l.seeds}
+	l.roundRobinIndex++
+	lists := [][]*node{l.preferred, l.discovered, l.seeds}
 	if avoid != nil {
 		lists = lists[1:]
 	}
 	for _, list := range lists {
 		for i := range list {
-			n := list[(l.next+i)%len(list)]
+			n := list[(l.roundRobinIndex+i)%len(list)]
 			if n != avoid && !now.Before(n.pausedUntil) {
 				return n
 			}
@@ -99,7 +99,7 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	if avoid != nil && !now.Before(avoid.pausedUntil) {
 		return avoid
 	}
-	all := slices.Concat(l.known, l.seeds)
+	all := slices.Concat(l.discovered, l.seeds)
 	return slices.MinFunc(all, func(a, b *node) int { return a.pausedUntil.Compare(b.pausedUntil) })
 }
 
@@ -117,8 +117,8 @@ func (l *nodeList) recordFailure(n *node, now time.Time) {
 	}
 }
 
-// suspend pauses an unresponsive node for the longest time, because each attempt there delays a call.
-func (l *nodeList) suspend(n *node, now time.Time) {
+// pauseUnresponsive pauses an unresponsive node for the longest time, because each attempt there delays a call.
+func (l *nodeList) pauseUnresponsive(n *node, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n.pausedUntil = now.Add(maxNodePause)
@@ -129,7 +129,7 @@ func (l *nodeList) hasAlternative(n *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	differs := func(other *node) bool { return other.baseURL != n.baseURL }
-	return slices.ContainsFunc(l.known, differs) || slices.ContainsFunc(l.seeds, differs)
+	return slices.ContainsFunc(l.discovered, differs) || slices.ContainsFunc(l.seeds, differs)
 }
 
 // alternatives returns the nodes with another address than n.
@@ -137,7 +137,7 @@ func (l *nodeList) alternatives(n *node) []*node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var others []*node
-	for _, other := range slices.Concat(l.known, l.seeds) {
+	for _, other := range slices.Concat(l.discovered, l.seeds) {
 		if other.baseURL != n.baseURL && !slices.Contains(others, other) {
 			others = append(others, other)
 		}
@@ -156,7 +156,7 @@ func (l *nodeList) recordSuccess(n *node) {
 func (l *nodeList) find(base string) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, n := range slices.Concat(l.known, l.seeds) {
+	for _, n := range slices.Concat(l.discovered, l.seeds) {
 		if n.baseURL == base {
 			return n
 		}
@@ -167,13 +167,13 @@ func (l *nodeList) find(base string) *node {
 func (l *nodeList) size() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(len(l.known), len(l.seeds))
+	return max(len(l.discovered), len(l.seeds))
 }
 
 func (l *nodeList) baseURLs() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := l.known
+	list := l.discovered
 	if len(list) == 0 {
 		list = l.seeds
 	}
@@ -188,7 +188,7 @@ func (l *nodeList) baseURLs() []string {
 func (l *nodeList) setDiscovered(found, preferred []*node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.known = found
+	l.discovered = found
 	l.preferred = preferred
 }
 

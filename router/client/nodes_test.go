@@ -149,7 +149,7 @@ func TestRetryBudget(t *testing.T) {
 	now := time.Now()
 	b := newRetryBudget(now)
 	far := now.Add(2 * time.Hour)
-	for range maxSavedRetries {
+	for range retryBudgetCapacity {
 		if wait, ok := b.reserveRetry(now, far); wait != 0 || !ok {
 			t.Fatalf("a retry within the budget waits for %v, want 0", wait)
 		}
@@ -171,7 +171,7 @@ func TestRetryBudget(t *testing.T) {
 	if wait, ok := b.reserveRetry(now, far); wait != time.Second/freeRetriesPerSecond || !ok {
 		t.Errorf("after an outage a retry waits for %v, want 100ms", wait)
 	}
-	if wait, _ := b.reserveRetry(now.Add(time.Hour), far); wait != 0 || b.tokens != maxSavedRetries-1 {
+	if wait, _ := b.reserveRetry(now.Add(time.Hour), far); wait != 0 || b.tokens != retryBudgetCapacity-1 {
 		t.Errorf("after an hour a retry waits for %v and leaves %v tokens, want no wait and a refilled budget", wait, b.tokens)
 	}
 }

@@ -63,7 +63,7 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 
 // writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
 func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *request) (*T, error) {
-	k := c.newCall(ctx, op, req.key)
+	k := c.newCall(ctx, op, req.idempotencyKey)
 	defer k.cancel()
 	k.isPatch = req.method == http.MethodPatch
 	return sendAndDecode[T](k, req)
@@ -330,7 +330,7 @@ func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T,
 
 // attemptWaitingReserve makes one attempt of a reserve request that may wait for units.
 func (k *call) attemptWaitingReserve(r *api.ReserveRequest) (attemptResult, *api.Reservation) {
-	req, err := newPost(reservationsPath, k.key, r)
+	req, err := newPost(reservationsPath, k.idempotencyKey, r)
 	if err != nil {
 		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
 	}

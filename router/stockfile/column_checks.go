@@ -44,7 +44,7 @@ func (t *table) resolveColumns() error {
 	t.unmapColumns(func(c *column) bool { return c.rank <= rankWithoutFillers && c.hasOnlyBooleans() })
 	stock := cmp.Or(t.columnFor("on_hand"), t.columnFor("stock"))
 	available := t.columnFor("available")
-	if err := t.unmapAvailableIfFlag(available, stock); err != nil {
+	if err := t.unmapAvailableIfBoolean(available, stock); err != nil {
 		return err
 	}
 	hasAvailable := available != nil && available.isMapped()
@@ -60,9 +60,9 @@ func (t *table) resolveColumns() error {
 	return nil
 }
 
-// unmapAvailableIfFlag unmaps an "available" column that contains yes/no flags rather than quantities. It decides by
+// unmapAvailableIfBoolean unmaps an "available" column that contains yes/no flags rather than quantities. It decides by
 // comparing it with the stock column. Either column may be nil. It returns an error if the cells allow both readings.
-func (t *table) unmapAvailableIfFlag(available, stock *column) error {
+func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 	if available == nil || stock == nil || available.rank == rankExplicit || t.isNativeFormat {
 		return nil
 	}
@@ -167,5 +167,5 @@ func (t *table) columnsError(reason string, options ...api.ImportOption) error {
 		part.Options = options
 	}
 	t.Reading.Parts = append(t.Reading.Parts, part)
-	return errorf("%s: %s", reason, specifyHint("columns", options))
+	return errorf("%s: %s", reason, formatParameterAdvice("columns", options))
 }

@@ -115,7 +115,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "counted_at":
 			_ = r.CountedAt.UnmarshalText([]byte(strings.Trim(value, `"`))) // cellToJSON has returned a valid time.
 			if !fractionalSeconds.MatchString(cell) {
-				r.CountedAt += lastMillisecond
+				r.CountedAt += endOfSecondMillis
 			}
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.

@@ -12,9 +12,9 @@ import (
 	"stockade/router/api"
 )
 
-// lastMillisecond is added to a count time that has no fractional seconds, because such a time means the end of its
+// endOfSecondMillis is added to a count time that has no fractional seconds, because such a time means the end of its
 // second.
-const lastMillisecond = 999
+const endOfSecondMillis = 999
 
 // canonicalDateLayout is the layout of the dates that parseDate returns. Error messages show dates in this layout.
 const canonicalDateLayout = "2 January 2006"

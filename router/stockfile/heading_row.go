@@ -12,8 +12,8 @@ const (
 	maxHeadingBytes = 100
 )
 
-// firstRows returns the cleaned cells of the rows that may contain the headings.
-func (t *table) firstRows(rows rowSource) (first [][]string) {
+// readFirstRows returns the cleaned cells of the rows that may contain the headings.
+func (t *table) readFirstRows(rows rowSource) (first [][]string) {
 	explicitLine, _ := strconv.Atoi(t.Overrides["heading"])
 	for _, cells := range rows {
 		for i := range cells {

@@ -59,7 +59,7 @@ func (t *table) readJSON(text string) error {
 		t.mapColumns(append(names, "sku"), nil)
 	}
 	rows := t.jsonRows(records, columnIndexes)
-	return t.storeRows(t.firstRows(rows), rows)
+	return t.storeRows(t.readFirstRows(rows), rows)
 }
 
 func describeSyntaxError(err *jsontext.SyntacticError) string {
@@ -118,7 +118,7 @@ func (t *table) parseJSONValues(text string) (records []jsonRecord, _ *jsontext.
 		line += strings.Count(text[previousStart:start], "\n")
 		previousStart = start
 		value := text[start:end]
-		for _, element := range elementsOrSelf(value) {
+		for _, element := range arrayElementsOrSelf(value) {
 			found := t.findRecords(element, 0)
 			if found == nil && element[0] == '{' {
 				found = []jsonRecord{{object: element}}
@@ -147,7 +147,7 @@ func (t *table) parseJSONValues(text string) (records []jsonRecord, _ *jsontext.
 func (t *table) findRecords(value string, depth int) []jsonRecord {
 	var nested, variants []jsonRecord
 	skuRank := rankNone
-	for name, child := range children(value) {
+	for name, child := range jsonChildren(value) {
 		field, rank := t.fieldForColumn(name, "")
 		isContainerOrBoolean := strings.ContainsAny(child[:1], "{[tf")
 		switch {
@@ -211,17 +211,17 @@ func jsonToCell(value string, kind fieldKind) string {
 	return value
 }
 
-// elementsOrSelf iterates over the elements of a JSON array. For any other value, it yields the value itself.
-func elementsOrSelf(value string) iter.Seq2[string, string] {
+// arrayElementsOrSelf iterates over the elements of a JSON array. For any other value, it yields the value itself.
+func arrayElementsOrSelf(value string) iter.Seq2[string, string] {
 	if value[0] == '[' {
-		return children(value)
+		return jsonChildren(value)
 	}
 	return func(yield func(name, element string) bool) { yield("", value) }
 }
 
-// children iterates over the names and values in a JSON object, or over the elements of an array with empty names. It
+// jsonChildren iterates over the names and values in a JSON object, or over the elements of an array with empty names. It
 // yields nothing for other values. The value must be valid JSON.
-func children(value string) iter.Seq2[string, string] {
+func jsonChildren(value string) iter.Seq2[string, string] {
 	return func(yield func(name, child string) bool) {
 		if value[0] != '{' && value[0] != '[' {
 			return
@@ -246,7 +246,7 @@ func children(value string) iter.Seq2[string, string] {
 // appendFlattened appends the members of an object, up to maxColumns in total. The members of a nested object get names
 // of the form outer.inner.
 func appendFlattened(members []jsonMember, prefix, object string, depth int) []jsonMember {
-	for name, value := range children(object) {
+	for name, value := range jsonChildren(object) {
 		if len(members) >= maxColumns {
 			break
 		}

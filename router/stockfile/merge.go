@@ -40,7 +40,7 @@ func (t *table) mergeRows() error {
 			continue
 		}
 		for _, r := range rows[1:] {
-			first.absorb(r, t.Overrides["rows"] == "first")
+			first.mergeFrom(r, t.Overrides["rows"] == "first")
 		}
 	}
 	if err := t.resolveRowsParameter(options, anyRejected); err != nil {
@@ -106,9 +106,9 @@ func (t *table) checkMergeable(rows []*Row) (problem string) {
 	return "is " + quoteCell(rows[0].SKU) + " in more than one row (" + lineList + "): specify rows=add or rows=first"
 }
 
-// absorb merges another row of the same SKU into r, and clears other.Lines to mark it for removal. If keepFirst is set
+// mergeFrom merges another row of the same SKU into r, and clears other.Lines to mark it for removal. If keepFirst is set
 // and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
-func (r *Row) absorb(other *Row, keepFirst bool) {
+func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.Lines = append(r.Lines, other.Lines...)
 	other.Lines = nil
 	r.Name = cmp.Or(r.Name, other.Name)
@@ -128,7 +128,7 @@ func (r *Row) absorb(other *Row, keepFirst bool) {
 	r.CountFromExport = r.CountFromExport && other.CountFromExport
 	r.safetyStock = cmp.Or(r.safetyStock, other.safetyStock)
 
-	if conflicts(r.CountedAt, other.CountedAt) || conflicts(r.FieldsJSON, other.FieldsJSON) || conflicts(r.metadata, other.metadata) {
+	if bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.FieldsJSON, other.FieldsJSON) || bothSetAndDifferent(r.metadata, other.metadata) {
 		r.rejectSKU("is " + quoteCell(r.SKU) + ", whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row")
 	}
@@ -137,8 +137,8 @@ func (r *Row) absorb(other *Row, keepFirst bool) {
 	r.metadata = cmp.Or(r.metadata, other.metadata)
 }
 
-// conflicts reports whether two values are both set and differ.
-func conflicts[T comparable](a, b T) bool {
+// bothSetAndDifferent reports whether two values are both set and differ.
+func bothSetAndDifferent[T comparable](a, b T) bool {
 	var unset T
 	return a != unset && b != unset && a != b
 }

@@ -25,7 +25,7 @@ var (
 
 // notationEvidence summarizes what the cells of a file reveal about a notation.
 type notationEvidence struct {
-	needsFirst, needsSecond bool // Some cell is valid only in the first format, or only in the second.
+	needsFirstFormat, needsSecondFormat bool // Some cell is valid only in the first format, or only in the second.
 
 	ambiguousCell        string // The last cell that has a different value in each format.
 	ambiguousHasPoint    bool   // Some ambiguous cell contains a point.
@@ -43,9 +43,9 @@ func (t *table) collectEvidence(n notation, columns []*column) (evidence notatio
 				// A number that a workbook or JSON stores as such does not show how the text cells are written.
 			case first == second:
 			case second == "":
-				evidence.needsFirst = true
+				evidence.needsFirstFormat = true
 			case first == "":
-				evidence.needsSecond = true
+				evidence.needsSecondFormat = true
 			default:
 				evidence.ambiguousCell = cell
 				evidence.ambiguousHasPoint = evidence.ambiguousHasPoint || strings.Contains(cell, ".")
@@ -67,10 +67,10 @@ func (t *table) resolveNotation(n notation, columns []*column) {
 	const onlyValidFormat = "other cells in the file are valid only in this format"
 	var format, reason string
 	switch {
-	case evidence.needsFirst && evidence.needsSecond: // The cells contradict each other.
-	case evidence.needsFirst:
+	case evidence.needsFirstFormat && evidence.needsSecondFormat: // The cells contradict each other.
+	case evidence.needsFirstFormat:
 		format, reason = n.firstFormat, onlyValidFormat
-	case evidence.needsSecond:
+	case evidence.needsSecondFormat:
 		format, reason = n.secondFormat, onlyValidFormat
 	case n.parameter == decimalNotation.parameter && !evidence.ambiguousHasPoint:
 		format, reason = t.guessDecimalMark(columns, evidence.ambiguousHasFraction)
@@ -118,9 +118,9 @@ func (t *table) parseInNotation(n notation, cell string) (value, problem string)
 	second := n.parse(cell, n.secondFormat)
 	format := t.notations[n.parameter]
 	switch {
-	case format == "" && conflicts(first, second):
+	case format == "" && bothSetAndDifferent(first, second):
 		options := []api.ImportOption{{Value: n.firstFormat}, {Value: n.secondFormat}}
-		return "", "which could mean " + first + " or " + second + ": " + specifyHint(n.parameter, options)
+		return "", "which could mean " + first + " or " + second + ": " + formatParameterAdvice(n.parameter, options)
 	case format == n.secondFormat:
 		return cmp.Or(second, first), ""
 	}

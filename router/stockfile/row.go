@@ -31,17 +31,17 @@ type Row struct {
 	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
 	ExportedAt api.Time
 
-	table          *table
-	cellCount      int
-	filledCells    int      // The number of cells that are not empty.
-	hasExtraCell   bool     // A cell to the right of the last heading is not empty.
-	skuIsLiteral   bool     // The SKU cell is marked as text, or the file has Stockade's own format.
-	equalsTotal    bool     // The quantity appears to be a total of other rows.
-	labels         []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
-	location       string
-	metadata       string // The metadata as JSON.
-	previousOnHand *int64 // The units on hand before the count.
-	safetyStock    int64
+	table           *table
+	cellCount       int
+	filledCellCount int      // The number of cells that are not empty.
+	hasExtraCell    bool     // A cell to the right of the last heading is not empty.
+	skuIsLiteral    bool     // The SKU cell is marked as text, or the file has Stockade's own format.
+	looksLikeTotal  bool     // The quantity appears to be a total of other rows.
+	labels          []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
+	location        string
+	metadata        string // The metadata as JSON.
+	previousOnHand  *int64 // The units on hand before the count.
+	safetyStock     int64
 }
 
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.

@@ -78,7 +78,7 @@ func (t *table) skipRowsByLabel() {
 func (t *table) labelUnsellableSections() {
 	unsellableTitle := ""
 	for _, r := range t.Rows {
-		if r.filledCells == 1 && r.Units == nil {
+		if r.filledCellCount == 1 && r.Units == nil {
 			unsellableTitle = ""
 			if title := r.SKU + r.Name; isUnsellable(title) && !skuLikeText.MatchString(title) {
 				unsellableTitle = title

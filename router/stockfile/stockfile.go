@@ -101,9 +101,9 @@ func (t *table) resolveParameter(parameter, detected, reason string, options ...
 	return value
 }
 
-// specifyHint returns the end of an error message that asks the user to set a parameter, such as
+// formatParameterAdvice returns the end of an error message that asks the user to set a parameter, such as
 // "specify rows=add or rows=first".
-func specifyHint(parameter string, options []api.ImportOption) string {
+func formatParameterAdvice(parameter string, options []api.ImportOption) string {
 	var settings []string
 	for _, o := range options {
 		settings = append(settings, parameter+"="+o.Value)

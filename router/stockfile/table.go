@@ -44,7 +44,7 @@ type rowSource = iter.Seq2[*Row, []string]
 
 // loadRows finds the headings in the sample, and stores the rows below them. Both sources start at the top of the file.
 func (t *table) loadRows(sample, all rowSource) error {
-	first := t.firstRows(sample)
+	first := t.readFirstRows(sample)
 	if err := t.readHeadings(first); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (t *table) storeRow(r *Row, cells []string, mapped []*column) {
 	r.cellCount = len(cells)
 	for i, cell := range cells {
 		if strings.TrimSpace(cell) != "" {
-			r.filledCells++
+			r.filledCellCount++
 			r.hasExtraCell = i >= len(t.columns)
 		}
 		if i >= len(t.columns) || t.columns[i].isMapped() {

@@ -99,7 +99,7 @@ func (t *table) resolveSeparator(s *textScanner, text string) {
 	bestScore := -1
 	for _, candidate := range candidates {
 		options = append(options, api.ImportOption{Value: candidate})
-		first := t.firstRows(s.previewRows(candidate, t))
+		first := t.readFirstRows(s.previewRows(candidate, t))
 		line, score := t.findHeadingRow(first)
 		if score <= bestScore {
 			continue

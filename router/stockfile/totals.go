@@ -42,11 +42,11 @@ func (t *table) skipTotalRows() {
 			continue
 		}
 		hasTotalName := isSummaryName(r.SKU)
-		if r.equalsTotal && hasTotalName {
+		if r.looksLikeTotal && hasTotalName {
 			r.SkipReason = skippedAsTotal
 			continue
 		}
-		isAmbiguous := r.equalsTotal || (hasTotalName && r.SKU != "")
+		isAmbiguous := r.looksLikeTotal || (hasTotalName && r.SKU != "")
 		if !isAmbiguous || t.isNativeFormat {
 			continue
 		}
@@ -61,7 +61,7 @@ func (t *table) skipTotalRows() {
 		case "skip":
 			r.SkipReason = skippedAsTotal
 		case "":
-			r.rejectSKU("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + specifyHint("sums", options))
+			r.rejectSKU("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + formatParameterAdvice("sums", options))
 		}
 	}
 }
@@ -72,7 +72,7 @@ func isSummaryName(sku string) bool {
 	return sku == "" || slices.Contains(averageWords, normalize(sku)) || slices.ContainsFunc(strings.Fields(sku), isTotalWord)
 }
 
-// markParentRows sets equalsTotal in each row whose quantity is the sum of two or more variants directly below it, such
+// markParentRows sets looksLikeTotal in each row whose quantity is the sum of two or more variants directly below it, such
 // as TEE above TEE-S and TEE-M.
 func markParentRows(rows []*Row) {
 	for i, parent := range rows {
@@ -86,7 +86,7 @@ func markParentRows(rows []*Row) {
 			units += *r.Units
 		}
 		if variants > 1 && units > 0 && units == *parent.Units {
-			parent.equalsTotal = true
+			parent.looksLikeTotal = true
 		}
 	}
 }
@@ -97,7 +97,7 @@ func isVariantOf(sku, parent string) bool {
 	return found && parent != "" && strings.IndexAny(suffix, "-_./ ") == 0
 }
 
-// markRunningTotals sets equalsTotal in each row whose quantity is the sum of all earlier rows, or of the rows since the
+// markRunningTotals sets looksLikeTotal in each row whose quantity is the sum of all earlier rows, or of the rows since the
 // last total. It also marks a last row whose quantity is the number of rows.
 //
 // Quantities can add up by chance, so a row must also be named like a total or look different from the product rows.
@@ -107,13 +107,13 @@ func markRunningTotals(rows []*Row) {
 		groupRows   int    // The rows since the last total whose quantity is not zero.
 		totalUnits  int64  // The units of all product rows so far.
 		productRows int64  // The number of product rows so far.
-		seenShapes  uint64 // The union of their shapes (see shapeBit).
+		seenShapes  uint64 // The union of their shapes (see nameShapeBit).
 		fewestCells int    // Their smallest number of filled cells.
 	)
 	for i, r := range rows {
 		units := *r.Units
 		hasTotalName := isSummaryName(r.SKU)
-		shape := shapeBit(r.SKU)
+		shape := nameShapeBit(r.SKU)
 		hasSpace := strings.Contains(r.SKU, " ")
 
 		equalsSum := (groupRows > 0 && units == groupUnits) || (productRows > 0 && units == totalUnits)
@@ -121,15 +121,15 @@ func markRunningTotals(rows []*Row) {
 
 		mayBeCaption := units > 0 && (hasSpace || !strings.ContainsAny(r.SKU, "0123456789"))
 		hasNewShape := mayBeCaption && seenShapes&shape == 0
-		hasFewerCells := mayBeCaption && r.filledCells < min(fewestCells, 4)
+		hasFewerCells := mayBeCaption && r.filledCellCount < min(fewestCells, 4)
 		looksDifferent := hasNewShape || hasFewerCells
 		if groupRows == 1 { // Having the same quantity as one other row is weak evidence, so both signs are required.
 			looksDifferent = hasNewShape && hasFewerCells
 		}
 
 		switch {
-		case r.equalsTotal, equalsSum && (hasTotalName || looksDifferent), equalsRowCount && hasNewShape:
-			r.equalsTotal = true
+		case r.looksLikeTotal, equalsSum && (hasTotalName || looksDifferent), equalsRowCount && hasNewShape:
+			r.looksLikeTotal = true
 			groupUnits = 0
 			groupRows = 0
 		case !hasTotalName:
@@ -140,16 +140,16 @@ func markRunningTotals(rows []*Row) {
 			totalUnits += units
 			productRows++
 			seenShapes |= shape
-			if fewestCells == 0 || r.filledCells < fewestCells {
-				fewestCells = r.filledCells
+			if fewestCells == 0 || r.filledCellCount < fewestCells {
+				fewestCells = r.filledCellCount
 			}
 		}
 	}
 }
 
-// shapeBit returns a single bit that identifies the shape of a name, which is the combination of character classes that
+// nameShapeBit returns a single bit that identifies the shape of a name, which is the combination of character classes that
 // the name contains. A set of shapes therefore fits into one uint64.
-func shapeBit(name string) uint64 {
+func nameShapeBit(name string) uint64 {
 	isBeyondLatin1 := func(r rune) bool { return r > unicode.MaxLatin1 }
 	classes := []func(rune) bool{unicode.IsDigit, unicode.IsLower, unicode.IsUpper, unicode.IsSpace, isBeyondLatin1}
 	shape := 0
@@ -161,7 +161,7 @@ func shapeBit(name string) uint64 {
 	return 1 << shape
 }
 
-// markTotalLocations sets equalsTotal in the rows of a location that, for each of its SKUs, has as many units as all
+// markTotalLocations sets looksLikeTotal in the rows of a location that, for each of its SKUs, has as many units as all
 // other locations together. At least one of those SKUs must have units, and two or more other rows.
 func markTotalLocations(rows []*Row) {
 	unitsBySKU := make(map[string]int64)
@@ -181,6 +181,6 @@ func markTotalLocations(rows []*Row) {
 		}
 	}
 	for _, r := range rows {
-		r.equalsTotal = isCandidate[r.location] && !isRuledOut[r.location]
+		r.looksLikeTotal = isCandidate[r.location] && !isRuledOut[r.location]
 	}
 }

@@ -112,9 +112,9 @@ func (t *table) loadBestSheet(book *workbook) error {
 	case book.err != nil:
 		return errorf("cannot be read: %v", book.err)
 	case isAmbiguous:
-		return errorf("has more than one sheet with stock data: %s", specifyHint("sheet", options))
+		return errorf("has more than one sheet with stock data: %s", formatParameterAdvice("sheet", options))
 	case bestName == "":
-		return errorf("has no visible sheet, or no sheet with the given name: %s", specifyHint("sheet", options))
+		return errorf("has no visible sheet, or no sheet with the given name: %s", formatParameterAdvice("sheet", options))
 	}
 	return bestErr
 }

@@ -136,7 +136,7 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 	if _, empty := response.(noContentBody); empty {
 		return nil, nil
 	}
-	return body, checkDocument(r.Path, body)
+	return body, checkIsJSONObject(r.Path, body)
 }
 
 // Stream sends a request and returns the response body as a stream, without a timeout. The caller must close the
@@ -176,7 +176,7 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 		return noContentBody{response.Body}, nil
 	}
 	if response.StatusCode/100 == 2 {
-		return checkStream(base, r.Path, response)
+		return validatedResponseBody(base, r.Path, response)
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))

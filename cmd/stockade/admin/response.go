@@ -10,29 +10,29 @@ import (
 	"strings"
 )
 
-var errForeignResponse = errors.New("the outcome is unknown, because the response does not come from Stockade " +
+var errResponseNotFromStockade = errors.New("the outcome is unknown, because the response does not come from Stockade " +
 	"(check that --ops-url is the admin port)")
 
 // noContentBody marks the body of a response with status 204, which is the only response that may be empty.
 type noContentBody struct{ io.ReadCloser }
 
-// checkDocument returns an error if a successful response of the API is not a JSON object, such as the login page of
+// checkIsJSONObject returns an error if a successful response of the API is not a JSON object, such as the login page of
 // a proxy. Paths outside the API, such as /metrics, have other formats.
-func checkDocument(path string, body []byte) error {
+func checkIsJSONObject(path string, body []byte) error {
 	body = bytes.TrimSpace(body)
 	if !strings.HasPrefix(path, "/v1/") || bytes.HasPrefix(body, []byte("{")) && json.Valid(body) {
 		return nil
 	}
-	return fmt.Errorf("%w: %.200q", errForeignResponse, body)
+	return fmt.Errorf("%w: %.200q", errResponseNotFromStockade, body)
 }
 
-// checkStream returns the body of a successful response. It returns an error instead if the API should have sent the
+// validatedResponseBody returns the body of a successful response. It returns an error instead if the API should have sent the
 // response, but the body is empty or an HTML page.
-func checkStream(base, path string, response *http.Response) (io.ReadCloser, error) {
+func validatedResponseBody(base, path string, response *http.Response) (io.ReadCloser, error) {
 	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
 	if strings.HasPrefix(path, "/v1/") && (isHTML || response.ContentLength == 0) {
 		_ = response.Body.Close()
-		return nil, fmt.Errorf("%s: %w", base, errForeignResponse)
+		return nil, fmt.Errorf("%s: %w", base, errResponseNotFromStockade)
 	}
 	return response.Body, nil
 }

@@ -21,15 +21,15 @@ type demo struct {
 
 // These constants shape the simulated flash sale of one SKU.
 const (
-	saleUnits         = 24_000
-	saleRampUp        = 12 * time.Second // The time that demand takes to reach its peak.
-	salePeakRate      = 260              // Reservations per second.
-	soldOutDuration   = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
-	pauseBetweenSales = 8 * time.Second
-	buyerTickInterval = 20 * time.Millisecond
-	demoTTLSeconds    = 10
-	// backgroundRate is the total number of reservations per second for backgroundSKUs.
-	backgroundRate = 6
+	saleUnits                 = 24_000
+	saleRampUp                = 12 * time.Second // The time that demand takes to reach its peak.
+	peakReservationsPerSecond = 260              // Reservations per second.
+	soldOutDuration           = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
+	pauseBetweenSales         = 8 * time.Second
+	buyerTickInterval         = 20 * time.Millisecond
+	demoTTLSeconds            = 10
+	// backgroundReservationsPerSecond is the total number of reservations per second for backgroundSKUs.
+	backgroundReservationsPerSecond = 6
 )
 
 // flashSaleSKUs go on sale one after another. backgroundSKUs sell slowly all the time.
@@ -42,7 +42,7 @@ var (
 func (d *demo) run(ctx context.Context) {
 	for _, sku := range backgroundSKUs {
 		d.ensureSKU(ctx, sku, 2*saleUnits)
-		go d.generateBuyers(ctx, func(time.Duration) float64 { return backgroundRate / float64(len(backgroundSKUs)) }, sku)
+		go d.generateBuyers(ctx, func(time.Duration) float64 { return backgroundReservationsPerSecond / float64(len(backgroundSKUs)) }, sku)
 	}
 	for round := 0; ctx.Err() == nil; round++ {
 		sku := flashSaleSKUs[round%len(flashSaleSKUs)]
@@ -52,7 +52,9 @@ func (d *demo) run(ctx context.Context) {
 		d.ensureSKU(ctx, sku, saleUnits)
 		sale, end := context.WithCancel(ctx)
 		go d.endWhenSoldOut(sale, sku, end)
-		rate := func(t time.Duration) float64 { return salePeakRate * min(1, .1+t.Seconds()/saleRampUp.Seconds()) }
+		rate := func(t time.Duration) float64 {
+			return peakReservationsPerSecond * min(1, .1+t.Seconds()/saleRampUp.Seconds())
+		}
 		d.generateBuyers(sale, rate, sku)
 		end()
 		sleep.For(ctx, pauseBetweenSales)

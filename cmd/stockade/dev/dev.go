@@ -70,7 +70,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 		s = s.With("in-use", s.Text("shards")) // The demo shows transfers between shards.
 	}
 	c := &cluster{Process: server.New(s, version, log), settings: s, dir: dir}
-	if removed := removeLeftovers(); len(removed) > 0 {
+	if removed := removeAbandonedTempDirs(); len(removed) > 0 {
 		// This is a warning because data was deleted, and because dev hides the info level by default.
 		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)
 	}

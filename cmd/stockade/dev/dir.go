@@ -13,7 +13,7 @@ import (
 // Without --data-dir, "stockade dev" uses a temporary directory and deletes it on exit. If the process is killed,
 // the next run deletes the directory.
 //
-// A leftover directory is deleted only if its name starts with dirPrefix, the current user owns it, and it contains
+// A leftover directory is deleted only if its name starts with tempDirPrefix, the current user owns it, and it contains
 // a marker file that is not locked. A run writes a marker only into a directory that it created, and locks the
 // marker until the process ends. A directory that is passed as --data-dir gets no marker, and loses an existing
 // one.
@@ -23,7 +23,7 @@ import (
 // for an open file.
 
 const (
-	dirPrefix      = "stockade-dev-"
+	tempDirPrefix  = "stockade-dev-"
 	markerFileName = "stockade-dev-temporary"
 	markerText     = "stockade dev removes this directory.\n"
 )
@@ -36,11 +36,11 @@ type dataDir struct {
 }
 
 // openDataDir opens the directory in named. If named is empty, it creates a temporary directory instead.
-func openDataDir(named string) (*dataDir, error) {
-	if named != "" {
-		return &dataDir{path: named}, makePermanent(named)
+func openDataDir(userDir string) (*dataDir, error) {
+	if userDir != "" {
+		return &dataDir{path: userDir}, makePermanent(userDir)
 	}
-	path, err := os.MkdirTemp("", dirPrefix)
+	path, err := os.MkdirTemp("", tempDirPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary data directory: %w", err)
 	}
@@ -98,18 +98,18 @@ func removeTempDir(path string, marker *os.File) error {
 	return os.RemoveAll(path)
 }
 
-// removeLeftovers deletes the temporary directories of killed runs, and returns the paths that it deleted.
-func removeLeftovers() (removed []string) {
-	found, _ := filepath.Glob(filepath.Join(os.TempDir(), dirPrefix+"*")) // The pattern is valid.
+// removeAbandonedTempDirs deletes the temporary directories of killed runs, and returns the paths that it deleted.
+func removeAbandonedTempDirs() (removed []string) {
+	found, _ := filepath.Glob(filepath.Join(os.TempDir(), tempDirPrefix+"*")) // The pattern is valid.
 	for _, path := range found {
-		if removeLeftover(path) {
+		if removeIfAbandoned(path) {
 			removed = append(removed, path)
 		}
 	}
 	return removed
 }
 
-func removeLeftover(path string) bool {
+func removeIfAbandoned(path string) bool {
 	info, err := os.Lstat(path) // Do not follow a symbolic link, which could point anywhere.
 	if err != nil || !info.IsDir() || platform.IsOwnedByOtherUser(info) {
 		return false

@@ -52,7 +52,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	dead.simulateKill(t)
 
 	inUse := openDir(t, "")
-	named := filepath.Join(tmp, dirPrefix+"named") // The user chose a name with the temporary prefix.
+	named := filepath.Join(tmp, tempDirPrefix+"named") // The user chose a name with the temporary prefix.
 	adopted := openDir(t, "")
 	adopted.simulateKill(t)
 	linked := openDir(t, "")
@@ -69,7 +69,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 		writeNodeFile(t, path)
 	}
 
-	if removed := removeLeftovers(); !slices.Equal(removed, []string{dead.path}) {
+	if removed := removeAbandonedTempDirs(); !slices.Equal(removed, []string{dead.path}) {
 		t.Errorf("removed %v, want %s", removed, dead.path)
 	}
 	if hasNodeFile(dead.path) {
@@ -80,7 +80,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 			t.Errorf("%s was deleted, want it kept", path)
 		}
 	}
-	if removed := removeLeftovers(); len(removed) != 0 {
+	if removed := removeAbandonedTempDirs(); len(removed) != 0 {
 		t.Errorf("the second call removed %v, want nothing", removed)
 	}
 	if _, err := openDataDir(inUse.path); err == nil {

@@ -11,8 +11,8 @@ import (
 // Detecting any container would be wrong, because developers also work in containers that share the host's network.
 var inContainerImage = os.Args[0] == "/stockade"
 
-// imageAdvice is appended to the banner if the cluster listens only on the container's loopback interface.
-const imageAdvice = `
+// containerPortAdvice is appended to the banner if the cluster listens only on the container's loopback interface.
+const containerPortAdvice = `
 These addresses are inside the container. To reach them from the host, start the
 container with -p 127.0.0.1:8400-8401:8400-8401 and run dev with --insecure.
 `
@@ -26,7 +26,7 @@ func adaptToContainer(s settings.Values) (_ settings.Values, advice string) {
 	case s.IsSet("http") || s.IsSet("ops"):
 		return s, ""
 	case !s.Bool("insecure"):
-		return s, imageAdvice
+		return s, containerPortAdvice
 	}
 	for _, name := range []string{"http", "ops"} {
 		_, port, _ := net.SplitHostPort(s.Text(name)) // The default address is valid.

@@ -14,7 +14,7 @@ import (
 func TestAdaptToContainer(t *testing.T) {
 	for _, tc := range []struct{ flags, http, ops, advice string }{
 		{"--insecure", ":8400", ":8401", ""},
-		{"--demo", "127.0.0.1:8400", "127.0.0.1:8401", imageAdvice},
+		{"--demo", "127.0.0.1:8400", "127.0.0.1:8401", containerPortAdvice},
 		{"--insecure --http 192.0.2.7:8400", "192.0.2.7:8400", "127.0.0.1:8401", ""},
 		{"--insecure --ops 127.0.0.1:9001", "127.0.0.1:8400", "127.0.0.1:9001", ""},
 	} {

@@ -98,7 +98,7 @@ func (o *observations) runChecks() (all []Finding) {
 	reported := diagnose.Findings(&o.cluster)
 	run := func(checks []check, suffix string) {
 		for _, c := range checks {
-			found := o.reportedFindings(reported, c.name)
+			found := o.findingsForCheck(reported, c.name)
 			if c.run != nil {
 				found = append(found, c.run(o)...)
 			}
@@ -114,7 +114,7 @@ func (o *observations) runChecks() (all []Finding) {
 	if len(o.nodes) > 0 {
 		run(clusterChecks, "")
 	}
-	switch responding := o.countResponding(); responding {
+	switch responding := o.countRespondingNodes(); responding {
 	case 0:
 		run([]check{{name: "invariants"}}, "")
 	case len(o.nodes):
@@ -126,10 +126,10 @@ func (o *observations) runChecks() (all []Finding) {
 	return all
 }
 
-// reportedFindings converts the problems that package diagnose reported for one check to findings. If a problem
+// findingsForCheck converts the problems that package diagnose reported for one check to findings. If a problem
 // concerns a node that is down, the finding includes the error from querying that node. Such a finding always has
 // LevelProblem, even if other nodes have taken over.
-func (o *observations) reportedFindings(reported []api.Trouble, check string) (found []Finding) {
+func (o *observations) findingsForCheck(reported []api.Trouble, check string) (found []Finding) {
 	for _, t := range reported {
 		if t.Check != check {
 			continue
@@ -157,8 +157,8 @@ func (o *observations) reportedFindings(reported []api.Trouble, check string) (f
 	return found
 }
 
-// countResponding returns the number of nodes whose admin port responded.
-func (o *observations) countResponding() (nodes int) {
+// countRespondingNodes returns the number of nodes whose admin port responded.
+func (o *observations) countRespondingNodes() (nodes int) {
 	for i := range o.nodes {
 		if o.nodes[i].adminPortErr == nil {
 			nodes++
@@ -251,12 +251,12 @@ func checkLeaderBalance(o *observations) []Finding {
 func checkReplicas(o *observations) (found []Finding) {
 	for _, s := range o.cluster.Shards {
 		for _, r := range s.Replicas {
-			missing, since := o.replicaNotReadyReason(r.Node, s.Shard)
-			if missing == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.MaxReplicaLag {
+			reason, since := o.replicaNotReadyReason(r.Node, s.Shard)
+			if reason == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.MaxReplicaLag {
 				continue
 			}
 			f := newFinding(levelWarning, "If this persists, check the node's log, disk and network",
-				"the replica of shard %d on node %s is not ready: %s", s.Shard, r.Node, missing).withRemedy("StockadeFollowerBehind", "journalctl -u stockade@node -n 100", r.Node)
+				"the replica of shard %d on node %s is not ready: %s", s.Shard, r.Node, reason).withRemedy("StockadeFollowerBehind", "journalctl -u stockade@node -n 100", r.Node)
 			f.Since = since
 			found = append(found, f)
 		}
@@ -266,7 +266,7 @@ func checkReplicas(o *observations) (found []Finding) {
 
 // replicaNotReadyReason returns why a node's replica of a shard is not ready, and since when. The reason is "" if
 // the replica is ready or the node did not respond.
-func (o *observations) replicaNotReadyReason(node string, shard int) (missing string, since api.Time) {
+func (o *observations) replicaNotReadyReason(node string, shard int) (reason string, since api.Time) {
 	for i := range o.nodes {
 		for _, s := range o.nodes[i].readiness.Shards {
 			if o.nodes[i].ID == node && s.Shard == shard {

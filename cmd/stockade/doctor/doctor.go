@@ -22,9 +22,9 @@ import (
 	"stockade/router/api"
 )
 
-// roundTimeout limits each of the two rounds of requests, and the disk test. A node needs a second to return the
+// stepTimeout limits each of the two rounds of requests, and the disk test. A node needs a second to return the
 // cluster status if another node is unresponsive.
-const roundTimeout = 3 * time.Second
+const stepTimeout = 3 * time.Second
 
 // observations holds everything that doctor has collected about the cluster and the machine. The checks read it.
 type observations struct {
@@ -76,7 +76,7 @@ func Examine(ctx context.Context, client *http.Client, urls []string, dataDir st
 // findCluster requests the cluster status from all URLs concurrently, and keeps that of the first URL that
 // succeeds.
 func (o *observations) findCluster(ctx context.Context, urls []string) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	clusters, errs := make([]api.Cluster, len(urls)), make([]error, len(urls))
 	var wg sync.WaitGroup
@@ -96,7 +96,7 @@ func (o *observations) findCluster(ctx context.Context, urls []string) {
 
 // queryNodes queries all nodes of the cluster concurrently and fills in o.nodes.
 func (o *observations) queryNodes(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	count := make(map[string]int)
 	for _, n := range o.cluster.Nodes {
@@ -159,7 +159,7 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 }
 
 // fetch gets a path from a node and decodes the response into into, as metrics or as JSON.
-func (o *observations) fetch(ctx context.Context, base, path string, into any) error {
+func (o *observations) fetch(ctx context.Context, base, path string, target any) error {
 	r := admin.Request{Method: http.MethodGet, Path: path}
 	if path == "/readyz" {
 		r.Query = map[string]string{"verbose": "1"}
@@ -172,12 +172,12 @@ func (o *observations) fetch(ctx context.Context, base, path string, into any) e
 	if err != nil {
 		return simplifyRequestError(err)
 	}
-	if m, ok := into.(*metrics); ok {
+	if m, ok := target.(*metrics); ok {
 		parser := expfmt.NewTextParser(model.UTF8Validation)
 		*m, err = parser.TextToMetricFamilies(bytes.NewReader(body))
 		return err
 	}
-	return json.Unmarshal(body, into)
+	return json.Unmarshal(body, target)
 }
 
 // simplifyRequestError returns the cause of a failed request without the method and the URL.
@@ -185,7 +185,7 @@ func simplifyRequestError(err error) error {
 	var u *url.Error
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no response within %v", roundTimeout)
+		return fmt.Errorf("no response within %v", stepTimeout)
 	case errors.As(err, &u):
 		return u.Err
 	}

@@ -54,13 +54,13 @@ func examineMachine(ctx context.Context, dataDir string) machineInfo {
 		took, err := measureFsyncLatency(dataDir)
 		measured <- result{took, err}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	select {
 	case r := <-measured:
 		m.fsyncLatency, m.dataDirErr = r.Duration, r.error
 	case <-ctx.Done():
-		m.dataDirErr = fmt.Errorf("a test write with fsync did not complete within %v", roundTimeout)
+		m.dataDirErr = fmt.Errorf("a test write with fsync did not complete within %v", stepTimeout)
 	}
 	return m
 }

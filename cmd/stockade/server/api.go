@@ -47,7 +47,7 @@ func (b *backend) nodes() map[shardrpc.NodeID]shardrpc.Node {
 // historyNodes returns the nodes that store the sales history. In a cluster with an older format, other nodes may
 // not support the sales history, so it returns only the local node, if there is one.
 func (b *backend) historyNodes() map[shardrpc.NodeID]shardrpc.Node {
-	if b.members.Cluster().Format >= firstHistoryFormat {
+	if b.members.Cluster().Format >= firstSalesHistoryFormat {
 		return b.nodes()
 	}
 	if b.node == nil {
@@ -65,8 +65,8 @@ func (b *backend) zones() map[shardrpc.NodeID]string {
 	return zones
 }
 
-// firstHistoryFormat is the first format version in which every node stores the sales history.
-const firstHistoryFormat = 4
+// firstSalesHistoryFormat is the first format version in which every node stores the sales history.
+const firstSalesHistoryFormat = 4
 
 // startAPI creates the router and the HTTP handlers on top of a backend, and opens both readiness gates.
 func (s *Service) startAPI(b backend) error {
@@ -84,9 +84,9 @@ func (s *Service) startAPI(b backend) error {
 		routerMetrics: router.NewMetrics(s.Metrics),
 		httpMetrics:   httpapi.NewMetrics(s.Metrics),
 	}
-	a.consoleWatch = &console.Aggregator{Nodes: a.nodes}
+	a.consoleAggregator = &console.Aggregator{Nodes: a.nodes}
 	if b.node == nil {
-		a.consoleWatch.LocalRecorder = &s.consoleRecorder
+		a.consoleAggregator.LocalRecorder = &s.consoleRecorder
 	}
 	// With TLS only, a client that has a cluster certificate needs no token, and can create the first one.
 	a.access = access.New(b.members.Cluster, s.security.certs != nil && !s.security.certs.AllowsPlaintext())
@@ -118,10 +118,10 @@ func (s *Service) startAPI(b backend) error {
 type apiStack struct {
 	*Service
 	backend
-	routerMetrics *router.Metrics
-	httpMetrics   *httpapi.Metrics
-	consoleWatch  *console.Aggregator
-	access        *access.Authenticator
+	routerMetrics     *router.Metrics
+	httpMetrics       *httpapi.Metrics
+	consoleAggregator *console.Aggregator
+	access            *access.Authenticator
 
 	mu     sync.Mutex // Serializes replaceRouter.
 	router atomic.Pointer[router.Router]
@@ -151,11 +151,11 @@ func (a *apiStack) replaceRouter(ctx context.Context) error {
 		MetricsPage:     metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
 		Backups:         a.backups,
 		Node:            a.self,
-		Watch:           a.consoleWatch,
+		Watch:           a.consoleAggregator,
 		Demo:            a.DemoHandler,
 	})
-	a.data.gate.open(data)
-	a.ops.gate.open(ops)
+	a.dataServer.gate.open(data)
+	a.adminServer.gate.open(ops)
 	if old := a.router.Swap(r); old != nil {
 		return old.WaitDrained(ctx)
 	}

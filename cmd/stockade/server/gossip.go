@@ -29,11 +29,11 @@ type gossipService struct {
 	listenAddr string
 	keys       *gossip.Keys // Nil if gossip is not encrypted.
 
-	port      *gossip.Port       // Nil until open is called.
-	members   *gossip.Membership // Nil until start is called.
-	stop      context.CancelFunc // Cancels ctx, which ends followMembership.
-	ctx       context.Context
-	followers sync.WaitGroup
+	port     *gossip.Port       // Nil until open is called.
+	members  *gossip.Membership // Nil until start is called.
+	stop     context.CancelFunc // Cancels ctx, which ends watchMembership.
+	ctx      context.Context
+	watchers sync.WaitGroup
 }
 
 // GossipKeysFile is the name of the file in a certificate directory that holds the gossip encryption keys.
@@ -98,9 +98,9 @@ func (g *gossipService) open(ctx context.Context) (err error) {
 }
 
 // start joins the gossip of a cluster and announces this member's metadata.
-func (g *gossipService) start(s *Service, cluster string, facts gossip.Meta, nodes func() map[string]string) error {
+func (g *gossipService) start(s *Service, cluster string, meta gossip.Meta, nodes func() map[string]string) error {
 	members, err := gossip.Start(gossip.Config{
-		Meta: facts, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
+		Meta: meta, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
 		Keys: g.keys, Allow: g.settings.Networks("gossip-allow"), Log: s.log, Metrics: s.Metrics,
 	})
 	if err != nil {
@@ -151,14 +151,14 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 		return nodes
 	}
 	id := string(node.ID())
-	facts := gossip.Meta{
+	meta := gossip.Meta{
 		ID:          id,
 		Role:        gossip.Node,
 		Incarnation: nodes()[id],
 		Fingerprint: cluster.SettingsFingerprint(),
 		PeerAddr:    s.Addresses.Peer,
 	}
-	if err := g.start(s, cluster.ID, facts, nodes); err != nil {
+	if err := g.start(s, cluster.ID, meta, nodes); err != nil {
 		return err
 	}
 	// If this node's peer port is random, the gossip ports of the other nodes cannot be derived either.
@@ -171,7 +171,7 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	node.OnLeaderReady(func(shard allocator.ShardID, term uint64) {
 		g.members.AnnounceLeadership(gossip.LeaderClaim{Shard: uint16(shard), Term: term})
 	})
-	g.followMembership(node.Dispatcher().Directory(), node.SetPeerAddress)
+	g.watchMembership(node.Dispatcher().Directory(), node.SetPeerAddress)
 	return nil
 }
 
@@ -185,7 +185,7 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 		return err
 	}
 	var cluster string
-	err := retry(ctx, discoveryRetryInterval, func() (err error) {
+	err := retryUntilSuccess(ctx, discoveryRetryInterval, func() (err error) {
 		cluster, err = gossip.DiscoverClusterID(ctx, g.settings.List("join"))
 		return err
 	}, func(err error) { s.log.Warn("cluster not found yet", "error", err) })
@@ -197,7 +197,7 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 		return err
 	}
 	s.log.Info("discovering cluster nodes", "cluster", cluster, "router", id)
-	return retry(ctx, discoveryRetryInterval, func() error {
+	return retryUntilSuccess(ctx, discoveryRetryInterval, func() error {
 		if len(g.liveNodes()) == 0 {
 			return errors.New("no live node is known")
 		}
@@ -217,8 +217,8 @@ func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, er
 	return nodes, err
 }
 
-// maxHostChars limits the hostname in a generated router ID, to leave space for the random suffix.
-const maxHostChars = settings.MaxIDLen - 9
+// maxHostnameLenInID limits the hostname in a generated router ID, to leave space for the random suffix.
+const maxHostnameLenInID = settings.MaxIDLen - 9
 
 // generateRouterID returns a unique router ID that consists of the hostname and a random suffix.
 func generateRouterID() string {
@@ -229,7 +229,7 @@ func generateRouterID() string {
 		}
 		return '-'
 	}, host)
-	return host[:min(len(host), maxHostChars)] + "-" + strings.ToLower(rand.Text()[:8])
+	return host[:min(len(host), maxHostnameLenInID)] + "-" + strings.ToLower(rand.Text()[:8])
 }
 
 // liveNodes returns the nodes that gossip considers alive. It returns nil if gossip is off or has not started.
@@ -243,13 +243,13 @@ func (g *gossipService) liveNodes() (known []clusterconfig.Peer) {
 	return known
 }
 
-// followMembership starts a goroutine that applies gossip updates until the service stops. The goroutine records
+// watchMembership starts a goroutine that applies gossip updates until the service stops. The goroutine records
 // shard leaders in directory, and calls onAddress with the peer address of each live node.
-func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddress func(id shardrpc.NodeID, addr string)) {
+func (g *gossipService) watchMembership(directory *shardrpc.Directory, onAddress func(id shardrpc.NodeID, addr string)) {
 	if g == nil {
 		return
 	}
-	g.followers.Go(func() {
+	g.watchers.Go(func() {
 		lastClaims := make(map[uint16]gossip.LeaderClaim)
 		for {
 			changed := g.members.Changed()
@@ -289,6 +289,6 @@ func (g *gossipService) close() error {
 		return g.port.Close()
 	}
 	g.stop()
-	g.followers.Wait()
+	g.watchers.Wait()
 	return g.members.Close()
 }

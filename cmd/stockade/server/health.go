@@ -28,7 +28,7 @@ type health struct {
 	node         shardrpc.Node // Nil for a standalone router.
 	directory    *shardrpc.Directory
 
-	caughtUp           atomic.Bool // Set once the local replicas have caught up after the start.
+	hasCaughtUp        atomic.Bool // Set once the local replicas have caught up after the start.
 	behindLoadBalancer atomic.Bool // Set once a load balancer has probed /readyz.
 	stopping           atomic.Bool
 
@@ -65,12 +65,12 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 	caughtUp := true
 	for i := range h.shardCount {
 		id := allocator.ShardID(i)
-		missing, since := h.outageReason(id, local[id], hasLeader)
-		unusable := missing != ""
+		reason, since := h.outageReason(id, local[id], hasLeader)
+		unusable := reason != ""
 		if !unusable {
-			missing = replicaLagReason(local[id])
+			reason = replicaLagReason(local[id])
 		}
-		s := h.shardReadiness(id, missing, since)
+		s := h.shardReadiness(id, reason, since)
 		anyUsable = anyUsable || !unusable
 		allReady = allReady && s.Ready
 		// A shard without a quorum may stay down indefinitely, so startup does not wait for it.
@@ -79,9 +79,9 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		r.Shards = append(r.Shards, s)
 	}
 	if caughtUp {
-		h.caughtUp.Store(true)
+		h.hasCaughtUp.Store(true)
 	}
-	r.Ready = !h.stopping.Load() && anyUsable && h.caughtUp.Load() && (allReady || !strict)
+	r.Ready = !h.stopping.Load() && anyUsable && h.hasCaughtUp.Load() && (allReady || !strict)
 	return r
 }
 
@@ -120,17 +120,17 @@ func (h *health) shardsWithLeader(ctx context.Context) map[allocator.ShardID]boo
 
 // shardReadiness builds the readiness entry of a shard. missing is the reason why the shard is not ready, or "" if
 // it is ready. If since is zero, the entry uses the time at which the shard was first seen not ready.
-func (h *health) shardReadiness(id allocator.ShardID, missing string, since time.Time) api.ShardReadiness {
+func (h *health) shardReadiness(id allocator.ShardID, reason string, since time.Time) api.ShardReadiness {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if missing == "" {
+	if reason == "" {
 		delete(h.notReadySince, id)
 		return api.ShardReadiness{Shard: int(id), Ready: true}
 	}
 	if since.IsZero() {
 		since = h.firstSeenNotReady(id)
 	}
-	return api.ShardReadiness{Shard: int(id), Missing: missing, Since: api.TimeOf(since)}
+	return api.ShardReadiness{Shard: int(id), Missing: reason, Since: api.TimeOf(since)}
 }
 
 // firstSeenNotReady returns when a shard was first seen not ready, and records the current time on the first call.

@@ -34,12 +34,12 @@ const (
 const (
 	// dataWriteTimeout is longer than the longest deadline that a request can have, which is 30 s.
 	dataWriteTimeout = 45 * time.Second
-	// opsWriteTimeout allows for a 30-second CPU profile, or for a page of SKUs over a slow link.
-	opsWriteTimeout = 90 * time.Second
-	// maxDataConns and maxOpsConns limit the open connections, each of which uses 10 to 20 KiB. Further clients
+	// adminWriteTimeout allows for a 30-second CPU profile, or for a page of SKUs over a slow link.
+	adminWriteTimeout = 90 * time.Second
+	// maxDataConns and maxAdminConns limit the open connections, each of which uses 10 to 20 KiB. Further clients
 	// wait to be accepted. The limits leave space for connections that stay silent until they time out.
-	maxDataConns = 16384
-	maxOpsConns  = 4096
+	maxDataConns  = 16384
+	maxAdminConns = 4096
 )
 
 // httpServer is the HTTP server of the data port or the admin port. Its goroutines run from start until stop
@@ -67,15 +67,15 @@ func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
 	}
 }
 
-// newOpsServer creates the server of the admin port, which uses net/http.
-func newOpsServer(l net.Listener, sec *portSecurity) *httpServer {
+// newAdminServer creates the server of the admin port, which uses net/http.
+func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(readinessGate)
-	server := newServerWithLimits(g, opsWriteTimeout, sec.log)
+	server := newServerWithLimits(g, adminWriteTimeout, sec.log)
 	return &httpServer{
 		name:     "ops",
 		gate:     g,
 		server:   server,
-		listener: sec.wrapHTTPListener("ops", netutil.LimitListener(l, maxOpsConns)),
+		listener: sec.wrapHTTPListener("ops", netutil.LimitListener(l, maxAdminConns)),
 		failed:   make(chan error, 1),
 	}
 }

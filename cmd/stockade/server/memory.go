@@ -17,8 +17,8 @@ const (
 	// maxLiveHeapRatio is the fraction of Go's memory limit that live objects may use. The rest is for garbage, and
 	// for the copies of data that changes during a snapshot or backup.
 	maxLiveHeapRatio = 0.65
-	// resumeRatio is the memory usage below which a node that was full accepts new reservations again.
-	resumeRatio = 0.95
+	// resumeBelowMemoryUsage is the memory usage below which a node that was full accepts new reservations again.
+	resumeBelowMemoryUsage = 0.95
 
 	memorySampleInterval = time.Second
 	// forcedGCInterval is how often a garbage collection is forced while memory is full. Purged reservations count
@@ -42,7 +42,7 @@ type memoryMonitor struct {
 }
 
 // Usage returns the live heap as a fraction of its allowed size. Once memory is full, the result stays at or above
-// 1 until the usage drops below resumeRatio.
+// 1 until the usage drops below resumeBelowMemoryUsage.
 func (m *memoryMonitor) Usage() float64 { return math.Float64frombits(m.usedBits.Load()) }
 
 // run samples the memory usage until ctx is canceled.
@@ -67,7 +67,7 @@ func (m *memoryMonitor) run(ctx context.Context) {
 // record stores a sample of the memory usage. It applies hysteresis, so that a node does not flap between full and
 // not full.
 func (m *memoryMonitor) record(used float64) {
-	if m.Usage() >= 1 && used >= resumeRatio {
+	if m.Usage() >= 1 && used >= resumeBelowMemoryUsage {
 		used = max(used, 1)
 	}
 	m.usedBits.Store(math.Float64bits(used))

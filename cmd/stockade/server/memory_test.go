@@ -22,7 +22,7 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// TestFullMemoryDoesNotFlap checks that memory counts as full until the usage drops below resumeRatio.
+// TestFullMemoryDoesNotFlap checks that memory counts as full until the usage drops below resumeBelowMemoryUsage.
 func TestFullMemoryDoesNotFlap(t *testing.T) {
 	var m memoryMonitor
 	for _, step := range []struct {

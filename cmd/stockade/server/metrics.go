@@ -65,7 +65,7 @@ func ServeMetrics(ctx context.Context, addr string, r *prometheus.Registry, log 
 	}
 	pages := http.NewServeMux()
 	pages.Handle("/metrics", metricsHandler(r, log))
-	server := newServerWithLimits(pages, opsWriteTimeout, log)
+	server := newServerWithLimits(pages, adminWriteTimeout, log)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed.
 	return nil
@@ -80,7 +80,7 @@ type clusterCollector struct {
 	reachableShards func(context.Context) []bool // The result is indexed by shard.
 	readCluster     func(context.Context) (api.Cluster, error)
 
-	reachableDesc, toleranceDesc, idleDesc, faultDesc *prometheus.Desc
+	reachableDesc, toleranceDesc, inactiveDesc, faultDesc *prometheus.Desc
 }
 
 func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, error)) *clusterCollector {
@@ -88,7 +88,7 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 		reachableShards: h.reachableShards, readCluster: cluster,
 		reachableDesc: prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
 		toleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
-		idleDesc:      prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
+		inactiveDesc:  prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
 		faultDesc:     prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 	}
 }
@@ -97,7 +97,7 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.reachableDesc
 	ch <- c.toleranceDesc
-	ch <- c.idleDesc
+	ch <- c.inactiveDesc
 	ch <- c.faultDesc
 }
 
@@ -116,7 +116,7 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	cluster, _ := c.readCluster(ctx) // After an error, the cluster is empty and yields no series.
 	for i := range cluster.Shards {
-		flag(c.idleDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
+		flag(c.inactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
 	}
 	for _, n := range cluster.Nodes {
 		flag(c.faultDesc, n.Fault != nil && n.Fault.Data, n.ID, "data")

@@ -32,7 +32,7 @@ var ErrLogged = errors.New("logged")
 // except in "stockade dev", which has one for each node.
 type Process struct {
 	Log      *slog.Logger
-	level    slog.LevelVar
+	logLevel slog.LevelVar
 	settings settings.Values
 	version  string
 	failures chan error // Receives the fatal error of a service.
@@ -45,8 +45,8 @@ type Process struct {
 // New returns a Process without services. Its log goes to w, with the level and format in the settings.
 func New(s settings.Values, version string, w io.Writer) *Process {
 	p := &Process{settings: s, version: version, failures: make(chan error)}
-	_ = p.level.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.
-	options := &slog.HandlerOptions{Level: &p.level}
+	_ = p.logLevel.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.
+	options := &slog.HandlerOptions{Level: &p.logLevel}
 	if s.Text("log-format") == "json" {
 		p.Log = slog.New(slog.NewJSONHandler(w, options))
 	} else {
@@ -121,7 +121,7 @@ func (p *Process) start(ctx context.Context, start, whenReady func(context.Conte
 	}
 	checkReady := func() error { return p.checkReady(ctx) }
 	logWaiting := func(err error) { p.Log.Info("waiting", "for", err) }
-	if err := retry(ctx, readyPollInterval, checkReady, logWaiting); err != nil {
+	if err := retryUntilSuccess(ctx, readyPollInterval, checkReady, logWaiting); err != nil {
 		return err
 	}
 	if err := whenReady(ctx); err != nil {
@@ -185,7 +185,7 @@ func (p *Process) stop() error {
 	p.notifySystemd(daemon.SdNotifyStopping)
 	if len(p.services) > 1 && !p.settings.IsSet("log-level") {
 		// Otherwise, the nodes of "stockade dev" would warn that their peers are gone.
-		p.level.Set(slog.LevelError)
+		p.logLevel.Set(slog.LevelError)
 	}
 	return errors.Join(p.runOnAllServices(ctx, (*Service).drain), p.runOnAllServices(ctx, (*Service).close))
 }

@@ -108,7 +108,7 @@ func TestStopOrder(t *testing.T) {
 	}
 	// A request in flight when the stop begins is completed.
 	entered, leave := make(chan struct{}), make(chan struct{})
-	s.data.gate.open(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s.dataServer.gate.open(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		close(entered)
 		<-leave
 		w.WriteHeader(http.StatusNoContent)
@@ -142,7 +142,7 @@ func TestStopOrder(t *testing.T) {
 // closes their connections. markStopping must ask for a delay only if a load balancer has probed the service.
 func TestStoppingServiceStillResponds(t *testing.T) {
 	s := newServiceWithoutBackend(t, New(nodeSettings(t), "test", io.Discard))
-	s.data.gate.open(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s.dataServer.gate.open(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	if s.markStopping() {
 		t.Error("markStopping returned true before any load balancer probe, want false")
 	}
@@ -184,7 +184,7 @@ func TestStopIsBounded(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
 	s := newServiceWithoutBackend(t, v)
 	entered := make(chan struct{})
-	s.data.gate.open(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	s.dataServer.gate.open(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		close(entered)
 		<-r.Context().Done()
 	}))
@@ -210,8 +210,8 @@ func TestDevStopsQuietly(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
 	newServiceWithoutBackend(t, v)
 	newServiceWithoutBackend(t, v)
-	if err := v.stop(); err != nil || v.level.Level() != slog.LevelError {
-		t.Errorf("the log level after stop is %v (error %v), want ERROR", v.level.Level(), err)
+	if err := v.stop(); err != nil || v.logLevel.Level() != slog.LevelError {
+		t.Errorf("the log level after stop is %v (error %v), want ERROR", v.logLevel.Level(), err)
 	}
 }
 
@@ -249,8 +249,8 @@ func TestSIGHUPReloadsSettings(t *testing.T) {
 				t.Errorf("the log line is %q, want it to contain %q", got, want)
 			}
 		}
-		if p.level.Level() != slog.LevelDebug {
-			t.Errorf("the log level is %v, want DEBUG", p.level.Level())
+		if p.logLevel.Level() != slog.LevelDebug {
+			t.Errorf("the log level is %v, want DEBUG", p.logLevel.Level())
 		}
 	}
 }

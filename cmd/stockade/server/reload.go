@@ -43,7 +43,7 @@ func (p *Process) reloadSettings(load SettingsLoader) {
 			needRestart = append(needRestart, name)
 		}
 	}
-	_ = p.level.UnmarshalText([]byte(next.Text("log-level"))) // The value was validated when it was loaded.
+	_ = p.logLevel.UnmarshalText([]byte(next.Text("log-level"))) // The value was validated when it was loaded.
 	p.Log.Info("configuration reloaded", "log_level", next.Text("log-level"))
 	if len(needRestart) > 0 {
 		p.Log.Warn("some changed settings require a restart", "settings", needRestart)

@@ -104,7 +104,7 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	}
 	members.adoptIfNewer(cluster, nodes)
 	members.poller.Go(func() { members.pollCluster(pollCtx, s.log) })
-	s.gossip.followMembership(directory, func(node shardrpc.NodeID, addr string) { members.peers.SetAddress(node, addr) })
+	s.gossip.watchMembership(directory, func(node shardrpc.NodeID, addr string) { members.peers.SetAddress(node, addr) })
 	return s.startAPI(backend{
 		dispatcher: dispatcher, levels: table, members: members, traces: traces,
 	})
@@ -173,7 +173,7 @@ func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
 func (s *Service) discoverCluster(ctx context.Context, known []clusterconfig.Peer) (
 	cluster *clusterconfig.Cluster, nodes []clusterconfig.Peer, err error,
 ) {
-	err = retry(ctx, discoveryRetryInterval, func() (err error) {
+	err = retryUntilSuccess(ctx, discoveryRetryInterval, func() (err error) {
 		all := append(s.gossip.liveNodes(), known...)
 		if cluster, err = clusterconfig.FetchCluster(ctx, s.security.peerNetwork(nil), all, 0); err == nil {
 			nodes = cluster.Peers(all)

@@ -35,9 +35,9 @@ type Service struct {
 	log     *slog.Logger
 	config  shard.Config // Unused for a standalone router.
 
-	security  *portSecurity
-	listeners []net.Listener // The data port, the admin port and, for a node, the peer port.
-	data, ops *httpServer
+	security                *portSecurity
+	listeners               []net.Listener // The data port, the admin port and, for a node, the peer port.
+	dataServer, adminServer *httpServer
 
 	health          *health
 	consoleRecorder console.Recorder
@@ -62,9 +62,9 @@ func (p *Process) openService(ctx context.Context, configured Addresses, tlsCert
 		s.closeListeners()
 		return nil, err
 	}
-	s.data = newDataServer(s.listeners[0], s.security)
-	s.ops = newOpsServer(s.listeners[1], s.security)
-	for _, server := range []*httpServer{s.data, s.ops} {
+	s.dataServer = newDataServer(s.listeners[0], s.security)
+	s.adminServer = newAdminServer(s.listeners[1], s.security)
+	for _, server := range []*httpServer{s.dataServer, s.adminServer} {
 		server.start()
 		go s.forwardFailure(server.failed)
 	}
@@ -228,7 +228,7 @@ func (s *Service) forwardFailure(failed <-chan error) {
 // markStopping makes /readyz fail and makes each response on the data port close its connection. It reports whether
 // a load balancer has probed this service.
 func (s *Service) markStopping() (behindLoadBalancer bool) {
-	s.data.gate.closeConnections.Store(true)
+	s.dataServer.gate.closeConnections.Store(true)
 	if s.health == nil {
 		return false
 	}
@@ -240,7 +240,7 @@ func (s *Service) markStopping() (behindLoadBalancer bool) {
 func (s *Service) drain(ctx context.Context) error {
 	close(s.stopping)
 	s.markStopping() // Kill calls drain without the first step.
-	if err := s.data.stop(ctx); err != nil {
+	if err := s.dataServer.stop(ctx); err != nil {
 		return fmt.Errorf("some in-flight requests were aborted: %w", err)
 	}
 	return nil
@@ -256,7 +256,7 @@ func (s *Service) close(ctx context.Context) error {
 		errs = append(errs, s.closeBackend(ctx))
 	}
 	errs = append(errs, s.gossip.close()) // Gossip closes after the node, because it announces the new leaders.
-	errs = append(errs, s.ops.stop(ctx))
+	errs = append(errs, s.adminServer.stop(ctx))
 	s.closeListeners()
 	return errors.Join(errs...)
 }

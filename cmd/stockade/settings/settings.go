@@ -65,20 +65,20 @@ const (
 	// maxStopTimeout is shorter than the time after which service managers kill a process (90 s for systemd), so
 	// that the reason for a slow shutdown is still logged.
 	maxStopTimeout = 60 * time.Second
-	// minRetention is longer than the time for which clients retry a request. maxRetention and maxReturnsFor are
+	// minRetention is longer than the time for which clients retry a request. maxRetention and maxReturnWindow are
 	// the limits of the ledger.
-	minRetention  = time.Minute
-	maxRetention  = time.Duration(allocator.MaxRetention) * time.Millisecond
-	maxReturnsFor = time.Duration(allocator.MaxReturnWindow) * time.Millisecond
+	minRetention    = time.Minute
+	maxRetention    = time.Duration(allocator.MaxRetention) * time.Millisecond
+	maxReturnWindow = time.Duration(allocator.MaxReturnWindow) * time.Millisecond
 	// Below minSnapshotEntries, snapshots would be taken for almost no new data. Above maxSnapshotEntries, a
 	// restart would take too long, because it replays all entries since the last snapshot.
 	minSnapshotEntries = 100
 	maxSnapshotEntries = 1_000_000
 )
 
-// devShards is the default number of shards for "stockade dev". All nodes share one disk there, and fewer shards
+// devDefaultShards is the default number of shards for "stockade dev". All nodes share one disk there, and fewer shards
 // mean larger batches and fewer fsyncs.
-const devShards = "2"
+const devDefaultShards = "2"
 
 // All lists every setting, in the order in which the documentation shows them.
 var All = []Setting{
@@ -108,14 +108,14 @@ var All = []Setting{
 		Help: "failure domain of this node, such as a rack or availability zone. Replicas are spread across zones. Routers accept this setting but ignore it"},
 	{Name: "data-dir", Scope: forCluster | ForDoctor, Kind: textKind("DIR"),
 		Help: "directory for the node's identity, write-ahead log and snapshots. Required for a node. Without it, stockade dev uses a temporary directory"},
-	{Name: "shards", Scope: forCluster, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devShards,
+	{Name: "shards", Scope: forCluster, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devDefaultShards,
 		Help: "total number of shards. Fixed when the cluster is created"},
 	{Name: "in-use", Scope: forCluster, Kind: intKind(1, maxShards), Default: "1",
 		Help: "number of active shards in a new cluster. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
 	{Name: "retention", Scope: forCluster, Kind: durationKind(minRetention, maxRetention),
 		Default: formatDuration(shard.DefaultConfig().Retention),
 		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept. Fixed when the cluster is created"},
-	{Name: "returns-for", Scope: forCluster, Kind: durationKind(minRetention, maxReturnsFor), Default: "60d",
+	{Name: "returns-for", Scope: forCluster, Kind: durationKind(minRetention, maxReturnWindow), Default: "60d",
 		Help: "return window: how long sold units can be returned, and how long the idempotency keys of sales and stock movements are kept. To shorten the window of an existing cluster, use stockade cluster set instead"},
 	{Name: "snapshot-entries", Scope: forCluster, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
 		Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),

@@ -13,12 +13,12 @@ import (
 // While it backs off, it lets through one probe at a time to find out whether the receiver has recovered. It is
 // safe for concurrent use.
 type backoff struct {
-	mu         sync.Mutex
-	failures   int       // The failed requests since the last success.
-	level      int       // The exponent of the delay between probes, or 0 for no delay.
-	raisedAt   time.Time // When level last increased. Earlier requests do not change it.
-	nextProbe  time.Time // Requests wait until this time, unless a probe succeeds first.
-	retryAfter time.Time // Requests wait until this time, as the receiver has asked.
+	mu                  sync.Mutex
+	consecutiveFailures int       // The failed requests since the last success.
+	exponent            int       // The exponent of the delay between probes, or 0 for no delay.
+	exponentRaisedAt    time.Time // When level last increased. Earlier requests do not change it.
+	nextProbe           time.Time // Requests wait until this time, unless a probe succeeds first.
+	retryAfter          time.Time // Requests wait until this time, as the receiver has asked.
 }
 
 // wait blocks until a request may be sent. It returns an error if ctx is done.
@@ -39,8 +39,8 @@ func (b *backoff) wait(ctx context.Context) error {
 
 // scheduleNextProbe delays the next request, if the backoff is active. The caller holds mu.
 func (b *backoff) scheduleNextProbe() {
-	if b.level > 0 {
-		b.nextProbe = time.Now().Add(jitter(min(minBackoff<<min(b.level, 16), maxBackoff)))
+	if b.exponent > 0 {
+		b.nextProbe = time.Now().Add(jitter(min(minBackoff<<min(b.exponent, 16), maxBackoff)))
 	}
 }
 
@@ -49,9 +49,9 @@ func (b *backoff) scheduleNextProbe() {
 func (b *backoff) recordSuccess(sent time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.failures = 0
-	if sent.After(b.raisedAt) {
-		b.level = 0
+	b.consecutiveFailures = 0
+	if sent.After(b.exponentRaisedAt) {
+		b.exponent = 0
 		b.nextProbe = time.Time{}
 	}
 }
@@ -62,10 +62,10 @@ func (b *backoff) recordFailure(sent time.Time, busy bool, pause time.Duration) 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	b.failures++
-	if (busy || b.failures >= maxConcurrentDeliveries) && sent.After(b.raisedAt) {
-		b.level++
-		b.raisedAt = now
+	b.consecutiveFailures++
+	if (busy || b.consecutiveFailures >= maxConcurrentDeliveries) && sent.After(b.exponentRaisedAt) {
+		b.exponent++
+		b.exponentRaisedAt = now
 		b.scheduleNextProbe()
 	}
 	if until := now.Add(pause); until.After(b.retryAfter) {
@@ -78,7 +78,7 @@ func (b *backoff) recordFailure(sent time.Time, busy bool, pause time.Duration) 
 func (b *backoff) isOutage() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.failures >= maxConcurrentDeliveries
+	return b.consecutiveFailures >= maxConcurrentDeliveries
 }
 
 // jitter changes a delay randomly by up to a quarter, so that retries do not all happen at the same time.

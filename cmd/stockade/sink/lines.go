@@ -10,16 +10,16 @@ const (
 	upsertLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// upsertKnownLinesSQL is like upsertLinesSQL, but skips reservations that were purged before the exporter's
+	// upsertLinesOfStoredReservationsSQL is like upsertLinesSQL, but skips reservations that were purged before the exporter's
 	// first run.
-	upsertKnownLinesSQL = `
+	upsertLinesOfStoredReservationsSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity)
 SELECT n.* FROM unnest($1::text[], $2::text[], $3::bigint[]) AS n (reservation, sku, quantity)
 JOIN stockade_reservations r ON r.id = n.reservation
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// clearOtherLinesSQL sets the quantity of unlisted lines to 0. It does not delete them, so that the exporter's
+	// zeroUnlistedLinesSQL sets the quantity of unlisted lines to 0. It does not delete them, so that the exporter's
 	// role does not need the DELETE privilege.
-	clearOtherLinesSQL = `
+	zeroUnlistedLinesSQL = `
 UPDATE stockade_lines l SET quantity = 0 WHERE l.reservation = ANY($1::text[]) AND l.quantity <> 0 AND NOT EXISTS (
   SELECT FROM unnest($1::text[], $2::text[]) AS n (reservation, sku) WHERE n.reservation = l.reservation AND n.sku = l.sku)`
 	subtractReturnSQL = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
@@ -51,7 +51,7 @@ func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
 	}
 	batch.Queue(upsertLinesSQL, all.reservations, all.skus, all.quantities)
 	if len(changed.skus) > 0 {
-		batch.Queue(clearOtherLinesSQL, changed.reservations, changed.skus)
+		batch.Queue(zeroUnlistedLinesSQL, changed.reservations, changed.skus)
 	}
 }
 
@@ -60,8 +60,8 @@ func queueReceiptLines(batch *pgx.Batch, id string, e *api.Event) {
 	if e.Type == api.EventExchanged {
 		var lines lineColumns
 		lines.add(id, e.Data.Receipt.Lines)
-		batch.Queue(upsertKnownLinesSQL, lines.reservations, lines.skus, lines.quantities)
-		batch.Queue(clearOtherLinesSQL, lines.reservations, lines.skus)
+		batch.Queue(upsertLinesOfStoredReservationsSQL, lines.reservations, lines.skus, lines.quantities)
+		batch.Queue(zeroUnlistedLinesSQL, lines.reservations, lines.skus)
 		return
 	}
 	for _, l := range e.Data.Reservation.Lines {

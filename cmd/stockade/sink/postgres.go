@@ -30,8 +30,8 @@ type Postgres struct {
 	OwnsReservation func(ctx context.Context, id string) (bool, error)
 
 	conn              *pgx.Conn
-	hasMovementsTable bool
-	hasPreordersTable bool
+	canWriteMovements bool
+	canWritePreorders bool
 	charset           *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
 }
 
@@ -102,15 +102,15 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 			return "", fmt.Errorf("create tables: %w", err)
 		}
 	}
-	p.hasMovementsTable, err = p.ensureOptionalTable(ctx, "stockade_movements", createMovementTablesSQL)
+	p.canWriteMovements, err = p.ensureOptionalTable(ctx, "stockade_movements", createMovementTablesSQL)
 	if err != nil {
 		return "", fmt.Errorf("check for table stockade_movements: %w", err)
 	}
-	p.hasPreordersTable, err = p.ensureOptionalTable(ctx, "stockade_preorders", createPreorderTableSQL)
+	p.canWritePreorders, err = p.ensureOptionalTable(ctx, "stockade_preorders", createPreorderTableSQL)
 	if err != nil {
 		return "", fmt.Errorf("check for table stockade_preorders: %w", err)
 	}
-	if err := p.checkCluster(ctx); err != nil {
+	if err := p.checkTablesBelongToCluster(ctx); err != nil {
 		return "", err
 	}
 	err = p.conn.QueryRow(ctx, `SELECT cursor FROM stockade_position`).Scan(&after)
@@ -120,9 +120,9 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	return after, err
 }
 
-// checkCluster rejects tables that another cluster has filled, because this cluster would never update those
+// checkTablesBelongToCluster rejects tables that another cluster has filled, because this cluster would never update those
 // reservations. It checks only one reservation, so tables that already mix two clusters may pass.
-func (p *Postgres) checkCluster(ctx context.Context) error {
+func (p *Postgres) checkTablesBelongToCluster(ctx context.Context) error {
 	var id string
 	err := p.conn.QueryRow(ctx, `SELECT id FROM stockade_reservations ORDER BY id DESC LIMIT 1`).Scan(&id)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -160,12 +160,12 @@ func (p *Postgres) connect(ctx context.Context) error {
 		return err
 	}
 	p.charset = charsets[p.conn.PgConn().ParameterStatus("server_encoding")]
-	return p.checkPooler(ctx)
+	return p.checkSessionPooling(ctx)
 }
 
-// checkPooler returns an error if a connection pooler shares server connections between clients. The advisory lock
+// checkSessionPooling returns an error if a connection pooler shares server connections between clients. The advisory lock
 // would then belong to whichever client gets the server connection next.
-func (p *Postgres) checkPooler(ctx context.Context) error {
+func (p *Postgres) checkSessionPooling(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	pid := func(c *pgx.Conn) (pid uint32, err error) {
@@ -210,14 +210,14 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	if err := p.queueStateChanges(batch, events); err != nil {
 		return Result{}, err
 	}
-	if p.hasPreordersTable {
+	if p.canWritePreorders {
 		queuePreorders(batch, events)
 	}
 	batch.Queue(upsertCursorSQL, after)
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	if err := pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error {
-		if p.hasMovementsTable {
+		if p.canWriteMovements {
 			if err := p.queueMovements(ctx, tx, batch, events); err != nil {
 				return err
 			}

@@ -52,8 +52,8 @@ const (
 	// standbyPollInterval is how often a standby process checks whether the active one has released the
 	// destination.
 	standbyPollInterval = time.Second
-	// maxCaughtUpAge is how old the last written event may be for the export to count as caught up.
-	maxCaughtUpAge = 10 * time.Second
+	// maxCaughtUpEventAge is how old the last written event may be for the export to count as caught up.
+	maxCaughtUpEventAge = 10 * time.Second
 )
 
 // Worker reads the events of a cluster and writes them to a Sink.
@@ -203,7 +203,7 @@ func (w *Worker) exportEvents(ctx context.Context, after string) (progressed boo
 			}
 			batch, e = collectBatch(e, read)
 			after = e.Cursor
-			isRecent = e.Type == "" || time.Since(e.Timestamp.Time()) < maxCaughtUpAge
+			isRecent = e.Type == "" || time.Since(e.Timestamp.Time()) < maxCaughtUpEventAge
 		case <-retry.C:
 		}
 		if len(batch) > 0 {

@@ -31,9 +31,9 @@ const (
 	// delay equals the time for which the event has been failing.
 	minRetryDelay = time.Second
 	maxRetryDelay = 10 * time.Minute
-	// giveUpAfter is how long a queue may keep failing, while the receiver accepts other events, before its
+	// abandonEventsAfter is how long a queue may keep failing, while the receiver accepts other events, before its
 	// rejected events are abandoned.
-	giveUpAfter = 3 * 24 * time.Hour
+	abandonEventsAfter = 3 * 24 * time.Hour
 	// maxEventsAwaitingRetry limits the events that await a retry. Each takes about a kilobyte.
 	maxEventsAwaitingRetry = 1000
 	// maxRetryAfter limits the delay that a receiver can request with the Retry-After header.
@@ -254,7 +254,7 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *deliveryQueue) error 
 		isQueueStuck := len(queue.events) >= maxEventsAwaitingRetry && age > maxRetryDelay
 		full := h.awaitingRetry.Load() >= maxEventsAwaitingRetry || isQueueStuck
 		switch {
-		case !h.backoff.isOutage() && (age > giveUpAfter || (full && !failure.isOverloaded())):
+		case !h.backoff.isOutage() && (age > abandonEventsAfter || (full && !failure.isOverloaded())):
 			queue.abandoned = append(queue.abandoned, *e)
 			queue.events = queue.events[1:]
 			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.abandonedFile())
@@ -315,7 +315,7 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Webhook-Id", e.ID)
 	req.Header.Set("Webhook-Timestamp", now)
-	req.Header.Set("Webhook-Signature", sign(keys, e.ID, now, body))
+	req.Header.Set("Webhook-Signature", signatureHeaderValue(keys, e.ID, now, body))
 	res, err := h.http.Do(req)
 	if err != nil {
 		return &deliveryError{error: err}
@@ -347,9 +347,9 @@ func parseRetryAfter(text string) time.Duration {
 	return min(max(pause, 0), maxRetryAfter)
 }
 
-// sign returns the value of the signature header. It has one signature for each key, so that a receiver with an
+// signatureHeaderValue returns the value of the signature header. It has one signature for each key, so that a receiver with an
 // older secret can still verify it.
-func sign(keys [][]byte, id, timestamp string, body []byte) string {
+func signatureHeaderValue(keys [][]byte, id, timestamp string, body []byte) string {
 	var all []string
 	for _, key := range keys {
 		mac := hmac.New(sha256.New, key)

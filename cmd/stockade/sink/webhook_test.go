@@ -71,7 +71,7 @@ func (r *receiver) RoundTrip(req *http.Request) (*http.Response, error) {
 	var e api.Event
 	err := json.Unmarshal(body, &e)
 	id := req.Header.Get("webhook-id")
-	if err != nil || id != e.ID || e.Cursor != "" || sign(r.keys, id, req.Header.Get("webhook-timestamp"), body) != req.Header.Get("webhook-signature") {
+	if err != nil || id != e.ID || e.Cursor != "" || signatureHeaderValue(r.keys, id, req.Header.Get("webhook-timestamp"), body) != req.Header.Get("webhook-signature") {
 		r.t.Errorf("got the headers %v and the body %s (error %v), want a signed event with its ID and no cursor", req.Header, body, err)
 	}
 	if r.respond != nil {
@@ -329,7 +329,7 @@ func TestSignature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := sign([][]byte{key}, "msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", []byte(`{"test": 2432232314}`)); got != "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=" {
+	if got := signatureHeaderValue([][]byte{key}, "msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", []byte(`{"test": 2432232314}`)); got != "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=" {
 		t.Errorf("sign returned %s, want the signature from the specification", got)
 	}
 }

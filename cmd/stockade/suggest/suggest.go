@@ -7,23 +7,23 @@ import (
 )
 
 const (
-	// minLength is the length of the shortest word that gets a suggestion. Shorter words are close to too many names.
-	minLength = 3
-	// longWord is the length from which a word may contain two typos instead of one.
-	longWord = 8
-	// prefixScore ranks a match by prefix between a match with one typo and a match with two.
-	prefixScore = 1.5
+	// minTypedLength is the length of the shortest word that gets a suggestion. Shorter words are close to too many names.
+	minTypedLength = 3
+	// minLengthForTwoTypos is the length from which a word may contain two typos instead of one.
+	minLengthForTwoTypos = 8
+	// prefixMatchScore ranks a match by prefix between a match with one typo and a match with two.
+	prefixMatchScore = 1.5
 )
 
 // Closest returns the names that best match typed, in the order of names. Case is ignored. A name matches if typed is
 // a prefix of it, or if the two differ by one typo (two typos in a long word). Closest returns nil if no name matches.
 func Closest(typed string, names []string) []string {
 	typed = strings.ToLower(typed)
-	if len(typed) < minLength {
+	if len(typed) < minTypedLength {
 		return nil
 	}
-	best := prefixScore // the highest score that still matches
-	if len(typed) >= longWord {
+	best := prefixMatchScore // the highest score that still matches
+	if len(typed) >= minLengthForTwoTypos {
 		best = 2
 	}
 	var closest []string
@@ -31,7 +31,7 @@ func Closest(typed string, names []string) []string {
 		lower := strings.ToLower(name)
 		score := float64(editDistance(typed, lower))
 		if strings.HasPrefix(lower, typed) {
-			score = min(score, prefixScore)
+			score = min(score, prefixMatchScore)
 		}
 		if score < best {
 			best, closest = score, nil
