@@ -9,7 +9,7 @@ import (
 
 // previewFunc writes to w what an irreversible command would do. It returns the phrase that the user must type to
 // confirm, or "" if no confirmation is needed.
-type previewFunc func(cmd *cobra.Command, w io.Writer, args []string) (words string, err error)
+type previewFunc func(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error)
 
 // addYesFlag gives a command --yes, which skips its confirmation prompt.
 func addYesFlag(cmd *cobra.Command) *bool {

@@ -22,7 +22,8 @@ const (
 	maxTextWidth     = 120 // Longer lines are hard to read.
 )
 
-// textWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w writes to.
+// textWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w writes
+// to. The result is between minTextWidth and maxTextWidth.
 func textWidth(w io.Writer) int {
 	width, err := strconv.Atoi(os.Getenv("COLUMNS"))
 	if err != nil || width <= 0 {
@@ -77,7 +78,7 @@ func formatCommandList(parent *cobra.Command, groupID string, width int) string 
 	return b.String()
 }
 
-// flagPrefixPattern matches a line of pflag's list up to the description.
+// flagPrefixPattern matches the part of a line in pflag's list of flags that precedes the description.
 var flagPrefixPattern = regexp.MustCompile(`^.*  `)
 
 // formatFlagList formats flags with their descriptions, wrapped to width.
@@ -98,8 +99,8 @@ func formatFlagList(flags *pflag.FlagSet, width int) string {
 // listMarkerPattern matches the start of a list item in a command's description.
 var listMarkerPattern = regexp.MustCompile(`^  (-|\d\.) `)
 
-// reflowDescription wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "  1. ", and
-// its other lines are aligned with its text. All other indented lines are kept as they are.
+// reflowDescription wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "
+// 1. ", and its other lines are aligned with its text. All other indented lines are kept as they are.
 func reflowDescription(text string, width int) string {
 	var b strings.Builder
 	lines := strings.Split(strings.TrimSpace(text), "\n")
@@ -126,8 +127,8 @@ func hasIndent(line string, indent int) bool {
 	return text != "" && len(line)-len(text) == indent
 }
 
-// wrapText breaks text into lines of at most width columns. The first line starts with prefix, and the others are indented
-// to match. A word that is too long for a line is not split.
+// wrapText breaks text into lines of at most width columns. The first line starts with prefix, and the others are
+// indented to match. A word that is too long for a line is not split.
 func wrapText(prefix, text string, width int) string {
 	var b strings.Builder
 	indent := utf8.RuneCountInString(prefix)

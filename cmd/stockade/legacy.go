@@ -10,8 +10,8 @@ import (
 	"stockade/router/stockfile"
 )
 
-// dropUnsupportedExportTimes removes the export times from the rows if the cluster does not use format 6 yet,
-// because older nodes reject a row that has one. The counts then rely on the booked column.
+// dropUnsupportedExportTimes removes the export times from the rows if the cluster does not use format 6 yet, because
+// older nodes reject a row that has one. The inventory counts then rely on the booked column.
 func (im *importer) dropUnsupportedExportTimes() error {
 	hasExportTime := func(row *stockfile.Row) bool { return row.ExportedAt != 0 }
 	if !im.RecordsInventoryCounts || !slices.ContainsFunc(im.File.Rows, hasExportTime) {

@@ -78,7 +78,7 @@ you must pass --yes to shorten the window.`,
 }
 
 // formatSeconds formats a duration in the largest unit that divides it, such as "90 minutes". It spells out the
-// unit because "60m" and "60d" are easy to confuse.
+// unit because "60m" and "60d" are easy to confuse. Like the API, it treats 0 as an unknown duration.
 func formatSeconds(seconds int64) string {
 	if seconds == 0 {
 		return "an unknown duration"

@@ -308,9 +308,9 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	return nil
 }
 
-// findMissingSKUs returns the set of the given SKUs that do not exist. It uses a dry run of an import, because every release
-// that imports counts supports that request. The set only selects the message for rows that are rejected anyway, so a
-// failed lookup is not an error and leaves the set incomplete.
+// findMissingSKUs returns the set of the given SKUs that do not exist. It uses a dry run of an import, because every
+// release that can import inventory counts supports that request. The set only selects the message for rows that are
+// rejected anyway, so a failed lookup is not an error and leaves the set incomplete.
 func (im *importer) findMissingSKUs(ctx context.Context, skus []string) map[string]bool {
 	var body []byte
 	for _, sku := range skus {
@@ -325,8 +325,8 @@ func (im *importer) findMissingSKUs(ctx context.Context, skus []string) map[stri
 	return missing
 }
 
-// postJSONLines sends an import request with one JSON row per line, and reads count results. If the response breaks off,
-// it returns the results that have arrived together with the error.
+// postJSONLines sends an import request with one JSON row per line, and reads count results. If the response breaks
+// off, it returns the results that have arrived together with the error.
 func (im *importer) postJSONLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
 	response, err := im.client.Stream(ctx, admin.Request{
 		Method: http.MethodPost, Path: "/v1/skus/import", Query: query,

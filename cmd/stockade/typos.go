@@ -32,7 +32,7 @@ func markFlagsDestructive(cmd *cobra.Command, names ...string) {
 	}
 }
 
-// suggestionCandidate is a command or flag that a misspelled word may refer to.
+// suggestionCandidate is a command, flag or error code that a misspelled word may refer to.
 type suggestionCandidate struct {
 	display     string // The name as it appears in a message.
 	destructive bool

@@ -2,8 +2,8 @@ package dashboards
 
 import "stockade/router/diagnose"
 
-// leadersOnlyFilter is a PromQL suffix that selects the current leader of each shard. Only leaders report stock, but a
-// rate would also include earlier leaders.
+// leadersOnlyFilter is a PromQL suffix that selects the current leader of each shard. Only leaders report stock, but
+// without the filter a rate would also include former leaders.
 const leadersOnlyFilter = " * on (cluster, instance, shard) group_left () stockade_shard_ready"
 
 // redThreshold returns a value for Panel.RedThreshold.

@@ -40,7 +40,7 @@ func formatHeaders(headers orderedObject[string]) string {
 	return text.String()
 }
 
-// exampleResponse returns the success response that has an example, or else the first success response.
+// exampleResponse returns the last success response that has an example, or else the first success response.
 func exampleResponse(op operation) (status string, res response) {
 	for _, candidate := range op.Responses {
 		_, body := firstExample(candidate.value.Content)

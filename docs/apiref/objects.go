@@ -145,7 +145,8 @@ func describeValues(description string, sc *schema) string {
 // statedMaximumPattern matches the upper bound in phrases such as "up to 255 bytes" and "from 1 to 1,000".
 var statedMaximumPattern = regexp.MustCompile(` to (\d+(?:,\d{3})*)`)
 
-// describeBounds returns "" if there is no upper bound, or if the description already states it.
+// describeBounds returns a sentence that states the bounds of a value. It returns "" if there is no upper bound, or if
+// the description already states it.
 func describeBounds(description, label string, low, high *int64) string {
 	if high == nil {
 		return ""

@@ -120,7 +120,7 @@ func (op operation) link() string {
 	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), docs.Anchor(op.heading()))
 }
 
-// newLinkReplacer links the mentions of operations, and of the upgrade guide, in a description.
+// newLinkReplacer returns a replacer that turns mentions of operations, and of the upgrade guide, into links.
 func newLinkReplacer(operations []operation) *strings.Replacer {
 	pairs := []string{"`docs/operations/upgrades.md`", "[Upgrades](../operations/upgrades.md)"}
 	for _, op := range operations {

@@ -16,7 +16,7 @@ type call struct {
 	cancel         context.CancelFunc
 
 	isRead bool // The call changes nothing, so its outcome is never unknown.
-	// The call has no idempotency key, so a rejection says nothing about earlier attempts.
+	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
 	attempts           int
 	unsendableAttempts int  // The number of consecutive attempts with outcomeUnsendable.

@@ -15,11 +15,12 @@ const (
 	// unresponsive node takes two probe delays, which leaves most of the timeout for the retry.
 	probeDelayDivisor = 5
 	maxProbeDelay     = 250 * time.Millisecond
-	// minProbeHeadStart keeps a call that has almost no time left from suspending a healthy node for all other calls.
+	// minProbeHeadStart is the minimum time that a node has to respond to a probe before the other nodes are probed
+	// too. It keeps a call that has almost no time left from pausing a healthy node for all other calls.
 	minProbeHeadStart = 20 * time.Millisecond
 	// recheckInterval is the time between the checks of a node during a long attempt.
 	recheckInterval = time.Second
-	// responsivenessCheckTimeout limits a check in which no node responds.
+	// responsivenessCheckTimeout ends a responsivenessCheck in which no node responds.
 	responsivenessCheckTimeout = 2 * time.Second
 	// probePath is a small static page that both ports serve without a token.
 	probePath = "/problems/overloaded"
@@ -32,15 +33,15 @@ func probeDelay(timeout time.Duration) time.Duration {
 	return min(timeout/probeDelayDivisor, maxProbeDelay)
 }
 
-// responsivenessCheck is one check of a node, which concurrent attempts share.
+// responsivenessCheck is one check of whether a node still responds. Concurrent attempts on that node share the check.
 type responsivenessCheck struct {
 	started      time.Time
 	done         chan struct{} // It is closed when the check has ended.
 	unresponsive bool          // It may be read after done is closed.
 }
 
-// monitorResponsiveness calls abandon if the node of an attempt turns out to be unresponsive. The caller must call stop when the
-// attempt has its response, which ends the monitoring goroutine.
+// monitorResponsiveness calls abandon if the node of an attempt turns out to be unresponsive. The caller must call stop
+// when the attempt has its response, which ends the monitoring goroutine.
 func (c *Client) monitorResponsiveness(n *node, delay time.Duration, abandon context.CancelCauseFunc) (stop func()) {
 	if !c.nodes.hasAlternative(n) {
 		return func() {}

@@ -39,7 +39,7 @@ func TestFrozenNodeFailsNoCall(t *testing.T) {
 						})
 					}
 					calls.Wait()
-					sleep(t.Context(), time.Second) // Later rounds run after the suspension of the node has ended.
+					sleep(t.Context(), time.Second) // Later rounds run after the pause of the node has ended.
 				}
 			})
 		}

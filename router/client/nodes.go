@@ -35,11 +35,11 @@ type node struct {
 // nodeList chooses nodes for requests. It is safe for concurrent use.
 type nodeList struct {
 	mu              sync.Mutex
-	seeds           []*node // The configured nodes, which are used if no known node works.
-	discovered      []*node // The discovered nodes. The list is empty at first.
+	seeds           []*node // The configured nodes, which are used if no discovered node works.
+	discovered      []*node // The nodes that the cluster has reported. The list is empty at first.
 	roundRobinIndex int
 
-	preferred []*node // The known nodes that the cluster does not report as fallback nodes.
+	preferred []*node // The discovered nodes that the cluster does not report as fallback nodes.
 }
 
 func newNodeList(cfg *Config) (*nodeList, error) {
@@ -112,12 +112,12 @@ func (l *nodeList) recordFailure(n *node, now time.Time) {
 		pause = min(pause, minNodePause<<n.failures)
 	}
 	n.failures++
-	if until := now.Add(pause); until.After(n.pausedUntil) { // A failure must not shorten a suspension.
+	if until := now.Add(pause); until.After(n.pausedUntil) { // A failure must not shorten a longer pause.
 		n.pausedUntil = until
 	}
 }
 
-// pauseUnresponsive pauses an unresponsive node for the longest time, because each attempt there delays a call.
+// pauseUnresponsive pauses an unresponsive node for maxNodePause, because each attempt on that node delays a call.
 func (l *nodeList) pauseUnresponsive(n *node, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,7 +152,7 @@ func (l *nodeList) recordSuccess(n *node) {
 	n.failures, n.pausedUntil = 0, time.Time{}
 }
 
-// find returns the node with a base URL, if it is known.
+// find returns the discovered or configured node with the given base URL, or nil if there is none.
 func (l *nodeList) find(base string) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +184,7 @@ func (l *nodeList) baseURLs() []string {
 	return bases
 }
 
-// setDiscovered replaces the lists of known and preferred nodes.
+// setDiscovered replaces the lists of discovered and preferred nodes.
 func (l *nodeList) setDiscovered(found, preferred []*node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,7 +37,7 @@ func (t *table) checkRequiredColumns(firstRows [][]string) error {
 	return nil
 }
 
-// resolveColumns unmaps the columns whose cells do not fit their field, and adds the columns parameter to the reading.
+// resolveColumns unmaps the columns whose cells do not fit their field, and adds the columns parameter to File.Reading.
 // It returns an error if the mapping is ambiguous.
 func (t *table) resolveColumns() error {
 	// A heading such as "In stock?" looks like a quantity, but its cells are flags.
@@ -61,7 +61,8 @@ func (t *table) resolveColumns() error {
 }
 
 // unmapAvailableIfBoolean unmaps an "available" column that contains yes/no flags rather than quantities. It decides by
-// comparing it with the stock column. Either column may be nil. It returns an error if the cells allow both readings.
+// comparing it with the stock column. Either column may be nil. It returns an error if the cells allow both
+// interpretations.
 func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 	if available == nil || stock == nil || available.rank == rankExplicit || t.isNativeFormat {
 		return nil
@@ -160,7 +161,7 @@ func (t *table) columnsOption(columns ...*column) api.ImportOption {
 }
 
 // columnsError marks the columns parameter as ambiguous, and returns an error that asks the user to set it. A single
-// option only shows the syntax, so it appears in the error but not in the reading.
+// option only shows the syntax, so it appears in the error but not in File.Reading.
 func (t *table) columnsError(reason string, options ...api.ImportOption) error {
 	part := api.ImportPart{Parameter: "columns", Reason: "the file " + reason, Asked: true}
 	if len(options) > 1 {

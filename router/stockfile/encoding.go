@@ -141,7 +141,7 @@ func encodingOptions(preferred string, samples []string) (options []api.ImportOp
 	return options
 }
 
-// resolveEncoding checks the guessed encoding against texts from the file, and adds the encoding to the reading. The
+// resolveEncoding checks the guessed encoding against texts from the file, and adds the encoding to File.Reading. The
 // encoding is ambiguous if a text depends on it, unless exactly one encoding yields a SKU that exists.
 func (t *table) resolveEncoding(texts []string) (isAmbiguous bool) {
 	samples := t.encodingDependentTexts(texts)

@@ -219,8 +219,8 @@ func arrayElementsOrSelf(value string) iter.Seq2[string, string] {
 	return func(yield func(name, element string) bool) { yield("", value) }
 }
 
-// jsonChildren iterates over the names and values in a JSON object, or over the elements of an array with empty names. It
-// yields nothing for other values. The value must be valid JSON.
+// jsonChildren iterates over the names and values in a JSON object, or over the elements of an array with empty names.
+// It yields nothing for other values. The value must be valid JSON.
 func jsonChildren(value string) iter.Seq2[string, string] {
 	return func(yield func(name, child string) bool) {
 		if value[0] != '{' && value[0] != '[' {

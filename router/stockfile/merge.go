@@ -46,7 +46,7 @@ func (t *table) mergeRows() error {
 	if err := t.resolveRowsParameter(options, anyRejected); err != nil {
 		return err
 	}
-	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.Lines == nil }) // These rows were absorbed.
+	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.Lines == nil }) // mergeFrom has emptied these rows.
 	return nil
 }
 
@@ -62,9 +62,9 @@ func mergeOptions(rows []*Row) []api.ImportOption {
 	}
 }
 
-// resolveRowsParameter adds the rows parameter to the reading, if a SKU has several quantities or the file has locations.
-// It returns an error for a file with locations unless the caller has said how to treat them, because a file that omits
-// a location would understate the stock.
+// resolveRowsParameter adds the rows parameter to File.Reading, if a SKU has several quantities or the file has
+// locations. It returns an error for a file with locations unless the caller has said how to treat them, because a file
+// that omits a location would understate the stock.
 func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected bool) error {
 	const allLocations = "the file includes all locations"
 	hasLocations := slices.ContainsFunc(t.Rows, func(r *Row) bool { return r.location != "" })
@@ -106,8 +106,8 @@ func (t *table) checkMergeable(rows []*Row) (problem string) {
 	return "is " + quoteCell(rows[0].SKU) + " in more than one row (" + lineList + "): specify rows=add or rows=first"
 }
 
-// mergeFrom merges another row of the same SKU into r, and clears other.Lines to mark it for removal. If keepFirst is set
-// and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
+// mergeFrom merges another row of the same SKU into r, and clears other.Lines to mark it for removal. If keepFirst is
+// set and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
 func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.Lines = append(r.Lines, other.Lines...)
 	other.Lines = nil

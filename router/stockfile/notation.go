@@ -56,7 +56,7 @@ func (t *table) collectEvidence(n notation, columns []*column) (evidence notatio
 	return evidence
 }
 
-// resolveNotation determines the format of the columns and adds it to the reading, if any cell depends on the format.
+// resolveNotation determines the format of the columns and adds it to File.Reading, if any cell depends on the format.
 // The cells that are valid in only one format decide.
 func (t *table) resolveNotation(n notation, columns []*column) {
 	evidence := t.collectEvidence(n, columns)

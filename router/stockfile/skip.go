@@ -14,7 +14,7 @@ import (
 const (
 	// hiddenLabel is the label of a row that is hidden in a workbook.
 	hiddenLabel = "hidden"
-	// maxSkipOptions limits the labels that the reading lists for the skip parameter.
+	// maxSkipOptions limits the labels that File.Reading lists for the skip parameter.
 	maxSkipOptions = 100
 )
 
@@ -37,7 +37,7 @@ func isUnsellable(label string) bool {
 }
 
 // skipRowsByLabel skips the rows that have an unsellable location or condition, are below an unsellable section title,
-// are hidden in a workbook, or have a label that the skip parameter lists. It adds that parameter to the reading.
+// are hidden in a workbook, or have a label that the skip parameter lists. It adds that parameter to File.Reading.
 func (t *table) skipRowsByLabel() {
 	if !t.isJSON {
 		t.labelUnsellableSections()

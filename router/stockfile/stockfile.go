@@ -83,7 +83,7 @@ func (t *table) read(r io.Reader) error {
 	return t.convertRows()
 }
 
-// resolveParameter adds an import parameter to the reading, and returns its value. A value that the caller has set
+// resolveParameter adds an import parameter to File.Reading, and returns its value. A value that the caller has set
 // overrides the detected one. If both are empty, the parameter is marked as ambiguous.
 func (t *table) resolveParameter(parameter, detected, reason string, options ...api.ImportOption) string {
 	value := detected

@@ -72,8 +72,8 @@ func isSummaryName(sku string) bool {
 	return sku == "" || slices.Contains(averageWords, normalize(sku)) || slices.ContainsFunc(strings.Fields(sku), isTotalWord)
 }
 
-// markParentRows sets looksLikeTotal in each row whose quantity is the sum of two or more variants directly below it, such
-// as TEE above TEE-S and TEE-M.
+// markParentRows sets looksLikeTotal in each row whose quantity is the sum of two or more variants directly below it,
+// such as TEE above TEE-S and TEE-M.
 func markParentRows(rows []*Row) {
 	for i, parent := range rows {
 		var variants int
@@ -97,8 +97,8 @@ func isVariantOf(sku, parent string) bool {
 	return found && parent != "" && strings.IndexAny(suffix, "-_./ ") == 0
 }
 
-// markRunningTotals sets looksLikeTotal in each row whose quantity is the sum of all earlier rows, or of the rows since the
-// last total. It also marks a last row whose quantity is the number of rows.
+// markRunningTotals sets looksLikeTotal in each row whose quantity is the sum of all earlier rows, or of the rows since
+// the last total. It also marks a last row whose quantity is the number of rows.
 //
 // Quantities can add up by chance, so a row must also be named like a total or look different from the product rows.
 func markRunningTotals(rows []*Row) {
@@ -147,8 +147,8 @@ func markRunningTotals(rows []*Row) {
 	}
 }
 
-// nameShapeBit returns a single bit that identifies the shape of a name, which is the combination of character classes that
-// the name contains. A set of shapes therefore fits into one uint64.
+// nameShapeBit returns a single bit that identifies the shape of a SKU name, which is the combination of character
+// classes that the name contains. A set of shapes therefore fits into one uint64.
 func nameShapeBit(name string) uint64 {
 	isBeyondLatin1 := func(r rune) bool { return r > unicode.MaxLatin1 }
 	classes := []func(rune) bool{unicode.IsDigit, unicode.IsLower, unicode.IsUpper, unicode.IsSpace, isBeyondLatin1}

@@ -8,14 +8,15 @@ import (
 )
 
 const (
-	// A port has maxProbeTime to respond to a probe, or the command's remaining time divided by probeTimeDivisor if
-	// that is shorter.
+	// An admin port has maxProbeTime to respond to a probe, or the command's remaining time divided by probeTimeDivisor
+	// if that is shorter.
 	maxProbeTime     = time.Second
 	probeTimeDivisor = 5
 )
 
-// orderByResponsiveness returns the base URLs in the order in which to try them. Leading ports that do not respond to a
-// probe in time go last. The probe precedes the request, because many commands are not safe to send twice.
+// orderByResponsiveness returns the base URLs in the order in which to try them. The list starts with the first URL
+// that responds to a probe in time, and the URLs before that one move to the end. Probing replaces a retry of the
+// request itself, because many commands are not safe to send twice.
 func (c *Client) orderByResponsiveness(ctx context.Context) []string {
 	if len(c.baseURLs) < 2 {
 		return c.baseURLs
@@ -28,7 +29,7 @@ func (c *Client) orderByResponsiveness(ctx context.Context) []string {
 	return c.baseURLs
 }
 
-// respondsToProbe reports whether a port responds to a probe in time, with any status.
+// respondsToProbe reports whether the admin port at base responds to a probe in time, with any status.
 func (c *Client) respondsToProbe(ctx context.Context, base string) bool {
 	limit := maxProbeTime
 	if deadline, ok := ctx.Deadline(); ok {

@@ -16,8 +16,8 @@ var errResponseNotFromStockade = errors.New("the outcome is unknown, because the
 // noContentBody marks the body of a response with status 204, which is the only response that may be empty.
 type noContentBody struct{ io.ReadCloser }
 
-// checkIsJSONObject returns an error if a successful response of the API is not a JSON object, such as the login page of
-// a proxy. Paths outside the API, such as /metrics, have other formats.
+// checkIsJSONObject returns an error if a successful response of the API is not a JSON object, such as the login page
+// of a proxy. Paths outside the API, such as /metrics, have other formats.
 func checkIsJSONObject(path string, body []byte) error {
 	body = bytes.TrimSpace(body)
 	if !strings.HasPrefix(path, "/v1/") || bytes.HasPrefix(body, []byte("{")) && json.Valid(body) {
@@ -26,8 +26,8 @@ func checkIsJSONObject(path string, body []byte) error {
 	return fmt.Errorf("%w: %.200q", errResponseNotFromStockade, body)
 }
 
-// validatedResponseBody returns the body of a successful response. It returns an error instead if the API should have sent the
-// response, but the body is empty or an HTML page.
+// validatedResponseBody returns the body of a successful response. It returns an error instead if path belongs to the
+// API and the body is empty or an HTML page.
 func validatedResponseBody(base, path string, response *http.Response) (io.ReadCloser, error) {
 	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
 	if strings.HasPrefix(path, "/v1/") && (isHTML || response.ContentLength == 0) {

@@ -23,12 +23,12 @@ type demo struct {
 const (
 	saleUnits                 = 24_000
 	saleRampUp                = 12 * time.Second // The time that demand takes to reach its peak.
-	peakReservationsPerSecond = 260              // Reservations per second.
+	peakReservationsPerSecond = 260              // The demand at that peak.
 	soldOutDuration           = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
 	pauseBetweenSales         = 8 * time.Second
 	buyerTickInterval         = 20 * time.Millisecond
 	demoTTLSeconds            = 10
-	// backgroundReservationsPerSecond is the total number of reservations per second for backgroundSKUs.
+	// backgroundReservationsPerSecond is the combined demand for all backgroundSKUs.
 	backgroundReservationsPerSecond = 6
 )
 

@@ -35,7 +35,8 @@ type dataDir struct {
 	marker    *os.File // The locked marker file. Nil unless the directory is temporary.
 }
 
-// openDataDir opens the directory in named. If named is empty, it creates a temporary directory instead.
+// openDataDir opens userDir, which is the value of --data-dir. If userDir is empty, it creates a temporary directory
+// instead.
 func openDataDir(userDir string) (*dataDir, error) {
 	if userDir != "" {
 		return &dataDir{path: userDir}, makePermanent(userDir)
@@ -109,6 +110,7 @@ func removeAbandonedTempDirs() (removed []string) {
 	return removed
 }
 
+// removeIfAbandoned deletes the directory at path if a killed run has left it behind, and reports whether it did.
 func removeIfAbandoned(path string) bool {
 	info, err := os.Lstat(path) // Do not follow a symbolic link, which could point anywhere.
 	if err != nil || !info.IsDir() || platform.IsOwnedByOtherUser(info) {

@@ -127,8 +127,8 @@ func (o *observations) runChecks() (all []Finding) {
 }
 
 // findingsForCheck converts the problems that package diagnose reported for one check to findings. If a problem
-// concerns a node that is down, the finding includes the error from querying that node. Such a finding always has
-// LevelProblem, even if other nodes have taken over.
+// concerns a node that is down and did not respond, the finding includes the error from querying that node. Such a
+// finding always has LevelProblem, even if other nodes have taken over.
 func (o *observations) findingsForCheck(reported []api.Trouble, check string) (found []Finding) {
 	for _, t := range reported {
 		if t.Check != check {

@@ -22,8 +22,8 @@ import (
 	"stockade/router/api"
 )
 
-// stepTimeout limits each of the two rounds of requests, and the disk test. A node needs a second to return the
-// cluster status if another node is unresponsive.
+// stepTimeout limits each step of the examination: finding the cluster, querying its nodes, and testing the disk. A
+// node needs a second to return the cluster status if another node is unresponsive.
 const stepTimeout = 3 * time.Second
 
 // observations holds everything that doctor has collected about the cluster and the machine. The checks read it.
@@ -158,7 +158,7 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	}
 }
 
-// fetch gets a path from a node and decodes the response into into, as metrics or as JSON.
+// fetch gets a path from a node and decodes the response into target, as metrics or as JSON.
 func (o *observations) fetch(ctx context.Context, base, path string, target any) error {
 	r := admin.Request{Method: http.MethodGet, Path: path}
 	if path == "/readyz" {

@@ -44,8 +44,8 @@ func (b *backend) nodes() map[shardrpc.NodeID]shardrpc.Node {
 	return all
 }
 
-// historyNodes returns the nodes that store the sales history. In a cluster with an older format, other nodes may
-// not support the sales history, so it returns only the local node, if there is one.
+// historyNodes returns the nodes that store the sales history. Before firstSalesHistoryFormat, other nodes may not
+// support the sales history, so historyNodes returns only the local node, if there is one.
 func (b *backend) historyNodes() map[shardrpc.NodeID]shardrpc.Node {
 	if b.members.Cluster().Format >= firstSalesHistoryFormat {
 		return b.nodes()

@@ -40,8 +40,8 @@ type gossipService struct {
 const GossipKeysFile = "gossip-keys"
 
 // newGossipService creates a gossipService from the settings. It listens on defaultAddr unless --gossip is set. It
-// returns nil, which turns gossip off, if no member could be found: neither --gossip nor --join is set, and
-// defaultAddr is a loopback address or has a random port.
+// returns nil, which turns gossip off, if gossip would have no way to find other members. That is the case if neither
+// --gossip nor --join is set, and defaultAddr is a loopback address or has a random port.
 func newGossipService(s settings.Values, defaultAddr string) (*gossipService, error) {
 	g := &gossipService{settings: s, listenAddr: s.Text("gossip")}
 	if g.listenAddr == "" {

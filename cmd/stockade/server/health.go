@@ -43,7 +43,8 @@ func (h *health) Live() error { return nil }
 // Started implements httpapi.Health. It always returns true, because the probes are served only after the start.
 func (h *health) Started() bool { return true }
 
-// Balanced implements httpapi.Health. It records that a load balancer relies on this process's readiness.
+// RecordLoadBalancerProbe implements httpapi.Health. It records that a load balancer relies on this process's
+// readiness.
 func (h *health) RecordLoadBalancerProbe() { h.behindLoadBalancer.Store(true) }
 
 // Ready implements httpapi.Health. It has two modes:
@@ -118,8 +119,8 @@ func (h *health) shardsWithLeader(ctx context.Context) map[allocator.ShardID]boo
 	return hasLeader
 }
 
-// shardReadiness builds the readiness entry of a shard. missing is the reason why the shard is not ready, or "" if
-// it is ready. If since is zero, the entry uses the time at which the shard was first seen not ready.
+// shardReadiness builds the readiness entry of a shard. reason says why the shard is not ready, and is "" if it is
+// ready. If since is zero, the entry uses the time at which the shard was first seen not ready.
 func (h *health) shardReadiness(id allocator.ShardID, reason string, since time.Time) api.ShardReadiness {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -42,7 +42,7 @@ type Process struct {
 	services []*Service
 }
 
-// New returns a Process without services. Its log goes to w, with the level and format in the settings.
+// NewProcess returns a Process without services. Its log goes to w, with the level and format in the settings.
 func New(s settings.Values, version string, w io.Writer) *Process {
 	p := &Process{settings: s, version: version, failures: make(chan error)}
 	_ = p.logLevel.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.

@@ -9,8 +9,8 @@ import (
 // waitLogInterval is the minimum time between two log messages about what startup is waiting for.
 const waitLogInterval = 5 * time.Second
 
-// retryUntilSuccess calls f once per interval until f succeeds or ctx is canceled. It passes the latest error to report at most
-// once per waitLogInterval.
+// retryUntilSuccess calls f once per interval until f succeeds or ctx is canceled. It passes the latest error to report
+// at most once per waitLogInterval.
 func retryUntilSuccess(ctx context.Context, interval time.Duration, f func() error, report func(error)) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

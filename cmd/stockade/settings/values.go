@@ -110,7 +110,7 @@ func (s Values) Token() (string, error) {
 	return strings.TrimSpace(text), nil
 }
 
-// OpsURLs returns the base URLs of the admin ports in --ops-url. If --certs is set, the default URL uses https.
+// AdminURLs returns the base URLs of the admin ports in --ops-url. If --certs is set, the default URL uses https.
 func (s Values) OpsURLs() []string {
 	urls := s.Text("ops-url")
 	if s.Text("certs") != "" && !s.IsSet("ops-url") {

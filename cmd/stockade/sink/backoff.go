@@ -16,7 +16,7 @@ type backoff struct {
 	mu                  sync.Mutex
 	consecutiveFailures int       // The failed requests since the last success.
 	exponent            int       // The exponent of the delay between probes, or 0 for no delay.
-	exponentRaisedAt    time.Time // When level last increased. Earlier requests do not change it.
+	exponentRaisedAt    time.Time // When exponent last increased. Earlier requests do not change it.
 	nextProbe           time.Time // Requests wait until this time, unless a probe succeeds first.
 	retryAfter          time.Time // Requests wait until this time, as the receiver has asked.
 }
@@ -45,7 +45,7 @@ func (b *backoff) scheduleNextProbe() {
 }
 
 // recordSuccess records that the receiver accepted a request that was sent at the given time. This ends the
-// backoff, unless the request was sent before the level last increased.
+// backoff, unless the request was sent before the exponent last increased.
 func (b *backoff) recordSuccess(sent time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -56,7 +56,7 @@ func (b *backoff) recordSuccess(sent time.Time) {
 	}
 }
 
-// recordFailure records a failed request that was sent at the given time. It raises the level if the receiver is
+// recordFailure records a failed request that was sent at the given time. It raises the exponent if the receiver is
 // busy, or if many requests in a row have failed. pause is the delay from the Retry-After header, or 0.
 func (b *backoff) recordFailure(sent time.Time, busy bool, pause time.Duration) {
 	b.mu.Lock()

@@ -10,8 +10,8 @@ const (
 	upsertLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// upsertLinesOfStoredReservationsSQL is like upsertLinesSQL, but skips reservations that were purged before the exporter's
-	// first run.
+	// upsertLinesOfStoredReservationsSQL is like upsertLinesSQL, but skips reservations that were purged before the
+	// exporter's first run.
 	upsertLinesOfStoredReservationsSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity)
 SELECT n.* FROM unnest($1::text[], $2::text[], $3::bigint[]) AS n (reservation, sku, quantity)
@@ -40,7 +40,8 @@ func (c *lineColumns) add(reservation string, lines []api.Line) {
 	}
 }
 
-// queueLines writes the lines of reservations. A changed reservation may no longer list a line that was removed.
+// queueLines adds statements to the batch that write the lines of reservations. A changed reservation may omit a line
+// that was removed, so its unlisted lines get the quantity 0.
 func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
 	var all, changed lineColumns
 	for id, r := range reservations {
@@ -55,7 +56,7 @@ func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
 	}
 }
 
-// queueReceiptLines writes the changes that an exchange or a late return makes to the lines of an order.
+// queueReceiptLines adds statements to the batch that apply an exchange or a late return to the lines of an order.
 func queueReceiptLines(batch *pgx.Batch, id string, e *api.Event) {
 	if e.Type == api.EventExchanged {
 		var lines lineColumns

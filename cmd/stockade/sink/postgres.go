@@ -120,8 +120,8 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	return after, err
 }
 
-// checkTablesBelongToCluster rejects tables that another cluster has filled, because this cluster would never update those
-// reservations. It checks only one reservation, so tables that already mix two clusters may pass.
+// checkTablesBelongToCluster returns an error if another cluster has filled the tables, because this cluster would
+// never update those reservations. It checks only one reservation, so tables that already mix two clusters may pass.
 func (p *Postgres) checkTablesBelongToCluster(ctx context.Context) error {
 	var id string
 	err := p.conn.QueryRow(ctx, `SELECT id FROM stockade_reservations ORDER BY id DESC LIMIT 1`).Scan(&id)
@@ -163,8 +163,8 @@ func (p *Postgres) connect(ctx context.Context) error {
 	return p.checkSessionPooling(ctx)
 }
 
-// checkSessionPooling returns an error if a connection pooler shares server connections between clients. The advisory lock
-// would then belong to whichever client gets the server connection next.
+// checkSessionPooling returns an error if a connection pooler shares server connections between clients. The advisory
+// lock would then belong to whichever client gets the server connection next.
 func (p *Postgres) checkSessionPooling(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()

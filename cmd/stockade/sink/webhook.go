@@ -347,8 +347,8 @@ func parseRetryAfter(text string) time.Duration {
 	return min(max(pause, 0), maxRetryAfter)
 }
 
-// signatureHeaderValue returns the value of the signature header. It has one signature for each key, so that a receiver with an
-// older secret can still verify it.
+// signatureHeaderValue returns the value of the Webhook-Signature header. The value has one signature for each key, so
+// that a receiver with an older secret can still verify it.
 func signatureHeaderValue(keys [][]byte, id, timestamp string, body []byte) string {
 	var all []string
 	for _, key := range keys {

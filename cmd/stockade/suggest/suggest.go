@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// minTypedLength is the length of the shortest word that gets a suggestion. Shorter words are close to too many names.
+	// minTypedLength is the length of the shortest word that gets a suggestion. Shorter words are close to too many
+	// names.
 	minTypedLength = 3
 	// minLengthForTwoTypos is the length from which a word may contain two typos instead of one.
 	minLengthForTwoTypos = 8

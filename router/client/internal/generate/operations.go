@@ -64,7 +64,7 @@ func (op operation) AllowsNoArguments() bool {
 }
 
 // excludedOperations lists operations that the generated clients omit: the import of whole files, node discovery, and
-// the audit, which is a troubleshooting tool.
+// the stock reconciliation, which is a troubleshooting tool.
 var excludedOperations = []string{"import_skus", "nodes", "audit"}
 
 // Operations returns the operations that the generated clients offer. It omits cluster administration. It also omits
