@@ -48,9 +48,9 @@ func (c Cut) IsComplete(shards int) bool {
 	return len(c) == shards && shards > 0
 }
 
-// IsConsistent reports whether the cut includes every unit that was in the cluster while the reports were
+// MissesNoUnits reports whether the cut includes every unit that was in the cluster while the reports were
 // collected.
-func (c Cut) IsConsistent() bool {
+func (c Cut) MissesNoUnits() bool {
 	return c.IsComplete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
 }
 
@@ -64,7 +64,7 @@ func (c Cut) CanJustifyRejection() bool {
 		}
 		known = known || c[i].HasBucket
 	}
-	return known && c.IsConsistent()
+	return known && c.MissesNoUnits()
 }
 
 // IsExact reports whether the cut counts every unit exactly once. Sums over a cut that is only consistent are upper
@@ -146,7 +146,7 @@ func (c Cut) Reserved() (sum Quantity) {
 	return sum
 }
 
-// InTransit returns the units that have been sent but not yet received.
+// InTransitMessage returns the units that have been sent but not yet received.
 func (c Cut) InTransit() (sum Quantity) {
 	if !c.IsComplete(len(c)) {
 		return 0

@@ -17,7 +17,7 @@ type TransferFlow struct {
 }
 
 // InTransitMessage describes an outbox message that carries units and has not been acknowledged yet.
-type InTransit struct {
+type InTransitMessage struct {
 	To       ShardID  `json:"To"`
 	Seq      uint64   `json:"Seq"`
 	Quantity Quantity `json:"Quantity"`
@@ -63,8 +63,8 @@ type BucketReport struct {
 	Committed         Quantity `json:"Committed"`
 	SafetyStock       Quantity `json:"Safety"` // Only the anchor has safety stock.
 
-	Flows  []TransferFlow `json:"Flows"`  // The peers that have transferred the SKU, sorted by Peer.
-	Outbox []InTransit    `json:"Outbox"` // The messages for this SKU, sorted by To and Seq.
+	Flows  []TransferFlow     `json:"Flows"`  // The peers that have transferred the SKU, sorted by Peer.
+	Outbox []InTransitMessage `json:"Outbox"` // The messages for this SKU, sorted by To and Seq.
 
 	// Allocations lists the units that the SKU has received from other SKUs and must move back. Only the anchor sets it.
 	Allocations []Allocation `json:"Loans"`
@@ -137,7 +137,7 @@ type Stats struct {
 	Waitlisted       int                       // Reservations with the status waiting.
 	Records          int                       // Records of reservations and idempotent operations.
 	Receipts         int                       // Sales without a record that can still be returned.
-	Bytes            int64                     // The estimated memory of records, receipts, indexes and buckets.
+	MemoryBytes      int64                     // The estimated memory of records, receipts, indexes and buckets.
 	EndedByStatus    [StatusExpired + 1]uint64 // The total of ended reservations, by final status.
 	LateConfirms     uint64                    // The total of expired reservations that were confirmed.
 	Transfers        uint64                    // The total number of times that units were sent to another shard.

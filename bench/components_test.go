@@ -178,9 +178,9 @@ func TestDriverDetectsBottleneck(t *testing.T) {
 	for _, row := range []struct {
 		d       Driver
 		limited bool
-	}{{Driver{CPU: 1, CPUs: 2, WakeP99: 0.2}, false}, {Driver{CPU: 1.9, CPUs: 2}, true}, {Driver{CPU: 0.1, CPUs: 2, WakeP99: 6}, true}} {
+	}{{Driver{CPU: 1, CPUs: 2, WakeDelayP99Ms: 0.2}, false}, {Driver{CPU: 1.9, CPUs: 2}, true}, {Driver{CPU: 0.1, CPUs: 2, WakeDelayP99Ms: 6}, true}} {
 		row.d.detectBottleneck()
-		if (row.d.Limit != "") != row.limited {
+		if (row.d.Bottleneck != "") != row.limited {
 			t.Errorf("got %+v, want a bottleneck: %v", row.d, row.limited)
 		}
 	}

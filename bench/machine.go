@@ -19,8 +19,8 @@ type Machine struct {
 	Driver   string `json:"driver"` // The version of the load generator.
 }
 
-// Cluster describes the measured cluster.
-type Cluster struct {
+// ClusterInfo describes the measured cluster.
+type ClusterInfo struct {
 	ID      string `json:"id"`
 	Nodes   int    `json:"nodes"`
 	Shards  int    `json:"shards"`

@@ -18,9 +18,9 @@ type Result struct {
 	Seconds     float64   `json:"seconds"`     // The duration of the measured phase.
 	Interrupted bool      `json:"interrupted"` // the run ended early
 
-	Settings Settings `json:"settings"`
-	Machine  Machine  `json:"machine"`
-	Cluster  Cluster  `json:"cluster"`
+	Settings Settings    `json:"settings"`
+	Machine  Machine     `json:"machine"`
+	Cluster  ClusterInfo `json:"cluster"`
 
 	Rates      Rates       `json:"rates"`
 	Operations []Operation `json:"operations"`
@@ -31,28 +31,28 @@ type Result struct {
 
 // Settings are the settings of the run, including chosen defaults.
 type Settings struct {
-	Workload          string   `json:"workload"`
-	Arrivals          Arrivals `json:"arrivals"`
-	Rate              float64  `json:"rate,omitempty"`
-	Connections       int      `json:"connections"`
-	Duration          float64  `json:"duration_seconds"`
-	Warmup            float64  `json:"warmup_seconds"`
-	Timeout           float64  `json:"timeout_seconds"`
-	MaxConnectionWait float64  `json:"patience_seconds"`
-	Stock             int64    `json:"stock"`
-	SKUs              int      `json:"skus"`
-	Batch             int      `json:"batch"`
-	Keyed             bool     `json:"keyed"`
-	Client            bool     `json:"client"`
-	Repeat            float64  `json:"repeat"`
-	Seed              uint64   `json:"seed"`
+	Workload           string   `json:"workload"`
+	Arrivals           Arrivals `json:"arrivals"`
+	Rate               float64  `json:"rate,omitempty"`
+	Connections        int      `json:"connections"`
+	Duration           float64  `json:"duration_seconds"`
+	Warmup             float64  `json:"warmup_seconds"`
+	Timeout            float64  `json:"timeout_seconds"`
+	MaxConnectionWait  float64  `json:"patience_seconds"`
+	Stock              int64    `json:"stock"`
+	SKUs               int      `json:"skus"`
+	BatchSize          int      `json:"batch"`
+	UseIdempotencyKeys bool     `json:"keyed"`
+	UseGoClient        bool     `json:"client"`
+	RetryFraction      float64  `json:"repeat"`
+	Seed               uint64   `json:"seed"`
 }
 
 // Rates contains reservations per second over the measured phase, which ends with the last response.
 type Rates struct {
-	Offered  float64 `json:"offered"`  // Reservations that were due.
-	Answered float64 `json:"answered"` // Reservations that were sent and have a known outcome.
-	Accepted float64 `json:"accepted"`
+	Offered   float64 `json:"offered"`  // Reservations that were due.
+	Completed float64 `json:"answered"` // Reservations that were sent and have a known outcome.
+	Accepted  float64 `json:"accepted"`
 }
 
 // Operation is one type of request with its outcomes.
@@ -96,11 +96,11 @@ type Window struct {
 // Driver describes the resource usage of the load generator. If Bottleneck is not empty, it explains why the load
 // generator, and not the cluster, was the bottleneck.
 type Driver struct {
-	CPU     float64 `json:"cpu"`         // The average number of CPU cores in use.
-	CPUs    int     `json:"cpus"`        // The number of CPU cores.
-	WakeP99 float64 `json:"wake_p99_ms"` // How late idle workers woke up for a due request.
-	Crowded float64 `json:"crowded"`     // The fraction of requests that found no idle connection.
-	Limit   string  `json:"limit,omitempty"`
+	CPU                float64 `json:"cpu"`         // The average number of CPU cores in use.
+	CPUs               int     `json:"cpus"`        // The number of CPU cores.
+	WakeDelayP99Ms     float64 `json:"wake_p99_ms"` // How late idle workers woke up for a due request.
+	NoIdleConnFraction float64 `json:"crowded"`     // The fraction of requests that found no idle connection.
+	Bottleneck         string  `json:"limit,omitempty"`
 }
 
 // Above either of these thresholds, the load generator is considered the bottleneck.
@@ -113,9 +113,9 @@ const (
 func (d *Driver) detectBottleneck() {
 	switch {
 	case d.CPU > maxCPUFraction*float64(d.CPUs):
-		d.Limit = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
-	case d.WakeP99 > maxWakeDelayMillis:
-		d.Limit = "it could not send requests on schedule, because other processes kept the machine busy"
+		d.Bottleneck = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
+	case d.WakeDelayP99Ms > maxWakeDelayMillis:
+		d.Bottleneck = "it could not send requests on schedule, because other processes kept the machine busy"
 	}
 }
 

@@ -91,7 +91,7 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot list the cluster's nodes through the admin port at %s (set the address with --ops-url): %w", r.cfg.AdminURL, err)
 	}
-	r.result.Cluster = Cluster{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
+	r.result.Cluster = ClusterInfo{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
 	var alive []string
 	for _, n := range cluster.Nodes {
 		if n.Alive {
@@ -171,7 +171,7 @@ func (r *benchmarkRun) applyDefaults() {
 	r.result.Settings = Settings{
 		Workload: w.Name, Arrivals: c.Arrivals, Rate: c.Rate, Connections: c.Connections, Duration: c.Duration.Seconds(),
 		Warmup: c.Warmup.Seconds(), Timeout: c.Timeout.Seconds(), MaxConnectionWait: c.MaxConnectionWait.Seconds(), Stock: r.unitsPerSKU,
-		SKUs: c.SKUs, Batch: c.BatchSize, Keyed: c.UseIdempotencyKeys, Client: c.UseGoClient, Repeat: c.RetryFraction, Seed: c.Seed,
+		SKUs: c.SKUs, BatchSize: c.BatchSize, UseIdempotencyKeys: c.UseIdempotencyKeys, UseGoClient: c.UseGoClient, RetryFraction: c.RetryFraction, Seed: c.Seed,
 	}
 }
 
@@ -259,10 +259,10 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Operations = summarizeOperations(&collector.total)
 	r.computeRates(d, collector)
 	r.result.Driver = Driver{
-		CPU:     (platform.CPUTime() - cpu).Seconds() / took.Seconds(),
-		CPUs:    runtime.NumCPU(),
-		WakeP99: microsToMillis(d.recorder.wakeDelay.h.ValueAtPercentile(99)),
-		Crowded: float64(d.recorder.requestsWithoutIdleConn.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offeredReservations.Load())),
+		CPU:                (platform.CPUTime() - cpu).Seconds() / took.Seconds(),
+		CPUs:               runtime.NumCPU(),
+		WakeDelayP99Ms:     microsToMillis(d.recorder.wakeDelay.h.ValueAtPercentile(99)),
+		NoIdleConnFraction: float64(d.recorder.requestsWithoutIdleConn.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offeredReservations.Load())),
 	}
 	r.result.Driver.detectBottleneck()
 }
@@ -276,9 +276,9 @@ func (r *benchmarkRun) computeRates(d *driver, w *windowCollector) {
 	}
 	seconds := r.result.Seconds
 	r.result.Rates = Rates{
-		Offered:  float64(d.recorder.offeredReservations.Load()) / seconds,
-		Answered: float64(answered) / seconds,
-		Accepted: float64(w.total.reserveCount(Accepted)) / seconds,
+		Offered:   float64(d.recorder.offeredReservations.Load()) / seconds,
+		Completed: float64(answered) / seconds,
+		Accepted:  float64(w.total.reserveCount(Accepted)) / seconds,
 	}
 }
 

@@ -97,9 +97,9 @@ func TestStallCountsTowardLatency(t *testing.T) {
 			slow = 1 - p.Percentile/100
 		}
 	}
-	if o.Count < 150 || slow < 0.1 || o.Max < 500 || r.Driver.Crowded < 0.3 {
+	if o.Count < 150 || slow < 0.1 || o.Max < 500 || r.Driver.NoIdleConnFraction < 0.3 {
 		t.Errorf("got %d requests, a slow fraction of %.2f, a maximum of %.0f ms and a crowded fraction of %.2f, "+
-			"want at least 150, 0.1, 500 and 0.3", o.Count, slow, o.Max, r.Driver.Crowded)
+			"want at least 150, 0.1, 500 and 0.3", o.Count, slow, o.Max, r.Driver.NoIdleConnFraction)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestOverdueRequestsAreNotSent(t *testing.T) {
 	if counts["gave_up"] < 50 || counts["accepted"] < 50 || !r.Proof.Holds() {
 		t.Errorf("got %v and %+v, want at least 50 gave_up, 50 accepted and a passing proof", counts, r.Proof)
 	}
-	if requested := counts["gave_up"] + counts["accepted"] + counts["unknown"]; requested != 499 || r.Rates.Answered > 499 {
+	if requested := counts["gave_up"] + counts["accepted"] + counts["unknown"]; requested != 499 || r.Rates.Completed > 499 {
 		t.Errorf("got the outcomes %v and the rates %+v, want 499 requests in total", counts, r.Rates)
 	}
 }

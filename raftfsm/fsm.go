@@ -104,8 +104,8 @@ type Progress struct {
 	NextDue allocator.Millis // The log time of the next scheduled work, if HasDue is set.
 	HasDue  bool
 
-	Commands  uint64 // The number of commands applied since the shard was created.
-	StateHash uint64 // The state hash after those commands.
+	AppliedCommands uint64 // The number of commands applied since the shard was created.
+	StateHash       uint64 // The state hash after those commands.
 
 	// Checkpoint is the value of AppliedCommands at the last state hash checkpoint, if HasCheckpoint is set.
 	Checkpoint     uint64
@@ -301,7 +301,7 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 func (f *FSM) publishProgress() {
 	f.mu.RLock()
 	p := Progress{Index: f.index, Term: f.term, Now: f.state.Now()}
-	p.Commands = f.state.Applied()
+	p.AppliedCommands = f.state.AppliedCommands()
 	p.StateHash = f.state.Hash()
 	p.NextDue, p.HasDue = f.state.NextDueTime()
 	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.LatestHashCheckpoint()

@@ -263,8 +263,8 @@ func TestFSMSnapshotExcludesLaterEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if state.Hash() != want || state.Applied() != 101 {
-		t.Errorf("the snapshot has %d commands and hash %x, want 101 and %x", state.Applied(), state.Hash(), want)
+	if state.Hash() != want || state.AppliedCommands() != 101 {
+		t.Errorf("the snapshot has %d commands and hash %x, want 101 and %x", state.AppliedCommands(), state.Hash(), want)
 	}
 }
 

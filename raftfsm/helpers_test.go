@@ -125,7 +125,7 @@ func (m *testFSM) requireHealthy(t *testing.T) {
 
 // hash returns the state hash and the number of applied commands.
 func (m *testFSM) hash() (hash, applied uint64) {
-	m.Read(func(s *ledger.State) { hash, applied = s.Hash(), s.Applied() })
+	m.Read(func(s *ledger.State) { hash, applied = s.Hash(), s.AppliedCommands() })
 	return hash, applied
 }
 

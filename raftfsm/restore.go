@@ -42,8 +42,8 @@ const (
 	// restorePartSize is the size of one part. It is small enough for a replica's in-memory cache of entries, and
 	// for heartbeats to be sent between parts.
 	restorePartSize = 64 << 10
-	// maxPartsInFlight is the number of parts that are proposed at a time, so that they share fsyncs.
-	maxPartsInFlight = 16
+	// maxRestorePartsInFlight is the number of parts that are proposed at a time, so that they share fsyncs.
+	maxRestorePartsInFlight = 16
 )
 
 // Errors of a ShardRestore.
@@ -86,7 +86,7 @@ func (r ShardRestore) Load(snapshot io.Reader) error {
 			inFlight = append(inFlight, r.proposeStep(stepPart, part, b[:n]))
 		}
 		ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-		for len(inFlight) > 0 && (err != nil || len(inFlight) == maxPartsInFlight) {
+		for len(inFlight) > 0 && (err != nil || len(inFlight) == maxRestorePartsInFlight) {
 			if err := awaitStep(inFlight[0]); err != nil {
 				return err
 			}

@@ -100,8 +100,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		if !reflect.DeepEqual(header, want) {
 			t.Errorf("header is %+v, want %+v", header, want)
 		}
-		if state.Hash() != hash || state.Applied() != applied {
-			t.Errorf("restored %d commands with hash %x, want %d with %x", state.Applied(), state.Hash(), applied, hash)
+		if state.Hash() != hash || state.AppliedCommands() != applied {
+			t.Errorf("restored %d commands with hash %x, want %d with %x", state.AppliedCommands(), state.Hash(), applied, hash)
 		}
 		if err := state.CheckInvariants(); err != nil {
 			t.Error(err)
@@ -218,8 +218,8 @@ func TestSnapshotFixtures(t *testing.T) {
 		if !reflect.DeepEqual(header, want) {
 			t.Errorf("header is %+v, want %+v", header, want)
 		}
-		if state.Applied() != commands {
-			t.Errorf("%d commands applied, want %d", state.Applied(), commands)
+		if state.AppliedCommands() != commands {
+			t.Errorf("%d commands applied, want %d", state.AppliedCommands(), commands)
 		}
 		if got := state.Bucket(testSKU); got.Reserved != commands-1 || got.Available != testStock-(commands-1) {
 			t.Errorf("reserved %d, available %d, want %d reserved and the rest available", got.Reserved, got.Available, commands-1)

@@ -14,16 +14,16 @@ const (
 // commands are queued each time an entry is applied. It discards its estimate when the queue is empty at that
 // moment, because no command then waits long enough to need one. The lock of pendingSet guards it.
 type throughputEstimator struct {
-	commands   float64 // The decaying count of commands that were committed while busy.
-	busy       time.Duration
-	lastCommit time.Time // The time at which the last entry was applied.
-	wasBusy    bool      // Commands were queued at that time.
+	commands      float64 // The decaying count of commands that were committed while busy.
+	busy          time.Duration
+	lastAppliedAt time.Time // The time at which the last entry was applied.
+	wasBusy       bool      // Commands were queued at that time.
 }
 
 // recordCommit records that an entry with n commands was applied, and whether more commands are queued.
 func (p *throughputEstimator) recordCommit(n int, moreQueued bool, now time.Time) {
 	if p.wasBusy {
-		elapsed := now.Sub(p.lastCommit)
+		elapsed := now.Sub(p.lastAppliedAt)
 		keep := max(0, 1-float64(elapsed)/float64(throughputWindow))
 		p.commands = keep*p.commands + float64(n)
 		p.busy = time.Duration(keep*float64(p.busy)) + elapsed
@@ -31,7 +31,7 @@ func (p *throughputEstimator) recordCommit(n int, moreQueued bool, now time.Time
 	if !moreQueued {
 		p.commands, p.busy = 0, 0
 	}
-	p.lastCommit, p.wasBusy = now, moreQueued
+	p.lastAppliedAt, p.wasBusy = now, moreQueued
 }
 
 // estimateWait returns the estimated time to commit n commands, or zero if there is no estimate.

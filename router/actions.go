@@ -12,11 +12,11 @@ import (
 
 // ActAsync applies an action, such as a confirm or a cancel, to a reservation. Every action is safe to retry, except a
 // return without an idempotency key.
-func (r *reservationOps) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) Pending {
+func (r *reservationOps) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) PendingRequest {
 	p, err := r.actionProposal(a)
 	if err != nil {
 		done(allocator.Result{}, err)
-		return Pending{}
+		return PendingRequest{}
 	}
 	return r.submit(ctx, priorityHighest, p, done)
 }

@@ -55,7 +55,7 @@ func TestUnknownReservation(t *testing.T) {
 		if _, err := r.Confirm(t.Context(), id); !isRejectedWith(err, allocator.CodeReservationNotFound) {
 			t.Errorf("confirming %s returned %v, want CodeReservationNotFound", id, err)
 		}
-		if _, err := r.Reservation(t.Context(), r.IDMark().Format(id)); !isRejectedWith(err, allocator.CodeReservationNotFound) {
+		if _, err := r.Reservation(t.Context(), r.IDSalt().Format(id)); !isRejectedWith(err, allocator.CodeReservationNotFound) {
 			t.Errorf("reading %s returned %v, want CodeReservationNotFound", id, err)
 		}
 	}
@@ -95,12 +95,12 @@ func TestBatchOutcomesKeepOrder(t *testing.T) {
 			if o.Err != nil || o.Reservation.Reference != fmt.Sprint(i) {
 				t.Fatalf("item %d returned %+v, want a reservation with its index as the reference", i, o)
 			}
-			cancels = append(cancels, api.Action{Op: api.ActionCancel, ID: r.IDMark().Format(o.Reservation.ID)})
+			cancels = append(cancels, api.Action{Op: api.ActionCancel, ID: r.IDSalt().Format(o.Reservation.ID)})
 		}
 	}
 	ended, _ := r.ActBatch(t.Context(), cancels)
 	for i, o := range ended {
-		if o.Err != nil || r.IDMark().Format(o.Reservation.ID) != cancels[i].ID || o.Reservation.Status != allocator.StatusCanceled {
+		if o.Err != nil || r.IDSalt().Format(o.Reservation.ID) != cancels[i].ID || o.Reservation.Status != allocator.StatusCanceled {
 			t.Errorf("cancel %d returned %+v, want reservation %s canceled", i, o, cancels[i].ID)
 		}
 	}

@@ -61,7 +61,7 @@ func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) err
 		return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
 	}
 	if !r.waiting.tryAcquire(n.waiting) {
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, Waiting: true}
+		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, WaitLimitReached: true}
 	}
 	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimit-r.inFlightLimit/int64(prio) {
 		r.inFlight.Add(-r.inFlightCost(n))

@@ -28,7 +28,7 @@ func TestSoldOutIsProven(t *testing.T) {
 			t.Errorf("%s: Availability returned %+v, %v, want %d units, SoldOut = %v and all shards", what, a, err, available, soldOut)
 		}
 		stock, err := r.Stock(ctx, "a", true)
-		if audit := stock.Audit(); err != nil || audit.SoldOut != soldOut || !audit.Balanced || len(audit.Shards) != shards {
+		if audit := stock.Reconciliation(); err != nil || audit.SoldOut != soldOut || !audit.Balanced || len(audit.Shards) != shards {
 			t.Errorf("%s: Audit returned %+v, %v, want it balanced, with SoldOut = %v and all shards", what, audit, err, soldOut)
 		}
 		return a

@@ -58,7 +58,7 @@ func (r *reservationOps) runBatch(
 	}
 	unwatch := context.AfterFunc(ctx, func() {
 		for _, p := range sent {
-			Pending{p}.AbandonIfCanceled(ctx)
+			PendingRequest{p}.AbandonIfCanceled(ctx)
 		}
 	})
 	defer unwatch()

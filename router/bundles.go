@@ -48,8 +48,8 @@ func ComponentsAndMetadata(anchor *allocator.BucketReport) (components []api.Com
 	return d.Components, d.Metadata
 }
 
-// AsPatch returns the current settings of a SKU as a PATCH request.
-func AsPatch(anchor *allocator.BucketReport) api.PatchSKURequest {
+// SettingsAsPatch returns the current settings of a SKU as a PATCH request.
+func SettingsAsPatch(anchor *allocator.BucketReport) api.PatchSKURequest {
 	p := &anchor.Policy
 	want := api.PatchSKURequest{SafetyStock: int64(p.SafetyStock), PolicyRequest: api.PolicyRequest(PolicyDocument(p))}
 	want.Components, want.Metadata = ComponentsAndMetadata(anchor)

@@ -43,7 +43,7 @@ func (p *proposal) retryCart(resp shardrpc.Response) bool {
 	case retry || isChangeOrExchange:
 		// The final attempt repeats the cart, so that the shard stores the rejection.
 		p.search.sentFinalAttempt = !retry
-		p.sendNextAttempt(command)
+		p.proposePlannedLines(command)
 	default:
 		return false
 	}
@@ -96,11 +96,11 @@ func (p *proposal) expandBundle(sku string, command allocator.Command) {
 		}
 	}
 	p.search.components[sku] = components
-	p.sendNextAttempt(command)
+	p.proposePlannedLines(command)
 }
 
-// sendNextAttempt proposes the command with the lines that the cart search has currently planned.
-func (p *proposal) sendNextAttempt(command allocator.Command) {
+// proposePlannedLines proposes the command with the lines that the cart search has currently planned.
+func (p *proposal) proposePlannedLines(command allocator.Command) {
 	next, err := p.buildAttempt(command)
 	if err != nil {
 		p.fail(err)

@@ -77,9 +77,9 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		member, _ := config.Member(m.Node)
 		status.Nodes[i] = api.Node{
 			ID:         string(m.Node),
-			HTTP:       m.Status.HTTP,
-			Ops:        m.Status.Ops,
-			Peer:       m.Status.Peer,
+			HTTP:       m.Status.HTTPAddress,
+			Ops:        m.Status.AdminAddress,
+			Peer:       m.Status.PeerAddress,
 			Alive:      m.Err == nil,
 			MemoryUsed: m.Status.MemoryUsage,
 			Version:    m.Status.Version,

@@ -44,9 +44,9 @@ type Unavailable struct {
 	Since  time.Time // The start of the shard's outage, or zero if it is unknown.
 	// Local is true if this router rejected the request without contacting a shard.
 	Local bool
-	// Waiting is true, together with Local, if too many requests are waiting for units. Requests that do not wait
+	// WaitLimitReached is true, together with Local, if too many requests are waiting for units. Requests that do not wait
 	// are not affected.
-	Waiting bool
+	WaitLimitReached bool
 	// UnreachableNodes lists the nodes that do not respond, if they are the cause.
 	UnreachableNodes []string
 }

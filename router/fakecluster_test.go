@@ -116,7 +116,7 @@ func (r *Router) Reserve(ctx context.Context, req api.ReserveBatchItem) (allocat
 }
 
 func (r *Router) act(ctx context.Context, id allocator.ReservationID, a api.Action) (allocator.Result, error) {
-	a.ID = r.IDMark().Format(id)
+	a.ID = r.IDSalt().Format(id)
 	return r.Act(ctx, &a)
 }
 

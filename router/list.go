@@ -23,9 +23,9 @@ type SKUSelection struct {
 	shardrpc.SKUFilter
 }
 
-// SKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor is
+// ListSKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor is
 // empty for the first page and after the last. SKUs that are created between two pages may be missing.
-func (r *stockOps) SKUs(
+func (r *stockOps) ListSKUs(
 	ctx context.Context, s SKUSelection, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
 	after, err := decodeSKUCursor(cursor)
@@ -72,7 +72,7 @@ func (r *stockOps) applyFilter(
 	if (f.RequiredFlags|f.ExcludedFlags)&shardrpc.FlagSoldOut == 0 || len(rows) == 0 {
 		return rows, nil
 	}
-	available, err := r.AvailableUnits(ctx, NamesOf(rows))
+	available, err := r.AvailableUnits(ctx, SKUNames(rows))
 	return slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool {
 		if available[s.SKU] == 0 {
 			return f.ExcludedFlags&shardrpc.FlagSoldOut != 0
@@ -81,8 +81,8 @@ func (r *stockOps) applyFilter(
 	}), err
 }
 
-// NamesOf returns the SKU of each row.
-func NamesOf(rows []allocator.SKUSummary) []allocator.SKU {
+// SKUNames returns the SKU of each row.
+func SKUNames(rows []allocator.SKUSummary) []allocator.SKU {
 	names := make([]allocator.SKU, len(rows))
 	for i := range rows {
 		names[i] = rows[i].SKU
@@ -93,7 +93,7 @@ func NamesOf(rows []allocator.SKUSummary) []allocator.SKU {
 // ForEachSKUPage calls visit for all selected SKUs, in pages of a thousand.
 func (r *stockOps) ForEachSKUPage(ctx context.Context, s SKUSelection, visit func([]allocator.SKUSummary) error) error {
 	for cursor := ""; ; {
-		rows, next, err := r.SKUs(ctx, s, cursor, 1000)
+		rows, next, err := r.ListSKUs(ctx, s, cursor, 1000)
 		if err == nil {
 			err = visit(rows)
 		}

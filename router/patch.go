@@ -8,9 +8,9 @@ import (
 	"stockade/router/api"
 )
 
-// FillDefaults sets the omitted fields of a policy to their defaults, so that it can be compared with a stored
+// FillPolicyDefaults sets the omitted fields of a policy to their defaults, so that it can be compared with a stored
 // policy.
-func FillDefaults(want *api.PatchSKURequest) {
+func FillPolicyDefaults(want *api.PatchSKURequest) {
 	want.PolicyRequest = api.PolicyRequest(PolicyDocument(new(policyOf(want))))
 }
 

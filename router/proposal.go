@@ -28,14 +28,14 @@ type proposal struct {
 	finished atomic.Bool                   // The request has its result, or its client has disconnected.
 }
 
-// Pending is a handle for a request that awaits its shard's response. The zero value is a request that has already
+// PendingRequest is a handle for a request that awaits its shard's response. The zero value is a request that has already
 // ended.
-type Pending struct{ proposal *proposal }
+type PendingRequest struct{ proposal *proposal }
 
 // Abandon ends the request immediately with an unknown outcome, because its client has disconnected. No further
 // attempt is sent, because the client may learn the outcome through another router. Abandon does nothing if the
 // request has ended.
-func (pending Pending) Abandon() {
+func (pending PendingRequest) Abandon() {
 	if p := pending.proposal; p != nil && p.finished.CompareAndSwap(false, true) {
 		p.complete(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
 	}
@@ -43,7 +43,7 @@ func (pending Pending) Abandon() {
 
 // AbandonIfCanceled calls Abandon if ctx was canceled. It ignores an expired deadline, at which the request ends by
 // itself with a more precise reason.
-func (pending Pending) AbandonIfCanceled(ctx context.Context) {
+func (pending PendingRequest) AbandonIfCanceled(ctx context.Context) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		pending.Abandon()
 	}
@@ -63,15 +63,15 @@ func newProposal(shard allocator.ShardID, command allocator.Command) *proposal {
 // submit admits a proposal and sends it. It calls done exactly once, on any goroutine, possibly before it returns.
 // done must not block. The proposal gets the deadline of ctx. If ctx is canceled later, the caller must abandon the
 // request.
-func (r *core) submit(ctx context.Context, prio priority, p *proposal, done func(allocator.Result, error)) Pending {
+func (r *core) submit(ctx context.Context, prio priority, p *proposal, done func(allocator.Result, error)) PendingRequest {
 	p.permits.addRequest(p.maxWait)
 	if err := r.acquirePermits(ctx, prio, p.permits); err != nil {
 		done(allocator.Result{}, err)
-		return Pending{}
+		return PendingRequest{}
 	}
 	p.prepare(ctx, r, done)
 	r.dispatcher.Propose(&p.Proposal)
-	return Pending{p}
+	return PendingRequest{p}
 }
 
 // submitAndWait admits a proposal, sends it and waits for its result. It returns an unknown outcome at once if ctx is

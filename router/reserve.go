@@ -27,11 +27,11 @@ type BatchOutcome struct {
 // ReserveAsync reserves units. It can be rejected with any of the reservation codes of package allocator.
 func (r *reservationOps) ReserveAsync(
 	ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error),
-) Pending {
+) PendingRequest {
 	p, err := r.reserveProposal(req)
 	if err != nil {
 		done(allocator.Result{}, err)
-		return Pending{}
+		return PendingRequest{}
 	}
 	p.permits.addCartLines(req)
 	return r.submit(ctx, priorityReservation, p, done)

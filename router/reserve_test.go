@@ -37,7 +37,7 @@ func TestReserve(t *testing.T) {
 		res.Expires-res.Created != 60_000 || fmt.Sprint(res.Lines) != "[{a 1} {b 5}]" {
 		t.Errorf("Reserve returned %+v, want a new reservation of 1 a and 5 b with the request's buyer, reference and TTL", got)
 	}
-	again, err := r.Reservation(t.Context(), r.IDMark().Format(res.ID))
+	again, err := r.Reservation(t.Context(), r.IDSalt().Format(res.ID))
 	if err != nil || fmt.Sprint(again) != fmt.Sprint(res) {
 		t.Errorf("Reservation returned %+v, %v, want %+v", again, err, res)
 	}

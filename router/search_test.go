@@ -27,7 +27,7 @@ func TestSearchReservations(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, held := range page {
-			seen[r.IDMark().Format(held.ID)] = true
+			seen[r.IDSalt().Format(held.ID)] = true
 		}
 		ask.Cursor = next
 	}

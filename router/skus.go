@@ -70,7 +70,7 @@ type SKUChange struct {
 //   - CodeBelowReserved, for a safety stock that is too high
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
 func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
-	res, err := r.StoreSKU(ctx, req)
+	res, err := r.PutSKUWithoutWaiting(ctx, req)
 	if err == nil && !res.Created {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.policyVersion)
 		waitForLevelsToExpire(ctx) // Lowering the safety stock makes units available.
@@ -78,9 +78,9 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChange, err
 	return res, err
 }
 
-// StoreSKU is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
+// PutSKUWithoutWaiting is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
-func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
+func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
 	if req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0 {
 		if err := r.requireFormat4(); err != nil {
 			return SKUChange{}, err
@@ -180,7 +180,7 @@ func (r *skuOps) PatchSKU(
 			return SKUChange{}, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
 		}
 		req := PutSKURequest{SKU: sku, IfMatch: p.PublicVersion()}
-		req.PatchSKURequest = AsPatch(&anchor)
+		req.PatchSKURequest = SettingsAsPatch(&anchor)
 		if err := change(&req.PatchSKURequest); err != nil {
 			return SKUChange{}, err
 		}

@@ -149,7 +149,7 @@ func TestReadsSumAllShards(t *testing.T) {
 			t.Errorf("Availability (strong: %v) returned %+v, %v, want %d units", strong, a, err, v.Available)
 		}
 	}
-	if audit := stock.Audit(); !audit.Balanced || len(audit.Problems) != 0 || len(audit.Shards) != 8 {
+	if audit := stock.Reconciliation(); !audit.Balanced || len(audit.Problems) != 0 || len(audit.Shards) != 8 {
 		t.Errorf("Audit returned %+v, want it balanced over 8 shards", audit)
 	}
 }
@@ -164,7 +164,7 @@ func TestAuditFindsImbalance(t *testing.T) {
 		}
 	}
 	stock, err := r.Stock(t.Context(), "a", true)
-	if audit := stock.Audit(); err != nil || audit.Balanced || len(audit.Problems) == 0 {
+	if audit := stock.Reconciliation(); err != nil || audit.Balanced || len(audit.Problems) == 0 {
 		t.Errorf("Audit returned %+v (error %v), want it unbalanced with a problem", audit, err)
 	}
 }
@@ -224,9 +224,9 @@ func TestReadsNameUnavailableShard(t *testing.T) {
 			"stock":        func(ctx context.Context) error { return errorOf(r.Stock(ctx, "a", true)) },
 			"strong":       func(ctx context.Context) error { return errorOf(r.Availability(ctx, "a", true)) },
 			"availability": func(ctx context.Context) error { return errorOf(r.Availability(ctx, "a", false)) },
-			"list":         func(ctx context.Context) error { _, _, err := r.SKUs(ctx, SKUSelection{}, "", 10); return err },
+			"list":         func(ctx context.Context) error { _, _, err := r.ListSKUs(ctx, SKUSelection{}, "", 10); return err },
 			"reservation": func(ctx context.Context) error {
-				return errorOf(r.Reservation(ctx, r.IDMark().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
+				return errorOf(r.Reservation(ctx, r.IDSalt().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
 			},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -287,7 +287,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 		var got []string
 		pages := 0
 		for cursor := ""; ; pages++ {
-			page, next, err := r.SKUs(t.Context(), SKUSelection{Prefix: "s-"}, cursor, limit)
+			page, next, err := r.ListSKUs(t.Context(), SKUSelection{Prefix: "s-"}, cursor, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -310,7 +310,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 func TestBadCursors(t *testing.T) {
 	r := newFakeCluster(t, 2).router(t)
 	for _, cursor := range []string{"?", "MmE"} { // "MmE" decodes to "2a", which has an unknown version.
-		if _, _, err := r.SKUs(t.Context(), SKUSelection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
+		if _, _, err := r.ListSKUs(t.Context(), SKUSelection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
 			t.Errorf("the cursor %s returned %v, want an *Invalid", cursor, err)
 		}
 	}

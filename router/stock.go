@@ -149,7 +149,7 @@ func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
 			return false
 		}
 	}
-	return s.IsConsistent() && s.SellableUnits() < units
+	return s.MissesNoUnits() && s.SellableUnits() < units
 }
 
 // Sums returns the SKU's stock levels, summed over all shards.
@@ -212,8 +212,8 @@ func (s *Stock) Document() api.SKU {
 	return v
 }
 
-// Audit returns the stock reconciliation, which shows whether every unit of the SKU is accounted for.
-func (s *Stock) Audit() api.Audit {
+// Reconciliation returns the stock reconciliation, which shows whether every unit of the SKU is accounted for.
+func (s *Stock) Reconciliation() api.Audit {
 	balance := s.Reconcile()
 	audit := api.Audit{
 		SKU:      string(s.Anchor.SKU),

@@ -133,12 +133,12 @@ func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 		mustCreateSKU(t, r, "a", 10)
 		ended := startWaitingRequests(t.Context(), t, c, r, "1", "2", "3")
 		var u *Unavailable
-		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.Waiting || !u.Local {
+		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.WaitLimitReached || !u.Local {
 			t.Errorf("a waiting request above the limit returned %v, want a local *Unavailable with Waiting", err)
 		}
 		_, err := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
 		u = nil
-		if !errors.As(err, &u) || !u.Waiting {
+		if !errors.As(err, &u) || !u.WaitLimitReached {
 			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
 		}
 		mustReserve(t, r, singleRequest("a", 1, "7"))

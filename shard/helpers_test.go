@@ -152,7 +152,7 @@ func (c *testCluster) stop(name string) {
 
 func (c *testCluster) stopAll() {
 	if wires := c.net.Links(); wires != nil {
-		wires.Resume()
+		wires.UnblockAll()
 		defer wires.Wait()
 	}
 	var wg sync.WaitGroup
@@ -218,7 +218,7 @@ func (c *testCluster) apply(via *Node, shard allocator.ShardID, command []byte) 
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	r := via.Dispatcher().Do(ctx, shard, command)
+	r := via.Dispatcher().ProposeAndWait(ctx, shard, command)
 	if r.Outcome != shardrpc.Applied {
 		c.t.Fatalf("the proposal to shard %d has outcome %v with reason %v, want Applied", shard, r.Outcome, r.Reason)
 	}

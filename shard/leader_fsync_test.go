@@ -27,7 +27,7 @@ func TestCommitWaitsForLeaderFsync(t *testing.T) {
 				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 				defer cancel()
 				answer := make(chan shardrpc.Response, 1)
-				go func() { answer <- leader.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)) }()
+				go func() { answer <- leader.Dispatcher().ProposeAndWait(ctx, 0, putSKU("a", 1).AppendTo(nil)) }()
 				for name, n := range c.nodes {
 					if n != leader {
 						eventually(t, name+" has the entry", func() bool {

@@ -48,7 +48,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			command := putSKU("a", 1).AppendTo(nil)
-			if r := leader.Dispatcher().Do(ctx, 0, command); r.Outcome == shardrpc.Applied {
+			if r := leader.Dispatcher().ProposeAndWait(ctx, 0, command); r.Outcome == shardrpc.Applied {
 				t.Fatal("the command was applied while the disk hung, want it to fail")
 			}
 			if !leader.replica(0).group.IsLeader() {

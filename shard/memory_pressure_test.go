@@ -38,7 +38,7 @@ func TestFullFollowerStopsNewReservations(t *testing.T) {
 				TTL:   1000,
 				Lines: []allocator.Line{{SKU: "a", Quantity: 1}},
 			}
-			return leader.Dispatcher().Do(context.Background(), 0, command.AppendTo(nil))
+			return leader.Dispatcher().ProposeAndWait(context.Background(), 0, command.AppendTo(nil))
 		}
 		for _, step := range []struct {
 			used float64

@@ -142,10 +142,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 // openPort opens the peer port and starts to serve HTTP requests on it.
 func (n *Node) openPort() (err error) {
 	n.port, err = peerport.Open(peerport.Config{
-		Network: n.cfg.Network,
-		Listen:  n.cfg.Listen,
-		Metrics: n.cfg.Metrics,
-		Log:     n.log,
+		Network:       n.cfg.Network,
+		ListenAddress: n.cfg.Listen,
+		Metrics:       n.cfg.Metrics,
+		Log:           n.log,
 	})
 	if err != nil {
 		return err
@@ -287,14 +287,14 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 // missing, the log was lost and the replicas must be rebuilt.
 func (n *Node) openWAL() (err error) {
 	n.wal, err = wal.Open(wal.Config{
-		Dir:           filepath.Join(n.cfg.DataDir, clusterconfig.WALDir),
-		Shards:        n.Cluster().Shards,
-		Rebuild:       n.clusterConfig.Bootstrapped(),
-		SegmentSize:   n.cfg.Storage.SegmentSize,
-		CachedEntries: n.cfg.Storage.CacheSize,
-		WriteTimeout:  n.cfg.Timing.Write,
-		Files:         n.cfg.Files,
-		Fatal:         n.fatal,
+		Dir:              filepath.Join(n.cfg.DataDir, clusterconfig.WALDir),
+		Shards:           n.Cluster().Shards,
+		RebuildIfMissing: n.clusterConfig.Bootstrapped(),
+		SegmentSize:      n.cfg.Storage.SegmentSize,
+		CachedEntries:    n.cfg.Storage.CacheSize,
+		WriteTimeout:     n.cfg.Timing.Write,
+		Files:            n.cfg.Files,
+		Fatal:            n.fatal,
 		OnWrite: func(all, sync time.Duration) {
 			n.metrics.walWrite.Observe(all.Seconds())
 			n.metrics.walFsync.Observe(sync.Seconds())

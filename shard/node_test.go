@@ -311,7 +311,7 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 		c.disks[string(leader.ID())].SetFull(true)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if got := leader.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)); got.Outcome == shardrpc.Applied {
+		if got := leader.Dispatcher().ProposeAndWait(ctx, 0, putSKU("a", 1).AppendTo(nil)); got.Outcome == shardrpc.Applied {
 			t.Fatal("the command was applied with a full disk, want it to fail")
 		}
 		start := time.Now()

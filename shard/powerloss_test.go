@@ -192,7 +192,7 @@ func (p *powerLoss) record(root string) *crashdisk.Recording {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
 	trace := filepath.Join(p.t.TempDir(), "trace")
-	args := crashdisk.Command(trace, os.Args[0], "-test.run", "^"+p.t.Name()+"$", "-test.count", "1")
+	args := crashdisk.StraceCommand(trace, os.Args[0], "-test.run", "^"+p.t.Name()+"$", "-test.count", "1")
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), powerLossDirEnv+"="+root)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -201,7 +201,7 @@ func (p *powerLoss) record(root string) *crashdisk.Recording {
 	file, err := os.Open(trace)
 	must(p.t, err)
 	defer file.Close()
-	recording, err := crashdisk.Read(file, root)
+	recording, err := crashdisk.ParseRecording(file, root)
 	must(p.t, err)
 	return recording
 }

@@ -18,8 +18,8 @@ func TestFullyConnectedNodeLeadsDuringPartialPartition(t *testing.T) {
 		defer c.stopAll()
 		c.waitForPlacement()
 		cut := func(wires *memnet.Links, stop bool) {
-			wires.Cut("n1", "n2", stop)
-			wires.Cut("n2", "n1", stop)
+			wires.BlockDirection("n1", "n2", stop)
+			wires.BlockDirection("n2", "n1", stop)
 		}
 		cut(c.net.Links(), true)
 		eventually(t, "n3 leads all shards", func() bool {

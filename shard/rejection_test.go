@@ -141,7 +141,7 @@ func TestRejectedConfirmStaysRejected(t *testing.T) {
 		n := c.waitForLeader(shard)
 		ask := func(cmd allocator.Command) allocator.Result {
 			t.Helper()
-			return resultOf(t, n.Dispatcher().Do(t.Context(), shard, cmd.AppendTo(nil)))
+			return resultOf(t, n.Dispatcher().ProposeAndWait(t.Context(), shard, cmd.AppendTo(nil)))
 		}
 		ask(putSKU("hot", 1))
 		confirm := &allocator.Confirm{ID: ask(reserve(1, sku, 1)).Reservation.ID}
@@ -223,7 +223,7 @@ func TestRejectedReserveSucceedsOnRetry(t *testing.T) {
 			held := c.apply(leader, 0, reserve(10*i+1, sku, 1).AppendTo(nil))
 			ask := func() allocator.Result {
 				t.Helper()
-				return resultOf(t, node.Dispatcher().Do(t.Context(), 0, reserve(10*i+2, sku, 1).AppendTo(nil)))
+				return resultOf(t, node.Dispatcher().ProposeAndWait(t.Context(), 0, reserve(10*i+2, sku, 1).AppendTo(nil)))
 			}
 			if r := ask(); r.Code != allocator.CodeInsufficientStock {
 				t.Fatalf("%s: the second Reserve of one unit returned %v, want CodeInsufficientStock", n, r.Code)
@@ -257,7 +257,7 @@ func TestUnreachableStockNamesItsShard(t *testing.T) {
 			cmd := &allocator.Reserve{Fingerprint: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 			cmd.Key[0], cmd.Key[1] = 7, byte(i)
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-			r := c.nodes["n2"].Dispatcher().Do(ctx, 0, cmd.AppendTo(nil))
+			r := c.nodes["n2"].Dispatcher().ProposeAndWait(ctx, 0, cmd.AppendTo(nil))
 			cancel()
 			if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != 1 {
 				t.Errorf("got outcome %v, reason %v and shard %d, want NotApplied, ReasonStockUnreachable and shard 1",

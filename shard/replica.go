@@ -247,7 +247,7 @@ func (r *replica) status() shardrpc.ShardStatus {
 		LogTime:         r.logTime.now(),
 		Rebuilding:      r.group.IsRebuilding(),
 		Restoring:       r.fsm.IsRestoring(),
-		AppliedCommands: progress.Commands,
+		AppliedCommands: progress.AppliedCommands,
 		StateHash:       progress.StateHash,
 		ReturnWindow:    progress.ReturnWindow,
 		PeerAcks:        r.group.PeerAcks(),

@@ -91,7 +91,7 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 	if last, err := log.LastIndex(); last == 0 {
 		return false, err
 	}
-	return false, s.env.groupConfig.WAL.RunGuarded(log.Reset)
+	return false, s.env.groupConfig.WAL.RunAndCatchFailure(log.Reset)
 }
 
 // openOne opens the replica of a shard and adds it to s.opened.
@@ -166,7 +166,7 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 		return fmt.Errorf("delete relocated replica: %w", err)
 	}
 	r.log.Info("deleted local copy of relocated replica")
-	return s.env.groupConfig.WAL.RunGuarded(s.env.groupConfig.WAL.Log(int(r.shard)).Reset)
+	return s.env.groupConfig.WAL.RunAndCatchFailure(s.env.groupConfig.WAL.Log(int(r.shard)).Reset)
 }
 
 // publish makes the opened replicas visible to other goroutines. All of them must be running.

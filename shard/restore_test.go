@@ -60,7 +60,7 @@ func TestInterruptedRestore(t *testing.T) {
 			t.Helper()
 			for _, n := range c.nodes {
 				ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-				r := n.Dispatcher().Do(ctx, s, putSKU("new", 1).AppendTo(nil))
+				r := n.Dispatcher().ProposeAndWait(ctx, s, putSKU("new", 1).AppendTo(nil))
 				cancel()
 				if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonRestoring {
 					t.Errorf("%s: the proposal has outcome %v with reason %v, want NotApplied with ReasonRestoring",

@@ -23,7 +23,7 @@ func TestCloseDoesNotWaitForDials(t *testing.T) {
 		name := string(old.ID())
 		for _, other := range []string{"n1", "n2", "n3"} {
 			if other != name {
-				c.net.Links().Cut(name, other, true)
+				c.net.Links().BlockDirection(name, other, true)
 				c.net.BreakConnections(name, other)
 			}
 		}
@@ -52,7 +52,7 @@ func TestCloseReportsHungDisk(t *testing.T) {
 		defer disk.StallSyncs(false)
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 		defer cancel()
-		go old.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)) // Close waits for this proposal.
+		go old.Dispatcher().ProposeAndWait(ctx, 0, putSKU("a", 1).AppendTo(nil)) // Close waits for this proposal.
 		<-time.After(100 * time.Millisecond)
 		err := old.Close(ctx)
 		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, wal.ErrHung) {

@@ -140,7 +140,7 @@ func TestNodeBehindNAT(t *testing.T) {
 		n, err := Open(t.Context(), cfg)
 		must(t, err)
 		c.nodes["n1"] = n
-		if peer := n.status().Peer; peer != "n1" {
+		if peer := n.status().PeerAddress; peer != "n1" {
 			t.Errorf("the node says that its peer address is %s, want n1", peer)
 		}
 	})

@@ -138,7 +138,7 @@ func checkTransferStaysStuck(t *testing.T, c *testCluster) {
 				err)
 		}
 		attempt, done := context.WithTimeout(ctx, 5*time.Second)
-		if a := c.otherNode(nil).Dispatcher().Do(attempt, 0, putSKU("after", 1).AppendTo(nil)); a.Outcome == shardrpc.Applied {
+		if a := c.otherNode(nil).Dispatcher().ProposeAndWait(attempt, 0, putSKU("after", 1).AppendTo(nil)); a.Outcome == shardrpc.Applied {
 			t.Fatal("the stuck group applied a command, want it to be unavailable")
 		}
 		done()

@@ -102,7 +102,7 @@ func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 		ca, err := certs.OpenAuthority(dir)
 		must(t, err)
 		certsByName := make(map[string]*certs.Certs)
-		for _, m := range []certs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "r", Router: true}} {
+		for _, m := range []certs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "r", IsRouter: true}} {
 			_, err := ca.Issue(m, time.Hour)
 			must(t, err)
 			certsByName[m.Name], err = certs.Open(filepath.Join(dir, m.Name), false)

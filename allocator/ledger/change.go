@@ -144,7 +144,7 @@ func (s *State) findOrAddPlanLine(plan *changePlan, sku allocator.SKU) *changeLi
 // result can be negative.
 func (s *persistentState) buyerCounterDelta(plan *changePlan, l *changeLine) allocator.Quantity {
 	switch {
-	case l.recordLine.BuyerCounter != 0 && l.recordLine.BuyerCounter == s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket):
+	case l.recordLine.BuyerCounterRef != 0 && l.recordLine.BuyerCounterRef == s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket):
 		return l.newQuantity - l.oldQuantity
 	case l.Quantity > 0 || plan.changesBuyer && plan.buyerCountedHere:
 		return l.newQuantity
@@ -180,7 +180,7 @@ func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.
 // shard, a line with such a limit cannot go to that buyer, and cannot grow after the buyer has changed.
 func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (code allocator.Code) {
 	if l.Quantity > 0 {
-		if l.recordLine.BuyerCounter == 0 || l.recordLine.BuyerCounter != s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket) {
+		if l.recordLine.BuyerCounterRef == 0 || l.recordLine.BuyerCounterRef != s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket) {
 			l.uncountedForBuyer = l.oldQuantity
 		}
 		code = s.validateLine(&plan.asReserve, &l.linePlan)
@@ -252,9 +252,9 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 			l.backordered = backordered
 		}
 		// The old buyer's counter includes the line if the SKU had a limit when the line was reserved.
-		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.BuyerCounter != 0 {
-			s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
-			l.BuyerCounter = 0
+		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.BuyerCounterRef != 0 {
+			s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
+			l.BuyerCounterRef = 0
 		}
 	}
 	for i := range plan.lines {
@@ -264,7 +264,7 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 			s.reserveAdditionalUnits(l, &plan.asReserve.Buyer, seq)
 		case plan.changesBuyer && plan.buyerCountedHere && l.newQuantity > 0 &&
 			s.stock.at(l.bucket).policy.MaxPerBuyer != 0:
-			l.recordLine.BuyerCounter = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
+			l.recordLine.BuyerCounterRef = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
 		}
 	}
 	kept := plan.lines
@@ -285,7 +285,7 @@ func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.BuyerHash
 	l.recordLine.Bucket = l.bucket
 	counterRef := s.countGrownLineForBuyer(buyer, l.recordLine, l.Quantity)
 	l.recordLine.Units = uint32(l.newQuantity)
-	l.recordLine.BuyerCounter = counterRef
+	l.recordLine.BuyerCounterRef = counterRef
 }
 
 // countGrownLineForBuyer adds the additional units of a line to the per-buyer counter, and returns the reference of
@@ -294,16 +294,16 @@ func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.BuyerHash
 func (s *State) countGrownLineForBuyer(buyer *allocator.BuyerHash, l records.RecordLine, added allocator.Quantity) uint32 {
 	limited := s.stock.at(l.Bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.BuyerHash{})
 	switch {
-	case limited && (l.BuyerCounter == 0 || l.BuyerCounter != s.buyerCounters.find(buyer, l.Bucket)):
+	case limited && (l.BuyerCounterRef == 0 || l.BuyerCounterRef != s.buyerCounters.find(buyer, l.Bucket)):
 		counter := s.addToBuyerCounter(buyer, l.Bucket, allocator.Quantity(l.Units)+added)
-		if l.BuyerCounter != 0 {
-			s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
+		if l.BuyerCounterRef != 0 {
+			s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
 		}
 		return counter
-	case l.BuyerCounter != 0:
-		s.buyerCounters.add(l.BuyerCounter, buyer, l.Bucket, added)
+	case l.BuyerCounterRef != 0:
+		s.buyerCounters.add(l.BuyerCounterRef, buyer, l.Bucket, added)
 	}
-	return l.BuyerCounter
+	return l.BuyerCounterRef
 }
 
 // writeLines stores the lines of a reservation and increments its revision.

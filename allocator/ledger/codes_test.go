@@ -97,7 +97,7 @@ func (s *shardFixture) expectCode(cmd allocator.Command, want allocator.Code) al
 // observableState returns everything that a rejection must not change.
 func (s *shardFixture) observableState() any {
 	stats := s.Stats()
-	stats.Records, stats.Bytes = 0, 0
+	stats.Records, stats.MemoryBytes = 0, 0
 	var all []any
 	for _, sku := range listAnchoredSKUs(s.State) {
 		b := s.Bucket(sku.SKU)

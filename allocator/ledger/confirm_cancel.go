@@ -251,12 +251,12 @@ func (s *State) endReservation(h records.Handle, status allocator.Status) {
 func (s *State) releaseLineUnits(l *records.RecordLine, from account, q, remaining allocator.Quantity) {
 	if q != 0 {
 		s.stock.moveBetweenAccounts(l.Bucket, from, accountAvailable, q)
-		if l.BuyerCounter != 0 {
-			s.buyerCounters.subtract(l.BuyerCounter, q)
+		if l.BuyerCounterRef != 0 {
+			s.buyerCounters.subtract(l.BuyerCounterRef, q)
 		}
 	}
 	if remaining == 0 {
-		l.BuyerCounter = 0
+		l.BuyerCounterRef = 0
 	}
 }
 

@@ -86,7 +86,7 @@ func TestCutsOfAllMoments(t *testing.T) {
 				if c.OnHand() < deposited {
 					t.Fatalf("a cut has %d units, want at least %d: %+v", c.OnHand(), deposited, c)
 				}
-				if c.IsConsistent() {
+				if c.MissesNoUnits() {
 					consistent++
 				}
 				b := c.Reconcile()
@@ -195,7 +195,7 @@ func TestIncompleteCut(t *testing.T) {
 		"nothing": {}, "one missing": c[:2], "out of order": {c[1], c[0], c[2]}, "one twice": {c[0], c[0], c[2]},
 	} {
 		b := bad.Reconcile()
-		if bad.IsComplete(3) || bad.IsConsistent() || bad.IsExact() || b.Balanced || len(b.Problems) == 0 {
+		if bad.IsComplete(3) || bad.MissesNoUnits() || bad.IsExact() || b.Balanced || len(b.Problems) == 0 {
 			t.Errorf("%s: the balance is %+v, want an incomplete cut with problems", name, b)
 		}
 		bad.SellableUnits() // This must not panic.

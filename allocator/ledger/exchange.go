@@ -73,14 +73,14 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 			l.bucket, l.hasBucket = s.stock.findCached(l.SKU)
 		}
 		if sold.counterRef != nil {
-			l.recordLine.BuyerCounter = *sold.counterRef
+			l.recordLine.BuyerCounterRef = *sold.counterRef
 			continue
 		}
 		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after
 		// the sale.
 		counterRef := s.buyerCounters.find(&sale.buyer, sold.bucket)
 		if counterRef != 0 && s.buyerCounters.entries.At(counterRef-1).purgedUnits >= l.oldQuantity {
-			l.recordLine.BuyerCounter = counterRef
+			l.recordLine.BuyerCounterRef = counterRef
 		}
 	}
 	for n, line := range cmd.Lines {
@@ -121,7 +121,7 @@ func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSa
 		old := &sale.lineBuf[lines[i].oldIndexPlusOne-1]
 		recordLines[i].Units = *old.units
 		if old.counterRef != nil {
-			recordLines[i].BuyerCounter = *old.counterRef
+			recordLines[i].BuyerCounterRef = *old.counterRef
 		}
 		if lines[i].Quantity == 0 {
 			recordLines[i].Bucket = old.bucket
@@ -178,7 +178,7 @@ func (s *State) sellAdditionalUnits(sale *loadedSale, plan *changePlan) *loadedS
 func (s *State) countAddedSaleUnitsForBuyer(sale *loadedSale, l *saleLine, added allocator.Quantity) {
 	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && sale.buyer != (allocator.BuyerHash{})
 	if l.counterRef != nil {
-		line := records.RecordLine{Bucket: l.bucket, Units: *l.units, BuyerCounter: *l.counterRef}
+		line := records.RecordLine{Bucket: l.bucket, Units: *l.units, BuyerCounterRef: *l.counterRef}
 		*l.counterRef = s.countGrownLineForBuyer(&sale.buyer, line, added)
 	} else if limited && !s.limitBackfill.willVisitReceiptPage(l.bucket, (sale.id.Seq-1)/records.RecordsPerPage) {
 		s.addPurgedUnitsToBuyerCounter(&sale.buyer, l.bucket, added)

@@ -24,7 +24,7 @@ func (s *State) enableFormat5() {
 	}
 	s.ensureReceiptsEnabled()
 	s.format5Since = 1
-	if s.Applied() > 0 {
+	if s.AppliedCommands() > 0 {
 		s.format5Since = max(1, s.clock.now)
 		s.keysUncertainUntil = max(s.keysUncertainUntil, s.clock.now-s.cfg.Retention)
 	}

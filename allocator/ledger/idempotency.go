@@ -112,7 +112,7 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 	receipt := s.records.OperationReceiptAt(h)
 	switch {
 	case receipt == nil: // The key belongs to a sale.
-	case receipt.Bucket != 0 && s.stock.at(receipt.Bucket-1).policy.Deleted:
+	case receipt.BucketRef != 0 && s.stock.at(receipt.BucketRef-1).policy.Deleted:
 		s.records.ReleaseReceiptKey(h)
 		return false
 	case receipt.Kind == op.kind && receipt.Fingerprint == op.fingerprint:
@@ -135,7 +135,7 @@ func (s *persistentState) FingerprintForKey(key allocator.Key) allocator.Fingerp
 		bucketRef, fingerprint = r.FirstLine.Bucket, r.Fingerprint
 	} else if seen {
 		if receipt := s.records.OperationReceiptAt(h); receipt != nil {
-			bucketRef, fingerprint = receipt.Bucket, receipt.Fingerprint
+			bucketRef, fingerprint = receipt.BucketRef, receipt.Fingerprint
 		}
 	}
 	if bucketRef == 0 || s.stock.at(bucketRef-1).policy.Deleted {

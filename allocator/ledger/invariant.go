@@ -205,8 +205,8 @@ func (sums *recordSums) addRecord(p *records.Page, at int) {
 		case allocator.StatusConfirmed:
 			sums.addSoldLine(l.Bucket, l.Units, r.Ended, p.Progress.Get(uint8(at), i))
 		}
-		if l.BuyerCounter != 0 {
-			sums.buyerUnits[l.BuyerCounter-1] += allocator.Quantity(l.Units)
+		if l.BuyerCounterRef != 0 {
+			sums.buyerUnits[l.BuyerCounterRef-1] += allocator.Quantity(l.Units)
 		}
 	}
 }

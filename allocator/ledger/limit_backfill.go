@@ -182,17 +182,17 @@ func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 			continue
 		}
 		for j := range int(r.LineCount) {
-			if l := p.Line(r, j); s.buyerCounters.isActive(l.BuyerCounter) || l.Units == 0 ||
+			if l := p.Line(r, j); s.buyerCounters.isActive(l.BuyerCounterRef) || l.Units == 0 ||
 				!backfill.includesBucket(l.Bucket) {
 				continue
 			}
 			p = s.records.Edit(slot)
 			r = &p.Records[i]
 			l := p.Line(r, j)
-			if l.BuyerCounter != 0 { // The line refers to a counter that was reset.
-				s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
+			if l.BuyerCounterRef != 0 { // The line refers to a counter that was reset.
+				s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
 			}
-			l.BuyerCounter = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
+			l.BuyerCounterRef = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
 		}
 	}
 	return true

@@ -635,5 +635,5 @@ func (w *modelCluster) freeze() {
 func (w *modelCluster) verifyHash() {
 	shard := w.pick(len(w.shards), "shard")
 	s := w.shards[shard].real
-	w.applyAndCheck(shard, &allocator.VerifyStateHash{AppliedCommands: s.Applied(), Hash: s.Hash()})
+	w.applyAndCheck(shard, &allocator.VerifyStateHash{AppliedCommands: s.AppliedCommands(), Hash: s.Hash()})
 }

@@ -45,8 +45,8 @@ func (w *modelCluster) checkPastCut(sku allocator.SKU) {
 // checkCut compares the results of a cut's methods with independently computed sums.
 func (w *modelCluster) checkCut(cut allocator.Cut) {
 	consistent, exact := classifyCut(cut)
-	if cut.IsConsistent() != consistent || cut.IsExact() != exact {
-		w.Fatalf("consistent %v, exact %v; want %v, %v: %+v", cut.IsConsistent(), cut.IsExact(), consistent, exact, cut)
+	if cut.MissesNoUnits() != consistent || cut.IsExact() != exact {
+		w.Fatalf("consistent %v, exact %v; want %v, %v: %+v", cut.MissesNoUnits(), cut.IsExact(), consistent, exact, cut)
 	}
 	var deposited, held, moving, boxed, free allocator.Quantity
 	for _, r := range cut {

@@ -260,8 +260,8 @@ func (w *modelCluster) check(shard int) {
 	if err := m.real.CheckInvariants(); err != nil {
 		w.Fatalf("shard %d: invariants: %v", shard, err)
 	}
-	if m.real.Now() != m.model.now || m.real.Applied() != m.model.applied {
-		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.Now(), m.real.Applied(), m.model.now, m.model.applied)
+	if m.real.Now() != m.model.now || m.real.AppliedCommands() != m.model.applied {
+		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.Now(), m.real.AppliedCommands(), m.model.now, m.model.applied)
 	}
 	w.checkOutbox(m)
 	for _, sku := range modelSKUs {
@@ -357,7 +357,7 @@ func (w *modelCluster) checkTotals(m *shardPair) {
 	}
 	want.Records = got.Records
 	want.Receipts = got.Receipts
-	want.Bytes = got.Bytes
+	want.MemoryBytes = got.MemoryBytes
 	want.ExpiryLag = got.ExpiryLag
 	if got != want {
 		w.Fatalf("stats:\n got %+v\nwant %+v", got, want)

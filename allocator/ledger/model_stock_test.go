@@ -387,12 +387,12 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	return r
 }
 
-func (m *model) inTransit(sku allocator.SKU) []allocator.InTransit {
-	var all []allocator.InTransit
+func (m *model) inTransit(sku allocator.SKU) []allocator.InTransitMessage {
+	var all []allocator.InTransitMessage
 	for to, box := range m.outbox {
 		for _, msg := range box {
 			if msg.sku == sku && msg.units() > 0 {
-				all = append(all, allocator.InTransit{To: allocator.ShardID(to), Seq: msg.seq, Quantity: msg.qty})
+				all = append(all, allocator.InTransitMessage{To: allocator.ShardID(to), Seq: msg.seq, Quantity: msg.qty})
 			}
 		}
 	}

@@ -248,7 +248,7 @@ func (s *stock) metadataOf(bucketNo uint32) []byte {
 
 // listInTransit returns the unacknowledged messages that carry units of a bucket. It searches only the outboxes of
 // peers to which the bucket has ever sent units.
-func (s *persistentState) listInTransit(bucketNo uint32) (all []allocator.InTransit) {
+func (s *persistentState) listInTransit(bucketNo uint32) (all []allocator.InTransitMessage) {
 	b := s.stock.at(bucketNo)
 	if b.inTransit == 0 {
 		return nil
@@ -262,7 +262,7 @@ func (s *persistentState) listInTransit(bucketNo uint32) (all []allocator.InTran
 		box := &s.outboxes[f.peer]
 		for seq := box.acked + 1; seq <= box.sent; seq++ {
 			if l := box.at(seq); l.bucket == bucketNo && l.units() > 0 {
-				all = append(all, allocator.InTransit{To: f.peer, Seq: seq, Quantity: l.quantity})
+				all = append(all, allocator.InTransitMessage{To: f.peer, Seq: seq, Quantity: l.quantity})
 			}
 		}
 	}
@@ -355,7 +355,7 @@ func (s *persistentState) Stats() allocator.Stats {
 		Waitlisted:       s.stock.waitlistEntries,
 		Records:          all,
 		Receipts:         s.records.Receipts.Count(),
-		Bytes: s.stock.estimateMemory() + s.records.MemoryBytes() +
+		MemoryBytes: s.stock.estimateMemory() + s.records.MemoryBytes() +
 			s.buyerCounters.estimateMemory() + s.bulkJobs.estimateMemory(),
 		EndedByStatus: s.records.EndedByStatus,
 		LateConfirms:  s.records.LateConfirms,

@@ -483,11 +483,11 @@ func TestAuditFindsADifference(t *testing.T) {
 		}
 	}
 	applied, hash, ok := s.LatestHashCheckpoint()
-	if !ok || applied == 0 || applied > s.Applied() {
-		t.Fatalf("Checkpoint = %d, %x, %v after %d commands, want an earlier checkpoint", applied, hash, ok, s.Applied())
+	if !ok || applied == 0 || applied > s.AppliedCommands() {
+		t.Fatalf("Checkpoint = %d, %x, %v after %d commands, want an earlier checkpoint", applied, hash, ok, s.AppliedCommands())
 	}
 	s.mustApply(&allocator.VerifyStateHash{AppliedCommands: applied, Hash: hash})
-	s.mustApply(&allocator.VerifyStateHash{AppliedCommands: s.Applied() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
+	s.mustApply(&allocator.VerifyStateHash{AppliedCommands: s.AppliedCommands() + 1_000_000, Hash: hash}) // This replica has no checkpoint for that count.
 	wrong := &allocator.VerifyStateHash{AppliedCommands: applied, Hash: hash + 1}
 	if _, err := s.Apply(wrong.AppendTo(nil), nil); err == nil {
 		t.Error("Apply accepted a wrong hash, want an error")

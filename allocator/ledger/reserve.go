@@ -295,7 +295,7 @@ func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.BuyerHash, t
 func (s *State) buildAndCountRecordLine(line *linePlan, buyer *allocator.BuyerHash) records.RecordLine {
 	l := records.RecordLine{Bucket: line.bucket, Units: uint32(line.Quantity)}
 	if s.stock.at(line.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.BuyerHash{}) {
-		l.BuyerCounter = s.buyerCounters.add(line.counterRef, buyer, line.bucket, line.Quantity)
+		l.BuyerCounterRef = s.buyerCounters.add(line.counterRef, buyer, line.bucket, line.Quantity)
 	}
 	return l
 }

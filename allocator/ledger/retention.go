@@ -48,8 +48,8 @@ func (s *State) purgeRecordPage(slot uint32) {
 			if !receiptsEnabled {
 				s.stock.markCommittedAsPurged(l.Bucket, allocator.Quantity(l.Units))
 			}
-			if l.BuyerCounter != 0 {
-				s.buyerCounters.markPurged(l.BuyerCounter, allocator.Quantity(l.Units))
+			if l.BuyerCounterRef != 0 {
+				s.buyerCounters.markPurged(l.BuyerCounterRef, allocator.Quantity(l.Units))
 			}
 		}
 	}

@@ -101,7 +101,7 @@ func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *lo
 	for i := range sale.lines() {
 		l := p.Line(r, i)
 		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, r.Ended, p.Progress.Get(sale.indexInPage, i))
-		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, counterRef: &l.BuyerCounter, shipped: shipped}
+		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, counterRef: &l.BuyerCounterRef, shipped: shipped}
 	}
 	return sale
 }

@@ -156,7 +156,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		return &allocator.TransferAck{To: allocator.ShardID(a.number("to")), ThroughSeq: uint64(a.number("through"))}
 	},
 	"audit": func(sc *script, a *arguments) allocator.Command { // [wrong]
-		c := &allocator.VerifyStateHash{AppliedCommands: sc.state().Applied(), Hash: sc.state().Hash()}
+		c := &allocator.VerifyStateHash{AppliedCommands: sc.state().AppliedCommands(), Hash: sc.state().Hash()}
 		if a.flag("wrong") {
 			c.Hash++
 		}

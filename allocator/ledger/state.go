@@ -399,7 +399,7 @@ func (s *State) SkipUsedIDs() { s.records.SkipUsedSeqs(s.clock.now) }
 func (s *persistentState) Now() allocator.Millis { return s.clock.now }
 
 // AppliedCommands returns the total number of commands applied.
-func (s *persistentState) Applied() uint64 { return s.stateHash.numCommands }
+func (s *persistentState) AppliedCommands() uint64 { return s.stateHash.numCommands }
 
 // Hash returns the state hash after the last command. It is equal on all replicas that have applied the same
 // commands with the same timestamps, however the commands were batched. Expiries since the last command enter the

@@ -207,9 +207,9 @@ func (s *State) endWaitlistEntry(h records.Handle, status allocator.Status) {
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
 	r.Flags |= records.FlagLateConfirmRejected
-	if l := &r.FirstLine; l.BuyerCounter != 0 {
-		s.buyerCounters.subtract(l.BuyerCounter, allocator.Quantity(l.Units))
-		l.BuyerCounter = 0
+	if l := &r.FirstLine; l.BuyerCounterRef != 0 {
+		s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
+		l.BuyerCounterRef = 0
 	}
 	s.stock.adjustWaitlistCount(r.FirstLine.Bucket, -1)
 	s.updateWaitlistAtAnchor(r.FirstLine.Bucket, p.Seq(h.RecordIndex), 0, 0)

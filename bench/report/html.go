@@ -20,9 +20,9 @@ var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
 // pageData is the input of the HTML template, which refers to its fields by name.
 type pageData struct {
 	*bench.Result
-	How, Machine, Proof  string
-	Rates, Latency, Dist template.HTML
-	Legend               []series
+	LoadDescription, Machine, Proof          string
+	RateChart, LatencyChart, PercentileChart template.HTML
+	Legend                                   []series
 }
 
 // outcomeSeries lists the layers of the throughput chart, one for each outcome.
@@ -33,7 +33,7 @@ var outcomeSeries = []series{
 
 // WriteHTML writes a result as a page without scripts or external resources.
 func WriteHTML(w io.Writer, r *bench.Result) error {
-	d := pageData{Result: r, How: describeLoad(&r.Settings), Machine: describeMachine(&r.Machine), Proof: FormatProof(&r.Proof)}
+	d := pageData{Result: r, LoadDescription: describeLoad(&r.Settings), Machine: describeMachine(&r.Machine), Proof: FormatProof(&r.Proof)}
 	if n := len(r.Windows); n > 0 {
 		d.drawTimeCharts(r.Windows)
 	}
@@ -42,7 +42,7 @@ func WriteHTML(w io.Writer, r *bench.Result) error {
 		for _, p := range l.Curve {
 			percentiles, ms = append(percentiles, p.Percentile), append(ms, p.Ms)
 		}
-		d.Dist = percentileChart("Latency of accepted reservations by percentile", percentiles, ms)
+		d.PercentileChart = percentileChart("Latency of accepted reservations by percentile", percentiles, ms)
 	}
 	if err := pageTemplate.Execute(w, &d); err != nil {
 		return fmt.Errorf("write the report: %w", err)
@@ -77,8 +77,8 @@ func (d *pageData) drawTimeCharts(windows []bench.Window) {
 			}
 		}
 	}
-	d.Rates = stackedAreaChart("Reservations per second", at, rates)
-	d.Latency = latencyLineChart("Latency of accepted reservations", at, p)
+	d.RateChart = stackedAreaChart("Reservations per second", at, rates)
+	d.LatencyChart = latencyLineChart("Latency of accepted reservations", at, p)
 }
 
 // Name returns the name of the series, for the template.

@@ -19,10 +19,10 @@ import (
 func sampleResult() *bench.Result {
 	r := &bench.Result{
 		Format: bench.ResultFormat, Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Seconds: 3.2,
-		Settings: bench.Settings{Workload: "sellout", Arrivals: bench.Poisson, Rate: 5000, Connections: 64, SKUs: 1, Stock: 100, Batch: 1},
+		Settings: bench.Settings{Workload: "sellout", Arrivals: bench.Poisson, Rate: 5000, Connections: 64, SKUs: 1, Stock: 100, BatchSize: 1},
 		Machine:  bench.Machine{CPUs: 2, CPU: "a <processor>", Kernel: "6.1", Go: "go1"},
-		Cluster:  bench.Cluster{Nodes: 3, Shards: 2, Version: "1.0"},
-		Rates:    bench.Rates{Offered: 5000, Answered: 4990, Accepted: 1234.5},
+		Cluster:  bench.ClusterInfo{Nodes: 3, Shards: 2, Version: "1.0"},
+		Rates:    bench.Rates{Offered: 5000, Completed: 4990, Accepted: 1234.5},
 		Operations: []bench.Operation{{Name: "reserve", Outcomes: []bench.OutcomeLatency{
 			{Outcome: "accepted", Count: 100, Mean: 3, Min: 0.5, P50: 2, P90: 4, P99: 12, P999: 30, Max: 31,
 				Curve: []bench.Point{{Percentile: 0, Ms: 0.5}, {Percentile: 50, Ms: 2}, {Percentile: 99, Ms: 12}, {Percentile: 100, Ms: 31}}},
@@ -59,7 +59,7 @@ func TestText(t *testing.T) {
 			t.Errorf("the report lacks %q:\n%s", want, got)
 		}
 	}
-	r.Driver.Limit = "it slept"
+	r.Driver.Bottleneck = "it slept"
 	r.Interrupted = true
 	r.Proof.Stranded = 2
 	r.Proof.UnbalancedSKUs = []string{"s"}

@@ -101,7 +101,7 @@ func Check(r *bench.Result, o Objectives) []Verdict {
 // runMeasures maps the name of each measure that describes a whole run to the function that computes it.
 var runMeasures = map[string]func(r *bench.Result) float64{
 	"rates.offered":          func(r *bench.Result) float64 { return r.Rates.Offered },
-	"rates.answered":         func(r *bench.Result) float64 { return r.Rates.Answered },
+	"rates.answered":         func(r *bench.Result) float64 { return r.Rates.Completed },
 	"rates.accepted":         func(r *bench.Result) float64 { return r.Rates.Accepted },
 	"proof.sold":             func(r *bench.Result) float64 { return float64(r.Proof.Sold) },
 	"proof.over":             func(r *bench.Result) float64 { return float64(r.Proof.Oversold) },
@@ -110,7 +110,7 @@ var runMeasures = map[string]func(r *bench.Result) float64{
 	"proof.stranded":         func(r *bench.Result) float64 { return float64(r.Proof.Stranded) },
 	"proof.unknown":          func(r *bench.Result) float64 { return float64(r.Proof.Unknown) },
 	"proof.holds":            func(r *bench.Result) float64 { return boolToFloat(r.Proof.Holds()) },
-	"driver.limited":         func(r *bench.Result) float64 { return boolToFloat(r.Driver.Limit != "") },
+	"driver.limited":         func(r *bench.Result) float64 { return boolToFloat(r.Driver.Bottleneck != "") },
 	"windows.worst_p99_ms":   worstP99,
 	"windows.least_accepted": lowestAcceptedRate,
 }

@@ -50,7 +50,7 @@ func WriteText(w io.Writer, r *bench.Result) error {
 	fmt.Fprintf(w, "cluster: %s\n", describeCluster(&r.Cluster))
 	fmt.Fprintf(w, "load generator: %s\n\n", describeMachine(&r.Machine))
 	fmt.Fprintf(w, "reservations per second: %s accepted, %s completed, %s offered\n\n",
-		formatNumber(r.Rates.Accepted), formatNumber(r.Rates.Answered), formatNumber(r.Rates.Offered))
+		formatNumber(r.Rates.Accepted), formatNumber(r.Rates.Completed), formatNumber(r.Rates.Offered))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintf(t, "operation\toutcome\tcount\tp50 ms\tp90 ms\tp99 ms\tp99.9 ms\tmax ms\t\n")
 	for _, op := range r.Operations {
@@ -62,8 +62,8 @@ func WriteText(w io.Writer, r *bench.Result) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if r.Driver.Limit != "" {
-		fmt.Fprintf(w, "\nThe load generator was the bottleneck: %s.\n", r.Driver.Limit)
+	if r.Driver.Bottleneck != "" {
+		fmt.Fprintf(w, "\nThe load generator was the bottleneck: %s.\n", r.Driver.Bottleneck)
 	}
 	if r.Interrupted {
 		fmt.Fprintf(w, "\nThe run was interrupted, so these results are partial.\n")
@@ -97,10 +97,10 @@ func describeLoad(s *bench.Settings) string {
 	if s.Arrivals != bench.ClosedLoop {
 		load = fmt.Sprintf("open loop at %s reservations/s (%s) with up to %d connections", formatNumber(s.Rate), s.Arrivals, s.Connections)
 	}
-	if s.Batch > 1 {
-		load += fmt.Sprintf(", batches of %d", s.Batch)
+	if s.BatchSize > 1 {
+		load += fmt.Sprintf(", batches of %d", s.BatchSize)
 	}
-	if s.Client {
+	if s.UseGoClient {
 		load += ", through the Go client"
 	}
 	return load
@@ -110,7 +110,7 @@ func describeMachine(m *bench.Machine) string {
 	return fmt.Sprintf("%s (%s), kernel %s, %s", formatCount(m.CPUs, "core"), m.CPU, m.Kernel, m.Go)
 }
 
-func describeCluster(c *bench.Cluster) string {
+func describeCluster(c *bench.ClusterInfo) string {
 	return fmt.Sprintf("%s, %s, version %s", formatCount(c.Nodes, "node"), formatCount(c.Shards, "shard"), c.Version)
 }
 

@@ -108,7 +108,7 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 }
 
 func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
-	b.cfg.AdminURL = strings.TrimRight(s.OpsURLs()[0], "/")
+	b.cfg.AdminURL = strings.TrimRight(s.AdminURLs()[0], "/")
 	b.cfg.TLS, err = s.ClientTLS()
 	if err != nil {
 		return err

@@ -122,7 +122,7 @@ func parseCertMembers(nodes, routers []string) (members []certs.Member, err erro
 		}
 		members = append(members, certs.Member{
 			Name:      name,
-			Router:    i >= len(nodes),
+			IsRouter:  i >= len(nodes),
 			Addresses: strings.FieldsFunc(addresses, func(r rune) bool { return r == ',' || r == ' ' }),
 		})
 	}

@@ -326,7 +326,7 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	if c.ReturnsForSeconds > 0 {
 		fmt.Fprintf(w, "Return window: %s\n", formatSeconds(c.ReturnsForSeconds))
 	}
-	if len(c.Operations) > 0 || diagnose.Outage(c) == nil {
+	if len(c.Operations) > 0 || diagnose.OutageFinding(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}
 	for _, t := range diagnose.Findings(c) {

@@ -41,7 +41,7 @@ small temporary file there to measure fsync latency. Each sale waits for two fsy
 		if err != nil {
 			return err
 		}
-		findings := doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir"))
+		findings := doctor.Examine(cmd.Context(), client, s.AdminURLs(), s.Text("data-dir"))
 		if wantsJSON(cmd) { // Print one JSON document per line.
 			for _, f := range findings {
 				if err := printDocument(cmd, f, nil); err != nil {

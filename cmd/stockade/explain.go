@@ -30,7 +30,7 @@ argument, it lists all codes.`,
 		ValidArgs: problemCodes(),
 		Args:      cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			all := problems.All()
+			all := problems.AllExplanations()
 			if len(args) == 0 {
 				return printDocument(cmd, all, showCodes)
 			}
@@ -105,7 +105,7 @@ func showCodes(w io.Writer, all []api.Explanation) {
 // problemCodes returns all API error codes that have an explanation.
 func problemCodes() []string {
 	var codes []string
-	for _, e := range problems.All() {
+	for _, e := range problems.AllExplanations() {
 		codes = append(codes, e.Code)
 	}
 	return codes

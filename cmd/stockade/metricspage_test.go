@@ -63,7 +63,7 @@ func TestMetricsPage(t *testing.T) {
 // startMetricsCluster starts a new three-node cluster that runs until the test ends.
 func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 	t.Helper()
-	p := server.New(nodeSettings(t), "test", io.Discard)
+	p := server.NewProcess(nodeSettings(t), "test", io.Discard)
 	nodes, initial := make([]*server.Service, 3), make([]clusterconfig.Peer, 3)
 	start := func(ctx context.Context) error {
 		for i := range nodes {

@@ -288,7 +288,7 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	var ambiguous []int // These are indexes into rows and results.
 	for n, result := range results {
 		im.results[rows[n]] = im.MapRemoteResult(rows[n], result, false)
-		if im.IsAmbiguous(rows[n], result) {
+		if im.IsAmbiguousResult(rows[n], result) {
 			ambiguous = append(ambiguous, n)
 		}
 	}

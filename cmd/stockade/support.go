@@ -57,8 +57,8 @@ by an admin action.`,
 		}
 		b := &supportBundle{zip: zip.NewWriter(file), client: client}
 		b.addJSON("version.json", readVersionInfo(), nil)
-		b.addJSON("doctor.json", doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir")), nil)
-		b.addNodeFiles(cmd.Context(), s.OpsURLs())
+		b.addJSON("doctor.json", doctor.Examine(cmd.Context(), client, s.AdminURLs(), s.Text("data-dir")), nil)
+		b.addNodeFiles(cmd.Context(), s.AdminURLs())
 		b.addMachineFiles(cmd.Context(), s.Text("data-dir"))
 		missing := strings.Join(b.missingFileNotes, "")
 		b.addFile("missing.txt", []byte(missing), nil)

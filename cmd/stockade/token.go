@@ -85,7 +85,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 	secret := ""
 	if newSecret {
 		var hash []byte
-		secret, hash = access.NewSecret(name)
+		secret, hash = access.GenerateToken(name)
 		want.SHA256 = hex.EncodeToString(hash)
 	}
 	path := tokensPath + "/" + url.PathEscape(name)

@@ -37,7 +37,7 @@ const (
 // Member describes the node or router for which a certificate is issued.
 type Member struct {
 	Name      string
-	Router    bool
+	IsRouter  bool
 	Addresses []string // host names and IP addresses that clients use to reach it
 }
 
@@ -144,7 +144,7 @@ func (a *Authority) MemberDirs() ([]string, error) {
 // Issue creates or replaces the certificate of a member, and returns the member's directory.
 func (a *Authority) Issue(m Member, lifetime time.Duration) (dir string, err error) {
 	suffix := nodeSuffix
-	if m.Router {
+	if m.IsRouter {
 		suffix = routerSuffix
 	}
 	cert := &x509.Certificate{

@@ -35,7 +35,7 @@ func newTestAuthority(t *testing.T) *Authority {
 	t.Helper()
 	a, err := OpenAuthority(filepath.Join(t.TempDir(), "certs"))
 	check(t, err)
-	for _, m := range []Member{{Name: "a"}, {Name: "b"}, {Name: "r", Router: true}, {Name: AnyNode}} {
+	for _, m := range []Member{{Name: "a"}, {Name: "b"}, {Name: "r", IsRouter: true}, {Name: AnyNode}} {
 		_, err := a.Issue(m, year)
 		check(t, err)
 	}

@@ -26,8 +26,8 @@ const (
 	bearerScheme = "Bearer "
 )
 
-// NewSecret generates the full text of a token, which its owner sends, and the hash that the cluster stores.
-func NewSecret(name string) (token string, hash []byte) {
+// GenerateToken generates the full text of a token, which its owner sends, and the hash that the cluster stores.
+func GenerateToken(name string) (token string, hash []byte) {
 	token = tokenPrefix + name + "_" + rand.Text()
 	sum := sha256.Sum256([]byte(token))
 	return token, sum[:]
@@ -54,9 +54,11 @@ func New(cluster func() *clusterconfig.Cluster, alwaysRequired bool) *Authentica
 	return &Authenticator{cluster: cluster, alwaysRequired: alwaysRequired}
 }
 
-// Required reports whether requests need a token. Unless tokens are always required, that is the case once an admin
+// TokensRequired reports whether requests need a token. Unless tokens are always required, that is the case once an admin
 // token exists. An operator can therefore give clients their tokens before enabling authentication.
-func (c *Authenticator) Required() bool { return c.alwaysRequired || c.currentTable().hasAdminToken }
+func (c *Authenticator) TokensRequired() bool {
+	return c.alwaysRequired || c.currentTable().hasAdminToken
+}
 
 // Token is an API token together with its recent usage in this process.
 type Token struct {
@@ -79,8 +81,8 @@ func (t *Token) FirstUseInSecond(second int64) bool {
 	return t.lastUsedSecond.Load() < second && t.lastUsedSecond.Swap(second) < second
 }
 
-// Find returns the token in the value of an Authorization header. It returns nil if the token is unknown.
-func (c *Authenticator) Find(authorization string) *Token {
+// FindToken returns the token in the value of an Authorization header. It returns nil if the token is unknown.
+func (c *Authenticator) FindToken(authorization string) *Token {
 	if len(authorization) < len(bearerScheme) || !strings.EqualFold(authorization[:len(bearerScheme)], bearerScheme) {
 		return nil
 	}
@@ -121,9 +123,9 @@ func (c *Authenticator) currentTable() *tokenTable {
 
 // Quota is the state of a token's rate limit after a request.
 type Quota struct {
-	Policy    string        // The value of the RateLimit-Policy header.
-	Remaining int           // The number of requests that may follow immediately.
-	Wait      time.Duration // The time until a request is allowed. It is 0 if this one was allowed.
+	Policy     string        // The value of the RateLimit-Policy header.
+	Remaining  int           // The number of requests that may follow immediately.
+	RetryAfter time.Duration // The time until a request is allowed. It is 0 if this one was allowed.
 }
 
 // TakeQuota counts a request against the token's rate limit. It returns false if the token has no limit.
@@ -136,14 +138,14 @@ func (t *Token) TakeQuota() (q Quota, limited bool) {
 	remaining := t.limiter.TokensAt(now)
 	q = Quota{Policy: t.rateLimitPolicy, Remaining: int(max(0, remaining))}
 	if !allowed {
-		q.Wait = time.Duration(math.Ceil((1 - remaining) / float64(t.RateLimit) * float64(time.Second)))
+		q.RetryAfter = time.Duration(math.Ceil((1 - remaining) / float64(t.RateLimit) * float64(time.Second)))
 	}
 	return q, true
 }
 
-// Charge counts the additional items of an admitted batch against the rate limit. If they exceed the remaining
+// ChargeQuota counts the additional items of an admitted batch against the rate limit. If they exceed the remaining
 // quota, the next request has to wait longer.
-func (t *Token) Charge(n int) {
+func (t *Token) ChargeQuota(n int) {
 	for ; t.limiter != nil && n > 0; n -= t.RateLimit {
 		t.limiter.ReserveN(time.Now(), min(n, t.RateLimit))
 	}

@@ -15,7 +15,7 @@ func newTestCluster() (cluster *clusterconfig.Cluster, secrets map[string]string
 	for _, t := range []clusterconfig.Token{
 		{Name: "a_b", Role: clusterconfig.RoleAdmin}, {Name: "shop", Role: clusterconfig.RoleSell, RateLimit: 10}, {Name: "watch", Role: clusterconfig.RoleRead, SKUPrefix: "w:"},
 	} {
-		secrets[t.Name], t.Hash = NewSecret(t.Name)
+		secrets[t.Name], t.Hash = GenerateToken(t.Name)
 		cluster.Tokens = append(cluster.Tokens, t)
 	}
 	return cluster, secrets
@@ -26,7 +26,7 @@ func TestFind(t *testing.T) {
 	c := New(func() *clusterconfig.Cluster { return cluster }, false)
 	for name, secret := range secrets {
 		for _, scheme := range []string{"Bearer ", "bearer "} {
-			if got := c.Find(scheme + secret); got == nil || got.Name != name {
+			if got := c.FindToken(scheme + secret); got == nil || got.Name != name {
 				t.Errorf("Find(%q) returned %+v, want the token %s", scheme+secret, got, name)
 			}
 		}
@@ -38,23 +38,23 @@ func TestFind(t *testing.T) {
 		"of another name": "Bearer " + strings.Replace(shop, "shop", "watch", 1),
 		"unknown":         "Bearer " + strings.Replace(shop, "shop", "shap", 1), "garbage": "Bearer _",
 	} {
-		if got := c.Find(header); got != nil {
+		if got := c.FindToken(header); got != nil {
 			t.Errorf("%s: Find returned the token %s, want nil", name, got.Name)
 		}
 	}
 	header := "Bearer " + shop
-	if n := testing.AllocsPerRun(100, func() { c.Find(header) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { c.FindToken(header) }); n != 0 {
 		t.Errorf("Find makes %v allocations, want 0", n)
 	}
 	cluster = &clusterconfig.Cluster{Tokens: cluster.Tokens[:1]}
-	if c.Find(header) != nil || c.Find("Bearer "+secrets["a_b"]) == nil {
+	if c.FindToken(header) != nil || c.FindToken("Bearer "+secrets["a_b"]) == nil {
 		t.Error("after a token was deleted, Find must return only the remaining token, but did not")
 	}
-	if !c.Required() {
+	if !c.TokensRequired() {
 		t.Error("Required returned false although an admin token exists, want true")
 	}
 	cluster = &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell}}}
-	if c.Required() || !New(func() *clusterconfig.Cluster { return cluster }, true).Required() {
+	if c.TokensRequired() || !New(func() *clusterconfig.Cluster { return cluster }, true).TokensRequired() {
 		t.Error("without an admin token, Required must equal the alwaysRequired argument, but did not")
 	}
 }
@@ -80,28 +80,28 @@ func TestRateLimit(t *testing.T) {
 		cluster, secrets := newTestCluster()
 		c := New(func() *clusterconfig.Cluster { return cluster }, false)
 		take := func() (q Quota) {
-			q, _ = c.Find("Bearer " + secrets["shop"]).TakeQuota()
+			q, _ = c.FindToken("Bearer " + secrets["shop"]).TakeQuota()
 			return q
 		}
 		for left := 9; left >= 0; left-- {
-			if q := take(); q.Remaining != left || q.Wait != 0 || q.Policy != `"requests";q=10;w=1` {
+			if q := take(); q.Remaining != left || q.RetryAfter != 0 || q.Policy != `"requests";q=10;w=1` {
 				t.Fatalf("the quota is %+v, want %d remaining and no wait", q, left)
 			}
 		}
-		if q := take(); q.Remaining != 0 || q.Wait != 100*time.Millisecond {
+		if q := take(); q.Remaining != 0 || q.RetryAfter != 100*time.Millisecond {
 			t.Errorf("above the limit, the quota is %+v, want a wait of 100ms", q)
 		}
 		changed := *cluster
 		cluster = &changed // The used quota must survive a configuration change.
 		time.Sleep(100 * time.Millisecond)
-		if q := take(); q.Wait != 0 {
+		if q := take(); q.RetryAfter != 0 {
 			t.Errorf("after the wait, the quota is %+v, want no wait", q)
 		}
-		c.Find("Bearer " + secrets["shop"]).Charge(24)
-		if q := take(); q.Wait != 2500*time.Millisecond {
+		c.FindToken("Bearer " + secrets["shop"]).ChargeQuota(24)
+		if q := take(); q.RetryAfter != 2500*time.Millisecond {
 			t.Errorf("after a batch, the quota is %+v, want a wait of 2.5s", q)
 		}
-		if _, limited := c.Find("Bearer " + secrets["watch"]).TakeQuota(); limited {
+		if _, limited := c.FindToken("Bearer " + secrets["watch"]).TakeQuota(); limited {
 			t.Error("a token without a rate limit is reported as limited")
 		}
 	})
@@ -113,6 +113,6 @@ func BenchmarkFind(b *testing.B) {
 	c, header := New(func() *clusterconfig.Cluster { return cluster }, false), "Bearer "+secrets["watch"]
 	b.ReportAllocs()
 	for b.Loop() {
-		c.Find(header)
+		c.FindToken(header)
 	}
 }

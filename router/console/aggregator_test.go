@@ -19,7 +19,7 @@ import (
 // fakeCounters simulates the request counters of a process.
 type fakeCounters struct {
 	mu        sync.Mutex
-	requests  Outcomes
+	requests  ReserveOutcomes
 	durations LatencyHistogram
 }
 
@@ -33,9 +33,9 @@ func (c *fakeCounters) sell(soldOut int) {
 	c.durations[8000]++
 }
 
-func (c *fakeCounters) source(busy ...allocator.SKU) Source {
-	return Source{
-		Requests: func() Outcomes {
+func (c *fakeCounters) source(busy ...allocator.SKU) SampleSource {
+	return SampleSource{
+		Requests: func() ReserveOutcomes {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return c.requests
@@ -75,7 +75,7 @@ func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock,
 		{
 			SKU: allocator.SKU(sku), Shard: 0, ActiveShards: 2, HasBucket: true, Deposited: 10, Available: 5, DemandRate: 3, RequestedUnits: 3,
 			Flows:  []allocator.TransferFlow{{Peer: 1, Sent: 5, Received: 0}},
-			Outbox: []allocator.InTransit{{To: 1, Seq: 1, Quantity: 3}, {To: 1, Seq: 2, Quantity: 2}}, Vector: allocator.TransferVector{Sent: []uint64{0, 2}, Acked: []uint64{0, 0}, Received: []uint64{0, 0}},
+			Outbox: []allocator.InTransitMessage{{To: 1, Seq: 1, Quantity: 3}, {To: 1, Seq: 2, Quantity: 2}}, Vector: allocator.TransferVector{Sent: []uint64{0, 2}, Acked: []uint64{0, 0}, Received: []uint64{0, 0}},
 		},
 		{
 			SKU: allocator.SKU(sku), Shard: 1, ActiveShards: 2, HasBucket: true, Reserved: 3, DemandRate: 40, RequestedUnits: 4,

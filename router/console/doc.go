@@ -19,8 +19,8 @@ var assets embed.FS
 //go:embed index.html
 var index []byte
 
-// Index returns the HTML of the console's page.
-func Index() []byte { return index }
+// IndexHTML returns the HTML of the console's page.
+func IndexHTML() []byte { return index }
 
 // Assets returns the scripts, styles and other files that the page loads.
 func Assets() fs.FS {

@@ -16,7 +16,7 @@ func findProblems(m *api.Moment) []api.Trouble {
 	for i := range m.Busy {
 		all = append(all, stockProblems(&m.Busy[i])...)
 	}
-	if diagnose.Outage(&m.Cluster) == nil { // During an outage, failed requests are only a symptom.
+	if diagnose.OutageFinding(&m.Cluster) == nil { // During an outage, failed requests are only a symptom.
 		all = append(all, requestProblems(m.Seconds)...)
 	}
 	all = append(all, diagnose.Findings(&m.Cluster)...)

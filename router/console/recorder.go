@@ -18,9 +18,9 @@ const (
 	openConsoleTimeout = 30 * time.Second
 )
 
-// Source provides the measurements that a Recorder samples.
-type Source struct {
-	Requests  func() Outcomes         // Returns the totals since the process started.
+// SampleSource provides the measurements that a Recorder samples.
+type SampleSource struct {
+	Requests  func() ReserveOutcomes  // Returns the totals since the process started.
 	Durations func() LatencyHistogram // Returns the reservation latencies since the process started.
 	// BusySKUs returns the SKUs in demand that this process should sample, the busiest first. The field is nil in a
 	// process that samples no SKUs.
@@ -89,7 +89,7 @@ func (r *Recorder) startWatching() {
 }
 
 // Run takes samples until stop is closed. It uses almost no CPU time unless SKUs are selling.
-func (r *Recorder) Run(s Source, stop <-chan struct{}) {
+func (r *Recorder) Run(s SampleSource, stop <-chan struct{}) {
 	last := counterSnapshot{requests: s.Requests(), durations: s.Durations()}
 	if s.BusySKUs != nil {
 		r.sampling.Lock()
@@ -139,18 +139,18 @@ func (r *Recorder) appendSample(s Sample) {
 
 // counterSnapshot holds the values of the cumulative counters at the last sample.
 type counterSnapshot struct {
-	requests  Outcomes
+	requests  ReserveOutcomes
 	durations LatencyHistogram
 }
 
 // nextSample returns the sample for the second that has just ended, and updates the snapshot.
-func (c *counterSnapshot) nextSample(s *Source, now time.Time) Sample {
+func (c *counterSnapshot) nextSample(s *SampleSource, now time.Time) Sample {
 	requests := s.Requests()
 	durations := s.Durations()
 	sample := Sample{
 		At:        now.Round(time.Second).Unix(),
 		Durations: durations.since(c.durations),
-		Requests: Outcomes{
+		Requests: ReserveOutcomes{
 			Reserved: requests.Reserved - c.requests.Reserved,
 			SoldOut:  requests.SoldOut - c.requests.SoldOut,
 			Rejected: requests.Rejected - c.requests.Rejected,

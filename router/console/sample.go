@@ -14,15 +14,15 @@ import (
 // Sample contains the measurements of one process for one second.
 type Sample struct {
 	At        int64            `json:"at"` // The end of the second, in Unix time.
-	Requests  Outcomes         `json:"requests"`
+	Requests  ReserveOutcomes  `json:"requests"`
 	Durations LatencyHistogram `json:"durations,omitempty"`
 	SKUs      []api.BusySKU    `json:"skus,omitempty"` // The busiest SKUs whose anchor shard the node leads.
 	// Partial reports that the sample may omit busy SKUs, because no console was open.
 	Partial bool `json:"partial,omitempty"`
 }
 
-// Outcomes counts reservation requests by their result. Each item of a batch counts separately.
-type Outcomes struct {
+// ReserveOutcomes counts reservation requests by their result. Each item of a batch counts separately.
+type ReserveOutcomes struct {
 	Reserved uint64 `json:"reserved"` // Successful, including replays.
 	SoldOut  uint64 `json:"sold_out"` // Rejected for insufficient stock.
 	Rejected uint64 `json:"refused"`  // Rejected by a policy rule, or as invalid.

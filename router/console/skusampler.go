@@ -27,7 +27,7 @@ const (
 
 // skuSampler reads the stock levels of the busiest SKUs. It is not safe for concurrent use.
 type skuSampler struct {
-	source *Source
+	source *SampleSource
 
 	busiest        []allocator.SKU          // The first maxSampledSKUs of the last ranking.
 	nextRanking    time.Time                // The end of the pause after the last ranking.

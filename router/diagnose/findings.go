@@ -47,7 +47,7 @@ const (
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions
 // begin with the effect on buyers.
 func Findings(cluster *api.Cluster) (findings []api.Trouble) {
-	if out := Outage(cluster); out != nil {
+	if out := OutageFinding(cluster); out != nil {
 		findings = append(findings, *out)
 	} else {
 		findings = append(findings, failureToleranceFindings(cluster)...)

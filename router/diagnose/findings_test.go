@@ -110,11 +110,11 @@ func TestFindings(t *testing.T) {
 func TestOutageStartTime(t *testing.T) {
 	leader := "a"
 	cluster := api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b", Seen: 10}, {ID: "c", Seen: 50}}, Shards: []api.Shard{{Voters: []string{"a", "b", "c"}, LeaderSince: 51}}}
-	if got := Outage(&cluster).Since; got != 51 {
+	if got := OutageFinding(&cluster).Since; got != 51 {
 		t.Errorf("without a leader, the outage starts at %d, want 51", got)
 	}
 	cluster.Shards[0].Leader = &leader
-	if got := Outage(&cluster).Since; got != 10 {
+	if got := OutageFinding(&cluster).Since; got != 10 {
 		t.Errorf("with a leader, the outage starts at %d, want 10", got)
 	}
 }
@@ -123,7 +123,7 @@ func TestOutageStartTime(t *testing.T) {
 // election.
 func TestOutageWithLostLogs(t *testing.T) {
 	cluster := api.Cluster{Shards: []api.Shard{{Replicas: []api.Replica{{Node: "a"}, {Node: "b", Rebuilding: true}, {Node: "c", Rebuilding: true}}}}}
-	if out := Outage(&cluster); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
+	if out := OutageFinding(&cluster); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
 		t.Errorf("Outage returned %+v, want advice to put back the directories of 2 nodes", out)
 	}
 }
@@ -131,7 +131,7 @@ func TestOutageWithLostLogs(t *testing.T) {
 // TestOutageMentionsNetwork checks that the advice covers a network partition, which other nodes cannot distinguish
 // from a stopped node.
 func TestOutageMentionsNetwork(t *testing.T) {
-	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "check its network") {
+	if out := OutageFinding(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "check its network") {
 		t.Errorf("Outage returned %+v, want advice to check the network", out)
 	}
 }

@@ -32,10 +32,10 @@ func ActiveShards(cluster *api.Cluster) []api.Shard {
 	return cluster.Shards[:idle]
 }
 
-// Outage returns one finding that names the nodes that are down, the shards without a leader, and the effect on
+// OutageFinding returns one finding that names the nodes that are down, the shards without a leader, and the effect on
 // buyers. One finding is enough, because shards that lack a leader at the same time do so for the same reason. It
 // returns nil if there is no outage.
-func Outage(cluster *api.Cluster) *api.Trouble {
+func OutageFinding(cluster *api.Cluster) *api.Trouble {
 	down, finding := downNodes(cluster)
 	leaderless := leaderlessShards(cluster)
 	if len(down)+len(leaderless) == 0 {

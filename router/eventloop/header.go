@@ -29,8 +29,8 @@ func (h Header) Get(name string) string {
 	return first
 }
 
-// Only returns the value of a field, or "" if the field is missing or repeated.
-func (h Header) Only(name string) string {
+// GetUnique returns the value of a field, or "" if the field is missing or repeated.
+func (h Header) GetUnique(name string) string {
 	first, count := h.Lookup(name)
 	if count > 1 {
 		return ""

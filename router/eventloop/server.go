@@ -22,13 +22,13 @@ type Server interface {
 	Close() error
 }
 
-// Secure adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a
+// TLSWrapper adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a
 // connection without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method,
 // as tls.Conn does. A nil TLSWrapper means that the server does not use TLS.
-type Secure func(net.Listener) net.Listener
+type TLSWrapper func(net.Listener) net.Listener
 
 // apply returns the listener from which the server accepts its connections.
-func (secure Secure) apply(l net.Listener) net.Listener {
+func (secure TLSWrapper) apply(l net.Listener) net.Listener {
 	if secure == nil {
 		return l
 	}

@@ -21,7 +21,7 @@ const maxLoops = 4
 // New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a
 // time, and further clients wait. The handler should implement Handler. server serves the requests that the loops
 // cannot, and must not be used otherwise.
-func New(server *http.Server, maxConns int, secure Secure) Server {
+func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
 	s := &loopServer{http: server, maxConns: maxConns, secure: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
@@ -45,7 +45,7 @@ type loopServer struct {
 	handler      Handler // If it is nil, net/http serves all requests.
 	lentQueue    *connQueue
 	http2        http2Server
-	secure       Secure
+	secure       TLSWrapper
 	maxConns     int
 	maxHeadBytes int
 	openConns    sync.WaitGroup // It counts the connections that belong to a loop.

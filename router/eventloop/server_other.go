@@ -11,7 +11,7 @@ import (
 
 // New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a time,
 // and further clients wait.
-func New(server *http.Server, maxConns int, secure Secure) Server {
+func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
 	return &limitedServer{server, maxConns, secure}
 }
 
@@ -19,7 +19,7 @@ func New(server *http.Server, maxConns int, secure Secure) Server {
 type limitedServer struct {
 	*http.Server
 	maxConns int
-	secure   Secure
+	secure   TLSWrapper
 }
 
 // Serve implements Server.

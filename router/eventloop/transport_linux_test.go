@@ -15,7 +15,7 @@ import (
 
 // transport is a way for clients to connect to a server.
 type transport struct {
-	secure Secure      // It is nil for a port without TLS.
+	secure TLSWrapper  // It is nil for a port without TLS.
 	client *tls.Config // It is nil for a client without TLS.
 }
 
@@ -85,7 +85,7 @@ func (tr transport) serveNetHTTP(t testing.TB, server *http.Server) *testServer 
 	return tr.start(t, server, tr.secure)
 }
 
-func (tr transport) start(t testing.TB, s Server, secure Secure) *testServer {
+func (tr transport) start(t testing.TB, s Server, secure TLSWrapper) *testServer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

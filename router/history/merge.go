@@ -84,7 +84,7 @@ func totalActivity(rows []Row) (total int64) {
 
 // activity returns the number of requests and units that the row counts.
 func (r *Row) activity() int64 {
-	total := r.Reserved + r.Sold + r.Released + r.Returned + r.Settled + max(r.OnHandChange, -r.OnHandChange) + max(r.SetAside, -r.SetAside)
+	total := r.Reserved + r.Sold + r.Released + r.Returned + r.RemovedFromCommitted + max(r.OnHandChange, -r.OnHandChange) + max(r.SetAside, -r.SetAside)
 	for _, requests := range r.Responses {
 		total += requests
 	}

@@ -18,16 +18,16 @@ import (
 // allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned,
 // RemovedFromCommitted or SetAside.
 type Row struct {
-	At           int64          `json:"t"` // The start of the interval in Unix seconds.
-	Reserved     int64          `json:"h,omitempty"`
-	Sold         int64          `json:"s,omitempty"`
-	Released     int64          `json:"f,omitempty"`
-	OnHandChange int64          `json:"c,omitempty"` // Only the anchor shard reports it.
-	Returned     int64          `json:"r,omitempty"`
-	Settled      int64          `json:"e,omitempty"`
-	SetAside     int64          `json:"w,omitempty"`
-	Responses    ResponseCounts `json:"a,omitempty"`
-	Stock        *ShardStock    `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
+	At                   int64          `json:"t"` // The start of the interval in Unix seconds.
+	Reserved             int64          `json:"h,omitempty"`
+	Sold                 int64          `json:"s,omitempty"`
+	Released             int64          `json:"f,omitempty"`
+	OnHandChange         int64          `json:"c,omitempty"` // Only the anchor shard reports it.
+	Returned             int64          `json:"r,omitempty"`
+	RemovedFromCommitted int64          `json:"e,omitempty"`
+	SetAside             int64          `json:"w,omitempty"`
+	Responses            ResponseCounts `json:"a,omitempty"`
+	Stock                *ShardStock    `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
 }
 
 // ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share
@@ -148,7 +148,7 @@ func (r *Row) add(o *Row) {
 	r.Released += o.Released
 	r.OnHandChange += o.OnHandChange
 	r.Returned += o.Returned
-	r.Settled += o.Settled
+	r.RemovedFromCommitted += o.RemovedFromCommitted
 	r.SetAside += o.SetAside
 	if r.Stock == nil {
 		r.Stock = o.Stock
@@ -164,7 +164,7 @@ func (r *Row) add(o *Row) {
 func (r *Row) reservedChange() int64 { return r.Reserved + r.SetAside - r.Sold - r.Released }
 
 // committedChange returns by how much the committed units changed.
-func (r *Row) committedChange() int64 { return r.Sold - r.Settled }
+func (r *Row) committedChange() int64 { return r.Sold - r.RemovedFromCommitted }
 
 // hasSales reports whether the row has requests, sales, releases or returns, rather than only stock movements.
 func (r *Row) hasSales() bool {
@@ -215,6 +215,6 @@ func (r *Row) addUnitChange(change *allocator.UnitChange) {
 	r.Released += int64(change.Released)
 	r.OnHandChange += int64(change.OnHand)
 	r.Returned += int64(change.Returned)
-	r.Settled += int64(change.RemovedFromCommitted)
+	r.RemovedFromCommitted += int64(change.RemovedFromCommitted)
 	r.SetAside += int64(change.SetAside)
 }

@@ -22,7 +22,7 @@ func appendRows(b []byte, rows []Row) []byte {
 		b = appendField(b, `"f":`, r.Released)
 		b = appendField(b, `"c":`, r.OnHandChange)
 		b = appendField(b, `"r":`, r.Returned)
-		b = appendField(b, `"e":`, r.Settled)
+		b = appendField(b, `"e":`, r.RemovedFromCommitted)
 		b = appendField(b, `"w":`, r.SetAside)
 		if len(r.Responses) > 0 {
 			b = appendResponseCounts(append(b, `,"a":`...), r.Responses)

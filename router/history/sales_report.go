@@ -118,7 +118,7 @@ func (s *SKUSales) SellOutWindows(available int64) (windows []RowQuery) {
 		if r.Reserved > 0 {
 			reservationSteps = append(reservationSteps, r.At)
 		}
-		replenished := max(0, r.OnHandChange+r.Settled) // Restocks and returns. A shipment adds up to zero.
+		replenished := max(0, r.OnHandChange+r.RemovedFromCommitted) // Restocks and returns. A shipment adds up to zero.
 		if r.Responses[CodeInsufficientStock]+r.Released+replenished > 0 && len(windows) < maxWindows {
 			addLastSteps(2)
 		}

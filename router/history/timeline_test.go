@@ -15,9 +15,9 @@ func TestLevelsAtTheEndOfAnInterval(t *testing.T) {
 		onHand, committed, available int64
 	}{
 		"restock":                    {Row{At: 30, OnHandChange: 10}, 15, 5, 10},
-		"shipment":                   {Row{At: 30, OnHandChange: -2, Settled: 2}, 3, 3, 0},
-		"shipment of the last units": {Row{At: 30, OnHandChange: -5, Settled: 5, Stock: &ShardStock{}}, 0, 0, 0},
-		"return":                     {Row{At: 30, Returned: 2, Settled: 2}, 5, 3, 2},
+		"shipment":                   {Row{At: 30, OnHandChange: -2, RemovedFromCommitted: 2}, 3, 3, 0},
+		"shipment of the last units": {Row{At: 30, OnHandChange: -5, RemovedFromCommitted: 5, Stock: &ShardStock{}}, 0, 0, 0},
+		"return":                     {Row{At: 30, Returned: 2, RemovedFromCommitted: 2}, 5, 3, 2},
 	} {
 		restockInNextMinute := Row{At: 70, OnHandChange: 100}
 		now := &api.SKU{Sums: api.Sums{OnHand: c.onHand + 100}, Buckets: []api.Bucket{{Committed: c.committed}}}

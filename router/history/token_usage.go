@@ -9,8 +9,8 @@ import (
 
 // TokenUse describes the most recent request that used an API token.
 type TokenUse struct {
-	At   int64  `json:"at"`   // In Unix seconds.
-	From string `json:"from"` // The client's address.
+	At            int64  `json:"at"`   // In Unix seconds.
+	ClientAddress string `json:"from"` // The client's address.
 }
 
 var tokenUsesBucket = []byte("uses")

@@ -32,7 +32,7 @@ func (c *call) authorize() error {
 	err := c.authenticate()
 	if err == nil && c.token != nil {
 		if at := c.record.startedAt.Unix(); c.History != nil && c.token.FirstUseInSecond(at) {
-			c.History.RecordTokenUse(access.TokenID(&c.token.Token), history.TokenUse{At: at, From: strings.Clone(c.clientAddress())})
+			c.History.RecordTokenUse(access.TokenID(&c.token.Token), history.TokenUse{At: at, ClientAddress: strings.Clone(c.clientAddress())})
 		}
 		err = c.applyRateLimit(c.token)
 	}
@@ -52,10 +52,10 @@ func (c *call) isStillAuthorized() bool {
 // required token is missing, invalid or expired.
 func (c *call) authenticate() error {
 	c.token = nil
-	if c.route.role == rolePublic || c.Access == nil || !c.Access.Required() || c.hasClusterCertificate() {
+	if c.route.role == rolePublic || c.Access == nil || !c.Access.TokensRequired() || c.hasClusterCertificate() {
 		return nil
 	}
-	c.token = c.Access.Find(c.head.Header.Only(headerAuthorization))
+	c.token = c.Access.FindToken(c.head.Header.GetUnique(headerAuthorization))
 	if c.token == nil {
 		c.setHeader("Www-Authenticate", "Bearer")
 		if !c.head.Header.Has(headerAuthorization) {
@@ -127,10 +127,10 @@ func (c *call) applyRateLimit(t *access.Token) error {
 	}
 	c.setHeader("Ratelimit-Policy", quota.Policy)
 	c.setHeader("Ratelimit", `"requests";r=`+strconv.Itoa(quota.Remaining))
-	if quota.Wait == 0 {
+	if quota.RetryAfter == 0 {
 		return nil
 	}
-	c.retryAfterSeconds = int(math.Ceil(quota.Wait.Seconds()))
+	c.retryAfterSeconds = int(math.Ceil(quota.RetryAfter.Seconds()))
 	return &problems.Error{
 		Code:   problems.RateLimited,
 		Detail: "token " + t.Name + " is limited to " + strconv.Itoa(t.RateLimit) + " requests per second on each node. Each batch item and each imported row counts as one request",

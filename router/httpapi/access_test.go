@@ -36,7 +36,7 @@ func newHarnessWithTokens(t *testing.T) (h *harness, headers map[string]string) 
 			continue
 		}
 		var secret string
-		secret, token.Hash = access.NewSecret(token.Name)
+		secret, token.Hash = access.GenerateToken(token.Name)
 		headers[token.Name] = "Authorization: Bearer " + secret
 		if token.Role != "" {
 			h.members.cluster.Tokens = append(h.members.cluster.Tokens, token)
@@ -255,9 +255,9 @@ func TestTokenLifecycle(t *testing.T) {
 	h := newHarness(t)
 	const boss, shop = "/v1/cluster/tokens/boss", "/v1/cluster/tokens/shop"
 	put := func(path, role, token string, headers ...string) *testResponse {
-		_, hash := access.NewSecret("x")
+		_, hash := access.GenerateToken("x")
 		if token != "" {
-			secret, sum := access.NewSecret(token)
+			secret, sum := access.GenerateToken(token)
 			hash, headers = sum, append(headers, "X-Secret: "+secret)
 		}
 		a := h.do("PUT", path, `{"role":"`+role+`","sha256":"`+hex.EncodeToString(hash)+`"}`, headers...)

@@ -22,8 +22,8 @@ type asyncResponse struct {
 
 	// onReservationResult is the router's callback for the result of an operation on a reservation.
 	onReservationResult func(allocator.Result, error)
-	outcome             router.BatchOutcome // outcome holds the arguments of onReservationResult.
-	inFlight            router.Pending      // inFlight must be abandoned if the client disconnects.
+	outcome             router.BatchOutcome   // outcome holds the arguments of onReservationResult.
+	inFlight            router.PendingRequest // inFlight must be abandoned if the client disconnects.
 }
 
 // initAsyncCallbacks creates the channel and the callbacks of a new call's asyncResponse.

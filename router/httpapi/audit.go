@@ -132,7 +132,7 @@ func (c *call) logRequest(message string, attrs ...slog.Attr) {
 func (c *call) clientName() string {
 	token := c.token
 	if token == nil && c.Access != nil { // The client may have sent a token that was not required.
-		token = c.Access.Find(c.head.Header.Only(headerAuthorization))
+		token = c.Access.FindToken(c.head.Header.GetUnique(headerAuthorization))
 	}
 	switch {
 	case token != nil:

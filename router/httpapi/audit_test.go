@@ -15,7 +15,7 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	key := "Idempotency-Key: k"
 	held := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1,"buyer_id":"anna"}`, headers["boss"], key).wantReservation(http.StatusCreated).ID
-	secret, _ := access.NewSecret("new")
+	secret, _ := access.GenerateToken("new")
 	for _, row := range []struct{ method, path, body, want string }{
 		{"GET", "/v1/skus/demo", "", ""},
 		{"POST", "/v1/skus/demo/pause", "", `operation=pause target.sku=demo who="token boss" from=192.0.2.1 request_id=r-1 code=ok before={'paused':false,'version':1} after={'paused':true,'version':2}`},

@@ -24,7 +24,7 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	}
 	originOf := func(i int) problems.Origin {
 		pointer := "/reservations/" + strconv.Itoa(i)
-		return problems.Origin{IDs: c.idSalt, Op: opReserve, Pointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
+		return problems.Origin{IDSalt: c.idSalt, Op: opReserve, Pointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
 	}
 	reserveRequestOf := func(i int) *api.ReserveRequest { return &items[i].ReserveRequest }
 	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, originOf, reserveRequestOf)
@@ -41,7 +41,7 @@ func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	originOf := func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
-		return problems.Origin{IDs: c.idSalt, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
+		return problems.Origin{IDSalt: c.idSalt, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
 	}
 	return c.writeBatchResults(http.StatusOK, len(items), outcomes, originOf, func(int) *api.ReserveRequest { return nil })
 }
@@ -81,7 +81,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		}
 		code := codeOK
 		if err != nil {
-			p := problems.Describe(err, problems.Origin{IDs: c.idSalt, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
+			p := problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
 			*result = api.CountResult{Status: p.Status, Problem: p}
 			code = p.Code
 		}
@@ -97,7 +97,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 // It also charges the items to the token's rate limit.
 func submitValidItems[I, O any](c *call, items []I, submit func(context.Context, []I) ([]O, error)) ([]O, error) {
 	if c.token != nil {
-		c.token.Charge(len(items) - 1)
+		c.token.ChargeQuota(len(items) - 1)
 	}
 	if len(c.decoder.RejectedItems) > 0 {
 		valid := make([]I, 0, len(items))

@@ -111,10 +111,10 @@ func (n soldOutNode) OpenLevelStream(context.Context) (shardrpc.LevelStream, err
 
 // Poll implements shardrpc.LevelStream. It reports completed transfers between every pair of shards.
 func (soldOutNode) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsResponse, error) {
-	reply := shardrpc.LevelsResponse{Probe: r.Probe}
+	reply := shardrpc.LevelsResponse{PollNumber: r.PollNumber}
 	for shard := range allocator.ShardID(soldOutShards) {
-		levels := shardrpc.ShardLevels{Shard: shard, AsOfProbe: r.Probe}
-		for _, sku := range r.Add {
+		levels := shardrpc.ShardLevels{Shard: shard, AsOfPoll: r.PollNumber}
+		for _, sku := range r.Subscribe {
 			report := allocator.BucketReport{Shard: shard, ActiveShards: soldOutShards, SKU: sku, HasBucket: true, Committed: 100}
 			for peer := range allocator.ShardID(soldOutShards) {
 				if peer != shard {

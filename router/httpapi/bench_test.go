@@ -86,7 +86,7 @@ func newLoopRequestFunc(data http.Handler, path, text string, headers ...string)
 // BenchmarkHandleReserve measures the handler and the router with a shard that responds immediately. It shows the
 // cost of checking a token, and compares an invalid token with a rejection for insufficient stock.
 func BenchmarkHandleReserve(b *testing.B) {
-	secret, hash := access.NewSecret("shop")
+	secret, hash := access.GenerateToken("shop")
 	cluster := &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell, Hash: hash}}}
 	tokens := access.New(func() *clusterconfig.Cluster { return cluster }, true)
 	reserved := instantNode{result: allocator.Result{Reservation: sampleReservation}.AppendTo(nil)}

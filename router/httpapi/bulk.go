@@ -77,12 +77,12 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		return &progress.Result, nil
 	}
 	if c.token != nil {
-		c.token.Charge(len(skus))
+		c.token.ChargeQuota(len(skus))
 	}
 	if body.SoldBefore == 0 {
 		progress.Result.ID, detail.ID = id, id
 	}
-	if change.Finished() {
+	if change.IsFinished() {
 		c.setHeader(headerReplayed, "true")
 		progress.OnChange = func(string) {} // A request that names no SKU is not added to the audit log.
 	}
@@ -129,7 +129,7 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 	if err != nil {
 		return err
 	}
-	action, skus, err := change.Undoable()
+	action, skus, err := change.UndoScope()
 	if err != nil {
 		return err
 	}

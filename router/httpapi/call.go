@@ -53,10 +53,10 @@ func newCall(a *portHandler) *call {
 // begin initializes the call from the request's head, assigns the request ID and starts the trace.
 func (c *call) begin(head *eventloop.Request) {
 	c.head, c.ctx = head, head.Context
-	c.id = appendRequestID(c.id, head.Header.Only(headerRequestID))
+	c.id = appendRequestID(c.id, head.Header.GetUnique(headerRequestID))
 	c.code = codeOK
 	c.isHeadRequest = head.Method == http.MethodHead
-	c.record.span = c.Traces.StartRequest(head.Header.Only("Traceparent"))
+	c.record.span = c.Traces.StartRequest(head.Header.GetUnique("Traceparent"))
 	if c.record.span != nil {
 		c.ctx = trace.ContextWithSpan(c.ctx, c.record.span)
 	}
@@ -73,7 +73,7 @@ func (c *call) release() {
 	c.runOnLoop = nil
 	c.responder = nil
 	c.outcome = router.BatchOutcome{}
-	c.inFlight = router.Pending{}
+	c.inFlight = router.PendingRequest{}
 	c.copiedHead.Clear()
 	c.principal, c.record = principal{}, requestRecord{}
 	callPool.Put(c)

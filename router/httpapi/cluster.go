@@ -95,7 +95,7 @@ func listTokens(c *call) error {
 	uses := c.History.QueryTokenUses(c.ctx)
 	for _, t := range c.Router.ClusterConfig().Tokens {
 		d, last := toAPIToken(&t), uses[access.TokenID(&t)]
-		d.LastUsedAt, d.LastUsedFrom = api.Time(1000*last.At), last.From
+		d.LastUsedAt, d.LastUsedFrom = api.Time(1000*last.At), last.ClientAddress
 		list.Tokens = append(list.Tokens, d)
 	}
 	return c.writeJSONOrFail(list, nil)
@@ -138,7 +138,7 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 	}
 	// A client with a certificate is exempt, so that applications can get their tokens before authentication is
 	// turned on.
-	if c.Access != nil && !c.Access.Required() && !c.hasClusterCertificate() && t.Role != roleAdmin {
+	if c.Access != nil && !c.Access.TokensRequired() && !c.hasClusterCertificate() && t.Role != roleAdmin {
 		return &problems.Error{Code: problems.ClusterChangeRejected, Detail: "authentication is still off, so this token would protect nothing: create a token with the role admin first"}
 	}
 	if err := c.changeToken(op, t); err != nil {

@@ -31,7 +31,7 @@ func serveFrontPage(c *call) error {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Vary", "Accept")
-	c.out = append(c.out[:0], console.Index()...)
+	c.out = append(c.out[:0], console.IndexHTML()...)
 	c.write(http.StatusOK, htmlPageType)
 	return nil
 }
@@ -71,7 +71,7 @@ func serveConsoleStream(c *call) {
 	}
 	sku := c.r.URL.Query().Get("sku")
 	for last := new(console.ViewerState); ; {
-		m, err := c.Watch.NextUpdate(c.r.Context(), c.Router, sku, last)
+		m, err := c.ConsoleAggregator.NextUpdate(c.r.Context(), c.Router, sku, last)
 		if err != nil || !c.isStillAuthorized() {
 			return
 		}

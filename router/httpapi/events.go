@@ -81,7 +81,7 @@ func streamEvents(c *call) error {
 		return nil // The response has begun. The client gets the error when it reconnects.
 	}
 	if err != nil && w.useSSE && isBrowserEventSource(c.r.Header) {
-		p := problems.Describe(err, problems.Origin{IDs: c.idSalt, Op: c.operationName()})
+		p := problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: c.operationName()})
 		if p.Retryable || p.Code == problems.EventsCompacted {
 			return w.writeProblemEvent(p)
 		}

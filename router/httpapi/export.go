@@ -27,7 +27,7 @@ func exportSKUs(c *call, s router.SKUSelection) error {
 	withExportTime := c.Router.ClusterConfig().Format >= format.Version6
 	err := table.Write(imports.ExportHeadings())
 	err = cmp.Or(err, c.Router.ForEachSKUPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
-		return cmp.Or(c.Router.ForEachStock(c.ctx, router.NamesOf(rows), func(s *router.Stock) {
+		return cmp.Or(c.Router.ForEachStock(c.ctx, router.SKUNames(rows), func(s *router.Stock) {
 			var exportedAt api.Time
 			if withExportTime {
 				exportedAt = api.TimeOf(s.AsOf)

@@ -109,7 +109,7 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 
 // testIDCodec formats and parses the reservation IDs of the harness's cluster, whose hash secret is empty. An ID
 // that is formatted or parsed without it does not match any reservation.
-var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDMark()
+var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDSalt()
 
 // fakeNow is the log time of the harness's cluster.
 const fakeNow = allocator.Millis(1_790_000_000_123)
@@ -127,7 +127,7 @@ func newHarness(t testing.TB) *harness {
 	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(h.reg), Log: slog.New(slog.NewTextHandler(h.log, nil)), Access: access.New(h.members.Cluster, false),
 		Health: h.health, MetricsPage: promhttp.HandlerFor(h.reg, promhttp.HandlerOpts{}), Backups: h,
-		Watch: &console.Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }},
+		ConsoleAggregator: &console.Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }},
 	})
 	for _, port := range []http.Handler{h.data, h.admin} {
 		routes := port.(*portHandler).routes

@@ -26,7 +26,7 @@ func importSKUs(c *call) error {
 		return err
 	}
 	if c.token != nil {
-		c.token.Charge(len(im.File.Rows) - 1)
+		c.token.ChargeQuota(len(im.File.Rows) - 1)
 	}
 	dryRun := c.boolParam("dry_run")
 	if err := im.Prepare(c.ctx, dryRun); err != nil {

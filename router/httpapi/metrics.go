@@ -110,7 +110,7 @@ func newResponseCounters(r *endpoint, m *Metrics) *responseCounters {
 	if r.role != roleSell {
 		return counters
 	}
-	for _, p := range problems.All() {
+	for _, p := range problems.AllExplanations() {
 		// Probes return these two codes.
 		if p.Status >= http.StatusInternalServerError && p.Code != problems.NotReady && p.Code != problems.NotLive {
 			counters.counter(m.requests, requestOutcome{p.Status, p.Code})
@@ -161,9 +161,9 @@ func (m *Metrics) countReservations(code string, n int) {
 	counter.Add(uint64(n))
 }
 
-// Reservations returns the number of reserve requests so far, by outcome.
-func (m *Metrics) Reservations() console.Outcomes {
-	return console.Outcomes{
+// ReserveOutcomes returns the number of reserve requests so far, by outcome.
+func (m *Metrics) ReserveOutcomes() console.ReserveOutcomes {
+	return console.ReserveOutcomes{
 		Reserved: m.reserved.Load(),
 		SoldOut:  m.soldOut.Load(),
 		Rejected: m.rejected.Load(),
@@ -171,8 +171,8 @@ func (m *Metrics) Reservations() console.Outcomes {
 	}
 }
 
-// Durations returns a histogram of the durations of all reserve requests so far, including batches.
-func (m *Metrics) Durations() console.LatencyHistogram {
+// ReserveDurations returns a histogram of the durations of all reserve requests so far, including batches.
+func (m *Metrics) ReserveDurations() console.LatencyHistogram {
 	durations := make(console.LatencyHistogram)
 	for _, op := range []string{opReserve, opReserveBatch} {
 		var metric dto.Metric

@@ -23,7 +23,7 @@ func TestReservationOutcomeCounters(t *testing.T) {
 	for _, code := range []string{codeOK, allocator.CodeInsufficientStock.String(), problems.RateLimited, problems.Overloaded} {
 		m.countBatchItems(opReserveBatch, code, 2)
 	}
-	if got, want := m.Reservations(), (console.Outcomes{Reserved: 2, SoldOut: 2, Rejected: 2, Failed: 2}); got != want {
+	if got, want := m.ReserveOutcomes(), (console.ReserveOutcomes{Reserved: 2, SoldOut: 2, Rejected: 2, Failed: 2}); got != want {
 		t.Errorf("Reservations returned %+v, want %+v", got, want)
 	}
 }
@@ -52,7 +52,7 @@ func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 		t.Error("no rule counts requests")
 	}
 	var bad []string
-	for _, p := range problems.All() {
+	for _, p := range problems.AllExplanations() {
 		if p.Status >= http.StatusInternalServerError && !slices.Contains([]string{problems.Overloaded, problems.NotLive, problems.BackupIncomplete}, p.Code) {
 			bad = append(bad, p.Code)
 		}

@@ -137,7 +137,7 @@ func TestOpenAPIListsErrorCodes(t *testing.T) {
 			}
 		}
 	}
-	for _, e := range problems.All() {
+	for _, e := range problems.AllExplanations() {
 		if !listed[e.Code] {
 			t.Errorf("no operation lists %s", e.Code)
 		}
@@ -395,7 +395,7 @@ func TestOpenAPIHasEveryCode(t *testing.T) {
 	for _, code := range v.([]any) {
 		listed = append(listed, code.(string))
 	}
-	for _, e := range problems.All() {
+	for _, e := range problems.AllExplanations() {
 		table = append(table, e.Code)
 	}
 	slices.Sort(listed)

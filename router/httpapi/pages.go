@@ -47,7 +47,7 @@ func getProblemPage(c *call) error {
 
 // listProblems handles GET /problems.
 func listProblems(c *call) error {
-	return c.writeJSONOrHTML("problems", api.Explanations{Problems: problems.All()})
+	return c.writeJSONOrHTML("problems", api.Explanations{Problems: problems.AllExplanations()})
 }
 
 // writeJSONOrHTML responds with doc as JSON. If the client prefers HTML, as browsers do, it renders doc with the

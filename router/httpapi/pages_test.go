@@ -60,7 +60,7 @@ func TestProblemPages(t *testing.T) {
 		if data {
 			h.admin = h.data
 		}
-		for _, e := range problems.All() {
+		for _, e := range problems.AllExplanations() {
 			var got api.Explanation
 			h.do("GET", "/problems/"+e.Code, "").wantStatus(http.StatusOK).decode(&got)
 			if got != e {
@@ -78,8 +78,8 @@ func TestProblemPages(t *testing.T) {
 		}
 		var index api.Explanations
 		h.do("GET", "/problems", "").wantStatus(http.StatusOK).decode(&index)
-		if !slices.Equal(index.Problems, problems.All()) {
-			t.Errorf("the index has %d problems, want the %d of problems.All", len(index.Problems), len(problems.All()))
+		if !slices.Equal(index.Problems, problems.AllExplanations()) {
+			t.Errorf("the index has %d problems, want the %d of problems.All", len(index.Problems), len(problems.AllExplanations()))
 		}
 		h.do("GET", "/problems", "", "Accept: text/html").wantStatus(http.StatusOK)
 		h.do("GET", "/problems/none", "").wantProblem(http.StatusNotFound, problems.PathNotFound)

@@ -42,7 +42,7 @@ func parseIdempotencyKey(value string) (key string, ok bool) {
 		item, _ := httpsfv.UnmarshalItem([]string{value})
 		value, _ = item.Value.(string) // The value is empty if the item is not a string.
 	}
-	return value, input.ValidKey(value)
+	return value, input.IsValidIdempotencyKey(value)
 }
 
 // addHeaderError records a validation error for a request header.

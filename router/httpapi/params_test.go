@@ -36,7 +36,7 @@ func FuzzIdempotencyKey(f *testing.F) {
 		if !ok {
 			return
 		}
-		if !input.ValidKey(key) {
+		if !input.IsValidIdempotencyKey(key) {
 			t.Fatalf("parsing %q returned the invalid key %q", value, key)
 		}
 		quoted := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(key) + `"`

@@ -34,11 +34,11 @@ type Config struct {
 	ShuttingDown <-chan struct{}
 
 	// Only the admin port uses the following fields.
-	Health      Health
-	MetricsPage http.Handler    // MetricsPage serves /metrics.
-	Backups     Backups         // Backups is nil on a standalone router.
-	Node        shardrpc.NodeID // Node is empty on a standalone router.
-	Watch       *console.Aggregator
+	Health            Health
+	MetricsPage       http.Handler    // MetricsPage serves /metrics.
+	Backups           Backups         // Backups is nil on a standalone router.
+	Node              shardrpc.NodeID // Node is empty on a standalone router.
+	ConsoleAggregator *console.Aggregator
 	// Demo stops and restarts the nodes of a demo cluster. It is nil in all other clusters.
 	Demo http.Handler
 }
@@ -69,7 +69,7 @@ func newPortHandler(c Config, routes []route) *portHandler {
 		deniedClients: rejectlog.NewLog(c.Log),
 	}
 	if c.Router != nil {
-		a.idSalt = c.Router.IDMark()
+		a.idSalt = c.Router.IDSalt()
 	}
 	return a
 }

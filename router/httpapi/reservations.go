@@ -195,11 +195,11 @@ func listAvailability(c *call) error {
 	if err := c.authorizeSKU(prefix); err != nil {
 		return err
 	}
-	rows, cursor, err := c.Router.SKUs(c.ctx, router.SKUSelection{Prefix: prefix}, c.query.Get("cursor"), c.pageSize())
+	rows, cursor, err := c.Router.ListSKUs(c.ctx, router.SKUSelection{Prefix: prefix}, c.query.Get("cursor"), c.pageSize())
 	if err != nil {
 		return err
 	}
-	known, _, err := c.Router.Availabilities(c.ctx, router.NamesOf(rows))
+	known, _, err := c.Router.Availabilities(c.ctx, router.SKUNames(rows))
 	page := api.AvailabilityPage{Data: known, NextCursor: nextCursorOrNil(cursor)}
 	if page.NextCursor == nil && c.query.Get("cursor") == "" {
 		page.Total = new(api.TotalOf(known))

@@ -23,7 +23,7 @@ func listSKUs(c *call) error {
 	} else if c.query.Has("top") {
 		return listBusiestSKUs(c, s.Prefix)
 	}
-	rows, cursor, err := c.Router.SKUs(c.ctx, s, c.query.Get("cursor"), c.pageSize())
+	rows, cursor, err := c.Router.ListSKUs(c.ctx, s, c.query.Get("cursor"), c.pageSize())
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func listSKUs(c *call) error {
 		page.Data[i] = router.SummaryDocument(&rows[i])
 	}
 	if strings.Contains(c.query.Get("with"), "available") { // This needs a read of all shards, so it is optional.
-		available, err := c.Router.AvailableUnits(c.ctx, router.NamesOf(rows))
+		available, err := c.Router.AvailableUnits(c.ctx, router.SKUNames(rows))
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func getSKUs(c *call, body *api.AvailabilityRequest) error {
 // listBusiestSKUs responds with the SKUs that have the highest request rates. The list has only one page.
 func listBusiestSKUs(c *call, prefix string) error {
 	page := api.SKUPage{Data: []api.SKUSummary{}}
-	for _, busy := range c.Watch.BusySKUs(c.ctx, c.Router) {
+	for _, busy := range c.ConsoleAggregator.BusySKUs(c.ctx, c.Router) {
 		if len(page.Data) == c.pageSize() || !strings.HasPrefix(busy.SKU, prefix) {
 			continue
 		}

@@ -151,7 +151,7 @@ func reconcileStock(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSONOrFail(stock.Audit(), nil)
+	return c.writeJSONOrFail(stock.Reconciliation(), nil)
 }
 
 // pageSize returns the value of the limit parameter, or defaultPageSize.

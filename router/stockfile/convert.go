@@ -37,7 +37,7 @@ func (t *table) convertRows() error {
 		return err
 	}
 	t.notations = make(map[string]string)
-	t.resolveNotation(decimalNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
+	t.resolveNotation(decimalMarkChoice, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
 	t.resolveNotation(dateNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field] == kindTime }))
 
 	mapped := t.mappedColumns()

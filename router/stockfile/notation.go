@@ -19,8 +19,8 @@ type notation struct {
 }
 
 var (
-	decimalNotation = notation{parameter: "decimal", firstFormat: "point", secondFormat: "comma", parse: parseDecimal}
-	dateNotation    = notation{parameter: "dates", firstFormat: "dmy", secondFormat: "mdy", parse: parseDate}
+	decimalMarkChoice = notation{parameter: "decimal", firstFormat: "point", secondFormat: "comma", parse: parseDecimal}
+	dateNotation      = notation{parameter: "dates", firstFormat: "dmy", secondFormat: "mdy", parse: parseDate}
 )
 
 // notationEvidence summarizes what the cells of a file reveal about a notation.
@@ -72,7 +72,7 @@ func (t *table) resolveNotation(n notation, columns []*column) {
 		format, reason = n.firstFormat, onlyValidFormat
 	case evidence.needsSecondFormat:
 		format, reason = n.secondFormat, onlyValidFormat
-	case n.parameter == decimalNotation.parameter && !evidence.ambiguousHasPoint:
+	case n.parameter == decimalMarkChoice.parameter && !evidence.ambiguousHasPoint:
 		format, reason = t.guessDecimalMark(columns, evidence.ambiguousHasFraction)
 	}
 	if format == "" {

@@ -81,7 +81,7 @@ func (t *table) parseInteger(cell string) (digits, problem string) {
 	if match := scientificNumber.FindStringSubmatch(cell); match != nil {
 		return expandScientific(match[1], match[2], match[3])
 	}
-	digits, problem = t.parseInNotation(decimalNotation, cell)
+	digits, problem = t.parseInNotation(decimalMarkChoice, cell)
 	if strings.Contains(digits, ".") {
 		problem = "but must be a whole number"
 		if withPoint := parseDecimal(cell, "point"); withPoint != "" && !strings.Contains(withPoint, ".") {

@@ -85,7 +85,7 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	predicted.logTime = a.Replica.Now()
 	a.Replica.Read(func(s *ledger.State) {
 		predicted.outcome = preview.Predict(s, predicted.logTime)
-		predicted.appliedCommands = s.Applied()
+		predicted.appliedCommands = s.AppliedCommands()
 		for sku := range preview.SKUs() {
 			if s.HasBucket(sku) {
 				a.demand.recordBucket(sku, s.Available(sku))

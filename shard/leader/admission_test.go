@@ -41,7 +41,7 @@ func (k liveLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 
 func (k liveLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, _, ok := k.Cut(sku)
-	return ok && cut.IsConsistent() && cut.HasBucket() && cut.SellableUnits() < units
+	return ok && cut.MissesNoUnits() && cut.HasBucket() && cut.SellableUnits() < units
 }
 
 // runClusterWithLevels is like runCluster, but gives the leaders a level cache that is never stale.
@@ -446,7 +446,7 @@ func TestPullForUnknownShardFails(t *testing.T) {
 		response := make(chan shardrpc.Response, 1)
 		home.frontend.Propose(&shardrpc.Proposal{
 			Command: (&allocator.TransferOut{SKU: sku, To: 7, Quantity: 1}).AppendTo(nil), Deadline: time.Now().Add(time.Minute),
-			Demands: []shardrpc.WaitingDemand{{Units: 1}}, NoPull: true, Done: func(r shardrpc.Response) { response <- r },
+			Demands: []shardrpc.WaitingRequest{{Units: 1}}, NoPull: true, Done: func(r shardrpc.Response) { response <- r },
 		})
 		if code := allocator.ResultCode((<-response).Result); code == allocator.CodeOK {
 			t.Error("the transfer to a nonexistent shard succeeded, want a rejection")

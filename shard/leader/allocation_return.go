@@ -69,7 +69,7 @@ func (r *allocationReturner) planMoveBack(
 ) (move *allocator.MoveStock, transfers []*shardrpc.Proposal) {
 	target := r.Cluster.ReadBuckets(ctx, due.SKU, strong)
 	source := r.Cluster.ReadBuckets(ctx, due.SourceSKU, strong)
-	if len(target.Missing)+len(source.Missing) > 0 || !target.Cut.IsConsistent() {
+	if len(target.Missing)+len(source.Missing) > 0 || !target.Cut.MissesNoUnits() {
 		return nil, nil
 	}
 	move = &allocator.MoveStock{

@@ -124,7 +124,7 @@ func (c *Collector) collectShard(ch chan<- prometheus.Metric, shard string, st *
 	}
 	emit(c.liveReservations, prometheus.GaugeValue, float64(st.OpenReservations))
 	emit(c.records, prometheus.GaugeValue, float64(st.Records))
-	emit(c.stateBytes, prometheus.GaugeValue, float64(st.Bytes))
+	emit(c.stateBytes, prometheus.GaugeValue, float64(st.MemoryBytes))
 	emit(c.outboxMessages, prometheus.GaugeValue, float64(st.OutboxLen))
 	emit(c.expiryLag, prometheus.GaugeValue, float64(st.ExpiryLag)/1000)
 	emit(c.lateConfirms, prometheus.CounterValue, float64(st.LateConfirms))

@@ -50,7 +50,7 @@ func (d *distributor) onCommandResponse(command []byte, response shardrpc.Respon
 	if response.Outcome != shardrpc.Applied || allocator.ResultCode(response.Result) != allocator.CodeOK {
 		return
 	}
-	if sku, ok := waitqueue.LikelyToSell(command); ok && d.ActiveShards() > 1 {
+	if sku, ok := waitqueue.SKUToDistribute(command); ok && d.ActiveShards() > 1 {
 		d.queue.add(sku)
 	}
 }

@@ -208,10 +208,10 @@ func (f *Frontend) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
 	needs, policyUnchecked := waitqueue.NeedsAfterShortage(p.Command, &r.lastResult)
 	_, isReservation := attemptKey(p)
 	term.queues.add(r, waitqueue.Arrival{
-		Needs:           needs,
-		PolicyUnchecked: policyUnchecked,
-		QueuedAt:        r.lastResult.At,
-		Essential:       !isReservation,
+		Needs:              needs,
+		PolicyUnchecked:    policyUnchecked,
+		QueuedAt:           r.lastResult.At,
+		ExemptFromShedding: !isReservation,
 	})
 }
 

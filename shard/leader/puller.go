@@ -106,7 +106,7 @@ func (pl *puller) execute(a waitqueue.Action) {
 		pl.refreshView(a.SKU)
 	case waitqueue.ActionPull:
 		pl.pull(a)
-	case waitqueue.ActionReportBadView:
+	case waitqueue.ActionReportLostUnits:
 		pl.Metrics.viewsWithLostUnits.Inc()
 	}
 }
@@ -293,7 +293,7 @@ func (pl *puller) readAllShards(sku allocator.SKU) {
 // another node leads the shard and may have served a key that looks unused here, so this replica must not reject.
 func (pl *puller) isCaughtUp(cut allocator.Cut) bool {
 	var applied uint64
-	pl.Replica.Read(func(s *ledger.State) { applied = s.Applied() })
+	pl.Replica.Read(func(s *ledger.State) { applied = s.AppliedCommands() })
 	return waitqueue.IsCaughtUp(cut, pl.Shard, applied)
 }
 
@@ -328,10 +328,10 @@ const _ = uint(shardrpc.MaxWaitingDemands - waitqueue.MaxClaims)
 
 // encodeClaims converts the claims of a pull to their wire type. A pull that only opens a bucket gets one empty
 // claim, because the receiver recognizes a pull by its claims.
-func encodeClaims(a waitqueue.Action) []shardrpc.WaitingDemand {
-	claims := make([]shardrpc.WaitingDemand, max(len(a.Claims), 1))
+func encodeClaims(a waitqueue.Action) []shardrpc.WaitingRequest {
+	claims := make([]shardrpc.WaitingRequest, max(len(a.Claims), 1))
 	for i, c := range a.Claims {
-		claims[i] = shardrpc.WaitingDemand{WaitingSince: c.QueuedAt, Units: c.Units}
+		claims[i] = shardrpc.WaitingRequest{WaitingSince: c.QueuedAt, Units: c.Units}
 	}
 	return claims
 }

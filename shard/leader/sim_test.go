@@ -357,7 +357,7 @@ func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Reconcil
 // appliedCommands returns the number of commands that all shards together have applied.
 func (c *simCluster) appliedCommands() (sum uint64) {
 	for _, s := range c.shards {
-		s.Read(func(st *ledger.State) { sum += st.Applied() })
+		s.Read(func(st *ledger.State) { sum += st.AppliedCommands() })
 	}
 	return sum
 }

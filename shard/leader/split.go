@@ -23,7 +23,7 @@ func (f *Frontend) checkHomeAfterSplit(
 		// The cluster has not been split.
 	default:
 		if home, moved := waitqueue.HomeAfterSplit(f.Shard, f.Replica.Read, f.ReadShard0, p.Command); moved {
-			return shardrpc.ReasonMoved, home
+			return shardrpc.ReasonHomeShardChanged, home
 		}
 	}
 	return shardrpc.ReasonNone, 0
@@ -38,7 +38,7 @@ func (f *Frontend) responseFor(command []byte, c raftfsm.Completion) shardrpc.Re
 	}
 	switch allocator.ResultCode(r.Result) {
 	case allocator.CodeHomeShardChanged:
-		r = f.notApplied(shardrpc.ReasonMoved)
+		r = f.notApplied(shardrpc.ReasonHomeShardChanged)
 		r.Shard = f.homeOf(command)
 	case allocator.CodeKeyReused:
 		r.Result = f.withOriginalReservation(command, r.Result)

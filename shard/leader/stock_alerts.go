@@ -110,7 +110,7 @@ func (a *stockAlerter) readChangedSKUs(ctx context.Context, candidates []allocat
 
 	var totals []allocator.Line
 	for i, result := range results {
-		if len(result.Missing) == 0 && result.Cut.IsConsistent() {
+		if len(result.Missing) == 0 && result.Cut.MissesNoUnits() {
 			totals = append(totals, allocator.Line{SKU: skus[i], Quantity: result.Cut.SellableUnits() + result.Cut.Reserved()})
 		}
 	}

@@ -242,7 +242,7 @@ func (w *waitQueues) planDistribution(
 ) waitqueue.Distribution {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.scheduler.Distribute(sku, reports, now, maxNewBuckets)
+	return w.scheduler.PlanDistribution(sku, reports, now, maxNewBuckets)
 }
 
 // queueLenDuring calls read and returns the length of a SKU's queue at that moment. No request joins or leaves the

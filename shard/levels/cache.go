@@ -111,7 +111,7 @@ func (c *levelCache) applyReply(
 		}
 		led[levels.Shard] = sc
 		sc.storeReports(levels.Changed, state.subscription.skus)
-		sc.asOf = max(sc.asOf, state.sentAt(levels.AsOfProbe))
+		sc.asOf = max(sc.asOf, state.sentAt(levels.AsOfPoll))
 		switch current := c.shards[levels.Shard]; {
 		case current == sc:
 			changed = invalidateViews(changed, levels.Changed, find)

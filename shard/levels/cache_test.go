@@ -38,7 +38,7 @@ func TestCacheAcceptsAnyReply(t *testing.T) {
 func drawReply(t *rapid.T) (r shardrpc.LevelsResponse) {
 	shard := rapid.Map(rapid.IntRange(0, 3), func(i int) allocator.ShardID { return allocator.ShardID(i) })
 	for range rapid.IntRange(0, 4).Draw(t, "shards") {
-		levels := shardrpc.ShardLevels{Shard: shard.Draw(t, "shard"), AsOfProbe: rapid.SampledFrom([]uint64{0, 1, 2, 3, 1 << 63}).Draw(t, "as of")}
+		levels := shardrpc.ShardLevels{Shard: shard.Draw(t, "shard"), AsOfPoll: rapid.SampledFrom([]uint64{0, 1, 2, 3, 1 << 63}).Draw(t, "as of")}
 		for range rapid.IntRange(0, 2).Draw(t, "reports") {
 			levels.Changed = append(levels.Changed, allocator.BucketReport{
 				SKU: rapid.SampledFrom([]allocator.SKU{"a", "b", ""}).Draw(t, "sku"), Shard: shard.Draw(t, "of"), ActiveShards: 2, HasBucket: rapid.Bool().Draw(t, "known"),

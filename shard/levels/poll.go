@@ -179,11 +179,11 @@ func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, state *s
 	t.cache.dropSKUs(state, drop)
 	// The sequence number and the send time must both be taken before the poll is sent.
 	sentSeq := t.terms.nextSequence()
-	reply, err := stream.Poll(ctx, shardrpc.LevelsRequest{Probe: state.recordPoll(t.now()), Add: add, Drop: drop})
+	reply, err := stream.Poll(ctx, shardrpc.LevelsRequest{PollNumber: state.recordPoll(t.now()), Subscribe: add, Unsubscribe: drop})
 	if err != nil {
 		return err
 	}
-	t.terms.record(p.id, termReply{sentSeq: sentSeq, terms: reply.Terms})
+	t.terms.record(p.id, reportedTerms{sentSeq: sentSeq, terms: reply.Terms})
 	t.cache.setActiveShards(t.cfg.Directory.ActiveShards())
 	changed, allChanged := t.cache.applyReply(state, reply, t.tracked.find)
 	if allChanged {

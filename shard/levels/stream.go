@@ -90,11 +90,11 @@ func (t *Table) OpenStream(
 
 // Poll implements shardrpc.LevelStream. It replies at once, without waiting for changes or for a proof.
 func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsResponse, error) {
-	reply := shardrpc.LevelsResponse{Probe: r.Probe}
+	reply := shardrpc.LevelsResponse{PollNumber: r.PollNumber}
 	if err := s.subscribe(r); err != nil {
 		return reply, err
 	}
-	s.polls[s.pollCount%maxRecordedPolls] = receivedPoll{r.Probe, s.table.terms.nextSequence()}
+	s.polls[s.pollCount%maxRecordedPolls] = receivedPoll{r.PollNumber, s.table.terms.nextSequence()}
 	s.pollCount++
 	previous := s.sent
 	// Forget the shards that this node no longer leads, so that all their SKUs are sent if it leads them again.
@@ -117,7 +117,7 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 		// The state must be read after the proof of leadership.
 		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changedReports(r, sent, &rowsLeft)}
 		if sent.complete {
-			levels.AsOfProbe = s.newestPollBefore(proven)
+			levels.AsOfPoll = s.newestPollBefore(proven)
 		}
 		s.sentReports.Add(float64(len(levels.Changed)))
 		reply.Shards = append(reply.Shards, levels)
@@ -131,17 +131,17 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 
 // subscribe adds and drops the SKUs that a poll lists. It returns an error if the stream then has too many SKUs.
 func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
-	if len(r.Add)+len(r.Drop) == 0 {
+	if len(r.Subscribe)+len(r.Unsubscribe) == 0 {
 		return nil
 	}
 	s.subscriptionVersion++
-	for _, sku := range r.Drop {
+	for _, sku := range r.Unsubscribe {
 		delete(s.skus, sku)
 		for _, sent := range s.sent {
 			delete(sent.fingerprints, sku)
 		}
 	}
-	for _, sku := range r.Add {
+	for _, sku := range r.Subscribe {
 		s.skus[sku] = true
 	}
 	if len(s.skus) > shardrpc.MaxSKUsPerLevelStream {

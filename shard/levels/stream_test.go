@@ -65,7 +65,7 @@ func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SK
 	probe := uint64(0)
 	return func(add, drop []allocator.SKU) (shardrpc.LevelsResponse, error) {
 		probe++
-		return stream.Poll(t.Context(), shardrpc.LevelsRequest{Probe: probe, Add: add, Drop: drop})
+		return stream.Poll(t.Context(), shardrpc.LevelsRequest{PollNumber: probe, Subscribe: add, Unsubscribe: drop})
 	}
 }
 
@@ -105,7 +105,7 @@ func TestStreamReportsChanges(t *testing.T) {
 			for _, c := range changed {
 				got += fmt.Sprintf(" %s=%d", c.SKU, c.Available)
 			}
-			if asOf := reply.Shards[0].AsOfProbe; got != step.want || asOf != uint64(i+1) || reply.Terms[0].Term != 7 {
+			if asOf := reply.Shards[0].AsOfPoll; got != step.want || asOf != uint64(i+1) || reply.Terms[0].Term != 7 {
 				t.Errorf("poll %d is complete as of poll %d, with terms %v and changes %q; want the same poll, term 7 and %q",
 					i+1, asOf, reply.Terms, got, step.want)
 			}
@@ -133,11 +133,11 @@ func TestLongRepliesAreSplit(t *testing.T) {
 		for i := range shards {
 			rows += len(first.Shards[i].Changed)
 			total += len(first.Shards[i].Changed) + len(second.Shards[i].Changed)
-			if first.Shards[i].AsOfProbe != 0 {
+			if first.Shards[i].AsOfPoll != 0 {
 				whole++
 			}
-			if second.Shards[i].AsOfProbe != 2 {
-				t.Errorf("in the second reply, shard %d is complete as of poll %d, want 2", i, second.Shards[i].AsOfProbe)
+			if second.Shards[i].AsOfPoll != 2 {
+				t.Errorf("in the second reply, shard %d is complete as of poll %d, want 2", i, second.Shards[i].AsOfPoll)
 			}
 		}
 		if rows != maxReplyRows || whole != maxReplyRows/shardrpc.MaxSKUsPerLevelStream || total != shards*shardrpc.MaxSKUsPerLevelStream {

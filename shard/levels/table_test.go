@@ -95,17 +95,17 @@ func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc
 	if f.broken {
 		return shardrpc.LevelsResponse{}, errBroken
 	}
-	for _, sku := range r.Drop {
+	for _, sku := range r.Unsubscribe {
 		delete(s.skus, sku)
 	}
-	for _, sku := range r.Add {
+	for _, sku := range r.Subscribe {
 		s.skus[sku] = true
 	}
-	reply := shardrpc.LevelsResponse{Probe: r.Probe, Terms: slices.Clone(f.terms)}
+	reply := shardrpc.LevelsResponse{PollNumber: r.PollNumber, Terms: slices.Clone(f.terms)}
 	for shard, rep := range f.leads {
-		levels := shardrpc.ShardLevels{Shard: shard, AsOfProbe: f.staleAsOf}
+		levels := shardrpc.ShardLevels{Shard: shard, AsOfPoll: f.staleAsOf}
 		if f.proves {
-			levels.AsOfProbe = r.Probe
+			levels.AsOfPoll = r.PollNumber
 		}
 		for sku := range s.skus {
 			rep.SKU = sku
@@ -307,8 +307,8 @@ func TestLevelsAfterAReconnect(t *testing.T) {
 		})
 		useFor(l, time.Second, "a", "b")
 		first := n1.takeRequests()[0]
-		if got := slices.Sorted(slices.Values(first.Add)); !slices.Equal(got, []allocator.SKU{"a", "b"}) || first.Probe != 1 {
-			t.Errorf("the new stream subscribed to %v in poll %d, want [a b] in poll 1", got, first.Probe)
+		if got := slices.Sorted(slices.Values(first.Subscribe)); !slices.Equal(got, []allocator.SKU{"a", "b"}) || first.PollNumber != 1 {
+			t.Errorf("the new stream subscribed to %v in poll %d, want [a b] in poll 1", got, first.PollNumber)
 		}
 		if cachedUnits(l, "b") != 5 || cacheAge(l, "b") > MaxAge {
 			t.Errorf("after the reconnect, got %d units that are %v old, want 5 within MaxAge", cachedUnits(l, "b"), cacheAge(l, "b"))
@@ -325,7 +325,7 @@ func TestUnusedLevelsAreDropped(t *testing.T) {
 		useFor(l, trackingTTL+time.Second, "a")
 		var drop []allocator.SKU
 		for _, r := range n1.takeRequests() {
-			drop = append(drop, r.Drop...)
+			drop = append(drop, r.Unsubscribe...)
 		}
 		if !slices.Equal(drop, []allocator.SKU{"b"}) || cachedUnits(l, "b") != -1 || cachedUnits(l, "a") != 7 {
 			t.Errorf("dropped %v and got %d and %d units, want [b], 7 and -1", drop, cachedUnits(l, "a"), cachedUnits(l, "b"))

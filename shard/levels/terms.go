@@ -26,11 +26,11 @@ type peerTerms struct {
 	pollUntil    atomic.Int64  // the instant until which nodes are polled for their terms
 
 	mu      sync.Mutex
-	replies map[shardrpc.NodeID]termReply
+	replies map[shardrpc.NodeID]reportedTerms
 }
 
-// termReply holds the terms from one node's last reply. The slice is immutable once it is recorded.
-type termReply struct {
+// reportedTerms holds the terms from one node's last reply. The slice is immutable once it is recorded.
+type reportedTerms struct {
 	sentSeq sequence // taken just before the poll was sent
 	terms   []shardrpc.ShardTerm
 }
@@ -47,7 +47,7 @@ func (t *Table) pollForTerms() {
 }
 
 // record stores the terms of a node's reply, sorted by shard.
-func (t *peerTerms) record(node shardrpc.NodeID, reply termReply) {
+func (t *peerTerms) record(node shardrpc.NodeID, reply reportedTerms) {
 	slices.SortFunc(reply.terms, func(a, b shardrpc.ShardTerm) int { return cmp.Compare(a.Shard, b.Shard) })
 	t.mu.Lock()
 	defer t.mu.Unlock()

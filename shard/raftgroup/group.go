@@ -48,7 +48,7 @@ type Group struct {
 // anything.
 func Open(cfg Config) (g *Group, err error) {
 	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), logStore: cfg.WAL.Log(int(cfg.Shard))}
-	return g, cfg.WAL.RunGuarded(g.open)
+	return g, cfg.WAL.RunAndCatchFailure(g.open)
 }
 
 func (g *Group) open() (err error) {
@@ -97,7 +97,7 @@ func (g *Group) Bootstrap(servers []string) error {
 		voter := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s), Address: raft.ServerAddress(s)}
 		first.Servers = append(first.Servers, voter)
 	}
-	err := g.cfg.WAL.RunGuarded(func() error {
+	err := g.cfg.WAL.RunAndCatchFailure(func() error {
 		return raft.BootstrapCluster(g.raftConfig(nil), g.logStore, g.logStore.Votes(), g.snapshots, nil, first)
 	})
 	if err != nil {
@@ -128,7 +128,7 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
-	return g.cfg.WAL.RunGuarded(func() (err error) {
+	return g.cfg.WAL.RunAndCatchFailure(func() (err error) {
 		g.Raft, err = raft.NewRaft(
 			g.raftConfig(notifications), failStopFSM{fsm, g}, g.logStore, g.logStore.Votes(), g.snapshots, g.transport)
 		if err == nil {

@@ -28,7 +28,7 @@ type transport struct {
 
 func newTransport(cfg *Config, filter *rpcFilter, progress func() (logProgress, bool)) *transport {
 	t := &transport{
-		Transport: cfg.Net.Transport(uint16(cfg.Shard), filter.toRaft, filter),
+		Transport: cfg.Net.NewTransport(uint16(cfg.Shard), filter.toRaft, filter),
 		filter:    filter,
 		followers: newFollowerTracker(),
 		log:       cfg.Log,

@@ -19,9 +19,9 @@ func newTransportPair(t *testing.T, p logState) (from, to *raftnet.Transport) {
 	t.Helper()
 	n := memnet.New()
 	a, b := openNet(t, n, "a.00000000"), openNet(t, n, "b.00000000")
-	from, to = a.Transport(0, make(chan raft.RPC), nil), b.Transport(0, make(chan raft.RPC), nil)
+	from, to = a.NewTransport(0, make(chan raft.RPC), nil), b.NewTransport(0, make(chan raft.RPC), nil)
 	if p != nil {
-		to = b.Transport(0, make(chan raft.RPC), newRPCFilter(p, testLogger()))
+		to = b.NewTransport(0, make(chan raft.RPC), newRPCFilter(p, testLogger()))
 	}
 	var done sync.WaitGroup
 	done.Go(to.Run)

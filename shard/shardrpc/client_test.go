@@ -180,7 +180,7 @@ func TestProposalArrivesAsItWasSent(t *testing.T) {
 	p := got.proposal("x", 5*time.Second)
 	p.Shard = 17
 	p.NoPull = true
-	p.Demands = []WaitingDemand{{99, 3}, {100, 1}}
+	p.Demands = []WaitingRequest{{99, 3}, {100, 1}}
 	p.WaitUntil = p.Deadline.Add(-time.Millisecond)
 	c.Propose(p)
 	r := got.next()
@@ -395,7 +395,7 @@ func TestReadFailsWhenNodeStopsResponding(t *testing.T) {
 		w.start(t, node)
 		defer w.stop()
 		defer close(hang)
-		defer wires.Resume()
+		defer wires.UnblockAll()
 		c := waitConnected(t, w.client(t, "n1"))
 		began := time.Now()
 		_, err := c.ReadBuckets(context.Background(), BucketsRequest{SKU: "a"})

@@ -167,7 +167,7 @@ func (d *Dispatcher) finish(p *Proposal, r Response) {
 
 // ProposeAndWait proposes a command and waits for the outcome until ctx ends. If ctx has no deadline, it waits for
 // DefaultTimeout. If ctx is canceled, the outcome is Unknown, and the command may still be applied.
-func (d *Dispatcher) Do(ctx context.Context, shard allocator.ShardID, command []byte) Response {
+func (d *Dispatcher) ProposeAndWait(ctx context.Context, shard allocator.ShardID, command []byte) Response {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(DefaultTimeout)
@@ -285,7 +285,7 @@ func attemptDeadline(now, deadline time.Time) time.Time {
 // attempts, which only a faulty node would send.
 func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	f.d.attempts.count(r)
-	if r.Reason != ReasonStockUnreachable && r.Reason != ReasonMoved {
+	if r.Reason != ReasonStockUnreachable && r.Reason != ReasonHomeShardChanged {
 		r.Shard = f.p.Shard
 	}
 	f.mu.Lock()
@@ -359,7 +359,7 @@ func (f *pendingProposal) complete(r Response) {
 	}
 	f.mu.Lock()
 	f.finished = true
-	moved := r.Outcome == NotApplied && r.Reason == ReasonMoved
+	moved := r.Outcome == NotApplied && r.Reason == ReasonHomeShardChanged
 	unknownReason := ReasonNone
 	if f.maybeApplied && r.Outcome != Applied {
 		unknownReason = f.unknownReason
@@ -435,7 +435,7 @@ func actionAfterNotApplied(r Response) retryAction {
 			return actionFollowHint
 		}
 		return actionBackOff
-	case ReasonNotReady, ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStore, ReasonUnreachable:
+	case ReasonNotReady, ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStoreError, ReasonUnreachable:
 		return actionBackOff
 	default: // none, overloaded, deadline, invalid, stock unreachable, restoring, memory full, moved
 		return actionComplete
@@ -454,7 +454,7 @@ func (d *Dispatcher) updateDirectory(shard allocator.ShardID, from NodeID, r Res
 		if r.Leader != from {
 			d.dir.LearnLeader(shard, r.Leader)
 		}
-	case ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStore, ReasonUnreachable:
+	case ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStoreError, ReasonUnreachable:
 		d.dir.ForgetLeader(shard, from)
 	case ReasonDeadline:
 		d.dir.RecordFailure(shard, r.Reason, r.UnavailableSince)

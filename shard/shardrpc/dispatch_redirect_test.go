@@ -22,7 +22,7 @@ func TestRedirectAfterSplit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				first := &scriptedNode{responses: append(c.first, Response{Outcome: NotApplied, Reason: ReasonMoved, Shard: 1})}
+				first := &scriptedNode{responses: append(c.first, Response{Outcome: NotApplied, Reason: ReasonHomeShardChanged, Shard: 1})}
 				dir := NewDirectory(DirectoryConfig{Shards: 2})
 				dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, 0, 1), propose: func(p *Proposal) {
 					if p.Shard == 0 {

@@ -103,13 +103,13 @@ func TestRetryActionForEveryReason(t *testing.T) {
 		ReasonDeadline:         actionComplete,
 		ReasonStopping:         actionBackOff,
 		ReasonLeadershipLost:   actionBackOff,
-		ReasonStore:            actionBackOff,
+		ReasonStoreError:       actionBackOff,
 		ReasonUnreachable:      actionBackOff,
 		ReasonInvalid:          actionComplete,
 		ReasonStockUnreachable: actionComplete,
 		ReasonRestoring:        actionComplete,
 		ReasonMemoryFull:       actionComplete,
-		ReasonMoved:            actionComplete,
+		ReasonHomeShardChanged: actionComplete,
 	}
 	for r := range Reason(outcome.ReasonCount) {
 		next, listed := want[r]
@@ -127,11 +127,11 @@ func TestHintsAreFollowedAtOnce(t *testing.T) {
 		n1, n2 := &scriptedNode{responses: []Response{hintToN2}}, &scriptedNode{responses: []Response{applied}}
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: n1.propose}, "n2": {propose: n2.propose}})
 		began := time.Now()
-		r := d.Do(t.Context(), 0, []byte("x"))
+		r := d.ProposeAndWait(t.Context(), 0, []byte("x"))
 		if r.Outcome != Applied || time.Since(began) != 0 {
 			t.Errorf("got response %+v after %v, want Applied without delay", r, time.Since(began))
 		}
-		d.Do(t.Context(), 0, []byte("y"))
+		d.ProposeAndWait(t.Context(), 0, []byte("y"))
 		if n1.attempts != 1 || n2.attempts != 2 {
 			t.Errorf("n1 got %d attempts and n2 got %d, want 1 and 2 because the hint is stored", n1.attempts, n2.attempts)
 		}
@@ -145,7 +145,7 @@ func TestStockUnreachableNamesTheOtherShard(t *testing.T) {
 	missing := Response{Outcome: NotApplied, Reason: ReasonStockUnreachable, Shard: 5}
 	for want, r := range map[int]Response{5: missing, 0: {Outcome: NotApplied, Reason: ReasonOverloaded, Shard: 7}} {
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: (&scriptedNode{responses: []Response{r}}).propose}})
-		if got := d.Do(t.Context(), 0, []byte("x")); int(got.Shard) != want {
+		if got := d.ProposeAndWait(t.Context(), 0, []byte("x")); int(got.Shard) != want {
 			t.Errorf("%v: names shard %d, want %d", r.Reason, got.Shard, want)
 		}
 	}
@@ -158,7 +158,7 @@ func TestCircularLeaderHints(t *testing.T) {
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: n1.propose}, "n2": {propose: n2.propose}})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		r := d.Do(ctx, 0, []byte("x"))
+		r := d.ProposeAndWait(ctx, 0, []byte("x"))
 		if r.Outcome != NotApplied || r.Reason != ReasonNotLeader {
 			t.Errorf("got response %+v, want NotApplied with ReasonNotLeader", r)
 		}
@@ -173,8 +173,8 @@ func TestFailureReportsStartOfOutage(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: (&scriptedNode{responses: []Response{notLeader}}).propose}})
 		began := time.Now()
-		first := d.Do(t.Context(), 0, []byte("x"))
-		second := d.Do(t.Context(), 0, []byte("y"))
+		first := d.ProposeAndWait(t.Context(), 0, []byte("x"))
+		second := d.ProposeAndWait(t.Context(), 0, []byte("y"))
 		for _, r := range []Response{first, second} {
 			if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || !r.UnavailableSince.Equal(began) {
 				t.Errorf("got %v %v since %v, want since %v", r.Outcome, r.Reason, r.UnavailableSince, began)
@@ -285,7 +285,7 @@ func TestDoWithCanceledContext(t *testing.T) {
 	d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: func(*Proposal) {}}})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if r := d.Do(ctx, 0, []byte("x")); r.Outcome != Unknown {
+	if r := d.ProposeAndWait(ctx, 0, []byte("x")); r.Outcome != Unknown {
 		t.Errorf("Do returned %+v, want Unknown", r)
 	}
 	d.Close()

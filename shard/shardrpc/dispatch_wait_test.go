@@ -72,7 +72,7 @@ func TestDoEndsWithItsContext(t *testing.T) {
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
 		do := func(ctx context.Context) chan Response {
 			got := make(chan Response, 1)
-			go func() { got <- d.Do(ctx, 0, []byte("x")) }()
+			go func() { got <- d.ProposeAndWait(ctx, 0, []byte("x")) }()
 			return got
 		}
 		got := do(t.Context())

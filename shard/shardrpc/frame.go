@@ -67,7 +67,7 @@ type wireRequest struct {
 	redirected bool
 	timeout    time.Duration // whole milliseconds
 	wait       time.Duration // whole milliseconds; 0 if the proposal does not wait for units
-	demands    []WaitingDemand
+	demands    []WaitingRequest
 	spanID     []byte // nil if the request is not traced
 	command    []byte
 }
@@ -120,7 +120,7 @@ func (r wireRequest) appendTo(b []byte) []byte {
 	return append(b, r.command...)
 }
 
-func appendDemands(b []byte, demands []WaitingDemand) []byte {
+func appendDemands(b []byte, demands []WaitingRequest) []byte {
 	b = binary.AppendUvarint(b, uint64(len(demands)))
 	for _, c := range demands {
 		b = binary.AppendUvarint(b, min(uint64(max(c.WaitingSince, 0)), maxLogTime))
@@ -212,12 +212,12 @@ func (r *frameDecoder) bytes(n uint64) []byte {
 	return v
 }
 
-func (r *frameDecoder) demands() (all []WaitingDemand) {
+func (r *frameDecoder) demands() (all []WaitingRequest) {
 	for range r.uvarint(MaxWaitingDemands) {
 		if r.err != nil {
 			return nil
 		}
-		all = append(all, WaitingDemand{
+		all = append(all, WaitingRequest{
 			WaitingSince: allocator.Millis(r.uvarint(maxLogTime)),
 			Units:        allocator.Quantity(r.uvarint(uint64(allocator.MaxOnHand))),
 		})

@@ -18,8 +18,8 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-var genDemand = rapid.Custom(func(t *rapid.T) WaitingDemand {
-	return WaitingDemand{
+var genDemand = rapid.Custom(func(t *rapid.T) WaitingRequest {
+	return WaitingRequest{
 		WaitingSince: allocator.Millis(rapid.Int64Range(0, maxLogTime).Draw(t, "parked")),
 		Units:        allocator.Quantity(rapid.Int64Range(0, int64(allocator.MaxOnHand)).Draw(t, "units")),
 	}
@@ -97,7 +97,7 @@ func TestFrameFormat(t *testing.T) {
 	response := toWireResponse(Response{
 		Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: 5, UnavailableSince: epoch.Add(-time.Second), Result: []byte{7},
 	}, epoch)
-	waiting := wireRequest{timeout: time.Second, wait: 700 * time.Millisecond, demands: []WaitingDemand{{300, 2}}, command: []byte("c")}
+	waiting := wireRequest{timeout: time.Second, wait: 700 * time.Millisecond, demands: []WaitingRequest{{300, 2}}, command: []byte("c")}
 	traced := wireRequest{timeout: time.Second, spanID: []byte("a trace's 16 and 8 bytes"), command: []byte("c")}
 	for _, c := range []struct {
 		name, want string
@@ -173,8 +173,8 @@ const framePerByte, frameBaseBytes = 32, 32 << 10
 // limits, and must survive a round trip.
 func FuzzProposals(f *testing.F) {
 	f.Add(wireRequest{noPull: true, timeout: time.Second, wait: time.Minute, command: []byte("abc")}.appendTo(nil))
-	f.Add(wireRequest{demands: make([]WaitingDemand, MaxWaitingDemands)}.appendTo(nil))
-	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStore, Leader: "n1", UnavailableSince: epoch}, epoch).AppendTo(nil))
+	f.Add(wireRequest{demands: make([]WaitingRequest, MaxWaitingDemands)}.appendTo(nil))
+	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStoreError, Leader: "n1", UnavailableSince: epoch}, epoch).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var item wireRequest
 		var r Response

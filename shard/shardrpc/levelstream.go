@@ -22,7 +22,7 @@ var errNoStream = errors.New("the stock level stream has ended")
 // levelsStreamRequest is the wire form of a poll: a LevelsRequest with the ID of its stream. It is sent as JSON in
 // a peernet request.
 type levelsStreamRequest struct {
-	Stream uint64 `json:"Stream"`
+	StreamID uint64 `json:"Stream"`
 	LevelsRequest
 }
 
@@ -110,7 +110,7 @@ type serverLevelStream struct {
 // serve handles a poll on its own goroutine, because a poll can block.
 func (s *levelServer) serve(r peernet.Request) error {
 	body := r.RetainBody()
-	from, call := r.From, r.Call
+	from, call := r.From, r.CallID
 	return s.endpoint.Go(func(ctx context.Context) {
 		response, err := s.handlePoll(ctx, from, body)
 		if err != nil {
@@ -130,7 +130,7 @@ func (s *levelServer) handlePoll(ctx context.Context, from *peernet.Conn, body [
 	if !r.isValid() {
 		return nil, errLimitExceeded
 	}
-	served, err := s.findOrOpenStream(ctx, from, r.Stream, r.Probe == 1)
+	served, err := s.findOrOpenStream(ctx, from, r.StreamID, r.PollNumber == 1)
 	if err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ type countingLevelStream struct{ polls uint64 }
 
 func (l *countingLevelStream) Poll(_ context.Context, r LevelsRequest) (LevelsResponse, error) {
 	l.polls++
-	levels := ShardLevels{Shard: 1, AsOfProbe: l.polls, Changed: []allocator.BucketReport{{Shard: 1, SKU: r.Add[0]}}}
-	return LevelsResponse{Probe: r.Probe, Shards: []ShardLevels{levels}}, nil
+	levels := ShardLevels{Shard: 1, AsOfPoll: l.polls, Changed: []allocator.BucketReport{{Shard: 1, SKU: r.Subscribe[0]}}}
+	return LevelsResponse{PollNumber: r.PollNumber, Shards: []ShardLevels{levels}}, nil
 }
 
 // TestLevelStreamLifetime opens more streams than a connection allows. The oldest must end immediately, and the
@@ -26,8 +26,8 @@ func TestLevelStreamLifetime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	poll := func(s LevelStream, probe uint64) error {
-		reply, err := s.Poll(ctx, LevelsRequest{Probe: probe, Add: []allocator.SKU{"a"}})
-		if err == nil && (reply.Probe != probe || reply.Shards[0].AsOfProbe != probe || reply.Shards[0].Changed[0].SKU != "a") {
+		reply, err := s.Poll(ctx, LevelsRequest{PollNumber: probe, Subscribe: []allocator.SKU{"a"}})
+		if err == nil && (reply.PollNumber != probe || reply.Shards[0].AsOfPoll != probe || reply.Shards[0].Changed[0].SKU != "a") {
 			t.Errorf("poll %d returned %+v, want the same probe number and SKU a", probe, reply)
 		}
 		return err

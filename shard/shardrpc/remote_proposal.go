@@ -92,10 +92,10 @@ func Serve(e *peernet.Endpoint, node Node, traces *trace.Exporter) {
 func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error {
 	item, err := decodeRequest(r.RetainBody())
 	if err != nil {
-		return fmt.Errorf("%w: %w", peernet.ErrFrame, err)
+		return fmt.Errorf("%w: %w", peernet.ErrCorruptFrame, err)
 	}
 	shard := allocator.ShardID(r.Shard)
-	from, call := r.From, r.Call
+	from, call := r.From, r.CallID
 	now := time.Now()
 	done := func(r Response) { from.Respond(call, toWireResponse(r, time.Now())) }
 	switch {

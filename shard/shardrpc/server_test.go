@@ -22,7 +22,7 @@ import (
 var fullReport = allocator.BucketReport{
 	Shard: 3, SKU: "sku-1", HasBucket: true, IsAnchor: true, Policy: allocator.Policy{Version: 7, MaxPerBuyer: 3, LateConfirm: allocator.LateConfirmReject},
 	Adjusted: -4, Available: 5, Flows: []allocator.TransferFlow{{Peer: 1, Sent: 2, Acked: 1, Received: 3}},
-	Outbox: []allocator.InTransit{{To: 1, Seq: 9, Quantity: 4}}, Metadata: []byte(`{"a":1}`),
+	Outbox: []allocator.InTransitMessage{{To: 1, Seq: 9, Quantity: 4}}, Metadata: []byte(`{"a":1}`),
 	Vector:    allocator.TransferVector{Sent: []uint64{1, 2, 0, 4}, Acked: []uint64{1, 1, 0, 4}, Received: []uint64{0, 5, 0, 6}},
 	StateHash: math.MaxUint64, ActiveShards: 4, DemandRate: 2.5,
 }
@@ -76,7 +76,7 @@ func TestReportValidation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{Probe: 1})
+		levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{PollNumber: 1})
 		a, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "sku-1"})
 		if (levelsErr == nil) != (err == nil) {
 			t.Fatalf("the bucket read returned %v and the level poll returned %v, want both to succeed or fail", err, levelsErr)
@@ -174,7 +174,7 @@ func FuzzRequests(f *testing.F) {
 	for i, r := range []any{
 		BucketsRequest{SKU: "a", Shards: make([]allocator.ShardID, MaxBucketsPerRequest+1)}, ReservationRequest{ID: fullReservation.ID},
 		ListSKUsRequest{Limit: MaxSKUsPerRequest + 1}, SKULookupRequest{SKUs: make([]allocator.SKU, 5000)}, SearchRequest{Limit: 3}, 7,
-		statusRequest{Node: "n1"}, EventsRequest{From: events.EndOfLog}, levelsStreamRequest{1, LevelsRequest{Probe: 1, Add: []allocator.SKU{"a"}}},
+		statusRequest{Node: "n1"}, EventsRequest{From: events.EndOfLog}, levelsStreamRequest{1, LevelsRequest{PollNumber: 1, Subscribe: []allocator.SKU{"a"}}},
 	} {
 		b, err := peerhttp.Encode(r)
 		if err != nil {
@@ -199,7 +199,7 @@ func FuzzRequests(f *testing.F) {
 
 // FuzzLevels decodes arbitrary data as the response to a level poll.
 func FuzzLevels(f *testing.F) {
-	b, err := peerhttp.Encode(LevelsResponse{Shards: []ShardLevels{{Shard: 3, AsOfProbe: 2, Changed: []allocator.BucketReport{fullReport}}}, Terms: []ShardTerm{{3, 8}}})
+	b, err := peerhttp.Encode(LevelsResponse{Shards: []ShardLevels{{Shard: 3, AsOfPoll: 2, Changed: []allocator.BucketReport{fullReport}}}, Terms: []ShardTerm{{3, 8}}})
 	if err != nil {
 		f.Fatal(err)
 	}

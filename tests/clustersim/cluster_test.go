@@ -120,7 +120,7 @@ func (c *cluster) openAll() error {
 
 // close stops all nodes, and waits until the network is idle.
 func (c *cluster) close() {
-	c.net.Links().Resume()
+	c.net.Links().UnblockAll()
 	for _, h := range c.hosts {
 		h.disk.StallSyncs(false)
 		h.stop(c.t)

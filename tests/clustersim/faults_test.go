@@ -73,19 +73,19 @@ func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
 
 func cutLinkOneWay(sim *simulation, rng *rand.Rand) (func() error, error) {
 	from, to := sim.randomLink(rng)
-	sim.net.Links().Cut(from, to, true)
+	sim.net.Links().BlockDirection(from, to, true)
 	sim.logf("%s receives no packets from %s", to, from)
-	return func() error { sim.net.Links().Cut(from, to, false); return nil }, nil
+	return func() error { sim.net.Links().BlockDirection(from, to, false); return nil }, nil
 }
 
 func cutLink(sim *simulation, rng *rand.Rand) (func() error, error) {
 	a, b := sim.randomLink(rng)
-	sim.net.Links().Cut(a, b, true)
-	sim.net.Links().Cut(b, a, true)
+	sim.net.Links().BlockDirection(a, b, true)
+	sim.net.Links().BlockDirection(b, a, true)
 	sim.logf("the link between %s and %s is cut", a, b)
 	return func() error {
-		sim.net.Links().Cut(a, b, false)
-		sim.net.Links().Cut(b, a, false)
+		sim.net.Links().BlockDirection(a, b, false)
+		sim.net.Links().BlockDirection(b, a, false)
 		return nil
 	}, nil
 }

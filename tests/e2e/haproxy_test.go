@@ -218,7 +218,7 @@ func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers 
 	}
 	for _, id := range []string{"r1", "r2"} {
 		host := clitest.LoopbackPrefix() + "1"
-		if _, err := ca.Issue(certs.Member{Name: id, Router: true, Addresses: []string{host}}, 24*time.Hour); err != nil {
+		if _, err := ca.Issue(certs.Member{Name: id, IsRouter: true, Addresses: []string{host}}, 24*time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, id, "tls.crt"), filepath.Join(dir, id, "tls.key"))

@@ -44,7 +44,7 @@ type OperationReceipt struct {
 	key         allocator.Key
 	Fingerprint allocator.Fingerprint
 	// BucketRef is the changed SKU's bucket plus one, or zero for an operation on a reservation.
-	Bucket      uint32
+	BucketRef   uint32
 	recordIndex uint8 // The index that the record had in its page.
 	Kind        allocator.Kind
 }
@@ -339,7 +339,7 @@ func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func
 		if r := &p.Records[i]; r.IsSold() {
 			page.addSale(p, i, shippedBefore)
 		} else if keepKeys && p.needsOperationReceipt(r) {
-			receipt := OperationReceipt{key: r.Key, Fingerprint: r.Fingerprint, Bucket: r.FirstLine.Bucket, recordIndex: uint8(i), Kind: r.Kind}
+			receipt := OperationReceipt{key: r.Key, Fingerprint: r.Fingerprint, BucketRef: r.FirstLine.Bucket, recordIndex: uint8(i), Kind: r.Kind}
 			page.operations = append(page.operations, receipt)
 			page.LastEnded = max(page.LastEnded, r.Ended)
 		}

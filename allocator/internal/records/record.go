@@ -47,7 +47,7 @@ type RecordLine struct {
 	// The reserved or sold units. A cancellation or an expiry does not reset them.
 	Units uint32
 	// BuyerCounterRef is the index of the per-buyer counter plus one, or zero if there is none.
-	BuyerCounter uint32
+	BuyerCounterRef uint32
 }
 
 // reset zeroes the record. Fields are set one by one, here and wherever a record is created, because copying a
@@ -61,7 +61,7 @@ func (r *Record) reset() {
 	r.textOffset = 0
 	r.FirstLine.Bucket = 0
 	r.FirstLine.Units = 0
-	r.FirstLine.BuyerCounter = 0
+	r.FirstLine.BuyerCounterRef = 0
 	r.extraLinesOffset = 0
 	r.LineCount = 0
 	r.Status = 0

@@ -120,13 +120,13 @@ func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
 		d := OperationReceipt{
 			key:         r.Bytes16(),
 			Fingerprint: allocator.Fingerprint(r.U64()),
-			Bucket:      r.U32(),
+			BucketRef:   r.U32(),
 			recordIndex: r.U8(),
 			Kind:        allocator.Kind(r.U8()),
 		}
 		_, sold := p.Search(d.recordIndex)
 		ascending := len(p.operations) == 0 || p.operations[len(p.operations)-1].recordIndex < d.recordIndex
-		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.Bucket) <= r.buckets, "bad keyed operation")
+		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.BucketRef) <= r.buckets, "bad keyed operation")
 		p.operations = append(p.operations, d)
 		p.hasKeys = true
 	}
@@ -241,7 +241,7 @@ func (r *tableReader) readRecord(p *Page, i int) {
 
 func decodeRecordLine(b []byte) RecordLine {
 	le := binary.LittleEndian
-	return RecordLine{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), BuyerCounter: le.Uint32(b[8:])}
+	return RecordLine{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), BuyerCounterRef: le.Uint32(b[8:])}
 }
 
 // isValidRecord reports whether the record has a valid kind and status, and whether all of its references are in
@@ -266,7 +266,7 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	}
 	for i := range int(rec.LineCount) {
 		l := p.Line(rec, i)
-		if int(l.Bucket) >= r.buckets || int(l.BuyerCounter) > r.buyerCounters {
+		if int(l.Bucket) >= r.buckets || int(l.BuyerCounterRef) > r.buyerCounters {
 			return false
 		}
 	}

@@ -76,7 +76,7 @@ func (p *ReceiptPage) writeOperationReceipts(w *container.SnapshotWriter) {
 		w.EnsureRoom(operationReceiptBytes)
 		w.Buf = append(w.Buf, d.key[:]...)
 		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(d.Fingerprint))
-		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.Bucket)
+		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.BucketRef)
 		w.Buf = append(w.Buf, d.recordIndex, byte(d.Kind))
 	}
 }
@@ -100,7 +100,7 @@ func (l *RecordLine) appendTo(to []byte) []byte {
 	le := binary.LittleEndian
 	to = le.AppendUint32(to, l.Bucket)
 	to = le.AppendUint32(to, l.Units)
-	return le.AppendUint32(to, l.BuyerCounter)
+	return le.AppendUint32(to, l.BuyerCounterRef)
 }
 
 func (r *Record) appendTo(to []byte, expires uint64) []byte {

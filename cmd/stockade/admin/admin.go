@@ -50,7 +50,7 @@ func New(base string, client *http.Client) *Client {
 func NewFromSettings(s settings.Values) (*Client, error) {
 	client, err := NewHTTPClient(s)
 	all := &Client{http: client}
-	for _, base := range s.OpsURLs() {
+	for _, base := range s.AdminURLs() {
 		all.baseURLs = append(all.baseURLs, strings.TrimRight(base, "/"))
 	}
 	return all, err

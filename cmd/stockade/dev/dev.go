@@ -69,7 +69,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	if s.Bool("demo") && !s.IsSet("in-use") {
 		s = s.With("in-use", s.Text("shards")) // The demo shows transfers between shards.
 	}
-	c := &cluster{Process: server.New(s, version, log), settings: s, dir: dir}
+	c := &cluster{Process: server.NewProcess(s, version, log), settings: s, dir: dir}
 	if removed := removeAbandonedTempDirs(); len(removed) > 0 {
 		// This is a warning because data was deleted, and because dev hides the info level by default.
 		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)

@@ -217,7 +217,7 @@ func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 // checkShards reports how many node failures the cluster can tolerate, and whether shard leadership is unbalanced.
 // It reports nothing during an outage.
 func checkShards(o *observations) []Finding {
-	if diagnose.Outage(&o.cluster) != nil {
+	if diagnose.OutageFinding(&o.cluster) != nil {
 		return nil
 	}
 	return append(checkLeaderBalance(o),

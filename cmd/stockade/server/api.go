@@ -103,9 +103,9 @@ func (s *Service) startAPI(b backend) error {
 	}
 	readCluster := func(ctx context.Context) (api.Cluster, error) { return a.router.Load().Nodes(ctx) }
 	s.Metrics.MustRegister(newClusterCollector(s.health, readCluster))
-	source := console.Source{
-		Requests:  a.httpMetrics.Reservations,
-		Durations: a.httpMetrics.Durations,
+	source := console.SampleSource{
+		Requests:  a.httpMetrics.ReserveOutcomes,
+		Durations: a.httpMetrics.ReserveDurations,
 		BusySKUs:  b.busySKUs,
 		Stock:     a.readStock,
 	}
@@ -139,20 +139,20 @@ func (a *apiStack) replaceRouter(ctx context.Context) error {
 	defer a.mu.Unlock()
 	r := router.New(router.Config{Members: a.members, Dispatcher: a.dispatcher, Levels: a.levels, Metrics: a.routerMetrics})
 	data, ops := httpapi.New(httpapi.Config{
-		Router:          r,
-		Metrics:         a.httpMetrics,
-		Log:             a.log,
-		AllowsPlaintext: a.security.certs.AllowsPlaintext(),
-		Access:          a.access,
-		Traces:          a.traces,
-		History:         a.history,
-		ShuttingDown:    a.stopping,
-		Health:          a.health,
-		MetricsPage:     metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
-		Backups:         a.backups,
-		Node:            a.self,
-		Watch:           a.consoleAggregator,
-		Demo:            a.DemoHandler,
+		Router:            r,
+		Metrics:           a.httpMetrics,
+		Log:               a.log,
+		AllowsPlaintext:   a.security.certs.AllowsPlaintext(),
+		Access:            a.access,
+		Traces:            a.traces,
+		History:           a.history,
+		ShuttingDown:      a.stopping,
+		Health:            a.health,
+		MetricsPage:       metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
+		Backups:           a.backups,
+		Node:              a.self,
+		ConsoleAggregator: a.consoleAggregator,
+		Demo:              a.DemoHandler,
 	})
 	a.dataServer.gate.open(data)
 	a.adminServer.gate.open(ops)

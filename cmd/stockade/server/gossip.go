@@ -100,8 +100,8 @@ func (g *gossipService) open(ctx context.Context) (err error) {
 // start joins the gossip of a cluster and announces this member's metadata.
 func (g *gossipService) start(s *Service, cluster string, meta gossip.Meta, nodes func() map[string]string) error {
 	members, err := gossip.Start(gossip.Config{
-		Meta: meta, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
-		Keys: g.keys, Allow: g.settings.Networks("gossip-allow"), Log: s.log, Metrics: s.Metrics,
+		Meta: meta, ClusterID: cluster, NodeIncarnations: nodes, Port: g.port, AdvertiseAddr: g.settings.Text("gossip-advertise"), SeedAddrs: g.settings.List("join"),
+		Keys: g.keys, AllowedNetworks: g.settings.Networks("gossip-allow"), Log: s.log, Metrics: s.Metrics,
 	})
 	if err != nil {
 		return err

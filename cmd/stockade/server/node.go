@@ -23,7 +23,7 @@ func RunNode(ctx context.Context, load SettingsLoader, version string, log io.Wr
 		return err
 	}
 	platform.SetTimerSlack(s.Duration("timer-slack"))
-	p := New(s, version, log)
+	p := NewProcess(s, version, log)
 	stop := p.reloadOnSIGHUP(load)
 	defer stop()
 	var id string // Set once the node is ready.

@@ -43,7 +43,7 @@ type Process struct {
 }
 
 // NewProcess returns a Process without services. Its log goes to w, with the level and format in the settings.
-func New(s settings.Values, version string, w io.Writer) *Process {
+func NewProcess(s settings.Values, version string, w io.Writer) *Process {
 	p := &Process{settings: s, version: version, failures: make(chan error)}
 	_ = p.logLevel.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.
 	options := &slog.HandlerOptions{Level: &p.logLevel}

@@ -60,7 +60,7 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 	for _, when := range []string{"running", "starting"} {
 		t.Run(when, func(t *testing.T) {
 			var log strings.Builder
-			v := New(nodeSettings(t), "test", &log)
+			v := NewProcess(nodeSettings(t), "test", &log)
 			broken := make(chan error, 1)
 			closed := false
 			start := func(ctx context.Context) error {
@@ -89,7 +89,7 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 
 // TestStopOrder probes a service during shutdown. Readiness must fail first, and the admin port must close last.
 func TestStopOrder(t *testing.T) {
-	v := New(nodeSettings(t), "test", io.Discard)
+	v := NewProcess(nodeSettings(t), "test", io.Discard)
 	s := newServiceWithoutBackend(t, v)
 	var inFlight, ready int
 	s.closeBackend = func(context.Context) error {
@@ -141,7 +141,7 @@ func TestStopOrder(t *testing.T) {
 // TestStoppingServiceStillResponds checks that a service that is marked as stopping still serves requests, and
 // closes their connections. markStopping must ask for a delay only if a load balancer has probed the service.
 func TestStoppingServiceStillResponds(t *testing.T) {
-	s := newServiceWithoutBackend(t, New(nodeSettings(t), "test", io.Discard))
+	s := newServiceWithoutBackend(t, NewProcess(nodeSettings(t), "test", io.Discard))
 	s.dataServer.gate.open(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	if s.markStopping() {
 		t.Error("markStopping returned true before any load balancer probe, want false")
@@ -167,7 +167,7 @@ func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 		if !waits {
 			values = values.With("nodes", "1") // Only "stockade dev" has this setting.
 		}
-		p := New(values, "test", io.Discard)
+		p := NewProcess(values, "test", io.Discard)
 		s := newServiceWithoutBackend(t, p)
 		s.health.RecordLoadBalancerProbe()
 		if p.markAllStopping() != waits {
@@ -181,7 +181,7 @@ func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 
 // TestStopIsBounded checks that the shutdown timeout aborts a hanging request.
 func TestStopIsBounded(t *testing.T) {
-	v := New(nodeSettings(t), "test", io.Discard)
+	v := NewProcess(nodeSettings(t), "test", io.Discard)
 	s := newServiceWithoutBackend(t, v)
 	entered := make(chan struct{})
 	s.dataServer.gate.open(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -207,7 +207,7 @@ func TestStopIsBounded(t *testing.T) {
 // TestDevStopsQuietly checks that a process with several services logs only errors during shutdown if --log-level
 // is not set.
 func TestDevStopsQuietly(t *testing.T) {
-	v := New(nodeSettings(t), "test", io.Discard)
+	v := NewProcess(nodeSettings(t), "test", io.Discard)
 	newServiceWithoutBackend(t, v)
 	newServiceWithoutBackend(t, v)
 	if err := v.stop(); err != nil || v.logLevel.Level() != slog.LevelError {
@@ -219,7 +219,7 @@ func TestDevStopsQuietly(t *testing.T) {
 // restart, and survives a failed reload.
 func TestSIGHUPReloadsSettings(t *testing.T) {
 	log := make(logLines)
-	p := New(nodeSettings(t), "test", log)
+	p := NewProcess(nodeSettings(t), "test", log)
 	loaded := make(chan settings.Values, 1)
 	stop := p.reloadOnSIGHUP(func() (settings.Values, error) {
 		select {
@@ -292,7 +292,7 @@ func TestAddressFileMustBeRegular(t *testing.T) {
 	if err := os.Symlink(os.DevNull, device); err != nil {
 		t.Fatal(err)
 	}
-	p := New(nodeSettings(t, "--addr-file", device), "test", io.Discard)
+	p := NewProcess(nodeSettings(t, "--addr-file", device), "test", io.Discard)
 	err := p.removeAddressFile()
 	if _, statErr := os.Lstat(device); err == nil || statErr != nil {
 		t.Errorf("removeAddressFile returned %v and Lstat returned %v, want an error and an intact symlink", err, statErr)

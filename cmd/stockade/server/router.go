@@ -53,7 +53,7 @@ func RunRouter(ctx context.Context, load SettingsLoader, version string, log io.
 		return errGossipWithoutJoin
 	}
 	platform.SetTimerSlack(s.Duration("timer-slack"))
-	p := New(s, version, log)
+	p := NewProcess(s, version, log)
 	stop := p.reloadOnSIGHUP(load)
 	defer stop()
 	return p.Run(ctx, func(ctx context.Context) error {

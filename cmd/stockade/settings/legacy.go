@@ -8,7 +8,7 @@ import (
 // deprecatedSettings lists settings of earlier releases that have no effect. They are still accepted, so that
 // existing configurations keep working. Help is the text of the deprecation warning.
 var deprecatedSettings = []Setting{
-	{Name: "log-store", Scope: forCluster, Help: "it has no effect because all replicas on a node share one write-ahead log"},
+	{Name: "log-store", Scope: forDevAndNode, Help: "it has no effect because all replicas on a node share one write-ahead log"},
 }
 
 // dropDeprecated removes deprecated settings from the source. It prints a warning for each one that applied to the

@@ -22,9 +22,9 @@ const (
 	ForCommands // CLI commands that call the API of a running cluster.
 	ForDoctor   // "stockade doctor" and "stockade support", in addition to ForCommands.
 
-	forCluster = ForDev | ForNode
-	forServers = ForDev | ForNode | ForRouter
-	ForAll     = forServers | ForCommands
+	forDevAndNode = ForDev | ForNode
+	forServers    = ForDev | ForNode | ForRouter
+	ForAll        = forServers | ForCommands
 )
 
 // Setting defines one configuration setting. All sources derive their names from Name, such as --data-dir on the
@@ -90,7 +90,7 @@ var All = []Setting{
 		DefaultHint: "the --http address", Help: "data port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
 	{Name: "ops-advertise", Scope: ForNode, Kind: advertiseAddrKind,
 		DefaultHint: "the --ops address", Help: "admin port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
-	{Name: "peer", Scope: forCluster, Kind: listenAddrKind, Default: "127.0.0.1:8402",
+	{Name: "peer", Scope: forDevAndNode, Kind: listenAddrKind, Default: "127.0.0.1:8402",
 		Help: "listen address of the peer port, which carries Raft and internal RPC. If --initial-cluster lists this node, the address in that list replaces the default"},
 	{Name: "gossip", Scope: forServers, Kind: listenAddrKind, DefaultHint: "node: peer port + 1; router: a random port",
 		Help: "listen address for gossip (TCP and UDP). Gossip is on if you set --gossip or --join, or if the peer port listens on an address other than loopback"},
@@ -106,18 +106,18 @@ var All = []Setting{
 		Help: "with --certs, also accept connections without TLS. Use this only while you migrate a cluster to TLS"},
 	{Name: "zone", Scope: ForNode | ForRouter, Kind: identifierKind("ZONE"),
 		Help: "failure domain of this node, such as a rack or availability zone. Replicas are spread across zones. Routers accept this setting but ignore it"},
-	{Name: "data-dir", Scope: forCluster | ForDoctor, Kind: textKind("DIR"),
+	{Name: "data-dir", Scope: forDevAndNode | ForDoctor, Kind: textKind("DIR"),
 		Help: "directory for the node's identity, write-ahead log and snapshots. Required for a node. Without it, stockade dev uses a temporary directory"},
-	{Name: "shards", Scope: forCluster, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devDefaultShards,
+	{Name: "shards", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devDefaultShards,
 		Help: "total number of shards. Fixed when the cluster is created"},
-	{Name: "in-use", Scope: forCluster, Kind: intKind(1, maxShards), Default: "1",
+	{Name: "in-use", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: "1",
 		Help: "number of active shards in a new cluster. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
-	{Name: "retention", Scope: forCluster, Kind: durationKind(minRetention, maxRetention),
+	{Name: "retention", Scope: forDevAndNode, Kind: durationKind(minRetention, maxRetention),
 		Default: formatDuration(shard.DefaultConfig().Retention),
 		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept. Fixed when the cluster is created"},
-	{Name: "returns-for", Scope: forCluster, Kind: durationKind(minRetention, maxReturnWindow), Default: "60d",
+	{Name: "returns-for", Scope: forDevAndNode, Kind: durationKind(minRetention, maxReturnWindow), Default: "60d",
 		Help: "return window: how long sold units can be returned, and how long the idempotency keys of sales and stock movements are kept. To shorten the window of an existing cluster, use stockade cluster set instead"},
-	{Name: "snapshot-entries", Scope: forCluster, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
+	{Name: "snapshot-entries", Scope: forDevAndNode, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
 		Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),
 		Help:    "number of new log entries that triggers a shard snapshot (checked every 30 to 60 s). The same number of entries stays in the log after a snapshot, so that slow replicas can catch up"},
 	{Name: "id", Scope: ForNode | ForRouter, Kind: identifierKind("ID"),

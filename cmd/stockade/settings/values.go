@@ -111,7 +111,7 @@ func (s Values) Token() (string, error) {
 }
 
 // AdminURLs returns the base URLs of the admin ports in --ops-url. If --certs is set, the default URL uses https.
-func (s Values) OpsURLs() []string {
+func (s Values) AdminURLs() []string {
 	urls := s.Text("ops-url")
 	if s.Text("certs") != "" && !s.IsSet("ops-url") {
 		urls = strings.Replace(urls, "http:", "https:", 1)

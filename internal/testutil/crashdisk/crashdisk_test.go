@@ -27,7 +27,7 @@ func straceOutput(lines ...string) string {
 // parseRecording parses readable strace lines into a recording of the directory /d.
 func parseRecording(t *testing.T, lines ...string) *Recording {
 	t.Helper()
-	r, err := Read(strings.NewReader(straceOutput(lines...)), "/d")
+	r, err := ParseRecording(strings.NewReader(straceOutput(lines...)), "/d")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestUnsupportedRecordingsAreRejected(t *testing.T) {
 		`1 <... fsync resumed>) = 0`,
 		`1`,
 	} {
-		if _, err := Read(strings.NewReader(straceOutput(line)), "/d"); err == nil {
+		if _, err := ParseRecording(strings.NewReader(straceOutput(line)), "/d"); err == nil {
 			t.Errorf("Read accepted %s, want an error", line)
 		}
 	}

@@ -35,7 +35,7 @@ const tracedSyscalls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,ren
 const maxRecordedBuffer = 64 << 20
 
 // StraceCommand returns the command line that runs command under strace and writes the recording to file.
-func Command(file string, command ...string) []string {
+func StraceCommand(file string, command ...string) []string {
 	return append([]string{
 		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(maxRecordedBuffer), "--seccomp-bpf", "-e", "trace=" + tracedSyscalls, "-e", "signal=none", "-o", file,
 	}, command...)
@@ -72,7 +72,7 @@ func (r *Recording) RandomCrashPoint(random *rand.Rand) int {
 
 // ParseRecording parses the output of strace into a Recording of the files under root. It returns an error if an
 // unsupported system call touches those files, or if strace truncated a buffer.
-func Read(from io.Reader, root string) (*Recording, error) {
+func ParseRecording(from io.Reader, root string) (*Recording, error) {
 	p := &parser{root: root, unfinishedCalls: map[string]string{}, syncs: map[string]int{}, files: map[string]*openFile{}}
 	lines := bufio.NewReaderSize(from, 1<<20)
 	for n := 1; ; n++ {

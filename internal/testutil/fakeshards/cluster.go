@@ -454,7 +454,7 @@ func (n *node) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 func (n *node) Status(context.Context) (shardrpc.Status, error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
-	s := shardrpc.Status{Node: n.id, ClusterID: "c1", HTTP: "http-" + string(n.id)}
+	s := shardrpc.Status{Node: n.id, ClusterID: "c1", HTTPAddress: "http-" + string(n.id)}
 	if n.cluster.down[n.id] {
 		return shardrpc.Status{}, shardrpc.ErrUnreachable
 	}

@@ -44,7 +44,7 @@ func (w *Links) PauseMarked(host string, stop bool) { w.setBlocked("marked "+hos
 
 // BlockDirection stops or resumes the traffic from one host to another, without affecting the opposite direction.
 // Data that was sent while the direction was blocked is delivered afterwards, if the connection is still open.
-func (w *Links) Cut(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
+func (w *Links) BlockDirection(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
 
 func linkKey(from, to string) string { return "link " + from + " > " + to }
 
@@ -61,7 +61,7 @@ func (w *Links) setBlocked(key string, stop bool) {
 }
 
 // UnblockAll ends all pauses and unblocks all directions.
-func (w *Links) Resume() {
+func (w *Links) UnblockAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, gate := range w.gates {

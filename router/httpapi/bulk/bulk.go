@@ -43,13 +43,13 @@ type Change interface {
 	// Select returns the sorted SKUs to which a request applies. It calls match if it needs the SKUs that currently
 	// match the request's selectors, sorted and without duplicates.
 	Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error)
-	// Finished reports whether an earlier attempt has completed the change.
-	Finished() bool
+	// IsFinished reports whether an earlier attempt has completed the change.
+	IsFinished() bool
 	// Apply starts or continues the change, for the SKUs that Select returned. If it returns an error, it has not
 	// changed any SKU. Errors of single SKUs are reported to progress.
 	Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error
-	// Undoable returns the action and the SKUs that Undo may change. It returns an error if there is nothing to undo.
-	Undoable() (Action, []string, error)
+	// UndoScope returns the action and the SKUs that Undo may change. It returns an error if there is nothing to undo.
+	UndoScope() (Action, []string, error)
 	// Undo reverts the change, and reports errors in the same way as Apply. It is safe to repeat.
 	Undo(ctx context.Context, progress *Progress) error
 }

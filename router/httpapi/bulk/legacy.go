@@ -107,8 +107,8 @@ func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match fun
 	return applyExclusions(req, skus)
 }
 
-// Finished implements Change. It returns false, because the chunks do not show whether a change is complete.
-func (*legacyChange) Finished() bool { return false }
+// IsFinished implements Change. It returns false, because the chunks do not show whether a change is complete.
+func (*legacyChange) IsFinished() bool { return false }
 
 // Apply implements Change.
 func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
@@ -145,8 +145,8 @@ func (c *legacyChange) applyToSKU(ctx context.Context, sku string, req *api.Bulk
 	return c.patchPolicy(ctx, sku, api.MergePatch(req.Rules), "", o)
 }
 
-// Undoable implements Change.
-func (c *legacyChange) Undoable() (Action, []string, error) {
+// UndoScope implements Change.
+func (c *legacyChange) UndoScope() (Action, []string, error) {
 	if len(c.chunks) == 0 {
 		detail := "does not match any bulk change that modified a SKU in the last 60 days"
 		if len(c.unreachableNodes) > 0 {

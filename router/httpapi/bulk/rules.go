@@ -20,7 +20,7 @@ type rulesEdit struct {
 }
 
 func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
-	before := router.AsPatch(sku)
+	before := router.SettingsAsPatch(sku)
 	after, err := patchedPolicy(sku, e.rules)
 	if err != nil {
 		return false, err
@@ -67,7 +67,7 @@ func fieldsModifiedError(sku string) error {
 
 // policyHasValues reports whether a SKU's policy already has the values of a patch.
 func policyHasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
-	current := router.AsPatch(sku)
+	current := router.SettingsAsPatch(sku)
 	wanted, err := patchedPolicy(sku, patch)
 	return err == nil && router.PolicyDiff(&current, &wanted) == ""
 }
@@ -87,7 +87,7 @@ func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketRepor
 
 // patchedPolicy returns a SKU's policy with a patch applied. The error is a *router.Invalid.
 func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.PatchSKURequest, error) {
-	policy := router.AsPatch(sku)
+	policy := router.SettingsAsPatch(sku)
 	if err := ApplyRules(patch, &policy); err != nil {
 		return policy, err
 	}
@@ -116,6 +116,6 @@ func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
 	if d.Errors != nil {
 		return &router.Invalid{Errors: d.Errors}
 	}
-	router.FillDefaults(policy)
+	router.FillPolicyDefaults(policy)
 	return nil
 }

@@ -88,8 +88,8 @@ func (j *job) checkRetry(req *api.BulkRequest) error {
 	return nil
 }
 
-// Finished implements Change.
-func (j *job) Finished() bool {
+// IsFinished implements Change.
+func (j *job) IsFinished() bool {
 	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.isUnfinished() })
 }
 
@@ -198,8 +198,8 @@ func (j *job) unfinishedError(t *skuTask) error {
 	return err
 }
 
-// Undoable implements Change.
-func (j *job) Undoable() (Action, []string, error) {
+// UndoScope implements Change.
+func (j *job) UndoScope() (Action, []string, error) {
 	switch {
 	case j.evicted:
 		return Action{}, nil, invalidIDError("belongs to a bulk change that can no longer be undone. Its undo data was " +
@@ -223,7 +223,7 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 	})
 	if errors.Is(err, errEvicted) {
 		j.evicted = true
-		_, _, err = j.Undoable()
+		_, _, err = j.UndoScope()
 	}
 	if err != nil {
 		return err

@@ -97,7 +97,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key string) error {
 	if s.put != nil {
 		s.put.Key = key
-		if _, err := im.Router.StoreSKU(ctx, s.put); err != nil {
+		if _, err := im.Router.PutSKUWithoutWaiting(ctx, s.put); err != nil {
 			return err
 		}
 		s.put = nil

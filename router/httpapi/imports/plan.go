@@ -223,7 +223,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 	err := im.Router.ForEachStock(ctx, names, func(s *router.Stock) {
 		p := &s.Anchor.Policy
 		existing[string(s.Anchor.SKU)] = &currentSKU{
-			policy:       router.AsPatch(s.Anchor),
+			policy:       router.SettingsAsPatch(s.Anchor),
 			version:      p.PublicVersion(),
 			paused:       p.Paused,
 			levels:       s.Sums(),

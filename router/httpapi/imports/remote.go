@@ -16,7 +16,7 @@ import (
 
 // MapRemoteResult returns a node's result for a row with the line numbers and column headings of the file.
 //
-// If IsAmbiguous reports true for the result, isNewSKU must say whether the row's SKU was missing on the node.
+// If IsAmbiguousResult reports true for the result, isNewSKU must say whether the row's SKU was missing on the node.
 // Otherwise, pass false.
 func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU bool) api.ImportResult {
 	row := im.File.Rows[index]
@@ -41,10 +41,10 @@ func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU b
 	return remote
 }
 
-// IsAmbiguous reports whether a node's result for a row has two possible causes. A node reports an error at /on_hand
+// IsAmbiguousResult reports whether a node's result for a row has two possible causes. A node reports an error at /on_hand
 // if the SKU exists and the file has no column that is an inventory count. It also does so if the SKU does not exist
 // and the row's quantity cannot be its initial stock. The two errors differ only in their wording.
-func (im *Import) IsAmbiguous(index int, remote api.ImportResult) bool {
+func (im *Import) IsAmbiguousResult(index int, remote api.ImportResult) bool {
 	row, problem := im.File.Rows[index], remote.Problem
 	if problem == nil || problem.Code != problems.InvalidRequest || !slices.ContainsFunc(problem.Errors, isQuantityError) {
 		return false

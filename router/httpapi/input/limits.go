@@ -84,9 +84,9 @@ var constraints = map[string]constraint{
 	"happened_at":         {},
 	"heading":             {isValid: isLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
 	"id":                  {min: 1, max: allocator.MaxReferenceLen},
-	"idempotency_key":     {isValid: ValidKey, errorDetail: IdempotencyKeyRule},
+	"idempotency_key":     {isValid: IsValidIdempotencyKey, errorDetail: IdempotencyKeyRule},
 	"instead_of":          {min: 1, max: allocator.MaxLines},
-	"key":                 {isValid: ValidKey, errorDetail: IdempotencyKeyRule},
+	"key":                 {isValid: IsValidIdempotencyKey, errorDetail: IdempotencyKeyRule},
 	"late_confirm":        oneOf(api.LateConfirmRetake, api.LateConfirmReject),
 	"limit":               {isValid: isPageSize, errorDetail: "must be from 1 to " + strconv.Itoa(maxPageSize)},
 	"limit_group":         {max: allocator.MaxLimitGroupLen, isValid: isLimitGroup, errorDetail: "must be text of at most " + strconv.Itoa(allocator.MaxLimitGroupLen) + " bytes, without leading or trailing spaces"},
@@ -187,8 +187,8 @@ func (l *constraint) rangeText() string {
 // IdempotencyKeyRule is the error detail for an invalid idempotency key.
 const IdempotencyKeyRule = "must be 1 to 128 visible ASCII characters, without spaces"
 
-// ValidKey reports whether s can be an idempotency key.
-func ValidKey(s string) bool {
+// IsValidIdempotencyKey reports whether s can be an idempotency key.
+func IsValidIdempotencyKey(s string) bool {
 	for i := range len(s) {
 		if s[i] <= ' ' || s[i] > '~' {
 			return false

@@ -47,7 +47,7 @@ const (
 
 // Origin describes the request that caused an error. It determines the wording of the problem.
 type Origin struct {
-	IDs         allocator.IDSalt // IDs formats the cluster's reservation IDs.
+	IDSalt      allocator.IDSalt // IDs formats the cluster's reservation IDs.
 	Op          string           // The operation's name in the OpenAPI document.
 	Pointer     string           // The JSON Pointer of the batch item, or "" for the whole body.
 	SafeToRetry bool             // A retry cannot apply the request twice.
@@ -184,12 +184,12 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	}
 	def := byResultCode[r.Code]
 	p := New(def.Code, "")
-	p.Detail = expandTemplate(def.detailByOp[o.Op], r, o.IDs, p)
+	p.Detail = expandTemplate(def.detailByOp[o.Op], r, o.IDSalt, p)
 	if p.Detail == "" {
-		p.Detail = cmp.Or(expandTemplate(def.detail, r, o.IDs, p), def.fallbackDetail, def.What) + " " + def.adviceFor(o.Op)
+		p.Detail = cmp.Or(expandTemplate(def.detail, r, o.IDSalt, p), def.fallbackDetail, def.What) + " " + def.adviceFor(o.Op)
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
-		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDs, p), p.Detail)
+		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDSalt, p), p.Detail)
 	}
 	if r.Code == allocator.CodeReservationExpired && o.Op == "return" {
 		p.Status = http.StatusConflict
@@ -303,7 +303,7 @@ func unavailableProblem(u *router.Unavailable) *api.Problem {
 		code, detail = DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent to a shard"
 	case u.Local && u.Reason == shardrpc.ReasonNotReady:
 		code, detail = NotReady, "This request requires a newer format version. Once all nodes run the new release, finalize the upgrade with stockade cluster upgrade"
-	case u.Local && u.Waiting:
+	case u.Local && u.WaitLimitReached:
 		code, detail = Overloaded, "Too many requests with wait_ms are queued on this node"
 	case u.Local:
 		code, detail = Overloaded, "Too many requests are in progress on this node"

@@ -42,7 +42,7 @@ func TestDocsHaveEveryCode(t *testing.T) {
 
 // errorReference returns Markdown with an index of all codes by HTTP status, followed by a section for each code.
 func errorReference() string {
-	all := All()
+	all := AllExplanations()
 	slices.SortFunc(all, func(a, b api.Explanation) int { return strings.Compare(a.Code, b.Code) })
 	byStatus := slices.Clone(all)
 	slices.SortStableFunc(byStatus, func(a, b api.Explanation) int { return a.Status - b.Status })

@@ -302,8 +302,8 @@ func Explain(code string) (api.Explanation, bool) {
 	return def.Explanation, true
 }
 
-// All returns the explanations of all error codes. Rejections come first, in their order of precedence.
-func All() []api.Explanation {
+// AllExplanations returns the explanations of all error codes. Rejections come first, in their order of precedence.
+func AllExplanations() []api.Explanation {
 	all := make([]api.Explanation, len(definitions))
 	for i := range definitions {
 		all[i] = definitions[i].Explanation

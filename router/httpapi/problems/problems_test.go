@@ -90,7 +90,7 @@ func TestOtherErrors(t *testing.T) {
 		{&router.Unavailable{Reason: shardrpc.ReasonStockUnreachable, Shard: 5, Since: since}, StockUnreachable, "Shard 5 may have the remaining units, but is unreachable (since ", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Shard: 5}, Overloaded, "Too many requests are queued for shard 5", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}, Overloaded, "Too many requests are in progress on this node", false},
-		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, Waiting: true}, Overloaded, "Too many requests with wait_ms", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, WaitLimitReached: true}, Overloaded, "Too many requests with wait_ms", false},
 		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent", false},
 		{&router.UnknownOutcome{Shard: 5}, UnknownOutcome, "The request was sent to shard 5", true},
 		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, InvalidRequest, "/lines must be something else.", false},

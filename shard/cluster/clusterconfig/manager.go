@@ -136,13 +136,13 @@ type Dialer interface {
 // Join, Adopt and SetBootstrapped write to the data directory, and must not run concurrently with each other.
 // Cluster and the registered handlers are always safe for concurrent use.
 type Manager struct {
-	cfg          Config
-	dialer       Dialer
-	log          *slog.Logger
-	dir          *dataDir
-	formation    *clusterFormation
-	wasFormed    bool // The cluster had formed before this start.
-	bootstrapped bool // See Bootstrapped.
+	cfg                   Config
+	dialer                Dialer
+	log                   *slog.Logger
+	dir                   *dataDir
+	formation             *clusterFormation
+	wasFormed             bool // The cluster had formed before this start.
+	raftGroupsInitialized bool // See Bootstrapped.
 }
 
 // clusterJSON is the content of cluster.json.
@@ -181,7 +181,7 @@ func (m *Manager) loadCluster() (*Cluster, error) {
 	if file == nil {
 		return nil, nil
 	}
-	m.bootstrapped = file.Bootstrapped
+	m.raftGroupsInitialized = file.Bootstrapped
 	if m.cfg.InUse != 0 && m.cfg.InUse != file.AnchorShards() {
 		m.log.Warn("ignoring --in-use, which applies only when a cluster is created",
 			"in_use", file.AnchorShards(), "asked_for", m.cfg.InUse)
@@ -291,8 +291,8 @@ func (m *Manager) Join(ctx context.Context) (*Cluster, error) {
 	}
 	// A revision above 0 proves that every shard has had a leader. This node must then not bootstrap any Raft
 	// group, and receives its data from the other nodes.
-	m.bootstrapped = cluster.Revision > 0
-	if err := m.dir.saveCluster(clusterJSON{*cluster, m.bootstrapped}); err != nil {
+	m.raftGroupsInitialized = cluster.Revision > 0
+	if err := m.dir.saveCluster(clusterJSON{*cluster, m.raftGroupsInitialized}); err != nil {
 		return nil, err
 	}
 	m.log.Info("cluster membership confirmed",
@@ -327,7 +327,7 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 	if err := c.checkFormatSupported(m.cfg.NewestFormat); err != nil {
 		return false, err
 	}
-	if err := m.dir.saveCluster(clusterJSON{*c, m.bootstrapped}); err != nil {
+	if err := m.dir.saveCluster(clusterJSON{*c, m.raftGroupsInitialized}); err != nil {
 		return false, err
 	}
 	m.formation.setCluster(c)
@@ -342,7 +342,7 @@ func (m *Manager) WasFormedAtStart() bool { return m.wasFormed }
 
 // Bootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get its
 // data from the other nodes, and must not write a first log entry of its own.
-func (m *Manager) Bootstrapped() bool { return m.bootstrapped }
+func (m *Manager) Bootstrapped() bool { return m.raftGroupsInitialized }
 
 // SetBootstrapped records durably that each replica has its first log entry.
 func (m *Manager) SetBootstrapped() error {
@@ -350,8 +350,8 @@ func (m *Manager) SetBootstrapped() error {
 	if err != nil {
 		return err
 	}
-	m.bootstrapped = true
-	return m.dir.saveCluster(clusterJSON{*cluster, m.bootstrapped})
+	m.raftGroupsInitialized = true
+	return m.dir.saveCluster(clusterJSON{*cluster, m.raftGroupsInitialized})
 }
 
 // Self returns this node as a Member.

@@ -154,10 +154,10 @@ func (c *Config) checkMember(meta *Meta) error {
 		return nil
 	case meta.Fingerprint != "" && c.Meta.Fingerprint != "" && meta.Fingerprint != c.Meta.Fingerprint:
 		return fmt.Errorf("node %q has %s, but the cluster has %s", meta.ID, meta.Fingerprint, c.Meta.Fingerprint)
-	case c.Nodes == nil:
+	case c.NodeIncarnations == nil:
 		return nil
 	}
-	incarnation, known := c.Nodes()[meta.ID]
+	incarnation, known := c.NodeIncarnations()[meta.ID]
 	if !known {
 		return fmt.Errorf("node %q is not a cluster member", meta.ID)
 	}

@@ -71,7 +71,7 @@ func (m *Membership) serveHandshake(c net.Conn) {
 		return
 	}
 	self := m.currentMeta()
-	resp := handshakeMessage{Cluster: m.cfg.Cluster, Name: m.name, Meta: &self}
+	resp := handshakeMessage{Cluster: m.cfg.ClusterID, Name: m.name, Meta: &self}
 	if err := m.checkHandshake(req); err != nil {
 		resp.Rejection = err.Error()
 		m.metrics.rejected.WithLabelValues(rejectedMember).Inc()
@@ -85,8 +85,8 @@ func (m *Membership) checkHandshake(req handshakeMessage) error {
 	if req.Cluster == "" {
 		return nil
 	}
-	if req.Cluster != m.cfg.Cluster {
-		return fmt.Errorf("it belongs to cluster %s, not to cluster %s", m.cfg.Cluster, req.Cluster)
+	if req.Cluster != m.cfg.ClusterID {
+		return fmt.Errorf("it belongs to cluster %s, not to cluster %s", m.cfg.ClusterID, req.Cluster)
 	}
 	if req.Meta == nil {
 		return errors.New("the handshake does not identify the sender")

@@ -60,7 +60,7 @@ func Start(cfg Config) (*Membership, error) {
 		name:        memberName(cfg.Meta.Role, cfg.Meta.ID, time.Now().UnixNano()),
 		localMeta:   cfg.Meta,
 		encodedMeta: meta,
-		seedAddrs:   cfg.Join,
+		seedAddrs:   cfg.SeedAddrs,
 		viewChanged: make(chan struct{}),
 	}
 	m.view.Store(new(View))
@@ -86,19 +86,19 @@ const retransmitMultiplier = 4
 // memberlistConfig returns the configuration for memberlist, based on its defaults for a local network.
 func (m *Membership) memberlistConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label = m.name, m.cfg.Cluster
+	c.Name, c.Label = m.name, m.cfg.ClusterID
 	c.Transport = m.transport
 	c.AdvertiseAddr, c.AdvertisePort = m.advertisedAddr()
 	c.BindPort = m.transport.addr().Port
-	c.ProbeInterval, c.ProbeTimeout = m.cfg.Timing.Probe, m.cfg.Timing.Probe/2
-	c.GossipInterval = m.cfg.Timing.Gossip
+	c.ProbeInterval, c.ProbeTimeout = m.cfg.Timing.ProbeInterval, m.cfg.Timing.ProbeInterval/2
+	c.GossipInterval = m.cfg.Timing.GossipInterval
 	c.TCPTimeout = joinTimeout
 	c.EnableCompression = false // Messages are small, and compression would allow decompression bombs.
 	c.Delegate = (*delegate)(m)
 	c.Events = (*delegate)(m)
 	c.Alive = (*delegate)(m)
 	c.Logger = m.log.stdLogger()
-	for _, p := range m.cfg.Allow {
+	for _, p := range m.cfg.AllowedNetworks {
 		network := net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 		c.CIDRsAllowed = append(c.CIDRsAllowed, network)
 	}
@@ -110,9 +110,9 @@ func (m *Membership) memberlistConfig() *memberlist.Config {
 
 // advertisedAddr returns the configured address for other members. If ip is empty, the transport chooses one.
 func (m *Membership) advertisedAddr() (ip string, port int) {
-	addr, err := netip.ParseAddrPort(m.cfg.Advertise)
+	addr, err := netip.ParseAddrPort(m.cfg.AdvertiseAddr)
 	if err != nil { // AdvertiseAddr is empty or has no port.
-		return m.cfg.Advertise, m.transport.addr().Port
+		return m.cfg.AdvertiseAddr, m.transport.addr().Port
 	}
 	return addr.Addr().String(), int(addr.Port())
 }
@@ -123,7 +123,7 @@ func (m *Membership) Close() error {
 	m.running.Wait()
 	// The flag lets other members distinguish a graceful shutdown from a crash.
 	err := m.UpdateMeta(func(f *Meta) { f.Leaving = true })
-	_ = m.list.Leave(announceRounds * m.cfg.Timing.Gossip) // A timeout is harmless, as in UpdateMeta.
+	_ = m.list.Leave(announceRounds * m.cfg.Timing.GossipInterval) // A timeout is harmless, as in UpdateMeta.
 	if err = errors.Join(err, m.list.Shutdown()); err != nil {
 		return fmt.Errorf("stop gossip: %w", err)
 	}
@@ -161,7 +161,7 @@ func (m *Membership) UpdateMeta(change func(*Meta)) error {
 		return err
 	}
 	// An error means only that the broadcast is still in progress.
-	_ = m.list.UpdateNode(announceRounds * m.cfg.Timing.Gossip)
+	_ = m.list.UpdateNode(announceRounds * m.cfg.Timing.GossipInterval)
 	return nil
 }
 

@@ -28,7 +28,7 @@ import (
 const testClusterID = "0123456789abcdef0123456789abcdef"
 
 // testTiming is fast enough for tests and slow enough for a busy machine.
-var testTiming = Timing{Probe: 200 * time.Millisecond, Gossip: 20 * time.Millisecond, Rejoin: 300 * time.Millisecond}
+var testTiming = Timing{ProbeInterval: 200 * time.Millisecond, GossipInterval: 20 * time.Millisecond, RejoinInterval: 300 * time.Millisecond}
 
 // waitTimeout limits each wait. Only a failing test reaches it.
 const waitTimeout = 30 * time.Second
@@ -66,14 +66,14 @@ func nodeConfig(id string, join ...string) Config {
 			ID: id, Role: Node, Incarnation: "inc-" + id, Fingerprint: "3 shards",
 			PeerAddr: id + ":8402",
 		},
-		Cluster: testClusterID, Nodes: func() map[string]string { return map[string]string{"a": "inc-a", "b": "inc-b", "c": "inc-c"} },
-		Join: join, Timing: testTiming,
+		ClusterID: testClusterID, NodeIncarnations: func() map[string]string { return map[string]string{"a": "inc-a", "b": "inc-b", "c": "inc-c"} },
+		SeedAddrs: join, Timing: testTiming,
 	}
 }
 
 // routerConfig returns the configuration of a router.
 func routerConfig(id string, join ...string) Config {
-	return Config{Meta: Meta{ID: id, Role: Router}, Cluster: testClusterID, Join: join, Timing: testTiming}
+	return Config{Meta: Meta{ID: id, Role: Router}, ClusterID: testClusterID, SeedAddrs: join, Timing: testTiming}
 }
 
 func openPort(t *testing.T, addr string) *Port {
@@ -298,13 +298,13 @@ func TestDeadNodeIsTriedAgain(t *testing.T) {
 func TestForeignMembersAreRejected(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	twin := nodeConfig("c", a.Addr())
-	twin.Meta.Incarnation, twin.Nodes = "inc-x", nil
+	twin.Meta.Incarnation, twin.NodeIncarnations = "inc-x", nil
 	other := nodeConfig("b", a.Addr())
-	other.Cluster = strings.Repeat("f", 32)
+	other.ClusterID = strings.Repeat("f", 32)
 	unknown := nodeConfig("d", a.Addr())
-	unknown.Nodes = nil
+	unknown.NodeIncarnations = nil
 	differs := nodeConfig("b", a.Addr())
-	differs.Meta.Fingerprint, differs.Nodes = "16 shards", nil
+	differs.Meta.Fingerprint, differs.NodeIncarnations = "16 shards", nil
 	encrypted := nodeConfig("b", a.Addr())
 	encrypted.Keys = keysOf(t, newKey())
 	for _, tt := range []struct {
@@ -312,7 +312,7 @@ func TestForeignMembersAreRejected(t *testing.T) {
 		want string
 	}{
 		{twin, `node \"c\" is registered with data directory identity inc-c…, but this process has inc-x…`},
-		{other, "it belongs to cluster " + testClusterID + ", not to cluster " + other.Cluster},
+		{other, "it belongs to cluster " + testClusterID + ", not to cluster " + other.ClusterID},
 		{unknown, `node \"d\" is not a cluster member`},
 		{differs, `node \"b\" has 16 shards, but the cluster has 3 shards`},
 		{encrypted, "use the same --gossip-key-file on all members"},
@@ -349,7 +349,7 @@ func TestForeignMembersAreRejected(t *testing.T) {
 func TestDiscoverErrors(t *testing.T) {
 	a := startMember(t, nodeConfig("a"))
 	cfg := nodeConfig("b")
-	cfg.Cluster = strings.Repeat("f", 32)
+	cfg.ClusterID = strings.Repeat("f", 32)
 	b := startMember(t, cfg)
 	if _, err := DiscoverClusterID(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "belong to different clusters") {
 		t.Errorf("discovery of two clusters returned %v, want an error about different clusters", err)
@@ -403,7 +403,7 @@ func TestKeysRotate(t *testing.T) {
 	for i, id := range []string{"a", "b", "c"} {
 		cfg := nodeConfig(id)
 		if i > 0 {
-			cfg.Join = []string{all[0].Addr()}
+			cfg.SeedAddrs = []string{all[0].Addr()}
 		}
 		cfg.Keys = keysOf(t, first)
 		all = append(all, startMember(t, cfg))
@@ -526,8 +526,8 @@ func countRejections(t *testing.T, p *testMember) float64 {
 // TestNetworksThatAreNotAllowed checks that a connection from outside the allowed networks is dropped and counted.
 func TestNetworksThatAreNotAllowed(t *testing.T) {
 	cfg := nodeConfig("a")
-	cfg.Allow = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
-	cfg.Advertise = "10.1.2.3:8403"
+	cfg.AllowedNetworks = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
+	cfg.AdvertiseAddr = "10.1.2.3:8403"
 	a := startMember(t, cfg)
 	addr := fmt.Sprintf("127.0.0.1:%d", a.transport.addr().Port)
 	if _, err := DiscoverClusterID(t.Context(), []string{addr}); err == nil {
@@ -541,10 +541,10 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 // TestInvalidConfigIsRejected checks the errors of Start for invalid configurations.
 func TestInvalidConfigIsRejected(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"a cluster ID":           func(c *Config) { c.Cluster = "" },
+		"a cluster ID":           func(c *Config) { c.ClusterID = "" },
 		"a member ID and role":   func(c *Config) { c.Meta.Role = "king" },
 		"open port and a logger": func(c *Config) { c.Port = nil },
-		"must be IP or IP:PORT":  func(c *Config) { c.Advertise = "host:1" },
+		"must be IP or IP:PORT":  func(c *Config) { c.AdvertiseAddr = "host:1" },
 		"the limit is 512":       func(c *Config) { c.Meta.PeerAddr = strings.Repeat("z", 500) },
 	} {
 		cfg := nodeConfig("a")
@@ -607,7 +607,7 @@ func TestKeyFiles(t *testing.T) {
 func TestAddrNeedsNoLock(t *testing.T) {
 	cfg := nodeConfig("a")
 	var started atomic.Pointer[testMember]
-	cfg.Nodes = func() map[string]string {
+	cfg.NodeIncarnations = func() map[string]string {
 		if m := started.Load(); m != nil {
 			_ = m.Addr()
 		}

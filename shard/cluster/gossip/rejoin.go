@@ -34,7 +34,7 @@ func (m *Membership) rejoinLoop(ctx context.Context) {
 		for _, target := range m.rejoinTargets() {
 			m.tryJoin(ctx, target, loggedErrors)
 		}
-		pause := m.cfg.Timing.Rejoin
+		pause := m.cfg.Timing.RejoinInterval
 		if m.countAlive() <= 1 && len(m.seeds()) > 0 {
 			pause = min(pause, initialRejoinInterval)
 		}
@@ -101,7 +101,7 @@ func (m *Membership) join(ctx context.Context, target string) error {
 	var errs []error
 	for _, addr := range addrs {
 		resp, err := dialHandshake(ctx, addr, handshakeMessage{
-			Cluster: m.cfg.Cluster,
+			Cluster: m.cfg.ClusterID,
 			Name:    m.name,
 			Meta:    &memberMeta,
 		})
@@ -139,7 +139,7 @@ func (m *Membership) pruneMembers(before time.Time) {
 		old := &v.Members[i]
 		keep := old.State == Alive || old.Since.After(before)
 		if _, member := nodes[old.ID]; old.Role == Node {
-			keep = member || m.cfg.Nodes == nil
+			keep = member || m.cfg.NodeIncarnations == nil
 		}
 		if keep {
 			next.Members = append(next.Members, *old)

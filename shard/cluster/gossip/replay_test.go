@@ -157,7 +157,7 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 		t.Run(fmt.Sprint("sealed=", encrypted), func(t *testing.T) {
 			w := newRecordingProxy(t)
 			cfg := nodeConfig("a")
-			cfg.Advertise = w.streams.Addr().String()
+			cfg.AdvertiseAddr = w.streams.Addr().String()
 			if encrypted {
 				cfg.Keys = keysOf(t, newKey())
 			}
@@ -196,7 +196,7 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			for heapBytes() > before+4<<20 {
-				if !sleep.For(ctx, testTiming.Gossip) {
+				if !sleep.For(ctx, testTiming.GossipInterval) {
 					t.Fatalf("the heap had %d bytes before the replay and still has %d, want at most 4 MiB more", before, heapBytes())
 				}
 			}

@@ -80,7 +80,7 @@ func TestNamesAreLookedUpAgain(t *testing.T) {
 	defer cancel()
 	// Wait for the second attempt.
 	for before := testNameServer.queries.Load(); testNameServer.queries.Load() < before+4; {
-		if !sleep.For(ctx, testTiming.Gossip) {
+		if !sleep.For(ctx, testTiming.GossipInterval) {
 			t.Fatalf("the name was not looked up again, want a second attempt; the log is:\n%s", b.log)
 		}
 	}

@@ -80,7 +80,7 @@ type transport struct {
 // the magic and calls serveHandshake, which must close the connection.
 func newTransport(cfg *Config, serveHandshake func(net.Conn), m *metrics) *transport {
 	t := &transport{
-		Port: cfg.Port, allow: cfg.Allow, serveHandshake: serveHandshake, metrics: m,
+		Port: cfg.Port, allow: cfg.AllowedNetworks, serveHandshake: serveHandshake, metrics: m,
 		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn),
 		pendingPermits: make(chan struct{}, maxPendingConns), closed: make(chan struct{}),
 	}

@@ -23,7 +23,7 @@ type Distribution struct {
 //
 // reports has the levels of the shards that responded. It may be stale or incomplete, which only makes the shares less
 // even. The plan opens at most maxNewBuckets buckets.
-func (s *Scheduler) Distribute(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
+func (s *Scheduler) PlanDistribution(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
 	anchor := s.local.Level(sku)
 	if !anchor.HasBucket || !anchor.IsAnchor || !isDistributable(&anchor.Policy, now) {
 		return Distribution{}
@@ -86,7 +86,7 @@ func expectedLevel(shard, anchor *allocator.BucketReport, others allocator.Cut) 
 
 // SKUToDistribute returns the SKU of an encoded command whose success makes sales likely, so that the SKU should be
 // distributed. It returns false for all other commands.
-func LikelyToSell(command []byte) (allocator.SKU, bool) {
+func SKUToDistribute(command []byte) (allocator.SKU, bool) {
 	switch allocator.CommandKind(command) {
 	case allocator.KindPutSKU, allocator.KindSetPaused, allocator.KindRestock, allocator.KindAdjust, allocator.KindInventoryCount:
 	default: // Frequent commands, such as confirmations, are not decoded.

@@ -58,7 +58,7 @@ func TestDistribute(t *testing.T) {
 			budget = 0
 		}
 		var sent [4]allocator.Quantity
-		for _, out := range NewScheduler(0, 4, fixedLocalState{"a": anchor}).Distribute("a", reports, now, budget).Transfers {
+		for _, out := range NewScheduler(0, 4, fixedLocalState{"a": anchor}).PlanDistribution("a", reports, now, budget).Transfers {
 			sent[out.To] += out.Quantity
 		}
 		if got := fmt.Sprint(sent); got != tt.want {
@@ -82,7 +82,7 @@ func TestLikelyToSell(t *testing.T) {
 		{&allocator.InventoryCount{Key: key, SKU: "a", Counted: 1}, true},
 		{&allocator.TransferOut{SKU: "a", To: 1, Quantity: 1}, false},
 	} {
-		sku, got := LikelyToSell(tt.command.AppendTo(nil))
+		sku, got := SKUToDistribute(tt.command.AppendTo(nil))
 		if got != tt.want || got && sku != "a" {
 			t.Errorf("%T %+v: expected %v, got %v for SKU %q", tt.command, tt.command, tt.want, got, sku)
 		}

@@ -13,10 +13,10 @@ const (
 	minPullWindow = 64
 	maxPullWindow = 4096
 
-	// targetPullDelay is how much slower than the fastest pull the others may be. The window shrinks above this
+	// targetExtraPullDelay is how much slower than the fastest pull the others may be. The window shrinks above this
 	// delay and grows below half of it.
-	targetPullDelay = 150 * time.Millisecond
-	// maxBaseLatency limits the latency that counts as that of the fastest pull. Together with targetPullDelay, it
+	targetExtraPullDelay = 150 * time.Millisecond
+	// maxBaseLatency limits the latency that counts as that of the fastest pull. Together with targetExtraPullDelay, it
 	// stays below the timeout of a pull.
 	maxBaseLatency = 150 * time.Millisecond
 	// latencySmoothing is roughly the number of responses over which the latency is averaged.
@@ -27,9 +27,9 @@ const (
 
 	// maxPullWait is the longest expected wait for a slot in a window with which a request is admitted.
 	maxPullWait = 200 * time.Millisecond
-	// shedPullWait is the expected wait beyond which admitted requests are rejected after all. That happens to a burst
+	// maxPullWaitAfterAdmission is the expected wait beyond which admitted requests are rejected after all. That happens to a burst
 	// that arrives before the throughput is known, or when the throughput drops.
-	shedPullWait = 2 * maxPullWait
+	maxPullWaitAfterAdmission = 2 * maxPullWait
 )
 
 // pullWindow limits the pulls in flight to one other shard, and estimates how long a further pull would wait.
@@ -104,10 +104,10 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 	}
 	w.finishingPullFailed = false
 	switch delay := latency - w.lowestLatency; {
-	case delay > targetPullDelay:
+	case delay > targetExtraPullDelay:
 		w.size = max(w.size-0.5, minPullWindow) // halves the window in one round trip
 		w.saturated = w.isResponsive(now)
-	case delay > targetPullDelay/2 || w.size >= maxPullWindow:
+	case delay > targetExtraPullDelay/2 || w.size >= maxPullWindow:
 		w.saturated = w.isResponsive(now)
 	case len(w.backlog) > 0:
 		w.size++ // doubles the window in one round trip
@@ -157,11 +157,11 @@ func (s *Scheduler) advanceBacklogs(now time.Time) {
 	}
 }
 
-// shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares requests that are
+// shedExcess rejects the requests whose pulls would wait longer than maxPullWaitAfterAdmission. It spares requests that are
 // exempt from shedding or in a long wait. It also spares requests that have a pull near the front of the backlog,
 // so that a cart of any size can be served.
 func (s *Scheduler) shedExcess(w *pullWindow, now time.Time) {
-	keep := max(w.sendableWithin(shedPullWait, now), 1)
+	keep := max(w.sendableWithin(maxPullWaitAfterAdmission, now), 1)
 	if len(w.backlog) <= keep {
 		return
 	}
@@ -176,7 +176,7 @@ func (s *Scheduler) shedExcess(w *pullWindow, now time.Time) {
 	}
 	for _, pull := range w.backlog[keep:] {
 		for _, e := range pull.queue.entries {
-			spared := e.id <= newestSpared || e.Essential || e.isLongWaiting(now)
+			spared := e.id <= newestSpared || e.ExemptFromShedding || e.isLongWaiting(now)
 			if !spared && e.isWaiting() && !e.positionIn(pull.queue).coveredLocally {
 				s.emit(Action{Kind: ActionShed, ID: e.id, Request: e.Request})
 				s.removeEntry(e)

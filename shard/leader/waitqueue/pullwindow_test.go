@@ -37,7 +37,7 @@ func (l *loadTest) request(lines int) {
 			needs = append(needs, Need{SKU: sku, Quantity: 1})
 		}
 	}
-	arrival := Arrival{Request: l.now, Needs: needs, LocalArrivalTime: l.now, Deadline: l.now.Add(2 * time.Second), Essential: l.essential}
+	arrival := Arrival{Request: l.now, Needs: needs, LocalArrivalTime: l.now, Deadline: l.now.Add(2 * time.Second), ExemptFromShedding: l.essential}
 	if _, ok := l.scheduler.Enqueue(arrival); !ok {
 		l.overloaded++
 	}
@@ -215,7 +215,7 @@ func TestEssentialRequestsAreNotShed(t *testing.T) {
 	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour, essential: true}
 	l.request(minPullWindow)
 	l.tick()
-	l.now = l.now.Add(shedPullWait)
+	l.now = l.now.Add(maxPullWaitAfterAdmission)
 	for range requests {
 		l.request(1)
 	}

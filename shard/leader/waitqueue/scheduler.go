@@ -49,7 +49,7 @@ type Arrival struct {
 	AnyOfKey         allocator.Key    // the key that the attempts of one any_of request share; otherwise zero
 	// ExemptFromShedding is set for a command other than a new reservation. Such a command is admitted and kept
 	// however long its pulls wait.
-	Essential bool
+	ExemptFromShedding bool
 }
 
 // LocalState reads the buckets in this shard's applied state.
@@ -198,7 +198,7 @@ func (s *Scheduler) BlockedByDownAnchor(now time.Time, needs []Need) (anchor all
 func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
 	longWait := !a.WaitUntil.IsZero()
 	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxLongWaitEntries
-	if full || !a.Essential && s.isCongested(&a) {
+	if full || !a.ExemptFromShedding && s.isCongested(&a) {
 		return 0, false
 	}
 	s.lastID++
@@ -472,7 +472,7 @@ const (
 	ActionRead
 	// ActionReportLostUnits reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
 	// The scheduler bases no rejection on that read.
-	ActionReportBadView
+	ActionReportLostUnits
 	// ActionPull requests Quantity units of SKU from Donor. With OpenBucket, the donor also opens a bucket if it
 	// grants no units. The caller must then call OnPullFinished.
 	ActionPull

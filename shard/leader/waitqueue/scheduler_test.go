@@ -429,7 +429,7 @@ func TestViewWithLostUnitsIsReported(t *testing.T) {
 	}
 	cut[1].Deposited = 1
 	c.scheduler.OnRead("a", c.now, cut, nil, true)
-	c.expectActions(Action{Kind: ActionReportBadView, SKU: "a"})
+	c.expectActions(Action{Kind: ActionReportLostUnits, SKU: "a"})
 }
 
 func TestSchedulerIsBounded(t *testing.T) {

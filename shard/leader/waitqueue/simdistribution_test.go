@@ -32,7 +32,7 @@ func (sh *simShard) queueDistribution(sku allocator.SKU) {
 // distribute plans the transfers of a SKU and proposes them. Each may be applied after the stock has changed.
 func (sh *simShard) distribute(sku allocator.SKU, reports allocator.Cut) {
 	sim, scheduler := sh.sim, sh.scheduler
-	plan := scheduler.Distribute(sku, reports, sh.state.Now(), sim.rand.IntN(2*sim.plan.shards))
+	plan := scheduler.PlanDistribution(sku, reports, sh.state.Now(), sim.rand.IntN(2*sim.plan.shards))
 	unclaimed := sh.state.Available(sku) - totalUnits(scheduler.localClaims(sku))
 	for _, out := range plan.Transfers {
 		unclaimed -= out.Quantity

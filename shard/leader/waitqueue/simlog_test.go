@@ -102,7 +102,7 @@ func (sh *simShard) restart() {
 		sh.snapshot()
 	}
 	before, replica := sh.state, sh.replay()
-	if replica.Hash() != before.Hash() || replica.Applied() != before.Applied() || replica.Now() != before.Now() {
+	if replica.Hash() != before.Hash() || replica.AppliedCommands() != before.AppliedCommands() || replica.Now() != before.Now() {
 		sh.sim.violation = "the replica that was rebuilt from a snapshot and the log differs from the original"
 	}
 	if err := replica.CheckInvariants(); err != nil {

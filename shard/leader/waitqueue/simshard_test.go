@@ -117,7 +117,7 @@ func (sh *simShard) apply(cmd []byte) (r allocator.Result) {
 	for _, sku := range sh.sim.skus {
 		sh.touched[sku] = true
 	}
-	if sku, ok := LikelyToSell(cmd); ok && r.Code == allocator.CodeOK {
+	if sku, ok := SKUToDistribute(cmd); ok && r.Code == allocator.CodeOK {
 		sh.queueDistribution(sku)
 	}
 	sh.scheduler.OnApplied(sh.state.LevelFingerprint)
@@ -162,7 +162,7 @@ func (sh *simShard) receive(o *order) {
 	case DecisionAskAnchor:
 		sh.enqueue(o, true)
 	case DecisionShortage:
-		short, left, ok := FindSoldOutLine(sh, p.Lines(), sh.shard, sh.state.Applied())
+		short, left, ok := FindSoldOutLine(sh, p.Lines(), sh.shard, sh.state.AppliedCommands())
 		if !ok || !o.waitUntil.IsZero() {
 			sh.enqueue(o, false)
 			return
@@ -250,7 +250,7 @@ func (sh *simShard) scheduleStep() {
 }
 
 func describeAction(a Action) string {
-	kinds := [...]string{ActionPropose: "propose", ActionReject: "refuse", ActionTimeOut: "late", ActionRead: "look", ActionReportBadView: "unsound", ActionPull: "pull", ActionShed: "shed"}
+	kinds := [...]string{ActionPropose: "propose", ActionReject: "refuse", ActionTimeOut: "late", ActionRead: "look", ActionReportLostUnits: "unsound", ActionPull: "pull", ActionShed: "shed"}
 	a.Request = nil
 	return fmt.Sprintf("%s %+v", kinds[a.Kind], a)
 }
@@ -267,7 +267,7 @@ func (sh *simShard) execute(a Action) {
 		a.Request.(*order).retry()
 	case ActionRead:
 		sh.refreshView(a.SKU)
-	case ActionReportBadView:
+	case ActionReportLostUnits:
 		sh.sim.violation = "a consistent view lacks units"
 	case ActionPull:
 		sh.pull(a)
@@ -569,7 +569,7 @@ func (sh *simShard) refreshView(sku allocator.SKU) {
 	scheduler := sh.scheduler
 	if cut, asOf, ok := sh.Cut(sku); ok && sh.sim.now.Sub(asOf) <= MaxViewAgeToPull {
 		sh.sim.after(0, sh.label("uses cached levels"), func() {
-			scheduler.OnRead(sku, asOf, cut, nil, IsCaughtUp(cut, sh.shard, sh.state.Applied()))
+			scheduler.OnRead(sku, asOf, cut, nil, IsCaughtUp(cut, sh.shard, sh.state.AppliedCommands()))
 			sh.scheduleStep()
 		})
 		return
@@ -615,7 +615,7 @@ func (sh *simShard) read(sku allocator.SKU) {
 	duration := slowest + sh.sim.drawLatency()
 	sh.sim.after(batching+min(duration, simPullTimeout), sh.label("finishes a read"), func() {
 		cut, missing := collect()
-		scheduler.OnRead(sku, began, cut, missing, IsCaughtUp(cut, sh.shard, sh.state.Applied()))
+		scheduler.OnRead(sku, began, cut, missing, IsCaughtUp(cut, sh.shard, sh.state.AppliedCommands()))
 		sh.scheduleStep()
 	})
 	if duration <= simPullTimeout {
@@ -624,7 +624,7 @@ func (sh *simShard) read(sku allocator.SKU) {
 	sh.sim.after(batching+duration, sh.label("completes a slow read"), func() {
 		if cut, missing := collect(); len(missing) == 0 {
 			sh.sim.counts.lateReads++
-			scheduler.OnLateRead(sku, began, cut, IsCaughtUp(cut, sh.shard, sh.state.Applied()))
+			scheduler.OnLateRead(sku, began, cut, IsCaughtUp(cut, sh.shard, sh.state.AppliedCommands()))
 			sh.scheduleStep()
 		}
 	})

@@ -76,7 +76,7 @@ func (q *queue) setView(view stockView) {
 	q.pulls.updateDonors(q.scheduler.home, &q.view)
 	if q.view.hasLostUnits() {
 		q.view.canReject = false
-		q.scheduler.emit(Action{Kind: ActionReportBadView, SKU: q.sku})
+		q.scheduler.emit(Action{Kind: ActionReportLostUnits, SKU: q.sku})
 	}
 	q.scheduler.markDirty(q)
 }
@@ -84,7 +84,7 @@ func (q *queue) setView(view stockView) {
 // totalUnits returns the available units of all shards, including units in transit. If the view is incomplete or
 // inconsistent, it proves no upper bound, and totalUnits returns the largest possible quantity.
 func (v *stockView) totalUnits() allocator.Quantity {
-	if v.cut == nil || len(v.missingShards) > 0 || !v.cut.IsConsistent() {
+	if v.cut == nil || len(v.missingShards) > 0 || !v.cut.MissesNoUnits() {
 		return math.MaxInt64
 	}
 	return v.cut.SellableUnits()
@@ -93,7 +93,7 @@ func (v *stockView) totalUnits() allocator.Quantity {
 // hasLostUnits reports whether a complete and consistent view accounts for fewer units than the SKU was stocked
 // with, which must never happen.
 func (v *stockView) hasLostUnits() bool {
-	if len(v.missingShards) > 0 || !v.cut.IsConsistent() {
+	if len(v.missingShards) > 0 || !v.cut.MissesNoUnits() {
 		return false
 	}
 	var stocked allocator.Quantity

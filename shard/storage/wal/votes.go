@@ -159,7 +159,7 @@ func createVotes(cfg Config) (id []byte, err error) {
 	rand.Read(id) // never fails
 	values := map[string][]byte{idKey: id}
 	for shard := range cfg.Shards {
-		values[voteKey(shard)] = vote{withheld: cfg.Rebuild}.encode()
+		values[voteKey(shard)] = vote{withheld: cfg.RebuildIfMissing}.encode()
 	}
 	return id, writeVotes(cfg.Dir, values)
 }

@@ -20,11 +20,11 @@ type Config struct {
 	Shards int // number of logs, which are numbered from 0
 	// RebuildIfMissing is true if the replicas have had a log before. If the WAL has to be created now, their votes are
 	// lost, so they must not vote until they are rebuilt. See Votes.Withheld.
-	Rebuild       bool
-	SegmentSize   int
-	CachedEntries int           // number of each log's newest entries to keep in memory
-	WriteTimeout  time.Duration // The node stops if one write takes longer.
-	Files         Files         // defaults to OS
+	RebuildIfMissing bool
+	SegmentSize      int
+	CachedEntries    int           // number of each log's newest entries to keep in memory
+	WriteTimeout     time.Duration // The node stops if one write takes longer.
+	Files            Files         // defaults to OS
 	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must end the process,
 	// and must not block.
 	Fatal func(error)

@@ -123,8 +123,8 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 		return
 	}
 	c.lastCallID++
-	h.Call = c.lastCallID
-	c.calls.Add(h.Call, deadline, pendingCall{handler, c.queue.writeSeq})
+	h.CallID = c.lastCallID
+	c.calls.Add(h.CallID, deadline, pendingCall{handler, c.queue.writeSeq})
 	if m.Size() > maxBodyLen {
 		c.mu.Unlock()
 		c.enqueue(h, m)
@@ -144,13 +144,13 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 // Respond sends the response to the request with the given call ID.
 func (c *Conn) Respond(id uint64, m Message) {
 	c.pendingRequests.Add(-1)
-	c.enqueue(Header{Kind: KindResponse, Call: id}, m)
+	c.enqueue(Header{Kind: KindResponse, CallID: id}, m)
 }
 
 // Reject responds with an error to the request with the given call ID.
 func (c *Conn) Reject(id uint64, reason error) {
 	c.pendingRequests.Add(-1)
-	c.enqueue(Header{Kind: KindRejection, Call: id}, Text(reason.Error()))
+	c.enqueue(Header{Kind: KindRejection, CallID: id}, Text(reason.Error()))
 }
 
 // enqueue queues a message for immediate sending.
@@ -270,9 +270,9 @@ func (c *Conn) dispatch(h Header, body []byte, owned bool) error {
 		c.enqueue(Header{Kind: kindPong}, Text(""))
 	case kindPong:
 	case KindResponse:
-		c.completeCall(h.Call, body, nil)
+		c.completeCall(h.CallID, body, nil)
 	case KindRejection:
-		c.completeCall(h.Call, nil, errors.New(string(body)))
+		c.completeCall(h.CallID, nil, errors.New(string(body)))
 	default:
 		if h.Kind >= kindEnd || c.handlers[h.Kind] == nil {
 			return errUnknownKind

@@ -58,7 +58,7 @@ func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 			if d := r.at.Sub(began); !errors.Is(r.err, errUnresponsive) || d < idleTimeout-livenessInterval || d > idleTimeout+livenessInterval {
 				t.Errorf("the call returned %v after %v, want errUnresponsive after about %v", r.err, d, idleTimeout)
 			}
-			w.Resume()
+			w.UnblockAll()
 		})
 	})
 }
@@ -74,8 +74,8 @@ func TestLateResponses(t *testing.T) {
 		b.Handle(kindEcho, func(r Request) error {
 			text := Text(r.RetainBody())
 			time.AfterFunc(time.Second, func() {
-				r.From.Respond(r.Call, text)
-				r.From.Respond(r.Call, Text("twice"))
+				r.From.Respond(r.CallID, text)
+				r.From.Respond(r.CallID, Text("twice"))
 			})
 			return nil
 		})

@@ -48,7 +48,7 @@ func TestDuplicateNode(t *testing.T) {
 			<-time.After(livenessInterval)
 		}
 		check(t, ctx.Err())
-		w.Resume()
+		w.UnblockAll()
 		for _, h := range []*testNode{copied, first, a} {
 			h.shutdown()
 		}
@@ -75,7 +75,7 @@ func TestConnectionClearsDuplicateRejection(t *testing.T) {
 		<-time.After(duplicateExitDelay)
 		w.Pause("a", true)
 		<-time.After(2 * idleTimeout)
-		w.Resume()
+		w.UnblockAll()
 		c.shutdown()
 		a.shutdown()
 	})

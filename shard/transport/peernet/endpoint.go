@@ -246,7 +246,7 @@ func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 	e.done.Go(c.writeLoop)
 	e.done.Go(func() {
 		c.readLoop()
-		if err := c.closeErr(); errors.Is(err, ErrFrame) {
+		if err := c.closeErr(); errors.Is(err, ErrCorruptFrame) {
 			e.cfg.Log.Warn("received a message that this version does not understand", "peer", c.peer, "from", c.nc.RemoteAddr().String(), "error", err)
 		}
 		e.mu.Lock()

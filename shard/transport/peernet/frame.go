@@ -58,33 +58,33 @@ const (
 
 var (
 	// ErrCorruptFrame is wrapped by errors about invalid data.
-	ErrFrame = errors.New("corrupt frame")
+	ErrCorruptFrame = errors.New("corrupt frame")
 
-	errTooLong     = fmt.Errorf("%w: too long", ErrFrame)
-	errTruncated   = fmt.Errorf("%w: truncated", ErrFrame)
-	errUnknownKind = fmt.Errorf("%w: unknown kind", ErrFrame)
-	errBadFragment = fmt.Errorf("%w: fragment of another message", ErrFrame)
+	errTooLong     = fmt.Errorf("%w: too long", ErrCorruptFrame)
+	errTruncated   = fmt.Errorf("%w: truncated", ErrCorruptFrame)
+	errUnknownKind = fmt.Errorf("%w: unknown kind", ErrCorruptFrame)
+	errBadFragment = fmt.Errorf("%w: fragment of another message", ErrCorruptFrame)
 )
 
 // Header is the header of a frame. CallID is the ID that matches a response to its request.
 type Header struct {
-	Kind  Kind
-	Shard uint16
-	Call  uint64
+	Kind   Kind
+	Shard  uint16
+	CallID uint64
 }
 
 func (h Header) appendTo(b []byte, length int) []byte {
 	b = binary.LittleEndian.AppendUint32(b, uint32(length))
 	b = append(b, byte(h.Kind), 0)
 	b = binary.LittleEndian.AppendUint16(b, h.Shard)
-	return binary.LittleEndian.AppendUint64(b, h.Call)
+	return binary.LittleEndian.AppendUint64(b, h.CallID)
 }
 
 func decodeHeader(b []byte) (h Header, length uint32) {
 	h = Header{
-		Kind:  Kind(b[4]),
-		Shard: binary.LittleEndian.Uint16(b[6:]),
-		Call:  binary.LittleEndian.Uint64(b[8:]),
+		Kind:   Kind(b[4]),
+		Shard:  binary.LittleEndian.Uint16(b[6:]),
+		CallID: binary.LittleEndian.Uint64(b[8:]),
 	}
 	return h, binary.LittleEndian.Uint32(b)
 }
@@ -182,16 +182,16 @@ func (f *Reader) readFrame() (h Header, body []byte, err error) {
 func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
 	size := uint64(len(fragment))
 	switch {
-	case size == 0 || h.Call > maxMessageLen || f.missingBytes > 0 && f.missingBytes != h.Call+size:
+	case size == 0 || h.CallID > maxMessageLen || f.missingBytes > 0 && f.missingBytes != h.CallID+size:
 		return nil, errBadFragment
-	case uint64(len(f.assembled))+size+h.Call < headerLen:
+	case uint64(len(f.assembled))+size+h.CallID < headerLen:
 		return nil, errTruncated
 	}
 	if have := len(f.assembled); have+len(fragment) > cap(f.assembled) {
-		f.assembled = slices.Grow(f.assembled, min(len(fragment)+int(h.Call), len(fragment)+4*have))
+		f.assembled = slices.Grow(f.assembled, min(len(fragment)+int(h.CallID), len(fragment)+4*have))
 	}
 	f.assembled = append(f.assembled, fragment...)
-	f.missingBytes = h.Call
+	f.missingBytes = h.CallID
 	if f.missingBytes > 0 {
 		return nil, nil
 	}

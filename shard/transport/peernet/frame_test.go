@@ -25,7 +25,7 @@ func readAll(stream []byte) (bodies []string, err error) {
 // fragmented encodes a message as two fragments with a short message between them.
 func fragmented(message string) []byte {
 	whole := AppendFrame(nil, Header{Kind: KindAppend}, Text(message))
-	b := AppendFrame(nil, Header{Kind: kindFragment, Call: uint64(len(whole) - 5)}, Text(whole[:5]))
+	b := AppendFrame(nil, Header{Kind: kindFragment, CallID: uint64(len(whole) - 5)}, Text(whole[:5]))
 	b = AppendFrame(b, Header{Kind: kindPing}, Text("short"))
 	return AppendFrame(b, Header{Kind: kindFragment}, Text(whole[5:]))
 }
@@ -41,7 +41,7 @@ func TestFragmentsAreReassembled(t *testing.T) {
 func TestDamagedFrames(t *testing.T) {
 	ping := Header{Kind: kindPing}.appendTo(nil, 0)
 	fragment := func(left uint64, content string) []byte {
-		return AppendFrame(nil, Header{Kind: kindFragment, Call: left}, Text(content))
+		return AppendFrame(nil, Header{Kind: kindFragment, CallID: left}, Text(content))
 	}
 	tests := map[string][]byte{
 		"too long":             Header{Kind: kindPing}.appendTo(nil, maxBodyLen+1),
@@ -53,7 +53,7 @@ func TestDamagedFrames(t *testing.T) {
 		"less than a header":   fragment(0, "x"),
 	}
 	for name, b := range tests {
-		if got, err := readAll(append(bytes.Clone(ping), b...)); len(got) != 1 || !errors.Is(err, ErrFrame) {
+		if got, err := readAll(append(bytes.Clone(ping), b...)); len(got) != 1 || !errors.Is(err, ErrCorruptFrame) {
 			t.Errorf("%s: read %d frames and then %v, want 1 frame and then ErrFrame", name, len(got), err)
 		}
 	}
@@ -62,9 +62,9 @@ func TestDamagedFrames(t *testing.T) {
 // FuzzFrames reads arbitrary data as a connection's content. False lengths must not allocate
 // memory.
 func FuzzFrames(f *testing.F) {
-	f.Add(AppendFrame(nil, Header{Kind: KindAppend, Shard: 3, Call: 4}, Text("content")))
+	f.Add(AppendFrame(nil, Header{Kind: KindAppend, Shard: 3, CallID: 4}, Text("content")))
 	f.Add(fragmented("content"))
-	f.Add(AppendFrame(nil, Header{Kind: kindFragment, Call: maxMessageLen}, Text("x")))
+	f.Add(AppendFrame(nil, Header{Kind: kindFragment, CallID: maxMessageLen}, Text("x")))
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		// The reader allocates its buffer, and may reserve four times the size of the fragments received.
 		fuzzing.CheckAllocationBound(t, stream, 32, 256<<10, func() {

@@ -52,7 +52,7 @@ func openNodeAt(t testing.TB, n *memnet.Network, addr string, cfg Config) *testN
 	cfg.Dial = func(ctx context.Context, to string) (net.Conn, error) { return n.Host(addr).Dial(ctx, to, to) }
 	h := &testNode{listener: l, Endpoint: New(cfg)}
 	h.Handle(kindEcho, func(r Request) error {
-		r.From.Respond(r.Call, Text(r.Body))
+		r.From.Respond(r.CallID, Text(r.Body))
 		return nil
 	})
 	h.Handle(kindIgnored, func(Request) error { return nil })

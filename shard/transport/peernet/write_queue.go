@@ -61,7 +61,7 @@ func (q *writeQueue) appendFragment(b []byte) []byte {
 		q.longMessages[0] = nil
 		q.longMessages = q.longMessages[1:]
 	}
-	header := Header{Kind: kindFragment, Call: uint64(len(rest))}
+	header := Header{Kind: kindFragment, CallID: uint64(len(rest))}
 	return append(header.appendTo(b, len(fragment)), fragment...)
 }
 

@@ -33,10 +33,10 @@ const (
 
 // Config configures a Port.
 type Config struct {
-	Network Network
-	Listen  string
-	Metrics prometheus.Registerer // may be nil
-	Log     *slog.Logger
+	Network       Network
+	ListenAddress string
+	Metrics       prometheus.Registerer // may be nil
+	Log           *slog.Logger
 }
 
 // Port is a node's peer port. It accepts connections until it is closed, and runs one goroutine per connection
@@ -65,7 +65,7 @@ type membership struct {
 
 // Open opens the port and starts to accept connections.
 func Open(cfg Config) (*Port, error) {
-	l, err := cfg.Network.Listen(cfg.Listen)
+	l, err := cfg.Network.Listen(cfg.ListenAddress)
 	if err != nil {
 		return nil, fmt.Errorf("open the peer port: %w", err)
 	}

@@ -35,7 +35,7 @@ func check(t *testing.T, err error) {
 // openTestPort opens the port of a node in a cluster.
 func openTestPort(t *testing.T, n *memnet.Network, name string) *Port {
 	t.Helper()
-	p, err := Open(Config{Network: n.Host(name), Listen: name, Log: discardLog})
+	p, err := Open(Config{Network: n.Host(name), ListenAddress: name, Log: discardLog})
 	check(t, err)
 	p.JoinCluster(clusterA, peernet.New(peernet.Config{
 		Cluster: clusterA, Self: name, Format: func() format.Version { return format.Newest }, NewestFormat: format.Newest, Log: discardLog,
@@ -86,7 +86,7 @@ func waitClosed(t *testing.T, c net.Conn) {
 func TestPeernetIsRejectedBeforeClusterHasFormed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		p, err := Open(Config{Network: n.Host("b"), Listen: "b", Log: discardLog})
+		p, err := Open(Config{Network: n.Host("b"), ListenAddress: "b", Log: discardLog})
 		check(t, err)
 		defer p.Close()
 		waitClosed(t, dialTo(t, n, "b", []byte(peernet.Magic)))

@@ -87,7 +87,7 @@ func (h *testNode) shutdown() {
 
 // startTransport opens and runs the transport of a shard, without a filter.
 func (h *testNode) startTransport(shard uint16) *Transport {
-	t := h.Transport(shard, make(chan raft.RPC), nil)
+	t := h.NewTransport(shard, make(chan raft.RPC), nil)
 	h.done.Go(t.Run)
 	for h.transport(shard) != t {
 		runtime.Gosched()

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errTruncated    = fmt.Errorf("%w: truncated", peernet.ErrFrame)
-	errTrailingData = fmt.Errorf("%w: trailing data", peernet.ErrFrame)
+	errTruncated    = fmt.Errorf("%w: truncated", peernet.ErrCorruptFrame)
+	errTrailingData = fmt.Errorf("%w: trailing data", peernet.ErrCorruptFrame)
 )
 
 // This file defines the bodies of Raft's messages. A request has no raft.RPCHeader, because the receiver knows the

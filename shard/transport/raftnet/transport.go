@@ -90,9 +90,9 @@ func (n *Net) serve(r peernet.Request) error {
 	t := n.transport(r.Shard)
 	switch {
 	case t == nil:
-		r.From.Reject(r.Call, errNoReplica)
-	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, call: r.Call}):
-		r.From.Reject(r.Call, errQueueFull)
+		r.From.Reject(r.CallID, errNoReplica)
+	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, call: r.CallID}):
+		r.From.Reject(r.CallID, errQueueFull)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ type RPCFilter interface {
 
 // NewTransport returns a new transport for a shard, which passes incoming requests to Raft through out. The filter may
 // be nil. The caller must call Run.
-func (n *Net) Transport(shard uint16, out chan raft.RPC, filter RPCFilter) *Transport {
+func (n *Net) NewTransport(shard uint16, out chan raft.RPC, filter RPCFilter) *Transport {
 	t := &Transport{
 		net: n, shard: shard, consumer: out, filter: filter,
 		queue: make(chan incomingRequest, maxQueuedRequests), responses: make(chan raft.RPCResponse, 1),

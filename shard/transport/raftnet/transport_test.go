@@ -177,7 +177,7 @@ func TestRPCFilter(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			g := &oddIndexFilter{t: t}
-			to := b.Transport(1, make(chan raft.RPC), g)
+			to := b.NewTransport(1, make(chan raft.RPC), g)
 			b.done.Go(to.Run)
 			synctest.Wait()
 			go func() {
