@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"net/http"
 	"reflect"
-	"sync"
 	"time"
 
 	"stockade/internal/trace"
@@ -33,13 +32,10 @@ type call struct {
 	copiedHead eventloop.Request // head points here when net/http serves the request.
 }
 
-// callPool holds calls and their buffers for reuse.
-var callPool sync.Pool
-
 // newCall takes a call from the pool, or creates one. It counts the request as in flight.
 func newCall(a *portHandler) *call {
 	a.Metrics.inFlight.Inc()
-	c, ok := callPool.Get().(*call)
+	c, ok := a.callPool.Get().(*call)
 	if !ok {
 		c = &call{request: request{body: new(bytes.Buffer), decoder: new(input.Decoder)}}
 		c.initAsyncCallbacks()
@@ -76,7 +72,7 @@ func (c *call) release() {
 	c.inFlight = router.PendingRequest{}
 	c.copiedHead.Clear()
 	c.principal, c.record = principal{}, requestRecord{}
-	callPool.Put(c)
+	c.callPool.Put(c)
 }
 
 // withBody returns a handler that decodes the request body into a B, validates the request and calls handle. Use

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strconv"
+	"sync"
 	"time"
 
 	"stockade/allocator"
@@ -29,6 +30,7 @@ type portHandler struct {
 	routes      *routeTable
 	idSalt      allocator.IDSalt
 	originGuard *http.CrossOriginProtection
+	callPool    sync.Pool // callPool holds calls and their buffers for reuse.
 
 	portName  string       // portName is "data port" or "admin port", for error messages.
 	otherPort *portHandler // otherPort is nil in some tests.
