@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Plants one known bug after the other in a copy of HEAD, and runs the test that must catch
-# it. With an argument: only bugs whose description has this text. Fails when a bug
-# survives, when its line is no longer there once, and when its test fails without it too.
+# Injects known bugs into a copy of HEAD, one at a time, and runs the test that must catch each.
+# An argument selects the bugs whose description contains that text. The script fails if a bug
+# survives, if the text to replace does not occur exactly once, or if the test also fails without the bug.
 set -euo pipefail
 GO=${GO:-go}
 only=${1:-}
@@ -53,15 +53,15 @@ model=(./allocator/ledger '(TestModel|TestScripts|TestPrecedence|TestReservePrec
 
 # The stock of one shard.
 plant "the last unit is sold twice" allocator/ledger/reserve.go \
-	'case p.Quantity <= b.accounts[accountAvailable]:' 'case p.Quantity <= b.accounts[accountAvailable]+1:' "${protocol[@]}"
+	'case line.Quantity <= b.accounts[accountAvailable]:' 'case line.Quantity <= b.accounts[accountAvailable]+1:' "${protocol[@]}"
 plant "a retry reserves stock again" allocator/ledger/reserve.go \
-	'if seen {' 'if seen && v.KeyTime != 0 {' "${protocol[@]}"
-plant "a key reused with a different body replays the first response" allocator/ledger/reserve.go \
-	'r.Body != v.Body || ' '' "${model[@]}"
+	'if seen {' 'if seen && cmd.KeyTime != 0 {' "${protocol[@]}"
+plant "a key reused with a different body replays the first response" allocator/ledger/reserve_replay.go \
+	'r.Fingerprint != cmd.Fingerprint || ' '' "${model[@]}"
 plant "a buyer gets one unit more than the limit" allocator/ledger/reserve.go \
-	'> b.policy.MaxPerBuyer' '> b.policy.MaxPerBuyer+1' "${model[@]}"
-plant "a canceled reservation does not release its units" allocator/ledger/finish.go \
-	's.putBackAll(h)' '' "${model[@]}"
+	'total > b.policy.MaxPerBuyer' 'total > b.policy.MaxPerBuyer+1' "${model[@]}"
+plant "a canceled reservation does not release its units" allocator/ledger/confirm_cancel.go \
+	's.releaseAllUnits(h)' '' "${model[@]}"
 plant "a reservation expires a millisecond early" allocator/ledger/expiry.go \
 	'NextExpiry()
 		if !ok || at > s.clock.now {' 'NextExpiry()
@@ -69,52 +69,52 @@ plant "a reservation expires a millisecond early" allocator/ledger/expiry.go \
 
 # Units that move between shards.
 plant "a transfer is applied twice" allocator/ledger/transfer.go \
-	'if v.First+uint64(i) <= last {' 'if false {' "${protocol[@]}"
+	'if cmd.FirstSeq+uint64(i) <= last {' 'if false {' "${protocol[@]}"
 plant "a snapshot loses the record of received transfers" allocator/ledger/snapshot_read.go \
-	's.received[i] = r.UpTo(allocator.MaxSeq, "message number")' 's.received[i] = 0 * r.UpTo(allocator.MaxSeq, "message number")' "${protocol[@]}"
+	's.lastReceivedSeq[i] = r.' 's.lastReceivedSeq[i] = 0 * r.' "${protocol[@]}"
 plant "an old policy overwrites a newer one" allocator/ledger/transfer.go \
 	'&& policy.Version > b.policy.Version' '&& policy.Version != b.policy.Version' "${model[@]}"
 plant "units in transit are not counted" allocator/cut.go \
 	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
-plant "a transfer that timed out is not retried" shard/leader/outbox/delivery.go \
-	'r.taken = true, r.acked' 'r.taken = true, r.sent' "${protocol[@]}"
+plant "a transfer that timed out is not retried" shard/leader/outbox/sender.go \
+	'dest.deliveredThrough = dest.ackedThrough' 'dest.deliveredThrough = dest.sentThrough' "${protocol[@]}"
 plant "the newer of two competing requests keeps its units" shard/leader/waitqueue/claims.go \
-	'cmp.Compare(d.home, asker)) < 0' 'cmp.Compare(d.home, asker)) > 0' ./shard/leader/waitqueue Test
+	'cmp.Compare(s.home, requester)) < 0' 'cmp.Compare(s.home, requester)) > 0' ./shard/leader/waitqueue Test
 plant "stale stock levels justify a rejection" allocator/cut.go \
 	'const MaxCutAge = 50' 'const MaxCutAge = 50_000' ./shard/levels TestLevels
 plant "after shard activation, the old home shard still accepts some moved keys" allocator/ledger/reserve.go \
-	'if s.moved(&v.Key, &v.Buyer) {' 'if s.moved(&v.Key, &v.Buyer) && v.Key[9]%4 != 1 {' "${protocol[@]}"
-plant "the new home shard does not consult the old one" shard/leader/waitqueue/moved.go \
-	'!former(func(st *ledger.State) { stays, _ = st.Decides(command) }) || stays' 'stays = former == nil; stays' "${protocol[@]}"
+	's.belongsToOtherHome(&cmd.Key, &cmd.Buyer)' 's.belongsToOtherHome(&cmd.Key, &cmd.Buyer) && cmd.Key[9]%4 != 1' "${protocol[@]}"
+plant "the new home shard does not consult the old one" shard/leader/waitqueue/split.go \
+	'!hasReplica || staysAtShard0' '!hasReplica && !staysAtShard0' "${protocol[@]}"
 plant "after shard activation, a SKU's additional shards are not reported" allocator/ledger/read.go \
-	'shards: s.homes, known: true' 'shards: s.cfg.InUse, known: true' "${protocol[@]}"
+	'shards: s.numHomeShards, hasBucket: true' 'shards: s.cfg.InUse, hasBucket: true' "${protocol[@]}"
 plant "a moved buyer can reserve at the old home shard again" allocator/ledger/reserve.go \
-	' || s.moved(&allocator.Key{}, buyer)' '' "${protocol[@]}"
+	' || s.belongsToOtherHome(&allocator.Key{}, buyer)' '' "${protocol[@]}"
 
 # Raft and time.
 plant "a strong read does not wait for committed entries to be applied" shard/raftgroup/barrier.go \
 	'b.raft.Barrier(acceptTimeout).Error()' 'b.raft.VerifyLeader().Error()' ./shard 'TestBarrierMeansApplied$'
 plant "a new leader serves requests before it has applied earlier entries" shard/leadership.go \
 	'if err := r.group.Barrier(ctx); err != nil {' 'if err := ctx.Err(); err != nil {' ./shard 'TestBarrierMeansApplied$'
-plant "a follower treats its own uncommitted entries as committed" shard/raftgroup/gate.go \
+plant "a follower treats its own uncommitted entries as committed" shard/raftgroup/rpc_filter.go \
 	'req.LeaderCommitIndex = min(' '_ = min(' ./shard/raftgroup 'TestOnlySharedEntriesAreCommitted$'
 plant "log time follows any jump of the wall clock" raftfsm/clock.go \
-	'max(0, min(ahead, ppm(at-c.at, maxSlew)))' 'max(0, ahead)' ./raftfsm TestClock
-plant "new directory entries are not fsynced" internal/atomicfile/durable.go \
-	'return platform.SyncDir(above)' 'return nil' ./shard 'TestPowerLoss$'
+	'max(0, min(ahead, ppm(at-c.baseMonotonic, maxSlewPPM)))' 'max(0, ahead)' ./raftfsm TestClock
+plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go \
+	'return platform.SyncDir(parent)' 'return nil' ./shard 'TestPowerLoss$'
 
 # Pre-orders and products.
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
-	'max(sold, m.Ready) < s.at' 'sold < s.at' ./allocator/ledger 'TestDays$'
-plant "lines of one cart are not summed for a shared limit" allocator/ledger/group.go \
-	'l.beside += all[i].Quantity' 'l.beside += 0' ./allocator/ledger 'TestDays$'
+	'max(soldAt, progress.ReadyAt) < s.at' 'soldAt < s.at' ./allocator/ledger 'TestDays$'
+plant "lines of one cart are not summed for a shared limit" allocator/ledger/limit_group.go \
+	'l.groupUnitsInOtherLines += all[i].Quantity' 'l.groupUnitsInOtherLines += 0' ./allocator/ledger 'TestDays$'
 plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
-	'm.All, m.Ready = false, max(s.clock.now, 1)' 'm.All, m.Ready = false, 0' ./allocator/ledger 'TestDays$'
+	'm.ReadyAt = max(s.clock.now, 1)' 'm.ReadyAt = 0' ./allocator/ledger 'TestDays$'
 
 # Overload.
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
-	'% flowCount)' '% 1)' ./raftfsm '(TestCrowdDelaysNobodyElse|TestFlows)$'
+	'% flowCount)' '% 1)' ./raftfsm '(TestHotSKUDoesNotDelayOthers|TestFlows)$'
 plant "reads can use up a router's entire request capacity" router/admission.go \
-	'aRead        rank = 2' 'aRead        rank = math.MaxInt64' ./router 'TestReadsAreRefusedFirst$'
+	'priorityRead        priority = 2' 'priorityRead        priority = math.MaxInt64' ./router 'TestReadsAreRejectedFirst$'
 
 exit $bad

@@ -111,7 +111,7 @@ func TestBundleRules(t *testing.T) {
 		}
 	}
 	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUHasComponents) {
-		t.Errorf("restocking a bundle returned %v, want CodeSKUComposed", err)
+		t.Errorf("restocking a bundle returned %v, want CodeSKUHasComponents", err)
 	}
 	got, err := r.PatchSKU(t.Context(), "bundle", 0, func(p *api.PatchSKURequest) error { p.MaxPerReservation = 1; return nil })
 	if err != nil || got.Version != 2 {
