@@ -1,4 +1,4 @@
-# What the linter checks. What it has no rule for is in the root's tidy_test.go.
+# The configuration of golangci-lint. tidy_test.go checks the rules for which there is no linter.
 version: "2"
 
 run:
@@ -7,101 +7,101 @@ run:
 linters:
   default: none
   enable:
-    # Mistakes.
-    - bodyclose      # an HTTP answer's body left open leaks its connection
-    - copyloopvar    # copies that Go 1.22 made needless
-    - durationcheck  # duration times duration
-    - errcheck       # a dropped error on the way to the disk is a lost promise
+    # Likely bugs.
+    - bodyclose      # an unclosed response body leaks its connection
+    - copyloopvar    # copies of loop variables, which Go 1.22 and later do not need
+    - durationcheck  # a duration multiplied by a duration
+    - errcheck       # an ignored write error can lose acknowledged data
     - errorlint      # errors are compared with errors.Is, never by text or by ==
-    - exhaustive     # for switches that ask for it with //exhaustive:enforce
+    - exhaustive     # only for switches that are marked with //exhaustive:enforce
     - fatcontext     # contexts nested in loops
-    - gocritic       # its diagnostics only
+    - gocritic       # only its default checks
     - govet
     - ineffassign
-    - makezero       # append to a slice made with a length
-    - nilerr         # returns nil although err is not
-    - noctx          # requests that can't be cancelled
+    - makezero       # append to a slice that was created with a nonzero length
+    - nilerr         # returning nil although err is not nil
+    - noctx          # requests that cannot be canceled
     - rowserrcheck
     - staticcheck
     - unused
     - wastedassign
-    # What packages may import, and how large things may be.
-    - depguard       # of the state machine: see allocator/imports_test.go
+    # Allowed imports and the length of functions.
+    - depguard       # allocator/imports_test.go checks the imports of the state machine
     - funlen
-    # Style that helps a reader.
-    - forbidigo      # output that goes round the logger
-    - godox          # marks of unfinished work
+    # Readability.
+    - forbidigo      # output that bypasses the logger
+    - godox          # comments that mark unfinished work
     - misspell
     - nakedret
-    - nolintlint     # a nolint names its linter and its reason
+    - nolintlint     # a nolint comment must name its linter and its reason
     - revive
-    - sloglint       # attributes are not mixed; keys are snake_case
+    - sloglint       # one style of attributes per call, and snake_case keys
     - unconvert
     - unparam
     - usestdlibvars
   settings:
     misspell:
-      ignore-rules: [quantite] # French, in stock files
+      ignore-rules: [quantite] # A French column heading in stock files.
     depguard:
       rules:
         planners:
           files: ["**/shard/leader/*/*.go", "**/shard/cluster/placement/*.go", "!$test"]
           deny:
-            - {pkg: os, desc: "planners are simulated, so they are pure"}
-            - {pkg: net, desc: "planners are simulated, so they are pure"}
-            - {pkg: syscall, desc: "planners are simulated, so they are pure"}
-            - {pkg: log, desc: "planners are pure: their caller logs"}
-            - {pkg: github.com, desc: planners have no libraries}
-            - {pkg: google.golang.org, desc: planners have no libraries}
+            - {pkg: os, desc: "planners must do no I/O, so that tests can simulate them"}
+            - {pkg: net, desc: "planners must do no I/O, so that tests can simulate them"}
+            - {pkg: syscall, desc: "planners must do no I/O, so that tests can simulate them"}
+            - {pkg: log, desc: "planners must do no I/O; log in the caller"}
+            - {pkg: github.com, desc: planners must not use third-party libraries}
+            - {pkg: google.golang.org, desc: planners must not use third-party libraries}
         only-nodes:
-          files: ["**/router/**/*.go", "**/bench/*.go", "**/shard/cluster/gossip/*.go", "**/shard/shardrpc/*.go", "**/shard/levels/*.go", "**/shard/transport/peernet/*.go", "**/shard/transport/peerport/*.go", "**/shard/cluster/clusterconfig/*.go", "!**/router/history/*.go", "!$test"]
+          files: ["**/router/*.go", "**/router/**/*.go", "**/cmd/stockade/sink/*.go", "**/bench/*.go", "**/shard/cluster/gossip/*.go", "**/shard/shardrpc/*.go", "**/shard/levels/*.go", "**/shard/transport/peernet/*.go", "**/shard/transport/peerport/*.go", "**/shard/cluster/clusterconfig/*.go", "!**/router/history/*.go", "!$test"]
           deny:
-            - {pkg: github.com/hashicorp/raft, desc: consensus is the node's business}
-            - {pkg: go.etcd.io/bbolt, desc: only a node has a disk}
-            - {pkg: stockade/raftfsm$, desc: "routers know nodes by shard/shardrpc"}
-            - {pkg: stockade/shard$, desc: "routers know nodes by shard/shardrpc"}
+            - {pkg: github.com/hashicorp/raft, desc: only a node runs Raft}
+            - {pkg: go.etcd.io/bbolt, desc: only a node stores data on disk}
+            - {pkg: stockade/raftfsm$, desc: "routers reach nodes only through shard/shardrpc"}
+            - {pkg: stockade/shard$, desc: "routers reach nodes only through shard/shardrpc"}
         storage:
           files: ["**/shard/storage/wal/*.go", "**/shard/storage/snapshots/*.go", "**/internal/atomicfile/*.go", "!$test"]
           deny:
-            - {pkg: stockade/allocator, desc: "storage keeps bytes; raftfsm knows what they mean"}
-            - {pkg: stockade/raftfsm, desc: "storage keeps bytes; raftfsm knows what they mean"}
+            - {pkg: stockade/allocator, desc: "storage packages store bytes, which only raftfsm interprets"}
+            - {pkg: stockade/raftfsm, desc: "storage packages store bytes, which only raftfsm interprets"}
         routers-have-no-stock:
-          files: ["**/router/**/*.go", "!**/internal/testutil/fakeshards/*.go", "!$test"]
+          files: ["**/router/*.go", "**/router/**/*.go", "**/cmd/stockade/sink/*.go", "!$test"]
           deny:
-            - {pkg: stockade/allocator/ledger, desc: "only replicas have a state; routers send commands"}
+            - {pkg: stockade/allocator/ledger, desc: "only replicas have a ledger; routers send commands"}
         only-membership:
           files: ["**/*.go", "!**/shard/cluster/gossip/*.go", "!$test"]
           deny:
-            - {pkg: github.com/hashicorp/memberlist, desc: who is a member is found out in shard/cluster/gossip}
+            - {pkg: github.com/hashicorp/memberlist, desc: only shard/cluster/gossip may use memberlist}
         clients:
-          list-mode: lax  # what is allowed is an exception
+          list-mode: lax  # The allow list contains the exceptions to the deny list.
           files: ["**/router/client/*.go", "**/router/api/*.go", "!$test"]
           allow: [stockade/router/api]
           deny:
-            - {pkg: stockade, desc: "programs that import the client get nothing of the server"}
+            - {pkg: stockade, desc: "the client must not depend on the server's packages"}
     forbidigo:
       forbid:
         - {pattern: '^(fmt\.Print(f|ln)?|print|println)$', msg: "log it, or write to the given writer"}
     funlen:
-      lines: 150  # catches only runaway functions, so that packing lines never pays
+      lines: 150  # The limit is high, so that it gives no reason to write dense code.
       statements: -1
     godox:
       keywords: [TODO, FIXME, XXX, HACK]
     errcheck:
       exclude-functions:
-        # The answer is on its way already; a client that left can't be told.
+        # A failed write means that the client has disconnected, so the error cannot be reported to it.
         - (net/http.ResponseWriter).Write
-        # Text for people and hashes; what must arrive is not written with fmt.
+        # These write only to hashes and to output for people. Durable data is not written with fmt.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
-        # Nothing was written through these that an error could be about.
+        # Closing a listener cannot lose data.
         - (net.Listener).Close
     exhaustive:
       explicit-exhaustive: true
     gocritic:
       disabled-checks:
-        - ifElseChain   # a switch is not always the better reading
+        - ifElseChain   # A switch is not always easier to read.
         - singleCaseSwitch
     govet:
       enable:
@@ -132,7 +132,7 @@ linters:
         - name: errorf
         - name: exported
         - name: file-length-limit
-          arguments: [{max: 1000}]  # split a file by its jobs, long before this limit
+          arguments: [{max: 1000}]  # Split a file by topic long before it reaches this limit.
         - name: increment-decrement
         - name: indent-error-flow
         - name: package-comments
@@ -151,32 +151,32 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000  # package comments, and comments on what is exported: revive's rules
-        - -ST1003  # names: revive's rules
-        - -ST1020  # the form of comments is the writer's
+        - -ST1000  # revive checks package comments.
+        - -ST1003  # The style of names is not enforced.
+        - -ST1020  # revive checks that a doc comment starts with the name (also ST1021 and ST1022).
         - -ST1021
         - -ST1022
-        - -QF1001  # De Morgan: taste
-        - -QF1008  # naming the embedded field can help a reader
+        - -QF1001  # Applying De Morgan's law is a matter of taste.
+        - -QF1008  # Naming an embedded field can help the reader.
   exclusions:
     generated: strict
     rules:
       - path: _test\.go
-        linters: [funlen, forbidigo]  # tables may be long; examples print
+        linters: [funlen, forbidigo]  # Test tables can be long, and examples print their output.
       - path: _test\.go
         linters: [revive]
         text: ^(argument-limit|exported|file-length-limit)
       - linters: [revive]
-        text: should be of the form|stutters  # the form of comments is the writer's
+        text: stutters  # A name may repeat its package's name.
       - path: ^cmd/
         linters: [revive]
-        text: ^exported  # nobody imports a program
+        text: ^exported  # The program's packages have no outside users.
       - path: shard/storage/snapshots/store\.go
         linters: [revive]
-        text: ^argument-limit  # the signature is that of raft.SnapshotStore
+        text: ^argument-limit  # raft.SnapshotStore defines the signature.
       - path: _test\.go
         linters:
-          - bodyclose   # tests close bodies in helpers the linter does not see through
+          - bodyclose   # Tests close bodies in helpers, which the linter does not follow.
           - noctx
           - unparam
       - path: _test\.go
@@ -184,12 +184,12 @@ linters:
         source: (Close|Shutdown|Stop|Write|Remove|RemoveAll)\(
       - path: _test\.go
         linters: [revive]
-        text: ^(unused-parameter|defer)  # tables of functions; loops that end with the test
+        text: ^(unused-parameter|defer)  # Tests have tables of functions, and loops that end with the test.
       - path: _test\.go
         linters: [staticcheck]
-        text: SA1004  # one nanosecond of virtual time
+        text: SA1004  # Tests sleep for one nanosecond of virtual time.
       - linters: [noctx]
-        text: net\.Listen must not be called  # opening a port does not block
+        text: net\.Listen must not be called  # Opening a port does not block.
 
 formatters:
   enable:

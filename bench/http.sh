@@ -56,22 +56,23 @@ end
 LUA
 case $mode in reserve | flood) script=reserve ;; *) script=$mode ;; esac
 
-# run URL CONNECTIONS: requests a second, p50, p99 and answers that were not 2xx.
+# run URL CONNECTIONS prints the requests per second, p50, p99 and the number of non-2xx responses.
 run() {
   wrk -t1 -c"$2" -d"${each}s" --latency -s "$work/$script.lua" "$1/v1/reservations" | awk '
     /50%/ {p50 = $2} /99%/ {p99 = $2} /Requests\/sec/ {rate = $2} /Non-2xx/ {bad = $NF}
     END {print rate, p50, p99, bad + 0}'
 }
 
-# stats FILE: median, least and most of the first column, median-ish latencies.
+# stats FILE prints the median, minimum and maximum rate, the latencies of the round with the median rate, and the
+# total number of non-2xx responses.
 stats() { sort -n "$1" | awk '{r[NR] = $1; p50[NR] = $2; p99[NR] = $3; bad += $4}
   END {m = int((NR + 1) / 2); printf "%.0f %.0f %.0f %s %s %d\n", r[m], r[1], r[NR], p50[m], p99[m], bad}'; }
 
-# memory of the cluster's process, in MiB
+# memory prints the resident memory of the cluster's process, in MiB.
 memory() { awk '/VmRSS/ {print int($2 / 1024)}' "/proc/$dev/status"; }
 
 if [ "$mode" = flood ]; then
-  # The flood has its own connections; what counts is what it leaves to the sale.
+  # The flood has its own connections. The result is the rate of reservations while the flood runs.
   compare() {
     run "$sell" "$1" >>"$work/nothing"
     wrk -t1 -c"$flood" -d"$((each + 1))s" -s "$work/made-up.lua" "$sell/v1/reservations" >"$work/flood.out" &
@@ -88,7 +89,8 @@ else
 fi
 case $mode in flood) other="without the flood" what="with the flood" ;; refuse*) other="no-op handler" what=$mode ;; *) other="no-op handler" what=reservations ;; esac
 
-# What the answers are is asked of the router afterwards: wrk only knows "not 2xx".
+# outcomes prints the number of responses for each code. It reads the router's metrics, because wrk counts only
+# non-2xx responses.
 outcomes() {
   curl -s "$ops/metrics" | sed -n 's/^stockade_http_requests_total{code="\([^"]*\)",operation="reserve",status="[0-9]*"} \(.*\)/\1 \2/p' | tr '\n' ' '
 }
