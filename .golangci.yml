@@ -166,6 +166,9 @@ linters:
       - path: _test\.go
         linters: [revive]
         text: ^(argument-limit|exported|file-length-limit)
+      - path: ^internal/testutil/
+        linters: [revive]
+        text: ^argument-limit  # Shared test helpers follow the rule for tests.
       - linters: [revive]
         text: stutters  # A name may repeat its package's name.
       - path: ^cmd/

@@ -77,7 +77,7 @@ const (
 	eventKindCount
 )
 
-// Event is a change of a reservation or of a SKU's stock or policy.
+// Event reports a change or a snapshot of a reservation or SKU, or the erasure of a buyer.
 type Event struct {
 	Kind        EventKind
 	At          Millis      // The log time of the change.

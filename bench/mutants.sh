@@ -93,7 +93,7 @@ plant "a moved buyer can reserve at the old home shard again" allocator/ledger/r
 
 # Raft and time.
 plant "a strong read does not wait for committed entries to be applied" shard/raftgroup/barrier.go \
-	'b.raft.Barrier(acceptTimeout).Error()' 'b.raft.VerifyLeader().Error()' ./shard 'TestBarrierMeansApplied$'
+	'b.raft.Barrier(raftEnqueueTimeout).Error()' 'b.raft.VerifyLeader().Error()' ./shard 'TestBarrierMeansApplied$'
 plant "a new leader serves requests before it has applied earlier entries" shard/leadership.go \
 	'if err := r.group.Barrier(ctx); err != nil {' 'if err := ctx.Err(); err != nil {' ./shard 'TestBarrierMeansApplied$'
 plant "a follower treats its own uncommitted entries as committed" shard/raftgroup/rpc_filter.go \

@@ -146,7 +146,7 @@ type failStopFSM struct {
 	group *Group
 }
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. On an error it fails the WAL, which stops the node, and still returns nil.
 func (f failStopFSM) Restore(content io.ReadCloser) error {
 	err := f.FSM.Restore(content)
 	if err != nil && !errors.Is(err, format.ErrUnknown) {

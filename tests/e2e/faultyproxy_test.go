@@ -250,7 +250,9 @@ func captureWebhook(t *testing.T, node *process) *webhook {
 	select {
 	case h := <-posted:
 		_ = events.Process.Signal(syscall.SIGTERM) // The process may have exited already.
-		<-ended
+		if err := <-ended; err != nil {
+			t.Logf("stockade events ended with %v after SIGTERM", err)
+		}
 		return h
 	case err := <-ended:
 		t.Fatalf("stockade events exited before it posted an event: %v", err)

@@ -511,11 +511,11 @@ func countRejections(t *testing.T, p *testMember) float64 {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for n := count(); sleep.For(ctx, 200*time.Millisecond); {
-		if next := count(); next > 0 && next == n {
+		next := count()
+		if next > 0 && next == n {
 			return n
-		} else {
-			n = next
 		}
+		n = next
 		if ctx.Err() != nil {
 			break
 		}
