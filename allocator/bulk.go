@@ -60,7 +60,7 @@ type BulkJobPage struct {
 }
 
 // SealKey resolves the unknown outcome of a Restock, an Adjust or a PutSKU at the SKU's anchor. If a command with
-// the key was applied, Result.Through is the time at which that happened. Otherwise, Result.Through is zero and the
+// the key was applied, Result.SeqPartsOrTime is the time at which that happened. Otherwise, that field is zero and the
 // key can no longer be used, so that a delayed command has no effect.
 type SealKey struct {
 	Key Key

@@ -336,7 +336,7 @@ type EraseBuyer struct {
 	Buyer   BuyerHash
 	BuyerID string
 	Part    uint64 // The part to process, from zero. The last part emits an event.
-	// Parts is the number of parts. The first command passes zero and receives the number in Result.Through.
+	// Parts is the number of parts. The first command passes zero and receives the number in Result.SeqPartsOrTime.
 	Parts uint64
 }
 

@@ -146,7 +146,7 @@ func (c Cut) Reserved() (sum Quantity) {
 	return sum
 }
 
-// InTransitMessage returns the units that have been sent but not yet received.
+// InTransit returns the units that have been sent but not yet received.
 func (c Cut) InTransit() (sum Quantity) {
 	if !c.IsComplete(len(c)) {
 		return 0
@@ -186,8 +186,8 @@ func (c Cut) OnHand() Quantity {
 
 // Reconciliation is the result of checking that no unit of a SKU was lost or duplicated.
 type Reconciliation struct {
-	// Exact is true if the reports fit together. Otherwise, Pairs and the totals are meaningless, and the caller
-	// should fetch the reports again.
+	// Exact is true if the reports fit together. Otherwise, TransferBalances and the totals are meaningless, and
+	// the caller should fetch the reports again.
 	Exact bool
 	// Balanced is true if the cut is exact and all sums match.
 	Balanced bool

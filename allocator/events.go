@@ -57,11 +57,11 @@ const (
 	EventOffered
 	// EventLeftWaitlist means that a waitlist entry ended without an offer.
 	EventLeftWaitlist
-	// EventSKULow means that a SKU's unsold stock fell to Policy.LowAt or below. Change is the remaining stock.
+	// EventSKULow means that a SKU's unsold stock fell to Policy.LowAt or below. Units is the remaining stock.
 	EventSKULow
 	// EventSKUSoldOut means that the last unit of a SKU was sold.
 	EventSKUSoldOut
-	// EventSKUBackInStock means that a sold-out SKU has units again. Change is the number of units.
+	// EventSKUBackInStock means that a sold-out SKU has units again. Units is the number of units.
 	EventSKUBackInStock
 	// EventBuyerErased means that a buyer's identity was erased, and that consumers should erase it too. Its
 	// Reservation contains only the BuyerID.
@@ -93,7 +93,7 @@ type eventClass uint8
 const (
 	classReservation eventClass = iota + 1 // The event contains a Result with a reservation.
 	classSKU                               // The event contains a SKU.
-	classOnHand                            // The event contains a SKU, and Change is the change of its stock on hand.
+	classOnHand                            // The event contains a SKU, and Units is the change of its stock on hand.
 )
 
 // eventClasses must list every kind.
@@ -141,7 +141,7 @@ func (k EventKind) class() eventClass {
 // IsSKUEvent reports whether the event describes a SKU instead of a reservation.
 func (k EventKind) IsSKUEvent() bool { return k.class() == classSKU || k.class() == classOnHand }
 
-// ChangesOnHand reports whether the event's Change is a change of the stock on hand of an existing SKU.
+// ChangesOnHand reports whether the Units field of the event is a change of the stock on hand of an existing SKU.
 func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHand }
 
 // ErrMalformedEvent is wrapped with a reason when bytes cannot be decoded as events.

@@ -14,30 +14,30 @@ const (
 	// MessageBackorderUnitsFormat4 transfers units that can be backordered but are not in stock. From format 5 on,
 	// MessageBackorderUnits replaces it.
 	MessageBackorderUnitsFormat4
-	// MessageWaitlisted reports to a SKU's anchor that the reservation in Ticket has joined the waitlist. A
-	// Quantity of zero means that the reservation has left the waitlist.
+	// MessageWaitlisted reports to a SKU's anchor that the reservation in ReservationSeqOrTime has joined the waitlist.
+	// A Quantity of zero means that the reservation has left the waitlist.
 	MessageWaitlisted
-	// MessageWaitlistOffer transfers units for the waitlist entry in Ticket. A Quantity of zero means that the
-	// entry will never get an offer.
+	// MessageWaitlistOffer transfers units for the waitlist entry in ReservationSeqOrTime. A Quantity of zero means
+	// that the entry will never get an offer.
 	MessageWaitlistOffer
 	// MessageStockMoved transfers units that were moved from SourceSKU. They move back at BackAt if that is not
 	// zero, or immediately if the target SKU has been deleted.
 	MessageStockMoved
-	// MessageShippedAt is MessageShipped with the time of the shipment in Ticket.
+	// MessageShippedAt is MessageShipped with the time of the shipment in ReservationSeqOrTime.
 	MessageShippedAt
 	// MessageBackorderUnits transfers units that are not in stock and that the anchor includes in its backorder
 	// total. This kind and the following ones exist since format 5.
 	MessageBackorderUnits
 	// MessageBackorderOffer is MessageWaitlistOffer for units that are not in stock.
 	MessageBackorderOffer
-	// MessageBackorderReserved reports to a SKU's anchor that the reservation in Ticket has reserved backordered
-	// units.
+	// MessageBackorderReserved reports to a SKU's anchor that the reservation in ReservationSeqOrTime has reserved
+	// backordered units.
 	MessageBackorderReserved
-	// MessageBackorderSold reports to a SKU's anchor that the reservation in Ticket was confirmed with backordered
-	// units.
+	// MessageBackorderSold reports to a SKU's anchor that the reservation in ReservationSeqOrTime was confirmed with
+	// backordered units.
 	MessageBackorderSold
-	// MessageBackorderFilled reports from the anchor that Quantity backordered units of the reservation in Ticket
-	// have arrived.
+	// MessageBackorderFilled reports from the anchor that Quantity backordered units of the reservation in
+	// ReservationSeqOrTime have arrived.
 	MessageBackorderFilled
 	// MessageBackorderTotalChanged changes the anchor's backorder total by Quantity. The total counts the units
 	// that the anchor has issued although they are not in stock.
@@ -47,7 +47,8 @@ const (
 	MessageFreed
 	// MessageFreedBackorder is MessageBackorderUnits for units that a reservation has just released.
 	MessageFreedBackorder
-	// MessageReturned is MessageUnits for shipped units that were returned. Its Ticket is the time of the return.
+	// MessageReturned is MessageUnits for shipped units that were returned. Its ReservationSeqOrTime is the time of the
+	// return.
 	MessageReturned
 
 	messageKindCount
@@ -100,8 +101,8 @@ type Message struct {
 	Quantity Quantity
 	// Policy is the sender's policy at the time of sending. A notification carries only its Incarnation.
 	Policy Policy
-	// Ticket is normally the sequence number of a reservation. For MessageStockMoved it is the Policy.Incarnation
-	// of SourceSKU. For MessageShippedAt and MessageReturned it is a time.
+	// ReservationSeqOrTime is normally the sequence number of a reservation. For MessageStockMoved it is the
+	// Policy.Incarnation of SourceSKU. For MessageShippedAt and MessageReturned it is a time.
 	Ticket    uint64
 	SourceSKU SKU
 	BackAt    Millis

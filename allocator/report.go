@@ -167,7 +167,7 @@ type CountedStock struct {
 	At    Millis   `json:"At"`
 }
 
-// WatchedSKUStock contains one shard's stock levels of a SKU that has its own metric series. See Policy.Watch.
+// WatchedSKUStock contains one shard's stock levels of a SKU that has its own metric series. See Policy.HasOwnMetrics.
 type WatchedSKUStock struct {
 	SKU                                                    SKU
 	Available, Reserved, Committed, SafetyStock, InTransit Quantity

@@ -214,7 +214,7 @@ type Result struct {
 	// Version is the SKU's policy version after a PutSKU, SetPaused, DeleteSKU, Restock, Adjust, InventoryCount or
 	// MoveStock.
 	Version uint64
-	// InternalChanges is the policy's field of that name. It is set only together with Version. Since format 6.
+	// InternalChanges is the policy's field of that name. It is set only together with PolicyVersion. Since format 6.
 	InternalChanges uint64
 	// Created is true if a PutSKU created the SKU.
 	Created bool

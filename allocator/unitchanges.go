@@ -9,7 +9,7 @@ import (
 //
 // The changes explain the stock levels completely:
 //
-//	change of reserved  = Reserved + SetAside - Sold - Released
+//	change of reserved  = Reserved + WaitlistSetAsideDelta - Sold - Released
 //	change of committed = Sold - RemovedFromCommitted
 //
 // A late confirm and an exchange sell available units directly. Such units count as both Reserved and Sold.

@@ -8,7 +8,7 @@ package container
 // is split. An insertion therefore moves at most segmentSlots entries, regardless of the size of the index.
 // Segments are never merged, because the next flash sale may need them again.
 type Index struct {
-	directory []uint32 // Maps the top bits of a hash to a segment. It has 1<<depth entries.
+	directory []uint32 // Maps the top bits of a hash to a segment. It has 1<<directoryDepth entries.
 	segments  []segment
 	depth     uint
 	count     int

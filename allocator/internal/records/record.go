@@ -20,7 +20,7 @@ type Record struct {
 	TTL              uint32           // The originally granted TTL in milliseconds, for replays.
 	textOffset       uint32           // The offset of the record's texts in the page's text.
 	FirstLine        RecordLine
-	extraLinesOffset uint16 // The index of the second line in the page's lines.
+	extraLinesOffset uint16 // The index of the second line in the page's extraLines.
 	LineCount        uint8
 	Status           allocator.Status // Zero for an operation.
 	buyerIDLen       uint8            // The length of the buyer ID.
