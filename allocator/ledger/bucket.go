@@ -26,8 +26,8 @@ const (
 // bucket is the part of one SKU's stock that this shard owns. It has no
 // pointers, so the garbage collector never scans it.
 //
-// Invariant: the accounts and the transfer and shipment totals are not negative, and deposited + adjusted +
-// received == the sum of all accounts + sent + shipped.
+// Invariant: the accounts and the transfer and shipment totals are not negative, and initialAndRestocked +
+// netAdjustments + receivedFromPeers == the sum of all accounts + sentToPeers + shipped.
 type bucket struct {
 	policy    allocator.Policy
 	accounts  [numAccounts]allocator.Quantity
@@ -37,7 +37,7 @@ type bucket struct {
 	adjusted        allocator.Quantity
 	received        allocator.Quantity // The total received from other shards.
 	sent            allocator.Quantity // The total sent to other shards.
-	inTransit       allocator.Quantity // The part of sent that is still in outboxes.
+	inTransit       allocator.Quantity // The part of sentToPeers that is still in outboxes.
 	purgedCommitted allocator.Quantity // The committed units whose sales have neither a record nor a receipt.
 
 	// Shipped units are net of returns. See ship.go.

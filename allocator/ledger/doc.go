@@ -19,7 +19,7 @@
 //   - A ticket is the position of a reservation in a backorder queue or a waitlist at the anchor.
 //   - A name that ends in Ref holds an index plus one, so that zero means none.
 //
-// A State is not safe for concurrent use. Its owner serializes Begin and Apply, and excludes readers while they
+// A State is not safe for concurrent use. Its owner serializes BeginBatch and Apply, and excludes readers while they
 // run. Other goroutines can read a frozen View without a lock. Start reading at State.Apply in state.go, and see
 // ../DESIGN.md for the reasons behind the design.
 package ledger

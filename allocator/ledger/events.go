@@ -10,7 +10,7 @@ import (
 // eventBuffer collects the events of the current log entry. It is not part of the replicated state.
 type eventBuffer struct {
 	commandEvent allocator.EventKind // The event of the current command, or zero if the command emits none.
-	events       []byte              // See Events.
+	events       []byte              // See EncodedEventsOfBatch.
 }
 
 // emitCommandEvent emits the event of the current command, which contains the command's encoded result.
@@ -26,9 +26,9 @@ func (s *State) resetEvents() {
 	s.stock.unitChanges.list = s.stock.unitChanges.list[:0]
 }
 
-// Events returns the encoded events since the last Begin: first the expiries, then the events of the commands, and then
+// Events returns the encoded events since the last BeginBatch: first the expiries, then the events of the commands, and then
 // the record of all unit changes. The events are the same on all replicas, and are not part of the replicated state.
-// Events needs exclusive access. The result is valid until the next Begin or Apply.
+// It needs exclusive access. The result is valid until the next BeginBatch or Apply.
 func (s *State) Events() []byte {
 	all := allocator.AppendUnitChanges(s.events, s.clock.now, s.stock.unitChanges.list)
 	s.events = all[:len(s.events)] // Keep the buffer if it has grown.

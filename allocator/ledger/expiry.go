@@ -63,7 +63,7 @@ func (s *State) purgeExpiredPages() {
 	}
 }
 
-// NextDueTime returns the next time at which Begin has work to do, which is always later than Now. It returns false
+// NextDueTime returns the next time at which BeginBatch has work to do, which is always later than LogTime. It returns false
 // if no work is scheduled.
 func (s *persistentState) NextDueTime() (allocator.Millis, bool) {
 	due := allocator.MaxLogTime

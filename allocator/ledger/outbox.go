@@ -35,9 +35,9 @@ func (e *outboxEntry) units() allocator.Quantity {
 }
 
 // outbox contains the messages to one shard that the shard has not acknowledged yet. They have the sequence numbers
-// acked+1 to sent. Entries never change, so a frozen copy can share all memory.
+// lastAckedSeq+1 to lastQueuedSeq. Entries never change, so a frozen copy can share all memory.
 type outbox struct {
-	chunks []*[outboxChunkSize]outboxEntry // The first chunk contains message acked+1.
+	chunks []*[outboxChunkSize]outboxEntry // The first chunk contains message lastAckedSeq+1.
 	sent   uint64
 	acked  uint64
 }
@@ -55,7 +55,7 @@ func (s *persistentState) outboxToAnchor(b *bucket) *outbox {
 	return &s.outboxes[allocator.AnchorShard(b.sku(), s.cfg.InUse)]
 }
 
-// at returns the entry with a sequence number from acked+1 to sent.
+// at returns the entry with a sequence number from lastAckedSeq+1 to lastQueuedSeq.
 func (o *outbox) at(seq uint64) outboxEntry {
 	return o.chunks[(seq-1)/outboxChunkSize-o.acked/outboxChunkSize][(seq-1)%outboxChunkSize]
 }

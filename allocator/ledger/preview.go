@@ -42,7 +42,7 @@ func (p *Preview) ValidateCommand(b []byte) (sku allocator.SKU, err error) {
 	return "", err
 }
 
-// DecodeReserve decodes a reserve command for Predict, Lines and SKUs. The caller must not modify cmd while it uses
+// DecodeReserve decodes a reserve command for Predict, Lines and SKUQuantities. The caller must not modify cmd while it uses
 // those methods. DecodeReserve returns false for other commands and for invalid bytes.
 func (p *Preview) DecodeReserve(cmd []byte) bool {
 	if allocator.CommandKind(cmd) != allocator.KindReserve {

@@ -22,7 +22,7 @@ func (s *persistentState) Reservation(id allocator.ReservationID) (allocator.Res
 	return s.stock.reservationFromRecord(p, id, h.RecordIndex), true
 }
 
-// ReservationOrReceipt is like Reservation, but also finds a sale that has only a receipt. Such a sale has no buyer
+// ReservationOrReceipt is like ReservationFromRecord, but also finds a sale that has only a receipt. Such a sale has no buyer
 // ID and no reference. If it is from before format 5, its creation time is the time of its confirmation.
 func (s *persistentState) ReservationOrReceipt(id allocator.ReservationID) (allocator.Reservation, bool) {
 	r, ok := s.Reservation(id)
@@ -123,7 +123,7 @@ func (s *persistentState) Bucket(sku allocator.SKU) allocator.BucketReport {
 }
 
 // Level returns the data that other shards need to transfer units of a SKU to or from this shard. It is like
-// Bucket, but omits the outbox, the transfer vector, the metadata and the allocations.
+// FullBucketReport, but omits the outbox, the transfer vector, the metadata and the allocations.
 func (s *persistentState) Level(sku allocator.SKU) allocator.BucketReport {
 	report, _ := s.levelAndBucketNo(sku)
 	return report
@@ -137,7 +137,7 @@ func (s *persistentState) Metadata(sku allocator.SKU) []byte {
 	return nil
 }
 
-// levelAndBucketNo is like Level, but also returns the SKU's bucket number.
+// levelAndBucketNo is like BriefBucketReport, but also returns the SKU's bucket number.
 func (s *persistentState) levelAndBucketNo(sku allocator.SKU) (report allocator.BucketReport, bucketNo uint32) {
 	report = allocator.BucketReport{
 		Shard: s.cfg.Shard, ActiveShards: s.numHomeShards, SKU: sku,
@@ -196,7 +196,7 @@ func (m LevelFingerprint) SamePolicy(o LevelFingerprint) bool {
 	return m.hasBucket == o.hasBucket && m.policyVersion == o.policyVersion
 }
 
-// LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than Level, so callers use it to
+// LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than BriefBucketReport, so callers use it to
 // detect changes.
 func (s *persistentState) LevelFingerprint(sku allocator.SKU) LevelFingerprint {
 	bucketNo, ok := s.stock.find(sku)

@@ -61,7 +61,7 @@ func (v *View) searchByName(sorted []uint32, name allocator.SKU) int {
 	return at
 }
 
-// SKURow gives access to one SKU while View.SKUs iterates. It is valid only until the next iteration.
+// SKURow gives access to one SKU while View.AnchoredSKURows iterates. It is valid only until the next iteration.
 type SKURow struct {
 	view *View
 	*bucket

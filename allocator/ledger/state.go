@@ -39,7 +39,7 @@ const (
 )
 
 // These are the errors of a State. After any of them except ErrConfig, the state is unusable, and every later call
-// of Begin or Apply returns the same error.
+// of BeginBatch or Apply returns the same error.
 var (
 	// ErrConfig is returned when a Config is invalid.
 	ErrConfig = errors.New("allocator: invalid configuration")
@@ -100,7 +100,7 @@ func (c Config) initialHomeShards() int {
 	return c.Shards
 }
 
-// State is the state machine of one shard. It is not safe for concurrent use. Begin, Apply, Events, Prefetch, Freeze,
+// State is the state machine of one shard. It is not safe for concurrent use. BeginBatch, Apply, EncodedEventsOfBatch, Prefetch, Freeze,
 // MarkRestored, SkipUsedIDs and SetHomeShardCount need exclusive access. The other methods only read, and may run
 // concurrently with each other.
 type State struct {
@@ -195,9 +195,9 @@ func (s *State) setEpoch(epoch uint64) {
 // Begin starts a batch of commands with the leader's timestamp. Log time never goes back, so an older timestamp
 // counts as the current one.
 //
-// Begin also does the work that is due. Overdue reservations expire in the order of expiry time and ID, at most
+// BeginBatch also does the work that is due. Overdue reservations expire in the order of expiry time and ID, at most
 // Config.ExpiryPerStamp per timestamp, even if several batches have that timestamp. Pages whose retention
-// period has ended are then purged. If Begin returns an error, the replica must stop.
+// period has ended are then purged. If BeginBatch returns an error, the replica must stop.
 func (s *State) Begin(timestamp allocator.Millis) error {
 	if s.fatalErr != nil {
 		return s.fatalErr
