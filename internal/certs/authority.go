@@ -67,7 +67,7 @@ func OpenAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s must contain a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
 	}
-	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) { // Renew was interrupted
+	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) { // RotateCA was interrupted
 		return a, a.writeTrustedCAs(append(own, a.trustedPEM...))
 	}
 	return a, nil

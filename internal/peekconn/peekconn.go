@@ -4,7 +4,7 @@ package peekconn
 
 import "net"
 
-// Conn is a connection that returns Head before any further data.
+// Conn is a connection that returns Peeked before any further data.
 type Conn struct {
 	net.Conn
 	Head []byte // bytes that were already read from the underlying connection

@@ -29,7 +29,7 @@ type gossipService struct {
 	listenAddr string
 	keys       *gossip.Keys // Nil if gossip is not encrypted.
 
-	port     *gossip.Port       // Nil until open is called.
+	port     *gossip.Port       // Nil until openPort is called.
 	members  *gossip.Membership // Nil until start is called.
 	stop     context.CancelFunc // Cancels ctx, which ends watchMembership.
 	ctx      context.Context

@@ -219,7 +219,7 @@ func (s *Service) forwardFailure(failed <-chan error) {
 //
 //   1. markStopping: /readyz fails, and each response closes its connection. The service still accepts requests,
 //      because load balancers need a few seconds to notice.
-//   2. drain: the data port closes, and the requests in flight complete.
+//   2. drainDataPort: the data port closes, and the requests in flight complete.
 //   3. close: the node transfers leadership of its shards and closes. The admin port closes last, so that probes can
 //      observe the shutdown.
 //
@@ -239,7 +239,7 @@ func (s *Service) markStopping() (behindLoadBalancer bool) {
 // drain closes the data port and waits for the requests in flight until ctx is canceled.
 func (s *Service) drain(ctx context.Context) error {
 	close(s.stopping)
-	s.markStopping() // Kill calls drain without the first step.
+	s.markStopping() // KillService calls drainDataPort without the first step.
 	if err := s.dataServer.stop(ctx); err != nil {
 		return fmt.Errorf("some in-flight requests were aborted: %w", err)
 	}

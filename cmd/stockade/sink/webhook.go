@@ -61,8 +61,8 @@ type Webhook struct {
 	lockedFile *os.File
 	backoff    backoff
 	queues     map[string]*deliveryQueue // The undelivered events, by ordering key.
-	// delivered counts the accepted events, and awaitingRetry the events in queues that wait for a retry. Each
-	// Write counts both from zero.
+	// deliveredInThisWrite counts the accepted events, and awaitingRetry the events in queues that wait for a retry.
+	// Each Write counts both from zero.
 	delivered, awaitingRetry atomic.Int64
 }
 

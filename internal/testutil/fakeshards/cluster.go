@@ -117,7 +117,7 @@ func (c *Cluster) CommandCount() int {
 	return len(c.AppliedCommands)
 }
 
-// ReleaseHeld applies the proposals that the Hold fault has delayed.
+// ReleaseHeld applies the proposals that the HoldProposal fault has delayed.
 func (c *Cluster) ReleaseHeld() {
 	c.Mu.Lock()
 	held := c.held
