@@ -121,7 +121,7 @@ func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 // none if the clock has observed a live reading since the process started.
 //
 // The caller passes the time that the wall clocks of a quorum have reached. An implausible time is ignored. Call
-// ColdStart after each election win, before Proposer.Start.
+// ColdStart after each election win, before Proposer.StartLeading.
 func (c *LogClock) ColdStart(wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

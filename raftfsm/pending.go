@@ -26,8 +26,8 @@ type pendingSet struct {
 	wake    func() // Called when the queue stops being empty. It must not block.
 
 	// mu guards the following fields. Code that holds it must not block or call Item.Done. The goroutine that
-	// removes an item from queue, or an entry from inflights, completes the affected items. Each item is therefore
-	// completed exactly once.
+	// removes an item from queue, or an entry from entriesInFlight, completes the affected items. Each item is
+	// therefore completed exactly once.
 	mu              sync.Mutex
 	rejectReason    outcome.Reason // The reason for rejecting items, or None while items are accepted.
 	queue           fairQueue

@@ -110,7 +110,7 @@ const tickRetryDelay = 50 * time.Millisecond
 // because Go's timers pause while the machine sleeps and log time does not.
 const tickPollInterval = time.Second
 
-// ErrClockNotSet is returned by Start if LogClock.ColdStart must be called first.
+// ErrClockNotSet is returned by StartLeading if LogClock.ColdStart must be called first.
 var ErrClockNotSet = errors.New("log clock is not set")
 
 // ProposerConfig configures a Proposer. All fields are required.
@@ -126,8 +126,8 @@ type ProposerConfig struct {
 // in flight, with the commands that are queued by then. An idle shard therefore responds immediately, and a busy
 // shard builds larger entries. Waiting for fuller entries brought no gain.
 //
-// A Proposer proposes only between Start and Stop, which its owner calls when leadership changes. All methods are
-// safe for concurrent use.
+// A Proposer proposes only between StartLeading and StopLeading, which its owner calls when leadership changes. All
+// methods are safe for concurrent use.
 //
 // The goroutine run lives from NewProposer to Close. Each entry in flight has an awaitEntry goroutine until its
 // Raft future completes. The two timers run functions that do not block.
@@ -162,7 +162,7 @@ type termState struct {
 	tickAfter          time.Time // No tick is proposed before this time.
 }
 
-// NewProposer returns a Proposer that rejects all items until Start is called.
+// NewProposer returns a Proposer that rejects all items until StartLeading is called.
 func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 	if cfg.Raft == nil || cfg.FSM == nil {
 		return nil, errors.New("new proposer: Raft and FSM are required")
@@ -207,7 +207,7 @@ func (p *Proposer) Submit(item *Item) {
 }
 
 // Start begins to propose. The replica must be the leader in term, and must have applied a barrier of that term.
-// Start immediately proposes an entry, empty if necessary, whose stamp gives every replica this leader's log time.
+// It immediately proposes an entry, empty if necessary, whose stamp gives every replica this leader's log time.
 // It does nothing if it is called again for the same term, or after Drain or Close.
 func (p *Proposer) Start(term uint64) error {
 	p.mu.Lock()
@@ -225,9 +225,9 @@ func (p *Proposer) Start(term uint64) error {
 	return nil
 }
 
-// Stop stops proposing. Queued items, and items that are submitted before the next Start, are completed as
+// Stop stops proposing. Queued items, and items that are submitted before the next term, are completed as
 // NotApplied with the given reason. The reason is NotLeader, Stopping, or NotReady if the replica was elected again
-// and has not applied its barrier. Entries in flight continue. Stop may be called in any state.
+// and has not applied its barrier. Entries in flight continue. It may be called in any state.
 func (p *Proposer) Stop(reason outcome.Reason) {
 	p.mu.Lock()
 	p.leading = false

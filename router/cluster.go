@@ -18,7 +18,7 @@ const (
 	// statusTimeout is how long a node may take to respond before it is reported as down.
 	statusTimeout = time.Second
 
-	// nodesCacheTTL is how long Nodes reuses one read of all nodes. After a node fails, many clients request the
+	// nodesCacheTTL is how long CachedCluster reuses its result. After a node fails, many clients request the
 	// list at once.
 	nodesCacheTTL = time.Second
 )
@@ -27,7 +27,7 @@ const (
 type clusterOps struct {
 	*core
 
-	// mu guards the cached status. Nodes holds mu while it reads, so that concurrent requests share the result.
+	// mu guards the cached status. CachedCluster holds mu while it reads, so that concurrent requests share the result.
 	mu           sync.Mutex
 	cachedStatus api.Cluster
 	cachedAt     time.Time

@@ -100,7 +100,7 @@ func (c *EventCursor) Advance(p *EventPage, e *events.Event) {
 // IsPastSnapshot reports whether the reader has received the initial snapshot of every shard, or needs none.
 func (c *EventCursor) IsPastSnapshot() bool { return !slices.Contains(c.positions, events.Position{}) }
 
-// AppendText appends the cursor in the form that Router.Events accepts. It never fails.
+// AppendText appends the cursor in the form that Router.StreamEvents accepts. It never fails.
 func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 	var buf [512]byte
 	raw := binary.LittleEndian.AppendUint32(append(buf[:0], eventCursorVersion), c.ClusterChecksum)
@@ -156,7 +156,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 // It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
 // cursor past each event, and can end the stream by returning an error.
 //
-// Events returns events.ErrNotRetained if the events after the cursor are no longer retained. An unavailable shard
+// It returns events.ErrNotRetained if the events after the cursor are no longer retained. An unavailable shard
 // contributes no events until it recovers.
 func (f *eventFeed) Events(ctx context.Context, after string, deliver func(*EventCursor, []*EventPage) error) error {
 	cursor, err := f.parseCursor(after)
@@ -187,7 +187,7 @@ func (f *eventFeed) Events(ctx context.Context, after string, deliver func(*Even
 	}
 }
 
-// eventReader holds the state of one call to Events.
+// eventReader holds the state of one call to StreamEvents.
 type eventReader struct {
 	*eventFeed
 	ctx     context.Context

@@ -47,7 +47,7 @@ func markFallbackNodes(cluster *api.Cluster) {
 	}
 }
 
-// IsFallback reports whether Nodes lists the node as a fallback node. It returns false if the list is unavailable, and
+// IsFallback reports whether the cluster status marks a node as a fallback. It returns false if that is unavailable, and
 // for the empty ID of a standalone router.
 func (r *clusterOps) IsFallback(ctx context.Context, id shardrpc.NodeID) bool {
 	if id == "" {

@@ -19,12 +19,12 @@ import (
 const (
 	traceIDLen = 16
 	spanIDLen  = 8
-	// IDLen is the length of Span.ID.
+	// IDLen is the length of Span.CombinedID.
 	IDLen = traceIDLen + spanIDLen
 )
 
-// Span is one step of a request. It is exported when it ends, so a span that never ends is never exported. Start,
-// RecordChild and ID are safe for concurrent use.
+// Span is one step of a request. It is exported when it ends, so a span that never ends is never exported.
+// StartChild, RecordChild and CombinedID are safe for concurrent use.
 type Span struct {
 	exporter *Exporter
 	data     *tracepb.Span
