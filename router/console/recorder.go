@@ -30,7 +30,7 @@ type SampleSource struct {
 
 // Recorder takes a sample of a process every second, and keeps the recent ones. It is safe for concurrent use.
 type Recorder struct {
-	// sampling is held while a sample is taken or completed. It guards skus, and is locked before mu.
+	// sampling is held while a sample is taken or completed. It guards skuSampler, and is locked before mu.
 	sampling sync.Mutex
 	skus     *skuSampler // It is nil until Run starts, and in a process that samples no SKUs.
 
@@ -76,7 +76,7 @@ func (r *Recorder) markWatched() {
 func (r *Recorder) startWatching() {
 	r.sampling.Lock()
 	defer r.sampling.Unlock()
-	// Only the holder of sampling changes the samples, so reading them does not need mu.
+	// Only the holder of samplingMu changes the samples, so reading them does not need mu.
 	last := len(r.samples) - 1
 	if last >= 0 && r.samples[last].Partial {
 		skus, _ := r.skus.sample(time.Now(), true)

@@ -97,8 +97,8 @@ func (c *conn) onEvent(events uint32) {
 	}
 }
 
-// readAhead reads the start of a new request into free, for the next call of advance. It returns the part of free that
-// it has not used.
+// readAhead reads the start of a new request into free, for the next call of readAndServe. It returns the part of free
+// that it has not used.
 func (c *conn) readAhead(free []byte) []byte {
 	if c.state != stateReading || len(c.input) > 0 || len(c.socket.unsent) > 0 || len(free) < maxInputBytes {
 		return free
@@ -132,8 +132,8 @@ func (c *conn) advance() {
 	}
 }
 
-// advanceLater calls advance after the loop has served its other connections. It needs a task, because input that TLS
-// has buffered causes no event.
+// advanceLater calls readAndServe after the loop has served its other connections. It needs a task, because
+// input that TLS has buffered causes no event.
 func (c *conn) advanceLater() {
 	if c.advanceQueued {
 		return

@@ -81,7 +81,7 @@ func (l *loop) run() {
 // handleEvents reads from all connections that are ready, and only then serves their requests. Alternating between
 // system calls and handlers is slower, because each evicts the other from the CPU's caches.
 func (l *loop) handleEvents(events []unix.EpollEvent) {
-	free := l.input[maxInputBytes:] // The start is for conn.read.
+	free := l.input[maxInputBytes:] // The start is for conn.readAndConsumeOnce.
 	for _, e := range events {
 		if c := l.conns[e.Fd]; c != nil {
 			c.onEvent(e.Events)

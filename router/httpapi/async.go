@@ -14,11 +14,11 @@ var errResponsePending = errors.New("response is pending")
 // asyncResponse holds the state of a response that is written after the handler has returned. Its callbacks are
 // created once per pooled call, so that a request does not allocate them.
 type asyncResponse struct {
-	// With net/http, responders receives the function that writes the response. Its capacity is 1.
+	// With net/http, responderChan receives the function that writes the response. Its capacity is 1.
 	responders chan func() error
 	runOnLoop  func(func()) // runOnLoop runs a function on the event loop. It is nil with net/http.
-	resume     func()       // resume runs responder and finishes the request.
-	responder  func() error // On an event loop, responder writes the response.
+	resume     func()       // resume runs loopResponder and finishes the request.
+	responder  func() error // On an event loop, loopResponder writes the response.
 
 	// onReservationResult is the router's callback for the result of an operation on a reservation.
 	onReservationResult func(allocator.Result, error)

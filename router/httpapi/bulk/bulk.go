@@ -45,8 +45,8 @@ type Change interface {
 	Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error)
 	// IsFinished reports whether an earlier attempt has completed the change.
 	IsFinished() bool
-	// Apply starts or continues the change, for the SKUs that Select returned. If it returns an error, it has not
-	// changed any SKU. Errors of single SKUs are reported to progress.
+	// Apply starts or continues the change, for the SKUs that SelectSKUs returned. If it returns an error, it has
+	// not changed any SKU. Errors of single SKUs are reported to progress.
 	Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error
 	// UndoScope returns the action and the SKUs that Undo may change. It returns an error if there is nothing to undo.
 	UndoScope() (Action, []string, error)
