@@ -13,7 +13,7 @@ import (
 )
 
 // Nodes of two versions can work together because all of them write the cluster's current format (package format).
-// The cluster switches to a newer format on request (clusterconfig.Upgrade), or automatically once all nodes have
+// The cluster switches to a newer format on request (clusterconfig.UpgradeFormat), or automatically once all nodes have
 // supported it for a day. The time until the switch is the rollback window, in which any node can be downgraded.
 
 // autoUpgradeDelay is the length of the rollback window, unless an operator upgrades the format earlier.

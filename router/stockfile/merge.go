@@ -106,7 +106,7 @@ func (t *table) checkMergeable(rows []*Row) (problem string) {
 	return "is " + quoteCell(rows[0].SKU) + " in more than one row (" + lineList + "): specify rows=add or rows=first"
 }
 
-// mergeFrom merges another row of the same SKU into r, and clears other.Lines to mark it for removal. If keepFirst is
+// mergeFrom merges another row of the same SKU into r, and clears other.LineNumbers to mark it for removal. If keepFirst is
 // set and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
 func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.Lines = append(r.Lines, other.Lines...)

@@ -46,7 +46,7 @@ func New(cfg Config) *Service {
 }
 
 // OnSecretChange sets the function that a restore calls after it has changed the cluster's hash secret
-// (clusterconfig.Cluster.Secret). The function must return only when no request that was hashed with the old secret
+// (clusterconfig.Cluster.HashSecret). The function must return only when no request that was hashed with the old secret
 // is in flight.
 func (s *Service) OnSecretChange(callback func(context.Context) error) {
 	s.server.onSecretChange.Store(&callback)

@@ -140,7 +140,7 @@ func (s *Service) freezeCut(ctx context.Context) (frozenCut, error) {
 	return all, nil
 }
 
-// freezeShard makes the leader of a shard freeze its current state, replacing the state in held, if any.
+// freezeShard makes the leader of a shard freeze its current state, replacing the state in frozen, if any.
 func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, frozen *frozenShard) error {
 	if frozen.session != nil {
 		if resp, err := frozen.call(ctx, request{Op: opFreeze}); err == nil {

@@ -50,7 +50,7 @@ type request struct {
 	Op        op     `json:"Ask"`
 	RestoreID uint64 `json:"Number,omitempty"` // Identifies the restore.
 	Secret    []byte `json:"Secret,omitempty"`
-	InUse     int    `json:"InUse,omitempty"` // Secret, InUse and Split are for opSetSecret.
+	InUse     int    `json:"InUse,omitempty"` // This field, the one before and the one after are for opSetSecret.
 	Split     bool   `json:"Split,omitempty"`
 	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
 	Cluster []byte `json:"Cluster,omitempty"`

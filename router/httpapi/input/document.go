@@ -38,7 +38,7 @@ const (
 // A Decoder can be reused, but is not safe for concurrent use.
 type Decoder struct {
 	src          bytes.Buffer
-	dec          jsontext.Decoder // dec validates the syntax before any field is read.
+	dec          jsontext.Decoder // It validates the syntax before any field is read.
 	json         jsontext.Value
 	offset       int    // The read position in json.
 	scratch      []byte // A buffer for unescaping strings.

@@ -47,7 +47,7 @@ const (
 
 // Origin describes the request that caused an error. It determines the wording of the problem.
 type Origin struct {
-	IDSalt      allocator.IDSalt // IDs formats the cluster's reservation IDs.
+	IDSalt      allocator.IDSalt // IDSalt formats the cluster's reservation IDs.
 	Op          string           // The operation's name in the OpenAPI document.
 	Pointer     string           // The JSON Pointer of the batch item, or "" for the whole body.
 	SafeToRetry bool             // A retry cannot apply the request twice.

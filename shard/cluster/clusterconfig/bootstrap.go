@@ -108,7 +108,7 @@ func (f *clusterFormation) fetchIfNewer(ctx context.Context, hello *helloMessage
 	}
 }
 
-// clusterRequest requests the cluster configuration. If the node has an older revision than Revision, it waits up
+// clusterRequest requests the cluster configuration. If the node has an older revision than the awaited one, it waits up
 // to revisionWaitTimeout for a newer one before it responds.
 type clusterRequest struct {
 	Revision uint64 `json:"Revision"`

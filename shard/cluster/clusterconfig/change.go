@@ -18,7 +18,7 @@ import (
 type Op string
 
 // These are the kinds of change. Repeating a change that has taken effect does not change the configuration again,
-// except for a Handoff without a node.
+// except for a SetPreferredLeader without a node.
 const (
 	Join            Op = "join"    // Adds a member, or updates the zone of a member.
 	Drain           Op = "drain"   // Stops a node from leading shards.
@@ -41,16 +41,16 @@ const (
 // Change is a request to change the cluster configuration. Op determines which other fields are used.
 type Change struct {
 	Op Op `json:"Op"`
-	// Node is the node to change. For Handoff, it is the new leader, or empty to choose the next host.
+	// Node is the node to change. For SetPreferredLeader, it is the new leader, or empty to choose the next host.
 	Node         shardrpc.NodeID  `json:"Node"`
-	Shard        int              `json:"Shard"`            // For Handoff.
+	Shard        int              `json:"Shard"`            // For SetPreferredLeader.
 	Member       Member           `json:"Member"`           // For Join.
 	Token        Token            `json:"Token"`            // For token changes. RevokeToken needs only the name.
-	Format       format.Version   `json:"Format"`           // For Upgrade.
+	Format       format.Version   `json:"Format"`           // For UpgradeFormat.
 	StopSales    bool             `json:"Stop,omitzero"`    // For SetSales. False resumes sales.
 	Sales        SalesState       `json:"Sales,omitzero"`   // For SetSales: the time and author of the change.
 	ReturnWindow allocator.Millis `json:"Returns,omitzero"` // For SetReturnWindow.
-	// secret, inUse and split are for SetHashSecret. They are never sent to other nodes.
+	// The unexported fields are for SetHashSecret. They are never sent to other nodes.
 	secret string
 	inUse  int
 	split  bool
@@ -170,7 +170,7 @@ func (c *Cluster) withHashSecret(change Change) *Cluster {
 	return next
 }
 
-// withAllShardsActive applies a Split change, which cannot be undone.
+// withAllShardsActive applies an ActivateAllShards change, which cannot be undone.
 func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 	switch {
 	case c.Split:
@@ -217,7 +217,7 @@ func (c *Cluster) withReturnWindow(window allocator.Millis) (*Cluster, error) {
 	return next, nil
 }
 
-// withFormat applies an Upgrade change. It never lowers the format, because data in the current format already
+// withFormat applies an UpgradeFormat change. It never lowers the format, because data in the current format already
 // exists.
 func (c *Cluster) withFormat(to format.Version) *Cluster {
 	if to <= c.Format {

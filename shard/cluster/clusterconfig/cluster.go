@@ -89,7 +89,7 @@ type Cluster struct {
 	Shards   int            `json:"shards"`
 	// InUse is the number of anchor shards, which are the shards with the lowest IDs. 0 means all shards.
 	InUse int  `json:"in_use,omitempty"`
-	Split bool `json:"split,omitempty"` // Split is true once all shards have been activated.
+	Split bool `json:"split,omitempty"` // It is true once all shards have been activated.
 	// InitialInUse is the original number of anchor shards if a restore has changed it, and otherwise 0. Replaying
 	// a log from its start needs the original number.
 	InitialInUse int `json:"founded,omitempty"`

@@ -131,9 +131,9 @@ type Dialer interface {
 }
 
 // Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
-// and Join in this order, and then Adopt for each new revision.
+// and FormOrJoin in this order, and then Adopt for each new revision.
 //
-// Join, Adopt and SetBootstrapped write to the data directory, and must not run concurrently with each other.
+// FormOrJoin, Adopt and SetBootstrapped write to the data directory, and must not run concurrently with each other.
 // Cluster and the registered handlers are always safe for concurrent use.
 type Manager struct {
 	cfg                   Config
@@ -142,13 +142,13 @@ type Manager struct {
 	dir                   *dataDir
 	formation             *clusterFormation
 	wasFormed             bool // The cluster had formed before this start.
-	raftGroupsInitialized bool // See Bootstrapped.
+	raftGroupsInitialized bool // See RaftGroupsBootstrapped.
 }
 
 // clusterJSON is the content of cluster.json.
 type clusterJSON struct {
 	Cluster
-	Bootstrapped bool `json:"bootstrapped"` // See Manager.Bootstrapped.
+	Bootstrapped bool `json:"bootstrapped"` // See Manager.RaftGroupsBootstrapped.
 }
 
 // Open locks the data directory, and reads the node's identity and cluster configuration. If they conflict with
@@ -262,7 +262,7 @@ func WithPeerConn(ctx context.Context, c PeerConn) context.Context {
 func PeerConnFromContext(ctx context.Context) PeerConn { return ctx.Value(peerConnKey{}).(PeerConn) }
 
 // Join returns the cluster configuration. On the first start, it forms or joins the cluster, and waits for the
-// other nodes until ctx ends. The configuration is on disk when Join returns.
+// other nodes until ctx ends. The configuration is on disk when it returns.
 func (m *Manager) Join(ctx context.Context) (*Cluster, error) {
 	if m.wasFormed {
 		cluster, err := m.formation.result()
