@@ -27,8 +27,8 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// Group is the local member of one shard's Raft group. Call Open, Bootstrap, Start, Run, Stop and Shutdown in this
-// order. After Start, the methods are safe for concurrent use.
+// Group is the local member of one shard's Raft group. Call Open, Bootstrap, Start, Run, PrepareShutdown and
+// Shutdown in this order. After Start, the methods are safe for concurrent use.
 type Group struct {
 	Raft *raft.Raft // Set by Start.
 
@@ -159,11 +159,11 @@ func (f failStopFSM) Restore(content io.ReadCloser) error {
 }
 
 // Run serves the transport, rebuilds the replica if necessary, and tracks the leader. It returns after ctx has
-// ended and Stop has been called.
+// ended and PrepareShutdown has been called.
 func (g *Group) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(g.transport.Run) // It returns after Stop.
+	running.Go(g.transport.Run) // It returns after PrepareShutdown.
 	running.Go(func() {
 		r := &rebuilder{
 			cfg:             &g.cfg,

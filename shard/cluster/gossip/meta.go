@@ -27,7 +27,7 @@ type Meta struct {
 	// Incarnation identifies a node's data directory.
 	Incarnation string `json:"n,omitempty"`
 	// Fingerprint describes the fixed settings of the cluster, such as "6 shards, a retention of 15m0s". Nodes with
-	// a different fingerprint are rejected.
+	// different settings are rejected.
 	Fingerprint string `json:"f,omitempty"`
 
 	// PeerAddr is the address of the peer port. It is empty for a router.
