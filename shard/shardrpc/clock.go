@@ -14,7 +14,7 @@ type logTimeSample struct {
 
 // Now estimates the current log time, which is the clock that leaders use to start sales and expire reservations.
 // It uses the log time of shard 0, because every cluster has that shard and the others differ by a few seconds at
-// most. Until the leader of shard 0 has reported its log time, Now returns the wall-clock time.
+// most. Until the leader of shard 0 has reported its log time, it returns the wall-clock time.
 func (d *Directory) Now() time.Time {
 	r := d.logTime.Load()
 	if r == nil || time.Since(r.receivedAt) > logTimeMaxAge {

@@ -46,7 +46,7 @@ func TestDirectoryDiscoversLeaders(t *testing.T) {
 	})
 }
 
-// TestDirectoryTracksLogTime checks that Now extrapolates from the log time of shard 0, and refreshes it when it is
+// TestDirectoryTracksLogTime checks that EstimatedLogTime extrapolates from the log time of shard 0, and refreshes it when it is
 // old.
 func TestDirectoryTracksLogTime(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

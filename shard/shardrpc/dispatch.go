@@ -39,7 +39,7 @@ type DispatcherConfig struct {
 // The response to an attempt determines what happens next:
 //   - Applied: the result is returned.
 //   - A rejection that another node would repeat, such as overload or an invalid command: it is returned immediately.
-//   - Moved: the proposal is redirected to the shard that handles it since a split.
+//   - ReasonHomeShardChanged: the proposal is redirected to the shard that handles it since a split.
 //   - Unknown: the same command is sent again, which is safe unless it is marked NoRetry. After one unknown
 //     outcome, the proposal cannot end as NotApplied, whatever later attempts return.
 //   - A transient failure: the command is retried until the deadline. The response then has the last reason and the
@@ -437,7 +437,7 @@ func actionAfterNotApplied(r Response) retryAction {
 		return actionBackOff
 	case ReasonNotReady, ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStoreError, ReasonUnreachable:
 		return actionBackOff
-	default: // none, overloaded, deadline, invalid, stock unreachable, restoring, memory full, moved
+	default: // none, overloaded, deadline, invalid, stock unreachable, restoring, memory full, home shard changed
 		return actionComplete
 	}
 }

@@ -47,7 +47,7 @@ const (
 	// MB in the subscriber.
 	MaxSKUsPerLevelStream = 1024
 
-	// MaxWaitingDemands limits the length of Proposal.Demands.
+	// MaxWaitingDemands limits the length of Proposal.WaitingRequests.
 	MaxWaitingDemands = 32
 )
 

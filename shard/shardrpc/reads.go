@@ -36,7 +36,7 @@ func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError
 	return &UnavailableError{Shard: shard, Reason: reason, Since: since}
 }
 
-// CutResult is the result of reading one SKU from all active shards. ReadStock leaves Waiting empty, and ReadLevels
+// CutResult is the result of reading one SKU from all active shards. ReadStock leaves WaitQueueLengths empty, and ReadLevels
 // guarantees it only for its first SKU.
 type CutResult struct {
 	allocator.Cut                     // one report per shard that responded, in shard order
@@ -45,7 +45,7 @@ type CutResult struct {
 }
 
 // ReadBuckets reads sku from every active shard, with one concurrent request per leader node. It retries until ctx
-// ends, and then lists the shards that have not responded in Missing. If no shard is missing, the cut has one
+// ends, and then lists the shards that have not responded in MissingShards. If no shard is missing, the cut has one
 // report per shard, in order. If strong is true, the read is linearizable.
 func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) CutResult {
 	g := &bucketRead{

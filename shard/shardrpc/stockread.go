@@ -107,7 +107,7 @@ func (a *BucketResponse) stockReports(skus []allocator.SKU) ([]allocator.BucketR
 // noBucket replaces the number of flows in the packed encoding if the shard has no bucket of the SKU.
 const noBucket = -1
 
-// PackStock encodes BucketResponse.Packed. All calls of level must read the same state of one shard.
+// PackStock encodes BucketResponse.PackedExtraSKUs. All calls of level must read the same state of one shard.
 //
 // The encoding is a sequence of signed varints. It starts with the number of active shards and the number of applied
 // commands. Each SKU follows with its number of flows, five quantities, and four numbers per flow.

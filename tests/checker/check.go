@@ -31,7 +31,7 @@ type Rules struct {
 type FinalState struct {
 	// At is the time when the state was read.
 	At time.Duration
-	// Status maps the IDs of some reservations to their states: Reserved, Sold, Returned, Canceled or Expired.
+	// Status maps the IDs of some reservations to their states: Reserved, Sold, FullyReturned, Canceled or Expired.
 	Status map[string]Outcome
 	// ReservationUnits maps the same IDs to their units. A value of 0 means that there are none or the number is
 	// unknown.
@@ -91,7 +91,7 @@ type Report struct {
 	Keys            int // The number of reservation keys that were checked.
 	StockRejections int
 	Succeeded       map[Kind]int // The number of successful calls, including retries.
-	// Linearized lists the SKUs for which a linearization of all calls was found. Undecided lists the SKUs that had
+	// LinearizedSKUs lists the SKUs for which a linearization of all calls was found. UndecidedSKUs lists the SKUs that had
 	// too many calls, or whose search timed out. The search is skipped for SKUs with expired reservations. The
 	// totals of every SKU are checked in any case.
 	Linearized, Undecided []string

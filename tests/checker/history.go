@@ -58,7 +58,7 @@ const (
 	Invalid           Outcome = "odd"       // Stockade must never send this response. The effect is unknown.
 )
 
-// knownOutcomes lists all defined outcomes. Check treats any other value like Invalid.
+// knownOutcomes lists all defined outcomes. Check treats any other value like InvalidResponse.
 var knownOutcomes = []Outcome{
 	Unknown, NotExecuted, Reserved, Sold, Returned, Canceled, Expired,
 	InsufficientStock, Rejected, NotFound, NotConfirmed, StockChanged, Invalid,

@@ -45,7 +45,7 @@ var successOutcomes = map[Kind][]Outcome{
 }
 
 // ParseResponse parses the response to a call. A status of 0 means that no response arrived. A response that the
-// API does not allow gets the outcome Invalid, which Check reports as a violation.
+// API does not allow gets the outcome InvalidResponse, which Check reports as a violation.
 func ParseResponse(kind Kind, status int, body []byte) Response {
 	switch {
 	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests:

@@ -52,7 +52,7 @@ func TestParseResponse(t *testing.T) {
 	}
 }
 
-// TestInvalidResponses checks that a response that the API does not allow is Invalid and has a short description.
+// TestInvalidResponses checks that a response that the API does not allow is an InvalidResponse and has a short description.
 func TestInvalidResponses(t *testing.T) {
 	for _, c := range []struct {
 		kind   Kind

@@ -156,7 +156,7 @@ func (h *writeMonitor) Fail(err error) {
 }
 
 // RunAndCatchFailure runs f, which calls into Raft and therefore into the WAL, and returns its error. It uses a
-// separate goroutine, so that Fail cannot end the caller's goroutine. If the WAL has failed, RunAndCatchFailure
+// separate goroutine, so that FailAndExitGoroutine cannot end the caller's goroutine. If the WAL has failed, RunAndCatchFailure
 // returns that failure instead.
 func (h *writeMonitor) RunAndCatchFailure(f func() error) error {
 	result := make(chan error, 1)

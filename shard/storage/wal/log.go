@@ -9,7 +9,7 @@ import (
 )
 
 // Log is one replica's part of the WAL, and implements raft.LogStore. If a write fails or a read finds damage, the
-// node stops and the calling goroutine ends. See WAL.Fail.
+// node stops and the calling goroutine ends. See WAL.FailAndExitGoroutine.
 type Log struct {
 	wal                      *WAL
 	shard                    uint16
@@ -222,8 +222,8 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// find looks up an entry, and returns false if the log does not contain it. If the entry is cached, find copies it
-// to entry and returns a nil segment. Otherwise it returns the entry's location on disk.
+// find looks up an entry, and returns false if the log does not contain it. A cached entry is copied
+// to entry, and the segment is nil. Otherwise the result is the location of the entry on disk.
 func (l *Log) find(index uint64, entry *raft.Log) (at diskExtent, s *segment, ok bool) {
 	l.wal.mu.Lock()
 	defer l.wal.mu.Unlock()

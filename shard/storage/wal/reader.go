@@ -12,7 +12,7 @@ import (
 
 // ShardSummary describes the log and the vote that a WAL holds for one shard.
 type ShardSummary struct {
-	First         uint64 `json:"first_index"` // First and Last are 0 if the log is empty.
+	First         uint64 `json:"first_index"` // Both indexes are 0 if the log is empty.
 	FirstTerm     uint64 `json:"first_term"`  // of the first entry
 	Last          uint64 `json:"last_index"`
 	LastTerm      uint64 `json:"last_term"` // of the last entry

@@ -113,7 +113,7 @@ type Transport struct {
 	filter    RPCFilter
 	queue     chan incomingRequest
 	rpc       raft.RPC              // the request that Raft is handling
-	responses chan raft.RPCResponse // receives Raft's response to rpc
+	responses chan raft.RPCResponse // receives Raft's response to currentRPC
 	ctx       context.Context       // canceled when the transport or the endpoint is closed
 	cancel    context.CancelFunc
 }
@@ -129,7 +129,7 @@ type incomingRequest struct {
 // RPCFilter intercepts the requests of other nodes before Raft handles them, and can delay Raft's responses.
 type RPCFilter interface {
 	// Check is called for each request, after Raft has finished the previous one. If it returns false, Raft does
-	// not receive the request, and Check must arrange for the response. Check may replace the reader of a snapshot.
+	// not receive the request, and Admit must arrange for the response. Admit may replace the reader of a snapshot.
 	Check(*raft.RPC) bool
 	// WaitSynced is called after a successful response to any request but a snapshot, and before that response is
 	// sent. If it returns an error, the request is rejected with that error instead.
