@@ -10,8 +10,9 @@ const BulkJobShard ShardID = 0
 const (
 	// BulkJobRetention is how long a job is kept after its first entry.
 	BulkJobRetention = Millis(60 * 24 * 3600 * 1000)
-	// BulkJobBudget is the number of bytes that all jobs may use together. Beyond it, the oldest jobs are evicted.
-	BulkJobBudget = 64 << 20
+	// MaxTotalBulkJobBytes is the number of bytes that all jobs may use together. Beyond it, the oldest jobs are
+	// evicted.
+	MaxTotalBulkJobBytes = 64 << 20
 	// MaxBulkJobs is the number of jobs whose IDs are kept, including evicted jobs.
 	MaxBulkJobs = 50_000
 	// MaxBulkEntryLen is the maximum length of one entry. It leaves room for the rest of the command.
@@ -48,8 +49,8 @@ func (*AppendBulkEntry) RequiredRules() RulesVersion { return Rules6 }
 
 // BulkEntry is a stored entry of a bulk job.
 type BulkEntry struct {
-	At   Millis `json:"At"` // The log time at which the entry was appended.
-	Data []byte `json:"Data"`
+	AppendedAt Millis `json:"At"` // The log time at which the entry was appended.
+	Data       []byte `json:"Data"`
 }
 
 // BulkJobPage contains consecutive entries of a bulk job. It is the zero value if the job is unknown.
@@ -65,9 +66,9 @@ type BulkJobPage struct {
 type SealKey struct {
 	Key Key
 	SKU SKU
-	// Since is the time at which the command was first sent. It is returned if the exact time is no longer known. If
-	// keys of that age may have been purged, the result is CodeKeyExpired.
-	Since Millis
+	// FirstSentAt is the time at which the command was first sent. It is returned if the exact time is no longer known.
+	// If keys of that age may have been purged, the result is CodeKeyExpired.
+	FirstSentAt Millis
 }
 
 // Kind implements Command.
@@ -84,7 +85,7 @@ func (c *SealKey) codeFields(x *coder) {
 	x.bytes(c.Key[:])
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.sku(&c.SKU)
-	codeNumber(x, &c.Since, 1, MaxLogTime)
+	codeNumber(x, &c.FirstSentAt, 1, MaxLogTime)
 }
 
 // RequiredRules implements VersionedCommand.

@@ -57,8 +57,9 @@ func (c *byteReader) check(ok bool, reason string) {
 	}
 }
 
-// finish returns the reason for the first failure, or an empty string on success. Unread bytes count as a failure.
-func (c *byteReader) finish() string {
+// finalFailure returns the reason for the first failure, or an empty string on success. Unread bytes count as a
+// failure.
+func (c *byteReader) finalFailure() string {
 	if c.failure == "" && c.offset != len(c.buf) {
 		c.failure = "trailing bytes"
 	}
@@ -95,11 +96,11 @@ func (c *byteReader) uvarint() uint64 {
 		c.offset++
 		return uint64(c.buf[c.offset-1])
 	}
-	return c.longUvarint()
+	return c.multiByteUvarint()
 }
 
-// longUvarint reads a multi-byte varint and rejects encodings that are not minimal.
-func (c *byteReader) longUvarint() uint64 {
+// multiByteUvarint reads a multi-byte varint and rejects encodings that are not minimal.
+func (c *byteReader) multiByteUvarint() uint64 {
 	v, n := binary.Uvarint(c.buf[c.offset:])
 	if n <= 0 || c.buf[c.offset+n-1] == 0 {
 		c.fail("bad number")

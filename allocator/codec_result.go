@@ -9,9 +9,9 @@ import (
 // ErrMalformedResult is wrapped with a reason when bytes cannot be decoded as a result.
 var ErrMalformedResult = errors.New("allocator: malformed result")
 
-// resultVersion is the first byte of an encoded result. The code, the flags and the log time follow. After them
+// resultEncodingVersion is the first byte of an encoded result. The code, the flags and the log time follow. After them
 // come the optional parts that the flags announce, in the order of the flags.
-const resultVersion = 1
+const resultEncodingVersion = 1
 
 // The bits of an encoded result's flags byte. The first two are boolean fields. Each of the others announces an
 // optional part, which is present exactly when its value is not zero.
@@ -21,9 +21,9 @@ const (
 	ResultFlagReservation
 	resultFlagRejection
 	resultFlagShortages
-	resultFlagVersion
-	resultFlagGranted
-	resultFlagThrough
+	resultFlagPolicyVersion
+	resultFlagUnitCount
+	resultFlagSeqPartsOrTime
 )
 
 // resultHeaderLen is the encoded length of the version, the code, the flags and the log time.
@@ -35,14 +35,14 @@ func (r Result) AppendTo(b []byte) []byte { return AppendResult(b, &r) }
 
 // AppendResult works like Result.AppendTo, but avoids copying the large Result struct.
 func AppendResult(b []byte, r *Result) []byte {
-	b = append(b, resultVersion, codeBytes[r.Code], 0)
+	b = append(b, resultEncodingVersion, byteByCode[r.Code], 0)
 	flagsOffset := len(b) - 1
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.At))
 	var flags byte
 	if r.Replayed {
 		flags |= resultFlagReplayed
 	}
-	if r.Created {
+	if r.CreatedSKU {
 		flags |= resultFlagCreated
 	}
 	if r.Reservation.Status != 0 || !r.Reservation.isZero() {
@@ -60,17 +60,17 @@ func AppendResult(b []byte, r *Result) []byte {
 		flags |= resultFlagShortages
 		b = appendShortages(b, r.Shortages)
 	}
-	if r.Version != 0 {
-		flags |= resultFlagVersion
-		b = binary.AppendUvarint(b, r.Version)
+	if r.PolicyVersion != 0 {
+		flags |= resultFlagPolicyVersion
+		b = binary.AppendUvarint(b, r.PolicyVersion)
 	}
-	if r.Granted != 0 {
-		flags |= resultFlagGranted
-		b = appendQuantity(b, r.Granted)
+	if r.UnitCount != 0 {
+		flags |= resultFlagUnitCount
+		b = appendQuantity(b, r.UnitCount)
 	}
-	if r.Through != 0 {
-		flags |= resultFlagThrough
-		b = binary.AppendUvarint(b, r.Through)
+	if r.SeqPartsOrTime != 0 {
+		flags |= resultFlagSeqPartsOrTime
+		b = binary.AppendUvarint(b, r.SeqPartsOrTime)
 	}
 	// All flag bits are in use, so the decoder detects the following parts by the bytes that remain.
 	if r.Stock != (SKUStock{}) || r.InternalChanges != 0 {
@@ -97,27 +97,27 @@ func appendShortages(b []byte, shortages []Shortage) []byte {
 	return b
 }
 
-// statusHasProgress is a bit in an encoded reservation's status byte. It means that lists of shipped, returned and
+// statusFlagLineProgress is a bit in an encoded reservation's status byte. It means that lists of shipped, returned and
 // backordered units follow the lines.
-const statusHasProgress = 0x80
+const statusFlagLineProgress = 0x80
 
-// filledAtMarker takes the place of the number of backordered lines when Reservation.PreorderFilledAt follows instead.
-// A filled pre-order has no backordered lines, so a reservation never needs both.
-const filledAtMarker = 0x7f
+// preorderFilledAtMarker takes the place of the number of backordered lines when Reservation.PreorderFilledAt follows
+// instead. A filled pre-order has no backordered lines, so a reservation never needs both.
+const preorderFilledAtMarker = 0x7f
 
-// statusHasRevision is a bit in an encoded reservation's status byte. It means that the reservation ends with a
+// statusFlagRevision is a bit in an encoded reservation's status byte. It means that the reservation ends with a
 // revision.
-const statusHasRevision = 8
+const statusFlagRevision = 8
 
 // appendTo appends the encoded reservation to b. Large numbers have a fixed size, which is faster to encode than a
 // varint and hardly longer. Status and CurrentStatus share one byte.
 func (r *Reservation) appendTo(b []byte) []byte {
 	statuses := byte(r.Status | r.CurrentStatus<<4)
 	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0 {
-		statuses |= statusHasProgress
+		statuses |= statusFlagLineProgress
 	}
 	if r.Revision != 0 {
-		statuses |= statusHasRevision
+		statuses |= statusFlagRevision
 	}
 	b = append(b, statuses)
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.ID.Shard)<<48|r.ID.Seq&MaxSeq)
@@ -127,11 +127,11 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	b = appendText(b, r.BuyerID)
 	b = appendText(b, r.Reference)
 	b = appendLines(b, r.Lines)
-	if statuses&statusHasProgress != 0 {
+	if statuses&statusFlagLineProgress != 0 {
 		b = appendLines(b, r.Shipped)
 		b = appendLines(b, r.Returned)
 		if r.PreorderFilledAt != 0 {
-			b = appendMillis(append(b, filledAtMarker), r.PreorderFilledAt)
+			b = appendMillis(append(b, preorderFilledAtMarker), r.PreorderFilledAt)
 		} else {
 			b = appendLines(b, r.Backordered)
 		}
@@ -164,12 +164,12 @@ func (r *Reservation) isZero() bool {
 func DecodeResult(b []byte, r *Result) error {
 	c := byteReader{buf: b}
 	*r = Result{}
-	c.check(c.u8() == resultVersion, "unknown version")
+	c.check(c.u8() == resultEncodingVersion, "unknown version")
 	r.Code = decodeCode(c.u8())
-	c.check(r.Code < codeEnd, "unknown code")
+	c.check(r.Code < codeCount, "unknown code")
 	flags := c.u8()
 	r.Replayed = flags&resultFlagReplayed != 0
-	r.Created = flags&resultFlagCreated != 0
+	r.CreatedSKU = flags&resultFlagCreated != 0
 	r.At = Millis(c.u64())
 	if flags&ResultFlagReservation != 0 {
 		c.readReservation(&r.Reservation)
@@ -184,14 +184,14 @@ func DecodeResult(b []byte, r *Result) error {
 	if flags&resultFlagShortages != 0 {
 		r.Shortages = c.readShortages()
 	}
-	if flags&resultFlagVersion != 0 {
-		r.Version = c.nonzeroUvarint()
+	if flags&resultFlagPolicyVersion != 0 {
+		r.PolicyVersion = c.nonzeroUvarint()
 	}
-	if flags&resultFlagGranted != 0 {
-		r.Granted = Quantity(c.nonzeroUvarint())
+	if flags&resultFlagUnitCount != 0 {
+		r.UnitCount = Quantity(c.nonzeroUvarint())
 	}
-	if flags&resultFlagThrough != 0 {
-		r.Through = c.nonzeroUvarint()
+	if flags&resultFlagSeqPartsOrTime != 0 {
+		r.SeqPartsOrTime = c.nonzeroUvarint()
 	}
 	if c.offset < len(b) && c.failure == "" {
 		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signedQuantity(), Shortfall: Quantity(c.uvarint())}
@@ -200,7 +200,7 @@ func DecodeResult(b []byte, r *Result) error {
 		}
 		c.check(r.Stock != SKUStock{} || r.InternalChanges != 0, "empty part")
 	}
-	if reason := c.finish(); reason != "" {
+	if reason := c.finalFailure(); reason != "" {
 		return fmt.Errorf("%w: %s", ErrMalformedResult, reason)
 	}
 	return nil
@@ -216,20 +216,20 @@ func (c *byteReader) nonzeroUvarint() uint64 {
 
 func (c *byteReader) readReservation(r *Reservation) {
 	statuses := c.u8()
-	r.Status = Status(statuses & (statusHasRevision - 1))
-	r.CurrentStatus = Status(statuses &^ statusHasProgress >> 4)
+	r.Status = Status(statuses & (statusFlagRevision - 1))
+	r.CurrentStatus = Status(statuses &^ statusFlagLineProgress >> 4)
 	id := c.u64()
 	r.ID = ReservationID{Shard: ShardID(id >> 48), Seq: id & MaxSeq}
 	r.Created = Millis(c.u64())
 	r.Expires = Millis(c.u64())
 	r.Ended = Millis(c.uvarint())
-	r.BuyerID = string(c.text(MaxBuyerLen, "buyer too long"))
+	r.BuyerID = string(c.text(MaxBuyerIDLen, "buyer too long"))
 	r.Reference = string(c.text(MaxReferenceLen, "reference too long"))
 	r.Lines = c.resultLines()
-	if statuses&statusHasProgress != 0 {
+	if statuses&statusFlagLineProgress != 0 {
 		r.Shipped = c.resultLines()
 		r.Returned = c.resultLines()
-		if c.offset < len(c.buf) && c.buf[c.offset] == filledAtMarker {
+		if c.offset < len(c.buf) && c.buf[c.offset] == preorderFilledAtMarker {
 			c.u8()
 			r.PreorderFilledAt = Millis(c.nonzeroUvarint())
 		} else {
@@ -237,7 +237,7 @@ func (c *byteReader) readReservation(r *Reservation) {
 		}
 		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0, "empty part")
 	}
-	if statuses&statusHasRevision != 0 {
+	if statuses&statusFlagRevision != 0 {
 		r.Revision = c.nonzeroUvarint()
 	}
 	c.check(!r.isZero(), "empty reservation")
@@ -273,13 +273,13 @@ func (c *byteReader) readShortages() []Shortage {
 // ResultCode returns the code of an encoded result without decoding the rest. For malformed input it returns a code
 // whose String method returns "invalid".
 func ResultCode(encoded []byte) Code {
-	if len(encoded) < 3 || encoded[0] != resultVersion {
-		return codeEnd
+	if len(encoded) < 3 || encoded[0] != resultEncodingVersion {
+		return codeCount
 	}
 	return decodeCode(encoded[1])
 }
 
 // ResultHasShortages reports whether an encoded result has Shortages.
 func ResultHasShortages(encoded []byte) bool {
-	return len(encoded) >= 3 && encoded[0] == resultVersion && encoded[2]&resultFlagShortages != 0
+	return len(encoded) >= 3 && encoded[0] == resultEncodingVersion && encoded[2]&resultFlagShortages != 0
 }

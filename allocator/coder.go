@@ -29,7 +29,7 @@ func (r *CommandDecoder) Decode(b []byte) (Command, error) {
 	c := commandFactories[kind](r.reusable[kind])
 	r.reusable[kind] = c
 	c.codeFields(&r.coder)
-	if reason := r.finish(); reason != "" {
+	if reason := r.finalFailure(); reason != "" {
 		return nil, fmt.Errorf("%w: kind %d: %s", ErrMalformedCommand, kind, reason)
 	}
 	return c, nil

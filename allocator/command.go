@@ -57,7 +57,7 @@ type Reserve struct {
 	Fingerprint Fingerprint // The hash of the client's whole request.
 	KeyTime     Millis      // The creation time embedded in a UUIDv7 or ULID key, or zero for other keys.
 	TTL         Millis      // Zero selects the smallest DefaultTTL of the SKUs.
-	Buyer       BuyerHash   // The hash of BuyerID, or zero if the request has no buyer.
+	Buyer       BuyerHash   // The hash of NewBuyerID, or zero if the request has no buyer.
 	BuyerID     string
 	Reference   string
 	Lines       []Line // From 1 to MaxLines lines, sorted by SKU, with each SKU at most once.
@@ -68,10 +68,10 @@ type Reserve struct {
 	// of stock. Insufficient stock then takes precedence over the limits of lines that would not be reserved anyway.
 	// Since format 4.
 	HasAlternatives bool
-	// InStockMask has bit i set if line i must not be backordered. It requires HasAlternatives. Since format 5.
-	InStockMask uint32
-	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry gets
-	// no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
+	// NoBackorderMask has bit i set if line i must not be backordered. It requires HasAlternatives. Since format 5.
+	NoBackorderMask uint32
+	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry
+	// gets no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
 	EligibleAt Millis
 }
 
@@ -119,16 +119,16 @@ type Change struct {
 	// revision.
 	IfMatch uint64
 	// TTL moves the expiry to this long from now, if that is later. Zero keeps the expiry.
-	TTL          Millis
-	Buyer        BuyerHash // Zero keeps the buyer.
-	BuyerID      string
-	HasReference bool
-	Reference    string
-	Lines        []Line // The complete new cart. An empty list keeps the lines.
+	TTL             Millis
+	NewBuyer        BuyerHash // Zero keeps the buyer.
+	NewBuyerID      string
+	HasNewReference bool
+	NewReference    string
+	Lines           []Line // The complete new cart. An empty list keeps the lines.
 	// HasAlternatives works as in Reserve. A rejection is not stored under the key, because the router makes its
 	// last attempt without this flag.
 	HasAlternatives  bool
-	InStockMask      uint32 // See Reserve.InStockMask.
+	NoBackorderMask  uint32 // See Reserve.NoBackorderMask.
 	ClusterAvailable ClusterAvailable
 }
 
@@ -140,9 +140,9 @@ type Exchange struct {
 	KeyTime          Millis // See Reserve.KeyTime.
 	ID               ReservationID
 	Lines            []Line // The units to add to the reservation.
-	InsteadOf        []Line // The units to remove. Their SKUs must not appear in Lines.
+	RemovedLines     []Line // The units to remove. Their SKUs must not appear in Lines.
 	HasAlternatives  bool   // See Change.HasAlternatives.
-	InStockMask      uint32 // See Reserve.InStockMask.
+	NoBackorderMask  uint32 // See Reserve.NoBackorderMask.
 	ClusterAvailable ClusterAvailable
 }
 
@@ -207,7 +207,7 @@ type PutSKU struct {
 	Fingerprint Fingerprint
 	SKU         SKU
 	Policy      Policy
-	// HasOnHand creates the SKU with OnHand units. The command is then rejected if the SKU exists.
+	// HasOnHand creates the SKU with OnHandDelta units. The command is then rejected if the SKU exists.
 	HasOnHand        bool
 	OnHand           Quantity
 	IfNoneMatch      bool   // The command is rejected if the SKU exists.
@@ -250,9 +250,9 @@ type Adjust struct {
 	At               Millis // The time at which the stock changed, or zero for now.
 
 	KeyTime Millis // See Reserve.KeyTime. Since format 6.
-	// UndoSince marks an adjustment that reverts the movement at At, and is the time of the first attempt to do so.
-	// The adjustment is rejected if the SKU was counted or created after that movement. Since format 6.
-	UndoSince Millis
+	// FirstUndoAttemptAt marks an adjustment that reverts the movement at At, and is the time of the first attempt to
+	// do so. The adjustment is rejected if the SKU was counted or created after that movement. Since format 6.
+	FirstUndoAttemptAt Millis
 }
 
 // InventoryCount corrects a SKU's stock on hand to the result of a physical count. It is applied at the SKU's
@@ -357,7 +357,7 @@ type TransferOut struct {
 type TransferIn struct {
 	From     ShardID
 	FirstSeq uint64
-	Messages []Message // From 1 to MaxMessages messages.
+	Messages []Message // From 1 to MaxMessagesPerTransfer messages.
 }
 
 // TransferAck is the last step of a transfer. The source removes the messages up to ThroughSeq from its outbox,

@@ -23,9 +23,9 @@ import (
 // the unit is missing there too, from after the unit's next transfer. This argument repeats forever, but a unit has
 // been transferred only a finite number of times.
 //
-// SellableUnits includes the units that were sent and not received. It misses no unit even in an inconsistent cut, by
-// the same argument with arrivals instead of acknowledgements. A rejection still requires a consistent cut, because
-// reports that never become consistent indicate a replica that has lost messages.
+// AvailableOrInTransit includes the units that were sent and not received. It misses no unit even in an inconsistent
+// cut, by the same argument with arrivals instead of acknowledgements. A rejection still requires a consistent cut,
+// because reports that never become consistent indicate a replica that has lost messages.
 //
 // A cut is exact if it is consistent and Received <= Sent for every pair of shards. An exact cut also counts no unit
 // twice. Each unit is in the sender's bucket (not sent), in the receiver's bucket (received), or in the outbox (sent
@@ -35,8 +35,8 @@ import (
 // zero.
 type Cut []BucketReport
 
-// MaxCutAge is the maximum age, in milliseconds, of a cut that is used to reject a request.
-const MaxCutAge = 50
+// MaxRejectionCutAgeMillis is the maximum age, in milliseconds, of a cut that is used to reject a request.
+const MaxRejectionCutAgeMillis = 50
 
 // IsComplete reports whether the cut has exactly one report from each of the given number of shards, in order.
 func (c Cut) IsComplete(shards int) bool {
@@ -51,11 +51,11 @@ func (c Cut) IsComplete(shards int) bool {
 // MissesNoUnits reports whether the cut includes every unit that was in the cluster while the reports were
 // collected.
 func (c Cut) MissesNoUnits() bool {
-	return c.IsComplete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
+	return c.IsComplete(len(c)) && c.allPairFlowsSatisfy(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
 }
 
-// CanJustifyRejection reports whether a request for more than SellableUnits can be rejected for insufficient stock.
-// That requires a consistent cut of a SKU that exists and is not paused in any shard.
+// CanJustifyRejection reports whether a request for more than AvailableOrInTransit can be rejected for insufficient
+// stock. That requires a consistent cut of a SKU that exists and is not paused in any shard.
 func (c Cut) CanJustifyRejection() bool {
 	known := false
 	for i := range c {
@@ -70,7 +70,7 @@ func (c Cut) CanJustifyRejection() bool {
 // IsExact reports whether the cut counts every unit exactly once. Sums over a cut that is only consistent are upper
 // bounds.
 func (c Cut) IsExact() bool {
-	return c.IsComplete(len(c)) && c.allPairs(func(_, _ int, p pairFlow) bool {
+	return c.IsComplete(len(c)) && c.allPairFlowsSatisfy(func(_, _ int, p pairFlow) bool {
 		return p.acked <= p.received && p.received <= p.sent
 	})
 }
@@ -79,9 +79,9 @@ func (c Cut) IsExact() bool {
 // report, and received comes from the receiver's report.
 type pairFlow struct{ sent, acked, received Quantity }
 
-// allPairs reports whether predicate is true for every sender and receiver that have ever transferred units of the
-// SKU.
-func (c Cut) allPairs(predicate func(s, d int, p pairFlow) bool) bool {
+// allPairFlowsSatisfy reports whether predicate is true for every sender and receiver that have ever transferred units
+// of the SKU.
+func (c Cut) allPairFlowsSatisfy(predicate func(s, d int, p pairFlow) bool) bool {
 	for s := range c {
 		for _, f := range c[s].Flows {
 			d := int(f.Peer)
@@ -151,7 +151,7 @@ func (c Cut) InTransit() (sum Quantity) {
 	if !c.IsComplete(len(c)) {
 		return 0
 	}
-	c.allPairs(func(_, _ int, p pairFlow) bool {
+	c.allPairFlowsSatisfy(func(_, _ int, p pairFlow) bool {
 		sum += p.inTransit()
 		return true
 	})
@@ -170,12 +170,12 @@ func (c Cut) FlowInTransit(from ShardID, f TransferFlow) Quantity {
 
 func (p pairFlow) inTransit() Quantity { return max(0, p.sent-p.received) }
 
-// SellableUnits returns the units that are available or in transit. If the cut is consistent, no other units can be
-// sold.
-func (c Cut) SellableUnits() Quantity { return c.Available() + c.InTransit() }
+// AvailableOrInTransit returns the units that are available or in transit. If the cut is consistent, no other units can
+// be sold.
+func (c Cut) AvailableOrInTransit() Quantity { return c.Available() + c.InTransit() }
 
-// OnHand returns all units in buckets and in transit, including those that are not in stock (see
-// BucketReport.NotInStock). In an exact cut, this equals the sum of BucketReport.NetInflow over all shards.
+// OnHandDelta returns all units in buckets and in transit, including those that are not in stock (see
+// BucketReport.NotInWarehouse). In an exact cut, this equals the sum of BucketReport.NetInflow over all shards.
 func (c Cut) OnHand() Quantity {
 	sum := c.InTransit()
 	for i := range c {
@@ -186,17 +186,17 @@ func (c Cut) OnHand() Quantity {
 
 // Reconciliation is the result of checking that no unit of a SKU was lost or duplicated.
 type Reconciliation struct {
-	// Exact is true if the reports fit together. Otherwise, TransferBalances and the totals are meaningless, and
+	// IsCutExact is true if the reports fit together. Otherwise, TransferBalances and the totals are meaningless, and
 	// the caller should fetch the reports again.
-	Exact bool
+	IsCutExact bool
 	// Balanced is true if the cut is exact and all sums match.
 	Balanced bool
-	// ExpectedOnHand is the total of deposits and adjustments minus shipments. OnHand is the number of units that
+	// ExpectedOnHand is the total of deposits and adjustments minus shipments. OnHandDelta is the number of units that
 	// the reports contain. The two are equal if Balanced is true.
 	ExpectedOnHand Quantity
 	OnHand         Quantity
-	// Pairs lists the totals for each pair of shards that have ever transferred units of the SKU.
-	Pairs []TransferBalance
+	// TransferBalances lists the totals for each pair of shards that have ever transferred units of the SKU.
+	TransferBalances []TransferBalance
 	// Problems describes each difference in a sentence.
 	Problems []string
 }
@@ -212,13 +212,13 @@ type TransferBalance struct {
 
 // Reconcile checks each bucket and each pair of shards, and compares the expected stock with the units on hand.
 func (c Cut) Reconcile() Reconciliation {
-	b := Reconciliation{Exact: c.IsExact(), OnHand: c.OnHand()}
+	b := Reconciliation{IsCutExact: c.IsExact(), OnHand: c.OnHand()}
 	for i := range c {
 		b.ExpectedOnHand += c[i].NetInflow()
 		b.checkBucket(&c[i])
 	}
-	if b.Exact {
-		c.addPairs(&b)
+	if b.IsCutExact {
+		c.addTransferBalances(&b)
 		if b.ExpectedOnHand != b.OnHand {
 			b.addProblem("stock mismatch: stock received minus stock removed is %d units, but the shards account for %d",
 				b.ExpectedOnHand, b.OnHand)
@@ -237,7 +237,7 @@ func (b *Reconciliation) addProblem(format string, args ...any) {
 // checkBucket records a problem unless every unit that entered the bucket is still there, was shipped or was sent.
 // It also checks that the outbox contains exactly the unacknowledged units.
 func (b *Reconciliation) checkBucket(r *BucketReport) {
-	in, out := r.Deposited+r.Adjusted, r.TotalUnits()+r.Shipped
+	in, out := r.InitialAndRestocked+r.NetAdjustment, r.TotalUnits()+r.Shipped
 	for _, f := range r.Flows {
 		in += f.Received
 		out += f.Sent
@@ -267,15 +267,15 @@ func (r *BucketReport) outboxUnitsTo(peer ShardID) (sum Quantity) {
 	return sum
 }
 
-// addPairs adds the transfer totals of each pair of shards to b. The totals always match in an exact cut.
-func (c Cut) addPairs(b *Reconciliation) {
-	c.allPairs(func(s, d int, p pairFlow) bool {
-		b.Pairs = append(b.Pairs, TransferBalance{
+// addTransferBalances adds the transfer totals of each pair of shards to b. The totals always match in an exact cut.
+func (c Cut) addTransferBalances(b *Reconciliation) {
+	c.allPairFlowsSatisfy(func(s, d int, p pairFlow) bool {
+		b.TransferBalances = append(b.TransferBalances, TransferBalance{
 			From: ShardID(s), To: ShardID(d), Sent: p.sent, InTransit: p.inTransit(), Received: p.received,
 		})
 		return true
 	})
-	slices.SortFunc(b.Pairs, func(x, y TransferBalance) int {
+	slices.SortFunc(b.TransferBalances, func(x, y TransferBalance) int {
 		return cmp.Or(cmp.Compare(x.From, y.From), cmp.Compare(x.To, y.To))
 	})
 }
@@ -286,7 +286,7 @@ func (c Cut) explainInexact(b *Reconciliation) {
 		b.addProblem("expected exactly one report from each shard")
 		return
 	}
-	c.allPairs(func(s, d int, p pairFlow) bool {
+	c.allPairFlowsSatisfy(func(s, d int, p pairFlow) bool {
 		if p.acked > p.received {
 			b.addProblem("the report from shard %d is stale: it shows %d units received from shard %d, but the sender shows %d acknowledged",
 				d, p.received, s, p.acked)

@@ -47,14 +47,14 @@ const (
 	EventSKUShipped
 	// EventStockCounted means that an inventory count changed a SKU's stock on hand.
 	EventStockCounted
-	// EventChanged means that the lines, buyer, reference or expiry of an open reservation were changed.
-	EventChanged
+	// EventReservationChanged means that the lines, buyer, reference or expiry of an open reservation were changed.
+	EventReservationChanged
 	// EventSKUDeleted means that a SKU was deleted.
 	EventSKUDeleted
 	// EventWaitlisted means that a buyer joined a waitlist.
 	EventWaitlisted
-	// EventOffered means that units were reserved for a waitlist entry.
-	EventOffered
+	// EventWaitlistOffered means that units were reserved for a waitlist entry.
+	EventWaitlistOffered
 	// EventLeftWaitlist means that a waitlist entry ended without an offer.
 	EventLeftWaitlist
 	// EventSKULow means that a SKU's unsold stock fell to Policy.LowAt or below. Units is the remaining stock.
@@ -64,7 +64,7 @@ const (
 	// EventSKUBackInStock means that a sold-out SKU has units again. Units is the number of units.
 	EventSKUBackInStock
 	// EventBuyerErased means that a buyer's identity was erased, and that consumers should erase it too. Its
-	// Reservation contains only the BuyerID.
+	// Reservation contains only the NewBuyerID.
 	EventBuyerErased
 	// EventStockMoved means that units were moved to or from another SKU, whose name is in Reference.
 	EventStockMoved
@@ -83,7 +83,7 @@ type Event struct {
 	At          Millis      // The log time of the change.
 	Reservation Reservation // The reservation after the change.
 	SKU         SKUSummary  // The SKU after the change.
-	Change      Quantity    // The units that were added, or removed if negative.
+	Units       Quantity    // The units that were added, or removed if negative.
 	Reference   string      // A restock's reference, an adjustment's reason, or a move's other SKU.
 }
 
@@ -91,9 +91,9 @@ type Event struct {
 type eventClass uint8
 
 const (
-	classReservation eventClass = iota + 1 // The event contains a Result with a reservation.
-	classSKU                               // The event contains a SKU.
-	classOnHand                            // The event contains a SKU, and Units is the change of its stock on hand.
+	classReservation  eventClass = iota + 1 // The event contains a Result with a reservation.
+	classSKU                                // The event contains a SKU.
+	classOnHandChange                       // The event contains a SKU, and Units is the change of its stock on hand.
 )
 
 // eventClasses must list every kind.
@@ -108,9 +108,9 @@ var eventClasses = [eventKindCount]eventClass{
 	EventReservationSnapshot: classReservation,
 	EventShipped:             classReservation,
 	EventShippedAfterPurge:   classReservation,
-	EventChanged:             classReservation,
+	EventReservationChanged:  classReservation,
 	EventWaitlisted:          classReservation,
-	EventOffered:             classReservation,
+	EventWaitlistOffered:     classReservation,
 	EventLeftWaitlist:        classReservation,
 	EventBuyerErased:         classReservation,
 	EventPreorderReady:       classReservation,
@@ -124,11 +124,11 @@ var eventClasses = [eventKindCount]eventClass{
 	EventSKUSoldOut:     classSKU,
 	EventSKUBackInStock: classSKU,
 
-	EventRestocked:    classOnHand,
-	EventAdjusted:     classOnHand,
-	EventSKUShipped:   classOnHand,
-	EventStockCounted: classOnHand,
-	EventStockMoved:   classOnHand,
+	EventRestocked:    classOnHandChange,
+	EventAdjusted:     classOnHandChange,
+	EventSKUShipped:   classOnHandChange,
+	EventStockCounted: classOnHandChange,
+	EventStockMoved:   classOnHandChange,
 }
 
 func (k EventKind) class() eventClass {
@@ -139,10 +139,10 @@ func (k EventKind) class() eventClass {
 }
 
 // IsSKUEvent reports whether the event describes a SKU instead of a reservation.
-func (k EventKind) IsSKUEvent() bool { return k.class() == classSKU || k.class() == classOnHand }
+func (k EventKind) IsSKUEvent() bool { return k.class() == classSKU || k.class() == classOnHandChange }
 
 // ChangesOnHand reports whether the Units field of the event is a change of the stock on hand of an existing SKU.
-func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHand }
+func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHandChange }
 
 // ErrMalformedEvent is wrapped with a reason when bytes cannot be decoded as events.
 var ErrMalformedEvent = errors.New("allocator: malformed event")
@@ -165,7 +165,7 @@ func AppendSKUEvent(b []byte, e *Event) []byte {
 	start := len(b)
 	sku := &e.SKU
 	policy := &sku.Policy
-	fixed := [...]uint64{uint64(e.At), uint64(sku.Created), uint64(sku.Updated), uint64(sku.OnHand), uint64(e.Change)}
+	fixed := [...]uint64{uint64(e.At), uint64(sku.Created), uint64(sku.Updated), uint64(sku.OnHand), uint64(e.Units)}
 	for _, v := range fixed {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
@@ -191,7 +191,7 @@ func (c *byteReader) readSKUEvent(e *Event) {
 	e.SKU.Created = Millis(c.u64())
 	e.SKU.Updated = Millis(c.u64())
 	e.SKU.OnHand = Quantity(c.u64())
-	e.Change = Quantity(c.u64())
+	e.Units = Quantity(c.u64())
 	c.fixedPolicy(&e.SKU.Policy)
 	e.SKU.SKU = SKU(c.sku())
 	e.Reference = string(c.text(MaxReferenceLen, "reference too long"))
@@ -243,7 +243,7 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 	case kind.IsSKUEvent():
 		c := byteReader{buf: b}
 		c.readSKUEvent(e)
-		if reason := c.finish(); reason != "" {
+		if reason := c.finalFailure(); reason != "" {
 			return fmt.Errorf("%w: %s", ErrMalformedEvent, reason)
 		}
 	default:

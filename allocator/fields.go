@@ -71,21 +71,21 @@ func (c *Reserve) codeFields(x *coder) {
 	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	has := x.presenceBits(c.KeyTime != 0, c.TTL != 0, c.Buyer != BuyerHash{}, c.BuyerID != "", c.Reference != "",
-		c.HasPurchaseToken, c.HasAlternatives, c.InStockMask != 0)
+		c.HasPurchaseToken, c.HasAlternatives, c.NoBackorderMask != 0)
 	codeOptionalNumber(x, has&reserveFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&reserveFlagTTL, &c.TTL, MaxTTL)
 	if has&reserveFlagBuyer != 0 {
 		x.buyer(&c.Buyer)
 	}
 	if has&reserveFlagBuyerID != 0 {
-		x.text(&c.BuyerID, 1, MaxBuyerLen)
+		x.text(&c.BuyerID, 1, MaxBuyerIDLen)
 	}
 	if has&reserveFlagReference != 0 {
 		x.text(&c.Reference, 1, MaxReferenceLen)
 	}
 	c.HasPurchaseToken = has&reserveFlagPurchaseToken != 0
 	c.HasAlternatives = has&reserveFlagAlternatives != 0
-	codeOptionalNumber(x, has&reserveFlagInStockMask, &c.InStockMask, 1<<MaxLines-1)
+	codeOptionalNumber(x, has&reserveFlagInStockMask, &c.NoBackorderMask, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
 	// A purchase token for several lines requires an extra byte. Routers before format 5 do not write it, so their
@@ -97,7 +97,7 @@ func (c *Reserve) codeFields(x *coder) {
 
 func (c *JoinWaitlist) codeFields(x *coder) {
 	(*Reserve)(c).codeFields(x)
-	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != BuyerHash{} && !c.HasAlternatives && c.InStockMask == 0, "incomplete")
+	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != BuyerHash{} && !c.HasAlternatives && c.NoBackorderMask == 0, "incomplete")
 	x.trailingTime(&c.EligibleAt)
 }
 
@@ -106,7 +106,7 @@ func (c *ActivateWaitlistEntry) codeFields(x *coder) { x.reservationID(&c.ID) }
 func (c *Confirm) codeFields(x *coder) {
 	x.reservationID(&c.ID)
 	x.lines(&c.Lines)
-	if x.hasMarkedPart(c.IfMatch != 0) {
+	if x.hasZeroPrefixedPart(c.IfMatch != 0) {
 		codeNumber(x, &c.IfMatch, 1, 1<<64-1)
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
@@ -134,21 +134,21 @@ func (c *Change) codeFields(x *coder) {
 	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.reservationID(&c.ID)
-	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.Buyer != BuyerHash{},
-		c.HasReference, c.HasAlternatives, c.InStockMask != 0)
+	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.NewBuyer != BuyerHash{},
+		c.HasNewReference, c.HasAlternatives, c.NoBackorderMask != 0)
 	codeOptionalNumber(x, has&changeFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&changeFlagIfMatch, &c.IfMatch, 1<<64-1)
 	codeOptionalNumber(x, has&changeFlagTTL, &c.TTL, MaxTTL)
 	if has&changeFlagBuyer != 0 {
-		x.buyer(&c.Buyer)
-		x.text(&c.BuyerID, 1, MaxBuyerLen)
+		x.buyer(&c.NewBuyer)
+		x.text(&c.NewBuyerID, 1, MaxBuyerIDLen)
 	}
-	c.HasReference = has&changeFlagReference != 0
-	if c.HasReference {
-		x.text(&c.Reference, 0, MaxReferenceLen)
+	c.HasNewReference = has&changeFlagReference != 0
+	if c.HasNewReference {
+		x.text(&c.NewReference, 0, MaxReferenceLen)
 	}
 	c.HasAlternatives = has&changeFlagAlternatives != 0
-	codeOptionalNumber(x, has&changeFlagInStockMask, &c.InStockMask, 1<<MaxLines-1)
+	codeOptionalNumber(x, has&changeFlagInStockMask, &c.NoBackorderMask, 1<<MaxLines-1)
 	x.lines(&c.Lines)
 	x.clusterAvailable(&c.ClusterAvailable)
 }
@@ -159,13 +159,13 @@ func (c *Exchange) codeFields(x *coder) {
 	x.reservationID(&c.ID)
 	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	x.boolFlags(&c.HasAlternatives)
-	codeNumber(x, &c.InStockMask, 0, 1<<MaxLines-1)
-	x.lines(&c.InsteadOf)
+	codeNumber(x, &c.NoBackorderMask, 0, 1<<MaxLines-1)
+	x.lines(&c.RemovedLines)
 	x.lineBuf, x.secondLineBuf = x.secondLineBuf, x.lineBuf // The second list must not overwrite the first.
 	x.lines(&c.Lines)
-	x.check(len(c.Lines)+len(c.InsteadOf) > 0, "no lines")
+	x.check(len(c.Lines)+len(c.RemovedLines) > 0, "no lines")
 	for _, l := range c.Lines {
-		x.check(!slices.ContainsFunc(c.InsteadOf, func(o Line) bool { return o.SKU == l.SKU }), "SKU exchanged for itself")
+		x.check(!slices.ContainsFunc(c.RemovedLines, func(o Line) bool { return o.SKU == l.SKU }), "SKU exchanged for itself")
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
 }
@@ -245,14 +245,14 @@ func (c *Adjust) codeFields(x *coder) {
 	x.signedDelta(&c.Delta)
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	if x.hasMarkedPart(c.At|c.KeyTime|c.UndoSince != 0) {
+	if x.hasZeroPrefixedPart(c.At|c.KeyTime|c.FirstUndoAttemptAt != 0) {
 		codeNumber(x, &c.At, 0, MaxLogTime)
-		if x.hasMarkedPart(c.KeyTime|c.UndoSince != 0) {
+		if x.hasZeroPrefixedPart(c.KeyTime|c.FirstUndoAttemptAt != 0) {
 			codeNumber(x, &c.KeyTime, 0, MaxLogTime)
-			codeNumber(x, &c.UndoSince, 0, MaxLogTime)
-			x.check(c.KeyTime|c.UndoSince != 0, "empty part")
+			codeNumber(x, &c.FirstUndoAttemptAt, 0, MaxLogTime)
+			x.check(c.KeyTime|c.FirstUndoAttemptAt != 0, "empty part")
 		}
-		x.check(c.At|c.KeyTime|c.UndoSince != 0, "empty part")
+		x.check(c.At|c.KeyTime|c.FirstUndoAttemptAt != 0, "empty part")
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
 }
@@ -289,7 +289,7 @@ func (c *MoveStock) codeFields(x *coder) {
 	x.check(c.SKU != c.To, "move to the same SKU")
 	x.policy(&c.Policy)
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
-	x.backAt(&c.BackAt)
+	x.moveBackTime(&c.BackAt)
 	hasKeyTime := c.KeyTime != 0
 	x.boolFlags(&c.EndsAllocation, &c.ReplayOnly, &hasKeyTime)
 	if hasKeyTime {
@@ -309,7 +309,7 @@ func (c *TransferIn) codeFields(x *coder) {
 	codeNumber(x, &c.From, 0, MaxShards-1)
 	codeNumber(x, &c.FirstSeq, 1, MaxSeq)
 	n := len(c.Messages)
-	codeNumber(x, &n, 1, MaxMessages)
+	codeNumber(x, &n, 1, MaxMessagesPerTransfer)
 	if !x.encoding {
 		c.Messages = x.allocMessages(n)
 	}
@@ -342,12 +342,12 @@ func (m *Message) codeFields(x *coder) {
 		x.check(m.Quantity != 0, "quantity out of range")
 		codeNumber(x, &m.Policy.Incarnation, 0, MaxLogTime)
 		if m.Kind == MessageShippedAt {
-			codeNumber(x, &m.Ticket, 1, uint64(MaxLogTime))
+			codeNumber(x, &m.ReservationSeqOrTime, 1, uint64(MaxLogTime))
 		}
 		return
-	case MessageWaitlisted, MessageWaitlistOffer, MessageBackorderOffer, MessageBackorderReserved, MessageBackorderSold, MessageBackorderFilled:
+	case MessageWaitlistJoinedOrLeft, MessageWaitlistOffer, MessageWaitlistBackorderOffer, MessageBackorderReserved, MessageBackorderSold, MessageBackorderFilled:
 		codeNumber(x, &m.Quantity, 0, MaxQuantity)
-		codeNumber(x, &m.Ticket, 1, 1<<64-1)
+		codeNumber(x, &m.ReservationSeqOrTime, 1, 1<<64-1)
 		x.check(m.Quantity > 0 || !m.Kind.ConcernsBackorders(), "quantity out of range")
 		if m.Kind.IsNotification() {
 			codeNumber(x, &m.Policy.Incarnation, 0, MaxLogTime)
@@ -356,11 +356,11 @@ func (m *Message) codeFields(x *coder) {
 	case MessageStockMoved:
 		codeNumber(x, &m.Quantity, 1, MaxOnHand)
 		x.sku(&m.SourceSKU)
-		codeNumber(x, &m.Ticket, 0, uint64(MaxLogTime))
-		x.backAt(&m.BackAt)
-	case MessageReturned:
+		codeNumber(x, &m.ReservationSeqOrTime, 0, uint64(MaxLogTime))
+		x.moveBackTime(&m.BackAt)
+	case MessageReturnedUnits:
 		codeNumber(x, &m.Quantity, 1, MaxQuantity)
-		codeNumber(x, &m.Ticket, 1, uint64(MaxLogTime))
+		codeNumber(x, &m.ReservationSeqOrTime, 1, uint64(MaxLogTime))
 	case MessagePolicy:
 		codeNumber(x, &m.Quantity, 0, 0)
 	default:
@@ -391,7 +391,7 @@ func (c *CountBuyerUnits) codeFields(x *coder) {
 
 func (c *EraseBuyer) codeFields(x *coder) {
 	x.buyer(&c.Buyer)
-	x.text(&c.BuyerID, 1, MaxBuyerLen)
+	x.text(&c.BuyerID, 1, MaxBuyerIDLen)
 	codeNumber(x, &c.Part, 0, MaxSeq)
 	codeNumber(x, &c.Parts, 0, MaxSeq)
 	x.check(c.Part < max(c.Parts, 1), "no such part")
@@ -452,10 +452,10 @@ func (x *coder) clusterAvailable(l *ClusterAvailable) {
 	}
 }
 
-// hasMarkedPart reports whether an optional part follows, in a command that can end with a ClusterAvailable. That
+// hasZeroPrefixedPart reports whether an optional part follows, in a command that can end with a ClusterAvailable. That
 // field must stay last, because leaders append it to the encoded command. A zero byte marks the optional part. The
 // marker is unambiguous, because a ClusterAvailable starts with the length of a SKU, which is never zero.
-func (x *coder) hasMarkedPart(present bool) bool {
+func (x *coder) hasZeroPrefixedPart(present bool) bool {
 	switch {
 	case x.encoding && present:
 		x.out = append(x.out, 0)
@@ -473,9 +473,9 @@ func (x *coder) trailingTime(v *Millis) {
 	}
 }
 
-func (x *coder) backAt(at *Millis) {
+func (x *coder) moveBackTime(at *Millis) {
 	codeNumber(x, at, 0, MaxBackAt)
-	x.check(*at%BackAtUnit == 0, "back_at out of range")
+	x.check(*at%BackAtResolution == 0, "back_at out of range")
 }
 
 // blob encodes or decodes up to maxLen opaque bytes.
@@ -508,7 +508,7 @@ func (x *coder) policy(p *Policy) {
 		x.format5Policy(p)
 		x.check(p.RequiresFormat5(), "empty part")
 	}
-	x.boolFlags(&p.Paused, &p.Watch, &p.RequireToken, &p.AnchorNeedsStock, &p.BuyerRequired, &p.Deleted,
+	x.boolFlags(&p.Paused, &p.HasOwnMetrics, &p.RequirePurchaseToken, &p.AnchorNeedsStock, &p.BuyerRequired, &p.Deleted,
 		&hasIncarnation, &hasBackorderOrLowAt)
 	if reject && !x.encoding {
 		p.LateConfirm = LateConfirmReject
@@ -525,8 +525,8 @@ func (x *coder) policy(p *Policy) {
 
 // format5Policy encodes or decodes the policy fields that format 5 introduced.
 func (x *coder) format5Policy(p *Policy) {
-	codeNumber(x, &p.ExpectedAt, 0, MaxLogTime)
-	codeNumber(x, &p.MaxHold, 0, MaxTTL)
+	codeNumber(x, &p.RestockExpectedAt, 0, MaxLogTime)
+	codeNumber(x, &p.MaxReservationLifetime, 0, MaxTTL)
 	x.limitGroup(&p.LimitGroup)
 }
 

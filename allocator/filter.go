@@ -10,7 +10,7 @@ import (
 type ReservationFilter struct {
 	SKU          SKU       `json:"SKU"`
 	BuyerID      string    `json:"BuyerID"`
-	Buyer        BuyerHash `json:"Buyer"`  // The hash of BuyerID. It matches receipts, which store no buyer ID.
+	Buyer        BuyerHash `json:"Buyer"`  // The hash of NewBuyerID. It matches receipts, which store no buyer ID.
 	Key          Key       `json:"Key"`    // The idempotency key of the reserve request.
 	CreatedUntil Millis    `json:"Before"` // The latest log time of creation, inclusive.
 	AfterSeq     uint64    `json:"After"`  // Only higher sequence numbers match.
@@ -24,7 +24,7 @@ type ReservationFilter struct {
 
 	// Preorders restricts the search to pre-orders. It is used with IncludeSold. Since format 5.
 	Preorders PreorderFilter `json:"Preorders"`
-	// MatchMode applies to BuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
+	// MatchMode applies to NewBuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
 	MatchMode MatchMode `json:"Spelling,omitzero"`
 }
 
@@ -35,9 +35,9 @@ type MatchMode uint8
 const (
 	// MatchIgnoreCase ignores letter case and a leading #.
 	MatchIgnoreCase MatchMode = iota + 1
-	// MatchWords matches a text that contains every word of the query. It ignores letter case, separators and
+	// MatchAllWords matches a text that contains every word of the query. It ignores letter case, separators and
 	// accents.
-	MatchWords
+	MatchAllWords
 )
 
 // Matches reports whether text matches query. An empty query matches every text.
@@ -45,7 +45,7 @@ func (s MatchMode) Matches(text, query string) bool {
 	switch {
 	case query == "" || text == query:
 		return true
-	case s == MatchWords:
+	case s == MatchAllWords:
 		words := normalizedWords(query)
 		joined := strings.Join(normalizedWords(text), "")
 		isMissing := func(word string) bool { return !strings.Contains(joined, word) }

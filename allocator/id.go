@@ -3,7 +3,7 @@ package allocator
 import "errors"
 
 // MaxSeq is the highest sequence number in a shard. It fills six bytes of a reservation ID, and lasts nine years at
-// a million records per second. Elections and restores skip some numbers. See records.Table.SkipUsedSeqs.
+// a million records per second. Elections and restores skip some numbers. See records.Table.SkipPossiblyUsedSeqs.
 const MaxSeq = 1<<48 - 1
 
 // ReservationID is the permanent ID of a reservation. It consists of the home shard and a sequence number in that
@@ -20,25 +20,25 @@ type IDSalt uint16
 
 // Errors of IDSalt.Parse.
 var (
-	// ErrReservationIDForm is returned when the text does not have the form of a reservation ID.
-	ErrReservationIDForm = errors.New("allocator: malformed reservation ID")
-	// ErrReservationIDCheck is returned when the checksum is wrong, because the ID is mistyped or from another
+	// ErrMalformedReservationID is returned when the text does not have the form of a reservation ID.
+	ErrMalformedReservationID = errors.New("allocator: malformed reservation ID")
+	// ErrReservationIDChecksum is returned when the checksum is wrong, because the ID is mistyped or from another
 	// cluster.
-	ErrReservationIDCheck = errors.New("allocator: reservation ID checksum mismatch")
+	ErrReservationIDChecksum = errors.New("allocator: reservation ID checksum mismatch")
 )
 
 const (
-	idPrefix = "r-"
-	idChars  = 16 // 80 bits, at five bits per character.
-	idBytes  = 10 // The shard (2), the sequence number (6) and the checksum (2).
+	idPrefix     = "r-"
+	idDigitCount = 16 // 80 bits, at five bits per character.
+	packedIDLen  = 10 // The shard (2), the sequence number (6) and the checksum (2).
 )
 
 // idAlphabet is Crockford's base 32, which leaves out letters that look like
 // digits.
 const idAlphabet = "0123456789abcdefghjkmnpqrstvwxyz"
 
-// idValues maps each character of idAlphabet, in upper or lower case, to its value. All other bytes map to 255.
-var idValues = func() (t [256]uint8) {
+// idDigitValues maps each character of idAlphabet, in upper or lower case, to its value. All other bytes map to 255.
+var idDigitValues = func() (t [256]uint8) {
 	for i := range t {
 		t[i] = 255
 	}
@@ -57,13 +57,13 @@ func (id ReservationID) String() string { return IDSalt(0).Format(id) }
 
 // Format returns the ID as clients see it: "r-" followed by 16 characters.
 func (m IDSalt) Format(id ReservationID) string {
-	var text [len(idPrefix) + idChars]byte
+	var text [len(idPrefix) + idDigitCount]byte
 	return string(m.AppendFormat(text[:0], id))
 }
 
 // AppendFormat appends the text that Format returns to b.
 func (m IDSalt) AppendFormat(b []byte, id ReservationID) []byte {
-	var text [len(idPrefix) + idChars]byte
+	var text [len(idPrefix) + idDigitCount]byte
 	copy(text[:], idPrefix)
 	raw := id.pack(m)
 	var acc, n uint
@@ -79,19 +79,19 @@ func (m IDSalt) AppendFormat(b []byte, id ReservationID) []byte {
 	return append(b, text[:]...)
 }
 
-// Parse is the inverse of Format, and also accepts upper case. It fails with ErrReservationIDForm or
-// ErrReservationIDCheck.
+// Parse is the inverse of Format, and also accepts upper case. It fails with ErrMalformedReservationID or
+// ErrReservationIDChecksum.
 func (m IDSalt) Parse(text string) (ReservationID, error) {
-	if len(text) != len(idPrefix)+idChars || text[0]|0x20 != 'r' || text[1] != '-' {
-		return ReservationID{}, ErrReservationIDForm
+	if len(text) != len(idPrefix)+idDigitCount || text[0]|0x20 != 'r' || text[1] != '-' {
+		return ReservationID{}, ErrMalformedReservationID
 	}
-	var raw [idBytes]byte
+	var raw [packedIDLen]byte
 	var acc, n uint
 	at := 0
 	for i := len(idPrefix); i < len(text); i++ {
-		v := idValues[text[i]]
+		v := idDigitValues[text[i]]
 		if v == 255 {
-			return ReservationID{}, ErrReservationIDForm
+			return ReservationID{}, ErrMalformedReservationID
 		}
 		acc = acc<<5 | uint(v)
 		n += 5
@@ -105,17 +105,17 @@ func (m IDSalt) Parse(text string) (ReservationID, error) {
 }
 
 // unpack decodes the binary form of an ID and verifies its checksum.
-func (m IDSalt) unpack(raw [idBytes]byte) (ReservationID, error) {
+func (m IDSalt) unpack(raw [packedIDLen]byte) (ReservationID, error) {
 	var id ReservationID
 	id.Shard = ShardID(raw[0])<<8 | ShardID(raw[1])
 	for _, c := range raw[2:8] {
 		id.Seq = id.Seq<<8 | uint64(c)
 	}
 	if id.pack(m) != raw {
-		return ReservationID{}, ErrReservationIDCheck
+		return ReservationID{}, ErrReservationIDChecksum
 	}
 	if !id.valid() {
-		return ReservationID{}, ErrReservationIDForm
+		return ReservationID{}, ErrMalformedReservationID
 	}
 	return id, nil
 }
@@ -126,7 +126,7 @@ func (id ReservationID) valid() bool {
 
 // pack returns the binary form of the ID, including its checksum. The salt is XORed into the checksum, which does
 // not affect the errors that the checksum detects.
-func (id ReservationID) pack(m IDSalt) (raw [idBytes]byte) {
+func (id ReservationID) pack(m IDSalt) (raw [packedIDLen]byte) {
 	raw[0], raw[1] = byte(id.Shard>>8), byte(id.Shard)
 	for i := range 6 {
 		raw[2+i] = byte(id.Seq >> (40 - 8*i))

@@ -48,7 +48,7 @@ func TestReservationIDTypos(t *testing.T) {
 
 func expectMistyped(t *testing.T, text string) {
 	t.Helper()
-	if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrReservationIDCheck) {
+	if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrReservationIDChecksum) {
 		t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDCheck", text, id, err)
 	}
 }
@@ -59,7 +59,7 @@ func TestReservationIDForm(t *testing.T) {
 		"", "r-", good[1:], good + "0", good[:len(good)-1], "x" + good[1:], "r_" + good[2:], good[:5] + "u" + good[6:],
 		good[:5] + "é" + good[7:], ReservationID{}.String(), ReservationID{MaxShards, 1}.String(),
 	} {
-		if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrReservationIDForm) {
+		if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrMalformedReservationID) {
 			t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDForm", text, id, err)
 		}
 	}
@@ -74,7 +74,7 @@ func TestIDSalt(t *testing.T) {
 			for _, read := range salts {
 				back, err := read.Parse(text)
 				same := written == read
-				if same != (err == nil) || same && back != id || !same && !errors.Is(err, ErrReservationIDCheck) {
+				if same != (err == nil) || same && back != id || !same && !errors.Is(err, ErrReservationIDChecksum) {
 					t.Errorf("ID %v formatted with salt %x and parsed with salt %x gave %v, %v, want success only for equal salts",
 						[2]any{id.Shard, id.Seq}, written, read, back, err)
 				}

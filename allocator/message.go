@@ -14,9 +14,9 @@ const (
 	// MessageBackorderUnitsFormat4 transfers units that can be backordered but are not in stock. From format 5 on,
 	// MessageBackorderUnits replaces it.
 	MessageBackorderUnitsFormat4
-	// MessageWaitlisted reports to a SKU's anchor that the reservation in ReservationSeqOrTime has joined the waitlist.
-	// A Quantity of zero means that the reservation has left the waitlist.
-	MessageWaitlisted
+	// MessageWaitlistJoinedOrLeft reports to a SKU's anchor that the reservation in ReservationSeqOrTime has joined the
+	// waitlist. A Quantity of zero means that the reservation has left the waitlist.
+	MessageWaitlistJoinedOrLeft
 	// MessageWaitlistOffer transfers units for the waitlist entry in ReservationSeqOrTime. A Quantity of zero means
 	// that the entry will never get an offer.
 	MessageWaitlistOffer
@@ -28,8 +28,8 @@ const (
 	// MessageBackorderUnits transfers units that are not in stock and that the anchor includes in its backorder
 	// total. This kind and the following ones exist since format 5.
 	MessageBackorderUnits
-	// MessageBackorderOffer is MessageWaitlistOffer for units that are not in stock.
-	MessageBackorderOffer
+	// MessageWaitlistBackorderOffer is MessageWaitlistOffer for units that are not in stock.
+	MessageWaitlistBackorderOffer
 	// MessageBackorderReserved reports to a SKU's anchor that the reservation in ReservationSeqOrTime has reserved
 	// backordered units.
 	MessageBackorderReserved
@@ -42,14 +42,14 @@ const (
 	// MessageBackorderTotalChanged changes the anchor's backorder total by Quantity. The total counts the units
 	// that the anchor has issued although they are not in stock.
 	MessageBackorderTotalChanged
-	// MessageFreed is MessageUnits for units that a reservation has just released. This kind and the following ones
-	// exist since format 6.
-	MessageFreed
-	// MessageFreedBackorder is MessageBackorderUnits for units that a reservation has just released.
-	MessageFreedBackorder
-	// MessageReturned is MessageUnits for shipped units that were returned. Its ReservationSeqOrTime is the time of the
-	// return.
-	MessageReturned
+	// MessageReleasedUnits is MessageUnits for units that a reservation has just released. This kind and the following
+	// ones exist since format 6.
+	MessageReleasedUnits
+	// MessageReleasedBackorderUnits is MessageBackorderUnits for units that a reservation has just released.
+	MessageReleasedBackorderUnits
+	// MessageReturnedUnits is MessageUnits for shipped units that were returned. Its ReservationSeqOrTime is the time
+	// of the return.
+	MessageReturnedUnits
 
 	messageKindCount
 )
@@ -59,21 +59,21 @@ func (k MessageKind) Valid() bool { return k < messageKindCount }
 
 // ConcernsBackorders reports whether messages of this kind concern units in the anchor's backorder total.
 func (k MessageKind) ConcernsBackorders() bool {
-	return k >= MessageBackorderUnits && k <= MessageBackorderTotalChanged || k == MessageFreedBackorder
+	return k >= MessageBackorderUnits && k <= MessageBackorderTotalChanged || k == MessageReleasedBackorderUnits
 }
 
 // IsNotification reports whether messages of this kind carry only information, and neither units nor a policy.
 func (k MessageKind) IsNotification() bool {
-	return k.ReportsShipment() || k == MessageWaitlisted || k >= MessageBackorderReserved && k <= MessageBackorderTotalChanged
+	return k.ReportsShipment() || k == MessageWaitlistJoinedOrLeft || k >= MessageBackorderReserved && k <= MessageBackorderTotalChanged
 }
 
 // ReportsShipment reports whether messages of this kind report shipped units to the anchor.
 func (k MessageKind) ReportsShipment() bool { return k == MessageShipped || k == MessageShippedAt }
 
-// CarriesUnits reports whether messages of this kind transfer units that are not meant for a particular waitlist
-// entry.
-func (k MessageKind) CarriesUnits() bool {
-	return k.CarriesAvailableUnits() || k == MessageStockMoved || k == MessageFreed || k == MessageFreedBackorder || k == MessageReturned
+// CarriesUnassignedUnits reports whether messages of this kind transfer units that are not meant for a particular
+// waitlist entry.
+func (k MessageKind) CarriesUnassignedUnits() bool {
+	return k.CarriesAvailableUnits() || k == MessageStockMoved || k == MessageReleasedUnits || k == MessageReleasedBackorderUnits || k == MessageReturnedUnits
 }
 
 // CarriesAvailableUnits reports whether messages of this kind transfer units that were available at the sending
@@ -85,7 +85,7 @@ func (k MessageKind) CarriesAvailableUnits() bool {
 // RequiredRules implements VersionedCommand.
 func (c *TransferIn) RequiredRules() RulesVersion {
 	for i := range c.Messages {
-		if c.Messages[i].Kind >= MessageFreed {
+		if c.Messages[i].Kind >= MessageReleasedUnits {
 			return Rules6
 		}
 	}
@@ -102,14 +102,14 @@ type Message struct {
 	// Policy is the sender's policy at the time of sending. A notification carries only its Incarnation.
 	Policy Policy
 	// ReservationSeqOrTime is normally the sequence number of a reservation. For MessageStockMoved it is the
-	// Policy.Incarnation of SourceSKU. For MessageShippedAt and MessageReturned it is a time.
-	Ticket    uint64
-	SourceSKU SKU
-	BackAt    Millis
+	// Policy.Incarnation of SourceSKU. For MessageShippedAt and MessageReturnedUnits it is a time.
+	ReservationSeqOrTime uint64
+	SourceSKU            SKU
+	BackAt               Millis
 }
 
 // Outboxes store BackAt as a 32-bit number of seconds, which determines its resolution and its maximum.
 const (
-	BackAtUnit Millis = 1000
-	MaxBackAt  Millis = (1<<32 - 1) * BackAtUnit
+	BackAtResolution Millis = 1000
+	MaxBackAt        Millis = (1<<32 - 1) * BackAtResolution
 )

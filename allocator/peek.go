@@ -14,9 +14,9 @@ func CommandKind(encoded []byte) Kind {
 	return Kind(encoded[0])
 }
 
-// ReserveKey returns the idempotency key of an encoded Reserve or JoinWaitlist, without validating the command. It
-// returns false for other commands.
-func ReserveKey(cmd []byte) (key Key, ok bool) {
+// ReserveOrWaitlistKey returns the idempotency key of an encoded Reserve or JoinWaitlist, without validating the
+// command. It returns false for other commands.
+func ReserveOrWaitlistKey(cmd []byte) (key Key, ok bool) {
 	if k := CommandKind(cmd); k != KindReserve && k != KindJoinWaitlist || len(cmd) < 1+len(key) {
 		return key, false
 	}
@@ -30,15 +30,15 @@ func ReserveKeyIfAlternatives(cmd []byte) (key Key, ok bool) {
 	if len(cmd) <= flagsOffset || cmd[flagsOffset]&reserveFlagAlternatives == 0 {
 		return key, false
 	}
-	return ReserveKey(cmd)
+	return ReserveOrWaitlistKey(cmd)
 }
 
-// CartAttemptKey works like ReserveKey, but derives a separate key for each cart of a request that has
+// CartAttemptKey works like ReserveOrWaitlistKey, but derives a separate key for each cart of a request that has
 // alternatives. The carts can then be in the wait queue at the same time.
 func CartAttemptKey(cmd []byte) (key Key, ok bool) {
 	key, ok = ReserveKeyIfAlternatives(cmd)
 	if !ok {
-		return ReserveKey(cmd)
+		return ReserveOrWaitlistKey(cmd)
 	}
 	if c, err := DecodeCommand(cmd); err == nil {
 		lines := appendLines(nil, c.(*Reserve).Lines)
@@ -54,8 +54,8 @@ func SameRequest(a, b []byte) bool {
 	return len(a) >= prefixLen && len(b) >= prefixLen && string(a[:prefixLen]) == string(b[:prefixLen])
 }
 
-// SplitCanChangeHome reports whether a split of the cluster can route the encoded command to another home shard.
-func SplitCanChangeHome(cmd []byte) bool {
+// HomeDependsOnActiveShards reports whether a split of the cluster can route the encoded command to another home shard.
+func HomeDependsOnActiveShards(cmd []byte) bool {
 	kind := CommandKind(cmd)
 	return kind == KindReserve || kind == KindJoinWaitlist || kind == KindCountBuyerUnits
 }

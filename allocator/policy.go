@@ -6,12 +6,12 @@ import (
 	"fmt"
 )
 
-// LateConfirm selects what happens when a client confirms an expired reservation.
-type LateConfirm uint8
+// LateConfirmMode selects what happens when a client confirms an expired reservation.
+type LateConfirmMode uint8
 
 const (
-	// LateConfirmRetake sells the units if they are still available.
-	LateConfirmRetake LateConfirm = iota
+	// LateConfirmIfAvailable sells the units if they are still available.
+	LateConfirmIfAvailable LateConfirmMode = iota
 	// LateConfirmReject rejects the confirmation with CodeReservationExpired.
 	LateConfirmReject
 )
@@ -27,22 +27,23 @@ type Policy struct {
 	MaxPerBuyer       Quantity `json:"MaxPerBuyer"`       // Zero means no limit.
 	DefaultTTL        Millis   `json:"DefaultTTL"`
 	MaxTTL            Millis   `json:"MaxTTL"`
-	// MaxHold limits the total lifetime of a reservation, including all extensions. Zero means no limit. Since format 5.
-	MaxHold        Millis      `json:"MaxHold,omitzero"`
-	SaleStarts     Millis      `json:"SaleStarts"` // The start of the sale window, or zero for none.
-	SaleEnds       Millis      `json:"SaleEnds"`   // The exclusive end of the sale window, or zero for none.
-	LateConfirm    LateConfirm `json:"LateConfirm"`
-	Paused         bool        `json:"Paused"`
-	Watch          bool        `json:"Watch"`          // The SKU has its own metric series.
-	RequireToken   bool        `json:"RequireToken"`   // A reservation requires a purchase token.
-	BuyerRequired  bool        `json:"BuyerRequired"`  // A reservation requires a buyer ID.
-	BackorderLimit Quantity    `json:"BackorderLimit"` // The most units that can be sold before they arrive.
-	// ExpectedAt is the time at which the shop expects more units, or zero if it is not set. Since format 5.
-	ExpectedAt Millis `json:"ExpectedAt"`
+	// MaxReservationLifetime limits the total lifetime of a reservation, including all extensions. Zero means no limit.
+	// Since format 5.
+	MaxReservationLifetime Millis          `json:"MaxHold,omitzero"`
+	SaleStarts             Millis          `json:"SaleStarts"` // The start of the sale window, or zero for none.
+	SaleEnds               Millis          `json:"SaleEnds"`   // The exclusive end of the sale window, or zero for none.
+	LateConfirm            LateConfirmMode `json:"LateConfirm"`
+	Paused                 bool            `json:"Paused"`
+	HasOwnMetrics          bool            `json:"Watch"`          // The SKU has its own metric series.
+	RequirePurchaseToken   bool            `json:"RequireToken"`   // A reservation requires a purchase token.
+	BuyerRequired          bool            `json:"BuyerRequired"`  // A reservation requires a buyer ID.
+	BackorderLimit         Quantity        `json:"BackorderLimit"` // The most units that can be sold before they arrive.
+	// RestockExpectedAt is the time at which the shop expects more units, or zero if it is not set. Since format 5.
+	RestockExpectedAt Millis `json:"ExpectedAt"`
 	// LowAt is the threshold of unsold stock for EventSKULow. Zero disables that event.
 	LowAt Quantity `json:"LowAt"`
-	// AnchorNeedsStock is set by the anchor while the SKU has a shortfall, a waitlist or unfilled backorders. Other shards
-	// then send the units that become available to the anchor.
+	// AnchorNeedsStock is set by the anchor while the SKU has a shortfall, a waitlist or unfilled backorders. Other
+	// shards then send the units that become available to the anchor.
 	AnchorNeedsStock bool `json:"Short"`
 	Deleted          bool `json:"Deleted"`
 	// IsBundle means that the SKU consists of other SKUs and has no stock. Only routers interpret its components.
@@ -67,7 +68,9 @@ func (p *Policy) PublicVersion() uint64 { return p.Version - p.InternalChanges }
 func (p *Policy) KeepsStockAtAnchor() bool { return p.AnchorNeedsStock || p.BackorderLimit > 0 }
 
 // RequiresFormat5 reports whether the policy sets a field that format 5 introduced.
-func (p *Policy) RequiresFormat5() bool { return p.ExpectedAt|p.MaxHold != 0 || p.LimitGroup[0] != 0 }
+func (p *Policy) RequiresFormat5() bool {
+	return p.RestockExpectedAt|p.MaxReservationLifetime != 0 || p.LimitGroup[0] != 0
+}
 
 // HasSaleEnded reports whether the sale window has ended at the given time.
 func (p *Policy) HasSaleEnded(now Millis) bool { return p.SaleEnds != 0 && now >= p.SaleEnds }
@@ -123,15 +126,15 @@ func (p *Policy) AppendFixedFields(b []byte) []byte {
 	b = le.AppendUint64(b, uint64(p.SaleStarts))
 	b = le.AppendUint64(b, uint64(p.SaleEnds))
 	b = append(b, byte(p.LateConfirm))
-	b = appendBits(b, p.Paused, p.RequireToken, p.AnchorNeedsStock, p.Deleted)
-	return appendBits(b, p.Watch, p.BuyerRequired, p.IsBundle)
+	b = appendBits(b, p.Paused, p.RequirePurchaseToken, p.AnchorNeedsStock, p.Deleted)
+	return appendBits(b, p.HasOwnMetrics, p.BuyerRequired, p.IsBundle)
 }
 
 // ReadFixedFields decodes the output of AppendFixedFields into p, and reports whether it is valid.
 func (p *Policy) ReadFixedFields(b []byte) bool {
 	c := byteReader{buf: b}
 	c.fixedPolicy(p)
-	return c.finish() == ""
+	return c.finalFailure() == ""
 }
 
 // fixedPolicy reads the output of Policy.AppendFixedFields.
@@ -144,16 +147,16 @@ func (c *byteReader) fixedPolicy(p *Policy) {
 	p.MaxTTL = Millis(c.u64())
 	p.SaleStarts = Millis(c.u64())
 	p.SaleEnds = Millis(c.u64())
-	p.LateConfirm = LateConfirm(c.u8())
+	p.LateConfirm = LateConfirmMode(c.u8())
 
 	bits := c.bits(4)
 	p.Paused = bits&1 != 0
-	p.RequireToken = bits&2 != 0
+	p.RequirePurchaseToken = bits&2 != 0
 	p.AnchorNeedsStock = bits&4 != 0
 	p.Deleted = bits&8 != 0
 
 	bits = c.bits(3)
-	p.Watch = bits&1 != 0
+	p.HasOwnMetrics = bits&1 != 0
 	p.BuyerRequired = bits&2 != 0
 	p.IsBundle = bits&4 != 0
 
@@ -173,5 +176,5 @@ func (p *Policy) AppendFormat5Fields(b []byte) []byte {
 func (p *Policy) ReadFormat5Fields(b []byte) bool {
 	x := coder{byteReader: byteReader{buf: b}}
 	x.format5Policy(p)
-	return x.finish() == ""
+	return x.finalFailure() == ""
 }

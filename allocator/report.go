@@ -3,9 +3,9 @@ package allocator
 // TransferVector contains the sequence numbers of the last messages that a shard exchanged with each other shard.
 // The slices are indexed by ShardID. Sequence numbers start at 1, so zero means that there was no message.
 type TransferVector struct {
-	Sent     []uint64 `json:"Sent"`     // The last message sent to each shard.
-	Acked    []uint64 `json:"Acked"`    // The last message that each shard acknowledged.
-	Received []uint64 `json:"Received"` // The last message accepted from each shard.
+	LastSentSeq     []uint64 `json:"Sent"`     // The last message sent to each shard.
+	LastAckedSeq    []uint64 `json:"Acked"`    // The last message that each shard acknowledged.
+	LastReceivedSeq []uint64 `json:"Received"` // The last message accepted from each shard.
 }
 
 // TransferFlow contains the total units of one SKU that a shard has transferred to and from one peer.
@@ -35,29 +35,29 @@ type BucketReport struct {
 	Created      Millis  `json:"Created"`
 	Updated      Millis  `json:"Updated"`
 
-	LastPause PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
+	LastPauseOrResume PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
 
-	// Deposited is the total of the initial stock and all restocks. Only the anchor sets it.
-	Deposited Quantity `json:"Deposited"`
-	// Adjusted is the net change from adjustments, inventory counts, the backorder limit, and moves to and from
+	// InitialAndRestocked is the total of the initial stock and all restocks. Only the anchor sets it.
+	InitialAndRestocked Quantity `json:"Deposited"`
+	// NetAdjustment is the net change from adjustments, inventory counts, the backorder limit, and moves to and from
 	// other SKUs. It may be negative.
-	Adjusted Quantity `json:"Adjusted"`
+	NetAdjustment Quantity `json:"Adjusted"`
 	// CountCorrection is the stock on hand minus the book inventory, which is the net effect of inventory counts.
 	// It may be negative. Only the anchor sets it.
 	CountCorrection Quantity `json:"Counted"`
-	// NotInStock is the number of available, reserved or committed units that are not in the warehouse, because of
+	// NotInWarehouse is the number of available, reserved or committed units that are not in the warehouse, because of
 	// the backorder limit or a shortfall. A shard that is not the anchor counts only its available units.
-	NotInStock Quantity `json:"Short"`
-	// TrackedShortfall is the number of units that should be in the warehouse but are missing. Releases before
+	NotInWarehouse Quantity `json:"Short"`
+	// ShortfallSinceFormat5 is the number of units that should be in the warehouse but are missing. Releases before
 	// format 5 do not set it, so use the Shortfall method instead.
-	TrackedShortfall Quantity `json:"Missing"`
-	Format5          bool     `json:"Facts"` // The shard applies the rules of format 5.
-	Shipped          Quantity `json:"Gone"`  // The units that this shard has shipped or written off, net of returns.
+	ShortfallSinceFormat5 Quantity `json:"Missing"`
+	UsesFormat5Rules      bool     `json:"Facts"` // The shard applies the rules of format 5.
+	Shipped               Quantity `json:"Gone"`  // The units that this shard has shipped or written off, net of returns.
 	// ShippedElsewhere is the sum of Shipped that the other shards have reported so far, minus the units that they
 	// have moved into this SKU. Only the anchor sets it.
 	ShippedElsewhere  Quantity `json:"Elsewhere"`
 	ShipmentsReported bool     `json:"Shipping"` // A client has reported a shipment of the SKU.
-	Waitlisted        int      `json:"Waiting"`  // The number of waitlist entries whose home is this shard.
+	WaitlistEntries   int      `json:"Waiting"`  // The number of waitlist entries whose home is this shard.
 	Available         Quantity `json:"Available"`
 	Reserved          Quantity `json:"Reserved"`
 	Committed         Quantity `json:"Committed"`
@@ -66,24 +66,25 @@ type BucketReport struct {
 	Flows  []TransferFlow     `json:"Flows"`  // The peers that have transferred the SKU, sorted by Peer.
 	Outbox []InTransitMessage `json:"Outbox"` // The messages for this SKU, sorted by To and Seq.
 
-	// Allocations lists the units that the SKU has received from other SKUs and must move back. Only the anchor sets it.
-	Allocations []Allocation `json:"Loans"`
+	// ReceivedAllocations lists the units that the SKU has received from other SKUs and must move back. Only the anchor
+	// sets it.
+	ReceivedAllocations []TemporaryAllocation `json:"Loans"`
 
-	// LimitBackfillRunning means that the SKU has a per-buyer limit and that the shard is still counting the reservations
-	// from before the limit was set.
-	LimitBackfillRunning bool `json:"Counting"`
+	// BuyerLimitBackfillRunning means that the SKU has a per-buyer limit and that the shard is still counting the
+	// reservations from before the limit was set.
+	BuyerLimitBackfillRunning bool `json:"Counting"`
 
 	Metadata []byte `json:"Metadata"` // Only the anchor stores the metadata.
 
 	// DemandRate is the number of units per second that were recently requested from this shard. It is not part of the
 	// replicated state. The shard's leader fills it in.
 	DemandRate float64 `json:"Rate"`
-	// RequestedUnits is the number of units that were requested from this shard during the leader's term. The leader fills
-	// it in, like DemandRate.
+	// RequestedUnits is the number of units that were requested from this shard during the leader's term. The leader
+	// fills it in, like DemandRate.
 	RequestedUnits int64 `json:"Asked"`
 
-	Vector          TransferVector `json:"Vector"`
-	Stamp           Millis         `json:"Stamp"`   // The shard's log time.
+	TransferVector  TransferVector `json:"Vector"`
+	LogTime         Millis         `json:"Stamp"`   // The shard's log time.
 	AppliedCommands uint64         `json:"Applied"` // The number of commands that the shard has applied.
 	StateHash       uint64         `json:"Hash"`    // The state hash after those commands.
 }
@@ -96,18 +97,20 @@ func (r *BucketReport) TotalUnits() Quantity {
 // Shortfall returns the number of units that should be in the warehouse but are missing. It is meaningful only in
 // the anchor's report.
 func (r *BucketReport) Shortfall() Quantity {
-	if r.Format5 {
-		return r.TrackedShortfall
+	if r.UsesFormat5Rules {
+		return r.ShortfallSinceFormat5
 	}
-	return max(0, r.NotInStock-r.Policy.BackorderLimit)
+	return max(0, r.NotInWarehouse-r.Policy.BackorderLimit)
 }
 
 // NetInflow returns the stock that this shard has added by deposits and adjustments, minus the units that it has
 // shipped.
-func (r *BucketReport) NetInflow() Quantity { return r.Deposited + r.Adjusted - r.Shipped }
+func (r *BucketReport) NetInflow() Quantity {
+	return r.InitialAndRestocked + r.NetAdjustment - r.Shipped
+}
 
-// Received returns the total units received from other shards.
-func (r *BucketReport) Received() (sum Quantity) {
+// UnitsFromOtherShards returns the total units received from other shards.
+func (r *BucketReport) UnitsFromOtherShards() (sum Quantity) {
 	for _, f := range r.Flows {
 		sum += f.Received
 	}
@@ -147,8 +150,9 @@ type Stats struct {
 	BuyerCounters    int    // The number of per-buyer limit counters in memory.
 }
 
-// Allocation describes units that SKU has temporarily received from SourceSKU. Unsold units move back at BackAt.
-type Allocation struct {
+// TemporaryAllocation describes units that SKU has temporarily received from SourceSKU. Unsold units move back at
+// BackAt.
+type TemporaryAllocation struct {
 	SKU       SKU      `json:"SKU"`
 	SourceSKU SKU      `json:"Home"`
 	BackAt    Millis   `json:"At"`

@@ -1,7 +1,7 @@
 package allocator
 
 // Code is the business outcome of a command. The order of the constants is their precedence: if several rejections
-// apply, the ledger returns the lowest code. Encoded results and snapshots use other numbers. See encodedCodes.
+// apply, the ledger returns the lowest code. Encoded results and snapshots use other numbers. See codeByByte.
 type Code uint8
 
 // The result codes. Clients never see the codes that are described as internal.
@@ -37,8 +37,8 @@ const (
 	CodeReservationBackordered
 	// CodeReservationShipped means that the reservation cannot be exchanged, because it has no unshipped units.
 	CodeReservationShipped
-	// CodeReservationFull means that an exchange would exceed MaxLines, or MaxQuantity in one line.
-	CodeReservationFull
+	// CodeExchangeExceedsCartLimits means that an exchange would exceed MaxLines, or MaxQuantity in one line.
+	CodeExchangeExceedsCartLimits
 	// CodeReservationExpired means that the reservation has expired. If the result has Shortages, a retry after a
 	// transfer may succeed.
 	CodeReservationExpired
@@ -66,9 +66,9 @@ const (
 	CodeSKUPaused
 	// CodeSaleNotOpen means that the current time is outside the SKU's sale window.
 	CodeSaleNotOpen
-	// CodeNotInStock means that a line in InStockMask would have to be backordered. The router then tries the next
-	// alternative. It is internal.
-	CodeNotInStock
+	// CodeWouldBackorder means that a line in NoBackorderMask would have to be backordered. The router then tries the
+	// next alternative. It is internal.
+	CodeWouldBackorder
 	// CodeQuantityLimitExceeded means that a line exceeds MaxPerReservation, or that added stock would exceed
 	// MaxOnHand.
 	CodeQuantityLimitExceeded
@@ -87,93 +87,93 @@ const (
 	// CodeInsufficientStock means that this shard has too few available units. The result has Shortages unless the
 	// command contained a ClusterAvailable for the SKU.
 	CodeInsufficientStock
-	// CodeBelowReserved means that an adjustment, a move, an inventory count or a higher safety stock needs more
-	// units than are available in this shard. If the result has Shortages, a retry after a transfer may succeed.
-	CodeBelowReserved
-	// CodeBuyerHasReservations means that a buyer cannot be erased, because the buyer has open reservations.
-	CodeBuyerHasReservations
+	// CodeTooFewAvailableToRemove means that an adjustment, a move, an inventory count or a higher safety stock needs
+	// more units than are available in this shard. If the result has Shortages, a retry after a transfer may succeed.
+	CodeTooFewAvailableToRemove
+	// CodeBuyerHasOpenReservations means that a buyer cannot be erased, because the buyer has open reservations.
+	CodeBuyerHasOpenReservations
 	// CodeTransferGap means that messages before the first one in a TransferIn are missing. It is internal.
 	CodeTransferGap
 	// CodeOutboxFull means that the outbox for the destination shard is full. It is internal.
 	CodeOutboxFull
 
-	codeEnd // The number of codes.
+	codeCount // The number of codes.
 )
 
 // codeNames contains the name of each code in the HTTP API.
-var codeNames = [codeEnd]string{
-	CodeOK:                      "ok",
-	CodeKeyReused:               "idempotency-key-reused",
-	CodeHomeShardChanged:        "moved",
-	CodeKeyExpired:              "idempotency-key-expired",
-	CodeReservationNotFound:     "reservation-not-found",
-	CodeReservationCanceled:     "reservation-canceled",
-	CodeReservationConfirmed:    "reservation-confirmed",
-	CodeReservationWaiting:      "reservation-waiting",
-	CodeReservationNotConfirmed: "reservation-not-confirmed",
-	CodeReturnPeriodOver:        "return-period-over",
-	CodeLinesExceedReservation:  "lines-exceed-reservation",
-	CodeReturnSourceRequired:    "from-required",
-	CodeReservationBackordered:  "reservation-backordered",
-	CodeReservationShipped:      "reservation-shipped",
-	CodeReservationFull:         "reservation-full",
-	CodeReservationExpired:      "reservation-expired",
-	CodeSKUNotFound:             "sku-not-found",
-	CodeNoBucket:                "sku-unknown",
-	CodePreconditionFailed:      "precondition-failed",
-	CodeBookedTooHigh:           "booked-too-high",
-	CodeCountTooOld:             "count-too-old",
-	CodeSKUExists:               "sku-exists",
-	CodeSKUOnSale:               "sku-on-sale",
-	CodeTokenRequired:           "purchase-token-required",
-	CodeBuyerRequired:           "buyer-required",
-	CodeSKUPaused:               "sku-paused",
-	CodeSaleNotOpen:             "sale-not-open",
-	CodeNotInStock:              "not-there",
-	CodeQuantityLimitExceeded:   "quantity-limit-exceeded",
-	CodeTTLLimitExceeded:        "ttl-limit-exceeded",
-	CodeBuyerLimitExceeded:      "buyer-limit-exceeded",
-	CodeBuyerCountedElsewhere:   "buyer-counted-elsewhere",
-	CodeWaitlistFull:            "waitlist-full",
-	CodeSKUHasComponents:        "sku-has-components",
-	CodeInsufficientStock:       "insufficient-stock",
-	CodeBelowReserved:           "below-reserved",
-	CodeBuyerHasReservations:    "buyer-has-reservations",
-	CodeTransferGap:             "transfer-gap",
-	CodeOutboxFull:              "outbox-full",
+var codeNames = [codeCount]string{
+	CodeOK:                        "ok",
+	CodeKeyReused:                 "idempotency-key-reused",
+	CodeHomeShardChanged:          "moved",
+	CodeKeyExpired:                "idempotency-key-expired",
+	CodeReservationNotFound:       "reservation-not-found",
+	CodeReservationCanceled:       "reservation-canceled",
+	CodeReservationConfirmed:      "reservation-confirmed",
+	CodeReservationWaiting:        "reservation-waiting",
+	CodeReservationNotConfirmed:   "reservation-not-confirmed",
+	CodeReturnPeriodOver:          "return-period-over",
+	CodeLinesExceedReservation:    "lines-exceed-reservation",
+	CodeReturnSourceRequired:      "from-required",
+	CodeReservationBackordered:    "reservation-backordered",
+	CodeReservationShipped:        "reservation-shipped",
+	CodeExchangeExceedsCartLimits: "reservation-full",
+	CodeReservationExpired:        "reservation-expired",
+	CodeSKUNotFound:               "sku-not-found",
+	CodeNoBucket:                  "sku-unknown",
+	CodePreconditionFailed:        "precondition-failed",
+	CodeBookedTooHigh:             "booked-too-high",
+	CodeCountTooOld:               "count-too-old",
+	CodeSKUExists:                 "sku-exists",
+	CodeSKUOnSale:                 "sku-on-sale",
+	CodeTokenRequired:             "purchase-token-required",
+	CodeBuyerRequired:             "buyer-required",
+	CodeSKUPaused:                 "sku-paused",
+	CodeSaleNotOpen:               "sale-not-open",
+	CodeWouldBackorder:            "not-there",
+	CodeQuantityLimitExceeded:     "quantity-limit-exceeded",
+	CodeTTLLimitExceeded:          "ttl-limit-exceeded",
+	CodeBuyerLimitExceeded:        "buyer-limit-exceeded",
+	CodeBuyerCountedElsewhere:     "buyer-counted-elsewhere",
+	CodeWaitlistFull:              "waitlist-full",
+	CodeSKUHasComponents:          "sku-has-components",
+	CodeInsufficientStock:         "insufficient-stock",
+	CodeTooFewAvailableToRemove:   "below-reserved",
+	CodeBuyerHasOpenReservations:  "buyer-has-reservations",
+	CodeTransferGap:               "transfer-gap",
+	CodeOutboxFull:                "outbox-full",
 }
 
-// encodedCodes maps each byte that is used in encoded results and snapshots to its code. Append an added code at
+// codeByByte maps each byte that is used in encoded results and snapshots to its code. Append an added code at
 // the end, so that stored data keeps its meaning.
-var encodedCodes = [codeEnd]Code{
+var codeByByte = [codeCount]Code{
 	CodeOK, CodeKeyReused, CodeKeyExpired, CodeReservationNotFound, CodeReservationCanceled, CodeReservationConfirmed,
 	CodeReservationNotConfirmed, CodeLinesExceedReservation, CodeReservationExpired, CodeSKUNotFound, CodeNoBucket,
 	CodePreconditionFailed, CodeSKUExists, CodeSKUPaused, CodeSaleNotOpen, CodeQuantityLimitExceeded, CodeTTLLimitExceeded,
-	CodeBuyerLimitExceeded, CodeInsufficientStock, CodeBelowReserved, CodeTransferGap, CodeOutboxFull, CodeTokenRequired,
+	CodeBuyerLimitExceeded, CodeInsufficientStock, CodeTooFewAvailableToRemove, CodeTransferGap, CodeOutboxFull, CodeTokenRequired,
 	CodeReturnPeriodOver, CodeReturnSourceRequired, CodeBuyerRequired, CodeSKUOnSale,
-	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasReservations, CodeSKUHasComponents,
+	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasOpenReservations, CodeSKUHasComponents,
 	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerCountedElsewhere,
-	CodeReservationBackordered, CodeNotInStock, CodeReservationShipped, CodeReservationFull,
+	CodeReservationBackordered, CodeWouldBackorder, CodeReservationShipped, CodeExchangeExceedsCartLimits,
 }
 
-// codeBytes is the inverse of encodedCodes.
-var codeBytes = func() (bytes [codeEnd]byte) {
-	for b, c := range encodedCodes {
+// byteByCode is the inverse of codeByByte.
+var byteByCode = func() (bytes [codeCount]byte) {
+	for b, c := range codeByByte {
 		bytes[c] = byte(b)
 	}
 	return bytes
 }()
 
-// decodeCode returns the code for an encoded byte, or codeEnd if the byte is unknown.
+// decodeCode returns the code for an encoded byte, or codeCount if the byte is unknown.
 func decodeCode(b byte) Code {
-	if b < byte(codeEnd) {
-		return encodedCodes[b]
+	if b < byte(codeCount) {
+		return codeByByte[b]
 	}
-	return codeEnd
+	return codeCount
 }
 
 func (c Code) String() string {
-	if c < codeEnd {
+	if c < codeCount {
 		return codeNames[c]
 	}
 	return "invalid"
@@ -181,7 +181,7 @@ func (c Code) String() string {
 
 // Codes lists every code in order of precedence.
 func Codes() []Code {
-	all := make([]Code, codeEnd)
+	all := make([]Code, codeCount)
 	for i := range all {
 		all[i] = Code(i)
 	}
@@ -211,25 +211,25 @@ type Result struct {
 	// cart for the whole cluster, Shortages lists all units that the cart lacks in all shards together.
 	Shortages []Shortage
 
-	// Version is the SKU's policy version after a PutSKU, SetPaused, DeleteSKU, Restock, Adjust, InventoryCount or
-	// MoveStock.
-	Version uint64
+	// PolicyVersion is the SKU's policy version after a PutSKU, SetPaused, DeleteSKU, Restock, Adjust, InventoryCount
+	// or MoveStock.
+	PolicyVersion uint64
 	// InternalChanges is the policy's field of that name. It is set only together with PolicyVersion. Since format 6.
 	InternalChanges uint64
-	// Created is true if a PutSKU created the SKU.
-	Created bool
-	// Granted is the number of units that a TransferOut sent or a CountBuyerUnits counted. For an EraseBuyer, it is
+	// CreatedSKU is true if a PutSKU created the SKU.
+	CreatedSKU bool
+	// UnitCount is the number of units that a TransferOut sent or a CountBuyerUnits counted. For an EraseBuyer, it is
 	// the number of erased items.
-	Granted Quantity
+	UnitCount Quantity
 	// Stock is the SKU's stock after an InventoryCount, according to its anchor.
 	Stock SKUStock
-	// Through is the sequence number of the last message that a TransferIn accepted or a TransferAck removed. For
-	// an EraseBuyer, it is the number of parts. For a SealKey, it is the time at which the key was used.
-	Through uint64
+	// SeqPartsOrTime is the sequence number of the last message that a TransferIn accepted or a TransferAck removed.
+	// For an EraseBuyer, it is the number of parts. For a SealKey, it is the time at which the key was used.
+	SeqPartsOrTime uint64
 }
 
 // PublicVersion returns the SKU version that clients see. See Policy.PublicVersion.
-func (r *Result) PublicVersion() uint64 { return r.Version - r.InternalChanges }
+func (r *Result) PublicVersion() uint64 { return r.PolicyVersion - r.InternalChanges }
 
 // SKUStock contains the physical stock levels of a SKU.
 type SKUStock struct {

@@ -14,7 +14,8 @@ const (
 	NewestRules = Rules6
 )
 
-// RaiseRules raises the rules version of a shard. It has no effect if the shard already uses that version or a higher one.
+// RaiseRules raises the rules version of a shard. It has no effect if the shard already uses that version or a higher
+// one.
 type RaiseRules struct {
 	To RulesVersion
 }
@@ -46,7 +47,9 @@ type VersionedCommand interface {
 func (c *Restock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }
 
 // RequiredRules implements VersionedCommand.
-func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0 || c.UndoSince != 0) }
+func (c *Adjust) RequiredRules() RulesVersion {
+	return rules6If(c.KeyTime != 0 || c.FirstUndoAttemptAt != 0)
+}
 
 // RequiredRules implements VersionedCommand.
 func (c *MoveStock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }

@@ -16,20 +16,20 @@ func NewStoredResult(encoded []byte) StoredResult {
 }
 
 // Valid reports whether this release knows the result's code.
-func (k StoredResult) Valid() bool { return decodeCode(k.Code) < codeEnd }
+func (k StoredResult) Valid() bool { return decodeCode(k.Code) < codeCount }
 
 // OK reports whether the code is CodeOK.
 func (k StoredResult) OK() bool { return decodeCode(k.Code) == CodeOK }
 
 // AppendReplayed appends the stored result to b as an encoded Result, with Replayed set and the given log time.
 func (k StoredResult) AppendReplayed(b []byte, at Millis) []byte {
-	b = append(b, resultVersion, k.Code, k.Flags|resultFlagReplayed)
+	b = append(b, resultEncodingVersion, k.Code, k.Flags|resultFlagReplayed)
 	b = binary.LittleEndian.AppendUint64(b, uint64(at))
 	return append(b, k.Payload...)
 }
 
-// EncodeBuyerID returns a buyer ID as it appears in the Payload of a StoredResult.
-func EncodeBuyerID(id string) []byte { return appendText(nil, id) }
+// LengthPrefixedBuyerID returns a buyer ID as it appears in the Payload of a StoredResult.
+func LengthPrefixedBuyerID(id string) []byte { return appendText(nil, id) }
 
 // WithoutBuyer returns the result with the given buyer ID removed from its reservation.
 func (k StoredResult) WithoutBuyer(buyerID string) StoredResult {
@@ -46,7 +46,7 @@ func appendWithoutBuyer(b, encoded []byte, id string) []byte {
 	c.next(1 + 8 + 8 + 8) // Skip the status byte, ID, Created and Expires.
 	c.uvarint()           // Skip Ended.
 	buyerOffset := c.offset
-	if string(c.text(MaxBuyerLen, "buyer too long")) != id {
+	if string(c.text(MaxBuyerIDLen, "buyer too long")) != id {
 		return append(b, encoded...)
 	}
 	b = append(b, encoded[:buyerOffset]...)

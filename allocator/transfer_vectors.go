@@ -25,12 +25,12 @@ func StaleShards(vectors []TransferVector) (stale []ShardID) {
 // isAheadOf reports whether v, the vector of shard self, includes a message or an acknowledgement that is missing
 // from other, the vector of shard peer.
 func (v *TransferVector) isAheadOf(self int, other *TransferVector, peer int) bool {
-	return v.Received[peer] > other.Sent[self] || v.Acked[peer] > other.Received[self]
+	return v.LastReceivedSeq[peer] > other.LastSentSeq[self] || v.LastAckedSeq[peer] > other.LastReceivedSeq[self]
 }
 
 // Equal reports whether two vectors are the same.
 func (v *TransferVector) Equal(w *TransferVector) bool {
-	return slices.Equal(v.Sent, w.Sent) && slices.Equal(v.Acked, w.Acked) && slices.Equal(v.Received, w.Received)
+	return slices.Equal(v.LastSentSeq, w.LastSentSeq) && slices.Equal(v.LastAckedSeq, w.LastAckedSeq) && slices.Equal(v.LastReceivedSeq, w.LastReceivedSeq)
 }
 
 // NewestConsistentStates chooses one state per shard so that no shard is stale (see StaleShards), and prefers the

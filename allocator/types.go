@@ -36,19 +36,19 @@ type Fingerprint uint64
 // Limits of the state machine. They bound the memory of a command, and keep sums
 // far from overflow.
 const (
-	MaxSKULen        = 128                                 // Bytes in a SKU's name, which must fit a fixed-size record.
-	MaxLines         = 32                                  // Lines in one cart.
-	MaxQuantity      = 1_000_000_000                       // Units in one line, restock or adjustment.
-	MaxOnHand        = 1_000_000_000_000                   // Units of one SKU. This allows 1,000 maximal restocks.
-	MaxBuyerLen      = 128                                 // Bytes in a buyer ID.
-	MaxReferenceLen  = 255                                 // Bytes in a reference, whose length is stored in one byte.
-	MaxLimitGroupLen = 48                                  // Bytes in the name of a limit group.
-	MaxMetadataLen   = 4096                                // Bytes in a SKU's metadata, as canonical JSON.
-	MaxTTL           = Millis(30 * 24 * 3600 * 1000)       // The longest TTL, which must fit 32 bits.
-	MaxReturnWindow  = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
-	MaxMessages      = 512                                 // Messages in one TransferIn.
-	MaxShards        = 1024                                // Shards in a cluster.
-	MaxCommandLen    = 256 * 1024                          // Bytes in one encoded command.
+	MaxSKULen              = 128                                 // Bytes in a SKU's name, which must fit a fixed-size record.
+	MaxLines               = 32                                  // Lines in one cart.
+	MaxQuantity            = 1_000_000_000                       // Units in one line, restock or adjustment.
+	MaxOnHand              = 1_000_000_000_000                   // Units of one SKU. This allows 1,000 maximal restocks.
+	MaxBuyerIDLen          = 128                                 // Bytes in a buyer ID.
+	MaxReferenceLen        = 255                                 // Bytes in a reference, whose length is stored in one byte.
+	MaxLimitGroupLen       = 48                                  // Bytes in the name of a limit group.
+	MaxMetadataLen         = 4096                                // Bytes in a SKU's metadata, as canonical JSON.
+	MaxTTL                 = Millis(30 * 24 * 3600 * 1000)       // The longest TTL, which must fit 32 bits.
+	MaxReturnWindow        = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
+	MaxMessagesPerTransfer = 512                                 // Messages in one TransferIn.
+	MaxShards              = 1024                                // Shards in a cluster.
+	MaxCommandLen          = 256 * 1024                          // Bytes in one encoded command.
 )
 
 // maxQuantityDelta bounds signed quantities. It is far above the stock that a SKU can have, and far below an
@@ -97,7 +97,7 @@ func hasOnlyPlainBytes[T ~string | ~[]byte](s T) bool {
 	return true
 }
 
-// isPlainSKUByte is true for the bytes that IsPlainSKU allows. Nearly all SKUs are plain.
+// isPlainSKUByte is true for the bytes that IsValidFormat3SKU allows. Nearly all SKUs are plain.
 var isPlainSKUByte = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:-") {
 		t[c] = true
@@ -166,7 +166,7 @@ type Reservation struct {
 	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"Backordered"`
 	// PreorderFilledAt is the time at which the last backordered unit of a pre-order arrived. It is zero for other
-	// reservations. See also ReadyAt.
+	// reservations. See also PreorderReadyToShipAt.
 	PreorderFilledAt Millis `json:"Ready"`
 
 	// WaitlistPosition is the reservation's position on the SKU's waitlist, starting at 1. The home shard does not
@@ -177,17 +177,18 @@ type Reservation struct {
 	CurrentStatus Status `json:"StatusNow"`
 }
 
-// ReadyAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled entirely
-// before any unit shipped. Such an order stops waiting, which sets PreorderFilledAt, but it has nothing to ship.
-func (r *Reservation) ReadyAt() Millis {
-	if r.PreorderFilledAt == 0 || len(r.Shipped) == 0 && !r.HasUnits() {
+// PreorderReadyToShipAt returns when a pre-order became ready to ship. It returns 0 for an order that was canceled
+// entirely before any unit shipped. Such an order stops waiting, which sets PreorderFilledAt, but it has nothing to
+// ship.
+func (r *Reservation) PreorderReadyToShipAt() Millis {
+	if r.PreorderFilledAt == 0 || len(r.Shipped) == 0 && !r.HasRemainingUnits() {
 		return 0
 	}
 	return r.PreorderFilledAt
 }
 
-// HasUnits reports whether any line has units that were not removed or returned.
-func (r *Reservation) HasUnits() bool {
+// HasRemainingUnits reports whether any line has units that were not removed or returned.
+func (r *Reservation) HasRemainingUnits() bool {
 	for _, l := range r.Lines {
 		if l.Quantity > 0 {
 			return true
@@ -196,14 +197,14 @@ func (r *Reservation) HasUnits() bool {
 	return false
 }
 
-// IsReceipt reports whether the reservation was rebuilt from a receipt, because its record has been purged. It then
-// has no buyer ID or reference, and Expires is the time of the sale.
-func (r *Reservation) IsReceipt() bool {
+// IsRebuiltFromReceipt reports whether the reservation was rebuilt from a receipt, because its record has been purged.
+// It then has no buyer ID or reference, and Expires is the time of the sale.
+func (r *Reservation) IsRebuiltFromReceipt() bool {
 	return r.Created == 0 || r.Status == StatusConfirmed && r.Expires == r.Ended
 }
 
-// MaxAllocations is the maximum number of temporary allocations that one SKU can have received at a time.
-const MaxAllocations = 100
+// MaxAllocationsPerSKU is the maximum number of temporary allocations that one SKU can have received at a time.
+const MaxAllocationsPerSKU = 100
 
 // MaxInventoryCountAge is how far in the past an inventory count may be dated. An anchor retains stock movements
 // for this long.

@@ -17,19 +17,19 @@ type UnitChange struct {
 	SKU []byte
 	At  Millis // The log time.
 
-	Reserved             Quantity // Available units that a reservation took.
-	Sold                 Quantity // Reserved units that became committed.
-	Released             Quantity // Reserved units that became available again.
-	Returned             Quantity // Sold units that were returned or given up in an exchange, whether shipped or not.
-	RemovedFromCommitted Quantity // Committed units that were shipped, returned or written off.
-	SetAside             Quantity // The net change of the units that are set aside for a waitlist. It may be negative.
-	// OnHand is the change of the stock on hand, without a new SKU's initial stock. Only the anchor reports it.
-	OnHand Quantity
+	Reserved              Quantity // Available units that a reservation took.
+	Sold                  Quantity // Reserved units that became committed.
+	Released              Quantity // Reserved units that became available again.
+	Returned              Quantity // Sold units that were returned or given up in an exchange, whether shipped or not.
+	RemovedFromCommitted  Quantity // Committed units that were shipped, returned or written off.
+	WaitlistSetAsideDelta Quantity // The net change of the units that are set aside for a waitlist. It may be negative.
+	// OnHandDelta is the change of the stock on hand, without a new SKU's initial stock. Only the anchor reports it.
+	OnHandDelta Quantity
 }
 
 // quantities lists the quantities in the order of their encoding.
 func (c *UnitChange) quantities() [7]*Quantity {
-	return [...]*Quantity{&c.Reserved, &c.Sold, &c.Released, &c.Returned, &c.RemovedFromCommitted, &c.SetAside, &c.OnHand}
+	return [...]*Quantity{&c.Reserved, &c.Sold, &c.Released, &c.Returned, &c.RemovedFromCommitted, &c.WaitlistSetAsideDelta, &c.OnHandDelta}
 }
 
 // unitChangesKind marks the record that contains the unit changes of a log entry. The record is framed like an event,

@@ -20,7 +20,7 @@ func entryWithChanges() ([]byte, []UnitChange) {
 	r := Reservation{ID: ReservationID{Seq: 1}, Status: StatusReserved, BuyerID: "ann", Lines: []Line{{"hat", 1}}}
 	changes := []UnitChange{
 		{SKU: []byte("hat"), At: 9, Reserved: 1},
-		{SKU: []byte("ann"), At: 9, Reserved: 1, Sold: 2, Released: 3, Returned: 4, RemovedFromCommitted: 5, SetAside: -6, OnHand: -MaxOnHand},
+		{SKU: []byte("ann"), At: 9, Reserved: 1, Sold: 2, Released: 3, Returned: 4, RemovedFromCommitted: 5, WaitlistSetAsideDelta: -6, OnHandDelta: -MaxOnHand},
 	}
 	event := AppendReservationEvent(nil, EventReserved, Result{At: 9, Reservation: r}.AppendTo(nil))
 	return AppendUnitChanges(event, 9, changes), changes

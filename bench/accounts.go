@@ -11,22 +11,22 @@ import (
 type stockAccounts struct {
 	skus []skuAccount
 
-	acceptedRetries atomic.Int64 // The number of deliberate retries that were accepted.
-	duplicates      atomic.Int64 // The number of those retries that returned a different reservation.
-	lastExpiryNanos atomic.Int64 // The latest expiry of an abandoned reservation, in Unix nanoseconds.
+	acceptedRetries              atomic.Int64 // The number of deliberate retries that were accepted.
+	retriesWithDifferentID       atomic.Int64 // The number of those retries that returned a different reservation.
+	lastAbandonedExpiryUnixNanos atomic.Int64 // The latest expiry of an abandoned reservation, in Unix nanoseconds.
 }
 
 // skuAccount counts the units of one SKU by the responses that the driver received.
 type skuAccount struct {
-	accepted         atomic.Int64
-	confirmed        atomic.Int64
-	released         atomic.Int64 // Units that were canceled or left to expire.
+	acceptedUnits    atomic.Int64
+	confirmedUnits   atomic.Int64
+	releasedUnits    atomic.Int64 // Units that were canceled or left to expire.
 	unknownReserves  atomic.Int64 // Units of reserve requests with an unknown outcome.
 	unknownFollowUps atomic.Int64 // Units of cancels and confirms with an unknown outcome.
 
-	mu            sync.Mutex
-	unitsAddedAt  time.Time // The latest time at which units may have become available.
-	lastSoldOutAt time.Time // When the last request that was rejected as sold out was sent.
+	mu                       sync.Mutex
+	unitsAddedAt             time.Time // The latest time at which units may have become available.
+	lastSoldOutRequestSentAt time.Time // When the last request that was rejected as sold out was sent.
 }
 
 func newStockAccounts(skus int) *stockAccounts { return &stockAccounts{skus: make([]skuAccount, skus)} }
@@ -37,7 +37,7 @@ func (s *stockAccounts) recordReserve(skus []int, o Outcome, sent time.Time) {
 		a := &s.skus[sku]
 		switch o {
 		case Accepted:
-			a.accepted.Add(1)
+			a.acceptedUnits.Add(1)
 		case Unknown:
 			a.unknownReserves.Add(1)
 		case SoldOut:
@@ -51,8 +51,8 @@ func (s *stockAccounts) recordReserve(skus []int, o Outcome, sent time.Time) {
 func (a *skuAccount) recordSoldOut(sent time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if sent.After(a.lastSoldOutAt) {
-		a.lastSoldOutAt = sent
+	if sent.After(a.lastSoldOutRequestSentAt) {
+		a.lastSoldOutRequestSentAt = sent
 	}
 }
 
@@ -65,24 +65,24 @@ func (a *skuAccount) recordUnitsAdded(at time.Time) {
 	}
 }
 
-// rejectedAfterUnitsAdded reports whether a request was rejected as sold out although it was sent after the last
+// soldOutAfterLastUnitsAdded reports whether a request was rejected as sold out although it was sent after the last
 // units became available.
-func (a *skuAccount) rejectedAfterUnitsAdded() bool {
+func (a *skuAccount) soldOutAfterLastUnitsAdded() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.lastSoldOutAt.After(a.unitsAddedAt)
+	return a.lastSoldOutRequestSentAt.After(a.unitsAddedAt)
 }
 
 // recordAbandoned records a reservation that is left to expire, and whose units will be available by the given
 // time.
 func (s *stockAccounts) recordAbandoned(skus []int, expiresBy time.Time) {
 	for _, sku := range skus {
-		s.skus[sku].released.Add(1)
+		s.skus[sku].releasedUnits.Add(1)
 		s.skus[sku].recordUnitsAdded(expiresBy)
 	}
 	for at := expiresBy.UnixNano(); ; {
-		last := s.lastExpiryNanos.Load()
-		if last >= at || s.lastExpiryNanos.CompareAndSwap(last, at) {
+		last := s.lastAbandonedExpiryUnixNanos.Load()
+		if last >= at || s.lastAbandonedExpiryUnixNanos.CompareAndSwap(last, at) {
 			return
 		}
 	}
@@ -94,9 +94,9 @@ func (s *stockAccounts) recordFollowUp(f followUp, o Outcome) {
 		a := &s.skus[sku]
 		switch {
 		case o == Accepted && f.action == Confirm:
-			a.confirmed.Add(1)
+			a.confirmedUnits.Add(1)
 		case o == Accepted:
-			a.released.Add(1)
+			a.releasedUnits.Add(1)
 			a.recordUnitsAdded(time.Now())
 		case o == Unknown:
 			a.unknownFollowUps.Add(1)
@@ -119,6 +119,6 @@ func (s *stockAccounts) recordRetry(o Outcome, differentID bool) {
 	}
 	s.acceptedRetries.Add(1)
 	if differentID {
-		s.duplicates.Add(1)
+		s.retriesWithDifferentID.Add(1)
 	}
 }

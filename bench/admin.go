@@ -28,13 +28,13 @@ const (
 	adminConcurrency      = 16       // concurrent requests, for runs with many SKUs
 	maxAdminResponseBytes = 16 << 20 // the limit on the size of a response body
 	maxSKUsPerImport      = 1000     // SKUs per import request
-	// finalPassTimeoutPerSKU is how much each SKU adds to finalPassTimeout.
+	// finalPassTimeoutPerSKU is how much each SKU adds to finalSKUPassTimeout.
 	finalPassTimeoutPerSKU = 10 * time.Millisecond
 )
 
-// finalPassTimeout returns the time limit for a pass over all SKUs at the end of a run. Such a pass also runs after an
-// interruption.
-func finalPassTimeout(skus int) time.Duration {
+// finalSKUPassTimeout returns the time limit for a pass over all SKUs at the end of a run. Such a pass also runs after
+// an interruption.
+func finalSKUPassTimeout(skus int) time.Duration {
 	return adminTimeout + time.Duration(skus)*finalPassTimeoutPerSKU
 }
 
@@ -79,18 +79,18 @@ func (a *adminClient) createSKUs(ctx context.Context, skus []string, units int64
 func (a *adminClient) restock(ctx context.Context, skus []string, units int64, key string) error {
 	return forEachParallel(len(skus), func(i int) error {
 		return a.do(ctx, adminRequest{
-			method: http.MethodPost,
-			path:   skuPath(skus[i], "/restock"),
-			key:    key,
-			body:   api.RestockRequest{Quantity: units, Reference: "benchmark"},
+			method:         http.MethodPost,
+			path:           skuPath(skus[i], "/restock"),
+			idempotencyKey: key,
+			body:           api.RestockRequest{Quantity: units, Reference: "benchmark"},
 		})
 	})
 }
 
-// removeUnsoldStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
+// removeAvailableStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
 // cluster's totals. It ignores errors, which leave the stock in place.
-func (a *adminClient) removeUnsoldStock(skus []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), finalPassTimeout(len(skus)))
+func (a *adminClient) removeAvailableStock(skus []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), finalSKUPassTimeout(len(skus)))
 	defer cancel()
 	_ = forEachParallel(len(skus), func(i int) error {
 		var sku api.SKU
@@ -98,7 +98,7 @@ func (a *adminClient) removeUnsoldStock(skus []string) {
 			return err
 		}
 		adjustment := api.AdjustRequest{Delta: -(sku.Available + sku.InTransit), Reason: "benchmark"}
-		return a.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), key: skus[i] + "-empty", body: adjustment})
+		return a.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), idempotencyKey: skus[i] + "-empty", body: adjustment})
 	})
 }
 
@@ -139,10 +139,10 @@ type csvBody []byte
 
 // adminRequest describes one request to the admin port.
 type adminRequest struct {
-	method, path string
-	key          string // The idempotency key, which may be empty.
-	body         any    // A csvBody, a value to encode as JSON, or nil.
-	result       any    // The value to decode the response into, or nil.
+	method, path   string
+	idempotencyKey string // The idempotency key, which may be empty.
+	body           any    // A csvBody, a value to encode as JSON, or nil.
+	result         any    // The value to decode the response into, or nil.
 }
 
 func (a *adminClient) do(ctx context.Context, c adminRequest) error {
@@ -179,8 +179,8 @@ func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) 
 	if a.token != "" {
 		req.Header.Set("Authorization", "Bearer "+a.token)
 	}
-	if c.key != "" {
-		req.Header.Set("Idempotency-Key", c.key)
+	if c.idempotencyKey != "" {
+		req.Header.Set("Idempotency-Key", c.idempotencyKey)
 	}
 	res, err := a.http.Do(req)
 	if err != nil {

@@ -43,7 +43,7 @@ type openLoop struct {
 	mu                 sync.Mutex
 	issued             int64
 	cumulativeRequests float64 // The expected number of requests up to the last arrival.
-	nextGap            func() float64
+	nextGapInRequests  func() float64
 	timeOf             func(requests float64) time.Duration
 	duration           time.Duration
 }
@@ -51,9 +51,9 @@ type openLoop struct {
 // newOpenLoop returns an open-loop schedule of rate requests per second. If p is not nil, it scales the rate over
 // time.
 func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, end time.Duration, p rateProfile) *openLoop {
-	s := &openLoop{duration: end, nextGap: func() float64 { return 1 }}
+	s := &openLoop{duration: end, nextGapInRequests: func() float64 { return 1 }}
 	if a == Poisson {
-		s.nextGap = r.ExpFloat64
+		s.nextGapInRequests = r.ExpFloat64
 	}
 	s.timeOf = func(requests float64) time.Duration { return time.Duration(requests / rate * float64(time.Second)) }
 	if p != nil {
@@ -65,7 +65,7 @@ func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, end time.Duration, p ra
 func (s *openLoop) next(time.Duration) (arrival, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cumulativeRequests += s.nextGap()
+	s.cumulativeRequests += s.nextGapInRequests()
 	due := s.timeOf(s.cumulativeRequests)
 	if due >= s.duration {
 		return arrival{}, false

@@ -71,12 +71,12 @@ func TestRequestEncoding(t *testing.T) {
 	cart := []api.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}}
 	c.encodeBatch(2, func(i int) (string, []api.Line) { return []string{"k-1", ""}[i], cart[:i+1] }, time.Minute)
 	var got api.ReserveBatchRequest
-	if err := json.Unmarshal(c.body, &got); err != nil {
-		t.Fatalf("cannot decode the batch %s: %v", c.body, err)
+	if err := json.Unmarshal(c.requestBody, &got); err != nil {
+		t.Fatalf("cannot decode the batch %s: %v", c.requestBody, err)
 	}
 	first, second := got.Reservations[0], got.Reservations[1]
 	if first.IdempotencyKey != "k-1" || first.SKU != "a" || first.Quantity != 1 || first.TTLSeconds != 60 || second.IdempotencyKey != "" || !slices.Equal(second.Lines, cart) {
-		t.Errorf("got the batch %s, want one line with the key k-1, and then %v without a key", c.body, cart)
+		t.Errorf("got the batch %s, want one line with the key k-1, and then %v without a key", c.requestBody, cart)
 	}
 }
 
@@ -114,28 +114,28 @@ func TestProofComparesAccountWithAudit(t *testing.T) {
 		sums  api.Sums
 		want  Proof
 	}{
-		{"right", func(a *skuAccount) { a.accepted.Store(7); a.released.Store(2); a.confirmed.Store(1) },
+		{"right", func(a *skuAccount) { a.acceptedUnits.Store(7); a.releasedUnits.Store(2); a.confirmedUnits.Store(1) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 4, Committed: 1}, Proof{OnHand: 10, Sold: 5}},
-		{"over", func(a *skuAccount) { a.accepted.Store(11) }, api.Sums{OnHand: 10, Reserved: 11}, Proof{OnHand: 10, Sold: 11, Oversold: 1}},
-		{"lost", func(a *skuAccount) { a.accepted.Store(5) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Lost: 1}},
-		{"a lost confirmation", func(a *skuAccount) { a.accepted.Store(5); a.confirmed.Store(3) },
+		{"over", func(a *skuAccount) { a.acceptedUnits.Store(11) }, api.Sums{OnHand: 10, Reserved: 11}, Proof{OnHand: 10, Sold: 11, Oversold: 1}},
+		{"lost", func(a *skuAccount) { a.acceptedUnits.Store(5) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Lost: 1}},
+		{"a lost confirmation", func(a *skuAccount) { a.acceptedUnits.Store(5); a.confirmedUnits.Store(3) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 3, Committed: 2}, Proof{OnHand: 10, Sold: 5, Lost: 1}},
-		{"reserved without a successful response", func(a *skuAccount) { a.accepted.Store(3) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Duplicates: 1}},
-		{"unknown, done", func(a *skuAccount) { a.accepted.Store(3); a.unknownReserves.Store(1) },
+		{"reserved without a successful response", func(a *skuAccount) { a.acceptedUnits.Store(3) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Duplicates: 1}},
+		{"unknown, done", func(a *skuAccount) { a.acceptedUnits.Store(3); a.unknownReserves.Store(1) },
 			api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Unknown: 1}},
-		{"unknown, not done", func(a *skuAccount) { a.accepted.Store(3); a.unknownReserves.Store(1) },
+		{"unknown, not done", func(a *skuAccount) { a.acceptedUnits.Store(3); a.unknownReserves.Store(1) },
 			api.Sums{OnHand: 10, Available: 7, Reserved: 3}, Proof{OnHand: 10, Sold: 3, Unknown: 1}},
-		{"a cancellation that may be done", func(a *skuAccount) { a.accepted.Store(3); a.unknownFollowUps.Store(1) },
+		{"a cancellation that may be done", func(a *skuAccount) { a.acceptedUnits.Store(3); a.unknownFollowUps.Store(1) },
 			api.Sums{OnHand: 10, Available: 8, Reserved: 2}, Proof{OnHand: 10, Sold: 2, Unknown: 1}},
-		{"stranded", func(a *skuAccount) { a.accepted.Store(8); a.recordSoldOut(now) },
+		{"stranded", func(a *skuAccount) { a.acceptedUnits.Store(8); a.recordSoldOut(now) },
 			api.Sums{OnHand: 10, Available: 2, Reserved: 8}, Proof{OnHand: 10, Sold: 8, Stranded: 2}},
-		{"available, but released after the last rejection", func(a *skuAccount) { a.accepted.Store(8); a.recordSoldOut(now); a.recordUnitsAdded(now.Add(1)) },
+		{"available, but released after the last rejection", func(a *skuAccount) { a.acceptedUnits.Store(8); a.recordSoldOut(now); a.recordUnitsAdded(now.Add(1)) },
 			api.Sums{OnHand: 10, Available: 2, Reserved: 8}, Proof{OnHand: 10, Sold: 8}},
 	} {
 		var a skuAccount
 		row.books(&a)
 		var p Proof
-		p.addSKU(&a, &api.Audit{SKU: "s", Balanced: true, Sums: row.sums})
+		p.verifyAndAddSKU(&a, &api.Audit{SKU: "s", Balanced: true, Sums: row.sums})
 		holds := row.want.Oversold+row.want.Lost+row.want.Duplicates+row.want.Stranded == 0
 		if p.Oversold != row.want.Oversold || p.Lost != row.want.Lost || p.Duplicates != row.want.Duplicates || p.Stranded != row.want.Stranded ||
 			p.Sold != row.want.Sold || p.OnHand != row.want.OnHand || p.Unknown != row.want.Unknown || p.Holds() != holds {
@@ -158,7 +158,7 @@ func TestLatencyStatistics(t *testing.T) {
 	if l.Count != 1000 || !near(l.P50, 500) || !near(l.P90, 900) || !near(l.P99, 990) || !near(l.P999, 999) || !near(l.Max, 1000) || !near(l.Min, 1) || !near(l.Mean, 500.5) {
 		t.Errorf("got the statistics %+v, want those of 1,000 latencies from 1 to 1,000 ms", l)
 	}
-	if !slices.IsSortedFunc(l.Curve, func(a, b Point) int { return int(1e9 * (a.Percentile - b.Percentile)) }) || l.Curve[0].Percentile != 0 || l.Curve[len(l.Curve)-1].Percentile != 100 {
+	if !slices.IsSortedFunc(l.Curve, func(a, b PercentilePoint) int { return int(1e9 * (a.Percentile - b.Percentile)) }) || l.Curve[0].Percentile != 0 || l.Curve[len(l.Curve)-1].Percentile != 100 {
 		t.Errorf("got the curve %v, want ascending percentiles from 0 to 100", l.Curve)
 	}
 	if o := all[0].Outcomes[1]; o.Outcome != "sold_out" || o.Count != 3 || o.Max > 60_100 || o.Max < 60_000 {
@@ -176,9 +176,9 @@ func TestLatencyStatistics(t *testing.T) {
 // TestDriverDetectsBottleneck checks the thresholds for CPU usage and for wake-up delay.
 func TestDriverDetectsBottleneck(t *testing.T) {
 	for _, row := range []struct {
-		d       Driver
+		d       DriverUsage
 		limited bool
-	}{{Driver{CPU: 1, CPUs: 2, WakeDelayP99Ms: 0.2}, false}, {Driver{CPU: 1.9, CPUs: 2}, true}, {Driver{CPU: 0.1, CPUs: 2, WakeDelayP99Ms: 6}, true}} {
+	}{{DriverUsage{CPU: 1, CPUs: 2, WakeDelayP99Ms: 0.2}, false}, {DriverUsage{CPU: 1.9, CPUs: 2}, true}, {DriverUsage{CPU: 0.1, CPUs: 2, WakeDelayP99Ms: 6}, true}} {
 		row.d.detectBottleneck()
 		if (row.d.Bottleneck != "") != row.limited {
 			t.Errorf("got %+v, want a bottleneck: %v", row.d, row.limited)

@@ -55,7 +55,7 @@ type Target struct {
 	TLS      *tls.Config // TLS configures all connections if AdminURL uses https. It may be nil.
 	Token    string      // Token is the API token for all requests. It may be empty.
 
-	fallback []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
+	fallbackNodes []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
 }
 
 // LoadConfig specifies when requests are sent, and for how long.
@@ -101,7 +101,7 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("an open loop requires a --rate greater than 0 and at most %d", MaxRate)
 	case c.Arrivals == ClosedLoop && c.Rate != 0:
 		return errors.New("--rate cannot be used with --arrivals closed, because a closed loop has no fixed rate")
-	case c.Arrivals == ClosedLoop && w.profile != nil:
+	case c.Arrivals == ClosedLoop && w.rateProfile != nil:
 		return fmt.Errorf("the %s workload varies the request rate: set its peak with --rate", w.Name)
 	case c.Connections < 1 || c.Connections > MaxConnections:
 		return fmt.Errorf("--connections must be from 1 to %d, got %d", MaxConnections, c.Connections)

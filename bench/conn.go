@@ -17,14 +17,14 @@ import (
 // needs less CPU time than net/http, because the driver may share its cores with the measured cluster.
 type conn struct {
 	clients       []*fasthttp.HostClient // One client per node, each with one connection.
-	current       int                    // The index of the current node in clients.
+	currentClient int                    // The index of the current node in clients.
 	token         string                 // The API token, which may be empty.
 	timeoutHeader []byte                 // The value of the last request's timeout header.
-	body          []byte
+	requestBody   []byte
 	outcomes      []Outcome // The outcomes in the last response.
 
-	preferredCount int // The first clients belong to preferred nodes, and the rest to fallback nodes.
-	failures       int // The number of consecutive requests without a response.
+	preferredClientCount int // The first clients belong to preferred nodes, and the rest to fallback nodes.
+	consecutiveFailures  int // The number of consecutive requests without a response.
 }
 
 const (
@@ -35,8 +35,8 @@ const (
 )
 
 func newConn(cfg *Config, worker int) *conn {
-	c := &conn{current: worker % len(cfg.Nodes), token: cfg.Token, preferredCount: len(cfg.Nodes)}
-	for _, addr := range slices.Concat(cfg.Nodes, cfg.fallback) {
+	c := &conn{currentClient: worker % len(cfg.Nodes), token: cfg.Token, preferredClientCount: len(cfg.Nodes)}
+	for _, addr := range slices.Concat(cfg.Nodes, cfg.fallbackNodes) {
 		c.clients = append(c.clients, &fasthttp.HostClient{
 			Addr:                     addr,
 			IsTLS:                    cfg.urlScheme() == "https://",
@@ -56,12 +56,12 @@ func newConn(cfg *Config, worker int) *conn {
 // failOver selects the node for the next request, after a request got no response. It selects a fallback node only
 // after all preferred nodes have failed in a row.
 func (c *conn) failOver() {
-	c.failures++
-	position := c.failures % len(c.clients)
-	if position < c.preferredCount {
-		c.current = (c.current + 1) % c.preferredCount
+	c.consecutiveFailures++
+	position := c.consecutiveFailures % len(c.clients)
+	if position < c.preferredClientCount {
+		c.currentClient = (c.currentClient + 1) % c.preferredClientCount
 	} else {
-		c.current = position
+		c.currentClient = position
 	}
 }
 
@@ -73,9 +73,9 @@ func (c *conn) close() {
 
 // response is the parsed response to one request.
 type response struct {
-	outcomes []Outcome // One per reservation. Valid until the next request.
-	id       string    // The reservation's ID, if the request was not a batch.
-	replayed bool
+	outcomes      []Outcome // One per reservation. Valid until the next request.
+	reservationID string    // The reservation's ID, if the request was not a batch.
+	replayed      bool
 }
 
 // uniformResponse returns a response in which all n items have the same outcome.
@@ -92,7 +92,7 @@ func (c *conn) post(path, key string, n int, timeout time.Duration) (r response)
 	req, res := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(res)
-	client := c.clients[c.current]
+	client := c.clients[c.currentClient]
 	req.Header.SetMethod(fasthttp.MethodPost)
 	req.SetRequestURI(path)
 	req.SetHost(client.Addr)
@@ -108,19 +108,19 @@ func (c *conn) post(path, key string, n int, timeout time.Duration) (r response)
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	req.SetBodyRaw(c.body)
+	req.SetBodyRaw(c.requestBody)
 	if err := client.DoTimeout(req, res, timeout+responseGracePeriod); err != nil {
 		c.failOver()
 		return c.uniformResponse(n, Unknown)
 	}
-	c.failures = 0
+	c.consecutiveFailures = 0
 	status := res.StatusCode()
 	if n > 1 && status == fasthttp.StatusOK {
 		return c.parseBatchOutcomes(res.Body(), n)
 	}
 	r = c.uniformResponse(n, detectSoldOut(outcomeOfStatus(status), res.Body()))
 	if location := res.Header.Peek("Location"); r.outcomes[0] == Accepted && len(location) > 0 {
-		r.id = strings.TrimPrefix(string(location), pathReservations+"/")
+		r.reservationID = strings.TrimPrefix(string(location), pathReservations+"/")
 		r.replayed = string(res.Header.Peek("Idempotent-Replayed")) == "true"
 	}
 	return r
@@ -180,20 +180,20 @@ func (c *conn) parseBatchOutcomes(body []byte, n int) response {
 
 // encodeReserve sets c.body to a request for one reservation.
 func (c *conn) encodeReserve(lines []api.Line, ttl time.Duration) {
-	c.body = appendReserve(c.body[:0], "", lines, ttl)
+	c.requestBody = appendReserve(c.requestBody[:0], "", lines, ttl)
 }
 
 // encodeBatch sets c.body to a request for n reservations. It calls item for the key and the lines of each.
 func (c *conn) encodeBatch(n int, item func(i int) (key string, lines []api.Line), ttl time.Duration) {
-	c.body = append(c.body[:0], `{"reservations":[`...)
+	c.requestBody = append(c.requestBody[:0], `{"reservations":[`...)
 	for i := range n {
 		if i > 0 {
-			c.body = append(c.body, ',')
+			c.requestBody = append(c.requestBody, ',')
 		}
 		key, lines := item(i)
-		c.body = appendReserve(c.body, key, lines, ttl)
+		c.requestBody = appendReserve(c.requestBody, key, lines, ttl)
 	}
-	c.body = append(c.body, `]}`...)
+	c.requestBody = append(c.requestBody, `]}`...)
 }
 
 // appendReserve appends the JSON of an api.ReserveBatchItem. The driver's SKUs and keys need no escaping.

@@ -15,16 +15,16 @@ import (
 
 // driver generates the load for one phase of a run, which is either the warm-up or the measurement.
 type driver struct {
-	cfg       *Config
-	workload  *Workload
-	keyPrefix string     // The prefix of the idempotency keys.
-	unitLines []api.Line // A line with one unit for each SKU.
-	batchSize int
-	schedule  schedule
-	recorder  *recorder
-	accounts  *stockAccounts
-	client    *client.Client // If it is nil, the workers send raw HTTP requests.
-	seed      uint64
+	cfg              *Config
+	workload         *Workload
+	keyPrefix        string     // The prefix of the idempotency keys.
+	oneUnitLineBySKU []api.Line // A line with one unit for each SKU.
+	batchSize        int
+	schedule         schedule
+	recorder         *recorder
+	accounts         *stockAccounts
+	client           *client.Client // If it is nil, the workers send raw HTTP requests.
+	seed             uint64
 
 	startedAt        time.Time
 	stopped          atomic.Bool
@@ -34,10 +34,10 @@ type driver struct {
 
 // followUp is a scheduled confirm or cancel request for a reservation.
 type followUp struct {
-	id     string
-	action BuyerAction
-	skus   []int
-	due    time.Time
+	reservationID string
+	action        BuyerAction
+	skus          []int
+	due           time.Time
 }
 
 // followUpQueueSize is the capacity of the queue of due follow-ups. Further follow-ups wait in their timers'
@@ -67,14 +67,14 @@ type worker struct {
 	*driver
 	index     int
 	rand      *rand.Rand
-	catalog   catalog
+	skuPool   skuPool
 	conn      *conn
 	batchSKUs [][]int // The SKUs of each reservation in the current batch.
 }
 
 func (d *driver) newWorker(index int) *worker {
 	w := &worker{driver: d, index: index, rand: rand.New(rand.NewPCG(d.seed, uint64(index))), conn: newConn(d.cfg, index)}
-	w.catalog = catalog{skuCount: len(d.unitLines), cartSize: d.cfg.CartSize, pickZipf: newZipfPicker(w.rand, len(d.unitLines))}
+	w.skuPool = skuPool{skuCount: len(d.oneUnitLineBySKU), cartSize: d.cfg.CartSize, pickZipf: newZipfPicker(w.rand, len(d.oneUnitLineBySKU))}
 	return w
 }
 
@@ -118,7 +118,7 @@ func (w *worker) waitUntilDue(a arrival) bool {
 	for ; early > 0 && !w.stopped.Load(); early = a.due - time.Since(w.startedAt) {
 		time.Sleep(min(early, stopPollInterval))
 	}
-	w.recorder.wakeDelay.record(-early)
+	w.recorder.workerWakeDelay.record(-early)
 	return !w.stopped.Load()
 }
 
@@ -127,11 +127,11 @@ const stopPollInterval = 100 * time.Millisecond
 
 // sendSingle sends a request for one reservation, records the outcome, and schedules any follow-up.
 func (w *worker) sendSingle(a arrival) {
-	picked := w.workload.pickSKUs(w.rand, &w.catalog)
+	picked := w.workload.pickSKUs(w.rand, &w.skuPool)
 	action, think := w.workload.pickAction(w.rand)
-	ttl := longTTL
+	ttl := keptReservationTTL
 	if action == LetExpire {
-		ttl = shortTTL
+		ttl = abandonedReservationTTL
 	}
 	key := w.idempotencyKey(a.sequence, -1)
 	sent := time.Now()
@@ -142,14 +142,14 @@ func (w *worker) sendSingle(a arrival) {
 	if o != Accepted {
 		return
 	}
-	if w.cfg.RetryFraction > 0 && r.id != "" && w.rand.Float64() < w.cfg.RetryFraction {
-		w.retryAccepted(key, picked, ttl, r.id)
+	if w.cfg.RetryFraction > 0 && r.reservationID != "" && w.rand.Float64() < w.cfg.RetryFraction {
+		w.retryAccepted(key, picked, ttl, r.reservationID)
 	}
 	switch action {
 	case LetExpire:
-		w.accounts.recordAbandoned(picked, time.Now().Add(shortTTL))
+		w.accounts.recordAbandoned(picked, time.Now().Add(abandonedReservationTTL))
 	case Confirm, Cancel:
-		w.scheduleFollowUp(followUp{id: r.id, action: action, skus: picked, due: time.Now().Add(think)})
+		w.scheduleFollowUp(followUp{reservationID: r.reservationID, action: action, skus: picked, due: time.Now().Add(think)})
 	}
 }
 
@@ -171,7 +171,7 @@ func (w *worker) reserve(key string, picked []int, ttl, timeout time.Duration) r
 func (w *worker) linesOf(picked []int) []api.Line {
 	lines := make([]api.Line, len(picked))
 	for i, p := range picked {
-		lines[i] = w.unitLines[p]
+		lines[i] = w.oneUnitLineBySKU[p]
 	}
 	return lines
 }
@@ -190,7 +190,7 @@ func (w *worker) reserveWithClient(key string, lines []api.Line, ttl, timeout ti
 	switch {
 	case err == nil:
 		r := w.conn.uniformResponse(1, Accepted)
-		r.id = reservation.ID
+		r.reservationID = reservation.ID
 		return r
 	case errors.Is(err, client.InsufficientStock):
 		return w.conn.uniformResponse(1, SoldOut)
@@ -209,17 +209,17 @@ func (w *worker) retryAccepted(key string, picked []int, ttl time.Duration, id s
 	sent := time.Now()
 	r := w.reserve(key, picked, ttl, w.cfg.Timeout)
 	w.recorder.record(w.index, opRetry, r.outcomes[0], time.Since(sent), 1)
-	w.accounts.recordRetry(r.outcomes[0], r.id != id)
+	w.accounts.recordRetry(r.outcomes[0], r.reservationID != id)
 }
 
 // sendBatch sends a batch of reservations and records their outcomes.
 func (w *worker) sendBatch(a arrival) {
 	w.batchSKUs = w.batchSKUs[:0]
 	for range w.batchSize {
-		w.batchSKUs = append(w.batchSKUs, w.workload.pickSKUs(w.rand, &w.catalog))
+		w.batchSKUs = append(w.batchSKUs, w.workload.pickSKUs(w.rand, &w.skuPool))
 	}
 	item := func(i int) (string, []api.Line) { return w.idempotencyKey(a.sequence, i), w.linesOf(w.batchSKUs[i]) }
-	w.conn.encodeBatch(w.batchSize, item, longTTL)
+	w.conn.encodeBatch(w.batchSize, item, keptReservationTTL)
 	sent := time.Now()
 	r := w.conn.post(pathReservations+"/batch", "", w.batchSize, w.remainingTimeout(a))
 	took := time.Since(w.startedAt) - a.due
@@ -261,8 +261,8 @@ func (w *worker) runFollowUps() {
 		if f.action == Cancel {
 			verb, op = "/cancel", opCancel
 		}
-		w.conn.body = w.conn.body[:0]
-		r := w.conn.post(pathReservations+"/"+f.id+verb, "", 1, w.cfg.Timeout)
+		w.conn.requestBody = w.conn.requestBody[:0]
+		r := w.conn.post(pathReservations+"/"+f.reservationID+verb, "", 1, w.cfg.Timeout)
 		w.recorder.record(w.index, op, r.outcomes[0], time.Since(f.due), 1)
 		w.accounts.recordFollowUp(f, r.outcomes[0])
 		w.pendingFollowUps.Done()

@@ -164,7 +164,7 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 	}
 	reservation := &api.Reservation{ID: fmt.Sprintf("r-%d", f.reservationCount), Status: api.StatusReserved, Lines: lines}
 	f.keys[key], f.byID[reservation.ID] = reservation, reservation
-	if q.TTLSeconds <= int64(shortTTL/time.Second) {
+	if q.TTLSeconds <= int64(abandonedReservationTTL/time.Second) {
 		time.AfterFunc(time.Duration(q.TTLSeconds)*time.Second, func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()

@@ -6,9 +6,9 @@ import (
 	"stockade/router/api"
 )
 
-// splitTargets separates the addresses of the cluster's fallback nodes from the other addresses. If there are no other
-// addresses, it returns all of them as preferred.
-func splitTargets(addresses []string, nodes []api.Node) (preferred, fallback []string) {
+// splitPreferredAndFallback separates the addresses of the cluster's fallback nodes from the other addresses. If there
+// are no other addresses, it returns all of them as preferred.
+func splitPreferredAndFallback(addresses []string, nodes []api.Node) (preferred, fallback []string) {
 	for _, address := range addresses {
 		if slices.ContainsFunc(nodes, func(node api.Node) bool { return node.Fallback && node.HTTP == address }) {
 			fallback = append(fallback, address)

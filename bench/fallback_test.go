@@ -13,7 +13,7 @@ func TestSplitTargets(t *testing.T) {
 		{[]string{"a:1", "b:1", "router:1"}, []string{"b:1", "router:1"}, []string{"a:1"}},
 		{[]string{"a:1"}, []string{"a:1"}, nil},
 	} {
-		preferred, fallback := splitTargets(test.addresses, nodes)
+		preferred, fallback := splitPreferredAndFallback(test.addresses, nodes)
 		if !slices.Equal(preferred, test.preferred) || !slices.Equal(fallback, test.fallback) {
 			t.Errorf("%v: got %v and %v, want %v and %v", test.addresses, preferred, fallback, test.preferred, test.fallback)
 		}
@@ -24,16 +24,16 @@ func TestSplitTargets(t *testing.T) {
 func TestConnUsesFallbackLast(t *testing.T) {
 	cfg := new(Config)
 	cfg.Nodes = []string{"b:1", "c:1", "d:1"}
-	cfg.fallback = []string{"a:1"}
+	cfg.fallbackNodes = []string{"a:1"}
 	for worker := range 2 * len(cfg.Nodes) {
 		c := newConn(cfg, worker)
 		var tried []string
 		for range len(cfg.Nodes) {
-			tried = append(tried, c.clients[c.current].Addr)
+			tried = append(tried, c.clients[c.currentClient].Addr)
 			c.failOver()
 		}
 		slices.Sort(tried)
-		if last := c.clients[c.current].Addr; !slices.Equal(tried, cfg.Nodes) || last != "a:1" {
+		if last := c.clients[c.currentClient].Addr; !slices.Equal(tried, cfg.Nodes) || last != "a:1" {
 			t.Errorf("worker %d: tried %v and then %s, want %v and then a:1", worker, tried, last, cfg.Nodes)
 		}
 	}

@@ -21,8 +21,8 @@ func FuzzReadItems(f *testing.F) {
 		var r response
 		// The outcomes take one byte each in a growing slice, and each item takes at least ten bytes of input.
 		fuzzing.CheckAllocationBound(t, body, 8, 64<<10, func() { r = c.parseBatchOutcomes(body, n) })
-		if len(r.outcomes) != n || r.id != "" {
-			t.Fatalf("got %d outcomes for %d items and the ID %q, want one outcome per item and no ID", len(r.outcomes), n, r.id)
+		if len(r.outcomes) != n || r.reservationID != "" {
+			t.Fatalf("got %d outcomes for %d items and the ID %q, want one outcome per item and no ID", len(r.outcomes), n, r.reservationID)
 		}
 		for _, o := range r.outcomes {
 			if o >= outcomeCount {

@@ -26,18 +26,18 @@ func (p *Proof) Holds() bool {
 	return p.Oversold == 0 && p.Lost == 0 && p.Duplicates == 0 && p.Stranded == 0 && len(p.UnbalancedSKUs) == 0 && p.FailureReason == ""
 }
 
-// addSKU compares the driver's account of one SKU with its stock reconciliation, and adds the result to p.
-func (p *Proof) addSKU(a *skuAccount, audit *api.Audit) {
+// verifyAndAddSKU compares the driver's account of one SKU with its stock reconciliation, and adds the result to p.
+func (p *Proof) verifyAndAddSKU(a *skuAccount, audit *api.Audit) {
 	taken := audit.Reserved + audit.Committed
-	acknowledged := a.accepted.Load() - a.released.Load()
+	acknowledged := a.acceptedUnits.Load() - a.releasedUnits.Load()
 	unknownReserves, unknownFollowUps := a.unknownReserves.Load(), a.unknownFollowUps.Load()
 	p.OnHand += audit.OnHand
 	p.Sold += taken
 	p.Oversold += max(0, taken-audit.OnHand, acknowledged-unknownFollowUps-audit.OnHand)
-	p.Lost += max(0, acknowledged-unknownFollowUps-taken, a.confirmed.Load()-audit.Committed)
+	p.Lost += max(0, acknowledged-unknownFollowUps-taken, a.confirmedUnits.Load()-audit.Committed)
 	p.Duplicates += max(0, taken-acknowledged-unknownReserves)
 	p.Unknown += unknownReserves + unknownFollowUps
-	if a.rejectedAfterUnitsAdded() {
+	if a.soldOutAfterLastUnitsAdded() {
 		p.Stranded += audit.Available
 	}
 	if !audit.Balanced {

@@ -44,13 +44,13 @@ var operationNames = [operationCount]string{"reserve", "confirm", "cancel", "rep
 // Histograms record latencies from one microsecond to one minute, with three significant digits. One minute is
 // longer than any request timeout.
 const (
-	maxLatencyMicros = int64(time.Minute / time.Microsecond)
-	latencyDigits    = 3
-	stripesPerCPU    = 4 // several, so that workers rarely contend for a lock
+	maxLatencyMicros         = int64(time.Minute / time.Microsecond)
+	latencySignificantDigits = 3
+	stripesPerCPU            = 4 // several, so that workers rarely contend for a lock
 )
 
 func newHistogram() *hdrhistogram.Histogram {
-	return hdrhistogram.New(1, maxLatencyMicros, latencyDigits)
+	return hdrhistogram.New(1, maxLatencyMicros, latencySignificantDigits)
 }
 
 // histogramSet has a histogram per operation and outcome that occurred.
@@ -103,7 +103,7 @@ func (s *histogramSet) reserveCount(o Outcome) int64 {
 // recorder collects latencies from many workers. The window collector drains it once per second.
 type recorder struct {
 	stripes                 []recorderStripe
-	wakeDelay               lockedHistogram // How late idle workers woke up for a due request.
+	workerWakeDelay         lockedHistogram // How late idle workers woke up for a due request.
 	requestsWithoutIdleConn atomic.Int64
 	offeredReservations     atomic.Int64
 }
@@ -129,8 +129,8 @@ func (l *lockedHistogram) record(d time.Duration) {
 
 func newRecorder() *recorder {
 	r := &recorder{
-		stripes:   make([]recorderStripe, stripesPerCPU*runtime.GOMAXPROCS(0)),
-		wakeDelay: lockedHistogram{h: newHistogram()},
+		stripes:         make([]recorderStripe, stripesPerCPU*runtime.GOMAXPROCS(0)),
+		workerWakeDelay: lockedHistogram{h: newHistogram()},
 	}
 	for i := range r.stripes {
 		r.stripes[i].histograms = new(histogramSet)

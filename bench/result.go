@@ -7,9 +7,9 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// ResultFormat is the version of Result as JSON. It is increased when a field changes its
+// ResultFormatVersion is the version of Result as JSON. It is increased when a field changes its
 // meaning.
-const ResultFormat = 1
+const ResultFormatVersion = 1
 
 // Result is the result of a run.
 type Result struct {
@@ -25,7 +25,7 @@ type Result struct {
 	Rates      Rates       `json:"rates"`
 	Operations []Operation `json:"operations"`
 	Windows    []Window    `json:"windows"`
-	Driver     Driver      `json:"driver"`
+	Driver     DriverUsage `json:"driver"`
 	Proof      Proof       `json:"proof"`
 }
 
@@ -63,20 +63,21 @@ type Operation struct {
 
 // OutcomeLatency contains the latency statistics of the requests that had one outcome.
 type OutcomeLatency struct {
-	Outcome string  `json:"outcome"`
-	Count   int64   `json:"count"`
-	Mean    float64 `json:"mean_ms"`
-	Min     float64 `json:"min_ms"`
-	P50     float64 `json:"p50_ms"`
-	P90     float64 `json:"p90_ms"`
-	P99     float64 `json:"p99_ms"`
-	P999    float64 `json:"p999_ms"`
-	Max     float64 `json:"max_ms"`
-	Curve   []Point `json:"curve,omitempty"`
+	Outcome string            `json:"outcome"`
+	Count   int64             `json:"count"`
+	Mean    float64           `json:"mean_ms"`
+	Min     float64           `json:"min_ms"`
+	P50     float64           `json:"p50_ms"`
+	P90     float64           `json:"p90_ms"`
+	P99     float64           `json:"p99_ms"`
+	P999    float64           `json:"p999_ms"`
+	Max     float64           `json:"max_ms"`
+	Curve   []PercentilePoint `json:"curve,omitempty"`
 }
 
-// Point is a point on a latency distribution: Percentile percent of the requests took at most Ms milliseconds.
-type Point struct {
+// PercentilePoint is a point on a latency distribution: Percentile percent of the requests took at most Ms
+// milliseconds.
+type PercentilePoint struct {
 	Percentile float64 `json:"percentile"`
 	Ms         float64 `json:"ms"`
 }
@@ -93,9 +94,9 @@ type Window struct {
 	Max      float64          `json:"max_ms"`
 }
 
-// Driver describes the resource usage of the load generator. If Bottleneck is not empty, it explains why the load
+// DriverUsage describes the resource usage of the load generator. If Bottleneck is not empty, it explains why the load
 // generator, and not the cluster, was the bottleneck.
-type Driver struct {
+type DriverUsage struct {
 	CPU                float64 `json:"cpu"`         // The average number of CPU cores in use.
 	CPUs               int     `json:"cpus"`        // The number of CPU cores.
 	WakeDelayP99Ms     float64 `json:"wake_p99_ms"` // How late idle workers woke up for a due request.
@@ -105,16 +106,16 @@ type Driver struct {
 
 // Above either of these thresholds, the load generator is considered the bottleneck.
 const (
-	maxWakeDelayMillis = 5.0
-	maxCPUFraction     = 0.85
+	bottleneckWakeDelayMillis = 5.0
+	bottleneckCPUFraction     = 0.85
 )
 
 // detectBottleneck sets Bottleneck if the load generator was the bottleneck.
-func (d *Driver) detectBottleneck() {
+func (d *DriverUsage) detectBottleneck() {
 	switch {
-	case d.CPU > maxCPUFraction*float64(d.CPUs):
+	case d.CPU > bottleneckCPUFraction*float64(d.CPUs):
 		d.Bottleneck = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
-	case d.WakeDelayP99Ms > maxWakeDelayMillis:
+	case d.WakeDelayP99Ms > bottleneckWakeDelayMillis:
 		d.Bottleneck = "it could not send requests on schedule, because other processes kept the machine busy"
 	}
 }
@@ -140,9 +141,9 @@ func summarizeLatency(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeL
 	// The steps shrink toward the 100th percentile, until a step is about one request.
 	for rest := 100.0; rest*float64(l.Count) >= 50; rest /= math.Sqrt2 {
 		p := 100 - rest
-		l.Curve = append(l.Curve, Point{p, microsToMillis(h.ValueAtPercentile(p))})
+		l.Curve = append(l.Curve, PercentilePoint{p, microsToMillis(h.ValueAtPercentile(p))})
 	}
-	l.Curve = append(l.Curve, Point{100, l.Max})
+	l.Curve = append(l.Curve, PercentilePoint{100, l.Max})
 	return l
 }
 

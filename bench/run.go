@@ -25,25 +25,25 @@ const (
 
 // Progress describes a run that is in progress.
 type Progress struct {
-	Phase   string        // "warm-up" or "run"
-	Elapsed time.Duration // since the start of the phase
-	Length  time.Duration
-	Window  Window // the last second
+	Phase         string        // "warm-up" or "run"
+	Elapsed       time.Duration // since the start of the phase
+	PhaseDuration time.Duration
+	Window        Window // the last second
 }
 
 // benchmarkRun holds the state of one call of Run.
 type benchmarkRun struct {
-	cfg           Config
-	workload      *Workload
-	admin         *adminClient
-	client        *client.Client
-	onProgress    func(Progress)
-	namePrefix    string // The prefix of the run's SKUs and idempotency keys.
-	result        Result
-	skus          []string
-	unitsPerSKU   int64
-	unlimitedSKUs []string // The SKUs that were created with unlimitedStock.
-	accounts      *stockAccounts
+	cfg                Config
+	workload           *Workload
+	admin              *adminClient
+	client             *client.Client
+	onProgress         func(Progress)
+	namePrefix         string // The prefix of the run's SKUs and idempotency keys.
+	result             Result
+	skus               []string
+	initialUnitsPerSKU int64
+	unlimitedSKUs      []string // The SKUs that were created with unlimitedStock.
+	accounts           *stockAccounts
 }
 
 // Run measures a cluster under load. It calls onProgress once per second, unless onProgress is nil. If ctx ends
@@ -67,7 +67,7 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Progre
 		namePrefix: "bench-" + strconv.FormatUint(rand.Uint64(), 36),
 	}
 	defer r.admin.close()
-	r.result = Result{Format: ResultFormat, Started: time.Now().UTC(), Machine: describeMachine(version)}
+	r.result = Result{Format: ResultFormatVersion, Started: time.Now().UTC(), Machine: describeMachine(version)}
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Progre
 	}
 	r.measure(ctx)
 	r.verifyStock()
-	r.admin.removeUnsoldStock(r.unlimitedSKUs)
+	r.admin.removeAvailableStock(r.unlimitedSKUs)
 	return &r.result, nil
 }
 
@@ -109,11 +109,11 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	if err := r.verifyCertificates(ctx); err != nil {
 		return err
 	}
-	r.cfg.Nodes, r.cfg.fallback = splitTargets(r.cfg.Nodes, cluster.Nodes)
+	r.cfg.Nodes, r.cfg.fallbackNodes = splitPreferredAndFallback(r.cfg.Nodes, cluster.Nodes)
 	r.applyDefaults()
 	r.skus = r.skuNames("")
 	r.accounts = newStockAccounts(len(r.skus))
-	if err := r.createSKUs(ctx, r.skus, r.unitsPerSKU); err != nil {
+	if err := r.createSKUs(ctx, r.skus, r.initialUnitsPerSKU); err != nil {
 		return fmt.Errorf("create the benchmark SKUs: %w", err)
 	}
 	if r.cfg.UseGoClient {
@@ -160,17 +160,17 @@ func (r *benchmarkRun) applyDefaults() {
 	if c.UseGoClient {
 		c.BatchSize = 1
 	}
-	r.unitsPerSKU = c.Stock
-	if r.unitsPerSKU == 0 {
+	r.initialUnitsPerSKU = c.Stock
+	if r.initialUnitsPerSKU == 0 {
 		rate := c.Rate
 		if c.Arrivals == ClosedLoop {
 			rate = assumedClosedLoopRate
 		}
-		r.unitsPerSKU = w.defaultStock(expectedRequests(rate, c.Duration, w.profile) * float64(c.BatchSize) / float64(c.SKUs))
+		r.initialUnitsPerSKU = w.defaultStock(expectedRequests(rate, c.Duration, w.rateProfile) * float64(c.BatchSize) / float64(c.SKUs))
 	}
 	r.result.Settings = Settings{
 		Workload: w.Name, Arrivals: c.Arrivals, Rate: c.Rate, Connections: c.Connections, Duration: c.Duration.Seconds(),
-		Warmup: c.Warmup.Seconds(), Timeout: c.Timeout.Seconds(), MaxConnectionWait: c.MaxConnectionWait.Seconds(), Stock: r.unitsPerSKU,
+		Warmup: c.Warmup.Seconds(), Timeout: c.Timeout.Seconds(), MaxConnectionWait: c.MaxConnectionWait.Seconds(), Stock: r.initialUnitsPerSKU,
 		SKUs: c.SKUs, BatchSize: c.BatchSize, UseIdempotencyKeys: c.UseIdempotencyKeys, UseGoClient: c.UseGoClient, RetryFraction: c.RetryFraction, Seed: c.Seed,
 	}
 }
@@ -187,23 +187,23 @@ func (r *benchmarkRun) skuNames(phase string) []string {
 	return names
 }
 
-// saleEndMargin is how long after the planned end of a run the sale of its SKUs ends. The sale ends so that no real
-// buyer can reserve them later. The margin leaves time to create many SKUs.
-const saleEndMargin = 10 * time.Minute
+// saleEndDelayAfterRun is how long after the planned end of a run the sale of its SKUs ends. The sale ends so that no
+// real buyer can reserve them later. The margin leaves time to create many SKUs.
+const saleEndDelayAfterRun = 10 * time.Minute
 
 // createSKUs creates SKUs with the given stock, and remembers those whose stock must be removed after the run.
 func (r *benchmarkRun) createSKUs(ctx context.Context, skus []string, units int64) error {
 	if units >= unlimitedStock {
 		r.unlimitedSKUs = append(r.unlimitedSKUs, skus...)
 	}
-	return r.admin.createSKUs(ctx, skus, units, time.Now().Add(r.cfg.Warmup+r.cfg.Duration+saleEndMargin))
+	return r.admin.createSKUs(ctx, skus, units, time.Now().Add(r.cfg.Warmup+r.cfg.Duration+saleEndDelayAfterRun))
 }
 
 // warmUp generates load that is not part of the result. It uses the run's own SKUs if their stock is unlimited, so
 // that units are transferred to the shards that sell them. Otherwise, it creates separate SKUs.
 func (r *benchmarkRun) warmUp(ctx context.Context) error {
 	skus, accounts := r.skus, r.accounts
-	if r.unitsPerSKU < unlimitedStock {
+	if r.initialUnitsPerSKU < unlimitedStock {
 		skus = r.skuNames("-w")
 		skus = skus[:min(len(skus), maxSKUsPerImport)]
 		accounts = newStockAccounts(len(skus))
@@ -222,16 +222,16 @@ func (r *benchmarkRun) newDriver(
 	phase string, skus []string, accounts *stockAccounts, length time.Duration, p rateProfile,
 ) *driver {
 	d := &driver{
-		cfg:       &r.cfg,
-		workload:  r.workload,
-		keyPrefix: r.namePrefix + "-" + phase + "-",
-		unitLines: oneUnitLines(skus),
-		batchSize: r.cfg.BatchSize,
-		recorder:  newRecorder(),
-		accounts:  accounts,
-		client:    r.client,
-		seed:      r.cfg.Seed,
-		startedAt: time.Now(),
+		cfg:              &r.cfg,
+		workload:         r.workload,
+		keyPrefix:        r.namePrefix + "-" + phase + "-",
+		oneUnitLineBySKU: oneUnitLines(skus),
+		batchSize:        r.cfg.BatchSize,
+		recorder:         newRecorder(),
+		accounts:         accounts,
+		client:           r.client,
+		seed:             r.cfg.Seed,
+		startedAt:        time.Now(),
 	}
 	if r.cfg.Arrivals == ClosedLoop {
 		d.schedule = &closedLoop{duration: length}
@@ -246,7 +246,7 @@ func (r *benchmarkRun) newDriver(
 func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Started = time.Now().UTC()
 	cpu := platform.CPUTime()
-	d := r.newDriver("run", r.skus, r.accounts, r.cfg.Duration, r.workload.profile)
+	d := r.newDriver("run", r.skus, r.accounts, r.cfg.Duration, r.workload.rateProfile)
 	stopRestock := r.scheduleRestock(d)
 	collector := r.startWindowCollector(d, "run", r.cfg.Duration)
 	d.run(ctx)
@@ -258,10 +258,10 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Windows = collector.windows
 	r.result.Operations = summarizeOperations(&collector.total)
 	r.computeRates(d, collector)
-	r.result.Driver = Driver{
+	r.result.Driver = DriverUsage{
 		CPU:                (platform.CPUTime() - cpu).Seconds() / took.Seconds(),
 		CPUs:               runtime.NumCPU(),
-		WakeDelayP99Ms:     microsToMillis(d.recorder.wakeDelay.h.ValueAtPercentile(99)),
+		WakeDelayP99Ms:     microsToMillis(d.recorder.workerWakeDelay.h.ValueAtPercentile(99)),
 		NoIdleConnFraction: float64(d.recorder.requestsWithoutIdleConn.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offeredReservations.Load())),
 	}
 	r.result.Driver.detectBottleneck()
@@ -285,15 +285,15 @@ func (r *benchmarkRun) computeRates(d *driver, w *windowCollector) {
 // scheduleRestock schedules a restock during the run, if the workload has one. The returned function cancels the
 // restock, or waits for it if it has started.
 func (r *benchmarkRun) scheduleRestock(d *driver) (stop func()) {
-	if r.workload.restockAtFraction == 0 {
+	if r.workload.restockAtRunFraction == 0 {
 		return func() {}
 	}
 	done := make(chan struct{})
-	timer := time.AfterFunc(time.Duration(r.workload.restockAtFraction*float64(r.cfg.Duration)), func() {
+	timer := time.AfterFunc(time.Duration(r.workload.restockAtRunFraction*float64(r.cfg.Duration)), func() {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(context.Background(), adminTimeout)
 		defer cancel()
-		if err := r.admin.restock(ctx, r.skus, r.unitsPerSKU, r.namePrefix+"-restock"); err != nil {
+		if err := r.admin.restock(ctx, r.skus, r.initialUnitsPerSKU, r.namePrefix+"-restock"); err != nil {
 			r.result.Proof.FailureReason = "restock: " + err.Error()
 		}
 		d.accounts.recordRestock(time.Now())
@@ -308,9 +308,9 @@ func (r *benchmarkRun) scheduleRestock(d *driver) (stop func()) {
 // verifyStock compares the responses that the driver received with the cluster's stock reconciliations, and stores
 // the outcome in the result's Proof.
 func (r *benchmarkRun) verifyStock() {
-	ctx, cancel := context.WithTimeout(context.Background(), finalPassTimeout(len(r.skus)))
+	ctx, cancel := context.WithTimeout(context.Background(), finalSKUPassTimeout(len(r.skus)))
 	defer cancel()
-	if last := r.accounts.lastExpiryNanos.Load(); last != 0 {
+	if last := r.accounts.lastAbandonedExpiryUnixNanos.Load(); last != 0 {
 		time.Sleep(time.Until(time.Unix(0, last).Add(expiryGracePeriod)))
 	}
 	p := &r.result.Proof
@@ -320,9 +320,9 @@ func (r *benchmarkRun) verifyStock() {
 		return
 	}
 	for i := range audits {
-		p.addSKU(&r.accounts.skus[i], &audits[i])
+		p.verifyAndAddSKU(&r.accounts.skus[i], &audits[i])
 	}
 	p.AcceptedRetries = r.accounts.acceptedRetries.Load()
-	p.Duplicates += r.accounts.duplicates.Load()
+	p.Duplicates += r.accounts.retriesWithDifferentID.Load()
 	slices.Sort(p.UnbalancedSKUs)
 }

@@ -11,7 +11,7 @@ type windowCollector struct {
 	driver        *driver
 	onProgress    func(Progress)
 	phase         string
-	length        time.Duration
+	phaseDuration time.Duration
 	windows       []Window
 	total         histogramSet
 	windowStart   time.Duration
@@ -24,7 +24,7 @@ func (r *benchmarkRun) startWindowCollector(d *driver, phase string, length time
 		driver:        d,
 		onProgress:    r.onProgress,
 		phase:         phase,
-		length:        length,
+		phaseDuration: length,
 		stopRequested: make(chan struct{}),
 		stopped:       make(chan struct{}),
 	}
@@ -56,7 +56,7 @@ func (w *windowCollector) finishWindow() {
 	w.windowStart = now
 	w.windows = append(w.windows, window)
 	if w.onProgress != nil {
-		w.onProgress(Progress{w.phase, now, w.length, window})
+		w.onProgress(Progress{w.phase, now, w.phaseDuration, window})
 	}
 }
 

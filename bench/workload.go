@@ -13,11 +13,11 @@ const (
 	maxCartLines   = 32             // the API's limit
 	unlimitedStock = maxUnitsPerSKU // more units than any run requests
 
-	// longTTL is the TTL of all reservations that are not left to expire. It outlasts a run, so that the
+	// keptReservationTTL is the TTL of all reservations that are not left to expire. It outlasts a run, so that the
 	// reservations can be counted at the end.
-	longTTL = 24 * time.Hour
-	// shortTTL is the TTL of reservations that are left to expire.
-	shortTTL = 2 * time.Second
+	keptReservationTTL = 24 * time.Hour
+	// abandonedReservationTTL is the TTL of reservations that are left to expire.
+	abandonedReservationTTL = 2 * time.Second
 )
 
 // BuyerAction is what a simulated buyer does with a reservation.
@@ -45,20 +45,20 @@ type Workload struct {
 	defaultCartSize int
 
 	// pickSKUs returns the indexes of the SKUs of one reservation, which has one unit of each.
-	pickSKUs   func(r *rand.Rand, m *catalog) []int
+	pickSKUs   func(r *rand.Rand, m *skuPool) []int
 	pickAction func(r *rand.Rand) (BuyerAction, time.Duration)
 	// hasFollowUps is true if some reservations are confirmed or canceled.
 	hasFollowUps bool
-	profile      rateProfile // If it is nil, the rate is constant.
+	rateProfile  rateProfile // If it is nil, the rate is constant.
 	// The fraction of the run after which all SKUs are restocked. It is 0 if the workload has no restock.
-	restockAtFraction float64
+	restockAtRunFraction float64
 }
 
 // rateProfile returns the fraction of the peak request rate at a given time of a run.
 type rateProfile func(at, length time.Duration) float64
 
-// catalog describes the SKUs that a worker chooses from.
-type catalog struct {
+// skuPool describes the SKUs that a worker chooses from.
+type skuPool struct {
 	skuCount int        // The number of SKUs.
 	cartSize int        // The number of SKUs in a cart.
 	pickZipf func() int // Returns a random SKU index with a Zipf distribution.
@@ -115,7 +115,7 @@ var workloads = []Workload{
 		defaultStock:    alwaysUnlimitedStock,
 		pickSKUs:        pickFirstSKU,
 		pickAction:      alwaysKeepReserved,
-		profile:         saleOpeningProfile,
+		rateProfile:     saleOpeningProfile,
 	},
 	{
 		Name:            "mix",
@@ -127,13 +127,13 @@ var workloads = []Workload{
 		hasFollowUps:    true,
 	},
 	{
-		Name:              "restock",
-		Description:       "one SKU that sells out and is restocked halfway through the run",
-		defaultSKUCount:   1,
-		defaultStock:      func(requested float64) int64 { return max(1, int64(requested/4)) },
-		pickSKUs:          pickFirstSKU,
-		pickAction:        alwaysKeepReserved,
-		restockAtFraction: 0.5,
+		Name:                 "restock",
+		Description:          "one SKU that sells out and is restocked halfway through the run",
+		defaultSKUCount:      1,
+		defaultStock:         func(requested float64) int64 { return max(1, int64(requested/4)) },
+		pickSKUs:             pickFirstSKU,
+		pickAction:           alwaysKeepReserved,
+		restockAtRunFraction: 0.5,
 	},
 	{
 		Name:             "batch",
@@ -164,13 +164,13 @@ func alwaysUnlimitedStock(float64) int64 { return unlimitedStock }
 
 var firstSKUOnly = []int{0}
 
-func pickFirstSKU(*rand.Rand, *catalog) []int { return firstSKUOnly }
+func pickFirstSKU(*rand.Rand, *skuPool) []int { return firstSKUOnly }
 
-func pickUniformSKU(r *rand.Rand, m *catalog) []int { return []int{r.IntN(m.skuCount)} }
+func pickUniformSKU(r *rand.Rand, m *skuPool) []int { return []int{r.IntN(m.skuCount)} }
 
-func pickZipfSKU(_ *rand.Rand, m *catalog) []int { return []int{m.pickZipf()} }
+func pickZipfSKU(_ *rand.Rand, m *skuPool) []int { return []int{m.pickZipf()} }
 
-func pickCart(r *rand.Rand, m *catalog) []int {
+func pickCart(r *rand.Rand, m *skuPool) []int {
 	picked := []int{r.IntN(m.skuCount)}
 	for len(picked) < min(m.cartSize, m.skuCount) {
 		next := r.IntN(m.skuCount)
@@ -202,9 +202,9 @@ func pickMixedAction(r *rand.Rand) (BuyerAction, time.Duration) {
 	}
 }
 
-// openingRateFactor is the factor by which demand grows within a second when a sale opens. Alibaba reported a
+// saleOpeningRateFactor is the factor by which demand grows within a second when a sale opens. Alibaba reported a
 // factor of 122 for its Double 11 sale.
-const openingRateFactor = 122
+const saleOpeningRateFactor = 122
 
 // saleOpeningProfile is the rateProfile of a sale that opens after a fifth of the run. The rate reaches its peak
 // within a second, or within a tenth of the run if that is shorter.
@@ -212,9 +212,9 @@ func saleOpeningProfile(at, length time.Duration) float64 {
 	rise := min(time.Second, length/10)
 	switch passed := at - length/5; {
 	case passed < 0:
-		return 1.0 / openingRateFactor
+		return 1.0 / saleOpeningRateFactor
 	case passed < rise:
-		return 1.0/openingRateFactor + (1-1.0/openingRateFactor)*passed.Seconds()/rise.Seconds()
+		return 1.0/saleOpeningRateFactor + (1-1.0/saleOpeningRateFactor)*passed.Seconds()/rise.Seconds()
 	default:
 		return 1
 	}

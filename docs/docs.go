@@ -21,8 +21,8 @@ import (
 //go:embed *.md operations/*.md reference/*.md runbooks/*.md
 var Pages embed.FS
 
-// HTML renders a page, such as runbooks/StockadeDown.md, as an HTML fragment.
-func HTML(name string) ([]byte, error) {
+// RenderPage renders a page, such as runbooks/StockadeDown.md, as an HTML fragment.
+func RenderPage(name string) ([]byte, error) {
 	text, err := Pages.ReadFile(name)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func HTML(name string) ([]byte, error) {
 // so that a link to a section works both in the repository and in the console.
 func Render(markdown []byte) ([]byte, error) {
 	converter := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
-	context := parser.NewContext(parser.WithIDs(anchors{}))
+	context := parser.NewContext(parser.WithIDs(anchorCounts{}))
 	var html bytes.Buffer
 	err := converter.Convert(markdown, &html, parser.WithContext(context))
 	return html.Bytes(), err
@@ -54,11 +54,11 @@ func Anchor(heading string) string {
 	}, heading)
 }
 
-// anchors counts how often each anchor occurs on a page. It implements parser.IDs.
-type anchors map[string]int
+// anchorCounts counts how often each anchor occurs on a page. It implements parser.IDs.
+type anchorCounts map[string]int
 
 // Generate returns the anchor of a heading, with a number appended if the heading occurred before.
-func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
+func (a anchorCounts) Generate(heading []byte, _ ast.NodeKind) []byte {
 	anchor := Anchor(string(heading))
 	earlier := a[anchor]
 	a[anchor]++
@@ -69,4 +69,4 @@ func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
 }
 
 // Put records an anchor that a heading sets explicitly.
-func (a anchors) Put(anchor []byte) { a[string(anchor)]++ }
+func (a anchorCounts) Put(anchor []byte) { a[string(anchor)]++ }

@@ -45,25 +45,25 @@ var ErrBackupDamaged = errors.New("the backup is corrupt")
 // BackupHeader describes the cluster from which a backup was taken. It is confidential, because it contains
 // HashSecret.
 type BackupHeader struct {
-	Format      format.Version    `json:"format"`
-	BackupID    uint64            `json:"number"` // A random number that is never zero.
-	ClusterID   string            `json:"cluster_id"`
-	Version     string            `json:"version"` // The version of the program that took the backup.
-	Taken       time.Time         `json:"taken"`
-	RetentionMS int64             `json:"retention_ms"`
-	HashSecret  []byte            `json:"hash_secret"`      // Keys and reservation IDs are valid only with this secret.
-	InUse       int               `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
-	Split       bool              `json:"split,omitempty"`  // The cluster was split, so all shards are active.
-	Shards      []ShardBackupInfo `json:"shards"`
+	Format              format.Version    `json:"format"`
+	BackupID            uint64            `json:"number"` // A random number that is never zero.
+	ClusterID           string            `json:"cluster_id"`
+	ProgramVersion      string            `json:"version"` // The version of the program that took the backup.
+	TakenAt             time.Time         `json:"taken"`
+	RetentionMS         int64             `json:"retention_ms"`
+	HashSecret          []byte            `json:"hash_secret"`      // Keys and reservation IDs are valid only with this secret.
+	InitialActiveShards int               `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
+	AllShardsActivated  bool              `json:"split,omitempty"`  // The cluster was split, so all shards are active.
+	Shards              []ShardBackupInfo `json:"shards"`
 }
 
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.
-func (h *BackupHeader) AnchorShards() int { return cmp.Or(h.InUse, len(h.Shards)) }
+func (h *BackupHeader) AnchorShards() int { return cmp.Or(h.InitialActiveShards, len(h.Shards)) }
 
 // ShardBackupInfo describes the state of one shard in a BackupHeader.
 type ShardBackupInfo struct {
-	Time   allocator.Millis         `json:"time"` // The shard's log time.
-	Vector allocator.TransferVector `json:"vector"`
+	LogTime allocator.Millis         `json:"time"` // The shard's log time.
+	Vector  allocator.TransferVector `json:"vector"`
 }
 
 // BackupWriter writes a backup. Call WriteShard once for each shard in order, and then call Close.
@@ -131,9 +131,9 @@ func (h *BackupHeader) validate() error {
 		return fmt.Errorf("cannot read the backup: %w", err)
 	}
 	bad := n == 0 || n > allocator.MaxShards || h.BackupID == 0 ||
-		len(h.HashSecret) != hashSecretLen || h.InUse < 0 || h.InUse > n
+		len(h.HashSecret) != hashSecretLen || h.InitialActiveShards < 0 || h.InitialActiveShards > n
 	for _, s := range h.Shards {
-		bad = bad || len(s.Vector.Sent) != n || len(s.Vector.Acked) != n || len(s.Vector.Received) != n
+		bad = bad || len(s.Vector.LastSentSeq) != n || len(s.Vector.LastAckedSeq) != n || len(s.Vector.LastReceivedSeq) != n
 	}
 	if bad {
 		return fmt.Errorf("%w: the header is invalid", ErrBackupDamaged)
@@ -163,9 +163,9 @@ func wrapBackupError(err error) error {
 
 // BackupTotals summarizes the contents of a backup.
 type BackupTotals struct {
-	SKUs         int   `json:"skus"`
-	Units        int64 `json:"units"`        // The units on hand.
-	Reservations int   `json:"reservations"` // The open reservations.
+	SKUs             int   `json:"skus"`
+	OnHandUnits      int64 `json:"units"`        // The units on hand.
+	OpenReservations int   `json:"reservations"` // The open reservations.
 }
 
 // VerifyBackup reads a whole backup and verifies its checksums, the invariants of each shard, and that no transfer
@@ -183,7 +183,7 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 	if stale := allocator.StaleShards(vectors); len(stale) > 0 {
 		return h, totals, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, stale)
 	}
-	sums := newTransferSums(vectors)
+	sums := newTransferChecksums(vectors)
 	for i := range vectors {
 		header, state, err := ReadCompressedSnapshot(b.NextShard())
 		if err != nil {
@@ -210,37 +210,37 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 func (t *BackupTotals) add(s *ledger.State) {
 	skus, units := s.AnchoredTotals()
 	t.SKUs += skus
-	t.Units += int64(units)
-	t.Reservations += s.Stats().OpenReservations
+	t.OnHandUnits += int64(units)
+	t.OpenReservations += s.Stats().OpenReservations
 }
 
-// transferSums compares the units that each shard has sent with the units that the other shards have received, for
+// transferChecksums compares the units that each shard has sent with the units that the other shards have received, for
 // all SKUs at once. Each unit adds the hash of its SKU to a sum. The sums therefore match only if they match for
 // every SKU, except for a collision with probability 2^-64. The memory does not depend on the number of SKUs.
-type transferSums struct {
-	vectors     []allocator.TransferVector
-	seed        maphash.Seed
-	differences map[[2]allocator.ShardID]uint64 // Sent minus received, for each sender and receiver.
+type transferChecksums struct {
+	vectors           []allocator.TransferVector
+	seed              maphash.Seed
+	sentMinusReceived map[[2]allocator.ShardID]uint64 // Sent minus received, for each sender and receiver.
 }
 
-func newTransferSums(vectors []allocator.TransferVector) *transferSums {
-	return &transferSums{vectors, maphash.MakeSeed(), make(map[[2]allocator.ShardID]uint64)}
+func newTransferChecksums(vectors []allocator.TransferVector) *transferChecksums {
+	return &transferChecksums{vectors, maphash.MakeSeed(), make(map[[2]allocator.ShardID]uint64)}
 }
 
-func (b *transferSums) addShard(shard allocator.ShardID, s *ledger.State) {
+func (b *transferChecksums) addShard(shard allocator.ShardID, s *ledger.State) {
 	accepted := make([]uint64, len(b.vectors))
 	for peer, v := range b.vectors {
-		accepted[peer] = v.Received[shard]
+		accepted[peer] = v.LastReceivedSeq[shard]
 	}
 	s.VisitTransferTotals(accepted, func(sku allocator.SKU, peer allocator.ShardID, sent, received allocator.Quantity) {
 		unit := maphash.String(b.seed, string(sku))
-		b.differences[[2]allocator.ShardID{shard, peer}] += unit * uint64(sent)
-		b.differences[[2]allocator.ShardID{peer, shard}] -= unit * uint64(received)
+		b.sentMinusReceived[[2]allocator.ShardID{shard, peer}] += unit * uint64(sent)
+		b.sentMinusReceived[[2]allocator.ShardID{peer, shard}] -= unit * uint64(received)
 	})
 }
 
-func (b *transferSums) verify() error {
-	for pair, rest := range b.differences {
+func (b *transferChecksums) verify() error {
+	for pair, rest := range b.sentMinusReceived {
 		if rest != 0 {
 			return fmt.Errorf("%w: shard %d has not received all units that shard %d sent", ErrBackupDamaged, pair[1], pair[0])
 		}
@@ -325,7 +325,7 @@ func (b *BlockReader) Read(p []byte) (int, error) {
 	if b.remaining == 0 && !b.ended {
 		var length [4]byte
 		if _, err := io.ReadFull(b.r, length[:]); err != nil {
-			return 0, noEOF(err)
+			return 0, eofAsUnexpected(err)
 		}
 		b.remaining = binary.LittleEndian.Uint32(length[:])
 		b.ended = b.remaining == 0
@@ -335,11 +335,11 @@ func (b *BlockReader) Read(p []byte) (int, error) {
 	}
 	n, err := b.r.Read(p[:min(len(p), int(b.remaining))])
 	b.remaining -= uint32(n)
-	return n, noEOF(err)
+	return n, eofAsUnexpected(err)
 }
 
-// noEOF converts io.EOF to io.ErrUnexpectedEOF, because a complete stream ends with its own marker.
-func noEOF(err error) error {
+// eofAsUnexpected converts io.EOF to io.ErrUnexpectedEOF, because a complete stream ends with its own marker.
+func eofAsUnexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

@@ -13,7 +13,7 @@ import (
 // results extracts the entry's results from Raft's response. It returns an error if the shard is being restored, or
 // if the state machine has failed.
 func (f *inflightEntry) results(response any) (*AppliedEntry, error) {
-	want := len(f.items) + len(f.ownCommands)
+	want := len(f.items) + len(f.maintenanceCommands)
 	if response == errRestoring { //nolint:errorlint // The state machine returns this error unwrapped.
 		return nil, errRestoring
 	}
@@ -79,23 +79,23 @@ func (p *Proposer) nextEntry(progress Progress) (f *inflightEntry, expired []*It
 		return nil, expired
 	}
 	f.startsTerm = p.term.needsFirstEntry
-	f.ownCommands = p.ownCommands(progress, inFlight)
+	f.maintenanceCommands = p.maintenanceCommands(progress, inFlight)
 	p.term.needsFirstEntry = false
 	return f, expired
 }
 
-// ownCommands returns the commands that the proposer puts into an entry before the items. The state hash check
+// maintenanceCommands returns the commands that the proposer puts into an entry before the items. The state hash check
 // comes first, to be as close as possible to its checkpoint. The other commands bring the shard's rules version,
 // sales state and return window up to date with the cluster. The caller holds mu.
-func (p *Proposer) ownCommands(progress Progress, inFlight int) (own [][]byte) {
-	if verify := p.stateHashCommand(progress); verify != nil {
+func (p *Proposer) maintenanceCommands(progress Progress, inFlight int) (own [][]byte) {
+	if verify := p.nextVerifyHashCommand(progress); verify != nil {
 		own = append(own, verify)
 	}
 	// In a new shard this is the very first command, which lets the shard accept idempotency keys of any age.
 	if raise := p.rulesUpgradeCommand(progress); raise != nil {
 		own = append(own, raise.AppendTo(nil))
 	}
-	if generation := p.missedSalesGeneration(progress); generation != 0 {
+	if generation := p.unappliedSalesGeneration(progress); generation != 0 {
 		own = append(own, (&allocator.SetSalesState{Generation: generation}).AppendTo(nil))
 	}
 	if window := p.wantedReturnWindow(progress.ReturnWindow); window != progress.ReturnWindow && inFlight == 0 {
@@ -128,30 +128,30 @@ func (p *Proposer) rulesUpgradeCommand(progress Progress) allocator.Command {
 	switch {
 	case clusterFormat >= format.Version6 && progress.Rules < rules:
 		return &allocator.RaiseRules{To: rules}
-	case clusterFormat >= format.Version5 && !progress.Format5:
+	case clusterFormat >= format.Version5 && !progress.UsesFormat5Rules:
 		return &allocator.EnableFormat5{}
 	}
 	return nil
 }
 
-// missedSalesGeneration returns the cluster's sales generation if it is newer than the shard's. Otherwise it
+// unappliedSalesGeneration returns the cluster's sales generation if it is newer than the shard's. Otherwise it
 // returns zero.
-func (p *Proposer) missedSalesGeneration(progress Progress) allocator.SalesGeneration {
+func (p *Proposer) unappliedSalesGeneration(progress Progress) allocator.SalesGeneration {
 	if current := p.fsm.cfg.SalesGeneration; current != nil && current() > progress.SalesGeneration {
 		return current()
 	}
 	return 0
 }
 
-// stateHashCommand returns an encoded VerifyStateHash for the last checkpoint, which makes every replica compare
+// nextVerifyHashCommand returns an encoded VerifyStateHash for the last checkpoint, which makes every replica compare
 // its state with the leader's. It returns nil if there is no checkpoint or if that one was already proposed. The
 // caller holds mu.
-func (p *Proposer) stateHashCommand(progress Progress) []byte {
-	if !progress.HasCheckpoint || progress.Checkpoint <= p.term.verifiedCheckpoint {
+func (p *Proposer) nextVerifyHashCommand(progress Progress) []byte {
+	if !progress.HasCheckpoint || progress.CheckpointCommandCount <= p.term.lastProposedCheckpoint {
 		return nil
 	}
-	p.term.verifiedCheckpoint = progress.Checkpoint
-	verify := allocator.VerifyStateHash{AppliedCommands: progress.Checkpoint, Hash: progress.CheckpointHash}
+	p.term.lastProposedCheckpoint = progress.CheckpointCommandCount
+	verify := allocator.VerifyStateHash{AppliedCommands: progress.CheckpointCommandCount, Hash: progress.CheckpointHash}
 	return verify.AppendTo(nil)
 }
 
@@ -162,7 +162,7 @@ func (p *Proposer) propose(f *inflightEntry) {
 	if f.startsTerm {
 		p.encoder.markTermStart()
 	}
-	for _, command := range f.ownCommands {
+	for _, command := range f.maintenanceCommands {
 		p.encoder.Add(command)
 	}
 	for _, item := range f.items {
@@ -170,7 +170,7 @@ func (p *Proposer) propose(f *inflightEntry) {
 	}
 	entry := p.encoder.Finish()
 	p.metrics.batchCommands.Observe(float64(len(f.items)))
-	p.metrics.batchBytes.Add(float64(len(entry)))
+	p.metrics.proposedBytes.Add(float64(len(entry)))
 
 	p.fsm.awaitedEntries.Add(1)
 	future := p.raft.Apply(entry, p.pending.limits.EnqueueTimeout)
@@ -194,11 +194,11 @@ func (p *Proposer) awaitEntry(f *inflightEntry, future raft.ApplyFuture) {
 	} else {
 		p.handleFailedEntry(f)
 	}
-	mustComplete := p.pending.endEntry(f, err == nil)
+	mustComplete := p.pending.removeInFlightEntry(f, err == nil)
 	// Do this before the items' callbacks, so that they do not delay the next entry.
 	p.wakeUp()
 	if mustComplete {
-		p.pending.completeEntry(f, applied, c)
+		p.pending.completeEntryItems(f, applied, c)
 	}
 }
 
@@ -207,7 +207,7 @@ func (p *Proposer) awaitEntry(f *inflightEntry, future raft.ApplyFuture) {
 func (p *Proposer) handleFailedEntry(f *inflightEntry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.term.tickAfter = time.Now().Add(tickRetryDelay)
+	p.term.noTickBefore = time.Now().Add(tickRetryDelay)
 	p.term.needsFirstEntry = p.term.needsFirstEntry || f.startsTerm
 }
 
@@ -217,7 +217,7 @@ func (p *Proposer) handleFailedEntry(f *inflightEntry) {
 // Except for the start of a term, no tick is due while an entry is in flight, because that entry's timestamp may be
 // late enough. The run loop checks again when the entry has ended. The caller holds mu.
 func (p *Proposer) isTickDue(progress Progress, now time.Time, inFlight int) bool {
-	if p.draining || now.Before(p.term.tickAfter) {
+	if p.draining || now.Before(p.term.noTickBefore) {
 		return false
 	}
 	if p.term.needsFirstEntry {
@@ -228,16 +228,16 @@ func (p *Proposer) isTickDue(progress Progress, now time.Time, inFlight int) boo
 	if inFlight != 0 {
 		return false
 	}
-	if windowGrew || p.rulesUpgradeCommand(progress) != nil || p.missedSalesGeneration(progress) != 0 {
+	if windowGrew || p.rulesUpgradeCommand(progress) != nil || p.unappliedSalesGeneration(progress) != 0 {
 		return true
 	}
-	return progress.HasDue && p.clock.Until(nextTickTime(progress)) == 0
+	return progress.HasScheduledWork && p.clock.Until(nextTickTime(progress)) == 0
 }
 
 // nextTickTime returns the earliest useful timestamp for a tick. It is later than the current log time, because the
 // state does only a limited amount of work per timestamp.
 func nextTickTime(progress Progress) allocator.Millis {
-	return max(progress.NextDue, progress.Now+1)
+	return max(progress.NextScheduledWorkAt, progress.LogTime+1)
 }
 
 // armTick sets or stops the timer for the next tick. Until the shard uses the newest rules, the timer also polls
@@ -245,14 +245,14 @@ func nextTickTime(progress Progress) allocator.Millis {
 func (p *Proposer) armTick(progress Progress, now time.Time, inFlight int) {
 	p.tickTimer.Stop()
 	needsPolling := progress.Rules != allocator.NewestRules || progress.SalesGeneration.Stopped()
-	needsTick := progress.HasDue || needsPolling || p.term.needsFirstEntry
+	needsTick := progress.HasScheduledWork || needsPolling || p.term.needsFirstEntry
 	if p.draining || inFlight > 0 || !needsTick {
 		return
 	}
-	wait := p.term.tickAfter.Sub(now)
+	wait := p.term.noTickBefore.Sub(now)
 	if !p.term.needsFirstEntry {
 		next := tickPollInterval
-		if progress.HasDue {
+		if progress.HasScheduledWork {
 			next = min(next, p.clock.Until(nextTickTime(progress)))
 		}
 		wait = max(wait, next)

@@ -33,14 +33,14 @@ func BenchmarkFSMApply(b *testing.B) {
 // network, with 256 commands in flight.
 func BenchmarkProposer(b *testing.B) {
 	m := newBenchFSM(b)
-	m.cfg.Clock.ColdStart(testEpoch)
+	m.cfg.Clock.JumpForwardOnColdStart(testEpoch)
 	idle := &fakeRaft{fsm: m, term: 1, index: 1, autoCommit: true}
 	p, err := NewProposer(ProposerConfig{Raft: idle, FSM: m, Limits: DefaultLimits(), ReturnWindow: testReturnWindow})
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer p.Close()
-	if err := p.Start(1); err != nil {
+	if err := p.StartLeading(1); err != nil {
 		b.Fatal(err)
 	}
 	commands := make([][]byte, b.N)

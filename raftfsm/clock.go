@@ -23,7 +23,7 @@ import (
 //
 //  2. Clocks drift apart. A follower with a fast clock that extrapolated from one stamp for a month would be minutes
 //     ahead, and would shorten reservations by that much when it became leader. Followers therefore extrapolate more
-//     slowly, by followerDiscountPPM, which is more than two clocks can differ. Their reading stays a lower bound of the
+//     slowly, by followerSlowdownPPM, which is more than two clocks can differ. Their reading stays a lower bound of the
 //     leader's log time.
 //
 //  3. A leader continues from its reading at the rate of its own clock. A reservation that starts under one leader and
@@ -45,9 +45,9 @@ const (
 	// maxSlewPPM is how much faster than its monotonic clock a leader's log time may run, in parts per million.
 	// Ordinary quartz clocks are specified to 20–100 ppm.
 	maxSlewPPM = 100
-	// followerDiscountPPM is how much slower than its monotonic clock a follower extrapolates log time, in parts
+	// followerSlowdownPPM is how much slower than its monotonic clock a follower extrapolates log time, in parts
 	// per million. It covers the combined error of two clocks.
-	followerDiscountPPM = 2 * maxSlewPPM
+	followerSlowdownPPM = 2 * maxSlewPPM
 	// minSlewInterval is the shortest interval for which a slew is computed. For shorter intervals, integer
 	// division would lose too much precision.
 	minSlewInterval = time.Millisecond
@@ -58,8 +58,8 @@ const (
 // Wall clocks outside this range of years are ignored. A machine without a clock battery starts in 1970, and a jump
 // to a wrong future time would be permanent, because log time never goes back.
 const (
-	minPlausibleYear = 2000
-	endPlausibleYear = 2200
+	minPlausibleYear     = 2000
+	firstImplausibleYear = 2200
 )
 
 // Clock reads the clocks of a machine. Implementations are safe for concurrent
@@ -88,12 +88,12 @@ type LogClock struct {
 
 	mu sync.Mutex
 	// A stamp was observed or a cold start happened, so baseLogTime is valid.
-	initialized   bool
-	warm          bool          // A cold start (rule 5) is no longer allowed.
-	leading       bool          // Rules 3 and 4 apply instead of rule 2.
-	baseLogTime   time.Duration // The log time since the Unix epoch at the moment baseMonotonic.
-	baseMonotonic time.Duration // A reading of the monotonic clock.
-	lastStamp     allocator.Millis
+	initialized       bool
+	coldStartRuledOut bool          // A cold start (rule 5) is no longer allowed.
+	leading           bool          // Rules 3 and 4 apply instead of rule 2.
+	baseLogTime       time.Duration // The log time since the Unix epoch at the moment baseMonotonic.
+	baseMonotonic     time.Duration // A reading of the monotonic clock.
+	lastStamp         allocator.Millis
 }
 
 // NewLogClock returns a log clock that has not observed any stamp.
@@ -112,23 +112,23 @@ func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if live {
-		c.warm = true
+		c.coldStartRuledOut = true
 	}
 	c.advanceTo(time.Duration(stamp)*time.Millisecond, c.clock.Monotonic())
 }
 
-// ColdStart lets the clock jump forward to wall, and reports whether it jumped. It has an effect at most once, and
-// none if the clock has observed a live reading since the process started.
+// JumpForwardOnColdStart lets the clock jump forward to wall, and reports whether it jumped. It has an effect at most
+// once, and none if the clock has observed a live reading since the process started.
 //
 // The caller passes the time that the wall clocks of a quorum have reached. An implausible time is ignored. Call
-// ColdStart after each election win, before Proposer.StartLeading.
-func (c *LogClock) ColdStart(wall time.Time) bool {
+// JumpForwardOnColdStart after each election win, before Proposer.StartLeading.
+func (c *LogClock) JumpForwardOnColdStart(wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.warm || !IsPlausibleWallTime(wall) {
+	if c.coldStartRuledOut || !IsPlausibleWallTime(wall) {
 		return false
 	}
-	c.warm = true
+	c.coldStartRuledOut = true
 	return c.advanceTo(time.Duration(wall.UnixMilli())*time.Millisecond, c.clock.Monotonic())
 }
 
@@ -137,7 +137,7 @@ func (c *LogClock) ColdStart(wall time.Time) bool {
 func (c *LogClock) Reading() (now allocator.Millis, warm bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return toMillis(c.readAt(c.clock.Monotonic())), c.warm
+	return toMillis(c.readAt(c.clock.Monotonic())), c.coldStartRuledOut
 }
 
 // Stamp returns the timestamp for an entry that is proposed now. Only the leader may call it, after BecomeLeader.
@@ -207,7 +207,7 @@ func (c *LogClock) readAt(at time.Duration) time.Duration {
 	}
 	passed := at - c.baseMonotonic
 	if !c.leading {
-		passed -= ppm(passed, followerDiscountPPM)
+		passed -= ppm(passed, followerSlowdownPPM)
 	}
 	return c.baseLogTime + passed
 }
@@ -227,7 +227,7 @@ func (c *LogClock) slewedReadingAt(at time.Duration) time.Duration {
 // range.
 func IsPlausibleWallTime(wall time.Time) bool {
 	year := wall.UTC().Year()
-	return year >= minPlausibleYear && year < endPlausibleYear
+	return year >= minPlausibleYear && year < firstImplausibleYear
 }
 
 // ppm returns the given number of millionths of d. It does not overflow for durations of years, and its rounding

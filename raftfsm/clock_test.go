@@ -42,7 +42,7 @@ func newLeaderClock(t *testing.T) (*LogClock, *fakeClock) {
 	t.Helper()
 	machine := newFakeClock()
 	c := NewLogClock(machine)
-	if !c.ColdStart(machine.wall) || !c.BecomeLeader() {
+	if !c.JumpForwardOnColdStart(machine.wall) || !c.BecomeLeader() {
 		t.Fatal("ColdStart or BecomeLeader returned false for a new clock, want true")
 	}
 	return c, machine
@@ -153,13 +153,13 @@ func TestClockColdStart(t *testing.T) {
 		{"a live reading was observed", func(c *LogClock) { c.Observe(old, true) }, testEpoch, false, old},
 		{"live, then replayed", func(c *LogClock) { c.Observe(old, true); c.Observe(old+1, false) }, testEpoch, false, old + 1},
 		{"the wall is behind the state", func(c *LogClock) { c.Observe(millis(testEpoch), false) }, testEpoch.Add(-night), false, millis(testEpoch)},
-		{"a second time", func(c *LogClock) { c.ColdStart(testEpoch.Add(-night)) }, testEpoch, false, old},
-		{"a second time after the wall was behind", func(c *LogClock) { c.Observe(old, false); c.ColdStart(testEpoch.Add(-2 * night)) }, testEpoch, false, old},
+		{"a second time", func(c *LogClock) { c.JumpForwardOnColdStart(testEpoch.Add(-night)) }, testEpoch, false, old},
+		{"a second time after the wall was behind", func(c *LogClock) { c.Observe(old, false); c.JumpForwardOnColdStart(testEpoch.Add(-2 * night)) }, testEpoch, false, old},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := NewLogClock(newFakeClock())
 			test.setup(c)
-			if got := c.ColdStart(test.wall); got != test.jumps {
+			if got := c.JumpForwardOnColdStart(test.wall); got != test.jumps {
 				t.Errorf("ColdStart returned %v, want %v", got, test.jumps)
 			}
 			c.BecomeLeader()
@@ -175,8 +175,8 @@ func TestClockColdStart(t *testing.T) {
 
 func TestClockCannotLeadUninitialized(t *testing.T) {
 	c := NewLogClock(newFakeClock())
-	c.Observe(0, false)           // The stamp of an empty state.
-	c.ColdStart(time.Unix(10, 0)) // The wall clock of a machine without a battery.
+	c.Observe(0, false)                        // The stamp of an empty state.
+	c.JumpForwardOnColdStart(time.Unix(10, 0)) // The wall clock of a machine without a battery.
 	if c.BecomeLeader() {
 		t.Fatal("BecomeLeader returned true for a clock without a stamp, want false")
 	}
@@ -292,7 +292,7 @@ func TestClockNeverShortensReservations(t *testing.T) {
 			s.machines = append(s.machines, machine)
 			s.clocks = append(s.clocks, NewLogClock(machine))
 		}
-		s.clocks[0].ColdStart(testEpoch)
+		s.clocks[0].JumpForwardOnColdStart(testEpoch)
 		s.clocks[0].BecomeLeader()
 		for range 2000 {
 			s.step()
@@ -312,7 +312,7 @@ func (s *expirySim) step() {
 		s.clocks[s.leader].BecomeFollower()
 		s.leader = s.random.IntN(3)
 		// This call must have no effect, or reservations would expire early.
-		s.clocks[s.leader].ColdStart(s.machines[s.leader].wall)
+		s.clocks[s.leader].JumpForwardOnColdStart(s.machines[s.leader].wall)
 		s.clocks[s.leader].BecomeLeader()
 	default:
 		s.propose()

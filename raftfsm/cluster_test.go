@@ -148,10 +148,10 @@ func (n *clusterNode) watchLeadership(c *cluster) {
 	for leads := range n.notify {
 		n.isLeader.Store(false)
 		if !leads {
-			n.proposer.Stop(outcome.NotLeader)
+			n.proposer.StopLeading(outcome.NotLeader)
 			continue
 		}
-		n.proposer.Stop(outcome.NotReady)
+		n.proposer.StopLeading(outcome.NotReady)
 		if n.raft.Barrier(time.Second).Error() != nil {
 			continue
 		}
@@ -160,8 +160,8 @@ func (n *clusterNode) watchLeadership(c *cluster) {
 				n.clock.Observe(now, true)
 			}
 		}
-		n.clock.ColdStart(c.quorumWallTime())
-		if err := n.proposer.Start(n.raft.CurrentTerm()); err != nil {
+		n.clock.JumpForwardOnColdStart(c.quorumWallTime())
+		if err := n.proposer.StartLeading(n.raft.CurrentTerm()); err != nil {
 			c.t.Error(err)
 		}
 		n.isLeader.Store(true)
@@ -276,7 +276,7 @@ func (c *cluster) verify(sold int) {
 				c.t.Errorf("%s: %d units in %d reservations, want %d of each", n.name, got.Reserved, got.OpenReservations, sold)
 			}
 			// Failovers lose at most ten seconds.
-			if behind := time.Since(time.UnixMilli(int64(s.Now()))); behind < -time.Second || behind > 10*time.Second {
+			if behind := time.Since(time.UnixMilli(int64(s.LogTime()))); behind < -time.Second || behind > 10*time.Second {
 				c.t.Errorf("%s: log time is %v behind after %v, want between -1s and 10s", n.name, behind, passed)
 			}
 		})

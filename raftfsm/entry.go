@@ -34,13 +34,13 @@ const (
 //	14  count     4 bytes
 //	18  commands  count times: length (4 bytes, not 0), command
 //
-// Since format 4, the first entry of a term has the kind kindTermStart. That entry makes the ledger skip all reservation
-// IDs that an earlier leader may have issued. If a quorum of replicas was restored from old disk images, an earlier
-// leader has issued IDs that are missing from the log.
+// Since format 4, the first entry of a term has the kind kindTermStart. That entry makes the ledger skip all
+// reservation IDs that an earlier leader may have issued. If a quorum of replicas was restored from old disk images, an
+// earlier leader has issued IDs that are missing from the log.
 const (
-	entryCountOffset    = 14
-	entryCommandsOffset = 18
-	commandPrefixLen    = 4 // The length prefix of one command.
+	entryCountOffset       = 14
+	entryCommandsOffset    = 18
+	commandLengthPrefixLen = 4 // The length prefix of one command.
 
 	firstFormatWithTermStart format.Version = 4
 )
@@ -86,16 +86,16 @@ func (e *EntryEncoder) Finish() []byte {
 	entry := make([]byte, len(e.buf))
 	copy(entry, e.buf)
 	binary.LittleEndian.PutUint32(entry[entryCountOffset:], e.count)
-	return sealEntry(entry)
+	return fillEntryChecksum(entry)
 }
 
-// appendEntryHeader appends an entry's header with an empty checksum, which sealEntry fills in.
+// appendEntryHeader appends an entry's header with an empty checksum, which fillEntryChecksum fills in.
 func appendEntryHeader(b []byte, kind byte, f format.Version) []byte {
 	return append(b, kind, byte(f), 0, 0, 0, 0)
 }
 
-// sealEntry writes the checksum into the header of a complete entry, and returns the entry.
-func sealEntry(b []byte) []byte {
+// fillEntryChecksum writes the checksum into the header of a complete entry, and returns the entry.
+func fillEntryChecksum(b []byte) []byte {
 	binary.LittleEndian.PutUint32(b[entryChecksumOffset:], entryChecksum(b))
 	return b
 }
@@ -114,9 +114,9 @@ func checkEntry(b []byte, newest format.Version) error {
 
 // Entry is a decoded log entry. It points into the bytes it was decoded from.
 type Entry struct {
-	Stamp allocator.Millis
-	Count int    // The number of commands in the entry.
-	rest  []byte // The commands that Next has not returned yet.
+	Stamp          allocator.Millis
+	CommandCount   int    // The number of commands in the entry.
+	unreadCommands []byte // The commands that Next has not returned yet.
 }
 
 // EntryKind returns a name for the kind of a log entry: "commands" if DecodeEntry can read it, "record" for a
@@ -150,25 +150,25 @@ func decodeCommands(b []byte) (Entry, error) {
 		return Entry{}, fmt.Errorf("%w: expected commands, found %d bytes of kind %#02x", ErrEntryDamaged, len(b), b[0])
 	}
 	e := Entry{
-		Stamp: allocator.Millis(binary.LittleEndian.Uint64(b[entryHeaderLen:])),
-		rest:  b[entryCommandsOffset:],
+		Stamp:          allocator.Millis(binary.LittleEndian.Uint64(b[entryHeaderLen:])),
+		unreadCommands: b[entryCommandsOffset:],
 	}
 	count := binary.LittleEndian.Uint32(b[entryCountOffset:])
-	if err := checkCommands(e.rest, count); err != nil {
+	if err := checkCommandFraming(e.unreadCommands, count); err != nil {
 		return Entry{}, err
 	}
-	e.Count = int(count)
+	e.CommandCount = int(count)
 	return e, nil
 }
 
 // Next returns the next command. It returns false if there are no more.
 func (e *Entry) Next() ([]byte, bool) {
-	if len(e.rest) == 0 {
+	if len(e.unreadCommands) == 0 {
 		return nil, false
 	}
-	n := commandPrefixLen + int(binary.LittleEndian.Uint32(e.rest))
-	command := e.rest[commandPrefixLen:n:n]
-	e.rest = e.rest[n:]
+	n := commandLengthPrefixLen + int(binary.LittleEndian.Uint32(e.unreadCommands))
+	command := e.unreadCommands[commandLengthPrefixLen:n:n]
+	e.unreadCommands = e.unreadCommands[n:]
 	return command, true
 }
 
@@ -184,14 +184,14 @@ func (e *Entry) nextCommands(commands [][]byte) [][]byte {
 	return commands
 }
 
-// checkCommands verifies that b contains exactly count commands of valid length, and nothing else.
-func checkCommands(b []byte, count uint32) error {
+// checkCommandFraming verifies that b contains exactly count commands of valid length, and nothing else.
+func checkCommandFraming(b []byte, count uint32) error {
 	for i := range count {
-		if len(b) < commandPrefixLen {
+		if len(b) < commandLengthPrefixLen {
 			return fmt.Errorf("%w: truncated before command %d of %d", ErrEntryDamaged, i, count)
 		}
 		n := binary.LittleEndian.Uint32(b)
-		b = b[commandPrefixLen:]
+		b = b[commandLengthPrefixLen:]
 		if n == 0 || n > allocator.MaxCommandLen || int(n) > len(b) {
 			return fmt.Errorf("%w: command %d of %d declares %d bytes, but only %d remain",
 				ErrEntryDamaged, i, count, n, len(b))

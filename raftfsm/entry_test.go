@@ -35,8 +35,8 @@ func decodeAll(t *testing.T, b []byte) (allocator.Millis, [][]byte) {
 	for c, ok := e.Next(); ok; c, ok = e.Next() {
 		commands = append(commands, c)
 	}
-	if len(commands) != e.Count {
-		t.Fatalf("the entry declares %d commands, but Next returned %d", e.Count, len(commands))
+	if len(commands) != e.CommandCount {
+		t.Fatalf("the entry declares %d commands, but Next returned %d", e.CommandCount, len(commands))
 	}
 	return e.Stamp, commands
 }
@@ -117,7 +117,7 @@ func TestEntryDamageIsDetected(t *testing.T) {
 // TestEntryLengthsAreChecked uses invalid data with a valid checksum, as a writer with a bug could produce.
 func TestEntryLengthsAreChecked(t *testing.T) {
 	good := encodeEntry(99, []byte("alpha"), []byte("beta"))
-	second := entryCommandsOffset + commandPrefixLen + len("alpha")
+	second := entryCommandsOffset + commandLengthPrefixLen + len("alpha")
 	put := binary.LittleEndian.PutUint32
 	for name, change := range map[string]func([]byte){
 		"one command fewer than counted": func(b []byte) { put(b[entryCountOffset:], 3) },
@@ -159,15 +159,15 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.Restock{Key: testKey(2), Fingerprint: 1, SKU: "tee-black-m", Quantity: 5, Reference: "truck", At: stamp - 2000}).AppendTo(nil),
 		(&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil),
 		(&allocator.AppendBulkEntry{Job: testKey(3), Index: 1, Entry: []byte("entry")}).AppendTo(nil),
-		(&allocator.SealKey{Key: testKey(4), SKU: "tee-black-m", Since: stamp}).AppendTo(nil),
+		(&allocator.SealKey{Key: testKey(4), SKU: "tee-black-m", FirstSentAt: stamp}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-black-m", IfMatch: 2, Job: 7}).AppendTo(nil),
-		(&allocator.Adjust{Key: testKey(5), SKU: "tee-black-m", Delta: -1, At: stamp - 3, KeyTime: stamp - 2, UndoSince: stamp - 1}).AppendTo(nil),
+		(&allocator.Adjust{Key: testKey(5), SKU: "tee-black-m", Delta: -1, At: stamp - 3, KeyTime: stamp - 2, FirstUndoAttemptAt: stamp - 1}).AppendTo(nil),
 		(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
-			{Kind: allocator.MessageFreed, SKU: "tee-black-m", Quantity: 1},
-			{Kind: allocator.MessageReturned, SKU: "tee-black-m", Quantity: 1, Ticket: stamp},
+			{Kind: allocator.MessageReleasedUnits, SKU: "tee-black-m", Quantity: 1},
+			{Kind: allocator.MessageReturnedUnits, SKU: "tee-black-m", Quantity: 1, ReservationSeqOrTime: stamp},
 		}}).AppendTo(nil),
 	}
-	formattest.RunFixtures(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
+	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
 		if written < format.Version5 {
 			commands = all[:2]

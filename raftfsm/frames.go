@@ -18,7 +18,7 @@ type frameWriter struct {
 }
 
 func newFrameWriter(w io.Writer) *frameWriter {
-	return &frameWriter{w: w, buf: make([]byte, frameHeaderLen, frameHeaderLen+writtenFramePayload)}
+	return &frameWriter{w: w, buf: make([]byte, frameHeaderLen, frameHeaderLen+dataFramePayloadSize)}
 }
 
 // Write implements io.Writer.
@@ -111,15 +111,15 @@ func (s *offsetReader) readFull(b []byte, part string) error {
 // frameReader reads the data that a frameWriter wrote, and verifies each frame before it returns the frame's data.
 // It returns io.EOF only after a valid end frame that is followed by nothing.
 type frameReader struct {
-	src          *offsetReader
-	buf          []byte // The current frame, including its header.
-	payload      []byte // The unread part of the current frame.
-	frameCount   uint64
-	payloadBytes uint64
-	metaRecord   MetaRecord
-	terms        LogTerms
-	ended        bool  // The end frame was verified, and nothing follows it.
-	err          error // The first error, which all later reads return.
+	src           *offsetReader
+	buf           []byte // The current frame, including its header.
+	unreadPayload []byte // The unread part of the current frame.
+	frameCount    uint64
+	payloadBytes  uint64
+	metaRecord    MetaRecord
+	terms         LogTerms
+	ended         bool  // The end frame was verified, and nothing follows it.
+	err           error // The first error, which all later reads return.
 }
 
 // Read implements io.Reader.
@@ -130,8 +130,8 @@ func (f *frameReader) Read(p []byte) (int, error) {
 	if f.ended {
 		return 0, io.EOF
 	}
-	n := copy(p, f.payload)
-	f.payload = f.payload[n:]
+	n := copy(p, f.unreadPayload)
+	f.unreadPayload = f.unreadPayload[n:]
 	return n, nil
 }
 
@@ -148,7 +148,7 @@ func (f *frameReader) expectEnd() error {
 
 // fill reads the next frame if the current one has no data left.
 func (f *frameReader) fill() error {
-	for len(f.payload) == 0 && !f.ended && f.err == nil {
+	for len(f.unreadPayload) == 0 && !f.ended && f.err == nil {
 		f.err = f.readFrame()
 	}
 	return f.err
@@ -157,7 +157,7 @@ func (f *frameReader) fill() error {
 // readFrame reads, verifies and interprets the next frame.
 func (f *frameReader) readFrame() error {
 	start := f.src.offset
-	if err := f.loadFrame(start); err != nil {
+	if err := f.readFrameBytes(start); err != nil {
 		return err
 	}
 	if want, got := binary.LittleEndian.Uint32(f.buf[5:]), frameChecksum(f.frameCount, f.buf); want != got {
@@ -167,12 +167,12 @@ func (f *frameReader) readFrame() error {
 	payload := f.buf[frameHeaderLen:]
 	switch kind := f.buf[0]; {
 	case kind == frameKindData && len(payload) > 0:
-		f.payload = payload
+		f.unreadPayload = payload
 	case kind == frameKindMetaRecord && f.frameCount == 0 && len(payload) >= 8:
 		f.metaRecord = MetaRecord{binary.LittleEndian.Uint64(payload), string(payload[8:])}
 	case kind == frameKindTerms && f.frameCount <= 1 && len(payload)%termSpanLen == 0:
 		f.terms = decodeTerms(payload)
-	case kind == frameKindEnd && len(payload) == endPayloadLen:
+	case kind == frameKindEnd && len(payload) == endFramePayloadLen:
 		return f.verifyEnd(start, payload)
 	default:
 		return fmt.Errorf("%w: at byte %d: unexpected frame of kind %d with %d bytes",
@@ -183,10 +183,10 @@ func (f *frameReader) readFrame() error {
 	return nil
 }
 
-// loadFrame reads the bytes of the next frame into buf. The offset start is used only in error messages.
-func (f *frameReader) loadFrame(start int64) error {
+// readFrameBytes reads the bytes of the next frame into buf. The offset start is used only in error messages.
+func (f *frameReader) readFrameBytes(start int64) error {
 	if f.buf == nil {
-		f.buf = make([]byte, frameHeaderLen, frameHeaderLen+writtenFramePayload)
+		f.buf = make([]byte, frameHeaderLen, frameHeaderLen+dataFramePayloadSize)
 	}
 	f.buf = f.buf[:frameHeaderLen]
 	if err := f.src.readFull(f.buf, "frame"); err != nil {

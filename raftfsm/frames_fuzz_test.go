@@ -10,11 +10,11 @@ import (
 // These constants limit the memory for reading frames. The fixed part covers the largest length that a frame may
 // declare, which is allocated before the checksum is verified, and frames of the usual size. The part per input
 // byte covers copies while the content grows.
-const frameMemoryPerByte, frameMemoryFixed = 8, maxFramePayload + 2*writtenFramePayload
+const frameMemoryPerByte, frameMemoryFixed = 8, maxFramePayload + 2*dataFramePayloadSize
 
 // FuzzFrames reads arbitrary bytes as frames. Accepted content must survive another round trip.
 func FuzzFrames(f *testing.F) {
-	for _, size := range []int{0, 10, writtenFramePayload + 1} {
+	for _, size := range []int{0, 10, dataFramePayloadSize + 1} {
 		f.Add(encodeFrames(f, make([]byte, size)))
 	}
 	f.Add([]byte{frameKindData, 255, 255, 255, 255, 0, 0, 0, 0})

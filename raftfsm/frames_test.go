@@ -34,7 +34,7 @@ func decodeFrames(r io.Reader) ([]byte, error) {
 
 func TestFramesRoundTrip(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
-	const payload = writtenFramePayload
+	const payload = dataFramePayloadSize
 	for _, size := range []int{0, 1, payload - 1, payload, payload + 1, 3*payload + 17} {
 		data := make([]byte, size)
 		_, _ = random.Read(data) // This never fails.
@@ -53,8 +53,8 @@ func TestFramesRoundTrip(t *testing.T) {
 }
 
 func TestFramesOutOfOrderAreDetected(t *testing.T) {
-	b := encodeFrames(t, make([]byte, 3*writtenFramePayload))
-	const size = frameHeaderLen + writtenFramePayload
+	b := encodeFrames(t, make([]byte, 3*dataFramePayloadSize))
+	const size = frameHeaderLen + dataFramePayloadSize
 	one, two, three, end := b[:size], b[size:2*size], b[2*size:3*size], b[3*size:]
 	for name, frames := range map[string][][]byte{
 		"exchanged":      {two, one, three, end},
@@ -84,7 +84,7 @@ func sealedFrame(number uint64, kind byte, claimed uint32, payload []byte) []byt
 
 // TestFramesAreChecked uses invalid data with valid checksums, as a writer with a bug could produce.
 func TestFramesAreChecked(t *testing.T) {
-	end := make([]byte, endPayloadLen)
+	end := make([]byte, endFramePayloadLen)
 	wrongBytes := bytes.Clone(end)
 	wrongBytes[8] = 1
 	wrongFrames := bytes.Clone(end)
@@ -93,8 +93,8 @@ func TestFramesAreChecked(t *testing.T) {
 		"an empty data frame":   sealedFrame(0, frameKindData, 0, nil),
 		"an unknown kind":       sealedFrame(0, 3, 1, []byte{0}),
 		"a short end":           sealedFrame(0, frameKindEnd, 15, end[:15]),
-		"wrong total of bytes":  sealedFrame(0, frameKindEnd, endPayloadLen, wrongBytes),
-		"wrong total of frames": sealedFrame(0, frameKindEnd, endPayloadLen, wrongFrames),
+		"wrong total of bytes":  sealedFrame(0, frameKindEnd, endFramePayloadLen, wrongBytes),
+		"wrong total of frames": sealedFrame(0, frameKindEnd, endFramePayloadLen, wrongFrames),
 	} {
 		if _, err := decodeFrames(bytes.NewReader(b)); !errors.Is(err, ErrSnapshotDamaged) {
 			t.Errorf("%s: got %v, want ErrSnapshotDamaged", name, err)
@@ -107,7 +107,7 @@ func TestFrameLengthIsCheckedBeforeAllocation(t *testing.T) {
 	if _, err := io.ReadAll(r); !errors.Is(err, ErrSnapshotDamaged) {
 		t.Fatalf("an oversized frame: got %v, want ErrSnapshotDamaged", err)
 	}
-	if cap(r.buf) > frameHeaderLen+writtenFramePayload {
+	if cap(r.buf) > frameHeaderLen+dataFramePayloadSize {
 		t.Fatalf("allocated %d bytes for an oversized frame, want only the default buffer", cap(r.buf))
 	}
 	full := sealedFrame(0, frameKindData, maxFramePayload, make([]byte, maxFramePayload))
@@ -152,7 +152,7 @@ func TestFrameReaderReturnsReadErrors(t *testing.T) {
 func TestFrameWriterReturnsWriteErrors(t *testing.T) {
 	full := errors.New("no space left on device")
 	w := newFrameWriter(failAfterFirstWrite{full, new(int)})
-	_, err := w.Write(make([]byte, 3*writtenFramePayload))
+	_, err := w.Write(make([]byte, 3*dataFramePayloadSize))
 	if !errors.Is(err, full) {
 		t.Fatalf("Write returned %v, want %v", err, full)
 	}

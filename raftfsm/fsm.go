@@ -41,7 +41,8 @@ type FSMConfig struct {
 	// OnApplied is called with the last applied index after each applied batch and each restored snapshot. It runs
 	// on Raft's goroutine and must not block. Optional.
 	OnApplied func(index uint64)
-	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.SetHomeShardCount. Optional.
+	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.SetActiveShardCount.
+	// Optional.
 	ActiveShards func(MetaRecord) int
 	// SalesGeneration returns the cluster's current sales generation. The leader writes a newer generation to the
 	// log before any client command. Optional.
@@ -70,17 +71,17 @@ type FSM struct {
 
 	// mu guards the following fields. Readers take a shared lock. Take mu before the clock's lock. Do not call
 	// OnApplied, OnMetaRecord or Fatal while holding it.
-	mu               sync.RWMutex
-	state            *ledger.State
-	metaRecord       MetaRecord
-	restore          activeRestore
-	index            uint64 // The index of the last applied command or configuration entry.
-	term             uint64
-	terms            LogTerms // The terms of the entries up to index.
-	failed           bool
-	discardedResults []byte                           // A reusable buffer for results that no caller awaits.
-	commandBuf       [ledger.PrefetchBatchSize][]byte // A reusable buffer for commands of the current entry.
-	resultsSizeHint  int                              // The size of the last results that were returned to a caller.
+	mu              sync.RWMutex
+	state           *ledger.State
+	metaRecord      MetaRecord
+	restore         activeRestore
+	index           uint64 // The index of the last applied command or configuration entry.
+	term            uint64
+	terms           LogTerms // The terms of the entries up to index.
+	failed          bool
+	scratchResults  []byte                           // A reusable buffer for results that no caller awaits.
+	commandBuf      [ledger.PrefetchBatchSize][]byte // A reusable buffer for commands of the current entry.
+	resultsSizeHint int                              // The size of the last results that were returned to a caller.
 
 	cachedProgress progressCache
 }
@@ -99,23 +100,24 @@ type Progress struct {
 	// (barriers and no-ops) to a state machine.
 	Index, Term uint64
 
-	Now allocator.Millis // The log time.
+	LogTime allocator.Millis // The log time.
 
-	NextDue allocator.Millis // The log time of the next scheduled work, if HasDue is set.
-	HasDue  bool
+	NextScheduledWorkAt allocator.Millis // The log time of the next scheduled work, if HasScheduledWork is set.
+	HasScheduledWork    bool
 
 	AppliedCommands uint64 // The number of commands applied since the shard was created.
 	StateHash       uint64 // The state hash after those commands.
 
-	// Checkpoint is the value of AppliedCommands at the last state hash checkpoint, if HasCheckpoint is set.
-	Checkpoint     uint64
-	CheckpointHash uint64 // The state hash at that checkpoint.
-	HasCheckpoint  bool
+	// CheckpointCommandCount is the value of AppliedCommands at the last state hash checkpoint, if HasCheckpoint is
+	// set.
+	CheckpointCommandCount uint64
+	CheckpointHash         uint64 // The state hash at that checkpoint.
+	HasCheckpoint          bool
 
-	ReturnWindow    allocator.Millis // Zero until the first allocator.SetReturnWindow command.
-	Format5         bool             // The shard applies the rules of format 5.
-	Rules           allocator.RulesVersion
-	SalesGeneration allocator.SalesGeneration
+	ReturnWindow     allocator.Millis // Zero until the first allocator.SetReturnWindow command.
+	UsesFormat5Rules bool             // The shard applies the rules of format 5.
+	Rules            allocator.RulesVersion
+	SalesGeneration  allocator.SalesGeneration
 }
 
 // NewFSM returns an FSM with an empty state.
@@ -140,22 +142,22 @@ type AppliedEntry struct {
 	Index uint64           // The entry's log index.
 	Stamp allocator.Millis // The log time after the entry's stamp was applied.
 
-	applyStart time.Time
-	results    []byte
-	ends       []uint32 // The end offset of each result in results.
+	applyStart       time.Time
+	results          []byte
+	resultEndOffsets []uint32 // The end offset of each result in results.
 }
 
 // Len returns the number of results, which equals the number of commands in the entry.
-func (a *AppliedEntry) Len() int { return len(a.ends) }
+func (a *AppliedEntry) Len() int { return len(a.resultEndOffsets) }
 
 // Result returns the encoded allocator.Result of command i. The caller must not modify it. Keeping the slice keeps
 // the results of the whole entry in memory.
 func (a *AppliedEntry) Result(i int) []byte {
 	start := uint32(0)
 	if i > 0 {
-		start = a.ends[i-1]
+		start = a.resultEndOffsets[i-1]
 	}
-	return a.results[start:a.ends[i]:a.ends[i]]
+	return a.results[start:a.resultEndOffsets[i]:a.resultEndOffsets[i]]
 }
 
 // Apply implements raft.FSM. Raft calls it only during cluster recovery, and otherwise calls ApplyBatch.
@@ -259,18 +261,18 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.state.Begin(entry.Stamp); err != nil {
+	if err := f.state.BeginBatch(entry.Stamp); err != nil {
 		return nil, fmt.Errorf("begin timestamp %d: %w", entry.Stamp, err)
 	}
 	if log.Data[0] == kindTermStart {
-		f.state.SkipUsedIDs()
+		f.state.SkipPossiblyIssuedIDs()
 	}
 	// Raft discards the responses to entries that this process did not propose. While no caller waits, the results
 	// go to a reused buffer.
 	wanted := f.awaitedEntries.Load() > 0
-	results, ends := f.discardedResults[:0], []uint32(nil)
+	results, ends := f.scratchResults[:0], []uint32(nil)
 	if wanted {
-		results, ends = make([]byte, 0, f.resultsSizeHint), make([]uint32, 0, entry.Count)
+		results, ends = make([]byte, 0, f.resultsSizeHint), make([]uint32, 0, entry.CommandCount)
 	}
 	for commands := entry.nextCommands(f.commandBuf[:0]); len(commands) > 0; commands = entry.nextCommands(f.commandBuf[:0]) {
 		f.state.Prefetch(commands)
@@ -286,27 +288,27 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 			}
 		}
 	}
-	f.cfg.Events.Add(log.Index, f.state.Events())
+	f.cfg.Events.Add(log.Index, f.state.EncodedEventsOfBatch())
 	// The stamp is not live, because an entry may be applied hours after it was proposed.
 	f.cfg.Clock.Observe(entry.Stamp, false)
 	if !wanted {
-		f.discardedResults = results
+		f.scratchResults = results
 		return nil, nil
 	}
 	f.resultsSizeHint = len(results)
-	return &AppliedEntry{Index: log.Index, Stamp: f.state.Now(), applyStart: began, results: results, ends: ends}, nil
+	return &AppliedEntry{Index: log.Index, Stamp: f.state.LogTime(), applyStart: began, results: results, resultEndOffsets: ends}, nil
 }
 
 // publishProgress updates the cached Progress and calls OnApplied.
 func (f *FSM) publishProgress() {
 	f.mu.RLock()
-	p := Progress{Index: f.index, Term: f.term, Now: f.state.Now()}
+	p := Progress{Index: f.index, Term: f.term, LogTime: f.state.LogTime()}
 	p.AppliedCommands = f.state.AppliedCommands()
 	p.StateHash = f.state.Hash()
-	p.NextDue, p.HasDue = f.state.NextDueTime()
-	p.Checkpoint, p.CheckpointHash, p.HasCheckpoint = f.state.LatestHashCheckpoint()
+	p.NextScheduledWorkAt, p.HasScheduledWork = f.state.NextDueTime()
+	p.CheckpointCommandCount, p.CheckpointHash, p.HasCheckpoint = f.state.LatestHashCheckpoint()
 	p.ReturnWindow = f.state.ReturnWindow()
-	p.Format5 = f.state.UsesFormat5()
+	p.UsesFormat5Rules = f.state.UsesFormat5()
 	p.SalesGeneration = f.state.SalesGeneration()
 	p.Rules = f.state.Rules()
 	f.mu.RUnlock()
@@ -374,7 +376,7 @@ func (f *FSM) snapshotHeader(clusterFormat format.Version) SnapshotHeader {
 		Shard:      f.cfg.Ledger.Shard,
 		Index:      f.index,
 		Term:       f.term,
-		Stamp:      f.state.Now(),
+		Stamp:      f.state.LogTime(),
 		MetaRecord: f.metaRecord,
 		Terms:      slices.Clone(f.terms),
 	}

@@ -300,7 +300,7 @@ func TestFSMReadsConcurrentlyWithApply(t *testing.T) {
 				default:
 				}
 				m.Read(func(s *ledger.State) {
-					b := s.Bucket(testSKU)
+					b := s.FullBucketReport(testSKU)
 					if b.Available+b.Reserved != testStock {
 						t.Errorf("available %d and reserved %d, want a sum of %d", b.Available, b.Reserved, testStock)
 					}

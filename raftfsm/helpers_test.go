@@ -267,7 +267,7 @@ func (r *fakeRaft) failEntries(n int, err error) {
 	r.waiting = r.waiting[n:]
 }
 
-// inFlight returns the number of waiting entries.
+// entriesInFlight returns the number of waiting entries.
 func (r *fakeRaft) inFlight() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -284,7 +284,7 @@ func (r *fakeRaft) commandCounts(t *testing.T) (counts []int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		counts = append(counts, e.Count)
+		counts = append(counts, e.CommandCount)
 	}
 	return counts
 }

@@ -22,13 +22,13 @@ type sortedSKUCache struct {
 // freezing the state, whose cost grows with the number of SKUs. Otherwise read gets a frozen view, so that neither
 // sorting nor a long read delays the application of entries.
 func (f *FSM) ListSKUs(isShortRead bool, read func(*ledger.View, ledger.SKUIndex)) {
-	if !isShortRead || !f.tryListLive(read) {
-		read(f.freezeWithNames())
+	if !isShortRead || !f.tryListWithoutFreezing(read) {
+		read(f.freezeWithSortedSKUs())
 	}
 }
 
-// tryListLive calls read on the live state and returns true, if the cached names are current.
-func (f *FSM) tryListLive(read func(*ledger.View, ledger.SKUIndex)) bool {
+// tryListWithoutFreezing calls read on the live state and returns true, if the cached names are current.
+func (f *FSM) tryListWithoutFreezing(read func(*ledger.View, ledger.SKUIndex)) bool {
 	f.sortedSKUs.mu.Lock()
 	state, names := f.sortedSKUs.state, f.sortedSKUs.names
 	f.sortedSKUs.mu.Unlock()
@@ -42,8 +42,8 @@ func (f *FSM) tryListLive(read func(*ledger.View, ledger.SKUIndex)) bool {
 	return known
 }
 
-// freezeWithNames returns a frozen view of the state, and brings the cached names up to date with that view.
-func (f *FSM) freezeWithNames() (*ledger.View, ledger.SKUIndex) {
+// freezeWithSortedSKUs returns a frozen view of the state, and brings the cached names up to date with that view.
+func (f *FSM) freezeWithSortedSKUs() (*ledger.View, ledger.SKUIndex) {
 	l := &f.sortedSKUs
 	l.mu.Lock()
 	defer l.mu.Unlock()

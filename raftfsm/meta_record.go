@@ -28,8 +28,8 @@ const MaxMetaRecordLen = maxFramePayload - metaRecordHeaderLen
 //	14  content
 const metaRecordHeaderLen = 14
 
-// ErrMetaRecordChanged is returned by SetMetaRecord if the record has changed since the caller read it.
-var ErrMetaRecordChanged = errors.New("the record was changed concurrently")
+// ErrMetaRecordConflict is returned by SetMetaRecord if the record has changed since the caller read it.
+var ErrMetaRecordConflict = errors.New("the record was changed concurrently")
 
 // SetMetaRecord replaces the meta record by proposing an entry in the given format to the shard's leader. It
 // returns after this node has applied the entry. The revision of r must be one more than the revision from which r
@@ -45,7 +45,7 @@ func SetMetaRecord(leader Applier, f format.Version, r MetaRecord) error {
 		return err
 	}
 	if current, ok := future.Response().(MetaRecord); !ok || current != r {
-		return ErrMetaRecordChanged
+		return ErrMetaRecordConflict
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func SetMetaRecord(leader Applier, f format.Version, r MetaRecord) error {
 func (r MetaRecord) encode(f format.Version) []byte {
 	b := appendEntryHeader(make([]byte, 0, metaRecordHeaderLen+len(r.Content)), kindMetaRecord, f)
 	b = binary.LittleEndian.AppendUint64(b, r.Revision)
-	return sealEntry(append(b, r.Content...))
+	return fillEntryChecksum(append(b, r.Content...))
 }
 
 // isMetaRecordEntry reports whether a log entry changes the meta record.
@@ -82,7 +82,7 @@ func (f *FSM) applyMetaRecord(entry []byte) (MetaRecord, error) {
 // syncActiveShards passes the number of active shards in the meta record to the ledger. The caller holds mu.
 func (f *FSM) syncActiveShards() {
 	if f.cfg.ActiveShards != nil && f.metaRecord.Revision > 0 {
-		f.state.SetHomeShardCount(f.cfg.ActiveShards(f.metaRecord))
+		f.state.SetActiveShardCount(f.cfg.ActiveShards(f.metaRecord))
 	}
 }
 

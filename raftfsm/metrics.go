@@ -12,15 +12,15 @@ import (
 
 // Metrics contains the Prometheus metrics of one replica. Each has the label "shard".
 type Metrics struct {
-	batchCommands   prometheus.Histogram
-	batchBytes      prometheus.Counter
-	commitSeconds   prometheus.Histogram
-	applySeconds    prometheus.Histogram
-	proposals       [outcome.Unknown + 1]prometheus.Counter
-	queueCommands   prometheus.Gauge
-	inFlight        prometheus.Gauge
-	freezeSeconds   prometheus.Histogram
-	snapshotSeconds prometheus.Histogram
+	batchCommands     prometheus.Histogram
+	proposedBytes     prometheus.Counter
+	commitSeconds     prometheus.Histogram
+	applySeconds      prometheus.Histogram
+	commandsByOutcome [outcome.Unknown + 1]prometheus.Counter
+	queueCommands     prometheus.Gauge
+	entriesInFlight   prometheus.Gauge
+	freezeSeconds     prometheus.Histogram
+	snapshotSeconds   prometheus.Histogram
 }
 
 // NewMetrics creates the metrics of a shard's replica, and registers them unless r is nil. It panics if they are
@@ -30,14 +30,14 @@ func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 	m := &Metrics{
 		batchCommands: b.histogram("stockade_raft_batch_commands",
 			"Number of commands per proposed log entry.", []float64{8, 64}),
-		batchBytes: b.counter("stockade_raft_proposed_bytes_total", "Total size of proposed log entries, in bytes."),
+		proposedBytes: b.counter("stockade_raft_proposed_bytes_total", "Total size of proposed log entries, in bytes."),
 		commitSeconds: b.histogram("stockade_raft_commit_seconds",
 			"Time from proposing a log entry until this node applies the entry or the proposal fails.",
 			[]float64{.001, .002, .005, .01, .02, .05, .1, .25, 1}),
 		applySeconds: b.histogram("stockade_raft_apply_seconds",
 			"Time to apply a batch of committed log entries.", nil),
-		queueCommands: b.gauge("stockade_raft_queue_commands", "Commands queued for inclusion in a log entry."),
-		inFlight:      b.gauge("stockade_raft_inflight_entries", "Proposed log entries that are still waiting for a result."),
+		queueCommands:   b.gauge("stockade_raft_queue_commands", "Commands queued for inclusion in a log entry."),
+		entriesInFlight: b.gauge("stockade_raft_inflight_entries", "Proposed log entries that are still waiting for a result."),
 		freezeSeconds: b.histogram("stockade_raft_snapshot_freeze_seconds",
 			"Time for which a shard stops applying commands while it takes a snapshot.", nil),
 		snapshotSeconds: b.histogram("stockade_raft_snapshot_seconds",
@@ -89,6 +89,6 @@ func (b *metricsBuilder) addProposalCounters(m *Metrics) {
 	}, []string{"outcome"})
 	b.collectors = append(b.collectors, vec)
 	for o := outcome.Applied; o <= outcome.Unknown; o++ {
-		m.proposals[o] = vec.WithLabelValues(o.String())
+		m.commandsByOutcome[o] = vec.WithLabelValues(o.String())
 	}
 }

@@ -12,14 +12,14 @@ import (
 // failed.
 var errNoResult = errors.New("state machine returned no result")
 
-// errorClass maps a Raft error to the outcome of the commands in the affected entry.
-type errorClass struct {
+// raftErrorOutcome maps a Raft error to the outcome of the commands in the affected entry.
+type raftErrorOutcome struct {
 	err     error
 	outcome outcome.Outcome
 	reason  outcome.Reason
 }
 
-// errorClasses is the table that classifyRaftError uses. Its first three NotApplied rows are the only errors after
+// raftErrorOutcomes is the table that classifyRaftError uses. Its first three NotApplied rows are the only errors after
 // which Raft has certainly not appended the entry. The source of hashicorp/raft v1.8.0 shows the following about
 // the futures of Raft.Apply:
 //
@@ -41,7 +41,7 @@ type errorClass struct {
 //
 // Errors are compared with ==, not errors.Is: Raft returns them unwrapped, so a
 // wrapped one comes from a store.
-var errorClasses = []errorClass{
+var raftErrorOutcomes = []raftErrorOutcome{
 	{nil, outcome.Applied, outcome.None},
 
 	{raft.ErrEnqueueTimeout, outcome.NotApplied, outcome.Overloaded},
@@ -73,9 +73,9 @@ var errorClasses = []errorClass{
 // classifyRaftError is the only place that turns a Raft error into an outcome. Errors
 // missing in the table are Unknown.
 func classifyRaftError(err error) Completion {
-	for i := range errorClasses {
-		if errorClasses[i].err == err { //nolint:errorlint // The table's comment explains the use of ==.
-			return Completion{Outcome: errorClasses[i].outcome, Reason: errorClasses[i].reason}
+	for i := range raftErrorOutcomes {
+		if raftErrorOutcomes[i].err == err { //nolint:errorlint // The table's comment explains the use of ==.
+			return Completion{Outcome: raftErrorOutcomes[i].outcome, Reason: raftErrorOutcomes[i].reason}
 		}
 	}
 	return Completion{Outcome: outcome.Unknown, Reason: outcome.StoreError}

@@ -54,7 +54,7 @@ func TestClassifyCallsFewErrorsNotApplied(t *testing.T) {
 		raft.ErrLeadershipTransferInProgress: true,
 		errRestoring:                         true,
 	}
-	for _, a := range errorClasses {
+	for _, a := range raftErrorOutcomes {
 		if a.outcome == outcome.NotApplied && !safe[a.err] {
 			t.Errorf("%v is classified as NotApplied, but is not known to be safe", a.err)
 		}
@@ -64,7 +64,7 @@ func TestClassifyCallsFewErrorsNotApplied(t *testing.T) {
 	}
 }
 
-// TestClassifyKnowsEveryErrorOfRaft requires a row in errorClasses for every exported Raft error, so that a Raft
+// TestClassifyKnowsEveryErrorOfRaft requires a row in raftErrorOutcomes for every exported Raft error, so that a Raft
 // upgrade cannot add one unnoticed.
 func TestClassifyKnowsEveryErrorOfRaft(t *testing.T) {
 	known := map[string]bool{}
@@ -129,7 +129,7 @@ func declaredErrors(file *ast.File) (names []string) {
 	return names
 }
 
-// classifiedErrors returns the names of the Raft errors in the variable errorClasses.
+// classifiedErrors returns the names of the Raft errors in the variable raftErrorOutcomes.
 func classifiedErrors(file *ast.File) (names []string) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.ValueSpec); ok {

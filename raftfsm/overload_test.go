@@ -78,7 +78,7 @@ func (r *fakeRaft) nextEntrySize() int {
 	if err != nil {
 		panic(err)
 	}
-	return entry.Count
+	return entry.CommandCount
 }
 
 // offer sends rate requests per second for the given duration. The function newRequest returns the client name and
@@ -185,13 +185,13 @@ func TestTenTimesTheLoad(t *testing.T) {
 // other SKUs may be delayed only by the entries in flight.
 func TestHotSKUDoesNotDelayOthers(t *testing.T) {
 	withSlowDisk(t, 2*time.Second, func(c *loadGenerator) {
-		crowdFlow := flowOf(testSKU)
+		crowdFlow := flowForSKU(testSKU)
 		c.offer(10*slowDiskMaxRate, 10*time.Second, func(n int) (string, []byte) {
 			if n%100 != 0 {
 				return "crowd", reserveCommand(n)
 			}
 			sku := allocator.SKU(fmt.Sprint("quiet-", n/100%40))
-			if flowOf(sku) == crowdFlow {
+			if flowForSKU(sku) == crowdFlow {
 				return "unlucky", reserveCommandForSKU(n, sku) // About one SKU in a thousand shares the hot SKU's flow.
 			}
 			return "quiet", reserveCommandForSKU(n, sku)

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// alwaysAdmitDivisor sets the queue length that is admitted regardless of throughput, as a fraction of
+	// alwaysAdmittedBatchDivisor sets the queue length that is admitted regardless of throughput, as a fraction of
 	// MaxBatchCommands. One slow disk write must not cause so few commands to be rejected.
-	alwaysAdmitDivisor = 4
-	// sweepInterval is the minimum time between two sweeps for expired deadlines, each of which examines every
-	// queued item. It is also how late a missed deadline may be reported.
-	sweepInterval = 5 * time.Millisecond
+	alwaysAdmittedBatchDivisor = 4
+	// minDeadlineSweepInterval is the minimum time between two sweeps for expired deadlines, each of which examines
+	// every queued item. It is also how late a missed deadline may be reported.
+	minDeadlineSweepInterval = 5 * time.Millisecond
 )
 
 // pendingSet tracks the items of a Proposer that are not completed, both those in the queue and those in entries in
@@ -32,7 +32,7 @@ type pendingSet struct {
 	rejectReason    outcome.Reason // The reason for rejecting items, or None while items are accepted.
 	queue           fairQueue
 	throughput      throughputEstimator
-	inflights       []*inflightEntry
+	entriesInFlight []*inflightEntry
 	unfinishedItems int           // The number of admitted items whose Done has not returned.
 	idle            chan struct{} // Closed when no item or entry remains. It is nil if no caller waits.
 
@@ -98,7 +98,7 @@ func (s *pendingSet) enqueue(item *Item) bool {
 	case item.rejectReason != outcome.None: // The command is invalid.
 	case s.rejectReason != outcome.None:
 		item.rejectReason = s.rejectReason
-	case s.isOverloaded(item):
+	case s.isOverloadedFor(item):
 		item.rejectReason = outcome.Overloaded
 	}
 	if item.rejectReason != outcome.None {
@@ -110,14 +110,14 @@ func (s *pendingSet) enqueue(item *Item) bool {
 		s.wake()
 	}
 	if !item.Deadline.IsZero() && (s.sweepAt.IsZero() || item.Deadline.Before(s.sweepAt)) {
-		s.armSweep(item.Deadline, time.Now())
+		s.armDeadlineSweep(item.Deadline, time.Now())
 	}
 	return true
 }
 
-// isOverloaded reports whether an item must be rejected because the queue is full or the item would wait too long.
+// isOverloadedFor reports whether an item must be rejected because the queue is full or the item would wait too long.
 // An item that is rejected now can be retried elsewhere, whereas at its deadline it cannot. The caller holds mu.
-func (s *pendingSet) isOverloaded(item *Item) bool {
+func (s *pendingSet) isOverloadedFor(item *Item) bool {
 	l := &s.limits
 	if s.queue.len() >= l.MaxQueueCommands || s.queue.bytes+len(item.Command) > l.MaxQueueBytes {
 		return true
@@ -126,7 +126,7 @@ func (s *pendingSet) isOverloaded(item *Item) bool {
 		return false
 	}
 	ahead := s.queue.itemsAhead(item.flow)
-	if ahead < l.MaxBatchCommands/alwaysAdmitDivisor {
+	if ahead < l.MaxBatchCommands/alwaysAdmittedBatchDivisor {
 		return false
 	}
 	if s.throughput.estimateWait(ahead) > l.MaxQueueWait {
@@ -137,7 +137,7 @@ func (s *pendingSet) isOverloaded(item *Item) bool {
 	}
 	// The item's result takes longer than its wait in the queue, because the entries in flight and the item's own
 	// entry must be committed too.
-	for _, f := range s.inflights {
+	for _, f := range s.entriesInFlight {
 		ahead += len(f.items)
 	}
 	ahead += min(s.queue.len(), l.MaxBatchCommands)
@@ -147,17 +147,17 @@ func (s *pendingSet) isOverloaded(item *Item) bool {
 
 // inflightEntry is a log entry from its creation until its Raft future completes.
 type inflightEntry struct {
-	items       []*Item  // Never modified.
-	ownCommands [][]byte // The proposer's own commands, which precede the items.
-	startsTerm  bool     // This is the first entry of the leader's term.
-	times       EntryTimes
+	items               []*Item  // Never modified.
+	maintenanceCommands [][]byte // The proposer's own commands, which precede the items.
+	startsTerm          bool     // This is the first entry of the leader's term.
+	times               EntryTimes
 }
 
 // inFlightCount returns the number of entries in flight.
 func (s *pendingSet) inFlightCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.inflights)
+	return len(s.entriesInFlight)
 }
 
 // takeBatch starts an entry with queued items. The entry is nil if no item is ready. It also removes and returns
@@ -184,20 +184,20 @@ func (s *pendingSet) startEmptyEntry() *inflightEntry {
 // startEntry creates an entry and adds it to the entries in flight. The caller holds mu.
 func (s *pendingSet) startEntry(items []*Item) *inflightEntry {
 	f := &inflightEntry{items: items}
-	s.inflights = append(s.inflights, f)
+	s.entriesInFlight = append(s.entriesInFlight, f)
 	return f
 }
 
-// endEntry removes an entry from the entries in flight. It returns false if abandonInFlight has already completed
-// the entry's items.
-func (s *pendingSet) endEntry(f *inflightEntry, applied bool) (mustComplete bool) {
+// removeInFlightEntry removes an entry from the entries in flight. It returns false if abandonInFlight has already
+// completed the entry's items.
+func (s *pendingSet) removeInFlightEntry(f *inflightEntry, applied bool) (mustComplete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.Index(s.inflights, f)
+	i := slices.Index(s.entriesInFlight, f)
 	if i < 0 {
 		return false
 	}
-	s.inflights = slices.Delete(s.inflights, i, i+1)
+	s.entriesInFlight = slices.Delete(s.entriesInFlight, i, i+1)
 	if applied {
 		s.throughput.recordCommit(len(f.items), s.queue.len() > 0, time.Now())
 	}
@@ -206,29 +206,29 @@ func (s *pendingSet) endEntry(f *inflightEntry, applied bool) (mustComplete bool
 	return true
 }
 
-// completeEntry completes the items of an entry that has ended. The argument applied is nil unless the outcome is
+// completeEntryItems completes the items of an entry that has ended. The argument applied is nil unless the outcome is
 // Applied.
-func (s *pendingSet) completeEntry(f *inflightEntry, applied *AppliedEntry, c Completion) {
+func (s *pendingSet) completeEntryItems(f *inflightEntry, applied *AppliedEntry, c Completion) {
 	for i, item := range f.items {
 		if applied != nil {
-			c.Result = applied.Result(len(f.ownCommands) + i)
+			c.Result = applied.Result(len(f.maintenanceCommands) + i)
 		}
 		item.Done(c)
 	}
-	s.metrics.proposals[c.Outcome].Add(float64(len(f.items)))
+	s.metrics.commandsByOutcome[c.Outcome].Add(float64(len(f.items)))
 	s.markCompleted(len(f.items))
 }
 
-// abandonInFlight completes the items in flight with the outcome Unknown and the reason Stopping. A completed item's owner
-// may overwrite its command. The caller must therefore ensure that all started entries are encoded, and that no
+// abandonInFlight completes the items in flight with the outcome Unknown and the reason Stopping. A completed item's
+// owner may overwrite its command. The caller must therefore ensure that all started entries are encoded, and that no
 // more entries start.
 func (s *pendingSet) abandonInFlight() {
 	s.mu.Lock()
 	var lost []*Item
-	for _, f := range s.inflights {
+	for _, f := range s.entriesInFlight {
 		lost = append(lost, f.items...)
 	}
-	s.inflights = nil
+	s.entriesInFlight = nil
 	s.sweeper.Stop()
 	s.signalIdle()
 	s.mu.Unlock()
@@ -248,7 +248,7 @@ func (s *pendingSet) callDone(items []*Item, o outcome.Outcome, reason outcome.R
 	for _, item := range items {
 		item.Done(Completion{Outcome: o, Reason: reason})
 	}
-	s.metrics.proposals[o].Add(float64(len(items)))
+	s.metrics.commandsByOutcome[o].Add(float64(len(items)))
 }
 
 // markCompleted records that Done has returned for n admitted items.
@@ -273,7 +273,7 @@ func (s *pendingSet) whenIdle() <-chan struct{} {
 
 // signalIdle closes the channel from whenIdle if no item or entry remains. The caller holds mu.
 func (s *pendingSet) signalIdle() {
-	if s.idle != nil && s.unfinishedItems == 0 && len(s.inflights) == 0 {
+	if s.idle != nil && s.unfinishedItems == 0 && len(s.entriesInFlight) == 0 {
 		close(s.idle)
 		s.idle = nil
 	}
@@ -287,16 +287,16 @@ func (s *pendingSet) sweep() {
 	s.sweepAt = time.Time{}
 	s.lastSweep = now
 	if !earliest.IsZero() {
-		s.armSweep(earliest, now)
+		s.armDeadlineSweep(earliest, now)
 	}
 	s.updateGauges()
 	s.mu.Unlock()
 	s.failItems(expired, outcome.NotApplied, outcome.DeadlineExceeded)
 }
 
-// armSweep sets the timer for the next sweep. The caller holds mu.
-func (s *pendingSet) armSweep(at, now time.Time) {
-	if soonest := s.lastSweep.Add(sweepInterval); at.Before(soonest) {
+// armDeadlineSweep sets the timer for the next sweep. The caller holds mu.
+func (s *pendingSet) armDeadlineSweep(at, now time.Time) {
+	if soonest := s.lastSweep.Add(minDeadlineSweepInterval); at.Before(soonest) {
 		at = soonest
 	}
 	s.sweepAt = at
@@ -306,5 +306,5 @@ func (s *pendingSet) armSweep(at, now time.Time) {
 // updateGauges exports the queue length and the number of entries in flight. The caller holds mu.
 func (s *pendingSet) updateGauges() {
 	s.metrics.queueCommands.Set(float64(s.queue.len()))
-	s.metrics.inFlight.Set(float64(len(s.inflights)))
+	s.metrics.entriesInFlight.Set(float64(len(s.entriesInFlight)))
 }

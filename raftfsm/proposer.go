@@ -110,7 +110,7 @@ const tickRetryDelay = 50 * time.Millisecond
 // because Go's timers pause while the machine sleeps and log time does not.
 const tickPollInterval = time.Second
 
-// ErrClockNotSet is returned by StartLeading if LogClock.ColdStart must be called first.
+// ErrClockNotSet is returned by StartLeading if LogClock.JumpForwardOnColdStart must be called first.
 var ErrClockNotSet = errors.New("log clock is not set")
 
 // ProposerConfig configures a Proposer. All fields are required.
@@ -156,10 +156,10 @@ type Proposer struct {
 
 // termState is the state that a Proposer resets for each term.
 type termState struct {
-	number             uint64
-	needsFirstEntry    bool      // The term's first entry has not been proposed yet.
-	verifiedCheckpoint uint64    // The last checkpoint for which a VerifyStateHash was proposed.
-	tickAfter          time.Time // No tick is proposed before this time.
+	number                 uint64
+	needsFirstEntry        bool      // The term's first entry has not been proposed yet.
+	lastProposedCheckpoint uint64    // The last checkpoint for which a VerifyStateHash was proposed.
+	noTickBefore           time.Time // No tick is proposed before this time.
 }
 
 // NewProposer returns a Proposer that rejects all items until StartLeading is called.
@@ -206,10 +206,10 @@ func (p *Proposer) Submit(item *Item) {
 	}
 }
 
-// Start begins to propose. The replica must be the leader in term, and must have applied a barrier of that term.
+// StartLeading begins to propose. The replica must be the leader in term, and must have applied a barrier of that term.
 // It immediately proposes an entry, empty if necessary, whose stamp gives every replica this leader's log time.
 // It does nothing if it is called again for the same term, or after Drain or Close.
-func (p *Proposer) Start(term uint64) error {
+func (p *Proposer) StartLeading(term uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.draining || p.leading && p.term.number == term {
@@ -225,10 +225,10 @@ func (p *Proposer) Start(term uint64) error {
 	return nil
 }
 
-// Stop stops proposing. Queued items, and items that are submitted before the next term, are completed as
+// StopLeading stops proposing. Queued items, and items that are submitted before the next term, are completed as
 // NotApplied with the given reason. The reason is NotLeader, Stopping, or NotReady if the replica was elected again
 // and has not applied its barrier. Entries in flight continue. It may be called in any state.
-func (p *Proposer) Stop(reason outcome.Reason) {
+func (p *Proposer) StopLeading(reason outcome.Reason) {
 	p.mu.Lock()
 	p.leading = false
 	p.tickTimer.Stop()
@@ -254,7 +254,7 @@ func (p *Proposer) Drain(ctx context.Context) error {
 	case <-p.pending.whenIdle():
 		return nil
 	case <-ctx.Done():
-		p.Stop(outcome.Stopping)
+		p.StopLeading(outcome.Stopping)
 		return fmt.Errorf("drain proposer: %w", context.Cause(ctx))
 	}
 }
@@ -271,7 +271,7 @@ func (p *Proposer) Close() {
 	p.closed = true
 	p.draining = true
 	p.mu.Unlock()
-	p.Stop(outcome.Stopping)
+	p.StopLeading(outcome.Stopping)
 	if first {
 		close(p.closing)
 	}

@@ -57,7 +57,7 @@ func newProposerHarness(t *testing.T, changeFSM func(*FSMConfig), change func(*L
 		t.Fatal(err)
 	}
 	r.Proposer = p
-	m.clock.ColdStart(testEpoch)
+	m.clock.JumpForwardOnColdStart(testEpoch)
 	return r
 }
 
@@ -65,7 +65,7 @@ func newProposerHarness(t *testing.T, changeFSM func(*FSMConfig), change func(*L
 func (r *proposerHarness) start(term uint64) {
 	r.t.Helper()
 	r.raft.term = term
-	if err := r.Start(term); err != nil {
+	if err := r.StartLeading(term); err != nil {
 		r.t.Fatal(err)
 	}
 	synctest.Wait()

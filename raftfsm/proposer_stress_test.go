@@ -110,7 +110,7 @@ func (s *stressTest) randomStep() {
 	case kind == 4:
 		s.raft.set(func(f *fakeRaft) { f.block = make(chan struct{}) })
 	case kind == 5:
-		s.Stop(outcome.NotLeader)
+		s.StopLeading(outcome.NotLeader)
 	case kind < 12:
 		s.clearFaults()
 	case waiting > 0:
@@ -128,7 +128,7 @@ func (s *stressTest) clearFaults() {
 		}
 	})
 	s.term++
-	if err := s.Start(s.term); err != nil {
+	if err := s.StartLeading(s.term); err != nil {
 		s.t.Error(err)
 	}
 }
@@ -176,8 +176,8 @@ func (s *stressTest) verify(t *testing.T) {
 	if s.duplicates > 0 || counts[0] > 0 {
 		t.Errorf("%d items were completed twice and %d never, want each exactly once", s.duplicates, counts[0])
 	}
-	if s.maxDropDelay > sweepInterval+time.Millisecond {
-		t.Errorf("an item was dropped %v after its deadline, want at most %v", s.maxDropDelay, sweepInterval+time.Millisecond)
+	if s.maxDropDelay > minDeadlineSweepInterval+time.Millisecond {
+		t.Errorf("an item was dropped %v after its deadline, want at most %v", s.maxDropDelay, minDeadlineSweepInterval+time.Millisecond)
 	}
 	for _, o := range []outcome.Outcome{outcome.Applied, outcome.NotApplied, outcome.Unknown} {
 		if counts[o] < 50 {

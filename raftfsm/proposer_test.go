@@ -92,7 +92,7 @@ func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
 	withProposer(t, func(l *Limits) { l.MaxInFlight, l.MaxBatchBytes = 1, allocator.MaxCommandLen }, func(r *proposerHarness) {
 		r.submitReserves(0, 1)
 		synctest.Wait()
-		fit := allocator.MaxCommandLen / (len(big) + commandPrefixLen)
+		fit := allocator.MaxCommandLen / (len(big) + commandLengthPrefixLen)
 		for range 2*fit + 1 {
 			r.submit(big, 0)
 		}
@@ -105,7 +105,7 @@ func TestProposerKeepsEntriesWithinTheirLimits(t *testing.T) {
 
 // bigCommand returns an encoded command of about ten thousand bytes.
 func bigCommand() []byte {
-	messages := make([]allocator.Message, allocator.MaxMessages)
+	messages := make([]allocator.Message, allocator.MaxMessagesPerTransfer)
 	for i := range messages {
 		messages[i] = allocator.Message{Kind: allocator.MessagePolicy, SKU: testSKU}
 	}
@@ -191,12 +191,12 @@ func TestProposerRateLimitsSweeps(t *testing.T) {
 			deadline := start.Add(time.Second + time.Duration(i)*100*time.Microsecond)
 			r.Submit(&Item{Command: reserveCommand(i), Deadline: deadline, Done: func(Completion) { late <- time.Since(deadline) }})
 		}
-		time.Sleep(time.Second + 10*time.Millisecond + sweepInterval)
+		time.Sleep(time.Second + 10*time.Millisecond + minDeadlineSweepInterval)
 		moments := map[time.Time]bool{}
 		for i := range 100 {
 			by := <-late
-			if by < 0 || by > sweepInterval {
-				t.Errorf("item %d was completed %v after its deadline, want 0 to %v", i, by, sweepInterval)
+			if by < 0 || by > minDeadlineSweepInterval {
+				t.Errorf("item %d was completed %v after its deadline, want 0 to %v", i, by, minDeadlineSweepInterval)
 			}
 			moments[start.Add(time.Duration(i)*100*time.Microsecond+by)] = true
 		}
@@ -256,14 +256,14 @@ func TestProposerFollowsLeadership(t *testing.T) {
 		inFlight := r.submit(reserveCommand(1), 0)
 		synctest.Wait()
 		queued := r.submit(reserveCommand(2), 0)
-		r.Stop(outcome.NotLeader)
+		r.StopLeading(outcome.NotLeader)
 		queued.expectOutcome(outcome.NotApplied, outcome.NotLeader)
 		inFlight.expectPending() // Its Raft future decides its outcome.
 		r.submit(reserveCommand(3), 0).expectOutcome(outcome.NotApplied, outcome.NotLeader)
 		r.failEntries(1, raft.ErrLeadershipLost)
 		inFlight.expectOutcome(outcome.Unknown, outcome.LeadershipLost)
 
-		r.Stop(outcome.NotReady) // The replica is elected again, but has not applied the barrier.
+		r.StopLeading(outcome.NotReady) // The replica is elected again, but has not applied the barrier.
 		r.submit(reserveCommand(4), 0).expectOutcome(outcome.NotApplied, outcome.NotReady)
 		r.start(3)
 		r.expectEntries(1, 0) // The empty entry starts the new term.
@@ -278,7 +278,7 @@ func TestProposerCountsEntriesOfEarlierTerms(t *testing.T) {
 	withProposer(t, func(l *Limits) { l.MaxInFlight = 1 }, func(r *proposerHarness) {
 		old := r.submit(reserveCommand(1), 0)
 		synctest.Wait()
-		r.Stop(outcome.NotLeader)
+		r.StopLeading(outcome.NotLeader)
 		r.start(2)
 		fresh := r.submit(reserveCommand(2), 0)
 		r.expectEntries(1) // The in-flight limit includes entries of earlier terms.
@@ -370,7 +370,7 @@ func TestProposerNeedsAClock(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.Start(1); !errors.Is(err, ErrClockNotSet) {
+		if err := p.StartLeading(1); !errors.Is(err, ErrClockNotSet) {
 			t.Errorf("Start without a log time returned %v, want ErrClockNotSet", err)
 		}
 		p.Close()
@@ -413,7 +413,7 @@ func TestProposerDrains(t *testing.T) {
 		if err := r.Drain(r.t.Context()); err != nil {
 			t.Fatalf("a second Drain returned %v, want no error", err)
 		}
-		if err := r.Start(9); err != nil {
+		if err := r.StartLeading(9); err != nil {
 			t.Fatal(err)
 		}
 		r.submit(reserveCommand(4), 0).expectOutcome(outcome.NotApplied, outcome.Stopping)

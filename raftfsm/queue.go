@@ -21,7 +21,7 @@ const urgentFlow = -1
 // flowSeed is random, so that clients cannot choose SKUs that share a flow with a given SKU.
 var flowSeed = maphash.MakeSeed()
 
-func flowOf(sku allocator.SKU) int {
+func flowForSKU(sku allocator.SKU) int {
 	if sku == "" {
 		return urgentFlow
 	}
@@ -82,7 +82,7 @@ func (q *fairQueue) popBatch(l *Limits, now time.Time) (batch, expired []*Item) 
 			expired = append(expired, q.pop())
 			continue
 		}
-		size += commandPrefixLen + len(item.Command)
+		size += commandLengthPrefixLen + len(item.Command)
 		if size > l.MaxBatchBytes && len(batch) > 0 {
 			break
 		}
@@ -217,19 +217,19 @@ func (f *fifo[T]) compact() {
 	f.items, f.head = f.items[:n], 0
 }
 
-// previewPool provides reusable memory for decoding commands.
-var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
+// commandPreviewPool provides reusable memory for decoding commands.
+var commandPreviewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
-// validateAndAssignFlow sets the item's flow, or marks the item as invalid if its command must not enter the log. A malformed
-// command would stop every replica that applies it. So would a VerifyStateHash with a wrong hash, and therefore
-// only the proposer itself may create that command.
+// validateAndAssignFlow sets the item's flow, or marks the item as invalid if its command must not enter the log. A
+// malformed command would stop every replica that applies it. So would a VerifyStateHash with a wrong hash, and
+// therefore only the proposer itself may create that command.
 func (item *Item) validateAndAssignFlow() {
-	preview := previewPool.Get().(*ledger.Preview)
-	defer previewPool.Put(preview)
+	preview := commandPreviewPool.Get().(*ledger.Preview)
+	defer commandPreviewPool.Put(preview)
 	sku, err := preview.ValidateCommand(item.Command)
 	if err != nil || allocator.Kind(item.Command[0]) == allocator.KindVerifyStateHash {
 		item.rejectReason = outcome.InvalidCommand
 		return
 	}
-	item.flow = flowOf(sku)
+	item.flow = flowForSKU(sku)
 }

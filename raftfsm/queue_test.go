@@ -111,7 +111,7 @@ func (m *modelQueue) pop(l *Limits, now time.Time) (batch, late []*Item) {
 			late = append(late, m.take())
 			continue
 		}
-		size += len(it.Command) + commandPrefixLen
+		size += len(it.Command) + commandLengthPrefixLen
 		if size > l.MaxBatchBytes && len(batch) > 0 {
 			break
 		}

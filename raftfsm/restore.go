@@ -23,19 +23,19 @@ import (
 //	6   step       1 byte, see below
 //	7   backup ID  8 bytes; entries with another ID than that of the current restore are rejected
 //	15  part       4 bytes, the number of the part, from 0
-//	19  content    the data of a part, or the time of the restore (8 bytes) for stepLoad
+//	19  content    the data of a part, or the time of the restore (8 bytes) for restoreStepLoadSnapshot
 const restoreHeaderLen = 19
 
 const (
-	// stepClose closes the shard, which then applies no commands. The shard must be empty, or contain only data
-	// from an unfinished restore. If the same backup has already been loaded, that state is kept.
-	stepClose = iota + 1
-	// stepPart carries one part of a compressed snapshot.
-	stepPart
-	// stepLoad replaces the shard's state with the snapshot from the received parts.
-	stepLoad
-	// stepOpen reopens the shard, so that it applies commands again.
-	stepOpen
+	// restoreStepCloseShard closes the shard, which then applies no commands. The shard must be empty, or contain only
+	// data from an unfinished restore. If the same backup has already been loaded, that state is kept.
+	restoreStepCloseShard = iota + 1
+	// restoreStepSnapshotPart carries one part of a compressed snapshot.
+	restoreStepSnapshotPart
+	// restoreStepLoadSnapshot replaces the shard's state with the snapshot from the received parts.
+	restoreStepLoadSnapshot
+	// restoreStepOpenShard reopens the shard, so that it applies commands again.
+	restoreStepOpenShard
 )
 
 const (
@@ -50,8 +50,8 @@ const (
 var (
 	// ErrShardNotEmpty means that the shard contains SKUs or records, which a restore would destroy.
 	ErrShardNotEmpty = errors.New("the shard is not empty")
-	// ErrRestoreReplaced means that a restore of another backup has started in the shard.
-	ErrRestoreReplaced = errors.New("another restore has started")
+	// ErrRestoreSuperseded means that a restore of another backup has started in the shard.
+	ErrRestoreSuperseded = errors.New("another restore has started")
 	// errRestoring is the state machine's response to commands while the shard is being restored.
 	errRestoring = errors.New("the shard is being restored")
 )
@@ -68,13 +68,13 @@ type ShardRestore struct {
 
 // RestoreState describes the progress of a restore in one shard.
 type RestoreState struct {
-	Empty    bool   `json:"Empty"`  // The shard has no SKUs and no records.
-	BackupID uint64 `json:"Number"` // The backup that is being restored, or zero if the shard is open.
-	Loaded   bool   `json:"Loaded"` // The shard has loaded the state from the backup.
+	ShardEmpty     bool   `json:"Empty"`  // The shard has no SKUs and no records.
+	BackupID       uint64 `json:"Number"` // The backup that is being restored, or zero if the shard is open.
+	SnapshotLoaded bool   `json:"Loaded"` // The shard has loaded the state from the backup.
 }
 
 // CloseShard stops the shard from applying commands. It returns ErrShardNotEmpty if a restore would destroy data.
-func (r ShardRestore) CloseShard() error { return r.runStep(stepClose) }
+func (r ShardRestore) CloseShard() error { return r.runStep(restoreStepCloseShard) }
 
 // Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
 func (r ShardRestore) Load(snapshot io.Reader) error {
@@ -83,17 +83,17 @@ func (r ShardRestore) Load(snapshot io.Reader) error {
 		b := make([]byte, restorePartSize)
 		n, err := io.ReadFull(snapshot, b)
 		if n > 0 {
-			inFlight = append(inFlight, r.proposeStep(stepPart, part, b[:n]))
+			inFlight = append(inFlight, r.proposeStep(restoreStepSnapshotPart, part, b[:n]))
 		}
 		ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		for len(inFlight) > 0 && (err != nil || len(inFlight) == maxRestorePartsInFlight) {
-			if err := awaitStep(inFlight[0]); err != nil {
+			if err := awaitRestoreStep(inFlight[0]); err != nil {
 				return err
 			}
 			inFlight = inFlight[1:]
 		}
 		if ended {
-			return awaitStep(r.proposeStep(stepLoad, 0, binary.LittleEndian.AppendUint64(nil, uint64(r.Now))))
+			return awaitRestoreStep(r.proposeStep(restoreStepLoadSnapshot, 0, binary.LittleEndian.AppendUint64(nil, uint64(r.Now))))
 		}
 		if err != nil {
 			return fmt.Errorf("read the snapshot: %w", err)
@@ -102,9 +102,9 @@ func (r ShardRestore) Load(snapshot io.Reader) error {
 }
 
 // OpenShard makes the shard apply commands again.
-func (r ShardRestore) OpenShard() error { return r.runStep(stepOpen) }
+func (r ShardRestore) OpenShard() error { return r.runStep(restoreStepOpenShard) }
 
-func (r ShardRestore) runStep(step byte) error { return awaitStep(r.proposeStep(step, 0, nil)) }
+func (r ShardRestore) runStep(step byte) error { return awaitRestoreStep(r.proposeStep(step, 0, nil)) }
 
 func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) raft.ApplyFuture {
 	b := appendEntryHeader(make([]byte, 0, restoreHeaderLen+len(content)), kindRestore, r.Format)
@@ -112,12 +112,12 @@ func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) raft.A
 	b = binary.LittleEndian.AppendUint64(b, r.BackupID)
 	b = binary.LittleEndian.AppendUint32(b, part)
 	b = append(b, content...)
-	return r.Leader.Apply(sealEntry(b), DefaultLimits().EnqueueTimeout)
+	return r.Leader.Apply(fillEntryChecksum(b), DefaultLimits().EnqueueTimeout)
 }
 
-// awaitStep waits until a restore entry has been applied, and returns the step's error. After a Raft error, the
+// awaitRestoreStep waits until a restore entry has been applied, and returns the step's error. After a Raft error, the
 // outcome may be unknown.
-func awaitStep(f raft.ApplyFuture) error {
+func awaitRestoreStep(f raft.ApplyFuture) error {
 	if err := f.Error(); err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (f *FSM) IsRestoring() bool { return f.closedForRestore.Load() }
 func (f *FSM) RestoreState() RestoreState {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return RestoreState{Empty: isEmpty(f.state), BackupID: f.restore.backupID, Loaded: f.restore.loaded}
+	return RestoreState{ShardEmpty: isEmpty(f.state), BackupID: f.restore.backupID, SnapshotLoaded: f.restore.loaded}
 }
 
 // applyRestore applies a restore entry that checkEntry has verified. A rejected step is reported in the result. An
@@ -153,7 +153,7 @@ func (f *FSM) applyRestore(b []byte) (restoreStepResult, error) {
 	if err == nil {
 		f.state = state
 		f.syncActiveShards()
-		f.cfg.Clock.Observe(state.Now(), false)
+		f.cfg.Clock.Observe(state.LogTime(), false)
 	}
 	f.closedForRestore.Store(f.restore.backupID != 0)
 	return restoreStepResult{err}, nil
@@ -171,28 +171,28 @@ type activeRestore struct {
 func (r *activeRestore) applyStep(
 	state *ledger.State, step byte, backupID uint64, part uint32, content []byte,
 ) (*ledger.State, error) {
-	if step == stepClose {
+	if step == restoreStepCloseShard {
 		return r.begin(state, backupID)
 	}
 	switch {
-	case step == stepOpen && r.backupID == 0:
+	case step == restoreStepOpenShard && r.backupID == 0:
 		return state, nil // The shard is already open, so this is a retry.
 	case r.backupID != backupID:
-		return nil, ErrRestoreReplaced
+		return nil, ErrRestoreSuperseded
 	}
 	switch step {
-	case stepPart:
+	case restoreStepSnapshotPart:
 		if int(part) != len(r.parts) || r.loaded {
 			return nil, fmt.Errorf("restore part %d arrived out of order, after %d parts", part, len(r.parts))
 		}
 		// Copy the content, because Raft's slice may keep a much larger buffer alive.
 		r.parts = append(r.parts, bytes.Clone(content))
-	case stepLoad:
+	case restoreStepLoadSnapshot:
 		if len(content) != 8 {
 			return nil, errors.New("the restore has no timestamp")
 		}
 		return r.load(state, allocator.Millis(binary.LittleEndian.Uint64(content)))
-	case stepOpen:
+	case restoreStepOpenShard:
 		*r = activeRestore{}
 	default:
 		return nil, fmt.Errorf("unknown restore step %d", step)
@@ -227,7 +227,7 @@ func (r *activeRestore) load(old *ledger.State, at allocator.Millis) (*ledger.St
 	if want, got := old.Config(), state.Config(); !got.CompatibleWith(want) {
 		return nil, fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
 	}
-	state.MarkRestored(at)
+	state.MarkRestoredFromBackup(at)
 	r.loaded = true
 	return state, nil
 }

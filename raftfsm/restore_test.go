@@ -38,9 +38,9 @@ func backupOf(t *testing.T, m *testFSM) []byte {
 }
 
 func TestBackupFixtures(t *testing.T) {
-	formattest.RunFixtures(t, "backup", func() []byte { return backupOf(t, fsmWithReservations(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
+	formattest.ForEachVersionFixture(t, "backup", func() []byte { return backupOf(t, fsmWithReservations(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
 		h, totals, err := VerifyBackup(bytes.NewReader(b), nil)
-		if want := (BackupTotals{SKUs: 1, Units: testStock, Reservations: 3}); err != nil || totals != want || h.BackupID != 7 {
+		if want := (BackupTotals{SKUs: 1, OnHandUnits: testStock, OpenReservations: 3}); err != nil || totals != want || h.BackupID != 7 {
 			t.Errorf("got totals %+v, backup ID %d and error %v, want %+v and ID 7", totals, h.BackupID, err, want)
 		}
 	})
@@ -81,8 +81,8 @@ func TestRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer p.Close()
-		m.clock.ColdStart(time.Now())
-		if err := p.Start(3); err != nil {
+		m.clock.JumpForwardOnColdStart(time.Now())
+		if err := p.StartLeading(3); err != nil {
 			t.Fatal(err)
 		}
 		p.Submit(&Item{Command: command, Done: func(c Completion) { done <- c }})
@@ -98,7 +98,7 @@ func TestRestore(t *testing.T) {
 		{abandoned.CloseShard, nil},
 		{func() error { return abandoned.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
 		{restore.CloseShard, nil},
-		{abandoned.OpenShard, ErrRestoreReplaced},
+		{abandoned.OpenShard, ErrRestoreSuperseded},
 		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes()[:snapshot.Len()/2])) }, ErrSnapshotDamaged},
 		{restore.CloseShard, nil},
 		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes())) }, nil},

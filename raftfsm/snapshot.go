@@ -41,11 +41,11 @@ import (
 //	9   payload
 //
 // The frame's number is not written. It is part of the checksum, so that a missing, duplicated or reordered frame is
-// detected. The meta record comes first if there is one, followed by the terms. The end frame's payload is the number of
-// preceding frames (8 bytes) and of their payload bytes (8 bytes). Nothing follows the end frame.
+// detected. The meta record comes first if there is one, followed by the terms. The end frame's payload is the number
+// of preceding frames (8 bytes) and of their payload bytes (8 bytes). Nothing follows the end frame.
 const (
 	snapshotMagic           = "STKDSNAP"
-	snapshotFixedLen        = 16
+	snapshotPreambleLen     = 16
 	snapshotChecksumOffset  = 12
 	snapshotClusterIDOffset = 42
 
@@ -63,11 +63,11 @@ const (
 	frameKindEnd        = 2
 	frameKindMetaRecord = 3
 	frameKindTerms      = 4
-	endPayloadLen       = 16
+	endFramePayloadLen  = 16
 
-	// writtenFramePayload is the payload size of the data frames that this release writes. It is large enough to
+	// dataFramePayloadSize is the payload size of the data frames that this release writes. It is large enough to
 	// need few writes, and small enough to buffer one frame per replica.
-	writtenFramePayload = 256 << 10
+	dataFramePayloadSize = 256 << 10
 )
 
 // ErrSnapshotDamaged means that a snapshot is corrupt or incomplete. It is wrapped with the offset and the reason.
@@ -140,9 +140,9 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 	if err := frames.expectEnd(); err != nil {
 		return SnapshotHeader{}, nil, err
 	}
-	if state.Now() != h.Stamp {
+	if state.LogTime() != h.Stamp {
 		return SnapshotHeader{}, nil, fmt.Errorf("%w: the header has timestamp %d, but the state has %d",
-			ErrSnapshotDamaged, h.Stamp, state.Now())
+			ErrSnapshotDamaged, h.Stamp, state.LogTime())
 	}
 	h.MetaRecord, h.Terms = frames.metaRecord, frames.terms
 	return h, state, nil
@@ -162,9 +162,9 @@ func PeekSnapshot(r io.Reader) (SnapshotHeader, io.Reader, error) {
 	return h, io.MultiReader(&read, r), err
 }
 
-// VerifySnapshot reads a whole snapshot and verifies its checksums. Unlike ReadSnapshot, it does not decode the
-// state, so it needs little memory and checks no invariants. It returns the same kinds of errors as ReadSnapshot.
-func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
+// VerifySnapshotChecksums reads a whole snapshot and verifies its checksums. Unlike ReadSnapshot, it does not decode
+// the state, so it needs little memory and checks no invariants. It returns the same kinds of errors as ReadSnapshot.
+func VerifySnapshotChecksums(r io.Reader) (SnapshotHeader, error) {
 	src := &offsetReader{r: r}
 	h, err := readSnapshotHeader(src, format.Newest)
 	if err == nil {
@@ -196,13 +196,13 @@ func encodeSnapshotHeader(h SnapshotHeader) ([]byte, error) {
 
 func headerChecksum(b []byte) uint32 {
 	sum := crc32.Update(0, castagnoli, b[:snapshotChecksumOffset])
-	return crc32.Update(sum, castagnoli, b[snapshotFixedLen:])
+	return crc32.Update(sum, castagnoli, b[snapshotPreambleLen:])
 }
 
 // readSnapshotHeader reads and verifies the header of a snapshot.
 func readSnapshotHeader(src *offsetReader, newest format.Version) (SnapshotHeader, error) {
 	var buf [maxSnapshotHeaderLen]byte
-	fixed := buf[:snapshotFixedLen]
+	fixed := buf[:snapshotPreambleLen]
 	if err := src.readFull(fixed, "header"); err != nil {
 		return SnapshotHeader{}, err
 	}
@@ -211,10 +211,10 @@ func readSnapshotHeader(src *offsetReader, newest format.Version) (SnapshotHeade
 			ErrSnapshotDamaged, fixed[:len(snapshotMagic)], snapshotMagic)
 	}
 	size := int(binary.LittleEndian.Uint16(fixed[10:]))
-	if size < snapshotFixedLen || size > maxSnapshotHeaderLen {
+	if size < snapshotPreambleLen || size > maxSnapshotHeaderLen {
 		return SnapshotHeader{}, fmt.Errorf("%w: at byte 10: invalid header length %d", ErrSnapshotDamaged, size)
 	}
-	if err := src.readFull(buf[snapshotFixedLen:size], "header"); err != nil {
+	if err := src.readFull(buf[snapshotPreambleLen:size], "header"); err != nil {
 		return SnapshotHeader{}, err
 	}
 	b := buf[:size]

@@ -79,7 +79,7 @@ func (s *memorySink) Cancel() error {
 func resealHeader(snapshot []byte, change func([]byte)) []byte {
 	b := bytes.Clone(snapshot)
 	change(b)
-	size := min(max(snapshotFixedLen, int(binary.LittleEndian.Uint16(b[10:]))), len(b))
+	size := min(max(snapshotPreambleLen, int(binary.LittleEndian.Uint16(b[10:]))), len(b))
 	binary.LittleEndian.PutUint32(b[snapshotChecksumOffset:], headerChecksum(b[:size]))
 	return b
 }
@@ -95,7 +95,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		hash, applied := m.hash()
 		want := SnapshotHeader{
 			Format: format.Newest, ClusterID: testCluster, Shard: 0,
-			Index: m.Progress().Index, Term: m.Progress().Term, Stamp: state.Now(), Terms: m.Terms(),
+			Index: m.Progress().Index, Term: m.Progress().Term, Stamp: state.LogTime(), Terms: m.Terms(),
 		}
 		if !reflect.DeepEqual(header, want) {
 			t.Errorf("header is %+v, want %+v", header, want)
@@ -144,7 +144,7 @@ func TestSnapshotFormat(t *testing.T) {
 		t.Errorf("a newer format: got %v, want ErrUnknown that mentions a newer version", err)
 	}
 	// A header with an unknown layout must be reported as a newer format, not as corruption.
-	longer := append(bytes.Clone(good[:snapshotFixedLen]), make([]byte, maxSnapshotHeaderLen-snapshotFixedLen)...)
+	longer := append(bytes.Clone(good[:snapshotPreambleLen]), make([]byte, maxSnapshotHeaderLen-snapshotPreambleLen)...)
 	longer = resealHeader(longer, func(b []byte) {
 		b[8] = byte(format.Newest) + 1
 		binary.LittleEndian.PutUint16(b[10:], maxSnapshotHeaderLen)
@@ -158,8 +158,8 @@ func TestSnapshotFormat(t *testing.T) {
 func TestSnapshotHeaderIsChecked(t *testing.T) {
 	good := snapshotOf(t, fsmWithReservations(t, 1))
 	for name, change := range map[string]func([]byte){
-		"shorter than its fixed part":   func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotFixedLen-1) },
-		"without its fields":            func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotFixedLen) },
+		"shorter than its fixed part":   func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotPreambleLen-1) },
+		"without its fields":            func(b []byte) { binary.LittleEndian.PutUint16(b[10:], snapshotPreambleLen) },
 		"longer than any":               func(b []byte) { binary.LittleEndian.PutUint16(b[10:], maxSnapshotHeaderLen+1) },
 		"a cluster id that is too long": func(b []byte) { b[snapshotClusterIDOffset]++ },
 		"a cluster id that is shorter":  func(b []byte) { b[snapshotClusterIDOffset]-- },
@@ -199,8 +199,8 @@ func TestSnapshotFixtures(t *testing.T) {
 	const commands = 8
 	m := fsmWithReservations(t, commands-1)
 	m.metaRecord = MetaRecord{1, "a record"}
-	m.state.MarkRestored(millis(testEpoch))
-	formattest.RunFixtures(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
+	m.state.MarkRestoredFromBackup(millis(testEpoch))
+	formattest.ForEachVersionFixture(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
 		header, state, err := ReadSnapshot(bytes.NewReader(b))
 		if err != nil {
 			t.Fatal(err)
@@ -221,7 +221,7 @@ func TestSnapshotFixtures(t *testing.T) {
 		if state.AppliedCommands() != commands {
 			t.Errorf("%d commands applied, want %d", state.AppliedCommands(), commands)
 		}
-		if got := state.Bucket(testSKU); got.Reserved != commands-1 || got.Available != testStock-(commands-1) {
+		if got := state.FullBucketReport(testSKU); got.Reserved != commands-1 || got.Available != testStock-(commands-1) {
 			t.Errorf("reserved %d, available %d, want %d reserved and the rest available", got.Reserved, got.Available, commands-1)
 		}
 	})
@@ -244,12 +244,12 @@ func TestReceiptFixtures(t *testing.T) {
 			reserveCommand(0),
 			(&allocator.Confirm{ID: sale}).AppendTo(nil),
 			restock))
-		m.state.SkipUsedIDs() // This closes the partially filled page, so that it can be purged.
+		m.state.SkipPossiblyIssuedIDs() // This closes the partially filled page, so that it can be purged.
 		m.Apply(commandLog(2, 1, dropped, count, (&allocator.AppendBulkEntry{Job: testKey(3), Entry: []byte("entry")}).AppendTo(nil)))
 		m.requireHealthy(t)
 		return snapshotOf(t, m)
 	}
-	formattest.RunFixtures(t, "receipts", write, func(t *testing.T, written format.Version, b []byte) {
+	formattest.ForEachVersionFixture(t, "receipts", write, func(t *testing.T, written format.Version, b []byte) {
 		_, state, err := ReadSnapshot(bytes.NewReader(b))
 		if err != nil {
 			t.Fatal(err)
@@ -262,7 +262,7 @@ func TestReceiptFixtures(t *testing.T) {
 			}
 			return decodeResult(t, out)
 		}
-		if job := state.BulkJob(testKey(3), 0); written >= format.Version6 && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
+		if job := state.BulkJobPage(testKey(3), 0); written >= format.Version6 && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
 			t.Errorf("expected the rules of format 6 and a bulk job with one entry, got rules %d and %+v", state.Rules(), job)
 		}
 		if written >= format.Version5 {
@@ -273,15 +273,15 @@ func TestReceiptFixtures(t *testing.T) {
 			}
 		}
 		r := apply((&allocator.Return{ID: sale, AllowPurged: true}).AppendTo(nil))
-		if state.Stats().Receipts != 1 || state.Bucket(testSKU).Available != testStock {
-			t.Errorf("the bucket is %+v after a return with result %+v, want one receipt and all stock available", state.Bucket(testSKU), r)
+		if state.Stats().Receipts != 1 || state.FullBucketReport(testSKU).Available != testStock {
+			t.Errorf("the bucket is %+v after a return with result %+v, want one receipt and all stock available", state.FullBucketReport(testSKU), r)
 		}
 	})
 }
 
 // These constants limit the memory for reading a snapshot. They cover the needs of ledger.Restore, and the largest
 // length that a frame may declare, which is allocated before the checksum is verified.
-const snapshotMemoryPerByte, snapshotMemoryFixed = 64, 1<<20 + maxFramePayload + writtenFramePayload
+const snapshotMemoryPerByte, snapshotMemoryFixed = 64, 1<<20 + maxFramePayload + dataFramePayloadSize
 
 // FuzzReadSnapshot checks that arbitrary input, even with valid checksums, cannot make the reader panic or use
 // unbounded memory.

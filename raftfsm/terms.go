@@ -7,8 +7,8 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// maxTerms is the number of terms that LogTerms retains. Each election adds one.
-const maxTerms = 4096
+// maxRetainedTerms is the number of terms that LogTerms retains. Each election adds one.
+const maxRetainedTerms = 4096
 
 // firstFormatWithTerms is the first format whose snapshots contain the log terms.
 const firstFormatWithTerms format.Version = 4
@@ -16,8 +16,8 @@ const firstFormatWithTerms format.Version = 4
 // termSpanLen is the encoded length of a TermSpan: its three fields in order, with 8 bytes each.
 const termSpanLen = 24
 
-// LogTerms records in which Raft term each applied log entry was written, oldest first, for up to maxTerms terms.
-// Two logs that have the same term at the same index are identical up to that index. LogTerms therefore shows
+// LogTerms records in which Raft term each applied log entry was written, oldest first, for up to maxRetainedTerms
+// terms. Two logs that have the same term at the same index are identical up to that index. LogTerms therefore shows
 // whether a snapshot continues a replica's log, even where both logs have been compacted.
 type LogTerms []TermSpan
 
@@ -30,7 +30,7 @@ func (t LogTerms) add(index, term uint64) LogTerms {
 		t[n-1].Last = index
 		return t
 	}
-	if len(t) == maxTerms {
+	if len(t) == maxRetainedTerms {
 		t = slices.Delete(t, 0, 1)
 	}
 	return append(t, TermSpan{term, index, index})

@@ -166,7 +166,7 @@ func TestFailedTickIsRetried(t *testing.T) {
 func TestNoTicksWithoutLeadership(t *testing.T) {
 	withProposer(t, nil, func(r *proposerHarness) {
 		r.applyReserves(1000, 1)
-		r.Stop(outcome.NotLeader)
+		r.StopLeading(outcome.NotLeader)
 		time.Sleep(time.Hour)
 		r.expectEntries()
 		r.start(2)
@@ -188,7 +188,7 @@ func TestTermStartsWithAnEntry(t *testing.T) {
 		time.Sleep(tickRetryDelay)
 		r.expectEntries(2) // The retried entry sets the rules version and the return window.
 		r.commit(1)
-		if now := r.machine.Progress().Now; now != millis(testEpoch)+allocator.Millis(tickRetryDelay/time.Millisecond) {
+		if now := r.machine.Progress().LogTime; now != millis(testEpoch)+allocator.Millis(tickRetryDelay/time.Millisecond) {
 			t.Errorf("log time is %d, want the time of the retry", now)
 		}
 		r.stop()

@@ -31,9 +31,9 @@ func (r *reservationOps) Act(ctx context.Context, a *api.Action) (allocator.Resu
 }
 
 // actionProposal encodes an action for the shard that the reservation ID names. It returns an *Invalid for an
-// invalid action, the error of parseID for a bad ID, and an *Unavailable if the action needs a newer format.
+// invalid action, the error of parseReservationID for a bad ID, and an *Unavailable if the action needs a newer format.
 func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
-	id, err := r.parseID(a.ID)
+	id, err := r.parseReservationID(a.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -83,26 +83,26 @@ func (r *reservationOps) changeCommand(
 		return nil, err
 	}
 	cmd := &allocator.Change{
-		Key:          r.hasher.commandKey(domainChange, id.String(), a.IdempotencyKey),
-		KeyTime:      keyTime(a.IdempotencyKey),
-		ID:           id,
-		IfMatch:      uint64(a.Revision),
-		TTL:          allocator.Millis(a.TTLSeconds) * 1000,
-		Buyer:        r.hasher.buyerHash(a.BuyerID),
-		BuyerID:      a.BuyerID,
-		HasReference: a.Reference != nil,
-		Lines:        lines,
+		Key:             r.hasher.commandKey(domainChange, id.String(), a.IdempotencyKey),
+		KeyTime:         keyTime(a.IdempotencyKey),
+		ID:              id,
+		IfMatch:         uint64(a.Revision),
+		TTL:             allocator.Millis(a.TTLSeconds) * 1000,
+		NewBuyer:        r.hasher.buyerHash(a.BuyerID),
+		NewBuyerID:      a.BuyerID,
+		HasNewReference: a.Reference != nil,
+		Lines:           lines,
 	}
 	if search != nil {
 		cmd.HasAlternatives = true
-		cmd.InStockMask = search.inStockMask(lines)
-		search.isChange = true
+		cmd.NoBackorderMask = search.inStockMask(lines)
+		search.isReservationChange = true
 	}
-	if cmd.HasReference {
-		cmd.Reference = *a.Reference
+	if cmd.HasNewReference {
+		cmd.NewReference = *a.Reference
 	}
-	cmd.Fingerprint = r.hasher.fingerprint(newBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.BuyerID).
-		flags(cmd.HasReference).text(cmd.Reference).lines(lines).flexibleLines(search))
+	cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.NewBuyerID).
+		flags(cmd.HasNewReference).text(cmd.NewReference).lines(lines).flexibleLines(search))
 	return cmd, nil
 }
 
@@ -122,16 +122,16 @@ func (r *reservationOps) exchangeCommand(
 	}
 	returned, err := mergeLines(a.InsteadOf)
 	cmd := &allocator.Exchange{
-		Key:       r.hasher.commandKey(domainExchange, id.String(), a.IdempotencyKey),
-		KeyTime:   keyTime(a.IdempotencyKey),
-		ID:        id,
-		Lines:     lines,
-		InsteadOf: returned,
+		Key:          r.hasher.commandKey(domainExchange, id.String(), a.IdempotencyKey),
+		KeyTime:      keyTime(a.IdempotencyKey),
+		ID:           id,
+		Lines:        lines,
+		RemovedLines: returned,
 		Fingerprint: r.hasher.fingerprint(
-			newBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)),
+			newCanonicalBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)),
 	}
 	if search != nil {
-		cmd.HasAlternatives, cmd.InStockMask = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.NoBackorderMask = true, search.inStockMask(lines)
 	}
 	for _, l := range returned {
 		mayUseSKU := func(line cartLine) bool { return search.lineMayUse(&line, string(l.SKU)) }
@@ -139,12 +139,12 @@ func (r *reservationOps) exchangeCommand(
 			return nil, sameSKUExchangeError(l.SKU)
 		}
 	}
-	return cmd, cmp.Or(err, checkExchange(cmd), r.requireFormat(format.Version5))
+	return cmd, cmp.Or(err, checkExchangeSKUsDiffer(cmd), r.requireFormat(format.Version5))
 }
 
-// checkExchange returns an *Invalid if an exchange both reserves and returns the same SKU.
-func checkExchange(cmd *allocator.Exchange) error {
-	for _, l := range cmd.InsteadOf {
+// checkExchangeSKUsDiffer returns an *Invalid if an exchange both reserves and returns the same SKU.
+func checkExchangeSKUsDiffer(cmd *allocator.Exchange) error {
+	for _, l := range cmd.RemovedLines {
 		if slices.ContainsFunc(cmd.Lines, func(o allocator.Line) bool { return o.SKU == l.SKU }) {
 			return sameSKUExchangeError(l.SKU)
 		}
@@ -163,9 +163,9 @@ func sameSKUExchangeError(sku allocator.SKU) error {
 func (r *reservationOps) returnCommand(
 	a *api.Action, id allocator.ReservationID, lines []allocator.Line,
 ) (*allocator.Return, error) {
-	body := newBody(domainReturn).lines(lines)
+	body := newCanonicalBody(domainReturn).lines(lines)
 	if a.BuyerID != "" {
-		if r.hasher.homeShard(a.BuyerID, r.anchorShards) != id.Shard && r.requireFormat4() != nil {
+		if r.hasher.homeShard(a.BuyerID, r.anchorShardCount) != id.Shard && r.requireFormat4() != nil {
 			return nil, invalidField(api.FieldAt("/buyer_id", "does not match the buyer of this reservation"))
 		}
 		body = body.text(a.BuyerID)
@@ -174,7 +174,7 @@ func (r *reservationOps) returnCommand(
 		if err := r.requireFormat4(); err != nil {
 			return nil, err
 		}
-		body = newBody(domainReturn).lines(lines).text(a.BuyerID).text(string(a.From)).text(string(a.Disposition))
+		body = newCanonicalBody(domainReturn).lines(lines).text(a.BuyerID).text(string(a.From)).text(string(a.Disposition))
 	}
 	cmd := &allocator.Return{
 		Key:         r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey),
@@ -184,7 +184,7 @@ func (r *reservationOps) returnCommand(
 	}
 	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Version4 {
 		cmd.AllowPurged = true
-		cmd.KeyTime = partialKeyTime(a, lines)
+		cmd.KeyTime = keyTimeIfPartial(a, lines)
 		cmd.Buyer = r.hasher.buyerHash(a.BuyerID)
 		cmd.WithoutClientKey = a.IdempotencyKey == ""
 		cmd.From, cmd.WriteOff = returnSources[a.From], a.Disposition == api.DispositionWriteOff
@@ -193,10 +193,10 @@ func (r *reservationOps) returnCommand(
 	return cmd, nil
 }
 
-// partialKeyTime returns the time in the idempotency key of a partial return or shipment. It returns 0 if the
+// keyTimeIfPartial returns the time in the idempotency key of a partial return or shipment. It returns 0 if the
 // action has no lines. Such an action covers all remaining units and can take effect only once, so its key may be
 // of any age.
-func partialKeyTime(a *api.Action, lines []allocator.Line) allocator.Millis {
+func keyTimeIfPartial(a *api.Action, lines []allocator.Line) allocator.Millis {
 	if len(lines) == 0 {
 		return 0
 	}
@@ -214,8 +214,8 @@ func (r *reservationOps) shipCommand(
 ) *allocator.Ship {
 	cmd := &allocator.Ship{ID: id, Lines: lines, At: allocator.Millis(a.HappenedAt)}
 	if a.IdempotencyKey != "" {
-		cmd.Key, cmd.KeyTime = r.hasher.commandKey(domainShip, id.String(), a.IdempotencyKey), partialKeyTime(a, lines)
-		cmd.Fingerprint = r.hasher.fingerprint(newBody(domainShip).lines(lines))
+		cmd.Key, cmd.KeyTime = r.hasher.commandKey(domainShip, id.String(), a.IdempotencyKey), keyTimeIfPartial(a, lines)
+		cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainShip).lines(lines))
 	}
 	return cmd
 }

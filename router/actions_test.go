@@ -21,7 +21,7 @@ func TestActions(t *testing.T) {
 	id := mustReserve(t, r, singleRequest("a", 4, "k")).Reservation.ID
 
 	got, err := r.act(ctx, id, api.Action{Op: api.ActionExtend, TTLSeconds: 3600})
-	if err != nil || got.Reservation.Expires-c.Now != 3600_000 {
+	if err != nil || got.Reservation.Expires-c.LogTime != 3600_000 {
 		t.Errorf("extend returned %+v, %v, want an expiry in one hour", got, err)
 	}
 	got, err = r.Confirm(ctx, id, api.Line{SKU: "a", Quantity: 1}, api.Line{SKU: "a", Quantity: 2})
@@ -44,7 +44,7 @@ func TestActions(t *testing.T) {
 	if _, err := returnUnits(2); !isRejectedWith(err, allocator.CodeKeyReused) {
 		t.Errorf("a different return with the same key returned %v, want CodeKeyReused", err)
 	}
-	if s, err := r.Stock(ctx, "a", true); err != nil || s.Sums().Committed != 2 || s.Available() != 8 {
+	if s, err := r.Stock(ctx, "a", true); err != nil || s.TotalLevels().Committed != 2 || s.Available() != 8 {
 		t.Errorf("Stock returned %+v, %v, want 2 committed and 8 available units", s, err)
 	}
 }
@@ -104,7 +104,7 @@ func TestBatchOutcomesKeepOrder(t *testing.T) {
 			t.Errorf("cancel %d returned %+v, want reservation %s canceled", i, o, cancels[i].ID)
 		}
 	}
-	if got := c.Reserved("a"); got != 0 {
+	if got := c.TotalReservedUnits("a"); got != 0 {
 		t.Errorf("%d units are still reserved, want 0", got)
 	}
 }
@@ -127,7 +127,7 @@ func TestBatchEndsWithItsContext(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
 				mustCreateSKU(t, r, "a", 10)
-				c.InjectFaults(fakeshards.Sequence(fakeshards.NoFault, fakeshards.Hold))
+				c.InjectFaults(fakeshards.FaultSequence(fakeshards.NoFault, fakeshards.HoldProposal))
 				ctx, cancel := release(t.Context())
 				defer cancel()
 				began := time.Now()
@@ -139,7 +139,7 @@ func TestBatchEndsWithItsContext(t *testing.T) {
 				if d := time.Since(began); d > 120*time.Millisecond {
 					t.Errorf("the batch took %v, want at most 120ms", d)
 				}
-				c.ReleaseHeld()
+				c.ApplyHeldProposals()
 			})
 		})
 	}
@@ -154,7 +154,7 @@ func TestBuyerUsage(t *testing.T) {
 	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
 	counted := func(buyer string, want int64) {
 		t.Helper()
-		if got, err := r.BuyerUsage(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
+		if got, err := r.ReadOrResetBuyerUsage(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
 			t.Errorf("the usage of %s is %+v (error %v), want a count of %d", buyer, got, err, want)
 		}
 	}
@@ -163,7 +163,7 @@ func TestBuyerUsage(t *testing.T) {
 		counted(buyer, 0)
 		id := mustReserve(t, r, withBuyer(buyer, singleRequest("a", 1, ""))).Reservation.ID
 		counted(buyer, 1)
-		_, err := r.BuyerUsage(ctx, "a", buyer, true)
+		_, err := r.ReadOrResetBuyerUsage(ctx, "a", buyer, true)
 		if err != nil {
 			t.Error(err)
 		}
@@ -173,7 +173,7 @@ func TestBuyerUsage(t *testing.T) {
 			t.Errorf("a return with the wrong buyer returned %v, want an *Invalid for /buyer_id", err)
 		}
 	}
-	if _, err := r.BuyerUsage(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.ReadOrResetBuyerUsage(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }

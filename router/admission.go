@@ -24,9 +24,9 @@ const (
 type permits struct {
 	inFlight int64 // The number of operations that do not wait for units.
 	waiting  int64 // The number of reservations that may wait for units.
-	// extraLines counts the cart lines after the first of each reservation in inFlight. Each line can need a
+	// extraCartLines counts the cart lines after the first of each reservation in inFlight. Each line can need a
 	// transfer, so a cart costs about as much as one reservation per line.
-	extraLines int64
+	extraCartLines int64
 }
 
 // onePermit is the capacity that a read, or another operation without a proposal, takes.
@@ -41,32 +41,32 @@ func (n *permits) addRequest(wait time.Duration) {
 	}
 }
 
-// addCartLines counts the extra lines of a reservation. Reservations that wait for units have a separate limit.
-func (n *permits) addCartLines(req *api.ReserveBatchItem) {
+// addExtraCartLines counts the extra lines of a reservation. Reservations that wait for units have a separate limit.
+func (n *permits) addExtraCartLines(req *api.ReserveBatchItem) {
 	if req.WaitMS == 0 && len(req.Lines) > 1 {
-		n.extraLines += int64(len(req.Lines) - 1)
+		n.extraCartLines += int64(len(req.Lines) - 1)
 	}
 }
 
 // inFlightCost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the
 // limit, so that an idle router admits the largest valid batch.
 func (r *core) inFlightCost(n permits) int64 {
-	return n.inFlight + min(n.extraLines, r.inFlightLimit/4)
+	return n.inFlight + min(n.extraCartLines, r.inFlightLimit/4)
 }
 
 // acquirePermits admits a request. It returns an *Unavailable if too many requests are in progress or the deadline
 // has passed. After success, the caller must call releasePermits.
 func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) error {
 	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
-		return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
+		return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
 	}
-	if !r.waiting.tryAcquire(n.waiting) {
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, WaitLimitReached: true}
+	if !r.waitLimiter.tryAcquire(n.waiting) {
+		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true, TooManyWaitingRequests: true}
 	}
 	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimit-r.inFlightLimit/int64(prio) {
 		r.inFlight.Add(-r.inFlightCost(n))
-		r.waiting.requests.Add(-n.waiting)
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
+		r.waitLimiter.connectedRequests.Add(-n.waiting)
+		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	}
 	r.metrics.inFlight.Add(float64(n.inFlight))
 	if n.waiting != 0 {
@@ -80,14 +80,14 @@ func (r *core) releasePermits(n permits) {
 	r.inFlight.Add(-r.inFlightCost(n))
 	r.metrics.inFlight.Sub(float64(n.inFlight))
 	if n.waiting != 0 {
-		r.waiting.requests.Add(-n.waiting)
+		r.waitLimiter.connectedRequests.Add(-n.waiting)
 		r.metrics.waiting.Sub(float64(n.waiting))
 	}
 }
 
-// admitBlocking admits an operation that blocks until it has its result. The returned context ends at the
+// admitSyncOperation admits an operation that blocks until it has its result. The returned context ends at the
 // operation's deadline. The caller must call release when the operation is complete.
-func (r *core) admitBlocking(ctx context.Context, prio priority) (bounded context.Context, release func(), err error) {
+func (r *core) admitSyncOperation(ctx context.Context, prio priority) (bounded context.Context, release func(), err error) {
 	if err := r.acquirePermits(ctx, prio, onePermit); err != nil {
 		return nil, nil, err
 	}

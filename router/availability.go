@@ -41,7 +41,7 @@ func (r *stockOps) availabilityFromShards(
 	if strong {
 		return r.strongAvailability(ctx, sku)
 	}
-	asOf := r.now()
+	asOf := r.logTime()
 	cut, ok := r.cutReads.read(ctx, sku)
 	if !ok {
 		return api.Availability{}, r.readTimeoutError()
@@ -49,7 +49,7 @@ func (r *stockOps) availabilityFromShards(
 	if err := r.requireAllShards(cut); err != nil {
 		return api.Availability{}, err
 	}
-	cut.Waiting = nil // Only a strong read takes waiting requests into account.
+	cut.WaitQueueLengths = nil // Only a strong read takes waiting requests into account.
 	a, err := r.computeAvailability(sku, 1, cut, asOf)
 	if err == nil {
 		err = r.fillBundleAvailability(ctx, bundleList{}.appendIfBundle(cut.Cut, &a), false)
@@ -61,15 +61,15 @@ func (r *stockOps) availabilityFromShards(
 func (r *stockOps) Availabilities(
 	ctx context.Context, skus []allocator.SKU,
 ) (known []api.Availability, unknown []string, err error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityRead)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityRead)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer release()
 	known, unknown = make([]api.Availability, 0, len(skus)), []string{}
 	var bundles bundleList // The entries point into known, whose capacity prevents a reallocation.
-	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.CutResult, asOf time.Time) {
-		cut.Waiting = nil // Only a strong read takes waiting requests into account.
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.SKUReadResult, asOf time.Time) {
+		cut.WaitQueueLengths = nil // Only a strong read takes waiting requests into account.
 		a, err := r.computeAvailability(sku, 1, cut, asOf)
 		if err != nil {
 			unknown = append(unknown, string(sku))
@@ -90,15 +90,15 @@ func (r *stockOps) Availabilities(
 // AvailableUnits returns the available units of each listed SKU, even if its sale is paused or closed. The result
 // omits deleted SKUs.
 func (r *stockOps) AvailableUnits(ctx context.Context, skus []allocator.SKU) (map[allocator.SKU]int64, error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	available, bundles := make(map[allocator.SKU]int64, len(skus)), bundleList(nil)
-	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.CutResult, _ time.Time) {
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
 		if cut.HasBucket() {
-			available[sku] = int64(availableWithoutDuplicates(cut.Cut))
+			available[sku] = int64(availableWithoutDoubleCounting(cut.Cut))
 		}
 		bundles = bundles.appendIfBundle(cut.Cut, &api.Availability{SKU: string(sku), Status: api.SaleOn})
 	})
@@ -114,18 +114,18 @@ func (r *stockOps) AvailableUnits(ctx context.Context, skus []allocator.SKU) (ma
 // readTimeoutError returns the error for a read that timed out. The error names a shard with an outage, if there is
 // one.
 func (r *stockOps) readTimeoutError() error {
-	for shard := range allocator.ShardID(r.activeShards()) {
+	for shard := range allocator.ShardID(r.activeShardCount()) {
 		if reason, since := r.dispatcher.Directory().Outage(shard); !since.IsZero() {
 			return shardUnavailable(shard, reason, since)
 		}
 	}
-	return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
+	return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
 }
 
 // strongAvailability reads the availability of a SKU linearizably. The result includes each shard's figures as
 // evidence, unless the SKU is a bundle.
 func (r *stockOps) strongAvailability(ctx context.Context, sku allocator.SKU) (api.Availability, error) {
-	asOf := r.now()
+	asOf := r.logTime()
 	cut, err := r.readExactCut(ctx, sku, true)
 	if err != nil {
 		return api.Availability{}, err
@@ -137,7 +137,7 @@ func (r *stockOps) strongAvailability(ctx context.Context, sku allocator.SKU) (a
 	for i := range cut.Cut {
 		b := &cut.Cut[i]
 		shard := api.AvailabilityShard{
-			Shard: int(b.Shard), Applied: b.AppliedCommands, Available: int64(b.Available), Waiting: cut.Waiting[i],
+			Shard: int(b.Shard), Applied: b.AppliedCommands, Available: int64(b.Available), Waiting: cut.WaitQueueLengths[i],
 		}
 		for _, f := range b.Flows { // Add the units that the shard has sent and that have not arrived.
 			shard.InTransit += int64(cut.FlowInTransit(b.Shard, f))
@@ -151,10 +151,10 @@ func (r *stockOps) strongAvailability(ctx context.Context, sku allocator.SKU) (a
 // are missing or stale, or if the SKU is unknown or a bundle.
 func (r *stockOps) availabilityFromLevels(sku allocator.SKU) (a api.Availability, ok bool) {
 	cut, asOf, ok := r.levels.Cut(sku)
-	if !ok || time.Since(asOf) > levels.MaxAge {
+	if !ok || time.Since(asOf) > levels.MaxAgeToReject {
 		return a, false
 	}
-	a, err := r.computeAvailability(sku, 1, shardrpc.CutResult{Cut: cut}, r.now().Add(-time.Since(asOf)))
+	a, err := r.computeAvailability(sku, 1, shardrpc.SKUReadResult{Cut: cut}, r.logTime().Add(-time.Since(asOf)))
 	return a, err == nil && len(bundleList{}.appendIfBundle(cut, &a)) == 0
 }
 
@@ -162,18 +162,18 @@ func (r *stockOps) availabilityFromLevels(sku allocator.SKU) (a api.Availability
 // for an ordinary read, or the quantity that one bundle needs of a component. It returns a *Rejection if the SKU
 // does not exist.
 func (r *stockOps) computeAvailability(
-	sku allocator.SKU, units allocator.Quantity, cut shardrpc.CutResult, asOf time.Time,
+	sku allocator.SKU, units allocator.Quantity, cut shardrpc.SKUReadResult, asOf time.Time,
 ) (api.Availability, error) {
 	s, err := stockOf(sku, cut, asOf)
 	if err != nil {
 		return api.Availability{}, err
 	}
-	now, p := allocator.Millis(r.now().UnixMilli()), &s.Anchor.Policy
+	now, p := allocator.Millis(r.logTime().UnixMilli()), &s.Anchor.Policy
 	a := api.Availability{
 		SKU:       string(sku),
 		Status:    saleStatus(p, now),
 		SoldOut:   s.isSoldOutFor(units),
-		MayReturn: s.SellableUnits() < units && s.SellableUnits()+s.Reserved() >= units,
+		MayReturn: s.AvailableOrInTransit() < units && s.AvailableOrInTransit()+s.Reserved() >= units,
 		EndsAt:    api.Time(p.SaleEnds),
 		AsOf:      api.TimeOf(asOf),
 	}
@@ -183,16 +183,16 @@ func (r *stockOps) computeAvailability(
 	if p.SaleStarts > now {
 		a.OpensAt = api.Time(p.SaleStarts)
 	}
-	if p.ExpectedAt > now {
-		a.ExpectedAt = api.Time(p.ExpectedAt)
+	if p.RestockExpectedAt > now {
+		a.ExpectedAt = api.Time(p.RestockExpectedAt)
 	}
 	switch {
 	case a.Status != api.SaleOn, p.IsBundle:
 	case a.SoldOut:
 		a.Status = api.SaleSoldOut
 	default:
-		a.Available = int64(availableWithoutDuplicates(s.Cut) / units)
-		a.InStock = min(a.Available, int64(max(0, s.SellableUnits()-unitsCountedTwice(s.Cut)-s.Anchor.NotInStock)/units))
+		a.Available = int64(availableWithoutDoubleCounting(s.Cut) / units)
+		a.InStock = min(a.Available, int64(max(0, s.AvailableOrInTransit()-unitsCountedTwice(s.Cut)-s.Anchor.NotInWarehouse)/units))
 	}
 	return a, nil
 }

@@ -35,15 +35,15 @@ func TestSoldOutIsProven(t *testing.T) {
 	}
 	a := check("stocked", 3, false)
 	for i, s := range a.Shards {
-		if s.Shard != i || s.Applied != c.States[i].Bucket("a").AppliedCommands || (s.Available == 3) != (s.Shard == int(anchor)) {
+		if s.Shard != i || s.Applied != c.Ledgers[i].FullBucketReport("a").AppliedCommands || (s.Available == 3) != (s.Shard == int(anchor)) {
 			t.Errorf("shard %d reports %+v, want its applied count, and 3 units only on the anchor shard", i, s)
 		}
 	}
 	mustReserve(t, r, singleRequest("a", 2, "k"))
 	c.Mu.Lock()
 	home := allocator.ShardID(0)
-	for i, s := range c.States {
-		if s.Bucket("a").Available > 0 {
+	for i, s := range c.Ledgers {
+		if s.FullBucketReport("a").Available > 0 {
 			home = allocator.ShardID(i)
 		}
 	}
@@ -58,11 +58,11 @@ func TestSoldOutIsProven(t *testing.T) {
 	c.DeliverAll()
 	c.Mu.Unlock()
 	mustReserve(t, r, singleRequest("a", 1, "l"))
-	c.Waiting = map[allocator.ShardID]int{other: 2}
+	c.WaitingRequestsByShard = map[allocator.ShardID]int{other: 2}
 	if a = check("requests are waiting", 0, false); a.Shards[other].Waiting != 2 || a.Shards[anchor].Waiting != 0 {
 		t.Errorf("the shards report %+v, want 2 waiting requests on shard %d", a.Shards, other)
 	}
-	c.Waiting = nil
+	c.WaitingRequestsByShard = nil
 	check("sold out", 0, true)
 	if a, err := r.Availability(ctx, "a", false); err != nil || !a.SoldOut || a.Shards != nil {
 		t.Errorf("a stale read returned %+v, %v, want sold out without the shards' figures", a, err)
@@ -88,7 +88,7 @@ func TestAvailabilityFromLevels(t *testing.T) {
 		if (c.BucketReads > before) != readsShards {
 			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.BucketReads > before, readsShards)
 		}
-		if old := r.now().Sub(a.AsOf.Time()); !readsShards && (old < age || old > age+10*time.Second) {
+		if old := r.logTime().Sub(a.AsOf.Time()); !readsShards && (old < age || old > age+10*time.Second) {
 			t.Errorf("the result is %v old, want the age of the levels, %v", old, age)
 		}
 	}
@@ -96,7 +96,7 @@ func TestAvailabilityFromLevels(t *testing.T) {
 	known.RecordUse("a")
 	known.RecordUse("nowhere")
 	check(20*time.Millisecond, false)
-	check(levels.MaxAge+time.Second, true)
+	check(levels.MaxAgeToReject+time.Second, true)
 	if _, err := r.Availability(t.Context(), "nowhere", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("reading an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
@@ -109,7 +109,7 @@ func TestSaleWindowUsesLogTime(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 3, func(p *api.PatchSKURequest) {
-			p.SaleStartsAt, p.SaleEndsAt = api.Time(c.Now)-60_000, api.Time(c.Now)+60_000
+			p.SaleStartsAt, p.SaleEndsAt = api.Time(c.LogTime)-60_000, api.Time(c.LogTime)+60_000
 		})
 		if a, err := r.Availability(t.Context(), "a", false); err != nil || a.Status != api.SaleOn {
 			t.Errorf("Availability returned %+v, %v, want the status on sale", a, err)
@@ -122,8 +122,8 @@ func TestSaleWindowUsesLogTime(t *testing.T) {
 func TestSaleStatus(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	known := newFakeLevels(c)
-	now := api.Time(c.Now)
-	clock := func(r *Router) { r.now = func() time.Time { return time.UnixMilli(int64(now)) } }
+	now := api.Time(c.LogTime)
+	clock := func(r *Router) { r.logTime = func() time.Time { return time.UnixMilli(int64(now)) } }
 	r := c.router(t, clock)
 	mustCreateSKU(t, r, "open", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt, p.SaleEndsAt = now, now+1 })
 	mustCreateSKU(t, r, "later", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt, p.SaleEndsAt = now+1, now+2 })
@@ -142,7 +142,7 @@ func TestSaleStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.Waiting = map[allocator.ShardID]int{1: 1} // Only a strong read depends on waiting requests.
+	c.WaitingRequestsByShard = map[allocator.ShardID]int{1: 1} // Only a strong read depends on waiting requests.
 	for sku, want := range map[string]api.Availability{
 		"open":   {Status: api.SaleOn, Available: 3, InStock: 3, EndsAt: now + 1},
 		"later":  {Status: api.SaleNotOpen, OpensAt: now + 1, EndsAt: now + 2},

@@ -15,7 +15,7 @@ func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBat
 	var needed permits
 	for i := range reqs {
 		needed.addRequest(time.Duration(reqs[i].WaitMS) * time.Millisecond)
-		needed.addCartLines(&reqs[i])
+		needed.addExtraCartLines(&reqs[i])
 	}
 	return r.runBatch(ctx, priorityReservation, needed, func(i int) (*proposal, error) {
 		return r.reserveProposal(&reqs[i])

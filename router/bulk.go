@@ -12,12 +12,12 @@ import (
 
 // BulkJob returns the entries of a bulk job, starting at the given index.
 func (r *skuOps) BulkJob(ctx context.Context, id string, from int) (allocator.BulkJobPage, error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return allocator.BulkJobPage{}, err
 	}
 	defer release()
-	page, err := r.dispatcher.ReadBulkJob(ctx, shardrpc.BulkJobRequest{Job: r.hasher.sum(domainBulkJob, id), From: from})
+	page, err := r.dispatcher.ReadBulkJob(ctx, shardrpc.BulkJobRequest{Job: r.hasher.sum(domainBulkJob, id), FirstEntry: from})
 	return page, asUnavailable(err)
 }
 
@@ -34,24 +34,24 @@ func (r *skuOps) AppendBulkEntry(ctx context.Context, id string, index int, entr
 // version that its anchor has reported.
 func (r *skuOps) SetPausedByJob(
 	ctx context.Context, anchor *allocator.BucketReport, paused bool, job string,
-) (SKUChange, error) {
+) (SKUChangeResult, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{
 		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job),
 	})
 }
 
-// PausedByJob reports whether the last pause or resume of a SKU came from the given bulk job.
-func (r *skuOps) PausedByJob(anchor *allocator.BucketReport, job string) bool {
-	return anchor.LastPause.Job == r.jobFingerprint(job)
+// PauseLastSetByJob reports whether the last pause or resume of a SKU came from the given bulk job.
+func (r *skuOps) PauseLastSetByJob(anchor *allocator.BucketReport, job string) bool {
+	return anchor.LastPauseOrResume.Job == r.jobFingerprint(job)
 }
 
 // jobFingerprint returns the value of SetPaused.Job for a bulk job.
 func (r *skuOps) jobFingerprint(job string) uint64 {
-	return uint64(r.hasher.fingerprint(newBody(domainBulkJob).text(job)))
+	return uint64(r.hasher.fingerprint(newCanonicalBody(domainBulkJob).text(job)))
 }
 
-// sealableKeyDomains are the domains of the idempotency keys that SealKey supports.
-var sealableKeyDomains = map[allocator.Kind]hashDomain{
+// sealableKeyDomainByKind are the domains of the idempotency keys that SealKey supports.
+var sealableKeyDomainByKind = map[allocator.Kind]hashDomain{
 	allocator.KindRestock: domainRestock,
 	allocator.KindAdjust:  domainAdjust,
 	allocator.KindPutSKU:  domainPut,
@@ -62,12 +62,12 @@ var sealableKeyDomains = map[allocator.Kind]hashDomain{
 // never will be. It is rejected with CodeKeyExpired if the outcome is no longer known.
 func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
 	command := &allocator.SealKey{
-		Key:   r.hasher.commandKey(sealableKeyDomains[kind], sku, key),
-		SKU:   allocator.SKU(sku),
-		Since: allocator.Millis(since),
+		Key:         r.hasher.commandKey(sealableKeyDomainByKind[kind], sku, key),
+		SKU:         allocator.SKU(sku),
+		FirstSentAt: allocator.Millis(since),
 	}
-	result, err := r.propose(ctx, allocator.AnchorShard(command.SKU, r.anchorShards), command)
-	return api.Time(result.Through), err
+	result, err := r.propose(ctx, allocator.AnchorShard(command.SKU, r.anchorShardCount), command)
+	return api.Time(result.SeqPartsOrTime), err
 }
 
 // UndoMovement is Adjust for a request that reverts the stock movement at req.HappenedAt. since is the time of the
@@ -75,17 +75,18 @@ func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Ki
 // and with CodeKeyExpired if the key of the first attempt may have been purged.
 func (r *skuOps) UndoMovement(
 	ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time,
-) (SKUChange, error) {
+) (SKUChangeResult, error) {
 	command := r.adjustCommand(sku, key, req)
-	command.UndoSince = allocator.Millis(since)
+	command.FirstUndoAttemptAt = allocator.Millis(since)
 	result, err := r.proposeAtAnchor(ctx, sku, command)
 	if err == nil && req.Delta > 0 {
-		waitForLevelsToExpire(ctx)
+		waitForCachedLevelsToExpire(ctx)
 	}
 	return result, err
 }
 
-// AwaitPolicy waits until all shards use the policy that a SKU's anchor has reported, and names those that do not yet.
-func (r *skuOps) AwaitPolicy(ctx context.Context, anchor *allocator.BucketReport) api.Effect {
+// AwaitPolicyPropagation waits until all shards use the policy that a SKU's anchor has reported, and names those that
+// do not yet.
+func (r *skuOps) AwaitPolicyPropagation(ctx context.Context, anchor *allocator.BucketReport) api.Effect {
 	return r.awaitPolicyVersion(ctx, anchor.SKU, anchor.Policy.Version)
 }

@@ -60,7 +60,7 @@ func SettingsAsPatch(anchor *allocator.BucketReport) api.PatchSKURequest {
 func (r *core) checkComponents(ctx context.Context, components []api.Component) error {
 	for i, c := range components {
 		sku := allocator.SKU(c.SKU)
-		anchor, err := r.dispatcher.ReadBucket(ctx, allocator.AnchorShard(sku, r.anchorShards), sku, true)
+		anchor, err := r.dispatcher.ReadBucket(ctx, allocator.AnchorShard(sku, r.anchorShardCount), sku, true)
 		switch {
 		case err != nil:
 			return asUnavailable(err)
@@ -80,7 +80,7 @@ func (r *core) checkNotComponent(ctx context.Context, sku allocator.SKU) error {
 		return err
 	}
 	var bundleSKU allocator.SKU
-	err = r.forEachCut(ctx, bundles, func(bundle allocator.SKU, cut shardrpc.CutResult, _ time.Time) {
+	err = r.forEachCut(ctx, bundles, func(bundle allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
 		for i := range cut.Cut {
 			components, _ := ComponentsAndMetadata(&cut.Cut[i]) // Only the anchor shard's report has components.
 			if slices.ContainsFunc(components, func(c api.Component) bool { return c.SKU == string(sku) }) {
@@ -96,8 +96,8 @@ func (r *core) checkNotComponent(ctx context.Context, sku allocator.SKU) error {
 
 // listBundles returns the names of all bundles in the cluster.
 func (r *core) listBundles(ctx context.Context) (all []allocator.SKU, err error) {
-	for anchor := range allocator.ShardID(r.anchorShards) {
-		request := shardrpc.ListSKUsRequest{Shard: anchor, OnlyBundles: true, Limit: shardrpc.MaxSKUsPerRequest}
+	for anchor := range allocator.ShardID(r.anchorShardCount) {
+		request := shardrpc.ListSKUsRequest{Shard: anchor, OnlyBundles: true, Limit: shardrpc.MaxSKUsPerListOrLookup}
 		for more := true; more; {
 			a, err := r.dispatcher.ListSKUs(ctx, request)
 			rows := a.SKUs
@@ -137,25 +137,25 @@ func (b bundleList) appendIfBundle(cut allocator.Cut, result *api.Availability) 
 	return b
 }
 
-// componentCheckKey is the context key of the function that WithComponentCheck stores.
-type componentCheckKey struct{}
+// componentAccessCheckKey is the context key of the function that WithComponentAccessCheck stores.
+type componentAccessCheckKey struct{}
 
-// WithComponentCheck returns a context whose requests may reserve a bundle only if check returns nil for each
+// WithComponentAccessCheck returns a context whose requests may reserve a bundle only if check returns nil for each
 // component.
-func WithComponentCheck(ctx context.Context, check func(sku string) error) context.Context {
-	return context.WithValue(ctx, componentCheckKey{}, check)
+func WithComponentAccessCheck(ctx context.Context, check func(sku string) error) context.Context {
+	return context.WithValue(ctx, componentAccessCheckKey{}, check)
 }
 
 // fillBundleAvailability reads the components of the bundles, and limits each bundle's availability to what its
 // components allow.
 func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleList, strong bool) (err error) {
-	parts := make(map[allocator.SKU]shardrpc.CutResult)
+	parts := make(map[allocator.SKU]shardrpc.SKUReadResult)
 	for _, b := range bundles {
 		for _, c := range b.components {
-			parts[allocator.SKU(c.SKU)] = shardrpc.CutResult{}
+			parts[allocator.SKU(c.SKU)] = shardrpc.SKUReadResult{}
 		}
 	}
-	asOf := r.now()
+	asOf := r.logTime()
 	if strong {
 		for sku := range parts {
 			parts[sku], err = r.readExactCut(ctx, sku, true)
@@ -165,8 +165,8 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		}
 	} else {
 		skus := slices.Collect(maps.Keys(parts))
-		err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.CutResult, _ time.Time) {
-			cut.Waiting = nil
+		err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
+			cut.WaitQueueLengths = nil
 			parts[sku] = cut
 		})
 		if err != nil {
@@ -183,7 +183,7 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		b.result.MayReturn = true
 		for _, c := range b.components {
 			sku := allocator.SKU(c.SKU)
-			b.maxBundles = min(b.maxBundles, int64(availableWithoutDuplicates(parts[sku].Cut))/c.Quantity)
+			b.maxBundles = min(b.maxBundles, int64(availableWithoutDoubleCounting(parts[sku].Cut))/c.Quantity)
 			part, err := r.computeAvailability(sku, allocator.Quantity(c.Quantity), parts[sku], asOf)
 			if err != nil { // The component was deleted in the meantime.
 				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}
@@ -195,13 +195,13 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 	return nil
 }
 
-// statusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.
-var statusPrecedence = []api.SaleStatus{api.SalePaused, api.SaleNotOpen, api.SaleEnded, api.SaleSoldOut, api.SaleOn}
+// saleStatusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.
+var saleStatusPrecedence = []api.SaleStatus{api.SalePaused, api.SaleNotOpen, api.SaleEnded, api.SaleSoldOut, api.SaleOn}
 
 // limitByComponent restricts the availability of a bundle by the availability of one component.
 func limitByComponent(a, part *api.Availability) {
-	first := min(slices.Index(statusPrecedence, a.Status), slices.Index(statusPrecedence, part.Status))
-	a.Status = statusPrecedence[first]
+	first := min(slices.Index(saleStatusPrecedence, a.Status), slices.Index(saleStatusPrecedence, part.Status))
+	a.Status = saleStatusPrecedence[first]
 	a.Available = min(a.Available, part.Available)
 	if a.Status != api.SaleOn {
 		a.Available = 0

@@ -127,7 +127,7 @@ func TestBundleRules(t *testing.T) {
 func TestPurchaseTokenCoversFirstCandidate(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.routerWithNewestFormat(t)
-	r.now = func() time.Time { return time.UnixMilli(int64(c.Now)) }
+	r.logTime = func() time.Time { return time.UnixMilli(int64(c.LogTime)) }
 	mustCreateSKU(t, r, "plain", 1)
 	mustCreateSKU(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.RequireToken = true })
 	mustCreateSKU(t, r, "box", 9)

@@ -23,8 +23,8 @@ type candidate struct {
 	plannedUnits int64 // The units that the current plan takes.
 }
 
-// knownStock holds the upper bounds that rejections have revealed for a SKU.
-type knownStock struct {
+// stockBounds holds the upper bounds that rejections have revealed for a SKU.
+type stockBounds struct {
 	maxInStock        int64              // The most units that the cart can get without a backorder.
 	maxWithBackorders int64              // The most units that the cart can get, including backorders.
 	available         allocator.Quantity // The available units that the last rejection reported.
@@ -39,7 +39,7 @@ func newCartLine(l api.Line) cartLine {
 	for _, sku := range skus {
 		line.candidates = append(line.candidates, candidate{sku: sku})
 	}
-	line.takeOnly(0, l.Quantity)
+	line.planOnlyCandidate(0, l.Quantity)
 	return line
 }
 
@@ -49,26 +49,26 @@ func (line *cartLine) isFlexible() bool { return len(line.candidates) > 1 || lin
 // minUnits returns the smallest quantity that the line accepts.
 func (line *cartLine) minUnits() int64 { return cmp.Or(line.AtLeast, line.Quantity) }
 
-// takeOnly plans to take the given units from candidate i, and none from the others.
-func (line *cartLine) takeOnly(i int, units int64) {
+// planOnlyCandidate plans to take the given units from candidate i, and none from the others.
+func (line *cartLine) planOnlyCandidate(i int, units int64) {
 	for j := range line.candidates {
 		line.candidates[j].plannedUnits = 0
 	}
 	line.candidates[i].plannedUnits = units
 }
 
-// requiredSKUs returns the SKUs that can cause the rejection of a candidate: the SKU itself, and its components if
+// skuAndComponents returns the SKUs that can cause the rejection of a candidate: the SKU itself, and its components if
 // it is a bundle.
-func (c *cartSearch) requiredSKUs(sku string) []api.Component {
+func (c *cartSearch) skuAndComponents(sku string) []api.Component {
 	return append([]api.Component{{SKU: sku, Quantity: 1}}, c.components[sku]...)
 }
 
-// requestedUnits returns the total units of a SKU in the current plan, including those in bundles.
-func (c *cartSearch) requestedUnits(sku string) (units int64) {
+// totalPlannedUnits returns the total units of a SKU in the current plan, including those in bundles.
+func (c *cartSearch) totalPlannedUnits(sku string) (units int64) {
 	for i := range c.cartLines {
 		for _, option := range c.cartLines[i].candidates {
 			if option.plannedUnits > 0 {
-				units += option.plannedUnits * c.unitsPerItem(option.sku, sku)
+				units += option.plannedUnits * c.unitsOfSKUPerCandidate(option.sku, sku)
 			}
 		}
 	}
@@ -79,14 +79,14 @@ func (c *cartSearch) requestedUnits(sku string) (units int64) {
 // hold yet, so the bound is derived from the number of missing units and not from the available ones.
 func (c *cartSearch) recordRejection(rejection *Rejection) {
 	sku := string(rejection.SKU)
-	requested := c.requestedUnits(sku)
-	s, known := c.stockBySKU[sku]
+	requested := c.totalPlannedUnits(sku)
+	s, known := c.boundsBySKU[sku]
 	if !known {
 		s.maxInStock, s.maxWithBackorders = math.MaxInt64, math.MaxInt64
 	}
 	limit := requested - max(1, int64(rejection.Requested-rejection.Available))
 	switch rejection.Code {
-	case allocator.CodeNotInStock:
+	case allocator.CodeWouldBackorder:
 		s.maxInStock = limit
 	case allocator.CodeInsufficientStock:
 		s.maxWithBackorders = limit
@@ -96,37 +96,37 @@ func (c *cartSearch) recordRejection(rejection *Rejection) {
 		i := slices.IndexFunc(rejection.Reservation.Lines, func(l allocator.Line) bool {
 			return l.SKU == rejection.SKU
 		})
-		if i >= 0 && c.isChange {
+		if i >= 0 && c.isReservationChange {
 			s.maxWithBackorders = min(requested-1, int64(rejection.Reservation.Lines[i].Quantity))
 		}
 	}
 	s.maxInStock, s.available = min(s.maxInStock, s.maxWithBackorders), rejection.Available
-	c.stockBySKU[sku] = s
+	c.boundsBySKU[sku] = s
 }
 
 // obtainableUnits returns how many more units of a candidate the cart may be able to get, up to limit. It counts
 // backordered units only if backorder is true.
 func (c *cartSearch) obtainableUnits(option *candidate, limit int64, backorder bool) int64 {
-	for _, need := range c.requiredSKUs(option.sku) {
-		if s, known := c.stockBySKU[need.SKU]; known {
+	for _, need := range c.skuAndComponents(option.sku) {
+		if s, known := c.boundsBySKU[need.SKU]; known {
 			if backorder {
 				s.maxInStock = s.maxWithBackorders
 			}
-			limit = min(limit, max(0, s.maxInStock-c.requestedUnits(need.SKU))/need.Quantity)
+			limit = min(limit, max(0, s.maxInStock-c.totalPlannedUnits(need.SKU))/need.Quantity)
 		}
 	}
 	return limit
 }
 
-// fillLine plans up to wanted units for a line, and returns the number planned. It prefers the first candidate that
+// planLine plans up to wanted units for a line, and returns the number planned. It prefers the first candidate that
 // has all units in stock. Otherwise, a split line takes the stock of all candidates and then their backorders. Any
 // other line takes the candidate that can supply the most units.
-func (c *cartSearch) fillLine(line *cartLine, wanted int64) (got int64) {
-	line.takeOnly(0, 0)
+func (c *cartSearch) planLine(line *cartLine, wanted int64) (got int64) {
+	line.planOnlyCandidate(0, 0)
 	best := 0
 	for i := range line.candidates {
 		if c.obtainableUnits(&line.candidates[i], wanted, false) == wanted {
-			line.takeOnly(i, wanted)
+			line.planOnlyCandidate(i, wanted)
 			return wanted
 		}
 		if units := c.obtainableUnits(&line.candidates[i], wanted, true); units > got {
@@ -134,7 +134,7 @@ func (c *cartSearch) fillLine(line *cartLine, wanted int64) (got int64) {
 		}
 	}
 	if !line.Split {
-		line.takeOnly(best, got)
+		line.planOnlyCandidate(best, got)
 		return got
 	}
 	got = 0
@@ -155,15 +155,15 @@ func (c *cartSearch) fillLine(line *cartLine, wanted int64) (got int64) {
 // merely out of stock, or else with its last candidate.
 func (c *cartSearch) planCart() (unfilled *cartLine) {
 	for i := range c.cartLines {
-		c.cartLines[i].takeOnly(0, 0)
+		c.cartLines[i].planOnlyCandidate(0, 0)
 	}
 	var toTopUp []*cartLine
 	for _, flexible := range [...]bool{false, true} {
 		for i := range c.cartLines {
 			switch line := &c.cartLines[i]; {
 			case line.isFlexible() != flexible:
-			case c.fillLine(line, line.minUnits()) < line.minUnits():
-				line.takeOnly(append(c.outOfStockCandidates(line), len(line.candidates)-1)[0], line.minUnits())
+			case c.planLine(line, line.minUnits()) < line.minUnits():
+				line.planOnlyCandidate(append(c.outOfStockCandidates(line), len(line.candidates)-1)[0], line.minUnits())
 				unfilled = cmp.Or(unfilled, line)
 			case line.AtLeast != 0:
 				toTopUp = append(toTopUp, line)
@@ -171,17 +171,17 @@ func (c *cartSearch) planCart() (unfilled *cartLine) {
 		}
 	}
 	for _, line := range toTopUp {
-		c.fillLine(line, line.Quantity)
+		c.planLine(line, line.Quantity)
 	}
 	return unfilled
 }
 
-// candidateStock combines the rejections of a candidate and its components. It returns false if none of them was
+// candidateBounds combines the rejections of a candidate and its components. It returns false if none of them was
 // rejected as unavailable.
-func (c *cartSearch) candidateStock(option candidate) (total knownStock, rejected bool) {
+func (c *cartSearch) candidateBounds(option candidate) (total stockBounds, rejected bool) {
 	total.available = math.MaxInt64
-	for _, need := range c.requiredSKUs(option.sku) {
-		if s, known := c.stockBySKU[need.SKU]; known && s.maxWithBackorders != math.MaxInt64 {
+	for _, need := range c.skuAndComponents(option.sku) {
+		if s, known := c.boundsBySKU[need.SKU]; known && s.maxWithBackorders != math.MaxInt64 {
 			total.available = min(total.available, s.available/allocator.Quantity(need.Quantity))
 			total.notForSale = total.notForSale || s.notForSale
 			rejected = true
@@ -194,7 +194,7 @@ func (c *cartSearch) candidateStock(option candidate) (total knownStock, rejecte
 // insufficient stock.
 func (c *cartSearch) outOfStockCandidates(line *cartLine) (indexes []int) {
 	for i, option := range line.candidates {
-		if s, rejected := c.candidateStock(option); rejected && !s.notForSale {
+		if s, rejected := c.candidateBounds(option); rejected && !s.notForSale {
 			indexes = append(indexes, i)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// retryCart sends the next attempt for a cart with flexible lines or bundles, after the shard has rejected the
+// tryNextCartPlan sends the next attempt for a cart with flexible lines or bundles, after the shard has rejected the
 // previous one. It returns false if resp is the final response to the request.
-func (p *proposal) retryCart(resp shardrpc.Response) bool {
+func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 	isBundle := allocator.ResultCode(resp.Result) == allocator.CodeSKUHasComponents
 	if p.search == nil && !isBundle {
 		return false
@@ -65,7 +65,7 @@ func (p *proposal) startCartSearch(command allocator.Command) bool {
 		return false
 	}
 	p.search = newCartSearch()
-	p.search.waitUntil = p.WaitUntil
+	p.search.waitUntil = p.WaitQueueDeadline
 	for _, l := range lines {
 		line := newCartLine(api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
 		p.search.cartLines = append(p.search.cartLines, line)
@@ -78,7 +78,7 @@ func (p *proposal) startCartSearch(command allocator.Command) bool {
 func (p *proposal) expandBundle(sku string, command allocator.Command) {
 	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
 	defer cancel()
-	anchorShard := allocator.AnchorShard(allocator.SKU(sku), p.router.anchorShards)
+	anchorShard := allocator.AnchorShard(allocator.SKU(sku), p.router.anchorShardCount)
 	anchor, err := p.router.dispatcher.ReadBucket(ctx, anchorShard, allocator.SKU(sku), false)
 	components, _ := ComponentsAndMetadata(&anchor)
 	switch {
@@ -118,7 +118,7 @@ func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, 
 		next := *cmd
 		next.Lines = lines
 		next.HasAlternatives = true
-		next.InStockMask = p.search.inStockMask(lines)
+		next.NoBackorderMask = p.search.inStockMask(lines)
 		// A purchase token is valid only for the first candidate SKU and its components.
 		isUsed := func(option candidate) bool { return option.plannedUnits > 0 }
 		next.HasPurchaseToken = next.HasPurchaseToken && !slices.ContainsFunc(p.search.cartLines[0].candidates[1:], isUsed)
@@ -129,20 +129,20 @@ func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, 
 	case *allocator.Change:
 		cmd.Lines = lines
 		cmd.HasAlternatives = !p.search.sentFinalAttempt
-		cmd.InStockMask = p.search.inStockMask(lines)
+		cmd.NoBackorderMask = p.search.inStockMask(lines)
 	case *allocator.Exchange:
 		cmd.Lines = lines
 		cmd.HasAlternatives = !p.search.sentFinalAttempt
-		cmd.InStockMask = p.search.inStockMask(lines)
-		err = cmp.Or(err, checkExchange(cmd))
+		cmd.NoBackorderMask = p.search.inStockMask(lines)
+		err = cmp.Or(err, checkExchangeSKUsDiffer(cmd))
 	}
 	return &shardrpc.Proposal{
-		Shard:     p.Shard,
-		Command:   encodeCommand(command),
-		Deadline:  p.Deadline,
-		Unkeyed:   p.Unkeyed,
-		Abandoned: p.Abandoned,
-		Done:      p.Done,
-		Span:      p.Span,
+		Shard:              p.Shard,
+		Command:            encodeCommand(command),
+		Deadline:           p.Deadline,
+		UnkeyedReservation: p.UnkeyedReservation,
+		Abandoned:          p.Abandoned,
+		Done:               p.Done,
+		Span:               p.Span,
 	}, err
 }

@@ -23,21 +23,21 @@ import (
 // cart_plan.go chooses the best cart, and cart_retry.go sends the attempts. If a line cannot be filled, the request
 // can wait for all of the line's SKUs at once (see cart_wait.go).
 type cartSearch struct {
-	cartLines  []cartLine
-	components map[string][]api.Component // The components of each SKU that has turned out to be a bundle.
-	stockBySKU map[string]knownStock      // The bounds for each SKU that was rejected.
+	cartLines   []cartLine
+	components  map[string][]api.Component // The components of each SKU that has turned out to be a bundle.
+	boundsBySKU map[string]stockBounds     // The bounds for each SKU that was rejected.
 	// The end of the wait for units. It is zero if the request may not wait, or has waited already.
 	waitUntil time.Time
 
 	supportsInStockMask bool // The cluster's format supports lines that must not be backordered.
 	// The cart belongs to a change, so it includes units that are already reserved.
-	isChange bool
+	isReservationChange bool
 	// The last attempt of a change or exchange was sent, as a cart without alternatives.
 	sentFinalAttempt bool
 }
 
 func newCartSearch() *cartSearch {
-	return &cartSearch{components: make(map[string][]api.Component), stockBySKU: make(map[string]knownStock)}
+	return &cartSearch{components: make(map[string][]api.Component), boundsBySKU: make(map[string]stockBounds)}
 }
 
 // cartSearchFor returns the search for a cart. It returns nil if no line is flexible, and an *Invalid if a SKU
@@ -96,9 +96,11 @@ func (c *cartSearch) inStockMask(lines []allocator.Line) (bits uint32) {
 			break
 		}
 		sku := string(l.SKU)
-		s, known := c.stockBySKU[sku]
+		s, known := c.boundsBySKU[sku]
 		mayBeInStock := !known || int64(l.Quantity) <= s.maxInStock
-		takesSKU := func(option candidate) bool { return option.plannedUnits > 0 && c.unitsPerItem(option.sku, sku) > 0 }
+		takesSKU := func(option candidate) bool {
+			return option.plannedUnits > 0 && c.unitsOfSKUPerCandidate(option.sku, sku) > 0
+		}
 		hasAlternatives := func(line cartLine) bool {
 			return len(line.candidates) > 1 && slices.ContainsFunc(line.candidates, takesSKU)
 		}
@@ -109,9 +111,9 @@ func (c *cartSearch) inStockMask(lines []allocator.Line) (bits uint32) {
 	return bits
 }
 
-// unitsPerItem returns how many units of sku are needed for one unit of item. That is the component's quantity if
-// item is a bundle that contains sku, 1 if both are the same SKU, and 0 otherwise.
-func (c *cartSearch) unitsPerItem(item, sku string) int64 {
+// unitsOfSKUPerCandidate returns how many units of sku are needed for one unit of item. That is the component's
+// quantity if item is a bundle that contains sku, 1 if both are the same SKU, and 0 otherwise.
+func (c *cartSearch) unitsOfSKUPerCandidate(item, sku string) int64 {
 	if i := slices.IndexFunc(c.components[item], func(part api.Component) bool { return part.SKU == sku }); i >= 0 {
 		return c.components[item][i].Quantity
 	}
@@ -124,7 +126,7 @@ func (c *cartSearch) unitsPerItem(item, sku string) int64 {
 // lineMayUse reports whether a SKU is a candidate of the line, or a component of a candidate.
 func (c *cartSearch) lineMayUse(line *cartLine, sku string) bool {
 	return slices.ContainsFunc(line.candidates, func(option candidate) bool {
-		return c.unitsPerItem(option.sku, sku) > 0
+		return c.unitsOfSKUPerCandidate(option.sku, sku) > 0
 	})
 }
 
@@ -151,7 +153,7 @@ func (b canonicalBody) flexibleLines(c *cartSearch) canonicalBody {
 func allowsNextCandidate(code allocator.Code) bool {
 	switch code {
 	case allocator.CodeSKUNotFound, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen,
-		allocator.CodeNotInStock, allocator.CodeInsufficientStock:
+		allocator.CodeWouldBackorder, allocator.CodeInsufficientStock:
 		return true
 	}
 	return false
@@ -160,7 +162,7 @@ func allowsNextCandidate(code allocator.Code) bool {
 // replan plans the next attempt after a rejection. retry is false if no other cart is possible. In that case,
 // unfilled is a line that cannot be filled and has a candidate that is merely out of stock, or nil.
 func (c *cartSearch) replan(rejection *Rejection) (unfilled *cartLine, retry bool) {
-	if sku := string(rejection.SKU); c.requestedUnits(sku) == 0 {
+	if sku := string(rejection.SKU); c.totalPlannedUnits(sku) == 0 {
 		// A leader that uses format 4 can respond with the result of another attempt, which tried another candidate.
 		return nil, slices.ContainsFunc(c.cartLines, func(line cartLine) bool { return c.lineMayUse(&line, sku) })
 	}
@@ -175,9 +177,9 @@ func (c *cartSearch) replan(rejection *Rejection) (unfilled *cartLine, retry boo
 	return nil, line == nil
 }
 
-// explainRejection extends the final rejection of a flexible line to cover all its candidates. If any candidate is
-// merely out of stock, the code becomes CodeInsufficientStock, because a later request may succeed.
-func (c *cartSearch) explainRejection(err error) {
+// addCandidatesToRejection extends the final rejection of a flexible line to cover all its candidates. If any candidate
+// is merely out of stock, the code becomes CodeInsufficientStock, because a later request may succeed.
+func (c *cartSearch) addCandidatesToRejection(err error) {
 	rejection, rejected := errors.AsType[*Rejection](err)
 	if !rejected || !allowsNextCandidate(rejection.Code) {
 		return
@@ -191,14 +193,14 @@ func (c *cartSearch) explainRejection(err error) {
 	line := &c.cartLines[i]
 	var shortages []allocator.Shortage
 	for _, option := range line.candidates {
-		if s, rejected := c.candidateStock(option); rejected {
+		if s, rejected := c.candidateBounds(option); rejected {
 			shortages = append(shortages, allocator.Shortage{
 				SKU: allocator.SKU(option.sku), Requested: allocator.Quantity(line.minUnits()), Available: s.available,
 			})
 		}
 	}
 	if len(line.candidates) > 1 {
-		rejection.AnyOf, rejection.Split = *line.AnyOf, line.Split
+		rejection.AnyOf, rejection.LineAllowedSplit = *line.AnyOf, line.Split
 	}
 	// The shard replayed a stored rejection, so not all candidates were tried.
 	if len(shortages) < len(line.candidates) {

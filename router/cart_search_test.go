@@ -95,11 +95,11 @@ func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 		mustCreateSKU(t, r, "b", 0)
 		waiting := make(chan struct{}, 2)
 		c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
-			if p.WaitUntil.IsZero() {
+			if p.WaitQueueDeadline.IsZero() {
 				return fakeshards.NoFault
 			}
 			waiting <- struct{}{}
-			return fakeshards.Hold
+			return fakeshards.HoldProposal
 		})
 		req, answer := cartRequest("k", anyOf(1, "a", "nowhere", "b")), make(chan BatchOutcome, 1)
 		req.WaitMS = 20_000
@@ -111,9 +111,9 @@ func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 		got := <-answer
-		if delivered != "" && (got.Err != nil || c.Reserved("b") != 1) || delivered == "" && !isRejectedWith(got.Err, allocator.CodeInsufficientStock) {
+		if delivered != "" && (got.Err != nil || c.TotalReservedUnits("b") != 1) || delivered == "" && !isRejectedWith(got.Err, allocator.CodeInsufficientStock) {
 			t.Errorf("with a restock of %q, got %+v, want a unit of that SKU, or CodeInsufficientStock without a restock", delivered, got)
 		}
 	}
@@ -153,13 +153,13 @@ func TestAnyOfWithLostResponses(t *testing.T) {
 	r := c.routerWithNewestFormat(t)
 	mustCreateSKU(t, r, "a", 0)
 	mustCreateSKU(t, r, "b", 2)
-	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse, fakeshards.LostResponse, fakeshards.LostRequest))
+	c.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse, fakeshards.LostResponse, fakeshards.LostRequest))
 	first := mustReserve(t, r, cartRequest("k", anyOf(1, "a", "b")))
 	if _, err := r.Restock(t.Context(), "a", "more", &api.RestockRequest{Quantity: 5}); err != nil {
 		t.Fatal(err)
 	}
 	again := mustReserve(t, r, cartRequest("k", anyOf(1, "a", "b")))
-	if !again.Replayed || fmt.Sprint(again.Reservation.Lines) != fmt.Sprint(first.Reservation.Lines) || c.Reserved("b") != 1 || c.Reserved("a") != 0 {
+	if !again.Replayed || fmt.Sprint(again.Reservation.Lines) != fmt.Sprint(first.Reservation.Lines) || c.TotalReservedUnits("b") != 1 || c.TotalReservedUnits("a") != 0 {
 		t.Errorf("the request returned %+v and its retry %+v, want a replay with one unit of b reserved", first, again)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // result to the others.
 func (p *proposal) waitOnAllCandidates(command allocator.Command, line *cartLine) {
 	candidates := p.search.outOfStockCandidates(line)
-	w := &parallelWait{
+	w := &candidateWaitGroup{
 		request:   p,
 		line:      line,
 		responses: make([]shardrpc.Response, len(candidates)),
@@ -22,13 +22,13 @@ func (p *proposal) waitOnAllCandidates(command allocator.Command, line *cartLine
 	}
 	attempts := make([]*shardrpc.Proposal, len(candidates))
 	for i, candidateIndex := range candidates {
-		line.takeOnly(candidateIndex, line.minUnits())
+		line.planOnlyCandidate(candidateIndex, line.minUnits())
 		next, err := p.buildAttempt(command)
 		if err != nil {
 			p.fail(err)
 			return
 		}
-		next.WaitUntil, next.Done = p.search.waitUntil, func(resp shardrpc.Response) { w.onResponse(i, resp) }
+		next.WaitQueueDeadline, next.Done = p.search.waitUntil, func(resp shardrpc.Response) { w.onResponse(i, resp) }
 		attempts[i] = next
 	}
 	p.search.waitUntil = time.Time{}
@@ -37,8 +37,8 @@ func (p *proposal) waitOnAllCandidates(command allocator.Command, line *cartLine
 	}
 }
 
-// parallelWait collects the responses to the attempts of waitOnAllCandidates.
-type parallelWait struct {
+// candidateWaitGroup collects the responses to the attempts of waitOnAllCandidates.
+type candidateWaitGroup struct {
 	request *proposal
 	line    *cartLine // The line that could not be filled.
 
@@ -50,28 +50,28 @@ type parallelWait struct {
 
 // onResponse records the response to attempt i. It resumes the request as soon as one attempt has succeeded, or
 // when all attempts have failed.
-func (w *parallelWait) onResponse(i int, resp shardrpc.Response) {
+func (w *candidateWaitGroup) onResponse(i int, resp shardrpc.Response) {
 	w.mu.Lock()
 	w.responses[i] = resp
 	w.pending--
 	resume := w.pending == 0
-	if w.pending > 0 && responseRank(resp) == 0 {
+	if w.pending > 0 && responsePreferenceRank(resp) == 0 {
 		w.pending, resume = -1, true
 	} else if resume {
-		byRank := func(a, b shardrpc.Response) int { return responseRank(a) - responseRank(b) }
-		bestRank := responseRank(slices.MinFunc(w.responses, byRank))
-		i = slices.IndexFunc(w.responses, func(r shardrpc.Response) bool { return responseRank(r) == bestRank })
+		byRank := func(a, b shardrpc.Response) int { return responsePreferenceRank(a) - responsePreferenceRank(b) }
+		bestRank := responsePreferenceRank(slices.MinFunc(w.responses, byRank))
+		i = slices.IndexFunc(w.responses, func(r shardrpc.Response) bool { return responsePreferenceRank(r) == bestRank })
 		resp = w.responses[i]
 	}
 	w.mu.Unlock()
 	if resume {
-		w.line.takeOnly(w.request.search.outOfStockCandidates(w.line)[i], w.line.minUnits())
+		w.line.planOnlyCandidate(w.request.search.outOfStockCandidates(w.line)[i], w.line.minUnits())
 		w.request.onResponse(resp)
 	}
 }
 
-// responseRank orders the responses of parallel attempts. The request gets the response with the lowest rank.
-func responseRank(resp shardrpc.Response) int {
+// responsePreferenceRank orders the responses of parallel attempts. The request gets the response with the lowest rank.
+func responsePreferenceRank(resp shardrpc.Response) int {
 	switch code := allocator.ResultCode(resp.Result); {
 	case resp.Outcome == shardrpc.Unknown:
 		return 1

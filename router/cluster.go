@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// statusTimeout is how long a node may take to respond before it is reported as down.
-	statusTimeout = time.Second
+	// nodeStatusTimeout is how long a node may take to respond before it is reported as down.
+	nodeStatusTimeout = time.Second
 
-	// nodesCacheTTL is how long CachedCluster reuses its result. After a node fails, many clients request the
+	// clusterStatusCacheTTL is how long CachedCluster reuses its result. After a node fails, many clients request the
 	// list at once.
-	nodesCacheTTL = time.Second
+	clusterStatusCacheTTL = time.Second
 )
 
 // clusterOps implements the operations on nodes, replicas and cluster-wide settings.
@@ -36,7 +36,7 @@ type clusterOps struct {
 // Cluster returns the status of all nodes and shards. A node that does not respond within a second is reported as
 // down, and does not cause an error.
 func (r *clusterOps) Cluster(ctx context.Context) (status api.Cluster, err error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return status, err
 	}
@@ -44,11 +44,11 @@ func (r *clusterOps) Cluster(ctx context.Context) (status api.Cluster, err error
 	return r.readStatus(ctx), nil
 }
 
-// Nodes is Cluster for clients that discover nodes. The result may be up to a second old.
-func (r *clusterOps) Nodes(ctx context.Context) (api.Cluster, error) {
+// CachedCluster is Cluster for clients that discover nodes. The result may be up to a second old.
+func (r *clusterOps) CachedCluster(ctx context.Context) (api.Cluster, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.cachedAt) < nodesCacheTTL {
+	if time.Since(r.cachedAt) < clusterStatusCacheTTL {
 		return r.cachedStatus, nil
 	}
 	status, err := r.Cluster(context.WithoutCancel(ctx)) // Other requests share the result.
@@ -61,14 +61,14 @@ func (r *clusterOps) Nodes(ctx context.Context) (api.Cluster, error) {
 // readStatus requests the status of all nodes and merges the responses. The data of a node that is down comes from
 // its last report.
 func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nodeStatusTimeout)
 	defer cancel()
-	statuses, config := r.dispatcher.Directory().Statuses(ctx), r.members.Cluster()
+	statuses, config := r.dispatcher.Directory().FetchStatuses(ctx), r.members.Cluster()
 	status := api.Cluster{
 		ClusterID: config.ID, RetentionSeconds: int64(config.Retention() / time.Second), Format: int(config.Format),
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),
 	}
-	status.WayBackUntil = api.TimeOf(rollbackWindowEnd(statuses, r.now()))
+	status.WayBackUntil = api.TimeOf(rollbackWindowEnd(statuses, r.logTime()))
 	status.SalesVersion = SalesState(config).Version
 	if config.Sales.Generation.Stopped() {
 		status.SalesStopped = new(SalesState(config))
@@ -77,11 +77,11 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		member, _ := config.Member(m.Node)
 		status.Nodes[i] = api.Node{
 			ID:         string(m.Node),
-			HTTP:       m.Status.HTTPAddress,
+			HTTP:       m.Status.DataAddress,
 			Ops:        m.Status.AdminAddress,
 			Peer:       m.Status.PeerAddress,
 			Alive:      m.Err == nil,
-			MemoryUsed: m.Status.MemoryUsage,
+			MemoryUsed: m.Status.MemoryBudgetFraction,
 			Version:    m.Status.Version,
 			Format:     int(m.Status.NewestFormat),
 			Zone:       member.Zone,
@@ -100,13 +100,13 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 	}
 	for i := range status.Shards {
 		status.Shards[i] = mergeShardReports(allocator.ShardID(i), statuses)
-		status.Shards[i].Idle = i >= r.activeShards()
+		status.Shards[i].Idle = i >= r.activeShardCount()
 	}
 	markFallbackNodes(&status)
 	status.FailureTolerance = failureTolerance(&status)
 	status.ReturnsForSeconds = config.ReturnWindowMS / 1000
 	// A shard's return window can be longer than the configured one, if its leader has raised it or not lowered it yet.
-	for shard := 0; shard < r.activeShards(); shard++ {
+	for shard := 0; shard < r.activeShardCount(); shard++ {
 		if list := shardReports(allocator.ShardID(shard), statuses); len(list) > 0 {
 			// Shards store the maximum window as one millisecond less.
 			status.ReturnsForSeconds = max(status.ReturnsForSeconds, (int64(list[0].ReturnWindow)+1)/1000)
@@ -159,7 +159,7 @@ func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (sin
 func failureTolerance(status *api.Cluster) int {
 	least := len(status.Nodes)
 	for i := range status.Shards {
-		least = min(least, diagnose.SpareVoters(status, &status.Shards[i]))
+		least = min(least, diagnose.TolerableVoterFailures(status, &status.Shards[i]))
 	}
 	return max(least, 0)
 }

@@ -13,8 +13,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// SalesRequest is a request to stop or resume all sales.
-type SalesRequest struct {
+// SetSalesRequest is a request to stop or resume all sales.
+type SetSalesRequest struct {
 	Stop      bool
 	By        string // The caller, as the audit log names it.
 	Key       string // The idempotency key, or empty.
@@ -27,14 +27,14 @@ type SalesRequest struct {
 //
 // The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have
 // sent the opposite request since then.
-func (r *clusterOps) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, err error) {
+func (r *clusterOps) SetSales(ctx context.Context, req SetSalesRequest) (s api.Sales, err error) {
 	if err := r.requireFormat(format.Version5); err != nil {
 		return s, err
 	}
 	change := clusterconfig.Change{
-		Op:             clusterconfig.SetSales,
+		Op:             clusterconfig.StopOrResumeSales,
 		StopSales:      req.Stop,
-		Sales:          clusterconfig.SalesState{Since: r.now().UTC().Truncate(time.Millisecond), By: req.By},
+		Sales:          clusterconfig.SalesState{Since: r.logTime().UTC().Truncate(time.Millisecond), ChangedBy: req.By},
 		IdempotencyKey: req.Key,
 		IfSalesVersion: req.IfVersion,
 	}
@@ -55,14 +55,14 @@ func (r *clusterOps) SetSales(ctx context.Context, req SalesRequest) (s api.Sale
 	})
 	slices.Sort(s.PendingShards)
 	if s.PendingShards == nil {
-		s.EffectiveAt = api.TimeOf(r.now())
+		s.EffectiveAt = api.TimeOf(r.logTime())
 	}
 	return s, nil
 }
 
 // SalesState returns whether all sales are stopped in a cluster configuration, since when and by whom.
 func SalesState(c *clusterconfig.Cluster) api.Sales {
-	sales := api.Sales{Stopped: c.Sales.Generation.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
+	sales := api.Sales{Stopped: c.Sales.Generation.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.ChangedBy}
 	if c.Format >= format.Version6 {
 		sales.Version = c.Sales.Version()
 	}
@@ -77,14 +77,14 @@ func (r *clusterOps) SetReturnWindow(
 	if err := r.requireFormat(format.Version5); err != nil {
 		return s, err
 	}
-	bounded, release, err := r.admitBlocking(ctx, priorityHighest)
+	bounded, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return s, err
 	}
 	s = api.ReturnsFor{Seconds: int64(window / time.Second), WasSeconds: r.readStatus(bounded).ReturnsForSeconds}
-	for shard := 0; shard < r.activeShards() && err == nil; shard++ {
+	for shard := 0; shard < r.activeShardCount() && err == nil; shard++ {
 		var a shardrpc.SearchResponse
-		soldBefore := allocator.Millis(r.now().Add(-window).UnixMilli())
+		soldBefore := allocator.Millis(r.logTime().Add(-window).UnixMilli())
 		a, err = r.dispatcher.SearchReservations(bounded, shardrpc.SearchRequest{Shard: allocator.ShardID(shard), CountSoldBefore: soldBefore})
 		s.Forgets += a.SoldCount
 	}

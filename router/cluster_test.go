@@ -32,7 +32,7 @@ func TestCluster(t *testing.T) {
 		if want == "n2" {
 			want = ""
 		}
-		if leaderOf(&s) != string(want) || diagnose.SpareVoters(&v, &s) != 0 || len(s.Voters) != 3 {
+		if leaderOf(&s) != string(want) || diagnose.TolerableVoterFailures(&v, &s) != 0 || len(s.Voters) != 3 {
 			t.Errorf("shard %d: %+v, want the leader %q", i, s, want)
 		}
 	}
@@ -46,7 +46,7 @@ func testNodesIsCached(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	alive := func(ctx context.Context) (n int) {
-		v, err := r.Nodes(ctx)
+		v, err := r.CachedCluster(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func testNodesIsCached(t *testing.T) {
 	if n := alive(t.Context()); n != 3 {
 		t.Errorf("a request within the cache TTL sees %d live nodes, want 3", n)
 	}
-	<-time.After(nodesCacheTTL)
+	<-time.After(clusterStatusCacheTTL)
 	if n := alive(t.Context()); n != 2 {
 		t.Errorf("a request after the cache TTL sees %d live nodes, want 2", n)
 	}
@@ -90,15 +90,15 @@ func TestMergeShardReports(t *testing.T) {
 		"healthy": {
 			[]shardrpc.MemberStatus{
 				report("a", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 9, AppliedIndex: 7}),
-				report("b", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 10, Ready: true}),
+				report("b", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 10, IsReadyLeader: true}),
 				report("c", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 9}),
 			},
 			"leader b term 3 commit 10 applied 10 lag 3",
 		},
 		"an old leader has not noticed": {
 			[]shardrpc.MemberStatus{
-				report("a", shardrpc.ShardStatus{Leader: "a", Term: 3, CommitIndex: 9, AppliedIndex: 9, Ready: true}),
-				report("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12, Ready: true}),
+				report("a", shardrpc.ShardStatus{Leader: "a", Term: 3, CommitIndex: 9, AppliedIndex: 9, IsReadyLeader: true}),
+				report("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12, IsReadyLeader: true}),
 				report("c", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12}),
 			},
 			"leader b term 4 commit 12 applied 12 lag 3",
@@ -106,7 +106,7 @@ func TestMergeShardReports(t *testing.T) {
 		"one is cut off in a high term": {
 			[]shardrpc.MemberStatus{
 				report("a", shardrpc.ShardStatus{Term: 90, CommitIndex: 5, AppliedIndex: 5}),
-				report("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 6, AppliedIndex: 6, Ready: true}),
+				report("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 6, AppliedIndex: 6, IsReadyLeader: true}),
 				dead("c"),
 			},
 			"leader b term 4 commit 6 applied 6 lag 1",

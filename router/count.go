@@ -19,9 +19,9 @@ const maxParallelCounts = 256
 // CountItem is an inventory count to record.
 type CountItem struct {
 	api.CountItem
-	// WrittenAt is CountedAt as the client wrote it, or zero if the two are equal. The request fingerprint contains the
-	// written time, so that every release computes the same fingerprint for a retry.
-	WrittenAt api.Time
+	// OriginalCountedAt is CountedAt as the client wrote it, or zero if the two are equal. The request fingerprint
+	// contains the written time, so that every release computes the same fingerprint for a retry.
+	OriginalCountedAt api.Time
 }
 
 // CountOutcome is the outcome of one inventory count.
@@ -30,19 +30,19 @@ type CountOutcome struct {
 	Replayed bool // The idempotency key was used before, and this is the stored result.
 	Err      error
 
-	policyVersion uint64 // See SKUChange.policyVersion.
+	internalPolicyVersion uint64 // See SKUChangeResult.internalPolicyVersion.
 }
 
 // RecordCounts records inventory counts and returns their outcomes in the order of the items. If it returns an
 // error, nothing was applied.
 //
-// An item can fail with ShippingUnknown, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
+// An item can fail with NoShipmentsReported, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
 // CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
 func (r *skuOps) RecordCounts(ctx context.Context, items []CountItem) ([]CountOutcome, error) {
 	if err := r.requireFormat4(); err != nil {
 		return nil, err
 	}
-	unknown, err := r.findUnknownShipping(ctx, items)
+	unknown, err := r.findSoldWithoutShipments(ctx, items)
 	if err != nil {
 		return nil, err
 	}
@@ -90,18 +90,18 @@ func (r *skuOps) queryAnchors(
 	if err := r.requireFormat(format.Version5); err != nil {
 		return err
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return err
 	}
 	defer release()
 	indexesByAnchor := make(map[allocator.ShardID][]int)
 	for i := range n {
-		anchor := allocator.AnchorShard(skuAt(i), r.anchorShards)
+		anchor := allocator.AnchorShard(skuAt(i), r.anchorShardCount)
 		indexesByAnchor[anchor] = append(indexesByAnchor[anchor], i)
 	}
 	for anchor, all := range indexesByAnchor {
-		for indexes := range slices.Chunk(all, shardrpc.MaxSKUsPerRequest) {
+		for indexes := range slices.Chunk(all, shardrpc.MaxSKUsPerListOrLookup) {
 			group := anchorGroup{anchor: anchor, indexes: indexes}
 			for _, i := range indexes {
 				group.skus = append(group.skus, skuAt(i))
@@ -115,14 +115,14 @@ func (r *skuOps) queryAnchors(
 }
 
 // proposeCount proposes one inventory count to the SKU's anchor shard. If shippingUnknown is set, the shard only
-// replays an earlier count with the same key, and a first attempt fails with ShippingUnknown.
+// replays an earlier count with the same key, and a first attempt fails with NoShipmentsReported.
 func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnknown bool) CountOutcome {
 	if err := r.checkMovementTime("/counted_at", item.CountedAt); err != nil {
 		return CountOutcome{CountedSKU: api.CountedSKU{SKU: item.SKU}, Err: err}
 	}
-	body := newBody(domainCount).text(item.SKU).number(item.Counted).number(item.Booked).text(item.Reason)
+	body := newCanonicalBody(domainCount).text(item.SKU).number(item.Counted).number(item.Booked).text(item.Reason)
 	if item.CountedAt != 0 {
-		body = body.number(int64(cmp.Or(item.WrittenAt, item.CountedAt)))
+		body = body.number(int64(cmp.Or(item.OriginalCountedAt, item.CountedAt)))
 	}
 	cmd := &allocator.InventoryCount{
 		Key:         r.hasher.commandKey(domainCount, item.SKU, item.IdempotencyKey),
@@ -135,7 +135,7 @@ func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnkn
 		At:          allocator.Millis(item.CountedAt),
 		ReplayOnly:  shippingUnknown,
 	}
-	res, err := r.propose(ctx, allocator.AnchorShard(cmd.SKU, r.anchorShards), cmd)
+	res, err := r.propose(ctx, allocator.AnchorShard(cmd.SKU, r.anchorShardCount), cmd)
 	counted := api.CountedSKU{
 		SKU:     item.SKU,
 		Version: res.PublicVersion(),
@@ -144,15 +144,15 @@ func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnkn
 		Short:   int64(res.Stock.Shortfall),
 	}
 	if rejection, ok := errors.AsType[*Rejection](err); ok && rejection.Code == allocator.CodePreconditionFailed {
-		err = ShippingUnknown(item.SKU)
+		err = NoShipmentsReported(item.SKU)
 	}
-	return CountOutcome{CountedSKU: counted, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
+	return CountOutcome{CountedSKU: counted, Replayed: res.Replayed, Err: err, internalPolicyVersion: res.PolicyVersion}
 }
 
-// findUnknownShipping reports for each item whether its SKU has sold units although no shipment of it was ever
+// findSoldWithoutShipments reports for each item whether its SKU has sold units although no shipment of it was ever
 // reported to any shard.
-func (r *skuOps) findUnknownShipping(ctx context.Context, items []CountItem) ([]bool, error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+func (r *skuOps) findSoldWithoutShipments(ctx context.Context, items []CountItem) ([]bool, error) {
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (r *skuOps) findUnknownShipping(ctx context.Context, items []CountItem) ([]
 	for i := range items {
 		names[i] = allocator.SKU(items[i].SKU)
 	}
-	shards := make([][]allocator.ShipmentState, r.activeShards())
+	shards := make([][]allocator.ShipmentState, r.activeShardCount())
 	err = InParallel(len(shards), len(shards), func(shard int) (err error) {
 		shards[shard], err = r.dispatcher.ReadShipmentStates(ctx, allocator.ShardID(shard), names)
 		return err
@@ -181,16 +181,16 @@ func (r *skuOps) findUnknownShipping(ctx context.Context, items []CountItem) ([]
 
 // RecordCount records the inventory count of one SKU. If the count causes a shortfall, it waits until all shards
 // know about it. It can be rejected with the same codes as an item of RecordCounts.
-func (r *skuOps) RecordCount(ctx context.Context, item CountItem) (SKUChange, error) {
+func (r *skuOps) RecordCount(ctx context.Context, item CountItem) (SKUChangeResult, error) {
 	sku := item.SKU
 	all, err := r.RecordCounts(ctx, []CountItem{item})
 	if err != nil {
-		return SKUChange{}, err
+		return SKUChangeResult{}, err
 	}
 	c := &all[0]
-	res := SKUChange{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
+	res := SKUChangeResult{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
 	if c.Err == nil && c.Short > 0 {
-		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(sku), c.policyVersion)
+		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(sku), c.internalPolicyVersion)
 	}
 	return res, c.Err
 }

@@ -15,14 +15,14 @@ import (
 // one SKU. It is inexact if it may count units twice or miss them, because a transfer progressed between the
 // reports of two shards. A transfer takes only milliseconds.
 const (
-	minCutBackoff = time.Millisecond
-	maxCutBackoff = 20 * time.Millisecond
+	minRereadBackoff = time.Millisecond
+	maxRereadBackoff = 20 * time.Millisecond
 )
 
 // readExactCut reads a SKU from all active shards until their reports count every unit exactly once, as if they
 // were read at the same instant. On failure, it returns an *Unavailable that names a shard.
-func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.CutResult, error) {
-	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
+func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.SKUReadResult, error) {
+	for pause := minRereadBackoff; ; pause = min(2*pause, maxRereadBackoff) {
 		cut, err := r.readCut(ctx, sku, strong)
 		if err != nil {
 			return cut, err
@@ -40,7 +40,7 @@ func (r *core) readExactCut(ctx context.Context, sku allocator.SKU, strong bool)
 // that names the SKU's anchor shard.
 func (r *core) sleepBeforeReread(ctx context.Context, sku allocator.SKU, pause time.Duration) error {
 	if !sleep.For(ctx, pause/2+rand.N(pause/2)) {
-		return shardUnavailable(allocator.AnchorShard(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
+		return shardUnavailable(allocator.AnchorShard(sku, r.anchorShardCount), shardrpc.ReasonDeadline, time.Time{})
 	}
 	return nil
 }
@@ -58,29 +58,30 @@ func unitsCountedTwice(cut allocator.Cut) (units allocator.Quantity) {
 	return units
 }
 
-// availableWithoutDuplicates returns the available units of a cut that may be inexact, without counting any unit twice.
-func availableWithoutDuplicates(cut allocator.Cut) allocator.Quantity {
+// availableWithoutDoubleCounting returns the available units of a cut that may be inexact, without counting any unit
+// twice.
+func availableWithoutDoubleCounting(cut allocator.Cut) allocator.Quantity {
 	return max(0, cut.Available()-unitsCountedTwice(cut))
 }
 
 // readCut reads a SKU once from all active shards. The cut may be inexact.
-func (r *core) readCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.CutResult, error) {
-	r.metrics.cutRounds.Inc()
+func (r *core) readCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.SKUReadResult, error) {
+	r.metrics.allShardReads.Inc()
 	cut := r.dispatcher.ReadBuckets(ctx, sku, strong)
 	return cut, r.requireAllShards(cut)
 }
 
 // requireAllShards returns an *Unavailable that names the first shard without a report, or nil if all shards have
 // responded.
-func (r *core) requireAllShards(cut shardrpc.CutResult) error {
-	if len(cut.Missing) == 0 {
+func (r *core) requireAllShards(cut shardrpc.SKUReadResult) error {
+	if len(cut.MissingShards) == 0 {
 		return nil
 	}
-	reason, since := r.dispatcher.Directory().Outage(cut.Missing[0])
+	reason, since := r.dispatcher.Directory().Outage(cut.MissingShards[0])
 	if reason == shardrpc.ReasonNone {
 		reason = shardrpc.ReasonDeadline
 	}
-	return shardUnavailable(cut.Missing[0], reason, since)
+	return shardUnavailable(cut.MissingShards[0], reason, since)
 }
 
 // asUnavailable converts a *shardrpc.UnavailableError to an *Unavailable. It returns other errors unchanged.

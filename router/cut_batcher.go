@@ -10,20 +10,20 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// readCuts reads the stock levels of up to shardrpc.MaxSKUsPerRead SKUs from all active shards, in one round. The cuts may
-// be inexact.
-func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
-	r.metrics.cutRounds.Inc()
+// readCuts reads the stock levels of up to shardrpc.MaxSKUsPerBucketsRequest SKUs from all active shards, in one round.
+// The cuts may be inexact.
+func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+	r.metrics.allShardReads.Inc()
 	return r.dispatcher.ReadLevels(ctx, skus, false)
 }
 
 // forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard
 // does not respond.
 func (r *core) forEachCut(
-	ctx context.Context, skus []allocator.SKU, visit func(sku allocator.SKU, cut shardrpc.CutResult, asOf time.Time),
+	ctx context.Context, skus []allocator.SKU, visit func(sku allocator.SKU, cut shardrpc.SKUReadResult, asOf time.Time),
 ) error {
-	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerRead) {
-		asOf := r.now()
+	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest) {
+		asOf := r.logTime()
 		for i, cut := range r.readCuts(ctx, part) {
 			if err := r.requireAllShards(cut); err != nil {
 				return err
@@ -41,11 +41,11 @@ const maxConcurrentCutBatches = 2
 // cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
 // grows. It is safe for concurrent use.
 type cutBatcher struct {
-	fetch func(context.Context, []allocator.SKU) []shardrpc.CutResult
+	fetch func(context.Context, []allocator.SKU) []shardrpc.SKUReadResult
 
-	mu      sync.Mutex
-	queued  []*cutBatch // The batches that have not started.
-	running int         // The number of goroutines that are fetching batches.
+	mu              sync.Mutex
+	queued          []*cutBatch // The batches that have not started.
+	runningFetchers int         // The number of goroutines that are fetching batches.
 }
 
 // cutBatch is a set of SKUs whose stock levels are read together.
@@ -53,21 +53,21 @@ type cutBatch struct {
 	skus       []allocator.SKU
 	indexBySKU map[allocator.SKU]int // The index of each SKU in skus and cuts.
 	done       chan struct{}
-	cuts       []shardrpc.CutResult // It is set before done is closed.
+	cuts       []shardrpc.SKUReadResult // It is set before done is closed.
 
-	readers int // The number of callers that still wait. cutBatcher.mu guards it.
+	waitingCallers int // The number of callers that still wait. cutBatcher.mu guards it.
 }
 
 // read returns the shards' reports on a SKU, from a read that starts after the call. It returns false if ctx ends
 // first.
-func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.CutResult, ok bool) {
+func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.SKUReadResult, ok bool) {
 	batch, index := b.enqueue(sku)
 	select {
 	case <-batch.done:
 		return batch.cuts[index], true
 	case <-ctx.Done():
 		b.mu.Lock()
-		batch.readers--
+		batch.waitingCallers--
 		b.mu.Unlock()
 		return cut, false
 	}
@@ -78,18 +78,18 @@ func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.
 func (b *cutBatcher) enqueue(sku allocator.SKU) (batch *cutBatch, index int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n := len(b.queued); n == 0 || len(b.queued[n-1].skus) == shardrpc.MaxSKUsPerRead {
+	if n := len(b.queued); n == 0 || len(b.queued[n-1].skus) == shardrpc.MaxSKUsPerBucketsRequest {
 		b.queued = append(b.queued, &cutBatch{indexBySKU: make(map[allocator.SKU]int), done: make(chan struct{})})
 	}
 	batch = b.queued[len(b.queued)-1]
-	batch.readers++
+	batch.waitingCallers++
 	index, ok := batch.indexBySKU[sku]
 	if !ok {
 		index = len(batch.skus)
 		batch.indexBySKU[sku], batch.skus = index, append(batch.skus, sku)
 	}
-	if b.running < maxConcurrentCutBatches {
-		b.running++
+	if b.runningFetchers < maxConcurrentCutBatches {
+		b.runningFetchers++
 		go b.run()
 	}
 	return batch, index
@@ -114,10 +114,10 @@ func (b *cutBatcher) nextBatch() *cutBatch {
 	for len(b.queued) > 0 {
 		next := b.queued[0]
 		b.queued = b.queued[1:]
-		if next.readers > 0 {
+		if next.waitingCallers > 0 {
 			return next
 		}
 	}
-	b.running--
+	b.runningFetchers--
 	return nil
 }

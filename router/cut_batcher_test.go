@@ -20,13 +20,13 @@ func TestCutBatcherSharesReads(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked []int // The number of SKUs in each batch.
 		var mu sync.Mutex
-		l := &cutBatcher{fetch: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.CutResult) {
+		l := &cutBatcher{fetch: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.SKUReadResult) {
 			mu.Lock()
 			asked = append(asked, len(skus))
 			mu.Unlock()
 			<-time.After(time.Millisecond)
 			for _, sku := range skus {
-				all = append(all, shardrpc.CutResult{Cut: allocator.Cut{{SKU: sku}}})
+				all = append(all, shardrpc.SKUReadResult{Cut: allocator.Cut{{SKU: sku}}})
 			}
 			return all
 		}}
@@ -42,7 +42,7 @@ func TestCutBatcherSharesReads(t *testing.T) {
 			read(t.Context(), "first", true)
 			synctest.Wait()
 		}
-		for i := range 3 * shardrpc.MaxSKUsPerRead {
+		for i := range 3 * shardrpc.MaxSKUsPerBucketsRequest {
 			read(t.Context(), allocator.SKU(fmt.Sprint(i/2)), true)
 		}
 		gone, cancel := context.WithCancel(t.Context())
@@ -50,8 +50,8 @@ func TestCutBatcherSharesReads(t *testing.T) {
 		read(gone, "0", false)
 		readers.Wait()
 		synctest.Wait()
-		if len(asked) != maxConcurrentCutBatches+2 || slices.Max(asked) != shardrpc.MaxSKUsPerRead || l.running != 0 || len(l.queued) != 0 {
-			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.running, maxConcurrentCutBatches+2)
+		if len(asked) != maxConcurrentCutBatches+2 || slices.Max(asked) != shardrpc.MaxSKUsPerBucketsRequest || l.runningFetchers != 0 || len(l.queued) != 0 {
+			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.runningFetchers, maxConcurrentCutBatches+2)
 		}
 	})
 }
@@ -61,12 +61,12 @@ func TestCutBatcherSharesReads(t *testing.T) {
 func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
-		l := &cutBatcher{fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.CutResult {
+		l := &cutBatcher{fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 			asked.Add(1)
 			<-time.After(time.Second)
-			return make([]shardrpc.CutResult, len(skus))
+			return make([]shardrpc.SKUReadResult, len(skus))
 		}}
-		for i := range 10 * shardrpc.MaxSKUsPerRead {
+		for i := range 10 * shardrpc.MaxSKUsPerBucketsRequest {
 			go func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 				defer cancel()
@@ -75,8 +75,8 @@ func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if n := asked.Load(); n > maxConcurrentCutBatches || l.running != 0 {
-			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.running, maxConcurrentCutBatches)
+		if n := asked.Load(); n > maxConcurrentCutBatches || l.runningFetchers != 0 {
+			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.runningFetchers, maxConcurrentCutBatches)
 		}
 	})
 }

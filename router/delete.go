@@ -19,7 +19,7 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 	if err := r.requireFormat4(); err != nil {
 		return err
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return err
 	}
@@ -50,11 +50,11 @@ func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch u
 	if e := r.awaitPolicyVersion(ctx, sku, anchor.Policy.Version); len(e.PendingShards) > 0 {
 		return 0, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
 	}
-	cut, err := r.awaitTransfers(ctx, sku)
+	cut, err := r.readCutAfterTransfers(ctx, sku)
 	if err != nil {
 		return 0, err
 	}
-	stock, err := stockOf(sku, cut, r.now())
+	stock, err := stockOf(sku, cut, r.logTime())
 	if err == nil {
 		err = stock.checkDeletable()
 	}
@@ -67,16 +67,16 @@ func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch u
 	return version, err
 }
 
-// awaitTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to an
-// allocation that must be returned, and would be lost.
-func (r *skuOps) awaitTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.CutResult, error) {
+// readCutAfterTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to
+// an allocation that must be returned, and would be lost.
+func (r *skuOps) readCutAfterTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.SKUReadResult, error) {
 	for {
 		cut, err := r.readExactCut(ctx, sku, true)
 		if err != nil || cut.InTransit() == 0 {
 			return cut, err
 		}
-		if !sleep.For(ctx, maxCutBackoff) {
-			return cut, shardUnavailable(allocator.AnchorShard(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
+		if !sleep.For(ctx, maxRereadBackoff) {
+			return cut, shardUnavailable(allocator.AnchorShard(sku, r.anchorShardCount), shardrpc.ReasonDeadline, time.Time{})
 		}
 	}
 }
@@ -91,12 +91,12 @@ func (s *Stock) checkDeletable() error {
 			return &Rejection{Code: allocator.CodeSKUOnSale, SKU: b.SKU}
 		}
 	}
-	held, sums := s.Reserved(), s.Sums()
+	held, sums := s.Reserved(), s.TotalLevels()
 	if s.HasShipments() || sums.Backordered > 0 {
 		held += allocator.Quantity(sums.Committed) // These units have yet to be shipped.
 	}
 	if held > 0 {
-		return &Rejection{Code: allocator.CodeBelowReserved, SKU: s.Anchor.SKU, Requested: held}
+		return &Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: s.Anchor.SKU, Requested: held}
 	}
 	return nil
 }

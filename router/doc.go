@@ -20,8 +20,8 @@
 // the results that it computes itself as api documents.
 //
 // Callers distinguish the errors with errors.As:
-//   - *Invalid and UnknownID mean that the client must correct the request.
-//   - *Rejection is a business decision against the request. ShippingUnknown and *ComponentInUse are similar
+//   - *Invalid and MalformedReservationID mean that the client must correct the request.
+//   - *Rejection is a business decision against the request. NoShipmentsReported and *ComponentInUse are similar
 //     decisions that the router makes.
 //   - *Unavailable means that nothing was applied.
 //   - *UnknownOutcome means that the client must retry with the same idempotency key.

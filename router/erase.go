@@ -16,21 +16,21 @@ func (r *stockOps) EraseBuyer(ctx context.Context, buyerID string) (erased int64
 	// Check all shards first, so that no shard erases the buyer while another has an open reservation.
 	held, _, err := r.SearchReservations(ctx, ReservationQuery{BuyerID: buyerID, Limit: 1})
 	if err == nil && len(held) > 0 {
-		err = &Rejection{Code: allocator.CodeBuyerHasReservations}
+		err = &Rejection{Code: allocator.CodeBuyerHasOpenReservations}
 	}
 	if err != nil {
 		return 0, err
 	}
 	var sum atomic.Int64
-	err = InParallel(r.shardCount, r.activeShards(), func(shard int) error {
+	err = InParallel(r.shardCount, r.activeShardCount(), func(shard int) error {
 		c := allocator.EraseBuyer{Buyer: r.hasher.buyerHash(buyerID), BuyerID: buyerID}
 		for ; c.Part == 0 || c.Part < c.Parts; c.Part++ {
 			res, err := r.propose(ctx, allocator.ShardID(shard), &c)
 			if err != nil {
 				return err
 			}
-			sum.Add(int64(res.Granted))
-			c.Parts = res.Through
+			sum.Add(int64(res.UnitCount))
+			c.Parts = res.SeqPartsOrTime
 		}
 		return nil
 	})

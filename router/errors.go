@@ -23,8 +23,8 @@ type Rejection struct {
 	Shortages []allocator.Shortage
 
 	// AnyOf lists the alternative SKUs of a line that none of them could fill.
-	AnyOf []string
-	Split bool // The line allowed a split, and the SKUs together had too few units.
+	AnyOf            []string
+	LineAllowedSplit bool // The line allowed a split, and the SKUs together had too few units.
 
 	// DifferingFields lists the known fields in which the request differs from the first one with the same key.
 	DifferingFields []string
@@ -42,11 +42,11 @@ type Unavailable struct {
 	Reason shardrpc.Reason
 	Shard  allocator.ShardID
 	Since  time.Time // The start of the shard's outage, or zero if it is unknown.
-	// Local is true if this router rejected the request without contacting a shard.
-	Local bool
-	// WaitLimitReached is true, together with Local, if too many requests are waiting for units. Requests that do not wait
-	// are not affected.
-	WaitLimitReached bool
+	// RejectedByRouter is true if this router rejected the request without contacting a shard.
+	RejectedByRouter bool
+	// TooManyWaitingRequests is true, together with Local, if too many requests are waiting for units. Requests that do
+	// not wait are not affected.
+	TooManyWaitingRequests bool
 	// UnreachableNodes lists the nodes that do not respond, if they are the cause.
 	UnreachableNodes []string
 }
@@ -76,12 +76,12 @@ func (e *Invalid) Error() string { return fmt.Sprintf("invalid request: %d error
 
 func invalidField(e api.FieldError) error { return &Invalid{[]api.FieldError{e}} }
 
-// ShippingUnknown is the error for an inventory count of a SKU that has sales but no reported shipment. Stockade
+// NoShipmentsReported is the error for an inventory count of a SKU that has sales but no reported shipment. Stockade
 // cannot determine whether the count includes the sold units. The value is the SKU.
-type ShippingUnknown string
+type NoShipmentsReported string
 
 // Error names the SKU.
-func (e ShippingUnknown) Error() string {
+func (e NoShipmentsReported) Error() string {
 	return fmt.Sprintf("SKU %s has confirmed sales, but no shipment was ever reported", string(e))
 }
 
@@ -93,11 +93,14 @@ func (e *ComponentInUse) Error() string {
 	return fmt.Sprintf("SKU %s is a component of SKU %s", e.SKU, e.Bundle)
 }
 
-// UnknownID is the error for a reservation ID that cannot be parsed, and therefore does not belong to this cluster.
-type UnknownID string
+// MalformedReservationID is the error for a reservation ID that cannot be parsed, and therefore does not belong to this
+// cluster.
+type MalformedReservationID string
 
 // Error quotes the ID.
-func (e UnknownID) Error() string { return fmt.Sprintf("no reservation has the ID %q", string(e)) }
+func (e MalformedReservationID) Error() string {
+	return fmt.Sprintf("no reservation has the ID %q", string(e))
+}
 
 func shardUnavailable(shard allocator.ShardID, reason shardrpc.Reason, since time.Time) *Unavailable {
 	return &Unavailable{Shard: shard, Reason: reason, Since: since}

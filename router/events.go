@@ -93,7 +93,7 @@ type EventCursor struct {
 // that disconnects during a shard's snapshot receives that snapshot again.
 func (c *EventCursor) Advance(p *EventPage, e *events.Event) {
 	if p.from != (events.Position{}) {
-		c.positions[p.shard] = events.Position{Index: e.Position.Index, Number: e.Position.Number + 1}
+		c.positions[p.shard] = events.Position{Index: e.Position.Index, NumberInEntry: e.Position.NumberInEntry + 1}
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 	var buf [512]byte
 	raw := binary.LittleEndian.AppendUint32(append(buf[:0], eventCursorVersion), c.ClusterChecksum)
 	for _, at := range c.positions {
-		raw = binary.AppendUvarint(binary.AppendUvarint(raw, at.Index), uint64(at.Number))
+		raw = binary.AppendUvarint(binary.AppendUvarint(raw, at.Index), uint64(at.NumberInEntry))
 	}
 	return base64.RawURLEncoding.AppendEncode(b, raw), nil
 }
@@ -142,7 +142,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 		if n <= 0 || m <= 0 || number > 1<<32-1 {
 			return nil, invalid
 		}
-		c.positions[i], raw = events.Position{Index: index, Number: uint32(number)}, raw[n+m:]
+		c.positions[i], raw = events.Position{Index: index, NumberInEntry: uint32(number)}, raw[n+m:]
 	}
 	if len(raw) > 0 {
 		return nil, invalid
@@ -150,7 +150,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	return c, nil
 }
 
-// Events streams the events of all shards until ctx ends, in order within each shard. It starts at the cursor
+// StreamEvents streams the events of all shards until ctx ends, in order within each shard. It starts at the cursor
 // after, or at the current position if after is empty.
 //
 // It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
@@ -158,14 +158,14 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 //
 // It returns events.ErrNotRetained if the events after the cursor are no longer retained. An unavailable shard
 // contributes no events until it recovers.
-func (f *eventFeed) Events(ctx context.Context, after string, deliver func(*EventCursor, []*EventPage) error) error {
+func (f *eventFeed) StreamEvents(ctx context.Context, after string, deliver func(*EventCursor, []*EventPage) error) error {
 	cursor, err := f.parseCursor(after)
 	if err != nil {
 		return err
 	}
 	defer f.readers.Add(-1)
 	if f.readers.Add(1) > maxEventReaders {
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
+		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	}
 	r := &eventReader{eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver}
 	if err := r.resolveStartPositions(); err != nil {

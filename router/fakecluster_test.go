@@ -30,7 +30,7 @@ func (c *fakeCluster) router(t *testing.T, change ...func(*Router)) *Router {
 
 func (c *fakeCluster) routerWithSecret(t *testing.T, secret [16]byte, change ...func(*Router)) *Router {
 	members := &fakeMembers{cluster: clusterconfig.Cluster{
-		ID: "c1", Shards: len(c.States), HashSecret: hex.EncodeToString(secret[:]), RetentionMS: (15 * time.Minute).Milliseconds(),
+		ID: "c1", Shards: len(c.Ledgers), HashSecret: hex.EncodeToString(secret[:]), RetentionMS: (15 * time.Minute).Milliseconds(),
 	}}
 	r := New(Config{Members: members, Dispatcher: c.Dispatcher(t), Metrics: NewMetrics(prometheus.NewRegistry())})
 	for _, f := range change {

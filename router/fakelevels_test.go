@@ -46,20 +46,20 @@ func (l *fakeLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, 
 	}
 	l.c.Mu.Lock()
 	defer l.c.Mu.Unlock()
-	for _, s := range l.c.States {
-		cut = append(cut, s.Level(sku))
+	for _, s := range l.c.Ledgers {
+		cut = append(cut, s.BriefBucketReport(sku))
 	}
 	return cut, time.Now().Add(-l.age), true
 }
 
 func (l *fakeLevels) AvailableUnits(sku allocator.SKU) (allocator.Quantity, bool) {
 	cut, _, ok := l.Cut(sku)
-	return cut.SellableUnits(), ok
+	return cut.AvailableOrInTransit(), ok
 }
 
 func (l *fakeLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, _, ok := l.Cut(sku)
-	return ok && cut.HasBucket() && cut.SellableUnits() < units
+	return ok && cut.HasBucket() && cut.AvailableOrInTransit() < units
 }
 
 func (l *fakeLevels) ShardsWithStock(sku allocator.SKU) (all []levels.ShardStock) {

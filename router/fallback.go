@@ -8,10 +8,10 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// minOthersPerShard is the number of other nodes that each active shard needs before its leader becomes a fallback
-// node. With four, each of the others receives at most a quarter more HTTP requests than with an even distribution.
-// With fewer, the others would become the bottleneck in place of the leader.
-const minOthersPerShard = 4
+// minNonLeadersPerActiveShard is the number of other nodes that each active shard needs before its leader becomes a
+// fallback node. With four, each of the others receives at most a quarter more HTTP requests than with an even
+// distribution. With fewer, the others would become the bottleneck in place of the leader.
+const minNonLeadersPerActiveShard = 4
 
 // markFallbackNodes sets Fallback on the nodes that should receive requests only if the others fail. These are the
 // leaders of the active shards, provided that enough other nodes can take their share of the requests.
@@ -39,7 +39,7 @@ func markFallbackNodes(cluster *api.Cluster) {
 			others++
 		}
 	}
-	if others < minOthersPerShard*activeShards {
+	if others < minNonLeadersPerActiveShard*activeShards {
 		return
 	}
 	for i := range cluster.Nodes {
@@ -47,13 +47,13 @@ func markFallbackNodes(cluster *api.Cluster) {
 	}
 }
 
-// IsFallback reports whether the cluster status marks a node as a fallback. It returns false if that is unavailable, and
-// for the empty ID of a standalone router.
+// IsFallback reports whether the cluster status marks a node as a fallback. It returns false if that is unavailable,
+// and for the empty ID of a standalone router.
 func (r *clusterOps) IsFallback(ctx context.Context, id shardrpc.NodeID) bool {
 	if id == "" {
 		return false
 	}
-	status, err := r.Nodes(ctx)
+	status, err := r.CachedCluster(ctx)
 	if err != nil {
 		return false
 	}

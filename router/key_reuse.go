@@ -27,7 +27,7 @@ func (p *proposal) explainKeyReuse(err error) {
 	if slices.ContainsFunc(first.Lines, isForbidden) {
 		rejection.Reservation = allocator.Reservation{}
 	}
-	if first.ID == (allocator.ReservationID{}) || first.IsReceipt() { // The details of the first request were purged.
+	if first.ID == (allocator.ReservationID{}) || first.IsRebuiltFromReceipt() { // The details of the first request were purged.
 		return
 	}
 	if first.Revision != 0 { // The cart has changed since, so the request may have the changed cart.

@@ -15,18 +15,18 @@ type hashDomain byte
 
 const (
 	domainRouting     hashDomain = iota + 1 // The choice of the home shard.
-	domainIdempotency                       // A reservation's idempotency key, scoped to its buyer.
+	domainReserve                           // A reservation's idempotency key, scoped to its buyer.
 	domainBuyer                             // A buyer ID.
 	domainReturn                            // A return's key, scoped to its reservation.
 	domainPut                               // A PUT's key, scoped to its SKU.
 	domainRestock                           // A restock's key, scoped to its SKU.
 	domainAdjust                            // An adjustment's key, scoped to its SKU.
-	domainBody                              // The fingerprint of a request body.
+	domainFingerprint                       // The fingerprint of a request body.
 	domainIDSalt                            // The cluster-specific value in reservation IDs.
 	domainShip                              // A shipment's key, scoped to its reservation.
 	domainCount                             // An inventory count's key, scoped to its SKU.
 	domainChange                            // A change's key, scoped to its reservation.
-	domainWaitlist                          // A waitlist request's body. Its key uses domainIdempotency.
+	domainWaitlist                          // A waitlist request's body. Its key uses domainReserve.
 	domainMove                              // A move's key, scoped to its source SKU.
 	domainExchange                          // An exchange's key, scoped to its reservation.
 	domainBulkJob                           // The ID of a bulk job.
@@ -56,7 +56,7 @@ func (h hasher) sum(d hashDomain, parts ...string) [16]byte {
 	var buf [hashBufferSize]byte
 	b := append(buf[:0], byte(d))
 	for _, p := range parts {
-		b = appendText(b, p)
+		b = appendLengthPrefixed(b, p)
 	}
 	return h.sumBytes(b)
 }
@@ -112,12 +112,12 @@ func randomKey() (key [16]byte) {
 // their length, and each operation has its own prefix.
 type canonicalBody []byte
 
-// newBody starts the canonical encoding of a request for the given operation.
-func newBody(op hashDomain) canonicalBody {
-	return append(make(canonicalBody, 0, hashBufferSize), byte(domainBody), byte(op))
+// newCanonicalBody starts the canonical encoding of a request for the given operation.
+func newCanonicalBody(op hashDomain) canonicalBody {
+	return append(make(canonicalBody, 0, hashBufferSize), byte(domainFingerprint), byte(op))
 }
 
-func (b canonicalBody) text(s string) canonicalBody { return appendText(b, s) }
+func (b canonicalBody) text(s string) canonicalBody { return appendLengthPrefixed(b, s) }
 
 func (b canonicalBody) number(n int64) canonicalBody { return binary.AppendVarint(b, n) }
 
@@ -136,7 +136,7 @@ func (b canonicalBody) lines(lines []allocator.Line) canonicalBody {
 	return b
 }
 
-func appendText(b []byte, s string) []byte {
+func appendLengthPrefixed(b []byte, s string) []byte {
 	b = binary.AppendUvarint(b, uint64(len(s)))
 	return append(b, s...)
 }

@@ -19,9 +19,9 @@ import (
 // on home shards and keys.
 func TestHashesNeverChange(t *testing.T) {
 	h := newHasher(testSecret)
-	key := h.commandKey(domainIdempotency, "buyer", "key")
+	key := h.commandKey(domainReserve, "buyer", "key")
 	buyer := h.buyerHash("buyer")
-	body := h.fingerprint(newBody(domainIdempotency).text("buyer").number(5).flags(true).lines([]allocator.Line{{SKU: "a", Quantity: 2}}))
+	body := h.fingerprint(newCanonicalBody(domainReserve).text("buyer").number(5).flags(true).lines([]allocator.Line{{SKU: "a", Quantity: 2}}))
 	for _, c := range []struct{ name, got, want string }{
 		{"key", hex.EncodeToString(key[:]), "6c87afe0eee7b14d047ae4c2842a8caf"},
 		{"buyer", hex.EncodeToString(buyer[:]), "6d5c5c11aedd5ce29765086debe21f5d"},
@@ -44,7 +44,7 @@ func TestHashDomainsDoNotCollide(t *testing.T) {
 		}
 		seen[sum] = name
 	}
-	for d := domainRouting; d <= domainBody; d++ {
+	for d := domainRouting; d <= domainFingerprint; d++ {
 		add(fmt.Sprintf("domain %d", d), h.sum(d, "a", "b"))
 	}
 	add("different part boundaries", h.sum(domainRouting, "ab", ""))
@@ -74,7 +74,7 @@ func TestHomeShardsAreBalanced(t *testing.T) {
 }
 
 func TestReserveFingerprint(t *testing.T) {
-	r := reservationOps{&core{shardCount: 1, anchorShards: 1, activeShards: func() int { return 1 }, hasher: newHasher(testSecret)}}
+	r := reservationOps{&core{shardCount: 1, anchorShardCount: 1, activeShardCount: func() int { return 1 }, hasher: newHasher(testSecret)}}
 	base := api.ReserveBatchItem{IdempotencyKey: "k", ReserveRequest: api.ReserveRequest{
 		BuyerID: "b", Reference: "r", TTLSeconds: 1, WaitMS: 1, Lines: []api.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
 	}}

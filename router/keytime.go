@@ -40,9 +40,9 @@ func keyTime(key string) allocator.Millis {
 	return t
 }
 
-// stockKeyTime is keyTime for a restock, an adjustment or a move. It returns 0 before format 6, where these commands
+// movementKeyTime is keyTime for a restock, an adjustment or a move. It returns 0 before format 6, where these commands
 // cannot carry the time.
-func (r *core) stockKeyTime(key string) allocator.Millis {
+func (r *core) movementKeyTime(key string) allocator.Millis {
 	if r.requireFormat(format.Version6) != nil {
 		return 0
 	}

@@ -14,5 +14,5 @@ func (r *core) requireFormat(since format.Version) error {
 	if r.members.Cluster().Format >= since {
 		return nil
 	}
-	return &Unavailable{Reason: shardrpc.ReasonNotReady, Local: true}
+	return &Unavailable{Reason: shardrpc.ReasonNotReady, RejectedByRouter: true}
 }

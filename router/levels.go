@@ -49,7 +49,7 @@ func (r *reservationOps) rejectFromLevels(cmd *allocator.Reserve) error {
 	if len(shortages) == 0 { // Units have become available since the first check.
 		return nil
 	}
-	r.metrics.levelRejections.Inc()
+	r.metrics.rejectionsFromCachedLevels.Inc()
 	r.subscribeLevels(cmd.Lines)
 	rejection := &Rejection{
 		Code:      allocator.CodeInsufficientStock,
@@ -80,27 +80,27 @@ func (r *reservationOps) policyAllowsLine(ttl allocator.Millis, l *allocator.Lin
 	if !ok {
 		return false
 	}
-	anchor := int(allocator.AnchorShard(l.SKU, r.anchorShards))
+	anchor := int(allocator.AnchorShard(l.SKU, r.anchorShardCount))
 	if anchor >= len(cut) || !cut[anchor].HasBucket {
 		return false
 	}
 	p := &cut[anchor].Policy
-	return saleStatus(p, allocator.Millis(r.now().UnixMilli())) == api.SaleOn &&
-		!p.RequireToken && !p.BuyerRequired && !p.IsBundle &&
+	return saleStatus(p, allocator.Millis(r.logTime().UnixMilli())) == api.SaleOn &&
+		!p.RequirePurchaseToken && !p.BuyerRequired && !p.IsBundle &&
 		(p.MaxPerReservation == 0 || l.Quantity <= p.MaxPerReservation) &&
 		(p.MaxTTL == 0 || ttl <= p.MaxTTL)
 }
 
-// levelsWouldHelp reports whether cached levels could have helped to reject or to route a request that ended with
+// cachedLevelsWouldHelp reports whether cached levels could have helped to reject or to route a request that ended with
 // the given code. It returns false for SKUs that do not exist, because clients can invent any number of them.
-func (r *core) levelsWouldHelp(code allocator.Code) bool {
+func (r *core) cachedLevelsWouldHelp(code allocator.Code) bool {
 	switch code {
 	case allocator.CodeSKUNotFound, allocator.CodeNoBucket:
 		return false
 	case allocator.CodeInsufficientStock:
 		return true
 	}
-	return r.activeShards() > 1
+	return r.activeShardCount() > 1
 }
 
 // subscribeLevels keeps the cached levels of the lines' SKUs up to date.
@@ -138,11 +138,11 @@ func (r *reservationOps) pickShardByStock(lines []allocator.Line) (allocator.Sha
 	if enough > 0 {
 		stocked = stocked[:enough]
 	}
-	return shardOwningUnit(stocked, rand.N(sumStock(stocked))), true
+	return shardWithNthUnit(stocked, rand.N(sumStock(stocked))), true
 }
 
-// shardOwningUnit numbers the available units of all shards from 0, and returns the shard that has the given unit.
-func shardOwningUnit(stocked []levels.ShardStock, unit allocator.Quantity) allocator.ShardID {
+// shardWithNthUnit numbers the available units of all shards from 0, and returns the shard that has the given unit.
+func shardWithNthUnit(stocked []levels.ShardStock, unit allocator.Quantity) allocator.ShardID {
 	for _, s := range stocked {
 		unit -= s.Available
 		if unit < 0 {

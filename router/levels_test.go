@@ -33,23 +33,23 @@ func TestRejectFromLevels(t *testing.T) {
 		"a buyer":          {withBuyer("b", singleRequest("a", 4, "")), false},
 		"may wait":         {waiting, false},
 	} {
-		before, rejected := c.CommandCount(), metricValue(r.metrics.levelRejections)
+		before, rejected := c.AppliedCommandCount(), metricValue(r.metrics.rejectionsFromCachedLevels)
 		_, err := r.Reserve(t.Context(), row.req)
 		var rejection *Rejection
 		if !errors.As(err, &rejection) || rejection.Code != allocator.CodeInsufficientStock || rejection.SKU != "a" || rejection.Requested != 4 || rejection.Available != 3 {
 			t.Errorf("%s: got %v, want CodeInsufficientStock with 4 units of a requested and 3 available", name, err)
 		}
-		if asked := c.CommandCount() > before; asked == row.fromLevels {
+		if asked := c.AppliedCommandCount() > before; asked == row.fromLevels {
 			t.Errorf("%s: a shard got a command: %v, want %v", name, asked, !row.fromLevels)
 		}
-		if fromLevels := metricValue(r.metrics.levelRejections) > rejected; fromLevels != row.fromLevels {
+		if fromLevels := metricValue(r.metrics.rejectionsFromCachedLevels) > rejected; fromLevels != row.fromLevels {
 			t.Errorf("%s: the metric counted a rejection from levels: %v, want %v", name, fromLevels, row.fromLevels)
 		}
 	}
-	before := c.CommandCount()
+	before := c.AppliedCommandCount()
 	out, _ := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{singleRequest("a", 4, ""), singleRequest("a", 1, "")})
-	if !isRejectedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.CommandCount() != before+1 {
-		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.CommandCount()-before)
+	if !isRejectedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.AppliedCommandCount() != before+1 {
+		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.AppliedCommandCount()-before)
 	}
 }
 
@@ -58,11 +58,11 @@ func TestRejectFromLevels(t *testing.T) {
 func TestLevelsLeaveOtherRejectionsToShard(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.install, func(r *Router) { r.now = func() time.Time { return time.UnixMilli(int64(c.Now)) } })
+	r := c.router(t, levels.install, func(r *Router) { r.logTime = func() time.Time { return time.UnixMilli(int64(c.LogTime)) } })
 	for sku, change := range map[string]func(*api.PatchSKURequest){
 		"limited": func(p *api.PatchSKURequest) { p.MaxPerReservation = 2 },
-		"later":   func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.Now) + 1000 },
-		"over":    func(p *api.PatchSKURequest) { p.SaleEndsAt = api.Time(c.Now) - 1000 },
+		"later":   func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.LogTime) + 1000 },
+		"over":    func(p *api.PatchSKURequest) { p.SaleEndsAt = api.Time(c.LogTime) - 1000 },
 		"short":   func(p *api.PatchSKURequest) { p.MaxTTLSeconds = 60 },
 		"paused":  func(*api.PatchSKURequest) {},
 	} {
@@ -82,7 +82,7 @@ func TestLevelsLeaveOtherRejectionsToShard(t *testing.T) {
 			t.Errorf("reserving %s returned %v, want %v", sku, err, want)
 		}
 	}
-	if got := metricValue(r.metrics.levelRejections); got != 0 {
+	if got := metricValue(r.metrics.rejectionsFromCachedLevels); got != 0 {
 		t.Errorf("%v requests were rejected from levels, want 0", got)
 	}
 	// A cart is left to the shard if one of its SKUs has no fresh levels.
@@ -195,7 +195,7 @@ func TestKeyedRequestsIgnoreLevels(t *testing.T) {
 	for _, req := range []api.ReserveBatchItem{singleRequest("a", 1, "k1"), singleRequest("a", 1, "k2"), withBuyer("b", singleRequest("a", 1, ""))} {
 		with, err := r.reserveProposal(&req)
 		without, _ := plain.reserveProposal(&req)
-		if err != nil || with.Shard != without.Shard || with.linesToSubscribe != nil {
+		if err != nil || with.Shard != without.Shard || with.linesForLevelCache != nil {
 			t.Errorf("%+v goes to shard %d with levels and to %d without (error %v), want the same shard and no subscription", req, with.Shard, without.Shard, err)
 		}
 	}

@@ -23,8 +23,8 @@ type SKUSelection struct {
 	shardrpc.SKUFilter
 }
 
-// ListSKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor is
-// empty for the first page and after the last. SKUs that are created between two pages may be missing.
+// ListSKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor
+// is empty for the first page and after the last. SKUs that are created between two pages may be missing.
 func (r *stockOps) ListSKUs(
 	ctx context.Context, s SKUSelection, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
@@ -32,13 +32,13 @@ func (r *stockOps) ListSKUs(
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return nil, "", err
 	}
 	defer release()
 	m := newSKUListMerger(r.core, r.listRequest(s), after, limit)
-	err = InParallel(maxParallelShardReads, r.anchorShards, func(i int) error { return m.fetchRows(ctx, &m.sources[i]) })
+	err = InParallel(maxParallelShardReads, r.anchorShardCount, func(i int) error { return m.fetchRows(ctx, &m.sources[i]) })
 	more := true
 	for more && err == nil && len(rows) < limit {
 		var batch []allocator.SKUSummary
@@ -56,7 +56,7 @@ func (r *stockOps) ListSKUs(
 
 func (r *stockOps) listRequest(s SKUSelection) shardrpc.ListSKUsRequest {
 	if (s.RequiredFlags|s.ExcludedFlags)&shardrpc.FlagSaleNotStarted != 0 {
-		s.Now = allocator.Millis(r.now().UnixMilli())
+		s.Now = allocator.Millis(r.logTime().UnixMilli())
 	}
 	return shardrpc.ListSKUsRequest{Prefix: s.Prefix, Filter: s.SKUFilter}
 }
@@ -115,12 +115,12 @@ func (r *stockOps) CountSKUs(ctx context.Context, s SKUSelection) (int, error) {
 		})
 		return int(total.Load()), err
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
-	err = InParallel(maxParallelShardReads, r.anchorShards, func(shard int) error {
+	err = InParallel(maxParallelShardReads, r.anchorShardCount, func(shard int) error {
 		request := r.listRequest(s)
 		request.Shard, request.CountOnly = allocator.ShardID(shard), true
 		a, err := r.dispatcher.ListSKUs(ctx, request)
@@ -173,9 +173,9 @@ type anchorSKUList struct {
 const extraRowsPerFetch = 8
 
 func newSKUListMerger(r *core, request shardrpc.ListSKUsRequest, after allocator.SKU, limit int) *skuListMerger {
-	request.Limit = min(2*limit/r.anchorShards+extraRowsPerFetch, limit+1, shardrpc.MaxSKUsPerRequest)
+	request.Limit = min(2*limit/r.anchorShardCount+extraRowsPerFetch, limit+1, shardrpc.MaxSKUsPerListOrLookup)
 	m := &skuListMerger{router: r, request: request}
-	for shard := range r.anchorShards {
+	for shard := range r.anchorShardCount {
 		m.sources = append(m.sources, anchorSKUList{shard: allocator.ShardID(shard), after: after})
 	}
 	return m

@@ -26,19 +26,19 @@ const configChangeRetryInterval = 50 * time.Millisecond
 
 // These constants are the kinds of an api.Operation. Each describes a pending step for a node or a replica.
 const (
-	opAwaitNode          = "awaited" // The shard has no quorum, and the node is unreachable.
-	opAddReplica         = "fills"   // The node is receiving a replica, which does not vote yet.
-	opDropReplica        = "drops"   // The node's replica is being removed.
-	opTransferLeadership = "leads"   // The node is about to become the shard's leader.
-	opRemoveNode         = "leaves"  // The node is being removed from the cluster.
-	opReplaceLostNode    = "missing" // The node has lost its data, and no replacement has joined.
+	opAwaitUnreachableNode = "awaited" // The shard has no quorum, and the node is unreachable.
+	opAddReplica           = "fills"   // The node is receiving a replica, which does not vote yet.
+	opDropReplica          = "drops"   // The node's replica is being removed.
+	opTransferLeadership   = "leads"   // The node is about to become the shard's leader.
+	opRemoveNode           = "leaves"  // The node is being removed from the cluster.
+	opReplaceLostNode      = "missing" // The node has lost its data, and no replacement has joined.
 )
 
 // ChangeCluster applies a change to the cluster configuration. It returns a *clusterconfig.RejectedError if the
 // change is not possible. Shard 0 stores the configuration. The change is sent only while that shard has a leader,
 // so an *Unavailable guarantees that nothing was applied.
 func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Change) error {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Cha
 // checkChangeIsSafe rejects draining, removing or replacing a node if the reachable nodes cannot take over its
 // work. It also rejects an upgrade while any node does not support the new format.
 func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, change clusterconfig.Change) error {
-	if blockers := diagnose.UpgradeBlockers(status); change.Op == clusterconfig.Upgrade && blockers != "" {
+	if blockers := diagnose.DescribeUpgradeBlockers(status); change.Op == clusterconfig.UpgradeFormat && blockers != "" {
 		return clusterconfig.Reject("%s", blockers)
 	}
 	change.IdempotencyKey = ""            // Recording a key does not affect any node.
@@ -88,7 +88,7 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 	switch change.Op {
 	case clusterconfig.Drain: // A drained node is about to be stopped.
 		isVoter := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
-		losesQuorum := func(s *api.Shard) bool { return isVoter(s) && diagnose.SpareVoters(&withoutNode, s) < 0 }
+		losesQuorum := func(s *api.Shard) bool { return isVoter(s) && diagnose.TolerableVoterFailures(&withoutNode, s) < 0 }
 		if lost := shardsWhere(status, losesQuorum); lost != nil {
 			return clusterconfig.Reject("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), advice)
 		}
@@ -98,7 +98,7 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 		}
 	case clusterconfig.Remove, clusterconfig.Replace:
 		lacksQuorum := func(s *api.Shard) bool {
-			return slices.Contains(config.Hosts[s.Shard], node) && diagnose.SpareVoters(status, s) < 0
+			return slices.Contains(config.Hosts[s.Shard], node) && diagnose.TolerableVoterFailures(status, s) < 0
 		}
 		if lost := shardsWhere(status, lacksQuorum); lost != nil {
 			return clusterconfig.Reject("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), advice)
@@ -161,7 +161,7 @@ func (r *clusterOps) CheckQuorums(ctx context.Context) error {
 // the outage in the directory.
 func (r *clusterOps) checkQuorum(status *api.Cluster, shard allocator.ShardID) error {
 	unreachable := unreachableNodes(status)
-	if len(unreachable) == 0 || diagnose.SpareVoters(status, &status.Shards[shard]) >= 0 {
+	if len(unreachable) == 0 || diagnose.TolerableVoterFailures(status, &status.Shards[shard]) >= 0 {
 		return nil
 	}
 	r.dispatcher.Directory().RecordFailure(shard, shardrpc.ReasonNotLeader, time.Time{})
@@ -217,7 +217,7 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 		switch m.State {
 		case clusterconfig.Leaving:
 			ops = append(ops, api.Operation{Kind: opRemoveNode, Node: string(m.ID)})
-		case clusterconfig.Lost:
+		case clusterconfig.DataLost:
 			ops = append(ops, api.Operation{Kind: opReplaceLostNode, Node: string(m.ID)})
 		case clusterconfig.Serving, clusterconfig.Drained:
 		}
@@ -232,10 +232,10 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 // configuration specifies.
 func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
 	hosts := config.Hosts[s.Shard]
-	if diagnose.SpareVoters(status, s) < 0 {
+	if diagnose.TolerableVoterFailures(status, s) < 0 {
 		for _, h := range hosts {
 			if !isNodeAlive(status, h) {
-				ops = append(ops, api.Operation{Kind: opAwaitNode, Node: h, Shard: &s.Shard})
+				ops = append(ops, api.Operation{Kind: opAwaitUnreachableNode, Node: h, Shard: &s.Shard})
 			}
 		}
 	}

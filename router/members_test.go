@@ -84,7 +84,7 @@ func TestCheckChangeIsSafe(t *testing.T) {
 		if err := checkChangeIsSafe(c, &v, row.change); (err == nil) != (row.rejected == "") || err != nil && !strings.Contains(err.Error(), row.rejected) {
 			t.Errorf("%s: the check returned %v, want an error with %q (none if empty)", name, err, row.rejected)
 		}
-		if left := pendingOperations(c, &v).Operations; len(left) != row.left || row.left > 0 && left[0].Kind != opAwaitNode {
+		if left := pendingOperations(c, &v).Operations; len(left) != row.left || row.left > 0 && left[0].Kind != opAwaitUnreachableNode {
 			t.Errorf("%s: the pending operations are %+v, want %d that await a node", name, left, row.left)
 		}
 	}
@@ -94,7 +94,7 @@ func TestCheckChangeIsSafe(t *testing.T) {
 func TestEarlyUpgrade(t *testing.T) {
 	c := &clusterconfig.Cluster{Format: 4}
 	v := api.Cluster{Format: 4, Nodes: []api.Node{{ID: "a", Alive: true, Format: 5}, {ID: "b", Alive: true, Format: 4}, {ID: "c", Format: 5}}}
-	upgrade := clusterconfig.Change{Op: clusterconfig.Upgrade, Format: 5}
+	upgrade := clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: 5}
 	if err := checkChangeIsSafe(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "waiting for b; c, which is unreachable") {
 		t.Errorf("the check returned %v, want an error that names b and c", err)
 	}

@@ -4,13 +4,13 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Metrics holds the Prometheus metrics of a router.
 type Metrics struct {
-	inFlight  prometheus.Gauge
-	cutRounds prometheus.Counter
+	inFlight      prometheus.Gauge
+	allShardReads prometheus.Counter
 
-	waiting               prometheus.Gauge
-	levelRejections       prometheus.Counter
-	abandonedReservations prometheus.Counter
-	replays               prometheus.Counter
+	waiting                    prometheus.Gauge
+	rejectionsFromCachedLevels prometheus.Counter
+	abandonedReservations      prometheus.Counter
+	replays                    prometheus.Counter
 }
 
 // NewMetrics creates the metrics and registers them with r. It panics if they are already registered.
@@ -20,7 +20,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_router_requests_in_flight",
 			Help: "Requests in progress that do not set wait_ms. Each batch item counts as one request.",
 		}),
-		cutRounds: prometheus.NewCounter(prometheus.CounterOpts{
+		allShardReads: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_cut_rounds_total",
 			Help: "Queries that the router sent to all shards to read stock levels, for example for GET /v1/skus/{sku}. If units move between shards during a query, the router may repeat it. Each repeat counts.",
 		}),
@@ -28,7 +28,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_router_requests_waiting",
 			Help: "Requests in progress that are allowed to wait for stock (`wait_ms`). For the number that are actually waiting, use stockade_shard_parked_requests.",
 		}),
-		levelRejections: prometheus.NewCounter(prometheus.CounterOpts{
+		rejectionsFromCachedLevels: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",
 			Help: "Out-of-stock responses that the router served from its stock level cache. The router does this only for requests that have no idempotency key and no buyer ID.",
 		}),
@@ -41,6 +41,6 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Help: "Requests that returned the stored result for their idempotency key.",
 		}),
 	}
-	r.MustRegister(m.inFlight, m.cutRounds, m.waiting, m.levelRejections, m.abandonedReservations, m.replays)
+	r.MustRegister(m.inFlight, m.allShardReads, m.waiting, m.rejectionsFromCachedLevels, m.abandonedReservations, m.replays)
 	return m
 }

@@ -12,33 +12,33 @@ import (
 // Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. The move
 // can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUHasComponents, CodeBelowReserved or
 // CodeQuantityLimitExceeded.
-func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (SKUChange, error) {
+func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (SKUChangeResult, error) {
 	switch {
 	case req.ToSKU == sku:
-		return SKUChange{}, invalidField(api.FieldAt("/to_sku", "must differ from the source SKU"))
+		return SKUChangeResult{}, invalidField(api.FieldAt("/to_sku", "must differ from the source SKU"))
 	case roundUpToSecond(req.BackAt) > allocator.MaxBackAt:
-		return SKUChange{}, invalidField(api.FieldAt("/back_at", "must be before 2106"))
+		return SKUChangeResult{}, invalidField(api.FieldAt("/back_at", "must be before 2106"))
 	}
 	if err := r.requireFormat4(); err != nil {
-		return SKUChange{}, err
+		return SKUChangeResult{}, err
 	}
 	target, targetErr := r.ReadAtAnchor(ctx, req.ToSKU)
 	if _, rejected := errors.AsType[*Rejection](targetErr); targetErr != nil && !rejected {
-		return SKUChange{}, targetErr
+		return SKUChangeResult{}, targetErr
 	}
 	if targetErr == nil {
 		targetErr = r.checkMoveTarget(&target, req)
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, &allocator.MoveStock{
 		Key: r.hasher.commandKey(domainMove, sku, key),
-		Fingerprint: r.hasher.fingerprint(newBody(domainMove).
+		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainMove).
 			text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
 		SKU:      allocator.SKU(sku),
 		To:       allocator.SKU(req.ToSKU),
 		Policy:   target.Policy,
 		Quantity: allocator.Quantity(req.Quantity),
 		BackAt:   roundUpToSecond(req.BackAt),
-		KeyTime:  r.stockKeyTime(key),
+		KeyTime:  r.movementKeyTime(key),
 		// A retry of an applied move is replayed even if the target is now invalid.
 		ReplayOnly: targetErr != nil,
 	})
@@ -46,7 +46,7 @@ func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest
 		err = targetErr
 	}
 	if err == nil {
-		waitForLevelsToExpire(ctx)
+		waitForCachedLevelsToExpire(ctx)
 	}
 	return res, err
 }
@@ -56,12 +56,12 @@ func roundUpToSecond(at api.Time) allocator.Millis { return (allocator.Millis(at
 
 // checkMoveTarget returns an error if the target SKU cannot receive the units of a move.
 func (r *skuOps) checkMoveTarget(target *allocator.BucketReport, req *api.MoveRequest) error {
-	onHand := target.NetInflow() - target.ShippedElsewhere - target.NotInStock
+	onHand := target.NetInflow() - target.ShippedElsewhere - target.NotInWarehouse
 	switch at := roundUpToSecond(req.BackAt); {
-	case at != 0 && int64(at) <= r.now().UnixMilli():
+	case at != 0 && int64(at) <= r.logTime().UnixMilli():
 		return invalidField(api.FieldAt("/back_at", "must be in the future"))
-	case at != 0 && len(target.Allocations) >= allocator.MaxAllocations:
-		return invalidField(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxAllocations)))
+	case at != 0 && len(target.ReceivedAllocations) >= allocator.MaxAllocationsPerSKU:
+		return invalidField(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxAllocationsPerSKU)))
 	case onHand+allocator.Quantity(req.Quantity) > allocator.MaxOnHand:
 		return &Rejection{
 			Code:      allocator.CodeQuantityLimitExceeded,
@@ -77,8 +77,8 @@ func (r *skuOps) checkMoveTarget(target *allocator.BucketReport, req *api.MoveRe
 // returnAllocations moves the temporarily allocated units of a SKU back to their source SKUs, before the SKU is
 // deleted. The SKU must have no reserved units.
 func (r *skuOps) returnAllocations(ctx context.Context, stock *Stock) error {
-	remaining := stock.Available() - stock.Anchor.NotInStock
-	for _, l := range stock.Anchor.Allocations {
+	remaining := stock.Available() - stock.Anchor.NotInWarehouse
+	for _, l := range stock.Anchor.ReceivedAllocations {
 		units := min(l.Units, remaining)
 		source, err := r.ReadAtAnchor(ctx, string(l.SourceSKU))
 		cmd := &allocator.MoveStock{

@@ -18,16 +18,16 @@ const (
 	// changes would leave a leader no time for its followers.
 	policyReadTimeout = 200 * time.Millisecond
 
-	// policyWaitMargin is how long before its deadline a request stops waiting for shards to apply a policy. It
+	// policyWaitDeadlineMargin is how long before its deadline a request stops waiting for shards to apply a policy. It
 	// leaves time to respond with the list of pending shards.
-	policyWaitMargin = 500 * time.Millisecond
+	policyWaitDeadlineMargin = 500 * time.Millisecond
 )
 
 // hasMessagesInTransit reports whether another shard has sent messages that the given shard has not received. It
 // also returns true if a report lacks the message counters.
 func hasMessagesInTransit(cut allocator.Cut, to *allocator.BucketReport) bool {
 	return slices.ContainsFunc(cut, func(from allocator.BucketReport) bool {
-		sent, received := from.Vector.Sent, to.Vector.Received
+		sent, received := from.TransferVector.LastSentSeq, to.TransferVector.LastReceivedSeq
 		if from.Shard == to.Shard {
 			return false
 		}
@@ -45,18 +45,18 @@ func (r *skuOps) awaitPolicyVersion(ctx context.Context, sku allocator.SKU, vers
 		deadline = now.Add(shardrpc.DefaultTimeout)
 	}
 	requestCtx := ctx
-	ctx, cancel := context.WithDeadline(ctx, deadlineWithMargin(deadline, now, policyWaitMargin))
+	ctx, cancel := context.WithDeadline(ctx, deadlineWithMargin(deadline, now, policyWaitDeadlineMargin))
 	defer cancel()
-	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
+	for pause := minRereadBackoff; ; pause = min(2*pause, maxRereadBackoff) {
 		cut, ok := r.policyReads.read(ctx, sku)
 		if !ok && e.PendingShards == nil { // The time ran out before the first shared read completed.
-			cut, ok = r.readCutUntil(requestCtx, sku, deadlineWithMargin(deadline, time.Now(), policyWaitMargin)), true
+			cut, ok = r.readCutWithDeadline(requestCtx, sku, deadlineWithMargin(deadline, time.Now(), policyWaitDeadlineMargin)), true
 		}
 		if ok {
 			e.PendingShards = shardsBehindVersion(&cut, version)
 		}
 		if len(e.PendingShards) == 0 {
-			return api.Effect{EffectiveAt: api.TimeOf(r.now())}
+			return api.Effect{EffectiveAt: api.TimeOf(r.logTime())}
 		}
 		if !sleep.For(ctx, pause/2+rand.N(pause/2)) {
 			return e
@@ -74,31 +74,31 @@ func (r *skuOps) awaitPolicyVersion(ctx context.Context, sku allocator.SKU, vers
 //   - Version 1 is not sent, but it has no older version.
 //   - A shard that a split activated was not sent the versions from before the split, and has no messages in
 //     transit.
-func shardsBehindVersion(g *shardrpc.CutResult, version uint64) (behind []int) {
+func shardsBehindVersion(g *shardrpc.SKUReadResult, version uint64) (behind []int) {
 	for i := range g.Cut {
 		b := &g.Cut[i]
-		outdated := b.HasBucket && (b.Policy.Version < version || b.LimitBackfillRunning)
+		outdated := b.HasBucket && (b.Policy.Version < version || b.BuyerLimitBackfillRunning)
 		mayGetOldPolicy := !b.HasBucket && version > 1 && hasMessagesInTransit(g.Cut, b)
 		if outdated || mayGetOldPolicy {
 			behind = append(behind, int(b.Shard))
 		}
 	}
-	for _, shard := range g.Missing {
+	for _, shard := range g.MissingShards {
 		behind = append(behind, int(shard))
 	}
 	slices.Sort(behind)
 	return behind
 }
 
-// readCutUntil reads one SKU from all active shards without batching, and gives up at the given time.
-func (r *core) readCutUntil(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.CutResult {
+// readCutWithDeadline reads one SKU from all active shards without batching, and gives up at the given time.
+func (r *core) readCutWithDeadline(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.SKUReadResult {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	return r.dispatcher.ReadBuckets(ctx, sku, false)
 }
 
 // readPolicyVersions is readCuts with a short timeout. Shards that do not respond in time are listed as missing.
-func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
+func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	ctx, cancel := context.WithTimeout(ctx, policyReadTimeout)
 	defer cancel()
 	return r.readCuts(ctx, skus)

@@ -37,8 +37,8 @@ func TestPauseReportsEffectiveTime(t *testing.T) {
 		if err != nil || got.EffectiveAt < api.TimeOf(before) || len(got.PendingShards) != 0 {
 			t.Errorf("SetPaused(%v) returned %+v, %v, want an effective time and no pending shards", paused, got, err)
 		}
-		for shard, s := range c.States {
-			if b := s.Bucket("a"); !b.HasBucket || b.Policy.Paused != paused {
+		for shard, s := range c.Ledgers {
+			if b := s.FullBucketReport("a"); !b.HasBucket || b.Policy.Paused != paused {
 				t.Errorf("SetPaused(%v) returned before it reached shard %d", paused, shard)
 			}
 		}
@@ -65,9 +65,9 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.HoldMessages = true
-		began := r.now()
-		done := make(chan SKUChange, 1)
+		c.HoldShardMessages = true
+		began := r.logTime()
+		done := make(chan SKUChangeResult, 1)
 		go func() {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
@@ -95,9 +95,9 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 		for i := range changes {
 			mustCreateSKU(t, r, fmt.Sprint(i), 1)
 		}
-		c.HoldMessages = true
+		c.HoldShardMessages = true
 		before, ask := c.BucketReads, r.policyReads.fetch
-		r.policyReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
+		r.policyReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 			<-time.After(2 * time.Millisecond) // Simulate network latency.
 			return ask(ctx, skus)
 		}
@@ -111,7 +111,7 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 		}
 		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
-		c.HoldMessages = false
+		c.HoldShardMessages = false
 		c.DeliverAll()
 		c.Mu.Unlock()
 		changing.Wait()
@@ -148,7 +148,7 @@ func TestPauseListsPendingShards(t *testing.T) {
 			}
 		}
 		c.SetDown(c.Leader(anchor+1), false)
-		c.HoldMessages = true
+		c.HoldShardMessages = true
 		got, err := r.SetPaused(t.Context(), "a", false)
 		if want := shardsExcept(6, anchor); err != nil || !slices.Equal(got.PendingShards, want) {
 			t.Errorf("with undelivered messages, got %+v (error %v), want the shards %v pending", got.Effect, err, want)
@@ -171,11 +171,11 @@ func TestOldPolicyInTransit(t *testing.T) {
 		c.DeliverBetween(anchor, giver)
 		out = allocator.TransferOut{SKU: "a", To: taker, Quantity: 3}
 		c.MustApply(giver, out.AppendTo(nil))
-		messages, first := c.States[giver].Outbox(taker, 0, allocator.MaxMessages) // They carry the unpaused policy.
-		c.HoldMessages = true
+		messages, first := c.Ledgers[giver].OutboxMessages(taker, 0, allocator.MaxMessagesPerTransfer) // They carry the unpaused policy.
+		c.HoldShardMessages = true
 		c.Mu.Unlock()
 
-		done := make(chan SKUChange, 1)
+		done := make(chan SKUChangeResult, 1)
 		go func() {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
@@ -191,7 +191,7 @@ func TestOldPolicyInTransit(t *testing.T) {
 		c.Mu.Lock()
 		in := allocator.TransferIn{From: giver, FirstSeq: first, Messages: messages}
 		c.MustApply(taker, in.AppendTo(nil))
-		opened := c.States[taker].Bucket("a")
+		opened := c.Ledgers[taker].FullBucketReport("a")
 		c.Mu.Unlock()
 		if !opened.HasBucket || opened.Policy.Paused || opened.Available != 3 {
 			t.Fatalf("test setup: the transfer created the bucket %+v, want 3 unpaused units", opened)
@@ -202,7 +202,7 @@ func TestOldPolicyInTransit(t *testing.T) {
 		}
 		c.Mu.Lock()
 		c.DeliverBetween(anchor, taker)
-		paused := c.States[taker].Bucket("a").Policy.Paused
+		paused := c.Ledgers[taker].FullBucketReport("a").Policy.Paused
 		c.Mu.Unlock()
 		if got := <-done; got.EffectiveAt == 0 || !paused {
 			t.Errorf("SetPaused returned %+v and the last shard has paused = %v, want an effective time and true", got, paused)

@@ -17,10 +17,10 @@ type proposal struct {
 	maxWait        time.Duration // How long the request may wait for units.
 	usesLinesField bool          // The reserve request used the lines field instead of sku and quantity.
 	// The lines whose levels can route later requests. It is set only if any shard may process the request.
-	linesToSubscribe []allocator.Line
+	linesForLevelCache []allocator.Line
 
 	search         *cartSearch            // search is nil unless the cart has flexible lines or bundles.
-	checkSKUAccess func(sku string) error // See WithComponentCheck. If it is nil, all SKUs are allowed.
+	checkSKUAccess func(sku string) error // See WithComponentAccessCheck. If it is nil, all SKUs are allowed.
 
 	router   *core
 	permits  permits                       // The permits are released when the request completes.
@@ -28,8 +28,8 @@ type proposal struct {
 	finished atomic.Bool                   // The request has its result, or its client has disconnected.
 }
 
-// PendingRequest is a handle for a request that awaits its shard's response. The zero value is a request that has already
-// ended.
+// PendingRequest is a handle for a request that awaits its shard's response. The zero value is a request that has
+// already ended.
 type PendingRequest struct{ proposal *proposal }
 
 // Abandon ends the request immediately with an unknown outcome, because its client has disconnected. No further
@@ -88,28 +88,28 @@ func (r *core) submitAndWait(ctx context.Context, prio priority, p *proposal) (a
 // prepare sets the deadline and the callbacks of an admitted proposal. The caller must then send it.
 func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Result, error)) {
 	p.router, p.done = r, done
-	p.checkSKUAccess, _ = ctx.Value(componentCheckKey{}).(func(string) error)
+	p.checkSKUAccess, _ = ctx.Value(componentAccessCheckKey{}).(func(string) error)
 	p.Abandoned = &p.finished
 	p.Done = p.onResponse
 	p.Span = trace.FromContext(ctx)
-	p.Deadline, p.WaitUntil = proposalDeadlines(ctx, time.Now(), p.maxWait)
+	p.Deadline, p.WaitQueueDeadline = proposalDeadlines(ctx, time.Now(), p.maxWait)
 	if p.search != nil {
 		// A cart search waits only after it has tried all candidates.
-		p.search.waitUntil = p.WaitUntil
-		p.WaitUntil = time.Time{}
+		p.search.waitUntil = p.WaitQueueDeadline
+		p.WaitQueueDeadline = time.Time{}
 	}
 	if p.maxWait > 0 {
-		r.waiting.proposals.Add(1)
+		r.waitLimiter.outstandingProposals.Add(1)
 	}
 }
 
 // onResponse handles a shard's response. It either sends another attempt or completes the request.
 func (p *proposal) onResponse(resp shardrpc.Response) {
-	if p.retryCart(resp) {
+	if p.tryNextCartPlan(resp) {
 		return
 	}
 	if !p.claimCompletion() {
-		if p.Unkeyed {
+		if p.UnkeyedReservation {
 			p.router.cancelAbandoned(resp)
 		}
 		return
@@ -119,10 +119,10 @@ func (p *proposal) onResponse(resp shardrpc.Response) {
 		p.explainKeyReuse(err)
 	}
 	if p.search != nil {
-		p.search.explainRejection(err)
+		p.search.addCandidatesToRejection(err)
 	}
-	if p.router.levelsWouldHelp(res.Code) {
-		p.router.subscribeLevels(p.linesToSubscribe)
+	if p.router.cachedLevelsWouldHelp(res.Code) {
+		p.router.subscribeLevels(p.linesForLevelCache)
 	}
 	if res.Replayed {
 		p.router.metrics.replays.Inc()
@@ -134,7 +134,7 @@ func (p *proposal) onResponse(resp shardrpc.Response) {
 // Otherwise, the caller must call complete.
 func (p *proposal) claimCompletion() bool {
 	if p.maxWait > 0 {
-		p.router.waiting.proposals.Add(-1)
+		p.router.waitLimiter.outstandingProposals.Add(-1)
 	}
 	return p.finished.CompareAndSwap(false, true)
 }

@@ -41,7 +41,7 @@ func (r *stockOps) PurchaseTokenAsync(
 	ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error),
 ) {
 	r.AvailabilityAsync(ctx, req.SKU, false, func(a api.Availability, err error) {
-		issued := r.now()
+		issued := r.logTime()
 		expiresAt := api.TimeOf(issued.Add(r.hasher.tokenSigner.ttl))
 		if err == nil {
 			err = checkCanSellBefore(&a, expiresAt)
@@ -87,7 +87,7 @@ func (r *core) applyPurchaseToken(cmd *allocator.Reserve, key string) error {
 		return &Rejection{Code: allocator.CodeTokenRequired, SKU: cmd.Lines[0].SKU}
 	}
 	cmd.KeyTime = allocator.Millis(issued.UnixMilli())
-	cmd.HasPurchaseToken = r.now().Before(issued.Add(r.hasher.tokenSigner.ttl))
+	cmd.HasPurchaseToken = r.logTime().Before(issued.Add(r.hasher.tokenSigner.ttl))
 	return nil
 }
 
@@ -119,7 +119,7 @@ func (p *purchaseTokenSigner) sign(b *[purchaseTokenLen]byte, sku allocator.SKU,
 	mac := p.macs.Get().(hash.Hash)
 	defer p.macs.Put(mac)
 	mac.Reset()
-	mac.Write(appendText(appendText(append(buf[:0], b[:purchaseTokenPayloadLen]...), string(sku)), buyerID))
+	mac.Write(appendLengthPrefixed(appendLengthPrefixed(append(buf[:0], b[:purchaseTokenPayloadLen]...), string(sku)), buyerID))
 	copy(b[purchaseTokenPayloadLen:], mac.Sum(buf[:0]))
 }
 

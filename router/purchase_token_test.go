@@ -13,8 +13,8 @@ import (
 // test sets through now.
 func newTokenCluster(t *testing.T) (c *fakeCluster, r *Router, now *time.Time) {
 	c = newFakeCluster(t, 8)
-	at := time.UnixMilli(int64(c.Now))
-	r = c.router(t, func(r *Router) { r.now = func() time.Time { return at } })
+	at := time.UnixMilli(int64(c.LogTime))
+	r = c.router(t, func(r *Router) { r.logTime = func() time.Time { return at } })
 	mustCreateSKU(t, r, "a", 100, func(p *api.PatchSKURequest) { p.RequireToken = true })
 	return c, r, &at
 }
@@ -22,7 +22,7 @@ func newTokenCluster(t *testing.T) (c *fakeCluster, r *Router, now *time.Time) {
 func mustIssueToken(t *testing.T, r *Router, sku, buyer string) string {
 	t.Helper()
 	got, err := r.PurchaseToken(t.Context(), sku, buyer)
-	if err != nil || len(got.Token) > 128 || got.ExpiresAt != api.TimeOf(r.now().Add(10*time.Minute)) {
+	if err != nil || len(got.Token) > 128 || got.ExpiresAt != api.TimeOf(r.logTime().Add(10*time.Minute)) {
 		t.Fatalf("PurchaseToken returned %+v, %v, want a token of at most 128 bytes that expires in 10 minutes", got, err)
 	}
 	return got.Token
@@ -38,7 +38,7 @@ func TestPurchaseTokens(t *testing.T) {
 	if again := mustReserve(t, c.router(t), singleRequest("a", 1, nobodys)); again.Reservation.ID != first.Reservation.ID {
 		t.Error("a token created a second reservation, want a replay of the first")
 	}
-	commands, reserved := c.CommandCount(), c.Reserved("a")
+	commands, reserved := c.AppliedCommandCount(), c.TotalReservedUnits("a")
 	forged := []byte(mustIssueToken(t, r, "a", ""))
 	forged[20] ^= 1
 	for name, req := range map[string]api.ReserveBatchItem{
@@ -47,13 +47,13 @@ func TestPurchaseTokens(t *testing.T) {
 		"a made-up buyer": withBuyer("bob", singleRequest("a", 1, nobodys)), "another buyer": withBuyer("bob", singleRequest("a", 1, anns)), "no buyer": singleRequest("a", 1, anns),
 		"another SKU":        singleRequest("b", 1, mustIssueToken(t, r, "a", "")),
 		"in a cart":          cartRequest(mustIssueToken(t, r, "a", ""), api.Line{SKU: "a", Quantity: 1}, api.Line{SKU: "b", Quantity: 1}),
-		"of another cluster": singleRequest("a", 1, mustIssueToken(t, c.routerWithSecret(t, [16]byte{9}, func(other *Router) { other.now = r.now }), "a", "")),
+		"of another cluster": singleRequest("a", 1, mustIssueToken(t, c.routerWithSecret(t, [16]byte{9}, func(other *Router) { other.logTime = r.logTime }), "a", "")),
 	} {
 		if _, err := r.Reserve(t.Context(), req); !isRejectedWith(err, allocator.CodeTokenRequired) {
 			t.Errorf("%s: Reserve returned %v, want CodeTokenRequired", name, err)
 		}
 	}
-	if c.CommandCount() != commands {
+	if c.AppliedCommandCount() != commands {
 		t.Error("a request with an invalid token reached a shard, want the router to reject it")
 	}
 	for name, req := range map[string]api.ReserveBatchItem{"without a key": singleRequest("a", 1, ""), "with a key": singleRequest("a", 1, "k")} {
@@ -64,7 +64,7 @@ func TestPurchaseTokens(t *testing.T) {
 	if _, err := r.Reserve(t.Context(), singleRequest("a", 3, nobodys)); !isRejectedWith(err, allocator.CodeKeyReused) {
 		t.Errorf("the same token for more units returned %v, want CodeKeyReused", err)
 	}
-	if got := c.Reserved("a"); got != reserved {
+	if got := c.TotalReservedUnits("a"); got != reserved {
 		t.Errorf("%d units are reserved, want %d", got, reserved)
 	}
 	mustReserve(t, r, singleRequest("b", 1, mustIssueToken(t, r, "b", ""))) // A token also works for a SKU that needs none.
@@ -116,7 +116,7 @@ func TestNoTokenForUnsellableSKU(t *testing.T) {
 
 // BenchmarkForgedToken measures how long a router takes to reject a request with an invalid token.
 func BenchmarkForgedToken(b *testing.B) {
-	r := reservationOps{&core{shardCount: 1, anchorShards: 1, activeShards: func() int { return 1 }, hasher: newHasher(testSecret), now: time.Now}}
+	r := reservationOps{&core{shardCount: 1, anchorShardCount: 1, activeShardCount: func() int { return 1 }, hasher: newHasher(testSecret), logTime: time.Now}}
 	req := singleRequest("a", 1, purchaseTokenPrefix+strings.Repeat("A", 40))
 	b.ReportAllocs()
 	for b.Loop() {

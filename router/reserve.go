@@ -33,7 +33,7 @@ func (r *reservationOps) ReserveAsync(
 		done(allocator.Result{}, err)
 		return PendingRequest{}
 	}
-	p.permits.addCartLines(req)
+	p.permits.addExtraCartLines(req)
 	return r.submit(ctx, priorityReservation, p, done)
 }
 
@@ -58,23 +58,23 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 		Lines:     lines,
 	}
 	if search != nil {
-		cmd.HasAlternatives, cmd.InStockMask = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.NoBackorderMask = true, search.inStockMask(lines)
 	}
 	p := &proposal{
 		maxWait:        time.Duration(req.WaitMS) * time.Millisecond,
 		usesLinesField: len(req.Lines) > 0,
 		search:         search,
 	}
-	p.Unkeyed = req.IdempotencyKey == ""
-	if p.Unkeyed && req.BuyerID == "" { // Any shard may process the request.
+	p.UnkeyedReservation = req.IdempotencyKey == ""
+	if p.UnkeyedReservation && req.BuyerID == "" { // Any shard may process the request.
 		if p.maxWait == 0 && search == nil {
 			if err := r.rejectFromLevels(&cmd); err != nil {
 				return nil, err
 			}
 		}
-		p.linesToSubscribe = slices.Clone(lines)
+		p.linesForLevelCache = slices.Clone(lines)
 	}
-	cmd.Key = r.hasher.commandKey(domainIdempotency, req.BuyerID, req.IdempotencyKey)
+	cmd.Key = r.hasher.commandKey(domainReserve, req.BuyerID, req.IdempotencyKey)
 	cmd.KeyTime = keyTime(req.IdempotencyKey)
 	if err := r.applyPurchaseToken(&cmd, req.IdempotencyKey); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 	cmd.Buyer = r.hasher.buyerHash(req.BuyerID)
 	// Append any further field at the end, and only when it is set. A retry must keep its fingerprint across an
 	// upgrade.
-	cmd.Fingerprint = r.hasher.fingerprint(newBody(domainIdempotency).
+	cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainReserve).
 		text(cmd.BuyerID).text(cmd.Reference).number(int64(cmd.TTL)).lines(cmd.Lines).flexibleLines(search))
 	p.Shard = r.chooseHomeShard(req, &cmd)
 	var buf [commandBufferSize]byte
@@ -99,25 +99,25 @@ func (r *reservationOps) chooseHomeShard(req *api.ReserveBatchItem, cmd *allocat
 		return r.homeShardOf(key, cmd.Key, cmd.Buyer)
 	}
 	if shard, ok := r.pickShardByStock(cmd.Lines); ok {
-		if r.isClusterSplit() {
-			cmd.Key = allocator.KeyForShard(cmd.Key, shard, r.activeShards())
+		if r.wereSpareShardsActivated() {
+			cmd.Key = allocator.KeyForShard(cmd.Key, shard, r.activeShardCount())
 		}
 		return shard
 	}
 	return r.homeShardOf(string(cmd.Key[:]), cmd.Key, cmd.Buyer)
 }
 
-// isClusterSplit reports whether more shards are active than when the cluster was created.
-func (r *core) isClusterSplit() bool { return r.activeShards() != r.anchorShards }
+// wereSpareShardsActivated reports whether more shards are active than when the cluster was created.
+func (r *core) wereSpareShardsActivated() bool { return r.activeShardCount() != r.anchorShardCount }
 
 // homeShardOf returns the home shard of a buyer, or of an idempotency key if there is no buyer. routingKey is that
 // buyer ID or key as the client sent it. After a split of the cluster, the home depends only on the hashed values
 // in key and buyer, because shards must be able to compute it from a command.
 func (r *core) homeShardOf(routingKey string, key allocator.Key, buyer allocator.BuyerHash) allocator.ShardID {
-	if r.isClusterSplit() {
-		return allocator.HomeShard(key, buyer, r.activeShards())
+	if r.wereSpareShardsActivated() {
+		return allocator.HomeShard(key, buyer, r.activeShardCount())
 	}
-	return r.hasher.homeShard(routingKey, r.anchorShards)
+	return r.hasher.homeShard(routingKey, r.anchorShardCount)
 }
 
 // Reservation reads a reservation linearizably. It can be rejected with CodeReservationNotFound.
@@ -134,11 +134,11 @@ func (r *reservationOps) ReservationOrReceipt(ctx context.Context, id string) (r
 func (r *reservationOps) readReservation(
 	ctx context.Context, id string, includeReceipt bool,
 ) (res allocator.Reservation, err error) {
-	parsedID, err := r.parseID(id)
+	parsedID, err := r.parseReservationID(id)
 	if err != nil {
 		return res, err
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityRead)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityRead)
 	if err != nil {
 		return res, err
 	}
@@ -153,13 +153,13 @@ func (r *reservationOps) readReservation(
 	return res, asUnavailable(err)
 }
 
-// parseID parses a reservation ID. It returns an UnknownID if the text or its checksum is invalid, and a *Rejection
-// if the ID names a shard that does not exist.
-func (r *core) parseID(text string) (allocator.ReservationID, error) {
+// parseReservationID parses a reservation ID. It returns an MalformedReservationID if the text or its checksum is
+// invalid, and a *Rejection if the ID names a shard that does not exist.
+func (r *core) parseReservationID(text string) (allocator.ReservationID, error) {
 	id, err := r.idSalt.Parse(text)
 	switch {
 	case err != nil:
-		return id, UnknownID(text)
+		return id, MalformedReservationID(text)
 	case int(id.Shard) >= r.shardCount:
 		return id, &Rejection{Code: allocator.CodeReservationNotFound}
 	}
@@ -183,7 +183,7 @@ func ReservationDocument(ids allocator.IDSalt, r *allocator.Reservation) api.Res
 	}
 	view.Revision = int64(r.Revision)
 	view.Place = int64(r.WaitlistPosition)
-	view.ReadyAt = api.Time(r.ReadyAt())
+	view.ReadyAt = api.Time(r.PreorderReadyToShipAt())
 	for _, l := range r.Shipped {
 		view.Shipped = append(view.Shipped, api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
 	}

@@ -41,8 +41,8 @@ func TestReserve(t *testing.T) {
 	if err != nil || fmt.Sprint(again) != fmt.Sprint(res) {
 		t.Errorf("Reservation returned %+v, %v, want %+v", again, err, res)
 	}
-	if c.Reserved("a") != 1 || c.Reserved("b") != 5 {
-		t.Errorf("%d units of a and %d of b are reserved, want 1 and 5", c.Reserved("a"), c.Reserved("b"))
+	if c.TotalReservedUnits("a") != 1 || c.TotalReservedUnits("b") != 5 {
+		t.Errorf("%d units of a and %d of b are reserved, want 1 and 5", c.TotalReservedUnits("a"), c.TotalReservedUnits("b"))
 	}
 }
 
@@ -52,7 +52,7 @@ func TestSameKeyThroughTwoRouters(t *testing.T) {
 	mustCreateSKU(t, r1, "a", 100)
 	first := mustReserve(t, r1, singleRequest("a", 1, "k"))
 	second := mustReserve(t, r2, singleRequest("a", 1, "k"))
-	if first.Replayed || !second.Replayed || first.Reservation.ID != second.Reservation.ID || c.Reserved("a") != 1 {
+	if first.Replayed || !second.Replayed || first.Reservation.ID != second.Reservation.ID || c.TotalReservedUnits("a") != 1 {
 		t.Errorf("the routers returned %+v and %+v, want one reservation and its replay", first, second)
 	}
 	if _, err := r2.Reserve(t.Context(), singleRequest("a", 2, "k")); !isRejectedWith(err, allocator.CodeKeyReused) {
@@ -93,7 +93,7 @@ func TestOldKeysAreRejected(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 100)
-	old := fmt.Sprintf("%012x", int64(c.Now)-3600_000)
+	old := fmt.Sprintf("%012x", int64(c.LogTime)-3600_000)
 	_, err := r.Reserve(t.Context(), singleRequest("a", 1, old[:8]+"-"+old[8:]+"-7abc-8def-0123456789ab"))
 	if !isRejectedWith(err, allocator.CodeKeyExpired) {
 		t.Errorf("a key that is an hour old returned %v, want CodeKeyExpired", err)
@@ -126,11 +126,11 @@ func TestUnknownOutcomesAreRetried(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.InjectFaults(fakeshards.Sequence(faults...))
+		c.InjectFaults(fakeshards.FaultSequence(faults...))
 		for _, key := range []string{"k", ""} {
 			mustReserve(t, r, singleRequest("a", 1, key))
 		}
-		if got := c.Reserved("a"); got != 2 {
+		if got := c.TotalReservedUnits("a"); got != 2 {
 			t.Errorf("%s: %d units are reserved for two requests, want 2", name, got)
 		}
 	}
@@ -139,13 +139,13 @@ func TestUnknownOutcomesAreRetried(t *testing.T) {
 func TestUnkeyedAdminWritesApplyOnce(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
+	c.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse))
 	mustCreateSKU(t, r, "a", 10)
-	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
+	c.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse))
 	if _, err := r.Restock(t.Context(), "a", "", &api.RestockRequest{Quantity: 5}); err != nil {
 		t.Fatal(err)
 	}
-	c.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
+	c.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse))
 	if _, err := r.Adjust(t.Context(), "a", "", &api.AdjustRequest{Delta: -2, Reason: "broken"}); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestUnknownOutcomeIsReported(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.InjectFaults(fakeshards.Always(fakeshards.LostRequest))
+		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.LostRequest))
 		began := time.Now()
 		_, err := r.Reserve(t.Context(), singleRequest("a", 1, "k"))
 		var unknown *UnknownOutcome
@@ -184,14 +184,14 @@ func TestMissingLeaderIsReportedByDeadline(t *testing.T) {
 		began := time.Now()
 		_, err := r.Reserve(ctx, singleRequest("a", 1, "k"))
 		var u *Unavailable
-		if !errors.As(err, &u) || u.Shard != home || !u.Since.Equal(began) || u.Local {
+		if !errors.As(err, &u) || u.Shard != home || !u.Since.Equal(began) || u.RejectedByRouter {
 			t.Errorf("Reserve returned %+v, want an *Unavailable for the home shard with the start of the outage", err)
 		}
 		if d := time.Since(began); d > 320*time.Millisecond {
 			t.Errorf("Reserve took %v, want at most 320ms", d)
 		}
 		c.SetDown(c.Leader(home), false)
-		if got := mustReserve(t, r, singleRequest("a", 1, "k")); got.Replayed || c.Reserved("a") != 1 {
+		if got := mustReserve(t, r, singleRequest("a", 1, "k")); got.Replayed || c.TotalReservedUnits("a") != 1 {
 			t.Errorf("after the outage, Reserve returned %+v, want a new reservation of one unit", got)
 		}
 	})
@@ -201,10 +201,10 @@ func TestShardOverloadIsNotRetried(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
-	c.InjectFaults(fakeshards.Always(fakeshards.Overload))
+	c.InjectFaults(fakeshards.AlwaysFault(fakeshards.Overload))
 	_, err := r.Reserve(t.Context(), singleRequest("a", 1, "k"))
 	var u *Unavailable
-	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || u.Local {
+	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || u.RejectedByRouter {
 		t.Errorf("Reserve returned %v, want the shard's overload error", err)
 	}
 }
@@ -214,7 +214,7 @@ func TestInFlightLimit(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t, func(r *Router) { r.inFlightLimit = 2 })
 		mustCreateSKU(t, r, "a", 10)
-		c.InjectFaults(fakeshards.Always(fakeshards.Hold))
+		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
 		var wait sync.WaitGroup
 		for i := range 2 {
 			wait.Go(func() { mustReserve(t, r, singleRequest("a", 1, fmt.Sprint(i))) })
@@ -222,11 +222,11 @@ func TestInFlightLimit(t *testing.T) {
 		synctest.Wait()
 		_, err := r.Reserve(t.Context(), singleRequest("a", 1, "too many"))
 		var u *Unavailable
-		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
+		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.RejectedByRouter {
 			t.Errorf("a request above the limit returned %v, want a local overload error", err)
 		}
 		c.InjectFaults(nil)
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 		wait.Wait()
 		mustReserve(t, r, singleRequest("a", 1, "too many"))
 	})
@@ -240,7 +240,7 @@ func TestReadsAreRejectedFirst(t *testing.T) {
 		r := c.router(t, func(r *Router) { r.inFlightLimit = 16 })
 		mustCreateSKU(t, r, "a", 100)
 		id := mustReserve(t, r, singleRequest("a", 1, "first")).Reservation.ID
-		c.InjectFaults(fakeshards.Always(fakeshards.Hold))
+		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
 		var wait sync.WaitGroup
 		occupy := func(n int, keys string) {
 			for i := range n {
@@ -250,7 +250,7 @@ func TestReadsAreRejectedFirst(t *testing.T) {
 		}
 		rejected := func(err error) bool {
 			var u *Unavailable
-			return errors.As(err, &u) && u.Local && u.Reason == shardrpc.ReasonOverloaded
+			return errors.As(err, &u) && u.RejectedByRouter && u.Reason == shardrpc.ReasonOverloaded
 		}
 		read := func() bool {
 			_, err := r.Availability(t.Context(), "a", false)
@@ -275,7 +275,7 @@ func TestReadsAreRejectedFirst(t *testing.T) {
 		})
 		synctest.Wait()
 		c.InjectFaults(nil)
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 		wait.Wait()
 	})
 }
@@ -287,13 +287,13 @@ func TestExpiredRequestsAreNotSent(t *testing.T) {
 	defer cancel()
 	_, err := r.Reserve(ctx, singleRequest("a", 1, "k"))
 	var u *Unavailable
-	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonDeadline || !u.Local {
+	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonDeadline || !u.RejectedByRouter {
 		t.Errorf("Reserve after the deadline returned %v, want a local deadline error", err)
 	}
 	if _, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
 		t.Errorf("ReserveBatch after the deadline returned %v, want an *Unavailable", err)
 	}
-	if n := c.CommandCount(); n != 0 {
+	if n := c.AppliedCommandCount(); n != 0 {
 		t.Errorf("%d commands were sent, want 0", n)
 	}
 }
@@ -339,8 +339,8 @@ func TestRetriesNeverReserveTwice(t *testing.T) {
 		})
 	}
 	wait.Wait()
-	if len(ids) != 100 || rejected != 50 || c.Reserved("a") != 100 {
-		t.Errorf("got %d reservations, %d rejections and %d reserved units, want 100, 50 and 100", len(ids), rejected, c.Reserved("a"))
+	if len(ids) != 100 || rejected != 50 || c.TotalReservedUnits("a") != 100 {
+		t.Errorf("got %d reservations, %d rejections and %d reserved units, want 100, 50 and 100", len(ids), rejected, c.TotalReservedUnits("a"))
 	}
 	c.InjectFaults(nil)
 	if s, err := routers[0].Stock(t.Context(), "a", true); err != nil || !s.Reconcile().Balanced || s.Cut.Reserved() != 100 {
@@ -360,7 +360,7 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		cart := func(key string) api.ReserveBatchItem {
 			return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{Lines: lines}}
 		}
-		c.InjectFaults(fakeshards.Always(fakeshards.Hold))
+		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
 		var wait sync.WaitGroup
 		var batch []api.ReserveBatchItem
 		for i := range 3 {
@@ -372,11 +372,11 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		excess := cart("excess")
 		_, err := r.Reserve(t.Context(), excess)
 		var u *Unavailable
-		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
+		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.RejectedByRouter {
 			t.Errorf("with 12 of 14 permits taken, a cart of 4 lines returned %v, want a local overload error", err)
 		}
 		c.InjectFaults(nil)
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 		wait.Wait()
 		if _, err := r.ReserveBatch(t.Context(), batch); err != nil {
 			t.Errorf("an idle router rejected a batch with more lines than permits: %v", err)

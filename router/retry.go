@@ -20,7 +20,7 @@ const (
 func IsTransient(err error) bool {
 	unavailableErr, unavailable := errors.AsType[*Unavailable](err)
 	_, unknown := errors.AsType[*UnknownOutcome](err)
-	needsUpgrade := unavailable && unavailableErr.Local && unavailableErr.Reason == shardrpc.ReasonNotReady
+	needsUpgrade := unavailable && unavailableErr.RejectedByRouter && unavailableErr.Reason == shardrpc.ReasonNotReady
 	return unknown || unavailable && !needsUpgrade
 }
 

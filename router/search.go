@@ -44,7 +44,7 @@ func (r *stockOps) SearchReservations(
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return nil, "", err
 	}
@@ -60,10 +60,10 @@ func (r *stockOps) SearchReservations(
 		MatchMode:    query.MatchMode,
 	}
 	if query.MinAge > 0 {
-		filter.CreatedUntil = allocator.Millis(r.now().Add(-query.MinAge).UnixMilli())
+		filter.CreatedUntil = allocator.Millis(r.logTime().Add(-query.MinAge).UnixMilli())
 	}
 	if query.Key != "" {
-		filter.Key = r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
+		filter.Key = r.hasher.commandKey(domainReserve, query.BuyerID, query.Key)
 		filter.BuyerID, filter.Buyer = "", allocator.BuyerHash{} // The reservation may have another buyer by now.
 	}
 	query.Limit = min(query.Limit, shardrpc.MaxSearchResults-1)
@@ -93,14 +93,14 @@ func (r *stockOps) SearchReservations(
 // because a reservation that got its buyer later stays on the home shard of its key.
 func (r *stockOps) shardsToSearch(query *ReservationQuery) (homes []allocator.ShardID) {
 	if query.Key != "" {
-		key := r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
+		key := r.hasher.commandKey(domainReserve, query.BuyerID, query.Key)
 		homes = append(homes, r.homeShardOf(cmp.Or(query.BuyerID, query.Key), key, r.hasher.buyerHash(query.BuyerID)))
-		if r.isClusterSplit() && homes[0] != 0 {
+		if r.wereSpareShardsActivated() && homes[0] != 0 {
 			homes = append(homes, 0) // Shard 0 has the reservations from before the split.
 		}
 		return homes
 	}
-	for shard := range r.activeShards() {
+	for shard := range r.activeShardCount() {
 		homes = append(homes, allocator.ShardID(shard))
 	}
 	return homes

@@ -24,7 +24,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 		pending := 0
 		c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
 			pending++
-			return fakeshards.Hold
+			return fakeshards.HoldProposal
 		})
 		var requests sync.WaitGroup
 		for i := range skus {
@@ -39,7 +39,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 		if pending != maxShipSoldInFlight {
 			t.Errorf("%d commands are pending, want %d", pending, maxShipSoldInFlight)
 		}
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 		requests.Wait()
 	})
 }

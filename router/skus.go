@@ -31,7 +31,7 @@ func newSKUOps(r *core) skuOps {
 	s := skuOps{
 		core:            r,
 		policyReads:     &cutBatcher{fetch: r.readPolicyVersions},
-		anchorReadSlots: make([]chan struct{}, r.anchorShards),
+		anchorReadSlots: make([]chan struct{}, r.anchorShardCount),
 		shipSoldSlots:   make([]chan struct{}, r.shardCount),
 	}
 	for i := range s.anchorReadSlots {
@@ -53,14 +53,14 @@ type PutSKURequest struct {
 	api.PutSKURequest
 }
 
-// SKUChange is the result of a change to a SKU. Its Effect is set if the router waited for the change to reach all
-// shards.
-type SKUChange struct {
+// SKUChangeResult is the result of a change to a SKU. Its Effect is set if the router waited for the change to reach
+// all shards.
+type SKUChangeResult struct {
 	api.SKUVersion
 	Created  bool
 	Replayed bool // The idempotency key was used before, and this is the stored result.
 
-	policyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
+	internalPolicyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
 }
 
 // PutSKU creates a SKU or replaces its policy on the anchor shard. After a replacement, it waits until all shards
@@ -69,27 +69,27 @@ type SKUChange struct {
 //   - CodeSKUExists, for an existing SKU with OnHand
 //   - CodeBelowReserved, for a safety stock that is too high
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
-func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
+func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
 	res, err := r.PutSKUWithoutWaiting(ctx, req)
 	if err == nil && !res.Created {
-		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.policyVersion)
-		waitForLevelsToExpire(ctx) // Lowering the safety stock makes units available.
+		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.internalPolicyVersion)
+		waitForCachedLevelsToExpire(ctx) // Lowering the safety stock makes units available.
 	}
 	return res, err
 }
 
 // PutSKUWithoutWaiting is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
-func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (SKUChange, error) {
+func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
 	if req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0 {
 		if err := r.requireFormat4(); err != nil {
-			return SKUChange{}, err
+			return SKUChangeResult{}, err
 		}
 	}
 	policy := policyOf(&req.PatchSKURequest)
 	if policy.RequiresFormat5() || req.Paused {
 		if err := r.requireFormat(format.Version5); err != nil {
-			return SKUChange{}, err
+			return SKUChangeResult{}, err
 		}
 	}
 	metadata, err := encodeMetadata(&req.PatchSKURequest)
@@ -97,7 +97,7 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 		err = r.checkComponents(ctx, req.Components)
 	}
 	if err != nil {
-		return SKUChange{}, err
+		return SKUChangeResult{}, err
 	}
 	cmd := &allocator.PutSKU{
 		Key:         r.hasher.commandKey(domainPut, req.SKU, req.Key),
@@ -118,47 +118,47 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 
 // policyOf converts a request to a policy, with defaults for the omitted fields.
 func policyOf(want *api.PatchSKURequest) allocator.Policy {
-	late := allocator.LateConfirmRetake
+	late := allocator.LateConfirmIfAvailable
 	if want.LateConfirm == api.LateConfirmReject {
 		late = allocator.LateConfirmReject
 	}
 	maxTTL := cmp.Or(allocator.Millis(want.MaxTTLSeconds)*1000, allocator.MaxTTL)
 	return allocator.Policy{
-		SafetyStock:       allocator.Quantity(want.SafetyStock),
-		BackorderLimit:    allocator.Quantity(want.BackorderLimit),
-		ExpectedAt:        allocator.Millis(want.ExpectedAt),
-		LowAt:             allocator.Quantity(want.LowAt),
-		MaxPerReservation: allocator.Quantity(want.MaxPerReservation),
-		MaxPerBuyer:       allocator.Quantity(want.MaxPerBuyer),
-		LimitGroup:        allocator.NewLimitGroup(want.LimitGroup),
-		MaxHold:           allocator.Millis(want.MaxHoldSeconds) * 1000,
-		DefaultTTL:        cmp.Or(allocator.Millis(want.DefaultTTLSeconds)*1000, min(allocator.DefaultTTL, maxTTL)),
-		MaxTTL:            maxTTL,
-		LateConfirm:       late,
-		SaleStarts:        allocator.Millis(want.SaleStartsAt),
-		SaleEnds:          allocator.Millis(want.SaleEndsAt),
-		Watch:             want.Watch,
-		RequireToken:      want.RequireToken,
-		BuyerRequired:     want.BuyerRequired,
-		IsBundle:          len(want.Components) > 0,
+		SafetyStock:            allocator.Quantity(want.SafetyStock),
+		BackorderLimit:         allocator.Quantity(want.BackorderLimit),
+		RestockExpectedAt:      allocator.Millis(want.ExpectedAt),
+		LowAt:                  allocator.Quantity(want.LowAt),
+		MaxPerReservation:      allocator.Quantity(want.MaxPerReservation),
+		MaxPerBuyer:            allocator.Quantity(want.MaxPerBuyer),
+		LimitGroup:             allocator.NewLimitGroup(want.LimitGroup),
+		MaxReservationLifetime: allocator.Millis(want.MaxHoldSeconds) * 1000,
+		DefaultTTL:             cmp.Or(allocator.Millis(want.DefaultTTLSeconds)*1000, min(allocator.DefaultTTL, maxTTL)),
+		MaxTTL:                 maxTTL,
+		LateConfirm:            late,
+		SaleStarts:             allocator.Millis(want.SaleStartsAt),
+		SaleEnds:               allocator.Millis(want.SaleEndsAt),
+		HasOwnMetrics:          want.Watch,
+		RequirePurchaseToken:   want.RequireToken,
+		BuyerRequired:          want.BuyerRequired,
+		IsBundle:               len(want.Components) > 0,
 	}
 }
 
 func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 	p := &c.Policy
-	b := newBody(domainPut).text(string(c.SKU)).
+	b := newCanonicalBody(domainPut).text(string(c.SKU)).
 		number(int64(p.SafetyStock)).number(int64(p.MaxPerReservation)).number(int64(p.MaxPerBuyer)).
 		number(int64(p.DefaultTTL)).number(int64(p.MaxTTL)).number(int64(p.SaleStarts)).number(int64(p.SaleEnds)).
-		number(int64(p.LateConfirm)).flags(p.Watch)
+		number(int64(p.LateConfirm)).flags(p.HasOwnMetrics)
 	b = b.flags(c.HasOnHand, c.IfNoneMatch).number(int64(c.OnHand)).number(int64(c.IfMatch)).text(string(c.Metadata))
-	if p.RequireToken || p.BuyerRequired || p.BackorderLimit|p.LowAt != 0 { // See reserveProposal on adding fields.
-		b = b.flags(p.BuyerRequired, p.RequireToken).number(int64(p.BackorderLimit)).number(int64(p.LowAt))
+	if p.RequirePurchaseToken || p.BuyerRequired || p.BackorderLimit|p.LowAt != 0 { // See reserveProposal on adding fields.
+		b = b.flags(p.BuyerRequired, p.RequirePurchaseToken).number(int64(p.BackorderLimit)).number(int64(p.LowAt))
 	}
 	if p.IsBundle {
 		b = b.flags(true)
 	}
 	if p.RequiresFormat5() {
-		b = b.number(int64(p.ExpectedAt)).number(int64(p.MaxHold)).text(p.LimitGroup.String())
+		b = b.number(int64(p.RestockExpectedAt)).number(int64(p.MaxReservationLifetime)).text(p.LimitGroup.String())
 	}
 	return b
 }
@@ -169,23 +169,23 @@ func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 // ifMatch is the required version, or 0 for any version. PatchSKU is idempotent, and can be rejected like PutSKU.
 func (r *skuOps) PatchSKU(
 	ctx context.Context, sku string, ifMatch uint64, change func(*api.PatchSKURequest) error,
-) (SKUChange, error) {
+) (SKUChangeResult, error) {
 	for {
 		anchor, err := r.ReadAtAnchor(ctx, sku)
 		if err != nil {
-			return SKUChange{}, err
+			return SKUChangeResult{}, err
 		}
 		p := &anchor.Policy
 		if ifMatch != 0 && ifMatch != p.PublicVersion() {
-			return SKUChange{}, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
+			return SKUChangeResult{}, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
 		}
 		req := PutSKURequest{SKU: sku, IfMatch: p.PublicVersion()}
 		req.PatchSKURequest = SettingsAsPatch(&anchor)
 		if err := change(&req.PatchSKURequest); err != nil {
-			return SKUChange{}, err
+			return SKUChangeResult{}, err
 		}
 		if errs := req.Validate(); len(errs) > 0 { // Some errors show only in the complete policy.
-			return SKUChange{}, &Invalid{errs}
+			return SKUChangeResult{}, &Invalid{errs}
 		}
 		res, err := r.PutSKU(ctx, &req)
 		rejection, _ := errors.AsType[*Rejection](err)
@@ -198,13 +198,13 @@ func (r *skuOps) PatchSKU(
 // ReadAtAnchor reads a SKU linearizably from its anchor shard, which has the current policy and receives all new
 // stock. It can be rejected with CodeSKUNotFound.
 func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return b, err
 	}
 	defer release()
 	name := allocator.SKU(sku)
-	anchor := allocator.AnchorShard(name, r.anchorShards)
+	anchor := allocator.AnchorShard(name, r.anchorShardCount)
 	select {
 	case r.anchorReadSlots[anchor] <- struct{}{}:
 		defer func() { <-r.anchorReadSlots[anchor] }()
@@ -220,13 +220,13 @@ func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (b allocator.Buck
 
 // Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound or
 // CodeQuantityLimitExceeded.
-func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (SKUChange, error) {
+func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (SKUChangeResult, error) {
 	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
-		return SKUChange{}, err
+		return SKUChangeResult{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.restockCommand(sku, key, req))
 	if err == nil {
-		waitForLevelsToExpire(ctx)
+		waitForCachedLevelsToExpire(ctx)
 	}
 	return res, err
 }
@@ -234,12 +234,12 @@ func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockR
 func (r *skuOps) restockCommand(sku, key string, req *api.RestockRequest) *allocator.Restock {
 	return &allocator.Restock{
 		Key:         r.hasher.commandKey(domainRestock, sku, key),
-		Fingerprint: r.hasher.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
+		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
 		SKU:         allocator.SKU(sku),
 		Quantity:    allocator.Quantity(req.Quantity),
 		Reference:   req.Reference,
 		At:          allocator.Millis(req.HappenedAt),
-		KeyTime:     r.stockKeyTime(key),
+		KeyTime:     r.movementKeyTime(key),
 	}
 }
 
@@ -282,28 +282,30 @@ func (r *core) checkMovementTime(field string, at api.Time) error {
 	switch {
 	case at == 0:
 		return nil
-	case at.Time().After(r.now().Add(maxClientClockSkew)):
-		return invalidField(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.now()).String()))
+	case at.Time().After(r.logTime().Add(maxClientClockSkew)):
+		return invalidField(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.logTime()).String()))
 	}
 	return r.requireFormat(format.Version5)
 }
 
-// waitForLevelsToExpire sleeps until cached levels from before a stock increase are too old to cause a rejection. A
-// request that is sent after the response therefore finds the new units.
-func waitForLevelsToExpire(ctx context.Context) { sleep.For(ctx, allocator.MaxCutAge*time.Millisecond) }
+// waitForCachedLevelsToExpire sleeps until cached levels from before a stock increase are too old to cause a rejection.
+// A request that is sent after the response therefore finds the new units.
+func waitForCachedLevelsToExpire(ctx context.Context) {
+	sleep.For(ctx, allocator.MaxRejectionCutAgeMillis*time.Millisecond)
+}
 
 // Adjust corrects the stock of a SKU by a delta on its anchor shard. It can be rejected with CodeKeyReused,
 // CodeSKUNotFound, CodeBelowReserved or CodeQuantityLimitExceeded.
-func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (SKUChange, error) {
+func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (SKUChangeResult, error) {
 	if req.Delta == 0 {
-		return SKUChange{}, invalidField(api.FieldAt("/delta", "must not be 0"))
+		return SKUChangeResult{}, invalidField(api.FieldAt("/delta", "must not be 0"))
 	}
 	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
-		return SKUChange{}, err
+		return SKUChangeResult{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.adjustCommand(sku, key, req))
 	if err == nil && req.Delta > 0 {
-		waitForLevelsToExpire(ctx)
+		waitForCachedLevelsToExpire(ctx)
 	}
 	return res, err
 }
@@ -311,20 +313,20 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 func (r *skuOps) adjustCommand(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
 	return &allocator.Adjust{
 		Key:         r.hasher.commandKey(domainAdjust, sku, key),
-		Fingerprint: r.hasher.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
+		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
 		SKU:         allocator.SKU(sku),
 		Delta:       allocator.Quantity(req.Delta),
 		Reason:      req.Reason,
 		At:          allocator.Millis(req.HappenedAt),
-		KeyTime:     r.stockKeyTime(key),
+		KeyTime:     r.movementKeyTime(key),
 	}
 }
 
 // ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. It is
 // idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (SKUChange, error) {
+func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (SKUChangeResult, error) {
 	if err := cmp.Or(r.requireFormat4(), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
-		return SKUChange{}, err
+		return SKUChangeResult{}, err
 	}
 	anchor, err := r.ReadAtAnchor(ctx, sku)
 	if err == nil {
@@ -335,38 +337,38 @@ func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKUReque
 			return r.proposeShipSold(ctx, allocator.ShardID(i), cmd)
 		})
 	}
-	return SKUChange{SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()}}, err
+	return SKUChangeResult{SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()}}, err
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
 // that have not yet. It is idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUChange, error) {
+func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUChangeResult, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
 }
 
-func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (SKUChange, error) {
+func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (SKUChangeResult, error) {
 	res, err := r.proposeAtAnchor(ctx, string(cmd.SKU), cmd)
 	if err == nil {
-		res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.policyVersion)
+		res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.internalPolicyVersion)
 	}
 	return res, err
 }
 
 // proposeAtAnchor applies a command on a SKU's anchor shard and waits for the result.
-func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.Command) (SKUChange, error) {
-	res, err := r.propose(ctx, allocator.AnchorShard(allocator.SKU(sku), r.anchorShards), cmd)
-	return SKUChange{
+func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.Command) (SKUChangeResult, error) {
+	res, err := r.propose(ctx, allocator.AnchorShard(allocator.SKU(sku), r.anchorShardCount), cmd)
+	return SKUChangeResult{
 		SKUVersion: api.SKUVersion{SKU: sku, Version: res.PublicVersion()},
-		Created:    res.Created, Replayed: res.Replayed, policyVersion: res.Version,
+		Created:    res.CreatedSKU, Replayed: res.Replayed, internalPolicyVersion: res.PolicyVersion,
 	}, err
 }
 
-// BuyerUsage returns how many units of a SKU count against a buyer's limit. With reset, the count restarts at 0,
-// and earlier reservations and purchases never count again.
+// ReadOrResetBuyerUsage returns how many units of a SKU count against a buyer's limit. With reset, the count restarts
+// at 0, and earlier reservations and purchases never count again.
 //
 // The buyer's home shard has the count, but may not know the SKU, so the anchor shard is read first. It can be
 // rejected with CodeSKUNotFound.
-func (r *skuOps) BuyerUsage(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
+func (r *skuOps) ReadOrResetBuyerUsage(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
 	anchor, err := r.ReadAtAnchor(ctx, sku)
 	if err != nil {
 		return b, err
@@ -375,6 +377,6 @@ func (r *skuOps) BuyerUsage(ctx context.Context, sku, buyerID string, reset bool
 	cmd := &allocator.CountBuyerUnits{SKU: anchor.SKU, Buyer: buyer, Reset: reset, LimitGroup: anchor.Policy.LimitGroup}
 	res, err := r.propose(ctx, r.homeShardOf(buyerID, allocator.Key{}, buyer), cmd)
 	return api.Buyer{
-		SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer),
+		SKU: sku, BuyerID: buyerID, Counted: int64(res.UnitCount), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer),
 	}, err
 }

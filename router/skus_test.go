@@ -49,7 +49,7 @@ func TestPutSKU(t *testing.T) {
 	}
 	stock, err := r.Stock(ctx, "a", true)
 	if v := stock.Document(); err != nil || v.OnHand != 10 || v.Available != 8 || v.SafetyStock != 2 || v.Version != 2 ||
-		string(v.Metadata) != `{"x":1}` || v.CreatedAt != api.Time(c.Now) {
+		string(v.Metadata) != `{"x":1}` || v.CreatedAt != api.Time(c.LogTime) {
 		t.Errorf("the SKU is %+v (error %v), want version 2 with 10 on hand, 8 available, and its metadata and creation time", v, err)
 	}
 }
@@ -60,7 +60,7 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	ctx := t.Context()
-	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.Now) + 1 })
+	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.LogTime) + 1 })
 	for _, version := range []uint64{0, 3} {
 		calls := 0
 		_, err := r.PatchSKU(ctx, "a", version, func(req *api.PatchSKURequest) error {
@@ -79,7 +79,7 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 	}
 	c.SetDown(c.Leader((allocator.AnchorShard("a", 4)+1)%4), true) // The read needs only the anchor shard.
 	now, err := r.ReadAtAnchor(ctx, "a")
-	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != c.Now+1 {
+	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != c.LogTime+1 {
 		t.Errorf("the policy is %+v (error %v), want version 4 with all three changes and the original sale start", p, err)
 	}
 	if _, err := r.PatchSKU(ctx, "none", 0, nil); !isRejectedWith(err, allocator.CodeSKUNotFound) {
@@ -105,7 +105,7 @@ func TestStockChanges(t *testing.T) {
 	if s, err := r.Stock(ctx, "a", true); err != nil || s.OnHand() != 12 {
 		t.Errorf("%d on hand (%v), want 12", s.OnHand(), err)
 	}
-	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !isRejectedWith(err, allocator.CodeBelowReserved) {
+	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !isRejectedWith(err, allocator.CodeTooFewAvailableToRemove) {
 		t.Errorf("removing more units than exist returned %v, want CodeBelowReserved", err)
 	}
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Reason: "nothing"}); !errors.As(err, new(*Invalid)) {
@@ -158,7 +158,7 @@ func TestAuditFindsImbalance(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
-	c.AlterReport = func(b *allocator.BucketReport) {
+	c.AlterBucketReport = func(b *allocator.BucketReport) {
 		if b.IsAnchor {
 			b.Available++ // Report one unit too many.
 		}
@@ -195,7 +195,7 @@ func TestInexactCutsAreReadAgain(t *testing.T) {
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
 		inconsistent := 6
-		c.AlterReport = func(b *allocator.BucketReport) {
+		c.AlterBucketReport = func(b *allocator.BucketReport) {
 			if b.Shard == 0 && inconsistent > 0 {
 				inconsistent--
 				b.Flows = append(b.Flows, allocator.TransferFlow{Peer: 1, Received: 5}) // Shard 1 never sent these units.
@@ -248,7 +248,7 @@ func TestAvailableUnits(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		skus, want := []allocator.SKU{"gone"}, map[allocator.SKU]int64{}
-		for i := range shardrpc.MaxSKUsPerRead + 10 {
+		for i := range shardrpc.MaxSKUsPerBucketsRequest + 10 {
 			sku := fmt.Sprintf("s-%03d", i)
 			mustCreateSKU(t, r, sku, int64(i))
 			skus, want[allocator.SKU(sku)] = append(skus, allocator.SKU(sku)), int64(i)
@@ -283,7 +283,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 	}
 	mustCreateSKU(t, r, "other", 1)
 	slices.Sort(want)
-	for _, limit := range []int{1, 7, 299, 300, 301, shardrpc.MaxSKUsPerRequest} {
+	for _, limit := range []int{1, 7, 299, 300, 301, shardrpc.MaxSKUsPerListOrLookup} {
 		var got []string
 		pages := 0
 		for cursor := ""; ; pages++ {
@@ -320,9 +320,9 @@ func TestBadCursors(t *testing.T) {
 // since before the end.
 func TestDeleteAfterSaleEnds(t *testing.T) {
 	const ends = 10_000
-	b := allocator.BucketReport{HasBucket: true, IsAnchor: true, Stamp: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
+	b := allocator.BucketReport{HasBucket: true, IsAnchor: true, LogTime: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
 	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
-		s := Stock{CutResult: shardrpc.CutResult{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
+		s := Stock{SKUReadResult: shardrpc.SKUReadResult{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
 		if err := s.checkDeletable(); (err == nil) != want {
 			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
 		}

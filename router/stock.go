@@ -19,7 +19,7 @@ type stockOps struct {
 
 // Stock holds the reports of all active shards on one SKU at one point in time.
 type Stock struct {
-	shardrpc.CutResult
+	shardrpc.SKUReadResult
 	Anchor *allocator.BucketReport // The report of the anchor shard, which owns the policy.
 	AsOf   time.Time               // The log time before which all changes are included.
 
@@ -29,12 +29,12 @@ type Stock struct {
 // Stock reads a SKU from all active shards until their reports count every unit exactly once. A strong read is
 // linearizable. The read can be rejected with CodeSKUNotFound.
 func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock, err error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return s, err
 	}
 	defer release()
-	asOf := r.now()
+	asOf := r.logTime()
 	all, err := r.readExactCut(ctx, allocator.SKU(sku), strong)
 	if err == nil {
 		s, err = stockOf(allocator.SKU(sku), all, asOf)
@@ -50,8 +50,8 @@ func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock,
 // ForEachStock reads many SKUs, and calls visit for each one that exists, in order. The reports of each SKU count
 // every unit exactly once.
 func (r *stockOps) ForEachStock(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error {
-	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerRead) {
-		asOf := r.now()
+	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest) {
+		asOf := r.logTime()
 		all, err := r.readExactCuts(ctx, part)
 		if err != nil {
 			return err
@@ -65,18 +65,18 @@ func (r *stockOps) ForEachStock(ctx context.Context, skus []allocator.SKU, visit
 	return nil
 }
 
-// readExactCuts reads up to shardrpc.MaxSKUsPerRead SKUs in one batch. The shards respond at different times, so the batch can
-// count units twice that moved in between. All such SKUs are read again together, because a restock puts many SKUs
-// in transit at the same time.
-func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.CutResult, error) {
-	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
+// readExactCuts reads up to shardrpc.MaxSKUsPerBucketsRequest SKUs in one batch. The shards respond at different times,
+// so the batch can count units twice that moved in between. All such SKUs are read again together, because a restock
+// puts many SKUs in transit at the same time.
+func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.SKUReadResult, error) {
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	exact := make(map[allocator.SKU]shardrpc.CutResult, len(skus))
+	exact := make(map[allocator.SKU]shardrpc.SKUReadResult, len(skus))
 	pending := skus
-	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
+	for pause := minRereadBackoff; ; pause = min(2*pause, maxRereadBackoff) {
 		var inexact []allocator.SKU
 		for i, cut := range r.dispatcher.ReadLevels(ctx, pending, true) {
 			if err := r.requireAllShards(cut); err != nil {
@@ -96,7 +96,7 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 			return nil, err
 		}
 	}
-	all := make([]shardrpc.CutResult, len(skus))
+	all := make([]shardrpc.SKUReadResult, len(skus))
 	for i, sku := range skus {
 		all[i] = exact[sku]
 	}
@@ -124,10 +124,10 @@ func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU) ([]ap
 }
 
 // stockOf builds a Stock from the shards' reports. It returns a *Rejection if no anchor shard knows the SKU.
-func stockOf(sku allocator.SKU, all shardrpc.CutResult, asOf time.Time) (Stock, error) {
+func stockOf(sku allocator.SKU, all shardrpc.SKUReadResult, asOf time.Time) (Stock, error) {
 	for i := range all.Cut {
 		if all.Cut[i].HasBucket && all.Cut[i].IsAnchor {
-			return Stock{CutResult: all, Anchor: &all.Cut[i], AsOf: asOf}, nil
+			return Stock{SKUReadResult: all, Anchor: &all.Cut[i], AsOf: asOf}, nil
 		}
 	}
 	return Stock{}, &Rejection{Code: allocator.CodeSKUNotFound, SKU: sku}
@@ -144,20 +144,20 @@ func (s *Stock) HasShipments() bool {
 
 // isSoldOutFor is like SoldOut, for a request for the given number of units.
 func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
-	for _, n := range s.Waiting {
+	for _, n := range s.WaitQueueLengths {
 		if n > 0 {
 			return false
 		}
 	}
-	return s.MissesNoUnits() && s.SellableUnits() < units
+	return s.MissesNoUnits() && s.AvailableOrInTransit() < units
 }
 
-// Sums returns the SKU's stock levels, summed over all shards.
-func (s *Stock) Sums() api.Sums {
+// TotalLevels returns the SKU's stock levels, summed over all shards.
+func (s *Stock) TotalLevels() api.Sums {
 	a := s.Anchor
 	// onHand is negative if a wrong count let more units ship than were on hand.
-	onHand := int64(s.OnHand() - a.NotInStock)
-	missing := max(0, a.NotInStock-s.SellableUnits())
+	onHand := int64(s.OnHand() - a.NotInWarehouse)
+	missing := max(0, a.NotInWarehouse-s.AvailableOrInTransit())
 	short := min(a.Shortfall(), missing) // The anchor shard does not know yet about units in transit to it.
 	sums := api.Sums{
 		OnHand:      max(0, onHand),
@@ -182,7 +182,7 @@ func (s *Stock) Document() api.SKU {
 		SKU:       string(a.SKU),
 		Version:   a.Policy.PublicVersion(),
 		Paused:    a.Policy.Paused,
-		Sums:      s.Sums(),
+		Sums:      s.TotalLevels(),
 		Policy:    PolicyDocument(&a.Policy),
 		Buckets:   []api.Bucket{},
 		CreatedAt: api.Time(a.Created),
@@ -193,13 +193,13 @@ func (s *Stock) Document() api.SKU {
 	if a.Policy.IsBundle {
 		v.Available = s.bundleAvailable
 	}
-	for _, l := range a.Allocations {
+	for _, l := range a.ReceivedAllocations {
 		v.Borrowed = append(v.Borrowed, api.Borrowed{
 			From: string(l.SourceSKU), Quantity: int64(l.Units), BackAt: api.Time(l.BackAt),
 		})
 	}
 	for i := range s.Cut {
-		v.Waiting += int64(s.Cut[i].Waitlisted)
+		v.Waiting += int64(s.Cut[i].WaitlistEntries)
 		if b := &s.Cut[i]; b.HasBucket {
 			v.Buckets = append(v.Buckets, api.Bucket{
 				Shard:     int(b.Shard),
@@ -220,12 +220,12 @@ func (s *Stock) Reconciliation() api.Audit {
 		Balanced: balance.Balanced,
 		Problems: balance.Problems,
 		SoldOut:  s.SoldOut() && s.bundleAvailable == 0,
-		Sums:     s.Sums(),
+		Sums:     s.TotalLevels(),
 		AsOf:     api.TimeOf(s.AsOf),
 	}
 	for i := range s.Cut {
 		shard := shardReconciliation(&s.Cut[i])
-		shard.Waiting = s.Waiting[i]
+		shard.Waiting = s.WaitQueueLengths[i]
 		audit.Shards = append(audit.Shards, shard)
 	}
 	return audit
@@ -236,12 +236,12 @@ func shardReconciliation(r *allocator.BucketReport) api.AuditShard {
 	s := api.AuditShard{
 		Shard: int(r.Shard), Anchor: r.IsAnchor,
 		Books: api.Books{
-			In:          int64(r.Deposited + r.Adjusted),
+			In:          int64(r.InitialAndRestocked + r.NetAdjustment),
 			Out:         int64(r.Shipped),
 			Held:        int64(r.Available + r.Reserved + r.SafetyStock),
 			Sold:        int64(r.Committed),
-			Deposited:   int64(r.Deposited),
-			Adjusted:    int64(r.Adjusted),
+			Deposited:   int64(r.InitialAndRestocked),
+			Adjusted:    int64(r.NetAdjustment),
 			Shipped:     int64(r.Shipped),
 			Available:   int64(r.Available),
 			Reserved:    int64(r.Reserved),
@@ -249,8 +249,8 @@ func shardReconciliation(r *allocator.BucketReport) api.AuditShard {
 			SafetyStock: int64(r.SafetyStock),
 		},
 		Flows: []api.Flow{}, Outbox: []api.Message{},
-		Vector:  api.Vector{Sent: r.Vector.Sent, Acked: r.Vector.Acked, Received: r.Vector.Received},
-		Applied: r.AppliedCommands, Hash: fmt.Sprintf("%016x", r.StateHash), AsOf: api.Time(r.Stamp),
+		Vector:  api.Vector{Sent: r.TransferVector.LastSentSeq, Acked: r.TransferVector.LastAckedSeq, Received: r.TransferVector.LastReceivedSeq},
+		Applied: r.AppliedCommands, Hash: fmt.Sprintf("%016x", r.StateHash), AsOf: api.Time(r.LogTime),
 	}
 	for _, f := range r.Flows {
 		s.In += int64(f.Received)
@@ -273,19 +273,19 @@ func PolicyDocument(p *allocator.Policy) api.Policy {
 	}
 	return api.Policy{
 		BackorderLimit:    int64(p.BackorderLimit),
-		ExpectedAt:        api.Time(p.ExpectedAt),
+		ExpectedAt:        api.Time(p.RestockExpectedAt),
 		LowAt:             int64(p.LowAt),
 		MaxPerReservation: int64(p.MaxPerReservation),
 		MaxPerBuyer:       int64(p.MaxPerBuyer),
 		LimitGroup:        p.LimitGroup.String(),
-		MaxHoldSeconds:    int64(p.MaxHold / 1000),
+		MaxHoldSeconds:    int64(p.MaxReservationLifetime / 1000),
 		DefaultTTLSeconds: int64(p.DefaultTTL / 1000),
 		MaxTTLSeconds:     int64(p.MaxTTL / 1000),
 		LateConfirm:       late,
 		SaleStartsAt:      api.Time(p.SaleStarts),
 		SaleEndsAt:        api.Time(p.SaleEnds),
-		Watch:             p.Watch,
-		RequireToken:      p.RequireToken,
+		Watch:             p.HasOwnMetrics,
+		RequireToken:      p.RequirePurchaseToken,
 		BuyerRequired:     p.BuyerRequired,
 	}
 }

@@ -15,10 +15,10 @@ func TestForEachStockCountsMovingUnitsOnce(t *testing.T) {
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
 	anchor := allocator.AnchorShard("a", 2)
-	beforeTransfer := c.States[anchor].Bucket("a")
-	c.Pull(1-anchor, "a")
+	beforeTransfer := c.Ledgers[anchor].FullBucketReport("a")
+	c.TransferAllAvailableTo(1-anchor, "a")
 	stale := true
-	c.AlterReport = func(report *allocator.BucketReport) {
+	c.AlterBucketReport = func(report *allocator.BucketReport) {
 		if report.Shard == anchor && stale {
 			*report = beforeTransfer
 			stale = false
@@ -26,7 +26,7 @@ func TestForEachStockCountsMovingUnitsOnce(t *testing.T) {
 	}
 
 	var onHand int64
-	err := r.ForEachStock(t.Context(), []allocator.SKU{"a"}, func(s *Stock) { onHand = s.Sums().OnHand })
+	err := r.ForEachStock(t.Context(), []allocator.SKU{"a"}, func(s *Stock) { onHand = s.TotalLevels().OnHand })
 	if err != nil || onHand != 10 {
 		t.Errorf("expected 10 units on hand, got %d and error %v", onHand, err)
 	}
@@ -45,11 +45,11 @@ func TestForEachStockRepeatsInexactReadsTogether(t *testing.T) {
 			skus = append(skus, sku)
 			mustCreateSKU(t, r, string(sku), 10)
 			anchor := allocator.AnchorShard(sku, 2)
-			beforeTransfer[sku] = c.States[anchor].Bucket(sku)
-			c.Pull(1-anchor, sku)
+			beforeTransfer[sku] = c.Ledgers[anchor].FullBucketReport(sku)
+			c.TransferAllAvailableTo(1-anchor, sku)
 		}
 		reads := make(map[allocator.SKU]int)
-		c.AlterReport = func(report *allocator.BucketReport) {
+		c.AlterBucketReport = func(report *allocator.BucketReport) {
 			if report.IsAnchor && reads[report.SKU] < staleReads {
 				reads[report.SKU]++
 				*report = beforeTransfer[report.SKU]
@@ -58,12 +58,12 @@ func TestForEachStockRepeatsInexactReadsTogether(t *testing.T) {
 
 		start := time.Now()
 		var onHand int64
-		err := r.ForEachStock(t.Context(), skus, func(s *Stock) { onHand += s.Sums().OnHand })
+		err := r.ForEachStock(t.Context(), skus, func(s *Stock) { onHand += s.TotalLevels().OnHand })
 		if err != nil || onHand != 500 {
 			t.Errorf("expected 500 units on hand, got %d and error %v", onHand, err)
 		}
-		if paused := time.Since(start); paused > staleReads*maxCutBackoff {
-			t.Errorf("expected %d pauses of at most %v, got %v in total", staleReads, maxCutBackoff, paused)
+		if paused := time.Since(start); paused > staleReads*maxRereadBackoff {
+			t.Errorf("expected %d pauses of at most %v, got %v in total", staleReads, maxRereadBackoff, paused)
 		}
 	})
 }
@@ -74,9 +74,9 @@ func TestAvailabilityCountsMovingUnitsOnce(t *testing.T) {
 	r := c.router(t)
 	mustCreateSKU(t, r, "a", 10)
 	anchor := allocator.AnchorShard("a", 2)
-	beforeTransfer := c.States[anchor].Bucket("a")
-	c.Pull(1-anchor, "a")
-	c.AlterReport = func(report *allocator.BucketReport) {
+	beforeTransfer := c.Ledgers[anchor].FullBucketReport("a")
+	c.TransferAllAvailableTo(1-anchor, "a")
+	c.AlterBucketReport = func(report *allocator.BucketReport) {
 		if report.Shard == anchor {
 			*report = beforeTransfer
 		}

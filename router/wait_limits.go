@@ -15,8 +15,8 @@ const (
 
 	// maxWaitingRequests limits the requests that wait for units. They have their own limit because they stay for
 	// up to MaxWait, and would soon use up maxInFlight. The value equals the limit of one shard
-	// (waitqueue.MaxLongWaitEntries), and is more than released units can serve in time. Each request takes a connection
-	// and about 30 KB, or 250 MB in total.
+	// (waitqueue.MaxLongWaitEntries), and is more than released units can serve in time. Each request takes a
+	// connection and about 30 KB, or 250 MB in total.
 	maxWaitingRequests = 8192
 
 	// waitDeadlineMargin is how long before its deadline a request stops waiting for units. It leaves time to query
@@ -28,9 +28,9 @@ const (
 // its proposal stays in the shard's wait queue until it is served or its wait ends. Proposals are therefore limited
 // separately, to twice the limit, so that clients that keep reconnecting cannot fill the wait queues.
 type waitLimiter struct {
-	limit     int64
-	requests  atomic.Int64 // The waiting requests whose client is still connected.
-	proposals atomic.Int64 // The proposals that may wait, with or without a client.
+	limit                int64
+	connectedRequests    atomic.Int64 // The waiting requests whose client is still connected.
+	outstandingProposals atomic.Int64 // The proposals that may wait, with or without a client.
 }
 
 // tryAcquire takes permits for n waiting requests. It returns false if that would exceed a limit.
@@ -38,8 +38,8 @@ func (w *waitLimiter) tryAcquire(n int64) bool {
 	if n == 0 {
 		return true
 	}
-	if w.requests.Add(n) > w.limit || w.proposals.Load()+n > 2*w.limit {
-		w.requests.Add(-n)
+	if w.connectedRequests.Add(n) > w.limit || w.outstandingProposals.Load()+n > 2*w.limit {
+		w.connectedRequests.Add(-n)
 		return false
 	}
 	return true

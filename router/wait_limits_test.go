@@ -73,8 +73,8 @@ func TestWaitAndDeadline(t *testing.T) {
 					t.Errorf("%+v: the proposal's deadline is in %v, want slightly less than %v", row, d, row.deadline)
 				}
 				until := time.Duration(0)
-				if !got.WaitUntil.IsZero() {
-					until = got.WaitUntil.Sub(began)
+				if !got.WaitQueueDeadline.IsZero() {
+					until = got.WaitQueueDeadline.Sub(began)
 				}
 				if until != row.until {
 					t.Errorf("%+v: the proposal waits for %v, want %v", row, until, row.until)
@@ -101,10 +101,10 @@ func TestRetryMayChangeWait(t *testing.T) {
 func startWaitingRequests(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys ...string) chan error {
 	t.Helper()
 	c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
-		if p.WaitUntil.IsZero() {
+		if p.WaitQueueDeadline.IsZero() {
 			return fakeshards.NoFault
 		}
-		return fakeshards.Hold
+		return fakeshards.HoldProposal
 	})
 	ended := make(chan error, len(keys))
 	for _, key := range keys {
@@ -129,23 +129,23 @@ func waitForDispatch() {
 func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
-		r := c.router(t, func(r *Router) { r.inFlightLimit, r.core.waiting.limit = 1, 3 })
+		r := c.router(t, func(r *Router) { r.inFlightLimit, r.core.waitLimiter.limit = 1, 3 })
 		mustCreateSKU(t, r, "a", 10)
 		ended := startWaitingRequests(t.Context(), t, c, r, "1", "2", "3")
 		var u *Unavailable
-		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.WaitLimitReached || !u.Local {
+		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.TooManyWaitingRequests || !u.RejectedByRouter {
 			t.Errorf("a waiting request above the limit returned %v, want a local *Unavailable with Waiting", err)
 		}
 		_, err := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
 		u = nil
-		if !errors.As(err, &u) || !u.WaitLimitReached {
+		if !errors.As(err, &u) || !u.TooManyWaitingRequests {
 			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
 		}
 		mustReserve(t, r, singleRequest("a", 1, "7"))
 		if got := metricValue(r.metrics.waiting); got != 3 {
 			t.Errorf("the metric reports %v waiting requests, want 3", got)
 		}
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 		for range 3 {
 			if err := <-ended; err != nil {
 				t.Error(err)
@@ -153,7 +153,7 @@ func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 		}
 		c.InjectFaults(nil)
 		mustReserve(t, r, waitingRequest(time.Second, "8"))
-		if requests, open := r.waiting.requests.Load(), r.waiting.proposals.Load(); requests != 0 || open != 0 || metricValue(r.metrics.waiting) != 0 {
+		if requests, open := r.waitLimiter.connectedRequests.Load(), r.waitLimiter.outstandingProposals.Load(); requests != 0 || open != 0 || metricValue(r.metrics.waiting) != 0 {
 			t.Errorf("%d requests and %d proposals are still waiting, want 0 in both counters and in the metric", requests, open)
 		}
 	})
@@ -173,7 +173,7 @@ func TestWaitingClientDisconnects(t *testing.T) {
 
 func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 	c := newFakeCluster(t, 1)
-	r := c.router(t, func(r *Router) { r.core.waiting.limit = 1 })
+	r := c.router(t, func(r *Router) { r.core.waitLimiter.limit = 1 })
 	mustCreateSKU(t, r, "a", 10)
 	ctx, leave := context.WithCancel(t.Context())
 	var ended chan error
@@ -193,11 +193,11 @@ func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 	if err := <-ended; !errors.As(err, &unknown) {
 		t.Errorf("the abandoned request returned %v, want an *UnknownOutcome", err)
 	}
-	if requests, open := r.waiting.requests.Load(), r.waiting.proposals.Load(); requests != 0 || open != 1 {
+	if requests, open := r.waitLimiter.connectedRequests.Load(), r.waitLimiter.outstandingProposals.Load(); requests != 0 || open != 1 {
 		t.Errorf("%d requests and %d proposals are waiting, want 0 and 1", requests, open)
 	}
 	next := startWaitingRequests(t.Context(), t, c, r, "next") // The permit is free again.
-	c.ReleaseHeld()
+	c.ApplyHeldProposals()
 	if err := <-next; err != nil {
 		t.Errorf("the next waiting request returned %v, want nil", err)
 	}
@@ -206,13 +206,13 @@ func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 	if key == "" {
 		want = 1
 	}
-	if got := c.Reserved("a"); got != want {
+	if got := c.TotalReservedUnits("a"); got != want {
 		t.Errorf("%d units are reserved, want %d", got, want)
 	}
 	if got := metricValue(r.metrics.abandonedReservations); (got == 1) != (key == "") {
 		t.Errorf("%v abandoned reservations were canceled, want 1 only if the request has no key", got)
 	}
-	if open := r.waiting.proposals.Load(); open != 0 {
+	if open := r.waitLimiter.outstandingProposals.Load(); open != 0 {
 		t.Errorf("%d proposals are still waiting, want 0", open)
 	}
 }
@@ -223,7 +223,7 @@ func TestAbandonedProposalsAreLimited(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const limit = 4
 		c := newFakeCluster(t, 1)
-		r := c.router(t, func(r *Router) { r.core.waiting.limit = limit })
+		r := c.router(t, func(r *Router) { r.core.waitLimiter.limit = limit })
 		mustCreateSKU(t, r, "a", 100)
 		admitted := 0
 		for i := range 5 * limit {
@@ -238,7 +238,7 @@ func TestAbandonedProposalsAreLimited(t *testing.T) {
 		if admitted != 2*limit {
 			t.Errorf("%d proposals were left in the wait queues, want %d", admitted, 2*limit)
 		}
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 	})
 }
 
@@ -263,7 +263,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 		if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
 			t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)
 		}
-		c.ReleaseHeld()
+		c.ApplyHeldProposals()
 	})
 }
 
@@ -274,7 +274,7 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
-		c.InjectFaults(fakeshards.Always(fakeshards.LostRequest))
+		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.LostRequest))
 		ctx, leave := context.WithCancel(t.Context())
 		got := make(chan []BatchOutcome, 1)
 		go func() {
@@ -287,10 +287,10 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 		if out := <-got; !errors.As(out[0].Err, &unknown) {
 			t.Errorf("the abandoned item returned %v, want an *UnknownOutcome", out[0].Err)
 		}
-		before := c.CommandCount()
-		c.InjectFaults(fakeshards.Always(fakeshards.NoFault))
+		before := c.AppliedCommandCount()
+		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.NoFault))
 		<-time.After(5 * time.Second)
-		if after := c.CommandCount(); after != before {
+		if after := c.AppliedCommandCount(); after != before {
 			t.Errorf("%d commands were applied after the client disconnected, want 0", after-before)
 		}
 	})

@@ -35,7 +35,7 @@ func (r *reservationOps) JoinWaitlist(
 	}
 	wait := allocator.JoinWaitlist(*cmd.(*allocator.Reserve))
 	wait.TTL = cmp.Or(wait.TTL, defaultOfferTTL)
-	wait.Fingerprint = r.hasher.fingerprint(newBody(domainWaitlist).
+	wait.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainWaitlist).
 		text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
 	p.Command = wait.AppendTo(nil)
 	res, err = r.submitAndWait(ctx, priorityReservation, p)
@@ -48,8 +48,8 @@ func (r *reservationOps) JoinWaitlist(
 // The anchor shard learns of a waitlist entry on another shard a few milliseconds late, so reading the position is
 // retried.
 const (
-	maxWaitlistPositionReads = 20
-	positionRetryInterval    = 10 * time.Millisecond
+	maxWaitlistPositionReads      = 20
+	waitlistPositionRetryInterval = 10 * time.Millisecond
 )
 
 // fillWaitlistPosition sets the position of a reservation that is on a waitlist. The position stays 0 if it cannot
@@ -58,15 +58,15 @@ func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservat
 	if cmp.Or(res.CurrentStatus, res.Status) != allocator.StatusWaiting {
 		return
 	}
-	ctx, release, err := r.admitBlocking(ctx, priorityRead)
+	ctx, release, err := r.admitSyncOperation(ctx, priorityRead)
 	if err != nil {
 		return
 	}
 	defer release()
 	sku := res.Lines[0].SKU
 	for range maxWaitlistPositionReads {
-		res.WaitlistPosition, err = r.dispatcher.WaitlistPosition(ctx, allocator.AnchorShard(sku, r.anchorShards), sku, res.ID)
-		if err != nil || res.WaitlistPosition > 0 || !sleep.For(ctx, positionRetryInterval) {
+		res.WaitlistPosition, err = r.dispatcher.WaitlistPosition(ctx, allocator.AnchorShard(sku, r.anchorShardCount), sku, res.ID)
+		if err != nil || res.WaitlistPosition > 0 || !sleep.For(ctx, waitlistPositionRetryInterval) {
 			return
 		}
 	}

@@ -42,10 +42,10 @@ type clusterManager struct {
 	fatal          func(error)
 	log            *slog.Logger
 
-	wakeCh       chan struct{}  // Signals that the configuration may have changed.
-	running      sync.WaitGroup // Tracks the goroutine of run.
-	changePermit chan struct{}  // A semaphore that admits one change at a time.
-	adoptMu      sync.Mutex     // Held while a configuration is being adopted.
+	wakeCh          chan struct{}  // Signals that the configuration may have changed.
+	running         sync.WaitGroup // Tracks the goroutine of run.
+	changeSemaphore chan struct{}  // A semaphore that admits one change at a time.
+	adoptMu         sync.Mutex     // Held while a configuration is being adopted.
 }
 
 // Cluster returns the newest cluster configuration that the node knows.
@@ -68,8 +68,8 @@ func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change
 // clusterconfig.ErrNotLeader if this node does not lead shard 0.
 func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	select {
-	case m.changePermit <- struct{}{}:
-		defer func() { <-m.changePermit }()
+	case m.changeSemaphore <- struct{}{}:
+		defer func() { <-m.changeSemaphore }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("another cluster change is in progress: %w", context.Cause(ctx))
 	}
@@ -103,14 +103,14 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 	m.log.Info("cluster configuration changed",
 		"change", string(change.Op), "of", string(change.Node)+string(change.Member.ID)+change.Token.Name, "revision", next.Revision)
 	if err = m.adoptConfig(next); err == nil {
-		m.notifyPeers(ctx)
+		m.announceConfigToPeers(ctx)
 	}
 	return next, err
 }
 
-// notifyPeers makes the connected nodes adopt the current configuration. For example, a new API token must work on
-// every node as soon as its creation returns.
-func (m *clusterManager) notifyPeers(ctx context.Context) {
+// announceConfigToPeers makes the connected nodes adopt the current configuration. For example, a new API token must
+// work on every node as soon as its creation returns.
+func (m *clusterManager) announceConfigToPeers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, notifyPeersTimeout)
 	defer cancel()
 	var connected []clusterconfig.Peer
@@ -119,7 +119,7 @@ func (m *clusterManager) notifyPeers(ctx context.Context) {
 			connected = append(connected, p.Peer)
 		}
 	}
-	m.clusterConfig.NotifyPeers(ctx, connected)
+	m.clusterConfig.AnnounceRevision(ctx, connected)
 }
 
 // committedConfig returns the configuration in the state of r, a replica of shard 0. The log contains no
@@ -150,7 +150,7 @@ func (m *clusterManager) checkChange(
 	// A node with a revision above 0 does not bootstrap its Raft groups, so every shard must have a leader before
 	// the first change. A split also needs leaders, which take over from shard 0. A restore needs no check, because
 	// it has already closed all shards through their leaders.
-	if current.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.SetHashSecret {
+	if current.Revision > 0 && change.Op != clusterconfig.ActivateAllShards || change.Op == clusterconfig.AdoptBackupSettings {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -158,7 +158,7 @@ func (m *clusterManager) checkChange(
 	hasLeader := make(map[allocator.ShardID]bool)
 	for _, s := range m.collectStatuses(ctx) {
 		for _, shard := range s.Shards {
-			hasLeader[shard.Shard] = hasLeader[shard.Shard] || shard.Ready
+			hasLeader[shard.Shard] = hasLeader[shard.Shard] || shard.IsReadyLeader
 		}
 	}
 	for shard := range current.Shards {
@@ -256,8 +256,8 @@ func (m *clusterManager) run(ctx context.Context) {
 			m.fatal(err)
 			return
 		}
-		m.finishRemovals(ctx)
-		m.upgradeIfDue(ctx)
+		m.finishNextNodeRemoval(ctx)
+		m.upgradeFormatIfDue(ctx)
 		m.reportZoneChange(ctx)
 		select {
 		case <-tick.C:
@@ -292,7 +292,7 @@ func (m *clusterManager) reconcileReplicas(ctx context.Context) error {
 		switch {
 		case assigned && r == nil:
 			err = m.replicas.add(shard, hosts)
-		case !assigned && r != nil && m.hasLeftGroup(ctx, r):
+		case !assigned && r != nil && m.leaderConfirmsRemoval(ctx, r):
 			err = m.replicas.remove(ctx, r)
 		}
 		if err != nil {
@@ -321,20 +321,20 @@ func (m *clusterManager) closeUnusedConnections() {
 	m.streams.RetainPeers(func(name string) bool { return wanted[name] })
 }
 
-// hasLeftGroup reports whether the group's leader confirms that r is no longer a member. The leader's Raft
+// leaderConfirmsRemoval reports whether the group's leader confirms that r is no longer a member. The leader's Raft
 // configuration must be at least as new as the replica's own, because a replica that left and rejoined may have
 // entries that the group needs. This comparison has no effect while Raft reports every configuration index as 0
 // (see raftgroup.Group.Servers).
-func (m *clusterManager) hasLeftGroup(ctx context.Context, r *replica) bool {
+func (m *clusterManager) leaderConfirmsRemoval(ctx context.Context, r *replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	_, ownConfigIndex := r.group.Servers()
 	for _, s := range m.collectStatuses(ctx) {
 		for i := range s.Shards {
 			shardStatus := &s.Shards[i]
-			isCurrent := shardStatus.Shard == r.shard && len(shardStatus.Servers) > 0 &&
+			isCurrent := shardStatus.Shard == r.shard && len(shardStatus.RaftServerIDs) > 0 &&
 				shardStatus.ConfigurationIndex >= ownConfigIndex
-			if isCurrent && !slices.Contains(shardStatus.Servers, m.clusterConfig.Self().ServerID()) {
+			if isCurrent && !slices.Contains(shardStatus.RaftServerIDs, m.clusterConfig.Self().ServerID()) {
 				return true
 			}
 		}
@@ -357,9 +357,9 @@ func (m *clusterManager) reportZoneChange(ctx context.Context) {
 	}
 }
 
-// finishRemovals deletes a leaving node from the configuration once no Raft group contains it. It acts only on the
-// leader of shard 0, and handles one node per call.
-func (m *clusterManager) finishRemovals(ctx context.Context) {
+// finishNextNodeRemoval deletes a leaving node from the configuration once no Raft group contains it. It acts only on
+// the leader of shard 0, and handles one node per call.
+func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 	if r := m.replicas.get(0); r == nil || !r.isReadyLeader() {
 		return
 	}
@@ -388,8 +388,8 @@ func isAbsentFromAllGroups(all []shardrpc.Status, shards int, server string) boo
 	newest := make(map[allocator.ShardID]leaderReport)
 	for _, status := range all {
 		for _, s := range status.Shards {
-			if len(s.Servers) > 0 && s.Term >= newest[s.Shard].term {
-				newest[s.Shard] = leaderReport{s.Term, slices.Contains(s.Servers, server)}
+			if len(s.RaftServerIDs) > 0 && s.Term >= newest[s.Shard].term {
+				newest[s.Shard] = leaderReport{s.Term, slices.Contains(s.RaftServerIDs, server)}
 			}
 		}
 	}

@@ -17,7 +17,7 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		first := c.waitForLeader(0)
-		if res := c.createSKU(first, 0, "before"); !res.Created {
+		if res := c.createSKU(first, 0, "before"); !res.CreatedSKU {
 			t.Fatalf("PutSKU returned %+v, want Created", res)
 		}
 
@@ -58,7 +58,7 @@ func TestManyGroups(t *testing.T) {
 			for name, n := range c.nodes {
 				shard := allocator.ShardID(s)
 				c.waitForLeader(shard)
-				if res := c.createSKU(n, shard, skuAnchoredOn(shard, shards, name)); !res.Created {
+				if res := c.createSKU(n, shard, skuAnchoredOn(shard, shards, name)); !res.CreatedSKU {
 					t.Fatalf("PutSKU on shard %d through %s returned %+v, want Created", s, name, res)
 				}
 			}

@@ -43,13 +43,13 @@ type Config struct {
 	// shardrpc.Node. It may be nil.
 	ConsoleSamples func(after int64) []byte
 
-	// SalesHistory handles an encoded request for this node's part of the sales history. See shardrpc.Node. It is
-	// nil if the node stores no sales history.
-	SalesHistory func(ctx context.Context, request []byte) ([]byte, error)
+	// HandleSalesHistoryRequest handles an encoded request for this node's part of the sales history. See
+	// shardrpc.Node. It is nil if the node stores no sales history.
+	HandleSalesHistoryRequest func(ctx context.Context, request []byte) ([]byte, error)
 
-	// MemoryUsage returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
-	// replica on this node reject new reservations. If MemoryUsage is nil, there is no limit.
-	MemoryUsage func() float64
+	// MemoryUsedRatio returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
+	// replica on this node reject new reservations. If MemoryUsedRatio is nil, there is no limit.
+	MemoryUsedRatio func() float64
 
 	// GossipsAddress is true if the other nodes learn this node's address through gossip (Node.SetPeerAddress).
 	// Listen may then differ from the address in their configuration.
@@ -169,10 +169,10 @@ func (c Config) raftConfig() raft.Config {
 	}
 }
 
-// rpcTimeout is the timeout for one Raft RPC. It must cover a follower's slowest write (Timing.Write), or a slow
+// raftRPCTimeout is the timeout for one Raft RPC. It must cover a follower's slowest write (Timing.Write), or a slow
 // disk would look like a broken connection. Snapshots get more time, depending on their size.
-const rpcTimeout = 10 * time.Second
+const raftRPCTimeout = 10 * time.Second
 
 // maxAppendEntries limits the number of entries in one RPC. An entry is already a batch of up to 1 MiB, so a higher
-// limit gains nothing, and the RPC must finish within rpcTimeout on a slow link.
+// limit gains nothing, and the RPC must finish within raftRPCTimeout on a slow link.
 const maxAppendEntries = 16

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// catchUpTimeout is how long a replica waits to reach EventsRequest.NotBefore. A healthy follower is only
+	// eventCatchUpTimeout is how long a replica waits to reach EventsRequest.NotBefore. A healthy follower is only
 	// milliseconds behind, and the wait saves the leader from sending a whole snapshot.
-	catchUpTimeout = 30 * time.Millisecond
-	// catchUpPoll is how often the replica checks its position during that wait.
-	catchUpPoll = 2 * time.Millisecond
+	eventCatchUpTimeout = 30 * time.Millisecond
+	// eventCatchUpPollInterval is how often the replica checks its position during that wait.
+	eventCatchUpPollInterval = 2 * time.Millisecond
 )
 
 // ReadEvents implements shardrpc.Node. Any replica may respond, because it applies only committed entries. A replica
@@ -35,19 +35,19 @@ func (srv rpcServer) ReadEvents(
 	if req.LeaderOnly {
 		resp.Reason, _ = r.checkServing(ctx, true) // A deposed leader would start before acknowledged writes.
 	}
-	if resp.Reason == shardrpc.ReasonNone && !r.awaitPosition(ctx, req.NotBefore) {
+	if resp.Reason == shardrpc.ReasonNone && !r.awaitPosition(ctx, req.MinReplicaPosition) {
 		resp.Reason = shardrpc.ReasonNotReady
 	}
 	if resp.Reason != shardrpc.ReasonNone {
 		return resp, nil
 	}
 	if req.From == (events.Position{}) {
-		resp.Next, err = r.emitCurrentState(ctx, emit)
+		resp.Next, err = r.emitStateAsEvents(ctx, emit)
 		return resp, err
 	}
 	entries, next, err := r.events.EntriesFrom(req.From)
 	if errors.Is(err, events.ErrNotRetained) {
-		resp.Truncated = true
+		resp.NotRetained = true
 		resp.Next = next
 		return resp, nil
 	}
@@ -58,19 +58,19 @@ func (srv rpcServer) ReadEvents(
 	return resp, err
 }
 
-// awaitPosition reports whether the replica applies all entries before a position within catchUpTimeout.
+// awaitPosition reports whether the replica applies all entries before a position within eventCatchUpTimeout.
 func (r *replica) awaitPosition(ctx context.Context, position events.Position) bool {
-	for waited := time.Duration(0); !r.events.HasReached(position); waited += catchUpPoll {
-		if waited >= catchUpTimeout || !sleep.For(ctx, catchUpPoll) {
+	for waited := time.Duration(0); !r.events.HasReached(position); waited += eventCatchUpPollInterval {
+		if waited >= eventCatchUpTimeout || !sleep.For(ctx, eventCatchUpPollInterval) {
 			return false
 		}
 	}
 	return true
 }
 
-// emitCurrentState emits events that describe the whole current state of the shard, for a reader without a
+// emitStateAsEvents emits events that describe the whole current state of the shard, for a reader without a
 // position. It returns the position at which the reader continues.
-func (r *replica) emitCurrentState(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
+func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
 	header, view := r.fsm.Freeze()
 	position := events.Position{Index: header.Index}
 	var entries []byte
@@ -79,7 +79,7 @@ func (r *replica) emitCurrentState(ctx context.Context, emit func(entries []byte
 		if err := errors.Join(ctx.Err(), emit(entries)); err != nil {
 			return position, err
 		}
-		position.Number += uint32(n)
+		position.NumberInEntry += uint32(n)
 	}
 	return events.Position{Index: header.Index + 1}, nil
 }

@@ -33,9 +33,9 @@ type stateMachineError struct {
 // Unwrap returns the underlying error.
 func (e *stateMachineError) Unwrap() error { return e.error }
 
-// RequiresOperator reports whether a node that exited with err would fail again after a restart. This is the case
+// RestartWouldFailAgain reports whether a node that exited with err would fail again after a restart. This is the case
 // if its data is corrupt or has diverged from the other nodes, or if it is a copy of a running node.
-func RequiresOperator(err error) bool {
+func RestartWouldFailAgain(err error) bool {
 	var damage *wal.DamageError
 	return errors.As(err, &damage) || errors.Is(err, peernet.ErrDuplicateNode)
 }
@@ -104,7 +104,7 @@ func (n *Node) sendFaultReport() {
 	var sends sync.WaitGroup
 	for _, p := range peers.list() {
 		sends.Go(func() {
-			c := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) {
+			c := peerhttp.NewTransport(func(ctx context.Context) (net.Conn, error) {
 				return n.cfg.Network.Dial(ctx, string(p.ID), p.Addr)
 			})
 			defer c.CloseIdleConnections()

@@ -19,7 +19,7 @@ import (
 // also runs without the snapshot, so that all entries are replayed. The cluster must then upgrade to the newest
 // format.
 func TestDataDirFixtures(t *testing.T) {
-	formattest.RunFixtures(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
+	formattest.ForEachVersionFixture(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
 		for _, snapshots := range []bool{true, false} {
 			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 1, 1, nil)
@@ -38,7 +38,7 @@ func TestDataDirFixtures(t *testing.T) {
 						t.Errorf("SKU %s is missing (snapshots kept: %v), want it to exist", sku, snapshots)
 					}
 				}
-				_, err = n.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
+				_, err = n.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: format.Newest})
 				must(t, err)
 			})
 		}

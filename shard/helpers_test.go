@@ -153,7 +153,7 @@ func (c *testCluster) stop(name string) {
 func (c *testCluster) stopAll() {
 	if wires := c.net.Links(); wires != nil {
 		wires.UnblockAll()
-		defer wires.Wait()
+		defer wires.WaitConnsClosed()
 	}
 	var wg sync.WaitGroup
 	for name, n := range c.nodes {
@@ -262,7 +262,7 @@ func (n *Node) status() shardrpc.Status {
 
 // hasSKU reports whether a SKU exists in the applied state of a node's replica.
 func hasSKU(n *Node, shard allocator.ShardID, sku string) (known bool) {
-	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.Bucket(allocator.SKU(sku)).HasBucket })
+	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.FullBucketReport(allocator.SKU(sku)).HasBucket })
 	return known
 }
 

@@ -25,12 +25,14 @@ const (
 type leadership struct {
 	readyTerm atomic.Uint64 // The term in which the replica is the ready leader, or 0.
 
-	mu          sync.Mutex
-	endTerm     context.CancelFunc   // Cancels the current term. It is nil unless the replica leads.
-	pendingTerm chan context.Context // Holds the latest term until forEachTerm takes it.
+	mu                 sync.Mutex
+	endTerm            context.CancelFunc   // Cancels the current term. It is nil unless the replica leads.
+	pendingTermContext chan context.Context // Holds the latest term until forEachTerm takes it.
 }
 
-func newLeadership() *leadership { return &leadership{pendingTerm: make(chan context.Context, 1)} }
+func newLeadership() *leadership {
+	return &leadership{pendingTermContext: make(chan context.Context, 1)}
+}
 
 // watchNotifications processes Raft's leadership notifications until ctx ends.
 func (l *leadership) watchNotifications(ctx context.Context, notifications <-chan bool) {
@@ -70,13 +72,13 @@ func (l *leadership) setLeadingLocked(won bool) {
 		l.endTerm = nil
 	}
 	select {
-	case <-l.pendingTerm: // Drop a term that ended before forEachTerm took it.
+	case <-l.pendingTermContext: // Drop a term that ended before forEachTerm took it.
 	default:
 	}
 	if won {
 		var term context.Context
 		term, l.endTerm = context.WithCancel(context.Background())
-		l.pendingTerm <- term
+		l.pendingTermContext <- term
 	}
 }
 
@@ -97,7 +99,7 @@ func (l *leadership) setReady(ctx context.Context, term uint64) bool {
 func (l *leadership) forEachTerm(ctx context.Context, lead func(term context.Context)) {
 	for {
 		select {
-		case term := <-l.pendingTerm:
+		case term := <-l.pendingTermContext:
 			lead(term)
 		case <-ctx.Done():
 			return
@@ -113,8 +115,8 @@ func (r *replica) leadTerm(ctx context.Context) {
 	start := time.Now()
 	r.log.Info("won the election; applying earlier log entries", "term", term)
 	defer r.log.Info("no longer the leader", "term", term)
-	r.proposer.Stop(r.notReadyReason())
-	defer r.proposer.Stop(shardrpc.ReasonNotLeader)
+	r.proposer.StopLeading(r.notReadyReason())
+	defer r.proposer.StopLeading(shardrpc.ReasonNotLeader)
 	ctx, end := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -181,8 +183,8 @@ func (r *replica) tryPrepareToLead(ctx context.Context, term uint64) error {
 		return err
 	}
 	if reason := r.notReadyReason(); reason == shardrpc.ReasonRestoring {
-		r.proposer.Stop(reason)
+		r.proposer.StopLeading(reason)
 		return errRestoring
 	}
-	return r.proposer.Start(term)
+	return r.proposer.StartLeading(term)
 }

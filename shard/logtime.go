@@ -31,8 +31,8 @@ type logTimeSync struct {
 	fetchStatuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 }
 
-// now returns the log time to report to other nodes, or 0 if the replica does not know it yet.
-func (t *logTimeSync) now() allocator.Millis {
+// logTimeOrZero returns the log time to report to other nodes, or 0 if the replica does not know it yet.
+func (t *logTimeSync) logTimeOrZero() allocator.Millis {
 	if now, warm := t.clock.Reading(); warm {
 		return now
 	}
@@ -43,7 +43,7 @@ func (t *logTimeSync) now() allocator.Millis {
 func (t *logTimeSync) learnFromLeader(ctx context.Context) {
 	ticker := time.NewTicker(logTimePollInterval)
 	defer ticker.Stop()
-	for t.now() == 0 {
+	for t.logTimeOrZero() == 0 {
 		if leader, _ := t.leader(); leader != "" && leader != t.self {
 			t.observeStatuses(t.queryNodes(ctx, []shardrpc.NodeID{leader}))
 		}
@@ -58,7 +58,7 @@ func (t *logTimeSync) learnFromLeader(ctx context.Context) {
 // initForLeader ensures that a new leader knows log time. If the replica does not know it yet, it takes the time
 // from any other replica that does. Failing that, it uses the wall clocks of a quorum of the voters.
 func (t *logTimeSync) initForLeader(ctx context.Context, voters []shardrpc.NodeID) error {
-	if t.now() != 0 {
+	if t.logTimeOrZero() != 0 {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(voters), func(n shardrpc.NodeID) bool { return n == t.self })
@@ -76,7 +76,7 @@ func (t *logTimeSync) initForLeader(ctx context.Context, voters []shardrpc.NodeI
 	if err != nil {
 		return err
 	}
-	t.clock.ColdStart(agreed)
+	t.clock.JumpForwardOnColdStart(agreed)
 	return nil
 }
 

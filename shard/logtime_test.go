@@ -51,7 +51,7 @@ func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
 		defer c.stopAll()
 		c.createSKU(c.waitForLeader(0), 0, "sku")
 		asked := c.nodes["n2"].replica(0)
-		eventually(t, "n2 knows log time", func() bool { return asked.logTime.now() != 0 })
+		eventually(t, "n2 knows log time", func() bool { return asked.logTime.logTimeOrZero() != 0 })
 		c.net.Links().Pause("n3", true)
 		start, ctx := time.Now(), t.Context()
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -64,7 +64,7 @@ func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
 		if age := time.Since(all[0].WallClock).Abs(); age > tolerance {
 			t.Errorf("the fetched wall clock is off by %v, want at most %v", age, tolerance)
 		}
-		if late := asked.logTime.now() - all[0].Shards[0].LogTime; late < -1 || late > allocator.Millis(tolerance.Milliseconds()) {
+		if late := asked.logTime.logTimeOrZero() - all[0].Shards[0].LogTime; late < -1 || late > allocator.Millis(tolerance.Milliseconds()) {
 			t.Errorf("the fetched log time is %d ms behind, want at most %v", late, tolerance)
 		}
 	})
@@ -85,7 +85,7 @@ func TestLogTimeComesBeforeWallClocks(t *testing.T) {
 		c.stop(string(victim.ID()))
 		c.start(string(victim.ID()))
 		r := c.nodes[string(victim.ID())].replica(0)
-		eventually(t, "the restarted replica knows log time", func() bool { return r.logTime.now() != 0 })
+		eventually(t, "the restarted replica knows log time", func() bool { return r.logTime.logTimeOrZero() != 0 })
 		if err := r.logTime.initForLeader(context.Background(), r.Voters()); err != nil {
 			t.Fatal(err)
 		}

@@ -10,20 +10,20 @@ import (
 // shard's reservations, so the leader rejects new reservations while any node with a replica is full. Commands that
 // end reservations are still accepted.
 type memoryPressure struct {
-	localUsage func() float64           // See Config.MemoryUsage.
-	fullPeers  atomic.Pointer[[]string] // The IDs of the other full nodes, or nil if there are none.
+	localUsedRatio func() float64           // See Config.MemoryUsedRatio.
+	fullPeers      atomic.Pointer[[]string] // The IDs of the other full nodes, or nil if there are none.
 }
 
 func newMemoryPressure(cfg *Config) *memoryPressure {
-	m := &memoryPressure{localUsage: cfg.MemoryUsage}
-	if m.localUsage == nil {
-		m.localUsage = func() float64 { return 0 }
+	m := &memoryPressure{localUsedRatio: cfg.MemoryUsedRatio}
+	if m.localUsedRatio == nil {
+		m.localUsedRatio = func() float64 { return 0 }
 	}
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "stockade_memory_used_ratio",
 			Help: "Size of the node's data in memory, divided by the maximum that the node allows. The maximum is 65% of the memory limit (GOMEMLIMIT). At 1 or above, new reservations are rejected.",
-		}, m.localUsage))
+		}, m.localUsedRatio))
 	}
 	return m
 }

@@ -19,7 +19,7 @@ func TestFullFollowerStopsNewReservations(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.configureNode = func(cfg *Config) {
 			if cfg.NodeID == "n3" {
-				cfg.MemoryUsage = func() float64 { return math.Float64frombits(used.Load()) }
+				cfg.MemoryUsedRatio = func() float64 { return math.Float64frombits(used.Load()) }
 			}
 		}
 		c.startAll()

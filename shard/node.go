@@ -43,19 +43,19 @@ type Node struct {
 	log           *slog.Logger
 	clusterConfig *clusterconfig.Manager
 
-	port       *peerport.Port
-	server     *http.Server
-	streams    *peernet.Endpoint // The connections to the other nodes.
-	raftNet    *raftnet.Net      // Raft's transport over streams.
-	peers      *Peers
-	dispatcher *shardrpc.Dispatcher
-	levels     *levels.Table
+	port           *peerport.Port
+	peerHTTPServer *http.Server
+	streams        *peernet.Endpoint // The connections to the other nodes.
+	raftNet        *raftnet.Net      // Raft's transport over streams.
+	peers          *Peers
+	dispatcher     *shardrpc.Dispatcher
+	levels         *levels.Table
 
-	wal          *wal.WAL
-	replicas     replicaSet
-	metrics      *metrics
-	memory       *memoryPressure
-	reachability reachability
+	wal            *wal.WAL
+	replicas       replicaSet
+	metrics        *metrics
+	memoryPressure *memoryPressure
+	reachability   reachability
 	// publishedPeers is nil until connectPeers has set up peers. Request handlers use it because they may run
 	// before then.
 	publishedPeers atomic.Pointer[Peers]
@@ -94,7 +94,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		tasks:    newTaskGroup(),
 		shutdown: shutdownState{fatalErr: make(chan error, 1)},
 	}
-	n.memory = newMemoryPressure(&n.cfg)
+	n.memoryPressure = newMemoryPressure(&n.cfg)
 	registerDiskMetrics(cfg.Metrics, cfg.DataDir)
 	if err := n.open(ctx); err != nil {
 		n.saveFault(err)
@@ -118,12 +118,12 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	if !n.clusterConfig.WasFormedAtStart() || !n.cfg.GossipsAddress {
-		if err := n.clusterConfig.CheckReachable(ctx, n.port.HTTPListener().Addr().String()); err != nil {
+		if err := n.clusterConfig.CheckOwnAddressReachable(ctx, n.port.HTTPListener().Addr().String()); err != nil {
 			return err
 		}
 	}
 	// 3. Load the cluster configuration, or form or join a cluster on the first start.
-	if _, err = n.clusterConfig.Join(ctx); err != nil {
+	if _, err = n.clusterConfig.FormOrJoin(ctx); err != nil {
 		n.drainPeerServer()
 		return err
 	}
@@ -151,28 +151,28 @@ func (n *Node) openPort() (err error) {
 		return err
 	}
 	n.clusterManager = &clusterManager{
-		clusterConfig:  n.clusterConfig,
-		network:        n.cfg.Network,
-		newestFormat:   n.cfg.NewestFormat,
-		rollbackWindow: rollbackWindow{newestFormat: n.cfg.NewestFormat},
-		replicas:       &n.replicas,
-		localStatus:    rpcServer{n}.Status,
-		fatal:          n.fatal,
-		log:            n.log,
-		wakeCh:         make(chan struct{}, 1),
-		changePermit:   make(chan struct{}, 1),
+		clusterConfig:   n.clusterConfig,
+		network:         n.cfg.Network,
+		newestFormat:    n.cfg.NewestFormat,
+		rollbackWindow:  rollbackWindow{newestFormat: n.cfg.NewestFormat},
+		replicas:        &n.replicas,
+		localStatus:     rpcServer{n}.Status,
+		fatal:           n.fatal,
+		log:             n.log,
+		wakeCh:          make(chan struct{}, 1),
+		changeSemaphore: make(chan struct{}, 1),
 	}
 	mux := http.NewServeMux()
 	n.clusterConfig.SetChangeHandler(n.clusterManager.changeAsLeader)
 	n.clusterConfig.RegisterHandlers(mux)
 	shardrpc.RegisterHTTPHandlers(mux, rpcServer{n})
 	peerhttp.Handle(mux, faultReportPath, n.handleFaultReport)
-	n.server = peerhttp.NewServer(mux, n.log)
-	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+	n.peerHTTPServer = peerhttp.NewServer(mux, n.log)
+	n.peerHTTPServer.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return clusterconfig.WithPeerConn(ctx, c.(clusterconfig.PeerConn))
 	}
 	// Serve returns when the server is closed.
-	n.tasks.run(func(context.Context) { _ = n.server.Serve(n.port.HTTPListener()) })
+	n.tasks.run(func(context.Context) { _ = n.peerHTTPServer.Serve(n.port.HTTPListener()) })
 	return nil
 }
 
@@ -183,7 +183,7 @@ const exitNoticeTimeout = time.Second
 func (n *Node) drainPeerServer() {
 	ctx, cancel := context.WithTimeout(context.Background(), exitNoticeTimeout)
 	defer cancel()
-	_ = n.server.Shutdown(ctx) // closeResources closes the server in any case.
+	_ = n.peerHTTPServer.Shutdown(ctx) // closeResources closes the server in any case.
 }
 
 // connectPeers sets up all communication with the other nodes. It accepts their streams, dials them, and starts to
@@ -199,7 +199,7 @@ func (n *Node) connectPeers() {
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: n.port.Dial, Peer: n.streams.Peer(m.ServerID()),
 		})
 	})
-	n.openStreams(metrics)
+	n.openPeerEndpoint(metrics)
 	n.clusterManager.peers, n.clusterManager.streams = n.peers, n.streams
 	n.Service = backup.New(backup.Config{
 		Node:          n.cfg.NodeID,
@@ -211,11 +211,11 @@ func (n *Node) connectPeers() {
 		Cluster:       n.Cluster,
 		ChangeCluster: n.clusterManager.changeAsLeader,
 		AdoptCluster:  n.clusterManager.adoptConfig,
-		Replica:       n.replicas.forBackup,
+		Replica:       n.replicas.replicaForBackup,
 		Metrics:       n.cfg.Metrics,
 		Log:           n.log,
 	})
-	n.port.JoinCluster(cluster.ID, n.streams)
+	n.port.AttachClusterEndpoint(cluster.ID, n.streams)
 	n.peers.SyncMembers(cluster, n.cfg.InitialPeers)
 	n.publishedPeers.Store(n.peers)
 	directory.SetMember(n.cfg.NodeID, rpcServer{n})
@@ -240,7 +240,7 @@ func (n *Node) connectPeers() {
 		fetchConfig:  n.clusterManager.fetchConfig,
 		clock:        n.cfg.Clock,
 		metrics:      n.metrics,
-		memory:       n.memory,
+		memory:       n.memoryPressure,
 		reachability: &n.reachability,
 		onStatuses:   onStatuses,
 		log:          n.log,
@@ -248,8 +248,9 @@ func (n *Node) connectPeers() {
 	n.tasks.run(monitor.run)
 }
 
-// openStreams creates the node's peernet endpoint, and registers the handlers for shard requests and Raft messages.
-func (n *Node) openStreams(metrics *shardrpc.Metrics) {
+// openPeerEndpoint creates the node's peernet endpoint, and registers the handlers for shard requests and Raft
+// messages.
+func (n *Node) openPeerEndpoint(metrics *shardrpc.Metrics) {
 	cluster, self := n.Cluster(), n.clusterConfig.Self().ServerID()
 	n.streams = peernet.New(peernet.Config{
 		Cluster:      cluster.ID,
@@ -259,16 +260,16 @@ func (n *Node) openStreams(metrics *shardrpc.Metrics) {
 		Dial:         n.dial, CheckIdentity: func(c net.Conn, server string) error {
 			return c.(clusterconfig.PeerConn).CheckNode(string(clusterconfig.NodeOf(server)))
 		},
-		CountEvent:      metrics.CountConnectionEvent,
-		OnDuplicateNode: n.fatal,
-		Log:             n.log,
+		CountConnectionEvent: metrics.CountConnectionEvent,
+		OnDuplicateNode:      n.fatal,
+		Log:                  n.log,
 	})
-	shardrpc.Serve(n.streams, rpcServer{n}, n.cfg.Traces)
+	shardrpc.RegisterPeernetHandlers(n.streams, rpcServer{n}, n.cfg.Traces)
 	n.raftNet = raftnet.New(n.streams, raftnet.Config{
 		Self:           raft.ServerID(self),
 		Shards:         cluster.Shards,
 		Log:            n.log,
-		Timeout:        rpcTimeout,
+		Timeout:        raftRPCTimeout,
 		HeartbeatDelay: n.cfg.Timing.Election * 3 / 10,
 	})
 }
@@ -287,14 +288,14 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 // missing, the log was lost and the replicas must be rebuilt.
 func (n *Node) openWAL() (err error) {
 	n.wal, err = wal.Open(wal.Config{
-		Dir:              filepath.Join(n.cfg.DataDir, clusterconfig.WALDir),
-		Shards:           n.Cluster().Shards,
-		RebuildIfMissing: n.clusterConfig.Bootstrapped(),
-		SegmentSize:      n.cfg.Storage.SegmentSize,
-		CachedEntries:    n.cfg.Storage.CacheSize,
-		WriteTimeout:     n.cfg.Timing.Write,
-		Files:            n.cfg.Files,
-		Fatal:            n.fatal,
+		Dir:                    filepath.Join(n.cfg.DataDir, clusterconfig.WALDir),
+		Shards:                 n.Cluster().Shards,
+		WithholdVotesIfMissing: n.clusterConfig.RaftGroupsBootstrapped(),
+		SegmentSize:            n.cfg.Storage.SegmentSize,
+		CachedEntries:          n.cfg.Storage.CacheSize,
+		WriteTimeout:           n.cfg.Timing.Write,
+		Files:                  n.cfg.Files,
+		Fatal:                  n.fatal,
 		OnWrite: func(all, sync time.Duration) {
 			n.metrics.walWrite.Observe(all.Seconds())
 			n.metrics.walFsync.Observe(sync.Seconds())
@@ -328,18 +329,18 @@ func (n *Node) openReplicas() error {
 // newReplicaEnv returns the dependencies that all replicas of the node share.
 func (n *Node) newReplicaEnv() *replicaEnv {
 	return &replicaEnv{
-		cfg: n.cfg, cluster: n.Cluster, memory: n.memory, reachability: &n.reachability,
+		cfg: n.cfg, cluster: n.Cluster, memory: n.memoryPressure, reachability: &n.reachability,
 		onConfigApplied: n.clusterManager.wake,
 		groupConfig: raftgroup.Config{
-			Self:            raft.ServerID(n.clusterConfig.Self().ServerID()),
-			Bootstrapped:    n.clusterConfig.Bootstrapped(),
-			WAL:             n.wal,
-			Net:             n.raftNet,
-			Raft:            n.cfg.raftConfig(),
-			StartupStatuses: n.fetchStartupStatuses(),
-			WallClock:       n.cfg.Clock.Wall,
-			Metrics:         raftgroup.NewMetrics(n.cfg.Metrics),
-			Fatal:           n.fatal,
+			Self:                  raft.ServerID(n.clusterConfig.Self().ServerID()),
+			Bootstrapped:          n.clusterConfig.RaftGroupsBootstrapped(),
+			WAL:                   n.wal,
+			Net:                   n.raftNet,
+			Raft:                  n.cfg.raftConfig(),
+			PeerStatusesAtStartup: n.prefetchStartupStatuses(),
+			WallClock:             n.cfg.Clock.Wall,
+			Metrics:               raftgroup.NewMetrics(n.cfg.Metrics),
+			Fatal:                 n.fatal,
 		},
 		frontendConfig: leader.Config{
 			ActiveShards: n.dispatcher.Directory().ActiveShards,
@@ -354,9 +355,9 @@ func (n *Node) newReplicaEnv() *replicaEnv {
 	}
 }
 
-// fetchStartupStatuses requests the status of all other nodes in the background, once for all replicas. The
+// prefetchStartupStatuses requests the status of all other nodes in the background, once for all replicas. The
 // requests are limited to one election timeout. The returned function waits for the responses.
-func (n *Node) fetchStartupStatuses() func(context.Context) []shardrpc.Status {
+func (n *Node) prefetchStartupStatuses() func(context.Context) []shardrpc.Status {
 	var all []shardrpc.Status
 	fetched := make(chan struct{})
 	n.tasks.run(func(ctx context.Context) {
@@ -391,15 +392,16 @@ func (n *Node) Dispatcher() *shardrpc.Dispatcher { return n.dispatcher }
 // LevelTable returns the node's cache of each shard's stock levels.
 func (n *Node) LevelTable() *levels.Table { return n.levels }
 
-// BusySKUs returns the recently requested SKUs whose anchor shard this node leads, by descending request rate.
-func (n *Node) BusySKUs() (all []allocator.SKU) {
+// AnchoredSKUsByDemand returns the recently requested SKUs whose anchor shard this node leads, by descending request
+// rate.
+func (n *Node) AnchoredSKUsByDemand() (all []allocator.SKU) {
 	type rated struct {
 		sku  allocator.SKU
 		rate float64
 	}
 	var busy []rated // This can include the whole catalog.
 	for _, s := range n.replicas.frontends() {
-		for _, sku := range s.RecentlyRequestedSKUs() {
+		for _, sku := range s.RecentlyRequestedAnchoredSKUs() {
 			busy = append(busy, rated{sku, s.DemandRate(sku)})
 		}
 	}
@@ -413,5 +415,5 @@ func (n *Node) BusySKUs() (all []allocator.SKU) {
 // OnLeaderReady calls f for each shard that this node leads now, and again whenever the node becomes the ready
 // leader of a shard. f must not block.
 func (n *Node) OnLeaderReady(f func(shard allocator.ShardID, term uint64)) {
-	n.replicas.setLeaderCallback(f)
+	n.replicas.setLeaderReadyCallback(f)
 }

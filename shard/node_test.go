@@ -316,8 +316,8 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 		}
 		start := time.Now()
 		must(t, leader.Close(context.Background()))
-		if took := time.Since(start); took > 2*failedCloseTimeout {
-			t.Errorf("Close took %v, want at most %v", took, 2*failedCloseTimeout)
+		if took := time.Since(start); took > 2*closeTimeoutAfterFatalError {
+			t.Errorf("Close took %v, want at most %v", took, 2*closeTimeoutAfterFatalError)
 		}
 	})
 }

@@ -59,7 +59,7 @@ func (w *peerMonitor) run(ctx context.Context) {
 			if s.Node != "" {
 				statuses = append(statuses, s)
 			}
-			if s.MemoryUsage >= 1 {
+			if s.MemoryBudgetFraction >= 1 {
 				fullNodes = append(fullNodes, string(p.ID))
 			}
 			connected[p.ID] = s.ConnectedPeers
@@ -69,7 +69,7 @@ func (w *peerMonitor) run(ctx context.Context) {
 		w.onStatuses(statuses, len(statuses) < len(others))
 		previous = others
 		loggedDown = w.logUnreachableNodes(loggedDown)
-		loggedFull = w.logFullNodes(loggedFull, fullNodes)
+		loggedFull = w.logNodesAtMemoryLimit(loggedFull, fullNodes)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -93,7 +93,7 @@ func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 	ahead := s.WallClock.Add(roundTrip / 2).Sub(w.clock.Wall())
 	w.metrics.roundTrip.WithLabelValues(string(p.ID)).Set(roundTrip.Seconds())
 	w.metrics.clockOffset.WithLabelValues(string(p.ID)).Set(ahead.Seconds())
-	if s.Revision > w.cluster().Revision {
+	if s.ConfigRevision > w.cluster().Revision {
 		w.fetchConfig(ctx, p.Peer)
 	}
 	return s
@@ -105,10 +105,10 @@ func (w *peerMonitor) deletePeerMetrics(id shardrpc.NodeID) {
 	w.metrics.clockOffset.DeleteLabelValues(string(id))
 }
 
-// logFullNodes logs which nodes have reached their memory limit, and returns their names. It logs nothing if the
-// names equal lastLogged, the result of the previous call.
-func (w *peerMonitor) logFullNodes(lastLogged string, fullNodes []string) string {
-	if w.memory.localUsage() >= 1 {
+// logNodesAtMemoryLimit logs which nodes have reached their memory limit, and returns their names. It logs nothing if
+// the names equal lastLogged, the result of the previous call.
+func (w *peerMonitor) logNodesAtMemoryLimit(lastLogged string, fullNodes []string) string {
+	if w.memory.localUsedRatio() >= 1 {
 		fullNodes = append(fullNodes, string(w.peers.self))
 	}
 	names := strings.Join(fullNodes, " and ")

@@ -15,9 +15,9 @@ import (
 // Peers tracks the other nodes of a cluster, with an address and an RPC client for each. It is safe for concurrent
 // use.
 type Peers struct {
-	self      shardrpc.NodeID
-	directory *shardrpc.Directory
-	connect   func(m clusterconfig.Member, addr string) *shardrpc.Client
+	self           shardrpc.NodeID
+	shardDirectory *shardrpc.Directory
+	newClient      func(m clusterconfig.Member, addr string) *shardrpc.Client
 
 	mu   sync.Mutex
 	byID map[shardrpc.NodeID]peer
@@ -28,7 +28,7 @@ type Peers struct {
 func NewPeers(
 	self shardrpc.NodeID, directory *shardrpc.Directory, connect func(m clusterconfig.Member, addr string) *shardrpc.Client,
 ) *Peers {
-	return &Peers{self: self, directory: directory, connect: connect, byID: make(map[shardrpc.NodeID]peer)}
+	return &Peers{self: self, shardDirectory: directory, newClient: connect, byID: make(map[shardrpc.NodeID]peer)}
 }
 
 // peer is another node and the client for it.
@@ -43,11 +43,11 @@ type peer struct {
 func (p *Peers) SyncMembers(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.directory.SetActiveShards(c.ActiveShards())
+	p.shardDirectory.SetActiveShards(c.ActiveShards())
 	for id, old := range p.byID {
 		if m, ok := c.Member(id); !ok || m.ServerID() != old.serverID {
 			delete(p.byID, id)
-			p.directory.RemoveMember(id)
+			p.shardDirectory.RemoveMember(id)
 			old.client.Close()
 		}
 	}
@@ -56,9 +56,9 @@ func (p *Peers) SyncMembers(c *clusterconfig.Cluster, known []clusterconfig.Peer
 			continue
 		}
 		m, _ := c.Member(target.ID)
-		client := p.connect(m, target.Addr)
+		client := p.newClient(m, target.Addr)
 		p.byID[target.ID] = peer{target, m.ServerID(), client}
-		p.directory.SetMember(target.ID, client)
+		p.shardDirectory.SetMember(target.ID, client)
 	}
 }
 
@@ -159,13 +159,13 @@ func (p *Peers) fetchStatuses(ctx context.Context, nodes []shardrpc.NodeID) []sh
 	}
 	requests.Wait()
 	for i := range all {
-		advanceClocks(&all[i], time.Since(receivedAt[i]))
+		advanceStatusClocks(&all[i], time.Since(receivedAt[i]))
 	}
 	return all
 }
 
-// advanceClocks adds elapsed to the wall clock and the log times in a status.
-func advanceClocks(s *shardrpc.Status, elapsed time.Duration) {
+// advanceStatusClocks adds elapsed to the wall clock and the log times in a status.
+func advanceStatusClocks(s *shardrpc.Status, elapsed time.Duration) {
 	if !s.WallClock.IsZero() {
 		s.WallClock = s.WallClock.Add(elapsed)
 	}

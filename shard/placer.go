@@ -17,9 +17,9 @@ const (
 	placementInterval = time.Second
 	// leaderTransferDelay is how long another replica must be the preferred leader before it receives leadership.
 	// It is longer than a restarted node needs to catch up. A transfer pauses sales, so each failed attempt doubles
-	// the delay for that replica, at most maxTransferDelayDoublings times.
-	leaderTransferDelay       = 5 * time.Second
-	maxTransferDelayDoublings = 4
+	// the delay for that replica, at most maxLeaderTransferDelayDoublings times.
+	leaderTransferDelay             = 5 * time.Second
+	maxLeaderTransferDelayDoublings = 4
 )
 
 // placer moves a shard's Raft group to the nodes that the cluster configuration assigns to it. It runs on the
@@ -30,19 +30,19 @@ type placer struct {
 	group   *raftgroup.Group
 	self    string // The Raft server ID of this replica.
 	term    uint64
-	// transferWantedSince is when another replica became the preferred leader, or the time of the last transfer
+	// leaderTransferWantedSince is when another replica became the preferred leader, or the time of the last transfer
 	// attempt. It is zero while this replica should lead.
-	transferWantedSince time.Time
-	failedTransfers     map[string]int // The number of failed leadership transfers, by server ID.
+	leaderTransferWantedSince time.Time
+	failedLeaderTransfers     map[string]int // The number of failed leadership transfers, by server ID.
 }
 
 func newPlacer(r *replica, term uint64) *placer {
 	return &placer{
-		replica:         r,
-		group:           r.group,
-		self:            string(r.env.groupConfig.Self),
-		term:            term,
-		failedTransfers: make(map[string]int),
+		replica:               r,
+		group:                 r.group,
+		self:                  string(r.env.groupConfig.Self),
+		term:                  term,
+		failedLeaderTransfers: make(map[string]int),
 	}
 }
 
@@ -78,11 +78,11 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 		if server == "" && want[0] != p.self {
 			p.maybeTransferLeadership(ctx, want[0])
 		} else {
-			p.transferWantedSince = time.Time{}
+			p.leaderTransferWantedSince = time.Time{}
 		}
 		return false
 	}
-	description := actionDescriptions[action]
+	description := membershipChangeLogMessages[action]
 	if err := p.group.ChangeMembership(ctx, action, server, index); err != nil {
 		p.replica.log.Info("cannot change Raft group membership yet", "change", description, "replica", server, "error", err)
 		return false
@@ -91,8 +91,8 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	return true
 }
 
-// actionDescriptions contains the log message for each membership change.
-var actionDescriptions = map[placement.Action]string{
+// membershipChangeLogMessages contains the log message for each membership change.
+var membershipChangeLogMessages = map[placement.Action]string{
 	placement.AddNonvoter: "adding replica as a non-voter",
 	placement.Promote:     "promoting replica to voter",
 	placement.Remove:      "removing replica",
@@ -104,7 +104,7 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 	penalty := func(server string) int {
 		node := clusterconfig.NodeOf(server)
 		switch m, _ := c.Member(node); {
-		case !p.group.IsCaughtUp(server):
+		case !p.group.IsServerCaughtUp(server):
 			return 3
 		case m.State != clusterconfig.Serving:
 			return 2
@@ -120,7 +120,7 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 // isReadyToVote reports whether a replica has caught up and would vote. A replica that is being rebuilt does not
 // vote.
 func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
-	if !p.group.IsCaughtUp(server) {
+	if !p.group.IsServerCaughtUp(server) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -138,16 +138,16 @@ func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
 // maybeTransferLeadership transfers leadership to a server once the transfer delay has passed and the server is
 // ready. It first stops the proposer and waits for the proposals in flight, so that no outcome becomes unknown.
 func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
-	if p.transferWantedSince.IsZero() {
-		p.transferWantedSince = time.Now()
+	if p.leaderTransferWantedSince.IsZero() {
+		p.leaderTransferWantedSince = time.Now()
 	}
-	delay := leaderTransferDelay << min(p.failedTransfers[to], maxTransferDelayDoublings)
-	if time.Since(p.transferWantedSince) < delay || !p.isReadyToVote(ctx, to) {
+	delay := leaderTransferDelay << min(p.failedLeaderTransfers[to], maxLeaderTransferDelayDoublings)
+	if time.Since(p.leaderTransferWantedSince) < delay || !p.isReadyToVote(ctx, to) {
 		return
 	}
-	p.transferWantedSince = time.Now()
+	p.leaderTransferWantedSince = time.Now()
 	p.replica.log.Info("transferring leadership", "replica", to)
-	p.replica.proposer.Stop(shardrpc.ReasonNotReady)
+	p.replica.proposer.StopLeading(shardrpc.ReasonNotReady)
 	err := p.group.Barrier(ctx)
 	if err == nil {
 		err = p.group.TransferLeadership(ctx, to)
@@ -155,8 +155,8 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	p.failedTransfers[to]++
-	if restartErr := p.replica.proposer.Start(p.term); restartErr != nil {
+	p.failedLeaderTransfers[to]++
+	if restartErr := p.replica.proposer.StartLeading(p.term); restartErr != nil {
 		err = fmt.Errorf("%w; %w", err, restartErr)
 	}
 	p.replica.log.Info("leadership transfer failed", "replica", to, "error", err)

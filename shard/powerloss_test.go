@@ -115,13 +115,13 @@ func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 	l, root := crashdisk.RandomCrashMode(p.random), p.t.TempDir()
 	must(p.t, before.WriteCrashImage(root, l, p.random))
 	clientLog := filepath.Join(root, clientLogFile)
-	must(p.t, os.WriteFile(clientLog, before.Content(clientLogFile), atomicfile.FileMode)) // The clients do not lose power.
+	must(p.t, os.WriteFile(clientLog, before.ReadFile(clientLogFile), atomicfile.FileMode)) // The clients do not lose power.
 	found := p.t.TempDir()
 	copyDir(p.t, root, found)
 	second := p.record(root)
 	p.t.Logf("crashed at step %d in mode %s", at, l)
 	if l == crashdisk.KeepEverything { // After a process kill, some data is still not on disk.
-		before.ContinueWith(second)
+		before.SwitchToRecording(second)
 		p.crashAtRandomPoints(before, second, 30)
 		return
 	}
@@ -154,7 +154,7 @@ func (p *powerLoss) crashAtRandomPoints(disk *crashdisk.Disk, recording *crashdi
 func (p *powerLoss) checkRecovery(disk *crashdisk.Disk, at int) bool {
 	dir, err := os.MkdirTemp("", "powerloss-*")
 	must(p.t, err)
-	left, clientLog := p.t.TempDir(), disk.Content(clientLogFile)
+	left, clientLog := p.t.TempDir(), disk.ReadFile(clientLogFile)
 	what, err := p.writeCrashImage(disk, dir)
 	must(p.t, err)
 	// The clients do not lose power.
@@ -355,7 +355,7 @@ func (l *powerLossCluster) waitForConvergence() {
 		eventually(l.t, fmt.Sprintf("the replicas of shard %d have applied the same", shard), func() bool {
 			var all []allocator.BucketReport
 			for _, n := range l.c.nodes {
-				n.replica(shard).fsm.Read(func(s *ledger.State) { all = append(all, s.Bucket(allocator.SKU(l.sku[shard]))) })
+				n.replica(shard).fsm.Read(func(s *ledger.State) { all = append(all, s.FullBucketReport(allocator.SKU(l.sku[shard]))) })
 			}
 			for _, b := range all {
 				if b.AppliedCommands == all[0].AppliedCommands && b.StateHash != all[0].StateHash {
@@ -410,7 +410,7 @@ func (l *powerLossCluster) restartAndVerify(clientLog []byte) {
 	defer l.c.stopAll()
 	for shard := range allocator.ShardID(powerLossShards) {
 		l.c.waitForLeader(shard)
-		if res := l.c.createSKU(l.c.nodes["n1"], shard, skuAnchoredOn(shard, powerLossShards, "after")); !res.Created {
+		if res := l.c.createSKU(l.c.nodes["n1"], shard, skuAnchoredOn(shard, powerLossShards, "after")); !res.CreatedSKU {
 			l.t.Errorf("PutSKU on shard %d returned %v after the crash, want Created", shard, res.Code)
 		}
 	}
@@ -419,7 +419,7 @@ func (l *powerLossCluster) restartAndVerify(clientLog []byte) {
 		for name, n := range l.c.nodes {
 			n.replica(id.Shard).fsm.Read(func(s *ledger.State) {
 				// A confirm or cancel may have been in flight.
-				got, found := s.Reservation(id)
+				got, found := s.ReservationFromRecord(id)
 				if !found || got.Status != want && want != allocator.StatusReserved {
 					l.t.Errorf("%s: reservation %v of key %d is %v (found: %v), want the acknowledged status %v",
 						name, id, k.key[id], got.Status, found, want)
@@ -444,8 +444,8 @@ func (l *powerLossCluster) checkBalance(shard int, k clientKnowledge) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	all := l.c.nodes["n1"].Dispatcher().ReadBuckets(ctx, allocator.SKU(l.sku[shard]), true)
-	if b := all.Cut.Reconcile(); len(all.Missing) > 0 || !b.Balanced || b.OnHand != powerLossStock {
-		l.t.Errorf("the balance is %+v with missing shards %v, want %d balanced units", b, all.Missing, powerLossStock)
+	if b := all.Cut.Reconcile(); len(all.MissingShards) > 0 || !b.Balanced || b.OnHand != powerLossStock {
+		l.t.Errorf("the balance is %+v with missing shards %v, want %d balanced units", b, all.MissingShards, powerLossStock)
 	}
 	var taken, reserved, canceled int
 	for i := range all.Cut {

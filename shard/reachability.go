@@ -12,9 +12,9 @@ import (
 // cannot reach the leaders on the other side of the partition.
 type reachability struct {
 	mu sync.Mutex
-	// partitionedPolls counts the consecutive polls in which each node lacked a connection. One poll proves
+	// consecutivePartitionedPolls counts the consecutive polls in which each node lacked a connection. One poll proves
 	// nothing, because the nodes do not all notice a crash at the same moment.
-	partitionedPolls map[shardrpc.NodeID]int
+	consecutivePartitionedPolls map[shardrpc.NodeID]int
 }
 
 // update records one poll. connected contains the connected peers of each node. A list is nil if the node did not
@@ -27,11 +27,11 @@ func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 		isMissing := func(other shardrpc.NodeID) bool { return other != id && !slices.Contains(own, other) }
 		for _, others := range connected {
 			if own != nil && slices.ContainsFunc(others, isMissing) {
-				partitionedPolls[id] = r.partitionedPolls[id] + 1
+				partitionedPolls[id] = r.consecutivePartitionedPolls[id] + 1
 			}
 		}
 	}
-	r.partitionedPolls = partitionedPolls
+	r.consecutivePartitionedPolls = partitionedPolls
 }
 
 // isPartitioned reports whether, in at least the last two polls, a node lacked a connection to a peer that other
@@ -39,5 +39,5 @@ func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 func (r *reachability) isPartitioned(id shardrpc.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.partitionedPolls[id] > 1
+	return r.consecutivePartitionedPolls[id] > 1
 }

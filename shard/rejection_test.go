@@ -96,7 +96,7 @@ func TestRetryIsNotRejectedWhileOriginalIsInLog(t *testing.T) {
 			}
 		}
 		var left allocator.BucketReport
-		n.replica(0).fsm.Read(func(s *ledger.State) { left = s.Bucket("hot") })
+		n.replica(0).fsm.Read(func(s *ledger.State) { left = s.FullBucketReport("hot") })
 		if left.Available != 0 || left.Reserved != 2 {
 			t.Errorf("got %d available and %d reserved units, want 0 and 2", left.Available, left.Reserved)
 		}
@@ -148,7 +148,7 @@ func TestRejectedConfirmStaysRejected(t *testing.T) {
 		adjust := &allocator.Adjust{Key: allocator.Key{9}, SKU: sku, Delta: -1, Reason: "broken"}
 		<-time.After(2 * time.Second) // The reservation expires.
 		other := ask(reserve(2, sku, 1))
-		if r := ask(adjust); r.Code != allocator.CodeBelowReserved || r.Requested != 1 || r.Available != 0 {
+		if r := ask(adjust); r.Code != allocator.CodeTooFewAvailableToRemove || r.Requested != 1 || r.Available != 0 {
 			t.Errorf("Adjust returned %+v, want CodeBelowReserved with 1 requested and 0 available", r)
 		}
 		confirmed := func(when string) {
@@ -246,7 +246,7 @@ func TestUnreachableStockNamesItsShard(t *testing.T) {
 		defer c.stopAll()
 		sku := allocator.SKU(skuAnchoredOn(1, 2, "far"))
 		c.waitForLeader(1)
-		if res := c.apply(c.nodes["n2"], 1, putSKU(string(sku), 1).AppendTo(nil)); !res.Created {
+		if res := c.apply(c.nodes["n2"], 1, putSKU(string(sku), 1).AppendTo(nil)); !res.CreatedSKU {
 			t.Fatalf("PutSKU returned %+v, want Created", res)
 		}
 		c.stop("n4") // Shard 1 is on n4, n1 and n2. Shard 0 is on n1, n2 and n3.

@@ -59,17 +59,17 @@ type replicaEnv struct {
 	onConfigApplied func()
 }
 
-// eventBufferBytes is the memory for recent events that the active shards on a node share. It holds about 30
+// nodeEventBufferBytes is the memory for recent events that the active shards on a node share. It holds about 30
 // seconds of events at 10,000 changes per second.
-const eventBufferBytes = 32 << 20
+const nodeEventBufferBytes = 32 << 20
 
 // shardEventBufferBytes returns the size of one shard's event buffer. An inactive shard gets the share that it
 // needs after a split. It has no events before then.
 func shardEventBufferBytes(c *clusterconfig.Cluster, shard allocator.ShardID) int {
 	if int(shard) < c.AnchorShards() {
-		return eventBufferBytes / c.AnchorShards()
+		return nodeEventBufferBytes / c.AnchorShards()
 	}
-	return eventBufferBytes / c.Shards
+	return nodeEventBufferBytes / c.Shards
 }
 
 // openReplica opens the stored state of a shard on this node. If the state is corrupt, it fails without modifying
@@ -239,12 +239,12 @@ func (r *replica) status() shardrpc.ShardStatus {
 		Shard:           r.shard,
 		Leader:          leader,
 		LeaderSince:     since,
-		Ready:           r.isReadyLeader(),
+		IsReadyLeader:   r.isReadyLeader(),
 		Term:            r.group.Raft.CurrentTerm(),
-		CommitIndex:     r.group.CommitIndex(),
+		CommitIndex:     r.group.HighestKnownCommitIndex(),
 		AppliedIndex:    r.group.Raft.AppliedIndex(),
 		Voters:          r.Voters(),
-		LogTime:         r.logTime.now(),
+		LogTime:         r.logTime.logTimeOrZero(),
 		Rebuilding:      r.group.IsRebuilding(),
 		Restoring:       r.fsm.IsRestoring(),
 		AppliedCommands: progress.AppliedCommands,
@@ -252,10 +252,10 @@ func (r *replica) status() shardrpc.ShardStatus {
 		ReturnWindow:    progress.ReturnWindow,
 		PeerAcks:        r.group.PeerAcks(),
 	}
-	if servers, index := r.group.Servers(); status.Ready && status.CommitIndex >= index {
+	if servers, index := r.group.Servers(); status.IsReadyLeader && status.CommitIndex >= index {
 		status.ConfigurationIndex = index
 		for _, s := range servers {
-			status.Servers = append(status.Servers, s.Name)
+			status.RaftServerIDs = append(status.RaftServerIDs, s.Name)
 		}
 	}
 	return status
@@ -267,7 +267,7 @@ func (r *replica) close(ctx context.Context) error {
 	if r.proposer != nil {
 		r.proposer.Close()
 	}
-	r.group.Stop(ctx)
+	r.group.PrepareShutdown(ctx)
 	if r.shutdownStarted.CompareAndSwap(false, true) { // close may be called again after a timeout.
 		go func() {
 			r.group.Shutdown()

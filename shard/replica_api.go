@@ -66,15 +66,15 @@ func (r *replica) Response(c raftfsm.Completion) shardrpc.Response {
 	return resp
 }
 
-// memoryFullFormat is the first format in which nodes understand ReasonMemoryFull.
-const memoryFullFormat format.Version = 4
+// firstFormatWithMemoryFull is the first format in which nodes understand ReasonMemoryFull.
+const firstFormatWithMemoryFull format.Version = 4
 
 // CapacityRejection implements leader.Replica. It returns the reason to reject new reservations if a node with a
 // replica of the shard has reached its memory limit, and otherwise ReasonNone. It takes no lock while no node is
 // full.
 func (r *replica) CapacityRejection() shardrpc.Reason {
 	memory := r.env.memory
-	localFull, fullPeers := memory.localUsage() >= 1, memory.fullPeers.Load()
+	localFull, fullPeers := memory.localUsedRatio() >= 1, memory.fullPeers.Load()
 	if !localFull && fullPeers == nil {
 		return shardrpc.ReasonNone
 	}
@@ -83,7 +83,7 @@ func (r *replica) CapacityRejection() shardrpc.Reason {
 	switch {
 	case !localFull && !slices.ContainsFunc(cluster.Hosts[r.shard], isFull):
 		return shardrpc.ReasonNone
-	case cluster.Format < memoryFullFormat:
+	case cluster.Format < firstFormatWithMemoryFull:
 		return shardrpc.ReasonOverloaded
 	}
 	return shardrpc.ReasonMemoryFull

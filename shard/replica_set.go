@@ -31,9 +31,9 @@ type replicaSet struct {
 	metrics map[allocator.ShardID]*raftfsm.Metrics
 	// opened contains the replicas that have not been closed. Only the goroutine that opens the node modifies it,
 	// and later only clusterManager.run.
-	opened         []*replica
-	published      atomic.Pointer[replicaList] // nil until all initial replicas run.
-	leaderCallback atomic.Pointer[func(allocator.ShardID, uint64)]
+	opened              []*replica
+	published           atomic.Pointer[replicaList] // nil until all initial replicas run.
+	leaderReadyCallback atomic.Pointer[func(allocator.ShardID, uint64)]
 }
 
 // replicaList is an immutable list of the running replicas.
@@ -80,7 +80,7 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 		return true, nil
 	}
 	dir := clusterconfig.ReplicaDir(s.env.cfg.DataDir, int(shard))
-	if err := os.RemoveAll(dir + deletedSuffix); err != nil {
+	if err := os.RemoveAll(dir + deletedReplicaDirSuffix); err != nil {
 		return false, err
 	}
 	_, err := os.Stat(dir)
@@ -91,7 +91,7 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 	if last, err := log.LastIndex(); last == 0 {
 		return false, err
 	}
-	return false, s.env.groupConfig.WAL.RunAndCatchFailure(log.Reset)
+	return false, s.env.groupConfig.WAL.RunAndCatchFailure(log.ResetForRebuild)
 }
 
 // openOne opens the replica of a shard and adds it to s.opened.
@@ -111,7 +111,7 @@ func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica,
 // bootstrapped. After a crash in between, it is repeated for the replicas without an entry. That is safe because no
 // replica has voted yet.
 func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, clusterConfig *clusterconfig.Manager) error {
-	if clusterConfig.Bootstrapped() {
+	if clusterConfig.RaftGroupsBootstrapped() {
 		return nil
 	}
 	for _, r := range s.opened {
@@ -119,7 +119,7 @@ func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, clusterConfig *cl
 			return err
 		}
 	}
-	return clusterConfig.SetBootstrapped()
+	return clusterConfig.MarkRaftGroupsBootstrapped()
 }
 
 // add starts an empty replica that has been assigned to this node. The shard's leader then sends it the data.
@@ -139,8 +139,8 @@ func (s *replicaSet) add(shard allocator.ShardID, hosts []string) error {
 const (
 	// removeReplicaTimeout limits how long remove waits for a replica to stop.
 	removeReplicaTimeout = 10 * time.Second
-	// deletedSuffix is appended to the name of a replica's directory before the directory is deleted.
-	deletedSuffix = ".deleted"
+	// deletedReplicaDirSuffix is appended to the name of a replica's directory before the directory is deleted.
+	deletedReplicaDirSuffix = ".deleted"
 )
 
 // remove stops a replica that has left its group, and deletes its data. It renames the directory first, so that a
@@ -155,7 +155,7 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 	s.opened = slices.DeleteFunc(s.opened, func(o *replica) bool { return o == r })
 	s.publish()
 	dir := clusterconfig.ReplicaDir(s.env.cfg.DataDir, int(r.shard))
-	deletedDir := dir + deletedSuffix
+	deletedDir := dir + deletedReplicaDirSuffix
 	err := errors.Join(
 		os.RemoveAll(deletedDir),
 		os.Rename(dir, deletedDir),
@@ -166,7 +166,7 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 		return fmt.Errorf("delete relocated replica: %w", err)
 	}
 	r.log.Info("deleted local copy of relocated replica")
-	return s.env.groupConfig.WAL.RunAndCatchFailure(s.env.groupConfig.WAL.Log(int(r.shard)).Reset)
+	return s.env.groupConfig.WAL.RunAndCatchFailure(s.env.groupConfig.WAL.Log(int(r.shard)).ResetForRebuild)
 }
 
 // publish makes the opened replicas visible to other goroutines. All of them must be running.
@@ -216,13 +216,13 @@ func (s *replicaSet) servingReplica(
 	return r, reason, leader
 }
 
-// forBackup returns the local replica of a shard in the form that package backup uses, or nil if there is none.
-func (s *replicaSet) forBackup(shard allocator.ShardID) *backup.Replica {
+// replicaForBackup returns the local replica of a shard in the form that package backup uses, or nil if there is none.
+func (s *replicaSet) replicaForBackup(shard allocator.ShardID) *backup.Replica {
 	r := s.get(shard)
 	if r == nil {
 		return nil
 	}
-	return &backup.Replica{Group: r.group, FSM: r.fsm, LogTime: r.logTime.now, CheckServing: r.checkServing}
+	return &backup.Replica{Group: r.group, FSM: r.fsm, LogTime: r.logTime.logTimeOrZero, CheckServing: r.checkServing}
 }
 
 // readShard0IfSplit is a waitqueue.Shard0Reader. It calls read with the state of shard 0 if the node has a replica
@@ -233,7 +233,7 @@ func (s *replicaSet) readShard0IfSplit(read func(*ledger.State)) (split bool) {
 		return false
 	}
 	r.fsm.Read(func(st *ledger.State) {
-		if split = st.IsSplit(); split {
+		if split = st.SpareShardsActivated(); split {
 			read(st)
 		}
 	})
@@ -267,9 +267,9 @@ func (s *replicaSet) onLevelsChanged(skus []allocator.SKU) {
 	}
 }
 
-// setLeaderCallback calls f for each shard that this node leads now, and registers f for notifyLeaderReady.
-func (s *replicaSet) setLeaderCallback(f func(shard allocator.ShardID, term uint64)) {
-	s.leaderCallback.Store(&f)
+// setLeaderReadyCallback calls f for each shard that this node leads now, and registers f for notifyLeaderReady.
+func (s *replicaSet) setLeaderReadyCallback(f func(shard allocator.ShardID, term uint64)) {
+	s.leaderReadyCallback.Store(&f)
 	for _, r := range s.all() {
 		if term, ok := r.ServingTerm(); ok {
 			f(r.shard, term)
@@ -279,7 +279,7 @@ func (s *replicaSet) setLeaderCallback(f func(shard allocator.ShardID, term uint
 
 // notifyLeaderReady calls the leader callback, if there is one. A replica calls it after becoming the ready leader.
 func (s *replicaSet) notifyLeaderReady(shard allocator.ShardID, term uint64) {
-	if f := s.leaderCallback.Load(); f != nil {
+	if f := s.leaderReadyCallback.Load(); f != nil {
 		(*f)(shard, term)
 	}
 }
@@ -295,9 +295,9 @@ func forEachConcurrently(all []*replica, f func(*replica) error) error {
 	return errors.Join(errs...)
 }
 
-// drain finishes the proposals in flight and transfers leadership of all shards. Work that is unfinished when ctx
-// ends is only logged, because the caller chose the deadline.
-func (s *replicaSet) drain(ctx context.Context, log *slog.Logger) {
+// drainAndTransferLeadership finishes the proposals in flight and transfers leadership of all shards. Work that is
+// unfinished when ctx ends is only logged, because the caller chose the deadline.
+func (s *replicaSet) drainAndTransferLeadership(ctx context.Context, log *slog.Logger) {
 	_ = forEachConcurrently(s.all(), func(r *replica) error {
 		if err := r.proposer.Drain(ctx); err != nil {
 			log.Warn("some in-flight proposals were aborted", "shard", int(r.shard), "error", err)

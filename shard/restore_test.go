@@ -68,7 +68,7 @@ func TestInterruptedRestore(t *testing.T) {
 				}
 			}
 		}
-		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.HashSecretChange([16]byte(reader.Header.HashSecret), reader.Header.AnchorShards(), false))
+		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.BackupSettingsChange([16]byte(reader.Header.HashSecret), reader.Header.AnchorShards(), false))
 		must(t, err)
 		c.waitForLeader(1)
 		for s := range allocator.ShardID(shards) {
@@ -82,7 +82,7 @@ func TestInterruptedRestore(t *testing.T) {
 			refused("with one node less", s)
 		}
 		_, err = c.nodes["n2"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
-		if !errors.Is(err, backup.ErrNodeMissing) || !strings.Contains(err.Error(), "node n1 is unreachable") {
+		if !errors.Is(err, backup.ErrNodeUnreachable) || !strings.Contains(err.Error(), "node n1 is unreachable") {
 			t.Errorf("Restore with a stopped node returned %v, want ErrNodeMissing for n1", err)
 		}
 		c.start("n1")

@@ -56,22 +56,22 @@ func (srv rpcServer) readBucket(
 	if r == nil {
 		return resp
 	}
-	report, waiting := r.frontend.ReportBucket(req.SKU)
-	resp.Report, resp.Waiting = &report, waiting
-	if req.Packed {
-		r.fsm.Read(func(st *ledger.State) { resp.Packed = shardrpc.PackStock(req.ExtraSKUs, st.Level) })
+	report, waiting := r.frontend.BucketAndQueueLen(req.SKU)
+	resp.Report, resp.WaitQueueLength = &report, waiting
+	if req.PackExtraSKUs {
+		r.fsm.Read(func(st *ledger.State) { resp.PackedExtraSKUs = shardrpc.PackStock(req.ExtraSKUs, st.BriefBucketReport) })
 		return resp
 	}
 	if len(req.ExtraSKUs) > 0 {
-		resp.Levels = make([]allocator.BucketReport, len(req.ExtraSKUs))
+		resp.ExtraSKUReports = make([]allocator.BucketReport, len(req.ExtraSKUs))
 		r.fsm.Read(func(st *ledger.State) {
 			for i, sku := range req.ExtraSKUs {
-				resp.Levels[i] = st.Level(sku)
-				if req.WithMetadata || resp.Levels[i].Policy.IsBundle {
-					resp.Levels[i].Metadata = st.Metadata(sku)
+				resp.ExtraSKUReports[i] = st.BriefBucketReport(sku)
+				if req.WithMetadata || resp.ExtraSKUReports[i].Policy.IsBundle {
+					resp.ExtraSKUReports[i].Metadata = st.Metadata(sku)
 				}
 			}
-			resp.Levels[0].Vector = st.TransferVector()
+			resp.ExtraSKUReports[0].TransferVector = st.TransferVector()
 		})
 	}
 	return resp
@@ -87,7 +87,7 @@ func (srv rpcServer) ReadReservation(
 		return resp, nil
 	}
 	r.fsm.Read(func(st *ledger.State) {
-		read := st.Reservation
+		read := st.ReservationFromRecord
 		if req.IncludeReceipts {
 			read = st.ReservationOrReceipt
 		}
@@ -128,7 +128,7 @@ func (srv rpcServer) LookupSKUs(ctx context.Context, req shardrpc.SKULookupReque
 			}
 		}
 		for _, key := range req.IdempotencyKeys {
-			resp.Fingerprints = append(resp.Fingerprints, st.FingerprintForKey(key))
+			resp.Fingerprints = append(resp.Fingerprints, st.SKUOperationFingerprint(key))
 		}
 		if req.WaitlistEntryID != nil {
 			resp.WaitlistPosition = st.WaitlistPosition(req.SKUs[0], *req.WaitlistEntryID)
@@ -142,7 +142,7 @@ func (srv rpcServer) ReadBulkJob(ctx context.Context, req shardrpc.BulkJobReques
 	r, reason, leader := srv.node.replicas.servingReplica(ctx, allocator.BulkJobShard, true)
 	resp := shardrpc.BulkJobResponse{Reason: reason, Leader: leader}
 	if r != nil {
-		r.fsm.Read(func(st *ledger.State) { resp.Page = st.BulkJob(req.Job, req.From) })
+		r.fsm.Read(func(st *ledger.State) { resp.Page = st.BulkJobPage(req.Job, req.FirstEntry) })
 	}
 	return resp, nil
 }
@@ -158,7 +158,7 @@ func (srv rpcServer) OpenLevelStream(context.Context) (shardrpc.LevelStream, err
 		}
 		return local
 	}
-	return srv.node.levels.OpenStream(srv.node.cfg.NodeID, local, srv.node.metrics.levelsSent), nil
+	return srv.node.levels.OpenStream(srv.node.cfg.NodeID, local, srv.node.metrics.levelUpdatesSent), nil
 }
 
 var errReplicasNotStarted = errors.New("the node is still opening its replicas")
@@ -167,23 +167,23 @@ var errReplicasNotStarted = errors.New("the node is still opening its replicas")
 func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
 	n := srv.node
 	s := shardrpc.Status{
-		Node:               n.cfg.NodeID,
-		ClusterID:          n.port.ClusterID(),
-		Version:            n.cfg.Version,
-		HTTPAddress:        n.cfg.DataAddr,
-		AdminAddress:       n.cfg.AdminAddr,
-		PeerAddress:        srv.advertisedAddress(),
-		WallClock:          n.cfg.Clock.Wall(),
-		NewestFormat:       n.cfg.NewestFormat,
-		RollbackWindowLeft: n.clusterManager.rollbackTimeLeft(),
-		MemoryUsage:        n.memory.localUsage(),
-		ConnectedPeers:     n.publishedPeers.Load().connectedIDs(),
-		DisconnectedSince:  n.publishedPeers.Load().disconnectedSince(),
-		Fault:              clusterconfig.LoadFault(n.cfg.DataDir),
-		PeerFaults:         n.peerFaults.all(),
+		Node:                 n.cfg.NodeID,
+		ClusterID:            n.port.ClusterID(),
+		Version:              n.cfg.Version,
+		DataAddress:          n.cfg.DataAddr,
+		AdminAddress:         n.cfg.AdminAddr,
+		PeerAddress:          srv.advertisedAddress(),
+		WallClock:            n.cfg.Clock.Wall(),
+		NewestFormat:         n.cfg.NewestFormat,
+		RollbackWindowLeft:   n.clusterManager.rollbackTimeLeft(),
+		MemoryBudgetFraction: n.memoryPressure.localUsedRatio(),
+		ConnectedPeers:       n.publishedPeers.Load().connectedIDs(),
+		DisconnectedSince:    n.publishedPeers.Load().disconnectedSince(),
+		Fault:                clusterconfig.LoadFault(n.cfg.DataDir),
+		PeerFaults:           n.peerFaults.all(),
 	}
 	if c := n.Cluster(); c != nil {
-		s.Revision = c.Revision
+		s.ConfigRevision = c.Revision
 	}
 	for _, r := range n.replicas.all() {
 		s.Shards = append(s.Shards, r.status())
@@ -203,10 +203,10 @@ var errNoSalesHistory = errors.New("the node does not record history")
 
 // CallSalesHistory implements shardrpc.Node.
 func (srv rpcServer) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
-	if srv.node.cfg.SalesHistory == nil {
+	if srv.node.cfg.HandleSalesHistoryRequest == nil {
 		return nil, errNoSalesHistory
 	}
-	return srv.node.cfg.SalesHistory(ctx, request)
+	return srv.node.cfg.HandleSalesHistoryRequest(ctx, request)
 }
 
 // SearchReservations implements shardrpc.Node. A search by anything but the idempotency key reads a frozen view of

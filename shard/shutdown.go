@@ -12,8 +12,8 @@ import (
 
 // This file shuts a node down, either on request or after a fatal error.
 
-// failedCloseTimeout limits Close after a fatal error, because the replicas of a failed node may never stop.
-const failedCloseTimeout = time.Second
+// closeTimeoutAfterFatalError limits Close after a fatal error, because the replicas of a failed node may never stop.
+const closeTimeoutAfterFatalError = time.Second
 
 // shutdownState records whether and why a node is shutting down.
 type shutdownState struct {
@@ -66,12 +66,12 @@ func (n *Node) Close(ctx context.Context) error {
 	n.shutdown.closing.Store(true)
 	failed := n.shutdown.failed.Load()
 	if failed {
-		limit = failedCloseTimeout
+		limit = closeTimeoutAfterFatalError
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if !failed {
-		n.replicas.drain(ctx, n.log)
+		n.replicas.drainAndTransferLeadership(ctx, n.log)
 	}
 	return n.closeResources(ctx)
 }
@@ -87,8 +87,8 @@ func (n *Node) closeResources(ctx context.Context) error {
 		n.dispatcher.Close()
 		n.dispatcher.Directory().Close()
 	}
-	if n.server != nil {
-		_ = n.server.Close() // Running handlers see their connections close.
+	if n.peerHTTPServer != nil {
+		_ = n.peerHTTPServer.Close() // Running handlers see their connections close.
 	}
 	if n.clusterManager != nil {
 		n.clusterManager.waitUntilStopped(ctx)

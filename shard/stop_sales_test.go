@@ -19,7 +19,7 @@ func TestShardsFollowSalesStateInConfig(t *testing.T) {
 		sku := skuAnchoredOn(1, 2, "cup")
 		c.createSKU(c.waitForLeader(1), 1, sku)
 		change := func(stop bool) {
-			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.SetSales, StopSales: stop}); err != nil {
+			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.StopOrResumeSales, StopSales: stop}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -71,7 +71,7 @@ func checkPeerPortAuthorization(t *testing.T, c *testCluster, certsByName map[st
 			question = self
 		}
 		for _, from := range []string{"", "r", string(self.ID)} {
-			client := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) {
+			client := peerhttp.NewTransport(func(ctx context.Context) (net.Conn, error) {
 				if from != "" {
 					return tlsNetwork{c.net.Host("r"), certsByName[from]}.Dial(ctx, string(target.ID()), string(target.ID()))
 				}

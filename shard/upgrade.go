@@ -56,9 +56,9 @@ func (w *rollbackWindow) deadline() time.Time {
 	return w.endsAt
 }
 
-// rollbackWindowExpired is the remaining time that is reported after the window has ended. Zero cannot be used,
+// timeLeftWhenRollbackExpired is the remaining time that is reported after the window has ended. Zero cannot be used,
 // because it means that the window has not started.
-const rollbackWindowExpired allocator.Millis = 1
+const timeLeftWhenRollbackExpired allocator.Millis = 1
 
 // rollbackTimeLeft returns the remaining time of the rollback window for shardrpc.Status. It returns 0 if no
 // upgrade is pending or the window has not started.
@@ -67,20 +67,20 @@ func (m *clusterManager) rollbackTimeLeft() allocator.Millis {
 	if c == nil || c.Format >= m.newestFormat || ends.IsZero() {
 		return 0
 	}
-	return max(allocator.Millis(time.Until(ends).Milliseconds()), rollbackWindowExpired)
+	return max(allocator.Millis(time.Until(ends).Milliseconds()), timeLeftWhenRollbackExpired)
 }
 
-// upgradeIfDue switches the cluster to the newest format once the rollback window has ended. It acts only on the
+// upgradeFormatIfDue switches the cluster to the newest format once the rollback window has ended. It acts only on the
 // leader of shard 0.
-func (m *clusterManager) upgradeIfDue(ctx context.Context) {
+func (m *clusterManager) upgradeFormatIfDue(ctx context.Context) {
 	r := m.replicas.get(0)
-	if m.rollbackTimeLeft() != rollbackWindowExpired || r == nil || !r.isReadyLeader() {
+	if m.rollbackTimeLeft() != timeLeftWhenRollbackExpired || r == nil || !r.isReadyLeader() {
 		return
 	}
 	if m.newestCommonFormat(ctx, m.Cluster()) < m.newestFormat {
 		return
 	}
-	if _, err := m.changeAsLeader(ctx, clusterconfig.Change{Op: clusterconfig.Upgrade, Format: m.newestFormat}); err != nil {
+	if _, err := m.changeAsLeader(ctx, clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: m.newestFormat}); err != nil {
 		m.log.Info("cannot upgrade the cluster format yet", "format", m.newestFormat, "error", err)
 	}
 }

@@ -45,7 +45,7 @@ func TestUpgradeByCommand(t *testing.T) {
 		c.base.NewestFormat = newFormat
 		for _, name := range []string{"n1", "n2", "n3"} {
 			c.waitForLeader(0)
-			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat}); err == nil {
+			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: newFormat}); err == nil {
 				t.Errorf("the upgrade succeeded before %s was restarted, want an error", name)
 			}
 			c.stop(name)
@@ -53,7 +53,7 @@ func TestUpgradeByCommand(t *testing.T) {
 		}
 		eventually(t, "all nodes use the newer format", func() bool {
 			_, err := c.otherNode(c.waitForLeader(0)).Change(t.Context(), clusterconfig.Change{
-				Op:     clusterconfig.Upgrade,
+				Op:     clusterconfig.UpgradeFormat,
 				Format: newFormat,
 			})
 			for _, n := range c.nodes {

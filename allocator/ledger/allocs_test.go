@@ -19,9 +19,9 @@ func TestApplyAllocatesNothing(t *testing.T) {
 	for range records.RecordsPerPage {
 		c.reserve(1)
 	}
-	c.begin(c.Now() + 50)
-	c.begin(c.Now() + 200) // This purges the record of the sale.
-	if _, ok := c.Reservation(old); ok {
+	c.begin(c.LogTime() + 50)
+	c.begin(c.LogTime() + 200) // This purges the record of the sale.
+	if _, ok := c.ReservationFromRecord(old); ok {
 		t.Fatal("the old sale still has a record, want it purged")
 	}
 	commands := map[string]allocator.Command{

@@ -44,14 +44,14 @@ func (s *persistentState) messageKindsForFreedUnits() transferMessageKinds {
 	if !s.usesRules6() {
 		return s.messageKindsForAvailableUnits()
 	}
-	return transferMessageKinds{inStock: allocator.MessageFreed, backordered: allocator.MessageFreedBackorder}
+	return transferMessageKinds{inStock: allocator.MessageReleasedUnits, backordered: allocator.MessageReleasedBackorderUnits}
 }
 
 // sendSurplusToAnchor sends the available units of a bucket to the anchor if they belong there. It keeps the units
 // that this shard requested for a reservation.
 func (s *State) sendSurplusToAnchor(bucketNo uint32, kinds transferMessageKinds) {
 	b := s.stock.at(bucketNo)
-	surplus := b.accounts[accountAvailable] - b.pulledUnits
+	surplus := b.accounts[accountAvailable] - b.unitsPulledFromAnchor
 	if surplus > 0 && s.keepsStockAtAnchor(b) && !s.outboxToAnchor(b).isFull() {
 		s.sendUnits(bucketNo, allocator.AnchorShard(b.sku(), s.cfg.InUse), surplus, kinds)
 	}
@@ -71,25 +71,25 @@ func (s *State) onUnitsOrPolicyReceived(bucketNo uint32, m *allocator.Message) {
 	}
 }
 
-// recordReturnedUnits updates a bucket for the return of sold units, some unshipped and some shipped, and reports
-// the change to the anchor. A zero time means now.
-func (s *State) recordReturnedUnits(
+// returnUnitsAndNotifyAnchor updates a bucket for the return of sold units, some unshipped and some shipped, and
+// reports the change to the anchor. A zero time means now.
+func (s *State) returnUnitsAndNotifyAnchor(
 	bucketNo uint32, unshipped, shipped allocator.Quantity, writeOff bool, at allocator.Millis,
 ) {
 	s.stock.returnSoldUnits(bucketNo, unshipped, shipped, writeOff)
 	b := s.stock.edit(bucketNo)
 	if s.usesRules6() && shipped > 0 && !writeOff && !b.isAnchor && !b.policy.Deleted {
-		b.shippedReported -= shipped // The message below reports these units.
+		b.shippedReportedToAnchor -= shipped // The message below reports these units.
 		s.stock.sendToPeer(bucketNo, allocator.AnchorShard(b.sku(), s.cfg.InUse), shipped)
-		returnedAt := max(1, s.effectiveTime(at))
+		returnedAt := max(1, s.timeOrLogTime(at))
 		s.outboxToAnchor(b).push(outboxEntry{
-			kind:     allocator.MessageReturned,
-			bucket:   bucketNo,
-			quantity: shipped,
-			ticket:   uint64(returnedAt),
+			kind:         allocator.MessageReturnedUnits,
+			bucket:       bucketNo,
+			quantity:     shipped,
+			ticketOrTime: uint64(returnedAt),
 		})
 	}
-	s.reportShippedUnits(bucketNo, at)
+	s.reportShippedChangeToAnchor(bucketNo, at)
 }
 
 // UnitsToReturnToAnchor lists the available units in this shard that belong at their anchors. It examines limit

@@ -20,7 +20,7 @@ deliver to=1
 @1 confirm #1
 @1 return #1 key=r1 late writeoff a=1
 @1 deliver to=0`)
-	anchor := sc.shards[0].Bucket("a")
+	anchor := sc.shards[0].FullBucketReport("a")
 	if anchor.ShippedElsewhere != 1 || anchor.ShipmentsReported {
 		t.Errorf("the anchor has %d units shipped elsewhere and Shipping=%v, want 1 and false",
 			anchor.ShippedElsewhere, anchor.ShipmentsReported)

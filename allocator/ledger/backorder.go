@@ -9,41 +9,41 @@ import (
 
 // A backorder limit makes that many units of a SKU available before they are in stock. It is the opposite of safety
 // stock: the anchor adds the units to the available account as if they had arrived, and counts them in
-// bucket.notInStock. A restock adds to the available account too, so it covers the backorders without further
-// bookkeeping. bucket.notInStock also includes units that an inventory count did not find. While it exceeds the limit,
-// nothing is available, and freed or incoming units cover the excess first (see assignAvailableUnits).
+// bucket.unitsNotInStock. A restock adds to the available account too, so it covers the backorders without further
+// bookkeeping. bucket.unitsNotInStock also includes units that an inventory count did not find. While it exceeds the
+// limit, nothing is available, and freed or incoming units cover the excess first (see settleAvailableUnits).
 //
 // A reservation takes the in-stock units first. A line that receives other units records how many of its units are
 // backordered. Units that are not in stock travel between shards in separate messages. In a non-anchor shard,
-// bucket.notInStock counts only the available units that are not in stock.
+// bucket.unitsNotInStock counts only the available units that are not in stock.
 //
 // From format 5 on, the anchor counts in bucket.issuedBackorders all not-in-stock units that it has issued to
 // reservations or to other shards. It can therefore compute the following without asking other shards:
 //
-//	unassigned units in stock == available + setAsideUnits + issuedBackorders - notInStock
+//	unassigned units in stock == available + setAsideUnits + issuedBackorders - unitsNotInStock
 //
 // These units go to the backordered lines (see backorder_queue.go).
 
-// backorderedPartOf returns how many units would be backordered if q available units were taken now.
-func (b *bucket) backorderedPartOf(q allocator.Quantity) allocator.Quantity {
-	return max(0, min(q, b.notInStock-b.accounts[accountAvailable]+q))
+// backorderedIfTaking returns how many units would be backordered if q available units were taken now.
+func (b *bucket) backorderedIfTaking(q allocator.Quantity) allocator.Quantity {
+	return max(0, min(q, b.unitsNotInStock-b.accounts[accountAvailable]+q))
 }
 
 // availableInStock returns the number of available units that are physically in stock.
 func (b *bucket) availableInStock() allocator.Quantity {
-	return max(0, b.accounts[accountAvailable]-b.notInStock)
+	return max(0, b.accounts[accountAvailable]-b.unitsNotInStock)
 }
 
 // deficitBeyondBackorderLimit returns by how many units the reserved and sold units exceed the stock plus the
 // backorder limit.
 func (b *bucket) deficitBeyondBackorderLimit() allocator.Quantity {
-	return max(0, b.notInStock-b.policy.BackorderLimit)
+	return max(0, b.unitsNotInStock-b.policy.BackorderLimit)
 }
 
 // unassignedInStock returns the number of units at the anchor that are in stock and belong to no reservation. It is
 // negative if reservations have units that count as in stock but are missing.
 func (b *bucket) unassignedInStock() allocator.Quantity {
-	return b.accounts[accountAvailable] + allocator.Quantity(b.setAsideUnits) + b.issuedBackorders - b.notInStock
+	return b.accounts[accountAvailable] + allocator.Quantity(b.setAsideUnits) + b.issuedBackorders - b.unitsNotInStock
 }
 
 // shortfall returns the number of units that count as in stock but are missing. Either an inventory count did not
@@ -58,37 +58,37 @@ func (s *persistentState) shortfall(b *bucket) allocator.Quantity {
 	return max(0, -b.unassignedInStock())
 }
 
-// applyBackorderLimit adjusts the available units so that bucket.notInStock equals the backorder limit. It can only
-// remove units that are still available.
+// applyBackorderLimit adjusts the available units so that bucket.unitsNotInStock equals the backorder limit. It can
+// only remove units that are still available.
 func (s *State) applyBackorderLimit(bucketNo uint32) {
 	b := s.stock.at(bucketNo)
-	if change := max(b.policy.BackorderLimit-b.notInStock, -b.accounts[accountAvailable]); change != 0 {
+	if change := max(b.policy.BackorderLimit-b.unitsNotInStock, -b.accounts[accountAvailable]); change != 0 {
 		s.stock.adjust(bucketNo, change)
-		s.stock.edit(bucketNo).notInStock += change
+		s.stock.edit(bucketNo).unitsNotInStock += change
 	}
 }
 
-// issueBackorderedUnits returns how many of q available units are not in stock, and counts those as issued. The
+// issueBackorderedPartOf returns how many of q available units are not in stock, and counts those as issued. The
 // caller must then take the q units from the available account.
-func (s *State) issueBackorderedUnits(bucketNo uint32, q allocator.Quantity) allocator.Quantity {
-	backordered := s.stock.at(bucketNo).backorderedPartOf(q)
+func (s *State) issueBackorderedPartOf(bucketNo uint32, q allocator.Quantity) allocator.Quantity {
+	backordered := s.stock.at(bucketNo).backorderedIfTaking(q)
 	if backordered > 0 && s.format5Since != 0 {
 		if b := s.stock.edit(bucketNo); b.isAnchor {
 			b.issuedBackorders += backordered
 		} else {
-			b.notInStock -= backordered
+			b.unitsNotInStock -= backordered
 		}
 	}
 	return backordered
 }
 
 // releaseBackorderedUnits records that some of the units that have just become available are not in stock. It is
-// the reverse of issueBackorderedUnits.
+// the reverse of issueBackorderedPartOf.
 func (s *State) releaseBackorderedUnits(bucketNo uint32, backordered allocator.Quantity) {
 	switch {
 	case backordered <= 0:
 	case !s.stock.at(bucketNo).isAnchor:
-		s.stock.edit(bucketNo).notInStock += backordered
+		s.stock.edit(bucketNo).unitsNotInStock += backordered
 	case s.format5Since != 0:
 		s.stock.edit(bucketNo).issuedBackorders -= backordered
 	}
@@ -118,10 +118,10 @@ func (s *State) setLineBackordered(
 	m := progress.Edit(indexInPage, line)
 	reduction = allocator.Quantity(m.Backordered) - units
 	m.Backordered = uint32(units)
-	if *m == (records.LineProgress{RecordIndex: indexInPage, Line: uint8(line)}) {
+	if *m == (records.LineProgress{RecordIndex: indexInPage, LineIndex: uint8(line)}) {
 		*progress = slices.Delete(*progress, at, at+1)
 	}
-	s.records.Receipts.ProgressCount += len(*progress) - before
+	s.records.Receipts.LineProgressCount += len(*progress) - before
 	return reduction
 }
 
@@ -148,12 +148,12 @@ func (s *State) reduceLineBackordered(
 	return 0
 }
 
-// rewriteBackorderedLines stores the backordered units of all lines of a reservation after a change, which may have
-// reordered the lines.
-func (s *State) rewriteBackorderedLines(progress *records.ProgressList, indexInPage uint8, lines []changeLine) {
+// rewriteBackorderedQuantities stores the backordered units of all lines of a reservation after a change, which may
+// have reordered the lines.
+func (s *State) rewriteBackorderedQuantities(progress *records.ProgressList, indexInPage uint8, lines []changeLine) {
 	before := len(*progress)
 	*progress = slices.DeleteFunc(*progress, func(m records.LineProgress) bool { return m.RecordIndex == indexInPage })
-	s.records.Receipts.ProgressCount += len(*progress) - before
+	s.records.Receipts.LineProgressCount += len(*progress) - before
 	for i := range lines {
 		s.setLineBackordered(progress, indexInPage, i, lines[i].backordered)
 	}

@@ -9,9 +9,9 @@ import "stockade/allocator"
 //
 // preorder.go describes the effects on the confirmed reservation.
 
-// maxTicketsPerTimestamp limits the backorder tickets that are served at one timestamp, to about two milliseconds
+// maxTicketsServedPerTimestamp limits the backorder tickets that are served at one timestamp, to about two milliseconds
 // of work.
-const maxTicketsPerTimestamp = 2048
+const maxTicketsServedPerTimestamp = 2048
 
 // backorderQueues contains the backorder state of one SKU in this shard. It exists for a SKU that was backordered,
 // was part of a pre-order, or was added by an exchange. Tickets are only appended to the queues, so that a view can
@@ -20,7 +20,7 @@ type backorderQueues struct {
 	bucket              uint32
 	confirmed, reserved ticketQueue // Only the anchor has tickets.
 	// The SKU's unshipped units in this shard's pre-orders that are still waiting for any unit.
-	preorderUnshipped allocator.Quantity
+	unshippedInUnfilledPreorders allocator.Quantity
 }
 
 // ticketQueue contains backorder tickets in the order of their arrival.
@@ -41,9 +41,9 @@ func (q *ticketQueue) pop() {
 func (s *stock) editBackorderQueues(bucketNo uint32) *backorderQueues {
 	b := s.edit(bucketNo)
 	if b.backorderQueuesRef == 0 {
-		b.backorderQueuesRef = s.backorderQueues.Grow(s.epoch) + 1
+		b.backorderQueuesRef = s.backorderQueues.AppendZero(s.copyOnWriteEpoch) + 1
 	}
-	l := s.backorderQueues.Edit(b.backorderQueuesRef-1, s.epoch)
+	l := s.backorderQueues.Edit(b.backorderQueuesRef-1, s.copyOnWriteEpoch)
 	l.bucket = bucketNo
 	return l
 }
@@ -54,7 +54,7 @@ func (s *stock) shippableUnits(b *bucket) allocator.Quantity {
 	if b.backorderQueuesRef == 0 {
 		return b.accounts[accountCommitted]
 	}
-	return b.accounts[accountCommitted] - s.backorderQueues.At(b.backorderQueuesRef-1).preorderUnshipped
+	return b.accounts[accountCommitted] - s.backorderQueues.At(b.backorderQueuesRef-1).unshippedInUnfilledPreorders
 }
 
 // hasBackorderTickets reports whether any ticket is waiting for units of a SKU.
@@ -67,8 +67,8 @@ func (s *stock) hasBackorderTickets(b *bucket) bool {
 }
 
 // requestBackorderTicket gives a line a ticket for its backordered units at the SKU's anchor. kind is
-// allocator.MessageBackorderReserved for an open reservation and allocator.MessageBackorderSold for a confirmed one. An open
-// reservation can do without a ticket, so it gets none if the outbox is half full.
+// allocator.MessageBackorderReserved for an open reservation and allocator.MessageBackorderSold for a confirmed one. An
+// open reservation can do without a ticket, so it gets none if the outbox is half full.
 func (s *State) requestBackorderTicket(
 	kind allocator.MessageKind, bucketNo uint32, seq uint64, units allocator.Quantity,
 ) {
@@ -77,7 +77,7 @@ func (s *State) requestBackorderTicket(
 	case b.isAnchor:
 		s.enqueueBackorderTicket(kind, bucketNo, ticket{seq: seq, units: uint32(units), homeShard: s.cfg.Shard})
 	case kind == allocator.MessageBackorderSold || !s.outboxToAnchor(b).isHalfFull():
-		s.outboxToAnchor(b).push(outboxEntry{kind: kind, bucket: bucketNo, quantity: units, ticket: seq})
+		s.outboxToAnchor(b).push(outboxEntry{kind: kind, bucket: bucketNo, quantity: units, ticketOrTime: seq})
 	}
 }
 
@@ -105,17 +105,17 @@ func (s *State) serveBackorderTickets(bucketNo uint32) {
 			q = &queues.reserved
 		}
 		t := q.tickets[0]
-		if s.clock.numTicketsServed == maxTicketsPerTimestamp || s.outboxes[t.homeShard].isHalfFull() {
+		if s.clock.numTicketsServedAtTimestamp == maxTicketsServedPerTimestamp || s.outboxes[t.homeShard].isHalfFull() {
 			s.hasDeferredTickets = true
 			return
 		}
-		s.clock.numTicketsServed++
+		s.clock.numTicketsServedAtTimestamp++
 		units := min(allocator.Quantity(t.units-q.unitsGivenToFirst), b.unassignedInStock())
 		used := units
 		if t.homeShard == s.cfg.Shard {
 			used = s.fillBackorder(bucketNo, t.seq, units)
 		} else {
-			entry := outboxEntry{kind: allocator.MessageBackorderFilled, bucket: bucketNo, quantity: units, ticket: t.seq}
+			entry := outboxEntry{kind: allocator.MessageBackorderFilled, bucket: bucketNo, quantity: units, ticketOrTime: t.seq}
 			s.outboxes[t.homeShard].push(entry)
 		}
 		s.adjustIssuedBackorders(bucketNo, -used)
@@ -134,11 +134,11 @@ func (s *State) serveDeferredTickets() error {
 	s.hasDeferredTickets = false
 	for i := range uint32(s.stock.backorderQueues.Len()) {
 		if bucketNo := s.stock.backorderQueues.At(i).bucket; s.stock.hasBackorderTickets(s.stock.at(bucketNo)) {
-			s.assignAvailableUnits(bucketNo)
+			s.settleAvailableUnits(bucketNo)
 		}
 	}
 	s.emitPreorderAndWaitlistEvents()
-	return s.stock.checkTouched()
+	return s.stock.checkAndClearTouched()
 }
 
 // onBackorderMessage handles a message that is about backordered units but carries no units.
@@ -146,12 +146,12 @@ func (s *State) onBackorderMessage(bucketNo uint32, from allocator.ShardID, m *a
 	switch b := s.stock.at(bucketNo); {
 	case b.policy.Deleted:
 	case m.Kind == allocator.MessageBackorderFilled:
-		s.adjustIssuedBackorders(bucketNo, m.Quantity-s.fillBackorder(bucketNo, m.Ticket, m.Quantity))
+		s.adjustIssuedBackorders(bucketNo, m.Quantity-s.fillBackorder(bucketNo, m.ReservationSeqOrTime, m.Quantity))
 	case !b.isAnchor:
 	case m.Kind == allocator.MessageBackorderTotalChanged:
 		s.adjustIssuedBackorders(bucketNo, m.Quantity)
 	default:
-		s.enqueueBackorderTicket(m.Kind, bucketNo, ticket{seq: m.Ticket, units: uint32(m.Quantity), homeShard: from})
+		s.enqueueBackorderTicket(m.Kind, bucketNo, ticket{seq: m.ReservationSeqOrTime, units: uint32(m.Quantity), homeShard: from})
 	}
 }
 

@@ -19,11 +19,11 @@ func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 		id := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}).Reservation.ID
 		s.mustApply(&allocator.Confirm{ID: id})
 	}
-	s.begin(s.Now() + 1)
+	s.begin(s.LogTime() + 1)
 	s.mustApply(&allocator.Restock{SKU: "a", Quantity: orders - 1})
 	ready, stamps := uint64(0), 1
 	for ; ; stamps++ {
-		for e, err := range allocator.DecodeEvents(s.Events()) {
+		for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -35,7 +35,7 @@ func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 				t.Fatalf("reservation %d became ready, want reservation %d next", e.Reservation.ID.Seq, ready)
 			}
 		}
-		if due, _ := s.NextDueTime(); due > s.Now()+1 {
+		if due, _ := s.NextDueTime(); due > s.LogTime()+1 {
 			break
 		}
 		var image bytes.Buffer
@@ -46,7 +46,7 @@ func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.begin(s.Now() + 1)
+		s.begin(s.LogTime() + 1)
 	}
 	if ready != orders-1 || stamps < 3 {
 		t.Errorf("%d pre-orders are ready after %d timestamps, want %d after at least 3", ready, stamps, orders-1)

@@ -99,7 +99,7 @@ func residentBytes(b *testing.B) float64 {
 func (f *benchState) fill(b *testing.B) {
 	b.Helper()
 	for f.s.Stats().OpenReservations < f.want {
-		f.begin(b, f.s.Now()+1)
+		f.begin(b, f.s.LogTime()+1)
 		f.reserveBatch(b, min(reservesPerTimestamp, f.want-f.s.Stats().OpenReservations))
 	}
 }
@@ -139,7 +139,7 @@ func setKey(cmd []byte, n uint64) []byte {
 }
 
 func (f *benchState) begin(b *testing.B, stamp allocator.Millis) {
-	if err := f.s.Begin(stamp); err != nil {
+	if err := f.s.BeginBatch(stamp); err != nil {
 		b.Fatal(err)
 	}
 }
@@ -173,7 +173,7 @@ func BenchmarkExpire(b *testing.B) {
 // expiry.
 func (f *benchState) runSteadyState(b *testing.B) (reserve, expire float64) {
 	var selling, expiring time.Duration
-	if due, _ := f.s.NextDueTime(); due > f.s.Now()+1 {
+	if due, _ := f.s.NextDueTime(); due > f.s.LogTime()+1 {
 		f.begin(b, due-1)
 	}
 	sold, expired := 0, f.s.records.EndedByStatus[allocator.StatusExpired]
@@ -181,7 +181,7 @@ func (f *benchState) runSteadyState(b *testing.B) (reserve, expire float64) {
 	for ; sold < b.N; sold += reservesPerTimestamp {
 		f.assignNewKeys(reservesPerTimestamp)
 		start := time.Now()
-		f.begin(b, f.s.Now()+1)
+		f.begin(b, f.s.LogTime()+1)
 		middle := time.Now()
 		f.applyInBatches(b, reservesPerTimestamp)
 		selling += time.Since(middle)
@@ -257,7 +257,7 @@ func benchmarkEndReservations(b *testing.B, command func(b []byte, id allocator.
 			cmds[i] = command(cmds[i][:0], ids[i])
 		}
 		ids = ids[records.PrefetchBatchSize:]
-		f.begin(b, f.s.Now()) // Each batch is one log entry.
+		f.begin(b, f.s.LogTime()) // Each batch is one log entry.
 		f.s.Prefetch(cmds)
 		for _, cmd := range cmds {
 			f.mustApply(b, cmd)
@@ -342,7 +342,7 @@ func BenchmarkReceipts(b *testing.B) {
 	before := residentBytes(b)
 	for n := uint64(0); f.s.Stats().Receipts < want; n++ {
 		if n%reservesPerTimestamp == 0 {
-			f.begin(b, f.s.Now()+1)
+			f.begin(b, f.s.LogTime()+1)
 		}
 		c := allocator.Reserve{Buyer: allocator.BuyerHash(setKey(make([]byte, 17), n)[1:]), BuyerID: "b", Lines: lines[:1+n%3/2*2]}
 		f.mustApply(b, setKey(c.AppendTo(nil), 2*n+1))

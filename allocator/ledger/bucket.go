@@ -29,46 +29,46 @@ const (
 // Invariant: the accounts and the transfer and shipment totals are not negative, and initialAndRestocked +
 // netAdjustments + receivedFromPeers == the sum of all accounts + sentToPeers + shipped.
 type bucket struct {
-	policy    allocator.Policy
-	accounts  [numAccounts]allocator.Quantity
-	deposited allocator.Quantity // The initial stock plus all restocks.
-	// adjusted is the net change from adjustments, moves, inventory counts and the backorder limit. It can be
+	policy              allocator.Policy
+	accounts            [numAccounts]allocator.Quantity
+	initialAndRestocked allocator.Quantity // The initial stock plus all restocks.
+	// netAdjustments is the net change from adjustments, moves, inventory counts and the backorder limit. It can be
 	// negative.
-	adjusted        allocator.Quantity
-	received        allocator.Quantity // The total received from other shards.
-	sent            allocator.Quantity // The total sent to other shards.
-	inTransit       allocator.Quantity // The part of sentToPeers that is still in outboxes.
-	purgedCommitted allocator.Quantity // The committed units whose sales have neither a record nor a receipt.
+	netAdjustments    allocator.Quantity
+	receivedFromPeers allocator.Quantity // The total received from other shards.
+	sentToPeers       allocator.Quantity // The total sent to other shards.
+	inTransit         allocator.Quantity // The part of sentToPeers that is still in outboxes.
+	purgedCommitted   allocator.Quantity // The committed units whose sales have neither a record nor a receipt.
 
 	// Shipped units are net of returns. See ship.go.
-	shipped         allocator.Quantity // The units that this shard has shipped or written off.
-	shippedReported allocator.Quantity // The part of shipped that was reported to the anchor.
+	shipped                 allocator.Quantity // The units that this shard has shipped or written off.
+	shippedReportedToAnchor allocator.Quantity // The part of shipped that was reported to the anchor.
 	// Anchor only: the shipped units that other shards have reported, minus the units that they have moved into
 	// this SKU.
-	shippedElsewhere allocator.Quantity
-	purgedShipped    allocator.Quantity // The units that were shipped after their sale's receipt was purged.
-	shipmentCutoff   allocator.Millis   // All units that were sold before this time count as shipped.
-	hasShipments     bool               // A client has reported a shipment of this SKU.
+	shippedElsewhereLessMovedIn allocator.Quantity
+	purgedShipped               allocator.Quantity // The units that were shipped after their sale's receipt was purged.
+	shippedIfSoldBefore         allocator.Millis   // All units that were sold before this time count as shipped.
+	clientReportsShipments      bool               // A client has reported a shipment of this SKU.
 
 	countCorrection        allocator.Quantity // Anchor only: on-hand stock minus book inventory. It can be negative.
-	lastCountAt            allocator.Millis   // Anchor only: the time of the last inventory count that stated its time.
-	notInStock             allocator.Quantity // Available, reserved or sold units not in stock. See backorder.go.
+	lastTimedCountAt       allocator.Millis   // Anchor only: the time of the last inventory count that stated its time.
+	unitsNotInStock        allocator.Quantity // Available, reserved or sold units not in stock. See backorder.go.
 	issuedBackorders       allocator.Quantity // Anchor only: the not-in-stock units issued to reservations and shards.
 	alertQuietUntil        allocator.Millis   // No alert reports an improvement before this time.
-	alertLevel             stockAlertLevel    // Anchor only: the level that the last stock alert reported.
+	reportedAlertLevel     stockAlertLevel    // Anchor only: the level that the last stock alert reported.
 	shipmentReportInFlight bool               // The outbox contains a shipment message for the anchor.
 
-	hasWaitlist     bool   // Anchor only: the SKU has a waitlist.
-	waitlistEntries uint32 // The number of waitlist entries whose home is this shard.
+	hasWaitlist            bool   // Anchor only: the SKU has a waitlist.
+	numHomeWaitlistEntries uint32 // The number of waitlist entries whose home is this shard.
 	// Anchor only: the units in the reserved account that are set aside for the first waitlist entry.
 	setAsideUnits uint32
 
-	// pulledUnits is the number of available units that a non-anchor shard has requested. They stay here even if the
-	// SKU keeps its stock at the anchor.
-	pulledUnits allocator.Quantity
+	// unitsPulledFromAnchor is the number of available units that a non-anchor shard has requested. They stay here even
+	// if the SKU keeps its stock at the anchor.
+	unitsPulledFromAnchor allocator.Quantity
 
 	// The anchor keeps these fields since format 6, so that the undo of a bulk job can detect later changes.
-	lastPause          allocator.PauseChange
+	lastPauseOrResume  allocator.PauseChange
 	lastUntimedCountAt allocator.Millis // The log time of the last inventory count that did not state its time.
 
 	created allocator.Millis
@@ -119,23 +119,23 @@ func (s *persistentState) stockLevelsOf(b *bucket) allocator.SKUStock {
 // bookInventory returns the units that came in minus the units that went out, without the corrections of inventory
 // counts.
 func (b *bucket) bookInventory() allocator.Quantity {
-	return b.deposited + b.adjusted - b.countCorrection - b.notInStock - b.shipped - b.shippedElsewhere
+	return b.initialAndRestocked + b.netAdjustments - b.countCorrection - b.unitsNotInStock - b.shipped - b.shippedElsewhereLessMovedIn
 }
 
 // checkInvariant returns ErrInvariant if the bucket's accounts do not match its totals.
 func (b *bucket) checkInvariant() error {
-	sum := b.sent + b.shipped
-	signs := b.deposited | b.received | b.sent | b.inTransit | (b.sent - b.inTransit) | b.shipped | b.purgedShipped
+	sum := b.sentToPeers + b.shipped
+	signs := b.initialAndRestocked | b.receivedFromPeers | b.sentToPeers | b.inTransit | (b.sentToPeers - b.inTransit) | b.shipped | b.purgedShipped
 	for _, q := range b.accounts {
 		sum += q
 		signs |= q
 	}
-	if signs < 0 || sum != b.deposited+b.adjusted+b.received {
+	if signs < 0 || sum != b.initialAndRestocked+b.netAdjustments+b.receivedFromPeers {
 		return fmt.Errorf("%w: bucket for SKU %s: available %d, reserved %d, committed %d, safety "+
 			"%d, deposited %d, adjusted %d, received %d, sent %d, in transit %d, shipped %d", ErrInvariant, b.sku(),
 			b.accounts[accountAvailable], b.accounts[accountReserved],
 			b.accounts[accountCommitted], b.accounts[accountSafety],
-			b.deposited, b.adjusted, b.received, b.sent, b.inTransit, b.shipped)
+			b.initialAndRestocked, b.netAdjustments, b.receivedFromPeers, b.sentToPeers, b.inTransit, b.shipped)
 	}
 	return nil
 }
@@ -144,25 +144,25 @@ func (b *bucket) checkInvariant() error {
 // totals and record which buckets to check. A bucket is identified by its bucket number, which is its index in
 // buckets and never changes.
 type stock struct {
-	buckets         container.PagedArray[bucket]
-	flows           container.PagedArray[transferFlow]
-	metadata        container.PagedArray[[]byte]
-	movementLogs    container.PagedArray[movementLog]
-	backorderQueues container.PagedArray[backorderQueues]
-	byName          container.Index
-	epoch           uint64                          // The copy-on-write epoch. See State.setEpoch.
-	accounts        [numAccounts]allocator.Quantity // The totals over all buckets.
-	inTransit       allocator.Quantity
-	waitlistEntries int                               // Waitlist entries whose home is this shard.
-	transfersSent   uint64                            // The number of transfers to other shards.
-	unitsSent       allocator.Quantity                // The total units in those transfers.
-	metadataBytes   int64                             // The size of all metadata.
-	lastFoundBucket uint32                            // The cache of findCached.
-	touchedBuckets  []uint32                          // The buckets changed since checkTouched.
-	watchedBuckets  []uint32                          // The buckets of watched SKUs, sorted.
-	limitGroups     map[allocator.LimitGroup][]uint32 // The buckets of each limit group, sorted.
-	deletedMaxima   deletedSKUMaxima                  // Covers only the SKUs anchored here.
-	unitChanges     unitChanges                       // The changes of the current log entry.
+	buckets                  container.PagedArray[bucket]
+	flows                    container.PagedArray[transferFlow]
+	metadata                 container.PagedArray[[]byte]
+	movementLogs             container.PagedArray[movementLog]
+	backorderQueues          container.PagedArray[backorderQueues]
+	byName                   container.Index
+	copyOnWriteEpoch         uint64                          // The copy-on-write epoch. See State.setCopyOnWriteEpoch.
+	accountTotals            [numAccounts]allocator.Quantity // The totals over all buckets.
+	inTransit                allocator.Quantity
+	numHomeWaitlistEntries   int                               // Waitlist entries whose home is this shard.
+	transfersSent            uint64                            // The number of transfers to other shards.
+	unitsSent                allocator.Quantity                // The total units in those transfers.
+	metadataBytes            int64                             // The size of all metadata.
+	lastFoundBucket          uint32                            // The cache of findCached.
+	touchedBuckets           []uint32                          // The buckets changed since checkAndClearTouched.
+	bucketsWatchedForMetrics []uint32                          // The buckets of watched SKUs, sorted.
+	limitGroups              map[allocator.LimitGroup][]uint32 // The buckets of each limit group, sorted.
+	deletedSKUMaxima         deletedSKUMaxima                  // Covers only the SKUs anchored here.
+	unitChanges              unitChanges                       // The changes of the current log entry.
 
 	// numAnchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
 	numAnchoredFlows int
@@ -185,9 +185,9 @@ func (s *stock) freeze() stock {
 	}
 }
 
-// indexHash returns the bucket's hash in stock.byName. The hash of a deleted SKU includes its incarnation, so that
+// nameIndexHash returns the bucket's hash in stock.byName. The hash of a deleted SKU includes its incarnation, so that
 // any number of deleted SKUs of one name do not collide.
-func (b *bucket) indexHash() uint64 {
+func (b *bucket) nameIndexHash() uint64 {
 	if !b.policy.Deleted {
 		return hashSKU(b.sku())
 	}
@@ -237,46 +237,46 @@ func (s *stock) findCached(sku allocator.SKU) (uint32, bool) {
 // at returns a bucket for reading.
 func (s *stock) at(bucketNo uint32) *bucket { return s.buckets.At(bucketNo) }
 
-// edit returns a bucket for writing, and records it for checkTouched.
+// edit returns a bucket for writing, and records it for checkAndClearTouched.
 func (s *stock) edit(bucketNo uint32) *bucket {
 	if n := len(s.touchedBuckets); n == 0 || s.touchedBuckets[n-1] != bucketNo {
 		s.touchedBuckets = append(s.touchedBuckets, bucketNo)
 	}
-	return s.buckets.Edit(bucketNo, s.epoch)
+	return s.buckets.Edit(bucketNo, s.copyOnWriteEpoch)
 }
 
 // createBucket adds an empty bucket and returns its number.
 func (s *stock) createBucket(sku allocator.SKU, anchor bool, now allocator.Millis) uint32 {
-	bucketNo := s.buckets.Grow(s.epoch)
+	bucketNo := s.buckets.AppendZero(s.copyOnWriteEpoch)
 	b := s.edit(bucketNo)
 	b.nameLen = uint8(copy(b.name[:], sku))
 	b.isAnchor = anchor
 	b.created = now
 	b.updated = now
-	s.byName.Insert(b.indexHash(), bucketNo)
+	s.byName.Insert(b.nameIndexHash(), bucketNo)
 	return bucketNo
 }
 
 // moveBetweenAccounts moves q units from one account of a bucket to another. A negative q moves them back.
 func (s *stock) moveBetweenAccounts(bucketNo uint32, from, to account, q allocator.Quantity) {
-	s.moveWithoutRecording(bucketNo, from, to, q)
-	s.recordAccountChange(bucketNo, from, to, q)
+	s.moveWithoutUnitChange(bucketNo, from, to, q)
+	s.recordMoveAsUnitChange(bucketNo, from, to, q)
 }
 
-// moveWithoutRecording is like moveBetweenAccounts, but the caller must record the change for sales reports.
-func (s *stock) moveWithoutRecording(bucketNo uint32, from, to account, q allocator.Quantity) {
+// moveWithoutUnitChange is like moveBetweenAccounts, but the caller must record the change for sales reports.
+func (s *stock) moveWithoutUnitChange(bucketNo uint32, from, to account, q allocator.Quantity) {
 	b := s.edit(bucketNo)
 	b.accounts[from] -= q
 	b.accounts[to] += q
-	s.accounts[from] -= q
-	s.accounts[to] += q
+	s.accountTotals[from] -= q
+	s.accountTotals[to] += q
 }
 
 // markShipped removes q units from an account and counts them as shipped. A negative q reverses a shipment.
 func (s *stock) markShipped(bucketNo uint32, from account, q allocator.Quantity) {
 	b := s.edit(bucketNo)
 	b.accounts[from] -= q
-	s.accounts[from] -= q
+	s.accountTotals[from] -= q
 	b.shipped += q
 	if from == accountCommitted {
 		s.editUnitChange(bucketNo).RemovedFromCommitted += q
@@ -298,34 +298,34 @@ func (s *stock) returnSoldUnits(bucketNo uint32, unshipped, shipped allocator.Qu
 // markCommittedAsPurged records that q committed units no longer have a record or a receipt. No account changes, so
 // the bucket needs no check.
 func (s *stock) markCommittedAsPurged(bucketNo uint32, q allocator.Quantity) {
-	s.buckets.Edit(bucketNo, s.epoch).purgedCommitted += q
+	s.buckets.Edit(bucketNo, s.copyOnWriteEpoch).purgedCommitted += q
 }
 
 // deposit adds incoming stock to the available units. It also ends the quiet period of stock alerts.
 func (s *stock) deposit(bucketNo uint32, q allocator.Quantity) {
 	b := s.edit(bucketNo)
-	b.deposited += q
+	b.initialAndRestocked += q
 	b.alertQuietUntil = 0
 	s.addAvailable(bucketNo, q)
 }
 
 // adjust changes the available units by delta, and counts the change as an adjustment.
 func (s *stock) adjust(bucketNo uint32, delta allocator.Quantity) {
-	s.edit(bucketNo).adjusted += delta
+	s.edit(bucketNo).netAdjustments += delta
 	s.addAvailable(bucketNo, delta)
 }
 
 // addAvailable changes the available units. The caller must update the total that explains the change.
 func (s *stock) addAvailable(bucketNo uint32, q allocator.Quantity) {
 	s.edit(bucketNo).accounts[accountAvailable] += q
-	s.accounts[accountAvailable] += q
+	s.accountTotals[accountAvailable] += q
 }
 
 // sendToPeer moves available units into transit to a peer shard.
 func (s *stock) sendToPeer(bucketNo uint32, peer allocator.ShardID, q allocator.Quantity) {
 	s.addAvailable(bucketNo, -q)
 	b := s.edit(bucketNo)
-	b.sent += q
+	b.sentToPeers += q
 	b.inTransit += q
 	s.inTransit += q
 	s.transfersSent++
@@ -335,15 +335,15 @@ func (s *stock) sendToPeer(bucketNo uint32, peer allocator.ShardID, q allocator.
 
 func (s *stock) receiveFromPeer(bucketNo uint32, peer allocator.ShardID, q allocator.Quantity) {
 	s.addAvailable(bucketNo, q)
-	s.edit(bucketNo).received += q
+	s.edit(bucketNo).receivedFromPeers += q
 	s.editFlow(bucketNo, peer).received += q
 }
 
 // adjustWaitlistCount changes the number of a SKU's waitlist entries whose home is this shard.
 func (s *stock) adjustWaitlistCount(bucketNo uint32, change int) {
 	b := s.edit(bucketNo)
-	b.waitlistEntries = uint32(int(b.waitlistEntries) + change)
-	s.waitlistEntries += change
+	b.numHomeWaitlistEntries = uint32(int(b.numHomeWaitlistEntries) + change)
+	s.numHomeWaitlistEntries += change
 }
 
 // acknowledgeTransfer records that a peer has acknowledged q units, which are then no longer in transit.
@@ -360,23 +360,23 @@ func (s *stock) editFlow(bucketNo uint32, peer allocator.ShardID) *transferFlow 
 	for next != 0 {
 		f := s.flows.At(next - 1)
 		if f.peer == peer {
-			return s.flows.Edit(next-1, s.epoch)
+			return s.flows.Edit(next-1, s.copyOnWriteEpoch)
 		}
 		if f.peer > peer {
 			break
 		}
 		before, next = next, f.nextRef
 	}
-	fresh := s.flows.Grow(s.epoch)
+	fresh := s.flows.AppendZero(s.copyOnWriteEpoch)
 	if s.at(bucketNo).isAnchor {
 		s.numAnchoredFlows++
 	}
 	if before == 0 {
 		s.edit(bucketNo).firstFlowRef = fresh + 1
 	} else {
-		s.flows.Edit(before-1, s.epoch).nextRef = fresh + 1
+		s.flows.Edit(before-1, s.copyOnWriteEpoch).nextRef = fresh + 1
 	}
-	f := s.flows.Edit(fresh, s.epoch)
+	f := s.flows.Edit(fresh, s.copyOnWriteEpoch)
 	*f = transferFlow{bucket: bucketNo, peer: peer, nextRef: next}
 	return f
 }
@@ -388,15 +388,15 @@ func (s *stock) setMetadata(bucketNo uint32, text []byte) {
 		if len(text) == 0 {
 			return
 		}
-		b.metadataRef = s.metadata.Grow(s.epoch) + 1
+		b.metadataRef = s.metadata.AppendZero(s.copyOnWriteEpoch) + 1
 	}
-	m := s.metadata.Edit(b.metadataRef-1, s.epoch)
+	m := s.metadata.Edit(b.metadataRef-1, s.copyOnWriteEpoch)
 	s.metadataBytes += int64(len(text) - len(*m))
 	*m = append([]byte(nil), text...)
 }
 
-// checkTouched checks the invariant of every bucket that has changed.
-func (s *stock) checkTouched() error {
+// checkAndClearTouched checks the invariant of every bucket that has changed.
+func (s *stock) checkAndClearTouched() error {
 	for _, bucketNo := range s.touchedBuckets {
 		if err := s.at(bucketNo).checkInvariant(); err != nil {
 			return err
@@ -436,13 +436,13 @@ func hashDeletedSKU(name allocator.SKU, incarnation allocator.Millis) uint64 {
 // the list of watched SKUs.
 func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
 	b := s.edit(bucketNo)
-	before := b.indexHash()
+	before := b.nameIndexHash()
 	s.updateLimitGroups(bucketNo, &b.policy, &p)
 	b.policy = p
-	if after := b.indexHash(); after != before {
+	if after := b.nameIndexHash(); after != before {
 		s.byName.Remove(before, bucketNo)
 		s.byName.Insert(after, bucketNo)
 	}
-	s.updateWatchedList(bucketNo, p.Watch)
+	s.updateWatchedList(bucketNo, p.HasOwnMetrics)
 	return b
 }

@@ -25,7 +25,7 @@ type bulkJob struct {
 	id      allocator.Key
 	created allocator.Millis
 	entries []allocator.BulkEntry // Empty if the job was evicted.
-	bytes   int                   // The entries' share of allocator.BulkJobBudget.
+	bytes   int                   // The entries' share of allocator.MaxTotalBulkJobBytes.
 }
 
 // bulkJobs stores the bulk jobs of the cluster. Jobs are evicted and purged in the order of their creation. An
@@ -36,9 +36,9 @@ type bulkJobs struct {
 	bytes      int        // The sum of the jobs' bytes.
 
 	// The position of each job in all, plus numPurged. Views do not have this map.
-	numberByID     map[allocator.Key]int
-	numPurged      int
-	sharedWithView bool // A view refers to all, which must be copied before it is modified.
+	absolutePositionByID map[allocator.Key]int
+	numPurged            int
+	sharedWithView       bool // A view refers to all, which must be copied before it is modified.
 }
 
 // freeze returns the jobs for a view.
@@ -49,16 +49,16 @@ func (j *bulkJobs) freeze() bulkJobs {
 
 // find returns the position of a job in all.
 func (j *bulkJobs) find(id allocator.Key) (position int, ok bool) {
-	number, ok := j.numberByID[id]
+	number, ok := j.absolutePositionByID[id]
 	return number - j.numPurged, ok
 }
 
 // add stores a new job and returns its position.
 func (j *bulkJobs) add(job *bulkJob) int {
-	if j.numberByID == nil {
-		j.numberByID = make(map[allocator.Key]int)
+	if j.absolutePositionByID == nil {
+		j.absolutePositionByID = make(map[allocator.Key]int)
 	}
-	j.numberByID[job.id] = j.numPurged + len(j.all)
+	j.absolutePositionByID[job.id] = j.numPurged + len(j.all)
 	j.all = append(j.all, job) // This writes only beyond the part that views can see.
 	j.bytes += job.bytes
 	return len(j.all) - 1
@@ -86,7 +86,7 @@ func (j *bulkJobs) purgeOldest() {
 	if j.numEvicted == 0 {
 		j.evictOldest() // The backing array of all must not keep the entries alive.
 	}
-	delete(j.numberByID, j.all[0].id)
+	delete(j.absolutePositionByID, j.all[0].id)
 	j.all = j.all[1:]
 	j.numEvicted--
 	j.numPurged++
@@ -124,9 +124,9 @@ func (s *State) appendBulkEntry(c *allocator.AppendBulkEntry) {
 		s.result.Code = allocator.CodePreconditionFailed
 		return
 	}
-	job.append(allocator.BulkEntry{At: s.clock.now, Data: bytes.Clone(c.Entry)})
+	job.append(allocator.BulkEntry{AppendedAt: s.clock.now, Data: bytes.Clone(c.Entry)})
 	jobs.replace(position, &job)
-	for jobs.bytes > allocator.BulkJobBudget {
+	for jobs.bytes > allocator.MaxTotalBulkJobBytes {
 		jobs.evictOldest()
 	}
 	if position < jobs.numEvicted {
@@ -149,8 +149,8 @@ func (s *State) evictBulkJobsAfterRestore() {
 	}
 }
 
-// BulkJob returns the entries of a bulk job, starting at the given index.
-func (s *persistentState) BulkJob(id allocator.Key, from int) allocator.BulkJobPage {
+// BulkJobPage returns the entries of a bulk job, starting at the given index.
+func (s *persistentState) BulkJobPage(id allocator.Key, from int) allocator.BulkJobPage {
 	position, known := s.bulkJobs.find(id)
 	if !known {
 		return allocator.BulkJobPage{}
@@ -174,7 +174,7 @@ func (j *bulkJobs) writeTo(w *container.SnapshotWriter) {
 		w.Bytes(job.id[:])
 		w.Uint64s(uint64(job.created), uint64(len(job.entries)))
 		for _, entry := range job.entries {
-			w.Uint64s(uint64(entry.At), uint64(len(entry.Data)))
+			w.Uint64s(uint64(entry.AppendedAt), uint64(len(entry.Data)))
 			w.Bytes(entry.Data)
 		}
 	}
@@ -184,10 +184,10 @@ func (r snapshotReader) readBulkJobs(s *State) {
 	jobs := &s.bulkJobs
 	for n := r.U64AtMost(allocator.MaxBulkJobs, "bulk jobs"); n > 0 && r.Err == nil; n-- {
 		job := &bulkJob{id: r.Bytes16(), created: r.readTime("bulk job creation time")}
-		for m := r.U64AtMost(allocator.BulkJobBudget/bulkEntryOverhead, "bulk entries"); m > 0 && r.Err == nil; m-- {
+		for m := r.U64AtMost(allocator.MaxTotalBulkJobBytes/bulkEntryOverhead, "bulk entries"); m > 0 && r.Err == nil; m-- {
 			at := r.readTime("bulk entry time")
 			length := r.U64AtMost(allocator.MaxBulkEntryLen, "bulk entry length")
-			job.append(allocator.BulkEntry{At: at, Data: r.Bytes(int(length))})
+			job.append(allocator.BulkEntry{AppendedAt: at, Data: r.Bytes(int(length))})
 		}
 		if len(job.entries) == 0 {
 			r.Check(jobs.numEvicted == len(jobs.all), "bulk job evicted out of order")
@@ -196,6 +196,6 @@ func (r snapshotReader) readBulkJobs(s *State) {
 		_, duplicate := jobs.find(job.id)
 		r.Check(!duplicate, "duplicate bulk job")
 		jobs.add(job)
-		r.Check(jobs.bytes <= allocator.BulkJobBudget, "bulk jobs exceed their budget")
+		r.Check(jobs.bytes <= allocator.MaxTotalBulkJobBytes, "bulk jobs exceed their budget")
 	}
 }

@@ -32,7 +32,7 @@ func jobID(number int) (id allocator.Key) {
 
 func (s *jobShard) begin(now allocator.Millis) {
 	s.t.Helper()
-	if err := s.Begin(now); err != nil {
+	if err := s.BeginBatch(now); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -51,7 +51,7 @@ func (s *jobShard) wantJob(job, entries int, evicted bool) {
 	got := 0
 	page := allocator.BulkJobPage{More: true}
 	for page.More {
-		page = s.BulkJob(jobID(job), got)
+		page = s.BulkJobPage(jobID(job), got)
 		got += len(page.Entries)
 	}
 	if got != entries || page.Evicted != evicted {
@@ -84,15 +84,15 @@ func TestBulkJobAcceptsOnlyTheNextEntry(t *testing.T) {
 	s.append(1, 2, []byte("after the snapshot"), allocator.CodeOK)
 	s.append(2, 0, []byte("after the snapshot"), allocator.CodeOK)
 	s.load(view)
-	want := []allocator.BulkEntry{{At: 1000, Data: []byte("first")}, {At: 2000, Data: []byte("second")}}
-	if got := s.BulkJob(jobID(1), 0).Entries; !reflect.DeepEqual(got, want) {
+	want := []allocator.BulkEntry{{AppendedAt: 1000, Data: []byte("first")}, {AppendedAt: 2000, Data: []byte("second")}}
+	if got := s.BulkJobPage(jobID(1), 0).Entries; !reflect.DeepEqual(got, want) {
 		t.Errorf("the snapshot has the entries %v, want %v", got, want)
 	}
 	s.wantJob(2, 0, false)
 }
 
 func TestBulkJobsAreEvictedWhole(t *testing.T) {
-	const entriesInBudget = allocator.BulkJobBudget / (allocator.MaxBulkEntryLen + bulkEntryOverhead)
+	const entriesInBudget = allocator.MaxTotalBulkJobBytes / (allocator.MaxBulkEntryLen + bulkEntryOverhead)
 	s := newJobShard(t, 1)
 	large := make([]byte, allocator.MaxBulkEntryLen)
 	s.append(1, 0, large, allocator.CodeOK)
@@ -143,7 +143,7 @@ func TestRestoreKeepsBulkJobsOnlyWithOneAnchorShard(t *testing.T) {
 	for shards, entries := range map[int]int{1: 1, 2: 0} {
 		s := newJobShard(t, shards)
 		s.append(1, 0, []byte("x"), allocator.CodeOK)
-		s.MarkRestored(2000)
+		s.MarkRestoredFromBackup(2000)
 		s.wantJob(1, entries, entries == 0)
 	}
 }

@@ -24,7 +24,7 @@ type buyerCounters struct {
 	entries          container.PagedArray[buyerCounter]
 	byBuyerAndBucket container.Index
 	firstFreeRef     uint32 // The head of the list of free counters.
-	epoch            uint64
+	copyOnWriteEpoch uint64
 
 	// skuCountByBuyer contains the number of SKUs of which each buyer has units. It is nil unless the cluster was
 	// split.
@@ -59,8 +59,8 @@ func (c *buyerCounters) units(ref uint32) allocator.Quantity {
 	return c.entries.At(ref - 1).units
 }
 
-// isActive reports whether ref refers to a counter that has not been reset.
-func (c *buyerCounters) isActive(ref uint32) bool {
+// existsAndNotReset reports whether ref refers to a counter that has not been reset.
+func (c *buyerCounters) existsAndNotReset(ref uint32) bool {
 	return ref != 0 && c.entries.At(ref-1).buyer != (allocator.BuyerHash{})
 }
 
@@ -69,18 +69,18 @@ func (c *buyerCounters) add(ref uint32, buyer *allocator.BuyerHash, bucket uint3
 	if ref == 0 {
 		ref = c.createCounter(buyer, bucket)
 	}
-	c.entries.Edit(ref-1, c.epoch).units += q
+	c.entries.Edit(ref-1, c.copyOnWriteEpoch).units += q
 	return ref
 }
 
 func (c *buyerCounters) createCounter(buyer *allocator.BuyerHash, bucket uint32) uint32 {
 	index := c.firstFreeRef - 1
 	if c.firstFreeRef == 0 {
-		index = c.entries.Grow(c.epoch)
+		index = c.entries.AppendZero(c.copyOnWriteEpoch)
 	} else {
 		c.firstFreeRef = c.entries.At(index).nextFreeRef
 	}
-	*c.entries.Edit(index, c.epoch) = buyerCounter{buyer: *buyer, bucket: bucket}
+	*c.entries.Edit(index, c.copyOnWriteEpoch) = buyerCounter{buyer: *buyer, bucket: bucket}
 	c.byBuyerAndBucket.Insert(hashBuyerAndBucket(buyer, bucket), index)
 	c.adjustSKUCount(buyer, 1)
 	return index + 1
@@ -88,7 +88,7 @@ func (c *buyerCounters) createCounter(buyer *allocator.BuyerHash, bucket uint32)
 
 // subtract removes units from a counter, and frees the counter if it reaches zero.
 func (c *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
-	e := c.entries.Edit(ref-1, c.epoch)
+	e := c.entries.Edit(ref-1, c.copyOnWriteEpoch)
 	e.units -= q
 	if e.units > 0 {
 		return
@@ -104,7 +104,7 @@ func (c *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
 // markPurged records that q units of a counter no longer have a record. If the counter was reset, it removes the
 // units instead.
 func (c *buyerCounters) markPurged(ref uint32, q allocator.Quantity) {
-	e := c.entries.Edit(ref-1, c.epoch)
+	e := c.entries.Edit(ref-1, c.copyOnWriteEpoch)
 	if e.buyer == (allocator.BuyerHash{}) {
 		c.subtract(ref, q)
 		return
@@ -119,7 +119,7 @@ func (c *buyerCounters) subtractPurgedUnits(buyer *allocator.BuyerHash, bucket u
 	if ref == 0 {
 		return
 	}
-	e := c.entries.Edit(ref-1, c.epoch)
+	e := c.entries.Edit(ref-1, c.copyOnWriteEpoch)
 	q = min(q, e.purgedUnits)
 	e.purgedUnits -= q
 	c.subtract(ref, q)
@@ -128,7 +128,7 @@ func (c *buyerCounters) subtractPurgedUnits(buyer *allocator.BuyerHash, bucket u
 // reset restarts a buyer's count at zero. Records may still refer to the old counter, so the counter stays until
 // they are purged, but find no longer returns it.
 func (c *buyerCounters) reset(ref uint32) {
-	e := c.entries.Edit(ref-1, c.epoch)
+	e := c.entries.Edit(ref-1, c.copyOnWriteEpoch)
 	c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
 	c.adjustSKUCount(&e.buyer, ^uint32(0))
 	q := e.purgedUnits
@@ -146,7 +146,7 @@ func (c *buyerCounters) estimateMemory() int64 {
 // readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
 // group. It also resets the counters if the command asks for that.
 func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyerUnits) {
-	if s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
+	if s.reassignedToOtherHome(&allocator.Key{}, &cmd.Buyer) {
 		s.result.Code = allocator.CodeHomeShardChanged
 		return
 	}
@@ -163,5 +163,5 @@ func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyerUnits) {
 			s.buyerCounters.reset(counterRef)
 		}
 	}
-	s.result.Granted = counted
+	s.result.UnitCount = counted
 }

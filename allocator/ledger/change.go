@@ -20,7 +20,7 @@ func (s *State) change(cmd *allocator.Change) (final bool) {
 	case !ok:
 		return false
 	case r.Status != allocator.StatusReserved:
-		s.rejectWithReservation(rejectionByStatus[r.Status], h)
+		s.rejectWithReservation(changeRejectionByStatus[r.Status], h)
 		return false
 	case cmd.IfMatch != 0 && cmd.IfMatch != max(1, p.Revision(r)):
 		s.rejectWithReservation(allocator.CodePreconditionFailed, h)
@@ -30,15 +30,15 @@ func (s *State) change(cmd *allocator.Change) (final bool) {
 	if code, lineIndex := s.validateChange(&plan); code != allocator.CodeOK {
 		s.rejectWithReservation(code, h)
 		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
-		return s.finalizeResult(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
+		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
 	s.capExpiryToTTLLimits(h, &plan)
-	s.writeLines(h, s.applyLineChanges(&plan, cmd.ID.Seq))
+	s.writeLines(h, s.releaseAndReserveChangedLines(&plan, cmd.ID.Seq))
 	s.writeBuyerAndReference(h, cmd, &plan)
 	if plan.requestedTTL != 0 {
 		s.extendExpiry(h, plan.requestedTTL)
 	}
-	s.commandEvent = allocator.EventChanged
+	s.commandEventKind = allocator.EventReservationChanged
 	s.setReservationResult(h)
 	return true
 }
@@ -49,7 +49,7 @@ func (s *State) capExpiryToTTLLimits(h records.Handle, plan *changePlan) {
 	limit := allocator.MaxTTL
 	for i := range plan.lines {
 		if l := &plan.lines[i]; l.Quantity > 0 {
-			limit = min(limit, maxTTL(&s.stock.at(l.bucket).policy))
+			limit = min(limit, maxInitialTTL(&s.stock.at(l.bucket).policy))
 		}
 	}
 	if s.usesRules6() && s.records.Page(h.Slot).Expires(h.RecordIndex) > s.clock.now+limit {
@@ -57,8 +57,8 @@ func (s *State) capExpiryToTTLLimits(h records.Handle, plan *changePlan) {
 	}
 }
 
-// rejectionByStatus contains the code that rejects a change or an extension of a reservation in each status.
-var rejectionByStatus = [...]allocator.Code{
+// changeRejectionByStatus contains the code that rejects a change or an extension of a reservation in each status.
+var changeRejectionByStatus = [...]allocator.Code{
 	allocator.StatusConfirmed: allocator.CodeReservationConfirmed,
 	allocator.StatusCanceled:  allocator.CodeReservationCanceled,
 	allocator.StatusExpired:   allocator.CodeReservationExpired,
@@ -79,10 +79,10 @@ type changePlan struct {
 // changeLine is one line of a changePlan. Its Quantity is the number of additional units that the line needs.
 type changeLine struct {
 	linePlan
-	recordLine        records.RecordLine // The stored line, which is zero for a new line.
-	newQuantity       allocator.Quantity
-	oldIndexPlusOne   int  // Exchange only: the line's index in the sale plus one, or zero for a new line.
-	limitOnOtherShard bool // The line is rejected because another shard enforces the buyer's limit.
+	recordLine             records.RecordLine // The stored line, which is zero for a new line.
+	newQuantity            allocator.Quantity
+	oldIndexPlusOne        int  // Exchange only: the line's index in the sale plus one, or zero for a new line.
+	buyerLimitOnOtherShard bool // The line is rejected because another shard enforces the buyer's limit.
 }
 
 // planChange compares a reservation with a change command. The lines of the plan are sorted by SKU.
@@ -95,11 +95,11 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 	if s.usesRules6() {
 		plan.asReserve.TTL = cmd.TTL // The remaining time is shortened instead of validated.
 	}
-	if cmd.Buyer != (allocator.BuyerHash{}) && cmd.Buyer != plan.asReserve.Buyer {
-		plan.asReserve.Buyer = cmd.Buyer
+	if cmd.NewBuyer != (allocator.BuyerHash{}) && cmd.NewBuyer != plan.asReserve.Buyer {
+		plan.asReserve.Buyer = cmd.NewBuyer
 		plan.changesBuyer = true
 	}
-	plan.buyerCountedHere = s.countsAllUnitsOfBuyer(&plan.asReserve.Buyer)
+	plan.buyerCountedHere = s.tracksAllUnitsOfBuyer(&plan.asReserve.Buyer)
 	plan.buyerCountedElsewhere = plan.buyerCountedElsewhere && !plan.buyerCountedHere
 	plan.lines = s.changeLineBuf[:r.LineCount]
 	for i := range plan.lines {
@@ -122,7 +122,7 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 		l := s.findOrAddPlanLine(&plan, line.SKU)
 		l.newQuantity = line.Quantity
 		l.Quantity = max(0, line.Quantity-l.oldQuantity)
-		l.requireInStock = cmd.InStockMask>>n&1 != 0
+		l.requireInStock = cmd.NoBackorderMask>>n&1 != 0
 	}
 	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
@@ -144,7 +144,7 @@ func (s *State) findOrAddPlanLine(plan *changePlan, sku allocator.SKU) *changeLi
 // result can be negative.
 func (s *persistentState) buyerCounterDelta(plan *changePlan, l *changeLine) allocator.Quantity {
 	switch {
-	case l.recordLine.BuyerCounterRef != 0 && l.recordLine.BuyerCounterRef == s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket):
+	case l.recordLine.BuyerCounterPlusOne != 0 && l.recordLine.BuyerCounterPlusOne == s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket):
 		return l.newQuantity - l.oldQuantity
 	case l.Quantity > 0 || plan.changesBuyer && plan.buyerCountedHere:
 		return l.newQuantity
@@ -180,8 +180,8 @@ func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.
 // shard, a line with such a limit cannot go to that buyer, and cannot grow after the buyer has changed.
 func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (code allocator.Code) {
 	if l.Quantity > 0 {
-		if l.recordLine.BuyerCounterRef == 0 || l.recordLine.BuyerCounterRef != s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket) {
-			l.uncountedForBuyer = l.oldQuantity
+		if l.recordLine.BuyerCounterPlusOne == 0 || l.recordLine.BuyerCounterPlusOne != s.buyerCounters.find(&plan.asReserve.Buyer, l.bucket) {
+			l.oldUnitsNotInBuyerCounter = l.oldQuantity
 		}
 		code = s.validateLine(&plan.asReserve, &l.linePlan)
 	} else if plan.requestedTTL > maxExtensionTTL(&s.stock.at(l.bucket).policy) {
@@ -195,13 +195,13 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 	b := s.stock.at(l.bucket)
 	switch {
 	case code == allocator.CodeBuyerLimitExceeded && s.usesRules6() &&
-		s.belongsToOtherHome(&allocator.Key{}, &plan.asReserve.Buyer):
+		s.reassignedToOtherHome(&allocator.Key{}, &plan.asReserve.Buyer):
 		return allocator.CodeBuyerCountedElsewhere // A split has given the buyer another home shard.
 	case b.policy.MaxPerBuyer == 0 || !plan.changesBuyer && !(plan.buyerCountedElsewhere && l.Quantity > 0):
 		return code
 	case plan.buyerCountedHere:
 		if l.Quantity == 0 { // A line that grows was validated above.
-			l.uncountedForBuyer = l.newQuantity
+			l.oldUnitsNotInBuyerCounter = l.newQuantity
 			if s.exceedsBuyerLimit(&l.linePlan, &plan.asReserve.Buyer, b) {
 				return allocator.CodeBuyerLimitExceeded
 			}
@@ -210,14 +210,14 @@ func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (c
 	case s.format5Since != 0:
 		return allocator.CodeBuyerCountedElsewhere
 	}
-	l.limitOnOtherShard = true
+	l.buyerLimitOnOtherShard = true
 	return allocator.CodeBuyerLimitExceeded
 }
 
-// countsAllUnitsOfBuyer reports whether this shard's per-buyer counters include all units of a buyer. That is the
+// tracksAllUnitsOfBuyer reports whether this shard's per-buyer counters include all units of a buyer. That is the
 // case if the shard was the only active shard from the start, and no split has moved the buyer to another shard.
-func (s *persistentState) countsAllUnitsOfBuyer(buyer *allocator.BuyerHash) bool {
-	return s.format5Since != 0 && s.cfg.InUse == 1 && s.cfg.Shard == 0 && !s.belongsToOtherHome(&allocator.Key{}, buyer)
+func (s *persistentState) tracksAllUnitsOfBuyer(buyer *allocator.BuyerHash) bool {
+	return s.format5Since != 0 && s.cfg.InUse == 1 && s.cfg.Shard == 0 && !s.reassignedToOtherHome(&allocator.Key{}, buyer)
 }
 
 // rejectChangeLine sets the result to the rejection of one line. If a transfer could resolve the rejection, it also
@@ -226,7 +226,7 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 	s.rejectReserve(code, &plan.asReserve, &l.linePlan)
 	result := &s.result
 	switch {
-	case l.limitOnOtherShard:
+	case l.buyerLimitOnOtherShard:
 		result.Requested, result.Available = l.newQuantity, 0
 	case code == allocator.CodeBuyerLimitExceeded && l.Quantity == 0: // The line goes to another buyer.
 		result.Requested = l.newQuantity
@@ -234,15 +234,15 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 	}
 	if code == allocator.CodeNoBucket || code == allocator.CodeInsufficientStock {
 		for i := range plan.lines {
-			s.addShortage(&plan.lines[i].linePlan)
+			s.addShortageIfShort(&plan.lines[i].linePlan)
 		}
 	}
 }
 
-// applyLineChanges releases the units of the lines that shrink, and reserves the units of the lines that grow. It
-// returns the lines that the reservation keeps. A removed line stays with zero units, unless the reservation would
-// then exceed allocator.MaxLines.
-func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
+// releaseAndReserveChangedLines releases the units of the lines that shrink, and reserves the units of the lines that
+// grow. It returns the lines that the reservation keeps. A removed line stays with zero units, unless the reservation
+// would then exceed allocator.MaxLines.
+func (s *State) releaseAndReserveChangedLines(plan *changePlan, seq uint64) []changeLine {
 	for i := range plan.lines {
 		if l := &plan.lines[i]; l.newQuantity < l.oldQuantity {
 			s.releaseLineUnits(&l.recordLine, accountReserved, l.oldQuantity-l.newQuantity, l.newQuantity)
@@ -252,9 +252,9 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 			l.backordered = backordered
 		}
 		// The old buyer's counter includes the line if the SKU had a limit when the line was reserved.
-		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.BuyerCounterRef != 0 {
-			s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
-			l.BuyerCounterRef = 0
+		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.BuyerCounterPlusOne != 0 {
+			s.buyerCounters.subtract(l.BuyerCounterPlusOne, allocator.Quantity(l.Units))
+			l.BuyerCounterPlusOne = 0
 		}
 	}
 	for i := range plan.lines {
@@ -264,7 +264,7 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 			s.reserveAdditionalUnits(l, &plan.asReserve.Buyer, seq)
 		case plan.changesBuyer && plan.buyerCountedHere && l.newQuantity > 0 &&
 			s.stock.at(l.bucket).policy.MaxPerBuyer != 0:
-			l.recordLine.BuyerCounterRef = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
+			l.recordLine.BuyerCounterPlusOne = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
 		}
 	}
 	kept := plan.lines
@@ -278,32 +278,32 @@ func (s *State) applyLineChanges(plan *changePlan, seq uint64) []changeLine {
 
 // reserveAdditionalUnits reserves the units by which a line grows.
 func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.BuyerHash, seq uint64) {
-	backordered := s.issueBackorderedUnits(l.bucket, l.Quantity)
+	backordered := s.issueBackorderedPartOf(l.bucket, l.Quantity)
 	l.backordered += backordered
 	s.requestBackorderTicket(allocator.MessageBackorderReserved, l.bucket, seq, backordered)
 	s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountReserved, l.Quantity)
 	l.recordLine.Bucket = l.bucket
-	counterRef := s.countGrownLineForBuyer(buyer, l.recordLine, l.Quantity)
+	counterRef := s.addGrownLineToBuyerCounter(buyer, l.recordLine, l.Quantity)
 	l.recordLine.Units = uint32(l.newQuantity)
-	l.recordLine.BuyerCounterRef = counterRef
+	l.recordLine.BuyerCounterPlusOne = counterRef
 }
 
-// countGrownLineForBuyer adds the additional units of a line to the per-buyer counter, and returns the reference of
+// addGrownLineToBuyerCounter adds the additional units of a line to the per-buyer counter, and returns the reference of
 // that counter. If the SKU has a limit and the counter did not include the line before, it adds the line's existing
 // units too.
-func (s *State) countGrownLineForBuyer(buyer *allocator.BuyerHash, l records.RecordLine, added allocator.Quantity) uint32 {
+func (s *State) addGrownLineToBuyerCounter(buyer *allocator.BuyerHash, l records.RecordLine, added allocator.Quantity) uint32 {
 	limited := s.stock.at(l.Bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.BuyerHash{})
 	switch {
-	case limited && (l.BuyerCounterRef == 0 || l.BuyerCounterRef != s.buyerCounters.find(buyer, l.Bucket)):
+	case limited && (l.BuyerCounterPlusOne == 0 || l.BuyerCounterPlusOne != s.buyerCounters.find(buyer, l.Bucket)):
 		counter := s.addToBuyerCounter(buyer, l.Bucket, allocator.Quantity(l.Units)+added)
-		if l.BuyerCounterRef != 0 {
-			s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
+		if l.BuyerCounterPlusOne != 0 {
+			s.buyerCounters.subtract(l.BuyerCounterPlusOne, allocator.Quantity(l.Units))
 		}
 		return counter
-	case l.BuyerCounterRef != 0:
-		s.buyerCounters.add(l.BuyerCounterRef, buyer, l.Bucket, added)
+	case l.BuyerCounterPlusOne != 0:
+		s.buyerCounters.add(l.BuyerCounterPlusOne, buyer, l.Bucket, added)
 	}
-	return l.BuyerCounterRef
+	return l.BuyerCounterPlusOne
 }
 
 // writeLines stores the lines of a reservation and increments its revision.
@@ -315,12 +315,12 @@ func (s *State) writeLines(h records.Handle, lines []changeLine) {
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
 	s.records.ReplaceLines(p, r, recordLines[:len(lines)], max(1, p.Revision(r))+1)
-	s.rewriteBackorderedLines(&p.Progress, uint8(h.RecordIndex), lines)
+	s.rewriteBackorderedQuantities(&p.Progress, uint8(h.RecordIndex), lines)
 }
 
 // writeBuyerAndReference stores the buyer and the reference of a reservation, if a change replaces either of them.
 func (s *State) writeBuyerAndReference(h records.Handle, cmd *allocator.Change, plan *changePlan) {
-	if !plan.changesBuyer && !cmd.HasReference {
+	if !plan.changesBuyer && !cmd.HasNewReference {
 		return
 	}
 	p := s.records.Edit(h.Slot)
@@ -328,14 +328,14 @@ func (s *State) writeBuyerAndReference(h records.Handle, cmd *allocator.Change, 
 	buyer := p.BuyerOf(r)
 	buyerID, reference := p.BuyerIDAndReference(r)
 	if plan.changesBuyer {
-		buyer, buyerID = cmd.Buyer, cmd.BuyerID
+		buyer, buyerID = cmd.NewBuyer, cmd.NewBuyerID
 		r.Flags |= records.FlagBuyerOnOtherShard
 		if plan.buyerCountedHere {
 			r.Flags &^= records.FlagBuyerOnOtherShard
 		}
 	}
-	if cmd.HasReference {
-		reference = cmd.Reference
+	if cmd.HasNewReference {
+		reference = cmd.NewReference
 	}
 	s.records.WriteTexts(p, r, &buyer, buyerID, reference)
 	s.records.CompactTexts(p)

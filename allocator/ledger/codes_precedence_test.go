@@ -22,7 +22,7 @@ type reasonSet func(allocator.Code) bool
 // rejectingPolicy returns a policy that rejects a reservation of 5 units for 50 ms for the given reasons.
 func rejectingPolicy(holds reasonSet, now allocator.Millis) allocator.Policy {
 	p := unrestrictedPolicy()
-	p.RequireToken = holds(allocator.CodeTokenRequired)
+	p.RequirePurchaseToken = holds(allocator.CodeTokenRequired)
 	if holds(allocator.CodeSaleNotOpen) {
 		p.SaleStarts = now + 1
 	}
@@ -44,7 +44,7 @@ func (s *shardFixture) createRejectingSKU(name string, holds reasonSet) allocato
 	if holds(allocator.CodeInsufficientStock) {
 		units = 3
 	}
-	id := s.createSKU(name, units, rejectingPolicy(holds, s.Now()))
+	id := s.createSKU(name, units, rejectingPolicy(holds, s.LogTime()))
 	if holds(allocator.CodeSKUPaused) {
 		s.mustApply(&allocator.SetPaused{SKU: id, Paused: true})
 	}
@@ -60,7 +60,7 @@ func (s *shardFixture) rejectedReserve(holds reasonSet) *allocator.Reserve {
 		s.mustApply(first)
 	}
 	if holds(allocator.CodeKeyExpired) {
-		c.KeyTime = s.Now() - fixtureRetention - 1
+		c.KeyTime = s.LogTime() - fixtureRetention - 1
 	}
 	if holds(allocator.CodeSKUNotFound) {
 		c.Lines = append(c.Lines, allocator.Line{SKU: skuAnchoredAt("nowhere", 0), Quantity: 2})
@@ -133,10 +133,10 @@ func (s *shardFixture) setStatus(id allocator.ReservationID, status allocator.St
 	case allocator.StatusCanceled:
 		s.mustApply(&allocator.Cancel{ID: id})
 	case allocator.StatusExpired:
-		r, _ := s.Reservation(id)
+		r, _ := s.ReservationFromRecord(id)
 		s.begin(r.Expires)
 	}
-	if r, ok := s.Reservation(id); !ok || r.Status != status {
+	if r, ok := s.ReservationFromRecord(id); !ok || r.Status != status {
 		s.Fatalf("reservation is %+v, want %v", r, status)
 	}
 }
@@ -293,7 +293,7 @@ func TestPutSKUPrecedence(t *testing.T) {
 		case has(exists) && has(create):
 			want = allocator.CodeSKUExists
 		case has(safety):
-			want = allocator.CodeBelowReserved
+			want = allocator.CodeTooFewAvailableToRemove
 		case has(full) && has(exists): // Creating a SKU sends no messages.
 			want = allocator.CodeOutboxFull
 		}
@@ -320,7 +320,7 @@ func TestDepositPrecedence(t *testing.T) {
 		{s.nextKey(), nowhere, 1, allocator.CodeSKUNotFound},
 		{s.nextKey(), nowhere, -1, allocator.CodeSKUNotFound},
 		{s.nextKey(), brimful, 1, allocator.CodeQuantityLimitExceeded},
-		{s.nextKey(), brimful, -allocator.MaxQuantity, allocator.CodeBelowReserved},
+		{s.nextKey(), brimful, -allocator.MaxQuantity, allocator.CodeTooFewAvailableToRemove},
 	} {
 		s.expectCode(&allocator.Adjust{Key: row.key, Fingerprint: 9, SKU: row.sku, Delta: row.qty, Reason: "x"}, row.want)
 		if row.key != used {
@@ -359,7 +359,7 @@ func TestTransferPrecedence(t *testing.T) {
 	s.mustApply(&allocator.SetPaused{SKU: last, Paused: false})         // Nothing changes, so no message is sent.
 	s.mustApply(&allocator.TransferOut{SKU: empty, To: 1, Quantity: 1}) // There are no units to send.
 	s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: 1})
-	if r := s.mustApply(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}); r.Granted != 1 {
+	if r := s.mustApply(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}); r.UnitCount != 1 {
 		t.Errorf("after an acknowledgment, TransferOut returned %+v, want 1 granted unit", r)
 	}
 	s.expectCode(&allocator.TransferOut{SKU: last, To: 1, Quantity: 1}, allocator.CodeOutboxFull)

@@ -40,7 +40,7 @@ func newFixtureWithConfig(t testing.TB, c ledger.Config) *shardFixture {
 
 func (s *shardFixture) begin(stamp allocator.Millis) {
 	s.Helper()
-	if err := s.Begin(stamp); err != nil {
+	if err := s.BeginBatch(stamp); err != nil {
 		s.Fatalf("Begin(%d): %v", stamp, err)
 	}
 	if err := s.CheckInvariants(); err != nil {
@@ -100,7 +100,7 @@ func (s *shardFixture) observableState() any {
 	stats.Records, stats.MemoryBytes = 0, 0
 	var all []any
 	for _, sku := range listAnchoredSKUs(s.State) {
-		b := s.Bucket(sku.SKU)
+		b := s.FullBucketReport(sku.SKU)
 		b.AppliedCommands, b.StateHash = 0, 0
 		all = append(all, b)
 	}
@@ -111,7 +111,7 @@ func (s *shardFixture) observableState() any {
 func (s *shardFixture) checkShortagesMatchCode(r allocator.Result) {
 	s.Helper()
 	switch r.Code {
-	case allocator.CodeNoBucket, allocator.CodeInsufficientStock, allocator.CodeBelowReserved:
+	case allocator.CodeNoBucket, allocator.CodeInsufficientStock, allocator.CodeTooFewAvailableToRemove:
 		if len(r.Shortages) == 0 {
 			s.Fatalf("the %v result has no shortages, want at least one", r.Code)
 		}
@@ -217,11 +217,11 @@ var codeCases = []struct {
 		return &allocator.Adjust{Key: c.Key, SKU: a, Delta: 1, Reason: "x"}
 	}},
 	{allocator.CodeKeyExpired, "a key older than the retention", func(s *shardFixture) allocator.Command {
-		return &allocator.Reserve{Key: s.nextKey(), KeyTime: s.Now() - fixtureRetention - 1,
+		return &allocator.Reserve{Key: s.nextKey(), KeyTime: s.LogTime() - fixtureRetention - 1,
 			Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
 	{allocator.CodeOK, "a key just as old as the retention", func(s *shardFixture) allocator.Command {
-		return &allocator.Reserve{Key: s.nextKey(), KeyTime: s.Now() - fixtureRetention,
+		return &allocator.Reserve{Key: s.nextKey(), KeyTime: s.LogTime() - fixtureRetention,
 			Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
 	{allocator.CodeReservationNotFound, "confirm of another shard's id", func(s *shardFixture) allocator.Command {
@@ -248,7 +248,7 @@ var codeCases = []struct {
 	{allocator.CodeReturnPeriodOver, "return", func(s *shardFixture) allocator.Command {
 		s.mustApply(&allocator.SetReturnWindow{Window: 10})
 		id := s.sell(s.createSKU("a", 5, unrestrictedPolicy()), 1, 0)
-		s.begin(s.Now() + 11)
+		s.begin(s.LogTime() + 11)
 		return s.returnCommand(id)
 	}},
 	{allocator.CodeLinesExceedReservation, "confirm", func(s *shardFixture) allocator.Command {
@@ -263,7 +263,7 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeReservationExpired, "extend", func(s *shardFixture) allocator.Command {
 		id := s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 0)
-		s.begin(s.Now() + 100)
+		s.begin(s.LogTime() + 100)
 		return &allocator.Extend{ID: id, TTL: 10}
 	}},
 	{allocator.CodeSKUNotFound, "reserve", func(s *shardFixture) allocator.Command {
@@ -282,9 +282,9 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeCountTooOld, "a count from before the movement log starts", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
-		s.begin(s.Now() + 5000)
+		s.begin(s.LogTime() + 5000)
 		s.mustApply(&allocator.EnableFormat5{})
-		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, At: s.Now() - 2000}
+		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, At: s.LogTime() - 2000}
 	}},
 	{allocator.CodeSKUExists, "create again", func(s *shardFixture) allocator.Command {
 		return &allocator.PutSKU{SKU: s.createSKU("a", 5, unrestrictedPolicy()), HasOnHand: true, OnHand: 1, Policy: unrestrictedPolicy()}
@@ -299,12 +299,12 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeTokenRequired, "reserve without a token", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
-		p.RequireToken = true
+		p.RequirePurchaseToken = true
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
 	}},
 	{allocator.CodeOK, "reserve with a token", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
-		p.RequireToken = true
+		p.RequirePurchaseToken = true
 		return &allocator.Reserve{Key: s.nextKey(), HasPurchaseToken: true, Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
 	}},
 	{allocator.CodeBuyerRequired, "reserve", func(s *shardFixture) allocator.Command {
@@ -319,18 +319,18 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeSaleNotOpen, "the first moment that is closed", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
-		p.SaleEnds = s.Now()
+		p.SaleEnds = s.LogTime()
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
 	}},
 	{allocator.CodeOK, "the first moment that is open", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
-		p.SaleStarts, p.SaleEnds = s.Now(), s.Now()+1
+		p.SaleStarts, p.SaleEnds = s.LogTime(), s.LogTime()+1
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, p), Quantity: 1}}}
 	}},
-	{allocator.CodeNotInStock, "reserve only units in stock", func(s *shardFixture) allocator.Command {
+	{allocator.CodeWouldBackorder, "reserve only units in stock", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.BackorderLimit = 1
-		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, InStockMask: 1}
+		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, NoBackorderMask: 1}
 	}},
 	{allocator.CodeReservationBackordered, "ship all of a pre-order", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
@@ -348,7 +348,7 @@ var codeCases = []struct {
 		s.mustApply(&allocator.Ship{ID: id})
 		return &allocator.Exchange{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 	}},
-	{allocator.CodeReservationFull, "exchange for too many SKUs", func(s *shardFixture) allocator.Command {
+	{allocator.CodeExchangeExceedsCartLimits, "exchange for too many SKUs", func(s *shardFixture) allocator.Command {
 		s.mustApply(&allocator.EnableFormat5{})
 		c := &allocator.Exchange{Key: s.nextKey(), ID: s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 9)}
 		s.mustApply(&allocator.Confirm{ID: c.ID})
@@ -377,7 +377,7 @@ var codeCases = []struct {
 		p.MaxPerBuyer = 2
 		id := s.reserveUnits(s.createSKU("a", 5, p), 1, 9)
 		s.mustApply(&allocator.EnableFormat5{})
-		return &allocator.Change{Key: s.nextKey(), ID: id, Buyer: allocator.BuyerHash{8}, BuyerID: "buyer-8"}
+		return &allocator.Change{Key: s.nextKey(), ID: id, NewBuyer: allocator.BuyerHash{8}, NewBuyerID: "buyer-8"}
 	}},
 	{allocator.CodeWaitlistFull, "wait", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 0, unrestrictedPolicy())
@@ -389,12 +389,12 @@ var codeCases = []struct {
 	{allocator.CodeInsufficientStock, "reserve", func(s *shardFixture) allocator.Command {
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 6}}}
 	}},
-	{allocator.CodeBelowReserved, "adjust", func(s *shardFixture) allocator.Command {
+	{allocator.CodeTooFewAvailableToRemove, "adjust", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
 		s.reserveUnits(a, 3, 0)
 		return &allocator.Adjust{SKU: a, Key: s.nextKey(), Delta: -3, Reason: "lost"}
 	}},
-	{allocator.CodeBuyerHasReservations, "erase", func(s *shardFixture) allocator.Command {
+	{allocator.CodeBuyerHasOpenReservations, "erase", func(s *shardFixture) allocator.Command {
 		s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 9)
 		return &allocator.EraseBuyer{Buyer: allocator.BuyerHash{9}, BuyerID: "buyer-9"}
 	}},
@@ -423,7 +423,7 @@ func (s *shardFixture) resetToSplitCluster() {
 	}
 	s.State = state
 	s.begin(10_000)
-	s.SetHomeShardCount(2)
+	s.SetActiveShardCount(2)
 }
 
 func transferMessages(id allocator.SKU, qty allocator.Quantity) []allocator.Message {

@@ -80,16 +80,17 @@ func (s *State) rejectWithReservation(code allocator.Code, h records.Handle) {
 	s.setReservationResult(h)
 }
 
-// setReplayResult marks the result as a replay, and adds the current state of the reservation.
-func (s *State) setReplayResult(h records.Handle) {
+// setReplayedReservationResult marks the result as a replay, and adds the current state of the reservation.
+func (s *State) setReplayedReservationResult(h records.Handle) {
 	s.result.Replayed = true
 	s.setReservationResult(h)
 }
 
-// selectReservationUnits calls selectUnits for the lines of a reservation, and fills in their buckets.
-func (s *State) selectReservationUnits(h records.Handle, requested []allocator.Line) ([]linePlan, bool) {
+// resolveRequestedReservationLines calls resolveRequestedQuantities for the lines of a reservation, and fills in their
+// buckets.
+func (s *State) resolveRequestedReservationLines(h records.Handle, requested []allocator.Line) ([]linePlan, bool) {
 	p, r := s.records.At(h)
-	lines, ok := s.selectUnits(s.linesOf(p, r), requested)
+	lines, ok := s.resolveRequestedQuantities(s.linesOf(p, r), requested)
 	if !ok {
 		s.setReservationResult(h)
 	}
@@ -99,10 +100,10 @@ func (s *State) selectReservationUnits(h records.Handle, requested []allocator.L
 	return lines, ok
 }
 
-// selectUnits returns the quantity that a command requests from each line of a reservation, in the order of the
-// reservation's lines. An empty request selects all units. If the command requests more units than a line has,
-// selectUnits sets a rejection and returns false. The result uses s.linePlanBuf.
-func (s *State) selectUnits(existing, requested []allocator.Line) ([]linePlan, bool) {
+// resolveRequestedQuantities returns the quantity that a command requests from each line of a reservation, in the order
+// of the reservation's lines. An empty request selects all units. If the command requests more units than a line has,
+// resolveRequestedQuantities sets a rejection and returns false. The result uses s.linePlanBuf.
+func (s *State) resolveRequestedQuantities(existing, requested []allocator.Line) ([]linePlan, bool) {
 	lines := s.linePlanBuf[:len(existing)]
 	for i := range lines {
 		lines[i] = linePlan{Line: existing[i], hasBucket: true}
@@ -144,7 +145,7 @@ func indexOfSKU(lines []linePlan, sku allocator.SKU) int {
 // confirm commits all or some of the units of a reservation, and releases the rest.
 func (s *State) confirm(cmd *allocator.Confirm) {
 	if sale := s.receiptOnlySale(cmd.ID); sale != nil {
-		s.replayConfirm(sale, cmd)
+		s.replayOrRejectRepeatedConfirm(sale, cmd)
 		return
 	}
 	h, p, r, ok := s.findReservationOrReject(cmd.ID)
@@ -159,16 +160,16 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 		s.rejectWithReservation(allocator.CodeReservationWaiting, h)
 		return
 	case r.Status == allocator.StatusConfirmed && s.format5Since != 0:
-		s.replayConfirm(s.saleFromRecord(cmd.ID, h), cmd)
+		s.replayOrRejectRepeatedConfirm(s.saleFromRecord(cmd.ID, h), cmd)
 		return
 	case cmd.IfMatch != 0 && cmd.IfMatch != max(1, p.Revision(r)):
 		s.rejectWithReservation(allocator.CodePreconditionFailed, h)
 		return
 	case r.Status == allocator.StatusConfirmed:
-		s.setReplayResult(h)
+		s.setReplayedReservationResult(h)
 		return
 	}
-	lines, ok := s.selectReservationUnits(h, cmd.Lines)
+	lines, ok := s.resolveRequestedReservationLines(h, cmd.Lines)
 	if !ok {
 		return
 	}
@@ -178,7 +179,7 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 	}
 	page := s.records.Edit(h.Slot)
 	r = &page.Records[h.RecordIndex]
-	s.flagPartialConfirm(page, r, lines)
+	s.flagIfPartialConfirm(page, r, lines)
 	for i := range lines {
 		l := page.Line(r, i)
 		sold := lines[i].Quantity
@@ -191,13 +192,13 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 	s.endReservation(h, allocator.StatusConfirmed)
 }
 
-// replayConfirm sets the result for a confirmation of a reservation that is already confirmed. The result is
-// normally a replay.
+// replayOrRejectRepeatedConfirm sets the result for a confirmation of a reservation that is already confirmed. The
+// result is normally a replay.
 //
 // It rejects a confirmation that names other quantities than were sold. After an exchange, the original quantities
 // are unknown, so it rejects only larger ones. It also rejects the confirmation if all units have been returned,
 // because a client that sees a success would capture the payment.
-func (s *State) replayConfirm(sale *loadedSale, cmd *allocator.Confirm) {
+func (s *State) replayOrRejectRepeatedConfirm(sale *loadedSale, cmd *allocator.Confirm) {
 	requested := cmd.Lines
 	s.setSaleResult(sale)
 	hasUnits := false
@@ -205,7 +206,7 @@ func (s *State) replayConfirm(sale *loadedSale, cmd *allocator.Confirm) {
 	differs := sale.partiallyConfirmed && len(requested) == 0
 	neverExchanged := sale.orderFlags()&records.OrderFlagExchanged == 0
 	for i, l := range sale.lines() {
-		sold := allocator.Quantity(*l.units + sale.lineProgress.Get(sale.indexInPage, i).Returned)
+		sold := allocator.Quantity(*l.units + sale.pageLineProgress.Get(sale.indexInPage, i).Returned)
 		at := slices.IndexFunc(requested, func(a allocator.Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
 		hasUnits = hasUnits || *l.units > 0
 		if at >= 0 {
@@ -226,8 +227,8 @@ func (s *State) replayConfirm(sale *loadedSale, cmd *allocator.Confirm) {
 	}
 }
 
-// flagPartialConfirm sets records.FlagPartiallySold if a confirmation commits fewer units than the reservation has.
-func (s *State) flagPartialConfirm(p *records.Page, r *records.Record, sold []linePlan) {
+// flagIfPartialConfirm sets records.FlagPartiallySold if a confirmation commits fewer units than the reservation has.
+func (s *State) flagIfPartialConfirm(p *records.Page, r *records.Record, sold []linePlan) {
 	for i := range sold {
 		if s.format5Since != 0 && sold[i].Quantity < allocator.Quantity(p.Line(r, i).Units) {
 			r.Flags |= records.FlagPartiallySold
@@ -240,9 +241,9 @@ func (s *State) flagPartialConfirm(p *records.Page, r *records.Record, sold []li
 func (s *State) endReservation(h records.Handle, status allocator.Status) {
 	s.records.EndReservation(h, status, s.clock.now)
 	if p := s.records.Page(h.Slot); status == allocator.StatusConfirmed && len(p.Progress) > 0 && s.format5Since != 0 {
-		s.createPreorder(s.saleFromRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.RecordIndex)}, h))
+		s.makePreorderIfBackordered(s.saleFromRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.RecordIndex)}, h))
 	}
-	s.commandEvent = allocator.EventKind(status)
+	s.commandEventKind = allocator.EventKind(status)
 	s.setReservationResult(h)
 }
 
@@ -251,12 +252,12 @@ func (s *State) endReservation(h records.Handle, status allocator.Status) {
 func (s *State) releaseLineUnits(l *records.RecordLine, from account, q, remaining allocator.Quantity) {
 	if q != 0 {
 		s.stock.moveBetweenAccounts(l.Bucket, from, accountAvailable, q)
-		if l.BuyerCounterRef != 0 {
-			s.buyerCounters.subtract(l.BuyerCounterRef, q)
+		if l.BuyerCounterPlusOne != 0 {
+			s.buyerCounters.subtract(l.BuyerCounterPlusOne, q)
 		}
 	}
 	if remaining == 0 {
-		l.BuyerCounterRef = 0
+		l.BuyerCounterPlusOne = 0
 	}
 }
 
@@ -271,14 +272,14 @@ func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvaila
 	for i := range lines {
 		if l := &lines[i]; l.Quantity != 0 {
 			b := s.stock.at(l.bucket)
-			s.stock.sumOtherLinesInGroup(l, lines)
+			s.stock.setGroupUnitsInOtherLines(l, lines)
 			mayResume := s.format5Since != 0 && !b.policy.Deleted
-			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmRetake && (!s.isPaused(b) || mayResume) &&
+			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmIfAvailable && (!s.isPaused(b) || mayResume) &&
 				!s.exceedsBuyerLimit(l, &buyer, b)
 			if s.isPaused(b) && paused == nil {
 				paused = l
 			}
-			s.addShortage(l)
+			s.addShortageIfShort(l)
 		}
 	}
 	if !allowed || paused != nil {
@@ -291,14 +292,14 @@ func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvaila
 	}
 	if !allowed || len(s.result.Shortages) > 0 {
 		s.rejectWithReservation(allocator.CodeReservationExpired, h)
-		if s.finalizeResult(clusterAvailable) {
+		if s.finalizeUnlessTransferMayHelp(clusterAvailable) {
 			s.records.Edit(h.Slot).Records[h.RecordIndex].Flags |= records.FlagLateConfirmRejected
 		}
 		return
 	}
 	p = s.records.Edit(h.Slot)
 	r = &p.Records[h.RecordIndex]
-	s.flagPartialConfirm(p, r, lines)
+	s.flagIfPartialConfirm(p, r, lines)
 	for i := range lines {
 		l := p.Line(r, i)
 		*l = records.RecordLine{Bucket: l.Bucket}
@@ -325,10 +326,10 @@ func (s *State) cancel(id allocator.ReservationID) {
 		s.records.EndedByStatus[allocator.StatusCanceled]-- // It already counts as expired.
 		s.result.Replayed = true
 	case r.Status == allocator.StatusCanceled, r.Status == allocator.StatusExpired:
-		s.setReplayResult(h)
+		s.setReplayedReservationResult(h)
 	case r.Status == allocator.StatusWaiting:
-		s.endWaitlistEntry(h, allocator.StatusCanceled)
-		s.commandEvent = allocator.EventLeftWaitlist
+		s.endWaitlistEntryWithoutOffer(h, allocator.StatusCanceled)
+		s.commandEventKind = allocator.EventLeftWaitlist
 		s.setReservationResult(h)
 	default:
 		s.releaseAllUnits(h)
@@ -355,7 +356,7 @@ func (s *State) extend(cmd *allocator.Extend) {
 		return
 	}
 	if r.Status != allocator.StatusReserved {
-		s.rejectWithReservation(rejectionByStatus[r.Status], h)
+		s.rejectWithReservation(changeRejectionByStatus[r.Status], h)
 		return
 	}
 	for i := range int(r.LineCount) {
@@ -369,20 +370,20 @@ func (s *State) extend(cmd *allocator.Extend) {
 		}
 	}
 	if s.extendExpiry(h, cmd.TTL) {
-		s.commandEvent = allocator.EventExtended
+		s.commandEventKind = allocator.EventExtended
 	}
 	s.setReservationResult(h)
 }
 
 // extendExpiry moves the expiry of an open reservation to ttl from now, and reports whether the expiry became
-// later. It caps the expiry at the SKUs' allocator.Policy.MaxHold instead of rejecting the command, because a later
-// retry of a successful extension must not fail.
+// later. It caps the expiry at the SKUs' allocator.Policy.MaxReservationLifetime instead of rejecting the command,
+// because a later retry of a successful extension must not fail.
 func (s *State) extendExpiry(h records.Handle, ttl allocator.Millis) bool {
 	p, r := s.records.At(h)
 	until := s.clock.now + ttl
 	for i := range int(r.LineCount) {
-		if l := p.Line(r, i); l.Units != 0 && s.stock.at(l.Bucket).policy.MaxHold != 0 {
-			until = min(until, p.Created(r)+s.stock.at(l.Bucket).policy.MaxHold)
+		if l := p.Line(r, i); l.Units != 0 && s.stock.at(l.Bucket).policy.MaxReservationLifetime != 0 {
+			until = min(until, p.Created(r)+s.stock.at(l.Bucket).policy.MaxReservationLifetime)
 		}
 	}
 	if until <= p.Expires(h.RecordIndex) {

@@ -9,46 +9,46 @@ import "stockade/allocator"
 //	on hand == book inventory + bucket.countCorrection
 //
 // If a count finds fewer units than are reserved and committed, it removes all available units, and the remainder is
-// a shortfall. allocator.Policy.AnchorNeedsStock then makes all shards send freed units to the anchor, where the units cover
-// the shortfall before anything is sold.
+// a shortfall. allocator.Policy.AnchorNeedsStock then makes all shards send freed units to the anchor, where the units
+// cover the shortfall before anything is sold.
 
 // applyInventoryCount applies an allocator.InventoryCount. It ignores a count that is older than the last one.
 func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
-	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
 	s.ensureReceiptsEnabled()
-	at := s.countTime(bucketNo, cmd.At)
+	at := s.recordedCountTime(bucketNo, cmd.At)
 	if cmd.At != 0 && (at < s.format5Since || at < s.clock.now-allocator.MaxInventoryCountAge) {
 		s.rejectWithSKU(allocator.CodeCountTooOld, cmd.SKU)
 		return
 	}
-	if b := s.stock.at(bucketNo); cmd.At == 0 || at >= b.lastCountAt { // Otherwise, a later count is in effect.
+	if b := s.stock.at(bucketNo); cmd.At == 0 || at >= b.lastTimedCountAt { // Otherwise, a later count is in effect.
 		change, ok := s.computeCountCorrection(bucketNo, cmd, at)
 		if !ok {
 			return
 		}
 		s.applyCountCorrection(bucketNo, change)
 		if cmd.At != 0 {
-			s.stock.edit(bucketNo).lastCountAt = at
+			s.stock.edit(bucketNo).lastTimedCountAt = at
 		} else if s.usesRules6() {
 			s.stock.edit(bucketNo).lastUntimedCountAt = s.clock.now
 		}
-		s.recallPulledUnits(bucketNo)
-		s.assignAvailableUnits(bucketNo)
+		s.recallPulledUnitsIfShort(bucketNo)
+		s.settleAvailableUnits(bucketNo)
 		if change != 0 {
 			s.emitSKUEvent(allocator.EventStockCounted, bucketNo, change, cmd.Reason)
 		}
 	}
-	s.setCountResult(bucketNo)
+	s.setInventoryCountResult(bucketNo)
 }
 
-// recallPulledUnits makes other shards send their pulled units back when a count leaves a shortfall. It is needed
-// only if allocator.Policy.AnchorNeedsStock is already set, because setting that flag sends the policy anyway.
-func (s *State) recallPulledUnits(bucketNo uint32) {
+// recallPulledUnitsIfShort makes other shards send their pulled units back when a count leaves a shortfall. It is
+// needed only if allocator.Policy.AnchorNeedsStock is already set, because setting that flag sends the policy anyway.
+func (s *State) recallPulledUnitsIfShort(bucketNo uint32) {
 	b := s.stock.at(bucketNo)
-	if s.format5Since == 0 || s.numHomeShards == 1 || !b.policy.AnchorNeedsStock || s.shortfall(b) == 0 || s.anyOutboxFull() {
+	if s.format5Since == 0 || s.numActiveShards == 1 || !b.policy.AnchorNeedsStock || s.shortfall(b) == 0 || s.anyOutboxFull() {
 		return
 	}
 	if s.usesRules6() {
@@ -64,16 +64,16 @@ func (s *persistentState) OnHandAfterCount(sku allocator.SKU, c allocator.Counte
 	if !known {
 		return c.Units
 	}
-	b, at := s.stock.at(bucketNo), s.countTime(bucketNo, c.At)
-	if at < b.lastCountAt {
+	b, at := s.stock.at(bucketNo), s.recordedCountTime(bucketNo, c.At)
+	if at < b.lastTimedCountAt {
 		return b.onHand()
 	}
 	return max(0, c.Units+b.bookInventory()-s.bookInventoryAt(bucketNo, at))
 }
 
-// setCountResult adds the version and the stock levels of a SKU to the result.
-func (s *State) setCountResult(bucketNo uint32) {
-	s.setVersionResult(bucketNo)
+// setInventoryCountResult adds the version and the stock levels of a SKU to the result.
+func (s *State) setInventoryCountResult(bucketNo uint32) {
+	s.setPolicyVersionResult(bucketNo)
 	s.result.Stock = s.stockLevelsOf(s.stock.at(bucketNo))
 }
 
@@ -99,10 +99,10 @@ func (s *State) computeCountCorrection(
 	if change > 0 && s.rejectIfExceedsMaxOnHand(bucketNo, change) {
 		return 0, false
 	}
-	deficit := b.notInStock - b.policy.BackorderLimit - change
+	deficit := b.unitsNotInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
 	if deficit > available && cmd.ClusterAvailable.SKU != cmd.SKU { // Other shards may have the units.
-		s.rejectBelowReserved(allocator.Shortage{SKU: cmd.SKU, Requested: deficit, Available: available, HasBucket: true})
+		s.rejectRemovalBeyondAvailable(allocator.Shortage{SKU: cmd.SKU, Requested: deficit, Available: available, HasBucket: true})
 		return 0, false
 	}
 	return change, true
@@ -112,18 +112,18 @@ func (s *State) computeCountCorrection(
 // available units first, and the remainder becomes a shortfall.
 func (s *State) applyCountCorrection(bucketNo uint32, change allocator.Quantity) {
 	b := s.stock.at(bucketNo)
-	deficit := b.notInStock - b.policy.BackorderLimit - change
+	deficit := b.unitsNotInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
 	s.stock.adjust(bucketNo, -min(deficit, available))
 	b = s.stock.edit(bucketNo)
 	b.countCorrection += change
-	b.notInStock = b.policy.BackorderLimit + max(0, deficit-available)
+	b.unitsNotInStock = b.policy.BackorderLimit + max(0, deficit-available)
 }
 
-// assignAvailableUnits decides where the available units of a bucket go after a change. At the anchor, it covers the
+// settleAvailableUnits decides where the available units of a bucket go after a change. At the anchor, it covers the
 // shortfall, applies the backorder limit, serves the waitlist and the backorder tickets, and updates
 // allocator.Policy.AnchorNeedsStock. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
-func (s *State) assignAvailableUnits(bucketNo uint32) {
+func (s *State) settleAvailableUnits(bucketNo uint32) {
 	s.releaseSetAsideUnits(bucketNo)
 	b := s.stock.at(bucketNo)
 	if b.policy.Deleted {
@@ -131,7 +131,7 @@ func (s *State) assignAvailableUnits(bucketNo uint32) {
 	}
 	switch {
 	case !b.isAnchor:
-		s.assignNonAnchorUnits(bucketNo)
+		s.settleNonAnchorUnits(bucketNo)
 		return
 	case b.policy.Deleted:
 		return
@@ -141,33 +141,33 @@ func (s *State) assignAvailableUnits(bucketNo uint32) {
 	s.serveBackorderTickets(bucketNo)
 	b = s.stock.at(bucketNo)
 	anchorNeedsStock := b.deficitBeyondBackorderLimit() > 0 ||
-		s.numHomeShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
+		s.numActiveShards > 1 && (b.hasWaitlist || s.stock.hasBackorderTickets(b) || s.shortfall(b) > 0)
 	if b.policy.AnchorNeedsStock != anchorNeedsStock && !s.anyOutboxFull() {
 		s.setAnchorNeedsStock(bucketNo, anchorNeedsStock)
 	}
 }
 
-// assignNonAnchorUnits sends a bucket's surplus to the anchor. It then caps notInStock and pulledUnits, which
-// count subsets of the available units.
-func (s *State) assignNonAnchorUnits(bucketNo uint32) {
+// settleNonAnchorUnits sends a bucket's surplus to the anchor. It then caps unitsNotInStock and unitsPulledFromAnchor,
+// which count subsets of the available units.
+func (s *State) settleNonAnchorUnits(bucketNo uint32) {
 	s.sendSurplusToAnchor(bucketNo, s.messageKindsForFreedUnits())
 	b := s.stock.at(bucketNo)
 	available := b.accounts[accountAvailable]
-	if b.notInStock > available || b.pulledUnits > available {
+	if b.unitsNotInStock > available || b.unitsPulledFromAnchor > available {
 		b = s.stock.edit(bucketNo)
-		b.notInStock = min(b.notInStock, available)
-		b.pulledUnits = min(b.pulledUnits, available)
+		b.unitsNotInStock = min(b.unitsNotInStock, available)
+		b.unitsPulledFromAnchor = min(b.unitsPulledFromAnchor, available)
 	}
 }
 
-// assignUnitsOfTouchedBuckets calls assignAvailableUnits for the buckets that the current command has changed. It
+// settleTouchedBuckets calls settleAvailableUnits for the buckets that the current command has changed. It
 // skips ordinary SKUs, which have no shortfall, backorders or waitlist and are not deleted.
-func (s *State) assignUnitsOfTouchedBuckets() {
+func (s *State) settleTouchedBuckets() {
 	for _, bucketNo := range s.stock.touchedBuckets {
 		b := s.stock.at(bucketNo)
-		if b.policy.AnchorNeedsStock || b.policy.Deleted || b.notInStock != 0 || b.policy.BackorderLimit != 0 ||
+		if b.policy.AnchorNeedsStock || b.policy.Deleted || b.unitsNotInStock != 0 || b.policy.BackorderLimit != 0 ||
 			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 {
-			s.assignAvailableUnits(bucketNo)
+			s.settleAvailableUnits(bucketNo)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func newTransferCluster(t *testing.T) *transferCluster {
 func (ch *transferCluster) mustApply(shard int, c allocator.Command) allocator.Result {
 	r := ch.shards[shard].mustApply(c)
 	for i, s := range ch.shards {
-		report := s.Bucket("a")
+		report := s.FullBucketReport("a")
 		if n := len(ch.reports[i]); n == 0 || ch.reports[i][n-1].AppliedCommands != report.AppliedCommands {
 			ch.reports[i] = append(ch.reports[i], report)
 		}
@@ -44,12 +44,12 @@ func (ch *transferCluster) transferOut(from, to int, units allocator.Quantity) {
 }
 
 func (ch *transferCluster) transferIn(from, to int) {
-	messages, first := ch.shards[from].Outbox(allocator.ShardID(to), 0, allocator.MaxMessages)
+	messages, first := ch.shards[from].OutboxMessages(allocator.ShardID(to), 0, allocator.MaxMessagesPerTransfer)
 	ch.mustApply(to, &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
 }
 
 func (ch *transferCluster) acknowledge(from, to int) {
-	ch.mustApply(from, &allocator.TransferAck{To: allocator.ShardID(to), ThroughSeq: ch.shards[to].TransferVector().Received[from]})
+	ch.mustApply(from, &allocator.TransferAck{To: allocator.ShardID(to), ThroughSeq: ch.shards[to].TransferVector().LastReceivedSeq[from]})
 }
 
 // transferInCircle transfers units from shard to shard in a circle, and reserves some of them.
@@ -82,7 +82,7 @@ func TestCutsOfAllMoments(t *testing.T) {
 		for _, r1 := range ch.reports[1] {
 			for _, r2 := range ch.reports[2] {
 				c := allocator.Cut{r0, r1, r2}
-				deposited := r0.Deposited + r1.Deposited + r2.Deposited
+				deposited := r0.InitialAndRestocked + r1.InitialAndRestocked + r2.InitialAndRestocked
 				if c.OnHand() < deposited {
 					t.Fatalf("a cut has %d units, want at least %d: %+v", c.OnHand(), deposited, c)
 				}
@@ -90,13 +90,13 @@ func TestCutsOfAllMoments(t *testing.T) {
 					consistent++
 				}
 				b := c.Reconcile()
-				if b.Exact != c.IsExact() || b.Balanced != c.IsExact() || b.Balanced != (len(b.Problems) == 0) {
+				if b.IsCutExact != c.IsExact() || b.Balanced != c.IsExact() || b.Balanced != (len(b.Problems) == 0) {
 					t.Fatalf("Exact returned %v, but the balance is %+v; want them to agree", c.IsExact(), b)
 				}
 				if c.IsExact() {
 					exact++
 				}
-				if behind := allocator.StaleShards([]allocator.TransferVector{r0.Vector, r1.Vector, r2.Vector}); c.IsExact() != (len(behind) == 0) {
+				if behind := allocator.StaleShards([]allocator.TransferVector{r0.TransferVector, r1.TransferVector, r2.TransferVector}); c.IsExact() != (len(behind) == 0) {
 					t.Fatalf("Exact returned %v, but the shards %v are behind; want them to agree", c.IsExact(), behind)
 				}
 			}
@@ -108,14 +108,14 @@ func TestCutsOfAllMoments(t *testing.T) {
 	}
 }
 
-// TestNewestCut truncates the sequence of states of each shard. For each shard, allocator.NewestConsistentStates must choose the
-// newest state that is part of any exact cut.
+// TestNewestCut truncates the sequence of states of each shard. For each shard, allocator.NewestConsistentStates must
+// choose the newest state that is part of any exact cut.
 func TestNewestCut(t *testing.T) {
 	ch := newTransferCluster(t)
 	ch.transferInCircle()
 	vectors := func(shard, n int) (all []allocator.TransferVector) {
 		for _, r := range ch.reports[shard][:n] {
-			all = append(all, r.Vector)
+			all = append(all, r.TransferVector)
 		}
 		return all
 	}
@@ -155,7 +155,7 @@ func TestNewestCut(t *testing.T) {
 func (ch *transferCluster) currentCut() allocator.Cut {
 	var c allocator.Cut
 	for _, s := range ch.shards {
-		c = append(c, s.Bucket("a"))
+		c = append(c, s.FullBucketReport("a"))
 	}
 	return c
 }
@@ -164,7 +164,7 @@ func TestCutSums(t *testing.T) {
 	ch := newTransferCluster(t)
 	anchor := int(allocator.AnchorShard("a", 3))
 	to := (anchor + 1) % 3
-	if c := ch.currentCut(); c.HasBucket() || !c.IsComplete(3) || c.SellableUnits() != 0 || !c.Reconcile().Balanced {
+	if c := ch.currentCut(); c.HasBucket() || !c.IsComplete(3) || c.AvailableOrInTransit() != 0 || !c.Reconcile().Balanced {
 		t.Errorf("the cut of an unknown SKU has the balance %+v, want an empty, complete and balanced cut", c.Reconcile())
 	}
 	ch.mustApply(anchor, &allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 100, Policy: allocator.Policy{SafetyStock: 10}})
@@ -172,7 +172,7 @@ func TestCutSums(t *testing.T) {
 	expect := func(available, moving allocator.Quantity) {
 		t.Helper()
 		c := ch.currentCut()
-		if !c.HasBucket() || c.Available() != available || c.InTransit() != moving || c.SellableUnits() != available+moving || c.OnHand() != 100 {
+		if !c.HasBucket() || c.Available() != available || c.InTransit() != moving || c.AvailableOrInTransit() != available+moving || c.OnHand() != 100 {
 			t.Errorf("available %d, in transit %d, on hand %d; want %d, %d", c.Available(), c.InTransit(), c.OnHand(), available, moving)
 		}
 	}
@@ -182,7 +182,7 @@ func TestCutSums(t *testing.T) {
 	ch.acknowledge(anchor, to)
 	expect(90, 0)
 	want := allocator.TransferBalance{From: allocator.ShardID(anchor), To: allocator.ShardID(to), Sent: 40, Received: 40}
-	if pairs := ch.currentCut().Reconcile().Pairs; !slices.Equal(pairs, []allocator.TransferBalance{want}) {
+	if pairs := ch.currentCut().Reconcile().TransferBalances; !slices.Equal(pairs, []allocator.TransferBalance{want}) {
 		t.Errorf("the balance has the pairs %+v, want %+v", pairs, want)
 	}
 }
@@ -198,7 +198,7 @@ func TestIncompleteCut(t *testing.T) {
 		if bad.IsComplete(3) || bad.MissesNoUnits() || bad.IsExact() || b.Balanced || len(b.Problems) == 0 {
 			t.Errorf("%s: the balance is %+v, want an incomplete cut with problems", name, b)
 		}
-		bad.SellableUnits() // This must not panic.
+		bad.AvailableOrInTransit() // This must not panic.
 	}
 }
 

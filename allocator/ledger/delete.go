@@ -45,10 +45,10 @@ func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
 	}
 	s.ensureReceiptsEnabled()
 	policy.Version++
-	s.stock.deletedMaxima.observe(policy)
-	s.closeWaitlist(bucketNo)
+	s.stock.deletedSKUMaxima.observe(policy)
+	s.cancelAllWaitlistEntries(bucketNo)
 	s.dropBackorderTickets(bucketNo)
-	s.publishPolicyAndSetResult(bucketNo, markedDeleted(policy))
+	s.publishPolicyAndSetResult(bucketNo, policyMarkedDeleted(policy))
 	s.allocations = slices.Delete(s.allocations, first, end)
 	s.emitSKUEvent(allocator.EventSKUDeleted, bucketNo, 0, "")
 }
@@ -72,29 +72,29 @@ func (m deletedSKUMaxima) nextVersionAndIncarnation(
 	return m.maxVersion + 1, max(now, m.maxIncarnation+1)
 }
 
-// markedDeleted returns a copy of a policy that marks its SKU as deleted.
-func markedDeleted(p allocator.Policy) allocator.Policy {
+// policyMarkedDeleted returns a copy of a policy that marks its SKU as deleted.
+func policyMarkedDeleted(p allocator.Policy) allocator.Policy {
 	p.Paused = true
 	p.Deleted = true
-	p.Watch = false
+	p.HasOwnMetrics = false
 	p.AnchorNeedsStock = false
 	return p
 }
 
-// findOrCreateBucket returns the bucket of the SKU incarnation that a message or command names, and creates the
-// bucket if needed. It also adopts the given policy if that is newer.
-func (s *State) findOrCreateBucket(sku allocator.SKU, policy allocator.Policy) uint32 {
+// findOrCreateBucketAndAdoptPolicy returns the bucket of the SKU incarnation that a message or command names, and
+// creates the bucket if needed. It also adopts the given policy if that is newer.
+func (s *State) findOrCreateBucketAndAdoptPolicy(sku allocator.SKU, policy allocator.Policy) uint32 {
 	bucketNo, known := s.stock.findIncarnation(sku, policy.Incarnation)
 	if !known {
-		bucketNo = s.createBucketFromMessage(sku, policy)
+		bucketNo = s.createBucketFromPeerPolicy(sku, policy)
 	}
 	s.adoptPolicyIfNewer(bucketNo, policy)
 	return bucketNo
 }
 
-// createBucketFromMessage creates a bucket with a policy that was received from another shard. If another
+// createBucketFromPeerPolicy creates a bucket with a policy that was received from another shard. If another
 // incarnation of the SKU has a bucket, it marks the older of the two as deleted.
-func (s *State) createBucketFromMessage(sku allocator.SKU, policy allocator.Policy) uint32 {
+func (s *State) createBucketFromPeerPolicy(sku allocator.SKU, policy allocator.Policy) uint32 {
 	current, nameInUse := s.stock.find(sku)
 	bucketNo := s.stock.createBucket(sku, allocator.AnchorShard(sku, s.cfg.InUse) == s.cfg.Shard, s.clock.now)
 	s.stock.setPolicy(bucketNo, policy)
@@ -103,7 +103,7 @@ func (s *State) createBucketFromMessage(sku allocator.SKU, policy allocator.Poli
 		if policy.Incarnation < s.stock.at(current).policy.Incarnation {
 			older = bucketNo
 		}
-		s.stock.setPolicy(older, markedDeleted(s.stock.at(older).policy))
+		s.stock.setPolicy(older, policyMarkedDeleted(s.stock.at(older).policy))
 	}
 	return bucketNo
 }

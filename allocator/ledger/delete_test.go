@@ -20,7 +20,7 @@ func TestRecreatedSKUIsFoundInOneProbe(t *testing.T) {
 		}
 	}
 	for i := range allocator.Millis(2000) {
-		if err := s.Begin(i + 1); err != nil {
+		if err := s.BeginBatch(i + 1); err != nil {
 			t.Fatal(err)
 		}
 		do(&allocator.PutSKU{SKU: "drop", HasOnHand: true})

@@ -4,9 +4,9 @@ import "stockade/allocator"
 
 // The anchor's leader uses these reads to distribute stock to other shards. See shard/leader/DESIGN.md.
 
-// RemoteBucketCount returns the number of buckets in other shards to or from which this shard has transferred units
-// of the SKUs that it anchors. The number never decreases, because buckets are never freed.
-func (s *State) RemoteBucketCount() int { return s.stock.numAnchoredFlows }
+// PeerBucketCountOfAnchoredSKUs returns the number of buckets in other shards to or from which this shard has
+// transferred units of the SKUs that it anchors. The number never decreases, because buckets are never freed.
+func (s *State) PeerBucketCountOfAnchoredSKUs() int { return s.stock.numAnchoredFlows }
 
 // HasTransferredWith reports whether this shard has ever sent units of a SKU to a peer, or received any from it.
 func (s *State) HasTransferredWith(sku allocator.SKU, peer allocator.ShardID) bool {
@@ -24,5 +24,5 @@ func (s *State) HasTransferredWith(sku allocator.SKU, peer allocator.ShardID) bo
 	return false
 }
 
-// UnacknowledgedMessages returns the number of messages in the outbox for a shard.
-func (s *State) UnacknowledgedMessages(to allocator.ShardID) int { return s.outboxes[to].len() }
+// UnacknowledgedMessageCount returns the number of messages in the outbox for a shard.
+func (s *State) UnacknowledgedMessageCount(to allocator.ShardID) int { return s.outboxes[to].len() }

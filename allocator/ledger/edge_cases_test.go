@@ -31,18 +31,18 @@ func TestReadsWithOddArguments(t *testing.T) {
 		{1, 0, 10, 3}, {1, 1, 10, 2}, {1, 2, 1, 1}, {1, 0, 2, 2}, {1, 3, 10, 0}, {1, 4, 10, 0}, {1, math.MaxUint64, 10, 0},
 		{1, 0, math.MaxInt, 3}, {1, 0, 0, 0}, {1, 0, -1, 0}, {0, 0, 10, 0}, {2, 0, 10, 0}, {math.MaxUint16, 0, 10, 0},
 	} {
-		got, first := s.Outbox(c.to, c.after, c.most)
+		got, first := s.OutboxMessages(c.to, c.after, c.most)
 		if len(got) != c.want || c.want > 0 && first != c.after+1 {
 			t.Errorf("Outbox(%d, %d, %d) = %d messages from %d, want %d", c.to, c.after, c.most, len(got), first, c.want)
 		}
 	}
 	for _, id := range []allocator.ReservationID{{}, {Seq: math.MaxUint64}, {Shard: math.MaxUint16, Seq: 1}} {
-		if r, ok := s.Reservation(id); ok {
+		if r, ok := s.ReservationFromRecord(id); ok {
 			t.Errorf("Reservation(%+v) returned %+v, want no reservation", id, r)
 		}
 	}
 	for _, odd := range []allocator.SKU{"", "nobody", "with space", allocator.SKU(strings.Repeat("x", 1000))} {
-		if b := s.Bucket(odd); b.HasBucket || b.Stamp != s.Now() {
+		if b := s.FullBucketReport(odd); b.HasBucket || b.LogTime != s.LogTime() {
 			t.Errorf("Bucket(%q) returned %+v, want an unknown SKU at the current time", odd, b)
 		}
 	}
@@ -54,19 +54,19 @@ func TestReadsShareNoMemory(t *testing.T) {
 	a := s.createSKU("a", 9, unrestrictedPolicy())
 	id := s.reserveUnits(a, 2, 1)
 	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 1})
-	r, _ := s.Reservation(id)
-	b, v := s.Bucket(a), s.TransferVector()
+	r, _ := s.ReservationFromRecord(id)
+	b, v := s.FullBucketReport(a), s.TransferVector()
 	r.Lines[0].Quantity = 99
-	b.Vector.Sent[1] = 99
+	b.TransferVector.LastSentSeq[1] = 99
 	b.Outbox[0].Quantity = 99
 	b.Flows[0].Sent = 99
-	v.Sent[1] = 99
-	msgs, _ := s.Outbox(1, 0, 5)
+	v.LastSentSeq[1] = 99
+	msgs, _ := s.OutboxMessages(1, 0, 5)
 	msgs[0].Quantity = 99
 	if err := s.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
-	if again, _ := s.Reservation(id); again.Lines[0].Quantity != 2 || s.TransferVector().Sent[1] != 1 || s.Bucket(a).Flows[0].Sent != 1 {
+	if again, _ := s.ReservationFromRecord(id); again.Lines[0].Quantity != 2 || s.TransferVector().LastSentSeq[1] != 1 || s.FullBucketReport(a).Flows[0].Sent != 1 {
 		t.Error("modifying a read result changed the state, want the state unchanged")
 	}
 }
@@ -90,7 +90,7 @@ func TestListing(t *testing.T) {
 	view := s.Freeze()
 	order = order.ExtendedTo(view)
 	list := func(prefix string, after allocator.SKU, limit int) (rows []allocator.SKUSummary) {
-		for sku := range view.SKUs(order, prefix, after) {
+		for sku := range view.AnchoredSKURows(order, prefix, after) {
 			rows = append(rows, sku.Summary())
 			if len(rows) == limit {
 				break
@@ -186,7 +186,7 @@ func TestInactiveShardsGetNoMessages(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if b := s.Bucket(sku); !b.IsAnchor || !b.Policy.Paused || !(allocator.Cut{b}).IsExact() {
+		if b := s.FullBucketReport(sku); !b.IsAnchor || !b.Policy.Paused || !(allocator.Cut{b}).IsExact() {
 			t.Errorf("the report of %s is %+v, want a paused SKU at its anchor and an exact cut", sku, b)
 		}
 	}
@@ -216,7 +216,7 @@ func TestTransfersWithInvalidPeers(t *testing.T) {
 			if _, err := s.Apply(c.AppendTo(nil), nil); err != nil {
 				t.Logf("%T with shard %d: %v", c, peer, err)
 			}
-			if b := s.Bucket(a); b.Available != 9 || len(b.Flows) > 0 {
+			if b := s.FullBucketReport(a); b.Available != 9 || len(b.Flows) > 0 {
 				t.Errorf("after %T with shard %d, the bucket is %+v, want it unchanged", c, peer, b)
 			}
 		}
@@ -234,7 +234,7 @@ func TestPolicyNeverGoesBack(t *testing.T) {
 		msg[0].Policy.MaxPerReservation = allocator.Quantity(10*version + uint64(i))
 		s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: uint64(i + 1), Messages: msg})
 		want := []allocator.Quantity{20, 51, 51, 51, 51, 65}[i]
-		if b := s.Bucket(foreign); b.Policy.MaxPerReservation != want || b.Available != allocator.Quantity(i+1) {
+		if b := s.FullBucketReport(foreign); b.Policy.MaxPerReservation != want || b.Available != allocator.Quantity(i+1) {
 			t.Errorf("after version %d, the bucket is %+v, want the limit %d and %d available units", version, b, want, i+1)
 		}
 	}
@@ -250,12 +250,12 @@ func TestAcknowledgementsAreClamped(t *testing.T) {
 	send()
 	send()
 	for _, c := range []struct{ through, want uint64 }{{0, 0}, {2, 2}, {1, 2}, {100, 3}, {1 << 48, 3}, {0, 3}} {
-		if r := s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: c.through}); r.Through != c.want || s.TransferVector().Acked[1] != c.want {
-			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.Through, c.want)
+		if r := s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: c.through}); r.SeqPartsOrTime != c.want || s.TransferVector().LastAckedSeq[1] != c.want {
+			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.SeqPartsOrTime, c.want)
 		}
 	}
 	send()
-	if got, first := s.Outbox(1, 3, 10); len(got) != 1 || first != 4 || s.Stats().InTransit != 1 {
+	if got, first := s.OutboxMessages(1, 3, 10); len(got) != 1 || first != 4 || s.Stats().InTransit != 1 {
 		t.Errorf("Outbox returned %+v starting at %d, want one message with the number 4", got, first)
 	}
 }
@@ -277,7 +277,7 @@ func TestLongOutbox(t *testing.T) {
 		s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: acked})
 		after, most := acked+rnd.Uint64N(uint64(len(sent))-acked+1), 1+rnd.IntN(600)
 		want := sent[after:min(len(sent), int(after)+most)]
-		got, first := s.Outbox(1, after, most)
+		got, first := s.OutboxMessages(1, after, most)
 		if len(got) != len(want) || len(want) > 0 && first != after+1 {
 			t.Fatalf("%d messages from %d, want %d from %d", len(got), first, len(want), after+1)
 		}
@@ -319,7 +319,7 @@ func TestIDsAfterARestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		back.MarkRestored(1_798_000_000_000 + life*60_000) // This time is in the year 2026.
+		back.MarkRestoredFromBackup(1_798_000_000_000 + life*60_000) // This time is in the year 2026.
 		s.State = back
 		s.reserveUnits(a, 1, 0)
 		s.restart()
@@ -328,7 +328,7 @@ func TestIDsAfterARestore(t *testing.T) {
 		}
 	}
 	s.mustApply(&allocator.Cancel{ID: kept})
-	s.begin(s.Now() + 10_000)
+	s.begin(s.LogTime() + 10_000)
 	if left := s.Stats().Records; left != 1 { // One record is in the page that is still being filled.
 		t.Errorf("%d records are left after all reservations have ended, want 1", left)
 	}
@@ -348,7 +348,7 @@ func TestOnlyAnchorAcceptsSKUChanges(t *testing.T) {
 		&allocator.Adjust{Key: s.nextKey(), SKU: foreign, Delta: -1, Reason: "x"},
 	} {
 		s.expectCode(c, allocator.CodeSKUNotFound)
-		if b := s.Bucket(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.Bucket(skuAnchoredAt("new", 1)).HasBucket {
+		if b := s.FullBucketReport(foreign); b.Available != 7 || b.Policy.Version != 1 || b.Policy.Paused || s.FullBucketReport(skuAnchoredAt("new", 1)).HasBucket {
 			t.Errorf("after %T, the bucket is %+v, want it unchanged", c, b)
 		}
 	}
@@ -359,11 +359,11 @@ func TestPolicyTTLDefaults(t *testing.T) {
 	s := newFixture(t)
 	a := s.createSKU("a", 9, allocator.Policy{})
 	r := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
-	if got := r.Reservation.Expires - s.Now(); got != allocator.DefaultTTL {
+	if got := r.Reservation.Expires - s.LogTime(); got != allocator.DefaultTTL {
 		t.Errorf("a reservation without a TTL lasts %d ms, want %d", got, allocator.DefaultTTL)
 	}
 	r = s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: allocator.MaxTTL, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
-	if got := r.Reservation.Expires - s.Now(); got != allocator.MaxTTL {
+	if got := r.Reservation.Expires - s.LogTime(); got != allocator.MaxTTL {
 		t.Errorf("a reservation with the maximum TTL lasts %d ms, want %d", got, allocator.MaxTTL)
 	}
 }
@@ -376,16 +376,16 @@ func TestTimesInSlowlyFillingPage(t *testing.T) {
 	for range 6 {
 		c := &allocator.Reserve{Key: s.nextKey(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 		first := s.mustApply(c)
-		if r := first.Reservation; r.Created != s.Now() || r.Expires != s.Now()+5000 {
-			t.Errorf("the reservation from time %d is %+v, want that creation time and a TTL of 5000", s.Now(), r)
+		if r := first.Reservation; r.Created != s.LogTime() || r.Expires != s.LogTime()+5000 {
+			t.Errorf("the reservation from time %d is %+v, want that creation time and a TTL of 5000", s.LogTime(), r)
 		}
-		if again := s.mustApply(c); again.Reservation.Created != s.Now() || again.Reservation.Expires != s.Now()+5000 {
-			t.Errorf("the replay at time %d is %+v, want that creation time and a TTL of 5000", s.Now(), again.Reservation)
+		if again := s.mustApply(c); again.Reservation.Created != s.LogTime() || again.Reservation.Expires != s.LogTime()+5000 {
+			t.Errorf("the replay at time %d is %+v, want that creation time and a TTL of 5000", s.LogTime(), again.Reservation)
 		}
-		if got, _ := s.Reservation(first.Reservation.ID); got.Created != s.Now() {
-			t.Errorf("the read at time %d returned %+v, want that creation time", s.Now(), got)
+		if got, _ := s.ReservationFromRecord(first.Reservation.ID); got.Created != s.LogTime() {
+			t.Errorf("the read at time %d returned %+v, want that creation time", s.LogTime(), got)
 		}
-		s.begin(s.Now() + month)
+		s.begin(s.LogTime() + month)
 	}
 }
 
@@ -407,7 +407,7 @@ func TestEmptyStateSnapshot(t *testing.T) {
 func TestWatchedFollowsThePolicies(t *testing.T) {
 	s := newFixture(t)
 	watch := unrestrictedPolicy()
-	watch.Watch = true
+	watch.HasOwnMetrics = true
 	a, b := s.createSKU("a", 9, watch), s.createSKU("b", 9, unrestrictedPolicy())
 	s.reserveUnits(a, 2, 1)
 	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 3})
@@ -419,14 +419,14 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 	want := []allocator.WatchedSKUStock{{SKU: a, Available: 4, Reserved: 2, InTransit: 3}, {SKU: foreign, Available: 5}}
 	check := func(want []allocator.WatchedSKUStock) {
 		t.Helper()
-		if got := s.WatchedSKUs(10); !slices.Equal(got, want) {
+		if got := s.WatchedSKUStocks(10); !slices.Equal(got, want) {
 			t.Errorf("the watched SKUs are %+v, want %+v", got, want)
 		}
 	}
 	check(want)
 	s.restart()
 	check(want)
-	if got := s.WatchedSKUs(1); !slices.Equal(got, want[:1]) {
+	if got := s.WatchedSKUStocks(1); !slices.Equal(got, want[:1]) {
 		t.Errorf("with a limit of 1, the watched SKUs are %+v, want %+v", got, want[:1])
 	}
 	s.mustApply(&allocator.PutSKU{SKU: a, Policy: unrestrictedPolicy()})
@@ -437,7 +437,7 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 // listAnchoredSKUs returns the SKUs that a shard anchors.
 func listAnchoredSKUs(s *ledger.State) (all []allocator.SKUSummary) {
 	view := s.Freeze()
-	for sku := range view.SKUs(ledger.SKUIndex{}.ExtendedTo(view), "", "") {
+	for sku := range view.AnchoredSKURows(ledger.SKUIndex{}.ExtendedTo(view), "", "") {
 		all = append(all, sku.Summary())
 	}
 	return all

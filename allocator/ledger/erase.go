@@ -18,15 +18,15 @@ func (s *State) eraseBuyer(cmd *allocator.EraseBuyer) {
 	}
 	erased, hasOpenReservations := s.records.EraseBuyer(cmd)
 	if hasOpenReservations {
-		s.result.Code = allocator.CodeBuyerHasReservations
+		s.result.Code = allocator.CodeBuyerHasOpenReservations
 		return
 	}
 	s.eraseBuyerCounters(cmd)
-	s.result.Granted = erased
-	s.result.Through = cmd.Parts
+	s.result.UnitCount = erased
+	s.result.SeqPartsOrTime = cmd.Parts
 	if cmd.Part == cmd.Parts-1 {
 		s.result.Reservation = allocator.Reservation{BuyerID: cmd.BuyerID}
-		s.commandEvent = allocator.EventBuyerErased
+		s.commandEventKind = allocator.EventBuyerErased
 	}
 }
 

@@ -21,8 +21,8 @@ func TestEraseInParts(t *testing.T) {
 		s.mustApply(&allocator.Confirm{ID: id})
 		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
 		login := s.reserveUnits(b, 1, 0)
-		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, Buyer: ann, BuyerID: name})
-		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, Buyer: allocator.BuyerHash{7}, BuyerID: "bob"})
+		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, NewBuyer: ann, NewBuyerID: name})
+		s.mustApply(&allocator.Change{Key: s.nextKey(), ID: login, NewBuyer: allocator.BuyerHash{7}, NewBuyerID: "bob"})
 		s.purgeRecords()
 		s.reserveUnits(b, 1, 7)
 	}
@@ -30,9 +30,9 @@ func TestEraseInParts(t *testing.T) {
 		if !bytes.Contains(snapshotBytes(t, s.Freeze()), ann[:]) {
 			t.Errorf("the buyer is already gone before part %d, want data for every part to erase", part)
 		}
-		s.begin(s.Now() + 1)
+		s.begin(s.LogTime() + 1)
 		s.mustApply(&allocator.EraseBuyer{Buyer: ann, BuyerID: name, Part: part, Parts: 3})
-		if emitted := len(s.Events()) > 0; emitted != (part == 2) {
+		if emitted := len(s.EncodedEventsOfBatch()) > 0; emitted != (part == 2) {
 			t.Errorf("part %d emitted an event: %v, want an event only for the last part", part, emitted)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 
 // eventBuffer collects the events of the current log entry. It is not part of the replicated state.
 type eventBuffer struct {
-	commandEvent allocator.EventKind // The event of the current command, or zero if the command emits none.
-	events       []byte              // See EncodedEventsOfBatch.
+	commandEventKind allocator.EventKind // The event of the current command, or zero if the command emits none.
+	events           []byte              // See EncodedEventsOfBatch.
 }
 
 // emitCommandEvent emits the event of the current command, which contains the command's encoded result.
 func (s *State) emitCommandEvent(result []byte) {
-	if s.commandEvent != 0 {
-		s.events = allocator.AppendReservationEvent(s.events, s.commandEvent, result)
+	if s.commandEventKind != 0 {
+		s.events = allocator.AppendReservationEvent(s.events, s.commandEventKind, result)
 	}
 }
 
@@ -26,10 +26,10 @@ func (s *State) resetEvents() {
 	s.stock.unitChanges.list = s.stock.unitChanges.list[:0]
 }
 
-// Events returns the encoded events since the last BeginBatch: first the expiries, then the events of the commands, and then
-// the record of all unit changes. The events are the same on all replicas, and are not part of the replicated state.
-// It needs exclusive access. The result is valid until the next BeginBatch or Apply.
-func (s *State) Events() []byte {
+// EncodedEventsOfBatch returns the encoded events since the last BeginBatch: first the expiries, then the events of the
+// commands, and then the record of all unit changes. The events are the same on all replicas, and are not part of the
+// replicated state. It needs exclusive access. The result is valid until the next BeginBatch or Apply.
+func (s *State) EncodedEventsOfBatch() []byte {
 	all := allocator.AppendUnitChanges(s.events, s.clock.now, s.stock.unitChanges.list)
 	s.events = all[:len(s.events)] // Keep the buffer if it has grown.
 	return all
@@ -63,7 +63,7 @@ func (s *State) emitEventForPurgedSale(kind allocator.EventKind, id allocator.Re
 // emitSKUEvent emits an event with the current state of a SKU.
 func (s *State) emitSKUEvent(kind allocator.EventKind, bucketNo uint32, change allocator.Quantity, reference string) {
 	if kind.ChangesOnHand() {
-		s.stock.editUnitChange(bucketNo).OnHand += change
+		s.stock.editUnitChange(bucketNo).OnHandDelta += change
 	}
 	b := s.stock.at(bucketNo)
 	sku := allocator.SKUSummary{
@@ -74,13 +74,14 @@ func (s *State) emitSKUEvent(kind allocator.EventKind, bucketNo uint32, change a
 		SKUStock: s.stockLevelsOf(b),
 	}
 	sku.Policy.Version = b.policy.PublicVersion() // Events do not carry InternalChanges.
-	event := allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Change: change, Reference: reference}
+	event := allocator.Event{Kind: kind, At: s.clock.now, SKU: sku, Units: change, Reference: reference}
 	s.events = allocator.AppendSKUEvent(s.events, &event)
 }
 
-// CurrentStateEvents iterates over encoded events that describe the current state. There is one allocator.EventSKUSnapshot
-// for each SKU that this shard anchors, and one allocator.EventReservationSnapshot for each reservation that has a record.
-// It yields the events in chunks, each with its number of events. A chunk is valid until the next iteration.
+// CurrentStateEvents iterates over encoded events that describe the current state. There is one
+// allocator.EventSKUSnapshot for each SKU that this shard anchors, and one allocator.EventReservationSnapshot for each
+// reservation that has a record. It yields the events in chunks, each with its number of events. A chunk is valid until
+// the next iteration.
 func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		s := State{persistentState: persistentState{

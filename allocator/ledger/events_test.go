@@ -64,10 +64,10 @@ func TestEventsTellEverything(t *testing.T) {
 				}
 			}
 		}
-		if !bytes.Equal(state.Events(), again.Events()) {
+		if !bytes.Equal(state.EncodedEventsOfBatch(), again.EncodedEventsOfBatch()) {
 			t.Fatalf("the replicas emitted different events for batch %d, want equal events", i)
 		}
-		consumer.applyEvents(t, state.Events())
+		consumer.applyEvents(t, state.EncodedEventsOfBatch())
 		if i%10 == 0 {
 			again = restoreView(t, again.Freeze())
 		}
@@ -109,7 +109,7 @@ func TestDecodeEventsRejectsTruncation(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		events := bytes.Clone(s.Events())
+		events := bytes.Clone(s.EncodedEventsOfBatch())
 		if len(events) == 0 {
 			continue
 		}
@@ -157,9 +157,9 @@ func TestEventOfReturnAfterPurge(t *testing.T) {
 		sold = do(&allocator.Reserve{Key: allocator.Key{1, byte(i)}, Lines: lines}).Reservation.ID
 		do(&allocator.Confirm{ID: sold})
 	}
-	s.begin(s.Now() + replayConfig.Retention + 1)
+	s.begin(s.LogTime() + replayConfig.Retention + 1)
 	do(&allocator.Return{Key: allocator.Key{2}, ID: sold, Lines: lines, AllowPurged: true})
-	for e, err := range allocator.DecodeEvents(s.Events()) {
+	for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
 		if err != nil || e.Kind != allocator.EventReturnedAfterPurge || e.Reservation.ID != sold || !reflect.DeepEqual(e.Reservation.Lines, lines) {
 			t.Errorf("got the event %+v and the error %v, want a late return with the returned lines", e, err)
 		}

@@ -25,7 +25,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 	if sale == nil || s.rejectIfReturnWindowExpired(sale) {
 		return final
 	}
-	if !s.selectExchangedUnits(sale, cmd.InsteadOf) {
+	if !s.selectUnitsRemovedByExchange(sale, cmd.RemovedLines) {
 		s.setSaleResult(sale)
 		return true
 	}
@@ -34,18 +34,18 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		s.setSaleResult(sale)
 		s.result.Code = code
 		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
-		return s.finalizeResult(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
+		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
 	s.returnSelectedUnits(sale, false, 0)
 	sale = s.sellAdditionalUnits(s.rewriteSaleLines(sale, plan.lines), &plan)
 	s.setSaleResult(sale)
-	s.commandEvent = allocator.EventExchanged
+	s.commandEventKind = allocator.EventExchanged
 	return true
 }
 
-// selectExchangedUnits selects the unshipped units that an exchange removes from each line. If the request is
+// selectUnitsRemovedByExchange selects the unshipped units that an exchange removes from each line. If the request is
 // invalid, it sets a rejection and returns false.
-func (s *State) selectExchangedUnits(sale *loadedSale, requested []allocator.Line) bool {
+func (s *State) selectUnitsRemovedByExchange(sale *loadedSale, requested []allocator.Line) bool {
 	if !sale.hasUnshippedUnits() {
 		s.result.Code = allocator.CodeReservationShipped
 		return false
@@ -59,7 +59,7 @@ func (s *State) selectExchangedUnits(sale *loadedSale, requested []allocator.Lin
 func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan changePlan) {
 	plan.asReserve.Buyer = sale.buyer
 	plan.asReserve.HasAlternatives = cmd.HasAlternatives
-	plan.buyerCountedHere = s.countsAllUnitsOfBuyer(&sale.buyer)
+	plan.buyerCountedHere = s.tracksAllUnitsOfBuyer(&sale.buyer)
 	plan.buyerCountedElsewhere = sale.buyerCountedElsewhere && !plan.buyerCountedHere
 	plan.lines = s.changeLineBuf[:sale.numLines]
 	for i, sold := range sale.lines() {
@@ -72,22 +72,22 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 		if l.oldQuantity == 0 { // The SKU may have been deleted and recreated since the line was emptied.
 			l.bucket, l.hasBucket = s.stock.findCached(l.SKU)
 		}
-		if sold.counterRef != nil {
-			l.recordLine.BuyerCounterRef = *sold.counterRef
+		if sold.buyerCounterRef != nil {
+			l.recordLine.BuyerCounterPlusOne = *sold.buyerCounterRef
 			continue
 		}
 		// A receipt does not refer to a counter. A counter with fewer purged units than the line was reset after
 		// the sale.
 		counterRef := s.buyerCounters.find(&sale.buyer, sold.bucket)
 		if counterRef != 0 && s.buyerCounters.entries.At(counterRef-1).purgedUnits >= l.oldQuantity {
-			l.recordLine.BuyerCounterRef = counterRef
+			l.recordLine.BuyerCounterPlusOne = counterRef
 		}
 	}
 	for n, line := range cmd.Lines {
 		l := s.findOrAddPlanLine(&plan, line.SKU)
 		l.newQuantity += line.Quantity
 		l.Quantity = line.Quantity
-		l.requireInStock = cmd.InStockMask>>n&1 != 0
+		l.requireInStock = cmd.NoBackorderMask>>n&1 != 0
 	}
 	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
@@ -100,7 +100,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 		switch l := &plan.lines[i]; {
 		case l.Quantity == 0:
 		case len(plan.lines) > allocator.MaxLines || l.newQuantity > allocator.MaxQuantity:
-			return allocator.CodeReservationFull, i
+			return allocator.CodeExchangeExceedsCartLimits, i
 		case l.hasBucket && s.stock.at(l.bucket).policy.Deleted:
 			return allocator.CodeSKUNotFound, i
 		}
@@ -112,7 +112,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 // lines keep their units, and new lines start with zero units.
 func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSale {
 	var recordLines [allocator.MaxLines]records.RecordLine
-	first, _ := sale.lineProgress.Search(sale.indexInPage, 0)
+	first, _ := sale.pageLineProgress.Search(sale.indexInPage, 0)
 	for i := range lines {
 		recordLines[i].Bucket = lines[i].bucket
 		if lines[i].oldIndexPlusOne == 0 {
@@ -120,16 +120,16 @@ func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSa
 		}
 		old := &sale.lineBuf[lines[i].oldIndexPlusOne-1]
 		recordLines[i].Units = *old.units
-		if old.counterRef != nil {
-			recordLines[i].BuyerCounterRef = *old.counterRef
+		if old.buyerCounterRef != nil {
+			recordLines[i].BuyerCounterPlusOne = *old.buyerCounterRef
 		}
 		if lines[i].Quantity == 0 {
 			recordLines[i].Bucket = old.bucket
 		}
 	}
-	for at := first; at < len(*sale.lineProgress) && (*sale.lineProgress)[at].RecordIndex == sale.indexInPage; at++ {
-		m := &(*sale.lineProgress)[at]
-		m.Line = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.Line)+1 }))
+	for at := first; at < len(*sale.pageLineProgress) && (*sale.pageLineProgress)[at].RecordIndex == sale.indexInPage; at++ {
+		m := &(*sale.pageLineProgress)[at]
+		m.LineIndex = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.LineIndex)+1 }))
 	}
 	if sale.receiptOnly {
 		s.records.Receipts.ReplaceLines(sale.id.Seq, recordLines[:len(lines)])
@@ -149,37 +149,37 @@ func (s *State) sellAdditionalUnits(sale *loadedSale, plan *changePlan) *loadedS
 		added := plan.lines[i].Quantity
 		m := s.editLineProgress(sale, i)
 		if m.AwaitsUnits() {
-			s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= allocator.Quantity(*l.units) - l.shipped
+			s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders -= allocator.Quantity(*l.units) - l.shipped
 		}
 		m.OrderFlags = orderFlags | records.OrderFlagExchanged
 		if added == 0 {
 			continue
 		}
 		s.stock.editBackorderQueues(l.bucket) // The queues are part of the replicated state, even if they stay empty.
-		backordered := s.issueBackorderedUnits(l.bucket, added)
-		m.BulkShipped = false
-		m.ReadyAt = max(s.clock.now, 1)
+		backordered := s.issueBackorderedPartOf(l.bucket, added)
+		m.ShippedBySoldBefore = false
+		m.CountsAsSoldAt = max(s.clock.now, 1)
 		m.Shipped = uint32(l.shipped) + m.ReturnedAfterShipment
 		m.Backordered += uint32(backordered)
 		s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountCommitted, added)
 		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, backordered)
-		s.countAddedSaleUnitsForBuyer(sale, l, added)
+		s.addExchangedUnitsToBuyerCounter(sale, l, added)
 		*l.units += uint32(added)
 	}
-	if sale.pageLastEnded != nil {
-		*sale.pageLastEnded = max(*sale.pageLastEnded, s.clock.now)
+	if sale.pageLatestReturnWindowStart != nil {
+		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, s.clock.now)
 	}
-	s.markAsPreorder(sale)
+	s.markAsPreorderIfBackordered(sale)
 	return sale
 }
 
-// countAddedSaleUnitsForBuyer adds the units that a sale's line is about to gain to the per-buyer counter. It skips
+// addExchangedUnitsToBuyerCounter adds the units that a sale's line is about to gain to the per-buyer counter. It skips
 // a receipt that the limit backfill has yet to count.
-func (s *State) countAddedSaleUnitsForBuyer(sale *loadedSale, l *saleLine, added allocator.Quantity) {
+func (s *State) addExchangedUnitsToBuyerCounter(sale *loadedSale, l *saleLine, added allocator.Quantity) {
 	limited := s.stock.at(l.bucket).policy.MaxPerBuyer != 0 && sale.buyer != (allocator.BuyerHash{})
-	if l.counterRef != nil {
-		line := records.RecordLine{Bucket: l.bucket, Units: *l.units, BuyerCounterRef: *l.counterRef}
-		*l.counterRef = s.countGrownLineForBuyer(&sale.buyer, line, added)
+	if l.buyerCounterRef != nil {
+		line := records.RecordLine{Bucket: l.bucket, Units: *l.units, BuyerCounterPlusOne: *l.buyerCounterRef}
+		*l.buyerCounterRef = s.addGrownLineToBuyerCounter(&sale.buyer, line, added)
 	} else if limited && !s.limitBackfill.willVisitReceiptPage(l.bucket, (sale.id.Seq-1)/records.RecordsPerPage) {
 		s.addPurgedUnitsToBuyerCounter(&sale.buyer, l.bucket, added)
 	}

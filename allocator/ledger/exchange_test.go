@@ -13,7 +13,7 @@ func (s *shardFixture) purgeAllRecords() {
 		s.mustApply(&allocator.Restock{Key: s.nextKey(), SKU: filler, Quantity: 1})
 	}
 	for range 3 {
-		s.begin(s.Now() + fixtureRetention)
+		s.begin(s.LogTime() + fixtureRetention)
 	}
 }
 
@@ -25,7 +25,7 @@ func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
 		// The buyer logs in after reserving, in a cluster with several active shards.
 		allocator.CodeBuyerCountedElsewhere: func(s *shardFixture, c *allocator.Reserve) allocator.ReservationID {
 			id := s.mustApply(c).Reservation.ID
-			s.mustApply(&allocator.Change{Key: s.nextKey(), ID: id, Buyer: ann, BuyerID: "ann", Lines: []allocator.Line{{SKU: s.createSKU("sock", 1, unrestrictedPolicy()), Quantity: 1}}})
+			s.mustApply(&allocator.Change{Key: s.nextKey(), ID: id, NewBuyer: ann, NewBuyerID: "ann", Lines: []allocator.Line{{SKU: s.createSKU("sock", 1, unrestrictedPolicy()), Quantity: 1}}})
 			s.mustApply(&allocator.Confirm{ID: id})
 			s.purgeAllRecords()
 			return id
@@ -48,9 +48,9 @@ func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
 		small, medium := []allocator.Line{{SKU: s.createSKU("s", 9, p), Quantity: 2}}, []allocator.Line{{SKU: s.createSKU("m", 9, p), Quantity: 2}}
 		c := &allocator.Exchange{ID: before(s, &allocator.Reserve{Key: s.nextKey(), Lines: small}), Key: s.nextKey(), Lines: medium}
 		if want == allocator.CodeBuyerLimitExceeded {
-			c.InsteadOf = small
+			c.RemovedLines = small
 		}
-		if r := s.apply(c); r.Code != want || !r.Reservation.IsReceipt() {
+		if r := s.apply(c); r.Code != want || !r.Reservation.IsRebuiltFromReceipt() {
 			t.Errorf("Exchange returned %+v, want %v for a receipt", r, want)
 		}
 	}

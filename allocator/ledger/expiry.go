@@ -8,7 +8,7 @@ import (
 // expireOverdueReservations expires overdue reservations in the order of expiry time and ID, up to the limit for
 // one timestamp.
 func (s *State) expireOverdueReservations() error {
-	for s.clock.numExpired < s.cfg.ExpiryPerStamp {
+	for s.clock.numExpiredAtTimestamp < s.cfg.ExpiryPerStamp {
 		h, at, ok := s.records.NextExpiry()
 		if !ok || at > s.clock.now {
 			return nil
@@ -16,7 +16,7 @@ func (s *State) expireOverdueReservations() error {
 		if err := s.expire(h, at); err != nil {
 			return err
 		}
-		s.clock.numExpired++
+		s.clock.numExpiredAtTimestamp++
 	}
 	return nil
 }
@@ -25,7 +25,7 @@ func (s *State) expireOverdueReservations() error {
 func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	kind := allocator.EventExpired
 	if _, r := s.records.At(h); r.Status == allocator.StatusWaiting {
-		s.endWaitlistEntry(h, allocator.StatusExpired)
+		s.endWaitlistEntryWithoutOffer(h, allocator.StatusExpired)
 		kind = allocator.EventLeftWaitlist
 	} else {
 		s.releaseAllUnits(h)
@@ -33,38 +33,38 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	}
 	s.stateHash.addExpiry(at, s.records.Page(h.Slot).Seq(h.RecordIndex))
 	s.emitReservationEvent(kind, h)
-	s.assignUnitsOfTouchedBuckets()
+	s.settleTouchedBuckets()
 	s.emitPreorderAndWaitlistEvents()
-	return s.stock.checkTouched()
+	return s.stock.checkAndClearTouched()
 }
 
 // purgeExpiredPages purges the pages of records whose retention period has ended, and the pages of receipts whose
 // return window has ended, up to the limit for one timestamp. It keeps a page of receipts that contains an unfilled
 // pre-order.
 func (s *State) purgeExpiredPages() {
-	for s.clock.numPagesPurged < maxPagePurgesPerTimestamp {
+	for s.clock.numPagesPurgedAtTimestamp < maxPagePurgesPerTimestamp {
 		slot, at, ok := s.records.NextPurge()
 		if !ok || at > s.clock.now {
 			break
 		}
 		s.purgeRecordPage(slot)
-		s.clock.numPagesPurged++
+		s.clock.numPagesPurgedAtTimestamp++
 	}
-	for s.clock.numPagesPurged < maxPagePurgesPerTimestamp {
+	for s.clock.numPagesPurgedAtTimestamp < maxPagePurgesPerTimestamp {
 		if at, ok := s.records.Receipts.NextPurgeAt(); !ok || at > s.clock.now {
 			return
 		}
-		if receipts := &s.records.Receipts; s.hasUnfilledPreorder(receipts.Pages[receipts.OverduePages]) {
-			receipts.OverduePages++
+		if receipts := &s.records.Receipts; s.hasUnfilledPreorder(receipts.Pages[receipts.OverduePreorderPages]) {
+			receipts.OverduePreorderPages++
 		} else {
-			s.purgeReceiptPage(receipts.OverduePages)
+			s.purgeReceiptPage(receipts.OverduePreorderPages)
 		}
-		s.clock.numPagesPurged++
+		s.clock.numPagesPurgedAtTimestamp++
 	}
 }
 
-// NextDueTime returns the next time at which BeginBatch has work to do, which is always later than LogTime. It returns false
-// if no work is scheduled.
+// NextDueTime returns the next time at which BeginBatch has work to do, which is always later than LogTime. It returns
+// false if no work is scheduled.
 func (s *persistentState) NextDueTime() (allocator.Millis, bool) {
 	due := allocator.MaxLogTime
 	if _, at, ok := s.records.NextExpiry(); ok {
@@ -83,7 +83,7 @@ func (s *persistentState) NextDueTime() (allocator.Millis, bool) {
 		due = min(due, s.waitlists.nextDueAt)
 	}
 	backfillPending := len(s.limitBackfill.activeBuckets)+len(s.limitBackfill.pendingBuckets) > 0
-	if backfillPending || s.hasDeferredTickets && s.clock.numTicketsServed == maxTicketsPerTimestamp {
+	if backfillPending || s.hasDeferredTickets && s.clock.numTicketsServedAtTimestamp == maxTicketsServedPerTimestamp {
 		due = s.clock.now
 	}
 	return max(due, s.clock.now+1), due != allocator.MaxLogTime

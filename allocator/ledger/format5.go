@@ -26,16 +26,16 @@ func (s *State) enableFormat5() {
 	s.format5Since = 1
 	if s.AppliedCommands() > 0 {
 		s.format5Since = max(1, s.clock.now)
-		s.keysUncertainUntil = max(s.keysUncertainUntil, s.clock.now-s.cfg.Retention)
+		s.keysPossiblyLostUntil = max(s.keysPossiblyLostUntil, s.clock.now-s.cfg.Retention)
 	}
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		// Report the shipments that accumulated behind a message without a time.
-		s.reportShippedUnits(bucketNo, 0)
+		s.reportShippedChangeToAnchor(bucketNo, 0)
 	}
 	s.issueTicketsForLegacyBackorders()
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
-		if b := s.stock.at(bucketNo); b.isAnchor && (b.hasWaitlist || b.notInStock != 0 || b.backorderQueuesRef != 0) {
-			s.assignAvailableUnits(bucketNo) // Under the new rules, waiting buyers may be entitled to more units.
+		if b := s.stock.at(bucketNo); b.isAnchor && (b.hasWaitlist || b.unitsNotInStock != 0 || b.backorderQueuesRef != 0) {
+			s.settleAvailableUnits(bucketNo) // Under the new rules, waiting buyers may be entitled to more units.
 		}
 	}
 }
@@ -90,5 +90,5 @@ func (s *persistentState) keyMayHaveBeenPurged(kind allocator.Kind, keyTime allo
 		return keyTime != 0 && keyTime <= s.format5Since-s.cfg.Retention
 	}
 	old := (s.format5Since == 0 || kind == allocator.KindChange) && keyTime+s.cfg.Retention < s.clock.now
-	return keyTime != 0 && (old || keyTime <= s.keysUncertainUntil)
+	return keyTime != 0 && (old || keyTime <= s.keysPossiblyLostUntil)
 }

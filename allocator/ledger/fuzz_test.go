@@ -31,11 +31,11 @@ func sampleCommands() []allocator.Command {
 	id := allocator.ReservationID{Shard: 3, Seq: 77}
 	policy := allocator.Policy{
 		Version: 9, SafetyStock: 1, MaxPerReservation: 2, MaxPerBuyer: 3, DefaultTTL: 4, MaxTTL: allocator.MaxTTL,
-		SaleStarts: 5, SaleEnds: 6, LateConfirm: allocator.LateConfirmReject, Paused: true, Watch: true, RequireToken: true, BuyerRequired: true,
+		SaleStarts: 5, SaleEnds: 6, LateConfirm: allocator.LateConfirmReject, Paused: true, HasOwnMetrics: true, RequirePurchaseToken: true, BuyerRequired: true,
 	}
 	bundle := policy
 	bundle.SafetyStock, bundle.BackorderLimit, bundle.IsBundle = 0, 0, true
-	many := make([]allocator.Message, allocator.MaxMessages)
+	many := make([]allocator.Message, allocator.MaxMessagesPerTransfer)
 	for i := range many {
 		many[i] = allocator.Message{Kind: allocator.MessageUnits, SKU: "a", Quantity: allocator.Quantity(i + 1), Policy: policy}
 	}
@@ -44,17 +44,17 @@ func sampleCommands() []allocator.Command {
 		&allocator.Reserve{Key: allocator.Key{1}, HasPurchaseToken: true, Lines: lines[:1]},
 		&allocator.Reserve{Key: allocator.Key{1}, HasAlternatives: true, Lines: lines},
 		&allocator.Reserve{Key: allocator.Key{1}, Fingerprint: 1 << 63, KeyTime: 1, TTL: allocator.MaxTTL, Buyer: allocator.BuyerHash{2},
-			BuyerID: strings.Repeat("b", allocator.MaxBuyerLen), Reference: strings.Repeat("r", allocator.MaxReferenceLen), Lines: lines},
+			BuyerID: strings.Repeat("b", allocator.MaxBuyerIDLen), Reference: strings.Repeat("r", allocator.MaxReferenceLen), Lines: lines},
 		&allocator.JoinWaitlist{Key: allocator.Key{1}, TTL: 1, Buyer: allocator.BuyerHash{2}, BuyerID: "b", Lines: lines[:1]},
 		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
-			{Kind: allocator.MessageWaitlisted, SKU: "a", Quantity: 2, Ticket: 7}, {Kind: allocator.MessageWaitlistOffer, SKU: "a", Quantity: 2, Ticket: 7, Policy: policy},
+			{Kind: allocator.MessageWaitlistJoinedOrLeft, SKU: "a", Quantity: 2, ReservationSeqOrTime: 7}, {Kind: allocator.MessageWaitlistOffer, SKU: "a", Quantity: 2, ReservationSeqOrTime: 7, Policy: policy},
 		}},
 		&allocator.Confirm{ID: id}, &allocator.Confirm{ID: id, Lines: lines},
 		&allocator.Cancel{ID: id},
 		&allocator.Extend{ID: id, TTL: 1},
 		&allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines[:1]},
-		&allocator.Change{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 1, ID: id, IfMatch: 1, TTL: 1, Buyer: allocator.BuyerHash{2}, BuyerID: "b",
-			HasReference: true, HasAlternatives: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "b"}},
+		&allocator.Change{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 1, ID: id, IfMatch: 1, TTL: 1, NewBuyer: allocator.BuyerHash{2}, NewBuyerID: "b",
+			HasNewReference: true, HasAlternatives: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "b"}},
 		&allocator.Return{ID: id}, &allocator.Return{Key: allocator.Key{3}, Fingerprint: 4, ID: id, Lines: lines},
 		&allocator.Return{Key: allocator.Key{3}, ID: id, Lines: lines, AllowPurged: true},
 		&allocator.Return{Key: allocator.Key{3}, ID: id, Lines: lines, AllowPurged: true, KeyTime: 1, Buyer: allocator.BuyerHash{2}},
@@ -88,29 +88,29 @@ func sampleCommands() []allocator.Command {
 		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageBackorderUnitsFormat4, SKU: "a", Quantity: 2}}},
 		&allocator.AppendBulkEntry{Job: allocator.Key{3}, Entry: []byte("x")},
 		&allocator.AppendBulkEntry{Index: 1<<32 - 1, Entry: []byte("entry")},
-		&allocator.SealKey{Key: allocator.Key{3}, SKU: "a", Since: 1}, &allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8},
-		&allocator.Adjust{SKU: "a", Delta: -5, At: 9000, UndoSince: 9001},
+		&allocator.SealKey{Key: allocator.Key{3}, SKU: "a", FirstSentAt: 1}, &allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8},
+		&allocator.Adjust{SKU: "a", Delta: -5, At: 9000, FirstUndoAttemptAt: 9001},
 		&allocator.EnableFormat5{}, &allocator.SetSalesState{Generation: 7}, &allocator.RaiseRules{To: allocator.Rules6},
 		&allocator.Confirm{ID: id, IfMatch: 1}, &allocator.Confirm{ID: id, Lines: lines, IfMatch: 1<<64 - 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "b", Units: 3}},
 		&allocator.Return{ID: id, AllowPurged: true, At: 1}, &allocator.Return{Key: allocator.Key{3}, ID: id, AllowPurged: true, From: allocator.FromShipped, WriteOff: true, At: 1 << 50},
 		&allocator.Ship{ID: id, At: 1}, &allocator.ShipSoldBefore{SKU: "a", Before: 7, At: 9999}, &allocator.Restock{SKU: "a", Quantity: 1, At: 9000},
 		&allocator.Adjust{SKU: "a", Delta: 1, At: 1}, &allocator.Adjust{SKU: "a", Delta: -5, At: 9000, ClusterAvailable: allocator.ClusterAvailable{SKU: "a", Units: 4}},
 		&allocator.InventoryCount{SKU: "a", Counted: 7, At: 9000}, &allocator.InventoryCount{SKU: "a", At: 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
-		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageShippedAt, SKU: "a", Quantity: -2, Ticket: 9999}}},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessageShippedAt, SKU: "a", Quantity: -2, ReservationSeqOrTime: 9999}}},
 		&allocator.Restock{SKU: "a", Quantity: 1, KeyTime: 9}, &allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9},
 		&allocator.Adjust{SKU: "a", Delta: 1, KeyTime: 9}, &allocator.Adjust{SKU: "a", Delta: 1, At: 8, KeyTime: 9, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
 		&allocator.ActivateWaitlistEntry{ID: id}, &allocator.JoinWaitlist{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.BuyerHash{2}, Lines: lines[:1], EligibleAt: 9999},
-		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasAlternatives: true, InStockMask: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, HasAlternatives: true, InStockMask: 1},
-		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{ExpectedAt: 9999}},
-		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, LimitGroup: allocator.NewLimitGroup("tees"), MaxHold: 9}},
-		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], InsteadOf: lines[1:], HasAlternatives: true, InStockMask: 1},
+		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasAlternatives: true, NoBackorderMask: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, HasAlternatives: true, NoBackorderMask: 1},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{RestockExpectedAt: 9999}},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, LimitGroup: allocator.NewLimitGroup("tees"), MaxReservationLifetime: 9}},
+		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], RemovedLines: lines[1:], HasAlternatives: true, NoBackorderMask: 1},
 		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
-			{Kind: allocator.MessageBackorderUnits, SKU: "a", Quantity: 2}, {Kind: allocator.MessageBackorderOffer, SKU: "a", Quantity: 2, Ticket: 1},
-			{Kind: allocator.MessageBackorderReserved, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageBackorderSold, SKU: "a", Quantity: 2, Ticket: 1},
-			{Kind: allocator.MessageBackorderFilled, SKU: "a", Quantity: 2, Ticket: 1}, {Kind: allocator.MessageBackorderTotalChanged, SKU: "a", Quantity: -2},
-			{Kind: allocator.MessageFreed, SKU: "a", Quantity: 2}, {Kind: allocator.MessageFreedBackorder, SKU: "a", Quantity: 2},
-			{Kind: allocator.MessageReturned, SKU: "a", Quantity: 2, Ticket: 1},
+			{Kind: allocator.MessageBackorderUnits, SKU: "a", Quantity: 2}, {Kind: allocator.MessageWaitlistBackorderOffer, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1},
+			{Kind: allocator.MessageBackorderReserved, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1}, {Kind: allocator.MessageBackorderSold, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1},
+			{Kind: allocator.MessageBackorderFilled, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1}, {Kind: allocator.MessageBackorderTotalChanged, SKU: "a", Quantity: -2},
+			{Kind: allocator.MessageReleasedUnits, SKU: "a", Quantity: 2}, {Kind: allocator.MessageReleasedBackorderUnits, SKU: "a", Quantity: 2},
+			{Kind: allocator.MessageReturnedUnits, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1},
 		}},
 	}
 }
@@ -245,7 +245,7 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 		"empty SKU":             reserve(func(c *allocator.Reserve) { c.Lines[0].SKU = "" }),
 		"bad SKU":               reserve(func(c *allocator.Reserve) { c.Lines[0].SKU = "a " }),
 		"long SKU":              reserve(func(c *allocator.Reserve) { c.Lines[0].SKU = allocator.SKU(strings.Repeat("a", allocator.MaxSKULen+1)) }),
-		"long buyer":            reserve(func(c *allocator.Reserve) { c.BuyerID = strings.Repeat("b", allocator.MaxBuyerLen+1) }),
+		"long buyer":            reserve(func(c *allocator.Reserve) { c.BuyerID = strings.Repeat("b", allocator.MaxBuyerIDLen+1) }),
 		"long reference":        reserve(func(c *allocator.Reserve) { c.Reference = strings.Repeat("b", allocator.MaxReferenceLen+1) }),
 		"long hold":             reserve(func(c *allocator.Reserve) { c.TTL = allocator.MaxTTL + 1 }),
 		"negative hold":         reserve(func(c *allocator.Reserve) { c.TTL = -1 }),
@@ -268,7 +268,7 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 		"no messages":           &allocator.TransferIn{FirstSeq: 1},
 		"message zero":          &allocator.TransferIn{Messages: transferMessages("a", 1)},
 		"message of no units":   &allocator.TransferIn{FirstSeq: 1, Messages: transferMessages("a", 0)},
-		"too many messages":     &allocator.TransferIn{FirstSeq: 1, Messages: make([]allocator.Message, allocator.MaxMessages+1)},
+		"too many messages":     &allocator.TransferIn{FirstSeq: 1, Messages: make([]allocator.Message, allocator.MaxMessagesPerTransfer+1)},
 	} {
 		if err := ledger.ValidateCommand(c.AppendTo(nil)); err == nil {
 			t.Errorf("%s: ValidateCommand accepted the command, want an error", name)
@@ -295,7 +295,7 @@ func checkApply(t *testing.T, image, data []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	begin(t, s, s.Now()+1)
+	begin(t, s, s.LogTime()+1)
 	var answer []byte
 	fuzzing.CheckAllocationBound(t, data, applyPerByte, applyFixedBytes, func() { answer, err = s.Apply(data, nil) })
 	if err != nil {
@@ -311,7 +311,7 @@ func checkApply(t *testing.T, image, data []byte) {
 	if err := s.CheckInvariants(); err != nil {
 		t.Fatalf("invariant violated after applying %x: %v", data, err)
 	}
-	begin(t, s, s.Now()+1_000_000)
+	begin(t, s, s.LogTime()+1_000_000)
 	if err := s.CheckInvariants(); err != nil {
 		t.Fatalf("invariant violated after applying %x and advancing the time: %v", data, err)
 	}
@@ -378,7 +378,7 @@ func FuzzResult(f *testing.F) {
 func checkResult(t *testing.T, data []byte) {
 	t.Helper()
 	original := bytes.Clone(data)
-	r := allocator.Result{Shortages: make([]allocator.Shortage, 3), Version: 99, Reservation: allocator.Reservation{Ended: 5}}
+	r := allocator.Result{Shortages: make([]allocator.Shortage, 3), PolicyVersion: 99, Reservation: allocator.Reservation{Ended: 5}}
 	var err error
 	fuzzing.CheckAllocationBound(t, data, decodePerByte, decodeFixedBytes, func() { err = allocator.DecodeResult(data, &r) })
 	if err != nil {
@@ -484,21 +484,21 @@ func exerciseState(t *testing.T, s *ledger.State) {
 	t.Helper()
 	_, _ = s.NextDueTime()
 	_ = s.Stats()
-	for _, to := range s.OutboxDestinations() {
-		s.Outbox(to, 0, 10)
+	for _, to := range s.ShardsWithPendingMessages() {
+		s.OutboxMessages(to, 0, 10)
 	}
 	for _, row := range listAnchoredSKUs(s) {
-		s.Bucket(row.SKU)
+		s.FullBucketReport(row.SKU)
 		c := &allocator.Reserve{Key: allocator.Key{0xab, 1}, Lines: []allocator.Line{{SKU: row.SKU, Quantity: 1}}}
 		_, _ = s.Apply(c.AppendTo(nil), nil)
 	}
 	for seq := range uint64(20) {
 		id := allocator.ReservationID{Seq: seq + 1, Shard: s.Config().Shard}
-		s.Reservation(id)
+		s.ReservationFromRecord(id)
 		_, _ = s.Apply((&allocator.Confirm{ID: id}).AppendTo(nil), nil)
 	}
 	for range 5 {
-		if due, ok := s.NextDueTime(); !ok || s.Begin(max(due, s.Now()+1)) != nil {
+		if due, ok := s.NextDueTime(); !ok || s.BeginBatch(max(due, s.LogTime()+1)) != nil {
 			break
 		}
 	}

@@ -56,11 +56,11 @@ func (s *State) applyIdempotently(op idempotentOp, apply func() (final bool)) er
 	return s.storeResultUnderKey(&op)
 }
 
-// finalizeResult reports whether the current result is final. A rejection for missing units is not final, because a
-// transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in clusterAvailable,
-// no transfer can help. finalizeResult then removes the shortages from the result, which makes it final. A
-// rejection for a full outbox is never final.
-func (s *State) finalizeResult(clusterAvailable allocator.ClusterAvailable) bool {
+// finalizeUnlessTransferMayHelp reports whether the current result is final. A rejection for missing units is not
+// final, because a transfer may bring them. If the leader has attached the cluster-wide stock of a missing SKU in
+// clusterAvailable, no transfer can help. finalizeUnlessTransferMayHelp then removes the shortages from the result,
+// which makes it final. A rejection for a full outbox is never final.
+func (s *State) finalizeUnlessTransferMayHelp(clusterAvailable allocator.ClusterAvailable) bool {
 	result := &s.result
 	at := slices.IndexFunc(result.Shortages, func(shortage allocator.Shortage) bool {
 		return shortage.SKU == clusterAvailable.SKU
@@ -68,7 +68,7 @@ func (s *State) finalizeResult(clusterAvailable allocator.ClusterAvailable) bool
 	if at >= 0 {
 		requested := result.Shortages[at].Requested
 		backorderable := allocator.Quantity(0) // Available units that are not in stock. See rejectIfNotEnoughInStock.
-		if result.Code == allocator.CodeBelowReserved {
+		if result.Code == allocator.CodeTooFewAvailableToRemove {
 			backorderable = requested - result.Requested
 		}
 		result.Shortages = result.Shortages[:0]
@@ -94,7 +94,7 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 	p, r := s.records.At(h)
 	bucketRef := r.FirstLine.Bucket
 	if r.Kind != allocator.KindReserve && bucketRef != 0 && s.stock.at(bucketRef-1).policy.Deleted {
-		s.records.ReleaseKey(h)
+		s.records.FreeKeyForReuse(h)
 		return false
 	}
 	if r.Kind != op.kind || r.Fingerprint != op.fingerprint {
@@ -112,8 +112,8 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 	receipt := s.records.OperationReceiptAt(h)
 	switch {
 	case receipt == nil: // The key belongs to a sale.
-	case receipt.BucketRef != 0 && s.stock.at(receipt.BucketRef-1).policy.Deleted:
-		s.records.ReleaseReceiptKey(h)
+	case receipt.BucketPlusOne != 0 && s.stock.at(receipt.BucketPlusOne-1).policy.Deleted:
+		s.records.DeleteOperationReceipt(h)
 		return false
 	case receipt.Kind == op.kind && receipt.Fingerprint == op.fingerprint:
 		s.result.Replayed = true
@@ -124,9 +124,9 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 	return true
 }
 
-// FingerprintForKey returns the request fingerprint of the SKU operation that used a key. It returns 0 if there is
-// no such operation, or if the SKU was deleted.
-func (s *persistentState) FingerprintForKey(key allocator.Key) allocator.Fingerprint {
+// SKUOperationFingerprint returns the request fingerprint of the SKU operation that used a key. It returns 0 if there
+// is no such operation, or if the SKU was deleted.
+func (s *persistentState) SKUOperationFingerprint(key allocator.Key) allocator.Fingerprint {
 	h, _, seen := s.records.FindByKey(&key)
 	var bucketRef uint32
 	var fingerprint allocator.Fingerprint
@@ -135,7 +135,7 @@ func (s *persistentState) FingerprintForKey(key allocator.Key) allocator.Fingerp
 		bucketRef, fingerprint = r.FirstLine.Bucket, r.Fingerprint
 	} else if seen {
 		if receipt := s.records.OperationReceiptAt(h); receipt != nil {
-			bucketRef, fingerprint = receipt.BucketRef, receipt.Fingerprint
+			bucketRef, fingerprint = receipt.BucketPlusOne, receipt.Fingerprint
 		}
 	}
 	if bucketRef == 0 || s.stock.at(bucketRef-1).policy.Deleted {
@@ -148,9 +148,9 @@ func (s *persistentState) FingerprintForKey(key allocator.Key) allocator.Fingerp
 func (s *State) setResultFromCurrentState(op *idempotentOp) {
 	if op.sku != "" {
 		if bucketNo, ok := s.stock.find(op.sku); ok && op.kind == allocator.KindInventoryCount {
-			s.setCountResult(bucketNo)
+			s.setInventoryCountResult(bucketNo)
 		} else if ok {
-			s.setVersionResult(bucketNo)
+			s.setPolicyVersionResult(bucketNo)
 		}
 		return
 	}
@@ -170,7 +170,7 @@ func (s *State) storeResultUnderKey(op *idempotentOp) error {
 	if op.key == (allocator.Key{}) {
 		return nil
 	}
-	if err := s.checkRecordCapacity(); err != nil {
+	if err := s.checkSequenceNotExhausted(); err != nil {
 		return err
 	}
 	_, probe, _ := s.records.FindByKey(&op.key)

@@ -34,25 +34,25 @@ func (s *persistentState) CheckInvariants() error {
 // recordSums contains sums over all records and receipts. The slices are indexed by bucket number, except for
 // buyerUnits.
 type recordSums struct {
-	stock               *stock
-	reserved            []allocator.Quantity
-	committed           []allocator.Quantity
-	shipped             []allocator.Quantity // Sold units that were shipped.
-	preorderUnshipped   []allocator.Quantity // The part of committed that belongs to unfilled pre-orders.
-	backordered         []allocator.Quantity // Reserved or sold units that have not arrived.
-	buyerUnits          []allocator.Quantity // Indexed by per-buyer counter.
-	hasInconsistentLine bool                 // A line has impossible shipped or backordered quantities.
+	stock                        *stock
+	reserved                     []allocator.Quantity
+	committed                    []allocator.Quantity
+	shipped                      []allocator.Quantity // Sold units that were shipped.
+	unshippedInUnfilledPreorders []allocator.Quantity // The part of committed that belongs to unfilled pre-orders.
+	backordered                  []allocator.Quantity // Reserved or sold units that have not arrived.
+	buyerUnits                   []allocator.Quantity // Indexed by per-buyer counter.
+	hasInconsistentLine          bool                 // A line has impossible shipped or backordered quantities.
 }
 
 func (s *persistentState) sumRecords() recordSums {
 	sums := recordSums{
-		stock:             &s.stock,
-		reserved:          make([]allocator.Quantity, s.stock.buckets.Len()),
-		committed:         make([]allocator.Quantity, s.stock.buckets.Len()),
-		shipped:           make([]allocator.Quantity, s.stock.buckets.Len()),
-		preorderUnshipped: make([]allocator.Quantity, s.stock.buckets.Len()),
-		backordered:       make([]allocator.Quantity, s.stock.buckets.Len()),
-		buyerUnits:        make([]allocator.Quantity, s.buyerCounters.entries.Len()),
+		stock:                        &s.stock,
+		reserved:                     make([]allocator.Quantity, s.stock.buckets.Len()),
+		committed:                    make([]allocator.Quantity, s.stock.buckets.Len()),
+		shipped:                      make([]allocator.Quantity, s.stock.buckets.Len()),
+		unshippedInUnfilledPreorders: make([]allocator.Quantity, s.stock.buckets.Len()),
+		backordered:                  make([]allocator.Quantity, s.stock.buckets.Len()),
+		buyerUnits:                   make([]allocator.Quantity, s.buyerCounters.entries.Len()),
 	}
 	for _, p := range s.records.AllPages() {
 		for i := range p.Count {
@@ -85,10 +85,10 @@ func (s *persistentState) checkBuckets() error {
 		if b.isAnchor != (allocator.AnchorShard(b.sku(), s.cfg.InUse) == s.cfg.Shard) {
 			return invariantErrorf("bucket for SKU %s: anchor flag is wrong (%v)", b.sku(), b.isAnchor)
 		}
-		if b.notInStock < 0 ||
-			!b.isAnchor && (b.notInStock > b.accounts[accountAvailable] || b.countCorrection|b.shippedElsewhere != 0) {
+		if b.unitsNotInStock < 0 ||
+			!b.isAnchor && (b.unitsNotInStock > b.accounts[accountAvailable] || b.countCorrection|b.shippedElsewhereLessMovedIn != 0) {
 			return invariantErrorf("bucket for SKU %s: shortfall %d, counted %d, shipped from other shards %d, anchor %v",
-				b.sku(), b.notInStock, b.countCorrection, b.shippedElsewhere, b.isAnchor)
+				b.sku(), b.unitsNotInStock, b.countCorrection, b.shippedElsewhereLessMovedIn, b.isAnchor)
 		}
 		n, err := s.checkFlows(bucketNo, b)
 		if err != nil {
@@ -102,9 +102,9 @@ func (s *persistentState) checkBuckets() error {
 			accounts[i] += q
 		}
 	}
-	if accounts != s.stock.accounts || flows != s.stock.flows.Len() || s.stock.byName.Len() != s.stock.buckets.Len() {
+	if accounts != s.stock.accountTotals || flows != s.stock.flows.Len() || s.stock.byName.Len() != s.stock.buckets.Len() {
 		return invariantErrorf("count mismatch: totals %v (expected %v), flows %d (expected %d), names %d (expected %d)",
-			s.stock.accounts, accounts,
+			s.stock.accountTotals, accounts,
 			flows, s.stock.flows.Len(), s.stock.byName.Len(), s.stock.buckets.Len())
 	}
 	if anchoredFlows != s.stock.numAnchoredFlows {
@@ -132,10 +132,10 @@ func (s *persistentState) checkFlows(bucketNo uint32, b *bucket) (numFlows int, 
 		acked += f.acked
 		received += f.received
 	}
-	if sent != b.sent || sent-acked != b.inTransit || received != b.received {
+	if sent != b.sentToPeers || sent-acked != b.inTransit || received != b.receivedFromPeers {
 		return numFlows, invariantErrorf(
 			"bucket for SKU %s: flows total %d sent, %d acknowledged and %d received, expected %d, %d and %d",
-			b.sku(), sent, acked, received, b.sent, b.sent-b.inTransit, b.received)
+			b.sku(), sent, acked, received, b.sentToPeers, b.sentToPeers-b.inTransit, b.receivedFromPeers)
 	}
 	return numFlows, nil
 }
@@ -146,13 +146,13 @@ func (s *persistentState) checkOutboxes() error {
 	total := allocator.Quantity(0)
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
-		if box.acked > box.sent || allocator.ShardID(to) == s.cfg.Shard && box.sent+s.lastReceivedSeq[to] != 0 {
-			return invariantErrorf("outbox for shard %d: sent %d, acknowledged %d", to, box.sent, box.acked)
+		if box.lastAckedSeq > box.lastQueuedSeq || allocator.ShardID(to) == s.cfg.Shard && box.lastQueuedSeq+s.lastReceivedSeq[to] != 0 {
+			return invariantErrorf("outbox for shard %d: sent %d, acknowledged %d", to, box.lastQueuedSeq, box.lastAckedSeq)
 		}
-		for seq := box.acked + 1; seq <= box.sent; seq++ {
+		for seq := box.lastAckedSeq + 1; seq <= box.lastQueuedSeq; seq++ {
 			l := box.at(seq)
-			transit[l.bucket] += l.units()
-			total += l.units()
+			transit[l.bucket] += l.transferredUnits()
+			total += l.transferredUnits()
 		}
 	}
 	for bucketNo, q := range transit {
@@ -173,7 +173,7 @@ func (sums *recordSums) addReceipts(receipts *records.ReceiptTable) {
 		for i := range p.Receipts {
 			r := &p.Receipts[i]
 			for j, l := range p.LinesOf(r) {
-				sums.addSoldLine(l.Bucket, l.Units, p.EndedAt(r), p.Progress.Get(r.RecordIndex, j))
+				sums.addSoldLine(l.Bucket, l.Units, p.SoldAt(r), p.Progress.Get(r.RecordIndex, j))
 			}
 		}
 	}
@@ -183,7 +183,7 @@ func (sums *recordSums) addReceipts(receipts *records.ReceiptTable) {
 func (sums *recordSums) addSoldLine(bucket, units uint32, soldAt allocator.Millis, progress records.LineProgress) {
 	shipped := sums.stock.netShippedUnits(bucket, units, soldAt, progress)
 	if progress.AwaitsUnits() {
-		sums.preorderUnshipped[bucket] += allocator.Quantity(units) - shipped
+		sums.unshippedInUnfilledPreorders[bucket] += allocator.Quantity(units) - shipped
 		tooManyBackordered := allocator.Quantity(progress.Backordered) > allocator.Quantity(units)-shipped
 		lacksQueues := sums.stock.at(bucket).backorderQueuesRef == 0
 		sums.hasInconsistentLine = sums.hasInconsistentLine || tooManyBackordered || lacksQueues
@@ -205,8 +205,8 @@ func (sums *recordSums) addRecord(p *records.Page, at int) {
 		case allocator.StatusConfirmed:
 			sums.addSoldLine(l.Bucket, l.Units, r.Ended, p.Progress.Get(uint8(at), i))
 		}
-		if l.BuyerCounterRef != 0 {
-			sums.buyerUnits[l.BuyerCounterRef-1] += allocator.Quantity(l.Units)
+		if l.BuyerCounterPlusOne != 0 {
+			sums.buyerUnits[l.BuyerCounterPlusOne-1] += allocator.Quantity(l.Units)
 		}
 	}
 }
@@ -293,9 +293,9 @@ func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
 			return invariantErrorf("bucket for SKU %s: backlog %d does not exist", b.sku(), b.backorderQueuesRef)
 		}
 		l := s.stock.backorderQueues.At(b.backorderQueuesRef - 1)
-		if l.bucket != bucketNo || l.preorderUnshipped != sums.preorderUnshipped[bucketNo] {
+		if l.bucket != bucketNo || l.unshippedInUnfilledPreorders != sums.unshippedInUnfilledPreorders[bucketNo] {
 			return invariantErrorf("bucket for SKU %s: its backlog names bucket %d and %d units, but the records total %d",
-				b.sku(), l.bucket, l.preorderUnshipped, sums.preorderUnshipped[bucketNo])
+				b.sku(), l.bucket, l.unshippedInUnfilledPreorders, sums.unshippedInUnfilledPreorders[bucketNo])
 		}
 	}
 	if numQueues != s.stock.backorderQueues.Len() {
@@ -315,9 +315,9 @@ func (s *persistentState) checkWaitlists() error {
 			return invariantErrorf("invalid waitlist %d in bucket %d", at, l.bucket)
 		}
 		for _, t := range l.entries {
-			if t.units < l.minUnits || t.homeShard == s.cfg.Shard && listed[t.ticket] {
+			if t.units < l.minEntryUnits || t.homeShard == s.cfg.Shard && listed[t.ticket] {
 				return invariantErrorf("bucket %d: invalid waitlist entry %+v (smallest quantity %d)",
-					l.bucket, t, l.minUnits)
+					l.bucket, t, l.minEntryUnits)
 			}
 			listed[t.ticket] = t.homeShard == s.cfg.Shard
 		}
@@ -336,12 +336,12 @@ func (s *persistentState) checkWaitlists() error {
 		}
 	}
 	for bucketNo, n := range waiting {
-		if b := s.stock.at(uint32(bucketNo)); b.waitlistEntries != n {
-			return invariantErrorf("counted %d waitlist entries for SKU %s, expected %d", n, b.sku(), b.waitlistEntries)
+		if b := s.stock.at(uint32(bucketNo)); b.numHomeWaitlistEntries != n {
+			return invariantErrorf("counted %d waitlist entries for SKU %s, expected %d", n, b.sku(), b.numHomeWaitlistEntries)
 		}
 	}
-	if total != s.stock.waitlistEntries {
-		return invariantErrorf("counted %d waitlist entries, expected %d", total, s.stock.waitlistEntries)
+	if total != s.stock.numHomeWaitlistEntries {
+		return invariantErrorf("counted %d waitlist entries, expected %d", total, s.stock.numHomeWaitlistEntries)
 	}
 	return nil
 }
@@ -351,7 +351,7 @@ func (s *persistentState) checkWaitlists() error {
 func (s *persistentState) checkAllocations() error {
 	for i, l := range s.allocations {
 		b := s.stock.at(l.bucket)
-		if !b.isAnchor || b.policy.Deleted || l.units <= 0 || s.allocations.find(l.bucket, l.sourceSKU, l.dueAt) != i {
+		if !b.isAnchor || b.policy.Deleted || l.units <= 0 || s.allocations.find(l.bucket, l.sourceSKU, l.moveBackAt) != i {
 			return invariantErrorf("bucket for SKU %s: invalid temporary allocation %+v", b.sku(), l)
 		}
 	}

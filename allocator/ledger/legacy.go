@@ -23,7 +23,7 @@ const (
 var v3MessageKindBits = [...]uint32{
 	allocator.MessageShipped:               v3KindBitShipped,
 	allocator.MessageBackorderUnitsFormat4: v3KindBitBackordered,
-	allocator.MessageWaitlisted:            v3KindBitWaitlisted,
+	allocator.MessageWaitlistJoinedOrLeft:  v3KindBitWaitlisted,
 	allocator.MessageWaitlistOffer:         v3KindBitOffer,
 	allocator.MessageStockMoved:            v3KindBitMoved,
 }
@@ -55,7 +55,7 @@ func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool
 		b.purgedShipped -= shipped
 		b.purgedCommitted -= l.Quantity - shipped
 		s.buyerCounters.subtractPurgedUnits(&cmd.Buyer, l.bucket, l.Quantity)
-		s.recordReturnedUnits(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
+		s.returnUnitsAndNotifyAnchor(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
 	}
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
 	s.emitEventForPurgedSale(allocator.EventReturnedAfterPurge, cmd.ID, cmd.Lines)
@@ -79,18 +79,18 @@ func (s *State) issueTicketsForLegacyBackorders() {
 		sale, i := s.findLineForTicket(l.bucket, l.seq)
 		if !l.confirmed {
 			s.requestBackorderTicket(allocator.MessageBackorderReserved, l.bucket, l.seq, sale.backorderedUnits(i))
-		} else if !sale.lineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
+		} else if !sale.pageLineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
 			for j, line := range sale.lines() {
 				unshipped := allocator.Quantity(*line.units) - line.shipped
-				s.setLineBackordered(sale.lineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), unshipped))
+				s.setLineBackordered(sale.pageLineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), unshipped))
 			}
-			s.createPreorder(sale)
+			s.makePreorderIfBackordered(sale)
 		}
 		issued[l.bucket] += sale.backorderedUnits(i)
 	}
 	for bucketNo, units := range issued {
 		if b := s.stock.at(uint32(bucketNo)); !b.isAnchor {
-			units += b.notInStock
+			units += b.unitsNotInStock
 		}
 		s.adjustIssuedBackorders(uint32(bucketNo), units)
 	}
@@ -102,7 +102,7 @@ func (s *persistentState) listBackorderedLines() (all []backorderedLine) {
 		for i := range p.Progress {
 			if m := p.Progress[i]; m.Backordered > 0 {
 				r := &p.Records[m.RecordIndex]
-				bucketNo := p.Line(r, int(m.Line)).Bucket
+				bucketNo := p.Line(r, int(m.LineIndex)).Bucket
 				all = append(all, backorderedLine{p.Seq(int(m.RecordIndex)), r.IsSold(), r.Ended, bucketNo})
 			}
 		}
@@ -112,7 +112,7 @@ func (s *persistentState) listBackorderedLines() (all []backorderedLine) {
 			if m.Backordered > 0 {
 				at, _ := p.Search(m.RecordIndex)
 				r := &p.Receipts[at]
-				all = append(all, backorderedLine{p.Seq(r), true, p.EndedAt(r), p.LinesOf(r)[m.Line].Bucket})
+				all = append(all, backorderedLine{p.Seq(r), true, p.SoldAt(r), p.LinesOf(r)[m.LineIndex].Bucket})
 			}
 		}
 	}

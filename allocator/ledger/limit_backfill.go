@@ -25,7 +25,7 @@ type limitBackfill struct {
 	pendingBuckets []uint32 // The buckets for the next scan, sorted.
 	phase          uint64
 	nextPage       uint64 // The next page to scan in the current phase.
-	endPage        uint64 // The first page of records that did not exist when the scan started.
+	endRecordPage  uint64 // The first page of records that did not exist when the scan started.
 
 	// remainingRecordPages caches the numbers of the record pages from nextPage on. It is nil until they are
 	// listed, and is not part of a snapshot.
@@ -34,7 +34,7 @@ type limitBackfill struct {
 
 // These are the phases of a limit backfill, in order.
 const (
-	backfillPhaseCounters uint64 = iota // Removes the purged units, which the next phase counts again.
+	backfillPhaseClearCounters uint64 = iota // Removes the purged units, which the next phase counts again.
 	backfillPhaseReceipts
 	backfillPhaseRecords
 	numBackfillPhases
@@ -51,7 +51,7 @@ func (s *State) scheduleLimitBackfill(bucketNo uint32, oldLimit allocator.Quanti
 	if at, found := slices.BinarySearch(s.limitBackfill.pendingBuckets, bucketNo); !found {
 		s.limitBackfill.pendingBuckets = slices.Insert(s.limitBackfill.pendingBuckets, at, bucketNo)
 	}
-	s.clock.numPagesBackfilled = maxBackfillPagesPerTimestamp
+	s.clock.numPagesBackfilledAtTimestamp = maxBackfillPagesPerTimestamp
 }
 
 // limitBackfillPending reports whether the per-buyer counters of a SKU are still incomplete.
@@ -65,18 +65,18 @@ func (s *persistentState) limitBackfillPending(bucketNo uint32) bool {
 // remains.
 func (s *State) advanceLimitBackfill() bool {
 	backfill := &s.limitBackfill
-	for ; s.clock.numPagesBackfilled < maxBackfillPagesPerTimestamp; s.clock.numPagesBackfilled++ {
+	for ; s.clock.numPagesBackfilledAtTimestamp < maxBackfillPagesPerTimestamp; s.clock.numPagesBackfilledAtTimestamp++ {
 		if len(backfill.activeBuckets) == 0 {
 			if len(backfill.pendingBuckets) == 0 {
 				return true
 			}
 			endPage := (s.records.LastSeq() + records.RecordsPerPage - 1) / records.RecordsPerPage
-			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endPage: endPage}
+			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endRecordPage: endPage}
 		}
 		more := false
 		switch backfill.phase {
-		case backfillPhaseCounters:
-			more = s.backfillClearCounterPage(backfill)
+		case backfillPhaseClearCounters:
+			more = s.backfillClearPurgedUnitsInPage(backfill)
 		case backfillPhaseReceipts:
 			more = s.backfillReceiptPage(backfill)
 		case backfillPhaseRecords:
@@ -85,7 +85,7 @@ func (s *State) advanceLimitBackfill() bool {
 		if more {
 			continue
 		}
-		if backfill.phase == backfillPhaseCounters { // Deleted SKUs need only the first phase.
+		if backfill.phase == backfillPhaseClearCounters { // Deleted SKUs need only the first phase.
 			backfill.activeBuckets = slices.DeleteFunc(backfill.activeBuckets, func(bucketNo uint32) bool {
 				return s.stock.at(bucketNo).policy.Deleted
 			})
@@ -111,9 +111,9 @@ func (lb *limitBackfill) willVisitReceiptPage(bucket uint32, page uint64) bool {
 		(lb.phase < backfillPhaseReceipts || lb.phase == backfillPhaseReceipts && page >= lb.nextPage)
 }
 
-// backfillClearCounterPage removes the purged units from one page of counters, because the next phase counts the
+// backfillClearPurgedUnitsInPage removes the purged units from one page of counters, because the next phase counts the
 // receipts again. It resets the counters of deleted SKUs. It returns false if no page was left.
-func (s *State) backfillClearCounterPage(backfill *limitBackfill) (more bool) {
+func (s *State) backfillClearPurgedUnitsInPage(backfill *limitBackfill) (more bool) {
 	counters := &s.buyerCounters
 	from := int(backfill.nextPage) * records.RecordsPerPage
 	for index := from; index < min(from+records.RecordsPerPage, counters.entries.Len()); index++ {
@@ -123,7 +123,7 @@ func (s *State) backfillClearCounterPage(backfill *limitBackfill) (more bool) {
 		case s.stock.at(e.bucket).policy.Deleted:
 			counters.reset(uint32(index) + 1)
 		case e.purgedUnits != 0:
-			e = counters.entries.Edit(uint32(index), counters.epoch)
+			e = counters.entries.Edit(uint32(index), counters.copyOnWriteEpoch)
 			units := e.purgedUnits
 			e.purgedUnits = 0
 			counters.subtract(uint32(index)+1, units)
@@ -143,7 +143,7 @@ func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
 	p := s.records.Receipts.Pages[at]
 	for i := range p.Receipts {
 		r := &p.Receipts[i]
-		if r.Buyer == (allocator.BuyerHash{}) || s.belongsToOtherHome(&allocator.Key{}, &r.Buyer) {
+		if r.Buyer == (allocator.BuyerHash{}) || s.reassignedToOtherHome(&allocator.Key{}, &r.Buyer) {
 			continue
 		}
 		for _, l := range p.LinesOf(r) {
@@ -160,7 +160,7 @@ func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
 // already. It returns false if no page was left.
 func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 	if backfill.remainingRecordPages == nil {
-		backfill.remainingRecordPages = s.records.PageNumbers(backfill.nextPage, backfill.endPage)
+		backfill.remainingRecordPages = s.records.PageNumbers(backfill.nextPage, backfill.endRecordPage)
 	}
 	if len(backfill.remainingRecordPages) == 0 {
 		return false
@@ -177,22 +177,22 @@ func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 			continue
 		}
 		buyer := p.BuyerOf(r)
-		if r.Flags&records.FlagBuyerOnOtherShard != 0 && !s.countsAllUnitsOfBuyer(&buyer) ||
-			s.belongsToOtherHome(&allocator.Key{}, &buyer) {
+		if r.Flags&records.FlagBuyerOnOtherShard != 0 && !s.tracksAllUnitsOfBuyer(&buyer) ||
+			s.reassignedToOtherHome(&allocator.Key{}, &buyer) {
 			continue
 		}
 		for j := range int(r.LineCount) {
-			if l := p.Line(r, j); s.buyerCounters.isActive(l.BuyerCounterRef) || l.Units == 0 ||
+			if l := p.Line(r, j); s.buyerCounters.existsAndNotReset(l.BuyerCounterPlusOne) || l.Units == 0 ||
 				!backfill.includesBucket(l.Bucket) {
 				continue
 			}
 			p = s.records.Edit(slot)
 			r = &p.Records[i]
 			l := p.Line(r, j)
-			if l.BuyerCounterRef != 0 { // The line refers to a counter that was reset.
-				s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
+			if l.BuyerCounterPlusOne != 0 { // The line refers to a counter that was reset.
+				s.buyerCounters.subtract(l.BuyerCounterPlusOne, allocator.Quantity(l.Units))
 			}
-			l.BuyerCounterRef = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
+			l.BuyerCounterPlusOne = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
 		}
 	}
 	return true
@@ -206,7 +206,7 @@ func (s *State) addToBuyerCounter(buyer *allocator.BuyerHash, bucket uint32, uni
 // addPurgedUnitsToBuyerCounter is like addToBuyerCounter for units of a sale that has only a receipt.
 func (s *State) addPurgedUnitsToBuyerCounter(buyer *allocator.BuyerHash, bucket uint32, units allocator.Quantity) {
 	ref := s.addToBuyerCounter(buyer, bucket, units)
-	s.buyerCounters.entries.Edit(ref-1, s.buyerCounters.epoch).purgedUnits += units
+	s.buyerCounters.entries.Edit(ref-1, s.buyerCounters.copyOnWriteEpoch).purgedUnits += units
 }
 
 // freeze returns a copy for a View.
@@ -219,7 +219,7 @@ func (lb *limitBackfill) freeze() limitBackfill {
 }
 
 func (lb *limitBackfill) writeTo(w *container.SnapshotWriter, pagesThisTimestamp int) {
-	w.Uint64s(uint64(pagesThisTimestamp), lb.phase, lb.nextPage, lb.endPage)
+	w.Uint64s(uint64(pagesThisTimestamp), lb.phase, lb.nextPage, lb.endRecordPage)
 	for _, list := range [...][]uint32{lb.activeBuckets, lb.pendingBuckets} {
 		w.Uint64s(uint64(len(list)))
 		for _, bucketNo := range list {
@@ -230,10 +230,10 @@ func (lb *limitBackfill) writeTo(w *container.SnapshotWriter, pagesThisTimestamp
 
 func (r snapshotReader) readLimitBackfill(s *State) {
 	backfill := &s.limitBackfill
-	s.clock.numPagesBackfilled = int(r.U64AtMost(maxBackfillPagesPerTimestamp, "recounts"))
+	s.clock.numPagesBackfilledAtTimestamp = int(r.U64AtMost(maxBackfillPagesPerTimestamp, "recounts"))
 	backfill.phase = r.U64AtMost(numBackfillPhases-1, "recount phase")
 	backfill.nextPage = r.U64AtMost(allocator.MaxSeq, "page number")
-	backfill.endPage = r.U64AtMost(allocator.MaxSeq, "page number")
+	backfill.endRecordPage = r.U64AtMost(allocator.MaxSeq, "page number")
 	for _, list := range [...]*[]uint32{&backfill.activeBuckets, &backfill.pendingBuckets} {
 		for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
 			bucketNo := uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket"))

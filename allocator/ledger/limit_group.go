@@ -46,9 +46,9 @@ func (s *stock) inSameLimitGroup(l, other *linePlan) bool {
 	return inLimitGroup(p) && inLimitGroup(o) && p.LimitGroup == o.LimitGroup
 }
 
-// sumOtherLinesInGroup sets l.groupUnitsInOtherLines to the units that the other lines of the request take from the
-// same limit group.
-func (s *stock) sumOtherLinesInGroup(l *linePlan, all []linePlan) {
+// setGroupUnitsInOtherLines sets l.groupUnitsInOtherLines to the units that the other lines of the request take from
+// the same limit group.
+func (s *stock) setGroupUnitsInOtherLines(l *linePlan, all []linePlan) {
 	l.groupUnitsInOtherLines = 0
 	for i := 0; l.hasBucket && inLimitGroup(&s.at(l.bucket).policy) && i < len(all); i++ {
 		if s.inSameLimitGroup(l, &all[i]) {

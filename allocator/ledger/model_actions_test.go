@@ -94,7 +94,7 @@ func (w *modelCluster) reserve() {
 	c.HasPurchaseToken = len(c.Lines) == 1 && w.pick(4, "token") > 0
 	c.HasAlternatives = w.pick(4, "choice") == 3
 	if c.HasAlternatives {
-		c.InStockMask = uint32(w.pick(4, "inStock"))
+		c.NoBackorderMask = uint32(w.pick(4, "inStock"))
 	}
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(shard, c)
@@ -128,7 +128,7 @@ func (w *modelCluster) preorder() {
 	if b == nil || b.Available == 0 {
 		return
 	}
-	qty := min(b.Available, max(0, b.Available-b.NotInStock)+allocator.Quantity(1+w.pick(4, "ahead")))
+	qty := min(b.Available, max(0, b.Available-b.NotInWarehouse)+allocator.Quantity(1+w.pick(4, "ahead")))
 	r := w.applyAndCheck(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
 	if r.Code == allocator.CodeOK && w.pick(4, "buys") > 0 {
 		w.applyAndCheck(shard, &allocator.Confirm{ID: r.Reservation.ID})
@@ -190,18 +190,18 @@ func (w *modelCluster) change() {
 		c.Lines = w.drawLines(4, 9)
 		c.HasAlternatives = w.pick(4, "choice") == 3
 		if c.HasAlternatives && len(c.Lines) > 0 {
-			c.InStockMask = uint32(w.pick(4, "inStock"))
+			c.NoBackorderMask = uint32(w.pick(4, "inStock"))
 		}
 	}
 	if w.pick(4, "ownTTL") == 3 {
 		c.TTL = w.drawDuration("ttl")
 	}
 	if who := w.pick(6, "buyer"); who > 3 {
-		c.Buyer, c.BuyerID = allocator.BuyerHash{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
+		c.NewBuyer, c.NewBuyerID = allocator.BuyerHash{byte(who - 3)}, string([]byte{'b', byte('0' + who - 3)})
 	}
-	c.HasReference = w.pick(4, "reference") == 3
-	if c.HasReference {
-		c.Reference = rapid.SampledFrom([]string{"", "order-2"}).Draw(w.T, "text")
+	c.HasNewReference = w.pick(4, "reference") == 3
+	if c.HasNewReference {
+		c.NewReference = rapid.SampledFrom([]string{"", "order-2"}).Draw(w.T, "text")
 	}
 	if h := w.shards[w.shardOf(id)].model.findReservation(id); h != nil && w.pick(4, "ifMatch") == 3 {
 		c.IfMatch = max(1, h.Revision) + uint64(w.pick(2, "stale"))
@@ -396,7 +396,7 @@ func (w *modelCluster) createInitialSKUs() {
 		}
 	}
 	for from, m := range w.shards {
-		for _, to := range m.real.OutboxDestinations() {
+		for _, to := range m.real.ShardsWithPendingMessages() {
 			w.drainOutbox(from, to)
 		}
 	}
@@ -424,18 +424,18 @@ func (w *modelCluster) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU
 
 func (w *modelCluster) drawPolicy(now allocator.Millis) allocator.Policy {
 	p := allocator.Policy{
-		Version:           uint64(w.pick(3, "ignored")),
-		SafetyStock:       allocator.Quantity(rapid.SampledFrom([]int{0, 0, 1, 7}).Draw(w.T, "safety")),
-		MaxPerReservation: allocator.Quantity(rapid.SampledFrom([]int{0, 0, 0, 7, 4}).Draw(w.T, "maxPerReservation")),
-		MaxPerBuyer:       allocator.Quantity(rapid.SampledFrom([]int{0, 12, 6}).Draw(w.T, "maxPerBuyer")),
-		DefaultTTL:        w.drawDuration("defaultTTL"),
-		LateConfirm:       allocator.LateConfirm(w.pick(4, "late") / 3),
-		Watch:             w.pick(2, "watch") > 0,
-		RequireToken:      w.pick(6, "requireToken") == 5,
-		BuyerRequired:     w.pick(6, "buyerRequired") == 5,
-		Paused:            w.pick(2, "paused") > 0,
-		LowAt:             allocator.Quantity(rapid.SampledFrom([]int{0, 0, 5}).Draw(w.T, "lowAt")),
-		BackorderLimit:    allocator.Quantity(rapid.SampledFrom([]int{0, 0, 3, 12}).Draw(w.T, "backorderLimit")),
+		Version:              uint64(w.pick(3, "ignored")),
+		SafetyStock:          allocator.Quantity(rapid.SampledFrom([]int{0, 0, 1, 7}).Draw(w.T, "safety")),
+		MaxPerReservation:    allocator.Quantity(rapid.SampledFrom([]int{0, 0, 0, 7, 4}).Draw(w.T, "maxPerReservation")),
+		MaxPerBuyer:          allocator.Quantity(rapid.SampledFrom([]int{0, 12, 6}).Draw(w.T, "maxPerBuyer")),
+		DefaultTTL:           w.drawDuration("defaultTTL"),
+		LateConfirm:          allocator.LateConfirmMode(w.pick(4, "late") / 3),
+		HasOwnMetrics:        w.pick(2, "watch") > 0,
+		RequirePurchaseToken: w.pick(6, "requireToken") == 5,
+		BuyerRequired:        w.pick(6, "buyerRequired") == 5,
+		Paused:               w.pick(2, "paused") > 0,
+		LowAt:                allocator.Quantity(rapid.SampledFrom([]int{0, 0, 5}).Draw(w.T, "lowAt")),
+		BackorderLimit:       allocator.Quantity(rapid.SampledFrom([]int{0, 0, 3, 12}).Draw(w.T, "backorderLimit")),
 	}
 	p.MaxTTL = max(p.DefaultTTL, w.drawDuration("maxTTL"))
 	switch w.pick(12, "window") {
@@ -444,7 +444,7 @@ func (w *modelCluster) drawPolicy(now allocator.Millis) allocator.Policy {
 	case 5:
 		p.SaleEnds = now + w.drawDuration("ends")
 	case 11:
-		p.ExpectedAt = now + 1
+		p.RestockExpectedAt = now + 1
 	}
 	return p
 }
@@ -472,7 +472,7 @@ func (w *modelCluster) pause() {
 func (w *modelCluster) updateStockAlerts() {
 	shard := w.pick(len(w.shards), "shard")
 	m := w.shards[shard]
-	turned, _ := m.real.PendingStockAlerts(0, 100, 100, m.real.Now())
+	turned, _ := m.real.StockAlertCandidates(0, 100, 100, m.real.LogTime())
 	for _, l := range turned {
 		b := m.model.buckets[l.SKU]
 		if b == nil || l.Quantity != b.Available+b.Reserved || alertLevelFor(b.Policy, l.Quantity) == b.alertLevel {
@@ -560,9 +560,9 @@ func (w *modelCluster) transfer() {
 func (w *modelCluster) sendMessages() {
 	from, to := w.pick(len(w.shards), "from"), w.pick(len(w.shards), "to")
 	m := w.shards[from]
-	after := m.model.vector.Acked[to] + uint64(w.pick(3, "after"))
+	after := m.model.vector.LastAckedSeq[to] + uint64(w.pick(3, "after"))
 	most := 1 + w.pick(6, "most")
-	got, first := m.real.Outbox(allocator.ShardID(to), after, most)
+	got, first := m.real.OutboxMessages(allocator.ShardID(to), after, most)
 	want := m.model.messages(allocator.ShardID(to), after, most)
 	if !slices.Equal(got, want) || len(want) > 0 && first != after+1 {
 		w.Fatalf("outbox %d to %d after %d, %d at most:\n got %d: %+v\nwant %+v", from, to, after, most, first, got, want)
@@ -581,7 +581,7 @@ func (w *modelCluster) deliverPacket() {
 	r := w.applyAndCheck(p.to, p.cmd)
 	in, ok := p.cmd.(*allocator.TransferIn)
 	if ok && w.pick(3, "loseAnswer") < 2 {
-		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.Through}})
+		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.SeqPartsOrTime}})
 	}
 }
 
@@ -591,7 +591,7 @@ func (w *modelCluster) acknowledge() {
 	if from == to {
 		return
 	}
-	through := w.shards[to].model.vector.Received[from]
+	through := w.shards[to].model.vector.LastReceivedSeq[from]
 	through -= min(through, uint64(w.pick(3, "late")))
 	w.applyAndCheck(from, &allocator.TransferAck{To: allocator.ShardID(to), ThroughSeq: through})
 }

@@ -10,10 +10,10 @@ import (
 	"stockade/allocator"
 )
 
-// issueBackorderedUnits returns how many of the units that were just taken are not in stock. In-stock units are
+// issueBackorderedPartOf returns how many of the units that were just taken are not in stock. In-stock units are
 // taken first.
 func (m *model) issueBackorderedUnits(b *modelBucket, taken allocator.Quantity) allocator.Quantity {
-	backordered := min(taken, max(0, b.NotInStock-b.Available))
+	backordered := min(taken, max(0, b.NotInWarehouse-b.Available))
 	if m.format5Since != 0 {
 		m.releaseBackorderedUnits(b, -backordered)
 	}
@@ -22,7 +22,7 @@ func (m *model) issueBackorderedUnits(b *modelBucket, taken allocator.Quantity) 
 
 func (m *model) releaseBackorderedUnits(b *modelBucket, backordered allocator.Quantity) {
 	if !b.IsAnchor {
-		b.NotInStock += backordered
+		b.NotInWarehouse += backordered
 	} else if m.format5Since != 0 {
 		b.issuedBackorders -= backordered
 	}
@@ -43,7 +43,7 @@ func (m *model) adjustIssuedBackorders(b *modelBucket, qty allocator.Quantity) {
 
 // unassignedInStock returns the units that are in stock and belong to no reservation.
 func (b *modelBucket) unassignedInStock() allocator.Quantity {
-	return b.Available + b.setAsideUnits + b.issuedBackorders - b.NotInStock
+	return b.Available + b.setAsideUnits + b.issuedBackorders - b.NotInWarehouse
 }
 
 func (b *modelBucket) shortfall() allocator.Quantity {
@@ -51,7 +51,7 @@ func (b *modelBucket) shortfall() allocator.Quantity {
 	case !b.IsAnchor:
 		return 0
 	case b.m.format5Since == 0:
-		return max(0, b.NotInStock-b.Policy.BackorderLimit)
+		return max(0, b.NotInWarehouse-b.Policy.BackorderLimit)
 	}
 	return max(0, -b.unassignedInStock())
 }
@@ -101,7 +101,7 @@ func (m *model) requestBackorderTicket(
 	}
 }
 
-// createPreorder turns a sale with backordered units into a pre-order.
+// makePreorderIfBackordered turns a sale with backordered units into a pre-order.
 func (m *model) createPreorder(h *modelReservation) {
 	_, h.isUnfilledPreorder = h.firstBackorderedLine()
 	for _, l := range h.Lines {
@@ -144,11 +144,11 @@ func (m *model) onBackorderMessage(b *modelBucket, from allocator.ShardID, msg a
 	switch {
 	case b.Policy.Deleted:
 	case msg.Kind == allocator.MessageBackorderFilled:
-		m.adjustIssuedBackorders(b, msg.Quantity-m.fillBackorder(b, msg.Ticket, msg.Quantity))
+		m.adjustIssuedBackorders(b, msg.Quantity-m.fillBackorder(b, msg.ReservationSeqOrTime, msg.Quantity))
 	case msg.Kind == allocator.MessageBackorderTotalChanged:
 		b.issuedBackorders += msg.Quantity
 	default:
-		b.tickets[msg.Kind] = append(b.tickets[msg.Kind], modelTicket{id: allocator.ReservationID{Shard: from, Seq: msg.Ticket}, qty: msg.Quantity})
+		b.tickets[msg.Kind] = append(b.tickets[msg.Kind], modelTicket{id: allocator.ReservationID{Shard: from, Seq: msg.ReservationSeqOrTime}, qty: msg.Quantity})
 	}
 }
 
@@ -181,7 +181,7 @@ func (m *model) issueTicketsForLegacyBackorders() {
 	}
 	for _, b := range m.bucketsInCreationOrder() {
 		if !b.IsAnchor {
-			promised[b] += b.NotInStock
+			promised[b] += b.NotInWarehouse
 		}
 		m.adjustIssuedBackorders(b, promised[b])
 	}
@@ -207,7 +207,7 @@ func (w *modelCluster) checkIssuedBackorders(sku allocator.SKU) {
 				}
 			}
 			if !b.IsAnchor {
-				lacking += b.NotInStock
+				lacking += b.NotInWarehouse
 			}
 		}
 	}

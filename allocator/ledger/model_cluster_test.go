@@ -17,7 +17,7 @@ func (w *modelCluster) checkCluster() {
 		}
 		now := make(allocator.Cut, len(w.shards))
 		for i, m := range w.shards {
-			now[i] = m.real.Bucket(sku)
+			now[i] = m.real.FullBucketReport(sku)
 		}
 		w.checkCut(now)
 		if n := len(w.shards); !now.IsComplete(n) || now.IsComplete(n+1) || !now.IsExact() {
@@ -50,11 +50,11 @@ func (w *modelCluster) checkCut(cut allocator.Cut) {
 	}
 	var deposited, held, moving, boxed, free allocator.Quantity
 	for _, r := range cut {
-		deposited += r.Deposited + r.Adjusted - r.Shipped
+		deposited += r.InitialAndRestocked + r.NetAdjustment - r.Shipped
 		held += r.TotalUnits()
 		free += r.Available
 		for _, o := range r.Outbox {
-			if o.Seq > cut[o.To].Vector.Received[r.Shard] {
+			if o.Seq > cut[o.To].TransferVector.LastReceivedSeq[r.Shard] {
 				boxed += o.Quantity
 			}
 		}
@@ -65,7 +65,7 @@ func (w *modelCluster) checkCut(cut allocator.Cut) {
 	if consistent && moving != boxed {
 		w.Fatalf("%d units are in transit, want %d as in the outboxes: %+v", moving, boxed, cut)
 	}
-	got := [...]allocator.Quantity{cut.Available(), cut.InTransit(), cut.SellableUnits(), cut.OnHand()}
+	got := [...]allocator.Quantity{cut.Available(), cut.InTransit(), cut.AvailableOrInTransit(), cut.OnHand()}
 	if want := [...]allocator.Quantity{free, moving, free + moving, held + moving}; got != want {
 		w.Fatalf("available, in transit, units and on hand are %d, want %d", got, want)
 	}
@@ -73,7 +73,7 @@ func (w *modelCluster) checkCut(cut allocator.Cut) {
 		w.Fatalf("%d units are in buckets and %d in transit, want a total of %d (exact cut: %v): %+v", held, moving, deposited, exact, cut)
 	}
 	b := cut.Reconcile()
-	if b.Exact != exact || b.Balanced != exact || b.ExpectedOnHand != deposited || b.OnHand != held+moving || b.Balanced != (len(b.Problems) == 0) {
+	if b.IsCutExact != exact || b.Balanced != exact || b.ExpectedOnHand != deposited || b.OnHand != held+moving || b.Balanced != (len(b.Problems) == 0) {
 		w.Fatalf("the balance does not match the sums (exact cut: %v): %+v of %+v", exact, b, cut)
 	}
 }
@@ -85,7 +85,7 @@ func (w *modelCluster) checkTampered(cut allocator.Cut) {
 	if !r.HasBucket {
 		return
 	}
-	fields := []*allocator.Quantity{&r.Available, &r.Reserved, &r.Committed, &r.SafetyStock, &r.Deposited, &r.Adjusted, &r.Shipped}
+	fields := []*allocator.Quantity{&r.Available, &r.Reserved, &r.Committed, &r.SafetyStock, &r.InitialAndRestocked, &r.NetAdjustment, &r.Shipped}
 	r.Flows, r.Outbox = slices.Clone(r.Flows), slices.Clone(r.Outbox)
 	for i := range r.Flows {
 		fields = append(fields, &r.Flows[i].Sent, &r.Flows[i].Acked, &r.Flows[i].Received)
@@ -140,7 +140,7 @@ func (w *modelCluster) deliverAll() {
 	for more := true; more; {
 		more = false
 		for from, m := range w.shards {
-			for _, to := range m.real.OutboxDestinations() {
+			for _, to := range m.real.ShardsWithPendingMessages() {
 				w.drainOutbox(from, to)
 				more = true
 			}
@@ -156,10 +156,10 @@ func (w *modelCluster) checkStock() {
 		if b := m.model.buckets[sku]; b != nil {
 			var held allocator.Quantity
 			for _, other := range w.shards {
-				r := other.real.Bucket(sku)
+				r := other.real.FullBucketReport(sku)
 				held += r.TotalUnits()
 			}
-			if now := b.stock(); now.OnHand != max(0, held-b.NotInStock) {
+			if now := b.stock(); now.OnHand != max(0, held-b.NotInWarehouse) {
 				w.Fatalf("%s: the anchor reports %+v, but all shards together have %d units", sku, now, held)
 			}
 		}
@@ -169,12 +169,12 @@ func (w *modelCluster) checkStock() {
 func (w *modelCluster) drainOutbox(from int, to allocator.ShardID) {
 	giver := w.shards[from]
 	for range 1000 {
-		got, first := giver.real.Outbox(to, giver.model.vector.Acked[to], 3)
+		got, first := giver.real.OutboxMessages(to, giver.model.vector.LastAckedSeq[to], 3)
 		if len(got) == 0 {
 			return
 		}
 		r := w.applyAndCheck(int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: got})
-		w.applyAndCheck(from, &allocator.TransferAck{To: to, ThroughSeq: r.Through})
+		w.applyAndCheck(from, &allocator.TransferAck{To: to, ThroughSeq: r.SeqPartsOrTime})
 	}
 	w.Fatalf("the outbox of %d to %d does not become empty", from, to)
 }

@@ -21,8 +21,8 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	for i, l := range c.Lines {
 		m.validateLine(v, c.Buyer, l)
 		m.validateTTL(v, l.SKU, ttl)
-		m.validateInStock(v, l, c.InStockMask>>i&1 != 0)
-		if b := m.buckets[l.SKU]; b != nil && b.Policy.RequireToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
+		m.validateInStock(v, l, c.NoBackorderMask>>i&1 != 0)
+		if b := m.buckets[l.SKU]; b != nil && b.Policy.RequirePurchaseToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
 			v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 		}
 	}
@@ -115,8 +115,8 @@ func (m *model) rejectUnknownSKU(v *rejectionSet, l allocator.Line) {
 
 // validateInStock rejects a line that must not be backordered if too few units are in stock.
 func (m *model) validateInStock(v *rejectionSet, l allocator.Line, only bool) {
-	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.NotInStock && l.Quantity <= b.Available {
-		v.reject(allocator.Result{Code: allocator.CodeNotInStock, SKU: l.SKU, Requested: l.Quantity, Available: max(0, b.Available-b.NotInStock)})
+	if b := m.buckets[l.SKU]; only && b != nil && l.Quantity > b.Available-b.NotInWarehouse && l.Quantity <= b.Available {
+		v.reject(allocator.Result{Code: allocator.CodeWouldBackorder, SKU: l.SKU, Requested: l.Quantity, Available: max(0, b.Available-b.NotInWarehouse)})
 	}
 }
 
@@ -172,8 +172,8 @@ func (m *model) countLine(h *modelReservation, l allocator.Line) {
 	}
 }
 
-// selectUnits converts the lines of a confirm or return command to a quantity for each line of the reservation. No
-// lines means all units. A rejection names the first line that exceeds the reservation.
+// resolveRequestedQuantities converts the lines of a confirm or return command to a quantity for each line of the
+// reservation. No lines means all units. A rejection names the first line that exceeds the reservation.
 func (h *modelReservation) selectUnits(
 	lines []allocator.Line,
 ) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
@@ -184,7 +184,7 @@ func (h *modelReservation) selectUnits(
 	return h.selectUnitsFrom(held, lines)
 }
 
-// selectUnitsFrom is like selectUnits, but selects only from the given units.
+// selectUnitsFrom is like resolveRequestedQuantities, but selects only from the given units.
 func (h *modelReservation) selectUnitsFrom(
 	held map[allocator.SKU]allocator.Quantity, lines []allocator.Line,
 ) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
@@ -262,7 +262,7 @@ func (m *model) confirmExpired(h *modelReservation, sold map[allocator.SKU]alloc
 		if sold[l.SKU] == 0 {
 			continue
 		}
-		if p.Paused && (m.format5Since == 0 || p.Deleted) || p.LateConfirm != allocator.LateConfirmRetake {
+		if p.Paused && (m.format5Since == 0 || p.Deleted) || p.LateConfirm != allocator.LateConfirmIfAvailable {
 			return &refusal
 		}
 		if p.Paused {
@@ -366,15 +366,15 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 	if len(lines) == 0 {
 		lines = slices.DeleteFunc(slices.Clone(h.Lines), func(l allocator.Line) bool { return l.Quantity == 0 })
 	}
-	moves := c.Buyer != (allocator.BuyerHash{}) && c.Buyer != h.buyer
+	moves := c.NewBuyer != (allocator.BuyerHash{}) && c.NewBuyer != h.buyer
 	if refusal := m.validateChange(h, c, lines, moves); refusal.Code != allocator.CodeOK {
 		refusal.Reservation = h.asResult()
 		return refusal
 	}
 	m.shrinkLines(h, lines, moves)
 	if moves {
-		h.buyer = c.Buyer
-		h.BuyerID = c.BuyerID
+		h.buyer = c.NewBuyer
+		h.BuyerID = c.NewBuyerID
 		h.buyerOnOtherShard = !m.countsAllUnitsOfBuyer()
 	}
 	m.growLines(h, lines)
@@ -385,8 +385,8 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 			}
 		}
 	}
-	if c.HasReference {
-		h.Reference = c.Reference
+	if c.HasNewReference {
+		h.Reference = c.NewReference
 	}
 	if c.TTL != 0 {
 		h.Expires = max(h.Expires, m.now+c.TTL)
@@ -402,7 +402,7 @@ func (m *model) validateChange(
 ) allocator.Result {
 	v, buyer := m.newRejectionSet(c.HasAlternatives, lines, h.Lines), h.buyer
 	if moves {
-		buyer = c.Buyer
+		buyer = c.NewBuyer
 	}
 	for i, l := range lines {
 		b, has := m.buckets[l.SKU], quantityOf(h.Lines, l.SKU)
@@ -412,7 +412,7 @@ func (m *model) validateChange(
 		}
 		if b.Policy.Deleted { // An earlier change removed the line.
 			m.validatePolicy(v, buyer, l, b.Policy)
-			if b.Policy.RequireToken {
+			if b.Policy.RequirePurchaseToken {
 				v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 			}
 			continue
@@ -434,7 +434,7 @@ func (m *model) validateChange(
 			}
 			continue
 		}
-		if b.Policy.RequireToken && has == 0 {
+		if b.Policy.RequirePurchaseToken && has == 0 {
 			v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 		}
 		uncounted := has
@@ -446,7 +446,7 @@ func (m *model) validateChange(
 		if !unknown {
 			m.validateBuyerLimit(v, buyer, more, uncounted)
 		}
-		m.validateInStock(v, more, c.InStockMask>>i&1 != 0)
+		m.validateInStock(v, more, c.NoBackorderMask>>i&1 != 0)
 		m.validateAvailable(v, more)
 	}
 	return v.result()
@@ -516,7 +516,7 @@ func (m *model) uncountPurgedUnits(who buyerAndSKU, qty allocator.Quantity) {
 
 func (m *model) countBuyer(c *allocator.CountBuyerUnits) allocator.Result {
 	who := buyerAndSKU{c.Buyer, c.SKU}
-	r := allocator.Result{Granted: m.bought[who]}
+	r := allocator.Result{UnitCount: m.bought[who]}
 	if c.Reset {
 		delete(m.bought, who)
 		delete(m.purgedBought, who)
@@ -533,7 +533,7 @@ func (m *model) countBuyer(c *allocator.CountBuyerUnits) allocator.Result {
 func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) allocator.Result {
 	for _, h := range m.reservations {
 		if h.isOpen() && h.buyer == c.Buyer {
-			return allocator.Result{Code: allocator.CodeBuyerHasReservations}
+			return allocator.Result{Code: allocator.CodeBuyerHasOpenReservations}
 		}
 	}
 	for _, sku := range slices.Collect(maps.Keys(m.buckets)) {
@@ -551,5 +551,5 @@ func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) alloca
 			rec.result.Reservation.BuyerID = ""
 		}
 	}
-	return allocator.Result{Granted: got.Granted, Through: 1, Reservation: allocator.Reservation{BuyerID: c.BuyerID}}
+	return allocator.Result{UnitCount: got.UnitCount, SeqPartsOrTime: 1, Reservation: allocator.Reservation{BuyerID: c.BuyerID}}
 }

@@ -17,7 +17,7 @@ func sameResult(a, b allocator.Result) bool {
 		sameReservation(a.Reservation, b.Reservation) &&
 		a.SKU == b.SKU && a.Limit == b.Limit && a.Requested == b.Requested && a.Available == b.Available &&
 		slices.Equal(a.Shortages, b.Shortages) &&
-		a.Version == b.Version && a.InternalChanges == b.InternalChanges && a.Created == b.Created && a.Granted == b.Granted && a.Through == b.Through && a.Stock == b.Stock
+		a.PolicyVersion == b.PolicyVersion && a.InternalChanges == b.InternalChanges && a.CreatedSKU == b.CreatedSKU && a.UnitCount == b.UnitCount && a.SeqPartsOrTime == b.SeqPartsOrTime && a.Stock == b.Stock
 }
 
 func sameReservation(a, b allocator.Reservation) bool {
@@ -29,15 +29,15 @@ func sameReservation(a, b allocator.Reservation) bool {
 
 func sameReport(a, b *allocator.BucketReport) bool {
 	return a.Shard == b.Shard && a.ActiveShards == b.ActiveShards && a.SKU == b.SKU && a.HasBucket == b.HasBucket && a.IsAnchor == b.IsAnchor &&
-		a.Policy == b.Policy && a.LastPause == b.LastPause && a.LimitBackfillRunning == b.LimitBackfillRunning && a.Format5 == b.Format5 && a.TrackedShortfall == b.TrackedShortfall && a.Created == b.Created && a.Updated == b.Updated &&
-		a.Deposited == b.Deposited && a.Adjusted == b.Adjusted && a.Shipped == b.Shipped && a.ShippedElsewhere == b.ShippedElsewhere && a.CountCorrection == b.CountCorrection && a.NotInStock == b.NotInStock && a.Waitlisted == b.Waitlisted && a.ShipmentsReported == b.ShipmentsReported && a.Available == b.Available &&
+		a.Policy == b.Policy && a.LastPauseOrResume == b.LastPauseOrResume && a.BuyerLimitBackfillRunning == b.BuyerLimitBackfillRunning && a.UsesFormat5Rules == b.UsesFormat5Rules && a.ShortfallSinceFormat5 == b.ShortfallSinceFormat5 && a.Created == b.Created && a.Updated == b.Updated &&
+		a.InitialAndRestocked == b.InitialAndRestocked && a.NetAdjustment == b.NetAdjustment && a.Shipped == b.Shipped && a.ShippedElsewhere == b.ShippedElsewhere && a.CountCorrection == b.CountCorrection && a.NotInWarehouse == b.NotInWarehouse && a.WaitlistEntries == b.WaitlistEntries && a.ShipmentsReported == b.ShipmentsReported && a.Available == b.Available &&
 		a.Reserved == b.Reserved && a.Committed == b.Committed && a.SafetyStock == b.SafetyStock &&
-		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.Allocations, b.Allocations) && bytes.Equal(a.Metadata, b.Metadata) &&
-		sameVector(a.Vector, b.Vector) && a.Stamp == b.Stamp && a.AppliedCommands == b.AppliedCommands && a.StateHash == b.StateHash && a.DemandRate == b.DemandRate && a.RequestedUnits == b.RequestedUnits
+		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.ReceivedAllocations, b.ReceivedAllocations) && bytes.Equal(a.Metadata, b.Metadata) &&
+		sameVector(a.TransferVector, b.TransferVector) && a.LogTime == b.LogTime && a.AppliedCommands == b.AppliedCommands && a.StateHash == b.StateHash && a.DemandRate == b.DemandRate && a.RequestedUnits == b.RequestedUnits
 }
 
 func sameVector(a, b allocator.TransferVector) bool {
-	return slices.Equal(a.Sent, b.Sent) && slices.Equal(a.Acked, b.Acked) && slices.Equal(a.Received, b.Received)
+	return slices.Equal(a.LastSentSeq, b.LastSentSeq) && slices.Equal(a.LastAckedSeq, b.LastAckedSeq) && slices.Equal(a.LastReceivedSeq, b.LastReceivedSeq)
 }
 
 // TestEqualityIsComplete changes every field of each type in turn, to find

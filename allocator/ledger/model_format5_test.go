@@ -31,7 +31,7 @@ func (m *model) enableFormat5() {
 	}
 	m.issueTicketsForLegacyBackorders()
 	for _, b := range m.bucketsInCreationOrder() {
-		if b.IsAnchor && !b.Policy.Deleted && (len(b.waitlist)+len(b.tickets) > 0 || b.NotInStock != 0) {
+		if b.IsAnchor && !b.Policy.Deleted && (len(b.waitlist)+len(b.tickets) > 0 || b.NotInWarehouse != 0) {
 			m.reconcileBucket(b)
 		}
 	}
@@ -61,9 +61,9 @@ func requiresFormat5(cmd allocator.Command) bool {
 	case *allocator.JoinWaitlist:
 		at = c.EligibleAt
 	case *allocator.PutSKU:
-		at = c.Policy.ExpectedAt
+		at = c.Policy.RestockExpectedAt
 	case *allocator.MoveStock:
-		at = c.Policy.ExpectedAt
+		at = c.Policy.RestockExpectedAt
 	}
 	return at != 0
 }
@@ -118,7 +118,7 @@ func (m *model) replayFromReceipt(rec *modelRecord, k modelOp, got allocator.Res
 	}
 	if k.sku != "" {
 		if b := m.buckets[k.sku]; b != nil {
-			r.Version = b.Policy.Version
+			r.PolicyVersion = b.Policy.Version
 			if k.kind == allocator.KindInventoryCount {
 				r.Stock = b.stock()
 			}
@@ -158,7 +158,7 @@ func (m *model) rejectWithoutRecord(id allocator.ReservationID) allocator.Result
 	return allocator.Result{Code: allocator.CodeReservationNotFound}
 }
 
-// replayConfirm returns the result for a confirmation of a reservation that is already confirmed.
+// replayOrRejectRepeatedConfirm returns the result for a confirmation of a reservation that is already confirmed.
 func (m *model) replayConfirm(h *modelReservation, c *allocator.Confirm, r allocator.Result) allocator.Result {
 	requested := c.Lines
 	if m.format5Since == 0 {
@@ -184,7 +184,7 @@ func (m *model) replayConfirm(h *modelReservation, c *allocator.Confirm, r alloc
 	return r
 }
 
-// countsAllUnitsOfBuyer reports whether this shard's counters include all units of every buyer.
+// tracksAllUnitsOfBuyer reports whether this shard's counters include all units of every buyer.
 func (m *model) countsAllUnitsOfBuyer() bool { return m.format5Since != 0 && m.cfg.Shards == 1 }
 
 // buyerCountedElsewhere reports whether another shard counts the units of a reservation's buyer.
@@ -192,7 +192,7 @@ func (m *model) buyerCountedElsewhere(h *modelReservation) bool {
 	return h.buyerOnOtherShard && !m.countsAllUnitsOfBuyer()
 }
 
-// clampToSaleTime returns the time of a shipment or return, which is never before the sale. Zero means now.
+// clampToSaleTimeBeforeRules6 returns the time of a shipment or return, which is never before the sale. Zero means now.
 func clampToSaleTime(sold, at allocator.Millis) allocator.Millis {
 	if at == 0 {
 		return 0
@@ -222,9 +222,9 @@ func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at
 		return
 	}
 	b.logMovement(m.secondOf(at), units)
-	if before := max(0, b.Available-b.NotInStock-units); permanent && units > 0 {
-		for i := range b.Allocations {
-			if l := &b.Allocations[i]; l.BackAt <= m.now {
+	if before := max(0, b.Available-b.NotInWarehouse-units); permanent && units > 0 {
+		for i := range b.ReceivedAllocations {
+			if l := &b.ReceivedAllocations[i]; l.BackAt <= m.now {
 				l.Units = min(l.Units, before)
 				before -= l.Units
 			}

@@ -31,19 +31,19 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
 	case to.Policy.IsBundle:
 		return bundleRejection(c.To)
-	case c.Quantity > b.Available+b.setAsideUnits-b.NotInStock:
+	case c.Quantity > b.Available+b.setAsideUnits-b.NotInWarehouse:
 		return b.notEnoughInStockResult(c.Quantity)
 	}
 	m.moveUnitsToSKU(b, to, c.Quantity, c.BackAt)
 	units := c.Quantity
-	for i := range b.Allocations {
-		if l := &b.Allocations[i]; l.SourceSKU == c.To {
+	for i := range b.ReceivedAllocations {
+		if l := &b.ReceivedAllocations[i]; l.SourceSKU == c.To {
 			paid := min(l.Units, units)
 			l.Units, units = l.Units-paid, units-paid
 		}
 	}
 	b.removeEmptyAllocations()
-	return allocator.Result{Version: b.Policy.Version}
+	return allocator.Result{PolicyVersion: b.Policy.Version}
 }
 
 // resolveMoveTarget returns this shard's bucket of the SKU that receives a move, or nil if that SKU does not exist.
@@ -60,9 +60,9 @@ func (m *model) resolveMoveTarget(c *allocator.MoveStock) *modelBucket {
 }
 
 func (m *model) moveUnitsToSKU(from, to *modelBucket, units allocator.Quantity, backAt allocator.Millis) {
-	from.Adjusted -= units
+	from.NetAdjustment -= units
 	from.Available -= units
-	to.Adjusted += units
+	to.NetAdjustment += units
 	if !from.Policy.Deleted {
 		m.recordStockMovement(from, -units, 0, true)
 	}
@@ -81,7 +81,7 @@ func (m *model) moveUnitsToSKU(from, to *modelBucket, units allocator.Quantity, 
 
 // returnMovedUnitsToSource sends moved units back if their target SKU was deleted while they were in transit.
 func (m *model) returnMovedUnitsToSource(b *modelBucket, msg allocator.Message) {
-	if home := m.buckets[msg.SourceSKU]; home != nil && home.Policy.Incarnation == allocator.Millis(msg.Ticket) {
+	if home := m.buckets[msg.SourceSKU]; home != nil && home.Policy.Incarnation == allocator.Millis(msg.ReservationSeqOrTime) {
 		m.moveUnitsToSKU(b, home, msg.Quantity, 0)
 	}
 }
@@ -93,27 +93,27 @@ func (m *model) onMovedUnitsReceived(
 	if backAt == 0 {
 		return
 	}
-	for i := range b.Allocations {
-		if l := &b.Allocations[i]; l.SourceSKU == from && l.BackAt == backAt {
+	for i := range b.ReceivedAllocations {
+		if l := &b.ReceivedAllocations[i]; l.SourceSKU == from && l.BackAt == backAt {
 			l.Units += units
 			return
 		}
 	}
-	b.Allocations = append(b.Allocations, allocator.Allocation{SKU: b.SKU, SourceSKU: from, BackAt: backAt, Units: units})
+	b.ReceivedAllocations = append(b.ReceivedAllocations, allocator.TemporaryAllocation{SKU: b.SKU, SourceSKU: from, BackAt: backAt, Units: units})
 }
 
 func (b *modelBucket) removeEmptyAllocations() {
-	b.Allocations = slices.DeleteFunc(slices.Clone(b.Allocations), func(l allocator.Allocation) bool { return l.Units == 0 })
+	b.ReceivedAllocations = slices.DeleteFunc(slices.Clone(b.ReceivedAllocations), func(l allocator.TemporaryAllocation) bool { return l.Units == 0 })
 }
 
 func (m *model) endAllocation(b *modelBucket, c *allocator.MoveStock) allocator.Result {
-	for i := range b.Allocations {
-		l := &b.Allocations[i]
+	for i := range b.ReceivedAllocations {
+		l := &b.ReceivedAllocations[i]
 		if l.SourceSKU != c.To || l.BackAt != c.BackAt {
 			continue
 		}
 		unsold := min(l.Units, c.ClusterAvailable.Units)
-		goes := min(unsold, max(0, b.Available-b.NotInStock))
+		goes := min(unsold, max(0, b.Available-b.NotInWarehouse))
 		if c.Policy.Deleted {
 			unsold, goes = 0, 0
 		}

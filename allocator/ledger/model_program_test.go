@@ -179,7 +179,7 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 	var outlook ledger.Prediction
 	previewed := preview.DecodeReserve(wire)
 	if previewed {
-		outlook = preview.Predict(s, s.Now())
+		outlook = preview.Predict(s, s.LogTime())
 	}
 	out, err := s.Apply(wire, prefix)
 	if err != nil {
@@ -233,13 +233,13 @@ func (w *modelCluster) begin(shard int, stamp allocator.Millis) {
 	for id := range m.model.receipts {
 		_, receipts[id] = m.real.ReservationOrReceipt(id)
 	}
-	if err := m.real.Begin(stamp); err != nil {
+	if err := m.real.BeginBatch(stamp); err != nil {
 		w.Fatalf("Begin(%d): %v", stamp, err)
 	}
 	m.model.begin(stamp, func(id allocator.ReservationID) bool { return receipts[id] })
-	early, ok := m.model.purgeRecords(func(id allocator.ReservationID) bool { _, found := m.real.Reservation(id); return !found })
+	early, ok := m.model.purgeRecords(func(id allocator.ReservationID) bool { _, found := m.real.ReservationFromRecord(id); return !found })
 	if !ok {
-		w.Fatalf("shard %d at %d: reservation %v was purged before its retention period ended", shard, m.real.Now(), early)
+		w.Fatalf("shard %d at %d: reservation %v was purged before its retention period ended", shard, m.real.LogTime(), early)
 	}
 	for id, h := range m.model.receipts {
 		if sale, there := m.real.ReservationOrReceipt(id); there {
@@ -247,7 +247,7 @@ func (w *modelCluster) begin(shard int, stamp allocator.Millis) {
 		} else if !h.receiptPurged {
 			h.receiptPurged = true
 			if max(h.Ended, h.shippedAt, h.readyAt)+m.model.returnWindow >= m.model.now {
-				w.Fatalf("shard %d at %d: the receipt of %v was purged within its return window", shard, m.real.Now(), id)
+				w.Fatalf("shard %d at %d: the receipt of %v was purged within its return window", shard, m.real.LogTime(), id)
 			}
 		}
 	}
@@ -260,15 +260,15 @@ func (w *modelCluster) check(shard int) {
 	if err := m.real.CheckInvariants(); err != nil {
 		w.Fatalf("shard %d: invariants: %v", shard, err)
 	}
-	if m.real.Now() != m.model.now || m.real.AppliedCommands() != m.model.applied {
-		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.Now(), m.real.AppliedCommands(), m.model.now, m.model.applied)
+	if m.real.LogTime() != m.model.now || m.real.AppliedCommands() != m.model.applied {
+		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.LogTime(), m.real.AppliedCommands(), m.model.now, m.model.applied)
 	}
 	w.checkOutbox(m)
 	for _, sku := range modelSKUs {
 		w.checkBucket(m, sku)
 	}
 	for _, h := range m.model.reservations {
-		got, ok := m.real.Reservation(h.ID)
+		got, ok := m.real.ReservationFromRecord(h.ID)
 		if want := h.asRead(); !ok || !sameReservation(got, want) {
 			w.Fatalf("shard %d: reservation %v:\n got %+v, %v\nwant %+v", shard, h.ID, got, ok, want)
 		}
@@ -302,7 +302,7 @@ func (w *modelCluster) checkSale(m *shardPair, h *modelReservation) {
 }
 
 func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
-	got, want := m.real.Bucket(sku), m.model.report(sku)
+	got, want := m.real.FullBucketReport(sku), m.model.report(sku)
 	if got.StateHash != m.real.Hash() || got.Updated < got.Created || got.Updated > m.model.now {
 		w.Fatalf("bucket %s: hash %x, want %x; created %d, updated %d, want them in order and not in the future",
 			sku, got.StateHash, m.real.Hash(), got.Created, got.Updated)
@@ -311,12 +311,12 @@ func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
 	if !want.HasBucket {
 		want.SKU = got.SKU // The report of an unknown SKU need not contain the name.
 	}
-	level := m.real.Level(sku)
+	level := m.real.BriefBucketReport(sku)
 	lean := want
 	lean.Outbox = nil
-	lean.Allocations = nil
+	lean.ReceivedAllocations = nil
 	lean.Metadata = nil
-	lean.Vector = allocator.TransferVector{}
+	lean.TransferVector = allocator.TransferVector{}
 	lean.SKU = sku
 	if !sameReport(&level, &lean) {
 		w.Fatalf("level of %s:\n got %+v\nwant %+v", sku, level, lean)
@@ -332,9 +332,9 @@ func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
 func (w *modelCluster) checkOutbox(m *shardPair) {
 	var pending []allocator.ShardID
 	for to := range allocator.ShardID(len(w.shards)) {
-		after := m.model.vector.Acked[to]
-		got, first := m.real.Outbox(to, after, allocator.MaxMessages)
-		want := m.model.messages(to, after, allocator.MaxMessages)
+		after := m.model.vector.LastAckedSeq[to]
+		got, first := m.real.OutboxMessages(to, after, allocator.MaxMessagesPerTransfer)
+		want := m.model.messages(to, after, allocator.MaxMessagesPerTransfer)
 		if !slices.Equal(got, want) || len(want) > 0 && first != after+1 {
 			w.Fatalf("outbox to %d after %d:\n got %d: %+v\nwant %d: %+v", to, after, first, got, after+1, want)
 		}
@@ -342,7 +342,7 @@ func (w *modelCluster) checkOutbox(m *shardPair) {
 			pending = append(pending, to)
 		}
 	}
-	if got := m.real.OutboxDestinations(); !slices.Equal(got, pending) {
+	if got := m.real.ShardsWithPendingMessages(); !slices.Equal(got, pending) {
 		w.Fatalf("destinations %v, want %v", got, pending)
 	}
 	if got := m.real.TransferVector(); !sameVector(got, m.model.vector) {

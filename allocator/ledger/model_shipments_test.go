@@ -332,7 +332,7 @@ func (b *modelBucket) markShipped(qty allocator.Quantity) {
 	b.Shipped += qty
 }
 
-// reportShippedUnits reports the change of the shipped total to the anchor. A zero time means now.
+// reportShippedChangeToAnchor reports the change of the shipped total to the anchor. A zero time means now.
 func (m *model) reportShippedUnits(b *modelBucket, at allocator.Millis) {
 	units := b.Shipped - b.shippedReported
 	switch {
@@ -374,12 +374,12 @@ func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.R
 	case at < m.format5Since || at < m.now-threeDays:
 		return allocator.Result{Code: allocator.CodeCountTooOld, SKU: c.SKU}
 	case at < b.lastCountAt:
-		return allocator.Result{Version: b.Policy.Version, Stock: b.stock()}
+		return allocator.Result{PolicyVersion: b.Policy.Version, Stock: b.stock()}
 	default:
 		booked = b.bookInventoryAt(second)
 	}
 	change := c.Counted - booked - b.CountCorrection
-	missing := b.NotInStock - b.Policy.BackorderLimit - change
+	missing := b.NotInWarehouse - b.Policy.BackorderLimit - change
 	if missing > b.Available && c.ClusterAvailable.SKU != c.SKU { // Another shard may have the units.
 		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: missing, Available: b.Available, HasBucket: true})
 	}
@@ -392,21 +392,21 @@ func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.R
 		m.broadcastPolicy(c.SKU)
 	}
 	m.reconcile([]allocator.SKU{c.SKU})
-	return allocator.Result{Version: b.Policy.Version, Stock: b.stock()}
+	return allocator.Result{PolicyVersion: b.Policy.Version, Stock: b.stock()}
 }
 
 // applyCountCorrection changes the on-hand stock without changing the book inventory.
 func (b *modelBucket) applyCountCorrection(change allocator.Quantity) {
 	limit := b.Policy.BackorderLimit
-	missing := b.NotInStock - limit - change
+	missing := b.NotInWarehouse - limit - change
 	taken := min(missing, b.Available)
 	b.Available -= taken
-	b.Adjusted -= taken
-	b.CountCorrection, b.NotInStock = b.CountCorrection+change, limit+max(0, missing-taken)
+	b.NetAdjustment -= taken
+	b.CountCorrection, b.NotInWarehouse = b.CountCorrection+change, limit+max(0, missing-taken)
 }
 
 func (b *modelBucket) stock() allocator.SKUStock {
-	booked := b.Deposited + b.Adjusted - b.CountCorrection - b.NotInStock - b.Shipped - b.ShippedElsewhere
+	booked := b.InitialAndRestocked + b.NetAdjustment - b.CountCorrection - b.NotInWarehouse - b.Shipped - b.ShippedElsewhere
 	return allocator.SKUStock{OnHand: max(0, booked+b.CountCorrection), Booked: booked, Shortfall: b.shortfall()}
 }
 
@@ -417,7 +417,7 @@ func (m *model) reconcile(skus []allocator.SKU) {
 			m.writeOffDeletedStock(b)
 		}
 		if !b.IsAnchor {
-			b.NotInStock, b.pulled = min(b.NotInStock, b.Available), min(b.pulled, b.Available)
+			b.NotInWarehouse, b.pulled = min(b.NotInWarehouse, b.Available), min(b.pulled, b.Available)
 		}
 	}
 	for _, sku := range skus {
@@ -427,25 +427,25 @@ func (m *model) reconcile(skus []allocator.SKU) {
 	}
 }
 
-// assignAvailableUnits covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
+// settleAvailableUnits covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
 // it sends the surplus to the anchor.
 func (m *model) reconcileBucket(b *modelBucket) {
 	if !b.IsAnchor {
 		if free := b.Available - b.pulled; b.Policy.AnchorNeedsStock && free > 0 {
 			m.transferOut(&allocator.TransferOut{SKU: b.SKU, To: allocator.AnchorShard(b.SKU, m.cfg.Shards), Quantity: free})
-			b.NotInStock = min(b.NotInStock, b.Available)
+			b.NotInWarehouse = min(b.NotInWarehouse, b.Available)
 		}
 		return
 	}
 	b.releaseSetAsideUnits()
-	more := max(b.Policy.BackorderLimit-b.NotInStock, -b.Available)
-	b.NotInStock += more
+	more := max(b.Policy.BackorderLimit-b.NotInWarehouse, -b.Available)
+	b.NotInWarehouse += more
 	b.Available += more
-	b.Adjusted += more
+	b.NetAdjustment += more
 	m.serveWaitlist(b)
 	m.serveBackorderTickets(b)
 	waits := len(b.waitlist)+len(b.tickets[allocator.MessageBackorderSold])+len(b.tickets[allocator.MessageBackorderReserved]) > 0
-	if short := b.NotInStock > b.Policy.BackorderLimit || (waits || b.shortfall() > 0) && m.cfg.Shards > 1; b.Policy.AnchorNeedsStock != short {
+	if short := b.NotInWarehouse > b.Policy.BackorderLimit || (waits || b.shortfall() > 0) && m.cfg.Shards > 1; b.Policy.AnchorNeedsStock != short {
 		b.Policy.AnchorNeedsStock = short
 		b.Policy.Version++
 		m.broadcastPolicy(b.SKU)
@@ -461,18 +461,18 @@ func (m *model) deleteSKU(c *allocator.DeleteSKU) allocator.Result {
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	case !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.now < b.Policy.SaleEnds):
 		return allocator.Result{Code: allocator.CodeSKUOnSale, SKU: c.SKU}
-	case len(b.Allocations) > 0 && b.Available > b.NotInStock:
+	case len(b.ReceivedAllocations) > 0 && b.Available > b.NotInWarehouse:
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	}
 	m.ensureReceiptsEnabled()
 	b.Policy.Version++
 	m.closeWaitlist(b)
-	b.Allocations = nil
+	b.ReceivedAllocations = nil
 	m.broadcastPolicy(c.SKU)
 	m.maxDeletedVersion, m.maxDeletedIncarnation = max(m.maxDeletedVersion, b.Policy.Version), max(m.maxDeletedIncarnation, b.Policy.Incarnation)
 	m.retireBucket(b)
 	m.scheduleLimitBackfill(b, b.Policy.MaxPerBuyer)
-	return allocator.Result{Version: b.Policy.Version}
+	return allocator.Result{PolicyVersion: b.Policy.Version}
 }
 
 // retireBucket marks a SKU as deleted. The model stores it under another name from then on, so that a new SKU of
@@ -511,7 +511,7 @@ func (m *model) retireBucket(b *modelBucket) {
 func (b *modelBucket) markDeleted() allocator.SKU {
 	b.Policy.Paused = true
 	b.Policy.Deleted = true
-	b.Policy.Watch = false
+	b.Policy.HasOwnMetrics = false
 	b.Policy.AnchorNeedsStock = false
 	return allocator.SKU(fmt.Sprint(b.SKU, " of ", b.Policy.Incarnation))
 }
@@ -539,8 +539,8 @@ func (m *model) writeOffDeletedStock(b *modelBucket) {
 	b.Available, b.SafetyStock = 0, 0
 }
 
-// findOrCreateBucket returns the bucket that a message is for. It creates a missing bucket, unless the message is a
-// notification. Of two incarnations of a SKU, the older one is deleted.
+// findOrCreateBucketAndAdoptPolicy returns the bucket that a message is for. It creates a missing bucket, unless the
+// message is a notification. Of two incarnations of a SKU, the older one is deleted.
 func (m *model) findOrCreateBucket(msg allocator.Message) *modelBucket {
 	for _, b := range m.buckets {
 		if b.SKU == msg.SKU && b.Policy.Incarnation == msg.Policy.Incarnation {

@@ -68,7 +68,7 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	if p.Incarnation != 0 {
 		m.broadcastPolicy(c.SKU)
 	}
-	b.Deposited, b.cameIn = c.OnHand, c.OnHand
+	b.InitialAndRestocked, b.cameIn = c.OnHand, c.OnHand
 	b.SafetyStock = p.SafetyStock
 	b.Available = c.OnHand - p.SafetyStock
 	b.Metadata = slices.Clone(c.Metadata)
@@ -78,13 +78,13 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	if m.returnWindow != 0 {
 		b.alertLevel = alertLevelFor(p, b.Available+p.BackorderLimit)
 	}
-	return allocator.Result{Version: p.Version, Created: true}
+	return allocator.Result{PolicyVersion: p.Version, CreatedSKU: true}
 }
 
 func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result {
 	p := c.Policy
 	more := p.SafetyStock - b.SafetyStock
-	if more > 0 && more > b.Available+b.setAsideUnits-b.NotInStock {
+	if more > 0 && more > b.Available+b.setAsideUnits-b.NotInWarehouse {
 		return b.notEnoughInStockResult(more)
 	}
 	p.Version = b.Policy.Version + 1
@@ -99,23 +99,23 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 	b.Available -= more
 	b.Metadata = slices.Clone(c.Metadata)
 	m.broadcastPolicy(c.SKU)
-	if p.BackorderLimit+p.LowAt+b.NotInStock > 0 {
+	if p.BackorderLimit+p.LowAt+b.NotInWarehouse > 0 {
 		m.ensureReceiptsEnabled()
 	}
 	m.reconcile([]allocator.SKU{c.SKU})
-	return allocator.Result{Version: b.Policy.Version}
+	return allocator.Result{PolicyVersion: b.Policy.Version}
 }
 
 // notEnoughInStockResult returns the rejection for removing more available units than are in stock.
 func (b *modelBucket) notEnoughInStockResult(qty allocator.Quantity) allocator.Result {
-	r := belowReservedResult(allocator.Shortage{SKU: b.SKU, Requested: qty + b.NotInStock, Available: b.Available + b.setAsideUnits, HasBucket: true})
-	r.Requested, r.Available = qty, max(0, b.Available+b.setAsideUnits-b.NotInStock)
+	r := belowReservedResult(allocator.Shortage{SKU: b.SKU, Requested: qty + b.NotInWarehouse, Available: b.Available + b.setAsideUnits, HasBucket: true})
+	r.Requested, r.Available = qty, max(0, b.Available+b.setAsideUnits-b.NotInWarehouse)
 	return r
 }
 
 func belowReservedResult(s allocator.Shortage) allocator.Result {
 	return allocator.Result{
-		Code: allocator.CodeBelowReserved, SKU: s.SKU, Requested: s.Requested, Available: s.Available,
+		Code: allocator.CodeTooFewAvailableToRemove, SKU: s.SKU, Requested: s.Requested, Available: s.Available,
 		Shortages: []allocator.Shortage{s},
 	}
 }
@@ -130,8 +130,8 @@ func (m *model) broadcastPolicy(sku allocator.SKU) {
 }
 
 func (m *model) send(to int, msg modelMessage) {
-	m.vector.Sent[to]++
-	msg.seq = m.vector.Sent[to]
+	m.vector.LastSentSeq[to]++
+	msg.seq = m.vector.LastSentSeq[to]
 	m.outbox[to] = append(m.outbox[to], msg)
 }
 
@@ -145,7 +145,7 @@ func (m *model) setPaused(c *allocator.SetPaused) allocator.Result {
 		b.Policy.Version++
 		m.broadcastPolicy(c.SKU)
 	}
-	return allocator.Result{Version: b.Policy.Version}
+	return allocator.Result{PolicyVersion: b.Policy.Version}
 }
 
 // alertLevelFor returns 0 if a SKU has enough units, 1 if it is low, and 2 if it is sold out. The model also uses 3
@@ -188,11 +188,11 @@ func (m *model) restock(c *allocator.Restock) allocator.Result {
 	if b.Policy.IsBundle {
 		return bundleRejection(c.SKU)
 	}
-	b.Deposited += c.Quantity
+	b.InitialAndRestocked += c.Quantity
 	b.Available += c.Quantity
 	b.alertQuietUntil = 0
 	m.recordStockMovement(b, c.Quantity, c.At, true)
-	return allocator.Result{Version: b.Policy.Version}
+	return allocator.Result{PolicyVersion: b.Policy.Version}
 }
 
 func (m *model) adjust(c *allocator.Adjust) allocator.Result {
@@ -203,13 +203,13 @@ func (m *model) adjust(c *allocator.Adjust) allocator.Result {
 	if b.Policy.IsBundle {
 		return bundleRejection(c.SKU)
 	}
-	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.NotInStock && !m.includedInLastCount(b, c.At) {
+	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.NotInWarehouse && !m.includedInLastCount(b, c.At) {
 		return b.notEnoughInStockResult(-c.Delta)
 	}
-	b.Adjusted += c.Delta
+	b.NetAdjustment += c.Delta
 	b.Available += c.Delta
 	m.recordStockMovement(b, c.Delta, c.At, true)
-	return allocator.Result{Version: b.Policy.Version}
+	return allocator.Result{PolicyVersion: b.Policy.Version}
 }
 
 func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
@@ -239,13 +239,13 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	case c.OpenBucket:
 		m.send(int(c.To), modelMessage{kind: allocator.MessagePolicy, sku: c.SKU, name: c.SKU})
 	}
-	return allocator.Result{Granted: grant}
+	return allocator.Result{UnitCount: grant}
 }
 
 func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
-	last := &m.vector.Received[c.From]
+	last := &m.vector.LastReceivedSeq[c.From]
 	if c.FirstSeq > *last+1 {
-		return allocator.Result{Code: allocator.CodeTransferGap, Through: *last}
+		return allocator.Result{Code: allocator.CodeTransferGap, SeqPartsOrTime: *last}
 	}
 	for i, msg := range c.Messages {
 		if c.FirstSeq+uint64(i) == *last+1 {
@@ -253,15 +253,15 @@ func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 			*last++
 		}
 	}
-	return allocator.Result{Through: *last}
+	return allocator.Result{SeqPartsOrTime: *last}
 }
 
 func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
-	if msg.Kind >= allocator.MessageBackorderUnits || msg.Policy.ExpectedAt != 0 {
+	if msg.Kind >= allocator.MessageBackorderUnits || msg.Policy.RestockExpectedAt != 0 {
 		m.enableFormat5()
 	}
 	b := m.findOrCreateBucket(msg)
-	if b != nil && msg.Kind == allocator.MessageWaitlisted {
+	if b != nil && msg.Kind == allocator.MessageWaitlistJoinedOrLeft {
 		m.onWaitlistMessage(b, from, msg)
 		return
 	}
@@ -278,7 +278,7 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 			m.enableFormat5()
 		}
 		b.ShipmentsReported, b.ShippedElsewhere = true, b.ShippedElsewhere+msg.Quantity
-		m.recordStockMovement(b, -msg.Quantity, allocator.Millis(msg.Ticket), false)
+		m.recordStockMovement(b, -msg.Quantity, allocator.Millis(msg.ReservationSeqOrTime), false)
 		return
 	}
 	if msg.Policy.Deleted || msg.Policy.Incarnation != 0 || msg.Policy.BackorderLimit+msg.Policy.LowAt != 0 || msg.Kind == allocator.MessageWaitlistOffer || msg.Kind == allocator.MessageStockMoved {
@@ -301,8 +301,8 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 		m.onMovedUnitsReceived(b, msg.Quantity, msg.SourceSKU, msg.BackAt)
 	case msg.Kind == allocator.MessagePolicy:
 		b.pulled = 0
-	case msg.Kind == allocator.MessageWaitlistOffer, msg.Kind == allocator.MessageBackorderOffer:
-		m.applyWaitlistOffer(b, msg.Ticket, msg.Quantity)
+	case msg.Kind == allocator.MessageWaitlistOffer, msg.Kind == allocator.MessageWaitlistBackorderOffer:
+		m.applyWaitlistOffer(b, msg.ReservationSeqOrTime, msg.Quantity)
 	case b.Policy.AnchorNeedsStock && !b.IsAnchor && from == allocator.AnchorShard(msg.SKU, m.cfg.Shards):
 		b.pulled += msg.Quantity
 	}
@@ -325,8 +325,8 @@ func (m *model) adoptPolicyIfNewer(b *modelBucket, p allocator.Policy) {
 }
 
 func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
-	acked := max(m.vector.Acked[c.To], min(c.ThroughSeq, m.vector.Sent[c.To]))
-	m.vector.Acked[c.To] = acked
+	acked := max(m.vector.LastAckedSeq[c.To], min(c.ThroughSeq, m.vector.LastSentSeq[c.To]))
+	m.vector.LastAckedSeq[c.To] = acked
 	box := m.outbox[c.To]
 	gone := countMessagesThrough(box, acked)
 	m.outbox[c.To] = box[gone:]
@@ -339,7 +339,7 @@ func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
 		b.shipmentReportInFlight = false
 		m.reportShippedUnits(b, 0)
 	}
-	return allocator.Result{Through: acked}
+	return allocator.Result{SeqPartsOrTime: acked}
 }
 
 // units returns the number of units that the message transfers.
@@ -352,7 +352,7 @@ func (msg *modelMessage) units() allocator.Quantity {
 
 // isNotification reports whether messages of a kind carry neither units nor a policy.
 func isNotification(k allocator.MessageKind) bool {
-	return k == allocator.MessageShipped || k == allocator.MessageShippedAt || k == allocator.MessageWaitlisted || k >= allocator.MessageBackorderReserved
+	return k == allocator.MessageShipped || k == allocator.MessageShippedAt || k == allocator.MessageWaitlistJoinedOrLeft || k >= allocator.MessageBackorderReserved
 }
 
 // reportsShipment reports whether the message informs the anchor of shipped units.
@@ -374,7 +374,7 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	r := allocator.BucketReport{}
 	if b := m.buckets[sku]; b != nil {
 		r = b.BucketReport
-		r.Format5, r.TrackedShortfall = m.format5Since != 0, b.shortfall()
+		r.UsesFormat5Rules, r.ShortfallSinceFormat5 = m.format5Since != 0, b.shortfall()
 		for peer := range allocator.ShardID(m.cfg.Shards) {
 			if f := (allocator.TransferFlow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {
 				r.Flows = append(r.Flows, f)
@@ -383,7 +383,7 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 		r.Outbox = m.inTransit(sku)
 	}
 	r.Shard, r.ActiveShards = m.cfg.Shard, m.cfg.Shards
-	r.Vector, r.Stamp, r.AppliedCommands = m.vector, m.now, m.applied
+	r.TransferVector, r.LogTime, r.AppliedCommands = m.vector, m.now, m.applied
 	return r
 }
 
@@ -404,7 +404,7 @@ func (m *model) messages(to allocator.ShardID, after uint64, most int) []allocat
 	var all []allocator.Message
 	for _, msg := range m.outbox[to] {
 		if msg.seq > after && len(all) < most {
-			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, Ticket: msg.ticket, SourceSKU: msg.from, BackAt: msg.backAt}
+			next := allocator.Message{Kind: msg.kind, SKU: msg.name, Quantity: msg.qty, ReservationSeqOrTime: msg.ticket, SourceSKU: msg.from, BackAt: msg.backAt}
 			next.Policy = m.buckets[msg.sku].Policy
 			if isNotification(msg.kind) {
 				next.Policy = allocator.Policy{Incarnation: next.Policy.Incarnation}

@@ -137,9 +137,9 @@ func newModel(cfg ledger.Config) *model {
 		receipts:      map[allocator.ReservationID]*modelReservation{},
 		outbox:        make([][]modelMessage, cfg.Shards),
 		vector: allocator.TransferVector{
-			Sent:     make([]uint64, cfg.Shards),
-			Acked:    make([]uint64, cfg.Shards),
-			Received: make([]uint64, cfg.Shards),
+			LastSentSeq:     make([]uint64, cfg.Shards),
+			LastAckedSeq:    make([]uint64, cfg.Shards),
+			LastReceivedSeq: make([]uint64, cfg.Shards),
 		},
 	}
 }
@@ -166,8 +166,8 @@ func (m *model) begin(stamp allocator.Millis, hasReceipt func(allocator.Reservat
 	}
 	m.serveAllWaitlists()
 	for sku, b := range m.buckets {
-		if advanced && b.LimitBackfillRunning {
-			b.LimitBackfillRunning = false
+		if advanced && b.BuyerLimitBackfillRunning {
+			b.BuyerLimitBackfillRunning = false
 			m.backfillLimit(sku, hasReceipt)
 		}
 	}
@@ -209,7 +209,7 @@ func (m *model) backfillLimit(sku allocator.SKU, hasReceipt func(allocator.Reser
 // scheduleLimitBackfill schedules a backfill for the next timestamp if a SKU has just received a limit, or was
 // deleted with one.
 func (m *model) scheduleLimitBackfill(b *modelBucket, before allocator.Quantity) {
-	b.LimitBackfillRunning = b.LimitBackfillRunning || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnWindow != 0
+	b.BuyerLimitBackfillRunning = b.BuyerLimitBackfillRunning || (before == 0 || b.Policy.Deleted) && b.Policy.MaxPerBuyer != 0 && m.returnWindow != 0
 }
 
 // overdueReservations returns the overdue reservations, sorted by expiry time and ID.
@@ -251,7 +251,7 @@ func (m *model) uncount(h *modelReservation, sku allocator.SKU, qty allocator.Qu
 // apply applies a command and returns the expected result. got is the implementation's result.
 func (m *model) apply(cmd allocator.Command, got allocator.Result) allocator.Result {
 	m.applied++
-	known := slices.Clone(m.vector.Received)
+	known := slices.Clone(m.vector.LastReceivedSeq)
 	r := m.dispatch(cmd, got)
 	r.At = m.now
 	switch c := cmd.(type) { // Reconcile the SKUs in the same order as the implementation.
@@ -365,12 +365,13 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 	return r
 }
 
-// finalizeResult makes a rejection for missing units final if left contains the cluster-wide stock of the SKU.
+// finalizeUnlessTransferMayHelp makes a rejection for missing units final if left contains the cluster-wide stock of
+// the SKU.
 func finalizeResult(r allocator.Result, left allocator.ClusterAvailable) allocator.Result {
 	for _, s := range r.Shortages {
 		if s.SKU == left.SKU {
 			ahead := allocator.Quantity(0) // Available units that are not in stock.
-			if r.Code == allocator.CodeBelowReserved {
+			if r.Code == allocator.CodeTooFewAvailableToRemove {
 				ahead = s.Requested - r.Requested
 			}
 			r.SKU = left.SKU

@@ -28,7 +28,7 @@ func (m *model) joinWaitlist(c *allocator.JoinWaitlist, id allocator.Reservation
 	v, l := &rejectionSet{}, c.Lines[0]
 	m.validateLine(v, c.Buyer, l)
 	b := m.buckets[l.SKU]
-	if b != nil && b.Policy.RequireToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
+	if b != nil && b.Policy.RequirePurchaseToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
 		v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 	}
 	if v.Code != allocator.CodeOK && v.Code != allocator.CodeInsufficientStock {
@@ -38,7 +38,7 @@ func (m *model) joinWaitlist(c *allocator.JoinWaitlist, id allocator.Reservation
 	h := m.newReservation((*allocator.Reserve)(c), id, allocator.StatusWaiting, ledger.MaxWaitlistTime)
 	h.waited, h.offerTTL = true, c.TTL
 	m.countLine(h, l)
-	b.Waitlisted++
+	b.WaitlistEntries++
 	m.updateWaitlistAtAnchor(b, modelTicket{id, l.Quantity, c.EligibleAt})
 	m.reconcileBucket(b)
 	return allocator.Result{Reservation: h.asResult()}
@@ -50,7 +50,7 @@ func (m *model) updateWaitlistAtAnchor(b *modelBucket, t modelTicket) {
 		b.addOrRemoveWaitlistEntry(t)
 		return
 	}
-	m.notifyAnchor(b, allocator.MessageWaitlisted, t.qty, t.id.Seq)
+	m.notifyAnchor(b, allocator.MessageWaitlistJoinedOrLeft, t.qty, t.id.Seq)
 }
 
 func (m *model) unblockWaitlistEntry(id allocator.ReservationID) {
@@ -87,7 +87,7 @@ func (b *modelBucket) addOrRemoveWaitlistEntry(t modelTicket) {
 
 func (m *model) onWaitlistMessage(b *modelBucket, from allocator.ShardID, msg allocator.Message) {
 	m.ensureReceiptsEnabled()
-	id := allocator.ReservationID{Shard: from, Seq: msg.Ticket}
+	id := allocator.ReservationID{Shard: from, Seq: msg.ReservationSeqOrTime}
 	switch {
 	case !b.Policy.Deleted:
 		b.addOrRemoveWaitlistEntry(modelTicket{id: id, qty: msg.Quantity})
@@ -96,12 +96,12 @@ func (m *model) onWaitlistMessage(b *modelBucket, from allocator.ShardID, msg al
 	}
 }
 
-// endWaitlistEntry ends a waiting reservation that has received no offer.
+// endWaitlistEntryWithoutOffer ends a waiting reservation that has received no offer.
 func (m *model) endWaitlistEntry(h *modelReservation, s allocator.Status) {
 	l := h.Lines[0]
 	b := m.buckets[h.modelSKU(l.SKU)]
 	m.uncount(h, l.SKU, l.Quantity)
-	b.Waitlisted--
+	b.WaitlistEntries--
 	m.updateWaitlistAtAnchor(b, modelTicket{id: h.ID})
 	h.lateConfirmRejected = true
 	m.end(h, s)
@@ -119,7 +119,7 @@ func (m *model) serveWaitlist(b *modelBucket) {
 	for _, t := range list {
 		free := b.Available
 		if m.format5Since == 0 {
-			free -= b.NotInStock
+			free -= b.NotInWarehouse
 		}
 		inLine = inLine || m.now < t.blockedUntil
 		if !inLine && t.qty <= free {
@@ -128,7 +128,7 @@ func (m *model) serveWaitlist(b *modelBucket) {
 			continue
 		}
 		b.waitlist = append(b.waitlist, t)
-		if !inLine && b.setsAsideUnits && free > 0 && t.qty <= ledger.MaxSetAsideQuantity {
+		if !inLine && b.setsAsideUnits && free > 0 && t.qty <= ledger.MaxEntryQuantityForSetAside {
 			b.setAsideDeadline = cmp.Or(b.setAsideDeadline, m.now+ledger.MaxSetAsideTime)
 			b.setsAsideUnits = m.now < b.setAsideDeadline
 			if b.setsAsideUnits {
@@ -157,8 +157,8 @@ func (m *model) sendWaitlistOffer(b *modelBucket, t modelTicket) {
 		return
 	}
 	kind := allocator.MessageWaitlistOffer
-	if t.qty > 0 && t.qty > b.Available-b.NotInStock {
-		kind = allocator.MessageBackorderOffer
+	if t.qty > 0 && t.qty > b.Available-b.NotInWarehouse {
+		kind = allocator.MessageWaitlistBackorderOffer
 		b.issuedBackorders += t.qty
 	}
 	if t.qty > 0 {
@@ -185,7 +185,7 @@ func (m *model) applyWaitlistOffer(b *modelBucket, seq uint64, qty allocator.Qua
 		h.backordered[b.SKU] = m.issueBackorderedUnits(b, qty)
 		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, b.SKU, h.backordered[b.SKU])
 	}
-	b.Waitlisted--
+	b.WaitlistEntries--
 	h.Status, h.Expires = allocator.StatusReserved, m.now+h.offerTTL
 }
 

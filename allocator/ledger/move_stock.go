@@ -15,12 +15,12 @@ import (
 // the target SKU stores the allocation. Its leader proposes the move back, because other shards may have the units
 // by then.
 
-// allocation describes units that a SKU has received from another SKU and must move back at dueAt.
+// allocation describes units that a SKU has received from another SKU and must move back at moveBackAt.
 type allocation struct {
-	bucket    uint32
-	dueAt     allocator.Millis
-	units     allocator.Quantity
-	sourceSKU allocator.SKU
+	bucket     uint32
+	moveBackAt allocator.Millis
+	units      allocator.Quantity
+	sourceSKU  allocator.SKU
 }
 
 // allocationList contains the allocations of all SKUs that this shard anchors, sorted by bucket.
@@ -42,7 +42,7 @@ func (l allocationList) rangeForBucket(bucketNo uint32) (first, end int) {
 // find returns the index of an allocation, or -1 if the allocation does not exist.
 func (l allocationList) find(bucketNo uint32, sourceSKU allocator.SKU, dueAt allocator.Millis) int {
 	for i, end := l.rangeForBucket(bucketNo); i < end; i++ {
-		if l[i].dueAt == dueAt && l[i].sourceSKU == sourceSKU {
+		if l[i].moveBackAt == dueAt && l[i].sourceSKU == sourceSKU {
 			return i
 		}
 	}
@@ -51,7 +51,7 @@ func (l allocationList) find(bucketNo uint32, sourceSKU allocator.SKU, dueAt all
 
 // add inserts an allocation, or merges it into an existing one with the same SKUs and due time.
 func (l *allocationList) add(added allocation) {
-	if i := l.find(added.bucket, added.sourceSKU, added.dueAt); i >= 0 {
+	if i := l.find(added.bucket, added.sourceSKU, added.moveBackAt); i >= 0 {
 		(*l)[i].units += added.units
 		return
 	}
@@ -75,7 +75,7 @@ func (l *allocationList) deductMovedBack(bucketNo uint32, sourceSKU allocator.SK
 // buyers have reserved then no longer move back. See capOverdueAllocations.
 func (l *allocationList) capOverdue(bucketNo uint32, now allocator.Millis, available allocator.Quantity) {
 	for i, end := l.rangeForBucket(bucketNo); i < end; i++ {
-		if entry := &(*l)[i]; entry.dueAt <= now {
+		if entry := &(*l)[i]; entry.moveBackAt <= now {
 			entry.units = min(entry.units, available)
 			available -= entry.units
 		}
@@ -92,7 +92,7 @@ func (l *allocationList) removeEmpty(bucketNo uint32) {
 
 // moveStock applies a command that moves units from one SKU to another, or that ends an allocation.
 func (s *State) moveStock(cmd *allocator.MoveStock) {
-	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
@@ -107,7 +107,7 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 	}
 	s.moveUnitsToSKU(bucketNo, to, cmd.Quantity, cmd.BackAt)
 	s.allocations.deductMovedBack(bucketNo, cmd.To, cmd.Quantity)
-	s.setVersionResult(bucketNo)
+	s.setPolicyVersionResult(bucketNo)
 }
 
 // resolveMoveTarget returns this shard's bucket of the SKU that receives a move. If another shard anchors that SKU,
@@ -116,9 +116,9 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok bool) {
 	anchor := allocator.AnchorShard(cmd.To, s.cfg.InUse)
 	if anchor == s.cfg.Shard {
-		return s.findStockedSKUOrReject(cmd.To)
+		return s.findAnchoredNonBundleOrReject(cmd.To)
 	}
-	bucketNo = s.findOrCreateBucket(cmd.To, cmd.Policy)
+	bucketNo = s.findOrCreateBucketAndAdoptPolicy(cmd.To, cmd.Policy)
 	switch {
 	case s.stock.at(bucketNo).policy.Deleted:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.To)
@@ -149,14 +149,14 @@ func (s *State) moveUnitsToSKU(from, to uint32, units allocator.Quantity, backAt
 	s.stock.sendToPeer(to, peer, units)
 	// The target's anchor needs the source SKU's policy in case it has to send the units back.
 	s.outboxes[peer].push(outboxEntry{bucket: from})
-	ticket := uint64(backAt/allocator.BackAtUnit)<<32 | uint64(from)
-	s.outboxes[peer].push(outboxEntry{kind: allocator.MessageStockMoved, bucket: to, quantity: units, ticket: ticket})
+	ticket := uint64(backAt/allocator.BackAtResolution)<<32 | uint64(from)
+	s.outboxes[peer].push(outboxEntry{kind: allocator.MessageStockMoved, bucket: to, quantity: units, ticketOrTime: ticket})
 }
 
 // returnMovedUnitsToSource sends moved units back to their source SKU, because the target SKU was deleted while the
 // units were in transit. If the source SKU was deleted too, the units stay here and are written off.
 func (s *State) returnMovedUnitsToSource(bucketNo uint32, m *allocator.Message) {
-	source, known := s.stock.findIncarnation(m.SourceSKU, allocator.Millis(m.Ticket))
+	source, known := s.stock.findIncarnation(m.SourceSKU, allocator.Millis(m.ReservationSeqOrTime))
 	if known && !s.stock.at(source).policy.Deleted {
 		s.moveUnitsToSKU(bucketNo, source, m.Quantity, 0)
 	}
@@ -170,7 +170,7 @@ func (s *State) onMovedUnitsReceived(
 	if backAt == 0 {
 		s.capOverdueAllocations(bucketNo, units)
 	} else {
-		s.allocations.add(allocation{bucket: bucketNo, dueAt: backAt, units: units, sourceSKU: from.Clone()})
+		s.allocations.add(allocation{bucket: bucketNo, moveBackAt: backAt, units: units, sourceSKU: from.Clone()})
 	}
 }
 
@@ -201,7 +201,7 @@ func (s *State) endAllocation(bucketNo uint32, cmd *allocator.MoveStock) {
 
 // Allocations lists the allocations that a SKU anchored here has received and that are due at or before until. An
 // empty sku selects all SKUs.
-func (s *persistentState) Allocations(sku allocator.SKU, until allocator.Millis) (all []allocator.Allocation) {
+func (s *persistentState) Allocations(sku allocator.SKU, until allocator.Millis) (all []allocator.TemporaryAllocation) {
 	first, end := 0, len(s.allocations)
 	if sku != "" {
 		bucketNo, ok := s.stock.find(sku)
@@ -211,9 +211,9 @@ func (s *persistentState) Allocations(sku allocator.SKU, until allocator.Millis)
 		first, end = s.allocations.rangeForBucket(bucketNo)
 	}
 	for _, l := range s.allocations[first:end] {
-		if l.dueAt <= until {
+		if l.moveBackAt <= until {
 			target := s.stock.at(l.bucket).sku().Clone()
-			all = append(all, allocator.Allocation{SKU: target, SourceSKU: l.sourceSKU, BackAt: l.dueAt, Units: l.units})
+			all = append(all, allocator.TemporaryAllocation{SKU: target, SourceSKU: l.sourceSKU, BackAt: l.moveBackAt, Units: l.units})
 		}
 	}
 	return all

@@ -26,20 +26,20 @@ type stockMovement struct {
 // movementLog contains the stock movements of a SKU, sorted by time. Views share the entries, so the first write in
 // a new epoch copies them.
 type movementLog struct {
-	entries []stockMovement
-	epoch   uint64
+	entries          []stockMovement
+	copyOnWriteEpoch uint64
 }
 
 // editMovementLog returns the movement log of a bucket for writing, and creates the log if needed.
 func (s *stock) editMovementLog(bucketNo uint32) *movementLog {
 	b := s.edit(bucketNo)
 	if b.movementLogRef == 0 {
-		b.movementLogRef = s.movementLogs.Grow(s.epoch) + 1
+		b.movementLogRef = s.movementLogs.AppendZero(s.copyOnWriteEpoch) + 1
 	}
-	log := s.movementLogs.Edit(b.movementLogRef-1, s.epoch)
-	if log.epoch != s.epoch {
+	log := s.movementLogs.Edit(b.movementLogRef-1, s.copyOnWriteEpoch)
+	if log.copyOnWriteEpoch != s.copyOnWriteEpoch {
 		log.entries = slices.Clone(log.entries)
-		log.epoch = s.epoch
+		log.copyOnWriteEpoch = s.copyOnWriteEpoch
 	}
 	return log
 }
@@ -76,20 +76,20 @@ func (ml *movementLog) add(at allocator.Millis, units allocator.Quantity) {
 const (
 	// numExactMovements is the number of newest entries that always keep their exact time.
 	numExactMovements = 1 << 16
-	// maxMovements is the length at which older entries are merged, about 6 MiB. It leaves room for the exact entries
-	// and for one entry per second of allocator.MaxInventoryCountAge.
-	maxMovements = 6 * numExactMovements
+	// movementLogMergeThreshold is the length at which older entries are merged, about 6 MiB. It leaves room for the
+	// exact entries and for one entry per second of allocator.MaxInventoryCountAge.
+	movementLogMergeThreshold = 6 * numExactMovements
 )
 
-// appendToMovementLog adds a movement to the log of a bucket, and keeps the log within maxMovements.
+// appendToMovementLog adds a movement to the log of a bucket, and keeps the log within movementLogMergeThreshold.
 func (s *State) appendToMovementLog(bucketNo uint32, at allocator.Millis, units allocator.Quantity) {
 	log := s.stock.editMovementLog(bucketNo)
 	previousLen := len(log.entries)
 	log.add(at, units)
 	// Unsent entries never expire, so merging may not shorten them. The next attempt then waits for more entries.
 	grown := len(log.entries) > previousLen
-	if grown && len(log.entries) >= maxMovements && len(log.entries)%numExactMovements == 0 && s.usesRules6() {
-		log.mergeOlderEntriesBySecond(s.stock.at(bucketNo).lastCountAt)
+	if grown && len(log.entries) >= movementLogMergeThreshold && len(log.entries)%numExactMovements == 0 && s.usesRules6() {
+		log.mergeOlderEntriesBySecond(s.stock.at(bucketNo).lastTimedCountAt)
 	}
 }
 
@@ -121,7 +121,7 @@ func (s *State) recordStockMovement(
 	if s.format5Since == 0 || change == 0 {
 		return
 	}
-	s.appendToMovementLog(bucketNo, s.movementTime(bucketNo, at), change)
+	s.appendToMovementLog(bucketNo, s.recordedMovementTime(bucketNo, at), change)
 	s.pruneMovementLog(bucketNo)
 	if s.includedInLastCount(bucketNo, at) {
 		s.applyCountCorrection(bucketNo, -change)
@@ -140,7 +140,7 @@ func (s *State) capOverdueAllocations(bucketNo uint32, units allocator.Quantity)
 // includedInLastCount reports whether a movement at the given time happened before the SKU's last inventory count.
 // It returns false for a zero time, which means now.
 func (s *persistentState) includedInLastCount(bucketNo uint32, at allocator.Millis) bool {
-	return at != 0 && s.movementTime(bucketNo, at) <= s.stock.at(bucketNo).lastCountAt
+	return at != 0 && s.recordedMovementTime(bucketNo, at) <= s.stock.at(bucketNo).lastTimedCountAt
 }
 
 // pruneMovementLog removes the movements of a SKU that are too old for any inventory count to need them.
@@ -155,11 +155,11 @@ func (s *State) pruneMovementLog(bucketNo uint32) {
 	}
 }
 
-// pruneIdleData removes expired data that no command would touch. Each second of log time selects one bucket in
-// turn, whose movement log is pruned. Non-anchor buckets are skipped, because their logs contain unsent movements.
-// In the same way, each second selects one page of receipts that was kept for a pre-order, which is purged if it is
-// no longer needed.
-func (s *State) pruneIdleData() {
+// pruneNextMovementLogAndReceiptPage removes expired data that no command would touch. Each second of log time selects
+// one bucket in turn, whose movement log is pruned. Non-anchor buckets are skipped, because their logs contain unsent
+// movements. In the same way, each second selects one page of receipts that was kept for a pre-order, which is purged
+// if it is no longer needed.
+func (s *State) pruneNextMovementLogAndReceiptPage() {
 	if s.format5Since == 0 || s.stock.buckets.Len() == 0 {
 		return
 	}
@@ -168,27 +168,27 @@ func (s *State) pruneIdleData() {
 	if s.stock.at(bucketNo).isAnchor {
 		s.pruneMovementLog(bucketNo)
 	}
-	if receipts := &s.records.Receipts; receipts.OverduePages > 0 {
-		at := int(second % allocator.Millis(receipts.OverduePages))
-		if s.returnWindowExpired(receipts.Pages[at].LastEnded) && !s.hasUnfilledPreorder(receipts.Pages[at]) {
+	if receipts := &s.records.Receipts; receipts.OverduePreorderPages > 0 {
+		at := int(second % allocator.Millis(receipts.OverduePreorderPages))
+		if s.returnWindowExpired(receipts.Pages[at].LastReturnWindowStart) && !s.hasUnfilledPreorder(receipts.Pages[at]) {
 			s.purgeReceiptPage(at)
 		}
 	}
 }
 
-// clampToSaleTime returns the time to record for a shipment or return of units that were sold at the given time.
-// Zero means now. The rules of format 5 raise an earlier time to that of the sale. Later rules accept it, because a
-// shipment can leave before its order is confirmed.
-func (s *persistentState) clampToSaleTime(soldAt, at allocator.Millis) allocator.Millis {
+// clampToSaleTimeBeforeRules6 returns the time to record for a shipment or return of units that were sold at the given
+// time. Zero means now. The rules of format 5 raise an earlier time to that of the sale. Later rules accept it, because
+// a shipment can leave before its order is confirmed.
+func (s *persistentState) clampToSaleTimeBeforeRules6(soldAt, at allocator.Millis) allocator.Millis {
 	if at == 0 || s.usesRules6() {
 		return at
 	}
 	return max(soldAt, at)
 }
 
-// effectiveTime returns the time of a count or movement. A time that is zero or in the future means log time. The
+// timeOrLogTime returns the time of a count or movement. A time that is zero or in the future means log time. The
 // rules of format 5 round the result up to the end of its second.
-func (s *persistentState) effectiveTime(at allocator.Millis) allocator.Millis {
+func (s *persistentState) timeOrLogTime(at allocator.Millis) allocator.Millis {
 	if at == 0 || at > s.clock.now {
 		at = s.clock.now
 	}
@@ -204,22 +204,22 @@ func (s *persistentState) isOrderedByLogPosition(at allocator.Millis) bool {
 	return s.usesRules6() && (at == 0 || at > s.clock.now)
 }
 
-// movementTime returns the time at which a stock movement of a bucket is recorded. A count includes the movement
-// exactly when this time is not later than the count's.
-func (s *persistentState) movementTime(bucketNo uint32, at allocator.Millis) allocator.Millis {
+// recordedMovementTime returns the time at which a stock movement of a bucket is recorded. A count includes the
+// movement exactly when this time is not later than the count's.
+func (s *persistentState) recordedMovementTime(bucketNo uint32, at allocator.Millis) allocator.Millis {
 	if !s.isOrderedByLogPosition(at) {
-		return s.effectiveTime(at)
+		return s.timeOrLogTime(at)
 	}
-	afterLastCount := min(s.stock.at(bucketNo).lastCountAt+1, allocator.MaxLogTime)
+	afterLastCount := min(s.stock.at(bucketNo).lastTimedCountAt+1, allocator.MaxLogTime)
 	return max(s.clock.now, afterLastCount)
 }
 
-// countTime returns the time at which a count of a bucket is recorded.
-func (s *persistentState) countTime(bucketNo uint32, at allocator.Millis) allocator.Millis {
+// recordedCountTime returns the time at which a count of a bucket is recorded.
+func (s *persistentState) recordedCountTime(bucketNo uint32, at allocator.Millis) allocator.Millis {
 	if !s.isOrderedByLogPosition(at) {
-		return s.effectiveTime(at)
+		return s.timeOrLogTime(at)
 	}
-	latest := max(s.clock.now, s.stock.at(bucketNo).lastCountAt)
+	latest := max(s.clock.now, s.stock.at(bucketNo).lastTimedCountAt)
 	if all := s.stock.movements(bucketNo); len(all) > 0 {
 		latest = max(latest, all[len(all)-1].at)
 	}
@@ -240,7 +240,7 @@ func (s *persistentState) bookInventoryAt(bucketNo uint32, at allocator.Millis) 
 func (s *persistentState) maxPastBookInventory(bucketNo uint32) allocator.Quantity {
 	b := s.stock.at(bucketNo)
 	booked := b.bookInventory()
-	highest := max(booked, b.deposited, booked+b.shipped+max(0, b.shippedElsewhere))
+	highest := max(booked, b.initialAndRestocked, booked+b.shipped+max(0, b.shippedElsewhereLessMovedIn))
 	for _, movement := range slices.Backward(s.stock.movements(bucketNo)) {
 		booked -= movement.units
 		highest = max(highest, booked)

@@ -23,15 +23,15 @@ func runLines(t *testing.T, sc *script, lines ...string) (output string) {
 
 func TestMovementLogLengthIsBounded(t *testing.T) {
 	t.Parallel()
-	const start, movements = 1_000_000, maxMovements + 100
+	const start, movements = 1_000_000, movementLogMergeThreshold + 100
 	sc := &script{shards: map[int]*State{}}
 	runLines(t, sc, "cluster", "begin 2000000", "rules to=6", "put a key=p on_hand=0", "counted a key=c n=0 at=1000500")
 	s := sc.state()
 	for i := range allocator.Millis(movements) {
 		s.appendToMovementLog(0, start+i, 1)
 	}
-	if got := len(s.stock.movements(0)); got >= maxMovements {
-		t.Errorf("the movement log has %d entries, want fewer than %d", got, maxMovements)
+	if got := len(s.stock.movements(0)); got >= movementLogMergeThreshold {
+		t.Errorf("the movement log has %d entries, want fewer than %d", got, movementLogMergeThreshold)
 	}
 	// The last count, the end of any second, and a recent time still divide the movements exactly.
 	for _, at := range []allocator.Millis{start + 500, start + 7999, start + movements - numExactMovements} {

@@ -19,15 +19,15 @@ const outboxChunkSize = 256
 // outboxEntry is the stored form of a message in an outbox. The SKU and its policy are read from the bucket when
 // the message is delivered.
 type outboxEntry struct {
-	quantity allocator.Quantity // See allocator.Message.Quantity.
-	ticket   uint64             // A reservation's sequence number, a time, or the source and due time of a move.
-	bucket   uint32
+	quantity     allocator.Quantity // See allocator.Message.Quantity.
+	ticketOrTime uint64             // A reservation's sequence number, a time, or the source and due time of a move.
+	bucket       uint32
 	// Zero means a transfer of units, or only the policy if quantity is zero.
 	kind allocator.MessageKind
 }
 
-// units returns the number of units that the message transfers, which is zero for a notification.
-func (e *outboxEntry) units() allocator.Quantity {
+// transferredUnits returns the number of units that the message transfers, which is zero for a notification.
+func (e *outboxEntry) transferredUnits() allocator.Quantity {
 	if e.kind.IsNotification() {
 		return 0
 	}
@@ -37,12 +37,12 @@ func (e *outboxEntry) units() allocator.Quantity {
 // outbox contains the messages to one shard that the shard has not acknowledged yet. They have the sequence numbers
 // lastAckedSeq+1 to lastQueuedSeq. Entries never change, so a frozen copy can share all memory.
 type outbox struct {
-	chunks []*[outboxChunkSize]outboxEntry // The first chunk contains message lastAckedSeq+1.
-	sent   uint64
-	acked  uint64
+	chunks        []*[outboxChunkSize]outboxEntry // The first chunk contains message lastAckedSeq+1.
+	lastQueuedSeq uint64
+	lastAckedSeq  uint64
 }
 
-func (o *outbox) len() int { return int(o.sent - o.acked) }
+func (o *outbox) len() int { return int(o.lastQueuedSeq - o.lastAckedSeq) }
 
 func (o *outbox) isFull() bool { return o.len() >= MaxOutboxMessages }
 
@@ -57,23 +57,23 @@ func (s *persistentState) outboxToAnchor(b *bucket) *outbox {
 
 // at returns the entry with a sequence number from lastAckedSeq+1 to lastQueuedSeq.
 func (o *outbox) at(seq uint64) outboxEntry {
-	return o.chunks[(seq-1)/outboxChunkSize-o.acked/outboxChunkSize][(seq-1)%outboxChunkSize]
+	return o.chunks[(seq-1)/outboxChunkSize-o.lastAckedSeq/outboxChunkSize][(seq-1)%outboxChunkSize]
 }
 
 func (o *outbox) push(entry outboxEntry) {
-	at := int(o.sent/outboxChunkSize - o.acked/outboxChunkSize)
+	at := int(o.lastQueuedSeq/outboxChunkSize - o.lastAckedSeq/outboxChunkSize)
 	if at == len(o.chunks) {
 		o.chunks = append(o.chunks, new([outboxChunkSize]outboxEntry))
 	}
-	o.chunks[at][o.sent%outboxChunkSize] = entry
-	o.sent++
+	o.chunks[at][o.lastQueuedSeq%outboxChunkSize] = entry
+	o.lastQueuedSeq++
 }
 
 // pop removes the first entry and returns it.
 func (o *outbox) pop() outboxEntry {
-	entry := o.at(o.acked + 1)
-	o.acked++
-	if o.acked%outboxChunkSize == 0 {
+	entry := o.at(o.lastAckedSeq + 1)
+	o.lastAckedSeq++
+	if o.lastAckedSeq%outboxChunkSize == 0 {
 		o.chunks = o.chunks[1:]
 	}
 	return entry

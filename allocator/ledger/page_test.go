@@ -66,7 +66,7 @@ func newTestShard(t testing.TB) *testShard {
 
 func (c *testShard) begin(stamp allocator.Millis) {
 	c.t.Helper()
-	if err := c.Begin(stamp); err != nil {
+	if err := c.BeginBatch(stamp); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -137,7 +137,7 @@ func TestViewOutlivesItsPages(t *testing.T) {
 		}
 		last = nil
 		for range 20 * (round % 3) {
-			c.begin(c.Now() + 10)
+			c.begin(c.LogTime() + 10)
 		}
 		c.checkInvariants()
 	}
@@ -158,14 +158,14 @@ func TestPageClosesWhenTimeOffsetOverflows(t *testing.T) {
 	old := c.reserve(allocator.MaxTTL)
 	for range 3 {
 		c.mustApply(&allocator.Extend{ID: old, TTL: allocator.MaxTTL})
-		c.begin(c.Now() + allocator.MaxTTL - 1)
+		c.begin(c.LogTime() + allocator.MaxTTL - 1)
 	}
 	young := c.reserve(1000)
 	c.checkInvariants()
 	if young.Seq != records.RecordsPerPage+1 {
-		t.Errorf("the reservation at time %d has the number %d, want %d", c.Now(), young.Seq, records.RecordsPerPage+1)
+		t.Errorf("the reservation at time %d has the number %d, want %d", c.LogTime(), young.Seq, records.RecordsPerPage+1)
 	}
-	if r, ok := c.Reservation(young); !ok || r.Created != c.Now() {
+	if r, ok := c.ReservationFromRecord(young); !ok || r.Created != c.LogTime() {
 		t.Errorf("Reservation returned %+v, %v; want a reservation that was created now", r, ok)
 	}
 	again, err := Restore(bytes.NewReader(c.snapshotBytes(c.Freeze())))
@@ -177,8 +177,8 @@ func TestPageClosesWhenTimeOffsetOverflows(t *testing.T) {
 		t.Errorf("after a restart the next reservation has the number %d, want %d", next.Seq, young.Seq+1)
 	}
 	c.mustApply(&allocator.Cancel{ID: old})
-	c.begin(c.Now() + 101)
-	if _, ok := c.Reservation(old); ok {
+	c.begin(c.LogTime() + 101)
+	if _, ok := c.ReservationFromRecord(old); ok {
 		t.Error("the partly filled page still exists after its retention period, want it purged")
 	}
 	c.checkInvariants()
@@ -200,13 +200,13 @@ func TestPurgeIsBounded(t *testing.T) {
 			t.Fatalf("at %d there are %d pages, want %d", stamp, got, want)
 		}
 	}
-	at(c.Now()+100, pages)
-	at(c.Now()+1, pages-maxPagePurgesPerTimestamp)
-	if due, ok := c.NextDueTime(); !ok || due != c.Now()+1 {
-		t.Errorf("the next due time is %d, %v at time %d; want the next millisecond", due, ok, c.Now())
+	at(c.LogTime()+100, pages)
+	at(c.LogTime()+1, pages-maxPagePurgesPerTimestamp)
+	if due, ok := c.NextDueTime(); !ok || due != c.LogTime()+1 {
+		t.Errorf("the next due time is %d, %v at time %d; want the next millisecond", due, ok, c.LogTime())
 	}
-	at(c.Now()+1, pages-2*maxPagePurgesPerTimestamp)
-	at(c.Now()+1, 0)
+	at(c.LogTime()+1, pages-2*maxPagePurgesPerTimestamp)
+	at(c.LogTime()+1, 0)
 	if due, ok := c.NextDueTime(); ok {
 		t.Errorf("the next due time is %d, want nothing due", due)
 	}
@@ -217,7 +217,7 @@ func TestPurgeIsBounded(t *testing.T) {
 // result until the key is rejected as too old, without a gap.
 func TestRecordOutlivesItsKey(t *testing.T) {
 	c := newTestShard(t)
-	made := c.Now()
+	made := c.LogTime()
 	cmd := &allocator.Reserve{KeyTime: made, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
 	for i := range byte(records.RecordsPerPage - 1) {
 		cmd.Key = allocator.Key{1, i}
@@ -254,7 +254,7 @@ func TestOutboxFreesChunks(t *testing.T) {
 		}
 		for range round % 5 {
 			if o.len() > 0 {
-				want := o.at(o.acked + 1)
+				want := o.at(o.lastAckedSeq + 1)
 				if got := o.pop(); got != want {
 					t.Fatalf("popped %v, want %v", got, want)
 				}
@@ -264,7 +264,7 @@ func TestOutboxFreesChunks(t *testing.T) {
 	if most := o.len()/outboxChunkSize + 2; len(o.chunks) > most {
 		t.Errorf("the outbox has %d chunks for %d messages, want at most %d", len(o.chunks), o.len(), most)
 	}
-	for seq := frozen.acked + 1; seq <= frozen.sent; seq++ {
+	for seq := frozen.lastAckedSeq + 1; seq <= frozen.lastQueuedSeq; seq++ {
 		if l := frozen.at(seq); l.bucket > 1000 {
 			t.Fatalf("message %d of the frozen outbox is from round %d, want at most round 1000", seq, l.bucket)
 		}
@@ -273,7 +273,7 @@ func TestOutboxFreesChunks(t *testing.T) {
 
 func TestBuyerCountersAreReused(t *testing.T) {
 	p := newBuyerCounters()
-	p.epoch = 1
+	p.copyOnWriteEpoch = 1
 	slots := map[uint32]allocator.Quantity{}
 	for i := range byte(200) {
 		buyer := allocator.BuyerHash{i}

@@ -16,33 +16,33 @@ import (
 //   - At that time, an event reports that the order is ready to ship.
 //   - The receipt of a pre-order is kept for as long as the pre-order is unfilled.
 
-// createPreorder turns a sale with backordered units into a pre-order, and requests a ticket for each backordered
-// line. It has no effect on other sales.
-func (s *State) createPreorder(sale *loadedSale) {
-	s.markAsPreorder(sale)
+// makePreorderIfBackordered turns a sale with backordered units into a pre-order, and requests a ticket for each
+// backordered line. It has no effect on other sales.
+func (s *State) makePreorderIfBackordered(sale *loadedSale) {
+	s.markAsPreorderIfBackordered(sale)
 	for i, l := range sale.lines() {
 		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, sale.backorderedUnits(i))
 	}
 }
 
-// markAsPreorder marks all lines of a sale as waiting for units, if any line has backordered units. It requests no
-// tickets.
-func (s *State) markAsPreorder(sale *loadedSale) {
+// markAsPreorderIfBackordered marks all lines of a sale as waiting for units, if any line has backordered units. It
+// requests no tickets.
+func (s *State) markAsPreorderIfBackordered(sale *loadedSale) {
 	if sale.firstBackorderedLine() < 0 {
 		return
 	}
 	for i, l := range sale.lines() {
 		m := s.editLineProgress(sale, i)
-		m.BulkShipped = s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m)
+		m.ShippedBySoldBefore = s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m)
 		m.OrderFlags |= records.OrderFlagPreorder
-		m.ReadyAt = records.NotReady
-		s.stock.editBackorderQueues(l.bucket).preorderUnshipped += allocator.Quantity(*l.units) - l.shipped
+		m.CountsAsSoldAt = records.PreorderStillWaiting
+		s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders += allocator.Quantity(*l.units) - l.shipped
 	}
 }
 
 // backorderedUnits returns the number of a line's units that have not arrived.
 func (sale *loadedSale) backorderedUnits(line int) allocator.Quantity {
-	return allocator.Quantity(sale.lineProgress.Get(sale.indexInPage, line).Backordered)
+	return allocator.Quantity(sale.pageLineProgress.Get(sale.indexInPage, line).Backordered)
 }
 
 // firstBackorderedLine returns the index of the first line with backordered units, or -1 if there is none.
@@ -80,7 +80,7 @@ func (s *State) fillBackorder(bucketNo uint32, seq uint64, units allocator.Quant
 		return 0
 	}
 	units = min(units, sale.backorderedUnits(i))
-	s.setLineBackordered(sale.lineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-units)
+	s.setLineBackordered(sale.pageLineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-units)
 	s.markPreorderReadyIfFilled(sale)
 	return units
 }
@@ -88,33 +88,33 @@ func (s *State) fillBackorder(bucketNo uint32, seq uint64, units allocator.Quant
 // markPreorderReadyIfFilled marks a pre-order as ready to ship if it no longer has backordered units, and queues
 // its event. It has no effect on other sales.
 func (s *State) markPreorderReadyIfFilled(sale *loadedSale) {
-	if !sale.lineProgress.Get(sale.indexInPage, 0).AwaitsUnits() || sale.firstBackorderedLine() >= 0 {
+	if !sale.pageLineProgress.Get(sale.indexInPage, 0).AwaitsUnits() || sale.firstBackorderedLine() >= 0 {
 		return
 	}
 	for i, l := range sale.lines() {
 		m := s.editLineProgress(sale, i)
 		queues := s.stock.editBackorderQueues(l.bucket)
 		shipped := s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, *m)
-		queues.preorderUnshipped -= allocator.Quantity(*l.units) - shipped
-		m.ReadyAt = max(s.clock.now, 1)
+		queues.unshippedInUnfilledPreorders -= allocator.Quantity(*l.units) - shipped
+		m.CountsAsSoldAt = max(s.clock.now, 1)
 	}
-	if sale.pageLastEnded != nil {
-		*sale.pageLastEnded = max(*sale.pageLastEnded, s.clock.now)
+	if sale.pageLatestReturnWindowStart != nil {
+		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, s.clock.now)
 	}
-	s.readyPreorders = append(s.readyPreorders, sale.id)
+	s.readyPreordersAwaitingEvent = append(s.readyPreordersAwaitingEvent, sale.id)
 }
 
-// reducePreorderUnshipped updates line i of an unfilled pre-order before some of its units are shipped or released.
+// deductFromUnfilledPreorder updates line i of an unfilled pre-order before some of its units are shipped or released.
 // The caller must call markPreorderReadyIfFilled afterwards.
 //
 // Released units reduce the backordered units first. Units that leave the warehouse reduce the in-stock units
 // first. A shipment of more units than have arrived is accepted, and the next restock covers the difference.
-func (s *State) reducePreorderUnshipped(sale *loadedSale, i int, units allocator.Quantity, leavesWarehouse bool) {
+func (s *State) deductFromUnfilledPreorder(sale *loadedSale, i int, units allocator.Quantity, leavesWarehouse bool) {
 	l := &sale.lineBuf[i]
-	if !sale.lineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
+	if !sale.pageLineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
 		return
 	}
-	s.stock.editBackorderQueues(l.bucket).preorderUnshipped -= units
+	s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders -= units
 	backordered := min(units, sale.backorderedUnits(i))
 	if leavesWarehouse {
 		backordered = max(0, units-(allocator.Quantity(*l.units)-l.shipped-sale.backorderedUnits(i)))
@@ -122,13 +122,13 @@ func (s *State) reducePreorderUnshipped(sale *loadedSale, i int, units allocator
 	} else {
 		s.releaseBackorderedUnits(l.bucket, backordered)
 	}
-	s.setLineBackordered(sale.lineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-backordered)
+	s.setLineBackordered(sale.pageLineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-backordered)
 }
 
 // emitPreorderReadyEvents emits an event for each pre-order that was just filled and has units to ship. It
 // overwrites s.result.
 func (s *State) emitPreorderReadyEvents() {
-	for _, id := range s.readyPreorders {
+	for _, id := range s.readyPreordersAwaitingEvent {
 		sale, _ := s.findSaleOrReject(id, true)
 		// An exchange may have added other backordered units in the meantime.
 		if sale.hasUnshippedUnits() && sale.firstBackorderedLine() < 0 {
@@ -137,7 +137,7 @@ func (s *State) emitPreorderReadyEvents() {
 			s.emitResultAsEvent(allocator.EventPreorderReady)
 		}
 	}
-	s.readyPreorders = s.readyPreorders[:0]
+	s.readyPreordersAwaitingEvent = s.readyPreordersAwaitingEvent[:0]
 }
 
 // hasUnfilledPreorder reports whether a page has the receipt of a pre-order for which units may still arrive.
@@ -147,6 +147,6 @@ func (s *persistentState) hasUnfilledPreorder(p *records.ReceiptPage) bool {
 			return false
 		}
 		at, _ := p.Search(m.RecordIndex)
-		return !s.stock.at(p.LinesOf(&p.Receipts[at])[m.Line].Bucket).policy.Deleted
+		return !s.stock.at(p.LinesOf(&p.Receipts[at])[m.LineIndex].Bucket).policy.Deleted
 	})
 }

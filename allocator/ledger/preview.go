@@ -14,9 +14,9 @@ import (
 // Leaders use a Preview for SKUs that are sold out or have waiting requests. A request that would be rejected for
 // lack of units need not enter the log. A retry must enter it, to get the original result.
 type Preview struct {
-	decoder     allocator.CommandDecoder
-	reserve     *allocator.Reserve // The command that DecodeReserve decoded last.
-	linePlanBuf [allocator.MaxLines]linePlan
+	decoder        allocator.CommandDecoder
+	decodedReserve *allocator.Reserve // The command that DecodeReserve decoded last.
+	linePlanBuf    [allocator.MaxLines]linePlan
 }
 
 // Prediction is the expected outcome of a reserve command.
@@ -42,26 +42,26 @@ func (p *Preview) ValidateCommand(b []byte) (sku allocator.SKU, err error) {
 	return "", err
 }
 
-// DecodeReserve decodes a reserve command for Predict, Lines and SKUQuantities. The caller must not modify cmd while it uses
-// those methods. DecodeReserve returns false for other commands and for invalid bytes.
+// DecodeReserve decodes a reserve command for Predict, Lines and SKUQuantities. The caller must not modify cmd while it
+// uses those methods. DecodeReserve returns false for other commands and for invalid bytes.
 func (p *Preview) DecodeReserve(cmd []byte) bool {
 	if allocator.CommandKind(cmd) != allocator.KindReserve {
 		return false
 	}
 	c, err := p.decoder.Decode(cmd)
-	p.reserve, _ = c.(*allocator.Reserve)
+	p.decodedReserve, _ = c.(*allocator.Reserve)
 	return err == nil
 }
 
 // Predict returns the outcome that the decoded command would have now. It uses now to detect a sale window that has
 // ended, because the state's log time is that of its last entry, which may be long ago.
 func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction) {
-	cmd := p.reserve
+	cmd := p.decodedReserve
 	_, _, prediction.KeySeen = s.records.FindByKey(&cmd.Key)
 	if prediction.KeySeen {
 		return prediction
 	}
-	if s.belongsToOtherHome(&cmd.Key, &cmd.Buyer) {
+	if s.reassignedToOtherHome(&cmd.Key, &cmd.Buyer) {
 		prediction.Code = allocator.CodeHomeShardChanged
 		return prediction
 	}
@@ -73,8 +73,8 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 	for i := range lines {
 		l := &lines[i]
 		l.Line = cmd.Lines[i]
-		l.counterRef = 0
-		l.requireInStock = cmd.InStockMask>>i&1 != 0
+		l.buyerCounterRef = 0
+		l.requireInStock = cmd.NoBackorderMask>>i&1 != 0
 		l.bucket, l.hasBucket = s.stock.find(l.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)
@@ -83,14 +83,14 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 		prediction.BundleSKU = lines[lineIndex].SKU.Clone()
 	}
 	if (prediction.Code == allocator.CodeOK || prediction.Code > allocator.CodeSaleNotOpen) &&
-		s.anySaleEnded(lines, now) {
+		s.anySaleWindowEnded(lines, now) {
 		prediction.Code = allocator.CodeSaleNotOpen
 	}
 	return prediction
 }
 
-// anySaleEnded reports whether the sale window of any line's SKU has ended at the given time.
-func (s *persistentState) anySaleEnded(lines []linePlan, now allocator.Millis) bool {
+// anySaleWindowEnded reports whether the sale window of any line's SKU has ended at the given time.
+func (s *persistentState) anySaleWindowEnded(lines []linePlan, now allocator.Millis) bool {
 	for i := range lines {
 		if l := &lines[i]; l.hasBucket && s.stock.at(l.bucket).policy.HasSaleEnded(now) {
 			return true
@@ -101,18 +101,18 @@ func (s *persistentState) anySaleEnded(lines []linePlan, now allocator.Millis) b
 
 // Lines returns a copy of the lines of the decoded command.
 func (p *Preview) Lines() []allocator.Line {
-	lines := slices.Clone(p.reserve.Lines)
+	lines := slices.Clone(p.decodedReserve.Lines)
 	for i := range lines {
 		lines[i].SKU = lines[i].SKU.Clone()
 	}
 	return lines
 }
 
-// SKUs iterates over the SKUs and quantities of the decoded command. The names share memory with the command, so a
-// caller that retains one must clone it.
-func (p *Preview) SKUs() iter.Seq2[allocator.SKU, allocator.Quantity] {
+// SKUQuantities iterates over the SKUs and quantities of the decoded command. The names share memory with the command,
+// so a caller that retains one must clone it.
+func (p *Preview) SKUQuantities() iter.Seq2[allocator.SKU, allocator.Quantity] {
 	return func(yield func(allocator.SKU, allocator.Quantity) bool) {
-		for _, l := range p.reserve.Lines {
+		for _, l := range p.decodedReserve.Lines {
 			if !yield(l.SKU, l.Quantity) {
 				return
 			}

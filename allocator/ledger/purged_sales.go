@@ -47,9 +47,9 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 		b := s.stock.edit(bucketNo)
 		b.purgedCommitted -= l.Quantity
 		b.purgedShipped += l.Quantity
-		b.hasShipments = true
+		b.clientReportsShipments = true
 		s.stock.markShipped(bucketNo, accountCommitted, l.Quantity)
-		s.reportShippedUnits(bucketNo, cmd.At)
+		s.reportShippedChangeToAnchor(bucketNo, cmd.At)
 	}
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
 	s.emitEventForPurgedSale(allocator.EventShippedAfterPurge, cmd.ID, cmd.Lines)
@@ -61,11 +61,11 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 func (s *State) recomputePurgedUnits() {
 	sums := s.sumRecords()
 	for bucketNo, sold := range sums.committed {
-		b := s.stock.buckets.Edit(uint32(bucketNo), s.stock.epoch)
+		b := s.stock.buckets.Edit(uint32(bucketNo), s.stock.copyOnWriteEpoch)
 		b.purgedCommitted = b.accounts[accountCommitted] - sold
 	}
 	for index, units := range sums.buyerUnits {
-		if e := s.buyerCounters.entries.Edit(uint32(index), s.buyerCounters.epoch); e.buyer != (allocator.BuyerHash{}) {
+		if e := s.buyerCounters.entries.Edit(uint32(index), s.buyerCounters.copyOnWriteEpoch); e.buyer != (allocator.BuyerHash{}) {
 			e.purgedUnits = e.units - units
 		}
 	}

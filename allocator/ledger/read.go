@@ -5,9 +5,9 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// Reservation returns the reservation with the given ID. It returns false if the reservation does not exist or its
-// record has been purged.
-func (s *persistentState) Reservation(id allocator.ReservationID) (allocator.Reservation, bool) {
+// ReservationFromRecord returns the reservation with the given ID. It returns false if the reservation does not exist
+// or its record has been purged.
+func (s *persistentState) ReservationFromRecord(id allocator.ReservationID) (allocator.Reservation, bool) {
 	if id.Shard != s.cfg.Shard {
 		return allocator.Reservation{}, false
 	}
@@ -22,10 +22,10 @@ func (s *persistentState) Reservation(id allocator.ReservationID) (allocator.Res
 	return s.stock.reservationFromRecord(p, id, h.RecordIndex), true
 }
 
-// ReservationOrReceipt is like ReservationFromRecord, but also finds a sale that has only a receipt. Such a sale has no buyer
-// ID and no reference. If it is from before format 5, its creation time is the time of its confirmation.
+// ReservationOrReceipt is like ReservationFromRecord, but also finds a sale that has only a receipt. Such a sale has no
+// buyer ID and no reference. If it is from before format 5, its creation time is the time of its confirmation.
 func (s *persistentState) ReservationOrReceipt(id allocator.ReservationID) (allocator.Reservation, bool) {
-	r, ok := s.Reservation(id)
+	r, ok := s.ReservationFromRecord(id)
 	if ok || id.Shard != s.cfg.Shard || id.Seq == 0 {
 		return r, ok
 	}
@@ -40,7 +40,7 @@ func (s *persistentState) ReservationOrReceipt(id allocator.ReservationID) (allo
 // state.
 func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.ShardID, index int) allocator.Reservation {
 	r := &p.Receipts[index]
-	soldAt := p.EndedAt(r)
+	soldAt := p.SoldAt(r)
 	res := allocator.Reservation{
 		ID:               allocator.ReservationID{Shard: shard, Seq: p.Seq(r)},
 		Status:           allocator.StatusConfirmed,
@@ -48,7 +48,7 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 		Expires:          soldAt,
 		Ended:            soldAt,
 		Revision:         uint64(r.Revision),
-		PreorderFilledAt: p.Progress.ReadyAt(r.RecordIndex),
+		PreorderFilledAt: p.Progress.PreorderFilledAt(r.RecordIndex),
 	}
 	for i, l := range p.LinesOf(r) {
 		m := p.Progress.Get(r.RecordIndex, i)
@@ -72,11 +72,11 @@ func (s *stock) appendLineWithProgress(
 	r.Backordered = appendNonZeroLine(r.Backordered, sku, progress.Backordered)
 }
 
-// OriginalReservation returns the reservation that was created with the idempotency key of an encoded reserve
+// ReservationCreatedByCommand returns the reservation that was created with the idempotency key of an encoded reserve
 // command. The reservation has its current lines and its original expiry. For a sale without a record, it returns
 // the contents of the receipt. It returns false if the key created no reservation.
-func (s *persistentState) OriginalReservation(cmd []byte) (original allocator.Reservation, ok bool) {
-	key, ok := allocator.ReserveKey(cmd)
+func (s *persistentState) ReservationCreatedByCommand(cmd []byte) (original allocator.Reservation, ok bool) {
+	key, ok := allocator.ReserveOrWaitlistKey(cmd)
 	if !ok {
 		return original, false
 	}
@@ -110,22 +110,22 @@ func (s *persistentState) SKUs() []allocator.SKU {
 	return all
 }
 
-// Bucket returns everything that this shard knows about a SKU.
-func (s *persistentState) Bucket(sku allocator.SKU) allocator.BucketReport {
-	report, bucketNo := s.levelAndBucketNo(sku)
-	report.Vector = s.TransferVector()
+// FullBucketReport returns everything that this shard knows about a SKU.
+func (s *persistentState) FullBucketReport(sku allocator.SKU) allocator.BucketReport {
+	report, bucketNo := s.briefReportAndBucketNo(sku)
+	report.TransferVector = s.TransferVector()
 	if report.HasBucket {
 		report.Metadata = s.stock.metadataOf(bucketNo)
 		report.Outbox = s.listInTransit(bucketNo)
-		report.Allocations = s.Allocations(sku, allocator.MaxLogTime)
+		report.ReceivedAllocations = s.Allocations(sku, allocator.MaxLogTime)
 	}
 	return report
 }
 
-// Level returns the data that other shards need to transfer units of a SKU to or from this shard. It is like
-// FullBucketReport, but omits the outbox, the transfer vector, the metadata and the allocations.
-func (s *persistentState) Level(sku allocator.SKU) allocator.BucketReport {
-	report, _ := s.levelAndBucketNo(sku)
+// BriefBucketReport returns the data that other shards need to transfer units of a SKU to or from this shard. It is
+// like FullBucketReport, but omits the outbox, the transfer vector, the metadata and the allocations.
+func (s *persistentState) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
+	report, _ := s.briefReportAndBucketNo(sku)
 	return report
 }
 
@@ -137,18 +137,18 @@ func (s *persistentState) Metadata(sku allocator.SKU) []byte {
 	return nil
 }
 
-// levelAndBucketNo is like BriefBucketReport, but also returns the SKU's bucket number.
-func (s *persistentState) levelAndBucketNo(sku allocator.SKU) (report allocator.BucketReport, bucketNo uint32) {
+// briefReportAndBucketNo is like BriefBucketReport, but also returns the SKU's bucket number.
+func (s *persistentState) briefReportAndBucketNo(sku allocator.SKU) (report allocator.BucketReport, bucketNo uint32) {
 	report = allocator.BucketReport{
-		Shard: s.cfg.Shard, ActiveShards: s.numHomeShards, SKU: sku,
-		Stamp: s.clock.now, AppliedCommands: s.stateHash.numCommands, StateHash: s.stateHash.hash,
+		Shard: s.cfg.Shard, ActiveShards: s.numActiveShards, SKU: sku,
+		LogTime: s.clock.now, AppliedCommands: s.stateHash.numCommands, StateHash: s.stateHash.hash,
 	}
 	bucketNo, ok := s.stock.find(sku)
 	if ok {
-		s.stock.fillReport(bucketNo, &report)
-		report.LimitBackfillRunning = s.limitBackfillPending(bucketNo)
-		report.Format5 = s.format5Since != 0
-		report.TrackedShortfall = s.shortfall(s.stock.at(bucketNo))
+		s.stock.fillBucketReport(bucketNo, &report)
+		report.BuyerLimitBackfillRunning = s.limitBackfillPending(bucketNo)
+		report.UsesFormat5Rules = s.format5Since != 0
+		report.ShortfallSinceFormat5 = s.shortfall(s.stock.at(bucketNo))
 	}
 	return report, bucketNo
 }
@@ -164,7 +164,7 @@ func (s *persistentState) HasBucket(sku allocator.SKU) bool {
 func (s *persistentState) ShipmentState(sku allocator.SKU) (state allocator.ShipmentState) {
 	if bucketNo, ok := s.stock.find(sku); ok {
 		b := s.stock.at(bucketNo)
-		state = allocator.ShipmentState{HasUnshipped: s.stock.shippableUnits(b) > 0, ShipmentsReported: b.hasShipments}
+		state = allocator.ShipmentState{HasUnshipped: s.stock.shippableUnits(b) > 0, ShipmentsReported: b.clientReportsShipments}
 	}
 	return state
 }
@@ -181,7 +181,7 @@ func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
 // LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not
 // changed.
 type LevelFingerprint struct {
-	shards        int
+	activeShards  int
 	hasBucket     bool
 	policyVersion uint64
 	accounts      [numAccounts]allocator.Quantity
@@ -196,37 +196,37 @@ func (m LevelFingerprint) SamePolicy(o LevelFingerprint) bool {
 	return m.hasBucket == o.hasBucket && m.policyVersion == o.policyVersion
 }
 
-// LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than BriefBucketReport, so callers use it to
-// detect changes.
+// LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than BriefBucketReport, so callers use
+// it to detect changes.
 func (s *persistentState) LevelFingerprint(sku allocator.SKU) LevelFingerprint {
 	bucketNo, ok := s.stock.find(sku)
 	if !ok {
-		return LevelFingerprint{shards: s.numHomeShards}
+		return LevelFingerprint{activeShards: s.numActiveShards}
 	}
 	b := s.stock.at(bucketNo)
 	return LevelFingerprint{
-		shards: s.numHomeShards, hasBucket: true, policyVersion: b.policy.Version, accounts: b.accounts,
-		netInflow: b.deposited + b.adjusted - b.shipped, sent: b.sent, inTransit: b.inTransit, received: b.received,
+		activeShards: s.numActiveShards, hasBucket: true, policyVersion: b.policy.Version, accounts: b.accounts,
+		netInflow: b.initialAndRestocked + b.netAdjustments - b.shipped, sent: b.sentToPeers, inTransit: b.inTransit, received: b.receivedFromPeers,
 	}
 }
 
-// fillReport copies a bucket's fields and flows into r. It omits the metadata.
-func (s *stock) fillReport(bucketNo uint32, r *allocator.BucketReport) {
+// fillBucketReport copies a bucket's fields and flows into r. It omits the metadata.
+func (s *stock) fillBucketReport(bucketNo uint32, r *allocator.BucketReport) {
 	b := s.at(bucketNo)
 	r.HasBucket = true
 	r.IsAnchor = b.isAnchor
 	r.Policy = b.policy
 	r.Created = b.created
 	r.Updated = b.updated
-	r.Deposited = b.deposited
-	r.Adjusted = b.adjusted
+	r.InitialAndRestocked = b.initialAndRestocked
+	r.NetAdjustment = b.netAdjustments
 	r.Shipped = b.shipped
-	r.ShippedElsewhere = b.shippedElsewhere
-	r.ShipmentsReported = b.hasShipments
-	r.LastPause = b.lastPause
+	r.ShippedElsewhere = b.shippedElsewhereLessMovedIn
+	r.ShipmentsReported = b.clientReportsShipments
+	r.LastPauseOrResume = b.lastPauseOrResume
 	r.CountCorrection = b.countCorrection
-	r.NotInStock = b.notInStock
-	r.Waitlisted = int(b.waitlistEntries)
+	r.NotInWarehouse = b.unitsNotInStock
+	r.WaitlistEntries = int(b.numHomeWaitlistEntries)
 	r.Available = b.accounts[accountAvailable]
 	r.Reserved = b.accounts[accountReserved]
 	r.Committed = b.accounts[accountCommitted]
@@ -260,8 +260,8 @@ func (s *persistentState) listInTransit(bucketNo uint32) (all []allocator.InTran
 			continue
 		}
 		box := &s.outboxes[f.peer]
-		for seq := box.acked + 1; seq <= box.sent; seq++ {
-			if l := box.at(seq); l.bucket == bucketNo && l.units() > 0 {
+		for seq := box.lastAckedSeq + 1; seq <= box.lastQueuedSeq; seq++ {
+			if l := box.at(seq); l.bucket == bucketNo && l.transferredUnits() > 0 {
 				all = append(all, allocator.InTransitMessage{To: f.peer, Seq: seq, Quantity: l.quantity})
 			}
 		}
@@ -269,21 +269,21 @@ func (s *persistentState) listInTransit(bucketNo uint32) (all []allocator.InTran
 	return all
 }
 
-// Outbox returns up to limit unacknowledged messages for a shard whose sequence numbers are greater than after. The
-// messages carry the current policies. The second result is the sequence number of the first message, or 0 if there
+// OutboxMessages returns up to limit unacknowledged messages for a shard whose sequence numbers are greater than after.
+// The messages carry the current policies. The second result is the sequence number of the first message, or 0 if there
 // are no messages.
-func (s *persistentState) Outbox(to allocator.ShardID, after uint64, limit int) ([]allocator.Message, uint64) {
+func (s *persistentState) OutboxMessages(to allocator.ShardID, after uint64, limit int) ([]allocator.Message, uint64) {
 	if int(to) >= len(s.outboxes) || limit <= 0 {
 		return nil, 0
 	}
 	box := &s.outboxes[to]
-	if after < box.acked {
-		after = box.acked
+	if after < box.lastAckedSeq {
+		after = box.lastAckedSeq
 	}
-	if after >= box.sent {
+	if after >= box.lastQueuedSeq {
 		return nil, 0
 	}
-	n := min(uint64(limit), box.sent-after)
+	n := min(uint64(limit), box.lastQueuedSeq-after)
 	messages := make([]allocator.Message, n)
 	for i := range messages {
 		messages[i] = s.buildMessage(box.at(after + 1 + uint64(i)))
@@ -295,18 +295,18 @@ func (s *persistentState) Outbox(to allocator.ShardID, after uint64, limit int) 
 func (s *persistentState) buildMessage(entry outboxEntry) allocator.Message {
 	b := s.stock.at(entry.bucket)
 	m := allocator.Message{
-		Kind:     entry.kind,
-		SKU:      b.sku().Clone(),
-		Quantity: entry.quantity,
-		Policy:   b.policy,
-		Ticket:   entry.ticket,
+		Kind:                 entry.kind,
+		SKU:                  b.sku().Clone(),
+		Quantity:             entry.quantity,
+		Policy:               b.policy,
+		ReservationSeqOrTime: entry.ticketOrTime,
 	}
 	switch {
 	case entry.kind == allocator.MessageStockMoved:
-		from := s.stock.at(uint32(entry.ticket))
-		m.Ticket = uint64(from.policy.Incarnation)
+		from := s.stock.at(uint32(entry.ticketOrTime))
+		m.ReservationSeqOrTime = uint64(from.policy.Incarnation)
 		m.SourceSKU = from.sku().Clone()
-		m.BackAt = allocator.Millis(entry.ticket>>32) * allocator.BackAtUnit
+		m.BackAt = allocator.Millis(entry.ticketOrTime>>32) * allocator.BackAtResolution
 	case entry.kind.IsNotification():
 		m.Policy = allocator.Policy{Incarnation: b.policy.Incarnation}
 	case entry.kind == 0 && entry.quantity > 0:
@@ -317,8 +317,8 @@ func (s *persistentState) buildMessage(entry outboxEntry) allocator.Message {
 	return m
 }
 
-// OutboxDestinations returns the shards for which there are unacknowledged messages, in ascending order.
-func (s *persistentState) OutboxDestinations() []allocator.ShardID {
+// ShardsWithPendingMessages returns the shards for which there are unacknowledged messages, in ascending order.
+func (s *persistentState) ShardsWithPendingMessages() []allocator.ShardID {
 	var all []allocator.ShardID
 	for i := range s.outboxes {
 		if s.outboxes[i].len() > 0 {
@@ -333,11 +333,11 @@ func (s *persistentState) OutboxDestinations() []allocator.ShardID {
 func (s *persistentState) TransferVector() allocator.TransferVector {
 	n := len(s.outboxes)
 	all := make([]uint64, 3*n)
-	v := allocator.TransferVector{Sent: all[:n:n], Acked: all[n : 2*n : 2*n], Received: all[2*n:]}
+	v := allocator.TransferVector{LastSentSeq: all[:n:n], LastAckedSeq: all[n : 2*n : 2*n], LastReceivedSeq: all[2*n:]}
 	for i := range s.outboxes {
-		v.Sent[i], v.Acked[i] = s.outboxes[i].sent, s.outboxes[i].acked
+		v.LastSentSeq[i], v.LastAckedSeq[i] = s.outboxes[i].lastQueuedSeq, s.outboxes[i].lastAckedSeq
 	}
-	copy(v.Received, s.lastReceivedSeq)
+	copy(v.LastReceivedSeq, s.lastReceivedSeq)
 	return v
 }
 
@@ -346,13 +346,13 @@ func (s *persistentState) Stats() allocator.Stats {
 	all, open := s.records.Count()
 	st := allocator.Stats{
 		SKUs:             s.stock.buckets.Len(),
-		Available:        s.stock.accounts[accountAvailable],
-		Reserved:         s.stock.accounts[accountReserved],
-		Committed:        s.stock.accounts[accountCommitted],
-		SafetyStock:      s.stock.accounts[accountSafety],
+		Available:        s.stock.accountTotals[accountAvailable],
+		Reserved:         s.stock.accountTotals[accountReserved],
+		Committed:        s.stock.accountTotals[accountCommitted],
+		SafetyStock:      s.stock.accountTotals[accountSafety],
 		InTransit:        s.stock.inTransit,
-		OpenReservations: open - s.stock.waitlistEntries,
-		Waitlisted:       s.stock.waitlistEntries,
+		OpenReservations: open - s.stock.numHomeWaitlistEntries,
+		Waitlisted:       s.stock.numHomeWaitlistEntries,
 		Records:          all,
 		Receipts:         s.records.Receipts.Count(),
 		MemoryBytes: s.stock.estimateMemory() + s.records.MemoryBytes() +
@@ -393,9 +393,9 @@ func (s *persistentState) VisitTransferTotals(
 	}
 	for to := range s.outboxes {
 		box := &s.outboxes[to]
-		for seq := max(box.acked, peerReceivedSeq[to]) + 1; seq <= box.sent; seq++ {
+		for seq := max(box.lastAckedSeq, peerReceivedSeq[to]) + 1; seq <= box.lastQueuedSeq; seq++ {
 			l := box.at(seq)
-			visit(s.stock.at(l.bucket).sku(), allocator.ShardID(to), -l.units(), 0)
+			visit(s.stock.at(l.bucket).sku(), allocator.ShardID(to), -l.transferredUnits(), 0)
 		}
 	}
 }

@@ -55,13 +55,13 @@ func TestRefundTwice(t *testing.T) {
 	s.expectCode(s.returnCommand(mine, two), allocator.CodeLinesExceedReservation)
 	s.restart()
 	s.expectCode(s.returnCommand(mine, two), allocator.CodeLinesExceedReservation)
-	s.begin(s.Now() + 1)
+	s.begin(s.LogTime() + 1)
 	s.mustApply(s.returnCommand(mine))
-	if len(s.Events()) != 0 {
+	if len(s.EncodedEventsOfBatch()) != 0 {
 		t.Error("a return of zero units emitted an event, want no event")
 	}
 	s.mustApply(s.returnCommand(theirs, two))
-	if got := s.Bucket(a); got.Available != 4 || got.Committed != 2 {
+	if got := s.FullBucketReport(a); got.Available != 4 || got.Committed != 2 {
 		t.Errorf("%d units are available and %d committed, want 4 and 2", got.Available, got.Committed)
 	}
 	s.sell(a, 2, 1) // A return frees the buyer's limit, even if the request names no buyer.
@@ -119,7 +119,7 @@ func TestSnapshotKeepsIncarnation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := restored.Bucket(again).Policy; got != p {
+	if got := restored.FullBucketReport(again).Policy; got != p {
 		t.Errorf("the restored policy is %+v, want %+v", got, p)
 	}
 }

@@ -111,7 +111,7 @@ func (r *logGenerator) applyEntry(stamp allocator.Millis, cmds []allocator.Comma
 
 func begin(t testing.TB, s *ledger.State, stamp allocator.Millis) {
 	t.Helper()
-	if err := s.Begin(stamp); err != nil {
+	if err := s.BeginBatch(stamp); err != nil {
 		t.Fatalf("Begin(%d) returned %v, want no error", stamp, err)
 	}
 }
@@ -194,7 +194,7 @@ func (r *logGenerator) drawEventTime() allocator.Millis {
 	if !r.state.UsesFormat5() || r.rnd.IntN(2) == 0 {
 		return 0
 	}
-	return max(1, r.state.Now()-allocator.Millis(r.rnd.IntN(5000)-500))
+	return max(1, r.state.LogTime()-allocator.Millis(r.rnd.IntN(5000)-500))
 }
 
 // drawCommandForOldSale draws a command for sales whose records may be purged: a return, a shipment, an erasure, or
@@ -210,7 +210,7 @@ func (r *logGenerator) drawCommandForOldSale() allocator.Command {
 	case 0:
 		return r.keepForRetry(&allocator.Ship{Key: r.nextKey(), ID: id, At: r.drawEventTime()})
 	case 1:
-		return &allocator.ShipSoldBefore{SKU: r.drawSKU(), Before: r.state.Now(), At: r.drawEventTime()}
+		return &allocator.ShipSoldBefore{SKU: r.drawSKU(), Before: r.state.LogTime(), At: r.drawEventTime()}
 	}
 	return r.keepForRetry(&allocator.Return{Key: r.nextKey(), ID: id, AllowPurged: true, From: allocator.ReturnSource(r.rnd.IntN(3)), WriteOff: r.rnd.IntN(3) == 0, At: r.drawEventTime()})
 }
@@ -224,9 +224,9 @@ func (r *logGenerator) drawWait() allocator.Command {
 }
 
 func (r *logGenerator) drawChange() allocator.Command {
-	c := &allocator.Change{Key: r.nextKey(), ID: r.drawID(), Lines: r.drawLines(1 + r.rnd.IntN(4)), HasReference: r.rnd.IntN(2) == 0}
-	if c.HasReference {
-		c.Reference = "changed"
+	c := &allocator.Change{Key: r.nextKey(), ID: r.drawID(), Lines: r.drawLines(1 + r.rnd.IntN(4)), HasNewReference: r.rnd.IntN(2) == 0}
+	if c.HasNewReference {
+		c.NewReference = "changed"
 	}
 	return c
 }
@@ -282,7 +282,7 @@ func (r *logGenerator) drawSKUCommand() allocator.Command {
 	}
 	c.Policy = allocator.Policy{
 		SafetyStock: allocator.Quantity(r.rnd.IntN(10)), MaxPerBuyer: allocator.Quantity(r.rnd.IntN(2) * 8),
-		DefaultTTL: 500, MaxTTL: 1000, LateConfirm: allocator.LateConfirm(r.rnd.IntN(2)),
+		DefaultTTL: 500, MaxTTL: 1000, LateConfirm: allocator.LateConfirmMode(r.rnd.IntN(2)),
 	}
 	c.Metadata = bytes.Repeat([]byte("m"), r.rnd.IntN(40))
 	return c
@@ -295,16 +295,16 @@ func (r *logGenerator) drawTransfer() allocator.Command {
 	case 0:
 		return &allocator.TransferOut{SKU: r.drawSKU(), To: peer, Quantity: allocator.Quantity(1 + r.rnd.IntN(20)), OpenBucket: r.rnd.IntN(2) == 0}
 	case 1:
-		return &allocator.TransferAck{To: peer, ThroughSeq: r.state.TransferVector().Acked[peer] + uint64(r.rnd.IntN(4))}
+		return &allocator.TransferAck{To: peer, ThroughSeq: r.state.TransferVector().LastAckedSeq[peer] + uint64(r.rnd.IntN(4))}
 	}
 	c := &allocator.TransferIn{From: peer, FirstSeq: r.nextMessageSeq[peer]}
 	for range 1 + r.rnd.IntN(4) {
 		if at := r.drawEventTime(); at != 0 && r.rnd.IntN(3) == 0 {
-			c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageShippedAt, SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(r.rnd.IntN(9)*2 - 5), Ticket: uint64(at)})
+			c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageShippedAt, SKU: r.drawAnchoredSKU(), Quantity: allocator.Quantity(r.rnd.IntN(9)*2 - 5), ReservationSeqOrTime: uint64(at)})
 			continue
 		}
 		sku := r.drawSKU()
-		p := allocator.Policy{Version: uint64(1 + r.rnd.IntN(9)), DefaultTTL: 300, MaxTTL: 1000, Incarnation: r.state.Bucket(sku).Policy.Incarnation}
+		p := allocator.Policy{Version: uint64(1 + r.rnd.IntN(9)), DefaultTTL: 300, MaxTTL: 1000, Incarnation: r.state.FullBucketReport(sku).Policy.Incarnation}
 		c.Messages = append(c.Messages, allocator.Message{Kind: allocator.MessageUnits, SKU: sku, Quantity: allocator.Quantity(1 + r.rnd.IntN(50)), Policy: p})
 	}
 	if r.rnd.IntN(4) > 0 { // Otherwise, the next batch reuses the same numbers.

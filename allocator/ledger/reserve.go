@@ -8,17 +8,17 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// maxTokenClockSkew is the clock difference between routers and shards that is tolerated when checking that a
+// maxPurchaseTokenClockSkew is the clock difference between routers and shards that is tolerated when checking that a
 // purchase token was issued after its SKU was created. Deleting and recreating a SKU takes longer than this.
-const maxTokenClockSkew = allocator.Millis(1000)
+const maxPurchaseTokenClockSkew = allocator.Millis(1000)
 
 // linePlan is one line of a command that takes units, together with the data that validation collects before anything
 // is modified.
 type linePlan struct {
 	allocator.Line
-	hasBucket  bool // This shard has a bucket of the SKU.
-	bucket     uint32
-	counterRef uint32 // The reference of the per-buyer counter, or zero if there is none yet.
+	hasBucket       bool // This shard has a bucket of the SKU.
+	bucket          uint32
+	buyerCounterRef uint32 // The reference of the per-buyer counter, or zero if there is none yet.
 
 	// groupUnitsInOtherLines is the number of units that the command's other lines add to the same limit group.
 	groupUnitsInOtherLines allocator.Quantity
@@ -27,8 +27,8 @@ type linePlan struct {
 	backordered    allocator.Quantity // The units that were not in stock when the line took them.
 
 	// These fields are set for a line that a change or an exchange increases. Quantity is the increase.
-	oldQuantity       allocator.Quantity // The units that the line already has.
-	uncountedForBuyer allocator.Quantity // The part of oldQuantity that the per-buyer counter does not include yet.
+	oldQuantity               allocator.Quantity // The units that the line already has.
+	oldUnitsNotInBuyerCounter allocator.Quantity // The part of oldQuantity that the per-buyer counter does not include yet.
 }
 
 // reserve reserves the units of all lines atomically, or rejects the command. A non-zero offerTTL makes the command
@@ -39,7 +39,7 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 		s.replayReserve(cmd, h, offerTTL != 0)
 		return nil
 	}
-	if s.belongsToOtherHome(&cmd.Key, &cmd.Buyer) {
+	if s.reassignedToOtherHome(&cmd.Key, &cmd.Buyer) {
 		s.result.Code = allocator.CodeHomeShardChanged
 		return nil
 	}
@@ -51,8 +51,8 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 	for i := range lines {
 		line := &lines[i]
 		line.Line = cmd.Lines[i]
-		line.counterRef = 0
-		line.requireInStock = cmd.InStockMask>>i&1 != 0
+		line.buyerCounterRef = 0
+		line.requireInStock = cmd.NoBackorderMask>>i&1 != 0
 		line.bucket, line.hasBucket = s.stock.findCached(line.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)
@@ -61,7 +61,7 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 	}
 	if code != allocator.CodeOK {
 		s.rejectReserve(code, cmd, &lines[lineIndex])
-		s.addShortages(code, lines)
+		s.addShortagesIfTransferMayHelp(code, lines)
 		return nil
 	}
 	return s.createReservation(cmd, &probe, lines)
@@ -85,7 +85,7 @@ func (s *persistentState) validateLines(
 	cmd *allocator.Reserve, lines []linePlan,
 ) (firstCode allocator.Code, lineIndex int) {
 	for i := range lines {
-		s.stock.sumOtherLinesInGroup(&lines[i], lines)
+		s.stock.setGroupUnitsInOtherLines(&lines[i], lines)
 		code := s.validateLine(cmd, &lines[i])
 		if code != allocator.CodeOK && (firstCode == allocator.CodeOK || code < firstCode) {
 			firstCode, lineIndex = code, i
@@ -104,8 +104,8 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 	b := s.stock.at(line.bucket)
 	now := s.clock.now
 	switch {
-	case b.policy.RequireToken && line.oldQuantity == 0 &&
-		(!cmd.HasPurchaseToken || cmd.KeyTime+maxTokenClockSkew < b.policy.Incarnation):
+	case b.policy.RequirePurchaseToken && line.oldQuantity == 0 &&
+		(!cmd.HasPurchaseToken || cmd.KeyTime+maxPurchaseTokenClockSkew < b.policy.Incarnation):
 		return allocator.CodeTokenRequired
 	case b.policy.BuyerRequired && cmd.Buyer == (allocator.BuyerHash{}):
 		return allocator.CodeBuyerRequired
@@ -116,10 +116,10 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 	case cmd.HasAlternatives && line.Quantity > b.accounts[accountAvailable] && !b.policy.IsBundle:
 		return allocator.CodeInsufficientStock
 	case line.requireInStock && line.Quantity > b.availableInStock() && line.Quantity <= b.accounts[accountAvailable]:
-		return allocator.CodeNotInStock
+		return allocator.CodeWouldBackorder
 	case b.policy.MaxPerReservation != 0 && line.oldQuantity+line.Quantity > b.policy.MaxPerReservation:
 		return allocator.CodeQuantityLimitExceeded
-	case cmd.TTL > maxTTL(&b.policy):
+	case cmd.TTL > maxInitialTTL(&b.policy):
 		return allocator.CodeTTLLimitExceeded
 	case s.exceedsBuyerLimit(line, &cmd.Buyer, b):
 		return allocator.CodeBuyerLimitExceeded
@@ -147,15 +147,15 @@ func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buy
 	if b.policy.MaxPerBuyer == 0 || *buyer == (allocator.BuyerHash{}) {
 		return false
 	}
-	line.counterRef = s.buyerCounters.find(buyer, line.bucket)
-	total := s.unitsAlreadyCountedForLimit(line, buyer) + line.uncountedForBuyer + line.Quantity
-	return total > b.policy.MaxPerBuyer || s.belongsToOtherHome(&allocator.Key{}, buyer)
+	line.buyerCounterRef = s.buyerCounters.find(buyer, line.bucket)
+	total := s.unitsAlreadyCountedForLimit(line, buyer) + line.oldUnitsNotInBuyerCounter + line.Quantity
+	return total > b.policy.MaxPerBuyer || s.reassignedToOtherHome(&allocator.Key{}, buyer)
 }
 
 // unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units
 // that the line itself takes. line.counterRef must be set.
 func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan, buyer *allocator.BuyerHash) allocator.Quantity {
-	return s.buyerCounters.units(line.counterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) +
+	return s.buyerCounters.units(line.buyerCounterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) +
 		line.groupUnitsInOtherLines
 }
 
@@ -171,32 +171,33 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 	case allocator.CodeQuantityLimitExceeded:
 		result.Limit, result.Requested = b.policy.MaxPerReservation, line.oldQuantity+line.Quantity
 	case allocator.CodeTTLLimitExceeded:
-		result.Limit, result.Requested = allocator.Quantity(maxTTL(&b.policy)), allocator.Quantity(cmd.TTL)
+		result.Limit, result.Requested = allocator.Quantity(maxInitialTTL(&b.policy)), allocator.Quantity(cmd.TTL)
 	case allocator.CodeBuyerLimitExceeded:
 		result.Limit, result.Requested = b.policy.MaxPerBuyer, line.Quantity
-		if !s.belongsToOtherHome(&allocator.Key{}, &cmd.Buyer) {
+		if !s.reassignedToOtherHome(&allocator.Key{}, &cmd.Buyer) {
 			counted := s.unitsAlreadyCountedForLimit(line, &cmd.Buyer)
-			result.Available = max(0, result.Limit-counted-line.uncountedForBuyer)
+			result.Available = max(0, result.Limit-counted-line.oldUnitsNotInBuyerCounter)
 		}
 	case allocator.CodeInsufficientStock:
 		result.Requested, result.Available = line.Quantity, b.accounts[accountAvailable]
-	case allocator.CodeNotInStock:
+	case allocator.CodeWouldBackorder:
 		result.Requested, result.Available = line.Quantity, b.availableInStock()
 	}
 }
 
-// addShortages adds every line that lacks units to the result, if a transfer could resolve the rejection.
-func (s *State) addShortages(code allocator.Code, lines []linePlan) {
+// addShortagesIfTransferMayHelp adds every line that lacks units to the result, if a transfer could resolve the
+// rejection.
+func (s *State) addShortagesIfTransferMayHelp(code allocator.Code, lines []linePlan) {
 	if code != allocator.CodeNoBucket && code != allocator.CodeInsufficientStock {
 		return
 	}
 	for i := range lines {
-		s.addShortage(&lines[i])
+		s.addShortageIfShort(&lines[i])
 	}
 }
 
-// addShortage adds a line to the result's shortages if this shard has too few available units for it.
-func (s *State) addShortage(line *linePlan) {
+// addShortageIfShort adds a line to the result's shortages if this shard has too few available units for it.
+func (s *State) addShortageIfShort(line *linePlan) {
 	available := allocator.Quantity(0)
 	if line.hasBucket {
 		b := s.stock.at(line.bucket)
@@ -218,7 +219,7 @@ func (s *State) addShortage(line *linePlan) {
 // createReservation stores a validated reservation and reserves its units. probe is the position in the key index
 // at which the lookup of the command's key ended.
 func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe, lines []linePlan) error {
-	if err := s.checkRecordCapacity(); err != nil {
+	if err := s.checkSequenceNotExhausted(); err != nil {
 		return err
 	}
 	ttl := s.reservationTTL(cmd, lines)
@@ -228,7 +229,7 @@ func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe
 		if i == 0 {
 			r.FirstLine = recordLine
 		} else {
-			s.records.AddLine(page, recordLine)
+			s.records.AddExtraLine(page, recordLine)
 		}
 	}
 	s.records.OpenReservation(h, page, s.clock.now+ttl)
@@ -240,7 +241,7 @@ func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe
 			s.addLineProgressToResult(page.Progress, uint8(h.RecordIndex), cmd.Lines)
 		}
 	}
-	s.commandEvent = allocator.EventReserved
+	s.commandEventKind = allocator.EventReserved
 	return nil
 }
 
@@ -260,8 +261,8 @@ func (s *State) addReservationRecord(
 	return h, page, r
 }
 
-// checkRecordCapacity returns ErrSequenceExhausted if no more records can be created.
-func (s *persistentState) checkRecordCapacity() error {
+// checkSequenceNotExhausted returns ErrSequenceExhausted if no more records can be created.
+func (s *persistentState) checkSequenceNotExhausted() error {
 	if s.records.IsFull() {
 		return ErrSequenceExhausted
 	}
@@ -277,7 +278,7 @@ func (s *persistentState) reservationTTL(cmd *allocator.Reserve, lines []linePla
 	ttl := allocator.MaxTTL
 	for i := range lines {
 		policy := &s.stock.at(lines[i].bucket).policy
-		ttl = min(ttl, defaultTTL(policy), maxTTL(policy))
+		ttl = min(ttl, defaultTTL(policy), maxInitialTTL(policy))
 	}
 	return ttl
 }
@@ -285,17 +286,17 @@ func (s *persistentState) reservationTTL(cmd *allocator.Reserve, lines []linePla
 // takeAvailableUnits moves a line's units from the available account to another account, and returns the line as a
 // record stores it.
 func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.BuyerHash, to account) records.RecordLine {
-	line.backordered = s.issueBackorderedUnits(line.bucket, line.Quantity)
+	line.backordered = s.issueBackorderedPartOf(line.bucket, line.Quantity)
 	s.stock.moveBetweenAccounts(line.bucket, accountAvailable, to, line.Quantity)
-	return s.buildAndCountRecordLine(line, buyer)
+	return s.buildRecordLineAndChargeBuyer(line, buyer)
 }
 
-// buildAndCountRecordLine returns a line as a record stores it. If the SKU has a per-buyer limit, it also adds the
-// line's units to the buyer's counter.
-func (s *State) buildAndCountRecordLine(line *linePlan, buyer *allocator.BuyerHash) records.RecordLine {
+// buildRecordLineAndChargeBuyer returns a line as a record stores it. If the SKU has a per-buyer limit, it also adds
+// the line's units to the buyer's counter.
+func (s *State) buildRecordLineAndChargeBuyer(line *linePlan, buyer *allocator.BuyerHash) records.RecordLine {
 	l := records.RecordLine{Bucket: line.bucket, Units: uint32(line.Quantity)}
 	if s.stock.at(line.bucket).policy.MaxPerBuyer != 0 && *buyer != (allocator.BuyerHash{}) {
-		l.BuyerCounterRef = s.buyerCounters.add(line.counterRef, buyer, line.bucket, line.Quantity)
+		l.BuyerCounterPlusOne = s.buyerCounters.add(line.buyerCounterRef, buyer, line.bucket, line.Quantity)
 	}
 	return l
 }
@@ -307,9 +308,9 @@ func defaultTTL(policy *allocator.Policy) allocator.Millis {
 	return policy.DefaultTTL
 }
 
-// maxTTL returns the longest TTL with which units of a SKU can be reserved.
-func maxTTL(policy *allocator.Policy) allocator.Millis {
-	return min(maxExtensionTTL(policy), cmp.Or(policy.MaxHold, allocator.MaxTTL))
+// maxInitialTTL returns the longest TTL with which units of a SKU can be reserved.
+func maxInitialTTL(policy *allocator.Policy) allocator.Millis {
+	return min(maxExtensionTTL(policy), cmp.Or(policy.MaxReservationLifetime, allocator.MaxTTL))
 }
 
 // maxExtensionTTL returns the longest TTL that an extension can request. See extendExpiry.

@@ -19,7 +19,7 @@ func (s *State) replayReserve(cmd *allocator.Reserve, h records.Handle, isWaitli
 	}
 	s.result.Replayed = true
 	replay := &s.result.Reservation
-	if s.mayDifferFromRequest(r) {
+	if s.linesMayDifferFromRequest(r) {
 		s.setReservationResult(h)
 		replay.Status, replay.Ended = allocator.StatusReserved, 0
 		if r.Flags&(records.FlagWaitlisted|records.FlagChanged) == 0 {
@@ -30,24 +30,24 @@ func (s *State) replayReserve(cmd *allocator.Reserve, h records.Handle, isWaitli
 		s.addLineProgressToResult(p.Progress, uint8(h.RecordIndex), cmd.Lines)
 		replay.Shipped, replay.Returned = nil, nil
 	}
-	if isWaitlistJoin && (neverOffered(p, h.RecordIndex) || !s.usesRules6()) {
+	if isWaitlistJoin && (waitlistEntryNeverOffered(p, h.RecordIndex) || !s.usesRules6()) {
 		replay.Status = allocator.StatusWaiting
 	}
 	s.setReplayCurrentStatus(r.Status)
 }
 
-// neverOffered reports whether a waitlist entry is still waiting, or has ended without an offer.
-// records.FlagLateConfirmRejected alone does not show that, because a rejected late confirmation sets it too. An offer also
-// replaces the expiry.
-func neverOffered(p *records.Page, at int) bool {
+// waitlistEntryNeverOffered reports whether a waitlist entry is still waiting, or has ended without an offer.
+// records.FlagLateConfirmRejected alone does not show that, because a rejected late confirmation sets it too. An offer
+// also replaces the expiry.
+func waitlistEntryNeverOffered(p *records.Page, at int) bool {
 	r := &p.Records[at]
 	endedWaiting := r.Flags&records.FlagLateConfirmRejected != 0 && p.Expires(at) == p.Created(r)+MaxWaitlistTime
 	return r.Status == allocator.StatusWaiting || endedWaiting
 }
 
-// mayDifferFromRequest reports whether a reservation can have other lines than the request that created it. Its replay
-// then shows the current lines. The rules of format 5 overlook partial confirmations and returns.
-func (s *persistentState) mayDifferFromRequest(r *records.Record) bool {
+// linesMayDifferFromRequest reports whether a reservation can have other lines than the request that created it. Its
+// replay then shows the current lines. The rules of format 5 overlook partial confirmations and returns.
+func (s *persistentState) linesMayDifferFromRequest(r *records.Record) bool {
 	if r.Flags&(records.FlagChanged|records.FlagHadAlternatives|records.FlagWaitlisted) != 0 {
 		return true
 	}
@@ -83,7 +83,7 @@ func (s *State) replayReserveFromReceipt(cmd *allocator.Reserve, h records.Handl
 func (s *State) setReplayCurrentStatus(status allocator.Status) {
 	replay := &s.result.Reservation
 	replay.CurrentStatus = status
-	if status == allocator.StatusConfirmed && s.usesRules6() && !replay.HasUnits() {
+	if status == allocator.StatusConfirmed && s.usesRules6() && !replay.HasRemainingUnits() {
 		replay.CurrentStatus = allocator.StatusCanceled
 	}
 }

@@ -13,7 +13,7 @@ func (s *State) setReturnWindow(window allocator.Millis) {
 	}
 	receipts.ReturnWindow = window
 	// Defer further purges to the next timestamp, so that the state does not depend on how commands are batched.
-	s.clock.numPagesPurged = maxPagePurgesPerTimestamp
+	s.clock.numPagesPurgedAtTimestamp = maxPagePurgesPerTimestamp
 }
 
 // ensureReceiptsEnabled enables receipts with the longest return window, unless they are enabled already. A command
@@ -48,12 +48,12 @@ func (s *State) purgeRecordPage(slot uint32) {
 			if !receiptsEnabled {
 				s.stock.markCommittedAsPurged(l.Bucket, allocator.Quantity(l.Units))
 			}
-			if l.BuyerCounterRef != 0 {
-				s.buyerCounters.markPurged(l.BuyerCounterRef, allocator.Quantity(l.Units))
+			if l.BuyerCounterPlusOne != 0 {
+				s.buyerCounters.markPurged(l.BuyerCounterPlusOne, allocator.Quantity(l.Units))
 			}
 		}
 	}
-	shipmentCutoff := func(bucket uint32) allocator.Millis { return s.stock.at(bucket).shipmentCutoff }
+	shipmentCutoff := func(bucket uint32) allocator.Millis { return s.stock.at(bucket).shippedIfSoldBefore }
 	s.records.PurgePage(slot, s.format5Since != 0, shipmentCutoff)
 }
 
@@ -64,11 +64,11 @@ func (s *State) purgeReceiptPage(pageIndex int) {
 		for j, l := range p.LinesOf(&p.Receipts[i]) {
 			r := &p.Receipts[i]
 			progress := p.Progress.Get(r.RecordIndex, j)
-			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), progress)
+			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.SoldAt(r), progress)
 			s.stock.markCommittedAsPurged(l.Bucket, unshipped)
 			if progress.AwaitsUnits() {
-				queues := s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.epoch)
-				queues.preorderUnshipped -= unshipped
+				queues := s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.copyOnWriteEpoch)
+				queues.unshippedInUnfilledPreorders -= unshipped
 			}
 		}
 	}

@@ -15,8 +15,8 @@ import (
 // advanceTime advances the log time in steps, as a busy leader would.
 func (s *shardFixture) advanceTime(span, step allocator.Millis) {
 	s.Helper()
-	for end := s.Now() + span; s.Now() < end; {
-		s.begin(min(end, s.Now()+step))
+	for end := s.LogTime() + span; s.LogTime() < end; {
+		s.begin(min(end, s.LogTime()+step))
 	}
 }
 
@@ -33,21 +33,21 @@ func TestEndedRecordsArePurged(t *testing.T) {
 	}
 	s.advanceTime(fixtureRetention-1, 100)
 	for _, id := range ids {
-		if _, ok := s.Reservation(id); !ok {
+		if _, ok := s.ReservationFromRecord(id); !ok {
 			t.Fatalf("%v was purged 1 ms before its retention period ended, want it retained", id)
 		}
 	}
 	s.advanceTime(200, 1)
 	kept := 0
 	for _, id := range ids {
-		if _, ok := s.Reservation(id); ok {
+		if _, ok := s.ReservationFromRecord(id); ok {
 			kept++
 		}
 	}
 	if kept > 300 || s.Stats().Records > 600 { // Pages that are not full stay.
 		t.Errorf("%d reservations and %d records are left, want at most 300 and 600", kept, s.Stats().Records)
 	}
-	if got := s.Bucket(a).Committed; got != n/2 {
+	if got := s.FullBucketReport(a).Committed; got != n/2 {
 		t.Errorf("committed %d, want %d: units outlive their records", got, n/2)
 	}
 	s.expectCode(&allocator.Confirm{ID: ids[0]}, allocator.CodeReservationNotFound)
@@ -85,9 +85,9 @@ func TestManyKeys(t *testing.T) {
 	if st := s.Stats(); st.OpenReservations != 0 || st.BuyerCounters != 0 || st.Available != allocator.Quantity(n) {
 		t.Fatalf("the stats are %+v, want no reservations or counters, and %d available units", st, n)
 	}
-	s.begin(s.Now() + fixtureRetention)
+	s.begin(s.LogTime() + fixtureRetention)
 	for range 500 { // Only a few pages are purged at each timestamp.
-		begin(t, s.State, s.Now()+1)
+		begin(t, s.State, s.LogTime()+1)
 	}
 	for _, i := range order[:100] {
 		onLastPage := ids[i].Seq+256 > ids[n-1].Seq
@@ -131,7 +131,7 @@ func TestOpenReservationKeepsItsPage(t *testing.T) {
 		s.mustApply(&allocator.Cancel{ID: s.reserveUnits(a, 1, 0)})
 	}
 	s.advanceTime(4000, 100)
-	if r, ok := s.Reservation(long); !ok || r.Status != allocator.StatusReserved {
+	if r, ok := s.ReservationFromRecord(long); !ok || r.Status != allocator.StatusReserved {
 		t.Fatalf("the long-lived reservation is %+v, %v; want it still reserved", r, ok)
 	}
 	if r := s.mustApply(c); !r.Replayed || r.Reservation.ID != long {
@@ -151,7 +151,7 @@ func TestBuyerLimitOutlivesRecords(t *testing.T) {
 		s.mustApply(&allocator.Cancel{ID: s.reserveUnits(a, 1, 0)})
 	}
 	s.advanceTime(3*fixtureRetention, 10)
-	if _, ok := s.Reservation(bought); ok {
+	if _, ok := s.ReservationFromRecord(bought); ok {
 		t.Fatal("the record still exists, want it purged before the check")
 	}
 	c := &allocator.Reserve{Key: s.nextKey(), Buyer: allocator.BuyerHash{1}, BuyerID: "buyer-1", Lines: []allocator.Line{{SKU: a, Quantity: 2}}}
@@ -167,15 +167,15 @@ func TestExtremeTimestamps(t *testing.T) {
 	for _, stamp := range []allocator.Millis{1 << 50, 1<<50 + 1, 1 << 62, math.MaxInt64 - 1, math.MaxInt64} {
 		s := newFixture(t)
 		a := s.createSKU("a", 5, unrestrictedPolicy())
-		old := s.Now()
-		if err := s.Begin(stamp); err != nil {
-			if s.Now() != old {
-				t.Errorf("Begin(%d) failed but moved the time to %d, want %d", stamp, s.Now(), old)
+		old := s.LogTime()
+		if err := s.BeginBatch(stamp); err != nil {
+			if s.LogTime() != old {
+				t.Errorf("Begin(%d) failed but moved the time to %d, want %d", stamp, s.LogTime(), old)
 			}
 			continue
 		}
 		r := s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: 5000, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
-		if r.Reservation.Expires != s.Now()+5000 || r.Reservation.Expires < stamp {
+		if r.Reservation.Expires != s.LogTime()+5000 || r.Reservation.Expires < stamp {
 			t.Errorf("at %d a reservation of 5 s expires at %d, want 5000 ms later", stamp, r.Reservation.Expires)
 		}
 		if r := s.mustApply(&allocator.Extend{ID: r.Reservation.ID, TTL: 5000}); r.Reservation.Expires < stamp {
@@ -186,8 +186,8 @@ func TestExtremeTimestamps(t *testing.T) {
 		}
 	}
 	s := newFixture(t)
-	if err := s.Begin(-5); err == nil && s.Now() != 10_000 {
-		t.Errorf("Begin(-5) moved the time to %d, want 10000", s.Now())
+	if err := s.BeginBatch(-5); err == nil && s.LogTime() != 10_000 {
+		t.Errorf("Begin(-5) moved the time to %d, want 10000", s.LogTime())
 	}
 }
 
@@ -195,7 +195,7 @@ func TestExtremeTimestamps(t *testing.T) {
 func TestFutureKeyTimeIsNotOld(t *testing.T) {
 	s := newFixture(t)
 	a := s.createSKU("a", 5, unrestrictedPolicy())
-	for _, at := range []allocator.Millis{s.Now() + 1, 1 << 50, math.MaxInt64 - fixtureRetention + 1, math.MaxInt64} {
+	for _, at := range []allocator.Millis{s.LogTime() + 1, 1 << 50, math.MaxInt64 - fixtureRetention + 1, math.MaxInt64} {
 		c := &allocator.Reserve{Key: s.nextKey(), KeyTime: at, Lines: []allocator.Line{{SKU: a, Quantity: 1}}}
 		if ledger.ValidateCommand(c.AppendTo(nil)) == nil {
 			s.mustApply(c)
@@ -215,21 +215,21 @@ func TestExpiryContinuesAtNextTimestamp(t *testing.T) {
 	for range 35 {
 		s.reserveUnits(a, 1, 0)
 	}
-	s.begin(s.Now() + 100)
+	s.begin(s.LogTime() + 100)
 	for _, want := range []int{25, 15, 5, 0} {
 		if live := s.Stats().OpenReservations; live != want {
-			t.Fatalf("at %d: %d reservations are open, want %d", s.Now(), live, want)
+			t.Fatalf("at %d: %d reservations are open, want %d", s.LogTime(), live, want)
 		}
-		s.begin(s.Now()) // Repeating a timestamp does not raise the limit.
-		s.begin(s.Now() - 1)
+		s.begin(s.LogTime()) // Repeating a timestamp does not raise the limit.
+		s.begin(s.LogTime() - 1)
 		if want == 0 {
 			break
 		}
 		due, ok := s.NextDueTime()
-		if !ok || due > s.Now()+1 {
-			t.Fatalf("the next due time is %d, %v at time %d with %d overdue reservations; want the next millisecond", due, ok, s.Now(), want)
+		if !ok || due > s.LogTime()+1 {
+			t.Fatalf("the next due time is %d, %v at time %d with %d overdue reservations; want the next millisecond", due, ok, s.LogTime(), want)
 		}
-		s.begin(s.Now() + 1)
+		s.begin(s.LogTime() + 1)
 	}
 }
 
@@ -244,7 +244,7 @@ func TestReplaysReturnOriginalResult(t *testing.T) {
 	create := &allocator.PutSKU{Key: s.nextKey(), SKU: b, HasOnHand: true, OnHand: 5, Policy: unrestrictedPolicy()}
 	cmds, answers := []allocator.Command{hold, create}, []allocator.Result{first, s.mustApply(create)}
 	do := func(c allocator.Command) { cmds, answers = append(cmds, c), append(answers, s.mustApply(c)) }
-	s.begin(s.Now() + 5)
+	s.begin(s.LogTime() + 5)
 	s.mustApply(&allocator.Extend{ID: id, TTL: 500})
 	s.mustApply(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 7}}})
 	do(&allocator.Return{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: a, Quantity: 2}}})
@@ -253,12 +253,12 @@ func TestReplaysReturnOriginalResult(t *testing.T) {
 	do(&allocator.Adjust{Key: s.nextKey(), SKU: b, Delta: -1, Reason: "broken"})
 	do(&allocator.Return{Key: s.nextKey(), ID: id})
 	s.mustApply(&allocator.SetPaused{SKU: b, Paused: true})
-	s.begin(s.Now() + 5)
+	s.begin(s.LogTime() + 5)
 	before := s.observableState()
 	for range 2 {
 		for i, c := range cmds {
 			want := answers[i]
-			want.Replayed, want.At = true, s.Now()
+			want.Replayed, want.At = true, s.LogTime()
 			if c == allocator.Command(hold) {
 				want.Reservation.CurrentStatus = allocator.StatusConfirmed
 			}
@@ -268,7 +268,7 @@ func TestReplaysReturnOriginalResult(t *testing.T) {
 		}
 		s.restart()
 	}
-	if after := s.observableState(); !reflect.DeepEqual(before, after) || s.Bucket(b).Available != 7 {
+	if after := s.observableState(); !reflect.DeepEqual(before, after) || s.FullBucketReport(b).Available != 7 {
 		t.Errorf("replays changed the state:\nbefore %+v\nafter  %+v", before, after)
 	}
 }

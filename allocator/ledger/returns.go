@@ -21,10 +21,10 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 		// they have shipped.
 		return cmd.From == allocator.FromShipped
 	}
-	s.returnSelectedUnits(sale, cmd.WriteOff, s.clampToSaleTime(sale.soldAt, cmd.At))
+	s.returnSelectedUnits(sale, cmd.WriteOff, s.clampToSaleTimeBeforeRules6(sale.soldAt, cmd.At))
 	s.setSaleResult(sale)
 	if !sale.receiptOnly {
-		s.commandEvent = allocator.EventReturned
+		s.commandEventKind = allocator.EventReturned
 	} else if returned := s.selectedLines(sale); len(returned) > 0 {
 		s.emitEventForPurgedSale(allocator.EventReturnedAfterPurge, sale.id, returned)
 	}
@@ -40,7 +40,7 @@ func (s *State) selectReturnedUnits(sale *loadedSale, cmd *allocator.Return) boo
 		quantity := returnableUnits(cmd.From, allocator.Quantity(*l.units), l.shipped)
 		returnable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: quantity}
 	}
-	returned, ok := s.selectUnits(returnable, cmd.Lines)
+	returned, ok := s.resolveRequestedQuantities(returnable, cmd.Lines)
 	if !ok {
 		return false
 	}
@@ -82,11 +82,11 @@ func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocato
 			continue
 		}
 		released := s.unarrivedUnitsInWriteOff(sale, i, writeOff)
-		s.reducePreorderUnshipped(sale, i, l.selectedUnshipped-released, writeOff)
-		s.reducePreorderUnshipped(sale, i, released, false)
+		s.deductFromUnfilledPreorder(sale, i, l.selectedUnshipped-released, writeOff)
+		s.deductFromUnfilledPreorder(sale, i, released, false)
 		*l.units -= uint32(q)
 		if s.format5Since == 0 {
-			backordered := s.reduceLineBackordered(sale.lineProgress, sale.indexInPage, i, q, allocator.Quantity(*l.units))
+			backordered := s.reduceLineBackordered(sale.pageLineProgress, sale.indexInPage, i, q, allocator.Quantity(*l.units))
 			s.releaseBackorderedUnits(l.bucket, backordered)
 		}
 		s.subtractReturnFromBuyerCounter(sale, l, q)
@@ -96,7 +96,7 @@ func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocato
 			m.ReturnedAfterShipment += uint32(l.selectedShipped)
 		}
 		s.stock.returnSoldUnits(l.bucket, released, 0, false)
-		s.recordReturnedUnits(l.bucket, l.selectedUnshipped-released, l.selectedShipped, writeOff, at)
+		s.returnUnitsAndNotifyAnchor(l.bucket, l.selectedUnshipped-released, l.selectedShipped, writeOff, at)
 	}
 	s.markPreorderReadyIfFilled(sale)
 }
@@ -126,12 +126,12 @@ func (s *persistentState) selectedLines(sale *loadedSale) (lines []allocator.Lin
 // subtractReturnFromBuyerCounter removes returned units from the per-buyer counter.
 func (s *State) subtractReturnFromBuyerCounter(sale *loadedSale, l *saleLine, q allocator.Quantity) {
 	switch {
-	case l.counterRef == nil:
+	case l.buyerCounterRef == nil:
 		s.buyerCounters.subtractPurgedUnits(&sale.buyer, l.bucket, q)
-	case *l.counterRef != 0:
-		s.buyerCounters.subtract(*l.counterRef, q)
+	case *l.buyerCounterRef != 0:
+		s.buyerCounters.subtract(*l.buyerCounterRef, q)
 		if *l.units == 0 {
-			*l.counterRef = 0
+			*l.buyerCounterRef = 0
 		}
 	}
 }

@@ -7,33 +7,33 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// loadedSale gives uniform access to a confirmed reservation, whether it is stored as a record or as a receipt. It points
-// into a writable page and is valid only during the current command. findLineForTicket also uses it for open
+// loadedSale gives uniform access to a confirmed reservation, whether it is stored as a record or as a receipt. It
+// points into a writable page and is valid only during the current command. findLineForTicket also uses it for open
 // reservations.
 type loadedSale struct {
-	id                    allocator.ReservationID
-	record                records.Handle // Valid unless receiptOnly is true.
-	receiptOnly           bool           // The record was purged.
-	buyer                 allocator.BuyerHash
-	createdAt             allocator.Millis
-	soldAt                allocator.Millis // A receipt rounds this time up by at most a second.
-	returnWindowStart     allocator.Millis // The time of the sale, or of its last shipment, arrival or exchange.
-	partiallyConfirmed    bool
-	buyerCountedElsewhere bool   // See records.FlagBuyerOnOtherShard.
-	revision              uint64 // See allocator.Reservation.Revision.
-	pageBaseTime          allocator.Millis
-	indexInPage           uint8
-	lineProgress          *records.ProgressList // The shipped, returned and backordered units of all lines in the page.
-	pageLastEnded         *allocator.Millis     // The latest return window start in a receipt's page, or nil.
-	numLines              int
-	lineBuf               [allocator.MaxLines]saleLine
+	id                          allocator.ReservationID
+	record                      records.Handle // Valid unless receiptOnly is true.
+	receiptOnly                 bool           // The record was purged.
+	buyer                       allocator.BuyerHash
+	createdAt                   allocator.Millis
+	soldAt                      allocator.Millis // A receipt rounds this time up by at most a second.
+	returnWindowStart           allocator.Millis // The time of the sale, or of its last shipment, arrival or exchange.
+	partiallyConfirmed          bool
+	buyerCountedElsewhere       bool   // See records.FlagBuyerOnOtherShard.
+	revision                    uint64 // See allocator.Reservation.Revision.
+	pageBaseTime                allocator.Millis
+	indexInPage                 uint8
+	pageLineProgress            *records.ProgressList // The shipped, returned and backordered units of all lines in the page.
+	pageLatestReturnWindowStart *allocator.Millis     // The latest return window start in a receipt's page, or nil.
+	numLines                    int
+	lineBuf                     [allocator.MaxLines]saleLine
 }
 
 // saleLine is one line of a sale. Its pointers refer to the stored record or receipt.
 type saleLine struct {
 	bucket            uint32
 	units             *uint32            // The units that were sold and not returned.
-	counterRef        *uint32            // The reference of the per-buyer counter. The pointer is nil for a receipt.
+	buyerCounterRef   *uint32            // The reference of the per-buyer counter. The pointer is nil for a receipt.
 	shipped           allocator.Quantity // The part of units that was shipped.
 	selectedUnshipped allocator.Quantity // The unshipped units that the current command ships or returns.
 	selectedShipped   allocator.Quantity // The shipped units that the current command returns.
@@ -89,8 +89,8 @@ func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *lo
 	sale.buyer = p.BuyerOf(r)
 	sale.pageBaseTime = p.BaseTime
 	sale.indexInPage = uint8(h.RecordIndex)
-	sale.lineProgress = &p.Progress
-	sale.pageLastEnded = nil
+	sale.pageLineProgress = &p.Progress
+	sale.pageLatestReturnWindowStart = nil
 	sale.createdAt = p.Created(r)
 	sale.soldAt = r.Ended
 	sale.partiallyConfirmed = r.Flags&records.FlagPartiallySold != 0
@@ -101,7 +101,7 @@ func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *lo
 	for i := range sale.lines() {
 		l := p.Line(r, i)
 		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, r.Ended, p.Progress.Get(sale.indexInPage, i))
-		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, counterRef: &l.BuyerCounterRef, shipped: shipped}
+		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, buyerCounterRef: &l.BuyerCounterPlusOne, shipped: shipped}
 	}
 	return sale
 }
@@ -124,10 +124,10 @@ func (s *State) saleFromReceipt(id allocator.ReservationID) *loadedSale {
 	sale.buyer = r.Buyer
 	sale.pageBaseTime = p.BaseTime
 	sale.indexInPage = r.RecordIndex
-	sale.lineProgress = &p.Progress
-	sale.pageLastEnded = &p.LastEnded
+	sale.pageLineProgress = &p.Progress
+	sale.pageLatestReturnWindowStart = &p.LastReturnWindowStart
 	sale.createdAt = p.CreatedAt(r)
-	sale.soldAt = p.EndedAt(r)
+	sale.soldAt = p.SoldAt(r)
 	sale.partiallyConfirmed = r.PartiallySold
 	sale.revision = uint64(r.Revision)
 	sale.buyerCountedElsewhere = r.BuyerOnOtherShard
@@ -135,7 +135,7 @@ func (s *State) saleFromReceipt(id allocator.ReservationID) *loadedSale {
 	sale.numLines = int(r.LineCount)
 	for i := range sale.lines() {
 		l := &p.LinesOf(r)[i]
-		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, p.EndedAt(r), p.Progress.Get(sale.indexInPage, i))
+		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, p.SoldAt(r), p.Progress.Get(sale.indexInPage, i))
 		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, shipped: shipped}
 	}
 	return sale
@@ -150,9 +150,9 @@ func (sale *loadedSale) hasUnshippedUnits() bool {
 
 // orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.LineProgress.OrderFlags.
 func (sale *loadedSale) orderFlags() uint8 {
-	at, _ := sale.lineProgress.Search(sale.indexInPage, 0)
-	if at < len(*sale.lineProgress) && (*sale.lineProgress)[at].RecordIndex == sale.indexInPage {
-		return (*sale.lineProgress)[at].OrderFlags
+	at, _ := sale.pageLineProgress.Search(sale.indexInPage, 0)
+	if at < len(*sale.pageLineProgress) && (*sale.pageLineProgress)[at].RecordIndex == sale.indexInPage {
+		return (*sale.pageLineProgress)[at].OrderFlags
 	}
 	return 0
 }
@@ -169,7 +169,7 @@ func (s *State) setSaleResult(sale *loadedSale) {
 	}
 	reservation := &s.result.Reservation
 	*reservation = allocator.Reservation{ID: sale.id, Status: allocator.StatusConfirmed, Lines: lines}
-	s.addLineProgressToResult(*sale.lineProgress, sale.indexInPage, lines)
+	s.addLineProgressToResult(*sale.pageLineProgress, sale.indexInPage, lines)
 	if s.format5Since == 0 {
 		reservation.Backordered = nil
 		return
@@ -180,7 +180,7 @@ func (s *State) setSaleResult(sale *loadedSale) {
 	reservation.Revision = sale.revision
 	reservation.Shipped = s.progressLineBufs[0][:0]
 	for i, l := range sale.lines() {
-		progress := sale.lineProgress.Get(sale.indexInPage, i)
+		progress := sale.pageLineProgress.Get(sale.indexInPage, i)
 		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, progress)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, lines[i].SKU, grossShipped)
 	}
@@ -189,9 +189,9 @@ func (s *State) setSaleResult(sale *loadedSale) {
 // editLineProgress returns the shipped, returned and backordered units of a line for writing, and creates the entry
 // if needed. The pointer is valid until the next call.
 func (s *State) editLineProgress(sale *loadedSale, lineIndex int) *records.LineProgress {
-	before := len(*sale.lineProgress)
-	m := sale.lineProgress.Edit(sale.indexInPage, lineIndex)
-	s.records.Receipts.ProgressCount += len(*sale.lineProgress) - before
+	before := len(*sale.pageLineProgress)
+	m := sale.pageLineProgress.Edit(sale.indexInPage, lineIndex)
+	s.records.Receipts.LineProgressCount += len(*sale.pageLineProgress) - before
 	return m
 }
 
@@ -205,7 +205,7 @@ func (s *State) addLineProgressToResult(progress records.ProgressList, indexInPa
 	reservation.Shipped = s.progressLineBufs[0][:0]
 	reservation.Returned = s.progressLineBufs[1][:0]
 	reservation.Backordered = s.progressLineBufs[2][:0]
-	reservation.PreorderFilledAt = progress.ReadyAt(indexInPage)
+	reservation.PreorderFilledAt = progress.PreorderFilledAt(indexInPage)
 	for i, l := range lines {
 		m := progress.Get(indexInPage, i)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, l.SKU, m.Shipped)

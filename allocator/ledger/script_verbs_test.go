@@ -44,7 +44,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"),
 		}
 		c.HasPurchaseToken, c.HasAlternatives = a.flag("token"), a.flag("choice")
-		c.InStockMask = uint32(a.number("in_stock"))
+		c.NoBackorderMask = uint32(a.number("in_stock"))
 		c.Lines = a.lines()
 		return c
 	},
@@ -68,8 +68,8 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		_, named := a.named["ref"]
 		c := &allocator.Change{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), ID: a.id(sc), IfMatch: uint64(a.number("match")),
-			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"),
-			HasReference: named, Reference: a.text("ref"), HasAlternatives: a.flag("choice"), ClusterAvailable: a.left(),
+			TTL: allocator.Millis(a.number("ttl")), NewBuyer: key16(a.text("buyer")), NewBuyerID: a.text("buyer"),
+			HasNewReference: named, NewReference: a.text("ref"), HasAlternatives: a.flag("choice"), ClusterAvailable: a.left(),
 		}
 		c.Lines = a.lines()
 		return c
@@ -126,7 +126,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"move": func(sc *script, a *arguments) allocator.Command { // SKU key= to= n= back_at=
 		to := allocator.SKU(a.text("to"))
 		return &allocator.MoveStock{
-			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.AnchorShard(to, sc.numShards))].Bucket(to).Policy,
+			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.AnchorShard(to, sc.numShards))].FullBucketReport(to).Policy,
 			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")), KeyTime: allocator.Millis(a.number("keytime")),
 		}
 	},
@@ -143,11 +143,11 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		return &allocator.Adjust{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
 			Reason: "counted", ClusterAvailable: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
-			UndoSince: allocator.Millis(a.number("undo_since")),
+			FirstUndoAttemptAt: allocator.Millis(a.number("undo_since")),
 		}
 	},
 	"seal": func(_ *script, a *arguments) allocator.Command { // SKU key= since=
-		return &allocator.SealKey{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Since: allocator.Millis(a.number("since"))}
+		return &allocator.SealKey{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), FirstSentAt: allocator.Millis(a.number("since"))}
 	},
 	"send": func(sc *script, a *arguments) allocator.Command { // SKU to= n= [open]
 		return &allocator.TransferOut{SKU: allocator.SKU(a.bare[0]), To: allocator.ShardID(a.number("to")), Quantity: allocator.Quantity(a.number("n")), OpenBucket: a.flag("open")}
@@ -175,8 +175,8 @@ func (a *arguments) policy() allocator.Policy {
 	p := allocator.Policy{
 		SafetyStock: allocator.Quantity(a.number("safety")), MaxPerReservation: allocator.Quantity(a.number("most")),
 		MaxPerBuyer: allocator.Quantity(a.number("per_buyer")), DefaultTTL: allocator.Millis(a.number("ttl")), MaxTTL: allocator.Millis(a.number("max_ttl")),
-		SaleStarts: allocator.Millis(a.number("starts")), SaleEnds: allocator.Millis(a.number("ends")), RequireToken: a.flag("tokens"),
-		IsBundle: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")), MaxHold: allocator.Millis(a.number("max_hold")),
+		SaleStarts: allocator.Millis(a.number("starts")), SaleEnds: allocator.Millis(a.number("ends")), RequirePurchaseToken: a.flag("tokens"),
+		IsBundle: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")), MaxReservationLifetime: allocator.Millis(a.number("max_hold")),
 	}
 	if a.flag("reject") {
 		p.LateConfirm = allocator.LateConfirmReject
@@ -204,13 +204,13 @@ func (sc *script) begin(a *arguments) string {
 		return err.Error()
 	}
 	before := sc.state().records.EndedByStatus[allocator.StatusExpired]
-	if err := sc.state().Begin(allocator.Millis(stamp)); err != nil {
+	if err := sc.state().BeginBatch(allocator.Millis(stamp)); err != nil {
 		return err.Error()
 	}
 	if n := sc.state().records.EndedByStatus[allocator.StatusExpired] - before; n > 0 {
-		return fmt.Sprintf("now %d, %d expired", sc.state().Now(), n)
+		return fmt.Sprintf("now %d, %d expired", sc.state().LogTime(), n)
 	}
-	return fmt.Sprintf("now %d", sc.state().Now())
+	return fmt.Sprintf("now %d", sc.state().LogTime())
 }
 
 func (sc *script) apply(c allocator.Command) string {
@@ -234,10 +234,10 @@ func printResult(r *allocator.Result) string {
 		}
 	}
 	add(r.Replayed, "(again)")
-	add(r.Created, "created")
-	add(r.Version != 0, "version=%d", r.PublicVersion())
-	add(r.Granted != 0, "granted=%d", r.Granted)
-	add(r.Through != 0, "through=%d", r.Through)
+	add(r.CreatedSKU, "created")
+	add(r.PolicyVersion != 0, "version=%d", r.PublicVersion())
+	add(r.UnitCount != 0, "granted=%d", r.UnitCount)
+	add(r.SeqPartsOrTime != 0, "through=%d", r.SeqPartsOrTime)
 	add(r.Stock != allocator.SKUStock{}, "%s", printStock(r.Stock))
 	add(r.SKU != "", "sku=%s", r.SKU)
 	add(r.Limit != 0, "limit=%d", r.Limit)
@@ -302,13 +302,13 @@ func (sc *script) restart(*arguments) string {
 }
 
 func (sc *script) bucket(a *arguments) string {
-	r := sc.state().Bucket(allocator.SKU(a.bare[0]))
+	r := sc.state().FullBucketReport(allocator.SKU(a.bare[0]))
 	if !r.HasBucket {
 		return "no bucket"
 	}
 	text := fmt.Sprintf("version=%d available=%d reserved=%d committed=%d", r.Policy.PublicVersion(), r.Available, r.Reserved, r.Committed)
 	if r.IsAnchor {
-		text += fmt.Sprintf(" safety=%d deposited=%d adjusted=%d", r.SafetyStock, r.Deposited, r.Adjusted)
+		text += fmt.Sprintf(" safety=%d deposited=%d adjusted=%d", r.SafetyStock, r.InitialAndRestocked, r.NetAdjustment)
 	}
 	if r.Shipped != 0 || r.ShippedElsewhere != 0 {
 		text += fmt.Sprintf(" gone=%d elsewhere=%d", r.Shipped, r.ShippedElsewhere)
@@ -317,7 +317,7 @@ func (sc *script) bucket(a *arguments) string {
 		text += " paused"
 	}
 	if a.flag("last_pause") {
-		text += fmt.Sprintf(" last_pause=%+v", r.LastPause)
+		text += fmt.Sprintf(" last_pause=%+v", r.LastPauseOrResume)
 	}
 	for _, f := range r.Flows {
 		text += fmt.Sprintf(" shard%d:sent=%d,received=%d", f.Peer, f.Sent, f.Received)
@@ -328,8 +328,8 @@ func (sc *script) bucket(a *arguments) string {
 	if len(r.Metadata) > 0 {
 		text += " metadata=" + string(r.Metadata)
 	}
-	if r.Waitlisted > 0 {
-		text += fmt.Sprintf(" waiting=%d", r.Waitlisted)
+	if r.WaitlistEntries > 0 {
+		text += fmt.Sprintf(" waiting=%d", r.WaitlistEntries)
 	}
 	return text
 }
@@ -364,13 +364,13 @@ var eventNames = map[allocator.EventKind]string{
 
 func (sc *script) events(*arguments) string {
 	text := "events:"
-	for e, err := range allocator.DecodeEvents(sc.state().Events()) {
+	for e, err := range allocator.DecodeEvents(sc.state().EncodedEventsOfBatch()) {
 		switch name := eventNames[e.Kind]; {
 		case err != nil:
 			return err.Error()
 		case name == "":
 		case e.Kind.IsSKUEvent():
-			text += fmt.Sprintf(" %s(%s %+d, %s)", name, e.SKU.SKU, e.Change, printStock(e.SKU.SKUStock))
+			text += fmt.Sprintf(" %s(%s %+d, %s)", name, e.SKU.SKU, e.Units, printStock(e.SKU.SKUStock))
 		default:
 			text += fmt.Sprintf(" %s(#%d)", name, e.Reservation.ID.Seq)
 		}
@@ -387,7 +387,7 @@ func (sc *script) waitlistPosition(a *arguments) string {
 }
 
 func (sc *script) get(a *arguments) string {
-	r, ok := sc.state().Reservation(a.id(sc))
+	r, ok := sc.state().ReservationFromRecord(a.id(sc))
 	if a.flag("late") {
 		r, ok = sc.state().ReservationOrReceipt(a.id(sc))
 	}
@@ -436,14 +436,14 @@ func (sc *script) due(*arguments) string {
 // With the flag "unacknowledged", the acknowledgment does not arrive.
 func (sc *script) deliver(a *arguments) string {
 	from, to := sc.currentShard, int(a.number("to"))
-	messages, first := sc.state().Outbox(allocator.ShardID(to), uint64(a.number("after")), allocator.MaxMessages)
+	messages, first := sc.state().OutboxMessages(allocator.ShardID(to), uint64(a.number("after")), allocator.MaxMessagesPerTransfer)
 	text := fmt.Sprintf("%d messages from %d", len(messages), first)
 	if len(messages) == 0 || a.flag("lost") {
 		return text
 	}
 	sc.currentShard = to
 	text += "\n" + sc.apply(&allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
-	through := sc.state().TransferVector().Received[from]
+	through := sc.state().TransferVector().LastReceivedSeq[from]
 	sc.currentShard = from
 	if a.flag("unacknowledged") {
 		return text
@@ -454,7 +454,7 @@ func (sc *script) deliver(a *arguments) string {
 func (sc *script) balance(a *arguments) string {
 	var c allocator.Cut
 	for i := range sc.numShards {
-		c = append(c, sc.shards[i].Bucket(allocator.SKU(a.bare[0])))
+		c = append(c, sc.shards[i].FullBucketReport(allocator.SKU(a.bare[0])))
 	}
 	b := c.Reconcile()
 	text := fmt.Sprintf("balanced=%v deposited=%d on_hand=%d available=%d in_transit=%d", b.Balanced, b.ExpectedOnHand, b.OnHand, c.Available(), c.InTransit())

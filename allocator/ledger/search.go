@@ -79,7 +79,7 @@ func (s *stock) appendRecordIfMatches(
 	if !f.MatchMode.Matches(buyer, f.BuyerID) || !f.MatchMode.Matches(reference, f.Reference) {
 		return found
 	}
-	var lines lineMatches
+	var lines lineFilterMatches
 	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
 		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Progress.Get(uint8(at), i))
@@ -104,9 +104,9 @@ func (s *stock) appendReceiptIfMatches(
 		!matchesPreorderFilter(f.Preorders, p.Progress, r.RecordIndex) {
 		return found
 	}
-	var lines lineMatches
+	var lines lineFilterMatches
 	for i, l := range p.LinesOf(r) {
-		lines.addLine(f, s, l, p.EndedAt(r), p.Progress.Get(r.RecordIndex, i))
+		lines.addLine(f, s, l, p.SoldAt(r), p.Progress.Get(r.RecordIndex, i))
 	}
 	if !lines.satisfy(f) {
 		return found
@@ -114,11 +114,11 @@ func (s *stock) appendReceiptIfMatches(
 	return append(found, s.reservationFromReceipt(p, shard, at))
 }
 
-// lineMatches collects whether any line of a reservation has the filter's SKU, and whether any line has unshipped
+// lineFilterMatches collects whether any line of a reservation has the filter's SKU, and whether any line has unshipped
 // units.
-type lineMatches struct{ hasSKU, hasUnshipped bool }
+type lineFilterMatches struct{ hasSKU, hasUnshipped bool }
 
-func (lm *lineMatches) addLine(
+func (lm *lineFilterMatches) addLine(
 	f *allocator.ReservationFilter, s *stock, l records.ReceiptLine, soldAt allocator.Millis, progress records.LineProgress,
 ) {
 	lm.hasSKU = lm.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
@@ -126,7 +126,7 @@ func (lm *lineMatches) addLine(
 }
 
 // satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
-func (lm *lineMatches) satisfy(f *allocator.ReservationFilter) bool {
+func (lm *lineFilterMatches) satisfy(f *allocator.ReservationFilter) bool {
 	return lm.hasSKU && (lm.hasUnshipped || f.Preorders == 0)
 }
 
@@ -145,7 +145,7 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 		Expires:          p.Expires(index),
 		Ended:            r.Ended,
 		Revision:         p.Revision(r),
-		PreorderFilledAt: p.Progress.ReadyAt(uint8(index)),
+		PreorderFilledAt: p.Progress.PreorderFilledAt(uint8(index)),
 	}
 	soldAt := r.Ended
 	if r.Status != allocator.StatusConfirmed {
@@ -163,7 +163,7 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 func (v *View) CountSalesBefore(before allocator.Millis) (sales int) {
 	for _, p := range v.records.Receipts.Pages {
 		for i := range p.Receipts {
-			if p.EndedAt(&p.Receipts[i]) < before {
+			if p.SoldAt(&p.Receipts[i]) < before {
 				sales++
 			}
 		}

@@ -28,7 +28,7 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 	for i, l := range sale.lines() {
 		shipped = shipped || l.selectedUnshipped > 0
 		s.shipLine(sale, i)
-		s.reportShippedUnits(l.bucket, s.clampToSaleTime(sale.soldAt, cmd.At))
+		s.reportShippedChangeToAnchor(l.bucket, s.clampToSaleTimeBeforeRules6(sale.soldAt, cmd.At))
 	}
 	s.markPreorderReadyIfFilled(sale)
 	s.setSaleResult(sale)
@@ -39,7 +39,7 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 	case sale.receiptOnly:
 		s.emitEventForPurgedSale(allocator.EventShippedAfterPurge, sale.id, s.selectedLines(sale))
 	default:
-		s.commandEvent = allocator.EventShipped
+		s.commandEventKind = allocator.EventShipped
 	}
 	return true
 }
@@ -57,7 +57,7 @@ func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line)
 	shippable := s.lineBuf[:sale.numLines]
 	coveredByCutoff := func(i int) bool {
 		return s.format5Since != 0 &&
-			s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.lineProgress.Get(sale.indexInPage, i))
+			s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.pageLineProgress.Get(sale.indexInPage, i))
 	}
 	for i, l := range sale.lines() {
 		shippable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
@@ -65,7 +65,7 @@ func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line)
 			shippable[i].Quantity -= l.shipped
 		}
 	}
-	chosen, ok := s.selectUnits(shippable, requested)
+	chosen, ok := s.resolveRequestedQuantities(shippable, requested)
 	for i := range chosen {
 		sale.lineBuf[i].selectedUnshipped = chosen[i].Quantity
 		if coveredByCutoff(i) {
@@ -80,43 +80,43 @@ func (s *State) shipLine(sale *loadedSale, i int) {
 	if l.selectedUnshipped == 0 {
 		return
 	}
-	s.reducePreorderUnshipped(sale, i, l.selectedUnshipped, true)
+	s.deductFromUnfilledPreorder(sale, i, l.selectedUnshipped, true)
 	s.stock.markShipped(l.bucket, accountCommitted, l.selectedUnshipped)
-	s.stock.edit(l.bucket).hasShipments = true
+	s.stock.edit(l.bucket).clientReportsShipments = true
 	m := s.editLineProgress(sale, i)
 	m.Shipped += uint32(l.selectedUnshipped)
-	m.LastShippedSeconds = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
-	if sale.pageLastEnded != nil {
-		*sale.pageLastEnded = max(*sale.pageLastEnded, sale.pageBaseTime+allocator.Millis(m.LastShippedSeconds)*1000)
+	m.LastShippedOffsetSeconds = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
+	if sale.pageLatestReturnWindowStart != nil {
+		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, sale.pageBaseTime+allocator.Millis(m.LastShippedOffsetSeconds)*1000)
 	}
 }
 
-// reportShippedUnits reports how a bucket's shipped total has changed since the last report. The anchor records a
-// stock movement, and any other shard sends a message to the anchor. at is the time of the change, and zero means
-// now.
-func (s *State) reportShippedUnits(bucketNo uint32, at allocator.Millis) {
+// reportShippedChangeToAnchor reports how a bucket's shipped total has changed since the last report. The anchor
+// records a stock movement, and any other shard sends a message to the anchor. at is the time of the change, and zero
+// means now.
+func (s *State) reportShippedChangeToAnchor(bucketNo uint32, at allocator.Millis) {
 	b := s.stock.at(bucketNo)
-	change := b.shipped - b.shippedReported
+	change := b.shipped - b.shippedReportedToAnchor
 	if b.policy.Deleted || b.shipmentReportInFlight && s.format5Since == 0 {
 		return
 	}
 	if change != 0 {
-		s.stock.edit(bucketNo).shippedReported = b.shipped
+		s.stock.edit(bucketNo).shippedReportedToAnchor = b.shipped
 	}
 	switch {
 	case b.isAnchor && change != 0:
 		s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
 	case b.isAnchor:
 	case s.format5Since != 0:
-		s.queueShipmentForAnchor(bucketNo, change, s.effectiveTime(at))
+		s.queueShipmentForAnchor(bucketNo, change, s.timeOrLogTime(at))
 	case change != 0:
 		s.sendShipmentMessage(bucketNo, outboxEntry{kind: allocator.MessageShipped, bucket: bucketNo, quantity: change})
 	}
 }
 
-// maxOutboxForBatches is the outbox length from which a batch of stock movements has only one message. It keeps
+// shipmentBatchOutboxLimit is the outbox length from which a batch of stock movements has only one message. It keeps
 // batches from crowding out other messages.
-const maxOutboxForBatches = MaxOutboxMessages / 4
+const shipmentBatchOutboxLimit = MaxOutboxMessages / 4
 
 // queueShipmentForAnchor adds a movement to those that the anchor has yet to receive. Once the anchor has
 // acknowledged the previous batch, it sends the pending movements as the next batch, one message per timestamp. The
@@ -136,9 +136,9 @@ func (s *State) queueShipmentForAnchor(bucketNo uint32, change allocator.Quantit
 		if next.units == 0 {
 			continue
 		}
-		entry := outboxEntry{kind: allocator.MessageShippedAt, bucket: bucketNo, quantity: next.units, ticket: uint64(next.at)}
+		entry := outboxEntry{kind: allocator.MessageShippedAt, bucket: bucketNo, quantity: next.units, ticketOrTime: uint64(next.at)}
 		s.sendShipmentMessage(bucketNo, entry)
-		if !s.usesRules6() || box.len() >= maxOutboxForBatches {
+		if !s.usesRules6() || box.len() >= shipmentBatchOutboxLimit {
 			return
 		}
 	}
@@ -153,7 +153,7 @@ func (s *persistentState) shipmentBatchUnacknowledged(bucketNo uint32) bool {
 	if b.shipmentReportInFlight || box.len() == 0 {
 		return b.shipmentReportInFlight
 	}
-	head := box.at(box.acked + 1)
+	head := box.at(box.lastAckedSeq + 1)
 	return head.bucket == bucketNo && head.kind.ReportsShipment()
 }
 
@@ -171,9 +171,9 @@ func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at
 		s.enableFormat5()
 	}
 	b := s.stock.edit(bucketNo)
-	b.shippedElsewhere += change
+	b.shippedElsewhereLessMovedIn += change
 	if !s.usesRules6() { // A write-off sends the same message as a shipment. The sender's own flag distinguishes them.
-		b.hasShipments = true
+		b.clientReportsShipments = true
 	}
 	s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
 }
@@ -194,22 +194,22 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 		b.purgedShipped += b.purgedCommitted
 		b.purgedCommitted = 0
 	}
-	b.hasShipments = true
-	b.shipmentCutoff = max(b.shipmentCutoff, before)
+	b.clientReportsShipments = true
+	b.shippedIfSoldBefore = max(b.shippedIfSoldBefore, before)
 	s.stock.markShipped(bucketNo, accountCommitted, q)
-	s.reportShippedUnits(bucketNo, s.clampToSaleTime(before, cmd.At))
+	s.reportShippedChangeToAnchor(bucketNo, s.clampToSaleTimeBeforeRules6(before, cmd.At))
 }
 
-// countAndUnindexUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those
-// whose receipts were purged. It removes their sales from the sales index, so the caller must mark the units as
+// countAndUnindexUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without
+// those whose receipts were purged. It removes their sales from the sales index, so the caller must mark the units as
 // shipped.
 //
 // A pre-order counts as sold when its last unit arrives, and an exchanged line when it last grew.
 func (s *State) countAndUnindexUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
 	b := s.stock.at(bucketNo)
 	units := s.stock.shippableUnits(b) - b.purgedCommitted
-	s.records.SweepSales(bucketNo, before, func(line records.SoldLine) (keep bool) {
-		if max(line.SoldAt, line.Progress.ReadyAt) < before {
+	s.records.FilterSalesIndex(bucketNo, before, func(line records.SoldLine) (keep bool) {
+		if max(line.SoldAt, line.Progress.CountsAsSoldAt) < before {
 			return false
 		}
 		shipped := s.stock.netShippedUnits(bucketNo, line.Units, line.SoldAt, line.Progress)
@@ -233,7 +233,7 @@ func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis,
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.
 func (s *stock) shippedByCutoff(bucketNo uint32, soldAt allocator.Millis, progress records.LineProgress) bool {
-	return progress.BulkShipped || max(soldAt, progress.ReadyAt) < s.at(bucketNo).shipmentCutoff
+	return progress.ShippedBySoldBefore || max(soldAt, progress.CountsAsSoldAt) < s.at(bucketNo).shippedIfSoldBefore
 }
 
 // grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned

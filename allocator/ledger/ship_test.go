@@ -69,14 +69,14 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 
 		// The first round visits two sales per SKU. The second one no longer visits the shipped sale.
 		for round, want := range []uint64{2 * skus, skus} {
-			visited := c.records.SalesVisited()
+			visited := c.records.SalesIndexEntriesVisited()
 			for i := range skus {
 				c.mustApply(&allocator.ShipSoldBefore{SKU: name(i), Before: cutoff})
-				if got := c.Bucket(name(i)); got.Shipped != 1 || got.Committed != 1 {
+				if got := c.FullBucketReport(name(i)); got.Shipped != 1 || got.Committed != 1 {
 					t.Fatalf("%s: %s has %d shipped and %d committed units, want 1 of each", stored, name(i), got.Shipped, got.Committed)
 				}
 			}
-			if got := c.records.SalesVisited() - visited; got != want {
+			if got := c.records.SalesIndexEntriesVisited() - visited; got != want {
 				t.Errorf("%s: round %d visited %d sales, want %d", stored, round+1, got, want)
 			}
 		}
@@ -98,14 +98,14 @@ func TestSalesIndexDropsPurgedSales(t *testing.T) {
 		for range records.RecordsPerPage {
 			c.sellOne("a")
 		}
-		c.begin(c.Now() + 1000)
+		c.begin(c.LogTime() + 1000)
 	}
-	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.Now()})
+	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.LogTime()})
 	stats := c.Stats()
-	if got, most := c.records.SalesVisited(), uint64(stats.Records+stats.Receipts+records.RecordsPerPage); got > most {
+	if got, most := c.records.SalesIndexEntriesVisited(), uint64(stats.Records+stats.Receipts+records.RecordsPerPage); got > most {
 		t.Errorf("the index had %d entries, want at most %d", got, most)
 	}
-	if got := c.Bucket("a").Committed; got != 1 {
+	if got := c.FullBucketReport("a").Committed; got != 1 {
 		t.Errorf("%d units are committed, want only the unit of the pre-order", got)
 	}
 	c.checkInvariants()
@@ -117,11 +117,11 @@ func TestShipSoldWithFutureCutoff(t *testing.T) {
 	c := newTestShard(t)
 	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	c.sellOne("a")
-	c.begin(c.Now() + 1)
-	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.Now() + 60_000})
+	c.begin(c.LogTime() + 1)
+	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.LogTime() + 60_000})
 	later := c.sellOne("a")
-	c.begin(c.Now() + 120_000)
-	if got := c.Bucket("a"); got.Shipped != 1 || got.Committed != 1 {
+	c.begin(c.LogTime() + 120_000)
+	if got := c.FullBucketReport("a"); got.Shipped != 1 || got.Committed != 1 {
 		t.Errorf("%d units are shipped and %d committed, want 1 of each", got.Shipped, got.Committed)
 	}
 	if c.mustApply(&allocator.Ship{ID: later}).Replayed {

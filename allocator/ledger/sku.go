@@ -12,8 +12,9 @@ func (s *State) findAnchoredSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok 
 	return 0, false
 }
 
-// findStockedSKUOrReject is like findAnchoredSKUOrReject, but also rejects a bundle, which has no stock of its own.
-func (s *State) findStockedSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
+// findAnchoredNonBundleOrReject is like findAnchoredSKUOrReject, but also rejects a bundle, which has no stock of its
+// own.
+func (s *State) findAnchoredNonBundleOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
 	if bucketNo, ok = s.findAnchoredSKUOrReject(sku); ok && s.stock.at(bucketNo).policy.IsBundle {
 		s.rejectWithSKU(allocator.CodeSKUHasComponents, sku)
 		return 0, false
@@ -26,10 +27,10 @@ func (s *State) rejectWithSKU(code allocator.Code, sku allocator.SKU) {
 	s.setRejectionDetails(sku, 0, 0)
 }
 
-// rejectBelowReserved rejects a command that needs more available units than the bucket has. It lists the shortage,
-// because a transfer could bring the units.
-func (s *State) rejectBelowReserved(shortage allocator.Shortage) {
-	s.result.Code = allocator.CodeBelowReserved
+// rejectRemovalBeyondAvailable rejects a command that needs more available units than the bucket has. It lists the
+// shortage, because a transfer could bring the units.
+func (s *State) rejectRemovalBeyondAvailable(shortage allocator.Shortage) {
+	s.result.Code = allocator.CodeTooFewAvailableToRemove
 	s.setRejectionDetails(shortage.SKU, shortage.Requested, shortage.Available)
 	s.result.Shortages = append(s.result.Shortages, shortage)
 }
@@ -61,10 +62,10 @@ func (s *State) putSKU(cmd *allocator.PutSKU) {
 func (s *State) createSKU(cmd *allocator.PutSKU) {
 	safety := cmd.Policy.SafetyStock
 	if safety > cmd.OnHand {
-		s.rejectBelowReserved(allocator.Shortage{SKU: cmd.SKU, Requested: safety, Available: cmd.OnHand})
+		s.rejectRemovalBeyondAvailable(allocator.Shortage{SKU: cmd.SKU, Requested: safety, Available: cmd.OnHand})
 		return
 	}
-	if s.stock.deletedMaxima.maxVersion > 0 && s.anyOutboxFull() {
+	if s.stock.deletedSKUMaxima.maxVersion > 0 && s.anyOutboxFull() {
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
@@ -73,9 +74,9 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 	policy.Paused = cmd.Paused
 	policy.AnchorNeedsStock = false
 	policy.Deleted = false
-	policy.Version, policy.Incarnation = s.stock.deletedMaxima.nextVersionAndIncarnation(s.clock.now)
+	policy.Version, policy.Incarnation = s.stock.deletedSKUMaxima.nextVersionAndIncarnation(s.clock.now)
 	// The public version continues from the highest public version of the deleted SKUs.
-	policy.InternalChanges = s.stock.deletedMaxima.maxVersion - s.stock.deletedMaxima.maxPublicVersion
+	policy.InternalChanges = s.stock.deletedSKUMaxima.maxVersion - s.stock.deletedSKUMaxima.maxPublicVersion
 	s.stock.setPolicy(bucketNo, policy)
 	if policy.Incarnation != 0 { // Other shards may still have an earlier incarnation of the SKU.
 		s.publishPolicy(bucketNo, policy)
@@ -87,10 +88,10 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 		s.ensureReceiptsEnabled()
 	}
 	if s.records.Receipts.ReturnWindow != 0 {
-		s.stock.edit(bucketNo).alertLevel = alertLevelFor(&policy, cmd.OnHand-safety+policy.BackorderLimit)
+		s.stock.edit(bucketNo).reportedAlertLevel = alertLevelFor(&policy, cmd.OnHand-safety+policy.BackorderLimit)
 	}
-	s.result.Created = true
-	s.setVersionResult(bucketNo)
+	s.result.CreatedSKU = true
+	s.setPolicyVersionResult(bucketNo)
 	s.emitSKUEvent(allocator.EventSKUCreated, bucketNo, cmd.OnHand, "")
 }
 
@@ -117,11 +118,11 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	s.publishPolicyAndSetResult(bucketNo, policy)
 	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
-	if policy.LowAt > 0 || policy.BackorderLimit > 0 || b.notInStock > 0 {
+	if policy.LowAt > 0 || policy.BackorderLimit > 0 || b.unitsNotInStock > 0 {
 		s.ensureReceiptsEnabled()
 	}
-	s.assignAvailableUnits(bucketNo) // This can change the version again.
-	s.setVersionResult(bucketNo)
+	s.settleAvailableUnits(bucketNo) // This can change the version again.
+	s.setPolicyVersionResult(bucketNo)
 }
 
 func (s *State) setPaused(cmd *allocator.SetPaused) {
@@ -135,7 +136,7 @@ func (s *State) setPaused(cmd *allocator.SetPaused) {
 		return
 	}
 	if policy.Paused == cmd.Paused {
-		s.setVersionResult(bucketNo)
+		s.setPolicyVersionResult(bucketNo)
 		return
 	}
 	if s.anyOutboxFull() {
@@ -145,7 +146,7 @@ func (s *State) setPaused(cmd *allocator.SetPaused) {
 	policy.Version++
 	policy.Paused = cmd.Paused
 	if s.usesRules6() {
-		s.stock.edit(bucketNo).lastPause = allocator.PauseChange{Version: policy.PublicVersion(), Job: cmd.Job}
+		s.stock.edit(bucketNo).lastPauseOrResume = allocator.PauseChange{Version: policy.PublicVersion(), Job: cmd.Job}
 	}
 	s.publishPolicyAndSetResult(bucketNo, policy)
 	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
@@ -154,7 +155,7 @@ func (s *State) setPaused(cmd *allocator.SetPaused) {
 // anyOutboxFull reports whether the outbox to any active shard is full, so that a policy cannot be sent to all of
 // them.
 func (s *persistentState) anyOutboxFull() bool {
-	for i := range s.outboxes[:s.numHomeShards] {
+	for i := range s.outboxes[:s.numActiveShards] {
 		if s.outboxes[i].isFull() {
 			return true
 		}
@@ -165,13 +166,13 @@ func (s *persistentState) anyOutboxFull() bool {
 // publishPolicyAndSetResult calls publishPolicy and adds the new version to the result.
 func (s *State) publishPolicyAndSetResult(bucketNo uint32, policy allocator.Policy) {
 	s.publishPolicy(bucketNo, policy)
-	s.setVersionResult(bucketNo)
+	s.setPolicyVersionResult(bucketNo)
 }
 
-// setVersionResult adds the policy version of a SKU to the result.
-func (s *State) setVersionResult(bucketNo uint32) {
+// setPolicyVersionResult adds the policy version of a SKU to the result.
+func (s *State) setPolicyVersionResult(bucketNo uint32) {
 	policy := &s.stock.at(bucketNo).policy
-	s.result.Version, s.result.InternalChanges = policy.Version, policy.InternalChanges
+	s.result.PolicyVersion, s.result.InternalChanges = policy.Version, policy.InternalChanges
 }
 
 // setAnchorNeedsStock changes allocator.Policy.AnchorNeedsStock and replicates the change. From format 6 on,
@@ -201,7 +202,7 @@ func (s *State) publishPolicy(bucketNo uint32, policy allocator.Policy) {
 
 // sendPolicyToActiveShards sends the current policy of a SKU to every other active shard.
 func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
-	for i := range s.outboxes[:s.numHomeShards] {
+	for i := range s.outboxes[:s.numActiveShards] {
 		if allocator.ShardID(i) != s.cfg.Shard {
 			s.outboxes[i].push(outboxEntry{bucket: bucketNo})
 		}
@@ -209,12 +210,12 @@ func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
 }
 
 func (s *State) restock(cmd *allocator.Restock) {
-	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
 	if !ok || s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Quantity) {
 		return
 	}
 	s.stock.deposit(bucketNo, cmd.Quantity)
-	s.setVersionResult(bucketNo)
+	s.setPolicyVersionResult(bucketNo)
 	s.capOverdueAllocations(bucketNo, cmd.Quantity)
 	s.recordStockMovement(allocator.EventRestocked, bucketNo, cmd.Quantity, cmd.At, cmd.Reference)
 }
@@ -242,17 +243,17 @@ func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) 
 	s.releaseSetAsideUnits(bucketNo)
 	b := s.stock.at(bucketNo)
 	available := b.accounts[accountAvailable]
-	if q <= available-b.notInStock {
+	if q <= available-b.unitsNotInStock {
 		return false
 	}
-	shortage := allocator.Shortage{SKU: b.sku(), Requested: q + b.notInStock, Available: available, HasBucket: true}
-	s.rejectBelowReserved(shortage)
-	s.result.Requested, s.result.Available = q, max(0, available-b.notInStock)
+	shortage := allocator.Shortage{SKU: b.sku(), Requested: q + b.unitsNotInStock, Available: available, HasBucket: true}
+	s.rejectRemovalBeyondAvailable(shortage)
+	s.result.Requested, s.result.Available = q, max(0, available-b.unitsNotInStock)
 	return true
 }
 
 func (s *State) adjust(cmd *allocator.Adjust) {
-	bucketNo, ok := s.findStockedSKUOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
 	if !ok || s.rejectIfUndoIsStale(bucketNo, cmd) {
 		return
 	}
@@ -262,7 +263,7 @@ func (s *State) adjust(cmd *allocator.Adjust) {
 		return
 	}
 	s.stock.adjust(bucketNo, cmd.Delta)
-	s.setVersionResult(bucketNo)
+	s.setPolicyVersionResult(bucketNo)
 	s.capOverdueAllocations(bucketNo, cmd.Delta)
 	s.recordStockMovement(allocator.EventAdjusted, bucketNo, cmd.Delta, cmd.At, cmd.Reason)
 }

@@ -67,9 +67,9 @@ type SKURow struct {
 	*bucket
 }
 
-// SKUs iterates in name order over the SKUs that this shard anchors. It selects the names that start with prefix
-// and are greater than the argument after. The index must have been extended to this view.
-func (v *View) SKUs(names SKUIndex, prefix string, after allocator.SKU) iter.Seq[SKURow] {
+// AnchoredSKURows iterates in name order over the SKUs that this shard anchors. It selects the names that start with
+// prefix and are greater than the argument after. The index must have been extended to this view.
+func (v *View) AnchoredSKURows(names SKUIndex, prefix string, after allocator.SKU) iter.Seq[SKURow] {
 	return func(yield func(SKURow) bool) {
 		start := v.searchByName(names.sortedBuckets, max(after, allocator.SKU(prefix)))
 		for chunk := range slices.Chunk(names.sortedBuckets[start:], prefetchChunkSize) {
@@ -101,7 +101,7 @@ func (v *View) prefetchBuckets(buckets []uint32) (sum int64) {
 		b := v.stock.buckets.At(bucketNo)
 		sum += int64(b.policy.Version)
 		sum += int64(b.policy.SaleEnds + b.policy.Incarnation + b.created)
-		sum += int64(b.accounts[0] + b.deposited + b.shipped + b.notInStock)
+		sum += int64(b.accounts[0] + b.initialAndRestocked + b.shipped + b.unitsNotInStock)
 		sum += int64(b.nameLen + b.name[31])
 	}
 	for _, bucketNo := range buckets {

@@ -7,15 +7,15 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// ErrSnapshot is wrapped with a reason when a snapshot is damaged, incomplete, or of another version.
-var ErrSnapshot = container.ErrInvalidSnapshot
+// ErrInvalidSnapshot is wrapped with a reason when a snapshot is damaged, incomplete, or of another version.
+var ErrInvalidSnapshot = container.ErrInvalidSnapshot
 
 // Restore reads a state from a snapshot, which must be the entire contents of r. It allocates memory only as data
-// arrives, validates every reference, and checks all invariants at the end. On failure, it returns ErrSnapshot,
+// arrives, validates every reference, and checks all invariants at the end. On failure, it returns ErrInvalidSnapshot,
 // ErrInvariant or the error from r.
 func Restore(r io.Reader) (*State, error) {
 	in := snapshotReader{container.NewSnapshotReader(r)}
-	s := in.readScalars()
+	s := in.readHeaderAndScalars()
 	if in.Err != nil {
 		return nil, in.Err
 	}
@@ -56,9 +56,9 @@ func (r snapshotReader) readTime(fieldName string) allocator.Millis {
 	return allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), fieldName))
 }
 
-// readScalars reads the header and all fixed-size fields, and returns a new state with those values. It returns nil
-// if the header is invalid.
-func (r snapshotReader) readScalars() *State {
+// readHeaderAndScalars reads the header and all fixed-size fields, and returns a new state with those values. It
+// returns nil if the header is invalid.
+func (r snapshotReader) readHeaderAndScalars() *State {
 	r.Check(r.U64() == snapshotMagic, "not a snapshot")
 	r.Version = r.U64()
 	if r.Version < 1 || r.Version > snapshotVersion {
@@ -82,11 +82,11 @@ func (r snapshotReader) readScalars() *State {
 		return nil
 	}
 	s.clock.now = r.readTime("log time")
-	s.clock.numExpired = int(r.U64AtMost(MaxExpiriesPerTimestamp, "expiries"))
-	s.clock.numPagesPurged = int(r.U64AtMost(maxPagePurgesPerTimestamp, "releases"))
+	s.clock.numExpiredAtTimestamp = int(r.U64AtMost(MaxExpiriesPerTimestamp, "expiries"))
+	s.clock.numPagesPurgedAtTimestamp = int(r.U64AtMost(maxPagePurgesPerTimestamp, "releases"))
 	s.stateHash.hash = r.U64()
 	s.stateHash.numCommands = r.U64()
-	s.stateHash.hashWithExpiries = r.U64()
+	s.stateHash.hashWithPendingExpiries = r.U64()
 	for i := range s.stateHash.checkpoints {
 		s.stateHash.checkpoints[i] = hashCheckpoint{r.U64(), r.U64()}
 	}
@@ -97,7 +97,7 @@ func (r snapshotReader) readScalars() *State {
 	s.stock.transfersSent = r.U64()
 	s.stock.unitsSent = r.readQuantity()
 	if r.Version > 1 {
-		s.keysUncertainUntil = r.readTime("restore time")
+		s.keysPossiblyLostUntil = r.readTime("restore time")
 	}
 	if r.Version > 3 {
 		s.format5Since = r.readTime("start of stock movement tracking")
@@ -121,16 +121,16 @@ func (r snapshotReader) readBuckets(s *State) {
 			r.Fail("duplicate SKU %s", b.sku())
 			return
 		}
-		bucketNo := s.stock.buckets.Grow(s.stock.epoch)
-		*s.stock.buckets.Edit(bucketNo, s.stock.epoch) = b
-		s.stock.updateWatchedList(bucketNo, b.policy.Watch)
+		bucketNo := s.stock.buckets.AppendZero(s.stock.copyOnWriteEpoch)
+		*s.stock.buckets.Edit(bucketNo, s.stock.copyOnWriteEpoch) = b
+		s.stock.updateWatchedList(bucketNo, b.policy.HasOwnMetrics)
 		s.stock.updateLimitGroups(bucketNo, &allocator.Policy{}, &b.policy)
 		if b.isAnchor && b.policy.Deleted {
-			s.stock.deletedMaxima.observe(b.policy)
+			s.stock.deletedSKUMaxima.observe(b.policy)
 		}
-		s.stock.byName.Insert(b.indexHash(), bucketNo)
+		s.stock.byName.Insert(b.nameIndexHash(), bucketNo)
 		for i, q := range b.accounts {
-			s.stock.accounts[i] += q
+			s.stock.accountTotals[i] += q
 		}
 		s.stock.inTransit += b.inTransit
 	}
@@ -142,7 +142,7 @@ func (r snapshotReader) readBucket(b *bucket) {
 	for i := range b.accounts {
 		b.accounts[i] = r.readQuantity()
 	}
-	for _, q := range [...]*allocator.Quantity{&b.deposited, &b.adjusted, &b.received, &b.sent, &b.inTransit} {
+	for _, q := range [...]*allocator.Quantity{&b.initialAndRestocked, &b.netAdjustments, &b.receivedFromPeers, &b.sentToPeers, &b.inTransit} {
 		*q = r.readQuantity()
 	}
 	b.created, b.updated = allocator.Millis(r.U64()), allocator.Millis(r.U64())
@@ -158,7 +158,7 @@ func (r snapshotReader) readBucket(b *bucket) {
 		r.readBucketV3Fields(b)
 	}
 	if r.Version > 3 {
-		b.lastCountAt = allocator.Millis(r.U64())
+		b.lastTimedCountAt = allocator.Millis(r.U64())
 		b.issuedBackorders = r.readQuantity()
 		b.movementLogRef = r.U32()
 		b.backorderQueuesRef = r.U32()
@@ -167,7 +167,7 @@ func (r snapshotReader) readBucket(b *bucket) {
 	}
 	if r.Version > 4 {
 		b.policy.InternalChanges = r.U64AtMost(b.policy.Version, "internal policy changes")
-		b.lastPause = allocator.PauseChange{Version: r.U64AtMost(b.policy.Version, "pause version"), Job: r.U64()}
+		b.lastPauseOrResume = allocator.PauseChange{Version: r.U64AtMost(b.policy.Version, "pause version"), Job: r.U64()}
 		b.lastUntimedCountAt = r.readTime("count arrival time")
 	}
 }
@@ -176,21 +176,21 @@ func (r snapshotReader) readBucket(b *bucket) {
 // alerts.
 func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.shipped = r.readQuantity()
-	b.shippedReported = r.readQuantity()
-	b.shippedElsewhere = r.readQuantity()
+	b.shippedReportedToAnchor = r.readQuantity()
+	b.shippedElsewhereLessMovedIn = r.readQuantity()
 	b.purgedShipped = r.readQuantity()
-	b.shipmentCutoff = allocator.Millis(r.U64())
+	b.shippedIfSoldBefore = allocator.Millis(r.U64())
 	b.countCorrection = r.readQuantity()
-	b.notInStock = r.readQuantity()
+	b.unitsNotInStock = r.readQuantity()
 	b.policy.Incarnation = allocator.Millis(r.U64())
 	b.policy.BackorderLimit = r.readQuantity()
-	b.pulledUnits = r.readQuantity()
+	b.unitsPulledFromAnchor = r.readQuantity()
 	b.policy.LowAt = r.readQuantity()
 	b.alertQuietUntil = allocator.Millis(r.U64())
-	b.alertLevel = stockAlertLevel(r.U8())
-	b.hasShipments = r.Bits(1) != 0
-	validQuantities := min(b.policy.BackorderLimit, b.pulledUnits, b.policy.LowAt) >= 0
-	r.Check(validQuantities && b.alertLevel < numAlertLevels, "bad bucket")
+	b.reportedAlertLevel = stockAlertLevel(r.U8())
+	b.clientReportsShipments = r.Bits(1) != 0
+	validQuantities := min(b.policy.BackorderLimit, b.unitsPulledFromAnchor, b.policy.LowAt) >= 0
+	r.Check(validQuantities && b.reportedAlertLevel < numAlertLevels, "bad bucket")
 }
 
 func (r snapshotReader) readFlows(s *State) {
@@ -201,7 +201,7 @@ func (r snapshotReader) readFlows(s *State) {
 		f.nextRef = r.U32()
 		f.peer = allocator.ShardID(r.U16())
 		r.Check(uint64(f.nextRef) <= n, "bad flow")
-		*s.stock.flows.Edit(s.stock.flows.Grow(s.stock.epoch), s.stock.epoch) = f
+		*s.stock.flows.Edit(s.stock.flows.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch) = f
 		if uint64(f.bucket) < uint64(s.stock.buckets.Len()) && s.stock.at(f.bucket).isAnchor {
 			s.stock.numAnchoredFlows++
 		}
@@ -215,7 +215,7 @@ func (r snapshotReader) readMetadata(s *State) {
 	n := r.U64AtMost(uint64(s.stock.buckets.Len()), "metadata")
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		text := r.Bytes(int(r.U64AtMost(allocator.MaxMetadataLen, "metadata length")))
-		*s.stock.metadata.Edit(s.stock.metadata.Grow(s.stock.epoch), s.stock.epoch) = text
+		*s.stock.metadata.Edit(s.stock.metadata.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch) = text
 		s.stock.metadataBytes += int64(len(text))
 	}
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
@@ -229,8 +229,8 @@ func (r snapshotReader) readMovementLogs(s *State) {
 		n = r.U64AtMost(uint64(s.stock.buckets.Len()), "journals")
 	}
 	for i := uint64(0); i < n && r.Err == nil; i++ {
-		j := s.stock.movementLogs.Edit(s.stock.movementLogs.Grow(s.stock.epoch), s.stock.epoch)
-		j.epoch = s.stock.epoch
+		j := s.stock.movementLogs.Edit(s.stock.movementLogs.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch)
+		j.copyOnWriteEpoch = s.stock.copyOnWriteEpoch
 		for m := r.U64AtMost(container.MaxIndexValue, "stock movement count"); m > 0 && r.Err == nil; m-- {
 			b := stockMovement{units: r.readQuantity(), at: r.readTime("stock movement time")}
 			r.Check(len(j.entries) == 0 || j.entries[len(j.entries)-1].at < b.at, "stock movements out of order")
@@ -249,8 +249,8 @@ func (r snapshotReader) readBuyerCounters(s *State) {
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		e := buyerCounter{buyer: r.Bytes16(), units: r.readQuantity(), bucket: r.U32(), nextFreeRef: r.U32()}
 		r.Check(uint64(e.nextFreeRef) <= n && (e.units == 0 || int(e.bucket) < s.stock.buckets.Len()), "bad purchase")
-		index := p.entries.Grow(p.epoch)
-		*p.entries.Edit(index, p.epoch) = e
+		index := p.entries.AppendZero(p.copyOnWriteEpoch)
+		*p.entries.Edit(index, p.copyOnWriteEpoch) = e
 		if e.units != 0 && e.buyer != (allocator.BuyerHash{}) {
 			p.byBuyerAndBucket.Insert(hashBuyerAndBucket(&e.buyer, e.bucket), index)
 		}
@@ -265,8 +265,8 @@ func (r snapshotReader) readOutboxes(s *State) {
 		box := &s.outboxes[to]
 		acked, sent := r.U64AtMost(allocator.MaxSeq, "message number"), r.U64AtMost(allocator.MaxSeq, "message number")
 		r.Check(acked <= sent && sent-acked <= container.MaxIndexValue, "outbox too long")
-		box.acked, box.sent = acked, acked
-		for box.sent < sent && r.Err == nil {
+		box.lastAckedSeq, box.lastQueuedSeq = acked, acked
+		for box.lastQueuedSeq < sent && r.Err == nil {
 			entry := outboxEntry{quantity: r.readQuantity(), bucket: r.U32()}
 			if r.Version > 2 {
 				r.readMessageKindAndTicket(&entry, s.stock.buckets.Len())
@@ -274,7 +274,7 @@ func (r snapshotReader) readOutboxes(s *State) {
 			validQuantity := entry.quantity >= 0 || entry.kind.ReportsShipment() || entry.kind == allocator.MessageBackorderTotalChanged
 			r.Check(int(entry.bucket) < s.stock.buckets.Len() && validQuantity, "bad message")
 			if entry.kind.ReportsShipment() && r.Err == nil {
-				s.stock.buckets.Edit(entry.bucket, s.stock.epoch).shipmentReportInFlight = true
+				s.stock.buckets.Edit(entry.bucket, s.stock.copyOnWriteEpoch).shipmentReportInFlight = true
 			}
 			box.push(entry)
 		}
@@ -285,7 +285,7 @@ func (r snapshotReader) readOutboxes(s *State) {
 func (r snapshotReader) readMessageKindAndTicket(entry *outboxEntry, numBuckets int) {
 	if r.Version > 3 {
 		kind := r.U32()
-		entry.kind, entry.ticket = allocator.MessageKind(kind), r.U64()
+		entry.kind, entry.ticketOrTime = allocator.MessageKind(kind), r.U64()
 		r.Check(kind == uint32(entry.kind) && entry.kind.Valid(), "bad message")
 	} else {
 		for kind, bit := range v3MessageKindBits {
@@ -294,19 +294,19 @@ func (r snapshotReader) readMessageKindAndTicket(entry *outboxEntry, numBuckets 
 			}
 		}
 		entry.bucket &^= v3KindBitShipped | v3KindBitBackordered | v3KindBitWaitlisted | v3KindBitOffer | v3KindBitMoved
-		if entry.kind == allocator.MessageWaitlisted || entry.kind == allocator.MessageWaitlistOffer ||
+		if entry.kind == allocator.MessageWaitlistJoinedOrLeft || entry.kind == allocator.MessageWaitlistOffer ||
 			entry.kind == allocator.MessageStockMoved {
-			entry.ticket = r.U64()
+			entry.ticketOrTime = r.U64()
 		}
 	}
 	switch entry.kind {
-	case allocator.MessageWaitlisted, allocator.MessageWaitlistOffer, allocator.MessageBackorderOffer,
+	case allocator.MessageWaitlistJoinedOrLeft, allocator.MessageWaitlistOffer, allocator.MessageWaitlistBackorderOffer,
 		allocator.MessageBackorderReserved, allocator.MessageBackorderSold, allocator.MessageBackorderFilled:
-		r.Check(entry.ticket != 0 && entry.ticket <= allocator.MaxSeq, "missing ticket")
-	case allocator.MessageShippedAt, allocator.MessageReturned:
-		r.Check(entry.ticket != 0 && entry.ticket <= uint64(allocator.MaxLogTime), "missing time")
+		r.Check(entry.ticketOrTime != 0 && entry.ticketOrTime <= allocator.MaxSeq, "missing ticket")
+	case allocator.MessageShippedAt, allocator.MessageReturnedUnits:
+		r.Check(entry.ticketOrTime != 0 && entry.ticketOrTime <= uint64(allocator.MaxLogTime), "missing time")
 	case allocator.MessageStockMoved:
-		r.Check(entry.ticket&(1<<32-1) < uint64(numBuckets), "bad message")
+		r.Check(entry.ticketOrTime&(1<<32-1) < uint64(numBuckets), "bad message")
 	}
 }
 
@@ -316,8 +316,8 @@ func (r snapshotReader) readRecords(s *State) {
 	for _, p := range s.records.AllPages() {
 		for i := 0; p.OpenCount > 0 && i < p.Count; i++ {
 			if rec := &p.Records[i]; rec.Status == allocator.StatusWaiting {
-				s.stock.buckets.Edit(rec.FirstLine.Bucket, s.stock.epoch).waitlistEntries++
-				s.stock.waitlistEntries++
+				s.stock.buckets.Edit(rec.FirstLine.Bucket, s.stock.copyOnWriteEpoch).numHomeWaitlistEntries++
+				s.stock.numHomeWaitlistEntries++
 			}
 		}
 	}
@@ -333,9 +333,9 @@ func (r snapshotReader) readWaitlists(s *State) {
 func (r snapshotReader) readAllocations(s *State) {
 	for n := r.U64AtMost(container.MaxIndexValue, "loans"); n > 0 && r.Err == nil; n-- {
 		l := allocation{
-			bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")),
-			dueAt:  r.readTime("time"),
-			units:  r.readQuantity(),
+			bucket:     uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")),
+			moveBackAt: r.readTime("time"),
+			units:      r.readQuantity(),
 		}
 		l.sourceSKU = allocator.SKU(r.Bytes(int(r.U64AtMost(allocator.MaxSKULen, "SKU length"))))
 		sorted := len(s.allocations) == 0 || s.allocations[len(s.allocations)-1].bucket <= l.bucket
@@ -347,7 +347,7 @@ func (r snapshotReader) readAllocations(s *State) {
 }
 
 func (r snapshotReader) readWaitlist(s *State) {
-	l := waitlist{bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), minUnits: 1<<32 - 1}
+	l := waitlist{bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), minEntryUnits: 1<<32 - 1}
 	sorted := len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket
 	r.Check(sorted, "waitlists out of order")
 	for n := r.U64AtMost(MaxWaitlistEntries*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
@@ -356,14 +356,14 @@ func (r snapshotReader) readWaitlist(s *State) {
 			t.blockedUntil = r.readTime("wait queue end time")
 		}
 		l.entries = append(l.entries, t)
-		l.minUnits = min(l.minUnits, t.units)
+		l.minEntryUnits = min(l.minEntryUnits, t.units)
 	}
 	if r.Version > 3 {
-		l.setAsideDeadline, l.shouldSetAside = r.readTime("waitlist accumulation deadline"), r.Flag()
+		l.setAsideDeadline, l.shouldSetAside = r.readTime("waitlist accumulation deadline"), r.Uint64Bool()
 	}
 	r.Check(len(l.entries) > 0, "empty waitlist")
 	if r.Err == nil {
-		s.stock.buckets.Edit(l.bucket, s.stock.epoch).hasWaitlist = true
+		s.stock.buckets.Edit(l.bucket, s.stock.copyOnWriteEpoch).hasWaitlist = true
 		s.waitlists.lists = append(s.waitlists.lists, l)
 	}
 }
@@ -380,13 +380,13 @@ func (r snapshotReader) readBackorderQueues(s *State) {
 		return
 	}
 	word := r.U64AtMost(1<<33-1, "sales stop counter")
-	s.salesGeneration = allocator.SalesGeneration(word >> 1)
+	s.salesStopGeneration = allocator.SalesGeneration(word >> 1)
 	s.hasDeferredTickets = word&1 != 0
-	s.clock.numTicketsServed = int(r.U64AtMost(maxTicketsPerTimestamp, "tickets served"))
-	s.records.Receipts.OverduePages = int(r.U64AtMost(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
+	s.clock.numTicketsServedAtTimestamp = int(r.U64AtMost(maxTicketsServedPerTimestamp, "tickets served"))
+	s.records.Receipts.OverduePreorderPages = int(r.U64AtMost(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
 	for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {
-		l := s.stock.backorderQueues.Edit(s.stock.backorderQueues.Grow(s.stock.epoch), s.stock.epoch)
-		l.bucket, l.preorderUnshipped = uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()
+		l := s.stock.backorderQueues.Edit(s.stock.backorderQueues.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch)
+		l.bucket, l.unshippedInUnfilledPreorders = uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()
 		l.confirmed, l.reserved = r.readTicketQueue(s), r.readTicketQueue(s)
 	}
 }

@@ -27,7 +27,7 @@ const (
 
 // These are the encoded sizes of the fixed-size parts of a snapshot.
 const (
-	bucketBytes            = allocator.FixedPolicyLen + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // Without the name.
+	bucketBaseFieldBytes   = allocator.FixedPolicyLen + 8*(int(numAccounts)+5+2) + 4 + 4 + 1 + 1 // Without the name.
 	flowBytes              = 8 + 8 + 8 + 4 + 4 + 2
 	buyerCounterBytes      = 16 + 8 + 4 + 4
 	bucketV3FieldBytes     = 12*8 + 2      // The bucket fields that version 3 added.
@@ -48,13 +48,13 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	case !(*persistentState)(v).usesRules6():
 		w.Version = 4
 	}
-	v.writeScalars(w)
+	v.writeHeaderAndScalars(w)
 	v.writeStock(w)
 	v.writeBuyerCounters(w)
 	v.writeOutboxes(w)
 	v.records.WriteSnapshot(w)
 	if w.Version > 2 {
-		v.limitBackfill.writeTo(w, v.clock.numPagesBackfilled)
+		v.limitBackfill.writeTo(w, v.clock.numPagesBackfilledAtTimestamp)
 		v.waitlists.writeTo(w)
 		v.allocations.writeTo(w)
 	}
@@ -69,18 +69,18 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	return w.BytesWritten, w.Err
 }
 
-func (v *View) writeScalars(w *container.SnapshotWriter) {
+func (v *View) writeHeaderAndScalars(w *container.SnapshotWriter) {
 	w.Uint64s(snapshotMagic, w.Version)
 	inactiveShards := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
 	shardCounts := uint64(v.cfg.Shards) | uint64(inactiveShards)<<32
 	w.Uint64s(uint64(v.cfg.Shard), shardCounts, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
-	w.Uint64s(uint64(v.clock.now), uint64(v.clock.numExpired), uint64(v.clock.numPagesPurged))
-	w.Uint64s(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithExpiries)
+	w.Uint64s(uint64(v.clock.now), uint64(v.clock.numExpiredAtTimestamp), uint64(v.clock.numPagesPurgedAtTimestamp))
+	w.Uint64s(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithPendingExpiries)
 	for _, c := range v.stateHash.checkpoints {
 		w.Uint64s(c.numCommands, c.hash)
 	}
 	w.Uint64s(v.records.EndedByStatus[:]...)
-	w.Uint64s(v.records.LateConfirms, v.stock.transfersSent, uint64(v.stock.unitsSent), uint64(v.keysUncertainUntil))
+	w.Uint64s(v.records.LateConfirms, v.stock.transfersSent, uint64(v.stock.unitsSent), uint64(v.keysPossiblyLostUntil))
 	if w.Version > 3 {
 		w.Uint64s(uint64(v.format5Since))
 	}
@@ -97,17 +97,17 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 		if w.Version > 2 {
 			w.EnsureRoom(bucketV3FieldBytes)
 			w.Uint64s(
-				uint64(b.shipped), uint64(b.shippedReported), uint64(b.shippedElsewhere), uint64(b.purgedShipped),
-				uint64(b.shipmentCutoff), uint64(b.countCorrection), uint64(b.notInStock), uint64(b.policy.Incarnation),
-				uint64(b.policy.BackorderLimit), uint64(b.pulledUnits), uint64(b.policy.LowAt),
+				uint64(b.shipped), uint64(b.shippedReportedToAnchor), uint64(b.shippedElsewhereLessMovedIn), uint64(b.purgedShipped),
+				uint64(b.shippedIfSoldBefore), uint64(b.countCorrection), uint64(b.unitsNotInStock), uint64(b.policy.Incarnation),
+				uint64(b.policy.BackorderLimit), uint64(b.unitsPulledFromAnchor), uint64(b.policy.LowAt),
 				uint64(b.alertQuietUntil),
 			)
-			w.Buf = append(w.Buf, byte(b.alertLevel))
-			w.Bits(b.hasShipments)
+			w.Buf = append(w.Buf, byte(b.reportedAlertLevel))
+			w.Bits(b.clientReportsShipments)
 		}
 		if w.Version > 3 {
 			w.EnsureRoom(bucketV4FieldBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxLimitGroupLen)
-			w.Uint64s(uint64(b.lastCountAt), uint64(b.issuedBackorders))
+			w.Uint64s(uint64(b.lastTimedCountAt), uint64(b.issuedBackorders))
 			for _, n := range [...]uint32{b.movementLogRef, b.backorderQueuesRef, b.setAsideUnits} {
 				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, n)
 			}
@@ -117,7 +117,7 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 		}
 		if w.Version > 4 {
 			w.Uint64s(b.policy.InternalChanges)
-			w.Uint64s(b.lastPause.Version, b.lastPause.Job, uint64(b.lastUntimedCountAt))
+			w.Uint64s(b.lastPauseOrResume.Version, b.lastPauseOrResume.Job, uint64(b.lastUntimedCountAt))
 		}
 	}
 	w.Uint64s(uint64(v.stock.flows.Len()))
@@ -163,18 +163,18 @@ func (v *View) writeOutboxes(w *container.SnapshotWriter) {
 	w.Uint64s(v.lastReceivedSeq...)
 	for to := range v.outboxes {
 		box := &v.outboxes[to]
-		w.Uint64s(box.acked, box.sent)
-		for seq := box.acked + 1; seq <= box.sent; seq++ {
+		w.Uint64s(box.lastAckedSeq, box.lastQueuedSeq)
+		for seq := box.lastAckedSeq + 1; seq <= box.lastQueuedSeq; seq++ {
 			entry := box.at(seq)
 			if w.Version > 3 {
-				w.Uint64s(uint64(entry.quantity), uint64(entry.kind)<<32|uint64(entry.bucket), entry.ticket)
+				w.Uint64s(uint64(entry.quantity), uint64(entry.kind)<<32|uint64(entry.bucket), entry.ticketOrTime)
 				continue
 			}
 			w.EnsureRoom(legacyOutboxEntryBytes)
 			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(entry.quantity))
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, entry.bucket|v3MessageKindBits[entry.kind])
-			if entry.ticket != 0 || entry.kind == allocator.MessageStockMoved {
-				w.Uint64s(entry.ticket)
+			if entry.ticketOrTime != 0 || entry.kind == allocator.MessageStockMoved {
+				w.Uint64s(entry.ticketOrTime)
 			}
 		}
 	}
@@ -192,7 +192,7 @@ func (w *waitlists) writeTo(out *container.SnapshotWriter) {
 		}
 		if out.Version > 3 {
 			out.Uint64s(uint64(l.setAsideDeadline))
-			out.Flag(l.shouldSetAside)
+			out.Uint64Bool(l.shouldSetAside)
 		}
 	}
 }
@@ -206,11 +206,11 @@ func (v *View) writeBackorderQueues(w *container.SnapshotWriter) {
 	if v.hasDeferredTickets {
 		deferredBit = 1
 	}
-	w.Uint64s(uint64(v.salesGeneration)<<1 | deferredBit)
-	w.Uint64s(uint64(v.clock.numTicketsServed), uint64(v.records.Receipts.OverduePages), uint64(v.stock.backorderQueues.Len()))
+	w.Uint64s(uint64(v.salesStopGeneration)<<1 | deferredBit)
+	w.Uint64s(uint64(v.clock.numTicketsServedAtTimestamp), uint64(v.records.Receipts.OverduePreorderPages), uint64(v.stock.backorderQueues.Len()))
 	for index := range uint32(v.stock.backorderQueues.Len()) {
 		l := v.stock.backorderQueues.At(index)
-		w.Uint64s(uint64(l.bucket), uint64(l.preorderUnshipped))
+		w.Uint64s(uint64(l.bucket), uint64(l.unshippedInUnfilledPreorders))
 		for _, q := range [...]ticketQueue{l.confirmed, l.reserved} {
 			w.Uint64s(uint64(len(q.tickets)), uint64(q.unitsGivenToFirst))
 			for _, t := range q.tickets {
@@ -223,19 +223,19 @@ func (v *View) writeBackorderQueues(w *container.SnapshotWriter) {
 func (l allocationList) writeTo(w *container.SnapshotWriter) {
 	w.Uint64s(uint64(len(l)))
 	for _, o := range l {
-		w.Uint64s(uint64(o.bucket), uint64(o.dueAt), uint64(o.units), uint64(len(o.sourceSKU)))
+		w.Uint64s(uint64(o.bucket), uint64(o.moveBackAt), uint64(o.units), uint64(len(o.sourceSKU)))
 		w.Bytes([]byte(o.sourceSKU))
 	}
 }
 
 func (b *bucket) writeTo(w *container.SnapshotWriter) {
-	w.EnsureRoom(bucketBytes + allocator.MaxSKULen)
+	w.EnsureRoom(bucketBaseFieldBytes + allocator.MaxSKULen)
 	le := binary.LittleEndian
 	to := b.policy.AppendFixedFields(w.Buf)
 	for _, q := range b.accounts {
 		to = le.AppendUint64(to, uint64(q))
 	}
-	for _, q := range [...]allocator.Quantity{b.deposited, b.adjusted, b.received, b.sent, b.inTransit} {
+	for _, q := range [...]allocator.Quantity{b.initialAndRestocked, b.netAdjustments, b.receivedFromPeers, b.sentToPeers, b.inTransit} {
 		to = le.AppendUint64(to, uint64(q))
 	}
 	to = le.AppendUint64(to, uint64(b.created))

@@ -9,20 +9,20 @@ import "stockade/allocator"
 // Shard 0 therefore never learns a key or a buyer of another home shard after that entry. The new home shard can
 // ask any replica of shard 0 that has applied the entry, however stale the replica is (see tests/model/split.pml).
 
-// SetHomeShardCount sets the number of shards that process reservations, according to the latest cluster
+// SetActiveShardCount sets the number of shards that process reservations, according to the latest cluster
 // configuration in the log. The number is not part of a snapshot. Only shard 0 needs the call, because the shards
 // that a split activates know the number from the start.
-func (s *State) SetHomeShardCount(shards int) {
-	s.numHomeShards = max(shards, s.cfg.InUse)
-	if s.IsSplit() && s.buyerCounters.skuCountByBuyer == nil {
+func (s *State) SetActiveShardCount(shards int) {
+	s.numActiveShards = max(shards, s.cfg.InUse)
+	if s.SpareShardsActivated() && s.buyerCounters.skuCountByBuyer == nil {
 		s.buyerCounters.skuCountByBuyer = s.buyerCounters.countSKUsByBuyer()
 	}
 }
 
-// belongsToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
+// reassignedToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
 // to another shard.
-func (s *persistentState) belongsToOtherHome(key *allocator.Key, buyer *allocator.BuyerHash) bool {
-	return s.IsSplit() && allocator.HomeShard(*key, *buyer, s.numHomeShards) != s.cfg.Shard &&
+func (s *persistentState) reassignedToOtherHome(key *allocator.Key, buyer *allocator.BuyerHash) bool {
+	return s.SpareShardsActivated() && allocator.HomeShard(*key, *buyer, s.numActiveShards) != s.cfg.Shard &&
 		s.buyerCounters.skuCountByBuyer[*buyer] == 0
 }
 
@@ -31,19 +31,19 @@ func (s *persistentState) belongsToOtherHome(key *allocator.Key, buyer *allocato
 // processes all other commands.
 func (s *persistentState) IsHomeFor(cmd []byte) (isHome bool, home allocator.ShardID) {
 	key, buyer, ok := allocator.KeyAndBuyerOf(cmd)
-	if !ok || !s.IsSplit() {
+	if !ok || !s.SpareShardsActivated() {
 		return true, s.cfg.Shard
 	}
 	_, _, seen := s.records.FindByKey(&key)
-	return seen || !s.belongsToOtherHome(&key, &buyer), allocator.HomeShard(key, buyer, s.numHomeShards)
+	return seen || !s.reassignedToOtherHome(&key, &buyer), allocator.HomeShard(key, buyer, s.numActiveShards)
 }
 
-// IsSplit reports whether this shard knows that the cluster was split.
-func (s *persistentState) IsSplit() bool { return s.numHomeShards > s.cfg.InUse }
+// SpareShardsActivated reports whether this shard knows that the cluster was split.
+func (s *persistentState) SpareShardsActivated() bool { return s.numActiveShards > s.cfg.InUse }
 
-// HasReserveKey reports whether this shard has seen the idempotency key of an encoded reserve command.
-func (s *persistentState) HasReserveKey(cmd []byte) bool {
-	key, ok := allocator.ReserveKey(cmd)
+// HasSeenKeyOfReserve reports whether this shard has seen the idempotency key of an encoded reserve command.
+func (s *persistentState) HasSeenKeyOfReserve(cmd []byte) bool {
+	key, ok := allocator.ReserveOrWaitlistKey(cmd)
 	if ok {
 		_, _, ok = s.records.FindByKey(&key)
 	}

@@ -20,7 +20,7 @@ func TestSplit(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"": w.check,
 			"split": func(*rapid.T) {
-				w.shards[0].SetHomeShardCount(2)
+				w.shards[0].SetActiveShardCount(2)
 				w.split = true
 			},
 			"a replica catches up": func(t *rapid.T) { w.replicas[w.drawIndex.Draw(t, "replica")] = w.cloneViaSnapshot(w.shards[0]) },
@@ -33,7 +33,7 @@ func TestSplit(t *testing.T) {
 			},
 			"reserve at its new home": func(t *rapid.T) {
 				r, old := w.requests[w.drawRequest.Draw(t, "request")], w.replicas[w.drawIndex.Draw(t, "replica")]
-				if here, _ := old.IsHomeFor(r); old.IsSplit() && !here {
+				if here, _ := old.IsHomeFor(r); old.SpareShardsActivated() && !here {
 					w.movedRequests[string(r)] = true
 				}
 				if w.movedRequests[string(r)] {
@@ -53,9 +53,9 @@ func TestSplit(t *testing.T) {
 					return
 				}
 				w.changes++
-				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.reservations).Draw(t, "reservation"), Buyer: w.buyer, BuyerID: "b"}
+				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.reservations).Draw(t, "reservation"), NewBuyer: w.buyer, NewBuyerID: "b"}
 				if rapid.Bool().Draw(t, "a friend") {
-					c.Buyer, c.BuyerID = allocator.BuyerHash(allocator.KeyForShard(allocator.Key{2}, 1, 2)), "friend"
+					c.NewBuyer, c.NewBuyerID = allocator.BuyerHash(allocator.KeyForShard(allocator.Key{2}, 1, 2)), "friend"
 				}
 				w.do(int(c.ID.Shard), c)
 			},
@@ -63,7 +63,7 @@ func TestSplit(t *testing.T) {
 			"time passes": func(t *rapid.T) {
 				w.now += 60
 				for _, s := range w.shards {
-					w.must(s.Begin(w.now))
+					w.must(s.BeginBatch(w.now))
 				}
 			},
 		})
@@ -93,7 +93,7 @@ func newSplitCluster(t *rapid.T) *splitCluster {
 	for i := range w.shards {
 		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: 2, InUse: 1})
 		w.must(err)
-		w.must(s.Begin(w.now))
+		w.must(s.BeginBatch(w.now))
 		w.shards[i] = s
 	}
 	for _, sku := range []allocator.SKU{"a", "b"} {
@@ -128,7 +128,7 @@ func (w *splitCluster) cloneViaSnapshot(s *ledger.State) *ledger.State {
 	again, err := ledger.Restore(&b)
 	w.must(err)
 	if w.split {
-		again.SetHomeShardCount(2)
+		again.SetActiveShardCount(2)
 	}
 	return again
 }
@@ -165,7 +165,7 @@ func (w *splitCluster) check(t *rapid.T) {
 		w.must(s.CheckInvariants())
 	}
 	for _, id := range w.reservations {
-		r, ok := w.shards[id.Shard].Reservation(id)
+		r, ok := w.shards[id.Shard].ReservationFromRecord(id)
 		if ok && r.BuyerID == "b" && (r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed) {
 			for _, l := range r.Lines {
 				has[l.SKU] += l.Quantity
@@ -190,9 +190,9 @@ func TestSplitChangesLevels(t *testing.T) {
 		t.Fatal(err)
 	}
 	known, unknown := s.LevelFingerprint("a"), s.LevelFingerprint("b")
-	s.SetHomeShardCount(2)
+	s.SetActiveShardCount(2)
 	if s.LevelFingerprint("a") == known || s.LevelFingerprint("b") == unknown {
-		t.Errorf("the level now covers %d shards but has the same fingerprint, want a different one", s.Level("a").ActiveShards)
+		t.Errorf("the level now covers %d shards but has the same fingerprint, want a different one", s.BriefBucketReport("a").ActiveShards)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestSplitWaitlistCapacity(t *testing.T) {
 		s.begin(10_000)
 		if shard == 0 {
 			s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: unrestrictedPolicy()})
-			s.SetHomeShardCount(2)
+			s.SetActiveShardCount(2)
 		} else {
 			s.mustApply(&allocator.TransferIn{FirstSeq: 1, Messages: transferMessages("a", 1)})
 		}
@@ -229,12 +229,12 @@ func TestSplitWaitlistCapacity(t *testing.T) {
 func TestSplitCart(t *testing.T) {
 	s := &shardFixture{TB: t}
 	s.resetToSplitCluster()
-	s.SetHomeShardCount(1)
+	s.SetActiveShardCount(1)
 	limited := unrestrictedPolicy()
 	limited.MaxPerBuyer = 3
 	a, b := s.createSKU("a", 5, unrestrictedPolicy()), s.createSKU("b", 5, limited)
 	cart := s.reserveUnits(a, 1, 9)
-	s.SetHomeShardCount(2)
+	s.SetActiveShardCount(2)
 	r := s.expectCode(&allocator.Change{ID: cart, Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
 	if r.Available != 0 {
 		t.Errorf("the rejection says that the buyer can get %d more units, want 0", r.Available)
@@ -263,9 +263,9 @@ func TestExchangeAfterSplit(t *testing.T) {
 	buyer := allocator.BuyerHash(allocator.KeyForShard(allocator.Key{1}, 1, 2))
 	id := apply(&allocator.Reserve{Key: allocator.Key{1}, Buyer: buyer, Lines: a}).Reservation.ID
 	apply(&allocator.Confirm{ID: id})
-	s.SetHomeShardCount(2)
+	s.SetActiveShardCount(2)
 
-	got := apply(&allocator.Exchange{Key: allocator.Key{2}, ID: id, Lines: b, InsteadOf: a})
+	got := apply(&allocator.Exchange{Key: allocator.Key{2}, ID: id, Lines: b, RemovedLines: a})
 	if got.Code != allocator.CodeBuyerCountedElsewhere {
 		t.Errorf("Exchange returned %v, want %v", got.Code, allocator.CodeBuyerCountedElsewhere)
 	}

@@ -38,34 +38,34 @@ const (
 	maxPagePurgesPerTimestamp = 32
 )
 
-// These are the errors of a State. After any of them except ErrConfig, the state is unusable, and every later call
-// of BeginBatch or Apply returns the same error.
+// These are the errors of a State. After any of them except ErrInvalidConfig, the state is unusable, and every later
+// call of BeginBatch or Apply returns the same error.
 var (
-	// ErrConfig is returned when a Config is invalid.
-	ErrConfig = errors.New("allocator: invalid configuration")
-	// ErrTimestamp is returned when a batch's timestamp is greater than allocator.MaxLogTime.
-	ErrTimestamp = errors.New("allocator: invalid timestamp")
+	// ErrInvalidConfig is returned when a Config is invalid.
+	ErrInvalidConfig = errors.New("allocator: invalid configuration")
+	// ErrTimestampTooLarge is returned when a batch's timestamp is greater than allocator.MaxLogTime.
+	ErrTimestampTooLarge = errors.New("allocator: invalid timestamp")
 	// ErrHashMismatch is returned when the leader's state hash differs from this replica's.
 	ErrHashMismatch = errors.New("allocator: replica state differs from the leader's")
 	// ErrSequenceExhausted is returned when there are no more sequence numbers for records.
 	ErrSequenceExhausted = errors.New("allocator: sequence numbers exhausted")
 )
 
-// Validate returns ErrConfig if a field of c is out of range.
+// Validate returns ErrInvalidConfig if a field of c is out of range.
 func (c Config) Validate() error {
 	switch {
 	case c.Shards < 1 || c.Shards > allocator.MaxShards:
-		return fmt.Errorf("%w: shard count is %d, must be 1 to %d", ErrConfig, c.Shards, allocator.MaxShards)
+		return fmt.Errorf("%w: shard count is %d, must be 1 to %d", ErrInvalidConfig, c.Shards, allocator.MaxShards)
 	case int(c.Shard) >= c.Shards:
-		return fmt.Errorf("%w: shard %d is out of range for %d shards", ErrConfig, c.Shard, c.Shards)
+		return fmt.Errorf("%w: shard %d is out of range for %d shards", ErrInvalidConfig, c.Shard, c.Shards)
 	case c.InUse < 0 || c.InUse > c.Shards:
-		return fmt.Errorf("%w: %d active shards is out of range for %d shards", ErrConfig, c.InUse, c.Shards)
+		return fmt.Errorf("%w: %d active shards is out of range for %d shards", ErrInvalidConfig, c.InUse, c.Shards)
 	case c.Retention < 0 || c.Retention > allocator.MaxRetention:
 		return fmt.Errorf("%w: retention period is %d ms, must be at most %d",
-			ErrConfig, c.Retention, allocator.MaxRetention)
+			ErrInvalidConfig, c.Retention, allocator.MaxRetention)
 	case c.ExpiryPerStamp < 0 || c.ExpiryPerStamp > MaxExpiriesPerTimestamp:
 		return fmt.Errorf("%w: %d expiries per timestamp, must be at most %d",
-			ErrConfig, c.ExpiryPerStamp, MaxExpiriesPerTimestamp)
+			ErrInvalidConfig, c.ExpiryPerStamp, MaxExpiriesPerTimestamp)
 	}
 	return nil
 }
@@ -90,19 +90,19 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// initialHomeShards returns the number of shards that process reservations when this shard becomes active. For an
+// initialActiveShards returns the number of shards that process reservations when this shard becomes active. For an
 // anchor shard, that is InUse. Any other shard becomes active only through a split, which activates all
 // shards.
-func (c Config) initialHomeShards() int {
+func (c Config) initialActiveShards() int {
 	if int(c.Shard) < c.InUse {
 		return c.InUse
 	}
 	return c.Shards
 }
 
-// State is the state machine of one shard. It is not safe for concurrent use. BeginBatch, Apply, EncodedEventsOfBatch, Prefetch, Freeze,
-// MarkRestored, SkipUsedIDs and SetHomeShardCount need exclusive access. The other methods only read, and may run
-// concurrently with each other.
+// State is the state machine of one shard. It is not safe for concurrent use. BeginBatch, Apply, EncodedEventsOfBatch,
+// Prefetch, Freeze, MarkRestoredFromBackup, SkipPossiblyIssuedIDs and SetActiveShardCount need exclusive access. The
+// other methods only read, and may run concurrently with each other.
 type State struct {
 	persistentState
 	eventBuffer
@@ -112,18 +112,18 @@ type State struct {
 	decoder allocator.CommandDecoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the
 	// buffers below.
-	result                  allocator.Result
-	storedResult            allocator.StoredResult // Replaces result if replaysStoredResult is true.
-	replaysStoredResult     bool
-	encodeBuf               []byte // Holds an encoded result that is being stored or emitted.
-	linePlanBuf             [allocator.MaxLines]linePlan
-	lineBuf                 [allocator.MaxLines]allocator.Line
-	progressLineBufs        [3][allocator.MaxLines]allocator.Line // For shipped, returned and backordered lines.
-	currentSale             loadedSale
-	changeLineBuf           [2 * allocator.MaxLines]changeLine
-	resolvedWaitlistEntries []records.Handle          // Entries that got an offer or were canceled, and need an event.
-	readyPreorders          []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
-	prefetchSink            uint64                    // Keeps the compiler from removing the reads of Prefetch.
+	result                       allocator.Result
+	storedResult                 allocator.StoredResult // Replaces result if replaysStoredResult is true.
+	replaysStoredResult          bool
+	encodeBuf                    []byte // Holds an encoded result that is being stored or emitted.
+	linePlanBuf                  [allocator.MaxLines]linePlan
+	lineBuf                      [allocator.MaxLines]allocator.Line
+	progressLineBufs             [3][allocator.MaxLines]allocator.Line // For shipped, returned and backordered lines.
+	currentSale                  loadedSale
+	changeLineBuf                [2 * allocator.MaxLines]changeLine
+	waitlistEntriesAwaitingEvent []records.Handle          // Entries that got an offer or were canceled, and need an event.
+	readyPreordersAwaitingEvent  []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
+	prefetchSink                 uint64                    // Keeps the compiler from removing the reads of Prefetch.
 }
 
 // persistentState is the part of a State that lasts from one command to the next. Its methods only read.
@@ -140,11 +140,11 @@ type persistentState struct {
 	bulkJobs        bulkJobs
 	outboxes        []outbox // Indexed by destination shard.
 	lastReceivedSeq []uint64 // The sequence number of the last message from each source shard.
-	numHomeShards   int      // The number of shards that process reservations. See SetHomeShardCount.
+	numActiveShards int      // The number of shards that process reservations. See SetActiveShardCount.
 
-	// keysUncertainUntil is the time up to which an unknown idempotency key may nevertheless have been used. See
-	// MarkRestored and enableFormat5.
-	keysUncertainUntil allocator.Millis
+	// keysPossiblyLostUntil is the time up to which an unknown idempotency key may nevertheless have been used. See
+	// MarkRestoredFromBackup and enableFormat5.
+	keysPossiblyLostUntil allocator.Millis
 	// format5Since is the log time at which format 5 was enabled. It is 0 before that, and 1 if the shard has used
 	// format 5 from the start. See format5.go.
 	format5Since allocator.Millis
@@ -153,20 +153,20 @@ type persistentState struct {
 	// serveBackorderTickets.
 	hasDeferredTickets bool
 
-	salesGeneration allocator.SalesGeneration
+	salesStopGeneration allocator.SalesGeneration
 }
 
 // logClock contains the log time, and counts the work that was done at the current timestamp. The work is limited per
 // timestamp rather than per batch, so that the state does not depend on how commands are batched.
 type logClock struct {
-	now                allocator.Millis
-	numExpired         int
-	numPagesPurged     int
-	numTicketsServed   int
-	numPagesBackfilled int
+	now                           allocator.Millis
+	numExpiredAtTimestamp         int
+	numPagesPurgedAtTimestamp     int
+	numTicketsServedAtTimestamp   int
+	numPagesBackfilledAtTimestamp int
 }
 
-// New returns the state of an empty shard. It returns ErrConfig if c is invalid.
+// New returns the state of an empty shard. It returns ErrInvalidConfig if c is invalid.
 func New(c Config) (*State, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -179,39 +179,39 @@ func New(c Config) (*State, error) {
 		buyerCounters:   newBuyerCounters(),
 		outboxes:        make([]outbox, c.Shards),
 		lastReceivedSeq: make([]uint64, c.Shards),
-		numHomeShards:   c.initialHomeShards(),
+		numActiveShards: c.initialActiveShards(),
 	}}
-	s.setEpoch(1)
+	s.setCopyOnWriteEpoch(1)
 	return s, nil
 }
 
-// setEpoch starts a new copy-on-write epoch. Views may share the data of earlier epochs, so that data is copied
-// before it is modified.
-func (s *State) setEpoch(epoch uint64) {
-	s.stock.epoch, s.buyerCounters.epoch = epoch, epoch
+// setCopyOnWriteEpoch starts a new copy-on-write epoch. Views may share the data of earlier epochs, so that data is
+// copied before it is modified.
+func (s *State) setCopyOnWriteEpoch(epoch uint64) {
+	s.stock.copyOnWriteEpoch, s.buyerCounters.copyOnWriteEpoch = epoch, epoch
 	s.records.SetEpoch(epoch)
 }
 
-// Begin starts a batch of commands with the leader's timestamp. Log time never goes back, so an older timestamp
+// BeginBatch starts a batch of commands with the leader's timestamp. Log time never goes back, so an older timestamp
 // counts as the current one.
 //
 // BeginBatch also does the work that is due. Overdue reservations expire in the order of expiry time and ID, at most
 // Config.ExpiryPerStamp per timestamp, even if several batches have that timestamp. Pages whose retention
 // period has ended are then purged. If BeginBatch returns an error, the replica must stop.
-func (s *State) Begin(timestamp allocator.Millis) error {
+func (s *State) BeginBatch(timestamp allocator.Millis) error {
 	if s.fatalErr != nil {
 		return s.fatalErr
 	}
 	if timestamp > allocator.MaxLogTime {
-		return s.fail(fmt.Errorf("%w: %d", ErrTimestamp, timestamp))
+		return s.fail(fmt.Errorf("%w: %d", ErrTimestampTooLarge, timestamp))
 	}
 	s.resetEvents()
 	if timestamp > s.clock.now {
 		s.clock = logClock{now: timestamp}
-		s.pruneIdleData()
+		s.pruneNextMovementLogAndReceiptPage()
 		s.bulkJobs.purgeExpired(timestamp)
 		if s.usesRules6() {
-			s.records.CloseOldPage(timestamp)
+			s.records.CloseCurrentPageIfDue(timestamp)
 		}
 		if err := s.serveDeferredTickets(); err != nil {
 			return s.fail(err)
@@ -241,13 +241,13 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 		return out, s.fail(err)
 	}
 	s.resetResult()
-	s.commandEvent = 0
+	s.commandEventKind = 0
 	s.replaysStoredResult = false
 	if err := s.dispatch(command); err != nil {
 		return out, s.fail(err)
 	}
-	s.assignUnitsOfTouchedBuckets()
-	if err := s.stock.checkTouched(); err != nil {
+	s.settleTouchedBuckets()
+	if err := s.stock.checkAndClearTouched(); err != nil {
 		return out, s.fail(err)
 	}
 	start := len(out)
@@ -258,7 +258,7 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 	}
 	s.stateHash.addCommand(cmd, out[start:])
 	s.emitCommandEvent(out[start:])
-	if len(s.resolvedWaitlistEntries)+len(s.readyPreorders) > 0 {
+	if len(s.waitlistEntriesAwaitingEvent)+len(s.readyPreordersAwaitingEvent) > 0 {
 		s.emitPreorderAndWaitlistEvents()
 	}
 	return out, nil
@@ -313,33 +313,33 @@ func (s *State) dispatch(c allocator.Command) error {
 		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Fingerprint, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
 			s.putSKU(c)
-			return s.finalizeResult(c.ClusterAvailable)
+			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
 		})
 	case *allocator.Restock:
 		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
 			s.restock(c)
-			return s.finalizeResult(allocator.ClusterAvailable{})
+			return s.finalizeUnlessTransferMayHelp(allocator.ClusterAvailable{})
 		})
 	case *allocator.Adjust:
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
 			s.adjust(c)
-			return s.finalizeResult(c.ClusterAvailable)
+			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
 		})
 	case *allocator.InventoryCount:
 		op := idempotentOp{kind: allocator.KindInventoryCount, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.replayOnly = c.ReplayOnly
 		return s.applyIdempotently(op, func() bool {
 			s.applyInventoryCount(c)
-			return s.finalizeResult(c.ClusterAvailable)
+			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
 		})
 	case *allocator.MoveStock:
 		op := idempotentOp{kind: allocator.KindMoveStock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.replayOnly = c.ReplayOnly
 		return s.applyIdempotently(op, func() bool {
 			s.moveStock(c)
-			return s.finalizeResult(c.ClusterAvailable)
+			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
 		})
 	case *allocator.SetPaused:
 		s.setPaused(c)
@@ -368,7 +368,7 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.AppendBulkEntry:
 		s.appendBulkEntry(c)
 	case *allocator.SealKey:
-		return s.sealKey(c)
+		return s.reportUseOrSealKey(c)
 	case *allocator.EnableFormat5:
 		s.enableFormat5()
 	}
@@ -381,22 +381,22 @@ func (s *State) fail(err error) error {
 	return err
 }
 
-// MarkRestored records that the state was restored from a backup at the given time. The commands between the backup
-// and that time are lost, so an unknown idempotency key from before that time may have been used. The IDs of the
+// MarkRestoredFromBackup records that the state was restored from a backup at the given time. The commands between the
+// backup and that time are lost, so an unknown idempotency key from before that time may have been used. The IDs of the
 // lost reservations are skipped, so that their owners cannot confirm or cancel another buyer's reservation.
-func (s *State) MarkRestored(at allocator.Millis) {
-	s.keysUncertainUntil = max(at, s.clock.now)
-	s.records.SkipUsedSeqs(s.keysUncertainUntil)
+func (s *State) MarkRestoredFromBackup(at allocator.Millis) {
+	s.keysPossiblyLostUntil = max(at, s.clock.now)
+	s.records.SkipPossiblyUsedSeqs(s.keysPossiblyLostUntil)
 	s.evictBulkJobsAfterRestore()
-	s.salesGeneration = 0 // The generation belongs to another cluster or to an earlier time.
+	s.salesStopGeneration = 0 // The generation belongs to another cluster or to an earlier time.
 }
 
-// SkipUsedIDs skips all reservation IDs that a lost part of the shard's log may have issued until now. Log entries
-// can be lost if a quorum of the replicas was replaced by older copies.
-func (s *State) SkipUsedIDs() { s.records.SkipUsedSeqs(s.clock.now) }
+// SkipPossiblyIssuedIDs skips all reservation IDs that a lost part of the shard's log may have issued until now. Log
+// entries can be lost if a quorum of the replicas was replaced by older copies.
+func (s *State) SkipPossiblyIssuedIDs() { s.records.SkipPossiblyUsedSeqs(s.clock.now) }
 
-// Now returns the log time, which is the highest timestamp so far.
-func (s *persistentState) Now() allocator.Millis { return s.clock.now }
+// LogTime returns the log time, which is the highest timestamp so far.
+func (s *persistentState) LogTime() allocator.Millis { return s.clock.now }
 
 // AppliedCommands returns the total number of commands applied.
 func (s *persistentState) AppliedCommands() uint64 { return s.stateHash.numCommands }

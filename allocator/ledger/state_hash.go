@@ -8,20 +8,21 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// A replica can verify the leader's hash up to numCheckpoints*checkpointInterval commands after the leader took it.
+// A replica can verify the leader's hash up to numHashCheckpoints*commandsPerHashCheckpoint commands after the leader
+// took it.
 const (
-	checkpointInterval = 4096
-	numCheckpoints     = 8
+	commandsPerHashCheckpoint = 4096
+	numHashCheckpoints        = 8
 )
 
 // stateHash is the rolling hash of everything that the shard has applied, together with its values at the latest
 // checkpoints. It covers the commands, their results and the expiries in their order, but not how commands were
 // batched. An expiry enters the hash with the next command, so that a command count identifies exactly one hash.
 type stateHash struct {
-	hash             uint64 // The hash after numCommands commands.
-	numCommands      uint64
-	hashWithExpiries uint64 // The hash, extended by the expiries since the last command.
-	checkpoints      [numCheckpoints]hashCheckpoint
+	hash                    uint64 // The hash after numCommands commands.
+	numCommands             uint64
+	hashWithPendingExpiries uint64 // The hash, extended by the expiries since the last command.
+	checkpoints             [numHashCheckpoints]hashCheckpoint
 }
 
 // hashCheckpoint is the state hash after a given number of commands.
@@ -36,21 +37,21 @@ func (h *stateHash) addCommand(cmd, result []byte) {
 	// The CPU computes these two independent hashes in parallel.
 	cmdHash := container.HashBytes(container.HashConstant1, cmd)
 	resultHash := container.HashBytes(container.HashConstant2, result)
-	h.hash = container.HashPair(h.hashWithExpiries, cmdHash, resultHash) + h.hashWithExpiries
-	h.hashWithExpiries = h.hash
+	h.hash = container.HashPair(h.hashWithPendingExpiries, cmdHash, resultHash) + h.hashWithPendingExpiries
+	h.hashWithPendingExpiries = h.hash
 	h.numCommands++
-	if h.numCommands%checkpointInterval == 0 {
+	if h.numCommands%commandsPerHashCheckpoint == 0 {
 		*h.checkpointSlot(h.numCommands) = hashCheckpoint{h.numCommands, h.hash}
 	}
 }
 
 // addExpiry adds the expiry of the reservation with sequence number seq to the hash.
 func (h *stateHash) addExpiry(at allocator.Millis, seq uint64) {
-	h.hashWithExpiries = container.HashPair(h.hashWithExpiries, uint64(at), bits.RotateLeft64(seq, 32))
+	h.hashWithPendingExpiries = container.HashPair(h.hashWithPendingExpiries, uint64(at), bits.RotateLeft64(seq, 32))
 }
 
 func (h *stateHash) checkpointSlot(count uint64) *hashCheckpoint {
-	return &h.checkpoints[count/checkpointInterval%numCheckpoints]
+	return &h.checkpoints[count/commandsPerHashCheckpoint%numHashCheckpoints]
 }
 
 func (h *stateHash) latestCheckpoint() (count, hash uint64, ok bool) {

@@ -37,15 +37,15 @@ func alertLevelFor(p *allocator.Policy, unsold allocator.Quantity) stockAlertLev
 	return alertLevelInStock
 }
 
-// unsoldUnits returns the available plus the reserved units of a bucket.
-func (b *bucket) unsoldUnits() allocator.Quantity {
+// availablePlusReserved returns the available plus the reserved units of a bucket.
+func (b *bucket) availablePlusReserved() allocator.Quantity {
 	return b.accounts[accountAvailable] + b.accounts[accountReserved]
 }
 
 // isAlertDue reports whether the alert level must change now, given the SKU's number of unsold units.
 func (b *bucket) isAlertDue(unsold allocator.Quantity, now allocator.Millis) bool {
 	next := alertLevelFor(&b.policy, unsold)
-	return next > b.alertLevel || next < b.alertLevel && now >= b.alertQuietUntil
+	return next > b.reportedAlertLevel || next < b.reportedAlertLevel && now >= b.alertQuietUntil
 }
 
 // initAlertLevels sets the initial alert levels when a cluster enables stock alerts, so that a SKU that sold out
@@ -57,8 +57,8 @@ func (s *State) initAlertLevels() {
 		empty = alertLevelUnknown
 	}
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
-		if b := s.stock.at(bucketNo); b.isAnchor && b.unsoldUnits() == 0 {
-			s.stock.buckets.Edit(bucketNo, s.stock.epoch).alertLevel = empty
+		if b := s.stock.at(bucketNo); b.isAnchor && b.availablePlusReserved() == 0 {
+			s.stock.buckets.Edit(bucketNo, s.stock.copyOnWriteEpoch).reportedAlertLevel = empty
 		}
 	}
 }
@@ -71,13 +71,13 @@ func (s *State) updateStockAlertLevel(cmd *allocator.ReportStockLevel) {
 	}
 	s.ensureReceiptsEnabled()
 	b := s.stock.at(bucketNo)
-	unsold := max(cmd.Unsold, b.unsoldUnits()) // Units may have arrived since the leader asked the other shards.
+	unsold := max(cmd.Unsold, b.availablePlusReserved()) // Units may have arrived since the leader asked the other shards.
 	if !b.isAlertDue(unsold, s.clock.now) {
 		return
 	}
-	oldLevel, newLevel := b.alertLevel, alertLevelFor(&b.policy, unsold)
+	oldLevel, newLevel := b.reportedAlertLevel, alertLevelFor(&b.policy, unsold)
 	b = s.stock.edit(bucketNo)
-	b.alertLevel = newLevel
+	b.reportedAlertLevel = newLevel
 	if oldLevel == alertLevelUnknown {
 		return
 	}
@@ -92,26 +92,26 @@ func (s *State) updateStockAlertLevel(cmd *allocator.ReportStockLevel) {
 	}
 }
 
-// PendingStockAlerts lists up to maxResults SKUs of this anchor whose alert level would change if no other shard had
+// StockAlertCandidates lists up to maxResults SKUs of this anchor whose alert level would change if no other shard had
 // units. Each line contains the SKU's unsold units in this shard. It examines maxBuckets buckets, starting at from, and
 // returns the bucket to continue with. The caller passes now, because the state's log time may be long ago.
-func (s *persistentState) PendingStockAlerts(
+func (s *persistentState) StockAlertCandidates(
 	from, maxBuckets, maxResults int, now allocator.Millis,
 ) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
 	return s.scanAnchoredSKUs(from, maxBuckets, maxResults, func(b *bucket) bool {
-		return b.isAlertDue(b.unsoldUnits(), now)
+		return b.isAlertDue(b.availablePlusReserved(), now)
 	})
 }
 
-// PossiblyBackInStock is like PendingStockAlerts, but lists the SKUs that were last reported as low or sold out and
+// PossiblyBackInStock is like StockAlertCandidates, but lists the SKUs that were last reported as low or sold out and
 // have buckets in other shards. A return can make units available there without changing the anchor's bucket.
 func (s *persistentState) PossiblyBackInStock(
 	from, maxBuckets, maxResults int, now allocator.Millis,
 ) (lines []allocator.Line, next int) {
 	now = max(now, s.clock.now)
 	return s.scanAnchoredSKUs(from, maxBuckets, maxResults, func(b *bucket) bool {
-		return b.alertLevel != alertLevelInStock && b.firstFlowRef != 0 && now >= b.alertQuietUntil
+		return b.reportedAlertLevel != alertLevelInStock && b.firstFlowRef != 0 && now >= b.alertQuietUntil
 	})
 }
 
@@ -132,7 +132,7 @@ func (s *persistentState) scanAnchoredSKUs(
 		if len(lines) == maxResults {
 			return lines, bucketNo
 		}
-		lines = append(lines, allocator.Line{SKU: b.sku().Clone(), Quantity: b.unsoldUnits()})
+		lines = append(lines, allocator.Line{SKU: b.sku().Clone(), Quantity: b.availablePlusReserved()})
 	}
 	if next == s.stock.buckets.Len() {
 		next = 0

@@ -52,25 +52,25 @@ func TestStockAlerts(t *testing.T) {
 		{"more come in", restock(8), ""},
 		{"all are sold at once", sell(10), "low 0, sold out 0"},
 		{"more may be backordered", func() {
-			s.begin(s.Now() + 60_000)
+			s.begin(s.LogTime() + 60_000)
 			do(&allocator.PutSKU{SKU: "mug", Policy: allocator.Policy{BackorderLimit: 4, MaxTTL: allocator.MaxTTL}})
 		}, "back 4"},
 		{"all are sold, with no low threshold", sell(4), "sold out 0"},
 	} {
-		s.begin(s.Now() + 1)
+		s.begin(s.LogTime() + 1)
 		step.do()
 		for range 2 {
-			s.begin(s.Now() + 1)
-			turned, _ := s.PendingStockAlerts(0, 10, 10, s.Now())
+			s.begin(s.LogTime() + 1)
+			turned, _ := s.StockAlertCandidates(0, 10, 10, s.LogTime())
 			for _, l := range turned {
 				do(&allocator.ReportStockLevel{SKU: l.SKU, Unsold: l.Quantity})
 			}
-			for e, err := range allocator.DecodeEvents(s.Events()) {
+			for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
 				if err != nil {
 					t.Fatal(err)
 				}
 				name := map[allocator.EventKind]string{allocator.EventSKULow: "low", allocator.EventSKUSoldOut: "sold out", allocator.EventSKUBackInStock: "back"}[e.Kind]
-				alerts = append(alerts, fmt.Sprint(name, " ", e.Change))
+				alerts = append(alerts, fmt.Sprint(name, " ", e.Units))
 			}
 			s.State = restoreView(t, s.Freeze())
 		}
@@ -88,9 +88,9 @@ func TestStockAlertsAfterUpgrade(t *testing.T) {
 	var alerts []allocator.EventKind
 	do := func(c allocator.Command) (r allocator.Result) {
 		t.Helper()
-		s.begin(s.Now() + 1)
+		s.begin(s.LogTime() + 1)
 		r = s.mustApply(c)
-		for e, err := range allocator.DecodeEvents(s.Events()) {
+		for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
 			if err != nil {
 				t.Fatal(err)
 			}

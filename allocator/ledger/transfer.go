@@ -24,13 +24,13 @@ func (s *State) transferOut(cmd *allocator.TransferOut) {
 		return
 	}
 	s.sendUnits(bucketNo, cmd.To, grant, s.messageKindsForAvailableUnits())
-	s.result.Granted = grant
+	s.result.UnitCount = grant
 }
 
 // sendUnits moves available units into the outbox for a peer. In-stock and backordered units go in separate
 // messages. With zero units, it sends only the policy.
 func (s *State) sendUnits(bucketNo uint32, to allocator.ShardID, units allocator.Quantity, kinds transferMessageKinds) {
-	backordered := s.issueBackorderedUnits(bucketNo, units)
+	backordered := s.issueBackorderedPartOf(bucketNo, units)
 	if units > 0 {
 		s.stock.sendToPeer(bucketNo, to, units)
 	}
@@ -58,7 +58,7 @@ func (s *State) transferIn(cmd *allocator.TransferIn) {
 		return
 	}
 	last := s.lastReceivedSeq[cmd.From]
-	s.result.Through = last
+	s.result.SeqPartsOrTime = last
 	if cmd.FirstSeq > last+1 {
 		s.result.Code = allocator.CodeTransferGap
 		return
@@ -71,7 +71,7 @@ func (s *State) transferIn(cmd *allocator.TransferIn) {
 		last++
 	}
 	s.lastReceivedSeq[cmd.From] = last
-	s.result.Through = last
+	s.result.SeqPartsOrTime = last
 }
 
 // receiveMessage applies one message from another shard. The anchor ignores the message's policy, because its own
@@ -88,7 +88,7 @@ func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
 		m.Kind == allocator.MessageWaitlistOffer || m.Kind == allocator.MessageStockMoved {
 		s.ensureReceiptsEnabled()
 	}
-	bucketNo := s.findOrCreateBucket(m.SKU, m.Policy)
+	bucketNo := s.findOrCreateBucketAndAdoptPolicy(m.SKU, m.Policy)
 	if m.Quantity > 0 {
 		s.stock.receiveFromPeer(bucketNo, from, m.Quantity)
 	}
@@ -103,17 +103,17 @@ func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
 	case m.Kind == allocator.MessageStockMoved && b.policy.Deleted:
 		s.returnMovedUnitsToSource(bucketNo, m)
 	case m.Kind == allocator.MessageStockMoved:
-		s.stock.edit(bucketNo).shippedElsewhere -= m.Quantity
+		s.stock.edit(bucketNo).shippedElsewhereLessMovedIn -= m.Quantity
 		s.onMovedUnitsReceived(bucketNo, m.Quantity, m.SourceSKU, m.BackAt)
-	case m.Kind == allocator.MessageWaitlistOffer, m.Kind == allocator.MessageBackorderOffer:
-		s.applyWaitlistOffer(bucketNo, m.Ticket, m.Quantity)
-	case m.Kind == allocator.MessageReturned && !b.policy.Deleted:
-		s.onShipmentMessage(bucketNo, -m.Quantity, allocator.Millis(m.Ticket))
+	case m.Kind == allocator.MessageWaitlistOffer, m.Kind == allocator.MessageWaitlistBackorderOffer:
+		s.applyWaitlistOffer(bucketNo, m.ReservationSeqOrTime, m.Quantity)
+	case m.Kind == allocator.MessageReturnedUnits && !b.policy.Deleted:
+		s.onShipmentMessage(bucketNo, -m.Quantity, allocator.Millis(m.ReservationSeqOrTime))
 	case m.Kind == allocator.MessagePolicy:
-		s.stock.edit(bucketNo).pulledUnits = 0
+		s.stock.edit(bucketNo).unitsPulledFromAnchor = 0
 	case s.keepsStockAtAnchor(b) && !b.isAnchor && from == allocator.AnchorShard(m.SKU, s.cfg.InUse):
 		// Only units from the anchor count as pulled. Another shard may have sent its units before the policy changed.
-		s.stock.edit(bucketNo).pulledUnits += m.Quantity
+		s.stock.edit(bucketNo).unitsPulledFromAnchor += m.Quantity
 	}
 	if s.usesRules6() && !s.stock.at(bucketNo).policy.Deleted {
 		s.onUnitsOrPolicyReceived(bucketNo, m)
@@ -125,12 +125,12 @@ func (s *State) receiveNotification(from allocator.ShardID, m *allocator.Message
 	bucketNo, known := s.stock.findIncarnation(m.SKU, m.Policy.Incarnation)
 	switch {
 	case !known:
-	case m.Kind == allocator.MessageWaitlisted:
+	case m.Kind == allocator.MessageWaitlistJoinedOrLeft:
 		s.onWaitlistMessage(bucketNo, from, m)
 	case m.Kind.ConcernsBackorders():
 		s.onBackorderMessage(bucketNo, from, m)
 	case !s.stock.at(bucketNo).policy.Deleted:
-		s.onShipmentMessage(bucketNo, m.Quantity, allocator.Millis(m.Ticket))
+		s.onShipmentMessage(bucketNo, m.Quantity, allocator.Millis(m.ReservationSeqOrTime))
 	}
 }
 
@@ -150,14 +150,14 @@ func (s *State) transferAck(cmd *allocator.TransferAck) {
 		return
 	}
 	box := &s.outboxes[cmd.To]
-	for through := min(cmd.ThroughSeq, box.sent); box.acked < through; {
+	for through := min(cmd.ThroughSeq, box.lastQueuedSeq); box.lastAckedSeq < through; {
 		switch entry := box.pop(); {
 		case entry.kind.ReportsShipment():
 			s.stock.edit(entry.bucket).shipmentReportInFlight = false
-			s.reportShippedUnits(entry.bucket, 0)
-		case entry.units() > 0:
+			s.reportShippedChangeToAnchor(entry.bucket, 0)
+		case entry.transferredUnits() > 0:
 			s.stock.acknowledgeTransfer(entry.bucket, cmd.To, entry.quantity)
 		}
 	}
-	s.result.Through = box.acked
+	s.result.SeqPartsOrTime = box.lastAckedSeq
 }

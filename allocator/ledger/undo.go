@@ -4,23 +4,23 @@ import "stockade/allocator"
 
 // The undo of a bulk job must not race with the job's own delayed commands, and must not override later changes.
 
-// sealKey applies an allocator.SealKey, which either reports when a key was used or makes the key unusable. A
-// sealed key is recorded as an adjustment with an empty fingerprint, so a later command with that key is rejected
+// reportUseOrSealKey applies an allocator.SealKey, which either reports when a key was used or makes the key unusable.
+// A sealed key is recorded as an adjustment with an empty fingerprint, so a later command with that key is rejected
 // with allocator.CodeKeyReused.
-func (s *State) sealKey(c *allocator.SealKey) error {
+func (s *State) reportUseOrSealKey(c *allocator.SealKey) error {
 	handle, _, seen := s.records.FindByKey(&c.Key)
 	switch {
-	case !seen && s.returnWindowExpired(c.Since):
+	case !seen && s.returnWindowExpired(c.FirstSentAt):
 		s.result.Code = allocator.CodeKeyExpired
-	case s.FingerprintForKey(c.Key) == 0:
+	case s.SKUOperationFingerprint(c.Key) == 0:
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool { return true })
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
-		s.result.Through = uint64(c.Since)
+		s.result.SeqPartsOrTime = uint64(c.FirstSentAt)
 	default:
 		page, record := s.records.At(handle)
 		if page.StoredResultOf(record).OK() { // A PutSKU also records its rejection.
-			s.result.Through = uint64(record.Ended)
+			s.result.SeqPartsOrTime = uint64(record.Ended)
 		}
 	}
 	return nil
@@ -31,11 +31,11 @@ func (s *State) sealKey(c *allocator.SealKey) error {
 func (s *State) rejectIfUndoIsStale(bucketNo uint32, c *allocator.Adjust) bool {
 	b := s.stock.at(bucketNo)
 	switch {
-	case c.UndoSince == 0:
+	case c.FirstUndoAttemptAt == 0:
 		return false
-	case s.returnWindowExpired(c.UndoSince): // The key of an earlier attempt may have been purged.
+	case s.returnWindowExpired(c.FirstUndoAttemptAt): // The key of an earlier attempt may have been purged.
 		s.rejectWithSKU(allocator.CodeKeyExpired, c.SKU)
-	case max(b.lastCountAt, b.lastUntimedCountAt) >= c.At, b.created > c.At:
+	case max(b.lastTimedCountAt, b.lastUntimedCountAt) >= c.At, b.created > c.At:
 		s.rejectWithSKU(allocator.CodePreconditionFailed, c.SKU)
 	default:
 		return false

@@ -24,8 +24,8 @@ func (s *stock) editUnitChange(bucketNo uint32) *allocator.UnitChange {
 	return &changes.list[len(changes.list)-1]
 }
 
-// recordAccountChange records for sales reports that units have moved between two accounts.
-func (s *stock) recordAccountChange(bucketNo uint32, from, to account, q allocator.Quantity) {
+// recordMoveAsUnitChange records for sales reports that units have moved between two accounts.
+func (s *stock) recordMoveAsUnitChange(bucketNo uint32, from, to account, q allocator.Quantity) {
 	if q == 0 || from == accountSafety || to == accountSafety {
 		return
 	}
@@ -43,9 +43,9 @@ func (s *stock) recordAccountChange(bucketNo uint32, from, to account, q allocat
 	}
 }
 
-// setAside moves available units to the reserved account for the first entry of a waitlist. A negative q moves them
-// back. No reservation holds these units, so they do not count as reserved or released in a report.
-func (s *stock) setAside(bucketNo uint32, q allocator.Quantity) {
-	s.moveWithoutRecording(bucketNo, accountAvailable, accountReserved, q)
-	s.editUnitChange(bucketNo).SetAside += q
+// setAsideForWaitlist moves available units to the reserved account for the first entry of a waitlist. A negative q
+// moves them back. No reservation holds these units, so they do not count as reserved or released in a report.
+func (s *stock) setAsideForWaitlist(bucketNo uint32, q allocator.Quantity) {
+	s.moveWithoutUnitChange(bucketNo, accountAvailable, accountReserved, q)
+	s.editUnitChange(bucketNo).WaitlistSetAsideDelta += q
 }

@@ -22,15 +22,15 @@ func (totals changeTotals) add(events []byte) {
 		sum.Released += change.Released
 		sum.Returned += change.Returned
 		sum.RemovedFromCommitted += change.RemovedFromCommitted
-		sum.SetAside += change.SetAside
-		sum.OnHand += change.OnHand
+		sum.WaitlistSetAsideDelta += change.WaitlistSetAsideDelta
+		sum.OnHandDelta += change.OnHandDelta
 		totals[allocator.SKU(change.SKU)] = sum
 	}
 }
 
 // levelsOf returns the reserved and committed units that result from a sum of changes.
 func levelsOf(sum allocator.UnitChange) (reserved, committed allocator.Quantity) {
-	return sum.Reserved + sum.SetAside - sum.Sold - sum.Released, sum.Sold - sum.RemovedFromCommitted
+	return sum.Reserved + sum.WaitlistSetAsideDelta - sum.Sold - sum.Released, sum.Sold - sum.RemovedFromCommitted
 }
 
 // TestUnitChangesOfEachOperation starts each case with 5 hats, 5 mugs, and a reservation of 3 hats.
@@ -40,7 +40,7 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 	mugs := []allocator.Line{{SKU: "mug", Quantity: 4}}
 	confirm := func(s *shardFixture, r id) { s.mustApply(&allocator.Confirm{ID: r}) }
 	cancel := func(s *shardFixture, r id) { s.mustApply(&allocator.Cancel{ID: r}) }
-	expire := func(s *shardFixture, _ id) { s.begin(s.Now() + 5000) }
+	expire := func(s *shardFixture, _ id) { s.begin(s.LogTime() + 5000) }
 	ship := func(s *shardFixture, r id) { s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: r}) }
 	giveBack := func(s *shardFixture, r id) {
 		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: r, Lines: hats(2), AllowPurged: true})
@@ -63,11 +63,11 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 		"expiry":              {steps{expire}, changeTotals{"hat": {Released: 3}}},
 		"cancel after expiry": {steps{expire, cancel}, changeTotals{}},
 		"late confirm":        {steps{expire, confirm}, changeTotals{"hat": {Reserved: 3, Sold: 3}}},
-		"shipment":            {steps{confirm, ship}, changeTotals{"hat": {RemovedFromCommitted: 3, OnHand: -3}}},
+		"shipment":            {steps{confirm, ship}, changeTotals{"hat": {RemovedFromCommitted: 3, OnHandDelta: -3}}},
 		"unshipped return":    {steps{confirm, giveBack}, changeTotals{"hat": {Returned: 2, RemovedFromCommitted: 2}}},
-		"shipped return":      {steps{confirm, ship, giveBack}, changeTotals{"hat": {Returned: 2, OnHand: 2}}},
-		"set aside":           {steps{waitForFour, restock}, changeTotals{"hat": {SetAside: 2, OnHand: 2}}},
-		"waitlist offer":      {steps{waitForFour, restock, restock}, changeTotals{"hat": {Reserved: 4, SetAside: -2, OnHand: 2}}},
+		"shipped return":      {steps{confirm, ship, giveBack}, changeTotals{"hat": {Returned: 2, OnHandDelta: 2}}},
+		"set aside":           {steps{waitForFour, restock}, changeTotals{"hat": {WaitlistSetAsideDelta: 2, OnHandDelta: 2}}},
+		"waitlist offer":      {steps{waitForFour, restock, restock}, changeTotals{"hat": {Reserved: 4, WaitlistSetAsideDelta: -2, OnHandDelta: 2}}},
 		"partial confirm": {
 			steps{func(s *shardFixture, r id) { s.mustApply(&allocator.Confirm{ID: r, Lines: hats(1)}) }},
 			changeTotals{"hat": {Sold: 1, Released: 2}},
@@ -78,7 +78,7 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 		},
 		"exchange": {
 			steps{confirm, func(s *shardFixture, r id) {
-				s.mustApply(&allocator.Exchange{Key: s.nextKey(), ID: r, Lines: mugs, InsteadOf: hats(2)})
+				s.mustApply(&allocator.Exchange{Key: s.nextKey(), ID: r, Lines: mugs, RemovedLines: hats(2)})
 			}},
 			changeTotals{"hat": {Returned: 2, RemovedFromCommitted: 2}, "mug": {Reserved: 4, Sold: 4}},
 		},
@@ -90,11 +90,11 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 			s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 5})
 			reservation := s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: 1000, Lines: hats(3)}).Reservation.ID
 			for _, step := range c.steps {
-				s.begin(s.Now() + 1)
+				s.begin(s.LogTime() + 1)
 				step(s, reservation)
 			}
 			got := changeTotals{}
-			got.add(s.Events())
+			got.add(s.EncodedEventsOfBatch())
 			if !reflect.DeepEqual(got, c.want) {
 				t.Errorf("the unit changes are %+v, want %+v", got, c.want)
 			}
@@ -132,14 +132,14 @@ func (s *scarceStockFixture) command() allocator.Command {
 		&allocator.Confirm{ID: id, Lines: one},
 		&allocator.Cancel{ID: id},
 		&allocator.Change{Key: key, ID: id, Lines: cart},
-		&allocator.Exchange{Key: key, ID: id, Lines: []allocator.Line{{SKU: other, Quantity: units}}, InsteadOf: one},
+		&allocator.Exchange{Key: key, ID: id, Lines: []allocator.Line{{SKU: other, Quantity: units}}, RemovedLines: one},
 		&allocator.Return{Key: key, ID: id, AllowPurged: true, WriteOff: units == 1},
 		&allocator.Ship{Key: key, ID: id},
-		&allocator.ShipSoldBefore{SKU: sku, Before: s.Now() - 5000},
-		&allocator.Restock{Key: key, SKU: sku, Quantity: units, At: s.Now() - 2000},
+		&allocator.ShipSoldBefore{SKU: sku, Before: s.LogTime() - 5000},
+		&allocator.Restock{Key: key, SKU: sku, Quantity: units, At: s.LogTime() - 2000},
 		&allocator.Adjust{Key: key, SKU: sku, Delta: -1, Reason: "damaged"},
-		&allocator.InventoryCount{Key: key, SKU: sku, Counted: s.Bucket(sku).Committed + units, At: s.Now()},
-		&allocator.MoveStock{Key: key, SKU: sku, To: other, Policy: s.Bucket(other).Policy, Quantity: 1},
+		&allocator.InventoryCount{Key: key, SKU: sku, Counted: s.FullBucketReport(sku).Committed + units, At: s.LogTime()},
+		&allocator.MoveStock{Key: key, SKU: sku, To: other, Policy: s.FullBucketReport(other).Policy, Quantity: 1},
 	}
 	return commands[s.random.IntN(len(commands))]
 }
@@ -159,7 +159,7 @@ func TestUnitChangesExplainTheStock(t *testing.T) {
 		s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true})
 		totals := changeTotals{}
 		for range 400 {
-			s.begin(s.Now() + allocator.Millis(s.random.IntN(1000)))
+			s.begin(s.LogTime() + allocator.Millis(s.random.IntN(1000)))
 			for range s.random.IntN(6) {
 				command := s.command()
 				result := s.apply(command)
@@ -168,12 +168,12 @@ func TestUnitChangesExplainTheStock(t *testing.T) {
 					s.ids = append(s.ids, id)
 				}
 			}
-			totals.add(s.Events())
+			totals.add(s.EncodedEventsOfBatch())
 			for _, sku := range scarceSKUs {
-				b := s.Bucket(sku)
+				b := s.FullBucketReport(sku)
 				reserved, committed := levelsOf(totals[sku])
-				got := [...]allocator.Quantity{reserved, committed, totals[sku].OnHand}
-				want := [...]allocator.Quantity{b.Reserved, b.Committed, b.NetInflow() - b.ShippedElsewhere - b.NotInStock}
+				got := [...]allocator.Quantity{reserved, committed, totals[sku].OnHandDelta}
+				want := [...]allocator.Quantity{b.Reserved, b.Committed, b.NetInflow() - b.ShippedElsewhere - b.NotInWarehouse}
 				if got != want {
 					t.Fatalf("seed %d, %s: reserved, committed and on hand add up to %v, want %v", seed, sku, got, want)
 				}
@@ -195,7 +195,7 @@ func TestUnitChangesOfOneShardAmongSeveral(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		totals.add(s.Events())
+		totals.add(s.EncodedEventsOfBatch())
 		var got [2]allocator.Quantity
 		for _, sum := range totals {
 			reserved, committed := levelsOf(sum)
@@ -204,7 +204,7 @@ func TestUnitChangesOfOneShardAmongSeveral(t *testing.T) {
 		}
 		stats := s.Stats()
 		if want := [...]allocator.Quantity{stats.Reserved, stats.Committed}; got != want {
-			t.Fatalf("at %d, reserved and committed add up to %v, want %v", s.Now(), got, want)
+			t.Fatalf("at %d, reserved and committed add up to %v, want %v", s.LogTime(), got, want)
 		}
 	}
 }

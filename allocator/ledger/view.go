@@ -13,28 +13,28 @@ type View persistentState
 // millisecond for ten million reservations. It must not run concurrently with any other method of the state.
 func (s *State) Freeze() *View {
 	v := &View{
-		cfg:                s.cfg,
-		clock:              s.clock,
-		stateHash:          s.stateHash,
-		stock:              s.stock.freeze(),
-		records:            s.records.Freeze(),
-		buyerCounters:      s.buyerCounters.freeze(),
-		limitBackfill:      s.limitBackfill.freeze(),
-		allocations:        slices.Clone(s.allocations),
-		waitlists:          waitlists{slices.Clone(s.waitlists.lists), s.waitlists.nextDueAt},
-		bulkJobs:           s.bulkJobs.freeze(),
-		outboxes:           slices.Clone(s.outboxes),
-		lastReceivedSeq:    slices.Clone(s.lastReceivedSeq),
-		rules:              s.rules,
-		format5Since:       s.format5Since,
-		hasDeferredTickets: s.hasDeferredTickets,
-		salesGeneration:    s.salesGeneration,
+		cfg:                 s.cfg,
+		clock:               s.clock,
+		stateHash:           s.stateHash,
+		stock:               s.stock.freeze(),
+		records:             s.records.Freeze(),
+		buyerCounters:       s.buyerCounters.freeze(),
+		limitBackfill:       s.limitBackfill.freeze(),
+		allocations:         slices.Clone(s.allocations),
+		waitlists:           waitlists{slices.Clone(s.waitlists.lists), s.waitlists.nextDueAt},
+		bulkJobs:            s.bulkJobs.freeze(),
+		outboxes:            slices.Clone(s.outboxes),
+		lastReceivedSeq:     slices.Clone(s.lastReceivedSeq),
+		rules:               s.rules,
+		format5Since:        s.format5Since,
+		hasDeferredTickets:  s.hasDeferredTickets,
+		salesStopGeneration: s.salesStopGeneration,
 	}
-	// Before format 5, keysUncertainUntil stops mattering after one retention period, because all keys from before
+	// Before format 5, keysPossiblyLostUntil stops mattering after one retention period, because all keys from before
 	// that time are then too old anyway.
-	if s.format5Since != 0 || s.keysUncertainUntil+s.cfg.Retention >= s.clock.now {
-		v.keysUncertainUntil = s.keysUncertainUntil
+	if s.format5Since != 0 || s.keysPossiblyLostUntil+s.cfg.Retention >= s.clock.now {
+		v.keysPossiblyLostUntil = s.keysPossiblyLostUntil
 	}
-	s.setEpoch(s.stock.epoch + 1)
+	s.setCopyOnWriteEpoch(s.stock.copyOnWriteEpoch + 1)
 	return v
 }

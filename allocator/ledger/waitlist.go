@@ -26,9 +26,9 @@ const (
 	// MaxSetAsideTime is how long units are set aside for the first waitlist entry while they are too few to serve
 	// it.
 	MaxSetAsideTime = allocator.Millis(3600 * 1000)
-	// MaxSetAsideQuantity is the largest waitlist entry for which units are set aside. Without the limit, one buyer
-	// could block the sale of a whole restock.
-	MaxSetAsideQuantity = 20
+	// MaxEntryQuantityForSetAside is the largest waitlist entry for which units are set aside. Without the limit, one
+	// buyer could block the sale of a whole restock.
+	MaxEntryQuantityForSetAside = 20
 	// immediateOfferWindow is the time after joining a waitlist in which an offer counts as immediate. It covers
 	// the transfers that an entry in another shard than the anchor needs.
 	immediateOfferWindow = allocator.Millis(10_000)
@@ -43,7 +43,7 @@ type waitlists struct {
 // waitlist is the waitlist of one SKU.
 type waitlist struct {
 	bucket           uint32
-	minUnits         uint32 // No entry requests fewer units than this.
+	minEntryUnits    uint32 // No entry requests fewer units than this.
 	entries          []waitlistEntry
 	shouldSetAside   bool             // The SKU is sold out, so incoming units are set aside for the first entry.
 	setAsideDeadline allocator.Millis // When the set-aside units go to later entries, or zero.
@@ -84,11 +84,11 @@ func (w *waitlists) addOrRemove(bucketNo uint32, entry waitlistEntry) bool {
 		return ok
 	}
 	if !ok {
-		w.lists = slices.Insert(w.lists, at, waitlist{bucket: bucketNo, minUnits: entry.units})
+		w.lists = slices.Insert(w.lists, at, waitlist{bucket: bucketNo, minEntryUnits: entry.units})
 	}
 	l := &w.lists[at]
 	l.entries = append(l.entries, entry)
-	l.minUnits = min(l.minUnits, entry.units)
+	l.minEntryUnits = min(l.minEntryUnits, entry.units)
 	return true
 }
 
@@ -148,24 +148,24 @@ func (s *State) joinWaitlist(
 	}
 	if code != allocator.CodeOK {
 		s.rejectReserve(code, cmd, line)
-		s.addShortages(code, s.linePlanBuf[:1])
+		s.addShortagesIfTransferMayHelp(code, s.linePlanBuf[:1])
 		return nil
 	}
-	if err := s.checkRecordCapacity(); err != nil {
+	if err := s.checkSequenceNotExhausted(); err != nil {
 		return err
 	}
 	s.ensureReceiptsEnabled()
 	h, page, r := s.addReservationRecord(cmd, probe, offerTTL, 1)
 	r.Status = allocator.StatusWaiting
 	r.Flags |= records.FlagWaitlisted
-	r.FirstLine = s.buildAndCountRecordLine(line, &cmd.Buyer)
+	r.FirstLine = s.buildRecordLineAndChargeBuyer(line, &cmd.Buyer)
 	s.records.OpenReservation(h, page, s.clock.now+MaxWaitlistTime)
 	s.stock.adjustWaitlistCount(line.bucket, 1)
 	s.updateWaitlistAtAnchor(line.bucket, page.Seq(h.RecordIndex), line.Quantity, cmd.EligibleAt)
-	s.assignAvailableUnits(line.bucket)
+	s.settleAvailableUnits(line.bucket)
 	s.setReservationResult(h)
 	if s.result.Reservation.Status == allocator.StatusWaiting {
-		s.commandEvent = allocator.EventWaitlisted
+		s.commandEventKind = allocator.EventWaitlisted
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (s *State) joinWaitlist(
 // the code of the rejection.
 func (s *persistentState) checkWaitlistCapacity(bucketNo uint32) allocator.Code {
 	b := s.stock.at(bucketNo)
-	if int(b.waitlistEntries) >= max(1, MaxWaitlistEntries/s.cfg.initialHomeShards()) {
+	if int(b.numHomeWaitlistEntries) >= max(1, MaxWaitlistEntries/s.cfg.initialActiveShards()) {
 		return allocator.CodeWaitlistFull
 	}
 	if !b.isAnchor && s.outboxToAnchor(b).isFull() {
@@ -197,19 +197,19 @@ func (s *State) updateWaitlistAtAnchor(
 		return
 	}
 	if box := s.outboxToAnchor(b); !box.isFull() {
-		box.push(outboxEntry{kind: allocator.MessageWaitlisted, bucket: bucketNo, quantity: units, ticket: seq})
+		box.push(outboxEntry{kind: allocator.MessageWaitlistJoinedOrLeft, bucket: bucketNo, quantity: units, ticketOrTime: seq})
 	}
 }
 
-// endWaitlistEntry ends a waiting reservation that has received no offer. Unlike other expired reservations, it
-// cannot be confirmed later.
-func (s *State) endWaitlistEntry(h records.Handle, status allocator.Status) {
+// endWaitlistEntryWithoutOffer ends a waiting reservation that has received no offer. Unlike other expired
+// reservations, it cannot be confirmed later.
+func (s *State) endWaitlistEntryWithoutOffer(h records.Handle, status allocator.Status) {
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
 	r.Flags |= records.FlagLateConfirmRejected
-	if l := &r.FirstLine; l.BuyerCounterRef != 0 {
-		s.buyerCounters.subtract(l.BuyerCounterRef, allocator.Quantity(l.Units))
-		l.BuyerCounterRef = 0
+	if l := &r.FirstLine; l.BuyerCounterPlusOne != 0 {
+		s.buyerCounters.subtract(l.BuyerCounterPlusOne, allocator.Quantity(l.Units))
+		l.BuyerCounterPlusOne = 0
 	}
 	s.stock.adjustWaitlistCount(r.FirstLine.Bucket, -1)
 	s.updateWaitlistAtAnchor(r.FirstLine.Bucket, p.Seq(h.RecordIndex), 0, 0)
@@ -226,12 +226,12 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 	if _, r := s.records.At(h); r.Status != allocator.StatusWaiting || r.FirstLine.Bucket != bucketNo {
 		return
 	}
-	s.resolvedWaitlistEntries = append(s.resolvedWaitlistEntries, h)
+	s.waitlistEntriesAwaitingEvent = append(s.waitlistEntriesAwaitingEvent, h)
 	if units == 0 {
-		s.endWaitlistEntry(h, allocator.StatusCanceled)
+		s.endWaitlistEntryWithoutOffer(h, allocator.StatusCanceled)
 		return
 	}
-	backordered := s.issueBackorderedUnits(bucketNo, units)
+	backordered := s.issueBackorderedPartOf(bucketNo, units)
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountReserved, units)
 	s.stock.adjustWaitlistCount(bucketNo, -1)
 	p := s.records.Edit(h.Slot)
@@ -249,23 +249,23 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 func (s *persistentState) offerTTL(p *records.Page, r *records.Record) allocator.Millis {
 	ttl := allocator.Millis(r.TTL)
 	if s.usesRules6() && s.clock.now-p.Created(r) <= immediateOfferWindow {
-		return min(ttl, maxTTL(&s.stock.at(r.FirstLine.Bucket).policy))
+		return min(ttl, maxInitialTTL(&s.stock.at(r.FirstLine.Bucket).policy))
 	}
 	return ttl
 }
 
-// emitPreorderAndWaitlistEvents emits the pending events of pre-orders that were filled, and of waitlist entries that got
-// an offer or were canceled. It overwrites s.result.
+// emitPreorderAndWaitlistEvents emits the pending events of pre-orders that were filled, and of waitlist entries that
+// got an offer or were canceled. It overwrites s.result.
 func (s *State) emitPreorderAndWaitlistEvents() {
 	s.emitPreorderReadyEvents()
-	for _, h := range s.resolvedWaitlistEntries {
-		kind := allocator.EventOffered
+	for _, h := range s.waitlistEntriesAwaitingEvent {
+		kind := allocator.EventWaitlistOffered
 		if _, r := s.records.At(h); r.Status != allocator.StatusReserved {
 			kind = allocator.EventLeftWaitlist
 		}
 		s.emitReservationEvent(kind, h)
 	}
-	s.resolvedWaitlistEntries = s.resolvedWaitlistEntries[:0]
+	s.waitlistEntriesAwaitingEvent = s.waitlistEntriesAwaitingEvent[:0]
 }
 
 // offerableUnits returns the number of units that the waitlist can get, which is all available units. Before format
@@ -296,7 +296,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 	blocked := false
 	for ; next < len(list.entries); next++ {
 		offerable := s.offerableUnits(bucketNo)
-		if offerable <= 0 || !list.shouldSetAside && offerable < allocator.Quantity(list.minUnits) {
+		if offerable <= 0 || !list.shouldSetAside && offerable < allocator.Quantity(list.minEntryUnits) {
 			break
 		}
 		entry := list.entries[next]
@@ -309,14 +309,14 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 			list.setAsideDeadline = 0
 			continue
 		}
-		if units > s.offerableUnits(bucketNo) && units <= MaxSetAsideQuantity && list.shouldSetAside {
+		if units > s.offerableUnits(bucketNo) && units <= MaxEntryQuantityForSetAside && list.shouldSetAside {
 			s.setAsideForFirstEntry(bucketNo, list)
 		}
 		skipped = append(skipped, entry)
 		minUnits = min(minUnits, entry.units)
 	}
 	if next == len(list.entries) { // Otherwise, a later entry may request fewer units.
-		list.minUnits = minUnits
+		list.minEntryUnits = minUnits
 	}
 	list.shouldSetAside = s.format5Since != 0 && s.offerableUnits(bucketNo) == 0 || list.shouldSetAside && blocked
 	if s.stock.at(bucketNo).setAsideUnits == 0 {
@@ -336,7 +336,7 @@ func (s *State) setAsideForFirstEntry(bucketNo uint32, list *waitlist) {
 		b := s.stock.edit(bucketNo)
 		s.waitlists.scheduleIfFuture(s.clock.now, b.policy.SaleEnds)
 		b.setAsideUnits = uint32(b.accounts[accountAvailable])
-		s.stock.setAside(bucketNo, allocator.Quantity(b.setAsideUnits))
+		s.stock.setAsideForWaitlist(bucketNo, allocator.Quantity(b.setAsideUnits))
 	}
 }
 
@@ -344,7 +344,7 @@ func (s *State) setAsideForFirstEntry(bucketNo uint32, list *waitlist) {
 // decides again where they go.
 func (s *State) releaseSetAsideUnits(bucketNo uint32) {
 	if units := s.stock.at(bucketNo).setAsideUnits; units > 0 {
-		s.stock.setAside(bucketNo, -allocator.Quantity(units))
+		s.stock.setAsideForWaitlist(bucketNo, -allocator.Quantity(units))
 		s.stock.edit(bucketNo).setAsideUnits = 0
 	}
 }
@@ -366,7 +366,7 @@ func (s *State) unblockWaitlistEntry(id allocator.ReservationID) {
 		l := &s.waitlists.lists[listIndex]
 		l.entries = slices.Clone(l.entries)
 		l.entries[i].blockedUntil = 0
-		s.stock.edit(bucketNo) // Touch the bucket, so that assignAvailableUnits runs for it.
+		s.stock.edit(bucketNo) // Touch the bucket, so that settleAvailableUnits runs for it.
 	}
 }
 
@@ -381,16 +381,16 @@ func (s *State) sendWaitlistOffer(bucketNo uint32, t ticket, units allocator.Qua
 	if box.isFull() {
 		return false
 	}
-	if s.stock.at(bucketNo).backorderedPartOf(units) > 0 {
+	if s.stock.at(bucketNo).backorderedIfTaking(units) > 0 {
 		// All units of the offer count as backordered. The reservation's backorder ticket then gets those that are
 		// in stock.
-		kind = allocator.MessageBackorderOffer
+		kind = allocator.MessageWaitlistBackorderOffer
 		s.adjustIssuedBackorders(bucketNo, units)
 	}
 	if units > 0 {
 		s.stock.sendToPeer(bucketNo, t.homeShard, units)
 	}
-	box.push(outboxEntry{kind: kind, bucket: bucketNo, quantity: units, ticket: t.seq})
+	box.push(outboxEntry{kind: kind, bucket: bucketNo, quantity: units, ticketOrTime: t.seq})
 	return true
 }
 
@@ -402,17 +402,17 @@ func (s *State) serveDueWaitlists() error {
 	}
 	s.waitlists.nextDueAt = 0
 	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
-		s.assignAvailableUnits(l.bucket)
+		s.settleAvailableUnits(l.bucket)
 		for _, t := range l.entries {
 			s.waitlists.scheduleIfFuture(s.clock.now, t.blockedUntil)
 		}
 	}
 	s.emitPreorderAndWaitlistEvents()
-	return s.stock.checkTouched()
+	return s.stock.checkAndClearTouched()
 }
 
-// closeWaitlist cancels all entries on the waitlist of a SKU that is being deleted.
-func (s *State) closeWaitlist(bucketNo uint32) {
+// cancelAllWaitlistEntries cancels all entries on the waitlist of a SKU that is being deleted.
+func (s *State) cancelAllWaitlistEntries(bucketNo uint32) {
 	at, ok := s.waitlists.find(bucketNo)
 	if !ok {
 		return
@@ -428,9 +428,9 @@ func (s *State) closeWaitlist(bucketNo uint32) {
 // entry for a deleted SKU.
 func (s *State) onWaitlistMessage(bucketNo uint32, from allocator.ShardID, m *allocator.Message) {
 	s.ensureReceiptsEnabled()
-	// Touch the bucket, so that assignAvailableUnits runs for it. There may be enough units for the new entry.
+	// Touch the bucket, so that settleAvailableUnits runs for it. There may be enough units for the new entry.
 	b := s.stock.edit(bucketNo)
-	t := ticket{seq: m.Ticket, units: uint32(m.Quantity), homeShard: from}
+	t := ticket{seq: m.ReservationSeqOrTime, units: uint32(m.Quantity), homeShard: from}
 	switch {
 	case !b.policy.Deleted:
 		b.hasWaitlist = s.waitlists.addOrRemove(bucketNo, waitlistEntry{ticket: t})

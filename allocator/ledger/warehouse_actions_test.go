@@ -57,7 +57,7 @@ func (h *warehouse) move() {
 	if q == 0 {
 		return
 	}
-	c := &allocator.MoveStock{Key: h.nextKey(), SKU: from, To: to, Policy: h.shards[h.anchor(to)].Bucket(to).Policy, Quantity: q}
+	c := &allocator.MoveStock{Key: h.nextKey(), SKU: from, To: to, Policy: h.shards[h.anchor(to)].FullBucketReport(to).Policy, Quantity: q}
 	what := fmt.Sprintf("%d %s go to %s", q, from, to)
 	if r := h.submit(what, h.anchor(from), c); r.Code == allocator.CodeOK {
 		f := &physicalEvent{simCommand: simCommand{description: what, at: h.now}, shelfChange: unitsBySKU{from: -q, to: q}, reported: true}
@@ -70,7 +70,7 @@ func (h *warehouse) move() {
 func (h *warehouse) policy(sku allocator.SKU) allocator.Policy {
 	p := allocator.Policy{MaxPerBuyer: h.buyerLimits[sku], BackorderLimit: h.backorderLimits[sku], MaxTTL: 3 * day}
 	if sku == "shirt" {
-		p.SafetyStock, p.MaxHold = 2, shirtMaxHold
+		p.SafetyStock, p.MaxReservationLifetime = 2, shirtMaxHold
 	}
 	if h.sharesLimit && (sku == "shirt" || sku == "outlet") {
 		p.LimitGroup = allocator.NewLimitGroup("shirts")
@@ -301,13 +301,13 @@ func (h *warehouse) change() {
 	c := &allocator.Change{Key: h.nextKey(), KeyTime: h.now, ID: o.id()}
 	buyer, cart := o.buyer, o.cart
 	if h.rnd.IntN(2) == 0 {
-		c.Buyer, c.BuyerID = h.drawBuyer()
-		buyer = c.Buyer
+		c.NewBuyer, c.NewBuyerID = h.drawBuyer()
+		buyer = c.NewBuyer
 	} else {
 		cart = h.drawCart()
 		c.Lines = cart.lines()
 	}
-	if r := h.submit(fmt.Sprintf("%s changes: %v %v", o.name, c.BuyerID, c.Lines), o.shard, c); r.Code == allocator.CodeOK {
+	if r := h.submit(fmt.Sprintf("%s changes: %v %v", o.name, c.NewBuyerID, c.Lines), o.shard, c); r.Code == allocator.CodeOK {
 		o.buyer = buyer
 		o.cart = cart
 		o.revision++
@@ -352,7 +352,7 @@ func (h *warehouse) buyerUnits(who buyerAndSKU, includeOld bool) (units allocato
 		case !h.isRetained(o) && includeOld, h.isRetained(o) && o.sold != nil:
 			units += o.sold[who.sku]
 		case h.isRetained(o):
-			if r, _ := h.shards[o.shard].Reservation(o.id()); r.Status == allocator.StatusReserved || r.Status == allocator.StatusWaiting {
+			if r, _ := h.shards[o.shard].ReservationFromRecord(o.id()); r.Status == allocator.StatusReserved || r.Status == allocator.StatusWaiting {
 				units += o.cart[who.sku]
 			}
 		}

@@ -40,7 +40,7 @@ func (h *warehouse) readReservation(o *simOrder) (r allocator.Reservation) {
 
 // collectEvents counts the ready events of a shard before the next batch overwrites them.
 func (h *warehouse) collectEvents(shard int) {
-	for e, err := range allocator.DecodeEvents(h.shards[shard].Events()) {
+	for e, err := range allocator.DecodeEvents(h.shards[shard].EncodedEventsOfBatch()) {
 		if err != nil {
 			h.failf("", "events: %v", err)
 		}
@@ -106,9 +106,9 @@ func (h *warehouse) checkBackordersAndShortfall(sku allocator.SKU, notInStock al
 	for _, o := range h.orders {
 		backordered += cartOf(h.readReservation(o).Backordered)[sku]
 	}
-	anchor := h.shards[h.anchor(sku)].Bucket(sku)
+	anchor := h.shards[h.anchor(sku)].FullBucketReport(sku)
 	// Units that are set aside for the waitlist count as reserved.
-	kept := anchor.Waitlisted > 0 || len(h.shards) > 1 && anchor.Policy.AnchorNeedsStock
+	kept := anchor.WaitlistEntries > 0 || len(h.shards) > 1 && anchor.Policy.AnchorNeedsStock
 	if sum := backordered + anchor.Shortfall(); sum > max(0, notInStock) || sum < notInStock && !kept {
 		h.failf(string(sku), "%d units are backordered and the shortfall is %d, want a total of %d",
 			backordered, anchor.Shortfall(), notInStock)

@@ -68,9 +68,9 @@ func (h *warehouse) exchange() {
 	if more["mug"] > 0 || len(h.backorderLimits.lines()) > 0 { // The order's mugs may count as sold from now on.
 		h.reportTrucks()
 	}
-	c := &allocator.Exchange{Key: h.nextKey(), ID: o.id(), Lines: more.lines(), InsteadOf: less.lines()}
+	c := &allocator.Exchange{Key: h.nextKey(), ID: o.id(), Lines: more.lines(), RemovedLines: less.lines()}
 	before := cartOf(h.readReservation(o).Lines)
-	r := h.submit(fmt.Sprintf("%s takes %v instead of %v", o.name, c.Lines, c.InsteadOf), o.shard, c)
+	r := h.submit(fmt.Sprintf("%s takes %v instead of %v", o.name, c.Lines, c.RemovedLines), o.shard, c)
 	switch r.Code {
 	case allocator.CodeOK:
 		for _, all := range []unitsBySKU{o.sold, h.committed, before} {

@@ -190,7 +190,7 @@ func (h *warehouse) advanceTime(span allocator.Millis) {
 	h.now += span
 	for i, s := range h.shards {
 		h.collectEvents(i)
-		if err := s.Begin(h.now); err != nil {
+		if err := s.BeginBatch(h.now); err != nil {
 			h.failf("", "Begin failed: %v", err)
 		}
 	}
@@ -284,11 +284,11 @@ func (h *warehouse) expectedOnHand(sku allocator.SKU) (onHand allocator.Quantity
 // totalStock adds up the stock levels of a SKU over all shards.
 func (h *warehouse) totalStock(sku allocator.SKU) (all allocator.BucketReport, onHand allocator.Quantity) {
 	for _, s := range h.shards {
-		r := s.Bucket(sku)
+		r := s.FullBucketReport(sku)
 		all.Available, all.Reserved = all.Available+r.Available, all.Reserved+r.Reserved
 		all.Committed, all.SafetyStock = all.Committed+r.Committed, all.SafetyStock+r.SafetyStock
 		if r.IsAnchor {
-			onHand = max(0, r.Deposited+r.Adjusted-r.NotInStock-r.Shipped-r.ShippedElsewhere)
+			onHand = max(0, r.InitialAndRestocked+r.NetAdjustment-r.NotInWarehouse-r.Shipped-r.ShippedElsewhere)
 		}
 	}
 	return all, onHand
@@ -391,7 +391,7 @@ func (h *warehouse) allReports() [][]allocator.BucketReport {
 	all := make([][]allocator.BucketReport, len(h.shards))
 	for i, s := range h.shards {
 		for _, sku := range warehouseSKUs {
-			r := s.Bucket(sku)
+			r := s.FullBucketReport(sku)
 			r.AppliedCommands, r.StateHash = 0, 0
 			r.ShipmentsReported = false // The shard may have received its first bucket of the SKU since.
 			all[i] = append(all[i], r)
@@ -453,10 +453,10 @@ func (h *warehouse) deliverAll() {
 	for more := true; more; {
 		more = false
 		for from, s := range h.shards {
-			for _, to := range s.OutboxDestinations() {
-				messages, first := s.Outbox(to, 0, 5)
+			for _, to := range s.ShardsWithPendingMessages() {
+				messages, first := s.OutboxMessages(to, 0, 5)
 				r := h.apply(int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
-				h.apply(from, &allocator.TransferAck{To: to, ThroughSeq: r.Through})
+				h.apply(from, &allocator.TransferAck{To: to, ThroughSeq: r.SeqPartsOrTime})
 				more = true
 			}
 		}
@@ -471,14 +471,14 @@ func (h *warehouse) transferRandomly() {
 	}
 	from, to := h.rnd.IntN(n), allocator.ShardID(h.rnd.IntN(n))
 	h.apply(from, &allocator.TransferOut{SKU: warehouseSKUs[h.rnd.IntN(len(warehouseSKUs))], To: to, Quantity: allocator.Quantity(h.rnd.IntN(9)), OpenBucket: true})
-	if messages, first := h.shards[from].Outbox(to, 0, 1+h.rnd.IntN(5)); len(messages) > 0 {
+	if messages, first := h.shards[from].OutboxMessages(to, 0, 1+h.rnd.IntN(5)); len(messages) > 0 {
 		h.network = append(h.network, packet{int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages}})
 	}
 	for range min(len(h.network), h.rnd.IntN(3)) {
 		p := h.network[max(0, len(h.network)-1-h.rnd.IntN(10))]
 		if r := h.apply(p.to, p.cmd); h.rnd.IntN(3) > 0 {
 			in := p.cmd.(*allocator.TransferIn)
-			h.apply(int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.Through})
+			h.apply(int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.SeqPartsOrTime})
 		}
 	}
 }

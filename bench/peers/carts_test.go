@@ -14,8 +14,8 @@ const (
 	maxLargeCarts = catalogSKUs * catalogUnitsPerSKU / 2 / largeCartLines
 )
 
-// measureLargeCarts compares the goodput of large carts under overload with the best goodput at fewer connections, on six
-// active shards. Goodput counts only accepted carts.
+// measureLargeCarts compares the goodput of large carts under overload with the best goodput at fewer connections, on
+// six active shards. Goodput counts only accepted carts.
 func (b *benchmark) measureLargeCarts() {
 	for _, binary := range b.builds {
 		b.measureLargeCartsOn(binary)

@@ -53,7 +53,8 @@ func createCertificates(ctx context.Context, program, dir string) (*certificates
 	return c, nil
 }
 
-// requireCipherSuite ensures that all systems are measured with the same cipher. A TLS 1.3 client in Go cannot choose it.
+// requireCipherSuite ensures that all systems are measured with the same cipher. A TLS 1.3 client in Go cannot choose
+// it.
 func requireCipherSuite(state tls.ConnectionState) error {
 	if state.CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
 		return fmt.Errorf("the server chose %s, but the comparison requires TLS_AES_128_GCM_SHA256",

@@ -230,7 +230,8 @@ const (
 	longSaleUnits = 150
 )
 
-// measureLongSale runs three-SKU carts on the largest clusters for long enough to include the cost of the sales history.
+// measureLongSale runs three-SKU carts on the largest clusters for long enough to include the cost of the sales
+// history.
 func (b *benchmark) measureLongSale(stopped context.Context) {
 	stock := uniformCatalog(ordinaryCatalog.prefix, catalogSKUs, longSaleUnits)
 	d := newWorkload(cartWorkload.name, stock, cartWorkload.lines, cartWorkload.connectionsPerMachine)

@@ -17,7 +17,8 @@ type limitedCluster struct {
 // expectedUnits counts the units of acknowledged reservations, and of requests with an unknown outcome.
 type expectedUnits struct{ acknowledged, unknown int }
 
-// startLimitedCluster starts a cluster, waits until its leaders have settled, and warms it up. The caller must close it.
+// startLimitedCluster starts a cluster, waits until its leaders have settled, and warms it up. The caller must close
+// it.
 func (b *benchmark) startLimitedCluster(l layout) *limitedCluster {
 	m := &limitedCluster{cluster: b.startCluster(l.build, l.nodes, l.activeShards()), expected: make(map[string]expectedUnits)}
 	b.Cleanup(m.close) // This removes the control groups if the test fails.

@@ -187,8 +187,8 @@ func (c *cluster) awaitQuiet() {
 // transferCount returns the number of transfers of stock between shards since the cluster started.
 func (c *cluster) transferCount() float64 { return c.sumMetric("stockade_transfers_total") }
 
-// flushSalesHistory makes all nodes write their sales history now, by requesting a report. Otherwise, they write it every
-// 10 to 60 seconds, which would slow down some short runs and not others.
+// flushSalesHistory makes all nodes write their sales history now, by requesting a report. Otherwise, they write it
+// every 10 to 60 seconds, which would slow down some short runs and not others.
 func (c *cluster) flushSalesHistory() {
 	c.must(c.await(c.Context(), func(ctx context.Context) error {
 		began := time.Now()

@@ -15,27 +15,27 @@ const (
 	marginLeft, marginRight         = 64, 24
 	marginTop, marginBottom         = 12, 32
 	plotWidth, plotHeight           = chartWidth - marginLeft - marginRight, chartHeight - marginTop - marginBottom
-	gridLines                       = 4
+	gridIntervals                   = 4
 	timeAxisTicks                   = 8
 	plotBottom              float64 = marginTop + plotHeight
 )
 
 // series is one line or one layer of a chart.
 type series struct {
-	name  string
-	class string // CSS class for its color
-	y     []float64
+	name     string
+	cssClass string // CSS class for its color
+	y        []float64
 }
 
 // axis maps values to pixels.
 type axis struct {
-	low, high float64
-	log       bool
+	low, high   float64
+	logarithmic bool
 }
 
 // fractionOf returns the position of v on the axis, from 0 at the low end to 1 at the high end.
 func (a axis) fractionOf(v float64) float64 {
-	if a.log {
+	if a.logarithmic {
 		return math.Log(max(v, a.low)/a.low) / math.Log(a.high/a.low)
 	}
 	return (v - a.low) / (a.high - a.low)
@@ -127,8 +127,8 @@ func (c *canvas) finish() template.HTML {
 
 // drawLinearGrid draws the grid lines and labels of a chart with a linear y-axis.
 func (c *canvas) drawLinearGrid() {
-	for i := range gridLines + 1 {
-		v := c.y.high * float64(i) / gridLines
+	for i := range gridIntervals + 1 {
+		v := c.y.high * float64(i) / gridIntervals
 		c.drawGridLine(v, formatNumber(v))
 	}
 	c.drawTimeLabels()
@@ -157,7 +157,7 @@ func stackedAreaChart(title string, xs []float64, all []series) template.HTML {
 	c := newCanvas(title, axis{low: 0, high: max(1, xs[len(xs)-1])}, linearAxisUpTo(highest))
 	c.drawLinearGrid()
 	for i, s := range all {
-		c.fillArea(s.class, xs, layers[i], layers[i+1])
+		c.fillArea(s.cssClass, xs, layers[i], layers[i+1])
 	}
 	return c.finish()
 }
@@ -180,7 +180,7 @@ func latencyLineChart(title string, xs []float64, all []series) template.HTML {
 	c.drawLogGrid()
 	c.drawTimeLabels()
 	for _, s := range all {
-		c.drawLine(s.class, xs, s.y)
+		c.drawLine(s.cssClass, xs, s.y)
 	}
 	return c.finish()
 }

@@ -10,12 +10,12 @@ import (
 )
 
 //go:embed page.html
-var pageText string
+var pageTemplateSource string
 
 var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
-	"number": formatNumber, "thousands": formatThousands, "words": underscoresToSpaces, "counted": formatCount,
+	"number": formatNumber, "thousands": formatThousands, "words": underscoresToSpaces, "counted": formatCountWithNoun,
 	"percent": func(v float64) float64 { return 100 * v },
-}).Parse(pageText))
+}).Parse(pageTemplateSource))
 
 // pageData is the input of the HTML template, which refers to its fields by name.
 type pageData struct {
@@ -27,8 +27,8 @@ type pageData struct {
 
 // outcomeSeries lists the layers of the throughput chart, one for each outcome.
 var outcomeSeries = []series{
-	{name: "accepted", class: "accepted"}, {name: "sold_out", class: "sold"}, {name: "rejected", class: "rejected"},
-	{name: "not_done", class: "busy"}, {name: "unknown", class: "unknown"}, {name: "gave_up", class: "gone"},
+	{name: "accepted", cssClass: "accepted"}, {name: "sold_out", cssClass: "sold"}, {name: "rejected", cssClass: "rejected"},
+	{name: "not_done", cssClass: "busy"}, {name: "unknown", cssClass: "unknown"}, {name: "gave_up", cssClass: "gone"},
 }
 
 // WriteHTML writes a result as a page without scripts or external resources.
@@ -52,11 +52,11 @@ func WriteHTML(w io.Writer, r *bench.Result) error {
 
 // drawTimeCharts draws the throughput and the latency over time. It omits an incomplete last window.
 func (d *pageData) drawTimeCharts(windows []bench.Window) {
-	if n := len(windows); n > 1 && windows[n-1].Seconds < minWindowSeconds {
+	if n := len(windows); n > 1 && windows[n-1].Seconds < minCompleteWindowSeconds {
 		windows = windows[:n-1]
 	}
 	var at []float64
-	p := []series{{name: "p50", class: "p50"}, {name: "p99", class: "p99"}, {name: "p99.9", class: "p999"}}
+	p := []series{{name: "p50", cssClass: "p50"}, {name: "p99", cssClass: "p99"}, {name: "p99.9", cssClass: "p999"}}
 	rates := make([]series, len(outcomeSeries))
 	copy(rates, outcomeSeries)
 	for i := range windows {
@@ -85,4 +85,4 @@ func (d *pageData) drawTimeCharts(windows []bench.Window) {
 func (s series) Name() string { return s.name }
 
 // Class returns the CSS class of the series, for the template.
-func (s series) Class() string { return s.class }
+func (s series) Class() string { return s.cssClass }

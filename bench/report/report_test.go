@@ -18,14 +18,14 @@ import (
 // sampleResult returns a result that has data in every part.
 func sampleResult() *bench.Result {
 	r := &bench.Result{
-		Format: bench.ResultFormat, Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Seconds: 3.2,
+		Format: bench.ResultFormatVersion, Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Seconds: 3.2,
 		Settings: bench.Settings{Workload: "sellout", Arrivals: bench.Poisson, Rate: 5000, Connections: 64, SKUs: 1, Stock: 100, BatchSize: 1},
 		Machine:  bench.Machine{CPUs: 2, CPU: "a <processor>", Kernel: "6.1", Go: "go1"},
 		Cluster:  bench.ClusterInfo{Nodes: 3, Shards: 2, Version: "1.0"},
 		Rates:    bench.Rates{Offered: 5000, Completed: 4990, Accepted: 1234.5},
 		Operations: []bench.Operation{{Name: "reserve", Outcomes: []bench.OutcomeLatency{
 			{Outcome: "accepted", Count: 100, Mean: 3, Min: 0.5, P50: 2, P90: 4, P99: 12, P999: 30, Max: 31,
-				Curve: []bench.Point{{Percentile: 0, Ms: 0.5}, {Percentile: 50, Ms: 2}, {Percentile: 99, Ms: 12}, {Percentile: 100, Ms: 31}}},
+				Curve: []bench.PercentilePoint{{Percentile: 0, Ms: 0.5}, {Percentile: 50, Ms: 2}, {Percentile: 99, Ms: 12}, {Percentile: 100, Ms: 31}}},
 			{Outcome: "sold_out", Count: 300, P50: 1},
 		}}},
 		Proof: bench.Proof{OnHand: 100, Sold: 100, AcceptedRetries: 4},

@@ -111,8 +111,8 @@ var runMeasures = map[string]func(r *bench.Result) float64{
 	"proof.unknown":          func(r *bench.Result) float64 { return float64(r.Proof.Unknown) },
 	"proof.holds":            func(r *bench.Result) float64 { return boolToFloat(r.Proof.Holds()) },
 	"driver.limited":         func(r *bench.Result) float64 { return boolToFloat(r.Driver.Bottleneck != "") },
-	"windows.worst_p99_ms":   worstP99,
-	"windows.least_accepted": lowestAcceptedRate,
+	"windows.worst_p99_ms":   worstWindowP99,
+	"windows.least_accepted": lowestWindowAcceptedRate,
 }
 
 func boolToFloat(yes bool) float64 {
@@ -122,22 +122,23 @@ func boolToFloat(yes bool) float64 {
 	return 0
 }
 
-func worstP99(r *bench.Result) (worst float64) {
+func worstWindowP99(r *bench.Result) (worst float64) {
 	for i := range r.Windows {
 		worst = max(worst, r.Windows[i].P99)
 	}
 	return worst
 }
 
-// minWindowSeconds is the length from which a window counts as complete. The last window of a run may be shorter.
-const minWindowSeconds = 0.9
+// minCompleteWindowSeconds is the length from which a window counts as complete. The last window of a run may be
+// shorter.
+const minCompleteWindowSeconds = 0.9
 
-func lowestAcceptedRate(r *bench.Result) float64 {
+func lowestWindowAcceptedRate(r *bench.Result) float64 {
 	least, found := 0.0, false
 	for i := range r.Windows {
 		w := &r.Windows[i]
-		rate := float64(w.Outcomes[bench.Accepted.String()]) / max(w.Seconds, minWindowSeconds)
-		if w.Seconds >= minWindowSeconds && (!found || rate < least) {
+		rate := float64(w.Outcomes[bench.Accepted.String()]) / max(w.Seconds, minCompleteWindowSeconds)
+		if w.Seconds >= minCompleteWindowSeconds && (!found || rate < least) {
 			least, found = rate, true
 		}
 	}

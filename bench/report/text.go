@@ -107,15 +107,15 @@ func describeLoad(s *bench.Settings) string {
 }
 
 func describeMachine(m *bench.Machine) string {
-	return fmt.Sprintf("%s (%s), kernel %s, %s", formatCount(m.CPUs, "core"), m.CPU, m.Kernel, m.Go)
+	return fmt.Sprintf("%s (%s), kernel %s, %s", formatCountWithNoun(m.CPUs, "core"), m.CPU, m.Kernel, m.Go)
 }
 
 func describeCluster(c *bench.ClusterInfo) string {
-	return fmt.Sprintf("%s, %s, version %s", formatCount(c.Nodes, "node"), formatCount(c.Shards, "shard"), c.Version)
+	return fmt.Sprintf("%s, %s, version %s", formatCountWithNoun(c.Nodes, "node"), formatCountWithNoun(c.Shards, "shard"), c.Version)
 }
 
-// formatCount formats a number with a noun, which it puts in the plural if necessary.
-func formatCount(n int, noun string) string {
+// formatCountWithNoun formats a number with a noun, which it puts in the plural if necessary.
+func formatCountWithNoun(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

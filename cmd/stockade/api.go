@@ -14,7 +14,7 @@ import (
 
 // withAPIFlags adds the flags of a command that calls the admin API, including --json, and returns the command.
 func withAPIFlags(cmd *cobra.Command) *cobra.Command {
-	settings.AddFlags(cmd, settings.ForCommands)
+	settings.AddFlags(cmd, settings.ForClientCommands)
 	cmd.Flags().Bool("json", false, "print the response as JSON")
 	return cmd
 }
@@ -77,7 +77,7 @@ func callAPI(cmd *cobra.Command, r admin.Request) ([]byte, error) {
 
 // newAdminClient creates an admin API client from the command's settings.
 func newAdminClient(cmd *cobra.Command) (*admin.Client, error) {
-	loaded, err := settings.Load(cmd.Flags(), settings.ForCommands)
+	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
 	if err != nil {
 		return nil, err
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// progressInterval is the minimum time between two updates of the progress display.
-	progressInterval = 200 * time.Millisecond
+	// progressRedrawInterval is the minimum time between two updates of the progress display.
+	progressRedrawInterval = 200 * time.Millisecond
 	// minBackupInterval is the smallest value of --every. It prevents a schedule from taking backups continuously.
 	minBackupInterval = time.Second
 )
@@ -66,7 +66,7 @@ as you protect the data directories.`,
 	cmd.Flags().IntVar(&b.keepCount, "keep", 0, "`NUMBER` of backups to keep in the directory (default: all)")
 	cmd.Flags().Bool("json", false, "print the result as JSON")
 	markFlagsDestructive(cmd, "keep")
-	settings.AddFlags(cmd, settings.ForCommands)
+	settings.AddFlags(cmd, settings.ForClientCommands)
 	_ = cmd.RegisterFlagCompletionFunc("to", completeFiles)
 	cmd.AddCommand(newBackupVerifyCommand())
 	return cmd
@@ -135,7 +135,7 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	backup, err := b.saveFromAnyNode(cmd, client.PerURL())
+	backup, err := b.saveFromAnyNode(cmd, client.SplitByURL())
 	if err != nil || b.destination == "-" {
 		return err
 	}
@@ -218,7 +218,7 @@ can run the command as a scheduled check.`,
 			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
 				return verifyBackup(cmd, args[0], args[0])
 			}
-			newest, err := newestBackups(args[0])
+			newest, err := newestBackupPerCluster(args[0])
 			if err != nil {
 				return err
 			}
@@ -253,7 +253,7 @@ func verifyBackup(cmd *cobra.Command, path, displayName string) error {
 	summary := verifiedBackup{displayName, inspect.SummarizeBackup(&header, totals)}
 	return printDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
 		fmt.Fprintf(w, "file\t%s\n", v.File)
-		showBackup(w, v.Backup)
+		showVerifiedBackup(w, v.Backup)
 	})
 }
 
@@ -263,13 +263,13 @@ type verifiedBackup struct {
 	*inspect.Backup
 }
 
-// showBackup prints the summary of a verified backup.
-func showBackup(w io.Writer, backup *inspect.Backup) {
+// showVerifiedBackup prints the summary of a verified backup.
+func showVerifiedBackup(w io.Writer, backup *inspect.Backup) {
 	fmt.Fprintf(w, "status\tintact and balanced\n")
 	fmt.Fprintf(w, "taken at\t%s\n", backup.TakenAt.Format(time.RFC3339))
-	fmt.Fprintf(w, "cluster\t%s, version %s\n", backup.ClusterID, backup.Version)
-	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", backup.SKUs, backup.Units)
-	fmt.Fprintf(w, "open reservations\t%d\n", backup.Reservations)
+	fmt.Fprintf(w, "cluster\t%s, version %s\n", backup.ClusterID, backup.StockadeVersion)
+	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", backup.SKUs, backup.OnHandUnits)
+	fmt.Fprintf(w, "open reservations\t%d\n", backup.OpenReservations)
 	fmt.Fprintf(w, "restore requires\t--shards %d --retention %s\n", backup.Shards, backup.Retention)
 }
 
@@ -318,18 +318,18 @@ successfully.`,
 		}
 		progressBar.clear()
 		return printResponse(cmd, body, func(w io.Writer, r *api.Restored) {
-			showRestored(w, r)
+			showRestoreResult(w, r)
 			showSalesAfterRestore(cmd, w, r)
 		})
 	}
 	return markDestructive(cmd)
 }
 
-func showRestored(w io.Writer, r *api.Restored) {
+func showRestoreResult(w io.Writer, r *api.Restored) {
 	fmt.Fprintf(w, "Restored %s with %s and %s.\nMISSING: all changes since %s.\n"+
 		"Backups do not contain API tokens. Create them again with \"stockade token create\", including the token for Prometheus.\n"+
 		"Update the Prometheus targets with the addresses of the new nodes.\n",
-		formatCount(r.SKUs, "SKU"), formatCount(r.OnHand, "unit"), formatCount(r.Reservations, "open reservation"), r.TakenAt)
+		formatCountWithNoun(r.SKUs, "SKU"), formatCountWithNoun(r.OnHand, "unit"), formatCountWithNoun(r.Reservations, "open reservation"), r.TakenAt)
 }
 
 // showSalesAfterRestore prints whether the restored cluster is selling. The response to a restore does not say
@@ -367,7 +367,7 @@ func (p *progressReader) Read(b []byte) (int, error) {
 	n, err := p.Reader.Read(b)
 	p.bytesRead += int64(n)
 	if now := time.Now(); p.terminal != nil && now.After(p.nextUpdate) {
-		p.nextUpdate = now.Add(progressInterval)
+		p.nextUpdate = now.Add(progressRedrawInterval)
 		fmt.Fprintf(p.terminal, "\r\x1b[K%s", formatBytes(p.bytesRead))
 	}
 	return n, err

@@ -30,7 +30,7 @@ func emptyBackup(t *testing.T, clusterID string) []byte {
 	one := []uint64{0}
 	w, err := raftfsm.NewBackupWriter(&b, raftfsm.BackupHeader{
 		Format: format.Newest, BackupID: 1, ClusterID: clusterID, HashSecret: make([]byte, 16),
-		Shards: []raftfsm.ShardBackupInfo{{Vector: allocator.TransferVector{Sent: one, Acked: one, Received: one}}},
+		Shards: []raftfsm.ShardBackupInfo{{Vector: allocator.TransferVector{LastSentSeq: one, LastAckedSeq: one, LastReceivedSeq: one}}},
 	})
 	if err == nil {
 		err = w.Close()
@@ -77,7 +77,7 @@ func TestBackupKeepDeletesOnlyOwnBackups(t *testing.T) {
 		}
 	}
 	r := runCLI(t, "backup", "--to", dir, "--keep", "2", "--ops-url", serveBackup(t, emptyBackup(t, mine), false))
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	name := regexp.MustCompile(`/(stockade-\d{8}T\d{6}Z-01234567\.backup)\n$`).FindStringSubmatch(r.Stdout)
 	if name == nil {
 		t.Fatalf("backup printed %q, want the name of the new file", r.Stdout)
@@ -172,28 +172,28 @@ func TestBackupFromAnyNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.backup")
 	bad := strings.Join([]string{down, half, page}, ",")
 	r := runCLI(t, "backup", "--to", file, "--ops-url", bad)
-	r.Expect(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
+	r.ExpectCodeAndStderr(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
 	if left := fileNamesIn(t, filepath.Dir(file)); len(left) > 0 {
 		t.Errorf("the failed backup left the files %q, want none", left)
 	}
 	r = runCLI(t, "backup", "--to", file, "--json", "--ops-url", bad+","+serveBackup(t, whole, false))
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	if !strings.Contains(r.Stdout, `"cluster_id":"0123456789abcdef"`) || testfile.Read(t, file) != string(whole) {
 		t.Errorf("backup printed %s, want the cluster ID and a complete file", r.Stdout)
 	}
-	runCLI(t, "backup", "--to", "-", "--ops-url", half+","+serveBackup(t, whole, false)).Expect(t, exitError, "incomplete and cannot be restored")
+	runCLI(t, "backup", "--to", "-", "--ops-url", half+","+serveBackup(t, whole, false)).ExpectCodeAndStderr(t, exitError, "incomplete and cannot be restored")
 }
 
 // TestBackupAndRestoreCommands takes a backup, verifies it and restores it into a new cluster of a different size.
 // The new cluster must replay a request that was completed before the backup.
 func TestBackupAndRestoreCommands(t *testing.T) {
 	dev := func(more ...string) addresses {
-		return startCLI(t, clitest.OnFreePorts(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
+		return startCLI(t, clitest.WithFreePortFlags(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
 	}
 	wantOutput := func(want string, args ...string) {
 		t.Helper()
 		r := runCLI(t, args...)
-		r.Expect(t, exitOK)
+		r.ExpectCodeAndStderr(t, exitOK)
 		if !strings.Contains(r.Stdout, want) {
 			t.Errorf("%v: the output does not contain %q: %s", args, want, r.Stdout)
 		}
@@ -210,7 +210,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	wantOutput("to "+file+"\n", "backup", file)
 	wantOutput("open reservations  1\n", "backup", "verify", file)
 	contents := runInspect(t, exitOK, file, "--skus")
-	if contents.Backup == nil || contents.Backup.Reservations != 1 || len(contents.SKUs) != 1 {
+	if contents.Backup == nil || contents.Backup.OpenReservations != 1 || len(contents.SKUs) != 1 {
 		t.Fatalf("expected a backup with one reservation and one SKU, got %+v", contents)
 	}
 	shirt := contents.SKUs[0] // Some of its units may have been in transit between the shards.
@@ -224,12 +224,12 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 		t.Errorf("--keep 1 left the files %v (error %v), want one file", kept, err)
 	}
 	wantOutput("open reservations  1\n", "backup", "verify", many)
-	runCLI(t, "backup", "verify", t.TempDir()).Expect(t, exitError, "no backup found in ")
-	runCLI(t, "backup", "--to", file, "--keep", "1").Expect(t, exitUsage, "an existing directory")
-	runCLI(t, "restore", file).Expect(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
+	runCLI(t, "backup", "verify", t.TempDir()).ExpectCodeAndStderr(t, exitError, "no backup found in ")
+	runCLI(t, "backup", "--to", file, "--keep", "1").ExpectCodeAndStderr(t, exitUsage, "an existing directory")
+	runCLI(t, "restore", file).ExpectCodeAndStderr(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
 
 	t.Setenv("STOCKADE_OPS_URL", "http://"+dev("--nodes", "1", "--shards", "1").Ops)
-	runCLI(t, "restore", file).Expect(t, exitError, "--shards 2 --retention 15m0s")
+	runCLI(t, "restore", file).ExpectCodeAndStderr(t, exitError, "--shards 2 --retention 15m0s")
 	whole, err := os.ReadFile(file)
 	if err == nil {
 		err = os.WriteFile(file+".cut", whole[:len(whole)-1], 0o600)
@@ -237,8 +237,8 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runCLI(t, "restore", file+".cut").Expect(t, exitError, "corrupt")
-	runCLI(t, "backup", "verify", file+".cut").Expect(t, exitError, "corrupt")
+	runCLI(t, "restore", file+".cut").ExpectCodeAndStderr(t, exitError, "corrupt")
+	runCLI(t, "backup", "verify", file+".cut").ExpectCodeAndStderr(t, exitError, "corrupt")
 	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
 		t.Errorf("inspecting a truncated backup returned %+v, want one damage report with advice", x)
 	}
@@ -255,7 +255,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 		t.Errorf("the retry after the restore returned reservation %s, want %s", again.ID, reservation.ID)
 	}
 	wantOutput("balanced: 10 on hand = 9 available + 1 reserved", "sku", "audit", "shirt")
-	if r := runCLI(t, "cluster", "status"); r.Code != exitOK || strings.Contains(r.Stdout, "(inactive)") {
+	if r := runCLI(t, "cluster", "status"); r.ExitCode != exitOK || strings.Contains(r.Stdout, "(inactive)") {
 		t.Errorf("the restored cluster has this status, want both shards active: %s", r.Stdout)
 	}
 }
@@ -264,18 +264,18 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 // accepted the data loss.
 func TestRecoverCommand(t *testing.T) {
 	dir := t.TempDir()
-	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir)...)
 	apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-1")
 	survivor, file := filepath.Join(dir, "n2"), filepath.Join(dir, "a.backup")
-	runCLI(t, "cluster", "recover", survivor, "--to", file).Expect(t, exitError, "n2 is still running")
+	runCLI(t, "cluster", "recover", survivor, "--to", file).ExpectCodeAndStderr(t, exitError, "n2 is still running")
 	r.stop(t, exitOK)
-	runCLI(t, "cluster", "recover", survivor, "--to", file).Expect(t, exitError, "no backup was written")
-	runCLI(t, "cluster", "recover", survivor, survivor, "--to", file).Expect(t, exitError, "both belong to node n2")
+	runCLI(t, "cluster", "recover", survivor, "--to", file).ExpectCodeAndStderr(t, exitError, "no backup was written")
+	runCLI(t, "cluster", "recover", survivor, survivor, "--to", file).ExpectCodeAndStderr(t, exitError, "both belong to node n2")
 	if out := runCLI(t, "cluster", "recover", survivor, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.Stdout, "NOT NEEDED") {
 		t.Errorf("recovering two of three nodes printed %s, want a note that recovery is not needed", out.Stdout)
 	}
 	out := runCLI(t, "cluster", "recover", survivor, "--to", file, "--give-up")
-	out.Expect(t, exitOK)
+	out.ExpectCodeAndStderr(t, exitOK)
 	for _, want := range []string{"\n0      1 of 3    n2 ", "DATA LOSS", "open reservations  1\n"} {
 		if !strings.Contains(out.Stdout, want) {
 			t.Errorf("the output does not contain %q: %s", want, out.Stdout)
@@ -289,11 +289,11 @@ func TestRestoreReportsSales(t *testing.T) {
 	run := func(args ...string) string {
 		t.Helper()
 		r := runCLI(t, args...)
-		r.Expect(t, exitOK)
+		r.ExpectCodeAndStderr(t, exitOK)
 		return r.Stdout
 	}
 	useNewCluster := func() {
-		t.Setenv("STOCKADE_OPS_URL", "http://"+startCLI(t, clitest.OnFreePorts("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
+		t.Setenv("STOCKADE_OPS_URL", "http://"+startCLI(t, clitest.WithFreePortFlags("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
 	}
 	file := filepath.Join(t.TempDir(), "a.backup")
 	useNewCluster()

@@ -24,11 +24,11 @@ type backupDownload struct {
 	clusterID string
 	readErr   error // The *downloadError that ended the stream early, or nil.
 
-	node      *admin.Client
-	ctx       context.Context
-	cancel    context.CancelCauseFunc
-	idleTimer *time.Timer // Cancels ctx after backupIdleTimeout without data.
-	body      io.ReadCloser
+	nodeClient *admin.Client
+	ctx        context.Context
+	cancel     context.CancelCauseFunc
+	idleTimer  *time.Timer // Cancels ctx after backupIdleTimeout without data.
+	body       io.ReadCloser
 }
 
 // downloadError reports that a node did not send a complete backup.
@@ -42,7 +42,7 @@ func (e *downloadError) Unwrap() error { return e.cause }
 // startBackupDownload requests a backup from a node and returns as soon as the backup's header has arrived. All of
 // its errors are of type *downloadError.
 func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownload, error) {
-	d := &backupDownload{node: node}
+	d := &backupDownload{nodeClient: node}
 	d.ctx, d.cancel = context.WithCancelCause(ctx)
 	d.idleTimer = time.AfterFunc(backupIdleTimeout, func() { d.cancel(fmt.Errorf("no data received for %v", backupIdleTimeout)) })
 	body, err := node.Stream(d.ctx, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"})
@@ -80,7 +80,7 @@ func (r idleTimeoutReader) Read(p []byte) (int, error) {
 	// Time that the caller spends between reads does not count as idle time of the node.
 	r.idleTimer.Stop()
 	if err != nil && !errors.Is(err, io.EOF) {
-		r.readErr = &downloadError{fmt.Errorf("%s sent an incomplete backup: %w", r.node, cmp.Or(context.Cause(r.ctx), err))}
+		r.readErr = &downloadError{fmt.Errorf("%s sent an incomplete backup: %w", r.nodeClient, cmp.Or(context.Cause(r.ctx), err))}
 	}
 	return n, err
 }

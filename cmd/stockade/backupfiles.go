@@ -112,9 +112,9 @@ func removeOldBackups(justSaved, clusterID string, keep int) error {
 	return nil
 }
 
-// newestBackups returns the path of each cluster's newest backup in dir, based on the file names. It returns an
-// error if dir contains no backup.
-func newestBackups(dir string) (newest []string, err error) {
+// newestBackupPerCluster returns the path of each cluster's newest backup in dir, based on the file names. It returns
+// an error if dir contains no backup.
+func newestBackupPerCluster(dir string) (newest []string, err error) {
 	names, err := fs.Glob(os.DirFS(dir), backupPrefix+"*"+backupSuffix)
 	slices.Sort(names)
 	slices.Reverse(names)

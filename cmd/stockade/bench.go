@@ -20,10 +20,10 @@ import (
 
 // benchCommand holds the flags of "stockade bench".
 type benchCommand struct {
-	cfg      bench.Config
-	arrivals string
-	quiet    bool
-	files    []reportFile
+	cfg         bench.Config
+	arrivals    string
+	quiet       bool
+	reportFiles []reportFile
 }
 
 // reportFile is a report file that a flag of "stockade bench" can request. The file is opened before the run, so
@@ -35,7 +35,7 @@ type reportFile struct {
 }
 
 func newBenchCommand() *cobra.Command {
-	b := &benchCommand{cfg: bench.DefaultConfig(), files: []reportFile{
+	b := &benchCommand{cfg: bench.DefaultConfig(), reportFiles: []reportFile{
 		{flag: "html", usage: "write an HTML report with charts to `FILE`", write: report.WriteHTML},
 		{flag: "csv", usage: "write per-second results as CSV to `FILE`", write: report.WriteCSV},
 		{flag: "result", usage: "write the result as JSON to `FILE`", write: writeResultJSON},
@@ -51,7 +51,7 @@ The test creates its own SKUs and does not delete them. Their sale ends ten minu
 after the run.
 
 WORKLOAD is one of the following, which "stockade bench list" describes:
-` + workloadNames() + `.
+` + joinedWorkloadNames() + `.
 
 By default, each connection sends its next request when it receives the previous
 response (closed loop). With --rate, requests are scheduled independently of
@@ -65,15 +65,15 @@ The exit code is 1 if the stock does not balance or the run was interrupted.`,
   stockade bench --rate 2000 --json | stockade bench check --slo slo.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
-			return strings.Split(workloadNames(), ", "), cobra.ShellCompDirectiveNoFileComp
+			return strings.Split(joinedWorkloadNames(), ", "), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
 	b.addFlags(cmd)
 	cmd.AddCommand(newBenchListCommand(), newBenchCheckCommand())
-	return withSettings(cmd, settings.ForCommands, b.run)
+	return withSettings(cmd, settings.ForClientCommands, b.run)
 }
 
-func workloadNames() string {
+func joinedWorkloadNames() string {
 	var names []string
 	for _, w := range bench.Workloads() {
 		names = append(names, w.Name)
@@ -101,7 +101,7 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f.Uint64Var(&c.Seed, "seed", 0, "seed for the random number generator (default: random)")
 	f.Bool("json", false, "print the result as JSON")
 	f.BoolVar(&b.quiet, "quiet", false, "do not show progress")
-	for _, file := range b.files {
+	for _, file := range b.reportFiles {
 		f.String(file.flag, "", file.usage)
 	}
 	_ = f.MarkDeprecated("result", "use --json instead") // The flag exists.
@@ -127,8 +127,8 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 	if err := b.cfg.Validate(); err != nil {
 		return usageErrorf(cmd, "%v", err)
 	}
-	if err := b.openFiles(cmd); err != nil {
-		return errors.Join(err, b.discardFiles())
+	if err := b.openReportFiles(cmd); err != nil {
+		return errors.Join(err, b.closeAndRemoveEmptyReportFiles())
 	}
 	view := &benchProgress{out: cmd.ErrOrStderr(), quiet: b.quiet}
 	result, err := bench.Run(cmd.Context(), b.cfg, buildVersion(), view.show)
@@ -139,12 +139,12 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 	if cmd.Context().Err() != nil {
 		err = errors.New("the run was interrupted before measurement started")
 	}
-	return errors.Join(err, b.discardFiles())
+	return errors.Join(err, b.closeAndRemoveEmptyReportFiles())
 }
 
-func (b *benchCommand) openFiles(cmd *cobra.Command) error {
-	for i := range b.files {
-		f := &b.files[i]
+func (b *benchCommand) openReportFiles(cmd *cobra.Command) error {
+	for i := range b.reportFiles {
+		f := &b.reportFiles[i]
 		path := cmd.Flag(f.flag).Value.String()
 		if path == "" {
 			continue
@@ -158,10 +158,11 @@ func (b *benchCommand) openFiles(cmd *cobra.Command) error {
 	return nil
 }
 
-// discardFiles closes the report files after a run that produced no result, and deletes those that are empty.
-func (b *benchCommand) discardFiles() error {
+// closeAndRemoveEmptyReportFiles closes the report files after a run that produced no result, and deletes those that
+// are empty.
+func (b *benchCommand) closeAndRemoveEmptyReportFiles() error {
 	var errs []error
-	for _, f := range b.files {
+	for _, f := range b.reportFiles {
 		if f.file == nil {
 			continue
 		}
@@ -181,7 +182,7 @@ func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 		show = writeResultJSON
 	}
 	err := show(cmd.OutOrStdout(), r)
-	for _, f := range b.files {
+	for _, f := range b.reportFiles {
 		if f.file != nil {
 			_ = f.file.Truncate(0) // This fails harmlessly for a device.
 			err = errors.Join(err, f.write(f.file, r), f.file.Close())
@@ -199,7 +200,7 @@ func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 func writeResultJSON(w io.Writer, r *bench.Result) error { return json.NewEncoder(w).Encode(r) }
 
 // benchProgress shows the progress of a load test. On a terminal, it keeps rewriting one line. Otherwise, it prints
-// a new line every benchProgressInterval.
+// a new line every benchProgressLogInterval.
 type benchProgress struct {
 	out           io.Writer
 	quiet         bool
@@ -207,7 +208,7 @@ type benchProgress struct {
 	needsNewline  bool          // True once a line without a final newline is on the terminal.
 }
 
-const benchProgressInterval = 10 * time.Second
+const benchProgressLogInterval = 10 * time.Second
 
 func (v *benchProgress) show(l bench.Progress) {
 	if v.quiet {
@@ -217,7 +218,7 @@ func (v *benchProgress) show(l bench.Progress) {
 	for _, count := range l.Window.Outcomes {
 		n += count
 	}
-	line := fmt.Sprintf("%-7s %4.0f s of %.0f: %6.0f/s", l.Phase, l.Elapsed.Seconds(), l.Length.Seconds(), float64(n)/max(l.Window.Seconds, 0.001))
+	line := fmt.Sprintf("%-7s %4.0f s of %.0f: %6.0f/s", l.Phase, l.Elapsed.Seconds(), l.PhaseDuration.Seconds(), float64(n)/max(l.Window.Seconds, 0.001))
 	if l.Window.P50 > 0 { // Latencies exist only if a request was accepted.
 		line += fmt.Sprintf(", p50 %.2f ms, p99 %.2f, p99.9 %.2f", l.Window.P50, l.Window.P99, l.Window.P999)
 	}
@@ -230,7 +231,7 @@ func (v *benchProgress) show(l bench.Progress) {
 	if l.Elapsed < v.lastPrintedAt { // The next phase has begun.
 		v.lastPrintedAt = 0
 	}
-	if l.Elapsed-v.lastPrintedAt >= benchProgressInterval {
+	if l.Elapsed-v.lastPrintedAt >= benchProgressLogInterval {
 		v.lastPrintedAt = l.Elapsed
 		fmt.Fprintln(v.out, line)
 	}
@@ -341,8 +342,8 @@ func readBenchResult(stdin io.Reader, args []string) (*bench.Result, error) {
 	if err := json.NewDecoder(input).Decode(&r); err != nil {
 		return nil, fmt.Errorf("%s is not a result of \"stockade bench --json\": %w", name, err)
 	}
-	if r.Format != bench.ResultFormat {
-		return nil, fmt.Errorf("%s has result format %d, but this version reads format %d: run the load test and the check with the same version", name, r.Format, bench.ResultFormat)
+	if r.Format != bench.ResultFormatVersion {
+		return nil, fmt.Errorf("%s has result format %d, but this version reads format %d: run the load test and the check with the same version", name, r.Format, bench.ResultFormatVersion)
 	}
 	return &r, nil
 }

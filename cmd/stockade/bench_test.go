@@ -12,19 +12,19 @@ import (
 func TestBenchRejectsInvalidInput(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "r.html")
-	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
+	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).ExpectCodeAndStderr(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
 	if _, err := os.Stat(left); !os.IsNotExist(err) {
 		t.Errorf("stat of the report after a failed run returned %v, want no such file", err)
 	}
-	runCLI(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).Expect(t, exitError, "--html", "no such file")
-	runCLI(t, "bench", "nothing").Expect(t, exitUsage, `unknown workload "nothing"`, "sellout")
-	runCLI(t, "bench", "--connections", "0").Expect(t, exitUsage, "connections")
-	runCLI(t, "bench", "check").Expect(t, exitUsage, "--slo is required")
-	runCLI(t, "bench", "check", "--slo", filepath.Join(dir, "none")).Expect(t, exitUsage, "--slo", "no such file")
-	runCLI(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).Expect(t, exitUsage, `unknown measure "x"`)
+	runCLI(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).ExpectCodeAndStderr(t, exitError, "--html", "no such file")
+	runCLI(t, "bench", "nothing").ExpectCodeAndStderr(t, exitUsage, `unknown workload "nothing"`, "sellout")
+	runCLI(t, "bench", "--connections", "0").ExpectCodeAndStderr(t, exitUsage, "connections")
+	runCLI(t, "bench", "check").ExpectCodeAndStderr(t, exitUsage, "--slo is required")
+	runCLI(t, "bench", "check", "--slo", filepath.Join(dir, "none")).ExpectCodeAndStderr(t, exitUsage, "--slo", "no such file")
+	runCLI(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).ExpectCodeAndStderr(t, exitUsage, `unknown measure "x"`)
 	good := testfile.Write(t, "b.yaml", "objectives: [{measure: proof.over, at_most: 0}]")
-	runCLI(t, "bench", "check", "--slo", good, good).Expect(t, exitError, "not a result")
-	runCLI(t, "bench", "check", "--slo", good, testfile.Write(t, "c.json", `{"format":99}`)).Expect(t, exitError, "format 99")
+	runCLI(t, "bench", "check", "--slo", good, good).ExpectCodeAndStderr(t, exitError, "not a result")
+	runCLI(t, "bench", "check", "--slo", good, testfile.Write(t, "c.json", `{"format":99}`)).ExpectCodeAndStderr(t, exitError, "format 99")
 }
 
 // TestFailedBenchKeepsExistingFiles checks that a failed run leaves an earlier report and a device such as
@@ -34,7 +34,7 @@ func TestFailedBenchKeepsExistingFiles(t *testing.T) {
 	if err := os.Symlink(os.DevNull, device); err != nil {
 		t.Fatal(err)
 	}
-	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).Expect(t, exitError, "connection refused")
+	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).ExpectCodeAndStderr(t, exitError, "connection refused")
 	if text := testfile.Read(t, earlier); text != "earlier" {
 		t.Errorf("the earlier report contains %q, want it unchanged", text)
 	}

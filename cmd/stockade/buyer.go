@@ -46,12 +46,13 @@ confirmation.`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		body := api.EraseBuyerRequest{BuyerID: args[0]}
-		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: body}, showErasedBuyer)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: body}, showBuyerErasureResult)
 	}
 	return withConfirmation(cmd, previewBuyerErasure)
 }
 
-// previewBuyerErasure is the previewFunc of "stockade buyer erase". It lists the buyer's most recent reservations.
+// previewBuyerErasure is the confirmationPreviewFunc of "stockade buyer erase". It lists the buyer's most recent
+// reservations.
 func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	const maxListed = 10
 	var all []api.Reservation
@@ -67,7 +68,7 @@ func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase
 		}
 		query["cursor"] = *page.NextCursor
 	}
-	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], formatCount(len(all), "record"))
+	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], formatCountWithNoun(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
 		var lines []string
 		for _, l := range r.Lines {
@@ -78,8 +79,8 @@ func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase
 	return "erase " + args[0], nil
 }
 
-func showErasedBuyer(w io.Writer, e *api.ErasedBuyer) {
-	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts)\n", formatCount(e.Erased, "record"))
+func showBuyerErasureResult(w io.Writer, e *api.ErasedBuyer) {
+	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts)\n", formatCountWithNoun(e.Erased, "record"))
 	if len(e.Silent) > 0 {
 		fmt.Fprintf(w, "No response from these nodes: %s. Their audit logs may still contain the ID. Run the command again when they are back.\n", strings.Join(e.Silent, ", "))
 	}

@@ -44,15 +44,15 @@ files to all machines.
   stockade certs create certs
   stockade certs add-authority certs`,
 	}
-	cmd.AddCommand(newCreateAndMakeCommands(newCertsCreateCommand)...)
+	cmd.AddCommand(newCreateCommandWithMakeAlias(newCertsCreateCommand)...)
 	cmd.AddCommand(
-		newAuthorityCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).Renew),
-		markDestructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
+		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).RotateCA),
+		markDestructive(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
 	)
 	return cmd
 }
 
-func newAuthorityCommand(use, short string, change func(*certs.Authority) error) *cobra.Command {
+func newCAChangeCommand(use, short string, change func(*certs.Authority) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use + " DIR", Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -100,7 +100,7 @@ cannot distinguish one node from another.`,
 			if err != nil {
 				return usageErrorf(cmd, "%v", err)
 			}
-			dirs, err := createCerts(args[0], members, time.Duration(days)*24*time.Hour)
+			dirs, err := createCertsAndGossipKeys(args[0], members, time.Duration(days)*24*time.Hour)
 			for _, dir := range dirs {
 				fmt.Fprintln(cmd.OutOrStdout(), dir)
 			}
@@ -117,7 +117,7 @@ cannot distinguish one node from another.`,
 func parseCertMembers(nodes, routers []string) (members []certs.Member, err error) {
 	for i, text := range append(nodes, routers...) {
 		name, addresses, _ := strings.Cut(text, "=")
-		if !settings.ValidID(name) && (name != certs.AnyNode || i >= len(nodes)) {
+		if !settings.ValidID(name) && (name != certs.WildcardNodeName || i >= len(nodes)) {
 			return nil, fmt.Errorf("invalid member %q: must be NAME=ADDRESS,... where NAME contains only letters, digits, dashes and underscores", text)
 		}
 		members = append(members, certs.Member{
@@ -129,9 +129,9 @@ func parseCertMembers(nodes, routers []string) (members []certs.Member, err erro
 	return members, nil
 }
 
-// createCerts creates or renews the members' certificates in dir, and writes the gossip keys next to each one.
-// Without members, it renews all certificates. It returns the directories to copy to the members' machines.
-func createCerts(dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
+// createCertsAndGossipKeys creates or renews the members' certificates in dir, and writes the gossip keys next to each
+// one. Without members, it renews all certificates. It returns the directories to copy to the members' machines.
+func createCertsAndGossipKeys(dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
 	a, err := certs.OpenAuthority(dir)
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Durati
 			members = append(members, certs.Member{Name: filepath.Base(dir)})
 		}
 	}
-	isRenewal := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(existing, a.Dir(m)) }
+	isRenewal := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(existing, a.MemberDir(m)) }
 	// Validate all members before any certificate is issued. Only the first certificates in a directory may have no
 	// addresses, for a cluster that runs on this machine alone.
 	for _, m := range members {
@@ -174,9 +174,9 @@ func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Durati
 		}
 	}
 	for _, m := range members {
-		dirs = append(dirs, a.Dir(m))
+		dirs = append(dirs, a.MemberDir(m))
 		if isRenewal(m) {
-			err = a.Reissue(a.Dir(m), validFor)
+			err = a.Reissue(a.MemberDir(m), validFor)
 		} else {
 			_, err = a.Issue(m, validFor)
 		}

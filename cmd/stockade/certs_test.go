@@ -17,15 +17,15 @@ import (
 // addresses. A misspelled name must not create a certificate.
 func TestCertificateRenewal(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
-	runCLI(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").Expect(t, exitOK)
+	runCLI(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").ExpectCodeAndStderr(t, exitOK)
 	before := testfile.Read(t, filepath.Join(dir, "b", "tls.crt"))
-	runCLI(t, "certs", "make", dir, "a", "x").Expect(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
+	runCLI(t, "certs", "make", dir, "a", "x").ExpectCodeAndStderr(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
 	if r := runCLI(t, "certs", "make", dir, "a"); r.Stdout != filepath.Join(dir, "a")+"\n" {
 		t.Errorf("renewing a returned %+v, want only the directory of a", r)
 	}
 	renewed, err := certs.Open(filepath.Join(dir, "a"), false)
-	if err != nil || renewed.VerifyHostname("a.shop") != nil || renewed.VerifyHostname("10.0.0.2") == nil {
-		t.Errorf("opening the renewed certificate returned %v and Covers(a.shop) returned %v, want it to cover only a.shop", err, renewed.VerifyHostname("a.shop"))
+	if err != nil || renewed.CheckHTTPCertCoversHost("a.shop") != nil || renewed.CheckHTTPCertCoversHost("10.0.0.2") == nil {
+		t.Errorf("opening the renewed certificate returned %v and Covers(a.shop) returned %v, want it to cover only a.shop", err, renewed.CheckHTTPCertCoversHost("a.shop"))
 	}
 	if _, err := os.Stat(filepath.Join(dir, "x")); err == nil || testfile.Read(t, filepath.Join(dir, "b", "tls.crt")) != before {
 		t.Error("the certificate of b or x was issued too, want only that of a")

@@ -39,8 +39,8 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
   stockade cluster replace c`,
 	}
 	cmd.AddCommand(newNodeAdminCommands()...)
-	cmd.AddCommand(newSalesCommands()...)
-	cmd.AddCommand(newClusterSetCommand(), newSplitCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
+	cmd.AddCommand(newStopAndResumeSalesCommands()...)
+	cmd.AddCommand(newSetReturnWindowCommand(), newActivateAllShardsCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
 	return cmd
 }
 
@@ -84,7 +84,7 @@ as the old node, and with an empty data directory.`, http.MethodPost, "/replace"
 	}
 }
 
-// previewNodeRemoval is the previewFunc of "stockade cluster remove". It shows which replicas would move.
+// previewNodeRemoval is the confirmationPreviewFunc of "stockade cluster remove". It shows which replicas would move.
 func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
 	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
@@ -195,9 +195,9 @@ func showOperations(w io.Writer, pending *api.Operations) {
 // operationsProgress prints the progress of pending cluster operations across several polls. It measures the
 // remaining work in percent of one operation, so an operation that has not started counts as 100.
 type operationsProgress struct {
-	lastLines    []string  // The lines that described the previous poll.
-	baselineWork int       // The remaining work from which progress is measured.
-	baselineAt   time.Time // When baselineWork was recorded.
+	lastLines             []string  // The lines that described the previous poll.
+	baselineRemainingWork int       // The remaining work from which progress is measured.
+	baselineAt            time.Time // When baselineRemainingWork was recorded.
 }
 
 // show prints the lines that are new since the previous call, and an estimate of the remaining time.
@@ -218,12 +218,12 @@ func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time
 			fmt.Fprintln(w, "- "+line)
 		}
 	}
-	if work >= p.baselineWork || work == 0 { // There is no progress to base an estimate on.
-		p.baselineWork = work
+	if work >= p.baselineRemainingWork || work == 0 { // There is no progress to base an estimate on.
+		p.baselineRemainingWork = work
 		p.baselineAt = now
 	} else if !slices.Equal(lines, p.lastLines) {
-		remaining := now.Sub(p.baselineAt) * time.Duration(work) / time.Duration(p.baselineWork-work)
-		fmt.Fprintf(w, "%s pending, about %v remaining\n", formatCount(len(pending), "operation"), remaining.Round(time.Second))
+		remaining := now.Sub(p.baselineAt) * time.Duration(work) / time.Duration(p.baselineRemainingWork-work)
+		fmt.Fprintf(w, "%s pending, about %v remaining\n", formatCountWithNoun(len(pending), "operation"), remaining.Round(time.Second))
 	}
 	p.lastLines = lines
 }
@@ -324,13 +324,13 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
 	fmt.Fprintf(w, "Format version: %d\n", c.Format)
 	if c.ReturnsForSeconds > 0 {
-		fmt.Fprintf(w, "Return window: %s\n", formatSeconds(c.ReturnsForSeconds))
+		fmt.Fprintf(w, "Return window: %s\n", formatSecondsInLargestUnit(c.ReturnsForSeconds))
 	}
 	if len(c.Operations) > 0 || diagnose.OutageFinding(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}
 	for _, t := range diagnose.Findings(c) {
-		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, formatSince(t.Since), t.Do, formatRemedy(t.Command, t.Nodes, t.Runbook))
+		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, formatSinceSentence(t.Since), t.Do, formatRemedy(t.Command, t.Nodes, t.Runbook))
 	}
 }
 
@@ -347,8 +347,8 @@ func formatRemedy(command string, nodes []string, runbook string) (text string) 
 	return text
 }
 
-// formatSince returns a sentence such as " Since 15:04:05." in local time. It returns "" if at is zero.
-func formatSince(at api.Time) string {
+// formatSinceSentence returns a sentence such as " Since 15:04:05." in local time. It returns "" if at is zero.
+func formatSinceSentence(at api.Time) string {
 	if at == 0 {
 		return ""
 	}

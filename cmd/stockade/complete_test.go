@@ -13,8 +13,8 @@ func runCompletion(t *testing.T, args ...string) (offered []string, directive st
 	t.Helper()
 	r := runCLI(t, append([]string{cobra.ShellCompNoDescRequestCmd}, args...)...)
 	lines := strings.Split(strings.TrimSpace(r.Stdout), "\n")
-	if r.Code != exitOK || len(lines) == 0 {
-		t.Fatalf("%v: exit code %d, %q, %s", args, r.Code, r.Stdout, r.Stderr)
+	if r.ExitCode != exitOK || len(lines) == 0 {
+		t.Fatalf("%v: exit code %d, %q, %s", args, r.ExitCode, r.Stdout, r.Stderr)
 	}
 	return lines[:len(lines)-1], strings.TrimPrefix(lines[len(lines)-1], ":")
 }

@@ -48,8 +48,8 @@ func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) err
 		line := known.Name + ": " + yamlScalar(v.Text)
 		if origins {
 			line = fmt.Sprintf("%-44s # %s", line, v.Origin)
-			if v.Text == "" && known.DefaultHint != "" {
-				line += ": " + known.DefaultHint
+			if v.Text == "" && known.DefaultDescription != "" {
+				line += ": " + known.DefaultDescription
 			}
 		}
 		if _, err := fmt.Fprintln(cmd.OutOrStdout(), line); err != nil {

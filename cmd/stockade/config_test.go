@@ -27,7 +27,7 @@ func TestSettingPrecedence(t *testing.T) {
 	t.Setenv("STOCKADE_LOG_LEVEL", "error")
 	t.Setenv("STOCKADE_HTTP", "127.0.0.1:9401")
 	r := runCLI(t, "config", "print", "--origins", "--config", path, "--http", "127.0.0.1:9402")
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	for _, tc := range []struct{ name, text, origin string }{
 		{"http", `"127.0.0.1:9402"`, "flag --http"},
 		{"log-level", `"error"`, "environment STOCKADE_LOG_LEVEL"},
@@ -46,10 +46,10 @@ func TestSettingPrecedence(t *testing.T) {
 // values.
 func TestConfigPrintRoundTrip(t *testing.T) {
 	first := runCLI(t, "config", "print", "--shards", "7", "--seed", "a=1", "--seed", "b=2", "--insecure")
-	first.Expect(t, exitOK)
+	first.ExpectCodeAndStderr(t, exitOK)
 	path := testfile.Write(t, "printed.yaml", first.Stdout)
 	second := runCLI(t, "config", "print", "--config", path)
-	second.Expect(t, exitOK)
+	second.ExpectCodeAndStderr(t, exitOK)
 	if first.Stdout != second.Stdout {
 		t.Errorf("read back:\n%s\nwritten:\n%s", second.Stdout, first.Stdout)
 	}
@@ -61,7 +61,7 @@ func TestConfigPrintRoundTrip(t *testing.T) {
 func TestConfigFileByEnvironment(t *testing.T) {
 	t.Setenv("STOCKADE_CONFIG", testfile.Write(t, "stockade.yaml", "shards: 6\n"))
 	r := runCLI(t, "config", "print")
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	if text, _ := findPrintedSetting(t, r.Stdout, "shards"); text != "6" {
 		t.Errorf("shards %s, want 6", text)
 	}
@@ -70,28 +70,28 @@ func TestConfigFileByEnvironment(t *testing.T) {
 func TestUnknownSettings(t *testing.T) {
 	t.Run("file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "shrads: 5\n")
-		runCLI(t, "config", "print", "--config", path).Expect(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
+		runCLI(t, "config", "print", "--config", path).ExpectCodeAndStderr(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
 	})
 	t.Run("nested in the file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "log:\n  format: json\n")
-		runCLI(t, "config", "print", "--config", path).Expect(t, exitError, `"log.format"`, `did you mean "log-format"?`)
+		runCLI(t, "config", "print", "--config", path).ExpectCodeAndStderr(t, exitError, `"log.format"`, `did you mean "log-format"?`)
 	})
 	t.Run("the file names a file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "config: other.yaml\n")
-		runCLI(t, "config", "print", "--config", path).Expect(t, exitError, `unknown setting "config"`)
+		runCLI(t, "config", "print", "--config", path).ExpectCodeAndStderr(t, exitError, `unknown setting "config"`)
 	})
 	t.Run("environment", func(t *testing.T) {
 		t.Setenv("STOCKADE_DATADIR", "/tmp")
-		runCLI(t, "config", "print").Expect(t, exitError, "STOCKADE_DATADIR", "did you mean STOCKADE_DATA_DIR?")
+		runCLI(t, "config", "print").ExpectCodeAndStderr(t, exitError, "STOCKADE_DATADIR", "did you mean STOCKADE_DATA_DIR?")
 	})
 	t.Run("flag", func(t *testing.T) {
-		runCLI(t, "dev", "--shard", "2").Expect(t, exitUsage, "--shard", "did you mean --shards?", "Try: stockade dev --help")
+		runCLI(t, "dev", "--shard", "2").ExpectCodeAndStderr(t, exitUsage, "--shard", "did you mean --shards?", "Try: stockade dev --help")
 	})
 	t.Run("command", func(t *testing.T) {
-		runCLI(t, "nod").Expect(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
-		runCLI(t, "sku", "gett", "demo").Expect(t, exitUsage, `unknown command "gett" for "stockade sku"`)
-		runCLI(t, "sku", "create", "mug", "--on-hand", "5").Expect(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
-		runCLI(t, "sku", "shwo", "mug").Expect(t, exitUsage, `did you mean "get"?`)
+		runCLI(t, "nod").ExpectCodeAndStderr(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
+		runCLI(t, "sku", "gett", "demo").ExpectCodeAndStderr(t, exitUsage, `unknown command "gett" for "stockade sku"`)
+		runCLI(t, "sku", "create", "mug", "--on-hand", "5").ExpectCodeAndStderr(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
+		runCLI(t, "sku", "shwo", "mug").ExpectCodeAndStderr(t, exitUsage, `did you mean "get"?`)
 	})
 }
 
@@ -125,7 +125,7 @@ func TestBadValues(t *testing.T) {
 	} {
 		t.Run(tc.flag+"="+tc.text, func(t *testing.T) {
 			r := runCLI(t, "config", "print", "--"+tc.flag+"="+tc.text)
-			r.Expect(t, exitError, "setting "+tc.flag, tc.text, "(flag --"+tc.flag+")", tc.says)
+			r.ExpectCodeAndStderr(t, exitError, "setting "+tc.flag, tc.text, "(flag --"+tc.flag+")", tc.says)
 		})
 	}
 }
@@ -142,10 +142,10 @@ func TestBadValuesInFiles(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := testfile.Write(t, "stockade.yaml", tc.text)
-			runCLI(t, "config", "print", "--log-level", "info", "--config", path).Expect(t, exitError, tc.says, path)
+			runCLI(t, "config", "print", "--log-level", "info", "--config", path).ExpectCodeAndStderr(t, exitError, tc.says, path)
 		})
 	}
-	runCLI(t, "config", "print", "--config", "no-such.yaml").Expect(t, exitError, "no-such.yaml", "--config", "does not exist")
+	runCLI(t, "config", "print", "--config", "no-such.yaml").ExpectCodeAndStderr(t, exitError, "no-such.yaml", "--config", "does not exist")
 }
 
 func TestUsageErrors(t *testing.T) {
@@ -154,13 +154,13 @@ func TestUsageErrors(t *testing.T) {
 		{"sku", "adjust", "demo"}, {"sku", "move", "demo", "5"}, {"sku", "put", "demo", "--sale-starts-at", "soon"}, {"sku", "set", "demo"},
 		{"sku", "put", "demo", "--if-match", "1"}, {"node", "--shards"},
 	} {
-		runCLI(t, args...).Expect(t, exitUsage, "Try: stockade "+args[0])
+		runCLI(t, args...).ExpectCodeAndStderr(t, exitUsage, "Try: stockade "+args[0])
 	}
 }
 
 func TestNonLoopbackAddressRequiresTLS(t *testing.T) {
 	for _, addr := range []string{"0.0.0.0:0", ":0", "[::]:0", "192.0.2.7:0", "example.com:0"} {
-		runCLI(t, "dev", "--http", addr).Expect(t, exitError, "--http "+addr, "--insecure", "127.0.0.1")
+		runCLI(t, "dev", "--http", addr).ExpectCodeAndStderr(t, exitError, "--http "+addr, "--insecure", "127.0.0.1")
 	}
 }
 
@@ -176,8 +176,8 @@ func TestStartupErrorIsLoggedAsJSON(t *testing.T) {
 	} {
 		var line struct{ Level, Msg string }
 		r := runCLI(t, args...)
-		if err := json.Unmarshal([]byte(r.Stderr), &line); err != nil || r.Code == exitOK || line.Level != "ERROR" || !strings.Contains(line.Msg, want) {
-			t.Errorf("%v: got exit code %d and %s, want a failure with a JSON error that contains %q", args, r.Code, r.Stderr, want)
+		if err := json.Unmarshal([]byte(r.Stderr), &line); err != nil || r.ExitCode == exitOK || line.Level != "ERROR" || !strings.Contains(line.Msg, want) {
+			t.Errorf("%v: got exit code %d and %s, want a failure with a JSON error that contains %q", args, r.ExitCode, r.Stderr, want)
 		}
 	}
 }

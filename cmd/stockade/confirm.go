@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// previewFunc writes to w what an irreversible command would do. It returns the phrase that the user must type to
-// confirm, or "" if no confirmation is needed.
-type previewFunc func(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error)
+// confirmationPreviewFunc writes to w what an irreversible command would do. It returns the phrase that the user must
+// type to confirm, or "" if no confirmation is needed.
+type confirmationPreviewFunc func(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error)
 
 // addYesFlag gives a command --yes, which skips its confirmation prompt.
 func addYesFlag(cmd *cobra.Command) *bool {
@@ -20,7 +20,7 @@ func addYesFlag(cmd *cobra.Command) *bool {
 
 // withConfirmation makes cmd show a preview and ask for confirmation before it runs, and adds --yes and --dry-run.
 // It asks only if standard input is a terminal, so scripts run without a prompt.
-func withConfirmation(cmd *cobra.Command, preview previewFunc) *cobra.Command {
+func withConfirmation(cmd *cobra.Command, preview confirmationPreviewFunc) *cobra.Command {
 	yes := addYesFlag(markDestructive(cmd))
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
 	runCommand := cmd.RunE

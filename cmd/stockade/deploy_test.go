@@ -89,7 +89,7 @@ func TestGracePeriodsExceedStopTimeout(t *testing.T) {
 		}
 		for _, grace := range found {
 			seconds, _ := strconv.Atoi(grace[1])
-			runCLI(t, "config", "print", "--stop-timeout", fmt.Sprintf("%ds", seconds-5)).Expect(t, exitError, "--stop-timeout")
+			runCLI(t, "config", "print", "--stop-timeout", fmt.Sprintf("%ds", seconds-5)).ExpectCodeAndStderr(t, exitError, "--stop-timeout")
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestKubernetesCertificatesCoverHostNames(t *testing.T) {
 	manifest, dir := testfile.Read(t, filepath.Join(deployDir, "kubernetes/stockade.yaml")), filepath.Join(t.TempDir(), "certs")
 	_, command, _ := strings.Cut(manifest, "stockade certs create certs ")
 	command, _, _ = strings.Cut(command, "\n")
-	runCLI(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).Expect(t, exitOK)
+	runCLI(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).ExpectCodeAndStderr(t, exitOK)
 	var all []*x509.Certificate
 	for _, member := range []string{"nodes", "router"} {
 		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, member, "tls.crt"), filepath.Join(dir, member, "tls.key"))

@@ -23,8 +23,8 @@ func TestDeprecatedFlags(t *testing.T) {
 		{"bench --result " + file + "/none", exitError, []string{"use --json instead", "stockade: --result: open"}},
 	} {
 		r := runCLI(t, strings.Fields(tc.args)...)
-		if r.Code != tc.code || strings.Contains(r.Stdout, "deprecated") {
-			t.Errorf("%s: got exit code %d and output %s, want %d and no warning in the output", tc.args, r.Code, r.Stdout, tc.code)
+		if r.ExitCode != tc.code || strings.Contains(r.Stdout, "deprecated") {
+			t.Errorf("%s: got exit code %d and output %s, want %d and no warning in the output", tc.args, r.ExitCode, r.Stdout, tc.code)
 		}
 		for _, text := range tc.says {
 			if !strings.Contains(r.Stderr, text) {

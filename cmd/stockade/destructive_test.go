@@ -19,13 +19,13 @@ import (
 // a support bundle contains no secrets.
 func TestDestructiveCommandPreviews(t *testing.T) {
 	dir := t.TempDir()
-	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir)...)
 	token := ""
 	expectRun := func(code int, wantText string, args ...string) string {
 		t.Helper()
 		got := runCLI(t, append(args, "--ops-url", "http://"+r.addrs.Ops, "--token", token)...)
-		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, wantText) {
-			t.Errorf("%v: got exit code %d and %s%s, want %d and %q", args, got.Code, got.Stdout, got.Stderr, code, wantText)
+		if got.ExitCode != code || !strings.Contains(got.Stdout+got.Stderr, wantText) {
+			t.Errorf("%v: got exit code %d and %s%s, want %d and %q", args, got.ExitCode, got.Stdout, got.Stderr, code, wantText)
 		}
 		return got.Stdout
 	}

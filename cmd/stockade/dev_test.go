@@ -67,7 +67,7 @@ func TestFreshClone(t *testing.T) {
 	}
 	dir := t.TempDir()
 	script := fmt.Sprintf("git clone -q ../.. %[1]s/clone && cd %[1]s/clone && %[2]s -n && exec %[3]s", dir, commands[1][1], commands[0][1])
-	cmd := exec.Command("sh", "-c", strings.Join(clitest.OnFreePorts(script, "--addr-file", dir+"/addrs.json"), " "))
+	cmd := exec.Command("sh", "-c", strings.Join(clitest.WithFreePortFlags(script, "--addr-file", dir+"/addrs.json"), " "))
 	out := new(clitest.SyncBuffer)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
@@ -123,7 +123,7 @@ func TestDev(t *testing.T) {
 		t.Skip("doctor has real-time deadlines; make check runs this test")
 	}
 	t.Setenv("TMPDIR", t.TempDir()) // Hide the directories of other runs.
-	r := startCLI(t, clitest.OnFreePorts("dev")...)
+	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)
 	if len(banner) != 3 {
 		t.Fatalf("the banner has %d commands to paste, want 3: %s", len(banner), r.stdout)
@@ -147,7 +147,7 @@ func checkSKUCommands(t *testing.T, ops string) {
 	t.Helper()
 	t.Setenv("STOCKADE_OPS_URL", "http://"+ops)
 	for args, want := range map[string]string{"health": "ready\n", "health --live": "live\n", "health --json": `"ready":true`} {
-		if r := runCLI(t, strings.Fields(args)...); r.Code != exitOK || !strings.Contains(r.Stdout, want) {
+		if r := runCLI(t, strings.Fields(args)...); r.ExitCode != exitOK || !strings.Contains(r.Stdout, want) {
 			t.Errorf("%s returned %+v, want success and %q", args, r, want)
 		}
 	}
@@ -183,7 +183,7 @@ func checkSKUCommands(t *testing.T, ops string) {
 		{"audit demo --json", `"balanced":true`},
 	} {
 		r := runCLI(t, append([]string{"sku"}, strings.Fields(tc.args)...)...)
-		r.Expect(t, exitOK)
+		r.ExpectCodeAndStderr(t, exitOK)
 		if !strings.Contains(r.Stdout, tc.want) {
 			t.Errorf("the output of sku %s does not contain %q: %s", tc.args, tc.want, r.Stdout)
 		}
@@ -200,7 +200,7 @@ var apiTermPattern = regexp.MustCompile(`Idempotency-Key|If-(None-)?Match|ETag|p
 // arguments or, with --json, a problem document.
 func checkSKUCommandErrors(t *testing.T) {
 	t.Helper()
-	runCLI(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").Expect(t, exitOK)
+	runCLI(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").ExpectCodeAndStderr(t, exitOK)
 	for _, tc := range []struct {
 		args []string
 		code string
@@ -237,33 +237,33 @@ func checkSKUCommandErrors(t *testing.T) {
 		if tc.code != "invalid-request" { // Field errors need no further explanation.
 			tc.says = append(tc.says, "(stockade explain "+tc.code+")")
 		}
-		r.Expect(t, exitError, tc.says...)
+		r.ExpectCodeAndStderr(t, exitError, tc.says...)
 		if word := apiTermPattern.FindString(r.Stderr); word != "" || strings.Contains(r.Stderr, "Invalid request") {
 			t.Errorf("the error of %v contains the API term %q, want flags and arguments: %s", tc.args, word, r.Stderr)
 		}
 		r = runCLI(t, append(args, "--json")...)
-		r.Expect(t, exitError)
+		r.ExpectCodeAndStderr(t, exitError)
 		var p api.Problem
 		if err := json.Unmarshal([]byte(r.Stderr), &p); err != nil || p.Code != tc.code || p.Status == 0 || r.Stdout != "" {
 			t.Errorf("%v --json printed %q and the problem %s (%v), want only a problem with code %s", tc.args, r.Stdout, r.Stderr, err, tc.code)
 		}
 	}
 	nowhere := []string{"sku", "get", "demo", "--ops-url", "http://127.0.0.1:1"}
-	runCLI(t, nowhere...).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url")
+	runCLI(t, nowhere...).ExpectCodeAndStderr(t, exitError, "http://127.0.0.1:1", "--ops-url")
 	r := runCLI(t, append(nowhere, "--json")...)
-	r.Expect(t, exitError, `{"type":"about:blank","title":"The command failed","detail":"cannot reach`, "http://127.0.0.1:1")
-	runCLI(t, "sku", "get", "--json").Expect(t, exitUsage, "Try: stockade sku get --help")
-	runCLI(t, "sku", "set", "shoes", "--if-match", "0").Expect(t, exitUsage, "--if-match")
+	r.ExpectCodeAndStderr(t, exitError, `{"type":"about:blank","title":"The command failed","detail":"cannot reach`, "http://127.0.0.1:1")
+	runCLI(t, "sku", "get", "--json").ExpectCodeAndStderr(t, exitUsage, "Try: stockade sku get --help")
+	runCLI(t, "sku", "set", "shoes", "--if-match", "0").ExpectCodeAndStderr(t, exitUsage, "--if-match")
 }
 
 // TestDevReusesStoredSettings checks that a restart uses the cluster settings in the data directory, and rejects
 // flags that contradict them.
 func TestDevReusesStoredSettings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
+	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
 	r.stop(t, exitOK)
 	// Settings that are not given keep their values.
-	r = startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	r = startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir)...)
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, r.addrs.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
 	r.stop(t, exitOK)
@@ -274,9 +274,9 @@ func TestDevReusesStoredSettings(t *testing.T) {
 		t.Errorf("a retention of %v s, want 300", cluster.RetentionSeconds)
 	}
 	// Settings that are given must match.
-	runCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "3")...).Expect(t, exitError, dir, "--nodes 1")
-	runCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--shards", "4")...).Expect(t, exitError, dir, "--shards 3")
-	runCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--retention", "15m")...).Expect(t, exitError, "--retention 5m0s")
+	runCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--nodes", "3")...).ExpectCodeAndStderr(t, exitError, dir, "--nodes 1")
+	runCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--shards", "4")...).ExpectCodeAndStderr(t, exitError, dir, "--shards 3")
+	runCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--retention", "15m")...).ExpectCodeAndStderr(t, exitError, "--retention 5m0s")
 }
 
 func TestPortInUse(t *testing.T) {
@@ -287,28 +287,28 @@ func TestPortInUse(t *testing.T) {
 	defer func() { _ = l.Close() }()
 	addr := l.Addr().String()
 	for _, name := range []string{"http", "ops", "peer", "gossip"} {
-		args := append(clitest.OnFreePorts("dev"), "--"+name, addr)
-		runCLI(t, args...).Expect(t, exitError, addr, "--"+name, "the port is in use")
+		args := append(clitest.WithFreePortFlags("dev"), "--"+name, addr)
+		runCLI(t, args...).ExpectCodeAndStderr(t, exitError, addr, "--"+name, "the port is in use")
 	}
 	// The default peer port is derived from --http.
-	host := clitest.LoopbackPrefix() + "1"
+	host := clitest.RandomLoopbackPrefix() + "1"
 	second, err := net.Listen("tcp", host+":8412")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = second.Close() }()
-	runCLI(t, "dev", "--http", host+":8410", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer")
-	runCLI(t, "dev", "--http", host+":8400", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer", "10 ports higher")
+	runCLI(t, "dev", "--http", host+":8410", "--ops", host+":0").ExpectCodeAndStderr(t, exitError, host+":8412", "--peer")
+	runCLI(t, "dev", "--http", host+":8400", "--ops", host+":0").ExpectCodeAndStderr(t, exitError, host+":8412", "--peer", "10 ports higher")
 	// A node reports a gossip port conflict before it forms a cluster.
-	runCLI(t, clitest.OnFreePorts("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
-		Expect(t, exitError, addr, "--gossip", "the port is in use")
+	runCLI(t, clitest.WithFreePortFlags("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
+		ExpectCodeAndStderr(t, exitError, addr, "--gossip", "the port is in use")
 }
 
 // checkDoctor checks the output of "stockade doctor" for a running development cluster.
 func checkDoctor(t *testing.T) {
 	t.Helper()
 	r := runCLI(t, "doctor", "--json", "--data-dir", t.TempDir())
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	findings := make(map[string]doctor.Finding)
 	for line := range strings.Lines(r.Stdout) {
 		var f doctor.Finding
@@ -326,7 +326,7 @@ func checkDoctor(t *testing.T) {
 		t.Errorf("the data-dir finding is %+v, want the fsync latency", findings["data-dir"])
 	}
 	r = runCLI(t, "doctor", "--ops-url", "http://127.0.0.1:1", "--ops-url", os.Getenv("STOCKADE_OPS_URL"))
-	if r.Code != exitError || r.Stderr != "" || !strings.Contains(r.Stdout, "problem  ops-url     request failed: http://127.0.0.1:1: ") || !strings.Contains(r.Stdout, "all nodes are running and can reach each other") {
-		t.Errorf("got exit code %d and %s%s, want a problem for the first URL and healthy nodes through the second", r.Code, r.Stderr, r.Stdout)
+	if r.ExitCode != exitError || r.Stderr != "" || !strings.Contains(r.Stdout, "problem  ops-url     request failed: http://127.0.0.1:1: ") || !strings.Contains(r.Stdout, "all nodes are running and can reach each other") {
+		t.Errorf("got exit code %d and %s%s, want a problem for the first URL and healthy nodes through the second", r.ExitCode, r.Stderr, r.Stdout)
 	}
 }

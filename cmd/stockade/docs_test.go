@@ -66,7 +66,7 @@ func settingsTable() string {
 		if s.Kind.Placeholder != "" {
 			flagText += " " + strings.ReplaceAll(s.Kind.Placeholder, "|", "\\|")
 		}
-		def := cmp.Or(s.DefaultHint, "none")
+		def := cmp.Or(s.DefaultDescription, "none")
 		if s.Default != "" {
 			def = "`" + s.Default + "`"
 		}
@@ -83,7 +83,7 @@ func scopeNames(s settings.Scope) string {
 	for _, c := range []struct {
 		scope settings.Scope
 		name  string
-	}{{settings.ForDev, "dev"}, {settings.ForNode, "node"}, {settings.ForRouter, "router"}, {settings.ForCommands, "CLI"}, {settings.ForDoctor, "doctor, support"}} {
+	}{{settings.ForDev, "dev"}, {settings.ForNode, "node"}, {settings.ForRouter, "router"}, {settings.ForClientCommands, "CLI"}, {settings.ForDoctor, "doctor, support"}} {
 		if s&c.scope != 0 {
 			names = append(names, c.name)
 		}
@@ -159,7 +159,7 @@ func TestHelp(t *testing.T) {
 			return // cobra's own
 		}
 		r := runCLI(t, append(strings.Fields(c.CommandPath()), "--help")[1:]...)
-		r.Expect(t, exitOK)
+		r.ExpectCodeAndStderr(t, exitOK)
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the summary is %q, want text without a final period", c.CommandPath(), c.Short)
 		}
@@ -175,7 +175,7 @@ func TestHelp(t *testing.T) {
 func TestHelpOfDev(t *testing.T) {
 	t.Setenv("COLUMNS", "")
 	r := runCLI(t, "dev", "--help")
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	path := filepath.Join("testdata", "dev-help.txt")
 	if *update {
 		if err := os.WriteFile(path, []byte(r.Stdout), 0o644); err != nil {
@@ -189,7 +189,7 @@ func TestHelpOfDev(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	r := runCLI(t, "version")
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	if !strings.HasPrefix(r.Stdout, "stockade ") || strings.Count(r.Stdout, "\n") != 1 {
 		t.Errorf("version prints %q, want one line that starts with the program's name", r.Stdout)
 	}
@@ -198,27 +198,27 @@ func TestVersion(t *testing.T) {
 func TestExplain(t *testing.T) {
 	for _, code := range problemCodes() {
 		r := runCLI(t, "explain", code)
-		r.Expect(t, exitOK)
+		r.ExpectCodeAndStderr(t, exitOK)
 		if !strings.HasPrefix(r.Stdout, code+" ") {
 			t.Errorf("explain %s prints %q, want it to start with the code", code, r.Stdout)
 		}
 	}
 	list := runCLI(t, "explain")
-	list.Expect(t, exitOK)
+	list.ExpectCodeAndStderr(t, exitOK)
 	if got, want := strings.Count(list.Stdout, "\n"), len(problemCodes()); got != want {
 		t.Errorf("explain lists %d codes, want %d:\n%s", got, want, list.Stdout)
 	}
-	runCLI(t, "explain", "/problems/not-ready").Expect(t, exitOK)
+	runCLI(t, "explain", "/problems/not-ready").ExpectCodeAndStderr(t, exitOK)
 	conflicts := runCLI(t, "explain", "409")
-	conflicts.Expect(t, exitOK)
+	conflicts.ExpectCodeAndStderr(t, exitOK)
 	if !strings.Contains(conflicts.Stdout, "insufficient-stock ") || strings.Contains(conflicts.Stdout, "not-ready ") {
 		t.Errorf("explain 409 prints %s, want only codes with status 409", conflicts.Stdout)
 	}
-	runCLI(t, "explain", "402").Expect(t, exitError, "402", "stockade explain")
+	runCLI(t, "explain", "402").ExpectCodeAndStderr(t, exitError, "402", "stockade explain")
 	for _, typed := range []string{"sold-out", "soldout"} {
 		if r := runCLI(t, "explain", typed); !strings.HasPrefix(r.Stdout, "insufficient-stock") {
 			t.Errorf("explain %s prints %s, want insufficient-stock", typed, r.Stdout)
 		}
 	}
-	runCLI(t, "explain", "insufficient-stok").Expect(t, exitError, `did you mean "insufficient-stock"?`)
+	runCLI(t, "explain", "insufficient-stok").ExpectCodeAndStderr(t, exitError, `did you mean "insufficient-stock"?`)
 }

@@ -36,7 +36,7 @@ small temporary file there to measure fsync latency. Each sale waits for two fsy
   stockade doctor --json`,
 	}
 	cmd.Flags().Bool("json", false, "print one line of JSON per finding")
-	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
+	return withSettings(cmd, settings.ForClientCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
 		client, err := admin.NewHTTPClient(s)
 		if err != nil {
 			return err

@@ -65,7 +65,7 @@ and another takes over if that process exits.`,
 	for _, name := range []string{"to", "secrets", "state"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
 	}
-	return withSettings(cmd, settings.ForCommands, e.run)
+	return withSettings(cmd, settings.ForClientCommands, e.run)
 }
 
 // postgresTimeout is how long PostgreSQL may take to write a batch of events. The write needs a few seconds, and
@@ -95,7 +95,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		return e.printEvents(cmd, c)
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	w := &sink.Worker{Events: c.Events, InitialCursor: e.startCursor, Log: log}
+	w := &sink.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
@@ -104,7 +104,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		}
 		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Log: log}
 	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
-		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, OwnsReservation: reservationOwnershipCheck(c)}
+		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, ClusterCreatedReservation: newIssuedByClusterCheck(c)}
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
@@ -121,10 +121,10 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	return w.Run(cmd.Context())
 }
 
-// reservationOwnershipCheck returns a function that reports whether the cluster issued a reservation ID. That
+// newIssuedByClusterCheck returns a function that reports whether the cluster issued a reservation ID. That
 // includes reservations that have been purged, or that the client's token may not read. The cluster returns a field
 // error only for an ID that it did not issue.
-func reservationOwnershipCheck(c *client.Client) func(ctx context.Context, id string) (bool, error) {
+func newIssuedByClusterCheck(c *client.Client) func(ctx context.Context, id string) (bool, error) {
 	return func(ctx context.Context, id string) (bool, error) {
 		_, err := c.Reservation(ctx, id)
 		if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Final {

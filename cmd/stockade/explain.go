@@ -32,26 +32,26 @@ argument, it lists all codes.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := problems.AllExplanations()
 			if len(args) == 0 {
-				return printDocument(cmd, all, showCodes)
+				return printDocument(cmd, all, showErrorCodes)
 			}
 			if status, err := strconv.Atoi(args[0]); err == nil {
 				all = slices.DeleteFunc(all, func(e api.Explanation) bool { return e.Status != status })
 				if len(all) == 0 {
 					return fmt.Errorf(`no error code has HTTP status %d; run "stockade explain" to list all codes`, status)
 				}
-				return printDocument(cmd, all, showCodes)
+				return printDocument(cmd, all, showErrorCodes)
 			}
 			// The user may have pasted the type field of a problem document.
 			code := strings.TrimPrefix(args[0], "/problems/")
 			explanation, ok := problems.Explain(code)
 			if matches := searchExplanations(all, code); !ok && len(matches) > 1 {
-				return printDocument(cmd, matches, showCodes)
+				return printDocument(cmd, matches, showErrorCodes)
 			} else if !ok && len(matches) == 1 {
 				explanation = matches[0]
 			} else if !ok {
 				return unknownCodeError(code)
 			}
-			_, err := fmt.Fprint(cmd.OutOrStdout(), formatExplanation(explanation, textWidth(cmd.OutOrStdout())))
+			_, err := fmt.Fprint(cmd.OutOrStdout(), formatExplanation(explanation, outputWrapWidth(cmd.OutOrStdout())))
 			return err
 		},
 	}
@@ -95,8 +95,8 @@ func formatExplanation(e api.Explanation, width int) string {
 	return b.String()
 }
 
-// showCodes prints each error code with its title.
-func showCodes(w io.Writer, all []api.Explanation) {
+// showErrorCodes prints each error code with its title.
+func showErrorCodes(w io.Writer, all []api.Explanation) {
 	for _, e := range all {
 		fmt.Fprintf(w, "%s\t%s\n", e.Code, e.Title)
 	}

@@ -52,7 +52,7 @@ The commands identify each key by a short name that does not reveal the key.`,
 			if err != nil {
 				return err
 			}
-			i := slices.IndexFunc(keys.All(), func(key []byte) bool { return args[0] == gossip.KeyName(key) })
+			i := slices.IndexFunc(keys.All(), func(key []byte) bool { return args[0] == gossip.KeyFingerprint(key) })
 			if i < 0 {
 				return fmt.Errorf(`%s has no key named %q: run "stockade cluster keys list" to see the key names`, *path, args[0])
 			}
@@ -104,7 +104,7 @@ type gossipKeyNames struct {
 func printGossipKeyNames(cmd *cobra.Command, keys *gossip.Keys) error {
 	var names gossipKeyNames
 	for _, key := range keys.All() {
-		names.Accepted = append(names.Accepted, gossip.KeyName(key))
+		names.Accepted = append(names.Accepted, gossip.KeyFingerprint(key))
 	}
 	names.Primary = names.Accepted[0]
 	return printDocument(cmd, names, func(w io.Writer, names gossipKeyNames) {

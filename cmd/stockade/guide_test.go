@@ -69,7 +69,7 @@ func TestGuideExamples(t *testing.T) {
 		)},
 	} {
 		t.Run(guide.page, func(t *testing.T) {
-			addrs := startCLI(t, clitest.OnFreePorts("dev")...).addrs
+			addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
 			out := runShell(t, documentedCommands(t, "docs/"+guide.page, "", addrs))
 			var codes []string
 			for _, match := range regexp.MustCompile(`/problems/([a-z-]+)`).FindAllStringSubmatch(out, -1) {
@@ -198,7 +198,7 @@ func checkPreorderRecipe(t *testing.T, addrs addresses, out string) {
 	if r := runCLI(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.Stdout, "2 × game  1 × game\n") {
 		t.Errorf("the list of waiting pre-orders is wrong: %+v", r)
 	}
-	if r := runCLI(t, "sku", "preorders", "gmae"); r.Code == exitOK {
+	if r := runCLI(t, "sku", "preorders", "gmae"); r.ExitCode == exitOK {
 		t.Errorf("listing the pre-orders of an unknown SKU succeeds: %+v", r)
 	}
 }
@@ -293,7 +293,7 @@ func (o guideOrder) sendAction(t *testing.T, addrs addresses, action string, wan
 
 // TestGuideCheckout runs the checkout of docs/checkout.md through the failures that the guide says it handles.
 func TestGuideCheckout(t *testing.T) {
-	addrs := startCLI(t, clitest.OnFreePorts("dev")...).addrs
+	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
 	// Each order takes the last two units of its own SKU, so a leftover reservation would block the next checkout.
 	newOrder := func(t *testing.T, sku string, ttlSeconds int64) guideOrder {
 		t.Helper()
@@ -361,7 +361,7 @@ func TestGuideCheckout(t *testing.T) {
 // TestGuideSameSecondCount checks the examples in docs/inventory.md: a count does not include a later movement in the
 // same second, unless the time of the count has no fraction.
 func TestGuideSameSecondCount(t *testing.T) {
-	addrs := startCLI(t, clitest.OnFreePorts("dev")...).addrs
+	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
 	second := time.Now().Add(-time.Minute).Truncate(time.Second)
 	for _, tc := range []struct {
 		sku           string

@@ -45,13 +45,13 @@ for a liveness probe that restarts a container.`,
 	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds")
 	cmd.Flags().Var((*settings.DurationFlag)(&wait), "wait", "retry for up to this long until the check succeeds")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the /readyz response as JSON")
-	return withSettings(cmd, settings.ForCommands, func(cmd *cobra.Command, s settings.Values) error {
+	return withSettings(cmd, settings.ForClientCommands, func(cmd *cobra.Command, s settings.Values) error {
 		all, err := admin.NewFromSettings(s)
 		if err != nil {
 			return err
 		}
 		// Do not fail over, because another node's health says nothing about this node.
-		client := all.PerURL()[0]
+		client := all.SplitByURL()[0]
 		r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"strict": "1"}}
 		switch {
 		case live:
@@ -67,7 +67,7 @@ for a liveness probe that restarts a container.`,
 		}
 		var p *admin.Problem
 		if errors.As(err, &p) {
-			body = p.Document
+			body = p.RawBody
 		}
 		if len(body) > 0 && (asJSON || err == nil) {
 			if _, printErr := fmt.Fprintln(cmd.OutOrStdout(), strings.TrimSpace(string(body))); printErr != nil {

@@ -22,9 +22,9 @@ const (
 	maxTextWidth     = 120 // Longer lines are hard to read.
 )
 
-// textWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w writes
-// to. The result is between minTextWidth and maxTextWidth.
-func textWidth(w io.Writer) int {
+// outputWrapWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w
+// writes to. The result is between minTextWidth and maxTextWidth.
+func outputWrapWidth(w io.Writer) int {
 	width, err := strconv.Atoi(os.Getenv("COLUMNS"))
 	if err != nil || width <= 0 {
 		width = defaultTextWidth
@@ -41,7 +41,7 @@ func textWidth(w io.Writer) int {
 // are not wrapped, so that they can be copied. deploy/manpages parses this layout.
 func printHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
-	width := textWidth(out)
+	width := outputWrapWidth(out)
 	var b strings.Builder
 	section := func(title, body string) {
 		if body = strings.TrimRight(body, "\n"); body != "" {
@@ -78,15 +78,15 @@ func formatCommandList(parent *cobra.Command, groupID string, width int) string 
 	return b.String()
 }
 
-// flagPrefixPattern matches the part of a line in pflag's list of flags that precedes the description.
-var flagPrefixPattern = regexp.MustCompile(`^.*  `)
+// flagColumnPattern matches the part of a line in pflag's list of flags that precedes the description.
+var flagColumnPattern = regexp.MustCompile(`^.*  `)
 
 // formatFlagList formats flags with their descriptions, wrapped to width.
 func formatFlagList(flags *pflag.FlagSet, width int) string {
 	var b strings.Builder
 	for line := range strings.Lines(flags.FlagUsagesWrapped(width)) {
 		line = strings.TrimRight(line, " \n")
-		if column := flagPrefixPattern.FindString(line); len(line) > width {
+		if column := flagColumnPattern.FindString(line); len(line) > width {
 			// pflag stops wrapping a description at the first word that is wider than its column, such as a URL.
 			b.WriteString(wrapText(column, line[len(column):], width))
 		} else {
@@ -106,13 +106,13 @@ func reflowDescription(text string, width int) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for len(lines) > 0 {
 		marker := listMarkerPattern.FindString(lines[0])
-		if marker == "" && !hasIndent(lines[0], 0) {
+		if marker == "" && !hasExactIndent(lines[0], 0) {
 			b.WriteString(lines[0] + "\n")
 			lines = lines[1:]
 			continue
 		}
 		end := 1
-		for end < len(lines) && hasIndent(lines[end], len(marker)) {
+		for end < len(lines) && hasExactIndent(lines[end], len(marker)) {
 			end++
 		}
 		b.WriteString(wrapText(marker, strings.Join(lines[:end], " ")[len(marker):], width))
@@ -121,8 +121,8 @@ func reflowDescription(text string, width int) string {
 	return b.String()
 }
 
-// hasIndent reports whether line has text that is indented by exactly indent characters.
-func hasIndent(line string, indent int) bool {
+// hasExactIndent reports whether line has text that is indented by exactly indent characters.
+func hasExactIndent(line string, indent int) bool {
 	text := strings.TrimLeft(line, " \t")
 	return text != "" && len(line)-len(text) == indent
 }

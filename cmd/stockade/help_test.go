@@ -18,7 +18,7 @@ func outputAtWidth(t *testing.T, width int, args ...string) string {
 	t.Helper()
 	t.Setenv("COLUMNS", strconv.Itoa(width))
 	r := runCLI(t, args...)
-	r.Expect(t, exitOK)
+	r.ExpectCodeAndStderr(t, exitOK)
 	return r.Stdout
 }
 
@@ -28,7 +28,7 @@ func unwrappableLines(c *cobra.Command) []string {
 	inList := false
 	for line := range strings.SplitSeq(c.Long, "\n") {
 		inList = listMarkerPattern.MatchString(line) || inList && line != ""
-		if !inList && !hasIndent(line, 0) {
+		if !inList && !hasExactIndent(line, 0) {
 			fixed = append(fixed, line)
 		}
 	}
@@ -94,7 +94,7 @@ func TestExplainIsWrapped(t *testing.T) {
 func TestTextWidth(t *testing.T) {
 	for columns, want := range map[string]int{"": 80, "wide": 80, "0": 80, "-5": 80, "72": 72, "10": minTextWidth, "500": maxTextWidth} {
 		t.Setenv("COLUMNS", columns)
-		if got := textWidth(io.Discard); got != want {
+		if got := outputWrapWidth(io.Discard); got != want {
 			t.Errorf("COLUMNS=%q gives width %d, want %d", columns, got, want)
 		}
 	}

@@ -62,7 +62,7 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		showInspectedNode(w, x.Node)
 	}
 	if x.Backup != nil {
-		showBackup(w, x.Backup)
+		showVerifiedBackup(w, x.Backup)
 	}
 	showTable(w, "SHARD\tTERM\tVOTE\tENTRIES\tENTRY TERMS", x.Shards, func(s *inspect.Shard) string {
 		vote := "none"
@@ -72,22 +72,22 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		if s.VotesWithheld {
 			vote = "not voting: the replica is being rebuilt"
 		}
-		return fmt.Sprintf("%d\t%d\t%s\t%d to %d\t%d to %d", s.Shard, s.Term, vote, s.First, s.Last, s.FirstTerm, s.LastTerm)
+		return fmt.Sprintf("%d\t%d\t%s\t%d to %d\t%d to %d", s.Shard, s.Term, vote, s.FirstIndex, s.LastIndex, s.FirstTerm, s.LastTerm)
 	})
 	showTable(w, "SHARD\tSNAPSHOT UP TO\tWRITTEN\tBYTES\tFILE", x.Snapshots, func(s *inspect.Snapshot) string {
-		return fmt.Sprintf("%d\t%d (term %d)\t%v ago\t%d\t%s", s.Shard, s.Index, s.Term, time.Since(s.Written).Round(time.Second), s.Size, s.Path)
+		return fmt.Sprintf("%d\t%d (term %d)\t%v ago\t%d\t%s", s.Shard, s.LastLogIndex, s.Term, time.Since(s.Written).Round(time.Second), s.Size, s.Path)
 	})
 	showTable(w, "SEGMENT\tBYTES\tUSED\tFRAMES\tENTRIES", x.Segments, func(s *inspect.Segment) string {
 		spare := ""
-		if s.Spare {
+		if s.Unused {
 			spare = " (spare)"
 		}
-		return fmt.Sprintf("%s%s\t%d\t%d\t%d\t%d", s.Path, spare, s.Size, s.Used, s.Frames, s.SegmentStats.Entries)
+		return fmt.Sprintf("%s%s\t%d\t%d\t%d\t%d", s.Path, spare, s.Size, s.UsedBytes, s.Frames, s.SegmentStats.Entries)
 	})
-	showTable(w, "SHARD\tENTRY\tTERM\tTYPE\tCOMMANDS", x.Entries, func(e *inspect.Entry) string {
+	showTable(w, "SHARD\tENTRY\tTERM\tTYPE\tCOMMANDS", x.LogEntries, func(e *inspect.Entry) string {
 		var words []string
-		for _, kind := range slices.Sorted(maps.Keys(e.Commands)) {
-			words = append(words, fmt.Sprintf("%d %s", e.Commands[kind], kind))
+		for _, kind := range slices.Sorted(maps.Keys(e.CommandCountsByKind)) {
+			words = append(words, fmt.Sprintf("%d %s", e.CommandCountsByKind[kind], kind))
 		}
 		return fmt.Sprintf("%d\t%d\t%d\t%s\t%s", e.Shard, e.Index, e.Term, e.Type, strings.Join(words, ", "))
 	})
@@ -104,13 +104,13 @@ func showInspectedNode(w io.Writer, n *inspect.Node) {
 	if n.RemovalReason != "" {
 		fmt.Fprintf(w, "removed\t%s\n", n.RemovalReason)
 	}
-	if n.ProcessID != "" {
-		fmt.Fprintf(w, "running\tas process %s; the write-ahead log was not read\n", n.ProcessID)
+	if n.LockHolderPID != "" {
+		fmt.Fprintf(w, "running\tas process %s; the write-ahead log was not read\n", n.LockHolderPID)
 	}
 	if c := n.Cluster; c != nil {
-		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, c.Formed)
+		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, c.FormedAt)
 		fmt.Fprintf(w, "format version\t%d\n", c.Format)
-		fmt.Fprintf(w, "shards\t%d with %d replicas each\n", c.Shards, c.Replicas)
+		fmt.Fprintf(w, "shards\t%d with %d replicas each\n", c.Shards, c.ReplicasPerShard)
 		fmt.Fprintf(w, "retention period\t%v\n", time.Duration(c.RetentionSeconds)*time.Second)
 		fmt.Fprintf(w, "members\t%s\n", strings.Join(c.Members, ", "))
 	} else {

@@ -23,28 +23,28 @@ import (
 // kind of file. Inspecting must not change any file.
 func TestInspect(t *testing.T) {
 	dir := t.TempDir()
-	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
+	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
 	for _, key := range []string{"a", "b", "c"} {
 		apitest.ReserveOne(t, r.addrs.HTTP, "demo", key)
 	}
 	data := filepath.Join(dir, "n1")
 	segment := filepath.Join(data, "journal", "000001.log")
-	if out := runCLI(t, "inspect", data); out.Code != exitOK || !strings.Contains(out.Stdout, "the write-ahead log was not read") {
+	if out := runCLI(t, "inspect", data); out.ExitCode != exitOK || !strings.Contains(out.Stdout, "the write-ahead log was not read") {
 		t.Errorf("inspecting a running node returned %+v, want success without reading the log", out)
 	}
-	runCLI(t, "inspect", segment).Expect(t, exitError, "while the node is running: stop the node")
+	runCLI(t, "inspect", segment).ExpectCodeAndStderr(t, exitError, "while the node is running: stop the node")
 	r.stop(t, exitOK)
 	snapshot := takeSnapshot(t, data, r.addrs.Peer)
 
 	before := readTree(t, dir)
 	x := runInspect(t, exitOK, data)
-	if x.Node.ID != "n1" || x.Node.Cluster.Members[0] != "n1="+r.addrs.Peer || len(x.Shards) != 1 || x.Shards[0].Last < 3 || x.Shards[0].LastTerm < 2 ||
-		len(x.Segments) != 1 || x.Segments[0].Spare || len(x.Snapshots) == 0 || x.Snapshots[0].Path != snapshot || x.Snapshots[0].Index == 0 {
+	if x.Node.ID != "n1" || x.Node.Cluster.Members[0] != "n1="+r.addrs.Peer || len(x.Shards) != 1 || x.Shards[0].LastIndex < 3 || x.Shards[0].LastTerm < 2 ||
+		len(x.Segments) != 1 || x.Segments[0].Unused || len(x.Snapshots) == 0 || x.Snapshots[0].Path != snapshot || x.Snapshots[0].LastLogIndex == 0 {
 		t.Errorf("inspecting the data directory returned %+v, want node n1 with one shard, one segment and the snapshot", x)
 	}
 	reserves := 0
-	for _, e := range runInspect(t, exitOK, segment, "--entries").Entries {
-		reserves += e.Commands["Reserve"]
+	for _, e := range runInspect(t, exitOK, segment, "--entries").LogEntries {
+		reserves += e.CommandCountsByKind["Reserve"]
 	}
 	if reserves != 3 {
 		t.Errorf("%d reservations are in the log, want 3", reserves)
@@ -53,7 +53,7 @@ func TestInspect(t *testing.T) {
 		t.Errorf("the snapshot has the SKUs %+v, want demo with 997 available and 3 reserved", x.SKUs)
 	}
 	out := runCLI(t, "inspect", data)
-	out.Expect(t, exitOK)
+	out.ExpectCodeAndStderr(t, exitOK)
 	for _, want := range []string{"node              n1 (", "\nSHARD  TERM  VOTE ", "\nSHARD  SNAPSHOT UP TO ", "\nSEGMENT "} {
 		if !strings.Contains(out.Stdout, want) {
 			t.Errorf("the output does not contain %q: %s", want, out.Stdout)
@@ -77,15 +77,15 @@ func TestInspect(t *testing.T) {
 			t.Errorf("inspecting modified %s", path)
 		}
 	}
-	runCLI(t, "inspect", dir).Expect(t, exitError, "node.json")
+	runCLI(t, "inspect", dir).ExpectCodeAndStderr(t, exitError, "node.json")
 }
 
 // runInspect runs "stockade inspect --json", checks its exit code and returns the decoded output.
 func runInspect(t *testing.T, code int, args ...string) (x inspect.Contents) {
 	t.Helper()
 	r := runCLI(t, append([]string{"inspect", "--json"}, args...)...)
-	if err := json.Unmarshal([]byte(r.Stdout), &x); err != nil || r.Code != code {
-		t.Fatalf("inspect %v: exit code %d, %v, %s", args, r.Code, err, r.Stderr)
+	if err := json.Unmarshal([]byte(r.Stdout), &x); err != nil || r.ExitCode != code {
+		t.Fatalf("inspect %v: exit code %d, %v, %s", args, r.ExitCode, err, r.Stderr)
 	}
 	return x
 }

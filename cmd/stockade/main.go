@@ -32,15 +32,15 @@ const (
 )
 
 func main() {
-	os.Exit(withSignals(func(ctx context.Context) int {
+	os.Exit(runWithSignalContext(func(ctx context.Context) int {
 		defer colorable.EnableColorsStdout(nil)() // Without this call, Windows prints escape sequences as text.
 		return run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	}))
 }
 
-// withSignals runs f with a context that the first SIGINT or SIGTERM cancels, which starts a graceful shutdown. A
-// second signal terminates the process immediately.
-func withSignals(f func(context.Context) int) int {
+// runWithSignalContext runs f with a context that the first SIGINT or SIGTERM cancels, which starts a graceful
+// shutdown. A second signal terminates the process immediately.
+func runWithSignalContext(f func(context.Context) int) int {
 	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer release()
 	context.AfterFunc(ctx, release)
@@ -66,12 +66,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if cmd.Name() == "node" || cmd.Name() == "router" {
 		err = server.ExplainPermissionError(err)
 	}
-	if cmd.Name() == "node" && shard.RequiresOperator(err) {
+	if cmd.Name() == "node" && shard.RestartWouldFailAgain(err) {
 		code = exitNeedsRepair
 	}
 	switch {
-	case errors.Is(err, errAlreadyReported) || errors.Is(err, server.ErrLogged):
-	case settings.LogsJSON(cmd.Flags()):
+	case errors.Is(err, errAlreadyReported) || errors.Is(err, server.ErrAlreadyLogged):
+	case settings.IsLogFormatJSON(cmd.Flags()):
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error(err.Error() + advice)
 	case code == exitUsage: // Always use text, because the --json flag itself may be invalid.
 		fmt.Fprintf(stderr, "stockade: %v%s\n", err, advice)

@@ -21,7 +21,8 @@ import (
 // "stockade dev", do not affect them. The tests in this package run commands in their own process. Tests that start the
 // binary are in tests/e2e.
 func TestMain(m *testing.M) {
-	// This call executes the test binary a second time. Without it, the first "dev" would do so in the middle of the tests.
+	// This call executes the test binary a second time. Without it, the first "dev" would do so in the middle of the
+	// tests.
 	platform.SetTimerSlack(time.Millisecond)
 	code := 1
 	dir, err := os.MkdirTemp("", "stockade-test-*")
@@ -43,7 +44,7 @@ func runCLI(t *testing.T, args ...string) clitest.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), args, &stdout, &stderr)
-	return clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
+	return clitest.Result{ExitCode: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
 // runningCommand is a long-running command, such as "stockade node", that a test has started in this process.

@@ -37,7 +37,7 @@ func TestMetricsPage(t *testing.T) {
 	kinds := gatherMetricTypes(t, registry)
 	var rows []string
 	sinks := prometheus.NewRegistry()
-	new(sink.Worker).RegisterMetrics(sinks)
+	new(sink.Exporter).RegisterMetrics(sinks)
 	for name, kind := range gatherMetricTypes(t, sinks) {
 		kinds[name] = kind
 	}
@@ -68,7 +68,7 @@ func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 	start := func(ctx context.Context) error {
 		for i := range nodes {
 			id := string("abc"[i])
-			s := nodeSettings(t, clitest.OnFreePorts("--id", id, "--data-dir", t.TempDir(), "--gossip", "127.0.0.1:0", "--shards", strconv.Itoa(shards), "--in-use", strconv.Itoa(shards))...)
+			s := nodeSettings(t, clitest.WithFreePortFlags("--id", id, "--data-dir", t.TempDir(), "--gossip", "127.0.0.1:0", "--shards", strconv.Itoa(shards), "--in-use", strconv.Itoa(shards))...)
 			var err error
 			if nodes[i], err = p.OpenNode(ctx, s); err != nil {
 				return err

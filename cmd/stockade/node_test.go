@@ -17,15 +17,15 @@ import (
 
 func TestNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	first := clitest.OnFreePorts("node", "--data-dir", dir)
-	runCLI(t, first...).Expect(t, exitError, dir, "--id ID")
-	runCLI(t, append(first, "--id", "a")...).Expect(t, exitError, "--initial-cluster")
+	first := clitest.WithFreePortFlags("node", "--data-dir", dir)
+	runCLI(t, first...).ExpectCodeAndStderr(t, exitError, dir, "--id ID")
+	runCLI(t, append(first, "--id", "a")...).ExpectCodeAndStderr(t, exitError, "--initial-cluster")
 	if err := os.RemoveAll(dir); err != nil { // the second attempt has stored the ID
 		t.Fatal(err)
 	}
 	r := startCLI(t, append(first, "--id", "a", "--initial-cluster", "a=127.0.0.1:1", "--shards", "2")...)
 	apitest.MustCall(t, http.StatusNotFound, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "", map[string]any{"sku": "none", "quantity": 1})
-	runCLI(t, first...).Expect(t, exitError, dir, "in use")
+	runCLI(t, first...).ExpectCodeAndStderr(t, exitError, dir, "in use")
 	r.stop(t, exitOK)
 	for _, msg := range []string{"msg=ready", "msg=stopping", "msg=stopped"} {
 		if !strings.Contains(r.stderr.String(), msg) {
@@ -33,35 +33,35 @@ func TestNode(t *testing.T) {
 		}
 	}
 	startCLI(t, first...).stop(t, exitOK)
-	runCLI(t, append(first, "--id", "b")...).Expect(t, exitError, dir, `node "a"`, "--id a")
-	runCLI(t, append(first, "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2")...).Expect(t, exitError, "--initial-cluster")
+	runCLI(t, append(first, "--id", "b")...).ExpectCodeAndStderr(t, exitError, dir, `node "a"`, "--id a")
+	runCLI(t, append(first, "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2")...).ExpectCodeAndStderr(t, exitError, "--initial-cluster")
 }
 
 func TestNodeUsage(t *testing.T) {
-	runCLI(t, "node").Expect(t, exitError, "--data-dir DIR")
-	runCLI(t, "router").Expect(t, exitError, "--join ADDR", "--initial-cluster ID=PEER_ADDR")
-	runCLI(t, "router", "--join", "10.0.0.1").Expect(t, exitError, "--join", "HOST:PORT")
-	runCLI(t, "router", "--initial-cluster", "a=127.0.0.1:1", "--gossip", "127.0.0.1:0").Expect(t, exitError, "--join ADDR")
-	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip", "0.0.0.0:0").Expect(t, exitError, "--gossip 0.0.0.0:0", "--gossip-key-file", "--insecure")
-	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip-allow", "10.0.0.0").Expect(t, exitError, "--gossip-allow", "10.0.0.0/8")
-	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip-key-file", "/nowhere").Expect(t, exitError, "/nowhere")
-	runCLI(t, "node", "--data-dir", t.TempDir(), "--peer", "0.0.0.0:0").Expect(t, exitError, "--peer 0.0.0.0:0", "--insecure")
+	runCLI(t, "node").ExpectCodeAndStderr(t, exitError, "--data-dir DIR")
+	runCLI(t, "router").ExpectCodeAndStderr(t, exitError, "--join ADDR", "--initial-cluster ID=PEER_ADDR")
+	runCLI(t, "router", "--join", "10.0.0.1").ExpectCodeAndStderr(t, exitError, "--join", "HOST:PORT")
+	runCLI(t, "router", "--initial-cluster", "a=127.0.0.1:1", "--gossip", "127.0.0.1:0").ExpectCodeAndStderr(t, exitError, "--join ADDR")
+	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip", "0.0.0.0:0").ExpectCodeAndStderr(t, exitError, "--gossip 0.0.0.0:0", "--gossip-key-file", "--insecure")
+	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip-allow", "10.0.0.0").ExpectCodeAndStderr(t, exitError, "--gossip-allow", "10.0.0.0/8")
+	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip-key-file", "/nowhere").ExpectCodeAndStderr(t, exitError, "/nowhere")
+	runCLI(t, "node", "--data-dir", t.TempDir(), "--peer", "0.0.0.0:0").ExpectCodeAndStderr(t, exitError, "--peer 0.0.0.0:0", "--insecure")
 	alone := []string{"node", "--id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"), "--initial-cluster"}
-	runCLI(t, append(alone, "a=192.0.2.7:8402")...).Expect(t, exitError, "--peer 192.0.2.7:8402", "--insecure")
-	runCLI(t, append(alone, "a=127.0.0.1:1,b=127.0.0.1:2", "--join", "127.0.0.1:9")...).Expect(t, exitError, "127.0.0.1:2", "peer address of node b", "--gossip ADDR")
+	runCLI(t, append(alone, "a=192.0.2.7:8402")...).ExpectCodeAndStderr(t, exitError, "--peer 192.0.2.7:8402", "--insecure")
+	runCLI(t, append(alone, "a=127.0.0.1:1,b=127.0.0.1:2", "--join", "127.0.0.1:9")...).ExpectCodeAndStderr(t, exitError, "127.0.0.1:2", "peer address of node b", "--gossip ADDR")
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	runCLI(t, clitest.OnFreePorts("node", "--id", "a", "--data-dir", foreign, "--initial-cluster", "a=127.0.0.1:1")...).
-		Expect(t, exitError, foreign, "thesis.txt", "--data-dir")
+	runCLI(t, clitest.WithFreePortFlags("node", "--id", "a", "--data-dir", foreign, "--initial-cluster", "a=127.0.0.1:1")...).
+		ExpectCodeAndStderr(t, exitError, foreign, "thesis.txt", "--data-dir")
 }
 
 // TestRouter reserves through two standalone routers, one started with --initial-cluster and one with --join. Each
 // list includes an unreachable address. The same idempotency key must return the same reservation through every
 // router.
 func TestRouter(t *testing.T) {
-	dev := startCLI(t, clitest.OnFreePorts("dev", "--nodes", "1", "--gossip", "127.0.0.1:0")...).addrs
+	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", "--gossip", "127.0.0.1:0")...).addrs
 	want := apitest.ReserveOne(t, dev.HTTP, "demo", "key").ID
 	for _, discoveryFlags := range [][]string{
 		{"--initial-cluster", "n1=" + dev.Peer + ",gone=127.0.0.1:1"}, {"--join", "127.0.0.1:1," + dev.Gossip},
@@ -80,15 +80,15 @@ func TestRouter(t *testing.T) {
 // TestTokens creates, changes and revokes API tokens. After the first token exists, every port of the node and of a
 // standalone router must require one. The commands read their token from a file.
 func TestTokens(t *testing.T) {
-	dev := startCLI(t, clitest.OnFreePorts("dev", "--nodes", "1")...).addrs
+	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
 	router := startCLI(t, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--initial-cluster", "n1="+dev.Peer).addrs
 	token := func(args ...string) clitest.Result {
 		t.Helper()
 		r := runCLI(t, append([]string{"token", "--ops-url", "http://" + router.Ops}, args...)...)
-		r.Expect(t, exitOK)
+		r.ExpectCodeAndStderr(t, exitOK)
 		return r
 	}
-	runCLI(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).Expect(t, exitError, "without a SKU prefix")
+	runCLI(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).ExpectCodeAndStderr(t, exitError, "without a SKU prefix")
 	file := testfile.Write(t, "token", token("make", "boss", "--role", "admin", "--ops-url", "http://"+dev.Ops).Stdout)
 	wantStatus := func(at, secret string, want int) {
 		t.Helper()
@@ -107,9 +107,9 @@ func TestTokens(t *testing.T) {
 	for _, at := range []string{dev.HTTP, dev.Ops, router.HTTP, router.Ops} {
 		wantStatus(at, "", http.StatusUnauthorized)
 	}
-	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).Expect(t, exitError, "STOCKADE_TOKEN")
+	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, "STOCKADE_TOKEN")
 	t.Setenv("STOCKADE_TOKEN", "@"+file)
-	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).Expect(t, exitOK)
+	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitOK)
 	shop := token("make", "shop", "--role", "sell", "--sku-prefix", "demo").Stdout
 	wantStatus(router.HTTP, shop, http.StatusOK)
 	token("change", "shop", "--sku-prefix", "mug")
@@ -122,5 +122,5 @@ func TestTokens(t *testing.T) {
 	wantStatus(router.HTTP, shop, http.StatusUnauthorized)
 	token("revoke", "shop")
 	wantStatus(router.HTTP, renewed, http.StatusUnauthorized)
-	runCLI(t, "token", "change", "shop", "--role", "read", "--ops-url", "http://"+dev.Ops).Expect(t, exitError, `"shop"`, "token list")
+	runCLI(t, "token", "change", "shop", "--role", "read", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, `"shop"`, "token list")
 }

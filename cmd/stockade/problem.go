@@ -23,7 +23,7 @@ import (
 type errorTranslator struct {
 	flags *pflag.FlagSet
 	// The idempotency key that the command generated. It is empty if the user passed a key.
-	generatedKey string
+	generatedIdempotencyKey string
 }
 
 // headerByFlag maps flags to the HTTP headers that carry their values.
@@ -40,12 +40,12 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 		"the new ETag", "its new version",
 		"send the header Authorization: Bearer TOKEN", "set STOCKADE_TOKEN or --token",
 		"or components.", "or --components.",
-		problems.NewKeyAdvice, "", // "sku put" generates a new key for every run
+		problems.RejectedPutKeyAdvice, "", // "sku put" generates a new key for every run
 	}
-	if t.generatedKey != "" {
-		pairs = append(pairs, problems.RetryAdvice, "Run the command again with "+t.retryFlags()+" (without this key, the change may be applied twice)")
+	if t.generatedIdempotencyKey != "" {
+		pairs = append(pairs, problems.UnknownOutcomeAdvice, "Run the command again with "+t.retryFlags()+" (without this key, the change may be applied twice)")
 	} else {
-		pairs = append(pairs, problems.RetryAdvice, "Run the same command again")
+		pairs = append(pairs, problems.UnknownOutcomeAdvice, "Run the same command again")
 	}
 	t.flags.VisitAll(func(f *pflag.Flag) {
 		if header, ok := headerByFlag[f.Name]; ok {
@@ -56,30 +56,30 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 			pairs = append(pairs, field, "--"+f.Name)
 		}
 	})
-	return replacePathsWithCommands(p.OneLine(strings.NewReplacer(pairs...), t.fieldName))
+	return replaceAPIPathsWithCommands(p.OneLine(strings.NewReplacer(pairs...), t.flagOrArgumentName))
 }
 
 var (
-	// shipPathPattern matches the API's references to the endpoint that marks a SKU's sold units as shipped. Older nodes
-	// call the admin port "ops port".
+	// shipPathPattern matches the API's references to the endpoint that marks a SKU's sold units as shipped. Older
+	// nodes call the admin port "ops port".
 	shipPathPattern = regexp.MustCompile(`(?:POST )?/v1/skus/(\S+)/ship(?: on the (?:admin|ops) port| with sold_before)`)
 	// encodedShipPathPattern matches the ship endpoint of a SKU whose name is encoded for the URL. Commands do not
 	// accept the encoded form.
 	encodedShipPathPattern = regexp.MustCompile(`/v1/skus/~\S+/ship`)
-	// actionPathPattern matches references to the endpoints that have a "stockade sku" command of the same name.
-	actionPathPattern = regexp.MustCompile(`\b(use|with) /(restock|adjust|count|pause|resume)\b(?: on the admin port)?`)
+	// skuActionPathPattern matches references to the endpoints that have a "stockade sku" command of the same name.
+	skuActionPathPattern = regexp.MustCompile(`\b(use|with) /(restock|adjust|count|pause|resume)\b(?: on the admin port)?`)
 )
 
-// replacePathsWithCommands replaces the API paths in a message with the equivalent commands.
-func replacePathsWithCommands(text string) string {
+// replaceAPIPathsWithCommands replaces the API paths in a message with the equivalent commands.
+func replaceAPIPathsWithCommands(text string) string {
 	text = encodedShipPathPattern.ReplaceAllString(text, "/v1/skus/SKU/ship")
 	text = shipPathPattern.ReplaceAllString(text, `"stockade sku ship $1 --sold-before TIME"`)
 	text = strings.ReplaceAll(text, `Call "stockade `, `Run "stockade `)
-	return actionPathPattern.ReplaceAllString(text, `$1 "stockade sku $2"`)
+	return skuActionPathPattern.ReplaceAllString(text, `$1 "stockade sku $2"`)
 }
 
-// fieldName returns the flag or argument that a field error refers to.
-func (t errorTranslator) fieldName(e api.FieldError) string {
+// flagOrArgumentName returns the flag or argument that a field error refers to.
+func (t errorTranslator) flagOrArgumentName(e api.FieldError) string {
 	if e.Header != "" {
 		return t.findFlagName(e, func(flag string) bool { return headerByFlag[flag] == e.Header })
 	}
@@ -112,7 +112,7 @@ func (t errorTranslator) findFlagName(e api.FieldError, matches func(flag string
 // retryFlags returns the flags with which a second run of the command sends the same request. These are the
 // generated idempotency key and, for an inventory count, the time of the count.
 func (t errorTranslator) retryFlags() string {
-	flags := "--idempotency-key " + t.generatedKey
+	flags := "--idempotency-key " + t.generatedIdempotencyKey
 	if f := t.flags.Lookup("counted-at"); f != nil && f.Value.String() != "" {
 		flags += " --counted-at " + f.Value.String()
 	}
@@ -131,8 +131,8 @@ func (t translatedError) Error() string { return t.message }
 
 func (t translatedError) Unwrap() error { return t.err }
 
-// translateError rewrites an error of the admin API for the user of cmd. generatedKey is the idempotency key that
-// the command generated, or "". The message includes that key if the request may have been applied, because a safe
+// translateError rewrites an error of the admin API for the user of cmd. generatedIdempotencyKey is the idempotency key
+// that the command generated, or "". The message includes that key if the request may have been applied, because a safe
 // retry needs it.
 func translateError(cmd *cobra.Command, generatedKey string, err error) error {
 	var p *admin.Problem
@@ -159,7 +159,7 @@ func translateError(cmd *cobra.Command, generatedKey string, err error) error {
 // diagnoseTokenSetting explains a failed authentication that the token setting caused. It returns "" if it finds no
 // mistake. An empty token file is not an error before the request, because "token create ... > FILE" starts with one.
 func diagnoseTokenSetting(cmd *cobra.Command) string {
-	loaded, err := settings.Load(cmd.Flags(), settings.ForCommands)
+	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
 	if err != nil {
 		return ""
 	}
@@ -186,7 +186,7 @@ func encodeProblem(err error) []byte {
 	var p *admin.Problem
 	var t translatedError
 	var line bytes.Buffer
-	if errors.As(err, &p) && json.Compact(&line, p.Document) == nil {
+	if errors.As(err, &p) && json.Compact(&line, p.RawBody) == nil {
 		if errors.As(err, &t) && t.idempotencyKey != "" {
 			return append(line.Bytes()[:line.Len()-1], `,"idempotency_key":"`+t.idempotencyKey+`"}`...)
 		}

@@ -35,30 +35,30 @@ func TestUnknownOutcomeErrorContainsRetryKey(t *testing.T) {
 	url := serveProblem(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{SafeToRetry: true}), &sent)
 	args := []string{"sku", "restock", "demo", "5", "--ops-url", url}
 	r := runCLI(t, args...)
-	r.Expect(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
+	r.ExpectCodeAndStderr(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
 	printedKey := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.Stderr)
 	if sent == "" || printedKey == nil || printedKey[1] != sent {
 		t.Errorf("the command sent the key %q and printed %s, want the error to contain that key", sent, r.Stderr)
 	}
 	r = runCLI(t, append(args, "--idempotency-key", "mine")...)
-	r.Expect(t, exitError)
+	r.ExpectCodeAndStderr(t, exitError)
 	if sent != "mine" || strings.Contains(r.Stderr, "--idempotency-key") {
 		t.Errorf("the command sent the key %q and printed %s, want the user's key and no advice about it", sent, r.Stderr)
 	}
 	r = runCLI(t, append(args, "--json")...)
-	r.Expect(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
+	r.ExpectCodeAndStderr(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
 	// Without a problem document the outcome is unknown too.
 	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer broken.Close()
 	r = runCLI(t, "sku", "restock", "demo", "5", "--ops-url", broken.URL, "--json")
-	r.Expect(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
+	r.ExpectCodeAndStderr(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
 }
 
 // TestRetryAdviceIsStable protects the text that the CLI and nodes of different releases must agree on.
 func TestRetryAdviceIsStable(t *testing.T) {
 	const released = "Send the same request again, with the same Idempotency-Key if it had one"
-	if problems.RetryAdvice != released {
-		t.Errorf("the advice is %q, so a CLI of another release no longer prints the key for a retry", problems.RetryAdvice)
+	if problems.UnknownOutcomeAdvice != released {
+		t.Errorf("the advice is %q, so a CLI of another release no longer prints the key for a retry", problems.UnknownOutcomeAdvice)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestTokenFileMistakes(t *testing.T) {
 		"@" + full:  "The API token is not valid.",
 		"stk_ops_x": "The API token is not valid.",
 	} {
-		runCLI(t, "token", "list", "--ops-url", url, "--token", token).Expect(t, exitError, want, "(stockade explain unauthorized)")
+		runCLI(t, "token", "list", "--ops-url", url, "--token", token).ExpectCodeAndStderr(t, exitError, want, "(stockade explain unauthorized)")
 	}
 }
 
@@ -85,7 +85,7 @@ func TestPathsBecomeCommands(t *testing.T) {
 		"To add units, use /restock. To record an inventory count, use /count.": `To add units, use "stockade sku restock". To record an inventory count, use "stockade sku count".`,
 		"resume the SKU with /resume on the admin port, or":                     `resume the SKU with "stockade sku resume", or`,
 	} {
-		if got := replacePathsWithCommands(text); got != want {
+		if got := replaceAPIPathsWithCommands(text); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestRejectionTextIsPrintedOnce(t *testing.T) {
 		Errors: []api.FieldError{{Pointer: &field, Detail: "That is too much."}},
 	}, &key)
 	r := runCLI(t, "sku", "restock", "demo", "5", "--ops-url", url)
-	r.Expect(t, exitError)
+	r.ExpectCodeAndStderr(t, exitError)
 	if want := "stockade: That is too much. (stockade explain some-code)\n"; r.Stderr != want {
 		t.Errorf("the error is %q, want %q", r.Stderr, want)
 	}

@@ -10,8 +10,8 @@ import (
 	"stockade/shard/backup"
 )
 
-// dataLossPhrase is what the user must type to accept the data loss, unless --give-up is passed.
-const dataLossPhrase = "give up"
+// dataLossConfirmationPhrase is what the user must type to accept the data loss, unless --give-up is passed.
+const dataLossConfirmationPhrase = "give up"
 
 func newRecoverCommand() *cobra.Command {
 	var to string
@@ -43,8 +43,8 @@ command shows the time from which data is missing and asks for confirmation.`,
 			if err := printDocument(cmd, recovery, showRecovery); err != nil {
 				return err
 			}
-			if !lossAccepted && !promptForPhrase(cmd, cmd.OutOrStdout(), dataLossPhrase) {
-				return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", dataLossPhrase)
+			if !lossAccepted && !promptForPhrase(cmd, cmd.OutOrStdout(), dataLossConfirmationPhrase) {
+				return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", dataLossConfirmationPhrase)
 			}
 			return saveRecovery(cmd, recovery, to)
 		},
@@ -61,7 +61,7 @@ command shows the time from which data is missing and asks for confirmation.`,
 func showRecovery(w io.Writer, r *backup.Recovery) {
 	fmt.Fprintln(w, "SHARD\tREPLICAS\tSOURCE NODE\tLAST ENTRY\tENTRY TIME\tDISCARDED ENTRIES")
 	for i, s := range r.Shards {
-		fmt.Fprintf(w, "%d\t%d of %d\t%s\t%d\t%s\t%d\n", i, s.Replicas, len(r.Cluster.Hosts[i]), s.Node, s.Index, s.Time.Format(time.RFC3339), s.OmittedEntries)
+		fmt.Fprintf(w, "%d\t%d of %d\t%s\t%d\t%s\t%d\n", i, s.ReplicasFound, len(r.Cluster.Hosts[i]), s.SourceNode, s.LastIncludedIndex, s.LastEntryTime.Format(time.RFC3339), s.OmittedEntries)
 	}
 	if r.HasQuorum() {
 		fmt.Fprintln(w, "\nRECOVERY IS NOT NEEDED if the nodes of these directories can still start. They\nform a quorum for every shard. Start them instead, and no data is lost.")

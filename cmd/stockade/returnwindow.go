@@ -14,7 +14,7 @@ import (
 	"stockade/router/api"
 )
 
-func newClusterSetCommand() *cobra.Command {
+func newSetReturnWindowCommand() *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
 		Use:   "set returns-for SPAN",
 		Short: "Set the cluster's return window",
@@ -53,11 +53,11 @@ you must pass --yes to shorten the window.`,
 			return "", err
 		}
 		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n",
-			formatSeconds(planned.WasSeconds), formatSeconds(planned.Seconds), formatThousands(int64(planned.Forgets)))
+			formatSecondsInLargestUnit(planned.WasSeconds), formatSecondsInLargestUnit(planned.Seconds), formatThousands(int64(planned.Forgets)))
 		if planned.Seconds >= planned.WasSeconds && planned.Forgets == 0 {
 			return "", nil
 		}
-		return formatSeconds(planned.Seconds), nil
+		return formatSecondsInLargestUnit(planned.Seconds), nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := request(args, "")
@@ -71,15 +71,15 @@ you must pass --yes to shorten the window.`,
 			return err
 		}
 		return fetchAndPrint(cmd, r, func(w io.Writer, applied *api.ReturnsFor) {
-			fmt.Fprintf(w, "Return window: %s\n", formatSeconds(applied.Seconds))
+			fmt.Fprintf(w, "Return window: %s\n", formatSecondsInLargestUnit(applied.Seconds))
 		})
 	}
 	return withConfirmation(cmd, preview)
 }
 
-// formatSeconds formats a duration in the largest unit that divides it, such as "90 minutes". It spells out the
-// unit because "60m" and "60d" are easy to confuse. Like the API, it treats 0 as an unknown duration.
-func formatSeconds(seconds int64) string {
+// formatSecondsInLargestUnit formats a duration in the largest unit that divides it, such as "90 minutes". It spells
+// out the unit because "60m" and "60d" are easy to confuse. Like the API, it treats 0 as an unknown duration.
+func formatSecondsInLargestUnit(seconds int64) string {
 	if seconds == 0 {
 		return "an unknown duration"
 	}

@@ -41,9 +41,9 @@ func addSettingFlags(cmd *cobra.Command, s settings.Scope) {
 	markFlagsDestructive(cmd, "insecure", "accept-plain")
 }
 
-// newCreateAndMakeCommands returns a "create" command and the same command under the name "make". The second is a
+// newCreateCommandWithMakeAlias returns a "create" command and the same command under the name "make". The second is a
 // separate command and not an alias, so that the list of commands shows it.
-func newCreateAndMakeCommands(newCreateCommand func() *cobra.Command) []*cobra.Command {
+func newCreateCommandWithMakeAlias(newCreateCommand func() *cobra.Command) []*cobra.Command {
 	create, same := newCreateCommand(), newCreateCommand()
 	create.SuggestFor = append(create.SuggestFor, "make")
 	same.Use = strings.Replace(same.Use, "create", "make", 1)

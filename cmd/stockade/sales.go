@@ -12,7 +12,7 @@ import (
 	"stockade/router/api"
 )
 
-func newSalesCommands() []*cobra.Command {
+func newStopAndResumeSalesCommands() []*cobra.Command {
 	all := []*cobra.Command{markDestructive(&cobra.Command{
 		Use: "stop-sales", Short: "Stop sales of all SKUs",
 		Long: `Stop sales of all SKUs until you run "stockade cluster resume-sales". The cluster
@@ -30,7 +30,7 @@ stay paused.`,
 	for _, cmd := range all {
 		cmd.Args = cobra.NoArgs
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return runSalesCommand(cmd)
+			return runStopOrResumeSales(cmd)
 		}
 		withAPIFlags(cmd)
 	}
@@ -41,28 +41,28 @@ stay paused.`,
 // even if some nodes do not respond in time.
 const salesVersionTimeoutMs = "250"
 
-// runSalesCommand runs stop-sales or resume-sales. It makes the request conditional on the current sales state. If the
-// request times out and reaches the cluster later, it then cannot override a newer request.
-func runSalesCommand(cmd *cobra.Command) error {
+// runStopOrResumeSales runs stop-sales or resume-sales. It makes the request conditional on the current sales state. If
+// the request times out and reaches the cluster later, it then cannot override a newer request.
+func runStopOrResumeSales(cmd *cobra.Command) error {
 	stop := cmd.Name() == "stop-sales"
-	version, err := readSalesVersion(cmd)
+	version, err := fetchSalesStateVersion(cmd)
 	// An error response from an overloaded node must not prevent a stop. But a node that did not respond must not
 	// get an unconditional stop, which it could apply at any later time.
 	_, responded := errors.AsType[*admin.Problem](err)
 	if err != nil && (!stop || !responded) {
 		return err
 	}
-	err = sendSalesRequest(cmd, version)
+	err = sendStopOrResumeRequest(cmd, version)
 	problem, isProblem := errors.AsType[*admin.Problem](err)
 	if stop && isProblem && problem.Status == http.StatusPreconditionFailed {
 		// A stop is urgent whatever happened before it. A resume must not end a stop that its user has not seen.
-		return sendSalesRequest(cmd, 0)
+		return sendStopOrResumeRequest(cmd, 0)
 	}
 	return err
 }
 
-// readSalesVersion returns the version of the sales state. It returns 0 if the version is not known.
-func readSalesVersion(cmd *cobra.Command) (uint64, error) {
+// fetchSalesStateVersion returns the version of the sales state. It returns 0 if the version is not known.
+func fetchSalesStateVersion(cmd *cobra.Command) (uint64, error) {
 	cluster, err := fetchJSON[api.Cluster](cmd, admin.Request{
 		Method: http.MethodGet,
 		Path:   "/v1/cluster",
@@ -74,8 +74,8 @@ func readSalesVersion(cmd *cobra.Command) (uint64, error) {
 	return cluster.SalesVersion, nil
 }
 
-// sendSalesRequest stops or resumes sales if the sales state has the given version. Version 0 matches any state.
-func sendSalesRequest(cmd *cobra.Command, version uint64) error {
+// sendStopOrResumeRequest stops or resumes sales if the sales state has the given version. Version 0 matches any state.
+func sendStopOrResumeRequest(cmd *cobra.Command, version uint64) error {
 	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name()}
 	if version != 0 {
 		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, version)}

@@ -42,10 +42,10 @@ standard error as a one-line problem document.`,
 		newSKUPutCommand(), newSKUSetCommand(), newSKUGetCommand(), newSKUListCommand(), newSKUAvailabilityCommand(),
 		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(),
 		newSKUShipCommand(), newSKUPreordersCommand(),
-		markDestructive(newSKUPauseCommand("pause", "Pause sales of a SKU",
+		markDestructive(newSKUPauseOrResumeCommand("pause", "Pause sales of a SKU",
 			`Pause sales of a SKU. New reservations are rejected. Open reservations can still
 be confirmed, canceled and extended.`)),
-		newSKUPauseCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
+		newSKUPauseOrResumeCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
 		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(),
 		newSKUBulkCommand(), newSKUUndoCommand(),
 		newSKUImportCommand(), newSKUExportCommand(),
@@ -67,7 +67,7 @@ func newSKUGetCommand() *cobra.Command {
 		Short:      "Show a SKU's stock levels and policy",
 		Args:       cobra.ExactArgs(1),
 	})
-	query := addStrongFlag(cmd)
+	query := addStrongReadFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], ""), Query: query()}, showSKU)
 	}
@@ -86,7 +86,7 @@ read. "Sold out" then means that no shard has available units, no units are in
 transit between shards, and no request is waiting.`,
 		Args: cobra.ExactArgs(1),
 	})
-	query := addStrongFlag(cmd)
+	query := addStrongReadFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		request := admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/availability"), Query: query()}
 		return fetchAndPrint(cmd, request, showAvailability)
@@ -94,8 +94,8 @@ transit between shards, and no request is waiting.`,
 	return cmd
 }
 
-// addStrongFlag adds --strong to cmd. It returns a function that builds the corresponding query parameters.
-func addStrongFlag(cmd *cobra.Command) func() map[string]string {
+// addStrongReadFlag adds --strong to cmd. It returns a function that builds the corresponding query parameters.
+func addStrongReadFlag(cmd *cobra.Command) func() map[string]string {
 	strong := cmd.Flags().Bool("strong", false, "read from the shard leaders, so that the result includes every acknowledged write")
 	return func() map[string]string {
 		if *strong {
@@ -270,7 +270,7 @@ func addIdempotencyKeyFlag(cmd *cobra.Command, key *string) {
 	cmd.Flags().StringVar(key, "idempotency-key", "", "idempotency `KEY`; pass the same key to retry safely (default: a new key)")
 }
 
-func newSKUPauseCommand(verb, short, long string) *cobra.Command {
+func newSKUPauseOrResumeCommand(verb, short, long string) *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
 		Use: verb + " SKU", Short: short, Args: cobra.ExactArgs(1),
 		Long: long + `
@@ -311,8 +311,8 @@ and then asks for confirmation.`,
 	return withConfirmation(cmd, previewSKUDeletion)
 }
 
-// previewSKUDeletion is the previewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU was
-// last requested.
+// previewSKUDeletion is the confirmationPreviewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU
+// was last requested.
 func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	s, err := fetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")})
 	if err != nil {
@@ -353,7 +353,7 @@ returned.`,
 				return err
 			}
 		}
-		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyer)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyerLimitUsage)
 	}
 	return cmd
 }

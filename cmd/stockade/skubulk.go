@@ -94,7 +94,7 @@ confirmation.`,
 			return usageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
 		}
 		if *dryRun || !*yes && isTerminal(cmd.InOrStdin()) {
-			if err := previewBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
+			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
 				return err
 			}
 		}
@@ -106,9 +106,9 @@ confirmation.`,
 	return cmd
 }
 
-// previewBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for
+// previewAndConfirmBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for
 // confirmation and sets body.Expect, so that the change is rejected if the number of selected SKUs changes.
-func previewBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string, dryRun bool) error {
+func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string, dryRun bool) error {
 	text, err := callAPI(cmd, admin.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/bulk",
@@ -121,7 +121,7 @@ func previewBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string,
 		return err
 	}
 	show := func(w io.Writer, r *api.BulkResult) {
-		fmt.Fprintf(w, "%s selected: %s%s\n", formatCount(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
+		fmt.Fprintf(w, "%s selected: %s%s\n", formatCountWithNoun(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
 	}
 	if dryRun {
 		return printDocument(cmd, &selected, show)
@@ -218,7 +218,7 @@ func showBulkResult(w io.Writer, r *api.BulkResult) {
 	}
 	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
 	for _, reason := range r.Reasons {
-		fmt.Fprintf(w, "%s, for example %s: %s\n", formatCount(reason.Count, "SKU"), reason.SKU, replacePathsWithCommands(reason.Detail))
+		fmt.Fprintf(w, "%s, for example %s: %s\n", formatCountWithNoun(reason.Count, "SKU"), reason.SKU, replaceAPIPathsWithCommands(reason.Detail))
 	}
 	if r.PendingShards != nil {
 		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))

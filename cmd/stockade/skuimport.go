@@ -26,8 +26,9 @@ import (
 	"stockade/router/stockfile"
 )
 
-// importStringFlags lists the import's API parameters that become string flags, as pairs of name and help text.
-var importStringFlags = [][2]string{
+// importStringFlagNamesAndHelp lists the import's API parameters that become string flags, as pairs of name and help
+// text.
+var importStringFlagNamesAndHelp = [][2]string{
 	{"existing", "what to update in existing SKUs: policy, count, or both as `policy,count`"},
 	{"booked", "pass `now` to state that no stock has moved since the count; for files without a booked column"},
 	{"delivery", "treat the file as a goods receipt with this `REFERENCE`, and add its units; each reference is applied once per SKU"},
@@ -71,7 +72,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 	f.Bool("paused", false, "create new SKUs as paused")
 	addTimeFlag(cmd, new(api.Time), "opens-at", "when the sale of new SKUs opens, unless their row specifies a time")
 	addMovementTimeFlag(cmd, new(api.Time), "counted-at", "when the units were counted; for files without a counted_at column")
-	for _, flag := range importStringFlags {
+	for _, flag := range importStringFlagNamesAndHelp {
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
 	markFlagsDestructive(cmd, "existing")
@@ -88,7 +89,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		}
 		sendErr := im.sendAllRows()
 		s := im.Summary(im.results)
-		s.DryRun = im.parameterValue("dry_run") != ""
+		s.DryRun = im.flagValueForParameter("dry_run") != ""
 		s.Plan = im.PlanHash(im.results)
 		if sendErr != nil && im.rowsSent == 0 {
 			return translateError(cmd, "", sendErr)
@@ -111,9 +112,9 @@ type importer struct {
 	rowsSent int                // The number of rows in completed batches.
 }
 
-// parameterValue returns the value of the flag that corresponds to an API parameter. It returns "" if the flag is
-// not set or is false.
-func (im *importer) parameterValue(name string) string {
+// flagValueForParameter returns the value of the flag that corresponds to an API parameter. It returns "" if the flag
+// is not set or is false.
+func (im *importer) flagValueForParameter(name string) string {
 	value := im.cmd.Flags().Lookup(strings.ReplaceAll(name, "_", "-")).Value
 	if value.Type() != "bool" || value.String() == "true" {
 		return value.String()
@@ -123,13 +124,13 @@ func (im *importer) parameterValue(name string) string {
 
 func newImporter(cmd *cobra.Command) (im *importer, err error) {
 	im = &importer{cmd: cmd}
-	for _, flag := range importStringFlags {
-		if name, value := flag[0], im.parameterValue(flag[0]); value != "" && input.CheckParameter(name, value, false) != "" {
+	for _, flag := range importStringFlagNamesAndHelp {
+		if name, value := flag[0], im.flagValueForParameter(flag[0]); value != "" && input.CheckParameter(name, value, false) != "" {
 			return nil, usageErrorf(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.CheckParameter(name, value, false))
 		}
 	}
 	var invalid []api.FieldError
-	im.Import, invalid = imports.New(im.parameterValue)
+	im.Import, invalid = imports.New(im.flagValueForParameter)
 	if invalid != nil {
 		return nil, usageErrorf(cmd, "--%s %s", invalid[0].Parameter, replaceParametersWithFlags(invalid[0].Detail))
 	}
@@ -156,7 +157,7 @@ func (im *importer) readFile(name string) error {
 		return err == nil
 	}
 	language := cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LANG"))
-	err := im.Read(progressBar, im.parameterValue, stockfile.Options{NoRowLimit: true, Language: language, SKUExists: skuExists})
+	err := im.Read(progressBar, im.flagValueForParameter, stockfile.Options{NoRowLimit: true, Language: language, SKUExists: skuExists})
 	progressBar.clear()
 	if _, isFileError := errors.AsType[stockfile.Error](err); isFileError {
 		w := tabwriter.NewWriter(im.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
@@ -172,8 +173,8 @@ func (im *importer) readFile(name string) error {
 // These constants limit the rows that one import request carries. A full batch takes the cluster about a second,
 // and is well within the API's size limits.
 const (
-	maxBatchRows  = 10_000
-	maxBatchBytes = 8 << 20
+	maxImportBatchRows  = 10_000
+	maxImportBatchBytes = 8 << 20
 )
 
 // sendAllRows sends all valid rows in batches. If a whole batch fails, it sends no further batches, and marks the
@@ -182,12 +183,12 @@ func (im *importer) sendAllRows() (err error) {
 	im.results = make([]api.ImportResult, len(im.File.Rows))
 	var rows, bundles []int // Bundles are sent last, because their components must exist first.
 	for i := range im.results {
-		result, invalid := im.InvalidRowResult(i)
+		result, invalid := im.ResultIfSkippedOrInvalid(i)
 		im.results[i] = result
 		if invalid {
 			continue
 		}
-		if strings.Contains(im.File.Rows[i].FieldsJSON, `,"components":[`) {
+		if strings.Contains(im.File.Rows[i].PolicyFieldsJSON, `,"components":[`) {
 			bundles = append(bundles, i)
 		} else {
 			rows = append(rows, i)
@@ -196,8 +197,8 @@ func (im *importer) sendAllRows() (err error) {
 	rows = append(rows, bundles...)
 	for rest := rows; len(rest) > 0; {
 		n, size := 0, 0
-		for ; n < min(len(rest), maxBatchRows) && size < maxBatchBytes; n++ {
-			size += len(im.File.Rows[rest[n]].FieldsJSON)
+		for ; n < min(len(rest), maxImportBatchRows) && size < maxImportBatchBytes; n++ {
+			size += len(im.File.Rows[rest[n]].PolicyFieldsJSON)
 		}
 		err = im.sendWithRetries(rest[:n])
 		if err != nil {
@@ -236,11 +237,11 @@ const (
 func (im *importer) sendWithRetries(rows []int) error {
 	query, firstAttemptAt := make(map[string]string), api.TimeOf(time.Now())
 	for _, name := range imports.Parameters {
-		query[name] = im.parameterValue(name)
+		query[name] = im.flagValueForParameter(name)
 	}
 	for attempt := 1; ; attempt++ {
 		// Date the count at the first attempt. Otherwise, a retry would add back units that have shipped since then.
-		if attempt == 2 && im.BookedNow && im.CountedAt == 0 {
+		if attempt == 2 && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
 			query["counted_at"] = firstAttemptAt.String()
 		}
 		err := im.postRows(im.cmd.Context(), query, rows)
@@ -264,7 +265,7 @@ func (im *importer) sendWithRetries(rows []int) error {
 		if !sleep.For(im.cmd.Context(), importRetryInterval) {
 			return err
 		}
-		fmt.Fprintf(im.cmd.ErrOrStderr(), "Retrying %s\n", formatCount(len(rows), "row"))
+		fmt.Fprintf(im.cmd.ErrOrStderr(), "Retrying %s\n", formatCountWithNoun(len(rows), "row"))
 	}
 }
 
@@ -275,7 +276,7 @@ func (im *importer) alreadyExistsAsImported(i int) bool {
 	if r.Problem == nil || r.Problem.Code != allocator.CodeSKUExists.String() {
 		return false
 	}
-	return r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == im.CreatePaused
+	return r.Rules == "" && row.InitialOrRestockUnits != nil && r.Before == *row.InitialOrRestockUnits && r.Paused == im.CreatePaused
 }
 
 // postRows sends rows once, and records their results with the line numbers and column headings of the file.
@@ -288,7 +289,7 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	var ambiguous []int // These are indexes into rows and results.
 	for n, result := range results {
 		im.results[rows[n]] = im.MapRemoteResult(rows[n], result, false)
-		if im.IsAmbiguousResult(rows[n], result) {
+		if im.IsAmbiguousQuantityError(rows[n], result) {
 			ambiguous = append(ambiguous, n)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 func TestImportInBatches(t *testing.T) {
 	var file strings.Builder
 	file.WriteString("SKU;Text;Stock\nbad;;2,5\n")
-	for i := range maxBatchRows + 2 {
+	for i := range maxImportBatchRows + 2 {
 		fmt.Fprintf(&file, "S%d;a long text;7\n", i)
 	}
 	path := filepath.Join(t.TempDir(), "stock.csv")
@@ -56,7 +56,7 @@ func TestImportInBatches(t *testing.T) {
 	defer node.Close()
 	r := runCLI(t, "sku", "import", path, "--json", "--ops-url", node.URL)
 	var s api.ImportSummary
-	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != maxBatchRows-2 || s.Refused != 2 || len(stock) != maxBatchRows+2 {
+	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != maxImportBatchRows-2 || s.Refused != 2 || len(stock) != maxImportBatchRows+2 {
 		t.Errorf("got %d created, %d unchanged and the rejections %+v (%v), want 3, 9998 and 2 rejected rows\n%s", s.Created, s.Same, s.Reasons, err, r.Stderr)
 	}
 	if fmt.Sprint(sizes) != "[10000 10000 1 2]" || !strings.Contains(r.Stderr, "10000 of 10002 rows") {

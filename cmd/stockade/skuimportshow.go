@@ -23,13 +23,13 @@ var (
 // parameters.
 func replaceParametersWithFlags(text string) string {
 	text = strings.ReplaceAll(text, "choose with ", "specify ") // Older nodes use this wording.
-	text = replacePathsWithCommands(text)
+	text = replaceAPIPathsWithCommands(text)
 	text = parameterAdvicePattern.ReplaceAllStringFunc(text, func(choice string) string {
 		rest := strings.TrimRight(choice, ". ")
 		options := strings.Split(strings.TrimPrefix(rest, "specify "), " or ")
 		for i, option := range options {
 			if name, value, ok := strings.Cut(option, "="); ok {
-				options[i] = formatFlag(name, value)
+				options[i] = formatParameterAsFlag(name, value)
 			}
 		}
 		return "specify " + strings.Join(options, " or ") + choice[len(rest):]
@@ -40,8 +40,8 @@ func replaceParametersWithFlags(text string) string {
 // shellSafeWord matches a value that needs no quotes in a shell.
 var shellSafeWord = regexp.MustCompile(`^[\w/.,:=+-]+$`)
 
-// formatFlag formats an API parameter and its value as a flag that can be pasted into a shell.
-func formatFlag(name, value string) string {
+// formatParameterAsFlag formats an API parameter and its value as a flag that can be pasted into a shell.
+func formatParameterAsFlag(name, value string) string {
 	if !shellSafeWord.MatchString(value) {
 		value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 	}
@@ -71,8 +71,8 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 		n    int
 		what string
 	}{
-		{s.Created, "created, with " + formatCount(s.Units, "unit")}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
-		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + formatOpeningTimes(s)},
+		{s.Created, "created, with " + formatCountWithNoun(s.Units, "unit")}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
+		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + formatSaleOpeningRange(s)},
 		{s.Changed, "changed"}, {s.Same, "already up to date"}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
 	} {
 		if line.n > 0 {
@@ -100,7 +100,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	}
 }
 
-func formatOpeningTimes(s *api.ImportSummary) string {
+func formatSaleOpeningRange(s *api.ImportSummary) string {
 	if s.FirstOpening == s.LastOpening {
 		return "at " + s.FirstOpening.String()
 	}
@@ -126,7 +126,7 @@ func showImportSamples(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintf(w, "%s: %s\n", c.SKU, strings.TrimSuffix(strings.Join(what, ", "), ", "))
 	}
 	if more := s.Changed - len(s.Changes); more > 0 {
-		fmt.Fprintf(w, "and smaller changes to %s\n", formatCount(more, "other SKU"))
+		fmt.Fprintf(w, "and smaller changes to %s\n", formatCountWithNoun(more, "other SKU"))
 	}
 }
 
@@ -151,7 +151,7 @@ func showFileInterpretation(w io.Writer, r *api.ImportReading, verbose bool) {
 	}
 	for _, p := range r.Parts {
 		if verbose && !p.Asked && p.Value != "" {
-			fmt.Fprintf(w, "Read with %s: %s\n", formatFlag(p.Parameter, p.Value), p.Reason)
+			fmt.Fprintf(w, "Read with %s: %s\n", formatParameterAsFlag(p.Parameter, p.Value), p.Reason)
 		}
 	}
 	for _, p := range r.Parts {
@@ -159,7 +159,7 @@ func showFileInterpretation(w io.Writer, r *api.ImportReading, verbose bool) {
 			fmt.Fprintf(w, "Set --%s: %s\n", strings.ReplaceAll(p.Parameter, "_", "-"), p.Reason)
 		}
 		for i := 0; i < len(p.Options) && p.Asked; i++ {
-			fmt.Fprintf(w, "  %s\t%s\n", formatFlag(p.Parameter, p.Options[i].Value), p.Options[i].Result)
+			fmt.Fprintf(w, "  %s\t%s\n", formatParameterAsFlag(p.Parameter, p.Options[i].Value), p.Options[i].Result)
 		}
 	}
 }

@@ -114,9 +114,9 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 	}
 }
 
-// showBuyer prints how much of a buyer's limit is used.
-func showBuyer(w io.Writer, b *api.Buyer) {
-	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, formatCount(b.Counted, "unit"), formatLimit(b.MaxPerBuyer))
+// showBuyerLimitUsage prints how much of a buyer's limit is used.
+func showBuyerLimitUsage(w io.Writer, b *api.Buyer) {
+	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, formatCountWithNoun(b.Counted, "unit"), formatLimit(b.MaxPerBuyer))
 }
 
 func showAvailability(w io.Writer, a *api.Availability) {
@@ -152,8 +152,8 @@ func formatSaleStatus(a *api.Availability) string {
 	return fmt.Sprintf("%d available", a.Available)
 }
 
-// formatCount formats a number with the singular or plural of a noun, such as "1 unit" or "2 units".
-func formatCount[N int | int64](n N, noun string) string {
+// formatCountWithNoun formats a number with the singular or plural of a noun, such as "1 unit" or "2 units".
+func formatCountWithNoun[N int | int64](n N, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

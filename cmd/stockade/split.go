@@ -12,7 +12,7 @@ import (
 	"stockade/router/api"
 )
 
-func newSplitCommand() *cobra.Command {
+func newActivateAllShardsCommand() *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
 		Use:   "split",
 		Short: "Activate all shards (irreversible)",
@@ -61,5 +61,5 @@ func showActiveShards(w io.Writer, c *api.Cluster) {
 			leads[*s.Leader]++
 		}
 	}
-	fmt.Fprintf(w, "All shards are active: %s, led by %s. The console shows how each SKU's stock is rebalanced.\n", formatCount(len(c.Shards), "shard"), formatCount(len(leads), "node"))
+	fmt.Fprintf(w, "All shards are active: %s, led by %s. The console shows how each SKU's stock is rebalanced.\n", formatCountWithNoun(len(c.Shards), "shard"), formatCountWithNoun(len(leads), "node"))
 }

@@ -45,7 +45,7 @@ by an admin action.`,
 		Example: "  stockade support --ops-url https://10.0.0.1:8401 --data-dir /var/lib/stockade",
 	}
 	to := cmd.Flags().String("to", "", "`FILE` to write the bundle to (default: stockade-support-TIME.zip)")
-	return withSettings(cmd, settings.ForCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
+	return withSettings(cmd, settings.ForClientCommands|settings.ForDoctor, func(cmd *cobra.Command, s settings.Values) error {
 		client, err := admin.NewHTTPClient(s)
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ by an admin action.`,
 		b.addJSON("version.json", readVersionInfo(), nil)
 		b.addJSON("doctor.json", doctor.Examine(cmd.Context(), client, s.AdminURLs(), s.Text("data-dir")), nil)
 		b.addNodeFiles(cmd.Context(), s.AdminURLs())
-		b.addMachineFiles(cmd.Context(), s.Text("data-dir"))
+		b.addLocalMachineFiles(cmd.Context(), s.Text("data-dir"))
 		missing := strings.Join(b.missingFileNotes, "")
 		b.addFile("missing.txt", []byte(missing), nil)
 		if err := errors.Join(b.writeErr, b.zip.Close(), file.Close()); err != nil {
@@ -103,7 +103,7 @@ func (b *supportBundle) get(ctx context.Context, base, path string, query map[st
 	defer cancel()
 	body, err := admin.New(base, b.client).Do(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: query})
 	if p, ok := errors.AsType[*admin.Problem](err); ok && path == "/readyz" {
-		return p.Document, nil // The problem document explains why the node is not ready.
+		return p.RawBody, nil // The problem document explains why the node is not ready.
 	}
 	return body, err
 }
@@ -139,9 +139,9 @@ func (b *supportBundle) addNodeFiles(ctx context.Context, urls []string) {
 	}
 }
 
-// addMachineFiles adds this machine's Stockade logs to the bundle. If dataDir is set, it also adds a summary of the
-// data directory and the node's fault report.
-func (b *supportBundle) addMachineFiles(ctx context.Context, dataDir string) {
+// addLocalMachineFiles adds this machine's Stockade logs to the bundle. If dataDir is set, it also adds a summary of
+// the data directory and the node's fault report.
+func (b *supportBundle) addLocalMachineFiles(ctx context.Context, dataDir string) {
 	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
 	if err != nil || len(log) == 0 {
 		err = errors.New("journalctl returned no Stockade logs for this user")

@@ -62,7 +62,7 @@ func (f *movementTimeFlag) Set(text string) error {
 	}
 	parsed := *f.at
 	if text != "now" {
-		*f.at = input.MovementTime(parsed, strings.Replace(text, ",", ".", 1)) // Go also accepts a decimal comma.
+		*f.at = input.RoundUpMovementTime(parsed, strings.Replace(text, ",", ".", 1)) // Go also accepts a decimal comma.
 	}
 	f.wholeSecond = *f.at != parsed
 	return nil
@@ -85,5 +85,5 @@ func formatTimeAgo(at api.Time) string {
 			break
 		}
 	}
-	return formatSeconds(int64(since/time.Second)) + " ago"
+	return formatSecondsInLargestUnit(int64(since/time.Second)) + " ago"
 }

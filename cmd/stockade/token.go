@@ -49,7 +49,7 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
   stockade token change shop --new-secret
   stockade token revoke shop`,
 	}
-	group.AddCommand(newCreateAndMakeCommands(newTokenCreateCommand)...)
+	group.AddCommand(newCreateCommandWithMakeAlias(newTokenCreateCommand)...)
 	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }
@@ -99,7 +99,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
 		})
 	}
-	if err := restrictToOwner(cmd.OutOrStdout()); err != nil {
+	if err := restrictOutputFileToOwner(cmd.OutOrStdout()); err != nil {
 		return err
 	}
 	created := createdToken{Secret: secret}
@@ -109,8 +109,9 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 	return printDocument(cmd, created, func(w io.Writer, created createdToken) { fmt.Fprintln(w, created.Secret) })
 }
 
-// restrictToOwner makes out accessible only to its owner if out is a regular file, as after a shell redirection.
-func restrictToOwner(out io.Writer) error {
+// restrictOutputFileToOwner makes out accessible only to its owner if out is a regular file, as after a shell
+// redirection.
+func restrictOutputFileToOwner(out io.Writer) error {
 	f, isFile := out.(*os.File)
 	if !isFile {
 		return nil

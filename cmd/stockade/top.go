@@ -38,7 +38,7 @@ terminal, the command prints the display once and exits.`,
   stockade top --ops-url http://10.0.0.1:8401`,
 	}
 	sku := cmd.Flags().String("sku", "", "`SKU` to watch (default: the busiest SKU)")
-	return withSettings(cmd, settings.ForCommands, func(cmd *cobra.Command, s settings.Values) error {
+	return withSettings(cmd, settings.ForClientCommands, func(cmd *cobra.Command, s settings.Values) error {
 		client, err := admin.NewFromSettings(s)
 		if err != nil {
 			return err
@@ -107,7 +107,7 @@ func (t *topView) show(m *api.Moment) {
 	t.mergeRecentStats(m)
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+t.escapeSequence("K")+"\n", args...) }
-	line("%s%s %s", t.bold(m.Health.What), formatSince(m.Health.Since), m.Health.Do)
+	line("%s%s %s", t.bold(m.Health.What), formatSinceSentence(m.Health.Since), m.Health.Do)
 	if m.Health.Command != "" && !m.Demo {
 		line("%s", strings.TrimSpace(formatRemedy(m.Health.Command, m.Health.Nodes, m.Health.Runbook)))
 	}
@@ -118,8 +118,8 @@ func (t *topView) show(m *api.Moment) {
 	} else {
 		t.drawStock(line, m)
 	}
-	t.drawRequests(line)
-	t.drawReconciliation(line, m.Busy)
+	t.drawRateAndLatencyCharts(line)
+	t.drawOversoldAndStranded(line, m.Busy)
 	line("")
 	for _, s := range m.Busy[:min(len(m.Busy), topMaxSKUs)] {
 		if m.SKU != nil && s.SKU == m.SKU.SKU {
@@ -141,8 +141,8 @@ func noSKUMessage(m *api.Moment) string {
 	return "No sales at the moment."
 }
 
-// drawReconciliation draws the total numbers of oversold and stranded units of the busy SKUs.
-func (t *topView) drawReconciliation(line func(string, ...any), busy []api.BusySKU) {
+// drawOversoldAndStranded draws the total numbers of oversold and stranded units of the busy SKUs.
+func (t *topView) drawOversoldAndStranded(line func(string, ...any), busy []api.BusySKU) {
 	oversold, stranded := "–", "–" // There are no figures without busy SKUs.
 	if len(busy) > 0 {
 		var sum api.BusySKU
@@ -183,8 +183,8 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 	line("")
 }
 
-// drawRequests draws charts of the request rate and the p99 latency.
-func (t *topView) drawRequests(line func(string, ...any)) {
+// drawRateAndLatencyCharts draws charts of the request rate and the p99 latency.
+func (t *topView) drawRateAndLatencyCharts(line func(string, ...any)) {
 	var rates, latencies []float64
 	for i := range t.recentStats {
 		s := &t.recentStats[i]

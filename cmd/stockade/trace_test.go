@@ -44,7 +44,7 @@ func TestReservationTrace(t *testing.T) {
 		}
 	}))
 	defer receiver.Close()
-	dev := startCLI(t, clitest.OnFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
+	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
 	router := findNonLeaderNode(t, dev.addrs.Ops)
 
 	// Find a buyer whose home shard is not the anchor shard of SKU b.

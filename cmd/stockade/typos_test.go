@@ -26,7 +26,7 @@ func expectNoRequests(t *testing.T) {
 func suggestionFor(t *testing.T, args string) string {
 	t.Helper()
 	r := runCLI(t, strings.Fields(args)...)
-	r.Expect(t, exitUsage, "unknown ")
+	r.ExpectCodeAndStderr(t, exitUsage, "unknown ")
 	_, suggestion, _ := strings.Cut(strings.ToLower(r.Stderr), "did you mean ")
 	suggestion, _, _ = strings.Cut(suggestion, "?")
 	return suggestion
@@ -65,10 +65,10 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 
 func TestArgumentHints(t *testing.T) {
 	expectNoRequests(t)
-	runCLI(t, "sku", "put", "mug", "5").Expect(t, exitUsage, "pass --on-hand 5")
-	runCLI(t, "sku", "adjust", "mug", "-3").Expect(t, exitUsage, "pass --delta -3")
+	runCLI(t, "sku", "put", "mug", "5").ExpectCodeAndStderr(t, exitUsage, "pass --on-hand 5")
+	runCLI(t, "sku", "adjust", "mug", "-3").ExpectCodeAndStderr(t, exitUsage, "pass --delta -3")
 	for _, topic := range []string{"", "sku", "sku get", "sku get mug", "backup file", "help"} {
-		runCLI(t, strings.Fields("help "+topic)...).Expect(t, exitOK)
+		runCLI(t, strings.Fields("help "+topic)...).ExpectCodeAndStderr(t, exitOK)
 	}
 }
 
@@ -136,7 +136,7 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 
 func TestExplainSuggestsOnlyCloseCodes(t *testing.T) {
 	r := runCLI(t, "explain", "xyzzy")
-	if r.Expect(t, exitError, "stockade explain"); strings.Contains(r.Stderr, "did you mean") {
+	if r.ExpectCodeAndStderr(t, exitError, "stockade explain"); strings.Contains(r.Stderr, "did you mean") {
 		t.Errorf("explain xyzzy printed %q, want no suggestion", r.Stderr)
 	}
 }
@@ -154,7 +154,7 @@ func TestMakeIsCreate(t *testing.T) {
 	for _, name := range []string{"create", "make"} {
 		dir := filepath.Join(t.TempDir(), "certs")
 		r := runCLI(t, "certs", name, dir, "a=127.0.0.1")
-		if r.Expect(t, exitOK); r.Stdout != filepath.Join(dir, "a")+"\n" {
+		if r.ExpectCodeAndStderr(t, exitOK); r.Stdout != filepath.Join(dir, "a")+"\n" {
 			t.Errorf("certs %s prints %q", name, r.Stdout)
 		}
 	}

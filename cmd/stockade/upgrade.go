@@ -43,7 +43,7 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 			return err
 		}
 		newest := diagnose.NewestFormat(&c)
-		if blocker := diagnose.UpgradeBlockers(&c); blocker != "" {
+		if blocker := diagnose.DescribeUpgradeBlockers(&c); blocker != "" {
 			return errors.New("cannot finalize the upgrade: " + blocker)
 		}
 		if newest > c.Format && !*yes && isTerminal(cmd.InOrStdin()) {

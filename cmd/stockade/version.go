@@ -32,7 +32,7 @@ func readVersionInfo() versionInfo {
 	v := versionInfo{
 		Version:      version,
 		Commit:       commit,
-		OldestFormat: format.FirstReleased,
+		OldestFormat: format.OldestReleased,
 		NewestFormat: format.Newest,
 		Go:           runtime.Version(),
 		System:       runtime.GOOS + "/" + runtime.GOARCH,

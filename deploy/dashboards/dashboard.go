@@ -28,9 +28,9 @@ type Kind string
 
 // These constants are the kinds of panels.
 const (
-	Graph Kind = "timeseries"
-	Stat  Kind = "stat" // the latest value as a large number
-	Table Kind = "table"
+	Graph      Kind = "timeseries"
+	SingleStat Kind = "stat" // the latest value as a large number
+	Table      Kind = "table"
 )
 
 // Unit is Grafana's name for the unit of a panel's values.
@@ -71,11 +71,11 @@ const (
 	graphWidth  = 12
 )
 
-// object is a JSON object. Its keys are encoded in sorted order.
-type object = map[string]any
+// jsonObject is a JSON object. Its keys are encoded in sorted order.
+type jsonObject = map[string]any
 
 // selectedDatasource refers to the Prometheus server that the user has selected at the top of the dashboard.
-var selectedDatasource = object{"type": "prometheus", "uid": "${datasource}"}
+var selectedDatasource = jsonObject{"type": "prometheus", "uid": "${datasource}"}
 
 var metricSelectorPattern = regexp.MustCompile(`\b(?:stockade[_:]|process_|go_)[a-z0-9_:]+\{?`)
 
@@ -96,11 +96,11 @@ func (d *Dashboard) Encode() ([]byte, error) {
 	for _, r := range d.Rows {
 		l.addRow(r)
 	}
-	b, err := json.MarshalIndent(object{
+	b, err := json.MarshalIndent(jsonObject{
 		"uid": d.UID, "title": d.Title, "description": d.Description, "tags": []string{"stockade"},
 		"schemaVersion": 39, "version": 1, "editable": true, "graphTooltip": 1, "refresh": "5s", "timezone": "browser",
-		"time": object{"from": "now-15m", "to": "now"},
-		"templating": object{"list": []object{
+		"time": jsonObject{"from": "now-15m", "to": "now"},
+		"templating": jsonObject{"list": []jsonObject{
 			{"name": "datasource", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
 			{"name": "cluster", "label": "Cluster", "type": "query", "datasource": selectedDatasource, "query": "label_values(stockade_build_info, cluster)", "refresh": 2, "sort": 1},
 		}},
@@ -114,15 +114,15 @@ func (d *Dashboard) Encode() ([]byte, error) {
 
 // gridLayout places panels on the grid, row by row.
 type gridLayout struct {
-	panels           []object
+	panels           []jsonObject
 	x, y, lineHeight int
 }
 
 func (l *gridLayout) addRow(r Row) {
 	l.startNewLine()
-	l.panels = append(l.panels, object{
-		"id": len(l.panels) + 1, "type": "row", "title": r.Title, "collapsed": false, "panels": []object{},
-		"gridPos": object{"x": 0, "y": l.y, "w": gridWidth, "h": 1},
+	l.panels = append(l.panels, jsonObject{
+		"id": len(l.panels) + 1, "type": "row", "title": r.Title, "collapsed": false, "panels": []jsonObject{},
+		"gridPos": jsonObject{"x": 0, "y": l.y, "w": gridWidth, "h": 1},
 	})
 	l.y++
 	for _, p := range r.Panels {
@@ -137,29 +137,29 @@ func (l *gridLayout) startNewLine() {
 
 func (l *gridLayout) addPanel(p Panel) {
 	w, h := graphWidth, graphHeight
-	if p.Kind == Stat {
+	if p.Kind == SingleStat {
 		w, h = statWidth, statHeight
 	}
 	if l.x+w > gridWidth {
 		l.startNewLine()
 	}
-	var targets []object
+	var targets []jsonObject
 	for i, q := range p.Queries {
-		targets = append(targets, object{
+		targets = append(targets, jsonObject{
 			"refId": string(rune('A' + i)), "expr": restrictToCluster(q.Expr), "legendFormat": q.Legend, "datasource": selectedDatasource,
 			"instant": p.Kind != Graph, "range": p.Kind == Graph,
 		})
 	}
-	steps := []object{{"color": "green", "value": nil}}
+	steps := []jsonObject{{"color": "green", "value": nil}}
 	if p.RedThreshold != nil {
-		steps = append(steps, object{"color": "red", "value": *p.RedThreshold})
+		steps = append(steps, jsonObject{"color": "red", "value": *p.RedThreshold})
 	}
-	l.panels = append(l.panels, object{
+	l.panels = append(l.panels, jsonObject{
 		"id": len(l.panels) + 1, "type": string(p.Kind), "title": p.Title, "description": p.Description,
-		"gridPos": object{"x": l.x, "y": l.y, "w": w, "h": h}, "datasource": selectedDatasource, "targets": targets,
-		"fieldConfig": object{"overrides": []object{}, "defaults": object{
+		"gridPos": jsonObject{"x": l.x, "y": l.y, "w": w, "h": h}, "datasource": selectedDatasource, "targets": targets,
+		"fieldConfig": jsonObject{"overrides": []jsonObject{}, "defaults": jsonObject{
 			"unit": string(p.Unit), "min": 0,
-			"color": object{"mode": colorMode(p)}, "thresholds": object{"mode": "absolute", "steps": steps},
+			"color": jsonObject{"mode": colorMode(p)}, "thresholds": jsonObject{"mode": "absolute", "steps": steps},
 		}},
 		"options": panelOptions(p.Kind),
 	})
@@ -168,15 +168,15 @@ func (l *gridLayout) addPanel(p Panel) {
 }
 
 func colorMode(p Panel) string {
-	if p.Kind == Stat {
+	if p.Kind == SingleStat {
 		return "thresholds"
 	}
 	return "palette-classic"
 }
 
-func panelOptions(k Kind) object {
+func panelOptions(k Kind) jsonObject {
 	if k == Graph {
-		return object{"legend": object{"displayMode": "list", "placement": "bottom"}, "tooltip": object{"mode": "multi", "sort": "desc"}}
+		return jsonObject{"legend": jsonObject{"displayMode": "list", "placement": "bottom"}, "tooltip": jsonObject{"mode": "multi", "sort": "desc"}}
 	}
-	return object{"reduceOptions": object{"calcs": []string{"lastNotNull"}}}
+	return jsonObject{"reduceOptions": jsonObject{"calcs": []string{"lastNotNull"}}}
 }

@@ -26,8 +26,8 @@ func reserveRateExpr(extraLabels string) string {
 	return `rate(stockade_http_requests_total{operation="reserve"` + extraLabels + `}[1m]) or rate(stockade_http_batch_items_total{operation="reserve_batch"` + extraLabels + `}[1m])`
 }
 
-// unitsExpr returns an expression for the units of all SKUs in the given state.
-func unitsExpr(state string) string {
+// stockUnitsExpr returns an expression for the units of all SKUs in the given state.
+func stockUnitsExpr(state string) string {
 	return `sum(stockade_shard_units{state="` + state + `"}` + leadersOnlyFilter + `) or vector(0)`
 }
 
@@ -42,15 +42,15 @@ func flashSaleDashboard() Dashboard {
 		Description: "Progress of a sale: stock levels, reservation requests and their outcomes.",
 		Rows: []Row{
 			{"Current state", []Panel{
-				{"Committed", "Units in confirmed reservations that have not been shipped yet.", Stat, Count, singleQuery(unitsExpr("committed"), ""), nil},
-				{"Reserved", "Units in open reservations, which buyers have not confirmed yet.", Stat, Count, singleQuery(unitsExpr("reserved"), ""), nil},
-				{"Available", "Units that buyers can reserve now.", Stat, Count, singleQuery(unitsExpr("available"), ""), nil},
-				{"Sell-through", "Reserved and committed units, as a percentage of all units except safety stock.", Stat, Ratio,
+				{"Committed", "Units in confirmed reservations that have not been shipped yet.", SingleStat, Count, singleQuery(stockUnitsExpr("committed"), ""), nil},
+				{"Reserved", "Units in open reservations, which buyers have not confirmed yet.", SingleStat, Count, singleQuery(stockUnitsExpr("reserved"), ""), nil},
+				{"Available", "Units that buyers can reserve now.", SingleStat, Count, singleQuery(stockUnitsExpr("available"), ""), nil},
+				{"Sell-through", "Reserved and committed units, as a percentage of all units except safety stock.", SingleStat, Ratio,
 					singleQuery(`sum(stockade_shard_units{state=~"reserved|committed"}`+leadersOnlyFilter+`) / sum(stockade_shard_units{state!="safety_stock"}`+leadersOnlyFilter+`) or vector(0)`, ""), nil},
-				{"Invariant violations", "Failed consistency checks that caused a node to exit instead of returning incorrect results. Must be 0.", Stat, Count,
+				{"Invariant violations", "Failed consistency checks that caused a node to exit instead of returning incorrect results. Must be 0.", SingleStat, Count,
 					singleQuery(`sum(stockade_invariant_violations_total)`, ""), redThreshold(1)},
-				{"In transit", "Units being transferred between shards. Normally returns to 0 within a second after the last transfer.", Stat, Count, singleQuery(unitsExpr("in_transit"), ""), nil},
-				{"Waiting requests", "Requests that are waiting for units to be released, or for units to arrive from another shard.", Stat, Count,
+				{"In transit", "Units being transferred between shards. Normally returns to 0 within a second after the last transfer.", SingleStat, Count, singleQuery(stockUnitsExpr("in_transit"), ""), nil},
+				{"Waiting requests", "Requests that are waiting for units to be released, or for units to arrive from another shard.", SingleStat, Count,
 					singleQuery(`sum(stockade_shard_parked_requests) or vector(0)`, ""), nil},
 			}},
 			{"Demand", []Panel{
@@ -104,9 +104,9 @@ func shardsDashboard() Dashboard {
 		Description: "Shard leadership, commit latency, replication lag and snapshots.",
 		Rows: []Row{
 			{"Leadership", []Panel{
-				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about a second).", Stat, Count,
+				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about a second).", SingleStat, Count,
 					singleQuery(`count(max by (shard) (stockade_shard_ready) == 0) or vector(0)`, ""), redThreshold(1)},
-				{"Failure tolerance", "Number of additional node failures that every shard can tolerate. In a three-node cluster, the value is 0 while one node is down.", Stat, Count, singleQuery(`max(stockade_failure_tolerance)`, ""), nil},
+				{"Failure tolerance", "Number of additional node failures that every shard can tolerate. In a three-node cluster, the value is 0 while one node is down.", SingleStat, Count, singleQuery(`max(stockade_failure_tolerance)`, ""), nil},
 				{"Leaders per node", "Number of shards that each node leads. Leaders should be spread evenly across the nodes.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
 				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about a second.", Graph, Count,
 					singleQuery(`sum by (instance) (increase(stockade_shard_elections_won_total[5m]))`, "{{instance}}"), nil},
@@ -137,7 +137,7 @@ func nodesDashboard() Dashboard {
 		Description: "Resource usage of nodes and routers, and the connections between them.",
 		Rows: []Row{
 			{"Processes", []Panel{
-				{"Processes up", "Number of nodes and routers that Prometheus can scrape.", Stat, Count, singleQuery(`count(stockade_build_info)`, ""), nil},
+				{"Processes up", "Number of nodes and routers that Prometheus can scrape.", SingleStat, Count, singleQuery(`count(stockade_build_info)`, ""), nil},
 				{"Versions", "The Stockade version that each process is running.", Table, Count, singleQuery(`max by (instance, version) (stockade_build_info)`, ""), nil},
 				{"CPU usage", "CPU usage of each process, in cores.", Graph, Count, singleQuery(`rate(process_cpu_seconds_total{job="stockade"}[1m])`, "{{instance}}"), nil},
 				{"Memory usage", "Resident memory of each process.", Graph, Bytes, singleQuery(`process_resident_memory_bytes{job="stockade"}`, "{{instance}}"), nil},

@@ -9,11 +9,11 @@ import (
 
 // commandHelp is the parsed help text of one command.
 type commandHelp struct {
-	path            []string // such as stockade, sku, put
-	summary         string
-	description     string
-	usage, examples string
-	commands, flags []helpEntry
+	commandWords       []string // such as stockade, sku, put
+	summary            string
+	description        string
+	usage, examples    string
+	subcommands, flags []helpEntry
 }
 
 // helpEntry is a subcommand or a flag in a help text, with its description.
@@ -26,7 +26,7 @@ func parseHelp(path []string, summary, help string) (commandHelp, error) {
 	if !found {
 		return commandHelp{}, errors.New(`the "Usage:" section is missing`)
 	}
-	c := commandHelp{path: path, summary: summary, description: strings.TrimSpace(description)}
+	c := commandHelp{commandWords: path, summary: summary, description: strings.TrimSpace(description)}
 	heading := "Usage:"
 	for line := range strings.Lines(rest) {
 		text, indented := strings.CutPrefix(line, "  ")
@@ -39,13 +39,13 @@ func parseHelp(path []string, summary, help string) (commandHelp, error) {
 		case heading == "Usage:":
 			c.usage += text
 		default:
-			if err := c.addListLine(heading, strings.TrimRight(text, "\n")); err != nil {
+			if err := c.parseFlagOrSubcommandLine(heading, strings.TrimRight(text, "\n")); err != nil {
 				return c, err
 			}
 		}
 	}
 	// The help command gets no page, because it shows the same text as these pages.
-	c.commands = slices.DeleteFunc(c.commands, func(e helpEntry) bool { return e.name == "help" })
+	c.subcommands = slices.DeleteFunc(c.subcommands, func(e helpEntry) bool { return e.name == "help" })
 	return c, nil
 }
 
@@ -53,10 +53,10 @@ func parseHelp(path []string, summary, help string) (commandHelp, error) {
 // the indentation of a flag without a shorthand.
 const continuationIndent = "     "
 
-// addListLine parses one line of a list of flags or subcommands. The program chooses its own headings for groups of
-// subcommands, so any heading that does not end in "Flags:" counts as one.
-func (c *commandHelp) addListLine(heading, line string) error {
-	list, gap := &c.commands, " "
+// parseFlagOrSubcommandLine parses one line of a list of flags or subcommands. The program chooses its own headings for
+// groups of subcommands, so any heading that does not end in "Flags:" counts as one.
+func (c *commandHelp) parseFlagOrSubcommandLine(heading, line string) error {
+	list, gap := &c.subcommands, " "
 	if strings.HasSuffix(heading, "Flags:") {
 		list, gap = &c.flags, "  "
 	}

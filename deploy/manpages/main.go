@@ -19,23 +19,23 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: manpages PROGRAM DIR VERSION DATE")
 		os.Exit(2)
 	}
-	m := pageGenerator{program: os.Args[1], dir: os.Args[2], version: os.Args[3], date: os.Args[4]}
+	m := pageGenerator{binaryPath: os.Args[1], outputDir: os.Args[2], version: os.Args[3], date: os.Args[4]}
 	if err := m.writePages([]string{"stockade"}, "Inventory reservation service that never oversells"); err != nil {
 		fmt.Fprintln(os.Stderr, "manpages:", err)
 		os.Exit(1)
 	}
 }
 
-// helpColumns is the width that the help is wrapped to. Lists keep their line breaks in a manual page, and must fit
+// helpWrapWidth is the width that the help is wrapped to. Lists keep their line breaks in a manual page, and must fit
 // into 80 columns after man has indented them.
-const helpColumns = "70"
+const helpWrapWidth = "70"
 
-type pageGenerator struct{ program, dir, version, date string }
+type pageGenerator struct{ binaryPath, outputDir, version, date string }
 
 // writePages writes the page of a command, and recursively the pages of its subcommands.
 func (m pageGenerator) writePages(path []string, summary string) error {
-	cmd := exec.CommandContext(context.Background(), m.program, slices.Concat(path[1:], []string{"--help"})...)
-	cmd.Env = append(os.Environ(), "COLUMNS="+helpColumns)
+	cmd := exec.CommandContext(context.Background(), m.binaryPath, slices.Concat(path[1:], []string{"--help"})...)
+	cmd.Env = append(os.Environ(), "COLUMNS="+helpWrapWidth)
 	help, err := cmd.Output()
 	if err != nil {
 		return fmt.Errorf("cannot run %s --help: %w", strings.Join(path, " "), err)
@@ -44,11 +44,11 @@ func (m pageGenerator) writePages(path []string, summary string) error {
 	if err != nil {
 		return fmt.Errorf("cannot parse the help of %s: %w", strings.Join(path, " "), err)
 	}
-	file := filepath.Join(m.dir, pageName(path)+".1")
+	file := filepath.Join(m.outputDir, pageName(path)+".1")
 	if err := os.WriteFile(file, []byte(c.formatManPage(m.version, m.date)), 0o644); err != nil {
 		return err
 	}
-	for _, sub := range c.commands {
+	for _, sub := range c.subcommands {
 		if err := m.writePages(slices.Concat(path, []string{sub.name}), sub.text); err != nil {
 			return err
 		}

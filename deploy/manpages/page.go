@@ -10,7 +10,7 @@ func pageName(path []string) string { return strings.Join(path, "-") }
 // formatManPage returns the command's manual page in the format of man(7).
 func (c commandHelp) formatManPage(version, date string) string {
 	var b strings.Builder
-	name := pageName(c.path)
+	name := pageName(c.commandWords)
 	// Disable hyphenation and justification, which would change text that is copied from the page.
 	fmt.Fprintf(&b, ".TH %s 1 %s \"Stockade %s\"\n.nh\n.ad l\n", strings.ToUpper(name), date, version)
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escapeRoff(name), escapeRoff(c.summary))
@@ -25,10 +25,10 @@ func (c commandHelp) formatManPage(version, date string) string {
 			b.WriteString(escapeRoff(paragraph) + "\n")
 		}
 	}
-	if len(c.commands) > 0 {
+	if len(c.subcommands) > 0 {
 		b.WriteString(".SH COMMANDS\n")
 	}
-	for _, sub := range c.commands {
+	for _, sub := range c.subcommands {
 		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR(1)\n%s\n", escapeRoff(name+"-"+sub.name), escapeRoff(sub.text))
 	}
 	b.WriteString(".SH OPTIONS\n")
@@ -39,7 +39,7 @@ func (c commandHelp) formatManPage(version, date string) string {
 		b.WriteString(".SH EXAMPLES\n" + formatVerbatim(c.examples))
 	}
 	b.WriteString(".SH SEE ALSO\n")
-	if parent := c.path[:len(c.path)-1]; len(parent) > 0 {
+	if parent := c.commandWords[:len(c.commandWords)-1]; len(parent) > 0 {
 		fmt.Fprintf(&b, "\\fB%s\\fR(1),\n", escapeRoff(pageName(parent)))
 	}
 	b.WriteString("\\fI/usr/share/doc/stockade/README.md\\fR\n")

@@ -10,8 +10,8 @@ import (
 	"stockade/docs"
 )
 
-// commonResponses names the response components whose errors the index page describes once, by status.
-var commonResponses = orderedObject[string]{
+// commonErrorResponseNames names the response components whose errors the index page describes once, by status.
+var commonErrorResponseNames = orderedObject[string]{
 	{"400", "BadRequest"},
 	{"401", "Unauthorized"},
 	{"403", "Forbidden"},
@@ -39,7 +39,7 @@ func parseErrors(status, description string) []apiError {
 
 func (s *spec) commonErrors() []apiError {
 	var all []apiError
-	for _, common := range commonResponses {
+	for _, common := range commonErrorResponseNames {
 		all = append(all, parseErrors(common.name, s.Components.Responses[common.value].Description)...)
 	}
 	return all

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-const jsonType = "application/json"
+const jsonMediaType = "application/json"
 
 // addExample appends the example request as a curl command, followed by its response.
 func addExample(p *page, op operation) {
@@ -90,7 +90,7 @@ func curlBodyOptions(op operation) []string {
 		return []string{contentType(op.RequestBody.Content[0].name), "--data-binary @" + op.Example.File}
 	case body == nil:
 		return nil
-	case media == jsonType:
+	case media == jsonMediaType:
 		return []string{"--json " + shellQuote(compactJSON(body))}
 	}
 	return []string{contentType(media), "--data-binary " + shellQuote(formatBody(media, body))}
@@ -100,7 +100,7 @@ func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'",
 
 // formatBody returns an example as it is sent. The example of a text media type is a JSON string.
 func formatBody(media string, body jsontext.Value) string {
-	if media == jsonType {
+	if media == jsonMediaType {
 		return formatJSON(body)
 	}
 	var text string
@@ -116,15 +116,15 @@ func compactJSON(value jsontext.Value) string {
 	return string(compact)
 }
 
-// maxLineLength is the width up to which a nested JSON value stays on one line.
-const maxLineLength = 90
+// maxInlineJSONWidth is the width up to which a nested JSON value stays on one line.
+const maxInlineJSONWidth = 90
 
 // formatJSON indents a JSON value, but keeps short nested objects and arrays on one line.
 func formatJSON(value jsontext.Value) string { return indentJSON(value, "") }
 
 func indentJSON(value jsontext.Value, indent string) string {
 	compact := compactJSON(value)
-	if len(compact) <= len("{}") || indent != "" && len(indent)+len(compact) <= maxLineLength {
+	if len(compact) <= len("{}") || indent != "" && len(indent)+len(compact) <= maxInlineJSONWidth {
 		return compact
 	}
 	inner := indent + "  "

@@ -95,7 +95,7 @@ func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
 		{"Up to 1,000,000 in total.", schema{Minimum: &low, Maximum: &high}, " Range: 1 to 1,000."},
 		{"Either `a` or `b`.", schema{Enum: []any{"a", "b"}}, ""},
 		{"Usually `a`.", schema{Enum: []any{"a", "b"}}, " Values: `a`, `b`."},
-		{"A code.", schema{Enum: []any{"a"}, EnumGuide: "errors.md"}, " See the [list of values](../errors.md)."},
+		{"A code.", schema{Enum: []any{"a"}, EnumGuidePath: "errors.md"}, " See the [list of values](../errors.md)."},
 		{"A prefix.", schema{Default: []byte(`""`)}, ""},
 	} {
 		if got, want := r.describeWithConstraints(c.description, &c.schema), c.description+c.added; got != want {
@@ -113,7 +113,7 @@ func TestBodyRulesAppearOnce(t *testing.T) {
 		p.add(description)
 		r.addRequestBody(p, operation{
 			Description: description,
-			RequestBody: &requestBody{Required: true, Content: orderedObject[mediaType]{{jsonType, mediaType{Schema: body}}}},
+			RequestBody: &requestBody{Required: true, Content: orderedObject[mediaType]{{jsonMediaType, mediaType{Schema: body}}}},
 		})
 		if got := strings.Count(p.String(), rule); got != 1 {
 			t.Errorf("with the description %q, the rule appears %d times, want 1", description, got)
@@ -165,7 +165,7 @@ func TestCurlCommandQuotesForTheShell(t *testing.T) {
 		method:      "POST",
 		Servers:     []server{{URL: "http://host"}},
 		Example:     &example{Target: "/a?b=1&c=2", Headers: orderedObject[string]{{"If-None-Match", "*"}}},
-		RequestBody: &requestBody{Content: orderedObject[mediaType]{{jsonType, mediaType{Example: []byte(`{ "reason": "it's broken" }`)}}}},
+		RequestBody: &requestBody{Content: orderedObject[mediaType]{{jsonMediaType, mediaType{Example: []byte(`{ "reason": "it's broken" }`)}}}},
 	}
 	want := `curl -X POST 'http://host/a?b=1&c=2' \
   -H 'If-None-Match: *' \

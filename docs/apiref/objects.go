@@ -14,7 +14,7 @@ import (
 	"stockade/docs"
 )
 
-var fieldHeadings = []string{"Field", "Type", "Description"}
+var fieldTableHeadings = []string{"Field", "Type", "Description"}
 
 // objectsPage describes the objects that the other pages link to, and the objects nested in them.
 func (r *renderer) objectsPage() string {
@@ -40,7 +40,7 @@ func (r *renderer) objectsPage() string {
 	for _, name := range names {
 		p.addf("## %s", name)
 		p.add(r.linkReplacer.Replace(r.Components.Schemas[name].Description))
-		p.addTable(fieldHeadings, fields[name])
+		p.addTable(fieldTableHeadings, fields[name])
 	}
 	return p.String()
 }
@@ -112,9 +112,9 @@ func (r *renderer) typeName(sc *schema) string {
 // describeWithConstraints extends a description with sentences on the schema's allowed values, bounds and default.
 func (r *renderer) describeWithConstraints(description string, sc *schema) string {
 	sc = r.resolveSchema(sc)
-	text := r.linkReplacer.Replace(description) + describeValues(description, sc)
+	text := r.linkReplacer.Replace(description) + describeEnumValues(description, sc)
 	if sc.Items != nil {
-		text += describeValues(description, r.resolveSchema(sc.Items))
+		text += describeEnumValues(description, r.resolveSchema(sc.Items))
 	}
 	text += describeBounds(description, "Range", sc.Minimum, sc.Maximum)
 	text += describeBounds(description, "Length in bytes", sc.MinLength, sc.MaxLength)
@@ -125,10 +125,10 @@ func (r *renderer) describeWithConstraints(description string, sc *schema) strin
 	return text
 }
 
-// describeValues lists the values of an enum, or links to them. It returns "" if the description names them all.
-func describeValues(description string, sc *schema) string {
-	if sc.EnumGuide != "" {
-		return fmt.Sprintf(" See the [list of values](../%s).", sc.EnumGuide)
+// describeEnumValues lists the values of an enum, or links to them. It returns "" if the description names them all.
+func describeEnumValues(description string, sc *schema) string {
+	if sc.EnumGuidePath != "" {
+		return fmt.Sprintf(" See the [list of values](../%s).", sc.EnumGuidePath)
 	}
 	var values []string
 	for _, value := range sc.Enum {

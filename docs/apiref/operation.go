@@ -14,8 +14,8 @@ var commonParameters = []string{"RequestID", "Timeout", "IgnoredIdempotencyKey"}
 
 func (op operation) heading() string { return op.method + " " + op.path }
 
-// ports names the ports that serve the operation, such as "data (8400)".
-func (op operation) ports() string {
+// describePorts names the ports that serve the operation, such as "data (8400)".
+func (op operation) describePorts() string {
 	var names []string
 	for _, s := range op.Servers {
 		name := strings.ToLower(strings.TrimSuffix(s.Description, " port"))
@@ -27,8 +27,8 @@ func (op operation) ports() string {
 	return strings.Join(names, ", ")
 }
 
-// role names the lowest role that may call the operation.
-func (op operation) role() string {
+// minimumRole names the lowest role that may call the operation.
+func (op operation) minimumRole() string {
 	if len(op.Security) == 0 || len(op.Security[0].Token) == 0 {
 		return "none (no token needed)"
 	}
@@ -38,7 +38,7 @@ func (op operation) role() string {
 func (r *renderer) addOperation(p *page, op operation) {
 	p.addf("## %s", op.heading())
 	p.addf("**%s**", op.Summary)
-	p.addf("Port: %s. Minimum [role](../authentication.md): %s.", op.ports(), op.role())
+	p.addf("Port: %s. Minimum [role](../authentication.md): %s.", op.describePorts(), op.minimumRole())
 	p.add(r.linkReplacer.Replace(op.Description))
 	r.addParameters(p, op)
 	r.addRequestBody(p, op)
@@ -97,7 +97,7 @@ func (r *renderer) addRequestBody(p *page, op operation) {
 	if !strings.Contains(op.Description, rules) {
 		p.add(rules)
 	}
-	p.addTable(fieldHeadings, fields)
+	p.addTable(fieldTableHeadings, fields)
 }
 
 func isSuccess(status string) bool { return strings.HasPrefix(status, "2") }
@@ -116,7 +116,7 @@ func (r *renderer) addSuccessResponses(p *page, op operation) {
 			}
 			items = append(items, item)
 		}
-		if headers := specificHeaders(res.value); len(headers) > 0 {
+		if headers := nonCommonHeaderNames(res.value); len(headers) > 0 {
 			items = append(items, "  - [Headers]("+indexPage+"#response-headers): "+strings.Join(headers, ", "))
 		}
 	}
@@ -124,8 +124,8 @@ func (r *renderer) addSuccessResponses(p *page, op operation) {
 	p.add(strings.Join(items, "\n"))
 }
 
-// specificHeaders lists a response's headers, without those that every response has.
-func specificHeaders(res response) []string {
+// nonCommonHeaderNames lists a response's headers, without those that every response has.
+func nonCommonHeaderNames(res response) []string {
 	var names []string
 	for _, header := range res.Headers {
 		if !slices.Contains([]string{"Request-Id", "Cache-Control"}, header.name) {

@@ -133,7 +133,7 @@ func (r *renderer) resourcePage(t tag, operations []operation) string {
 	p := newPage(t.Name)
 	p.add(t.Description)
 	var links []string
-	for _, guide := range t.Guides {
+	for _, guide := range t.GuidePathsByTitle {
 		links = append(links, fmt.Sprintf("[%s](../%s)", guide.name, guide.value))
 	}
 	links = append(links, "[Common request headers]("+indexPage+"#common-request-headers)")
@@ -150,7 +150,7 @@ func (r *renderer) resourcePage(t tag, operations []operation) string {
 func addOperationList(p *page, operations []operation) {
 	var rows [][]string
 	for _, op := range operations {
-		rows = append(rows, []string{op.link(), op.Summary, op.ports()})
+		rows = append(rows, []string{op.link(), op.Summary, op.describePorts()})
 	}
 	p.addTable([]string{"Operation", "Purpose", "Port"}, rows)
 }

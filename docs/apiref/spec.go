@@ -29,7 +29,7 @@ type server struct{ URL, Description string }
 
 type tag struct {
 	Name, Description string
-	Guides            orderedObject[string] `json:"x-guides"` // paths in the manual, by title
+	GuidePathsByTitle orderedObject[string] `json:"x-guides"` // paths in the manual, by title
 }
 
 type pathItem struct {
@@ -95,7 +95,7 @@ type schema struct {
 	Items                *schema
 	AnyOf                []*schema
 	Enum                 []any
-	EnumGuide            string `json:"x-enum-guide"` // the path in the manual that explains a long enum
+	EnumGuidePath        string `json:"x-enum-guide"` // the path in the manual that explains a long enum
 	Default              jsontext.Value
 	Minimum, Maximum     *int64
 	MinLength, MaxLength *int64
@@ -103,9 +103,9 @@ type schema struct {
 }
 
 // orderedObject is a JSON object that keeps the order of its members.
-type orderedObject[T any] []member[T]
+type orderedObject[T any] []objectMember[T]
 
-type member[T any] struct {
+type objectMember[T any] struct {
 	name  string
 	value T
 }
@@ -119,7 +119,7 @@ func (o *orderedObject[T]) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 		return err
 	}
 	for decoder.PeekKind() != '}' {
-		var m member[T]
+		var m objectMember[T]
 		if err := json.UnmarshalDecode(decoder, &m.name); err != nil {
 			return err
 		}

@@ -18,18 +18,18 @@ const (
 	DirMode  = 0o700
 )
 
-// MaxFileSize limits the files that ReadFile reads, in bytes. The configuration of a cluster with a thousand nodes
+// MaxReadBytes limits the files that ReadFile reads, in bytes. The configuration of a cluster with a thousand nodes
 // takes a few hundred KB.
-const MaxFileSize = 1 << 20
+const MaxReadBytes = 1 << 20
 
-// ErrTooLong is returned by ReadFile for a file that is larger than MaxFileSize.
-var ErrTooLong = errors.New("the file exceeds the maximum size")
+// ErrFileTooLarge is returned by ReadFile for a file that is larger than MaxReadBytes.
+var ErrFileTooLarge = errors.New("the file exceeds the maximum size")
 
-// ReadFile reads a file of at most MaxFileSize bytes.
+// ReadFile reads a file of at most MaxReadBytes bytes.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
-	if err == nil && info.Size() > MaxFileSize {
-		err = ErrTooLong
+	if err == nil && info.Size() > MaxReadBytes {
+		err = ErrFileTooLarge
 	}
 	if err != nil {
 		return nil, err

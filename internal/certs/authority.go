@@ -28,10 +28,11 @@ const (
 	clockSkewAllowance = time.Hour
 )
 
-// AnyNode is the member name of a wildcard certificate, for deployments in which all nodes share the same files.
+// WildcardNodeName is the member name of a wildcard certificate, for deployments in which all nodes share the same
+// files.
 const (
-	AnyNode    = "*"
-	anyNodeDir = "nodes" // directory name for the AnyNode certificate
+	WildcardNodeName = "*"
+	wildcardNodeDir  = "nodes" // directory name for the WildcardNodeName certificate
 )
 
 // Member describes the node or router for which a certificate is issued.
@@ -46,18 +47,18 @@ type Member struct {
 type Authority struct {
 	dir        string
 	cert       tls.Certificate
-	trustedPEM []byte // content of authorityFile
+	trustedPEM []byte // content of trustedCAsFile
 }
 
 // OpenAuthority opens the CA in dir, and creates one if there is none.
 func OpenAuthority(dir string) (*Authority, error) {
 	a := &Authority{dir: filepath.Clean(dir)}
-	files, err := readFiles(a.dir, authorityKeyFile, authorityFile)
+	files, err := readFiles(a.dir, authorityKeyFile, trustedCAsFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Join(a.dir, authorityFile)); err == nil {
+		if _, err := os.Stat(filepath.Join(a.dir, trustedCAsFile)); err == nil {
 			return nil, fmt.Errorf("%s contains a CA certificate but not its key: put %s back in that directory", a.dir, authorityKeyFile)
 		}
-		return a, a.Renew()
+		return a, a.RotateCA()
 	}
 	if err != nil {
 		return nil, err
@@ -73,9 +74,9 @@ func OpenAuthority(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// Renew creates a new CA, which issues all later certificates. The members continue to trust the previous CAs until
+// RotateCA creates a new CA, which issues all later certificates. The members continue to trust the previous CAs until
 // DistrustOldCAs is called.
-func (a *Authority) Renew() error {
+func (a *Authority) RotateCA() error {
 	now := time.Now()
 	cert, key, err := createCertificate(&x509.Certificate{
 		Subject:   pkix.Name{CommonName: "Stockade cluster authority of " + now.UTC().Format(time.DateTime)},
@@ -125,7 +126,7 @@ func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
 	}
 	a.trustedPEM = trustedPEM
 	for _, dir := range append(members, a.dir) {
-		if err := atomicfile.WriteFile(filepath.Join(dir, authorityFile), trustedPEM); err != nil {
+		if err := atomicfile.WriteFile(filepath.Join(dir, trustedCAsFile), trustedPEM); err != nil {
 			return err
 		}
 	}
@@ -143,9 +144,9 @@ func (a *Authority) MemberDirs() ([]string, error) {
 
 // Issue creates or replaces the certificate of a member, and returns the member's directory.
 func (a *Authority) Issue(m Member, lifetime time.Duration) (dir string, err error) {
-	suffix := nodeSuffix
+	suffix := nodeDNSNameSuffix
 	if m.IsRouter {
-		suffix = routerSuffix
+		suffix = routerDNSNameSuffix
 	}
 	cert := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: m.Name},
@@ -159,14 +160,14 @@ func (a *Authority) Issue(m Member, lifetime time.Duration) (dir string, err err
 			cert.DNSNames = append(cert.DNSNames, addr)
 		}
 	}
-	dir = a.Dir(m)
+	dir = a.MemberDir(m)
 	return dir, a.signAndWrite(dir, cert, lifetime)
 }
 
-// Dir returns the directory of a member.
-func (a *Authority) Dir(m Member) string {
-	if m.Name == AnyNode {
-		return filepath.Join(a.dir, anyNodeDir)
+// MemberDir returns the directory of a member.
+func (a *Authority) MemberDir(m Member) string {
+	if m.Name == WildcardNodeName {
+		return filepath.Join(a.dir, wildcardNodeDir)
 	}
 	return filepath.Join(a.dir, m.Name)
 }
@@ -201,7 +202,7 @@ func (a *Authority) signAndWrite(dir string, cert *x509.Certificate, lifetime ti
 	if err := atomicfile.MakeDir(dir); err != nil {
 		return err
 	}
-	for name, content := range map[string][]byte{authorityFile: a.trustedPEM, keyFile: key, certFile: text} {
+	for name, content := range map[string][]byte{trustedCAsFile: a.trustedPEM, keyFile: key, certFile: text} {
 		if err := atomicfile.WriteFile(filepath.Join(dir, name), content); err != nil {
 			return err
 		}

@@ -37,17 +37,17 @@ import (
 
 // These are the files in a certificate directory.
 const (
-	authorityFile = "ca.crt"
-	certFile      = "tls.crt"
-	keyFile       = "tls.key"
-	httpCertFile  = "http.crt"
-	httpKeyFile   = "http.key"
+	trustedCAsFile = "ca.crt"
+	certFile       = "tls.crt"
+	keyFile        = "tls.key"
+	httpCertFile   = "http.crt"
+	httpKeyFile    = "http.key"
 )
 
 // These suffixes of the name in a certificate distinguish nodes from routers.
 const (
-	nodeSuffix   = ".node.stockade"
-	routerSuffix = ".router.stockade"
+	nodeDNSNameSuffix   = ".node.stockade"
+	routerDNSNameSuffix = ".router.stockade"
 )
 
 // Certs holds the certificates of a node or a router. All methods are safe for concurrent use, except that Reload
@@ -64,7 +64,7 @@ type certSet struct {
 	rawFiles       []byte // all files concatenated, to detect changes
 	earliestExpiry time.Time
 	roots          *x509.CertPool
-	own            tls.Certificate
+	ownCert        tls.Certificate
 	serverConfigs  [numPortKinds]*tls.Config
 }
 
@@ -109,9 +109,9 @@ func IsExpiredError(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "tls: expired certificate")
 }
 
-// VerifyHostname returns an error if no certificate of the HTTP ports is valid for the host name or IP address. It
-// returns nil if c is nil.
-func (c *Certs) VerifyHostname(host string) (err error) {
+// CheckHTTPCertCoversHost returns an error if no certificate of the HTTP ports is valid for the host name or IP
+// address. It returns nil if c is nil.
+func (c *Certs) CheckHTTPCertCoversHost(host string) (err error) {
 	if c == nil {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (c *Certs) VerifyHostname(host string) (err error) {
 // Reload reads the files again, and reports whether they have changed. After an error the previous certificates
 // stay in use, because a file may be only partly written.
 func (c *Certs) Reload() (changed bool, err error) {
-	files, err := readFiles(c.dir, authorityFile, certFile, keyFile, httpCertFile, httpKeyFile)
+	files, err := readFiles(c.dir, trustedCAsFile, certFile, keyFile, httpCertFile, httpKeyFile)
 	if err != nil {
 		return false, err
 	}
@@ -146,20 +146,20 @@ func (c *Certs) Reload() (changed bool, err error) {
 func (s *certSet) load(files [][]byte) error {
 	authorities, err := parseCertificates(files[0])
 	if err != nil {
-		return fmt.Errorf("%s: %w", authorityFile, err)
+		return fmt.Errorf("%s: %w", trustedCAsFile, err)
 	}
 	s.roots = newCertPool(authorities)
-	s.own, err = parseKeyPair(files[1:3], certFile, keyFile)
+	s.ownCert, err = parseKeyPair(files[1:3], certFile, keyFile)
 	if err != nil {
 		return err
 	}
-	if err := verifyChain(s.own, s.roots); IsExpiredError(err) {
+	if err := verifyChain(s.ownCert, s.roots); IsExpiredError(err) {
 		return fmt.Errorf("%s: %w (%w)", certFile, ErrExpired, err)
 	} else if err != nil {
 		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
 	}
-	all := append([]*x509.Certificate{s.own.Leaf}, authorities...)
-	presented := []tls.Certificate{s.own}
+	all := append([]*x509.Certificate{s.ownCert.Leaf}, authorities...)
+	presented := []tls.Certificate{s.ownCert}
 	if len(files[3])+len(files[4]) > 0 {
 		public, err := parseKeyPair(files[3:], httpCertFile, httpKeyFile)
 		if err != nil {
@@ -186,7 +186,7 @@ func (s *certSet) load(files [][]byte) error {
 // tlsConfig returns the TLS configuration that all connections share, after change has adjusted it.
 func (s *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 	t := &tls.Config{
-		Certificates: []tls.Certificate{s.own}, RootCAs: s.roots, ClientCAs: s.roots,
+		Certificates: []tls.Certificate{s.ownCert}, RootCAs: s.roots, ClientCAs: s.roots,
 		MinVersion: tls.VersionTLS13,
 		// A resumed session could have been authenticated by a CA that is no longer trusted.
 		SessionTicketsDisabled: true,
@@ -200,13 +200,13 @@ func (s *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 // ClientTLSConfig returns the TLS configuration for an API client. The client trusts the CAs in dir and the
 // system's CAs. If dir has a certificate, the client presents it.
 func ClientTLSConfig(dir string) (*tls.Config, error) {
-	files, err := readFiles(dir, authorityFile, certFile, keyFile)
+	files, err := readFiles(dir, trustedCAsFile, certFile, keyFile)
 	if err != nil {
 		return nil, err
 	}
 	authorities, err := parseCertificates(files[0])
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, authorityFile), err)
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, trustedCAsFile), err)
 	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {
@@ -227,18 +227,18 @@ func ClientTLSConfig(dir string) (*tls.Config, error) {
 	return t, nil
 }
 
-// CheckNode returns an error if the peer that dialed c has a certificate that is not valid for the given node. It
-// returns nil for a connection without TLS.
-func CheckNode(c net.Conn, node string) error {
+// VerifyPeerIsNode returns an error if the peer that dialed c has a certificate that is not valid for the given node.
+// It returns nil for a connection without TLS.
+func VerifyPeerIsNode(c net.Conn, node string) error {
 	t, ok := c.(*tls.Conn)
 	if !ok {
 		return nil
 	}
-	return t.ConnectionState().PeerCertificates[0].VerifyHostname(node + nodeSuffix)
+	return t.ConnectionState().PeerCertificates[0].VerifyHostname(node + nodeDNSNameSuffix)
 }
 
-// IsUnauthenticated reports whether c is a plaintext connection to a port that has certificates.
-func IsUnauthenticated(c net.Conn) bool {
+// IsPlaintextOnTLSPort reports whether c is a plaintext connection to a port that has certificates.
+func IsPlaintextOnTLSPort(c net.Conn) bool {
 	_, plain := c.(*peekconn.Conn)
 	return plain
 }

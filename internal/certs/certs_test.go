@@ -30,12 +30,12 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// newTestAuthority creates a CA with certificates for the nodes a and b, the router r, and AnyNode.
+// newTestAuthority creates a CA with certificates for the nodes a and b, the router r, and WildcardNodeName.
 func newTestAuthority(t *testing.T) *Authority {
 	t.Helper()
 	a, err := OpenAuthority(filepath.Join(t.TempDir(), "certs"))
 	check(t, err)
-	for _, m := range []Member{{Name: "a"}, {Name: "b"}, {Name: "r", IsRouter: true}, {Name: AnyNode}} {
+	for _, m := range []Member{{Name: "a"}, {Name: "b"}, {Name: "r", IsRouter: true}, {Name: WildcardNodeName}} {
 		_, err := a.Issue(m, year)
 		check(t, err)
 	}
@@ -125,13 +125,13 @@ func TestPeerPortAuthentication(t *testing.T) {
 			who   string
 			from  *Certs
 			to    string
-			is    string // a node name that CheckNode must accept
+			is    string // a node name that VerifyPeerIsNode must accept
 			isNot string
 			wrong string // expected substring of the error
 		}{
 			{who: "a node", from: openMember(t, ours, "a"), to: "b", is: "a", isNot: "b"},
 			{who: "a router", from: openMember(t, ours, "r"), to: "b", isNot: "r"},
-			{who: "a node with the wildcard certificate", from: openMember(t, ours, anyNodeDir), to: "b", is: "c", isNot: ""},
+			{who: "a node with the wildcard certificate", from: openMember(t, ours, wildcardNodeDir), to: "b", is: "c", isNot: ""},
 			{who: "a node that expects a different node", from: openMember(t, ours, "a"), to: "c", wrong: "is node c"},
 			{who: "a node that expects a router's name", from: openMember(t, ours, "a"), to: "r", wrong: "is node r"},
 			{who: "a node of another cluster", from: openMember(t, others, "a"), to: "b", wrong: "unknown authority"},
@@ -148,9 +148,9 @@ func TestPeerPortAuthentication(t *testing.T) {
 				t.Errorf("%s: connect returned %v, want success", tt.who, err)
 				continue
 			}
-			if tt.is != "" && CheckNode(far, tt.is) != nil || CheckNode(far, tt.isNot) == nil {
+			if tt.is != "" && VerifyPeerIsNode(far, tt.is) != nil || VerifyPeerIsNode(far, tt.isNot) == nil {
 				t.Errorf("%s: CheckNode(%q) returned %v, want nil; CheckNode(%q) returned %v, want an error",
-					tt.who, tt.is, CheckNode(far, tt.is), tt.isNot, CheckNode(far, tt.isNot))
+					tt.who, tt.is, VerifyPeerIsNode(far, tt.is), tt.isNot, VerifyPeerIsNode(far, tt.isNot))
 			}
 			_ = near.Close()
 			_ = far.Close()
@@ -326,7 +326,7 @@ func TestCARotation(t *testing.T) {
 			}
 			return err == nil
 		}
-		if err := ca.Renew(); err != nil || ca.DistrustOldCAs() == nil {
+		if err := ca.RotateCA(); err != nil || ca.DistrustOldCAs() == nil {
 			t.Errorf("Renew returned %v, want nil and then an error from distrusting the old CA, which is in use", err)
 		}
 		for _, step := range []func() error{
@@ -395,7 +395,7 @@ func TestMigrationToTLS(t *testing.T) {
 		defer shut()
 		near, far, err := p.connect(t, openMember(t, ca, "a"), "b")
 		check(t, err)
-		if IsUnauthenticated(far) {
+		if IsPlaintextOnTLSPort(far) {
 			t.Error("a node with a certificate counts as unauthenticated")
 		}
 		_, _ = near.Close(), far.Close()
@@ -403,8 +403,8 @@ func TestMigrationToTLS(t *testing.T) {
 		go func() { _, _ = io.WriteString(plain, "STKD") }()
 		far = <-p.accepted
 		got := make([]byte, 4)
-		if _, err := io.ReadFull(far, got); err != nil || string(got) != "STKD" || CheckNode(far, "a") != nil || !IsUnauthenticated(far) {
-			t.Errorf("without TLS: read %q, %v and CheckNode returned %v, want STKD on an unauthenticated connection", got, err, CheckNode(far, "a"))
+		if _, err := io.ReadFull(far, got); err != nil || string(got) != "STKD" || VerifyPeerIsNode(far, "a") != nil || !IsPlaintextOnTLSPort(far) {
+			t.Errorf("without TLS: read %q, %v and CheckNode returned %v, want STKD on an unauthenticated connection", got, err, VerifyPeerIsNode(far, "a"))
 		}
 		_, _ = plain.Close(), far.Close()
 

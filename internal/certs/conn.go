@@ -52,7 +52,7 @@ var (
 // ClientHandshake performs the TLS handshake on a connection that was dialed to a node, and verifies the node's
 // identity. It closes the connection if it returns an error.
 func (c *Certs) ClientHandshake(ctx context.Context, nc net.Conn, node string) (net.Conn, error) {
-	t := tls.Client(nc, c.current.Load().tlsConfig(func(t *tls.Config) { t.ServerName = node + nodeSuffix }))
+	t := tls.Client(nc, c.current.Load().tlsConfig(func(t *tls.Config) { t.ServerName = node + nodeDNSNameSuffix }))
 	err := t.HandshakeContext(ctx)
 	if err == nil {
 		return t, nil
@@ -83,19 +83,19 @@ type Listener struct {
 	ctx            context.Context // canceled by Close
 	cancel         context.CancelFunc
 	handshakeSlots chan struct{} // semaphore for the handshakes in progress
-	ready          chan net.Conn
-	errs           chan error // errors of the wrapped listener
-	done           sync.WaitGroup
+	readyConns     chan net.Conn
+	acceptErrs     chan error // errors of the wrapped listener
+	goroutines     sync.WaitGroup
 }
 
 // Listen returns a Listener that adds TLS to l. It calls onRejected for each connection that it rejects.
 func (c *Certs) Listen(l net.Listener, k PortKind, onRejected func(from net.Addr, reason error)) *Listener {
 	s := &Listener{
 		Listener: l, certs: c, kind: k, onRejected: onRejected,
-		handshakeSlots: make(chan struct{}, maxPendingHandshakes), ready: make(chan net.Conn), errs: make(chan error),
+		handshakeSlots: make(chan struct{}, maxPendingHandshakes), readyConns: make(chan net.Conn), acceptErrs: make(chan error),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.done.Go(s.run)
+	s.goroutines.Go(s.run)
 	return s
 }
 
@@ -107,7 +107,7 @@ func (l *Listener) run() {
 			continue
 		}
 		select {
-		case l.errs <- err: // the caller of Accept pauses before the next attempt
+		case l.acceptErrs <- err: // the caller of Accept pauses before the next attempt
 		case <-l.ctx.Done():
 		}
 	}
@@ -117,7 +117,7 @@ func (l *Listener) run() {
 func (l *Listener) startHandshake(nc net.Conn) {
 	select {
 	case l.handshakeSlots <- struct{}{}:
-		l.done.Go(func() { l.handshakeAndDeliver(nc) })
+		l.goroutines.Go(func() { l.handshakeAndDeliver(nc) })
 	default:
 		_ = nc.Close()
 		l.onRejected(nc.RemoteAddr(), ErrTooManyHandshakes)
@@ -140,7 +140,7 @@ func (l *Listener) handshakeAndDeliver(nc net.Conn) {
 		return
 	}
 	select {
-	case l.ready <- c:
+	case l.readyConns <- c:
 	case <-l.ctx.Done():
 		_ = nc.Close()
 	}
@@ -151,7 +151,7 @@ func (l *Listener) handshake(nc net.Conn) (net.Conn, error) {
 	defer cancel()
 	if l.certs.allowPlaintext {
 		p, err := peekFirstByte(ctx, nc)
-		if err != nil || p.Head[0] != tlsHandshakeByte {
+		if err != nil || p.Peeked[0] != tlsHandshakeByte {
 			return p, err
 		}
 		nc = p
@@ -193,9 +193,9 @@ func (b *limitedConn) Read(p []byte) (int, error) {
 // TLS.
 func (l *Listener) Accept() (net.Conn, error) {
 	select {
-	case c := <-l.ready:
+	case c := <-l.readyConns:
 		return c, nil
-	case err := <-l.errs:
+	case err := <-l.acceptErrs:
 		return nil, err
 	case <-l.ctx.Done():
 		return nil, net.ErrClosed
@@ -206,15 +206,15 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) Close() error {
 	l.cancel()
 	err := l.Listener.Close()
-	l.done.Wait()
+	l.goroutines.Wait()
 	return err
 }
 
 // peekFirstByte reads the first byte of nc, and returns a connection from which that byte can be read again.
 func peekFirstByte(ctx context.Context, nc net.Conn) (*peekconn.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	p := &peekconn.Conn{Conn: nc, Head: make([]byte, 1)}
-	_, err := io.ReadFull(nc, p.Head)
+	p := &peekconn.Conn{Conn: nc, Peeked: make([]byte, 1)}
+	_, err := io.ReadFull(nc, p.Peeked)
 	if !stop() { // The connection is being closed, even if the byte has arrived.
 		return p, ctx.Err()
 	}

@@ -3,9 +3,9 @@ package deadlines
 
 import "time"
 
-// SweepInterval is the minimum time between two scans for overdue entries, because each scan visits every entry. An
+// MinSweepInterval is the minimum time between two scans for overdue entries, because each scan visits every entry. An
 // expired deadline may be reported up to that much late.
-const SweepInterval = 5 * time.Millisecond
+const MinSweepInterval = 5 * time.Millisecond
 
 // Set stores entries until they are taken or their deadline passes. One timer serves all entries. It is set to the
 // earliest deadline seen, so it rarely needs a reset when most entries are taken in time. A Set is not safe for
@@ -65,7 +65,7 @@ func (s *Set[V]) TakeOverdue(now time.Time) []V {
 	}
 	s.wakeAt = time.Time{}
 	if !next.IsZero() {
-		if soon := now.Add(SweepInterval); next.Before(soon) {
+		if soon := now.Add(MinSweepInterval); next.Before(soon) {
 			next = soon
 		}
 		s.armTimer(next)
@@ -73,8 +73,8 @@ func (s *Set[V]) TakeOverdue(now time.Time) []V {
 	return overdue
 }
 
-// Clear removes and returns all entries, and stops the timer.
-func (s *Set[V]) Clear() []V {
+// TakeAll removes and returns all entries, and stops the timer.
+func (s *Set[V]) TakeAll() []V {
 	all := make([]V, 0, len(s.entries))
 	for _, w := range s.entries {
 		all = append(all, w.value)

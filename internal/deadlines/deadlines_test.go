@@ -38,7 +38,7 @@ func TestEachEntryExpiresOnce(t *testing.T) {
 			due := <-out
 			now := int(time.Since(start) / time.Millisecond)
 			for _, ms := range due {
-				if now < ms || now > ms+2*int(SweepInterval/time.Millisecond) {
+				if now < ms || now > ms+2*int(MinSweepInterval/time.Millisecond) {
 					t.Errorf("the entry due at %d ms expired at %d ms, want within two sweep intervals", ms, now)
 				}
 			}
@@ -56,7 +56,7 @@ func TestClearStopsTheTimer(t *testing.T) {
 		fired := false
 		p := New[int](func() { fired = true })
 		p.Add(1, time.Now().Add(time.Second), 7)
-		if got := p.Clear(); !slices.Equal(got, []int{7}) {
+		if got := p.TakeAll(); !slices.Equal(got, []int{7}) {
 			t.Errorf("Clear returned %v, want [7]", got)
 		}
 		<-time.After(time.Minute)

@@ -7,14 +7,14 @@ import "net"
 // Conn is a connection that returns Peeked before any further data.
 type Conn struct {
 	net.Conn
-	Head []byte // bytes that were already read from the underlying connection
+	Peeked []byte // bytes that were already read from the underlying connection
 }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
-	if len(c.Head) > 0 {
-		n := copy(b, c.Head)
-		c.Head = c.Head[n:]
+	if len(c.Peeked) > 0 {
+		n := copy(b, c.Peeked)
+		c.Peeked = c.Peeked[n:]
 		return n, nil
 	}
 	return c.Conn.Read(b)

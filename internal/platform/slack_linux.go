@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// slackSetEnv is the environment variable that marks a process that has already re-executed itself. It prevents an
+// reexecMarkerEnv is the environment variable that marks a process that has already re-executed itself. It prevents an
 // endless loop.
-const slackSetEnv = "_STOCKADE_SLACK_SET"
+const reexecMarkerEnv = "_STOCKADE_SLACK_SET"
 
 // SetTimerSlack lets the kernel wake this process's threads up to slack later than they request, which reduces the
 // number of interrupts.
@@ -21,7 +21,7 @@ const slackSetEnv = "_STOCKADE_SLACK_SET"
 // most wake-ups, starts before any application code. SetTimerSlack therefore re-executes the program, and must be
 // called before anything else. If any step fails, it returns and the process continues.
 func SetTimerSlack(slack time.Duration) {
-	if os.Getenv(slackSetEnv) != "" || slack <= 0 || isDebuggerAttached() {
+	if os.Getenv(reexecMarkerEnv) != "" || slack <= 0 || isDebuggerAttached() {
 		return
 	}
 	path, err := os.Executable()
@@ -31,7 +31,7 @@ func SetTimerSlack(slack time.Duration) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0) == nil {
-		_ = syscall.Exec(path, os.Args, append(os.Environ(), slackSetEnv+"=1")) // returns only if it fails
+		_ = syscall.Exec(path, os.Args, append(os.Environ(), reexecMarkerEnv+"=1")) // returns only if it fails
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// maxSources limits the sources that are logged in one resetInterval, and with them the memory used.
-	maxSources    = 1024
-	resetInterval = time.Hour
+	// maxSourcesPerInterval limits the sources that are logged in one resetInterval, and with them the memory used.
+	maxSourcesPerInterval = 1024
+	resetInterval         = time.Hour
 )
 
 // Log logs rejected connections. It is safe for concurrent use.
@@ -27,8 +27,9 @@ type Log struct {
 // NewLog returns a Log that writes to logger.
 func NewLog(logger *slog.Logger) *Log { return &Log{logger: logger} }
 
-// Rejected logs that a connection to a port was rejected, unless its host was already logged in the current period.
-func (l *Log) Rejected(port string, from net.Addr, reason error) {
+// LogOncePerHost logs that a connection to a port was rejected, unless its host was already logged in the current
+// period.
+func (l *Log) LogOncePerHost(port string, from net.Addr, reason error) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
 		host = from.String()
@@ -47,7 +48,7 @@ func (l *Log) ShouldLog(source string) bool {
 		l.logged = make(map[string]bool)
 		l.periodStart = now
 	}
-	if l.logged[source] || len(l.logged) == maxSources {
+	if l.logged[source] || len(l.logged) == maxSourcesPerInterval {
 		return false
 	}
 	l.logged[source] = true

@@ -28,15 +28,15 @@ func TestOneLineForEachSource(t *testing.T) {
 		}
 		why := errors.New("the client does not use TLS")
 		for port := range 100 {
-			log.Rejected("peer", from(1, port), why)
+			log.LogOncePerHost("peer", from(1, port), why)
 		}
 		lines(1)
-		for host := range 2 * maxSources {
-			log.Rejected("peer", from(host, 1), why)
+		for host := range 2 * maxSourcesPerInterval {
+			log.LogOncePerHost("peer", from(host, 1), why)
 		}
-		lines(maxSources - 1)
+		lines(maxSourcesPerInterval - 1)
 		time.Sleep(resetInterval + 1)
-		log.Rejected("peer", from(1, 1), why)
+		log.LogOncePerHost("peer", from(1, 1), why)
 		lines(1)
 	})
 }

@@ -42,8 +42,8 @@ type Exporter struct {
 	queued  []*tracepb.Span
 	dropped int
 
-	sendMu  sync.Mutex // serializes export requests
-	failing bool       // The last export failed. Guarded by sendMu.
+	sendMu           sync.Mutex // serializes export requests
+	lastExportFailed bool       // The last export failed. Guarded by sendMu.
 }
 
 // New returns an exporter for the OTLP/HTTP receiver with the given base URL. It returns nil if url is empty. The
@@ -63,8 +63,8 @@ func New(url, instance, version string, log *slog.Logger) *Exporter {
 	}
 }
 
-// add queues a finished span, and schedules an export if none is scheduled. It drops the span if the queue is full.
-func (e *Exporter) add(s *tracepb.Span) {
+// enqueue queues a finished span, and schedules an export if none is scheduled. It drops the span if the queue is full.
+func (e *Exporter) enqueue(s *tracepb.Span) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.queued) == maxQueuedSpans {
@@ -92,13 +92,13 @@ func (e *Exporter) Flush(ctx context.Context) {
 		return
 	}
 	err := e.send(ctx, spans)
-	if err != nil && !e.failing {
+	if err != nil && !e.lastExportFailed {
 		e.log.Warn("cannot export traces; dropping them until the receiver is available (check --otlp)", "error", err)
 	}
 	if dropped > 0 {
 		e.log.Warn("dropping spans because too many requests are sampled; lower the sampling rate in your clients", "spans_lost", dropped)
 	}
-	e.failing = err != nil
+	e.lastExportFailed = err != nil
 }
 
 func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {

@@ -19,8 +19,8 @@ import (
 const (
 	traceIDLen = 16
 	spanIDLen  = 8
-	// IDLen is the length of Span.CombinedID.
-	IDLen = traceIDLen + spanIDLen
+	// CombinedIDLen is the length of Span.CombinedID.
+	CombinedIDLen = traceIDLen + spanIDLen
 )
 
 // Span is one step of a request. It is exported when it ends, so a span that never ends is never exported.
@@ -40,7 +40,7 @@ func (e *Exporter) StartRequest(traceparent string) *Span {
 	if !sampled {
 		return nil
 	}
-	s := e.RemoteSpan(id).Start("request")
+	s := e.RemoteSpan(id).StartChild("request")
 	s.data.Kind = tracepb.Span_SPAN_KIND_SERVER
 	return s
 }
@@ -65,7 +65,7 @@ func parseTraceparent(parent string) (id []byte, sampled bool) {
 		}
 		all = append(all, b...)
 	}
-	id, flags := all[1:1+IDLen], all[1+IDLen]
+	id, flags := all[1:1+CombinedIDLen], all[1+CombinedIDLen]
 	if [traceIDLen]byte(id) == [traceIDLen]byte{} || [spanIDLen]byte(id[traceIDLen:]) == [spanIDLen]byte{} {
 		return nil, false
 	}
@@ -75,23 +75,23 @@ func parseTraceparent(parent string) (id []byte, sampled bool) {
 // RemoteSpan returns a handle for the span with the given ID in another process, to use as the parent of local
 // spans. It returns nil if e is nil or the ID is invalid.
 func (e *Exporter) RemoteSpan(id []byte) *Span {
-	if e == nil || len(id) != IDLen {
+	if e == nil || len(id) != CombinedIDLen {
 		return nil
 	}
 	return &Span{exporter: e, data: &tracepb.Span{TraceId: id[:traceIDLen:traceIDLen], SpanId: id[traceIDLen:]}}
 }
 
-// ID returns the trace ID followed by the span ID, which identifies the span across processes. It returns nil if s
-// is nil.
-func (s *Span) ID() []byte {
+// CombinedID returns the trace ID followed by the span ID, which identifies the span across processes. It returns nil
+// if s is nil.
+func (s *Span) CombinedID() []byte {
 	if s == nil {
 		return nil
 	}
 	return append(s.data.TraceId, s.data.SpanId...)
 }
 
-// Start starts a child span of s. It returns nil if s is nil.
-func (s *Span) Start(name string) *Span {
+// StartChild starts a child span of s. It returns nil if s is nil.
+func (s *Span) StartChild(name string) *Span {
 	if s == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (s *Span) Start(name string) *Span {
 
 // RecordChild records a child span of s that has already finished, with the given start and end.
 func (s *Span) RecordChild(name string, from, to time.Time) {
-	if step := s.Start(name); step != nil {
+	if step := s.StartChild(name); step != nil {
 		step.data.StartTimeUnixNano = uint64(from.UnixNano())
 		step.end(to)
 	}
@@ -149,7 +149,7 @@ func (s *Span) End() {
 
 func (s *Span) end(at time.Time) {
 	s.data.EndTimeUnixNano = uint64(at.UnixNano())
-	s.exporter.add(s.data)
+	s.exporter.enqueue(s.data)
 }
 
 type contextKey struct{}

@@ -54,7 +54,7 @@ func TestRedirectIsAFailure(t *testing.T) {
 	defer receiver.Close()
 	var log bytes.Buffer
 	e := New(receiver.URL, "", "", slog.New(slog.NewTextHandler(&log, nil)))
-	e.RemoteSpan(make([]byte, IDLen)).Start("a step").End()
+	e.RemoteSpan(make([]byte, CombinedIDLen)).StartChild("a step").End()
 	e.Flush(t.Context())
 	if !strings.Contains(log.String(), "/otlp/v1/traces") {
 		t.Errorf("the log has %q, want the redirect's target", &log)

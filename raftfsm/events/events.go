@@ -20,8 +20,8 @@ import (
 // log, so it has the same meaning on all replicas and after restarts. The zero Position precedes all events. A
 // reader that starts there first receives the current state.
 type Position struct {
-	Index  uint64 `json:"Index"`  // The index of the log entry.
-	Number uint32 `json:"Number"` // The number of the event within that entry, from zero.
+	Index         uint64 `json:"Index"`  // The index of the log entry.
+	NumberInEntry uint32 `json:"Number"` // The number of the event within that entry, from zero.
 }
 
 // EndOfLog is a special position that stands for the next event that will be emitted.
@@ -29,7 +29,7 @@ var EndOfLog = Position{Index: math.MaxUint64}
 
 // Before reports whether p is earlier than o.
 func (p Position) Before(o Position) bool {
-	return p.Index < o.Index || p.Index == o.Index && p.Number < o.Number
+	return p.Index < o.Index || p.Index == o.Index && p.NumberInEntry < o.NumberInEntry
 }
 
 // ErrNotRetained means that some events at or after the requested position have been evicted.
@@ -171,7 +171,7 @@ const entryHeaderLen = 8 + 4 + 4
 // first event.
 func AppendEntry(b []byte, at Position, events []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, at.Index)
-	b = binary.LittleEndian.AppendUint32(b, at.Number)
+	b = binary.LittleEndian.AppendUint32(b, at.NumberInEntry)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(events)))
 	return append(b, events...)
 }
@@ -229,7 +229,7 @@ func Decode(entries []byte, from Position) iter.Seq2[Event, error] {
 				if err != nil {
 					return
 				}
-				at.Number++
+				at.NumberInEntry++
 			}
 			entries = entries[end:]
 		}

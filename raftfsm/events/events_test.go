@@ -17,7 +17,7 @@ func encodeEvents(t *testing.T, index uint64, n int) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Begin(1000); err != nil {
+	if err := s.BeginBatch(1000); err != nil {
 		t.Fatal(err)
 	}
 	for i := range n {
@@ -30,7 +30,7 @@ func encodeEvents(t *testing.T, index uint64, n int) []byte {
 			t.Fatal(err)
 		}
 	}
-	return s.Events()
+	return s.EncodedEventsOfBatch()
 }
 
 // readAll reads all events from a position on. It returns their quantities and the end position.
@@ -45,10 +45,10 @@ func readAll(t *testing.T, l *Log, at Position) (seen []int, end Position) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if want := int(e.Position.Index)*100 + int(e.Position.Number); int(e.Change) != want {
-				t.Errorf("the event at %v has quantity %d, want %d", e.Position, e.Change, want)
+			if want := int(e.Position.Index)*100 + int(e.Position.NumberInEntry); int(e.Units) != want {
+				t.Errorf("the event at %v has quantity %d, want %d", e.Position, e.Units, want)
 			}
-			seen = append(seen, int(e.Change))
+			seen = append(seen, int(e.Units))
 		}
 		if next == at {
 			return seen, at
@@ -119,13 +119,13 @@ func TestErasedBuyer(t *testing.T) {
 		&allocator.Confirm{ID: id},
 		&allocator.EraseBuyer{Buyer: ann, BuyerID: "ann"},
 	} {
-		if err := s.Begin(1000); err != nil {
+		if err := s.BeginBatch(1000); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := s.Apply(c.AppendTo(nil), nil); err != nil {
 			t.Fatal(err)
 		}
-		l.Add(uint64(i+1), s.Events())
+		l.Add(uint64(i+1), s.EncodedEventsOfBatch())
 	}
 	entries, _, err := l.EntriesFrom(Position{Index: 1})
 	if err != nil {

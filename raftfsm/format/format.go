@@ -28,9 +28,9 @@ type Version uint8
 //	      Idempotency keys and a version of the sales state in the cluster configuration.
 const Newest Version = 6
 
-// FirstReleased is the oldest format that was released. Every release can read it, so a process uses it when it
+// OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.
-const FirstReleased Version = 3
+const OldestReleased Version = 3
 
 // These constants name the formats that introduced features. Code must not use such a feature until the cluster
 // uses that format. See Newest for the features.

@@ -99,8 +99,8 @@ func (r Reason) String() string {
 	return reasonTexts[r].name
 }
 
-// Phrase returns an explanation of the reason that can follow "because" or a colon in a sentence about a shard.
-func (r Reason) Phrase() string {
+// Explanation returns an explanation of the reason that can follow "because" or a colon in a sentence about a shard.
+func (r Reason) Explanation() string {
 	if !r.Valid() {
 		return "it reported a reason that this version does not recognize"
 	}

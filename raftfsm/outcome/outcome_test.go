@@ -5,8 +5,8 @@ import "testing"
 func TestEveryReasonHasNameAndPhrase(t *testing.T) {
 	seen := make(map[string]bool)
 	for r := range Reason(ReasonCount) {
-		if r.String() == "" || r.Phrase() == "" || seen[r.String()] {
-			t.Errorf("reason %d has name %q and phrase %q, want a unique name and a phrase", r, r.String(), r.Phrase())
+		if r.String() == "" || r.Explanation() == "" || seen[r.String()] {
+			t.Errorf("reason %d has name %q and phrase %q, want a unique name and a phrase", r, r.String(), r.Explanation())
 		}
 		seen[r.String()] = true
 	}

@@ -54,8 +54,8 @@ func New(cluster func() *clusterconfig.Cluster, alwaysRequired bool) *Authentica
 	return &Authenticator{cluster: cluster, alwaysRequired: alwaysRequired}
 }
 
-// TokensRequired reports whether requests need a token. Unless tokens are always required, that is the case once an admin
-// token exists. An operator can therefore give clients their tokens before enabling authentication.
+// TokensRequired reports whether requests need a token. Unless tokens are always required, that is the case once an
+// admin token exists. An operator can therefore give clients their tokens before enabling authentication.
 func (c *Authenticator) TokensRequired() bool {
 	return c.alwaysRequired || c.currentTable().hasAdminToken
 }
@@ -63,9 +63,9 @@ func (c *Authenticator) TokensRequired() bool {
 // Token is an API token together with its recent usage in this process.
 type Token struct {
 	clusterconfig.Token
-	rateLimitPolicy string        // The value of the RateLimit-Policy header.
-	limiter         *rate.Limiter // It is nil if the token has no rate limit.
-	lastUsedSecond  atomic.Int64  // The latest second that was passed to FirstUseInSecond.
+	rateLimitPolicyHeader string        // The value of the RateLimit-Policy header.
+	limiter               *rate.Limiter // It is nil if the token has no rate limit.
+	lastUsedSecond        atomic.Int64  // The latest second that was passed to RecordFirstUseInSecond.
 }
 
 // TokenID returns an identifier that distinguishes a token from earlier tokens with the same name.
@@ -76,8 +76,8 @@ func (t *Token) IsExpired() bool {
 	return t.ExpiresAtMS != 0 && time.Now().UnixMilli() >= t.ExpiresAtMS
 }
 
-// FirstUseInSecond records a use of the token, and reports whether it is the first one in the given second.
-func (t *Token) FirstUseInSecond(second int64) bool {
+// RecordFirstUseInSecond records a use of the token, and reports whether it is the first one in the given second.
+func (t *Token) RecordFirstUseInSecond(second int64) bool {
 	return t.lastUsedSecond.Load() < second && t.lastUsedSecond.Swap(second) < second
 }
 
@@ -108,7 +108,7 @@ func (c *Authenticator) currentTable() *tokenTable {
 	for _, t := range cluster.Tokens {
 		added := &Token{Token: t}
 		if t.RateLimit > 0 {
-			added.rateLimitPolicy = `"requests";q=` + strconv.Itoa(t.RateLimit) + `;w=1`
+			added.rateLimitPolicyHeader = `"requests";q=` + strconv.Itoa(t.RateLimit) + `;w=1`
 			added.limiter = rate.NewLimiter(rate.Limit(t.RateLimit), t.RateLimit)
 			if old != nil && old.tokens[t.Name] != nil && old.tokens[t.Name].RateLimit == t.RateLimit {
 				added.limiter = old.tokens[t.Name].limiter
@@ -123,9 +123,9 @@ func (c *Authenticator) currentTable() *tokenTable {
 
 // Quota is the state of a token's rate limit after a request.
 type Quota struct {
-	Policy     string        // The value of the RateLimit-Policy header.
-	Remaining  int           // The number of requests that may follow immediately.
-	RetryAfter time.Duration // The time until a request is allowed. It is 0 if this one was allowed.
+	PolicyHeader string        // The value of the RateLimit-Policy header.
+	Remaining    int           // The number of requests that may follow immediately.
+	RetryAfter   time.Duration // The time until a request is allowed. It is 0 if this one was allowed.
 }
 
 // TakeQuota counts a request against the token's rate limit. It returns false if the token has no limit.
@@ -136,16 +136,16 @@ func (t *Token) TakeQuota() (q Quota, limited bool) {
 	now := time.Now()
 	allowed := t.limiter.AllowN(now, 1)
 	remaining := t.limiter.TokensAt(now)
-	q = Quota{Policy: t.rateLimitPolicy, Remaining: int(max(0, remaining))}
+	q = Quota{PolicyHeader: t.rateLimitPolicyHeader, Remaining: int(max(0, remaining))}
 	if !allowed {
 		q.RetryAfter = time.Duration(math.Ceil((1 - remaining) / float64(t.RateLimit) * float64(time.Second)))
 	}
 	return q, true
 }
 
-// ChargeQuota counts the additional items of an admitted batch against the rate limit. If they exceed the remaining
-// quota, the next request has to wait longer.
-func (t *Token) ChargeQuota(n int) {
+// ChargeExtraQuota counts the additional items of an admitted batch against the rate limit. If they exceed the
+// remaining quota, the next request has to wait longer.
+func (t *Token) ChargeExtraQuota(n int) {
 	for ; t.limiter != nil && n > 0; n -= t.RateLimit {
 		t.limiter.ReserveN(time.Now(), min(n, t.RateLimit))
 	}
@@ -159,7 +159,7 @@ var rolesByPrivilege = []clusterconfig.Role{
 	clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin,
 }
 
-// HasRole reports whether the token has the given role or a more privileged one.
-func (t *Token) HasRole(role clusterconfig.Role) bool {
+// HasAtLeastRole reports whether the token has the given role or a more privileged one.
+func (t *Token) HasAtLeastRole(role clusterconfig.Role) bool {
 	return slices.Index(rolesByPrivilege, t.Role) >= slices.Index(rolesByPrivilege, role)
 }

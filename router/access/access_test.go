@@ -63,7 +63,7 @@ func TestRolesAndSKUs(t *testing.T) {
 	may := map[clusterconfig.Role]string{clusterconfig.RoleRead: "read", clusterconfig.RoleSell: "read sell", clusterconfig.RoleStock: "read sell stock", clusterconfig.RoleAdmin: "read sell stock admin"}
 	for has, all := range may {
 		for need := range may {
-			if got := (&Token{Token: clusterconfig.Token{Role: has}}).HasRole(need); got != strings.Contains(all, string(need)) {
+			if got := (&Token{Token: clusterconfig.Token{Role: has}}).HasAtLeastRole(need); got != strings.Contains(all, string(need)) {
 				t.Errorf("the role %s includes %s: %v, want %v", has, need, got, !got)
 			}
 		}
@@ -84,7 +84,7 @@ func TestRateLimit(t *testing.T) {
 			return q
 		}
 		for left := 9; left >= 0; left-- {
-			if q := take(); q.Remaining != left || q.RetryAfter != 0 || q.Policy != `"requests";q=10;w=1` {
+			if q := take(); q.Remaining != left || q.RetryAfter != 0 || q.PolicyHeader != `"requests";q=10;w=1` {
 				t.Fatalf("the quota is %+v, want %d remaining and no wait", q, left)
 			}
 		}
@@ -97,7 +97,7 @@ func TestRateLimit(t *testing.T) {
 		if q := take(); q.RetryAfter != 0 {
 			t.Errorf("after the wait, the quota is %+v, want no wait", q)
 		}
-		c.FindToken("Bearer " + secrets["shop"]).ChargeQuota(24)
+		c.FindToken("Bearer " + secrets["shop"]).ChargeExtraQuota(24)
 		if q := take(); q.RetryAfter != 2500*time.Millisecond {
 			t.Errorf("after a batch, the quota is %+v, want a wait of 2.5s", q)
 		}

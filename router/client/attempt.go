@@ -43,12 +43,12 @@ type request struct {
 // rawResponse is the undecoded result of an HTTP request. If no response arrived, status is 0 and err is the
 // reason.
 type rawResponse struct {
-	status     int
-	body       []byte
-	retryAfter time.Duration
-	requestID  string
-	err        error
-	unsent     bool // The request was certainly not sent.
+	status           int
+	body             []byte
+	retryAfter       time.Duration
+	requestID        string
+	err              error
+	certainlyNotSent bool // The request was certainly not sent.
 }
 
 // send sends one attempt to a node, and records whether the node responded. A cancellation by the caller does not
@@ -76,7 +76,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
-		return rawResponse{err: fmt.Errorf("create request: %w", err), unsent: true}
+		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}
 	}
 	if r.body != nil {
 		req.Header["Content-Type"] = []string{"application/json"}
@@ -97,7 +97,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	var dial connectionTrace
 	res, err := c.http.Do(req.WithContext(dial.attach(ctx)))
 	if err != nil {
-		return rawResponse{err: err, unsent: dial.neverConnected(err)}
+		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
 	}
 	defer func() { _ = res.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
@@ -112,12 +112,12 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 }
 
 // connectionTrace records whether a request obtained a connection. Without a connection, it cannot have been sent.
-type connectionTrace struct{ requested, obtained atomic.Bool }
+type connectionTrace struct{ connRequested, connObtained atomic.Bool }
 
 func (d *connectionTrace) attach(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { d.requested.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { d.obtained.Store(true) },
+		GetConn: func(string) { d.connRequested.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { d.connObtained.Store(true) },
 	})
 }
 
@@ -126,7 +126,7 @@ func (d *connectionTrace) attach(ctx context.Context) context.Context {
 // connection breaks after the request was sent.
 func (d *connectionTrace) neverConnected(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
-	return !d.obtained.Load() && (d.requested.Load() || ok && dial.Op == "dial")
+	return !d.connObtained.Load() && (d.connRequested.Load() || ok && dial.Op == "dial")
 }
 
 // isTLSMisconfigured reports whether the client does not trust the node's certificate, or the node does not use
@@ -151,9 +151,9 @@ type attemptResult struct {
 	fromProxy bool
 }
 
-// leavesOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
+// leavesCallOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
 // unknown before.
-func (result *attemptResult) leavesOutcomeUnknown(unknownBefore bool) bool {
+func (result *attemptResult) leavesCallOutcomeUnknown(unknownBefore bool) bool {
 	switch {
 	case result.outcome == outcomeUnknown || result.fromProxy:
 		return true
@@ -182,10 +182,10 @@ const (
 func (response *rawResponse) classify(n *node) attemptResult {
 	result := attemptResult{node: n, err: response.err, retryAfter: response.retryAfter, requestID: response.requestID}
 	switch {
-	case response.unsent && isTLSMisconfigured(response.err):
+	case response.certainlyNotSent && isTLSMisconfigured(response.err):
 		result.outcome = outcomeUnsendable
 		return result
-	case response.unsent:
+	case response.certainlyNotSent:
 		result.outcome = outcomeNodeUnreachable
 		return result
 	case response.status == 0:

@@ -11,11 +11,11 @@ import (
 func TestDialErrorAfterConnection(t *testing.T) {
 	dialErr := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 	var d connectionTrace
-	d.requested.Store(true)
+	d.connRequested.Store(true)
 	if !d.neverConnected(dialErr) {
 		t.Error("expected a request without a connection to count as unsent")
 	}
-	d.obtained.Store(true)
+	d.connObtained.Store(true)
 	if d.neverConnected(dialErr) {
 		t.Error("expected a request that had a connection to count as possibly sent")
 	}

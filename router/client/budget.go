@@ -8,9 +8,9 @@ import (
 
 // These constants configure the retry budget.
 const (
-	retriesPerFirstAttempt = 0.5
-	freeRetriesPerSecond   = 10.0
-	retryBudgetCapacity    = 1_000 // This absorbs the burst of retries during one election.
+	retriesEarnedPerFirstAttempt = 0.5
+	retryRefillPerSecond         = 10.0
+	retryBudgetCapacity          = 1_000 // This absorbs the burst of retries during one election.
 )
 
 // retryBudget is a token bucket that limits the load from retries. Each first attempt earns a fraction of a retry,
@@ -30,7 +30,7 @@ func newRetryBudget(now time.Time) *retryBudget {
 func (b *retryBudget) recordFirstAttempt() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens = min(b.tokens+retriesPerFirstAttempt, retryBudgetCapacity)
+	b.tokens = min(b.tokens+retriesEarnedPerFirstAttempt, retryBudgetCapacity)
 }
 
 // reserveRetry takes one retry from the budget, and returns how long the caller must wait before using it. If the
@@ -39,10 +39,10 @@ func (b *retryBudget) recordFirstAttempt() {
 func (b *retryBudget) reserveRetry(now, deadline time.Time) (wait time.Duration, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens = min(b.tokens+freeRetriesPerSecond*now.Sub(b.refilledAt).Seconds(), retryBudgetCapacity)
+	b.tokens = min(b.tokens+retryRefillPerSecond*now.Sub(b.refilledAt).Seconds(), retryBudgetCapacity)
 	b.refilledAt = now
 	if b.tokens < 1 {
-		wait = time.Duration((1 - b.tokens) / freeRetriesPerSecond * float64(time.Second))
+		wait = time.Duration((1 - b.tokens) / retryRefillPerSecond * float64(time.Second))
 	}
 	if now.Add(wait).After(deadline) {
 		return wait, false

@@ -30,7 +30,7 @@ func (c *Client) newCall(ctx context.Context, op, key string) *call {
 	deadline, hasDeadline := ctx.Deadline()
 	k.deadline = deadline
 	if !hasDeadline {
-		k.deadline = k.startedAt.Add(c.timeout)
+		k.deadline = k.startedAt.Add(c.defaultCallTimeout)
 	}
 	k.ctx, k.cancel = context.WithDeadline(ctx, k.deadline)
 	return k
@@ -39,7 +39,7 @@ func (c *Client) newCall(ctx context.Context, op, key string) *call {
 // runWithRetries makes attempts until one succeeds, one fails definitively, or the call runs out of time. Any error
 // is an *Error.
 func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
-	k.client.budget.recordFirstAttempt()
+	k.client.retryBudget.recordFirstAttempt()
 	for {
 		if err := k.abortReason(); err != nil {
 			return k.newError(err)
@@ -47,7 +47,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		result := attempt(k)
 		k.attempts++
 		k.lastResult = result
-		k.mayHaveTakenEffect = (!k.isRead && result.leavesOutcomeUnknown(k.mayHaveTakenEffect)) ||
+		k.mayHaveTakenEffect = (!k.isRead && result.leavesCallOutcomeUnknown(k.mayHaveTakenEffect)) ||
 			(k.isPatch && k.mayHaveTakenEffect)
 		switch result.outcome {
 		case outcomeSucceeded:
@@ -66,7 +66,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		if now.Add(wait).After(k.deadline) {
 			return k.newError(context.DeadlineExceeded)
 		}
-		budgetWait, ok := k.client.budget.reserveRetry(now, k.deadline)
+		budgetWait, ok := k.client.retryBudget.reserveRetry(now, k.deadline)
 		if !ok {
 			return k.newError(context.DeadlineExceeded)
 		}

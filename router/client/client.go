@@ -29,9 +29,9 @@ const (
 	// maxIdleConnsPerNode is enough for the requests of both batchers, and for requests that wait for units.
 	maxIdleConnsPerNode = 64
 	dialTimeout         = time.Second
-	// idleTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
+	// idleConnTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
 	// server is closing.
-	idleTimeout = 90 * time.Second
+	idleConnTimeout = 90 * time.Second
 )
 
 // Config configures a [Client] or a [Stock]. Only Nodes is required.
@@ -64,14 +64,14 @@ type Config struct {
 // Client creates and manages reservations, and reads availability and events, through the data port of a
 // cluster. It is safe for concurrent use.
 type Client struct {
-	timeout        time.Duration
-	attemptTimeout time.Duration
-	http           *http.Client
-	authorization  []string // The Authorization header, or nil if there is no token.
-	nodes          *nodeList
-	budget         *retryBudget
-	reserveBatcher batcher[api.ReserveBatchItem]
-	actionBatcher  batcher[api.Action]
+	defaultCallTimeout time.Duration
+	attemptTimeout     time.Duration
+	http               *http.Client
+	authorization      []string // The Authorization header, or nil if there is no token.
+	nodes              *nodeList
+	retryBudget        *retryBudget
+	reserveBatcher     batcher[api.ReserveBatchItem]
+	actionBatcher      batcher[api.Action]
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -90,8 +90,8 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{
-		timeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
-		nodes: nodes, budget: newRetryBudget(time.Now()),
+		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
+		nodes: nodes, retryBudget: newRetryBudget(time.Now()),
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
@@ -127,7 +127,7 @@ func newDefaultHTTPClient(t *tls.Config) *http.Client {
 		TLSClientConfig:     offerOnlyHTTP1(t),
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConnsPerHost: maxIdleConnsPerNode,
-		IdleConnTimeout:     idleTimeout,
+		IdleConnTimeout:     idleConnTimeout,
 	}}
 }
 

@@ -102,7 +102,7 @@ func readEvents(
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
-	stopMonitor := c.monitorResponsiveness(n, probeDelay(c.timeout), cancel)
+	stopMonitor := c.monitorResponsiveness(n, probeDelay(c.defaultCallTimeout), cancel)
 	res, err := c.http.Do(req)
 	stopMonitor()
 	if err != nil {

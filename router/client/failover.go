@@ -18,8 +18,8 @@ const (
 	// minProbeHeadStart is the minimum time that a node has to respond to a probe before the other nodes are probed
 	// too. It keeps a call that has almost no time left from pausing a healthy node for all other calls.
 	minProbeHeadStart = 20 * time.Millisecond
-	// recheckInterval is the time between the checks of a node during a long attempt.
-	recheckInterval = time.Second
+	// responsivenessRecheckInterval is the time between the checks of a node during a long attempt.
+	responsivenessRecheckInterval = time.Second
 	// responsivenessCheckTimeout ends a responsivenessCheck in which no node responds.
 	responsivenessCheckTimeout = 2 * time.Second
 	// probePath is a small static page that both ports serve without a token.
@@ -61,7 +61,7 @@ func (c *Client) monitorResponsiveness(n *node, delay time.Duration, abandon con
 				return
 			}
 			since = time.Now()
-			if !sleep(ctx, recheckInterval) {
+			if !sleep(ctx, responsivenessRecheckInterval) {
 				return
 			}
 		}
@@ -77,11 +77,11 @@ func (c *Client) monitorResponsiveness(n *node, delay time.Duration, abandon con
 func (c *Client) findOrStartCheck(n *node, since time.Time, headStart time.Duration) *responsivenessCheck {
 	c.nodes.mu.Lock()
 	defer c.nodes.mu.Unlock()
-	if n.check != nil && n.check.started.After(since) {
-		return n.check
+	if n.latestResponsivenessCheck != nil && n.latestResponsivenessCheck.started.After(since) {
+		return n.latestResponsivenessCheck
 	}
 	check := &responsivenessCheck{started: time.Now(), done: make(chan struct{})}
-	n.check = check
+	n.latestResponsivenessCheck = check
 	go func() {
 		defer close(check.done)
 		check.unresponsive = c.isUnresponsive(n, headStart)

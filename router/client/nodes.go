@@ -26,10 +26,10 @@ const (
 
 // node is the address of a node, and its health as the client has observed it.
 type node struct {
-	baseURL     string // The scheme, host and port.
-	failures    int    // The number of consecutive failures.
-	pausedUntil time.Time
-	check       *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
+	baseURL                   string // The scheme, host and port.
+	consecutiveFailures       int    // The number of consecutive failures.
+	pausedUntil               time.Time
+	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
 
 // nodeList chooses nodes for requests. It is safe for concurrent use.
@@ -108,10 +108,10 @@ func (l *nodeList) recordFailure(n *node, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	pause := maxNodePause
-	if n.failures < 6 {
-		pause = min(pause, minNodePause<<n.failures)
+	if n.consecutiveFailures < 6 {
+		pause = min(pause, minNodePause<<n.consecutiveFailures)
 	}
-	n.failures++
+	n.consecutiveFailures++
 	if until := now.Add(pause); until.After(n.pausedUntil) { // A failure must not shorten a longer pause.
 		n.pausedUntil = until
 	}
@@ -149,7 +149,7 @@ func (l *nodeList) alternatives(n *node) []*node {
 func (l *nodeList) recordSuccess(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n.failures, n.pausedUntil = 0, time.Time{}
+	n.consecutiveFailures, n.pausedUntil = 0, time.Time{}
 }
 
 // find returns the discovered or configured node with the given base URL, or nil if there is none.

@@ -91,8 +91,8 @@ func TestCanceledCallIsNotANodeFailure(t *testing.T) {
 		if _, err := c.Availability(ctx, "demo"); err == nil {
 			t.Error("the call succeeded before the node responded, want an error")
 		}
-		if n := c.nodes.seeds[0]; n.failures != 0 {
-			t.Errorf("the node has %d failures after a canceled call, want 0", n.failures)
+		if n := c.nodes.seeds[0]; n.consecutiveFailures != 0 {
+			t.Errorf("the node has %d failures after a canceled call, want 0", n.consecutiveFailures)
 		}
 	})
 }
@@ -154,7 +154,7 @@ func TestRetryBudget(t *testing.T) {
 			t.Fatalf("a retry within the budget waits for %v, want 0", wait)
 		}
 	}
-	if wait, ok := b.reserveRetry(now, far); wait != time.Second/freeRetriesPerSecond || !ok {
+	if wait, ok := b.reserveRetry(now, far); wait != time.Second/retryRefillPerSecond || !ok {
 		t.Errorf("the first retry beyond the budget waits for %v, want 100ms", wait)
 	}
 	for range 4 {
@@ -168,7 +168,7 @@ func TestRetryBudget(t *testing.T) {
 			t.Fatal("the budget allowed a retry after its deadline, want it to be denied")
 		}
 	}
-	if wait, ok := b.reserveRetry(now, far); wait != time.Second/freeRetriesPerSecond || !ok {
+	if wait, ok := b.reserveRetry(now, far); wait != time.Second/retryRefillPerSecond || !ok {
 		t.Errorf("after an outage a retry waits for %v, want 100ms", wait)
 	}
 	if wait, _ := b.reserveRetry(now.Add(time.Hour), far); wait != 0 || b.tokens != retryBudgetCapacity-1 {

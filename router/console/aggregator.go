@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// sampleDelay is how long after a full second all nodes are expected to have taken their samples.
-	sampleDelay = 250 * time.Millisecond
+	// sampleCollectionDelay is how long after a full second all nodes are expected to have taken their samples.
+	sampleCollectionDelay = 250 * time.Millisecond
 	// queryTimeout limits the queries for the samples and the cluster's status, and separately the read of the
 	// selected SKU.
 	queryTimeout = 600 * time.Millisecond
-	// resendSeconds is the number of past seconds that each update repeats, because the sample of a slow node may
-	// be late. The list of busy SKUs and the forecast tolerate the same delay.
-	resendSeconds = 3
+	// lateSampleToleranceSeconds is the number of past seconds that each update repeats, because the sample of a slow
+	// node may be late. The list of busy SKUs and the forecast tolerate the same delay.
+	lateSampleToleranceSeconds = 3
 	// busiestWindowSeconds is the period over which the busiest SKU is determined, when the viewer has not selected
 	// one. It keeps the choice from changing every second.
 	busiestWindowSeconds = 15
@@ -57,15 +57,15 @@ type Aggregator struct {
 // clusterSecond is the sum of the samples of all processes for one second.
 type clusterSecond struct {
 	api.Second
-	durations LatencyHistogram
-	skus      []api.BusySKU
-	partial   bool // At least one node's sample is partial.
+	durations       LatencyHistogram
+	skus            []api.BusySKU
+	mayOmitBusySKUs bool // At least one node's sample is partial.
 }
 
 // ViewerState records the updates that one viewer has received. The zero value is a viewer that has received none.
 type ViewerState struct {
-	At  int64  // The Unix second of the last update.
-	SKU string // The SKU that the last update showed.
+	LastUpdateAt int64  // The Unix second of the last update.
+	SKU          string // The SKU that the last update showed.
 
 	stockBySecond map[int64]*api.Sums // The stock levels of SKU in the earlier updates.
 }
@@ -101,7 +101,7 @@ func secondsWithStock(sku string, seconds []clusterSecond) []api.Second {
 // NextUpdate waits for the next second's samples, and returns an update for a viewer. The first update is returned
 // immediately. The update shows the given SKU, or the busiest SKU if sku is empty.
 func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, viewer *ViewerState) (*api.Moment, error) {
-	if viewer.At != 0 && !sleep.For(ctx, untilNextSecond(sampleDelay)) {
+	if viewer.LastUpdateAt != 0 && !sleep.For(ctx, untilNextSecond(sampleCollectionDelay)) {
 		return nil, ctx.Err()
 	}
 	m := &api.Moment{At: api.TimeOf(time.Now()), Name: sku, Flows: []api.Moved{}}
@@ -119,14 +119,14 @@ func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, vie
 		err = readSelectedSKU(ctx, r, m)
 	}
 	viewer.fillStockGaps(m)
-	m.Uncounted = explainMissingData(m, err)
+	m.Uncounted = explainUncountedSales(m, err)
 	m.Problems = findProblems(m)
 	m.State = describeSaleState(m, time.Now())
 	m.Health = summarizeHealth(m)
 	if viewer.SKU == m.Name { // After a change of SKU, the viewer needs all seconds again.
-		m.Seconds = slices.DeleteFunc(m.Seconds, func(s api.Second) bool { return s.At <= viewer.At-resendSeconds })
+		m.Seconds = slices.DeleteFunc(m.Seconds, func(s api.Second) bool { return s.At <= viewer.LastUpdateAt-lateSampleToleranceSeconds })
 	}
-	viewer.At = at
+	viewer.LastUpdateAt = at
 	viewer.SKU = m.Name
 	return m, nil
 }
@@ -144,10 +144,10 @@ func readSelectedSKU(ctx context.Context, r Router, m *api.Moment) error {
 	}
 	sku := stock.Document()
 	m.SKU = &sku
-	for _, p := range stock.Reconcile().Pairs {
+	for _, p := range stock.Reconcile().TransferBalances {
 		m.Flows = append(m.Flows, api.Moved{From: int(p.From), To: int(p.To), Units: int64(p.Received)})
 	}
-	for _, n := range stock.Waiting {
+	for _, n := range stock.WaitQueueLengths {
 		m.Waiting += n
 	}
 	return nil
@@ -166,7 +166,7 @@ func (agg *Aggregator) refresh(ctx context.Context, r Router, m *api.Moment) (at
 	defer agg.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	if now := time.Now().Add(-sampleDelay).Unix(); now > agg.refreshedAt {
+	if now := time.Now().Add(-sampleCollectionDelay).Unix(); now > agg.refreshedAt {
 		agg.refreshedAt = now
 		var samples sync.WaitGroup
 		// This runs concurrently, so that a node that hangs does not use up the timeout of the status query.
@@ -235,7 +235,7 @@ func (agg *Aggregator) addSample(s *Sample) {
 	sum.SoldOut += s.Requests.SoldOut
 	sum.Refused += s.Requests.Rejected
 	sum.Failed += s.Requests.Failed
-	sum.partial = sum.partial || s.Partial
+	sum.mayOmitBusySKUs = sum.mayOmitBusySKUs || s.Partial
 	durations := make(LatencyHistogram)
 	durations.add(sum.durations)
 	durations.add(s.Durations)
@@ -264,10 +264,10 @@ func busiestSKU(seconds []clusterSecond) (sku string) {
 	return sku
 }
 
-// listBusySKUs returns the SKUs that were sampled in the last resendSeconds, the busiest first.
+// listBusySKUs returns the SKUs that were sampled in the last lateSampleToleranceSeconds, the busiest first.
 func listBusySKUs(seconds []clusterSecond) []api.BusySKU {
 	all := []api.BusySKU{}
-	for i := len(seconds) - 1; i >= max(0, len(seconds)-resendSeconds); i-- {
+	for i := len(seconds) - 1; i >= max(0, len(seconds)-lateSampleToleranceSeconds); i-- {
 		for _, s := range seconds[i].skus {
 			if !slices.ContainsFunc(all, func(b api.BusySKU) bool { return b.SKU == s.SKU }) {
 				s.Rate = demandRate(seconds[max(0, i-demandWindowSeconds):i+1], s)
@@ -297,7 +297,7 @@ func demandRate(seconds []clusterSecond, last api.BusySKU) float64 {
 		switch {
 		case before >= 0:
 			units += float64(max(0, s.Asked-before)) // The total decreases when a shard changes its leader.
-		case i > 0 && seconds[i-1].partial: // It may have sold earlier, so only the time since this sample counts.
+		case i > 0 && seconds[i-1].mayOmitBusySKUs: // It may have sold earlier, so only the time since this sample counts.
 			measured = len(seconds) - 1 - i
 		case i > 0: // The SKU had no demand before this sample.
 			units = min(s.Rate, float64(s.Asked))

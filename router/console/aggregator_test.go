@@ -73,13 +73,13 @@ func (*fakeRouter) PendingOperations(*api.Cluster) (o api.Operations) { return o
 func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock, _ error) {
 	s.Cut = allocator.Cut{
 		{
-			SKU: allocator.SKU(sku), Shard: 0, ActiveShards: 2, HasBucket: true, Deposited: 10, Available: 5, DemandRate: 3, RequestedUnits: 3,
+			SKU: allocator.SKU(sku), Shard: 0, ActiveShards: 2, HasBucket: true, InitialAndRestocked: 10, Available: 5, DemandRate: 3, RequestedUnits: 3,
 			Flows:  []allocator.TransferFlow{{Peer: 1, Sent: 5, Received: 0}},
-			Outbox: []allocator.InTransitMessage{{To: 1, Seq: 1, Quantity: 3}, {To: 1, Seq: 2, Quantity: 2}}, Vector: allocator.TransferVector{Sent: []uint64{0, 2}, Acked: []uint64{0, 0}, Received: []uint64{0, 0}},
+			Outbox: []allocator.InTransitMessage{{To: 1, Seq: 1, Quantity: 3}, {To: 1, Seq: 2, Quantity: 2}}, TransferVector: allocator.TransferVector{LastSentSeq: []uint64{0, 2}, LastAckedSeq: []uint64{0, 0}, LastReceivedSeq: []uint64{0, 0}},
 		},
 		{
 			SKU: allocator.SKU(sku), Shard: 1, ActiveShards: 2, HasBucket: true, Reserved: 3, DemandRate: 40, RequestedUnits: 4,
-			Flows: []allocator.TransferFlow{{Peer: 0, Received: 3}}, Vector: allocator.TransferVector{Sent: []uint64{0, 0}, Acked: []uint64{0, 0}, Received: []uint64{1, 0}},
+			Flows: []allocator.TransferFlow{{Peer: 0, Received: 3}}, TransferVector: allocator.TransferVector{LastSentSeq: []uint64{0, 0}, LastAckedSeq: []uint64{0, 0}, LastReceivedSeq: []uint64{1, 0}},
 		},
 	}
 	s.Anchor = &s.Cut[0]
@@ -125,14 +125,14 @@ func TestAggregator(t *testing.T) {
 		}
 		asked := r.clusterCalls
 		for range 2 {
-			also := ViewerState{At: last.At, SKU: last.SKU}
+			also := ViewerState{LastUpdateAt: last.LastUpdateAt, SKU: last.SKU}
 			go func() { _, _ = w.NextUpdate(t.Context(), r, "", &also) }()
 		}
 		m, _ = w.NextUpdate(t.Context(), r, "", last)
 		synctest.Wait()
-		if len(m.Seconds) != resendSeconds+1 || r.clusterCalls != asked+1 {
+		if len(m.Seconds) != lateSampleToleranceSeconds+1 || r.clusterCalls != asked+1 {
 			t.Errorf("the next update has %d seconds and caused %d queries, want %d and 1",
-				len(m.Seconds), r.clusterCalls-asked, resendSeconds+1)
+				len(m.Seconds), r.clusterCalls-asked, lateSampleToleranceSeconds+1)
 		}
 		time.Sleep(SampleRetention + 10*time.Second)
 		if m, _ = w.NextUpdate(t.Context(), r, "", new(ViewerState)); len(m.Seconds) > int(SampleRetention/time.Second) {
@@ -237,7 +237,7 @@ func TestExplainMissingData(t *testing.T) {
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}}}, late, "the shards did not respond in time"},
 		{api.Moment{Seconds: failed}, nil, "reservation requests are failing"},
 	} {
-		if got := explainMissingData(&c.m, c.err); got != c.want {
+		if got := explainUncountedSales(&c.m, c.err); got != c.want {
 			t.Errorf("explainMissingData returned %q, want %q", got, c.want)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 const (
 	// The sales rate is measured backwards in time until it covers both targets, or all samples. Random variation then
 	// changes it by less than a tenth.
-	forecastTargetSeconds = 10
-	forecastTargetUnits   = 150
+	salesRateWindowSeconds = 10
+	salesRateWindowUnits   = 150
 
 	// Below either minimum there is no forecast, because it would too often be wrong by more than a third.
 	forecastMinSeconds = 4
@@ -28,10 +28,10 @@ const (
 func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 	var later, last *api.Second
 	var units, span, lastSaleAt int64
-	// quiet counts seconds without sales. They are added to span only if an earlier sale is found, so the time before the
-	// sale opened does not lower the rate.
+	// quiet counts seconds without sales. They are added to span only if an earlier sale is found, so the time before
+	// the sale opened does not lower the rate.
 	var quiet int64
-	for i := len(seconds) - 1; i >= 0 && (units < forecastTargetUnits || span < forecastTargetSeconds); i-- {
+	for i := len(seconds) - 1; i >= 0 && (units < salesRateWindowUnits || span < salesRateWindowSeconds); i-- {
 		s := &seconds[i]
 		if s.Stock == nil {
 			continue
@@ -56,7 +56,7 @@ func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 	// The sales have stopped if, at the measured rate, more than this many units should have sold since the last
 	// sale.
 	const maxMissedUnits = 10
-	if idle := seconds[len(seconds)-1].At - lastSaleAt; idle > resendSeconds && idle*units > maxMissedUnits*span {
+	if idle := seconds[len(seconds)-1].At - lastSaleAt; idle > lateSampleToleranceSeconds && idle*units > maxMissedUnits*span {
 		return 0, false
 	}
 	left := float64(last.Stock.Available) * float64(span) / float64(units)

@@ -14,18 +14,18 @@ const failureWindowSeconds = 5
 func findProblems(m *api.Moment) []api.Trouble {
 	all := []api.Trouble{}
 	for i := range m.Busy {
-		all = append(all, stockProblems(&m.Busy[i])...)
+		all = append(all, oversoldOrStrandedProblems(&m.Busy[i])...)
 	}
 	if diagnose.OutageFinding(&m.Cluster) == nil { // During an outage, failed requests are only a symptom.
-		all = append(all, requestProblems(m.Seconds)...)
+		all = append(all, failedRequestProblems(m.Seconds)...)
 	}
 	all = append(all, diagnose.Findings(&m.Cluster)...)
 	diagnose.SortBySeverity(all)
 	return all
 }
 
-// stockProblems reports oversold and stranded units of a SKU.
-func stockProblems(s *api.BusySKU) (all []api.Trouble) {
+// oversoldOrStrandedProblems reports oversold and stranded units of a SKU.
+func oversoldOrStrandedProblems(s *api.BusySKU) (all []api.Trouble) {
 	audit := "stockade sku audit " + s.SKU
 	if s.Oversold > 0 {
 		all = append(all, api.Trouble{
@@ -44,8 +44,8 @@ func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 	return all
 }
 
-// requestProblems reports reservation requests that have failed in the last seconds.
-func requestProblems(seconds []api.Second) []api.Trouble {
+// failedRequestProblems reports reservation requests that have failed in the last seconds.
+func failedRequestProblems(seconds []api.Second) []api.Trouble {
 	var failed, all uint64
 	for i := max(0, len(seconds)-failureWindowSeconds); i < len(seconds); i++ {
 		r := &seconds[i]

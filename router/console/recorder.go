@@ -30,22 +30,22 @@ type SampleSource struct {
 
 // Recorder takes a sample of a process every second, and keeps the recent ones. It is safe for concurrent use.
 type Recorder struct {
-	// sampling is held while a sample is taken or completed. It guards skuSampler, and is locked before mu.
-	sampling sync.Mutex
-	skus     *skuSampler // It is nil until Run starts, and in a process that samples no SKUs.
+	// samplingMu is held while a sample is taken or completed. It guards skuSampler, and is locked before mu.
+	samplingMu sync.Mutex
+	skuSampler *skuSampler // It is nil until Run starts, and in a process that samples no SKUs.
 
-	mu           sync.Mutex
-	samples      []Sample // The oldest is first.
-	watchedUntil time.Time
+	mu               sync.Mutex
+	samples          []Sample // The oldest is first.
+	consoleOpenUntil time.Time
 }
 
 // SamplesSince returns, as JSON, the samples that are newer than a time in Unix seconds. The Aggregator of any
 // process may call it. It makes the recorder take full samples for the next openConsoleTimeout.
 func (r *Recorder) SamplesSince(after int64) []byte {
-	if r.isWatched() {
-		r.markWatched()
+	if r.isConsoleOpen() {
+		r.markConsoleOpen()
 	} else {
-		r.startWatching()
+		r.startFullSampling()
 	}
 	r.mu.Lock()
 	from, _ := slices.BinarySearchFunc(r.samples, after+1, func(s Sample, at int64) int { return int(s.At - at) })
@@ -58,50 +58,50 @@ func (r *Recorder) SamplesSince(after int64) []byte {
 	return text
 }
 
-// isWatched reports whether a console is open anywhere in the cluster.
-func (r *Recorder) isWatched() bool {
+// isConsoleOpen reports whether a console is open anywhere in the cluster.
+func (r *Recorder) isConsoleOpen() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Now().Before(r.watchedUntil)
+	return time.Now().Before(r.consoleOpenUntil)
 }
 
-func (r *Recorder) markWatched() {
+func (r *Recorder) markConsoleOpen() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.watchedUntil = time.Now().Add(openConsoleTimeout)
+	r.consoleOpenUntil = time.Now().Add(openConsoleTimeout)
 }
 
-// startWatching switches to full samples. It also completes the last sample, so that the first response to a console
-// that was just opened lists all busy SKUs.
-func (r *Recorder) startWatching() {
-	r.sampling.Lock()
-	defer r.sampling.Unlock()
+// startFullSampling switches to full samples. It also completes the last sample, so that the first response to a
+// console that was just opened lists all busy SKUs.
+func (r *Recorder) startFullSampling() {
+	r.samplingMu.Lock()
+	defer r.samplingMu.Unlock()
 	// Only the holder of samplingMu changes the samples, so reading them does not need mu.
 	last := len(r.samples) - 1
 	if last >= 0 && r.samples[last].Partial {
-		skus, _ := r.skus.sample(time.Now(), true)
+		skus, _ := r.skuSampler.sample(time.Now(), true)
 		r.mu.Lock()
 		r.samples[last].SKUs = skus
 		r.samples[last].Partial = false
 		r.mu.Unlock()
 	}
-	r.markWatched()
+	r.markConsoleOpen()
 }
 
 // Run takes samples until stop is closed. It uses almost no CPU time unless SKUs are selling.
 func (r *Recorder) Run(s SampleSource, stop <-chan struct{}) {
 	last := counterSnapshot{requests: s.Requests(), durations: s.Durations()}
 	if s.BusySKUs != nil {
-		r.sampling.Lock()
-		r.skus = &skuSampler{source: &s}
-		r.sampling.Unlock()
+		r.samplingMu.Lock()
+		r.skuSampler = &skuSampler{source: &s}
+		r.samplingMu.Unlock()
 	}
 	timer := time.NewTimer(untilNextSecond(0))
 	defer timer.Stop()
 	for {
 		select {
 		case now := <-timer.C:
-			r.record(last.nextSample(&s, now), now)
+			r.addSKUsAndStore(last.nextSample(&s, now), now)
 		case <-stop:
 			return
 		}
@@ -117,12 +117,12 @@ func untilNextSecond(after time.Duration) time.Duration {
 	return next.Sub(now)
 }
 
-// record adds the busiest SKUs to a sample, and stores it.
-func (r *Recorder) record(sample Sample, now time.Time) {
-	r.sampling.Lock()
-	defer r.sampling.Unlock()
-	if r.skus != nil {
-		sample.SKUs, sample.Partial = r.skus.sample(now, r.isWatched())
+// addSKUsAndStore adds the busiest SKUs to a sample, and stores it.
+func (r *Recorder) addSKUsAndStore(sample Sample, now time.Time) {
+	r.samplingMu.Lock()
+	defer r.samplingMu.Unlock()
+	if r.skuSampler != nil {
+		sample.SKUs, sample.Partial = r.skuSampler.sample(now, r.isConsoleOpen())
 	}
 	r.appendSample(sample)
 }

@@ -70,8 +70,8 @@ func (d LatencyHistogram) since(before LatencyHistogram) LatencyHistogram {
 
 // summarizeStock sums the stock levels and the demand of a SKU over all shards, and calculates any oversold units.
 func summarizeStock(s *router.Stock) api.BusySKU {
-	b := api.BusySKU{SKU: string(s.Anchor.SKU), Sums: s.Sums()}
-	b.Oversold = b.OnHand + int64(s.Anchor.NotInStock)
+	b := api.BusySKU{SKU: string(s.Anchor.SKU), Sums: s.TotalLevels()}
+	b.Oversold = b.OnHand + int64(s.Anchor.NotInWarehouse)
 	for i := range s.Cut {
 		b.Rate += s.Cut[i].DemandRate
 		b.Asked += s.Cut[i].RequestedUnits
@@ -93,7 +93,7 @@ func transfersInTransit(s *router.Stock) map[transferID]int64 {
 	for i := range s.Cut {
 		from := &s.Cut[i]
 		for _, m := range from.Outbox {
-			if to := s.ReportOf(m.To); to != nil && m.Seq > to.Vector.Received[from.Shard] {
+			if to := s.ReportOf(m.To); to != nil && m.Seq > to.TransferVector.LastReceivedSeq[from.Shard] {
 				found[transferID{from.Shard, m.To, m.Seq}] = int64(m.Quantity)
 			}
 		}

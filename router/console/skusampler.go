@@ -12,9 +12,9 @@ import (
 const (
 	// maxSampledSKUs limits a sample to the busiest SKUs.
 	maxSampledSKUs = 16
-	// maxUnwatchedSKUs replaces maxSampledSKUs while no console is open. A console that is opened during a flash sale,
-	// or just after it, still finds the chart of the busiest SKU.
-	maxUnwatchedSKUs = 2
+	// maxSampledSKUsWithoutConsole replaces maxSampledSKUs while no console is open. A console that is opened during a
+	// flash sale, or just after it, still finds the chart of the busiest SKU.
+	maxSampledSKUsWithoutConsole = 2
 	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalog. While no console is
 	// open, each ranking is followed by a pause of this length for each ranked SKU, up to SampleRetention.
 	rankingPausePerSKU = 500 * time.Microsecond
@@ -43,7 +43,7 @@ func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, pa
 	}
 	names := s.busiest
 	if !watched {
-		names = names[:min(len(names), maxUnwatchedSKUs)]
+		names = names[:min(len(names), maxSampledSKUsWithoutConsole)]
 	}
 	return s.readStock(names, now), paused || len(names) < len(s.busiest)
 }

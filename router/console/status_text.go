@@ -47,9 +47,9 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 	return "Sold out" + describeSellOutDuration(m.Seconds)
 }
 
-// explainMissingData returns the reason why sales cannot be counted at the moment, or an empty string if they can.
+// explainUncountedSales returns the reason why sales cannot be counted at the moment, or an empty string if they can.
 // err is the result of reading the selected SKU, if there is one.
-func explainMissingData(m *api.Moment, err error) string {
+func explainUncountedSales(m *api.Moment, err error) string {
 	if rejection := new(router.Rejection); m.SKU != nil || errors.As(err, &rejection) {
 		return "" // The SKU was read, or does not exist.
 	}
@@ -69,7 +69,7 @@ func explainMissingData(m *api.Moment, err error) string {
 		return fmt.Sprintf("%d of %s have no leader", len(leaderless), formatCount(int64(len(active)), "shard"))
 	case err != nil:
 		return "the shards did not respond in time"
-	case len(requestProblems(m.Seconds)) > 0:
+	case len(failedRequestProblems(m.Seconds)) > 0:
 		return "reservation requests are failing"
 	}
 	return ""

@@ -35,13 +35,13 @@ const (
 
 // These constants are the names of the checks under which `stockade doctor` lists the findings.
 const (
-	checkNodes      = "nodes"
-	checkVersions   = "versions"
-	checkShards     = "shards"
-	checkReplicas   = "replicas"
-	checkZones      = "zones"
-	checkInvariants = "invariants"
-	checkMemory     = "memory"
+	checkNameNodes      = "nodes"
+	checkNameVersions   = "versions"
+	checkNameShards     = "shards"
+	checkNameReplicas   = "replicas"
+	checkNameZones      = "zones"
+	checkNameInvariants = "invariants"
+	checkNameMemory     = "memory"
 )
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions

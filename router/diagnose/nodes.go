@@ -15,13 +15,13 @@ func nodeFindings(n *api.Node) (findings []api.Trouble) {
 	switch {
 	case n.Fault != nil && n.Fault.Data:
 		findings = append(findings, api.Trouble{
-			Check: checkNodes, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "stockade inspect /var/lib/stockade", Runbook: "StockadeNodeDamaged",
+			Check: checkNameNodes, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "stockade inspect /var/lib/stockade", Runbook: "StockadeNodeDamaged",
 			What: fmt.Sprintf("Node %s exited to avoid returning incorrect results: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
 			Do:   "The node cannot start until its data is repaired.",
 		})
 	case n.Fault != nil:
 		findings = append(findings, api.Trouble{
-			Check: checkInvariants, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "rm /var/lib/stockade/fault.json", Runbook: "StockadeInvariantViolated",
+			Check: checkNameInvariants, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "rm /var/lib/stockade/fault.json", Runbook: "StockadeInvariantViolated",
 			What: fmt.Sprintf("Node %s exited to avoid returning incorrect results: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
 			Do:   "Preserve the node's data directory and log, and follow the runbook. Then delete fault.json.",
 		})
@@ -32,20 +32,20 @@ func nodeFindings(n *api.Node) (findings []api.Trouble) {
 	switch {
 	case n.MemoryUsed >= 1:
 		findings = append(findings, api.Trouble{
-			Check: checkMemory, Severe: true, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
+			Check: checkNameMemory, Severe: true, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
 			What: fmt.Sprintf("New reservations are rejected: node %s has reached its memory limit.", n.ID),
 			Do:   "Reservations are accepted again once enough existing ones are purged from memory. If this persists, give the node more memory.",
 		})
 	case n.MemoryUsed > MemoryWarningRatio:
 		findings = append(findings, api.Trouble{
-			Check: checkMemory, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
+			Check: checkNameMemory, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
 			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of the memory that is available for its data.", n.ID, 100*n.MemoryUsed),
 			Do:   "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
 		})
 	}
 	if n.State == "drained" {
 		findings = append(findings, api.Trouble{
-			Check: checkNodes, Command: "stockade cluster undrain " + n.ID,
+			Check: checkNameNodes, Command: "stockade cluster undrain " + n.ID,
 			What: fmt.Sprintf("Sales continue, but node %s is drained and leads no shards.", n.ID),
 			Do:   "Undrain the node when its maintenance is complete.",
 		})
@@ -67,14 +67,14 @@ func upgradeFindings(cluster *api.Cluster) []api.Trouble {
 			clauses = append(clauses, version+" runs on "+strings.Join(nodesByVersion[version], ", "))
 		}
 	}
-	if blockers := UpgradeBlockers(cluster); blockers != "" {
+	if blockers := DescribeUpgradeBlockers(cluster); blockers != "" {
 		clauses = append(clauses, blockers)
 	}
 	if len(clauses) == 0 {
 		return rollbackWindowFindings(cluster)
 	}
 	return []api.Trouble{{
-		Check: checkVersions, Command: "stockade version",
+		Check: checkNameVersions, Command: "stockade version",
 		What: "Sales continue during an upgrade: " + strings.Join(clauses, "; ") + ".",
 		Do:   "Continue the rolling upgrade, one node at a time.",
 	}}
@@ -90,7 +90,7 @@ func rollbackWindowFindings(cluster *api.Cluster) []api.Trouble {
 		when = "at " + cluster.WayBackUntil.Time().Format("15:04 UTC on 2 January")
 	}
 	return []api.Trouble{{
-		Check: checkVersions, Note: true, Command: "stockade cluster upgrade",
+		Check: checkNameVersions, Note: true, Command: "stockade cluster upgrade",
 		What: "Sales continue, and the upgrade is ready to finalize: all nodes run the new version, and rollback is still possible.",
 		Do:   "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ".",
 	}}
@@ -105,9 +105,9 @@ func NewestFormat(cluster *api.Cluster) int {
 	return newest
 }
 
-// UpgradeBlockers returns a sentence that names the nodes that prevent the switch to the newest format. It returns
-// "" if there are none.
-func UpgradeBlockers(cluster *api.Cluster) string {
+// DescribeUpgradeBlockers returns a sentence that names the nodes that prevent the switch to the newest format. It
+// returns "" if there are none.
+func DescribeUpgradeBlockers(cluster *api.Cluster) string {
 	newest := NewestFormat(cluster)
 	var missing []string
 	for i := range cluster.Nodes {

@@ -11,9 +11,9 @@ import (
 // startNodeCommand starts a node that was installed as docs/operations/deployment.md describes.
 const startNodeCommand = "systemctl start stockade@node"
 
-// SpareVoters returns how many more voters of a shard can fail before it loses its quorum. The result is negative
-// if the shard has no quorum.
-func SpareVoters(cluster *api.Cluster, s *api.Shard) int {
+// TolerableVoterFailures returns how many more voters of a shard can fail before it loses its quorum. The result is
+// negative if the shard has no quorum.
+func TolerableVoterFailures(cluster *api.Cluster, s *api.Shard) int {
 	spare := -(len(s.Voters)/2 + 1)
 	for i := range cluster.Nodes {
 		if cluster.Nodes[i].Alive && slices.Contains(s.Voters, cluster.Nodes[i].ID) {
@@ -36,7 +36,7 @@ func ActiveShards(cluster *api.Cluster) []api.Shard {
 // buyers. One finding is enough, because shards that lack a leader at the same time do so for the same reason. It
 // returns nil if there is no outage.
 func OutageFinding(cluster *api.Cluster) *api.Trouble {
-	down, finding := downNodes(cluster)
+	down, finding := downNodesAndNewFinding(cluster)
 	leaderless := leaderlessShards(cluster)
 	if len(down)+len(leaderless) == 0 {
 		return nil
@@ -76,27 +76,27 @@ func OutageFinding(cluster *api.Cluster) *api.Trouble {
 // addOutageAdvice fills in the check, the affected nodes, the command and the advice of an outage finding.
 func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, leaderless []*api.Shard) {
 	if empty := nodesBlockingElection(leaderless); empty != nil {
-		finding.Check = checkShards
+		finding.Check = checkNameShards
 		finding.Nodes = empty
 		finding.Command = "ls /var/lib/stockade"
 		finding.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, restore a backup."
 		return
 	}
 	if len(down) == 0 {
-		finding.Check = checkShards
+		finding.Check = checkNameShards
 		finding.Nodes = leaderless[0].Voters
 		finding.Command = "journalctl -u stockade@node -n 100"
 		finding.Do = "A new leader is normally elected within two seconds. If this persists, check the node logs, and check whether fsync takes longer than 0.2 s."
 		return
 	}
-	finding.Check = checkNodes
+	finding.Check = checkNameNodes
 	finding.Nodes = down
 	finding.Command = startNodeCommand
 	if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
 		finding.Command = "journalctl -u stockade@node -n 100" // A node with damaged data would exit again after a start.
 	}
 	switch {
-	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return SpareVoters(cluster, s) < 0 }):
+	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return TolerableVoterFailures(cluster, s) < 0 }):
 		finding.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
 		return
 	case len(leaderless) > 0:
@@ -128,9 +128,9 @@ func nodesBlockingElection(leaderless []*api.Shard) []string {
 	return nil
 }
 
-// downNodes returns the nodes that do not respond, and a new finding that is dated to the earliest of their
-// failures.
-func downNodes(cluster *api.Cluster) (down []string, finding *api.Trouble) {
+// downNodesAndNewFinding returns the nodes that do not respond, and a new finding that is dated to the earliest of
+// their failures.
+func downNodesAndNewFinding(cluster *api.Cluster) (down []string, finding *api.Trouble) {
 	finding = new(api.Trouble)
 	for i := range cluster.Nodes {
 		if n := &cluster.Nodes[i]; !n.Alive {

@@ -13,7 +13,7 @@ func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
 		return nil
 	}
 	return []api.Trouble{{
-		Check: checkShards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
+		Check: checkNameShards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
 		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas.",
 		Do:   "Do not restart any node until the replicas have caught up.",
 	}}
@@ -39,7 +39,7 @@ func lagFindings(cluster *api.Cluster, node string) []api.Trouble {
 		return nil
 	}
 	return []api.Trouble{{
-		Check: checkReplicas, Nodes: []string{node}, Command: "stockade doctor --data-dir /var/lib/stockade", Runbook: "StockadeFollowerBehind",
+		Check: checkNameReplicas, Nodes: []string{node}, Command: "stockade doctor --data-dir /var/lib/stockade", Runbook: "StockadeFollowerBehind",
 		What: fmt.Sprintf("Sales continue, but node %s is too far behind to take over from another node: it has %d unapplied log entries in %s.", node, totalLag, api.ShardList(behind)),
 		Do:   "The node normally catches up automatically. If the lag grows, check its disk and network.",
 	}}
@@ -66,7 +66,7 @@ func divergenceFindings(cluster *api.Cluster) (findings []api.Trouble) {
 				suspect = other.Node
 			}
 			findings = append(findings, api.Trouble{
-				Check: checkInvariants, Severe: true, Command: "stockade cluster replace " + suspect, Runbook: "StockadeInvariantViolated",
+				Check: checkNameInvariants, Severe: true, Command: "stockade cluster replace " + suspect, Runbook: "StockadeInvariantViolated",
 				What: fmt.Sprintf("Responses may be incorrect: the replicas of shard %d on %s and %s have different states after applying the same commands.", s.Shard, other.Node, r.Node),
 				Do:   "The cause is a bug or disk corruption. Preserve both data directories, and replace the node that is not the shard's leader.",
 			})

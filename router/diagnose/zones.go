@@ -26,7 +26,7 @@ func zoneFindings(cluster *api.Cluster) []api.Trouble {
 	}
 	if len(withoutZone) > 0 {
 		return []api.Trouble{{
-			Check: checkZones, Nodes: withoutZone, Command: `echo "zone: NAME" >> /etc/stockade/node.yaml`,
+			Check: checkNameZones, Nodes: withoutZone, Command: `echo "zone: NAME" >> /etc/stockade/node.yaml`,
 			What: "Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: " + strings.Join(withoutZone, ", ") + ".",
 			Do:   "Set a zone on each of these nodes, and restart them one at a time.",
 		}}
@@ -46,7 +46,7 @@ func zoneFindings(cluster *api.Cluster) []api.Trouble {
 	var findings []api.Trouble
 	for _, zone := range slices.Sorted(maps.Keys(dependentShards)) {
 		findings = append(findings, api.Trouble{
-			Check: checkZones, Command: "stockade cluster status",
+			Check: checkNameZones, Command: "stockade cluster status",
 			What: fmt.Sprintf("Sales continue, but a failure of zone %s would interrupt them: %s would lose quorum.", zone, api.ShardList(dependentShards[zone])),
 			Do:   "Replicas are redistributed automatically when the cluster has nodes in three zones. If it has fewer zones, add a node in another zone.",
 		})

@@ -25,16 +25,17 @@ const (
 	chunkDataLF
 	trailerStart // The start of a trailer line, or of the final empty line.
 	trailerName
-	trailerLine
+	trailerValue
 	trailerLF
 	lastLF
 	chunksEnd
 )
 
 const (
-	maxSizeDigits = 15 // This many hexadecimal digits exceed the size of any body.
-	// maxIgnoredBytes limits the length of a chunk's extension, and of all trailers. The server ignores both.
-	maxIgnoredBytes = 1024
+	maxChunkSizeDigits = 15 // This many hexadecimal digits exceed the size of any body.
+	// maxExtensionOrTrailerBytes limits the length of a chunk's extension, and of all trailers. The server ignores
+	// both.
+	maxExtensionOrTrailerBytes = 1024
 )
 
 // scan returns how many bytes of b belong to the body. The body has ended if the result is less than len(b), or if
@@ -63,13 +64,13 @@ func (c *chunkScanner) scanFramingByte(char byte) bool {
 	switch c.state {
 	case chunkSize:
 		return c.scanSizeByte(char)
-	case chunkExtension, trailerLine:
+	case chunkExtension, trailerValue:
 		if char == '\r' {
 			c.state++
 			return true
 		}
 		c.framingLen++
-		return c.framingLen <= maxIgnoredBytes && charClasses[char]&textChar != 0
+		return c.framingLen <= maxExtensionOrTrailerBytes && charClasses[char]&headerValueChar != 0
 	case chunkSizeLF:
 		c.framingLen = 0
 		c.state = chunkData
@@ -92,11 +93,11 @@ func (c *chunkScanner) scanFramingByte(char byte) bool {
 		return charClasses[char]&tokenChar != 0
 	case trailerName:
 		if char == ':' {
-			c.state = trailerLine
+			c.state = trailerValue
 			return true
 		}
 		c.framingLen++
-		return c.framingLen <= maxIgnoredBytes && charClasses[char]&tokenChar != 0
+		return c.framingLen <= maxExtensionOrTrailerBytes && charClasses[char]&tokenChar != 0
 	case trailerLF:
 		c.state = trailerStart
 		return char == '\n'
@@ -129,5 +130,5 @@ func (c *chunkScanner) scanSizeByte(char byte) bool {
 	}
 	c.framingLen++
 	c.size = c.size<<4 | uint64(value)
-	return c.framingLen <= maxSizeDigits
+	return c.framingLen <= maxChunkSizeDigits
 }

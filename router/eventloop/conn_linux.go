@@ -40,11 +40,11 @@ const (
 type connState uint8
 
 const (
-	stateReading   connState = iota // Waiting for a request, or the rest of one.
-	stateHandling                   // Waiting for the handler's response.
-	stateWriting                    // Waiting for the client to receive the response.
-	stateLent                       // Waiting for net/http to return the connection.
-	stateLingering                  // Waiting for the client to read the response to a malformed request.
+	stateReading              connState = iota // Waiting for a request, or the rest of one.
+	stateHandling                              // Waiting for the handler's response.
+	stateWriting                               // Waiting for the client to receive the response.
+	stateLentToNetHTTP                         // Waiting for net/http to return the connection.
+	stateLingeringBeforeClose                  // Waiting for the client to read the response to a malformed request.
 	stateClosed
 )
 
@@ -61,7 +61,7 @@ type conn struct {
 	hasServed          bool      // At least one request was served.
 	closeAfterResponse bool      // The connection closes after the current response.
 	awaitingBody       bool      // input has a complete head and an incomplete body.
-	advanceQueued      bool      // advanceLater has queued a task.
+	readAndServeQueued bool      // readAndServeLater has queued a task.
 
 	input          []byte             // Unprocessed input, such as the start of a request.
 	readAheadInput []byte             // Input that readAhead left in the loop's buffer.
@@ -108,51 +108,51 @@ func (c *conn) readAhead(free []byte) []byte {
 	return free[n:]
 }
 
-// advance reads and starts to serve requests until it would block. It does not read while output is pending,
+// readAndServe reads and starts to serve requests until it would block. It does not read while output is pending,
 // because TLS replies to some records by itself, and those replies must not pile up.
-func (c *conn) advance() {
+func (c *conn) readAndServe() {
 	if ahead := c.readAheadInput; len(ahead) > 0 {
 		c.readAheadInput = nil
-		c.consumeShared(ahead)
+		c.consumeFromLoopBuffer(ahead)
 	}
 	for reads := 0; c.state == stateReading && len(c.socket.unsent) == 0; reads++ {
 		if reads == maxReadsPerTurn {
-			c.advanceLater()
+			c.readAndServeLater()
 			break
 		}
-		if !c.read() {
+		if !c.readAndConsumeOnce() {
 			break
 		}
 	}
 	switch {
 	case c.state == stateHandling && c.socket.hungUp: // A half-closed connection counts as a disconnect.
 		c.abandonRequest()
-	case c.state == stateLingering && c.socket.hungUp:
+	case c.state == stateLingeringBeforeClose && c.socket.hungUp:
 		c.close()
 	}
 }
 
-// advanceLater calls readAndServe after the loop has served its other connections. It needs a task, because
+// readAndServeLater calls readAndServe after the loop has served its other connections. It needs a task, because
 // input that TLS has buffered causes no event.
-func (c *conn) advanceLater() {
-	if c.advanceQueued {
+func (c *conn) readAndServeLater() {
+	if c.readAndServeQueued {
 		return
 	}
-	c.advanceQueued = true
+	c.readAndServeQueued = true
 	c.loop.post(task{do: func() {
-		c.advanceQueued = false
-		c.advance()
+		c.readAndServeQueued = false
+		c.readAndServe()
 	}})
 }
 
-// read reads once from the connection and processes the input. It returns false if no input is available.
-func (c *conn) read() bool {
-	buf := c.loop.input[:maxInputBytes]
+// readAndConsumeOnce reads once from the connection and processes the input. It returns false if no input is available.
+func (c *conn) readAndConsumeOnce() bool {
+	buf := c.loop.sharedReadBuffer[:maxInputBytes]
 	buffered := copy(buf, c.input)
 	n, err := c.stream.Read(buf[buffered:])
 	switch {
 	case n > 0: // The next read reports any error again.
-		c.consumeShared(buf[:buffered+n])
+		c.consumeFromLoopBuffer(buf[:buffered+n])
 	case errors.Is(err, errWouldBlock):
 		return false
 	default:
@@ -161,8 +161,8 @@ func (c *conn) read() bool {
 	return true
 }
 
-// consumeShared is consume for data in the loop's shared buffer. It copies the unprocessed rest.
-func (c *conn) consumeShared(data []byte) {
+// consumeFromLoopBuffer is consume for data in the loop's shared buffer. It copies the unprocessed rest.
+func (c *conn) consumeFromLoopBuffer(data []byte) {
 	c.consume(data)
 	c.input = append([]byte(nil), c.input...)
 }
@@ -176,7 +176,7 @@ func (c *conn) consume(data []byte) {
 		return
 	}
 	hadInput, wasAwaitingBody := len(c.input) > 0, c.awaitingBody
-	c.input = data[c.serve(data):]
+	c.input = data[c.startRequest(data):]
 	switch {
 	case c.state != stateReading:
 	case c.awaitingBody && !wasAwaitingBody:
@@ -186,11 +186,11 @@ func (c *conn) consume(data []byte) {
 	}
 }
 
-// serve starts to serve the request at the start of data, and returns the number of bytes consumed. It returns 0 if
-// the request is incomplete.
-func (c *conn) serve(data []byte) int {
+// startRequest starts to serve the request at the start of data, and returns the number of bytes consumed. It returns 0
+// if the request is incomplete.
+func (c *conn) startRequest(data []byte) int {
 	if c.exchange == nil {
-		c.newExchange()
+		c.initExchange()
 	}
 	server := c.loop.server
 	head, err := parseHead(data, &c.exchange.Request, server.maxHeadBytes)
@@ -241,8 +241,8 @@ func (c *conn) callHandler() (accepted, ok bool) {
 	return c.loop.server.handler.ServeAsync(c.exchange), true
 }
 
-// newExchange prepares the connection for its first request.
-func (c *conn) newExchange() {
+// initExchange prepares the connection for its first request.
+func (c *conn) initExchange() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.exchange = &Exchange{
@@ -274,7 +274,7 @@ func (c *conn) sendResponse() {
 	l.output = response.AppendTo(l.output[:0], l.httpDate())
 	c.hasServed = true
 	c.write(l.output)
-	c.advance()
+	c.readAndServe()
 }
 
 // write sends a response. If the kernel does not accept all of it, the connection waits until it is writable.
@@ -294,7 +294,7 @@ func (c *conn) write(out []byte) {
 func (c *conn) flush() {
 	switch {
 	case c.socket.flush() != nil:
-		c.hangUp()
+		c.closeOrAbandonRequest()
 	case c.state == stateWriting && len(c.socket.unsent) == 0:
 		c.onResponseSent()
 	}
@@ -323,7 +323,7 @@ func (c *conn) rejectMalformed(reason error) {
 		"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" + status + ": " + reason.Error() + "\n"))
 	_ = closeTLSWrite(c.stream)
 	_ = unix.Shutdown(c.socket.fd, unix.SHUT_WR)
-	c.state, c.deadline = stateLingering, c.loop.deadlineAfter(lingerTimeout)
+	c.state, c.deadline = stateLingeringBeforeClose, c.loop.deadlineAfter(lingerTimeout)
 }
 
 // closeTLSWrite sends close_notify on a TLS connection. It does nothing for a connection without TLS.
@@ -346,9 +346,9 @@ func (c *conn) onTimeout() {
 	}
 }
 
-// hangUp closes the connection. If a request is in progress, it abandons the request, and the connection closes
-// once the handler has responded.
-func (c *conn) hangUp() {
+// closeOrAbandonRequest closes the connection. If a request is in progress, it abandons the request, and the connection
+// closes once the handler has responded.
+func (c *conn) closeOrAbandonRequest() {
 	if c.state != stateHandling {
 		c.close()
 		return
@@ -358,7 +358,7 @@ func (c *conn) hangUp() {
 }
 
 func (c *conn) close() {
-	if c.state == stateClosed || c.state == stateLent {
+	if c.state == stateClosed || c.state == stateLentToNetHTTP {
 		return
 	}
 	delete(c.loop.conns, int32(c.socket.fd))

@@ -33,7 +33,7 @@ func TestConnectionYields(t *testing.T) {
 	stream := &emptyLines{left: records}
 	c := &conn{loop: l, stream: stream, socket: new(socket)}
 
-	c.advance()
+	c.readAndServe()
 	if got := records - stream.left; got != maxReadsPerTurn {
 		t.Fatalf("the connection made %d reads in one turn, want %d", got, maxReadsPerTurn)
 	}

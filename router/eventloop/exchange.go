@@ -85,7 +85,7 @@ func appendField[T string | []byte](b []byte, name string, value T) []byte {
 	start := len(b)
 	b = append(b, value...)
 	for i, char := range b[start:] {
-		if charClasses[char]&textChar == 0 {
+		if charClasses[char]&headerValueChar == 0 {
 			b[start+i] = ' '
 		}
 	}

@@ -23,13 +23,13 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 	delete(l.conns, int32(c.socket.fd))
 	_ = unix.EpollCtl(l.poller.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // It cannot fail for a registered descriptor.
 	lent := &lentConn{
-		file:      c.socket.startBlocking(),
-		conn:      c,
-		buffered:  bytes.Clone(data),
-		remaining: int64(head.length) + max(head.contentLength, 0),
-		chunked:   head.contentLength < 0,
+		file:               c.socket.enterBlockingMode(),
+		conn:               c,
+		buffered:           bytes.Clone(data),
+		unreadRequestBytes: int64(head.length) + max(head.contentLength, 0),
+		chunked:            head.contentLength < 0,
 	}
-	c.state = stateLent
+	c.state = stateLentToNetHTTP
 	c.input = nil
 	c.awaitingBody = false
 	l.lentConns++
@@ -45,7 +45,7 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 func (c *conn) takeBackFromNetHTTP(input []byte) {
 	c.loop.lentConns--
 	c.hasServed, c.input = true, nil
-	if err := c.socket.stopBlocking(); err != nil { // The process probably has too many open files.
+	if err := c.socket.leaveBlockingMode(); err != nil { // The process probably has too many open files.
 		_ = c.socket.Close() // A TLS alert could block the loop now.
 		c.onClosed()
 		return
@@ -69,12 +69,12 @@ func (c *conn) onClosedWhileLent() {
 // until the client disconnects. When net/http tries to read the next request, it gets EOF and closes the lentConn,
 // which returns the connection to the loop.
 type lentConn struct {
-	file      *os.File // The socket's descriptor in blocking mode.
-	conn      *conn
-	buffered  []byte // Input that was received but not yet passed to net/http.
-	remaining int64  // The unread bytes of the head and of a body with a known length.
-	chunked   bool
-	chunks    chunkScanner
+	file               *os.File // The socket's descriptor in blocking mode.
+	conn               *conn
+	buffered           []byte // Input that was received but not yet passed to net/http.
+	unreadRequestBytes int64  // The unread bytes of the head and of a body with a known length.
+	chunked            bool
+	chunks             chunkScanner
 
 	idle      atomic.Bool // net/http has responded, and the connection can be reused.
 	reusable  atomic.Bool // net/http read the whole request, and got EOF instead of another.
@@ -117,7 +117,7 @@ func (c *lentConn) Read(p []byte) (int, error) {
 	case c.isRequestRead():
 		return 0, c.waitForDisconnect()
 	case len(c.buffered) > 0:
-		n, err := c.consumeRequestBytes(p[:copy(p, c.buffered)])
+		n, err := c.countRequestBytesRead(p[:copy(p, c.buffered)])
 		c.buffered = c.buffered[n:]
 		return n, err
 	}
@@ -125,20 +125,20 @@ func (c *lentConn) Read(p []byte) (int, error) {
 	if got == 0 { // Otherwise, the next read reports any error again.
 		return 0, err
 	}
-	n, err := c.consumeRequestBytes(p[:got])
+	n, err := c.countRequestBytesRead(p[:got])
 	c.buffered = bytes.Clone(p[n:got])
 	return n, err
 }
 
 // isRequestRead reports whether the whole request was read.
 func (c *lentConn) isRequestRead() bool {
-	return c.remaining == 0 && (!c.chunked || c.chunks.state == chunksEnd)
+	return c.unreadRequestBytes == 0 && (!c.chunked || c.chunks.state == chunksEnd)
 }
 
-// consumeRequestBytes returns how many bytes at the start of b belong to the lent request, and counts them as read.
-func (c *lentConn) consumeRequestBytes(b []byte) (int, error) {
-	n := int(min(int64(len(b)), c.remaining))
-	c.remaining -= int64(n)
+// countRequestBytesRead returns how many bytes at the start of b belong to the lent request, and counts them as read.
+func (c *lentConn) countRequestBytesRead(b []byte) (int, error) {
+	n := int(min(int64(len(b)), c.unreadRequestBytes))
+	c.unreadRequestBytes -= int64(n)
 	if !c.chunked {
 		return n, nil
 	}

@@ -25,15 +25,15 @@ type loop struct {
 	server *loopServer
 	poller *poller
 
-	conns      map[int32]*conn // The key is the file descriptor.
-	lentConns  int             // The number of connections that are lent to net/http.
-	now        time.Time
-	sweepAt    time.Time
-	stopping   bool
-	input      [inputBufferSize]byte // All connections of the loop share it.
-	output     []byte
-	date       []byte
-	dateSecond int64 // The Unix second for which date is valid.
+	conns            map[int32]*conn // The key is the file descriptor.
+	lentConns        int             // The number of connections that are lent to net/http.
+	now              time.Time
+	sweepAt          time.Time
+	stopping         bool
+	sharedReadBuffer [inputBufferSize]byte // All connections of the loop share it.
+	output           []byte
+	date             []byte
+	dateSecond       int64 // The Unix second for which date is valid.
 
 	mu    sync.Mutex
 	tasks []task
@@ -81,7 +81,7 @@ func (l *loop) run() {
 // handleEvents reads from all connections that are ready, and only then serves their requests. Alternating between
 // system calls and handlers is slower, because each evicts the other from the CPU's caches.
 func (l *loop) handleEvents(events []unix.EpollEvent) {
-	free := l.input[maxInputBytes:] // The start is for conn.readAndConsumeOnce.
+	free := l.sharedReadBuffer[maxInputBytes:] // The start is for conn.readAndConsumeOnce.
 	for _, e := range events {
 		if c := l.conns[e.Fd]; c != nil {
 			c.onEvent(e.Events)
@@ -90,7 +90,7 @@ func (l *loop) handleEvents(events []unix.EpollEvent) {
 	}
 	for _, e := range events {
 		if c := l.conns[e.Fd]; c != nil {
-			c.advance()
+			c.readAndServe()
 		}
 	}
 }
@@ -153,8 +153,8 @@ func (l *loop) sweepTimeouts() {
 	}
 }
 
-// drain closes idle connections. A new connection stays open, because its first request may be on its way.
-func (l *loop) drain() {
+// closeIdleConns closes idle connections. A new connection stays open, because its first request may be on its way.
+func (l *loop) closeIdleConns() {
 	for _, c := range l.conns {
 		if c.state == stateReading && c.hasServed && len(c.input) == 0 {
 			c.close()
@@ -166,7 +166,7 @@ func (l *loop) drain() {
 func (l *loop) stop() {
 	l.stopping = true
 	for _, c := range l.conns {
-		c.hangUp()
+		c.closeOrAbandonRequest()
 	}
 }
 

@@ -51,7 +51,7 @@ func parseHead(b []byte, r *Request, limit int) (requestHead, error) {
 	if err := parseFields(fields, r); err != nil {
 		return requestHead{}, err
 	}
-	if err := h.findHost(r); err != nil {
+	if err := h.checkAndSetHost(r); err != nil {
 		return requestHead{}, err
 	}
 	if err := h.parseBodyLength(r.Header); err != nil {
@@ -107,7 +107,7 @@ func (h *requestHead) parseRequestLine(line string, r *Request) error {
 		r.Host = ""
 		return nil
 	}
-	if !consistsOf(target, targetChar) {
+	if !consistsOf(target, requestTargetChar) {
 		return errRequestLine
 	}
 	u, err := url.ParseRequestURI(target)
@@ -137,7 +137,7 @@ func parseFields(fields string, r *Request) error {
 			return errHeaderField
 		}
 		name, value := line[:colon], textproto.TrimString(line[colon+1:])
-		if !consistsOf(name, tokenChar) || value != "" && !consistsOf(value, textChar) {
+		if !consistsOf(name, tokenChar) || value != "" && !consistsOf(value, headerValueChar) {
 			return errHeaderField
 		}
 		r.Header = append(r.Header, Field{Name: name, Value: value})
@@ -145,8 +145,8 @@ func parseFields(fields string, r *Request) error {
 	return nil
 }
 
-// findHost checks the Host header, and uses it unless the target has a host (RFC 9112, section 3.2.2).
-func (h *requestHead) findHost(r *Request) error {
+// checkAndSetHost checks the Host header, and uses it unless the target has a host (RFC 9112, section 3.2.2).
+func (h *requestHead) checkAndSetHost(r *Request) error {
 	host, count := r.Header.Lookup("Host")
 	if count > 1 || count == 0 && !h.http10 || host != "" && !consistsOf(host, hostChar) {
 		return errHost
@@ -187,12 +187,12 @@ func (h *requestHead) parseBodyLength(header Header) error {
 type charClass uint8
 
 const (
-	tokenChar     charClass = 1 << iota // Methods and header names.
-	targetChar                          // Paths with queries (RFC 3986).
-	plainPathChar                       // Paths that need no decoding.
+	tokenChar         charClass = 1 << iota // Methods and header names.
+	requestTargetChar                       // Paths with queries (RFC 3986).
+	plainPathChar                           // Paths that need no decoding.
 	hostChar
 	digitChar
-	textChar // Header values.
+	headerValueChar // Header values.
 )
 
 // charClasses maps each byte to its classes.
@@ -203,14 +203,14 @@ var charClasses = func() (table [256]charClass) {
 		}
 	}
 	add("0123456789", digitChar)
-	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", tokenChar|targetChar|plainPathChar|hostChar)
+	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", tokenChar|requestTargetChar|plainPathChar|hostChar)
 	add("!#$%&'*+^`|", tokenChar)
-	add("/:", targetChar|plainPathChar)
-	add("?%@!$&'()*+,;=", targetChar)
+	add("/:", requestTargetChar|plainPathChar)
+	add("?%@!$&'()*+,;=", requestTargetChar)
 	add(":[]%", hostChar)
 	for char := range table {
 		if char >= ' ' && char != 0x7f || char == '\t' {
-			table[char] |= textChar
+			table[char] |= headerValueChar
 		}
 	}
 	return table

@@ -25,7 +25,7 @@ type poller struct {
 	raw             syscall.RawConn
 	pollOnce        func(uintptr) bool // It fetches events without blocking, and reports whether there are any.
 	events          [maxEpollEvents]unix.EpollEvent
-	ready           int         // The number of valid entries in events.
+	readyCount      int         // The number of valid entries in events.
 	deadline        time.Time   // When wait must return. It is zero if there is no deadline.
 	deadlineExpired bool        // The file's read deadline has expired, by itself or through wake.
 	parked          atomic.Bool // The loop is in wait, so wake must interrupt it.
@@ -45,8 +45,8 @@ func newPoller() (*poller, error) {
 		return nil, errors.Join(fmt.Errorf("poll epoll instance: %w", err), p.file.Close())
 	}
 	p.pollOnce = func(uintptr) bool {
-		p.ready, _ = unix.EpollWait(p.fd, p.events[:], 0) // An interrupted call counts as no events, and is repeated.
-		return p.ready > 0
+		p.readyCount, _ = unix.EpollWait(p.fd, p.events[:], 0) // An interrupted call counts as no events, and is repeated.
+		return p.readyCount > 0
 	}
 	return p, nil
 }
@@ -68,14 +68,14 @@ func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
 	p.parked.Store(true)
 	isBusy := busy()
 	if !isBusy {
-		p.ready = 0
+		p.readyCount = 0
 		p.deadlineExpired = p.raw.Read(p.pollOnce) != nil // The read fails when the deadline expires.
 	}
 	p.parked.Store(false)
 	if isBusy || p.deadlineExpired {
 		p.pollOnce(0)
 	}
-	return p.events[:max(p.ready, 0)]
+	return p.events[:max(p.readyCount, 0)]
 }
 
 // setDeadline sets the time at which wait returns. It also resets the file's deadline after wake has used it.

@@ -22,7 +22,7 @@ const maxLoops = 4
 // time, and further clients wait. The handler should implement Handler. server serves the requests that the loops
 // cannot, and must not be used otherwise.
 func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
-	s := &loopServer{http: server, maxConns: maxConns, secure: secure, closed: make(chan struct{})}
+	s := &loopServer{http: server, maxConns: maxConns, tlsWrapper: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
 	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInputBytes-maxLoopBodyBytes)
@@ -45,7 +45,7 @@ type loopServer struct {
 	handler      Handler // If it is nil, net/http serves all requests.
 	lentQueue    *connQueue
 	http2        http2Server
-	secure       TLSWrapper
+	tlsWrapper   TLSWrapper
 	maxConns     int
 	maxHeadBytes int
 	openConns    sync.WaitGroup // It counts the connections that belong to a loop.
@@ -59,7 +59,7 @@ type loopServer struct {
 
 // Serve implements Server. l must accept sockets.
 func (s *loopServer) Serve(l net.Listener) error {
-	l = s.secure.apply(newSocketListener(l, s.maxConns))
+	l = s.tlsWrapper.apply(newSocketListener(l, s.maxConns))
 	defer l.Close()
 	if err := s.startLoops(min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (s *loopServer) assignConn(stream net.Conn, l *loop) bool {
 		return true
 	}
 	socket := socketOf(stream)
-	if socket == nil || socket.stopBlocking() != nil { // The process probably has too many open files.
+	if socket == nil || socket.leaveBlockingMode() != nil { // The process probably has too many open files.
 		return false
 	}
 	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsState}
@@ -176,7 +176,7 @@ func (s *loopServer) allConnsClosed() <-chan struct{} {
 
 // Shutdown implements Server.
 func (s *loopServer) Shutdown(ctx context.Context) error {
-	s.stopAccepting((*loop).drain)
+	s.stopAccepting((*loop).closeIdleConns)
 	if err := s.http2.Shutdown(ctx); err != nil {
 		return err
 	}

@@ -23,8 +23,8 @@ import (
 //
 // The mode changes only while no other goroutine uses the connection.
 type socket struct {
-	local, remote net.Addr
-	freeSlot      func() // It may be called more than once.
+	local, remote       net.Addr
+	releaseListenerSlot func() // It may be called more than once.
 
 	blocking blockingConn // It is nil while a loop owns the connection.
 
@@ -68,9 +68,9 @@ func socketOf(c net.Conn) *socket {
 	}
 }
 
-// stopBlocking takes the descriptor away from the runtime's poller, so that a loop can own it. After an error, the
+// leaveBlockingMode takes the descriptor away from the runtime's poller, so that a loop can own it. After an error, the
 // socket is unchanged and must be closed.
-func (s *socket) stopBlocking() error {
+func (s *socket) leaveBlockingMode() error {
 	raw, err := s.blocking.SyscallConn()
 	if err != nil {
 		return err
@@ -89,8 +89,8 @@ func (s *socket) stopBlocking() error {
 	return nil
 }
 
-// startBlocking gives the descriptor to the runtime's poller, so that a goroutine can use the connection.
-func (s *socket) startBlocking() *os.File {
+// enterBlockingMode gives the descriptor to the runtime's poller, so that a goroutine can use the connection.
+func (s *socket) enterBlockingMode() *os.File {
 	file := os.NewFile(uintptr(s.fd), "connection")
 	s.blocking = file
 	return file
@@ -130,7 +130,7 @@ func (s *socket) Write(p []byte) (int, error) {
 	sent := 0
 	if len(s.unsent) == 0 {
 		var err error
-		if sent, err = s.writeNow(p); err != nil {
+		if sent, err = s.writeWithoutBlocking(p); err != nil {
 			return 0, err
 		}
 	}
@@ -148,8 +148,8 @@ func (s *socket) writeBlocking(p []byte) (int, error) {
 	return s.blocking.Write(p)
 }
 
-// writeNow writes as much as the kernel accepts without blocking.
-func (s *socket) writeNow(p []byte) (int, error) {
+// writeWithoutBlocking writes as much as the kernel accepts without blocking.
+func (s *socket) writeWithoutBlocking(p []byte) (int, error) {
 	for {
 		n, err := unix.Write(s.fd, p)
 		switch {
@@ -165,7 +165,7 @@ func (s *socket) writeNow(p []byte) (int, error) {
 
 // flush writes as much of the buffered output as the kernel accepts.
 func (s *socket) flush() error {
-	n, err := s.writeNow(s.unsent)
+	n, err := s.writeWithoutBlocking(s.unsent)
 	s.unsent = s.unsent[n:]
 	if len(s.unsent) == 0 {
 		s.unsent = nil
@@ -175,7 +175,7 @@ func (s *socket) flush() error {
 
 // Close implements net.Conn. A loop must call it only once, because the descriptor may be reused afterward.
 func (s *socket) Close() error {
-	defer s.freeSlot()
+	defer s.releaseListenerSlot()
 	if s.blocking != nil {
 		return s.blocking.Close()
 	}
@@ -240,7 +240,7 @@ func (l *socketListener) Accept() (net.Conn, error) {
 		freeSlot()
 		return nil, errors.Join(errNoSocket, c.Close())
 	}
-	return &socket{local: c.LocalAddr(), remote: c.RemoteAddr(), freeSlot: freeSlot, blocking: blocking}, nil
+	return &socket{local: c.LocalAddr(), remote: c.RemoteAddr(), releaseListenerSlot: freeSlot, blocking: blocking}, nil
 }
 
 // Close implements net.Listener.

@@ -63,8 +63,8 @@ func recordSale(b *testing.B, skus []string, entries [][]byte, incoming [][][]by
 	}
 	defer s.Close()
 	log, random := events.NewLog(64<<20), rand.New(rand.NewPCG(0, 0))
-	r := NewRecorder(Config{Self: "n0", Shards: 1, LocalNode: eventLogNode{Log: log}, Store: s, Log: slog.Default(), Nodes: singleNodeCluster(sizeLimitedNode{Store: s})})
-	r.positions["0"] = events.Position{Index: 1}
+	r := NewRecorder(Config{ProcessName: "n0", ShardCount: 1, LocalNode: eventLogNode{Log: log}, Store: s, Log: slog.Default(), Nodes: singleNodeCluster(sizeLimitedNode{Store: s})})
+	r.eventPositions["0"] = events.Position{Index: 1}
 	for second := range saleSeconds {
 		countResponsesOfSecond(r, second, skus, random)
 		log.Add(uint64(second+1), entries[second])
@@ -106,7 +106,7 @@ func (l recordingNode) CallSalesHistory(_ context.Context, encoded []byte) ([]by
 func requestsFromOtherNodes(skus []string, every int) [][][]byte {
 	incoming := make([][][]byte, saleSeconds)
 	for node := 1; node < responseCountCopies; node++ {
-		r, random := NewRecorder(Config{Self: fmt.Sprint("n", node)}), rand.New(rand.NewPCG(uint64(node), 0))
+		r, random := NewRecorder(Config{ProcessName: fmt.Sprint("n", node)}), rand.New(rand.NewPCG(uint64(node), 0))
 		for second := range saleSeconds {
 			countResponsesOfSecond(r, second, skus, random)
 			if (second+node)%every == 0 || second == saleSeconds-1 {
@@ -127,18 +127,18 @@ func eventsBySecond(b *testing.B, skus []string) (entries [][]byte) {
 		}
 	}
 	must(nil, err)
-	must(nil, shard.Begin(benchmarkStart*1000))
+	must(nil, shard.BeginBatch(benchmarkStart*1000))
 	for _, sku := range skus {
 		must(shard.Apply((&allocator.PutSKU{SKU: allocator.SKU(sku), HasOnHand: true, OnHand: 1000}).AppendTo(nil), nil))
 	}
 	random := rand.New(rand.NewPCG(0, 1))
 	for second := range saleSeconds {
-		must(nil, shard.Begin(allocator.Millis(benchmarkStart+second)*1000))
+		must(nil, shard.BeginBatch(allocator.Millis(benchmarkStart+second)*1000))
 		for i := range reservationsPerSecond * saleNodes / 3 {
 			lines := []allocator.Line{{SKU: allocator.SKU(skus[random.IntN(len(skus))]), Quantity: 1}}
 			must(shard.Apply((&allocator.Reserve{Key: allocator.Key{byte(i), byte(i >> 8), byte(second), 1}, TTL: 600_000, Lines: lines}).AppendTo(nil), nil))
 		}
-		entries = append(entries, append([]byte(nil), shard.Events()...))
+		entries = append(entries, append([]byte(nil), shard.EncodedEventsOfBatch()...))
 	}
 	return entries
 }

@@ -8,7 +8,7 @@ import (
 
 // TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
 func TestDocumentFixtures(t *testing.T) {
-	formattest.CheckDocuments[struct {
+	formattest.CheckJSONCompatibility[struct {
 		Request  request
 		Response response
 	}](t, "documents")

@@ -38,7 +38,7 @@ func TestStore(t *testing.T) {
 	const at = 7200
 	key := Key{SKU: "hat", Source: "0"}
 	for _, rows := range [][]Row{{{At: at, Reserved: 3}, {At: at + 5, Sold: 1, Stock: &ShardStock{Reserved: 2, Committed: 1}}}, {{At: at, Reserved: 4, Responses: map[string]int64{"ok": 2}}, {At: at + 5, Reserved: 1}}} {
-		m := &Batch{Rows: []Series{{key, rows}, {Key{"hat-2", "0"}, rows}}, AuditRecords: []AuditRecord{{ID: "x", At: at * 1000, Op: "pause"}}}
+		m := &Batch{Series: []Series{{key, rows}, {Key{"hat-2", "0"}, rows}}, AuditRecords: []AuditRecord{{ID: "x", At: at * 1000, Op: "pause"}}}
 		if err := s.WriteBatch(m, map[string]events.Position{"0": {Index: 7}}); err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 		if err := s.WriteBatch(all, nil); err != nil {
 			t.Error(err)
 		}
-		for _, one := range all.Rows {
+		for _, one := range all.Series {
 			if rows, err := s.ReadRows(&RowQuery{SKU: one.SKU, To: 2}); err != nil || len(rows) != 1 {
 				t.Fatalf("got for %s the rows %v (error %v), want one source", one.SKU, rows, err)
 			}
@@ -119,19 +119,19 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 func batchWithSKUs(n int) *Batch {
 	m := &Batch{AuditRecords: []AuditRecord{{ID: "x"}}}
 	for i := range n {
-		m.Rows = append(m.Rows, Series{Key{fmt.Sprintf("sku-%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)})), "n1"}, []Row{{At: 1, Reserved: 1}}})
+		m.Series = append(m.Series, Series{Key{fmt.Sprintf("sku-%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)})), "n1"}, []Row{{At: 1, Reserved: 1}}})
 	}
 	return m
 }
 
-// sizeLimitedNode is a node that rejects requests larger than shardrpc.MaxHistoryRequestSize, as a real node does.
+// sizeLimitedNode is a node that rejects requests larger than shardrpc.MaxSalesHistoryRequestSize, as a real node does.
 type sizeLimitedNode struct {
 	shardrpc.Node
 	*Store
 }
 
 func (s sizeLimitedNode) CallSalesHistory(ctx context.Context, encoded []byte) ([]byte, error) {
-	if len(encoded) > shardrpc.MaxHistoryRequestSize {
+	if len(encoded) > shardrpc.MaxSalesHistoryRequestSize {
 		return nil, errors.New("too long")
 	}
 	return s.HandleRequest(ctx, encoded)
@@ -143,9 +143,9 @@ func TestLargeBatchIsSentInParts(t *testing.T) {
 	defer s.Close()
 	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
 	m := batchWithSKUs(5000)
-	r := NewRecorder(Config{Self: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
+	r := NewRecorder(Config{ProcessName: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 	r.sendBatch(m)
-	for _, one := range m.Rows {
+	for _, one := range m.Series {
 		if rows, _ := r.QueryRows(t.Context(), RowQuery{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
 			t.Fatalf("got for %s the rows %v, want one row from n1", one.SKU, rows)
 		}

@@ -17,9 +17,9 @@ const undoIDPrefix = "undo "
 
 func undoIDPrefixFor(change string) string { return undoIDPrefix + change + " " }
 
-// matchesKind reports whether a record ID is of the kind that the query selects: an undo chunk of the given change,
-// or else an ordinary audit record.
-func (q *AuditQuery) matchesKind(id string) bool {
+// matchesUndoOrAuditID reports whether a record ID is of the kind that the query selects: an undo chunk of the given
+// change, or else an ordinary audit record.
+func (q *AuditQuery) matchesUndoOrAuditID(id string) bool {
 	if q.UndoChangeID != "" {
 		return strings.HasPrefix(id, undoIDPrefixFor(q.UndoChangeID))
 	}

@@ -72,19 +72,19 @@ func firstSecondActivity(rows []Row) int64 {
 	if rows[0].At%60 != 0 {
 		return 0
 	}
-	return rows[0].activity()
+	return rows[0].totalRequestsAndUnits()
 }
 
 func totalActivity(rows []Row) (total int64) {
 	for i := range rows {
-		total += rows[i].activity()
+		total += rows[i].totalRequestsAndUnits()
 	}
 	return total
 }
 
-// activity returns the number of requests and units that the row counts.
-func (r *Row) activity() int64 {
-	total := r.Reserved + r.Sold + r.Released + r.Returned + r.RemovedFromCommitted + max(r.OnHandChange, -r.OnHandChange) + max(r.SetAside, -r.SetAside)
+// totalRequestsAndUnits returns the number of requests and units that the row counts.
+func (r *Row) totalRequestsAndUnits() int64 {
+	total := r.Reserved + r.Sold + r.Released + r.Returned + r.RemovedFromCommitted + max(r.OnHandChange, -r.OnHandChange) + max(r.WaitlistSetAsideDelta, -r.WaitlistSetAsideDelta)
 	for _, requests := range r.Responses {
 		total += requests
 	}
@@ -93,8 +93,8 @@ func (r *Row) activity() int64 {
 
 // moreCompleteThan compares two copies of a row. Of two copies with equal activity, the one with stock levels wins.
 func (r *Row) moreCompleteThan(other *Row) bool {
-	if r.activity() != other.activity() {
-		return r.activity() > other.activity()
+	if r.totalRequestsAndUnits() != other.totalRequestsAndUnits() {
+		return r.totalRequestsAndUnits() > other.totalRequestsAndUnits()
 	}
 	return r.Stock != nil && other.Stock == nil
 }

@@ -57,8 +57,8 @@ func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, z
 	}
 }
 
-// nodeRingFrom orders the sorted IDs so that the zones alternate, which spreads the rows evenly over the nodes. The result
-// starts at self. For a standalone router, it starts at a node that depends on the router's name.
+// nodeRingFrom orders the sorted IDs so that the zones alternate, which spreads the rows evenly over the nodes. The
+// result starts at self. For a standalone router, it starts at a node that depends on the router's name.
 func nodeRingFrom(self string, ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) []shardrpc.NodeID {
 	rank := rankInZone(ids, zones)
 	ring := slices.Clone(ids)
@@ -96,7 +96,8 @@ func isConnected(node shardrpc.Node) bool {
 	return !ok || remote.DisconnectedSince().IsZero()
 }
 
-// nodeSetFingerprint returns a short name for a set of nodes. It is short because it is part of every key in the database.
+// nodeSetFingerprint returns a short name for a set of nodes. It is short because it is part of every key in the
+// database.
 func nodeSetFingerprint(ids []shardrpc.NodeID) string {
 	var names []byte
 	for _, id := range slices.Sorted(slices.Values(ids)) {

@@ -92,7 +92,7 @@ func (c *testCluster) processes() (all []*Recorder) {
 	}
 	zones := func() map[shardrpc.NodeID]string { return c.zones }
 	for _, name := range names {
-		all = append(all, NewRecorder(Config{Self: name, Nodes: c.members, Zones: zones}))
+		all = append(all, NewRecorder(Config{ProcessName: name, Nodes: c.members, Zones: zones}))
 	}
 	return all
 }
@@ -165,15 +165,15 @@ func (c *testCluster) expectCompleteReports(failed ...shardrpc.NodeID) {
 		rows, unreachable := process.QueryRows(c.t.Context(), span)
 		if got := reservationsIn(rows); got != c.sold || !slices.Equal(unreachable, wantSilent) {
 			c.t.Fatalf("history at %s: expected %d reservations with %v silent, got %d with %v silent",
-				process.cfg.Self, c.sold, wantSilent, got, unreachable)
+				process.cfg.ProcessName, c.sold, wantSilent, got, unreachable)
 		}
 		sales, _, _ := process.QuerySales(c.t.Context(), span, "", 100)
 		if first == nil {
 			first = sales
 		}
-		if len(sales) != testSKUs || totalActivity(sales[0].Steps) != c.sold || !reflect.DeepEqual(sales, first) {
+		if len(sales) != testSKUs || totalActivity(sales[0].IntervalRows) != c.sold || !reflect.DeepEqual(sales, first) {
 			c.t.Fatalf("totals at %s without %v: expected %d reservations per SKU and the report %+v, got %+v",
-				process.cfg.Self, failed, c.sold, first, sales)
+				process.cfg.ProcessName, failed, c.sold, first, sales)
 		}
 	}
 }
@@ -295,7 +295,7 @@ func TestOtherNodesStandInForFailedNodes(t *testing.T) {
 func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 	c := newTestCluster(t, 9)
 	c.sellWith(func(r *Recorder) {
-		if r.cfg.Self == testRouter {
+		if r.cfg.ProcessName == testRouter {
 			r.AddAuditRecord(AuditRecord{ID: "pause"})
 			r.RecordTokenUse("checkout", TokenUse{At: 1})
 		}

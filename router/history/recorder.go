@@ -25,22 +25,22 @@ const (
 	// maxResponseCounters limits the combinations of SKU, code and time between two flushes. Responses that would
 	// need a further counter are not counted.
 	maxResponseCounters = maxBufferedRows
-	// largeCatalogSeries is the number of series above which sales are spread over a large catalog. Further rows
-	// then cover a minute instead of a second and are written less often, so that they cost no more than a flash
+	// largeCatalogSeriesThreshold is the number of series above which sales are spread over a large catalog. Further
+	// rows then cover a minute instead of a second and are written less often, so that they cost no more than a flash
 	// sale of one SKU.
-	largeCatalogSeries = 1000
+	largeCatalogSeriesThreshold = 1000
 	// maxBufferedRows limits the rows in memory. Writing this many takes about a second, so a shutdown stays short.
 	// Further events are read after the flush. A catalog of 20,000 SKUs on six shards has at most this many rows
 	// per minute.
 	maxBufferedRows = 120_000
-	// maxStockReadsPerPoll limits the SKUs whose stock levels are read from a shard in each poll, which runs once a
+	// maxStockReadSKUsPerPoll limits the SKUs whose stock levels are read from a shard in each poll, which runs once a
 	// second.
-	maxStockReadsPerPoll = 100
+	maxStockReadSKUsPerPoll = 100
 )
 
 // Batch contains data that a Store writes together.
 type Batch struct {
-	Rows         []Series            `json:"rows,omitempty"`
+	Series       []Series            `json:"rows,omitempty"`
 	AuditRecords []AuditRecord       `json:"notes,omitempty"`
 	TokenUses    map[string]TokenUse `json:"uses,omitempty"` // By token.
 }
@@ -51,17 +51,17 @@ type Series struct {
 	Rows []Row `json:"rows"`
 }
 
-func (b *Batch) isEmpty() bool { return len(b.Rows)+len(b.AuditRecords)+len(b.TokenUses) == 0 }
+func (b *Batch) isEmpty() bool { return len(b.Series)+len(b.AuditRecords)+len(b.TokenUses) == 0 }
 
 // Config contains the dependencies of a Recorder.
 type Config struct {
-	Self      string                                   // The name of this process.
-	Shards    int                                      // The number of shards in the cluster.
-	Nodes     func() map[shardrpc.NodeID]shardrpc.Node // Returns the nodes that have a Store.
-	Zones     func() map[shardrpc.NodeID]string        // Returns the zone of each node. It may be nil.
-	LocalNode shardrpc.Node                            // It is nil in a standalone router.
-	Store     *Store                                   // It is nil in a standalone router.
-	Log       *slog.Logger
+	ProcessName string                                   // The name of this process.
+	ShardCount  int                                      // The number of shards in the cluster.
+	Nodes       func() map[shardrpc.NodeID]shardrpc.Node // Returns the nodes that have a Store.
+	Zones       func() map[shardrpc.NodeID]string        // Returns the zone of each node. It may be nil.
+	LocalNode   shardrpc.Node                            // It is nil in a standalone router.
+	Store       *Store                                   // It is nil in a standalone router.
+	Log         *slog.Logger
 }
 
 // Recorder counts the responses of a process, and the unit changes in the shards that have a replica on its node.
@@ -73,18 +73,18 @@ type Recorder struct {
 	done          chan struct{}      // It is closed when Run returns.
 
 	// Only Run uses these fields.
-	unitRows    map[rowKey]*Row            // The unit counts that are not saved yet.
-	maxUnitRows int                        // At this size of unitRows, no more events are read until a flush.
-	positions   map[string]events.Position // The next event to count in each shard, by source.
-	connected   map[shardrpc.NodeID]bool   // Whether each other node was connected at the last check.
+	unsavedUnitRows  map[rowKey]*Row            // The unit counts that are not saved yet.
+	maxUnitRows      int                        // At this size of unsavedUnitRows, no more events are read until a flush.
+	eventPositions   map[string]events.Position // The next event to count in each shard, by source.
+	wasNodeConnected map[shardrpc.NodeID]bool   // Whether each other node was connected at the last check.
 
 	mu             sync.Mutex
 	responseCounts map[responseKey]*int64
-	// lastKey and lastCount cache the last counter that was used, because a flash sale mostly repeats it.
-	lastKey      responseKey
-	lastCount    *int64
-	auditRecords []AuditRecord
-	tokenUses    map[string]TokenUse
+	// cachedCounterKey and cachedCounter cache the last counter that was used, because a flash sale mostly repeats it.
+	cachedCounterKey responseKey
+	cachedCounter    *int64
+	auditRecords     []AuditRecord
+	tokenUses        map[string]TokenUse
 }
 
 // rowKey identifies a row by its series and its start in Unix seconds.
@@ -102,14 +102,14 @@ type responseKey struct {
 // NewRecorder returns a Recorder that counts immediately. The caller must call Run to save the counts.
 func NewRecorder(cfg Config) *Recorder {
 	r := &Recorder{
-		cfg:            cfg,
-		flushRequests:  make(chan chan struct{}),
-		done:           make(chan struct{}),
-		unitRows:       make(map[rowKey]*Row),
-		maxUnitRows:    maxBufferedRows,
-		positions:      make(map[string]events.Position),
-		connected:      make(map[shardrpc.NodeID]bool),
-		responseCounts: make(map[responseKey]*int64),
+		cfg:              cfg,
+		flushRequests:    make(chan chan struct{}),
+		done:             make(chan struct{}),
+		unsavedUnitRows:  make(map[rowKey]*Row),
+		maxUnitRows:      maxBufferedRows,
+		eventPositions:   make(map[string]events.Position),
+		wasNodeConnected: make(map[shardrpc.NodeID]bool),
+		responseCounts:   make(map[responseKey]*int64),
 	}
 	if cfg.Store != nil {
 		cfg.Store.recorder.Store(r)
@@ -127,7 +127,7 @@ func (r *Recorder) CountResponse(sku, code string, at time.Time) {
 	defer r.mu.Unlock()
 	countersPerSecond := len(r.responseCounts) / int(flushInterval/time.Second)
 	k := responseKey{sku, code, rowTime(at.Unix(), countersPerSecond)}
-	if k != r.lastKey || r.lastCount == nil {
+	if k != r.cachedCounterKey || r.cachedCounter == nil {
 		k.sku = strings.Clone(sku) // The string may point into the request's buffer.
 		n := r.responseCounts[k]
 		if n == nil {
@@ -137,16 +137,16 @@ func (r *Recorder) CountResponse(sku, code string, at time.Time) {
 			n = new(int64)
 			r.responseCounts[k] = n
 		}
-		r.lastKey = k
-		r.lastCount = n
+		r.cachedCounterKey = k
+		r.cachedCounter = n
 	}
-	*r.lastCount++
+	*r.cachedCounter++
 }
 
 // rowTime returns the start of the row that counts something at the Unix time at. Once there are more than
-// largeCatalogSeries series, it rounds down to the minute.
+// largeCatalogSeriesThreshold series, it rounds down to the minute.
 func rowTime(at int64, series int) int64 {
-	if series > largeCatalogSeries {
+	if series > largeCatalogSeriesThreshold {
 		return at - at%60
 	}
 	return at
@@ -180,11 +180,11 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		}
 		if r.cfg.Store != nil {
 			r.countShardEvents()
-			r.recordNodeChanges()
+			r.auditNodeConnectionChanges()
 		}
-		interval := flushInterval * time.Duration(min(6, 1+len(r.unitRows)/largeCatalogSeries))
+		interval := flushInterval * time.Duration(min(6, 1+len(r.unsavedUnitRows)/largeCatalogSeriesThreshold))
 		now := time.Now()
-		isDue := now.Sub(lastFlush) >= interval || len(r.unitRows) >= r.maxUnitRows
+		isDue := now.Sub(lastFlush) >= interval || len(r.unsavedUnitRows) >= r.maxUnitRows
 		if !running || flushed != nil || isDue || r.hasAuditRecords() {
 			lastFlush = now
 			r.saveUnitRows(now)
@@ -238,18 +238,18 @@ func (r *Recorder) takeBatch() *Batch {
 	r.responseCounts = make(map[responseKey]*int64)
 	r.auditRecords = nil
 	r.tokenUses = nil
-	r.lastCount = nil
+	r.cachedCounter = nil
 	r.mu.Unlock()
 	series := make([]Series, 0, len(counts))
 	for key, n := range counts {
 		row := Row{At: key.at, Responses: newResponseCounts(key.code, *n)}
-		series = append(series, Series{Key{key.sku, r.cfg.Self}, []Row{row}})
+		series = append(series, Series{Key{key.sku, r.cfg.ProcessName}, []Row{row}})
 	}
 	series = coalesceSeries(series)
 	for i := range series {
 		series[i].Rows = sumByStep(series[i].Rows, time.Second) // Combine all codes of a second in one row.
 	}
-	return &Batch{Rows: series, AuditRecords: records, TokenUses: uses}
+	return &Batch{Series: series, AuditRecords: records, TokenUses: uses}
 }
 
 func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {
@@ -276,9 +276,9 @@ func groupIntoSeries(rows map[rowKey]*Row) []Series {
 func (r *Recorder) countShardEvents() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	for shard := range r.cfg.Shards {
+	for shard := range r.cfg.ShardCount {
 		source := strconv.Itoa(shard)
-		at, known := r.positions[source]
+		at, known := r.eventPositions[source]
 		if !known {
 			at = r.cfg.Store.EventPosition(source)
 		}
@@ -288,19 +288,19 @@ func (r *Recorder) countShardEvents() {
 		var sum Row
 		startRow := func(to rowKey) {
 			if last.SKU != "" {
-				getOrCreateRow(r.unitRows, last).add(&sum)
-				if _, known := touched[last.SKU]; known || len(touched) < maxStockReadsPerPoll {
+				getOrCreateRow(r.unsavedUnitRows, last).add(&sum)
+				if _, known := touched[last.SKU]; known || len(touched) < maxStockReadSKUsPerPoll {
 					touched[last.SKU] = last
 				}
 			}
 			last = to
 			sum = Row{}
 		}
-		for len(r.unitRows) < r.maxUnitRows {
+		for len(r.unsavedUnitRows) < r.maxUnitRows {
 			query := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: at}
 			page, err := r.cfg.LocalNode.ReadEvents(ctx, query, func(entries []byte) error {
 				for m := range events.UnitChanges(entries) {
-					if at := rowTime(int64(m.At/1000), len(r.unitRows)); last.at != at || last.SKU != string(m.SKU) {
+					if at := rowTime(int64(m.At/1000), len(r.unsavedUnitRows)); last.at != at || last.SKU != string(m.SKU) {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
 					}
 					sum.addUnitChange(&m)
@@ -311,16 +311,16 @@ func (r *Recorder) countShardEvents() {
 				break
 			}
 			at = page.Next // If events were purged, this is the oldest retained position.
-			r.positions[source] = at
+			r.eventPositions[source] = at
 		}
 		startRow(rowKey{})
-		r.readStockLevels(ctx, allocator.ShardID(shard), touched)
+		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
 	}
 }
 
-// recordNodeChanges adds an audit record for each node that has connected or disconnected. To avoid duplicates,
-// only the connected node with the lowest ID does so.
-func (r *Recorder) recordNodeChanges() {
+// auditNodeConnectionChanges adds an audit record for each node that has connected or disconnected. To avoid
+// duplicates, only the connected node with the lowest ID does so.
+func (r *Recorder) auditNodeConnectionChanges() {
 	isReporter := true
 	var changes []AuditRecord
 	for id, node := range r.cfg.Nodes() {
@@ -329,16 +329,16 @@ func (r *Recorder) recordNodeChanges() {
 			continue // This is the local node.
 		}
 		down := other.DisconnectedSince()
-		wasConnected, known := r.connected[id]
-		r.connected[id] = down.IsZero()
-		isReporter = isReporter && (!down.IsZero() || r.cfg.Self < string(id))
+		wasConnected, known := r.wasNodeConnected[id]
+		r.wasNodeConnected[id] = down.IsZero()
+		isReporter = isReporter && (!down.IsZero() || r.cfg.ProcessName < string(id))
 		n := AuditRecord{Op: "node_up", At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
 		if !down.IsZero() {
 			n.Op = "node_down"
 			n.At = down.UnixMilli()
 		}
 		n.ID = n.Op + " " + string(id)
-		if known && wasConnected != r.connected[id] {
+		if known && wasConnected != r.wasNodeConnected[id] {
 			changes = append(changes, n)
 		}
 	}
@@ -349,9 +349,9 @@ func (r *Recorder) recordNodeChanges() {
 	}
 }
 
-// readStockLevels stores a shard's current stock levels in the newest row of each touched SKU, if this node leads
+// addStockLevelsToRows stores a shard's current stock levels in the newest row of each touched SKU, if this node leads
 // the shard.
-func (r *Recorder) readStockLevels(ctx context.Context, shard allocator.ShardID, touched map[string]rowKey) {
+func (r *Recorder) addStockLevelsToRows(ctx context.Context, shard allocator.ShardID, touched map[string]rowKey) {
 	if len(touched) == 0 {
 		return
 	}
@@ -364,12 +364,12 @@ func (r *Recorder) readStockLevels(ctx context.Context, shard allocator.ShardID,
 	if err != nil || len(responses) != 1 || responses[0].Report == nil {
 		return // Another node leads the shard.
 	}
-	for i, b := range append([]allocator.BucketReport{*responses[0].Report}, responses[0].Levels...) {
+	for i, b := range append([]allocator.BucketReport{*responses[0].Report}, responses[0].ExtraSKUReports...) {
 		now := &ShardStock{Reserved: int64(b.Reserved), Committed: int64(b.Committed)}
 		if b.IsAnchor {
-			now.OnHand = int64(b.NetInflow() - b.ShippedElsewhere - b.NotInStock)
+			now.OnHand = int64(b.NetInflow() - b.ShippedElsewhere - b.NotInWarehouse)
 		}
-		r.unitRows[touched[string(skus[i])]].Stock = now
+		r.unsavedUnitRows[touched[string(skus[i])]].Stock = now
 	}
 }
 
@@ -379,12 +379,12 @@ func (r *Recorder) saveUnitRows(now time.Time) {
 	if r.cfg.Store == nil {
 		return
 	}
-	err := r.cfg.Store.WriteBatch(&Batch{Rows: groupIntoSeries(r.unitRows)}, r.positions)
+	err := r.cfg.Store.WriteBatch(&Batch{Series: groupIntoSeries(r.unsavedUnitRows)}, r.eventPositions)
 	if err == nil {
 		err = r.cfg.Store.EnforceRetention(now)
 	}
 	if err != nil {
 		r.cfg.Log.Warn("failed to save recent sales history", "error", err)
 	}
-	clear(r.unitRows)
+	clear(r.unsavedUnitRows)
 }

@@ -41,7 +41,7 @@ func sellOneOfEach(t *testing.T, skus int) *events.Log {
 	sold := events.NewLog(64 << 20)
 	for i := range skus {
 		if i%1000 == 0 {
-			if err := shard.Begin(allocator.Millis(time.Now().UnixMilli())); err != nil {
+			if err := shard.BeginBatch(allocator.Millis(time.Now().UnixMilli())); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -55,7 +55,7 @@ func sellOneOfEach(t *testing.T, skus int) *events.Log {
 			}
 		}
 		if i%1000 == 999 {
-			sold.Add(uint64(i/1000+1), shard.Events())
+			sold.Add(uint64(i/1000+1), shard.EncodedEventsOfBatch())
 		}
 	}
 	return sold
@@ -71,7 +71,7 @@ func TestRestartCountsRemainingEvents(t *testing.T) {
 	close(stop)
 	for _, want := range []int{rowLimit, skus, skus} {
 		r := NewRecorder(Config{
-			Shards: 1, LocalNode: eventLogNode{Log: sold}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
+			ShardCount: 1, LocalNode: eventLogNode{Log: sold}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
 		})
 		r.maxUnitRows = rowLimit
 		r.Run(stop)
@@ -97,7 +97,7 @@ func TestQueryIncludesUnflushedCounts(t *testing.T) {
 	defer s.Close()
 	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
 	r := NewRecorder(Config{
-		Self: "n1", Shards: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
+		ProcessName: "n1", ShardCount: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
 	})
 	stop := make(chan struct{})
 	go r.Run(stop)
@@ -115,7 +115,7 @@ func TestSalesBeforeTheFirstRead(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
 	r := NewRecorder(Config{
-		Shards: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
+		ShardCount: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
 		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
 	})
 	stop := make(chan struct{})

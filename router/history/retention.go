@@ -49,31 +49,31 @@ func (s *Store) EnforceRetention(now time.Time) error {
 
 // nextCleanup returns the most urgent cleanup, or nil if none is needed.
 func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
-	seconds := oldestHour(tx, kindSecondRows)
-	minutes := oldestHour(tx, kindMinuteRows)
-	records := oldestHour(tx, kindAuditRecords)
+	seconds := oldestHourBucket(tx, kindSecondRows)
+	minutes := oldestHourBucket(tx, kindMinuteRows)
+	records := oldestHourBucket(tx, kindAuditRecords)
 	step := s.maxBytes / transactionSizeDivisor
 	switch {
-	case isOlderThan(seconds, secondRowsRetention, now):
-		return compactHour(seconds, step)
-	case isOlderThan(minutes, historyRetention, now):
+	case isHourOlderThan(seconds, secondRowsRetention, now):
+		return compactHourToMinutes(seconds, step)
+	case isHourOlderThan(minutes, historyRetention, now):
 		return deleteHour(minutes)
-	case isOlderThan(records, historyRetention, now):
+	case isHourOlderThan(records, historyRetention, now):
 		return deleteHour(records)
 	case bytesInUse(tx) <= s.maxBytes:
 		return nil
 	case bytesOfKind(tx, kindAuditRecords) > s.maxBytes/auditLogSizeDivisor:
 		return trimAuditRecords(records, step)
-	case isOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
-		return compactHour(seconds, step)
+	case isHourOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
+		return compactHourToMinutes(seconds, step)
 	case minutes != nil:
 		return deleteHour(minutes)
 	}
 	return nil
 }
 
-// oldestHour returns the name of the oldest bucket of a kind, or nil if there is none.
-func oldestHour(tx *bbolt.Tx, kind byte) []byte {
+// oldestHourBucket returns the name of the oldest bucket of a kind, or nil if there is none.
+func oldestHourBucket(tx *bbolt.Tx, kind byte) []byte {
 	name, _ := tx.Cursor().Seek([]byte{kind})
 	if len(name) != 5 || name[0] != kind {
 		return nil
@@ -81,8 +81,8 @@ func oldestHour(tx *bbolt.Tx, kind byte) []byte {
 	return bytes.Clone(name)
 }
 
-// isOlderThan reports whether the hour of a bucket ended more than age before now. It returns false for a nil name.
-func isOlderThan(name []byte, age time.Duration, now time.Time) bool {
+// isHourOlderThan reports whether the hour of a bucket ended more than age before now. It returns false for a nil name.
+func isHourOlderThan(name []byte, age time.Duration, now time.Time) bool {
 	return name != nil && hourStart(name).Add(time.Hour+age).Before(now)
 }
 
@@ -133,9 +133,9 @@ func trimAuditRecords(hour []byte, size int64) cleanup {
 	}
 }
 
-// compactHour replaces about size bytes of an hour's rows per second with rows per minute. An hour can have rows of both
-// kinds, which readers add up.
-func compactHour(hour []byte, size int64) cleanup {
+// compactHourToMinutes replaces about size bytes of an hour's rows per second with rows per minute. An hour can have
+// rows of both kinds, which readers add up.
+func compactHourToMinutes(hour []byte, size int64) cleanup {
 	return func(tx *bbolt.Tx) error {
 		seconds := tx.Bucket(hour)
 		if seconds == nil { // The file was corrupt, and has been replaced.

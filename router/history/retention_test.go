@@ -36,7 +36,7 @@ func (s *smallStore) write(at int64, skus, records int) {
 	s.t.Helper()
 	batch := new(Batch)
 	for i := range skus {
-		batch.Rows = append(batch.Rows, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Reserved: 1, Sold: 1}}})
+		batch.Series = append(batch.Series, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Reserved: 1, Sold: 1}}})
 	}
 	for range records {
 		s.records++

@@ -16,18 +16,18 @@ import (
 // Row contains the activity of one SKU in one second or a longer interval, as counted by one source.
 //
 // allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned,
-// RemovedFromCommitted or SetAside.
+// RemovedFromCommitted or WaitlistSetAsideDelta.
 type Row struct {
-	At                   int64          `json:"t"` // The start of the interval in Unix seconds.
-	Reserved             int64          `json:"h,omitempty"`
-	Sold                 int64          `json:"s,omitempty"`
-	Released             int64          `json:"f,omitempty"`
-	OnHandChange         int64          `json:"c,omitempty"` // Only the anchor shard reports it.
-	Returned             int64          `json:"r,omitempty"`
-	RemovedFromCommitted int64          `json:"e,omitempty"`
-	SetAside             int64          `json:"w,omitempty"`
-	Responses            ResponseCounts `json:"a,omitempty"`
-	Stock                *ShardStock    `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
+	At                    int64          `json:"t"` // The start of the interval in Unix seconds.
+	Reserved              int64          `json:"h,omitempty"`
+	Sold                  int64          `json:"s,omitempty"`
+	Released              int64          `json:"f,omitempty"`
+	OnHandChange          int64          `json:"c,omitempty"` // Only the anchor shard reports it.
+	Returned              int64          `json:"r,omitempty"`
+	RemovedFromCommitted  int64          `json:"e,omitempty"`
+	WaitlistSetAsideDelta int64          `json:"w,omitempty"`
+	Responses             ResponseCounts `json:"a,omitempty"`
+	Stock                 *ShardStock    `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
 }
 
 // ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share
@@ -113,9 +113,9 @@ type AuditRecord struct {
 	After  json.RawMessage   `json:"after,omitempty"`
 	Detail json.RawMessage   `json:"detail,omitempty"`
 
-	// UnknownOutcomeKey is empty if the action is known to have taken effect. Otherwise, it has the same value for
-	// all attempts of the request, so that a reader can show them as one entry.
-	UnknownOutcomeKey string `json:"unknown,omitempty"`
+	// UnknownOutcomeAttemptKey is empty if the action is known to have taken effect. Otherwise, it has the same value
+	// for all attempts of the request, so that a reader can show them as one entry.
+	UnknownOutcomeAttemptKey string `json:"unknown,omitempty"`
 }
 
 // mayConcernSKU reports whether the record concerns the SKU. It also returns true for a bulk change whose record
@@ -149,25 +149,27 @@ func (r *Row) add(o *Row) {
 	r.OnHandChange += o.OnHandChange
 	r.Returned += o.Returned
 	r.RemovedFromCommitted += o.RemovedFromCommitted
-	r.SetAside += o.SetAside
+	r.WaitlistSetAsideDelta += o.WaitlistSetAsideDelta
 	if r.Stock == nil {
 		r.Stock = o.Stock
 	} else {
 		now := *r.Stock
-		now.advance(o)
+		now.applyRow(o)
 		r.Stock = &now
 	}
 	r.Responses = r.Responses.plus(o.Responses)
 }
 
 // reservedChange returns by how much the reserved units changed.
-func (r *Row) reservedChange() int64 { return r.Reserved + r.SetAside - r.Sold - r.Released }
+func (r *Row) reservedChange() int64 {
+	return r.Reserved + r.WaitlistSetAsideDelta - r.Sold - r.Released
+}
 
 // committedChange returns by how much the committed units changed.
 func (r *Row) committedChange() int64 { return r.Sold - r.RemovedFromCommitted }
 
-// hasSales reports whether the row has requests, sales, releases or returns, rather than only stock movements.
-func (r *Row) hasSales() bool {
+// hasSalesActivity reports whether the row has requests, sales, releases or returns, rather than only stock movements.
+func (r *Row) hasSalesActivity() bool {
 	return r.Reserved+r.Sold+r.Released+r.Returned > 0 || len(r.Responses) > 0
 }
 
@@ -213,8 +215,8 @@ func (r *Row) addUnitChange(change *allocator.UnitChange) {
 	r.Reserved += int64(change.Reserved)
 	r.Sold += int64(change.Sold)
 	r.Released += int64(change.Released)
-	r.OnHandChange += int64(change.OnHand)
+	r.OnHandChange += int64(change.OnHandDelta)
 	r.Returned += int64(change.Returned)
 	r.RemovedFromCommitted += int64(change.RemovedFromCommitted)
-	r.SetAside += int64(change.SetAside)
+	r.WaitlistSetAsideDelta += int64(change.WaitlistSetAsideDelta)
 }

@@ -23,7 +23,7 @@ func appendRows(b []byte, rows []Row) []byte {
 		b = appendField(b, `"c":`, r.OnHandChange)
 		b = appendField(b, `"r":`, r.Returned)
 		b = appendField(b, `"e":`, r.RemovedFromCommitted)
-		b = appendField(b, `"w":`, r.SetAside)
+		b = appendField(b, `"w":`, r.WaitlistSetAsideDelta)
 		if len(r.Responses) > 0 {
 			b = appendResponseCounts(append(b, `,"a":`...), r.Responses)
 		}
@@ -37,13 +37,13 @@ func appendRows(b []byte, rows []Row) []byte {
 	return append(b, ']')
 }
 
-// successCountPrefix starts the JSON of response counts that contain only successful reservations.
-const successCountPrefix = `{"` + codeOK + `":`
+// successCountJSONPrefix starts the JSON of response counts that contain only successful reservations.
+const successCountJSONPrefix = `{"` + codeOK + `":`
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (c *ResponseCounts) UnmarshalJSON(text []byte) error {
 	// The input is valid JSON, so the value is one digit.
-	if rest, ok := bytes.CutPrefix(text, []byte(successCountPrefix)); ok && len(rest) == len("1}") {
+	if rest, ok := bytes.CutPrefix(text, []byte(successCountJSONPrefix)); ok && len(rest) == len("1}") {
 		*c = newResponseCounts(codeOK, int64(rest[0]-'0'))
 		return nil
 	}
@@ -61,7 +61,7 @@ var lenientJSON = json2.JoinOptions(
 
 func appendResponseCounts(b []byte, counts ResponseCounts) []byte {
 	if n, ok := counts.successCountIfOnly(); ok {
-		return append(strconv.AppendInt(append(b, successCountPrefix...), n, 10), '}')
+		return append(strconv.AppendInt(append(b, successCountJSONPrefix...), n, 10), '}')
 	}
 	text, _ := json.Marshal(counts) // Encoding a map of numbers cannot fail.
 	return append(b, text...)

@@ -15,12 +15,12 @@ import (
 
 // request is a message to the Store of a node. It either writes a batch or runs a query. Only one field is set.
 type request struct {
-	Write      *Batch       `json:"keep,omitempty"`
-	Rows       *RowQuery    `json:"rows,omitempty"`
-	AuditLog   *AuditQuery  `json:"notes,omitempty"`
-	Totals     *TotalsQuery `json:"totals,omitempty"`
-	TokenUses  bool         `json:"uses,omitempty"`  // Requests the last use of each token.
-	EraseBuyer string       `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
+	Write      *Batch        `json:"keep,omitempty"`
+	Rows       *RowQuery     `json:"rows,omitempty"`
+	AuditLog   *AuditQuery   `json:"notes,omitempty"`
+	SKUPage    *SKUPageQuery `json:"totals,omitempty"`
+	TokenUses  bool          `json:"uses,omitempty"`  // Requests the last use of each token.
+	EraseBuyer string        `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
 }
 
 // RowQuery selects the rows of one SKU in a time range.
@@ -53,13 +53,14 @@ func (q *AuditQuery) matchesSKU(record *AuditRecord) bool {
 
 // response is the result of a request. Only the field that corresponds to the query is set.
 type response struct {
-	Rows         map[string][]Row            `json:"rows,omitempty"` // By source.
-	AuditRecords []AuditRecord               `json:"notes,omitempty"`
-	Totals       map[string]map[string][]Row `json:"totals,omitempty"` // By SKU, then by source.
-	TokenUses    map[string]TokenUse         `json:"uses,omitempty"`
+	Rows               map[string][]Row            `json:"rows,omitempty"` // By source.
+	AuditRecords       []AuditRecord               `json:"notes,omitempty"`
+	RowsBySKUAndSource map[string]map[string][]Row `json:"totals,omitempty"` // By SKU, then by source.
+	TokenUses          map[string]TokenUse         `json:"uses,omitempty"`
 }
 
-// encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of messages.
+// encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of
+// messages.
 func encodeMessage(document any) []byte {
 	text, _ := json.Marshal(document) // It contains only numbers, strings and valid JSON.
 	return s2.Encode(nil, text)
@@ -91,9 +92,9 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 			s.recorder.Load().flushAndWait(ctx)
 		}
 		result.Rows, err = s.ReadRows(q.Rows)
-	case q.Totals != nil:
+	case q.SKUPage != nil:
 		s.recorder.Load().flushAndWait(ctx)
-		result.Totals, err = s.ReadTotals(q.Totals)
+		result.RowsBySKUAndSource, err = s.ReadSKUPage(q.SKUPage)
 	case q.AuditLog != nil:
 		if q.AuditLog.UndoChangeID != "" {
 			s.recorder.Load().flushAndWait(ctx)
@@ -130,7 +131,7 @@ func (r *Recorder) QueryAuditLog(ctx context.Context, query AuditQuery) (records
 		records = append(records, all[i].AuditRecords...)
 	}
 	// Nodes of earlier releases return audit records and undo chunks together.
-	records = slices.DeleteFunc(records, func(n AuditRecord) bool { return !query.matchesKind(n.ID) })
+	records = slices.DeleteFunc(records, func(n AuditRecord) bool { return !query.matchesUndoOrAuditID(n.ID) })
 	slices.SortFunc(records, func(a, b AuditRecord) int { return bytes.Compare(b.Cursor(), a.Cursor()) })
 	records = slices.CompactFunc(records, func(a, b AuditRecord) bool { return a.ID == b.ID && a.At == b.At })
 	return records[:min(len(records), query.Limit)], unreachable

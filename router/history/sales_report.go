@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// TotalsQuery selects one page of SKUs in the order of their names, with their rows in a time range.
-type TotalsQuery struct {
+// SKUPageQuery selects one page of SKUs in the order of their names, with their rows in a time range.
+type SKUPageQuery struct {
 	From  int64         `json:"From"` // The start in Unix seconds. To is exclusive.
 	To    int64         `json:"To"`
 	Step  time.Duration `json:"Step"`
@@ -19,12 +19,12 @@ type TotalsQuery struct {
 	Limit int           `json:"Most"`
 }
 
-// salesReportSteps is the number of intervals into which a report divides its time range. Copies are merged per
+// salesReportIntervals is the number of intervals into which a report divides its time range. Copies are merged per
 // interval, so the gap of a node that was down is filled from another node.
-const salesReportSteps = 24
+const salesReportIntervals = 24
 
-// ReadTotals returns this node's rows for one page of SKUs, by SKU and source.
-func (s *Store) ReadTotals(query *TotalsQuery) (found map[string]map[string][]Row, err error) {
+// ReadSKUPage returns this node's rows for one page of SKUs, by SKU and source.
+func (s *Store) ReadSKUPage(query *SKUPageQuery) (found map[string]map[string][]Row, err error) {
 	found = make(map[string]map[string][]Row)
 	err = s.flushAndView(func(tx *bbolt.Tx) error {
 		for _, sku := range listSKUs(tx, query) {
@@ -39,7 +39,7 @@ func (s *Store) ReadTotals(query *TotalsQuery) (found map[string]map[string][]Ro
 }
 
 // listSKUs returns one page of the SKUs that have rows in the hours that overlap the query's range.
-func listSKUs(tx *bbolt.Tx, query *TotalsQuery) []string {
+func listSKUs(tx *bbolt.Tx, query *SKUPageQuery) []string {
 	all := make(map[string]bool)
 	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, query.From, query.To) {
 		c := tx.Bucket(hour).Cursor()
@@ -59,9 +59,9 @@ func listSKUs(tx *bbolt.Tx, query *TotalsQuery) []string {
 
 // SKUSales contains the activity of one SKU in a time range.
 type SKUSales struct {
-	SKU   string
-	Steps []Row // One row per interval, summed over all sources.
-	Step  time.Duration
+	SKU          string
+	IntervalRows []Row // One row per interval, summed over all sources.
+	Step         time.Duration
 }
 
 // QuerySales returns one page of the SKUs that had sales activity in a time range, merged from all nodes. The page
@@ -70,12 +70,12 @@ type SKUSales struct {
 func (r *Recorder) QuerySales(
 	ctx context.Context, period RowQuery, after string, limit int,
 ) (sales []SKUSales, next string, unreachable []string) {
-	step := (time.Duration(period.To-period.From) * time.Second / salesReportSteps).Truncate(time.Minute) + time.Minute
-	query := &TotalsQuery{From: period.From, To: period.To, Step: step, After: after, Limit: limit}
-	all, unreachable := r.queryAllNodes(ctx, request{Totals: query})
+	step := (time.Duration(period.To-period.From) * time.Second / salesReportIntervals).Truncate(time.Minute) + time.Minute
+	query := &SKUPageQuery{From: period.From, To: period.To, Step: step, After: after, Limit: limit}
+	all, unreachable := r.queryAllNodes(ctx, request{SKUPage: query})
 	rowsBySKU := make(map[string][]map[string][]Row)
 	for i := range all {
-		for sku, rows := range all[i].Totals {
+		for sku, rows := range all[i].RowsBySKUAndSource {
 			rowsBySKU[sku] = append(rowsBySKU[sku], rows)
 		}
 	}
@@ -90,8 +90,8 @@ func (r *Recorder) QuerySales(
 			rows = append(rows, ofSource...)
 		}
 		steps := sumByStep(rows, step)
-		if slices.ContainsFunc(steps, func(r Row) bool { return r.hasSales() }) {
-			sales = append(sales, SKUSales{SKU: sku, Steps: steps, Step: step})
+		if slices.ContainsFunc(steps, func(r Row) bool { return r.hasSalesActivity() }) {
+			sales = append(sales, SKUSales{SKU: sku, IntervalRows: steps, Step: step})
 		}
 	}
 	return sales, next, unreachable
@@ -100,10 +100,10 @@ func (r *Recorder) QuerySales(
 // CodeInsufficientStock is the response code of a request that was rejected because too few units were available.
 const CodeInsufficientStock = "insufficient-stock"
 
-// SellOutWindows returns queries for the intervals in which the SKU may have sold out, earliest first. These are
-// the last two intervals with reservations up to each rejection, release or restock. If no units are available now,
+// SellOutCandidateQueries returns queries for the intervals in which the SKU may have sold out, earliest first. These
+// are the last two intervals with reservations up to each rejection, release or restock. If no units are available now,
 // the last interval with reservations is included too.
-func (s *SKUSales) SellOutWindows(available int64) (windows []RowQuery) {
+func (s *SKUSales) SellOutCandidateQueries(available int64) (windows []RowQuery) {
 	const maxWindows = 8
 	var reservationSteps []int64
 	addLastSteps := func(last int) {
@@ -114,7 +114,7 @@ func (s *SKUSales) SellOutWindows(available int64) (windows []RowQuery) {
 			}
 		}
 	}
-	for _, r := range s.Steps {
+	for _, r := range s.IntervalRows {
 		if r.Reserved > 0 {
 			reservationSteps = append(reservationSteps, r.At)
 		}

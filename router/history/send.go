@@ -21,9 +21,9 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	if r.cfg.Zones != nil {
 		zones = r.cfg.Zones()
 	}
-	chosen := placeResponseCounts(r.cfg.Self, nodes, zones)
-	for i := range batch.Rows {
-		batch.Rows[i].Source = chosen.source
+	chosen := placeResponseCounts(r.cfg.ProcessName, nodes, zones)
+	for i := range batch.Series {
+		batch.Series[i].Source = chosen.source
 	}
 	if len(chosen.targets) == len(nodes) {
 		sendInParts(batch, nodes, chosen.targets, nil)
@@ -33,7 +33,7 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	sending.Go(func() {
 		sendInParts(&Batch{AuditRecords: batch.AuditRecords, TokenUses: batch.TokenUses}, nodes, slices.Collect(maps.Keys(nodes)), nil)
 	})
-	sendInParts(&Batch{Rows: batch.Rows}, nodes, chosen.targets, chosen.spares)
+	sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares)
 	sending.Wait()
 }
 
@@ -47,11 +47,11 @@ func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets,
 		return
 	}
 	request := encodeMessage(request{Write: batch})
-	rows := (len(batch.Rows) + 1) / 2
+	rows := (len(batch.Series) + 1) / 2
 	records := len(batch.AuditRecords) / 2
-	if len(request) > shardrpc.MaxHistoryRequestSize && rows+records < len(batch.Rows)+len(batch.AuditRecords) {
-		sendInParts(&Batch{Rows: batch.Rows[:rows], AuditRecords: batch.AuditRecords[:records]}, nodes, targets, spares)
-		sendInParts(&Batch{Rows: batch.Rows[rows:], AuditRecords: batch.AuditRecords[records:], TokenUses: batch.TokenUses}, nodes, targets, spares)
+	if len(request) > shardrpc.MaxSalesHistoryRequestSize && rows+records < len(batch.Series)+len(batch.AuditRecords) {
+		sendInParts(&Batch{Series: batch.Series[:rows], AuditRecords: batch.AuditRecords[:records]}, nodes, targets, spares)
+		sendInParts(&Batch{Series: batch.Series[rows:], AuditRecords: batch.AuditRecords[records:], TokenUses: batch.TokenUses}, nodes, targets, spares)
 		return
 	}
 	failed := sendToNodes(request, nodes, targets)

@@ -165,7 +165,7 @@ func (s *Store) WriteBatch(batch *Batch, positions map[string]events.Position) e
 		return nil
 	}
 	return s.update(func(tx *bbolt.Tx) error {
-		if err := putRows(tx, batch.Rows); err != nil {
+		if err := putRows(tx, batch.Series); err != nil {
 			return err
 		}
 		for _, n := range batch.AuditRecords {
@@ -313,7 +313,7 @@ func (s *Store) ReadAuditLog(query *AuditQuery) (all []AuditRecord, err error) {
 			}
 			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Limit; k, v = c.Prev() {
 				id := string(k[min(len(k), len(from)):]) // The ID follows the time in the key.
-				if !query.matchesKind(id) {
+				if !query.matchesUndoOrAuditID(id) {
 					continue
 				}
 				var n AuditRecord

@@ -69,7 +69,7 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 		s := stockBeforeRows(series, ShardStock{Reserved: b.Reserved, Committed: b.Committed})
 		for _, t := range times {
 			if len(series) > 0 && series[0].At == t {
-				s.advance(&series[0])
+				s.applyRow(&series[0])
 				series = series[1:]
 			}
 			sum := byTime[t]
@@ -91,8 +91,8 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 	return data
 }
 
-// HasSales reports whether a row has requests, sales, releases or returns, rather than only stock movements.
-func HasSales(r api.HistoryRow) bool {
+// HasSalesActivity reports whether a row has requests, sales, releases or returns, rather than only stock movements.
+func HasSalesActivity(r api.HistoryRow) bool {
 	return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0
 }
 
@@ -117,7 +117,7 @@ func SumByInterval(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 		}
 		sums = append(sums, r)
 	}
-	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !HasSales(r) })
+	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !HasSalesActivity(r) })
 }
 
 // stockBeforeRows returns a shard's stock before its first row. It takes the first stock reading in the rows, and
@@ -140,8 +140,8 @@ func stockBeforeRows(series []Row, now ShardStock) ShardStock {
 	return ShardStock{OnHand: now.OnHand, Reserved: max(0, now.Reserved-since.Reserved), Committed: max(0, now.Committed-since.Committed)}
 }
 
-// advance updates the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
-func (s *ShardStock) advance(r *Row) {
+// applyRow updates the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
+func (s *ShardStock) applyRow(r *Row) {
 	if s.OnHand != 0 {
 		s.OnHand = max(0, s.OnHand+r.OnHandChange)
 	}

@@ -19,20 +19,20 @@ const maxSeriesPerTransaction = 5000
 // readers use the copies on other nodes.
 type writeBuffer struct {
 	// mu stays locked during a flush, so that a reader that flushes first finds all rows in the file.
-	mu     sync.Mutex
-	series [][]Series
-	rows   int
-	timer  *time.Timer // It runs while the buffer is not empty.
+	mu       sync.Mutex
+	series   [][]Series
+	rowCount int
+	timer    *time.Timer // It runs while the buffer is not empty.
 }
 
 // receiveBatch stores a batch from a Recorder. It buffers the rows if the batch has many series, and writes
 // everything else immediately.
 func (s *Store) receiveBatch(batch *Batch) error {
-	if len(batch.Rows) <= largeCatalogSeries {
+	if len(batch.Series) <= largeCatalogSeriesThreshold {
 		return s.WriteBatch(batch, nil)
 	}
 	err := s.WriteBatch(&Batch{AuditRecords: batch.AuditRecords, TokenUses: batch.TokenUses}, nil)
-	if full := s.bufferSeries(batch.Rows); full {
+	if full := s.bufferSeries(batch.Series); full {
 		err = errors.Join(err, s.flushBuffer())
 	}
 	return err
@@ -49,9 +49,9 @@ func (s *Store) bufferSeries(more []Series) (full bool) {
 	}
 	buffer.series = append(buffer.series, more)
 	for i := range more {
-		buffer.rows += len(more[i].Rows)
+		buffer.rowCount += len(more[i].Rows)
 	}
-	return buffer.rows >= maxBufferedRows
+	return buffer.rowCount >= maxBufferedRows
 }
 
 // flushBufferOrLog calls flushBuffer, and logs its error.
@@ -72,9 +72,9 @@ func (s *Store) flushBuffer() error {
 	all := coalesceSeries(slices.Concat(buffer.series...))
 	buffer.timer.Stop()
 	buffer.series = nil
-	buffer.rows = 0
+	buffer.rowCount = 0
 	for chunk := range slices.Chunk(all, maxSeriesPerTransaction) {
-		if err := s.WriteBatch(&Batch{Rows: chunk}, nil); err != nil {
+		if err := s.WriteBatch(&Batch{Series: chunk}, nil); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // sendCatalogCounts sends a store one reservation and one rejection for each of the given number of SKUs.
 func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 	t.Helper()
-	r := NewRecorder(Config{Self: "n1"})
+	r := NewRecorder(Config{ProcessName: "n1"})
 	for i := range skus {
 		r.CountResponse(fmt.Sprint("c-", i), codeOK, time.Unix(60, 0))
 		r.CountResponse(fmt.Sprint("c-", i), CodeInsufficientStock, time.Unix(60, 0))
@@ -44,9 +44,9 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 	for name, write := range map[string]func(*Store) error{
 		"a minute": func(*Store) error { time.Sleep(maxBufferDelay + time.Second); return nil },
 		"rows":     func(s *Store) error { _, err := s.ReadRows(&RowQuery{SKU: "other"}); return err },
-		"totals":   func(s *Store) error { _, err := s.ReadTotals(&TotalsQuery{}); return err },
+		"totals":   func(s *Store) error { _, err := s.ReadSKUPage(&SKUPageQuery{}); return err },
 		"too many": func(s *Store) error {
-			return s.receiveBatch(&Batch{Rows: append(batchWithSKUs(largeCatalogSeries).Rows, Series{Key{"hat", "n2"}, make([]Row, maxBufferedRows)})})
+			return s.receiveBatch(&Batch{Series: append(batchWithSKUs(largeCatalogSeriesThreshold).Series, Series{Key{"hat", "n2"}, make([]Row, maxBufferedRows)})})
 		},
 		"a restart": func(s *Store) error {
 			if err := s.Close(); err != nil {
@@ -59,8 +59,8 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				s := openStore(t, t.TempDir())
 				defer s.Close()
-				sendCatalogCounts(t, s, largeCatalogSeries+1)
-				sendCatalogCounts(t, s, largeCatalogSeries+1)
+				sendCatalogCounts(t, s, largeCatalogSeriesThreshold+1)
+				sendCatalogCounts(t, s, largeCatalogSeriesThreshold+1)
 				if records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(1), Limit: 9}); err != nil || len(records) != 1 || rowsOnDisk(t, s) != nil {
 					t.Errorf("the file has the audit records %v and the rows %v (error %v), want one record and no rows", records, rowsOnDisk(t, s), err)
 				}
@@ -77,7 +77,7 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 func TestSmallBatchIsNotBuffered(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
-	sendCatalogCounts(t, s, largeCatalogSeries)
+	sendCatalogCounts(t, s, largeCatalogSeriesThreshold)
 	if rows := rowsOnDisk(t, s); len(rows) != 1 {
 		t.Errorf("the file has the rows %+v, want one row", rows)
 	}

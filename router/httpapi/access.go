@@ -31,7 +31,7 @@ const (
 func (c *call) authorize() error {
 	err := c.authenticate()
 	if err == nil && c.token != nil {
-		if at := c.record.startedAt.Unix(); c.History != nil && c.token.FirstUseInSecond(at) {
+		if at := c.record.startedAt.Unix(); c.History != nil && c.token.RecordFirstUseInSecond(at) {
 			c.History.RecordTokenUse(access.TokenID(&c.token.Token), history.TokenUse{At: at, ClientAddress: strings.Clone(c.clientAddress())})
 		}
 		err = c.applyRateLimit(c.token)
@@ -85,7 +85,7 @@ func (c *call) checkTokenPermissions() error {
 	switch {
 	case len(c.route.pathParams) > 0 && c.route.pathParams[0] == "sku":
 		return c.authorizeSKU(c.pathArgs[0])
-	case c.token.SKUPrefix != "" && !c.route.checksSKUPrefix:
+	case c.token.SKUPrefix != "" && !c.route.handlerChecksSKUPrefix:
 		return forbiddenError("token " + c.token.Name + " is restricted to SKUs with the prefix " + c.token.SKUPrefix + ", and this operation requires an unrestricted token")
 	}
 	return nil
@@ -93,7 +93,7 @@ func (c *call) checkTokenPermissions() error {
 
 // requireRole returns an error if the client's token lacks the role.
 func (p principal) requireRole(role clusterconfig.Role) error {
-	if p.token == nil || p.token.HasRole(role) {
+	if p.token == nil || p.token.HasAtLeastRole(role) {
 		return nil
 	}
 	return forbiddenError("this operation requires the role " + string(role) + ", but token " + p.token.Name + " has the role " + string(p.token.Role))
@@ -125,7 +125,7 @@ func (c *call) applyRateLimit(t *access.Token) error {
 	if !limited {
 		return nil
 	}
-	c.setHeader("Ratelimit-Policy", quota.Policy)
+	c.setHeader("Ratelimit-Policy", quota.PolicyHeader)
 	c.setHeader("Ratelimit", `"requests";r=`+strconv.Itoa(quota.Remaining))
 	if quota.RetryAfter == 0 {
 		return nil
@@ -240,21 +240,21 @@ func (c *call) authorizeAction(a *api.Action) error {
 // batch.
 const maxParallelReservationReads = 32
 
-// authorizeBatchActions marks each action that the token does not permit as a rejected item of the batch.
-func (c *call) authorizeBatchActions(items []api.Action) {
+// rejectUnauthorizedActions marks each action that the token does not permit as a rejected item of the batch.
+func (c *call) rejectUnauthorizedActions(items []api.Action) {
 	if !c.isRestrictedToPrefix() {
 		return
 	}
 	denials := make([]error, len(items))
 	_ = router.InParallel(maxParallelReservationReads, len(items), func(i int) error {
-		if c.decoder.RejectedItems[i] == nil {
+		if c.decoder.BatchItemErrors[i] == nil {
 			denials[i] = c.authorizeAction(&items[i])
 		}
 		return nil
 	})
 	for i, err := range denials {
 		if err != nil {
-			c.decoder.RejectedItems[i] = err
+			c.decoder.BatchItemErrors[i] = err
 		}
 	}
 }

@@ -57,7 +57,7 @@ func TestTwoAuthorizationHeadersAreRejected(t *testing.T) {
 // stateFingerprint returns a string that changes whenever a shard receives a command or the cluster configuration
 // changes.
 func (h *harness) stateFingerprint() string {
-	return fmt.Sprintf("%d %p", h.shards.CommandCount(), h.members.Cluster())
+	return fmt.Sprintf("%d %p", h.shards.AppliedCommandCount(), h.members.Cluster())
 }
 
 // nonAPIRequests has a request for each route that validRequests does not cover.
@@ -102,7 +102,7 @@ func TestAuthorizationMatrix(t *testing.T) {
 				want = http.StatusUnauthorized
 			case slices.Index(roles, string(token.Role)) < slices.Index(roles, requiredRole):
 				want = http.StatusForbidden
-			case token.SKUPrefix != "" && !route.checksSKUPrefix && !strings.Contains(row.path, "demo"),
+			case token.SKUPrefix != "" && !route.handlerChecksSKUPrefix && !strings.Contains(row.path, "demo"),
 				token.Name == "other" && route.op != "nodes" && route.op != "events" && route.op != "undo_change",
 				token.SKUPrefix != "" && (route.op == "list_skus" || route.op == opBulk):
 				want = http.StatusForbidden

@@ -7,18 +7,18 @@ import (
 	"stockade/router"
 )
 
-// errResponsePending is returned by a handler that responds asynchronously. The handler must arrange for resumeWith
-// to be called.
+// errResponsePending is returned by a handler that responds asynchronously. The handler must arrange for
+// scheduleResponder to be called.
 var errResponsePending = errors.New("response is pending")
 
 // asyncResponse holds the state of a response that is written after the handler has returned. Its callbacks are
 // created once per pooled call, so that a request does not allocate them.
 type asyncResponse struct {
 	// With net/http, responderChan receives the function that writes the response. Its capacity is 1.
-	responders chan func() error
-	runOnLoop  func(func()) // runOnLoop runs a function on the event loop. It is nil with net/http.
-	resume     func()       // resume runs loopResponder and finishes the request.
-	responder  func() error // On an event loop, loopResponder writes the response.
+	responderChan    chan func() error
+	runOnLoop        func(func()) // runOnLoop runs a function on the event loop. It is nil with net/http.
+	runLoopResponder func()       // resume runs loopResponder and finishes the request.
+	loopResponder    func() error // On an event loop, loopResponder writes the response.
 
 	// onReservationResult is the router's callback for the result of an operation on a reservation.
 	onReservationResult func(allocator.Result, error)
@@ -28,35 +28,35 @@ type asyncResponse struct {
 
 // initAsyncCallbacks creates the channel and the callbacks of a new call's asyncResponse.
 func (c *call) initAsyncCallbacks() {
-	c.responders = make(chan func() error, 1)
-	c.resume = func() { c.runStep(c.responder) }
+	c.responderChan = make(chan func() error, 1)
+	c.runLoopResponder = func() { c.runHandlerOrResponder(c.loopResponder) }
 	respond := c.writeReservationOutcome
 	c.onReservationResult = func(res allocator.Result, err error) {
 		c.outcome = router.BatchOutcome{Result: res, Err: err}
-		c.resumeWith(respond)
+		c.scheduleResponder(respond)
 	}
 }
 
-// resumeWith schedules respond on the goroutine or event loop that serves the request. Any goroutine may call
-// resumeWith, but only once, and must not use the call afterward.
-func (p *asyncResponse) resumeWith(respond func() error) {
+// scheduleResponder schedules respond on the goroutine or event loop that serves the request. Any goroutine may call
+// scheduleResponder, but only once, and must not use the call afterward.
+func (p *asyncResponse) scheduleResponder(respond func() error) {
 	if p.runOnLoop == nil {
-		p.responders <- respond
+		p.responderChan <- respond
 		return
 	}
-	p.responder = respond
-	p.runOnLoop(p.resume)
+	p.loopResponder = respond
+	p.runOnLoop(p.runLoopResponder)
 }
 
-// awaitResponder blocks until resumeWith provides the function that writes the response. Event loops must not call
-// it.
+// awaitResponder blocks until scheduleResponder provides the function that writes the response. Event loops must not
+// call it.
 func (c *call) awaitResponder() func() error {
 	select {
-	case respond := <-c.responders:
+	case respond := <-c.responderChan:
 		return respond
 	case <-c.head.Context.Done():
 		c.inFlight.AbandonIfCanceled(c.head.Context)
-		return <-c.responders
+		return <-c.responderChan
 	}
 }
 
@@ -64,7 +64,7 @@ func (c *call) awaitResponder() func() error {
 // operation's error, or with the JSON body that toBody builds from its result.
 func asyncJSONCallback[T any](c *call, status int, toBody func(*T) any) func(T, error) {
 	return func(outcome T, err error) {
-		c.resumeWith(func() error {
+		c.scheduleResponder(func() error {
 			if err != nil {
 				return err
 			}

@@ -31,13 +31,13 @@ type requestRecord struct {
 	panicked       bool                // The handler panicked, so another goroutine may still use the call.
 	reserveRequest *api.ReserveRequest // reserveRequest is set only for a valid reserve request.
 
-	// These are the results of route.readState. They are nil if the object does not exist.
+	// These are the results of route.readAuditState. They are nil if the object does not exist.
 	stateBefore, stateAfter any
 	auditDetail             any // The handler sets it to data that the two states do not show.
 }
 
-// recordStateAround runs change, and records the route's state before it and, if it succeeds, after it.
-func (c *call) recordStateAround(change func() error) error {
+// recordStateBeforeAndAfter runs change, and records the route's state before it and, if it succeeds, after it.
+func (c *call) recordStateBeforeAndAfter(change func() error) error {
 	c.record.stateBefore = c.readAuditState()
 	err := change()
 	if err == nil {
@@ -51,7 +51,7 @@ func (c *call) recordStateAround(change func() error) error {
 func (c *call) readAuditState() any {
 	ctx, cancel := context.WithTimeout(c.ctx, readBackTimeout)
 	defer cancel()
-	if state, err := c.route.readState(ctx, c); err == nil {
+	if state, err := c.route.readAuditState(ctx, c); err == nil {
 		return state
 	}
 	return nil
@@ -85,15 +85,15 @@ const maxLoggedSKUs = 100
 // changedSKUs lists the SKUs that a request has changed. It is embedded in the audit detail, where history.AuditRecord
 // reads it to filter the audit log by SKU.
 type changedSKUs struct {
-	SKUs []string `json:"skus,omitempty"`
-	More int      `json:"more_skus,omitzero"`
+	SKUs          []string `json:"skus,omitempty"`
+	UnlistedCount int      `json:"more_skus,omitzero"`
 }
 
 func (s *changedSKUs) add(sku string) {
 	if len(s.SKUs) < maxLoggedSKUs {
 		s.SKUs = append(s.SKUs, sku)
 	} else {
-		s.More++
+		s.UnlistedCount++
 	}
 }
 
@@ -124,7 +124,7 @@ func (c *call) logRequest(message string, attrs ...slog.Attr) {
 		slog.String("who", c.clientName()),
 		slog.String("from", c.clientAddress()),
 		slog.String("request_id", c.requestID()),
-		slog.String("code", c.code),
+		slog.String("code", c.problemCodeOrOK),
 	}, attrs...)...)
 }
 
@@ -186,7 +186,7 @@ func sortedJSONObject(fields map[string]json.RawMessage) any {
 	return json.RawMessage(text)
 }
 
-// The rest of this file contains the functions for route.readState.
+// The rest of this file contains the functions for route.readAuditState.
 
 // skuState is the part of a SKU that administrators change. Reservations and confirmations do not affect it.
 type skuState struct {
@@ -215,7 +215,7 @@ func stateOfSKU(ctx context.Context, c *call) (any, error) {
 }
 
 func stateOfBuyer(ctx context.Context, c *call) (any, error) {
-	return c.Router.BuyerUsage(ctx, c.pathArgs[0], c.pathArgs[1], false)
+	return c.Router.ReadOrResetBuyerUsage(ctx, c.pathArgs[0], c.pathArgs[1], false)
 }
 
 func stateOfReservation(ctx context.Context, c *call) (any, error) {
@@ -240,7 +240,7 @@ func stateOfNode(_ context.Context, c *call) (any, error) {
 	return map[string]string{"state": cmp.Or(string(m.State), "serving")}, nil
 }
 
-func stateOfSplit(_ context.Context, c *call) (any, error) {
+func stateOfActiveShards(_ context.Context, c *call) (any, error) {
 	return map[string]int{"shards": c.Router.ClusterConfig().ActiveShards()}, nil
 }
 
@@ -248,7 +248,7 @@ func stateOfFormat(_ context.Context, c *call) (any, error) {
 	return map[string]int{"format": int(c.Router.ClusterConfig().Format)}, nil
 }
 
-func stateOfShard(_ context.Context, c *call) (any, error) {
+func stateOfShardLeader(_ context.Context, c *call) (any, error) {
 	hosts := c.Router.ClusterConfig().Hosts
 	shard, _ := strconv.Atoi(c.pathArgs[0]) // The parameter is a valid number, but the shard may not exist.
 	if shard >= len(hosts) {

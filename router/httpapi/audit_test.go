@@ -64,11 +64,11 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 	}
 }
 
-// TestAdminWriteRoutesReadAuditState checks that every admin route that changes something has a readState function
+// TestAdminWriteRoutesReadAuditState checks that every admin route that changes something has a readAuditState function
 // for the audit log. The listed exceptions log their own details, and an erased buyer must not be logged at all.
 func TestAdminWriteRoutesReadAuditState(t *testing.T) {
 	for _, r := range adminRoutes {
-		if changes := r.role == roleAdmin && r.method != http.MethodGet && r.handle != nil; changes && r.readState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
+		if changes := r.role == roleAdmin && r.method != http.MethodGet && r.handle != nil; changes && r.readAuditState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
 			t.Errorf("route %s changes something, but has no readState function", r.op)
 		}
 	}

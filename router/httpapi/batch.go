@@ -14,8 +14,8 @@ import (
 func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	items := body.Reservations
 	for i := range items {
-		if err := c.authorizeLines(items[i].SKU, items[i].Lines); err != nil && c.decoder.RejectedItems[i] == nil {
-			c.decoder.RejectedItems[i] = err
+		if err := c.authorizeLines(items[i].SKU, items[i].Lines); err != nil && c.decoder.BatchItemErrors[i] == nil {
+			c.decoder.BatchItemErrors[i] = err
 		}
 	}
 	outcomes, err := submitValidItems(c, items, c.Router.ReserveBatch)
@@ -24,7 +24,7 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	}
 	originOf := func(i int) problems.Origin {
 		pointer := "/reservations/" + strconv.Itoa(i)
-		return problems.Origin{IDSalt: c.idSalt, Op: opReserve, Pointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
+		return problems.Origin{IDSalt: c.idSalt, Op: opReserve, BatchItemPointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
 	}
 	reserveRequestOf := func(i int) *api.ReserveRequest { return &items[i].ReserveRequest }
 	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, originOf, reserveRequestOf)
@@ -33,7 +33,7 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 // applyActionBatch handles POST /v1/actions/batch.
 func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	items := body.Actions
-	c.authorizeBatchActions(items)
+	c.rejectUnauthorizedActions(items)
 	outcomes, err := submitValidItems(c, items, c.Router.ActBatch)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	originOf := func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
-		return problems.Origin{IDSalt: c.idSalt, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
+		return problems.Origin{IDSalt: c.idSalt, Op: string(a.Op), BatchItemPointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
 	}
 	return c.writeBatchResults(http.StatusOK, len(items), outcomes, originOf, func(int) *api.ReserveRequest { return nil })
 }
@@ -56,13 +56,13 @@ type countBatchAuditDetail struct {
 func recordCountBatch(c *call, body *api.CountsRequest) error {
 	items := make([]router.CountItem, len(body.Counts))
 	for i, item := range body.Counts {
-		items[i] = router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(i)}
+		items[i] = router.CountItem{CountItem: item, OriginalCountedAt: c.decoder.UnroundedMovementTime(i)}
 	}
 	detail := &countBatchAuditDetail{Counts: len(items)}
 	c.record.auditDetail = detail
 	for i := range items {
-		if err := c.authorizeSKU(items[i].SKU); err != nil && c.decoder.RejectedItems[i] == nil {
-			c.decoder.RejectedItems[i] = err
+		if err := c.authorizeSKU(items[i].SKU); err != nil && c.decoder.BatchItemErrors[i] == nil {
+			c.decoder.BatchItemErrors[i] = err
 		}
 	}
 	outcomes, err := submitValidItems(c, items, c.Router.RecordCounts)
@@ -71,7 +71,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 	}
 	response := api.CountsAnswer{Results: make([]api.CountResult, len(items))}
 	for i := range items {
-		err, result := c.decoder.RejectedItems[i], &response.Results[i]
+		err, result := c.decoder.BatchItemErrors[i], &response.Results[i]
 		if err == nil {
 			outcome := outcomes[0]
 			outcomes = outcomes[1:]
@@ -81,7 +81,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		}
 		code := codeOK
 		if err != nil {
-			p := problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
+			p := problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: "count", BatchItemPointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
 			*result = api.CountResult{Status: p.Status, Problem: p}
 			code = p.Code
 		}
@@ -97,12 +97,12 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 // It also charges the items to the token's rate limit.
 func submitValidItems[I, O any](c *call, items []I, submit func(context.Context, []I) ([]O, error)) ([]O, error) {
 	if c.token != nil {
-		c.token.ChargeQuota(len(items) - 1)
+		c.token.ChargeExtraQuota(len(items) - 1)
 	}
-	if len(c.decoder.RejectedItems) > 0 {
+	if len(c.decoder.BatchItemErrors) > 0 {
 		valid := make([]I, 0, len(items))
 		for i := range items {
-			if c.decoder.RejectedItems[i] == nil {
+			if c.decoder.BatchItemErrors[i] == nil {
 				valid = append(valid, items[i])
 			}
 		}
@@ -130,7 +130,7 @@ func (c *call) writeBatchResults(successStatus, n int, outcomes []router.BatchOu
 		if i > 0 {
 			c.out = append(c.out, ',')
 		}
-		err := c.decoder.RejectedItems[i]
+		err := c.decoder.BatchItemErrors[i]
 		if err == nil {
 			outcome := &outcomes[0]
 			outcomes = outcomes[1:]

@@ -96,7 +96,7 @@ const soldOutShards = 16
 func (soldOutNode) Status(context.Context) (s shardrpc.Status, err error) {
 	s.Node = "n1"
 	for shard := range allocator.ShardID(soldOutShards) {
-		s.Shards = append(s.Shards, shardrpc.ShardStatus{Shard: shard, Leader: "n1", Ready: true, Term: 1})
+		s.Shards = append(s.Shards, shardrpc.ShardStatus{Shard: shard, Leader: "n1", IsReadyLeader: true, Term: 1})
 	}
 	return s, nil
 }

@@ -38,7 +38,7 @@ func (n instantNode) Propose(p *shardrpc.Proposal) {
 }
 
 func (instantNode) Status(context.Context) (shardrpc.Status, error) {
-	return shardrpc.Status{Node: "n1", Shards: []shardrpc.ShardStatus{{Leader: "n1", Ready: true, Term: 1}}}, nil
+	return shardrpc.Status{Node: "n1", Shards: []shardrpc.ShardStatus{{Leader: "n1", IsReadyLeader: true, Term: 1}}}, nil
 }
 
 // newBenchmarkHandler returns the data port's handler for a cluster in which the given node leads all shards.
@@ -68,8 +68,8 @@ func benchmarkRequest(b *testing.B, data http.Handler, path, text string, header
 	}
 }
 
-// newLoopRequestFunc returns a function that serves a request as an event loop does, and returns the status. The shard must
-// respond at once.
+// newLoopRequestFunc returns a function that serves a request as an event loop does, and returns the status. The shard
+// must respond at once.
 func newLoopRequestFunc(data http.Handler, path, text string, headers ...string) func() int {
 	var respond func()
 	x := &eventloop.Exchange{Finish: func(f func()) { respond = f }}

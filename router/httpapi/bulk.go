@@ -56,7 +56,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	skus, err := change.Select(ctx, body, func() ([]string, error) {
+	skus, err := change.SelectSKUs(ctx, body, func() ([]string, error) {
 		// From format 6 on, only a new change is checked, so that a retry still works after the sale has started.
 		// A start in the past is probably a typo, such as the wrong year.
 		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.record.startedAt.Add(-time.Minute)) {
@@ -71,13 +71,13 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		return nil, err
 	}
 	detail := &bulkAuditDetail{Action: bulk.ActionOf(body)}
-	progress := c.newProgress(detail)
+	progress := c.newBulkProgress(detail)
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
 		return &progress.Result, nil
 	}
 	if c.token != nil {
-		c.token.ChargeQuota(len(skus))
+		c.token.ChargeExtraQuota(len(skus))
 	}
 	if body.SoldBefore == 0 {
 		progress.Result.ID, detail.ID = id, id
@@ -137,16 +137,16 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 		return err
 	}
 	action.Reference = "" // The reference explains the original change.
-	progress := c.newProgress(&bulkAuditDetail{UndoneID: body.ID, Action: action})
+	progress := c.newBulkProgress(&bulkAuditDetail{UndoneID: body.ID, Action: action})
 	if err := change.Undo(ctx, progress); err != nil {
 		return err
 	}
 	return c.writeBulkResult(&progress.Result)
 }
 
-// newProgress returns a Progress that updates the request's audit log entry, and sends progress lines if the client
+// newBulkProgress returns a Progress that updates the request's audit log entry, and sends progress lines if the client
 // has asked for them.
-func (c *call) newProgress(detail *bulkAuditDetail) *bulk.Progress {
+func (c *call) newBulkProgress(detail *bulkAuditDetail) *bulk.Progress {
 	c.record.auditDetail = detail
 	progress := &bulk.Progress{OnChange: detail.add}
 	progress.OnRound = func() {

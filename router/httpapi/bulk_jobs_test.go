@@ -54,13 +54,13 @@ func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth i
 			return fakeshards.NoFault
 		}
 		close(stalled)
-		return fakeshards.Hold
+		return fakeshards.HoldProposal
 	})
 	response := make(chan *testResponse)
 	go func() { response <- h.do("POST", "/v1/bulk", body, jobKey) }()
 	<-stalled
 	return func() *testResponse {
-		h.shards.ReleaseHeld()
+		h.shards.ApplyHeldProposals()
 		return <-response
 	}
 }
@@ -281,7 +281,7 @@ func TestEvictedBulkChange(t *testing.T) {
 	const body = `{"skus":["mug"],"paused":true}`
 	h.postBulk("", body, jobKey)
 	h.shards.Mu.Lock()
-	h.shards.States[allocator.BulkJobShard].MarkRestored(h.shards.Now) // With several anchor shards, this evicts all jobs.
+	h.shards.Ledgers[allocator.BulkJobShard].MarkRestoredFromBackup(h.shards.LogTime) // With several anchor shards, this evicts all jobs.
 	h.shards.Mu.Unlock()
 	h.do("POST", "/v1/bulk", body, jobKey).wantProblem(http.StatusUnprocessableEntity, "idempotency-key-expired")
 	problem := h.do("POST", "/v1/bulk/undo", `{"id":"job"}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
@@ -302,7 +302,7 @@ func TestBulkChangesFromFormat5(t *testing.T) {
 	}
 	counted := h.postBulk("", `{"skus":["demo"],"delta":-1}`, "Idempotency-Key: counted")
 	h.wantCounts("retry in format 5", bulkCounts(h.postBulk("", restock, jobKey)), 0, 1, 0)
-	if rules := h.shards.States[allocator.BulkJobShard].Rules(); rules != 0 {
+	if rules := h.shards.Ledgers[allocator.BulkJobShard].Rules(); rules != 0 {
 		t.Errorf("a cluster in format 5 uses the rules of format %d", rules)
 	}
 	h.upgrade()

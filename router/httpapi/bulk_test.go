@@ -149,8 +149,8 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 		t.Errorf("the undo of the pause returned %v, want [1 0 1] and only T-3 paused", got)
 	}
 	done = h.postBulk("", `{"skus":["T-1-XL","T-4","T-5"],"delta":-1}`, "Idempotency-Key: broken")
-	h.shards.AdvanceTime(allocator.Millis(h.router.Now().UnixMilli()) - h.shards.Now + 1000)
-	h.do("POST", "/v1/skus/T-1-XL/count", fmt.Sprintf(`{"counted":5,"counted_at":"%s"}`, api.Time(h.shards.Now)), "Idempotency-Key: count").wantStatus(http.StatusOK)
+	h.shards.AdvanceTime(allocator.Millis(h.router.LogTime().UnixMilli()) - h.shards.LogTime + 1000)
+	h.do("POST", "/v1/skus/T-1-XL/count", fmt.Sprintf(`{"counted":5,"counted_at":"%s"}`, api.Time(h.shards.LogTime)), "Idempotency-Key: count").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/T-4/pause", "").wantStatus(http.StatusOK)
 	h.do("DELETE", "/v1/skus/T-4", "").wantStatus(http.StatusNoContent)
 	h.createSKU("T-4", 1)

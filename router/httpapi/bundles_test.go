@@ -26,7 +26,7 @@ func TestRestrictedTokenCannotUseOtherComponents(t *testing.T) {
 	if a := h.do("POST", "/v1/reservations/batch", `{"reservations":[{"sku":"x:set","quantity":1}]}`, headers["other"]); !strings.Contains(string(a.body), "forbidden") {
 		t.Errorf("the batch returned %s, want a forbidden item", a.body)
 	}
-	if held := h.shards.Reserved("demo"); held != 0 {
+	if held := h.shards.TotalReservedUnits("demo"); held != 0 {
 		t.Errorf("%d units of a SKU outside the prefix are reserved, want 0", held)
 	}
 }

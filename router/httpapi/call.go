@@ -42,7 +42,7 @@ func newCall(a *portHandler) *call {
 	}
 	c.portHandler = a
 	c.record = requestRecord{startedAt: time.Now()}
-	c.decoder.Format3SKUs = a.Router != nil && a.Router.ClusterConfig().Format < format.Version4
+	c.decoder.RequireFormat3SKUNames = a.Router != nil && a.Router.ClusterConfig().Format < format.Version4
 	return c
 }
 
@@ -50,7 +50,7 @@ func newCall(a *portHandler) *call {
 func (c *call) begin(head *eventloop.Request) {
 	c.head, c.ctx = head, head.Context
 	c.id = appendRequestID(c.id, head.Header.GetUnique(headerRequestID))
-	c.code = codeOK
+	c.problemCodeOrOK = codeOK
 	c.isHeadRequest = head.Method == http.MethodHead
 	c.record.span = c.Traces.StartRequest(head.Header.GetUnique("Traceparent"))
 	if c.record.span != nil {
@@ -63,11 +63,11 @@ func (c *call) release() {
 	if c.body.Cap() > maxPooledBufferBytes || cap(c.out) > maxPooledBufferBytes {
 		return
 	}
-	c.decoder.Errors, c.decoder.RejectedItems = nil, nil
+	c.decoder.Errors, c.decoder.BatchItemErrors = nil, nil
 	c.request = request{body: c.body, decoder: c.decoder}
 	c.response = response{id: c.id[:0], out: c.out}
 	c.runOnLoop = nil
-	c.responder = nil
+	c.loopResponder = nil
 	c.outcome = router.BatchOutcome{}
 	c.inFlight = router.PendingRequest{}
 	c.copiedHead.Clear()
@@ -76,7 +76,7 @@ func (c *call) release() {
 }
 
 // withBody returns a handler that decodes the request body into a B, validates the request and calls handle. Use
-// struct{} for a body without fields. If the route has readState, the handler also records the state for the audit
+// struct{} for a body without fields. If the route has readAuditState, the handler also records the state for the audit
 // log.
 func withBody[B any](handle func(*call, *B) error) func(*call) error {
 	input.RegisterBodyType(reflect.TypeFor[B]())
@@ -89,9 +89,9 @@ func withBody[B any](handle func(*call, *B) error) func(*call) error {
 		if err := c.validationError(); err != nil {
 			return err
 		}
-		if c.route.readState == nil {
+		if c.route.readAuditState == nil {
 			return handle(c, body)
 		}
-		return c.recordStateAround(func() error { return handle(c, body) })
+		return c.recordStateBeforeAndAfter(func() error { return handle(c, body) })
 	}
 }

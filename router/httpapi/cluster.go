@@ -50,21 +50,21 @@ func nodeChangeHandler(op clusterconfig.Op) func(*call) error {
 // handOffShard handles POST /v1/cluster/shards/{shard}/handoff.
 func handOffShard(c *call, _ *struct{}) error {
 	shard, _ := strconv.Atoi(c.pathArgs[0]) // The parameter was validated.
-	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Handoff, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
+	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.SetPreferredLeader, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
 }
 
-// splitCluster handles POST /v1/cluster/split.
-func splitCluster(c *call, _ *struct{}) error {
-	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Split})
+// activateAllShards handles POST /v1/cluster/split.
+func activateAllShards(c *call, _ *struct{}) error {
+	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.ActivateAllShards})
 }
 
-// upgradeCluster handles POST /v1/cluster/upgrade.
-func upgradeCluster(c *call, _ *struct{}) error {
+// finalizeUpgrade handles POST /v1/cluster/upgrade.
+func finalizeUpgrade(c *call, _ *struct{}) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err != nil {
 		return err
 	}
-	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Version(diagnose.NewestFormat(&v))})
+	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: format.Version(diagnose.NewestFormat(&v))})
 }
 
 // setReturnWindow handles PUT /v1/cluster/returns-for.

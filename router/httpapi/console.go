@@ -32,7 +32,7 @@ func serveFrontPage(c *call) error {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Vary", "Accept")
 	c.out = append(c.out[:0], console.IndexHTML()...)
-	c.write(http.StatusOK, htmlPageType)
+	c.write(http.StatusOK, htmlUTF8Type)
 	return nil
 }
 
@@ -46,8 +46,8 @@ func serveConsoleFile(c *call) {
 	}
 	files := console.Assets()
 	if name, isPage := strings.CutSuffix(strings.TrimPrefix(c.r.URL.Path, "/console/"), ".html"); isPage {
-		if html, err := docs.HTML(name + ".md"); err == nil {
-			c.setHeader(headerContentType, htmlPageType)
+		if html, err := docs.RenderPage(name + ".md"); err == nil {
+			c.setHeader(headerContentType, htmlUTF8Type)
 			c.w.Write(html)
 			return
 		}
@@ -64,7 +64,7 @@ func serveConsoleFile(c *call) {
 func serveConsoleStream(c *call) {
 	control := http.NewResponseController(c.w)
 	h := c.w.Header()
-	h.Set("Content-Type", eventStreamType)
+	h.Set("Content-Type", sseMediaType)
 	h.Set("X-Accel-Buffering", "no") // Proxies must not buffer the stream.
 	if err := control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return

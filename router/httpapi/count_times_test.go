@@ -22,7 +22,7 @@ func newCountHarness(t *testing.T) (h *harness, second string) {
 	}
 	h.shards.Mu.Unlock()
 	h.shards.AdvanceTime(2000)
-	second = api.Time(h.shards.Now).Time().Format("2006-01-02T15:04:05")
+	second = api.Time(h.shards.LogTime).Time().Format("2006-01-02T15:04:05")
 	h.shards.AdvanceTime(2000)
 	return h, second
 }
@@ -94,7 +94,7 @@ func TestCountFingerprintHasWrittenTime(t *testing.T) {
 func TestExportTimeDatesCounts(t *testing.T) {
 	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z$`)
 	h, second := newCountHarness(t)
-	now := api.Time(h.shards.Now) // The router's own clock does not follow that of the fake shards.
+	now := api.Time(h.shards.LogTime) // The router's own clock does not follow that of the fake shards.
 	for _, tc := range []struct {
 		sku, exportedAt string
 		want            int64

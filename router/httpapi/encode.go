@@ -51,7 +51,7 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation)
 	if len(r.Backordered) > 0 {
 		b = appendLines(append(b, `,"backordered":`...), r.Backordered)
 	}
-	if readyAt := r.ReadyAt(); readyAt != 0 {
+	if readyAt := r.PreorderReadyToShipAt(); readyAt != 0 {
 		b = appendTime(b, `,"ready_at":`, readyAt)
 	}
 	if r.CurrentStatus != 0 {

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	eventStreamType = "text/event-stream"
-	ndjsonType      = "application/x-ndjson"
+	sseMediaType = "text/event-stream"
+	ndjsonType   = "application/x-ndjson"
 
 	// eventHeartbeatInterval is how often an idle stream sends its cursor, which also shows that it is alive.
 	eventHeartbeatInterval = 15 * time.Second
@@ -34,7 +34,7 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventCanceled:            api.EventCanceled,
 	allocator.EventExpired:             api.EventExpired,
 	allocator.EventExtended:            api.EventExtended,
-	allocator.EventChanged:             api.EventChanged,
+	allocator.EventReservationChanged:  api.EventChanged,
 	allocator.EventReturned:            api.EventReturned,
 	allocator.EventReturnedAfterPurge:  api.EventReturnedLate,
 	allocator.EventShipped:             api.EventShipped,
@@ -42,7 +42,7 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventExchanged:           api.EventExchanged,
 	allocator.EventPreorderReady:       api.EventReady,
 	allocator.EventWaitlisted:          api.EventWaiting,
-	allocator.EventOffered:             api.EventOffered,
+	allocator.EventWaitlistOffered:     api.EventOffered,
 	allocator.EventLeftWaitlist:        api.EventUnlisted,
 	allocator.EventReservationSnapshot: api.EventReservation,
 	allocator.EventBuyerErased:         api.EventBuyerErased,
@@ -73,10 +73,10 @@ func streamEvents(c *call) error {
 		call:                 c,
 		connection:           http.NewResponseController(c.w),
 		skuFilter:            allocator.SKU(c.query.Get("sku")),
-		useSSE:               strings.Contains(c.r.Header.Get("Accept"), eventStreamType),
+		useSSE:               strings.Contains(c.r.Header.Get("Accept"), sseMediaType),
 		isFirstReleaseClient: isFirstReleaseGoClient(c.r.Header),
 	}
-	err := c.Router.Events(c.ctx, after, w.writePages)
+	err := c.Router.StreamEvents(c.ctx, after, w.writePages)
 	if c.status != 0 {
 		return nil // The response has begun. The client gets the error when it reconnects.
 	}
@@ -100,7 +100,7 @@ func isBrowserEventSource(h http.Header) bool {
 // browser would not reconnect and the page would not learn the reason. If the cursor is too old, the event also
 // resets the cursor, so that the next connection starts with a snapshot of the current state.
 func (w *eventWriter) writeProblemEvent(p *api.Problem) error {
-	w.code = p.Code
+	w.problemCodeOrOK = p.Code
 	w.writeHeader()
 	if w.isHeadRequest {
 		return nil
@@ -123,7 +123,7 @@ type eventWriter struct {
 	skuFilter            allocator.SKU // If skuFilter is not empty, only events of this SKU are sent.
 	useSSE               bool          // The format is server-sent events instead of NDJSON.
 	isFirstReleaseClient bool          // See isFirstReleaseGoClient.
-	caughtUp             bool          // At the last heartbeat, the initial snapshot was complete.
+	wasPastSnapshot      bool          // At the last heartbeat, the initial snapshot was complete.
 	lastWrite            time.Time
 }
 
@@ -163,9 +163,9 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 		}
 	}
 	caughtUp := cursor.IsPastSnapshot()
-	if len(w.out) == 0 && (caughtUp != w.caughtUp || time.Since(w.lastWrite) >= eventHeartbeatInterval) {
-		w.caughtUp = caughtUp
-		w.appendCursor(cursor)
+	if len(w.out) == 0 && (caughtUp != w.wasPastSnapshot || time.Since(w.lastWrite) >= eventHeartbeatInterval) {
+		w.wasPastSnapshot = caughtUp
+		w.appendHeartbeat(cursor)
 	}
 	return w.flush()
 }
@@ -176,7 +176,7 @@ func (w *eventWriter) writeHeader() {
 	h := w.headerWithDefaults()
 	h[headerContentType] = []string{ndjsonType}
 	if w.useSSE {
-		h[headerContentType] = []string{eventStreamType}
+		h[headerContentType] = []string{sseMediaType}
 	}
 	h["X-Accel-Buffering"] = []string{"no"} // Proxies must not buffer the stream.
 	w.w.WriteHeader(http.StatusOK)
@@ -198,9 +198,9 @@ func (w *eventWriter) appendEvent(cursor *router.EventCursor, e *events.Event, t
 	w.out = append(w.out, "\n\n"...)
 }
 
-// appendCursor adds a heartbeat, which contains only the cursor, to the output buffer. A browser fires no event for
+// appendHeartbeat adds a heartbeat, which contains only the cursor, to the output buffer. A browser fires no event for
 // it.
-func (w *eventWriter) appendCursor(cursor *router.EventCursor) {
+func (w *eventWriter) appendHeartbeat(cursor *router.EventCursor) {
 	if w.useSSE {
 		w.out, _ = cursor.AppendText(append(w.out, "id: "...))
 		w.out = append(w.out, "\n\n"...)
@@ -261,7 +261,7 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 		// A snapshot event must not have the ID of a real event at the same position.
 		b = append(b, "present-"...)
 	}
-	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, shard, e.Position.Index, e.Position.Number)
+	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, shard, e.Position.Index, e.Position.NumberInEntry)
 	b = append(append(b, `","type":"`...), eventTypes[e.Kind]...)
 	b = appendTime(append(b, '"'), `,"timestamp":`, e.Event.At)
 	switch {
@@ -274,7 +274,7 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 		return append(b, "}}"...)
 	}
 	sku := router.SummaryDocument(&e.SKU)
-	data := &api.EventData{SKU: &sku, Change: int64(e.Change), Reference: e.Reference}
+	data := &api.EventData{SKU: &sku, Change: int64(e.Units), Reference: e.Reference}
 	if e.Kind == allocator.EventSKULow || e.Kind == allocator.EventSKUBackInStock {
 		data.Left = data.Change
 		data.Change = 0

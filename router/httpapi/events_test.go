@@ -16,7 +16,7 @@ import (
 
 // currentEventCursor returns the cursor of the current end of the event stream.
 func (h *harness) currentEventCursor() (cursor string) {
-	_ = h.router.Events(h.t.Context(), "", func(now *router.EventCursor, _ []*router.EventPage) error {
+	_ = h.router.StreamEvents(h.t.Context(), "", func(now *router.EventCursor, _ []*router.EventPage) error {
 		text, _ := now.AppendText(nil)
 		cursor = string(text)
 		return errStreamClosed

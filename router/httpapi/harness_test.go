@@ -122,7 +122,7 @@ func newHarness(t testing.TB) *harness {
 		t: t, shards: fakeshards.New(t, shardCount), members: newFakeMembers(), reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
 		health: &fakeHealth{started: true, ready: api.Readiness{Ready: true, Shards: []api.ShardReadiness{{Shard: 0, Ready: true}}}},
 	}
-	h.shards.Now = fakeNow
+	h.shards.LogTime = fakeNow
 	h.router = router.New(router.Config{Members: h.members, Dispatcher: h.shards.Dispatcher(t), Metrics: router.NewMetrics(h.reg)})
 	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(h.reg), Log: slog.New(slog.NewTextHandler(h.log, nil)), Access: access.New(h.members.Cluster, false),
@@ -181,7 +181,7 @@ func (h *harness) lastCommand() allocator.Command {
 
 // shardRequestCount returns the number of commands and reads that the shards have received.
 func (h *harness) shardRequestCount() int {
-	n := h.shards.CommandCount()
+	n := h.shards.AppliedCommandCount()
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
 	return n + h.shards.BucketReads

@@ -19,8 +19,8 @@ import (
 
 const (
 	defaultHistoryRange = 24 * time.Hour // defaultHistoryRange applies if the request has no since parameter.
-	// A step is chosen automatically so that the response has at most this many rows, if any of historySteps allows
-	// it.
+	// A step is chosen automatically so that the response has at most this many rows, if any of autoHistoryRowIntervals
+	// allows it.
 	maxAutoStepRows = 4000
 	// maxHistoryRows limits a response with an explicit step, and allows one day in steps of a second.
 	maxHistoryRows         = 100_000
@@ -28,8 +28,8 @@ const (
 	maxHistoryAuditEntries = 1000 // A history includes only the newest entries of the audit log.
 )
 
-// historySteps are the row intervals from which one is chosen if the request has no step parameter.
-var historySteps = []time.Duration{time.Second, 10 * time.Second, time.Minute, 10 * time.Minute, time.Hour}
+// autoHistoryRowIntervals are the row intervals from which one is chosen if the request has no step parameter.
+var autoHistoryRowIntervals = []time.Duration{time.Second, 10 * time.Second, time.Minute, 10 * time.Minute, time.Hour}
 
 // parseTimeRange reads the parameters since and until. By default, the range ends now and has the given length. The
 // error includes all validation errors of the request.
@@ -59,8 +59,8 @@ func getSalesHistory(c *call) error {
 	length := time.Duration(timeRange.To-timeRange.From) * time.Second
 	timeRange.Step, _ = time.ParseDuration(c.query.Get("step") + "s")
 	if timeRange.Step == 0 {
-		at := slices.IndexFunc(historySteps, func(step time.Duration) bool { return length/step <= maxAutoStepRows })
-		timeRange.Step = historySteps[max(at, 0)]
+		at := slices.IndexFunc(autoHistoryRowIntervals, func(step time.Duration) bool { return length/step <= maxAutoStepRows })
+		timeRange.Step = autoHistoryRowIntervals[max(at, 0)]
 	} else if length/timeRange.Step > maxHistoryRows {
 		c.addParamError("step", "is too small for this time range: the response would exceed "+strconv.Itoa(maxHistoryRows)+" rows")
 		return c.validationError()
@@ -131,7 +131,7 @@ func listAuditLog(c *call) error {
 func toAPIAuditEntries(entries []history.AuditRecord) []api.Note {
 	converted, seen := make([]api.Note, 0, len(entries)), make(map[string]bool)
 	for i := range slices.Backward(entries) {
-		if request := entries[i].UnknownOutcomeKey; request == "" || !seen[request] {
+		if request := entries[i].UnknownOutcomeAttemptKey; request == "" || !seen[request] {
 			seen[request] = true
 			converted = append(converted, toAPIAuditEntry(&entries[i]))
 		}
@@ -149,7 +149,7 @@ func toAPIAuditEntry(n *history.AuditRecord) api.Note {
 		Before:    n.Before,
 		After:     n.After,
 		Detail:    n.Detail,
-		Unknown:   n.UnknownOutcomeKey != "",
+		Unknown:   n.UnknownOutcomeAttemptKey != "",
 	}
 	if d.Target == nil {
 		d.Target = map[string]string{}
@@ -175,15 +175,15 @@ func (c *call) appendToAuditLog(before, after any) {
 		attemptKey = fmt.Sprint(c.operationName(), target, cmp.Or(c.idempotencyKey, c.requestID()))
 	}
 	c.History.AddAuditRecord(history.AuditRecord{
-		ID:                c.requestID(),
-		At:                c.record.startedAt.UnixMilli(),
-		Op:                c.operationName(),
-		Target:            target,
-		Actor:             c.clientName(),
-		Before:            encode(before),
-		After:             encode(after),
-		Detail:            encode(c.record.auditDetail),
-		UnknownOutcomeKey: attemptKey,
+		ID:                       c.requestID(),
+		At:                       c.record.startedAt.UnixMilli(),
+		Op:                       c.operationName(),
+		Target:                   target,
+		Actor:                    c.clientName(),
+		Before:                   encode(before),
+		After:                    encode(after),
+		Detail:                   encode(c.record.auditDetail),
+		UnknownOutcomeAttemptKey: attemptKey,
 	})
 }
 

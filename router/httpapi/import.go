@@ -26,7 +26,7 @@ func importSKUs(c *call) error {
 		return err
 	}
 	if c.token != nil {
-		c.token.ChargeQuota(len(im.File.Rows) - 1)
+		c.token.ChargeExtraQuota(len(im.File.Rows) - 1)
 	}
 	dryRun := c.boolParam("dry_run")
 	if err := im.Prepare(c.ctx, dryRun); err != nil {
@@ -64,7 +64,7 @@ func importSKUs(c *call) error {
 func readImportRequest(c *call) (*imports.Import, error) {
 	im, conflicts := imports.New(c.query.Get)
 	im.Router = c.Router
-	im.Format3SKUs = c.decoder.Format3SKUs
+	im.RequireFormat3SKUNames = c.decoder.RequireFormat3SKUNames
 	c.fieldErrors = append(c.fieldErrors, conflicts...)
 	c.r.Body = struct {
 		io.Reader
@@ -100,15 +100,15 @@ func readImportRequest(c *call) (*imports.Import, error) {
 
 // importAuditDetail describes an import in the log and the audit log.
 type importAuditDetail struct {
-	Created  int    `json:"created"`
-	Changed  int    `json:"changed,omitzero"`
-	Rejected int    `json:"refused"`
-	Delivery string `json:"delivery,omitempty"`
+	Created          int    `json:"created"`
+	Changed          int    `json:"changed,omitzero"`
+	Rejected         int    `json:"refused"`
+	RestockReference string `json:"delivery,omitempty"`
 	changedSKUs
 }
 
 func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importAuditDetail {
-	l := &importAuditDetail{Created: s.Created, Changed: s.Changed, Rejected: s.Refused, Delivery: im.RestockReference}
+	l := &importAuditDetail{Created: s.Created, Changed: s.Changed, Rejected: s.Refused, RestockReference: im.RestockReference}
 	for i := range results {
 		if o := results[i].Outcome; o == api.ImportCreated || o == api.ImportChanged {
 			l.add(results[i].SKU)

@@ -42,7 +42,7 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 		if err := json.Unmarshal(remote[i], &result); err != nil {
 			t.Fatal(err)
 		}
-		ambiguous := im.IsAmbiguousResult(i, result)
+		ambiguous := im.IsAmbiguousQuantityError(i, result)
 		if want := !strings.HasSuffix(row.SKU, "-valid"); ambiguous != want {
 			t.Errorf("%s: IsAmbiguous returned %t, want %t", row.SKU, ambiguous, want)
 		}

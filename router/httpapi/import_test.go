@@ -106,7 +106,7 @@ func TestImportDatedCounts(t *testing.T) {
 	h.createSKU("tea", 10)
 	h.createSKU("jug", 5)
 	h.shards.AdvanceTime(5000)
-	at := api.Time(h.shards.Now).String()
+	at := api.Time(h.shards.LogTime).String()
 	h.shards.AdvanceTime(5000)
 	for _, sku := range []string{"tea", "jug"} {
 		h.do("POST", "/v1/skus/"+sku+"/restock", `{"quantity":3}`, "Idempotency-Key: truck").wantStatus(http.StatusOK)

@@ -134,9 +134,9 @@ func TestSalesOutsideShorterReturnWindow(t *testing.T) {
 	h.sellUnits("mug", 2, "ann")
 	h.shards.AdvanceTime(20 * 60 * 1000)
 	h.sellUnits("mug", 1, "bob")
-	for before, want := range map[allocator.Millis]int{fakeNow - 1000: 0, fakeNow + 2000: 1, h.shards.Now + 1: 2} {
+	for before, want := range map[allocator.Millis]int{fakeNow - 1000: 0, fakeNow + 2000: 1, h.shards.LogTime + 1: 2} {
 		sales := 0
-		for _, s := range h.shards.States {
+		for _, s := range h.shards.Ledgers {
 			sales += s.Freeze().CountSalesBefore(before)
 		}
 		if sales != want {
@@ -441,7 +441,7 @@ func TestFindReservations(t *testing.T) {
 func TestOldTimestampInIdempotencyKey(t *testing.T) {
 	h := newUpgradedHarness(t)
 	at := h.sellUnits("mug", 4, "ann")
-	made := uint64(h.shards.Now) - 60*60*1000
+	made := uint64(h.shards.LogTime) - 60*60*1000
 	key := fmt.Sprintf("Idempotency-Key: %08x-%04x-7000-8000-000000000000", made>>16, made&0xffff)
 	for _, what := range []string{"/ship", "/return"} {
 		h.do("POST", at+what, `{"lines":[{"sku":"mug","quantity":1}]}`, key).wantProblem(http.StatusUnprocessableEntity, "idempotency-key-expired")

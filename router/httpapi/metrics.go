@@ -73,7 +73,7 @@ const (
 // recordRequest counts a finished request and records its duration. r is nil if the request matched no route.
 func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.Duration) {
 	if r != nil && r.op == opReserve {
-		m.countReservations(code, 1)
+		m.countReserveOutcomes(code, 1)
 	}
 	if r == nil {
 		m.requests.WithLabelValues(opNone, strconv.Itoa(status), code).Inc()
@@ -141,12 +141,12 @@ func (r *responseCounters) counter(vec *prometheus.CounterVec, outcome requestOu
 func (m *Metrics) countBatchItems(op, code string, n int) {
 	m.batchItems.WithLabelValues(op, code).Add(float64(n))
 	if op == opReserveBatch {
-		m.countReservations(code, n)
+		m.countReserveOutcomes(code, n)
 	}
 }
 
-// countReservations counts n reserve requests that ended with the given code.
-func (m *Metrics) countReservations(code string, n int) {
+// countReserveOutcomes counts n reserve requests that ended with the given code.
+func (m *Metrics) countReserveOutcomes(code string, n int) {
 	counter := &m.rejected
 	switch row, known := problems.Explain(code); {
 	case code == codeOK:

@@ -53,7 +53,7 @@ func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 	}
 	var bad []string
 	for _, p := range problems.AllExplanations() {
-		if p.Status >= http.StatusInternalServerError && !slices.Contains([]string{problems.Overloaded, problems.NotLive, problems.BackupIncomplete}, p.Code) {
+		if p.Status >= http.StatusInternalServerError && !slices.Contains([]string{problems.Overloaded, problems.NotLive, problems.BackupOrRestoreIncomplete}, p.Code) {
 			bad = append(bad, p.Code)
 		}
 	}

@@ -51,7 +51,7 @@ func TestMove(t *testing.T) {
 		}
 	}
 
-	commands := h.shards.CommandCount()
+	commands := h.shards.AppliedCommandCount()
 	for body, field := range map[string]string{
 		`{"to_sku":"lamp","quantity":1}`:                                       "/to_sku",
 		`{"to_sku":"partner-1","quantity":1,"back_at":"2001-01-02T03:04:05Z"}`: "/back_at",
@@ -74,13 +74,13 @@ func TestMove(t *testing.T) {
 	h.do("POST", "/v1/skus/nothing/move", `{"to_sku":"lamp","quantity":1}`).wantProblem(http.StatusNotFound, "sku-not-found")
 	h.do("POST", "/v1/skus/lamp/move", `{"to_sku":"partner-1","quantity":1000}`).wantProblem(http.StatusConflict, "below-reserved")
 	if now := h.stockLevels("lamp"); now.OnHand != left {
-		t.Errorf("after %d more commands %d lamps are left, want %d", h.shards.CommandCount()-commands, now.OnHand, left)
+		t.Errorf("after %d more commands %d lamps are left, want %d", h.shards.AppliedCommandCount()-commands, now.OnHand, left)
 	}
 
 	// Deleting a SKU returns its allocated units once, and a retry of the original move is still replayed.
 	h.do("POST", "/v1/skus/partner-1/restock", `{"quantity":50}`, "Idempotency-Key: own").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/partner-1/pause", "").wantStatus(http.StatusOK)
-	h.shards.InjectFaults(fakeshards.Sequence(fakeshards.LostResponse))
+	h.shards.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse))
 	h.do("DELETE", "/v1/skus/partner-1", "").wantStatus(http.StatusNoContent)
 	if now := h.stockLevels("lamp"); now.OnHand != left+5 {
 		t.Errorf("%d lamps, want %d", now.OnHand, left+5)
@@ -116,8 +116,8 @@ func TestDeleteBeforeUnitsArrive(t *testing.T) {
 		h.do("POST", "/v1/skus/"+to+"/pause", "").wantStatus(http.StatusOK)
 		reads := 0
 		h.shards.Mu.Lock()
-		h.shards.HoldMessages = true
-		h.shards.AlterReport = func(*allocator.BucketReport) {
+		h.shards.HoldShardMessages = true
+		h.shards.AlterBucketReport = func(*allocator.BucketReport) {
 			if reads++; reads == 100 {
 				h.shards.DeliverAll()
 			}
@@ -126,7 +126,7 @@ func TestDeleteBeforeUnitsArrive(t *testing.T) {
 		h.do("POST", "/v1/skus/demo/move", `{"to_sku":"`+to+`","quantity":5,"back_at":"2100-01-02T03:04:05Z"}`).wantStatus(http.StatusOK)
 		h.do("DELETE", "/v1/skus/"+to, "").wantStatus(http.StatusNoContent)
 		h.shards.Mu.Lock()
-		h.shards.HoldMessages = false
+		h.shards.HoldShardMessages = false
 		h.shards.DeliverAll()
 		h.shards.Mu.Unlock()
 		if now := h.stockLevels("demo"); now.OnHand != 1000 {

@@ -13,15 +13,15 @@ import (
 
 const (
 	htmlType      = "text/html"
-	htmlPageType  = htmlType + "; charset=utf-8"
+	htmlUTF8Type  = htmlType + "; charset=utf-8"
 	plainTextType = "text/plain; charset=utf-8"
 )
 
 //go:embed pages.html
-var pagesHTML string
+var problemPagesHTML string
 
 // pageTemplates renders the explanation of an error code, and the index of all codes, as HTML.
-var pageTemplates = template.Must(template.New("").Parse(pagesHTML))
+var pageTemplates = template.Must(template.New("").Parse(problemPagesHTML))
 
 // adminPages lists the pages of the admin port that are useful to an operator.
 var adminPages = api.Pages{Pages: []api.Page{
@@ -36,8 +36,8 @@ var adminPages = api.Pages{Pages: []api.Page{
 	{Path: "/debug/pprof/", About: "Go runtime profiles"},
 }}
 
-// getProblemPage handles GET /problems/{code}.
-func getProblemPage(c *call) error {
+// explainErrorCode handles GET /problems/{code}.
+func explainErrorCode(c *call) error {
 	e, ok := problems.Explain(c.pathArgs[0])
 	if !ok {
 		return &problems.Error{Code: problems.PathNotFound, Detail: "unknown error code " + strconv.Quote(c.pathArgs[0]) + ". GET /problems lists all codes"}
@@ -45,8 +45,8 @@ func getProblemPage(c *call) error {
 	return c.writeJSONOrHTML("problem", e)
 }
 
-// listProblems handles GET /problems.
-func listProblems(c *call) error {
+// listErrorCodes handles GET /problems.
+func listErrorCodes(c *call) error {
 	return c.writeJSONOrHTML("problems", api.Explanations{Problems: problems.AllExplanations()})
 }
 

@@ -74,7 +74,7 @@ func (q *request) parseWriteHeaders() {
 		q.ifMatch = q.parseIfMatch()
 	}
 	isUpdate := q.route.method == http.MethodPut || q.route.method == http.MethodPatch
-	if !isUpdate && q.route.op != opChange && q.route.op != opConfirm {
+	if !isUpdate && q.route.op != opChangeReservation && q.route.op != opConfirm {
 		return
 	}
 	q.ifMatch = q.parseIfMatch()
@@ -93,8 +93,8 @@ func (q *request) readIdempotencyKey() string {
 	case given && q.route.body >= bodyBatch && q.route.op != opBulk:
 		q.addHeaderError(headerIdempotencyKey, "is not supported for batches: give each item its own idempotency_key")
 	case given && !ok:
-		q.addHeaderError(headerIdempotencyKey, input.IdempotencyKeyRule+", optionally in double quotes")
-	case q.route.requiresKey && !q.head.Header.Has(headerIdempotencyKey):
+		q.addHeaderError(headerIdempotencyKey, input.InvalidIdempotencyKeyDetail+", optionally in double quotes")
+	case q.route.requiresIdempotencyKey && !q.head.Header.Has(headerIdempotencyKey):
 		q.addHeaderError(headerIdempotencyKey, "is required for this operation, so that a retry is not applied twice and does not overwrite a later request")
 	}
 	return key
@@ -179,7 +179,7 @@ func (q *request) parseParameters() {
 }
 
 func (q *request) checkParam(name, value string) {
-	if detail := input.CheckParameter(name, value, q.decoder.Format3SKUs); detail != "" {
+	if detail := input.CheckParameter(name, value, q.decoder.RequireFormat3SKUNames); detail != "" {
 		q.addParamError(name, detail)
 	}
 }

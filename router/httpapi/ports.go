@@ -76,24 +76,24 @@ func newPortHandler(c Config, routes []route) *portHandler {
 
 // These operations have a constant because code outside the route tables refers to them.
 const (
-	opReserve        = "reserve"
-	opReserveBatch   = "reserve_batch"
-	opJoinWaitlist   = "join_waitlist"
-	opGetReservation = "get_reservation"
-	opConfirm        = "confirm"
-	opCancel         = "cancel"
-	opChange         = "change"
-	opExchange       = "exchange"
-	opReturn         = "return"
-	opShip           = "ship"
-	opShipSKU        = "ship_sku"
-	opDeleteSKU      = "delete_sku"
-	opPutSKU         = "put_sku"
-	opImport         = "import_skus"
-	opStopSales      = "stop_sales"
-	opBulk           = "change_skus"
-	opPprof          = "pprof"
-	opBackup         = "backup"
+	opReserve           = "reserve"
+	opReserveBatch      = "reserve_batch"
+	opJoinWaitlist      = "join_waitlist"
+	opGetReservation    = "get_reservation"
+	opConfirm           = "confirm"
+	opCancel            = "cancel"
+	opChangeReservation = "change"
+	opExchange          = "exchange"
+	opReturn            = "return"
+	opShip              = "ship"
+	opShipSKU           = "ship_sku"
+	opDeleteSKU         = "delete_sku"
+	opPutSKU            = "put_sku"
+	opImport            = "import_skus"
+	opStopSales         = "stop_sales"
+	opBulk              = "change_skus"
+	opPprof             = "pprof"
+	opBackup            = "backup"
 )
 
 // These are the roles that a route can require. A route with rolePublic needs no token.
@@ -110,7 +110,7 @@ const (
 	reservationPath = "/v1/reservations/{id}"
 	skuPath         = "/v1/skus/{sku}"
 	nodePath        = "/v1/cluster/nodes/{node}"
-	tokenPath       = "/v1/cluster/tokens/{token}"
+	apiTokenPath    = "/v1/cluster/tokens/{token}"
 )
 
 // dataRoutes lists the operations of the data port. Both ports serve /problems, because the type field of a problem
@@ -118,156 +118,156 @@ const (
 var dataRoutes = []route{
 	{
 		method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell,
-		checksSKUPrefix: true, noDefaultTimeout: true, async: true, handle: withBody(reserve),
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true, handle: withBody(reserve),
 	},
 	{
 		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell,
-		checksSKUPrefix: true, noDefaultTimeout: true, body: bodyBatch, handle: withBody(reserveBatch),
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, body: bodyBatch, handle: withBody(reserveBatch),
 	},
 	{
 		method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: roleSell,
-		checksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey),
+		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey),
 	},
 	{
 		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell,
-		checksSKUPrefix: true, handle: withBody(joinWaitlist),
+		handlerChecksSKUPrefix: true, handle: withBody(joinWaitlist),
 	},
 	{
 		method: "GET", path: reservationPath, op: opGetReservation, role: roleRead,
-		checksSKUPrefix: true, handle: getReservation,
+		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
 	{
 		method: "POST", path: reservationPath + "/confirm", op: opConfirm, role: roleSell,
-		checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
 		handle: withBody(confirmReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/cancel", op: opCancel, role: roleSell,
-		checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
 		handle: withBody(cancelReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/extend", op: "extend", role: roleSell,
-		checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(extendReservation),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(extendReservation),
 	},
 	{
-		method: "POST", path: reservationPath + "/change", op: opChange, role: roleSell,
-		checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(changeReservation),
+		method: "POST", path: reservationPath + "/change", op: opChangeReservation, role: roleSell,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true, handle: withBody(changeReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/exchange", op: opExchange, role: roleSell,
-		checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(exchangeUnits),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true, handle: withBody(exchangeUnits),
 	},
 	{
 		method: "POST", path: reservationPath + "/return", op: opReturn, role: roleSell,
-		checksSKUPrefix: true, async: true, body: bodyOptionalJSON, handle: withBody(returnUnits),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyOptionalJSON, handle: withBody(returnUnits),
 	},
 	{
 		method: "POST", path: reservationPath + "/ship", op: opShip, role: roleSell,
-		checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
 		handle: withBody(shipReservation),
 	},
 	{
 		method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell,
-		checksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch),
+		handlerChecksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch),
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,
-		async: true, queryParams: []string{"consistency"}, handle: getAvailability,
+		canRunOnEventLoop: true, queryParams: []string{"consistency"}, handle: getAvailability,
 	},
 	{
 		method: "POST", path: "/v1/availability", op: "availabilities", role: roleRead,
-		checksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities),
+		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities),
 	},
 	{
 		method: "GET", path: "/v1/availability", op: "list_availability", role: roleRead,
-		checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability,
+		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability,
 	},
-	{method: "GET", path: skuPath + "/admission", op: "admission", role: roleRead, async: true, handle: getAdmission},
+	{method: "GET", path: skuPath + "/admission", op: "admission", role: roleRead, canRunOnEventLoop: true, handle: getWaitingRoomAdmission},
 	{
 		method: "POST", path: "/v1/tokens", op: "create_purchase_token", role: roleSell,
-		checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(createPurchaseToken),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(createPurchaseToken),
 	},
 	// Every client needs the node list, even one with a restricted token.
-	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, checksSKUPrefix: true, handle: listNodes},
+	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, handlerChecksSKUPrefix: true, handle: listNodes},
 	{
 		method: "GET", path: "/v1/events", op: "events", role: roleRead,
-		checksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku"}, handle: streamEvents,
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku"}, handle: streamEvents,
 	},
-	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listProblems},
-	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: getProblemPage},
+	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listErrorCodes},
+	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: explainErrorCode},
 }
 
 // adminRoutes lists the operations of the admin port.
 var adminRoutes = []route{
 	{
 		method: "GET", path: "/v1/skus", op: "list_skus", role: roleRead,
-		checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"},
+		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"},
 		handle: listSKUs,
 	},
 	{
 		method: "POST", path: "/v1/bulk", op: opBulk, role: roleStock,
-		checksSKUPrefix: true, queryParams: []string{"dry_run"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch,
+		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch,
 		handle: withBody(changeSKUsInBulk),
 	},
 	{
 		method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleAdmin,
-		checksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange),
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange),
 	},
 	{
 		method: "POST", path: "/v1/skus/import", op: opImport, role: roleAdmin,
 		queryParams: importParameters, noDefaultTimeout: true, body: bodyStockFile, handle: importSKUs,
 	},
 	{method: "GET", path: skuPath, op: "get_sku", role: roleRead, queryParams: []string{"consistency"}, handle: getSKU},
-	{method: "PUT", path: skuPath, op: opPutSKU, role: roleAdmin, readState: stateOfSKU, handle: withBody(putSKU)},
+	{method: "PUT", path: skuPath, op: opPutSKU, role: roleAdmin, readAuditState: stateOfSKU, handle: withBody(putSKU)},
 	{
 		method: "PATCH", path: skuPath, op: "patch_sku", role: roleAdmin,
-		idempotent: true, readState: stateOfSKU, handle: withBody(patchSKU),
+		idempotent: true, readAuditState: stateOfSKU, handle: withBody(patchSKU),
 	},
 	{
 		method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(deleteSKU),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(deleteSKU),
 	},
 	{
 		method: "POST", path: skuPath + "/restock", op: "restock", role: roleAdmin,
-		requiresKey: true, readState: stateOfSKU, handle: withBody(restockSKU),
+		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(restockSKU),
 	},
 	{
 		method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleAdmin,
-		readState: stateOfSKU, handle: withBody(adjustStock),
+		readAuditState: stateOfSKU, handle: withBody(adjustStock),
 	},
 	{
 		method: "POST", path: skuPath + "/move", op: "move", role: roleStock,
-		readState: stateOfSKU, handle: withBody(moveStock),
+		readAuditState: stateOfSKU, handle: withBody(moveStock),
 	},
 	{
 		method: "POST", path: skuPath + "/count", op: "count", role: roleStock,
-		requiresKey: true, readState: stateOfSKU, handle: withBody(recordInventoryCount),
+		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(recordInventoryCount),
 	},
 	{
 		method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: roleStock,
-		checksSKUPrefix: true, body: bodyBatch, handle: withBody(recordCountBatch),
+		handlerChecksSKUPrefix: true, body: bodyBatch, handle: withBody(recordCountBatch),
 	},
 	{
 		method: "POST", path: skuPath + "/ship", op: opShipSKU, role: roleStock,
-		idempotent: true, readState: stateOfSKU, handle: withBody(shipSKU),
+		idempotent: true, readAuditState: stateOfSKU, handle: withBody(shipSoldUnitsOfSKU),
 	},
 	{
 		method: "POST", path: skuPath + "/pause", op: "pause", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(true)),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(true)),
 	},
 	{
 		method: "POST", path: skuPath + "/resume", op: "resume", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(false)),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(false)),
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,
-		async: true, queryParams: []string{"consistency"}, handle: getAvailability,
+		canRunOnEventLoop: true, queryParams: []string{"consistency"}, handle: getAvailability,
 	},
-	{method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", role: roleRead, handle: getBuyer},
+	{method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", role: roleRead, handle: getBuyerUsage},
 	{
 		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfBuyer, handle: withBody(resetBuyer),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfBuyer, handle: withBody(resetBuyerUsage),
 	},
 	{
 		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleAdmin,
@@ -275,7 +275,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "GET", path: reservationPath, op: opGetReservation, role: roleRead,
-		checksSKUPrefix: true, handle: getReservation,
+		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
 	{
 		method: "GET", path: "/v1/reservations", op: "find_reservations", role: roleRead,
@@ -293,7 +293,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead,
-		checksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs),
+		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs),
 	},
 	{
 		method: "GET", path: "/v1/diary", op: "list_notes", role: roleRead,
@@ -301,11 +301,11 @@ var adminRoutes = []route{
 	},
 	{
 		method: "GET", path: skuPath + "/reservations", op: "list_reservations", role: roleRead,
-		queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listReservations,
+		queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listOpenReservationsOfSKU,
 	},
 	{
 		method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleAdmin,
-		idempotent: true, readState: stateOfReservation, handle: withBody(releaseReservation),
+		idempotent: true, readAuditState: stateOfReservation, handle: withBody(releaseReservation),
 	},
 
 	{method: "GET", path: "/v1/cluster", op: "cluster", role: roleRead, handle: getCluster},
@@ -317,43 +317,43 @@ var adminRoutes = []route{
 	{
 		method: "POST", path: nodePath + "/drain", op: "drain_node", role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain),
+		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain),
 	},
 	{
 		method: "POST", path: nodePath + "/undrain", op: "undrain_node", role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain),
+		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain),
 	},
 	{
 		method: "POST", path: nodePath + "/replace", op: "replace_node", role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace),
+		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace),
 	},
 	{
 		method: "DELETE", path: nodePath, op: "remove_node", role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove),
+		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove),
 	},
 	{
 		method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: roleAdmin,
 		queryParams: []string{"to"}, idempotent: true, body: bodyOptionalJSON,
-		readState: stateOfShard, handle: withBody(handOffShard),
+		readAuditState: stateOfShardLeader, handle: withBody(handOffShard),
 	},
 	{
 		method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSplit, handle: withBody(splitCluster),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfActiveShards, handle: withBody(activateAllShards),
 	},
 	{
 		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
 	},
 	{
 		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
 	},
 	{
 		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfFormat, handle: withBody(upgradeCluster),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfFormat, handle: withBody(finalizeUpgrade),
 	},
 	{
 		method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: roleAdmin,
@@ -361,22 +361,22 @@ var adminRoutes = []route{
 	},
 	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: roleAdmin, handle: listTokens},
 	{
-		method: "PUT", path: tokenPath, op: "put_token", role: roleAdmin,
-		idempotent: true, readState: stateOfToken, handle: withBody(putToken),
+		method: "PUT", path: apiTokenPath, op: "put_token", role: roleAdmin,
+		idempotent: true, readAuditState: stateOfToken, handle: withBody(putToken),
 	},
 	{
-		method: "DELETE", path: tokenPath, op: "revoke_token", role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readState: stateOfToken, handle: withBody(revokeToken),
+		method: "DELETE", path: apiTokenPath, op: "revoke_token", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfToken, handle: withBody(revokeToken),
 	},
 
 	// Probes need no token. The liveness and startup probes ignore parameters, so that a misconfigured probe does
 	// not restart the process.
-	{method: "GET", path: "/livez", op: "livez", role: rolePublic, ignoresParams: true, handle: probeLiveness},
+	{method: "GET", path: "/livez", op: "livez", role: rolePublic, ignoresInvalidParams: true, handle: probeLiveness},
 	{
 		method: "GET", path: "/readyz", op: "readyz", role: rolePublic,
 		queryParams: []string{"strict", "verbose"}, handle: probeReadiness,
 	},
-	{method: "GET", path: "/startupz", op: "startupz", role: rolePublic, ignoresParams: true, handle: probeStartup},
+	{method: "GET", path: "/startupz", op: "startupz", role: rolePublic, ignoresInvalidParams: true, handle: probeStartup},
 
 	{method: "GET", path: "/", op: "list_pages", role: rolePublic, handle: serveFrontPage},
 	{method: "GET", path: "/console/*", op: "console", role: rolePublic, handleRaw: serveConsoleFile},
@@ -384,8 +384,8 @@ var adminRoutes = []route{
 		method: "GET", path: "/console/stream", op: "console_stream", role: roleRead,
 		queryParams: []string{"sku"}, handleRaw: serveConsoleStream,
 	},
-	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listProblems},
-	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: getProblemPage},
+	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listErrorCodes},
+	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: explainErrorCode},
 	{method: "GET", path: "/openapi.json", op: "openapi", role: rolePublic, handle: serveOpenAPI},
 	{
 		method: "GET", path: "/metrics", op: "metrics", role: roleRead,

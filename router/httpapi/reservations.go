@@ -207,8 +207,9 @@ func listAvailability(c *call) error {
 	return c.writeJSONOrFail(page, err)
 }
 
-// getAdmission handles GET /v1/skus/{sku}/admission, which reports how many visitors a waiting room can admit.
-func getAdmission(c *call) error {
+// getWaitingRoomAdmission handles GET /v1/skus/{sku}/admission, which reports how many visitors a waiting room can
+// admit.
+func getWaitingRoomAdmission(c *call) error {
 	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], false, asyncJSONCallback(c, http.StatusOK, toAPIAdmission))
 	return errResponsePending
 }
@@ -230,7 +231,7 @@ func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
 
 // listNodes handles GET /v1/nodes.
 func listNodes(c *call) error {
-	v, err := c.Router.Nodes(c.ctx)
+	v, err := c.Router.CachedCluster(c.ctx)
 	list := api.NodeList{ClusterID: v.ClusterID, Nodes: make([]api.NodeAddress, len(v.Nodes))}
 	for i, n := range v.Nodes {
 		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive, Fallback: n.Fallback}

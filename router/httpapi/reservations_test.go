@@ -251,7 +251,7 @@ func TestBatchFailure(t *testing.T) {
 		`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",
 	} {
 		h := newHarness(t)
-		h.shards.InjectFaults(fakeshards.Always(fakeshards.LostRequest))
+		h.shards.InjectFaults(fakeshards.AlwaysFault(fakeshards.LostRequest))
 		var b api.BatchAnswer
 		h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").wantStatus(http.StatusOK).decode(&b)
 		p := b.Results[0].Problem
@@ -264,7 +264,7 @@ func TestBatchFailure(t *testing.T) {
 // TestBatchNotAdmitted checks that an overloaded router rejects a batch as a whole.
 func TestBatchNotAdmitted(t *testing.T) {
 	h := newHarness(t)
-	h.injectedErr = &router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
+	h.injectedErr = &router.Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	for path, body := range map[string]string{
 		"/v1/reservations/batch": `{"reservations":[{},` + reserveOneDemo + `]}`,
 		"/v1/actions/batch":      `{"actions":[{"op":"cancel","id":"` + unknownReservationID + `"}]}`,

@@ -23,8 +23,8 @@ type response struct {
 
 	retryAfterSeconds int // The value of Retry-After, or 0 for the default.
 
-	status int    // status is 0 until the response has begun.
-	code   string // The error code for the metrics and the log, or codeOK.
+	status          int    // status is 0 until the response has begun.
+	problemCodeOrOK string // The error code for the metrics and the log, or codeOK.
 }
 
 var newline = []byte("\n")
@@ -64,7 +64,7 @@ func (r *response) writeHTML(name string, data any) error {
 	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Vary", "Accept")
-	r.write(http.StatusOK, htmlPageType)
+	r.write(http.StatusOK, htmlUTF8Type)
 	return nil
 }
 
@@ -87,7 +87,7 @@ func (r *response) writeProblem(p *api.Problem) {
 		const defaultSeconds = 1 // An election takes about a second, and a full queue drains faster.
 		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfterSeconds, defaultSeconds)))
 	}
-	r.code = p.Code
+	r.problemCodeOrOK = p.Code
 	r.out = appendProblem(r.out[:0], p)
 	r.write(p.Status, api.ProblemType)
 }

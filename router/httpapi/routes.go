@@ -25,19 +25,19 @@ type route struct {
 
 	// The role that the token must have. If it is empty, any valid token is accepted.
 	role clusterconfig.Role
-	// readState reads the state that the operation changes, for the audit log. It may be nil.
-	readState func(context.Context, *call) (any, error)
+	// readAuditState reads the state that the operation changes, for the audit log. It may be nil.
+	readAuditState func(context.Context, *call) (any, error)
 	// The handler checks a token's SKU prefix itself, so restricted tokens may call it.
-	checksSKUPrefix bool
+	handlerChecksSKUPrefix bool
 
 	// Without X-Timeout-Ms, the request has no deadline, or the router derives one from the body.
 	noDefaultTimeout bool
 	// The handler never blocks, so it can run on an event loop. It may return errResponsePending.
-	async         bool
-	body          bodyKind
-	requiresKey   bool // The Idempotency-Key header is required.
-	ignoresParams bool // Invalid parameters and headers are ignored.
-	idempotent    bool // A retry is harmless even without an idempotency key.
+	canRunOnEventLoop      bool
+	body                   bodyKind
+	requiresIdempotencyKey bool // The Idempotency-Key header is required.
+	ignoresInvalidParams   bool // Invalid parameters and headers are ignored.
+	idempotent             bool // A retry is harmless even without an idempotency key.
 }
 
 // bodyKind is the kind of request body that a route accepts.
@@ -77,7 +77,7 @@ func newRouteTable(routes []route, m *Metrics) *routeTable {
 			}
 		}
 		r.responses = newResponseCounters(r, m)
-		if r.async || r.role == clusterconfig.RoleSell {
+		if r.canRunOnEventLoop || r.role == clusterconfig.RoleSell {
 			r.durations = m.durations.WithLabelValues(r.op)
 		}
 		if strings.ContainsAny(r.path, "{*") {

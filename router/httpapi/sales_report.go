@@ -58,7 +58,7 @@ func getSalesReport(c *call) error {
 // was deleted.
 func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.RowQuery) api.SKUSale {
 	s := api.SKUSale{SKU: sale.SKU}
-	for _, r := range sale.Steps {
+	for _, r := range sale.IntervalRows {
 		s.Held += r.Reserved
 		s.Sold += r.Sold
 		s.Freed += r.Released
@@ -74,7 +74,7 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		return s
 	}
 	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
-	for _, window := range sale.SellOutWindows(current.Available) {
+	for _, window := range sale.SellOutCandidateQueries(current.Available) {
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
 		rows, _ := c.History.QueryTimeline(c.ctx, window, *current)
 		s.SoldOutAt = firstSoldOutAt(rows)
@@ -89,7 +89,7 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 // returns 0 if there is no such row.
 func firstSoldOutAt(rows []api.HistoryRow) api.Time {
 	for _, r := range rows {
-		if history.HasSales(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 {
+		if history.HasSalesActivity(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 {
 			return r.At
 		}
 	}

@@ -45,8 +45,8 @@ func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.copiedHead.CopyFrom(r)
 	c.begin(&c.copiedHead)
 	c.route, c.pathArgs, c.allowedMethods = a.routes.find(r.Method, c.head.Path)
-	if !c.runStep(c.dispatch) {
-		c.runStep(c.awaitResponder())
+	if !c.runHandlerOrResponder(c.dispatch) {
+		c.runHandlerOrResponder(c.awaitResponder())
 	}
 }
 
@@ -54,14 +54,14 @@ func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // otherwise.
 func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	route, args, _ := a.routes.find(x.Request.Method, x.Request.Path)
-	if route == nil || !route.async {
+	if route == nil || !route.canRunOnEventLoop {
 		return false
 	}
 	c := newCall(a)
 	c.loopResponse, c.runOnLoop = &x.Response, x.Finish
 	c.begin(&x.Request)
 	c.route, c.pathArgs = route, args
-	if c.runStep(c.dispatch) {
+	if c.runHandlerOrResponder(c.dispatch) {
 		x.Finish(func() {})
 	} else {
 		x.Pending = c.inFlight
@@ -69,9 +69,9 @@ func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	return true
 }
 
-// runStep runs a handler or a responder, and writes the error response if that fails or panics. It reports whether
-// the request is finished, in which case the call must not be used again.
-func (c *call) runStep(step func() error) (finished bool) {
+// runHandlerOrResponder runs a handler or a responder, and writes the error response if that fails or panics. It
+// reports whether the request is finished, in which case the call must not be used again.
+func (c *call) runHandlerOrResponder(step func() error) (finished bool) {
 	finished = true
 	defer func() {
 		if finished {
@@ -93,7 +93,7 @@ func (c *call) runStep(step func() error) (finished bool) {
 func (c *call) finishRequest() {
 	c.logForAudit()
 	m := c.Metrics
-	status, code := c.status, c.code
+	status, code := c.status, c.problemCodeOrOK
 	if code == problems.UnknownOutcome && errors.Is(c.head.Context.Err(), context.Canceled) {
 		status, code = statusClientGone, codeClientGone // The client disconnected, which is not a server failure.
 	}
@@ -117,7 +117,7 @@ func (c *call) finishTrace() {
 		path = c.route.path
 	}
 	c.record.span.SetString("stockade.request_id", c.requestID())
-	c.record.span.SetString("stockade.code", c.code)
+	c.record.span.SetString("stockade.code", c.problemCodeOrOK)
 	c.record.span.EndHTTPRequest(c.head.Method, path, c.status)
 }
 
@@ -134,7 +134,7 @@ func (c *call) dispatch() error {
 		return err
 	}
 	if c.isRestrictedToPrefix() {
-		c.ctx = router.WithComponentCheck(c.ctx, c.authorizeSKU)
+		c.ctx = router.WithComponentAccessCheck(c.ctx, c.authorizeSKU)
 	}
 	if c.route.handleRaw != nil {
 		c.headerWithDefaults()
@@ -145,7 +145,7 @@ func (c *call) dispatch() error {
 	timeout, given := c.parseTimeout()
 	switch {
 	case !given && c.route.noDefaultTimeout:
-	case c.route.async:
+	case c.route.canRunOnEventLoop:
 		c.ctx = deadlineOnlyContext{c.ctx, c.record.startedAt.Add(timeout)}
 	default:
 		ctx, cancel := context.WithTimeout(c.ctx, timeout)
@@ -156,7 +156,7 @@ func (c *call) dispatch() error {
 	if c.route.method != http.MethodGet {
 		// withBody reports any validation errors, after it has read the body too.
 		c.parseWriteHeaders()
-	} else if err := c.validationError(); err != nil && !c.route.ignoresParams {
+	} else if err := c.validationError(); err != nil && !c.route.ignoresInvalidParams {
 		return err
 	}
 	return c.route.handle(c)

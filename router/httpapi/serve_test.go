@@ -393,7 +393,7 @@ func TestClientGone(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
 		cancel()
-		return fakeshards.Hold
+		return fakeshards.HoldProposal
 	})
 	h.send(newRequest("POST", "/v1/reservations", reserveOneDemo).WithContext(ctx)).wantProblem(http.StatusGatewayTimeout, problems.UnknownOutcome)
 }

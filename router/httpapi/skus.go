@@ -32,7 +32,7 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 	if err := cmp.Or(c.authorizeComponents(body.Components), c.checkSaleStartNotDropped(body)); err != nil {
 		return err
 	}
-	return c.writeChangedSKU(c.Router.PutSKU(c.ctx, &router.PutSKURequest{
+	return c.readBackAndWriteSKU(c.Router.PutSKU(c.ctx, &router.PutSKURequest{
 		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
 	}))
 }
@@ -47,7 +47,7 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 	if body.SaleStartsAt != 0 || current.SaleStartsAt <= api.TimeOf(c.record.startedAt) {
 		return nil
 	}
-	return &problems.Error{Code: problems.SaleStartDropped, Detail: fmt.Sprintf(
+	return &problems.Error{Code: problems.SaleStartWouldBeRemoved, Detail: fmt.Sprintf(
 		"the sale of SKU %s is scheduled to open at %s, but this request omits sale_starts_at and would open it immediately. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
 		c.pathArgs[0], current.SaleStartsAt)}
 }
@@ -55,7 +55,7 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU
 // decodes it again on top of the SKU's current policy.
 func patchSKU(c *call, _ *api.PatchSKURequest) error {
-	return c.writeChangedSKU(c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(policy *api.PatchSKURequest) error {
+	return c.readBackAndWriteSKU(c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(policy *api.PatchSKURequest) error {
 		c.decoder.Read(c.body.Bytes(), policy)
 		return cmp.Or(c.validationError(), c.authorizeComponents(policy.Components))
 	}))
@@ -69,13 +69,13 @@ func deleteSKU(c *call, _ *struct{}) error {
 // restockSKU handles POST /v1/skus/{sku}/restock.
 func restockSKU(c *call, body *api.RestockRequest) error {
 	c.record.auditDetail = body
-	return c.writeChangedSKU(c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	return c.readBackAndWriteSKU(c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
 // adjustStock handles POST /v1/skus/{sku}/adjust.
 func adjustStock(c *call, body *api.AdjustRequest) error {
 	c.record.auditDetail = body
-	return c.writeChangedSKU(c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	return c.readBackAndWriteSKU(c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
 // moveStock handles POST /v1/skus/{sku}/move.
@@ -84,32 +84,32 @@ func moveStock(c *call, body *api.MoveRequest) error {
 	if err := c.authorizeSKU(body.ToSKU); err != nil {
 		return err
 	}
-	return c.writeChangedSKU(c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	return c.readBackAndWriteSKU(c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
 // recordInventoryCount handles POST /v1/skus/{sku}/count.
 func recordInventoryCount(c *call, body *api.CountRequest) error {
 	c.record.auditDetail = body
 	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
-	return c.writeChangedSKU(c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(0)}))
+	return c.readBackAndWriteSKU(c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, OriginalCountedAt: c.decoder.UnroundedMovementTime(0)}))
 }
 
-// shipSKU handles POST /v1/skus/{sku}/ship.
-func shipSKU(c *call, body *api.ShipSKURequest) error {
+// shipSoldUnitsOfSKU handles POST /v1/skus/{sku}/ship.
+func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	c.record.auditDetail = body
-	return c.writeChangedSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], body))
+	return c.readBackAndWriteSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], body))
 }
 
 // pauseHandler returns the handler of POST /v1/skus/{sku}/pause or, if paused is false, of /resume.
 func pauseHandler(paused bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
-		return c.writeChangedSKU(c.Router.SetPaused(c.ctx, c.pathArgs[0], paused))
+		return c.readBackAndWriteSKU(c.Router.SetPaused(c.ctx, c.pathArgs[0], paused))
 	}
 }
 
-// writeChangedSKU responds with the state of the SKU after a change, or returns the error of the change. If the SKU
+// readBackAndWriteSKU responds with the state of the SKU after a change, or returns the error of the change. If the SKU
 // cannot be read, the change has still succeeded, so the response contains only the SKU's name, version and effect.
-func (c *call) writeChangedSKU(res router.SKUChange, err error) error {
+func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error {
 	if err != nil {
 		return err
 	}
@@ -171,20 +171,20 @@ func nextCursorOrNil(cursor string) *string {
 	return &cursor
 }
 
-// getBuyer handles GET /v1/skus/{sku}/buyers/{buyer}.
-func getBuyer(c *call) error {
-	return c.writeJSONOrFail(c.Router.BuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
+// getBuyerUsage handles GET /v1/skus/{sku}/buyers/{buyer}.
+func getBuyerUsage(c *call) error {
+	return c.writeJSONOrFail(c.Router.ReadOrResetBuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
 }
 
-// resetBuyer handles DELETE /v1/skus/{sku}/buyers/{buyer}.
-func resetBuyer(c *call, _ *struct{}) error {
-	_, err := c.Router.BuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
+// resetBuyerUsage handles DELETE /v1/skus/{sku}/buyers/{buyer}.
+func resetBuyerUsage(c *call, _ *struct{}) error {
+	_, err := c.Router.ReadOrResetBuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
 	return c.writeNoContentOrFail(err)
 }
 
-// listReservations handles GET /v1/skus/{sku}/reservations, which lists a SKU's open reservations for customer
+// listOpenReservationsOfSKU handles GET /v1/skus/{sku}/reservations, which lists a SKU's open reservations for customer
 // support.
-func listReservations(c *call) error {
+func listOpenReservationsOfSKU(c *call) error {
 	age, _ := strconv.Atoi(c.query.Get("older_than")) // It is 0 without the parameter.
 	found, cursor, err := c.Router.SearchReservations(c.ctx, router.ReservationQuery{
 		SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), MinAge: time.Duration(age) * time.Second,
@@ -216,7 +216,7 @@ func findReservations(c *call) error {
 	return c.writeReservationPage(found, cursor, err)
 }
 
-var matchModesByName = map[string]allocator.MatchMode{"any": allocator.MatchIgnoreCase, "part": allocator.MatchWords}
+var matchModesByName = map[string]allocator.MatchMode{"any": allocator.MatchIgnoreCase, "part": allocator.MatchAllWords}
 
 var preorderFiltersByName = map[string]allocator.PreorderFilter{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 
@@ -238,7 +238,7 @@ func releaseReservation(c *call, body *api.ReleaseRequest) error {
 	sku, id := c.pathArgs[0], c.pathArgs[1]
 	reservation, err := c.Router.Reservation(c.ctx, id)
 	if err == nil && !slices.ContainsFunc(reservation.Lines, func(l allocator.Line) bool { return string(l.SKU) == sku }) {
-		err = router.UnknownID(id)
+		err = router.MalformedReservationID(id)
 	}
 	if err != nil {
 		return err

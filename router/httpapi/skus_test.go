@@ -32,7 +32,7 @@ func TestPutSKU(t *testing.T) {
 	want := allocator.Policy{
 		Version: 0, SafetyStock: 5, MaxPerReservation: 4, MaxPerBuyer: 2, DefaultTTL: 60_000, MaxTTL: 120_000,
 		SaleStarts: allocator.Millis(starts.UnixMilli()), SaleEnds: allocator.Millis(starts.Add(6*time.Hour - 123*time.Millisecond).UnixMilli()),
-		LateConfirm: allocator.LateConfirmReject, Watch: true,
+		LateConfirm: allocator.LateConfirmReject, HasOwnMetrics: true,
 	}
 	put := h.lastCommand().(*allocator.PutSKU)
 	if put.Policy != want || put.OnHand != 500 || !put.IfNoneMatch || put.IfMatch != 0 || put.SKU != "new.sku:1_a-B" {
@@ -334,7 +334,7 @@ func TestStockReconciliation(t *testing.T) {
 	h := newHarness(t)
 	id := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":10}`).wantReservation(http.StatusCreated).ID
 	h.do("POST", "/v1/reservations/"+id+"/confirm", `{"lines":[{"sku":"demo","quantity":4}]}`).wantStatus(http.StatusOK)
-	h.shards.Waiting = map[allocator.ShardID]int{1: 4}
+	h.shards.WaitingRequestsByShard = map[allocator.ShardID]int{1: 4}
 	var a api.Audit
 	h.do("GET", "/v1/skus/demo/audit", "").wantStatus(http.StatusOK).decode(&a)
 	sold := int64(0)
@@ -399,7 +399,7 @@ func TestUnusualSKUNames(t *testing.T) {
 	h.do("GET", "/v1/skus/Mu\u0308tze-M", "").wantStatus(http.StatusOK)
 	h.do("GET", "/v1/skus?prefix=TEE%20", "").wantStatus(http.StatusOK)
 
-	h.members.cluster.Format = format.FirstReleased // A node of the first release could not load such names.
+	h.members.cluster.Format = format.OldestReleased // A node of the first release could not load such names.
 	for _, path := range []string{"/v1/skus/SET%232", "/v1/skus/" + api.SKUSegment("SET#2")} {
 		h.do("GET", path, "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	}

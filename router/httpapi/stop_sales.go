@@ -15,20 +15,20 @@ import (
 func stopOrResumeHandler(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
 		if c.Router.ClusterConfig().Format >= format.Version5 {
-			return c.setClusterSales(stop)
+			return c.setSalesStopped(stop)
 		}
-		return c.setSalesLegacy(stop)
+		return c.stopSalesByPausingSKUs(stop)
 	}
 }
 
-// setClusterSales stops or resumes sales in the cluster configuration.
-func (c *call) setClusterSales(stop bool) error {
-	request := router.SalesRequest{Stop: stop, By: c.clientName(), Key: c.idempotencyKey, IfVersion: c.parseIfMatch()}
+// setSalesStopped stops or resumes sales in the cluster configuration.
+func (c *call) setSalesStopped(stop bool) error {
+	request := router.SetSalesRequest{Stop: stop, By: c.clientName(), Key: c.idempotencyKey, IfVersion: c.parseIfMatch()}
 	if err := c.validationError(); err != nil {
 		return err
 	}
 	sales, err := c.Router.SetSales(c.ctx, request)
-	if rejection, ok := errors.AsType[*clusterconfig.RejectedError](err); ok && rejection.Outdated {
+	if rejection, ok := errors.AsType[*clusterconfig.RejectedError](err); ok && rejection.SalesVersionMismatch {
 		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: rejection.Reason}
 	}
 	return c.writeJSONOrFail(sales, err)

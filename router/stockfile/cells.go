@@ -24,9 +24,9 @@ func cellAt(cells []string, index int) string {
 	return cells[index]
 }
 
-// cleanCell removes surrounding spaces and text markers from a cell. A text marker stops a spreadsheet from converting
-// the cell to a number or a date, as in '00417 and ="00417".
-func cleanCell(cell string) string {
+// trimSpaceAndTextMarker removes surrounding spaces and text markers from a cell. A text marker stops a spreadsheet
+// from converting the cell to a number or a date, as in '00417 and ="00417".
+func trimSpaceAndTextMarker(cell string) string {
 	cell = trimSpace(cell)
 	if inner, found := strings.CutPrefix(cell, `="`); found && strings.HasSuffix(inner, `"`) {
 		return trimSpace(strings.ReplaceAll(inner[:len(inner)-1], `""`, `"`))
@@ -53,9 +53,9 @@ func removeInvisible(text string) string {
 	}, text)
 }
 
-// normalize prepares text for comparison. It keeps only the letters and digits, in lower case and normal width, and
-// without accents.
-func normalize(text string) string {
+// normalizeForMatching prepares text for comparison. It keeps only the letters and digits, in lower case and normal
+// width, and without accents.
+func normalizeForMatching(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {
 			return unicode.ToLower(r)

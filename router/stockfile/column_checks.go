@@ -7,9 +7,9 @@ import (
 	"stockade/router/api"
 )
 
-// checkRequiredColumns returns an error if the file has no SKU column, has too many mapped columns, or does not match
-// the columns parameter. It also sets the example of each column from the first rows.
-func (t *table) checkRequiredColumns(firstRows [][]string) error {
+// checkMappingAndSetExamples returns an error if the file has no SKU column, has too many mapped columns, or does not
+// match the columns parameter. It also sets the example of each column from the first rows.
+func (t *table) checkMappingAndSetExamples(firstRows [][]string) error {
 	var names []string
 	for _, c := range t.columns {
 		for _, cells := range firstRows {
@@ -18,18 +18,18 @@ func (t *table) checkRequiredColumns(firstRows [][]string) error {
 		names = append(names, cmp.Or(c.Heading, c.Example))
 	}
 	found := " (found: " + abbreviate(strings.Join(names, ", "), 300) + ")"
-	for _, mapping := range ParseColumns(t.Overrides["columns"]) {
+	for _, mapping := range ParseColumns(t.ExplicitParameters["columns"]) {
 		field, name := mapping[0], mapping[1]
 		matches := len(t.columnsNamed(name))
 		if matches > 1 {
-			return t.columnsError("has more than one column named "+quoteCell(name), api.ImportOption{Value: field + "=#NUMBER"})
+			return t.reportColumnsError("has more than one column named "+quoteCell(name), api.ImportOption{Value: field + "=#NUMBER"})
 		}
 		if matches == 0 && name != "" {
-			return t.columnsError("has no column "+quoteCell(name)+found, api.ImportOption{Value: field + "=HEADING"})
+			return t.reportColumnsError("has no column "+quoteCell(name)+found, api.ImportOption{Value: field + "=HEADING"})
 		}
 	}
 	if t.columnFor("sku") == nil {
-		return t.columnsError("has no recognized SKU column"+found, api.ImportOption{Value: "sku=HEADING,on_hand=HEADING"})
+		return t.reportColumnsError("has no recognized SKU column"+found, api.ImportOption{Value: "sku=HEADING,on_hand=HEADING"})
 	}
 	if len(t.mappedColumns()) > maxMappedColumns {
 		return errorf("has more than %d recognized columns: remove some of them", maxMappedColumns)
@@ -37,11 +37,13 @@ func (t *table) checkRequiredColumns(firstRows [][]string) error {
 	return nil
 }
 
-// resolveColumns unmaps the columns whose cells do not fit their field, and adds the columns parameter to File.Reading.
-// It returns an error if the mapping is ambiguous.
-func (t *table) resolveColumns() error {
+// checkMappingAgainstCells unmaps the columns whose cells do not fit their field, and adds the columns parameter to
+// File.Reading. It returns an error if the mapping is ambiguous.
+func (t *table) checkMappingAgainstCells() error {
 	// A heading such as "In stock?" looks like a quantity, but its cells are flags.
-	t.unmapColumns(func(c *column) bool { return c.rank <= rankWithoutFillers && c.hasOnlyBooleans() })
+	t.unmapColumns(func(c *column) bool {
+		return c.headingMatchRank <= rankWithoutFillers && c.isQuantityWithOnlyBooleans()
+	})
 	stock := cmp.Or(t.columnFor("on_hand"), t.columnFor("stock"))
 	available := t.columnFor("available")
 	if err := t.unmapAvailableIfBoolean(available, stock); err != nil {
@@ -53,10 +55,10 @@ func (t *table) resolveColumns() error {
 		return err
 	}
 	reason := "detected from the headings"
-	if t.Overrides["columns"] != "" {
+	if t.ExplicitParameters["columns"] != "" {
 		reason = "set explicitly"
 	}
-	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{Parameter: "columns", Value: t.Overrides["columns"], Reason: reason})
+	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{Parameter: "columns", Value: t.ExplicitParameters["columns"], Reason: reason})
 	return nil
 }
 
@@ -64,19 +66,19 @@ func (t *table) resolveColumns() error {
 // comparing it with the stock column. Either column may be nil. It returns an error if the cells allow both
 // interpretations.
 func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
-	if available == nil || stock == nil || available.rank == rankExplicit || t.isNativeFormat {
+	if available == nil || stock == nil || available.headingMatchRank == rankUserMapped || t.isStockadeFormat {
 		return nil
 	}
-	if !available.hasOnlyBooleans() || stock.hasOnlyBooleans() {
+	if !available.isQuantityWithOnlyBooleans() || stock.isQuantityWithOnlyBooleans() {
 		return nil
 	}
 	// A flag is 1 in every row that has more than one unit. One row that contradicts this outweighs all others.
 	evidence := 0
 	for i, cell := range stock.cells {
-		if units := parseDecimal(cell, "point"); units == "0" || units == "1" || units == "" {
+		if units := canonicalizeDecimal(cell, "point"); units == "0" || units == "1" || units == "" {
 			continue
 		}
-		if parseDecimal(available.cells[i], "point") == "1" {
+		if canonicalizeDecimal(available.cells[i], "point") == "1" {
 			evidence++
 		} else {
 			evidence -= len(t.Rows)
@@ -89,7 +91,7 @@ func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 		available.Field = ""
 	case !hasReserved:
 		reason := "has only 0 and 1 in the column " + quoteCell(available.Heading) + ", which could be quantities or yes/no flags"
-		return t.columnsError(reason, t.columnsOption(available), api.ImportOption{Value: "available=", Result: stock.Example})
+		return t.reportColumnsError(reason, t.columnsOption(available), api.ImportOption{Value: "available=", Result: stock.Example})
 	}
 	return nil
 }
@@ -98,16 +100,16 @@ func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 // The stock column may be nil.
 func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
 	// A column with a heading such as "Available" already excludes the deductions, even if it is mapped to on_hand.
-	needsDeductions := stock != nil && fieldsByHeading[normalize(stock.Heading)] != "available"
+	needsDeductions := stock != nil && fieldsByHeading[normalizeForMatching(stock.Heading)] != "available"
 	t.unmapColumns(func(c *column) bool {
 		switch c.Field {
 		case "condition":
 			distinguishesRows := c.anyCell(func(cell string) bool {
 				return isUnsellable(cell) || (!isNumber(cell) && cell != c.cells[0])
 			})
-			return !distinguishesRows && t.Overrides["skip"] == ""
+			return !distinguishesRows && t.ExplicitParameters["skip"] == ""
 		case "sale_starts_at": // The heading "Start" counts only if a cell has a time of day.
-			return c.rank == rankPattern && !c.anyCell(func(cell string) bool { return strings.Contains(cell, ":") })
+			return c.headingMatchRank == rankPattern && !c.anyCell(func(cell string) bool { return strings.Contains(cell, ":") })
 		case "reserved":
 			return !needsDeductions || hasAvailable || !c.anyCell(isNumber)
 		case "unsellable":
@@ -137,7 +139,7 @@ func (t *table) checkDuplicateColumns(hasAvailable bool) error {
 		if c.isQuantity() { // Quantities can also be added up.
 			options = append(options, t.columnsOption(candidates...))
 		}
-		return t.columnsError("has more than one column that could be "+c.apiField(), options...)
+		return t.reportColumnsError("has more than one column that could be "+c.apiField(), options...)
 	}
 	return nil
 }
@@ -152,7 +154,7 @@ func (t *table) columnsOption(columns ...*column) api.ImportOption {
 		}
 		name := c.displayName()
 		if len(t.columnsNamed(c.Heading)) > 1 {
-			name = c.ordinal()
+			name = c.positionLabel()
 		}
 		mappings = append(mappings, field+"="+name)
 		examples = append(examples, c.Example)
@@ -160,9 +162,9 @@ func (t *table) columnsOption(columns ...*column) api.ImportOption {
 	return api.ImportOption{Value: strings.Join(mappings, ","), Result: strings.Join(examples, " + ")}
 }
 
-// columnsError marks the columns parameter as ambiguous, and returns an error that asks the user to set it. A single
-// option only shows the syntax, so it appears in the error but not in File.Reading.
-func (t *table) columnsError(reason string, options ...api.ImportOption) error {
+// reportColumnsError marks the columns parameter as ambiguous, and returns an error that asks the user to set it. A
+// single option only shows the syntax, so it appears in the error but not in File.Reading.
+func (t *table) reportColumnsError(reason string, options ...api.ImportOption) error {
 	part := api.ImportPart{Parameter: "columns", Reason: "the file " + reason, Asked: true}
 	if len(options) > 1 {
 		part.Options = options

@@ -25,31 +25,31 @@ func ParseColumns(text string) (mappings [][2]string) {
 	return mappings
 }
 
-// fieldForColumn returns the field and rank for a heading. Unlike matchHeading, it applies the columns parameter and the
-// rules for restock files. The ordinal is empty while the position of the column is not known yet.
+// fieldForColumn returns the field and rank for a heading. Unlike matchHeading, it applies the columns parameter and
+// the rules for restock files. The ordinal is empty while the position of the column is not known yet.
 //
 // In a restock file, every quantity column maps to "stock", which holds the units received.
 func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int) {
 	field, rank = matchHeading(heading)
-	if t.IsRestock && receivedHeading.MatchString(normalize(heading)) {
+	if t.IsRestock && receivedHeading.MatchString(normalizeForMatching(heading)) {
 		field = "stock"
 		rank = rankKnownHeading
 	}
-	for _, mapping := range ParseColumns(t.Overrides["columns"]) {
+	for _, mapping := range ParseColumns(t.ExplicitParameters["columns"]) {
 		mappedField, name := mapping[0], mapping[1]
 		if refersToColumn(name, heading, ordinal) {
 			field = mappedField
-			rank = rankExplicit
+			rank = rankUserMapped
 			break
 		}
 		// The caller has chosen another column for this field, or none.
-		replacesQuantity := t.isMainQuantity(mappedField) && t.isMainQuantity(field) && name != ""
+		replacesQuantity := t.isMainQuantityField(mappedField) && t.isMainQuantityField(field) && name != ""
 		if ordinal != "" && (mappedField == field || replacesQuantity) {
 			field = ""
 		}
 	}
 	switch {
-	case t.IsRestock && t.isMainQuantity(field):
+	case t.IsRestock && t.isMainQuantityField(field):
 		return "stock", rank
 	case t.IsRestock && field == "reserved":
 		return "", rank
@@ -57,15 +57,15 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 	return field, rank
 }
 
-// isMainQuantity reports whether the field competes with on_hand for the role of the row's quantity.
-func (t *table) isMainQuantity(field string) bool {
+// isMainQuantityField reports whether the field competes with on_hand for the role of the row's quantity.
+func (t *table) isMainQuantityField(field string) bool {
 	return field == "on_hand" || field == "stock" || (t.IsRestock && fieldKinds[field] == kindQuantity)
 }
 
 // mapColumns creates the columns, and leaves each field mapped to the columns with the highest rank.
 //
-// subheadings is the second row of headings, or nil. With two rows, a heading in the first row applies to all columns up
-// to the next heading, as a merged cell does.
+// subheadings is the second row of headings, or nil. With two rows, a heading in the first row applies to all columns
+// up to the next heading, as a merged cell does.
 func (t *table) mapColumns(headings, subheadings []string) {
 	t.columns = make([]*column, max(len(headings), len(subheadings)))
 	bestRank := make(map[string]int)
@@ -78,19 +78,19 @@ func (t *table) mapColumns(headings, subheadings []string) {
 		}
 		c := &column{ImportColumn: api.ImportColumn{Heading: abbreviate(candidates[0], maxHeadingBytes)}, index: i}
 		for _, candidate := range candidates {
-			c.Field, c.rank = t.fieldForColumn(candidate, c.ordinal())
+			c.Field, c.headingMatchRank = t.fieldForColumn(candidate, c.positionLabel())
 			if c.isMapped() {
 				break
 			}
 		}
 		t.columns[i] = c
-		bestRank[c.Field] = max(bestRank[c.Field], c.rank)
+		bestRank[c.Field] = max(bestRank[c.Field], c.headingMatchRank)
 	}
-	t.unmapColumns(func(c *column) bool { return c.rank < bestRank[c.Field] && !c.mayShareField() })
+	t.unmapColumns(func(c *column) bool { return c.headingMatchRank < bestRank[c.Field] && !c.mayShareField() })
 
 	// The German "Lager" means both stock and warehouse. Beside another quantity column, it is the warehouse.
 	for _, c := range t.columnsNamed("lager") {
-		if c.isMapped() && c.rank != rankExplicit && len(filter(t.columns, (*column).isQuantity)) > 1 {
+		if c.isMapped() && c.headingMatchRank != rankUserMapped && len(filter(t.columns, (*column).isQuantity)) > 1 {
 			c.Field = "place"
 		}
 	}

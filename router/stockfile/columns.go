@@ -12,24 +12,24 @@ import (
 // column is a column of the file. A column whose Field is empty is unmapped, and its cells are not stored.
 type column struct {
 	api.ImportColumn
-	index int      // The position of the column in a row, from 0.
-	rank  int      // How well the heading matches Field. It is one of the rank constants.
-	cells []string // The cell of each row in table.Rows.
+	index            int      // The position of the column in a row, from 0.
+	headingMatchRank int      // How well the heading matches Field. It is one of the rank constants.
+	cells            []string // The cell of each row in table.Rows.
 
 	// sampleNumber is one of the numbers in an unmapped column, preferably one with a point or a comma. It is empty if
 	// the column has no numbers.
 	sampleNumber string
 }
 
-func (c *column) isMapped() bool   { return c.Field != "" }
-func (c *column) isQuantity() bool { return fieldKinds[c.Field] == kindQuantity }
-func (c *column) hasNumbers() bool { return c.sampleNumber != "" }
+func (c *column) isMapped() bool        { return c.Field != "" }
+func (c *column) isQuantity() bool      { return fieldKinds[c.Field] == kindQuantity }
+func (c *column) hasSampleNumber() bool { return c.sampleNumber != "" }
 
-// ordinal returns the position of the column as the columns parameter writes it, such as "#3".
-func (c *column) ordinal() string { return "#" + strconv.Itoa(c.index+1) }
+// positionLabel returns the position of the column as the columns parameter writes it, such as "#3".
+func (c *column) positionLabel() string { return "#" + strconv.Itoa(c.index+1) }
 
 // displayName returns the heading, or the ordinal if the column has no heading.
-func (c *column) displayName() string { return cmp.Or(c.Heading, c.ordinal()) }
+func (c *column) displayName() string { return cmp.Or(c.Heading, c.positionLabel()) }
 
 // apiField returns the API field that the column contributes to. All quantities and deductions contribute to on_hand.
 func (c *column) apiField() string {
@@ -43,7 +43,7 @@ func (c *column) apiField() string {
 // of labels, deductions, and quantities that the caller has mapped explicitly.
 func (c *column) mayShareField() bool {
 	kind := fieldKinds[c.Field]
-	return kind == kindLabel || kind == kindDeduction || (kind == kindQuantity && c.rank == rankExplicit)
+	return kind == kindLocationOrCondition || kind == kindDeduction || (kind == kindQuantity && c.headingMatchRank == rankUserMapped)
 }
 
 // anyCell reports whether match returns true for any cell that is not empty.
@@ -51,8 +51,9 @@ func (c *column) anyCell(match func(cell string) bool) bool {
 	return slices.ContainsFunc(c.cells, func(cell string) bool { return cell != "" && match(cell) })
 }
 
-// hasOnlyBooleans reports whether the column is mapped to a quantity, but contains only yes/no values such as 0 and 1.
-func (c *column) hasOnlyBooleans() bool {
+// isQuantityWithOnlyBooleans reports whether the column is mapped to a quantity, but contains only yes/no values such
+// as 0 and 1.
+func (c *column) isQuantityWithOnlyBooleans() bool {
 	isOther := func(cell string) bool { return !isBoolean(cell) }
 	return c.isQuantity() && slices.ContainsFunc(c.cells, isBoolean) && !c.anyCell(isOther)
 }
@@ -80,7 +81,7 @@ func (t *table) columnFor(field string) *column {
 
 // columnsNamed returns the columns that a name refers to. The name is a heading, or an ordinal such as "#3".
 func (t *table) columnsNamed(name string) []*column {
-	return filter(t.columns, func(c *column) bool { return refersToColumn(name, c.Heading, c.ordinal()) })
+	return filter(t.columns, func(c *column) bool { return refersToColumn(name, c.Heading, c.positionLabel()) })
 }
 
 // refersToColumn reports whether a name in the columns parameter matches a column's heading or ordinal.
@@ -88,17 +89,17 @@ func refersToColumn(name, heading, ordinal string) bool {
 	if strings.HasPrefix(name, "#") && isNumber(name[1:]) {
 		return name == ordinal
 	}
-	return normalize(name) != "" && normalize(name) == normalize(heading)
+	return normalizeForMatching(name) != "" && normalizeForMatching(name) == normalizeForMatching(heading)
 }
 
 // quantityColumnIndex returns the index of the first quantity column, or -1 if there is none.
 func (t *table) quantityColumnIndex() int { return slices.IndexFunc(t.columns, (*column).isQuantity) }
 
-// unmapColumns removes the field from the matching columns, unless the caller has mapped them explicitly. It calls match
-// for all columns before it changes any.
+// unmapColumns removes the field from the matching columns, unless the caller has mapped them explicitly. It calls
+// match for all columns before it changes any.
 func (t *table) unmapColumns(match func(*column) bool) {
 	for _, c := range filter(t.columns, match) {
-		if c.rank != rankExplicit {
+		if c.headingMatchRank != rankUserMapped {
 			c.Field = ""
 		}
 	}

@@ -20,8 +20,8 @@ const (
 	maxNumberLength = 15
 )
 
-// convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It then
-// skips the rows that are not sellable stock, and merges the rows of each SKU.
+// convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It
+// then skips the rows that are not sellable stock, and merges the rows of each SKU.
 func (t *table) convertRows() error {
 	if len(t.Rows) == 0 {
 		return errorf("has no rows below the heading row")
@@ -29,15 +29,15 @@ func (t *table) convertRows() error {
 	skuColumn := t.columnFor("sku")
 	encodingIsAmbiguous := t.guessedEncoding != "" && t.resolveEncoding(skuColumn.cells)
 	if t.columnFor("booked") != nil {
-		t.isNativeFormat = true
+		t.isStockadeFormat = true
 	}
 	t.cleanCells(skuColumn)
 	t.checkRowWidths()
-	if err := t.resolveColumns(); err != nil {
+	if err := t.checkMappingAgainstCells(); err != nil {
 		return err
 	}
-	t.notations = make(map[string]string)
-	t.resolveNotation(decimalMarkChoice, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
+	t.formatByParameter = make(map[string]string)
+	t.resolveNotation(decimalNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
 	t.resolveNotation(dateNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field] == kindTime }))
 
 	mapped := t.mappedColumns()
@@ -54,14 +54,14 @@ func (t *table) convertRows() error {
 	}
 	err := t.mergeRows()
 	for _, r := range t.Rows {
-		r.appendMetadata()
+		r.addMetadataToFieldsJSON()
 		if r.SKU != "" || r.SkipReason != "" || len(r.Errors) > 0 {
 			continue
 		}
 		if t.isJSON {
-			r.rejectSKU("is missing")
+			r.addSKUCellError("is missing")
 		} else {
-			r.rejectSKU("is empty: enter the SKU in every row, including rows with merged cells")
+			r.addSKUCellError("is empty: enter the SKU in every row, including rows with merged cells")
 		}
 	}
 	return err
@@ -75,11 +75,11 @@ func (t *table) cleanCells(skuColumn *column) {
 			trimmed := trimSpace(toUTF8(t.guessedEncoding, raw))
 			cleaned := trimmed
 			if !t.isJSON {
-				cleaned = cleanCell(trimmed)
+				cleaned = trimSpaceAndTextMarker(trimmed)
 			}
 			c.cells[i] = cleaned
 			if c == skuColumn {
-				t.Rows[i].skuIsLiteral = t.isNativeFormat || cleaned != trimmed
+				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || cleaned != trimmed
 			}
 		}
 	}
@@ -101,9 +101,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		switch {
 		case c.Field == "sku":
 			r.SKU = norm.NFC.String(removeInvisible(cell))
-			problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsLiteral))
+			problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsMarkedAsText))
 		case problem != "": // It is reported below.
-		case fieldKinds[c.Field] == kindLabel:
+		case fieldKinds[c.Field] == kindLocationOrCondition:
 			r.labels = append(r.labels, cell)
 			if c.Field == "place" && r.location == "" {
 				r.location = cell
@@ -130,10 +130,10 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		}
 		switch {
 		case problem == "":
-		case c.isQuantity() && normalize(cell) == "notstocked": // Shopify writes this instead of a quantity.
+		case c.isQuantity() && normalizeForMatching(cell) == "notstocked": // Shopify writes this instead of a quantity.
 			r.SkipReason = "not stocked"
 		case isMalformed:
-		case cell == uncalculatedFormula:
+		case cell == uncalculatedFormulaMarker:
 			r.Errors = append(r.Errors, t.cellError(c, "is "+problem))
 		default:
 			r.Errors = append(r.Errors, t.cellError(c, "is "+quoteCell(cell)+", "+problem))
@@ -147,7 +147,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 	}
 	slices.Sort(members) // The result must not depend on the order of the columns.
 	r.table = t
-	r.FieldsJSON = strings.Join(members, "")
+	r.PolicyFieldsJSON = strings.Join(members, "")
 	r.setQuantities(quantities)
 }
 
@@ -155,7 +155,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 func (t *table) cellToJSON(field, cell string) (value, problem string) {
 	kind := fieldKinds[field]
 	switch {
-	case cell == uncalculatedFormula:
+	case cell == uncalculatedFormulaMarker:
 		return "", "a formula without a calculated value: open the file in a spreadsheet application and save it again"
 	case kind.isNumeric():
 		value, problem = t.parseInteger(cell)
@@ -188,21 +188,21 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 	previous := deduct(quantities["was"], unsellable)
 
 	if available := quantities["available"]; available != nil {
-		r.Units = new(*available + r.safetyStock) // Available units do not include the safety stock.
+		r.InitialOrRestockUnits = new(*available + r.safetyStock) // Available units do not include the safety stock.
 	} else {
-		r.Units = deduct(cmp.Or(onHand, stock, counted, previous), quantities["reserved"])
+		r.InitialOrRestockUnits = deduct(cmp.Or(onHand, stock, counted, previous), quantities["reserved"])
 	}
 	r.previousOnHand = cmp.Or(previous, onHand)
 	r.Booked = quantities["booked"]
 	r.Counted = counted
 	if counted == nil && previous == nil {
 		r.Counted = onHand
-		r.CountFromExport = true
+		r.CountedFromOnHandColumn = true
 	}
 }
 
-// deduct subtracts the absolute value of deduction from units, down to zero at most. It returns units unchanged if either
-// number is nil, or if units is negative.
+// deduct subtracts the absolute value of deduction from units, down to zero at most. It returns units unchanged if
+// either number is nil, or if units is negative.
 func deduct(units, deduction *int64) *int64 {
 	if units == nil || deduction == nil || *units < 0 {
 		return units
@@ -219,13 +219,14 @@ func addOptional(a, b *int64) *int64 {
 	return new(*a + *b)
 }
 
-// appendMetadata adds the row's metadata to its JSON fields. The product name is stored as a part of the metadata.
-func (r *Row) appendMetadata() {
+// addMetadataToFieldsJSON adds the row's metadata to its JSON fields. The product name is stored as a part of the
+// metadata.
+func (r *Row) addMetadataToFieldsJSON() {
 	if r.Name != "" && r.Name != abbreviate(removeInvisible(api.NameIn([]byte(r.metadata))), maxNameBytes) {
 		r.metadata = metadataWithName(r.metadata, r.Name)
 	}
 	if r.metadata != "" {
-		r.FieldsJSON += `,"metadata":` + r.metadata
+		r.PolicyFieldsJSON += `,"metadata":` + r.metadata
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 // second.
 const endOfSecondMillis = 999
 
-// canonicalDateLayout is the layout of the dates that parseDate returns. Error messages show dates in this layout.
+// canonicalDateLayout is the layout of the dates that canonicalizeDate returns. Error messages show dates in this
+// layout.
 const canonicalDateLayout = "2 January 2006"
 
 var (
@@ -44,9 +45,9 @@ var (
 	}
 )
 
-// parseDate returns the date in a cell in canonicalDateLayout, or an empty string if the cell has no valid date. The
-// order, "dmy" or "mdy", matters only for dates that have slashes or dashes and end with the year.
-func parseDate(cell, order string) string {
+// canonicalizeDate returns the date in a cell in canonicalDateLayout, or an empty string if the cell has no valid date.
+// The order, "dmy" or "mdy", matters only for dates that have slashes or dashes and end with the year.
+func canonicalizeDate(cell, order string) string {
 	date := dateAndTime.ReplaceAllString(cell, "$1")
 	date = twoDigitYear.ReplaceAllString(date, "${1}20$2")
 	layouts := monthFirstLayouts
@@ -73,8 +74,8 @@ func (t *table) parseTime(cell, field string) (value, problem string) {
 		return "", problem
 	}
 	// An explicit order has no fallback, because a date that does not fit shows that the order is wrong.
-	if order := t.Overrides["dates"]; order != "" {
-		date = parseDate(cell, order)
+	if order := t.ExplicitParameters["dates"]; order != "" {
+		date = canonicalizeDate(cell, order)
 	}
 	timeOfDay := timeOfDayReplacer.Replace(strings.ToUpper(dateAndTime.ReplaceAllString(cell, "$2")))
 	if timeOfDay == "" && field == "expected_at" {
@@ -103,10 +104,10 @@ func (t *table) parseTime(cell, field string) (value, problem string) {
 // It reports a problem if no zone is set, or if the time does not occur exactly once in that zone.
 func (t *table) applyTimeZone(wall time.Time) (value, problem string) {
 	if t.timeZone == nil {
-		name := t.resolveParameter("time_zone", "", "the file has times without a time zone")
+		name := t.resolveAndRecordParameter("time_zone", "", "the file has times without a time zone")
 		t.timeZone, _ = time.LoadLocation(name) // The caller has validated the parameter.
 	}
-	if t.Overrides["time_zone"] == "" || t.timeZone == nil {
+	if t.ExplicitParameters["time_zone"] == "" || t.timeZone == nil {
 		return "", "which needs a time zone such as Europe/Berlin: specify time_zone=ZONE"
 	}
 	year, month, day := wall.Date()

@@ -100,7 +100,7 @@ func (t *table) decodingReader(file io.Reader, prefix []byte) io.Reader {
 		name, reason = "utf-16be", "detected from the first bytes of the file"
 	case byteOrderMark == "\xFF\xFE" || firstZero == 1:
 		name, reason = "utf-16le", "detected from the first bytes of the file"
-	case t.Overrides["encoding"] != "" || byteOrderMark == "\xEF\xBB" || isMostlyUTF8(prefix):
+	case t.ExplicitParameters["encoding"] != "" || byteOrderMark == "\xEF\xBB" || isMostlyUTF8(prefix):
 		name, reason = "utf-8", "all or most of the text is valid UTF-8"
 	case LookupEncoding(t.Charset) != nil && !strings.HasPrefix(strings.ToLower(t.Charset), "utf"):
 		name, reason = t.Charset, "taken from the charset of the request"
@@ -110,7 +110,7 @@ func (t *table) decodingReader(file io.Reader, prefix []byte) io.Reader {
 		t.guessedEncoding = codePageForLanguage(t.Language)
 		return file
 	}
-	name = t.resolveParameter("encoding", name, reason, encodingOptions(name, nil)...)
+	name = t.resolveAndRecordParameter("encoding", name, reason, encodingOptions(name, nil)...)
 	return LookupEncoding(name).NewDecoder().Reader(file)
 }
 
@@ -147,7 +147,7 @@ func (t *table) resolveEncoding(texts []string) (isAmbiguous bool) {
 	samples := t.encodingDependentTexts(texts)
 	options := encodingOptions(t.guessedEncoding, samples)
 	if samples == nil {
-		t.resolveParameter("encoding", t.guessedEncoding, "the file is not UTF-8, and this is the likely Windows code page", options...)
+		t.resolveAndRecordParameter("encoding", t.guessedEncoding, "the file is not UTF-8, and this is the likely Windows code page", options...)
 		return false
 	}
 	if t.SKUExists != nil {
@@ -156,14 +156,14 @@ func (t *table) resolveEncoding(texts []string) (isAmbiguous bool) {
 		})
 		if len(matching) == 1 {
 			const reason = "the SKUs match existing SKUs in this encoding"
-			t.guessedEncoding = t.resolveParameter("encoding", matching[0].Value, reason, options...)
+			t.guessedEncoding = t.resolveAndRecordParameter("encoding", matching[0].Value, reason, options...)
 			return false
 		}
 	}
 	if len(options) > 0 { // Error messages show the SKUs in the first encoding in which they are readable.
 		t.guessedEncoding = options[0].Value
 	}
-	t.resolveParameter("encoding", "", "the file is not UTF-8, and its text depends on the encoding", options...)
+	t.resolveAndRecordParameter("encoding", "", "the file is not UTF-8, and its text depends on the encoding", options...)
 	return true
 }
 

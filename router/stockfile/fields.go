@@ -9,7 +9,7 @@ const (
 	kindDeduction                  // A number of units that are on hand, but are reserved or unsellable.
 	kindNumber                     // Any other whole number.
 	kindText
-	kindLabel // A location or a condition, by which rows can be skipped.
+	kindLocationOrCondition // A location or a condition, by which rows can be skipped.
 	kindBoolean
 	kindTime
 	kindJSON
@@ -32,11 +32,11 @@ var fieldsByKind = map[fieldKind][]string{
 		"booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer",
 		"default_ttl_seconds", "max_ttl_seconds", "max_hold_seconds",
 	},
-	kindText:    {"sku", "name", "limit_group", "late_confirm", "exported_at"},
-	kindLabel:   {"place", "condition"},
-	kindBoolean: {"watch", "require_token", "buyer_required"},
-	kindTime:    {"sale_starts_at", "sale_ends_at", "expected_at", "counted_at"},
-	kindJSON:    {"components", "metadata"},
+	kindText:                {"sku", "name", "limit_group", "late_confirm", "exported_at"},
+	kindLocationOrCondition: {"place", "condition"},
+	kindBoolean:             {"watch", "require_token", "buyer_required"},
+	kindTime:                {"sale_starts_at", "sale_ends_at", "expected_at", "counted_at"},
+	kindJSON:                {"components", "metadata"},
 }
 
 // fieldKinds maps each field to its kind.

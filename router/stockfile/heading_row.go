@@ -14,10 +14,10 @@ const (
 
 // readFirstRows returns the cleaned cells of the rows that may contain the headings.
 func (t *table) readFirstRows(rows rowSource) (first [][]string) {
-	explicitLine, _ := strconv.Atoi(t.Overrides["heading"])
+	explicitLine, _ := strconv.Atoi(t.ExplicitParameters["heading"])
 	for _, cells := range rows {
 		for i := range cells {
-			cells[i] = cleanCell(toUTF8(t.guessedEncoding, cells[i]))
+			cells[i] = trimSpaceAndTextMarker(toUTF8(t.guessedEncoding, cells[i]))
 		}
 		first = append(first, cells[:min(len(cells), maxColumns)])
 		if len(first) > max(maxRowsAboveHeadings, explicitLine)+1 {
@@ -46,7 +46,7 @@ func (t *table) findHeadingRow(rows [][]string) (line, bestScore int) {
 // headingScore rates how much a row looks like a heading row. A row with a SKU heading scores highest, by the number of
 // its recognized headings. Any other row scores one point per cell, but at most one point if it contains a number.
 func (t *table) headingScore(cells []string) int {
-	cells = filter(cells, func(cell string) bool { return len(cell) <= maxHeadingBytes && normalize(cell) != "" })
+	cells = filter(cells, func(cell string) bool { return len(cell) <= maxHeadingBytes && normalizeForMatching(cell) != "" })
 	recognized := 0
 	hasSKU := false
 	for _, cell := range cells {
@@ -68,7 +68,7 @@ func (t *table) headingScore(cells []string) int {
 // readHeadings finds one or two heading rows among the first rows of a file, and maps the columns.
 func (t *table) readHeadings(first [][]string) error {
 	detected, _ := t.findHeadingRow(first)
-	resolved := t.resolveParameter("heading", strconv.Itoa(detected), "this line looks most like a heading row")
+	resolved := t.resolveAndRecordParameter("heading", strconv.Itoa(detected), "this line looks most like a heading row")
 	line, _ := strconv.Atoi(resolved)
 	t.lastHeadingLine = line
 	if line > len(first) || len(first) == 0 {
@@ -97,7 +97,7 @@ func (t *table) isSubheadingRow(cells []string) bool {
 	if sku := cellAt(cells, skuColumn.index); sku != "" && sku != skuColumn.Heading {
 		return false
 	}
-	filled := filter(cells, func(cell string) bool { return normalize(cell) != "" })
-	hasQuantitySubheading := normalize(cellAt(cells, t.quantityColumnIndex())) != ""
+	filled := filter(cells, func(cell string) bool { return normalizeForMatching(cell) != "" })
+	hasQuantitySubheading := normalizeForMatching(cellAt(cells, t.quantityColumnIndex())) != ""
 	return !slices.ContainsFunc(filled, isNumber) && (len(filled) > 1 || hasQuantitySubheading)
 }

@@ -7,7 +7,8 @@ import (
 	"unicode"
 )
 
-// A rank says how well a heading matches a field. Of several columns for one field, those with the highest rank are used.
+// A rank says how well a heading matches a field. Of several columns for one field, those with the highest rank are
+// used.
 const (
 	rankNone           = 0
 	rankPattern        = 1 // The heading matches one of headingPatterns.
@@ -16,11 +17,11 @@ const (
 	rankSKUWithFillers = 4 // The heading is "SKU" with filler words, such as "SKU (required)".
 	rankKnownSKUPhrase = 5 // The heading is known and contains the word "SKU", such as "Variant SKU".
 	rankExactSKU       = 6 // The heading is "SKU".
-	rankExplicit       = 9 // The columns parameter names the column.
+	rankUserMapped     = 9 // The columns parameter names the column.
 )
 
-// knownHeadings lists, for each field, the normalized headings that the console, shop systems and people use for it. The
-// name of the field is also a known heading. Any other heading needs the columns parameter.
+// knownHeadings lists, for each field, the normalized headings that the console, shop systems and people use for it.
+// The name of the field is also a known heading. Any other heading needs the columns parameter.
 var knownHeadings = map[string][]string{
 	"sku": {
 		"variantsku", "sellersku", "skucode", "skunumber", "skuid", "skuno", "itemsku", "shopsku", "offersku",
@@ -73,7 +74,7 @@ var knownHeadings = map[string][]string{
 var fieldsByHeading = func() map[string]string {
 	fields := make(map[string]string)
 	for field := range fieldKinds {
-		fields[normalize(field)] = field
+		fields[normalizeForMatching(field)] = field
 		for _, heading := range knownHeadings[field] {
 			fields[heading] = field
 		}
@@ -92,8 +93,9 @@ const (
 var (
 	// fillerWords do not change the meaning of a heading.
 	fillerWords = strings.Fields("product item variant current total in of level pcs pieces stk st required optional custom label")
-	// otherSKUHeading matches headings such as "Parent SKU" and "SKU price", whose column does not have the row's own SKU.
-	otherSKUHeading = regexp.MustCompile(`\d|parent|supplier|vendor|manufacturer|channel|related|old|count|description|name|price|status|lieferant|hersteller`)
+	// notOwnSKUHeading matches headings such as "Parent SKU" and "SKU price", whose column does not have the row's own
+	// SKU.
+	notOwnSKUHeading = regexp.MustCompile(`\d|parent|supplier|vendor|manufacturer|channel|related|old|count|description|name|price|status|lieferant|hersteller`)
 
 	// headingPatterns recognizes further headings for some fields. No heading matches two patterns, so their order does
 	// not matter.
@@ -109,21 +111,21 @@ var (
 	receivedHeading = quantityHeadingPattern(`delivered|received|shipped|geliefert|liefer`, "")
 )
 
-// quantityHeadingPattern compiles a pattern for a normalized heading that has one of the main words between any quantity
-// words, followed by the suffix.
+// quantityHeadingPattern compiles a pattern for a normalized heading that has one of the main words between any
+// quantity words, followed by the suffix.
 func quantityHeadingPattern(mainWords, suffix string) *regexp.Regexp {
 	return regexp.MustCompile(`^` + quantityWordsPattern + `(` + mainWords + `)` + quantityWordsPattern + suffix + `$`)
 }
 
-// matchHeading returns the field that a heading stands for, and the rank of the match. The field is empty if the heading
-// is not recognized.
+// matchHeading returns the field that a heading stands for, and the rank of the match. The field is empty if the
+// heading is not recognized.
 func matchHeading(heading string) (field string, rank int) {
 	words := strings.FieldsFunc(heading, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r)
 	})
-	hasSKUWord := slices.ContainsFunc(words, func(word string) bool { return normalize(word) == "sku" })
+	hasSKUWord := slices.ContainsFunc(words, func(word string) bool { return normalizeForMatching(word) == "sku" })
 
-	whole := normalize(heading)
+	whole := normalizeForMatching(heading)
 	field = fieldsByHeading[whole]
 	switch {
 	case whole == "sku":
@@ -134,9 +136,9 @@ func matchHeading(heading string) (field string, rank int) {
 		return field, rankKnownHeading
 	}
 
-	words = slices.DeleteFunc(words, func(word string) bool { return slices.Contains(fillerWords, normalize(word)) })
-	essential := normalize(strings.Join(words, ""))
-	if hasSKUWord && !otherSKUHeading.MatchString(essential) {
+	words = slices.DeleteFunc(words, func(word string) bool { return slices.Contains(fillerWords, normalizeForMatching(word)) })
+	essential := normalizeForMatching(strings.Join(words, ""))
+	if hasSKUWord && !notOwnSKUHeading.MatchString(essential) {
 		if essential == "sku" || essential == "codesku" {
 			return "sku", rankSKUWithFillers
 		}

@@ -27,7 +27,8 @@ type jsonRecord struct {
 type jsonMember struct{ name, value string }
 
 // readJSON loads JSON objects into the table. The objects may be on separate lines, concatenated, or in an array at any
-// position in the response of a shop's API. In a file with one object per line, an invalid line affects only its own row.
+// position in the response of a shop's API. In a file with one object per line, an invalid line affects only its own
+// row.
 func (t *table) readJSON(text string) error {
 	records, err := t.parseJSONValues(text)
 	if err != nil {
@@ -53,7 +54,7 @@ func (t *table) readJSON(text string) error {
 		}
 	}
 	t.isJSON = true
-	t.isNativeFormat = slices.Contains(names, "on_hand") || slices.Contains(names, "booked")
+	t.isStockadeFormat = slices.Contains(names, "on_hand") || slices.Contains(names, "booked")
 	t.mapColumns(names, nil)
 	if t.columnFor("sku") == nil { // With an empty SKU column, each row reports that its SKU is missing.
 		t.mapColumns(append(names, "sku"), nil)
@@ -83,10 +84,10 @@ func (t *table) parseJSONLines(text string) (records []jsonRecord) {
 		switch {
 		case err == nil:
 		case errors.Is(err, jsontext.ErrDuplicateName):
-			inLine = invalidRecord(string(err.JSONPointer), "appears more than once")
+			inLine = recordsWithOneError(string(err.JSONPointer), "appears more than once")
 		default:
 			detail := fmt.Sprintf("is not valid JSON at byte %d of the line: %v", err.ByteOffset, describeSyntaxError(err))
-			inLine = invalidRecord("", detail)
+			inLine = recordsWithOneError("", detail)
 		}
 		for _, record := range inLine {
 			record.line = lineNumber
@@ -96,8 +97,8 @@ func (t *table) parseJSONLines(text string) (records []jsonRecord) {
 	return records
 }
 
-// invalidRecord returns a list with one record, which has only an error.
-func invalidRecord(pointer, detail string) []jsonRecord {
+// recordsWithOneError returns a list with one record, which has only an error.
+func recordsWithOneError(pointer, detail string) []jsonRecord {
 	return []jsonRecord{{object: "{}", errors: []api.FieldError{api.FieldAt(pointer, detail)}}}
 }
 
@@ -123,7 +124,7 @@ func (t *table) parseJSONValues(text string) (records []jsonRecord, _ *jsontext.
 			if found == nil && element[0] == '{' {
 				found = []jsonRecord{{object: element}}
 			} else if found == nil {
-				found = invalidRecord("", "must be an object")
+				found = recordsWithOneError("", "must be an object")
 			}
 			for _, record := range found {
 				record.line = line
@@ -174,9 +175,9 @@ func (t *table) findRecords(value string, depth int) []jsonRecord {
 func (t *table) jsonRows(records []jsonRecord, columnIndexes map[string]int) rowSource {
 	return func(yield func(*Row, []string) bool) {
 		// In the API's own format, an unknown member is a mistake. Other programs' files have many.
-		rejectUnknown := t.isNativeFormat && t.Overrides["columns"] == ""
+		rejectUnknown := t.isStockadeFormat && t.ExplicitParameters["columns"] == ""
 		for _, record := range records {
-			r := &Row{Lines: []int{record.line}, Errors: record.errors}
+			r := &Row{LineNumbers: []int{record.line}, Errors: record.errors}
 			cells := make([]string, len(t.columns))
 			for _, member := range appendFlattened(nil, "", record.object, 0) {
 				i, hasColumn := columnIndexes[strings.ToLower(member.name)]
@@ -206,7 +207,7 @@ func jsonToCell(value string, kind fieldKind) string {
 	case value[0] == '"':
 		return value[1 : len(value)-1]
 	case kind.isNumeric():
-		return formatUnambiguously(value)
+		return formatWithUnambiguousPoint(value)
 	}
 	return value
 }

@@ -10,8 +10,8 @@ import (
 	"stockade/router/api"
 )
 
-// mergeRows combines the rows of each SKU into the first one. If several rows of a SKU have a quantity, they are rejected
-// unless the rows parameter or the locations parameter says how to combine them.
+// mergeRows combines the rows of each SKU into the first one. If several rows of a SKU have a quantity, they are
+// rejected unless the rows parameter or the locations parameter says how to combine them.
 func (t *table) mergeRows() error {
 	rowsBySKU := make(map[string][]*Row, len(t.Rows))
 	for _, r := range t.Rows {
@@ -26,39 +26,40 @@ func (t *table) mergeRows() error {
 		if len(rows) < 2 || rows[0] != first {
 			continue
 		}
-		withQuantity := filter(rows, func(r *Row) bool { return r.Units != nil })
+		withQuantity := filter(rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil })
 		problem := t.checkMergeable(withQuantity)
 		// The example is the first SKU that is rejected, or else the first SKU with several quantities.
 		if (len(withQuantity) > 1 && options == nil) || (problem != "" && !anyRejected) {
-			options = mergeOptions(withQuantity)
+			options = rowsParameterOptions(withQuantity)
 		}
 		if problem != "" {
 			anyRejected = true
 			for _, r := range rows {
-				r.rejectSKU(problem)
+				r.addSKUCellError(problem)
 			}
 			continue
 		}
 		for _, r := range rows[1:] {
-			first.mergeFrom(r, t.Overrides["rows"] == "first")
+			first.mergeFrom(r, t.ExplicitParameters["rows"] == "first")
 		}
 	}
 	if err := t.resolveRowsParameter(options, anyRejected); err != nil {
 		return err
 	}
-	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.Lines == nil }) // mergeFrom has emptied these rows.
+	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
 	return nil
 }
 
-// mergeOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of one SKU.
-func mergeOptions(rows []*Row) []api.ImportOption {
+// rowsParameterOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of
+// one SKU.
+func rowsParameterOptions(rows []*Row) []api.ImportOption {
 	var total int64
 	for _, r := range rows {
-		total += *r.Units
+		total += *r.InitialOrRestockUnits
 	}
 	return []api.ImportOption{
 		{Value: "add", Result: fmt.Sprint(rows[0].SKU, " has ", total)},
-		{Value: "first", Result: fmt.Sprint(rows[0].SKU, " has ", *rows[0].Units)},
+		{Value: "first", Result: fmt.Sprint(rows[0].SKU, " has ", *rows[0].InitialOrRestockUnits)},
 	}
 }
 
@@ -76,43 +77,43 @@ func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected boo
 		options = []api.ImportOption{{Value: "add", Result: allLocations}}
 		reason = "a SKU may have stock at locations that are not in the file"
 	}
-	if t.Overrides["locations"] != "" && !anyRejected {
+	if t.ExplicitParameters["locations"] != "" && !anyRejected {
 		detected, reason = "add", allLocations
 	}
-	t.resolveParameter("rows", detected, reason, options...)
-	if hasLocations && t.Overrides["rows"] == "" && t.Overrides["locations"] == "" {
+	t.resolveAndRecordParameter("rows", detected, reason, options...)
+	if hasLocations && t.ExplicitParameters["rows"] == "" && t.ExplicitParameters["locations"] == "" {
 		return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
 			"the quantities can be added up: specify locations=all", t.columnFor("place").displayName())
 	}
 	return nil
 }
 
-// checkMergeable describes why the rows of a SKU cannot be merged, or returns an empty string if they can. The locations
-// parameter allows merging only if no two rows have the same location and condition.
+// checkMergeable describes why the rows of a SKU cannot be merged, or returns an empty string if they can. The
+// locations parameter allows merging only if no two rows have the same location and condition.
 func (t *table) checkMergeable(rows []*Row) (problem string) {
-	if len(rows) < 2 || t.Overrides["rows"] != "" {
+	if len(rows) < 2 || t.ExplicitParameters["rows"] != "" {
 		return ""
 	}
 	var lines []string
 	distinctLabels := make(map[string]bool)
 	for _, r := range rows {
-		lines = append(lines, strconv.Itoa(r.Lines[0]))
+		lines = append(lines, strconv.Itoa(r.LineNumbers[0]))
 		distinctLabels[strings.Join(r.labels, "\n")] = true
 	}
-	if t.Overrides["locations"] != "" && len(distinctLabels) == len(rows) {
+	if t.ExplicitParameters["locations"] != "" && len(distinctLabels) == len(rows) {
 		return ""
 	}
 	lineList := abbreviate(strings.Join(lines, ", "), 60)
 	return "is " + quoteCell(rows[0].SKU) + " in more than one row (" + lineList + "): specify rows=add or rows=first"
 }
 
-// mergeFrom merges another row of the same SKU into r, and clears other.LineNumbers to mark it for removal. If keepFirst is
-// set and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
+// mergeFrom merges another row of the same SKU into r, and clears other.LineNumbers to mark it for removal. If
+// keepFirst is set and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
 func (r *Row) mergeFrom(other *Row, keepFirst bool) {
-	r.Lines = append(r.Lines, other.Lines...)
-	other.Lines = nil
+	r.LineNumbers = append(r.LineNumbers, other.LineNumbers...)
+	other.LineNumbers = nil
 	r.Name = cmp.Or(r.Name, other.Name)
-	if keepFirst && r.Units != nil && other.Units != nil {
+	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
 	}
 	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.
@@ -121,19 +122,19 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	if other.ExportedAt != r.ExportedAt {
 		r.ExportedAt = 0
 	}
-	r.Units = addOptional(r.Units, other.Units)
+	r.InitialOrRestockUnits = addOptional(r.InitialOrRestockUnits, other.InitialOrRestockUnits)
 	r.Booked = addOptional(r.Booked, other.Booked)
 	r.previousOnHand = addOptional(r.previousOnHand, other.previousOnHand)
 	r.Errors = append(r.Errors, other.Errors...)
-	r.CountFromExport = r.CountFromExport && other.CountFromExport
+	r.CountedFromOnHandColumn = r.CountedFromOnHandColumn && other.CountedFromOnHandColumn
 	r.safetyStock = cmp.Or(r.safetyStock, other.safetyStock)
 
-	if bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.FieldsJSON, other.FieldsJSON) || bothSetAndDifferent(r.metadata, other.metadata) {
-		r.rejectSKU("is " + quoteCell(r.SKU) + ", whose rows have different policy fields, metadata, or count times: " +
+	if bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.PolicyFieldsJSON, other.PolicyFieldsJSON) || bothSetAndDifferent(r.metadata, other.metadata) {
+		r.addSKUCellError("is " + quoteCell(r.SKU) + ", whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row")
 	}
 	r.CountedAt = cmp.Or(r.CountedAt, other.CountedAt)
-	r.FieldsJSON = cmp.Or(r.FieldsJSON, other.FieldsJSON)
+	r.PolicyFieldsJSON = cmp.Or(r.PolicyFieldsJSON, other.PolicyFieldsJSON)
 	r.metadata = cmp.Or(r.metadata, other.metadata)
 }
 

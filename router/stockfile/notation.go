@@ -19,13 +19,13 @@ type notation struct {
 }
 
 var (
-	decimalMarkChoice = notation{parameter: "decimal", firstFormat: "point", secondFormat: "comma", parse: parseDecimal}
-	dateNotation      = notation{parameter: "dates", firstFormat: "dmy", secondFormat: "mdy", parse: parseDate}
+	decimalNotation = notation{parameter: "decimal", firstFormat: "point", secondFormat: "comma", parse: canonicalizeDecimal}
+	dateNotation    = notation{parameter: "dates", firstFormat: "dmy", secondFormat: "mdy", parse: canonicalizeDate}
 )
 
 // notationEvidence summarizes what the cells of a file reveal about a notation.
 type notationEvidence struct {
-	needsFirstFormat, needsSecondFormat bool // Some cell is valid only in the first format, or only in the second.
+	hasCellValidOnlyInFirst, hasCellValidOnlyInSecond bool // Some cell is valid only in the first format, or only in the second.
 
 	ambiguousCell        string // The last cell that has a different value in each format.
 	ambiguousHasPoint    bool   // Some ambiguous cell contains a point.
@@ -39,13 +39,13 @@ func (t *table) collectEvidence(n notation, columns []*column) (evidence notatio
 			first := n.parse(cell, n.firstFormat)
 			second := n.parse(cell, n.secondFormat)
 			switch {
-			case t.separator == "" && cell == formatUnambiguously(first):
+			case t.separator == "" && cell == formatWithUnambiguousPoint(first):
 				// A number that a workbook or JSON stores as such does not show how the text cells are written.
 			case first == second:
 			case second == "":
-				evidence.needsFirstFormat = true
+				evidence.hasCellValidOnlyInFirst = true
 			case first == "":
-				evidence.needsSecondFormat = true
+				evidence.hasCellValidOnlyInSecond = true
 			default:
 				evidence.ambiguousCell = cell
 				evidence.ambiguousHasPoint = evidence.ambiguousHasPoint || strings.Contains(cell, ".")
@@ -67,28 +67,29 @@ func (t *table) resolveNotation(n notation, columns []*column) {
 	const onlyValidFormat = "other cells in the file are valid only in this format"
 	var format, reason string
 	switch {
-	case evidence.needsFirstFormat && evidence.needsSecondFormat: // The cells contradict each other.
-	case evidence.needsFirstFormat:
+	case evidence.hasCellValidOnlyInFirst && evidence.hasCellValidOnlyInSecond: // The cells contradict each other.
+	case evidence.hasCellValidOnlyInFirst:
 		format, reason = n.firstFormat, onlyValidFormat
-	case evidence.needsSecondFormat:
+	case evidence.hasCellValidOnlyInSecond:
 		format, reason = n.secondFormat, onlyValidFormat
-	case n.parameter == decimalMarkChoice.parameter && !evidence.ambiguousHasPoint:
+	case n.parameter == decimalNotation.parameter && !evidence.ambiguousHasPoint:
 		format, reason = t.guessDecimalMark(columns, evidence.ambiguousHasFraction)
 	}
 	if format == "" {
 		reason = example + " is ambiguous, and no other cell shows the format"
 	}
-	t.notations[n.parameter] = t.resolveParameter(n.parameter, format, reason,
+	t.formatByParameter[n.parameter] = t.resolveAndRecordParameter(n.parameter, format, reason,
 		api.ImportOption{Value: n.firstFormat, Result: example + " is " + n.parse(example, n.firstFormat)},
 		api.ImportOption{Value: n.secondFormat, Result: example + " is " + n.parse(example, n.secondFormat)})
 }
 
 // guessDecimalMark decides whether the comma in numbers such as 12,000 is a decimal mark, when no mapped cell shows it.
-// hasFraction says that a decimal comma would make some number fractional. The mark is empty if the file stays ambiguous.
+// hasFraction says that a decimal comma would make some number fractional. The mark is empty if the file stays
+// ambiguous.
 func (t *table) guessDecimalMark(columns []*column, hasFraction bool) (mark, reason string) {
 	// A program that writes three decimals writes them in every number, so a plain 15 suggests thousands separators.
 	hasSmallIntegers := slices.ContainsFunc(columns, func(c *column) bool {
-		return c.isQuantity() && c.anyCell(smallInteger.MatchString)
+		return c.isQuantity() && c.anyCell(integerBelowThousand.MatchString)
 	})
 	if t.separator == "semicolon" {
 		if !hasSmallIntegers && t.unmappedColumnsAllow("comma") {
@@ -107,7 +108,7 @@ func (t *table) guessDecimalMark(columns []*column, hasFraction bool) (mark, rea
 // given decimal mark.
 func (t *table) unmappedColumnsAllow(mark string) bool {
 	return !slices.ContainsFunc(t.columns, func(c *column) bool {
-		return c.hasNumbers() && parseDecimal(c.sampleNumber, mark) == ""
+		return c.hasSampleNumber() && canonicalizeDecimal(c.sampleNumber, mark) == ""
 	})
 }
 
@@ -116,7 +117,7 @@ func (t *table) unmappedColumnsAllow(mark string) bool {
 func (t *table) parseInNotation(n notation, cell string) (value, problem string) {
 	first := n.parse(cell, n.firstFormat)
 	second := n.parse(cell, n.secondFormat)
-	format := t.notations[n.parameter]
+	format := t.formatByParameter[n.parameter]
 	switch {
 	case format == "" && bothSetAndDifferent(first, second):
 		options := []api.ImportOption{{Value: n.firstFormat}, {Value: n.secondFormat}}

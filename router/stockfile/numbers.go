@@ -11,14 +11,14 @@ import (
 )
 
 var (
-	// decimalPointNumber matches a number with an optional decimal point, and captures the sign, the integer part and the
-	// fraction. Commas or spaces may separate the thousands. Commas may also separate pairs of digits, as in India.
+	// decimalPointNumber matches a number with an optional decimal point, and captures the sign, the integer part and
+	// the fraction. Commas or spaces may separate the thousands. Commas may also separate pairs of digits, as in India.
 	decimalPointNumber = regexp.MustCompile(`^\+?(-?)(\d+|[1-9]\d{0,2}(?:(?:,\d{2})*(?:,\d{3})+|(?: \d{3})+))(?:\.(\d*))?$`)
 	// scientificNumber matches a number such as 1.2E+03, and captures the integer part, the fraction and the exponent.
 	// Spreadsheets shorten large numbers in this way, and may drop their last digits.
 	scientificNumber = regexp.MustCompile(`^\+?(-?\d+)(?:[.,](\d+))?[eE]([+-]?\d+)$`)
-	// smallInteger matches an integer other than zero that is too small for a thousands separator.
-	smallInteger = regexp.MustCompile(`^-?0*[1-9]\d{0,2}$`)
+	// integerBelowThousand matches an integer other than zero that is too small for a thousands separator.
+	integerBelowThousand = regexp.MustCompile(`^-?0*[1-9]\d{0,2}$`)
 
 	// numberSymbolReplacer replaces the Unicode minus sign with a hyphen, and Swiss thousands separators with spaces.
 	numberSymbolReplacer      = strings.NewReplacer("\u2212", "-", "'", " ", "’", " ")
@@ -26,10 +26,10 @@ var (
 	thousandsSeparatorRemover = strings.NewReplacer(",", "", " ", "")
 )
 
-// parseDecimal parses a number whose decimal mark is "point" or "comma". It returns the number in canonical form, which
-// has no thousands separators, no redundant zeros, and a point only before a fraction. It returns an empty string if the
-// text is not a number.
-func parseDecimal(text, mark string) string {
+// canonicalizeDecimal parses a number whose decimal mark is "point" or "comma". It returns the number in canonical
+// form, which has no thousands separators, no redundant zeros, and a point only before a fraction. It returns an empty
+// string if the text is not a number.
+func canonicalizeDecimal(text, mark string) string {
 	if text == "" || (text[0] != '0' && strings.Trim(text, "0123456789") == "") {
 		return text
 	}
@@ -53,7 +53,7 @@ func parseDecimal(text, mark string) string {
 
 // isNumber reports whether the text is a number with either decimal mark.
 func isNumber(text string) bool {
-	return parseDecimal(text, "point") != "" || parseDecimal(text, "comma") != ""
+	return canonicalizeDecimal(text, "point") != "" || canonicalizeDecimal(text, "comma") != ""
 }
 
 // roundStoredNumber rounds a number that a program has stored to nine decimals, which removes floating-point noise. It
@@ -61,16 +61,16 @@ func isNumber(text string) bool {
 func roundStoredNumber(stored string) string {
 	value, err := strconv.ParseFloat(stored, 64)
 	if err == nil && math.Abs(value) < 1<<53 && strings.ContainsAny(stored, ".eE") {
-		return parseDecimal(strconv.FormatFloat(value, 'f', 9, 64), "point")
+		return canonicalizeDecimal(strconv.FormatFloat(value, 'f', 9, 64), "point")
 	}
 	return stored
 }
 
-// formatUnambiguously formats a stored number so that its decimal point cannot be mistaken for a thousands separator.
-// For example, 1.234 becomes 1.2340.
-func formatUnambiguously(stored string) string {
+// formatWithUnambiguousPoint formats a stored number so that its decimal point cannot be mistaken for a thousands
+// separator. For example, 1.234 becomes 1.2340.
+func formatWithUnambiguousPoint(stored string) string {
 	number := roundStoredNumber(stored)
-	if strings.Contains(number, ".") && parseDecimal(number, "comma") != "" {
+	if strings.Contains(number, ".") && canonicalizeDecimal(number, "comma") != "" {
 		return number + "0"
 	}
 	return number
@@ -81,10 +81,10 @@ func (t *table) parseInteger(cell string) (digits, problem string) {
 	if match := scientificNumber.FindStringSubmatch(cell); match != nil {
 		return expandScientific(match[1], match[2], match[3])
 	}
-	digits, problem = t.parseInNotation(decimalMarkChoice, cell)
+	digits, problem = t.parseInNotation(decimalNotation, cell)
 	if strings.Contains(digits, ".") {
 		problem = "but must be a whole number"
-		if withPoint := parseDecimal(cell, "point"); withPoint != "" && !strings.Contains(withPoint, ".") {
+		if withPoint := canonicalizeDecimal(cell, "point"); withPoint != "" && !strings.Contains(withPoint, ".") {
 			problem += ". If it means " + withPoint + ", specify decimal=point"
 		}
 		return "", problem
@@ -102,5 +102,5 @@ func expandScientific(integer, fraction, exponent string) (digits, problem strin
 	if err != nil || shift < 0 || shift > len(fraction) || strings.Trim(fraction[shift:], "0") != "" {
 		return "", "which may have been rounded: format the column as a number without decimals"
 	}
-	return parseDecimal(integer+fraction[:shift], "point"), ""
+	return canonicalizeDecimal(integer+fraction[:shift], "point"), ""
 }

@@ -10,20 +10,21 @@ import (
 
 // Row contains the data that a file has for one SKU. A number is nil if the file does not provide it.
 type Row struct {
-	Lines     []int // The line numbers in the file, from 1. A merged row has several.
-	SKU, Name string
-	Units     *int64   // The initial stock of a new SKU, including its safety stock, or the units of a restock.
-	Counted   *int64   // The units on hand according to an inventory count.
-	Booked    *int64   // The book inventory at the time of the export (see api.SKU).
-	CountedAt api.Time // The time of the count, or zero if the row has none.
+	LineNumbers           []int // The line numbers in the file, from 1. A merged row has several.
+	SKU, Name             string
+	InitialOrRestockUnits *int64   // The initial stock of a new SKU, including its safety stock, or the units of a restock.
+	Counted               *int64   // The units on hand according to an inventory count.
+	Booked                *int64   // The book inventory at the time of the export (see api.SKU).
+	CountedAt             api.Time // The time of the count, or zero if the row has none.
 
-	// CountFromExport reports that Counted comes from the on_hand column. In an exported file, that column still has the
-	// old value in rows that were not edited.
-	CountFromExport bool
+	// CountedFromOnHandColumn reports that Counted comes from the on_hand column. In an exported file, that column
+	// still has the old value in rows that were not edited.
+	CountedFromOnHandColumn bool
 
-	// FieldsJSON contains the policy fields and the metadata as members of a JSON object. Each starts with a comma.
-	FieldsJSON string
-	Errors     []api.FieldError
+	// PolicyFieldsJSON contains the policy fields and the metadata as members of a JSON object. Each starts with a
+	// comma.
+	PolicyFieldsJSON string
+	Errors           []api.FieldError
 
 	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
 	SkipReason string
@@ -31,39 +32,42 @@ type Row struct {
 	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
 	ExportedAt api.Time
 
-	table           *table
-	cellCount       int
-	filledCellCount int      // The number of cells that are not empty.
-	hasExtraCell    bool     // A cell to the right of the last heading is not empty.
-	skuIsLiteral    bool     // The SKU cell is marked as text, or the file has Stockade's own format.
-	looksLikeTotal  bool     // The quantity appears to be a total of other rows.
-	labels          []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
-	location        string
-	metadata        string // The metadata as JSON.
-	previousOnHand  *int64 // The units on hand before the count.
-	safetyStock     int64
+	table                 *table
+	cellCount             int
+	filledCellCount       int      // The number of cells that are not empty.
+	hasCellBeyondHeadings bool     // A cell to the right of the last heading is not empty.
+	skuIsMarkedAsText     bool     // The SKU cell is marked as text, or the file has Stockade's own format.
+	looksLikeTotal        bool     // The quantity appears to be a total of other rows.
+	labels                []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
+	location              string
+	metadata              string // The metadata as JSON.
+	previousOnHand        *int64 // The units on hand before the count.
+	safetyStock           int64
 }
 
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.
-func (r *Row) PatchJSON() []byte { return []byte("{" + strings.TrimPrefix(r.FieldsJSON, ",") + "}") }
+func (r *Row) PatchJSON() []byte {
+	return []byte("{" + strings.TrimPrefix(r.PolicyFieldsJSON, ",") + "}")
+}
 
 // AppendJSON appends the row as a line of JSON. Read parses that line to the same row regardless of the other lines, so
-// a large file can be sent in parts. Without withCounts, the line has only the fields that are needed to create the SKU.
+// a large file can be sent in parts. Without withCounts, the line has only the fields that are needed to create the
+// SKU.
 func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
-	b = append(b, `{"sku":`+quoteJSON(r.SKU)+r.FieldsJSON...)
+	b = append(b, `{"sku":`+quoteJSON(r.SKU)+r.PolicyFieldsJSON...)
 	if !withCounts {
-		b = appendMember(b, "on_hand", r.Units)
+		b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
 		return append(b, "}\n"...)
 	}
 	var available *int64
-	if r.Units != nil {
-		available = new(*r.Units - r.safetyStock)
+	if r.InitialOrRestockUnits != nil {
+		available = new(*r.InitialOrRestockUnits - r.safetyStock)
 	}
 	b = appendMember(b, "available", available)
 	b = appendMember(b, "booked", r.Booked)
 	switch {
 	case r.CheckUsableAsCount() != nil:
-	case r.CountFromExport:
+	case r.CountedFromOnHandColumn:
 		b = appendMember(b, "on_hand", r.Counted)
 	default:
 		b = appendMember(b, "counted", r.Counted)
@@ -97,8 +101,8 @@ func (r *Row) AddColumnNames(errs []api.FieldError) []api.FieldError {
 	return errs
 }
 
-// rejectSKU adds an error about the row's SKU cell.
-func (r *Row) rejectSKU(detail string) {
+// addSKUCellError adds an error about the row's SKU cell.
+func (r *Row) addSKUCellError(detail string) {
 	r.Errors = append(r.Errors, r.table.cellError(r.table.columnFor("sku"), detail))
 }
 
@@ -115,8 +119,9 @@ func (r *Row) MissingQuantityError() api.FieldError {
 	return r.MissingColumnError("on_hand", "is missing: to take the quantity from another column, specify columns=on_hand=HEADING")
 }
 
-// CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column may
-// contain only the available units. It returns nil if the quantity can be used, or if the file has no quantity column.
+// CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column
+// may contain only the available units. It returns nil if the quantity can be used, or if the file has no quantity
+// column.
 func (r *Row) CheckUsableAsCount() *api.FieldError {
 	t := r.table
 	i := t.quantityColumnIndex()

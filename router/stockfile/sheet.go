@@ -29,7 +29,7 @@ func (b *workbook) sheetRows(sheet string, t *table) rowSource {
 		mergedColumns := b.cellsMergedWithRowAbove(sheet, t)
 		var rowAbove []string
 		for line := 1; storedRows.Next() && displayedRows.Next(); line++ {
-			r := &Row{Lines: []int{line}}
+			r := &Row{LineNumbers: []int{line}}
 			if storedRows.GetRowOpts().Hidden {
 				r.labels = []string{hiddenLabel}
 			}
@@ -73,8 +73,8 @@ func (b *workbook) isColumnVisible(sheet string, index int) bool {
 	return visible
 }
 
-// cellsMergedWithRowAbove returns, for each line, the indexes of the mapped cells that repeat the value of the cell above.
-// It omits quantities, because a merged quantity must be counted only once.
+// cellsMergedWithRowAbove returns, for each line, the indexes of the mapped cells that repeat the value of the cell
+// above. It omits quantities, because a merged quantity must be counted only once.
 func (b *workbook) cellsMergedWithRowAbove(sheet string, t *table) map[int][]int {
 	if !b.hasMergedCells || t.columns == nil {
 		return nil
@@ -102,7 +102,7 @@ func (b *workbook) cellsMergedWithRowAbove(sheet string, t *table) map[int][]int
 // value, so that a SKU keeps its leading zeros. Numbers and times use the stored value.
 func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
 	storedNumber, err := strconv.ParseFloat(stored, 64)
-	isText := kind == kindText || kind == kindLabel
+	isText := kind == kindText || kind == kindLocationOrCondition
 	switch {
 	case kind == kindTime && serialDate.MatchString(stored), !isText && isDisplayedAsDate(displayed, stored):
 		dateTime := serialDateToTime(storedNumber, b.uses1904Epoch).Format(time.DateTime)
@@ -117,7 +117,7 @@ func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
 	case kind == kindQuantity && percentOrCurrency.MatchString(displayed): // It is rejected later as not a number.
 		return displayed
 	case !isText:
-		return formatUnambiguously(stored)
+		return formatWithUnambiguousPoint(stored)
 	}
 	// A numeric SKU uses the stored value if its format only hides it, shortens it, or adds separators and decimals.
 	number := roundStoredNumber(stored)
@@ -128,8 +128,8 @@ func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
 	return displayed
 }
 
-// isDisplayedAsDate reports whether a cell appears to have a date format. It assumes so if the stored number is more than
-// a year of days, and the displayed text does not contain the digits of that number.
+// isDisplayedAsDate reports whether a cell appears to have a date format. It assumes so if the stored number is more
+// than a year of days, and the displayed text does not contain the digits of that number.
 func isDisplayedAsDate(displayed, stored string) bool {
 	days, _ := strconv.ParseFloat(stored, 64)
 	integer, _, _ := strings.Cut(roundStoredNumber(stored), ".")

@@ -42,7 +42,7 @@ func (t *table) skipRowsByLabel() {
 	if !t.isJSON {
 		t.labelUnsellableSections()
 	}
-	requested, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.Overrides["skip"]))).Read()
+	requested, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.ExplicitParameters["skip"]))).Read()
 	var labels []string // The distinct labels, in the order of the file.
 	units := make(map[string]int64)
 	skipReasons := make(map[string]string)
@@ -52,8 +52,8 @@ func (t *table) skipRowsByLabel() {
 				labels = append(labels, label)
 				skipReasons[label] = skipReasonForLabel(label, requested)
 			}
-			if r.Units != nil {
-				units[label] += *r.Units
+			if r.InitialOrRestockUnits != nil {
+				units[label] += *r.InitialOrRestockUnits
 			}
 			r.SkipReason = cmp.Or(skipReasons[label], r.SkipReason)
 		}
@@ -73,12 +73,12 @@ func (t *table) skipRowsByLabel() {
 	t.Reading.Parts = append(t.Reading.Parts, part)
 }
 
-// labelUnsellableSections adds a section title such as "Damaged" to the labels of all rows up to the next title. A title
-// is a row with a single cell and no quantity.
+// labelUnsellableSections adds a section title such as "Damaged" to the labels of all rows up to the next title. A
+// title is a row with a single cell and no quantity.
 func (t *table) labelUnsellableSections() {
 	unsellableTitle := ""
 	for _, r := range t.Rows {
-		if r.filledCellCount == 1 && r.Units == nil {
+		if r.filledCellCount == 1 && r.InitialOrRestockUnits == nil {
 			unsellableTitle = ""
 			if title := r.SKU + r.Name; isUnsellable(title) && !skuLikeText.MatchString(title) {
 				unsellableTitle = title
@@ -93,14 +93,14 @@ func (t *table) labelUnsellableSections() {
 // skipReasonForLabel returns why rows with the label are skipped, or an empty string if they are imported. requested
 // contains the values of the skip parameter in lower case. The value "none" turns off the default rules.
 func skipReasonForLabel(label string, requested []string) string {
-	isTotal := slices.Contains(totalWords, normalize(label))
+	isTotal := slices.Contains(totalWords, normalizeForMatching(label))
 	byDefault := (label == hiddenLabel || isTotal || isUnsellable(label)) && !slices.Contains(requested, "none")
 	byRequest := slices.ContainsFunc(requested, func(value string) bool { return trimSpace(value) == strings.ToLower(label) })
 	switch {
 	case !byDefault && !byRequest:
 		return ""
 	case isTotal:
-		return skippedAsTotal
+		return skipReasonTotal
 	}
 	return "marked as " + quoteCell(label)
 }

@@ -9,8 +9,8 @@ const problemConvertedToDate = "which a spreadsheet converted to a date: format 
 type skuCheck struct {
 	pattern *regexp.Regexp
 	problem string
-	// appliesToLiteral enables the check for cells that are marked as text, and appliesToJSON for JSON files.
-	appliesToLiteral, appliesToJSON bool
+	// appliesToMarkedText enables the check for cells that are marked as text, and appliesToJSON for JSON files.
+	appliesToMarkedText, appliesToJSON bool
 	// suggestsApostrophe adds advice on how to import the cell anyway.
 	suggestsApostrophe bool
 }
@@ -18,15 +18,15 @@ type skuCheck struct {
 // skuChecks are tried in order, and the first match is reported.
 var skuChecks = []skuCheck{
 	{
-		pattern:          regexp.MustCompile(`\x{FFFD}`),
-		problem:          "which contains an invalid character: specify encoding=NAME",
-		appliesToLiteral: true,
-		appliesToJSON:    true,
+		pattern:             regexp.MustCompile(`\x{FFFD}`),
+		problem:             "which contains an invalid character: specify encoding=NAME",
+		appliesToMarkedText: true,
+		appliesToJSON:       true,
 	},
 	{
-		pattern:          regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`),
-		problem:          "a long number that a spreadsheet converted to scientific notation: format the column as a number without decimals, and save the file again",
-		appliesToLiteral: true,
+		pattern:             regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`),
+		problem:             "a long number that a spreadsheet converted to scientific notation: format the column as a number without decimals, and save the file again",
+		appliesToMarkedText: true,
 	},
 	{
 		pattern: regexp.MustCompile(`^(#[A-ZÜ/0]+[!?]|#?N/[AD]|#NV|NULL|null|[Nn]a[Nn]|None|-|\\N)$`),
@@ -54,11 +54,11 @@ var skuChecks = []skuCheck{
 	},
 }
 
-// checkSKUCell describes why a cell is probably not a SKU, or returns an empty string if it is acceptable. isLiteral says
-// that the cell was marked as text, for example with an apostrophe.
+// checkSKUCell describes why a cell is probably not a SKU, or returns an empty string if it is acceptable. isLiteral
+// says that the cell was marked as text, for example with an apostrophe.
 func (t *table) checkSKUCell(cell string, isLiteral bool) (problem string) {
 	for _, check := range skuChecks {
-		if (t.isJSON && !check.appliesToJSON) || (isLiteral && !check.appliesToLiteral) || !check.pattern.MatchString(cell) {
+		if (t.isJSON && !check.appliesToJSON) || (isLiteral && !check.appliesToMarkedText) || !check.pattern.MatchString(cell) {
 			continue
 		}
 		if check.suggestsApostrophe {

@@ -25,12 +25,12 @@ var Parameters = strings.Fields("encoding separator sheet heading columns decima
 
 // Options contains the information that Read cannot get from the file itself.
 type Options struct {
-	Overrides  map[string]string     // The import parameters that the caller has set, by name.
-	Charset    string                // The charset that the request declares.
-	Language   string                // The client's language, such as pl-PL. It helps to guess the encoding.
-	SKUExists  func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
-	IsRestock  bool                  // The quantities are units received, rather than stock levels.
-	NoRowLimit bool                  // The file may have more than MaxRows rows.
+	ExplicitParameters map[string]string     // The import parameters that the caller has set, by name.
+	Charset            string                // The charset that the request declares.
+	Language           string                // The client's language, such as pl-PL. It helps to guess the encoding.
+	SKUExists          func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
+	IsRestock          bool                  // The quantities are units received, rather than stock levels.
+	NoRowLimit         bool                  // The file may have more than MaxRows rows.
 }
 
 // File is a parsed stock file.
@@ -83,12 +83,12 @@ func (t *table) read(r io.Reader) error {
 	return t.convertRows()
 }
 
-// resolveParameter adds an import parameter to File.Reading, and returns its value. A value that the caller has set
-// overrides the detected one. If both are empty, the parameter is marked as ambiguous.
-func (t *table) resolveParameter(parameter, detected, reason string, options ...api.ImportOption) string {
+// resolveAndRecordParameter adds an import parameter to File.Reading, and returns its value. A value that the caller
+// has set overrides the detected one. If both are empty, the parameter is marked as ambiguous.
+func (t *table) resolveAndRecordParameter(parameter, detected, reason string, options ...api.ImportOption) string {
 	value := detected
-	if t.Overrides[parameter] != "" {
-		value = t.Overrides[parameter]
+	if t.ExplicitParameters[parameter] != "" {
+		value = t.ExplicitParameters[parameter]
 		reason = "set explicitly"
 	}
 	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{

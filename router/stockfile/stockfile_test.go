@@ -19,13 +19,13 @@ import (
 // readWithParameters parses a file with parameters in the form of a URL query. The names charset, language,
 // delivery and exists set the other options.
 func readWithParameters(data, parameters string) (*File, error) {
-	o := Options{Overrides: make(map[string]string)}
+	o := Options{ExplicitParameters: make(map[string]string)}
 	for pair := range strings.SplitSeq(parameters, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		o.Overrides[name] = value
+		o.ExplicitParameters[name] = value
 	}
-	o.Charset, o.Language, o.IsRestock = o.Overrides["charset"], o.Overrides["language"], o.Overrides["delivery"] != ""
-	o.SKUExists = func(sku string) bool { return sku == o.Overrides["exists"] }
+	o.Charset, o.Language, o.IsRestock = o.ExplicitParameters["charset"], o.ExplicitParameters["language"], o.ExplicitParameters["delivery"] != ""
+	o.SKUExists = func(sku string) bool { return sku == o.ExplicitParameters["exists"] }
 	return Read(strings.NewReader(data), o)
 }
 
@@ -45,8 +45,8 @@ func summarize(data, parameters string) string {
 		case r.Errors != nil:
 			parts = append(parts, r.SKU+"! "+r.Errors[0].Detail)
 		default:
-			fields, _, _ := strings.Cut(r.FieldsJSON, `,"metadata":{"name"`)
-			parts = append(parts, r.SKU+"="+formatOptional(r.Units)+fields)
+			fields, _, _ := strings.Cut(r.PolicyFieldsJSON, `,"metadata":{"name"`)
+			parts = append(parts, r.SKU+"="+formatOptional(r.InitialOrRestockUnits)+fields)
 		}
 	}
 	for _, p := range f.Reading.Parts {
@@ -251,7 +251,7 @@ func TestInvalidJSONLineKeepsLineNumbers(t *testing.T) {
 	}
 	var lines []int
 	for _, r := range f.Rows {
-		lines = append(lines, r.Lines...)
+		lines = append(lines, r.LineNumbers...)
 	}
 	if !slices.Equal(lines, []int{1, 2, 4}) {
 		t.Errorf("the rows have the line numbers %v, want [1 2 4]", lines)
@@ -337,7 +337,7 @@ func TestNumbers(t *testing.T) {
 		for _, r := range f.Rows {
 			switch {
 			case len(r.Errors) == 0:
-				got = append(got, formatOptional(r.Units))
+				got = append(got, formatOptional(r.InitialOrRestockUnits))
 			case strings.Contains(r.Errors[0].Detail, " may have been rounded"):
 				got = append(got, "rounded")
 			case strings.Contains(r.Errors[0].Detail, " could mean "):
@@ -405,7 +405,7 @@ func TestLargeFiles(t *testing.T) {
 		t.Fatalf("Read returned %d rows and the error %v, want %d rows", len(f.Rows), err, rows)
 	}
 	for i, r := range f.Rows {
-		if r.SKU != "S"+strconv.Itoa(i) || formatOptional(r.Units) != strconv.Itoa(i) || r.Lines[0] != i+2 {
+		if r.SKU != "S"+strconv.Itoa(i) || formatOptional(r.InitialOrRestockUnits) != strconv.Itoa(i) || r.LineNumbers[0] != i+2 {
 			t.Fatalf("row %d is %+v, want the SKU S%d with %d units on line %d", i, r, i, i, i+2)
 		}
 	}
@@ -475,7 +475,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		for _, r := range file.Rows {
-			if len(r.Lines) == 0 || len(r.Errors) == 0 && r.FieldsJSON != "" && !jsontext.Value(r.PatchJSON()).IsValid() {
+			if len(r.LineNumbers) == 0 || len(r.Errors) == 0 && r.PolicyFieldsJSON != "" && !jsontext.Value(r.PatchJSON()).IsValid() {
 				t.Errorf("got the row %+v, want line numbers and valid JSON fields", r)
 			}
 			if r.Errors != nil || r.SkipReason != "" || r.SKU != trimSpace(r.SKU) {
@@ -483,7 +483,7 @@ func FuzzRead(f *testing.F) {
 			}
 			// "stockade sku import" sends rows in this form.
 			again, err := readWithParameters(string(r.AppendJSON(nil, true)), "")
-			if err != nil || again.Rows[0].SKU != r.SKU || formatOptional(again.Rows[0].Units) != formatOptional(r.Units) || formatOptional(again.Rows[0].Counted) != formatOptional(r.Counted) {
+			if err != nil || again.Rows[0].SKU != r.SKU || formatOptional(again.Rows[0].InitialOrRestockUnits) != formatOptional(r.InitialOrRestockUnits) || formatOptional(again.Rows[0].Counted) != formatOptional(r.Counted) {
 				t.Errorf("%s was read back as %+v (error %v), want the same SKU and quantities", r.AppendJSON(nil, true), again.Rows, err)
 			}
 		}

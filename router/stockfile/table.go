@@ -17,33 +17,34 @@ const (
 	maxMappedColumns = 64
 )
 
-// table holds the state of one call to Read. It stores only the cells of mapped columns, so its memory does not depend on
-// the width of the file.
+// table holds the state of one call to Read. It stores only the cells of mapped columns, so its memory does not depend
+// on the width of the file.
 type table struct {
 	Options
 	File
 
 	// guessedEncoding is the likely encoding of the stored cells. It is empty if they are already UTF-8.
 	guessedEncoding string
-	// separator is the value of the separator parameter. It is empty for workbooks and JSON, whose cells cannot shift into
-	// the wrong column.
+	// separator is the value of the separator parameter. It is empty for workbooks and JSON, whose cells cannot shift
+	// into the wrong column.
 	separator string
 	// isJSON disables the heuristics for files that people edit, such as the detection of total rows.
 	isJSON bool
-	// isNativeFormat is set for a file that Stockade has exported, and for JSON that uses the field names of the API.
-	isNativeFormat bool
+	// isStockadeFormat is set for a file that Stockade has exported, and for JSON that uses the field names of the API.
+	isStockadeFormat bool
 
-	lastHeadingLine int // The line number of the last heading row, or 0 if the file has no headings.
-	columns         []*column
-	notations       map[string]string // The format of each notation by parameter. It is empty if undecided.
-	timeZone        *time.Location    // It is loaded when the first cell needs it.
+	lastHeadingLine   int // The line number of the last heading row, or 0 if the file has no headings.
+	columns           []*column
+	formatByParameter map[string]string // The format of each notation by parameter. It is empty if undecided.
+	timeZone          *time.Location    // It is loaded when the first cell needs it.
 }
 
 // rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells.
 type rowSource = iter.Seq2[*Row, []string]
 
-// loadRows finds the headings in the sample, and stores the rows below them. Both sources start at the top of the file.
-func (t *table) loadRows(sample, all rowSource) error {
+// readHeadingsAndStoreRows finds the headings in the sample, and stores the rows below them. Both sources start at the
+// top of the file.
+func (t *table) readHeadingsAndStoreRows(sample, all rowSource) error {
 	first := t.readFirstRows(sample)
 	if err := t.readHeadings(first); err != nil {
 		return err
@@ -54,7 +55,7 @@ func (t *table) loadRows(sample, all rowSource) error {
 // storeRows checks the column mapping and stores the data rows. It omits empty rows, rulers such as "-----", and the
 // headings that a printed report repeats on each page. examples contains the first data rows.
 func (t *table) storeRows(examples [][]string, rows rowSource) error {
-	if err := t.checkRequiredColumns(examples); err != nil {
+	if err := t.checkMappingAndSetExamples(examples); err != nil {
 		return err
 	}
 	mapped := t.mappedColumns()
@@ -66,12 +67,12 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 				return c.Heading == "" || strings.TrimSpace(cellAt(cells, c.index)) != c.Heading
 			}
 			isData := slices.ContainsFunc(mapped, hasContent) && slices.ContainsFunc(mapped, differsFromHeading)
-			if r.Lines[0] <= t.lastHeadingLine || !isData {
+			if r.LineNumbers[0] <= t.lastHeadingLine || !isData {
 				continue
 			}
 			if !differsFromHeading(skuColumn) && !slices.ContainsFunc(cells, isNumber) {
 				return errorf("has a second table with different headings, starting at line %d: "+
-					"save each table as a separate file", r.Lines[0])
+					"save each table as a separate file", r.LineNumbers[0])
 			}
 		}
 		if len(t.Rows) == MaxRows && !t.NoRowLimit {
@@ -88,7 +89,7 @@ func (t *table) storeRow(r *Row, cells []string, mapped []*column) {
 	for i, cell := range cells {
 		if strings.TrimSpace(cell) != "" {
 			r.filledCellCount++
-			r.hasExtraCell = i >= len(t.columns)
+			r.hasCellBeyondHeadings = i >= len(t.columns)
 		}
 		if i >= len(t.columns) || t.columns[i].isMapped() {
 			continue
@@ -113,10 +114,10 @@ func (t *table) checkRowWidths() {
 	width := len(t.columns)
 	quantityIndex := t.quantityColumnIndex()
 	allRowsAlike := !slices.ContainsFunc(t.Rows, func(r *Row) bool {
-		return r.cellCount != t.Rows[0].cellCount || r.hasExtraCell
+		return r.cellCount != t.Rows[0].cellCount || r.hasCellBeyondHeadings
 	})
 	// An unquoted price such as 19,99 just before the quantity would push its decimals into the quantity column.
-	numberBefore := t.separator == "comma" && quantityIndex > 0 && t.columns[quantityIndex-1].hasNumbers()
+	numberBefore := t.separator == "comma" && quantityIndex > 0 && t.columns[quantityIndex-1].hasSampleNumber()
 	for _, r := range t.Rows {
 		surplus := r.cellCount - width
 		if surplus == 0 {
@@ -125,13 +126,13 @@ func (t *table) checkRowWidths() {
 		// A number in one of the next columns may be the quantity, or a part of it, after a shift by this many cells.
 		shift := max(surplus, -surplus)
 		next := quantityIndex + 1
-		numberAfter := slices.ContainsFunc(t.columns[next:min(width, next+shift)], (*column).hasNumbers)
+		numberAfter := slices.ContainsFunc(t.columns[next:min(width, next+shift)], (*column).hasSampleNumber)
 
 		var isHarmless bool
 		if surplus > 0 {
 			noNumberNearby := !numberBefore && !numberAfter
 			numberOnOneSide := numberBefore != numberAfter
-			isHarmless = !r.hasExtraCell && (noNumberNearby || (allRowsAlike && numberOnOneSide))
+			isHarmless = !r.hasCellBeyondHeadings && (noNumberNearby || (allRowsAlike && numberOnOneSide))
 		} else {
 			isHarmless = r.cellCount > quantityIndex && !numberAfter
 		}

@@ -12,16 +12,16 @@ import (
 	"stockade/router/api"
 )
 
-// maxRowBytes is the length of the longest row that is certain to be read whole. The scanner buffers at least this much,
-// and reads a larger file in chunks.
+// maxRowBytes is the length of the longest row that is certain to be read whole. The scanner buffers at least this
+// much, and reads a larger file in chunks.
 const maxRowBytes = 8 << 20
 
 var (
-	// namedSeparators contains the separators that have a name, because a URL or a shell would alter the character. With
-	// "spaces", two or more spaces separate fixed-width columns.
+	// namedSeparators contains the separators that have a name, because a URL or a shell would alter the character.
+	// With "spaces", two or more spaces separate fixed-width columns.
 	namedSeparators = map[string]string{"comma": ",", "semicolon": ";", "tab": "\t", "spaces": "  "}
-	// separatorHint matches the first line with which Excel declares the separator, such as "sep=;".
-	separatorHint = regexp.MustCompile(`^(?i:sep=)([[:ascii:]])`)
+	// excelSeparatorLine matches the first line with which Excel declares the separator, such as "sep=;".
+	excelSeparatorLine = regexp.MustCompile(`^(?i:sep=)([[:ascii:]])`)
 	// jsonStart matches the start of a JSON file, but not a heading such as "[SKU]".
 	jsonStart = regexp.MustCompile(`^(\{|\[\PL)`)
 )
@@ -74,13 +74,13 @@ func (t *table) readText(in io.Reader) error {
 		}
 		err := t.readJSON(s.buffer)
 		return cmp.Or(s.err, err)
-	case !strings.Contains(text, "\n") && t.Overrides["heading"] != "0":
+	case !strings.Contains(text, "\n") && t.ExplicitParameters["heading"] != "0":
 		return ErrOneLine
 	}
 	t.resolveSeparator(s, text)
 	// If no columns are recognized, the cause may be a heading that was decoded with the wrong encoding.
 	nonASCIIHeading := strings.Clone(nonASCIICell.FindString(text[:min(len(text), 16<<10)]))
-	err := t.loadRows(s.previewRows(t.separator, t), s.rows(t))
+	err := t.readHeadingsAndStoreRows(s.previewRows(t.separator, t), s.rows(t))
 	if err != nil && t.Rows == nil && t.guessedEncoding != "" && t.resolveEncoding([]string{nonASCIIHeading}) {
 		return errorf("has headings that are not UTF-8, and their encoding could not be detected: specify encoding=NAME")
 	}
@@ -91,7 +91,7 @@ func (t *table) readText(in io.Reader) error {
 // detects single quotes around the headings. text is the start of the file.
 func (t *table) resolveSeparator(s *textScanner, text string) {
 	candidates := []string{"comma", "semicolon", "tab", "|", "^", "~", "spaces"}
-	if match := separatorHint.FindStringSubmatch(text); match != nil {
+	if match := excelSeparatorLine.FindStringSubmatch(text); match != nil {
 		candidates = append(candidates, match[1])
 	}
 	var options []api.ImportOption
@@ -106,13 +106,13 @@ func (t *table) resolveSeparator(s *textScanner, text string) {
 		}
 		best = candidate
 		bestScore = score
-		// cleanCell has removed the opening quotes, which look like text markers.
+		// trimSpaceAndTextMarker has removed the opening quotes, which look like text markers.
 		headings := first[max(line, 1)-1]
 		if len(headings) > 1 && strings.HasSuffix(headings[0], "'") && strings.HasSuffix(headings[len(headings)-1], "'") {
 			s.quote = "'"
 		}
 	}
-	t.separator = t.resolveParameter("separator", best, "this separator gives the most recognizable headings", options...)
+	t.separator = t.resolveAndRecordParameter("separator", best, "this separator gives the most recognizable headings", options...)
 	s.separator = separatorText(t.separator)
 }
 
@@ -134,15 +134,15 @@ func (s *textScanner) rows(t *table) rowSource {
 			if s.in != nil && len(s.buffer) < maxRowBytes {
 				s.fill(2 * maxRowBytes)
 			}
-			if !yield(&Row{Lines: []int{line}}, cells) {
+			if !yield(&Row{LineNumbers: []int{line}}, cells) {
 				return
 			}
 		}
 	}
 }
 
-// nextRow removes the first row from the buffer and returns its cells. It uses the table's columns to correct two common
-// mistakes in quoting.
+// nextRow removes the first row from the buffer and returns its cells. It uses the table's columns to correct two
+// common mistakes in quoting.
 func (s *textScanner) nextRow(t *table) []string {
 	cells, rest := s.splitRow(s.buffer, false)
 	rowText := strings.TrimSuffix(s.buffer[:len(s.buffer)-len(rest)], "\n")

@@ -9,8 +9,8 @@ import (
 	"stockade/router/api"
 )
 
-// skippedAsTotal is the skip reason of a row that adds up other rows.
-const skippedAsTotal = "a total of other rows"
+// skipReasonTotal is the skip reason of a row that adds up other rows.
+const skipReasonTotal = "a total of other rows"
 
 // totalWords and averageWords are the normalized words with which people name a summary row.
 var (
@@ -20,14 +20,14 @@ var (
 
 // skipTotalRows skips the rows that are named like a total and whose quantity is the sum of other rows.
 //
-// A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to treat
-// it. A file in Stockade's own format has no ambiguous rows.
+// A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to
+// treat it. A file in Stockade's own format has no ambiguous rows.
 func (t *table) skipTotalRows() {
-	rows := filter(t.Rows, func(r *Row) bool { return r.Units != nil && r.SkipReason != skippedAsTotal })
+	rows := filter(t.Rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil && r.SkipReason != skipReasonTotal })
 	if t.columnFor("place") != nil {
 		markTotalLocations(rows)
 	}
-	markParentRows(rows)
+	markVariantTotalRows(rows)
 	markRunningTotals(rows)
 	bottomUp := slices.Clone(rows) // A total may also be above its rows.
 	slices.Reverse(bottomUp)
@@ -43,38 +43,38 @@ func (t *table) skipTotalRows() {
 		}
 		hasTotalName := isSummaryName(r.SKU)
 		if r.looksLikeTotal && hasTotalName {
-			r.SkipReason = skippedAsTotal
+			r.SkipReason = skipReasonTotal
 			continue
 		}
 		isAmbiguous := r.looksLikeTotal || (hasTotalName && r.SKU != "")
-		if !isAmbiguous || t.isNativeFormat {
+		if !isAmbiguous || t.isStockadeFormat {
 			continue
 		}
 		if options == nil { // The first ambiguous row is the example.
 			options = []api.ImportOption{
 				{Value: "skip", Result: r.SKU + " is skipped"},
-				{Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.Units)},
+				{Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.InitialOrRestockUnits)},
 			}
-			t.resolveParameter("sums", "", "a row may be a total of other rows", options...)
+			t.resolveAndRecordParameter("sums", "", "a row may be a total of other rows", options...)
 		}
-		switch t.Overrides["sums"] {
+		switch t.ExplicitParameters["sums"] {
 		case "skip":
-			r.SkipReason = skippedAsTotal
+			r.SkipReason = skipReasonTotal
 		case "":
-			r.rejectSKU("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + formatParameterAdvice("sums", options))
+			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + formatParameterAdvice("sums", options))
 		}
 	}
 }
 
 // isSummaryName reports whether a SKU cell is empty, contains a word for "total", or is a word for "average".
 func isSummaryName(sku string) bool {
-	isTotalWord := func(word string) bool { return slices.Contains(totalWords, normalize(word)) }
-	return sku == "" || slices.Contains(averageWords, normalize(sku)) || slices.ContainsFunc(strings.Fields(sku), isTotalWord)
+	isTotalWord := func(word string) bool { return slices.Contains(totalWords, normalizeForMatching(word)) }
+	return sku == "" || slices.Contains(averageWords, normalizeForMatching(sku)) || slices.ContainsFunc(strings.Fields(sku), isTotalWord)
 }
 
-// markParentRows sets looksLikeTotal in each row whose quantity is the sum of two or more variants directly below it,
-// such as TEE above TEE-S and TEE-M.
-func markParentRows(rows []*Row) {
+// markVariantTotalRows sets looksLikeTotal in each row whose quantity is the sum of two or more variants directly below
+// it, such as TEE above TEE-S and TEE-M.
+func markVariantTotalRows(rows []*Row) {
 	for i, parent := range rows {
 		var variants int
 		var units int64
@@ -83,9 +83,9 @@ func markParentRows(rows []*Row) {
 				break
 			}
 			variants++
-			units += *r.Units
+			units += *r.InitialOrRestockUnits
 		}
-		if variants > 1 && units > 0 && units == *parent.Units {
+		if variants > 1 && units > 0 && units == *parent.InitialOrRestockUnits {
 			parent.looksLikeTotal = true
 		}
 	}
@@ -107,13 +107,13 @@ func markRunningTotals(rows []*Row) {
 		groupRows   int    // The rows since the last total whose quantity is not zero.
 		totalUnits  int64  // The units of all product rows so far.
 		productRows int64  // The number of product rows so far.
-		seenShapes  uint64 // The union of their shapes (see nameShapeBit).
+		seenShapes  uint64 // The union of their shapes (see characterClassShapeBit).
 		fewestCells int    // Their smallest number of filled cells.
 	)
 	for i, r := range rows {
-		units := *r.Units
+		units := *r.InitialOrRestockUnits
 		hasTotalName := isSummaryName(r.SKU)
-		shape := nameShapeBit(r.SKU)
+		shape := characterClassShapeBit(r.SKU)
 		hasSpace := strings.Contains(r.SKU, " ")
 
 		equalsSum := (groupRows > 0 && units == groupUnits) || (productRows > 0 && units == totalUnits)
@@ -147,9 +147,9 @@ func markRunningTotals(rows []*Row) {
 	}
 }
 
-// nameShapeBit returns a single bit that identifies the shape of a SKU name, which is the combination of character
-// classes that the name contains. A set of shapes therefore fits into one uint64.
-func nameShapeBit(name string) uint64 {
+// characterClassShapeBit returns a single bit that identifies the shape of a SKU name, which is the combination of
+// character classes that the name contains. A set of shapes therefore fits into one uint64.
+func characterClassShapeBit(name string) uint64 {
 	isBeyondLatin1 := func(r rune) bool { return r > unicode.MaxLatin1 }
 	classes := []func(rune) bool{unicode.IsDigit, unicode.IsLower, unicode.IsUpper, unicode.IsSpace, isBeyondLatin1}
 	shape := 0
@@ -167,16 +167,16 @@ func markTotalLocations(rows []*Row) {
 	unitsBySKU := make(map[string]int64)
 	rowsBySKU := make(map[string]int)
 	for _, r := range rows {
-		unitsBySKU[r.SKU] += *r.Units
+		unitsBySKU[r.SKU] += *r.InitialOrRestockUnits
 		rowsBySKU[r.SKU]++
 	}
 	isCandidate := make(map[string]bool)
 	isRuledOut := make(map[string]bool)
 	for _, r := range rows {
-		if rowsBySKU[r.SKU] > 2 && *r.Units > 0 {
+		if rowsBySKU[r.SKU] > 2 && *r.InitialOrRestockUnits > 0 {
 			isCandidate[r.location] = true
 		}
-		if unitsElsewhere := unitsBySKU[r.SKU] - *r.Units; *r.Units != unitsElsewhere {
+		if unitsElsewhere := unitsBySKU[r.SKU] - *r.InitialOrRestockUnits; *r.InitialOrRestockUnits != unitsElsewhere {
 			isRuledOut[r.location] = true
 		}
 	}

@@ -16,12 +16,12 @@ import (
 // table that is allowed.
 const maxUnzippedBytes = 256 << 20
 
-// uncalculatedFormula is the placeholder in a cell whose formula has no stored value.
-const uncalculatedFormula = "#UNCALCULATED"
+// uncalculatedFormulaMarker is the placeholder in a cell whose formula has no stored value.
+const uncalculatedFormulaMarker = "#UNCALCULATED"
 
 var (
-	// formulaCellXML matches a formula cell whose value is missing, empty or 0. It captures the start of the tag with the
-	// cell reference, the other attributes, and the value element.
+	// formulaCellXML matches a formula cell whose value is missing, empty or 0. It captures the start of the tag with
+	// the cell reference, the other attributes, and the value element.
 	formulaCellXML  = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
 	hiddenColumnXML = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
 	// helpSheetName matches the name of a sheet that contains instructions or sample data.
@@ -34,8 +34,8 @@ type workbook struct {
 	uses1904Epoch bool  // Dates are stored as days since 1904 instead of 1900.
 	err           error // The errors from reading rows.
 
-	// To find hidden columns and merged cells, excelize loads a whole sheet into memory. These flags avoid that cost for
-	// a workbook that has none.
+	// To find hidden columns and merged cells, excelize loads a whole sheet into memory. These flags avoid that cost
+	// for a workbook that has none.
 	hasHiddenColumns, hasMergedCells bool
 }
 
@@ -54,8 +54,8 @@ func (t *table) readWorkbook(in io.Reader) error {
 	return t.loadBestSheet(newWorkbook(file))
 }
 
-// loadBestSheet loads the sheet that the sheet parameter names, or else the visible sheet with the most SKUs. Sheets that
-// look like instructions are considered last, and only if no other sheet has SKUs with quantities.
+// loadBestSheet loads the sheet that the sheet parameter names, or else the visible sheet with the most SKUs. Sheets
+// that look like instructions are considered last, and only if no other sheet has SKUs with quantities.
 //
 // The choice is ambiguous in these cases:
 //   - A later sheet has at least as many SKUs as the best sheet before it, or shares a SKU with that sheet.
@@ -72,7 +72,7 @@ func (t *table) loadBestSheet(book *workbook) error {
 		bestErr     error
 		isAmbiguous bool
 	)
-	requested := t.Overrides["sheet"]
+	requested := t.ExplicitParameters["sheet"]
 	for _, name := range names {
 		isVisible, _ := book.GetSheetVisible(name) // It fails only for an unknown sheet.
 		isHelp := helpSheetName.MatchString(name)
@@ -86,7 +86,7 @@ func (t *table) loadBestSheet(book *workbook) error {
 			continue
 		}
 		sheet := &table{Options: t.Options}
-		err := sheet.loadRows(book.sheetRows(name, sheet), book.sheetRows(name, sheet))
+		err := sheet.readHeadingsAndStoreRows(book.sheetRows(name, sheet), book.sheetRows(name, sheet))
 		skus := sheet.skusWithQuantity()
 		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(len(skus))})
 
@@ -104,9 +104,9 @@ func (t *table) loadBestSheet(book *workbook) error {
 	}
 	t.UnreadSheets = slices.DeleteFunc(names, func(name string) bool { return name == bestName })
 	if isAmbiguous {
-		t.resolveParameter("sheet", "", "more than one sheet contains stock data", options...)
+		t.resolveAndRecordParameter("sheet", "", "more than one sheet contains stock data", options...)
 	} else {
-		t.resolveParameter("sheet", bestName, "this is the visible sheet with the most SKUs", options...)
+		t.resolveAndRecordParameter("sheet", bestName, "this is the visible sheet with the most SKUs", options...)
 	}
 	switch {
 	case book.err != nil:
@@ -137,7 +137,7 @@ func (t *table) skusWithQuantity() map[string]bool {
 	}
 	skuColumn := t.columnFor("sku")
 	for i := range t.Rows {
-		if cell := t.columns[quantityIndex].cells[i]; isNumber(cell) || cell == uncalculatedFormula {
+		if cell := t.columns[quantityIndex].cells[i]; isNumber(cell) || cell == uncalculatedFormulaMarker {
 			skus[skuColumn.cells[i]] = true
 		}
 	}
@@ -161,8 +161,9 @@ func newWorkbook(file *excelize.File) *workbook {
 	return book
 }
 
-// markUncalculatedFormulas replaces each formula that has no calculated value with uncalculatedFormula. Otherwise,
-// excelize would return an empty cell, or the 0 that some programs store when they request a recalculation on load.
+// markUncalculatedFormulas replaces each formula that has no calculated value with uncalculatedFormulaMarker.
+// Otherwise, excelize would return an empty cell, or the 0 that some programs store when they request a recalculation
+// on load.
 func markUncalculatedFormulas(xml []byte, recalculatesOnLoad bool) []byte {
 	return formulaCellXML.ReplaceAllFunc(xml, func(cell []byte) []byte {
 		match := formulaCellXML.FindSubmatch(cell)
@@ -174,6 +175,6 @@ func markUncalculatedFormulas(xml []byte, recalculatesOnLoad bool) []byte {
 		if (isZero && !recalculatesOnLoad) || isEmptyString {
 			return cell
 		}
-		return []byte(string(tagStart) + ` t="e"><v>` + uncalculatedFormula + `</v></c>`)
+		return []byte(string(tagStart) + ` t="e"><v>` + uncalculatedFormulaMarker + `</v></c>`)
 	})
 }

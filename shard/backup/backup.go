@@ -45,11 +45,11 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// OnSecretChange sets the function that a restore calls after it has changed the cluster's hash secret
+// OnHashSecretChange sets the function that a restore calls after it has changed the cluster's hash secret
 // (clusterconfig.Cluster.HashSecret). The function must return only when no request that was hashed with the old secret
 // is in flight.
-func (s *Service) OnSecretChange(callback func(context.Context) error) {
-	s.server.onSecretChange.Store(&callback)
+func (s *Service) OnHashSecretChange(callback func(context.Context) error) {
+	s.server.onHashSecretChange.Store(&callback)
 }
 
 // connect opens a session with a node for a shard. It uses an in-memory pipe if the node is this one.
@@ -75,9 +75,9 @@ func (s *Service) connect(ctx context.Context, id shardrpc.NodeID, shard allocat
 }
 
 // openLeaderSession opens a session with the leader of a shard and sends req as its first request. It retries until
-// a leader responds, ctx ends or leaderTimeout passes. Any error is a *shardrpc.UnavailableError.
+// a leader responds, ctx ends or leaderWaitTimeout passes. Any error is a *shardrpc.UnavailableError.
 func (s *Service) openLeaderSession(ctx context.Context, shard allocator.ShardID, req request) (*session, response, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leaderWaitTimeout)
 	defer cancel()
 	directory, reason := s.cfg.Directory, shardrpc.ReasonNotLeader
 	pause := time.NewTicker(leaderPollInterval)
@@ -87,12 +87,12 @@ func (s *Service) openLeaderSession(ctx context.Context, shard allocator.ShardID
 			sess, err := s.connect(ctx, id, shard)
 			var resp response
 			if err == nil {
-				if resp, err = sess.call(ctx, req); err == nil && resp.Reason == shardrpc.ReasonNone {
+				if resp, err = sess.call(ctx, req); err == nil && resp.UnavailableReason == shardrpc.ReasonNone {
 					return sess, resp, nil
 				}
 				_ = sess.Close()
 			}
-			reason = resp.Reason
+			reason = resp.UnavailableReason
 			if err != nil {
 				reason = shardrpc.ReasonUnreachable
 				s.cfg.Log.Debug("cannot reach shard leader", "shard", int(shard), "leader", string(id), "error", err)

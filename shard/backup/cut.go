@@ -20,18 +20,18 @@ import (
 // (allocator.StaleShards) are frozen again until all vectors are consistent. The leaders then send their states one
 // at a time. Each state includes every write that its shard acknowledged before the backup started.
 
-// cutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take milliseconds, so
-// a few rounds normally suffice.
-const cutTimeout = 30 * time.Second
+// consistentCutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take
+// milliseconds, so a few rounds normally suffice.
+const consistentCutTimeout = 30 * time.Second
 
-// errCutTimeout means that no consistent cut was found within cutTimeout.
-var errCutTimeout = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
+// errConsistentCutTimeout means that no consistent cut was found within consistentCutTimeout.
+var errConsistentCutTimeout = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
 
 // Backup writes a backup of the cluster to w. After an error, the output is incomplete and a restore rejects it. A
 // *shardrpc.UnavailableError means that a shard was unavailable, and is returned before anything is written.
 func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	taken := s.cfg.Clock.Wall().UTC()
-	cut, err := s.freezeCut(ctx)
+	cut, err := s.freezeConsistentCut(ctx)
 	defer cut.close()
 	if err != nil {
 		return err
@@ -39,18 +39,18 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	stop := context.AfterFunc(ctx, cut.close)
 	defer stop()
 	cluster := s.cfg.Cluster()
-	secret := cluster.Secret()
+	secret := cluster.HashSecretKey()
 	file, err := raftfsm.NewBackupWriter(w, raftfsm.BackupHeader{
-		Format:      cluster.Format,
-		BackupID:    rand.Uint64()>>1 + 1,
-		ClusterID:   cluster.ID,
-		Version:     s.cfg.Version,
-		Taken:       taken,
-		RetentionMS: cluster.RetentionMS,
-		HashSecret:  secret[:],
-		InUse:       cluster.InUse,
-		Split:       cut.includesSplit(),
-		Shards:      cut.states(),
+		Format:              cluster.Format,
+		BackupID:            rand.Uint64()>>1 + 1,
+		ClusterID:           cluster.ID,
+		ProgramVersion:      s.cfg.Version,
+		TakenAt:             taken,
+		RetentionMS:         cluster.RetentionMS,
+		HashSecret:          secret[:],
+		InitialActiveShards: cluster.ConfiguredAnchorShards,
+		AllShardsActivated:  cut.anySawAllShardsActivated(),
+		Shards:              cut.states(),
 	})
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)
@@ -81,9 +81,9 @@ type frozenCut []*frozenShard
 // frozenShard describes the frozen state of one shard. The leader keeps the state for as long as the session is
 // open.
 type frozenShard struct {
-	*session // nil until the state is frozen.
-	state    raftfsm.ShardBackupInfo
-	split    bool // The leader's node knows that the cluster was split.
+	*session           // nil until the state is frozen.
+	state              raftfsm.ShardBackupInfo
+	allShardsActivated bool // The leader's node knows that the cluster was split.
 }
 
 // close closes all sessions, which makes the leaders release their states.
@@ -103,15 +103,15 @@ func (f frozenCut) states() []raftfsm.ShardBackupInfo {
 	return all
 }
 
-// includesSplit reports whether any of the states may contain reservations from after a split.
-func (f frozenCut) includesSplit() bool {
-	return slices.ContainsFunc(f, func(frozen *frozenShard) bool { return frozen.split })
+// anySawAllShardsActivated reports whether any of the states may contain reservations from after a split.
+func (f frozenCut) anySawAllShardsActivated() bool {
+	return slices.ContainsFunc(f, func(frozen *frozenShard) bool { return frozen.allShardsActivated })
 }
 
-// freezeCut makes the leaders freeze mutually consistent states. The caller must close the result, even after an
-// error.
-func (s *Service) freezeCut(ctx context.Context) (frozenCut, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, cutTimeout, errCutTimeout)
+// freezeConsistentCut makes the leaders freeze mutually consistent states. The caller must close the result, even after
+// an error.
+func (s *Service) freezeConsistentCut(ctx context.Context) (frozenCut, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, consistentCutTimeout, errConsistentCutTimeout)
 	defer cancel()
 	shards := s.cfg.Cluster().Shards
 	all, stale := make(frozenCut, shards), make([]allocator.ShardID, shards)
@@ -144,7 +144,7 @@ func (s *Service) freezeCut(ctx context.Context) (frozenCut, error) {
 func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, frozen *frozenShard) error {
 	if frozen.session != nil {
 		if resp, err := frozen.call(ctx, request{Op: opFreeze}); err == nil {
-			frozen.state, frozen.split = resp.Frozen, resp.Split
+			frozen.state, frozen.allShardsActivated = resp.Frozen, resp.AllShardsActivated
 			return nil
 		}
 		_ = frozen.Close() // The leader is gone, so find the next one.
@@ -154,7 +154,7 @@ func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, froz
 	if err == nil {
 		frozen.session = sess
 		frozen.state = resp.Frozen
-		frozen.split = resp.Split
+		frozen.allShardsActivated = resp.AllShardsActivated
 	}
 	return err
 }

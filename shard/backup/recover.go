@@ -39,12 +39,12 @@ type Recovery struct {
 
 // RecoveredShard describes the reconstructed state of one shard.
 type RecoveredShard struct {
-	Node     shardrpc.NodeID `json:"Node"`     // The node with the most up-to-date replica.
-	Replicas int             `json:"Replicas"` // The number of replicas that were found.
-	Index    uint64          `json:"Index"`    // The index of the last included entry.
+	SourceNode        shardrpc.NodeID `json:"Node"`     // The node with the most up-to-date replica.
+	ReplicasFound     int             `json:"Replicas"` // The number of replicas that were found.
+	LastIncludedIndex uint64          `json:"Index"`    // The index of the last included entry.
 	// OmittedEntries is the number of later entries that are inconsistent with the other shards.
 	OmittedEntries uint64    `json:"LeftOut"`
-	Time           time.Time `json:"Time"` // The log time of the last included entry.
+	LastEntryTime  time.Time `json:"Time"` // The log time of the last included entry.
 	fsm            *raftfsm.FSM
 }
 
@@ -60,7 +60,7 @@ type offlineNode struct {
 // their nodes recovers the cluster without data loss.
 func (r *Recovery) HasQuorum() bool {
 	for i, s := range r.Shards {
-		if 2*s.Replicas <= len(r.Cluster.Hosts[i]) {
+		if 2*s.ReplicasFound <= len(r.Cluster.Hosts[i]) {
 			return false
 		}
 	}
@@ -130,7 +130,7 @@ func (r *Recovery) replayShards(all []*offlineNode) error {
 			return err
 		}
 		replayed[shard], vectors[shard] = best, best.vectors
-		r.Shards = append(r.Shards, RecoveredShard{Node: best.source.NodeID, Replicas: replicas})
+		r.Shards = append(r.Shards, RecoveredShard{SourceNode: best.source.NodeID, ReplicasFound: replicas})
 	}
 	chosen, ok := allocator.NewestConsistentStates(vectors)
 	if !ok {
@@ -138,19 +138,19 @@ func (r *Recovery) replayShards(all []*offlineNode) error {
 	}
 	for shard, p := range replayed {
 		s := &r.Shards[shard]
-		if next := chosen[shard] + 1; next < len(p.vectorIndexes) {
-			older, err := r.replayReplica(p.source, shard, p.vectorIndexes[next]-1)
+		if next := chosen[shard] + 1; next < len(p.vectorLogIndexes) {
+			older, err := r.replayReplica(p.source, shard, p.vectorLogIndexes[next]-1)
 			if err != nil {
 				return err
 			}
 			s.OmittedEntries, p = p.lastIndex-older.lastIndex, older
 		}
 		s.fsm = p.fsm
-		s.Index = p.lastIndex
-		s.Time = p.logTime()
+		s.LastIncludedIndex = p.lastIndex
+		s.LastEntryTime = p.logTime()
 		until := p.source.newestLogTime
 		if s.OmittedEntries > 0 {
-			until = s.Time
+			until = s.LastEntryTime
 		}
 		if r.CompleteUntil.IsZero() || until.Before(r.CompleteUntil) {
 			r.CompleteUntil = until
@@ -191,7 +191,7 @@ func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *repla
 // zero value if the node has no entry.
 func (s *offlineNode) lastEntry(shard int) snapshots.LastEntry {
 	logRange := s.log.Shards[shard]
-	last := snapshots.LastEntry{Index: logRange.Last, Term: logRange.LastTerm}
+	last := snapshots.LastEntry{Index: logRange.LastIndex, Term: logRange.LastTerm}
 	found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)) // loadSnapshot reports the error.
 	if len(found) > 0 && found[0].Index > last.Index {
 		last = found[0].LastEntry
@@ -205,8 +205,8 @@ type replayedReplica struct {
 	fsm       *raftfsm.FSM
 	lastIndex uint64 // The index of the last applied entry.
 	// The starting index, and each index at which the transfer vector changed.
-	vectorIndexes []uint64
-	vectors       []allocator.TransferVector // The transfer vector at each of those indexes.
+	vectorLogIndexes []uint64
+	vectors          []allocator.TransferVector // The transfer vector at each of those indexes.
 }
 
 // replayReplica loads the latest snapshot of a replica, and applies its log entries up to the index until.
@@ -227,7 +227,7 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 	if err != nil {
 		return nil, err
 	}
-	p.recordVector()
+	p.recordTransferVector()
 	for index := first; index <= min(end, until); index++ {
 		var entry raft.Log
 		if err := from.log.Entry(shard, index, &entry); err != nil {
@@ -238,7 +238,7 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 			return nil, fmt.Errorf("%s: %w", from.dir, failed)
 		}
 		p.lastIndex = index
-		p.recordVector()
+		p.recordTransferVector()
 	}
 	if p.fsm.IsRestoring() {
 		return nil, fmt.Errorf("%s: shard %d contains an unfinished restore: restore that backup into a new cluster", from.dir, shard)
@@ -271,51 +271,51 @@ func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error)
 		}
 		p.lastIndex = newest.Index
 	}
-	if err := snapshots.CheckGap(dir, logRange.First, logRange.Last, newest.LastEntry); err != nil {
+	if err := snapshots.CheckNoGapBeforeLog(dir, logRange.FirstIndex, logRange.LastIndex, newest.LastEntry); err != nil {
 		return 0, 0, err
 	}
-	if logRange.First > 0 && logRange.First <= newest.Index && newest.Index <= logRange.Last {
+	if logRange.FirstIndex > 0 && logRange.FirstIndex <= newest.Index && newest.Index <= logRange.LastIndex {
 		var same raft.Log
 		if err := p.source.log.Entry(shard, newest.Index, &same); err != nil || same.Term != newest.Term {
 			return 1, 0, err // The log conflicts with the snapshot, so it was never committed.
 		}
 	}
-	return max(logRange.First, newest.Index+1), logRange.Last, nil
+	return max(logRange.FirstIndex, newest.Index+1), logRange.LastIndex, nil
 }
 
-// recordVector appends the current transfer vector to p.vectors if it has changed.
-func (p *replayedReplica) recordVector() {
+// recordTransferVector appends the current transfer vector to p.vectors if it has changed.
+func (p *replayedReplica) recordTransferVector() {
 	var v allocator.TransferVector
 	p.fsm.Read(func(s *ledger.State) { v = s.TransferVector() })
 	if n := len(p.vectors); n == 0 || !v.Equal(&p.vectors[n-1]) {
-		p.vectorIndexes = append(p.vectorIndexes, p.lastIndex)
+		p.vectorLogIndexes = append(p.vectorLogIndexes, p.lastIndex)
 		p.vectors = append(p.vectors, v)
 	}
 }
 
 // logTime returns the log time of the replayed state.
 func (p *replayedReplica) logTime() (now time.Time) {
-	p.fsm.Read(func(s *ledger.State) { now = time.UnixMilli(int64(s.Now())).UTC() })
+	p.fsm.Read(func(s *ledger.State) { now = time.UnixMilli(int64(s.LogTime())).UTC() })
 	return now
 }
 
 // WriteBackup writes the recovered state to w as a backup. version is the Stockade version for the header.
 func (r *Recovery) WriteBackup(w io.Writer, version string) error {
-	secret := r.Cluster.Secret()
+	secret := r.Cluster.HashSecretKey()
 	h := raftfsm.BackupHeader{
-		Format:      r.Cluster.Format,
-		BackupID:    rand.Uint64()>>1 + 1,
-		ClusterID:   r.Cluster.ID,
-		Version:     version,
-		Taken:       r.CompleteUntil,
-		RetentionMS: r.Cluster.RetentionMS,
-		HashSecret:  secret[:],
-		InUse:       r.Cluster.InUse,
-		Split:       r.Cluster.Split,
+		Format:              r.Cluster.Format,
+		BackupID:            rand.Uint64()>>1 + 1,
+		ClusterID:           r.Cluster.ID,
+		ProgramVersion:      version,
+		TakenAt:             r.CompleteUntil,
+		RetentionMS:         r.Cluster.RetentionMS,
+		HashSecret:          secret[:],
+		InitialActiveShards: r.Cluster.ConfiguredAnchorShards,
+		AllShardsActivated:  r.Cluster.AllShardsActivated,
 	}
 	for _, s := range r.Shards {
 		s.fsm.Read(func(state *ledger.State) {
-			h.Shards = append(h.Shards, raftfsm.ShardBackupInfo{Time: state.Now(), Vector: state.TransferVector()})
+			h.Shards = append(h.Shards, raftfsm.ShardBackupInfo{LogTime: state.LogTime(), Vector: state.TransferVector()})
 		})
 	}
 	b, err := raftfsm.NewBackupWriter(w, h)

@@ -35,9 +35,9 @@ var (
 	ErrClusterNotEmpty = errors.New("the cluster already contains stock or reservations: restore into a new, empty cluster")
 	// ErrSettingsMismatch means that the cluster's fixed settings or its format do not fit the backup.
 	ErrSettingsMismatch = errors.New("the backup is from a cluster with different settings")
-	// ErrNodeMissing means that a node is unreachable. Every node must adopt the backup's hash secret before sales
+	// ErrNodeUnreachable means that a node is unreachable. Every node must adopt the backup's hash secret before sales
 	// resume.
-	ErrNodeMissing = errors.New("a restore requires all nodes to be running")
+	ErrNodeUnreachable = errors.New("a restore requires all nodes to be running")
 )
 
 // IncompleteRestoreError means that a restore failed midway and left the shards closed.
@@ -89,7 +89,7 @@ func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult,
 	}
 	result.FinishedAt = s.cfg.Clock.Wall().UTC()
 	s.cfg.Log.Warn("backup restored",
-		"of_cluster", result.ClusterID, "taken", result.Taken, "skus", result.SKUs, "reservations", result.Reservations)
+		"of_cluster", result.ClusterID, "taken", result.TakenAt, "skus", result.SKUs, "reservations", result.OpenReservations)
 	return result, nil
 }
 
@@ -115,15 +115,15 @@ func (s *Service) spoolToTempFile(backup io.Reader) (*os.File, error) {
 
 // restoreRun is the coordinator's state during one restore.
 type restoreRun struct {
-	service *Service
-	ctx     context.Context // The context of the client's request.
-	header  *raftfsm.BackupHeader
-	leaders []*session // Indexed by shard.
-	nodes   map[shardrpc.NodeID]*session
+	service        *Service
+	ctx            context.Context // The context of the client's request.
+	header         *raftfsm.BackupHeader
+	leaderSessions []*session // Indexed by shard.
+	nodeSessions   map[shardrpc.NodeID]*session
 }
 
 func (r *restoreRun) closeSessions() {
-	for _, sess := range slices.AppendSeq(slices.Clone(r.leaders), maps.Values(r.nodes)) {
+	for _, sess := range slices.AppendSeq(slices.Clone(r.leaderSessions), maps.Values(r.nodeSessions)) {
 		_ = sess.Close()
 	}
 }
@@ -140,7 +140,7 @@ func (r *restoreRun) run(file io.Reader) error {
 	case planFinishOpening:
 		return r.reopenShards(states)
 	}
-	if err := r.loadAllShards(file); err != nil {
+	if err := r.restoreAllShards(file); err != nil {
 		return &IncompleteRestoreError{err}
 	}
 	return nil
@@ -150,20 +150,20 @@ func (r *restoreRun) run(file io.Reader) error {
 // far an earlier attempt got.
 func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
 	for shard := range r.header.Shards {
-		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Op: opRestoreState})
+		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Op: opGetRestoreState})
 		if err != nil {
 			return nil, err
 		}
-		r.leaders = append(r.leaders, sess)
-		states = append(states, resp.Restore)
+		r.leaderSessions = append(r.leaderSessions, sess)
+		states = append(states, resp.RestoreState)
 	}
-	r.nodes = make(map[shardrpc.NodeID]*session)
+	r.nodeSessions = make(map[shardrpc.NodeID]*session)
 	for _, m := range r.service.cfg.Cluster().Members {
 		sess, err := r.service.connect(r.ctx, m.ID, 0)
 		if err != nil {
-			return nil, fmt.Errorf("%w, but node %s is unreachable: %w", ErrNodeMissing, m.ID, err)
+			return nil, fmt.Errorf("%w, but node %s is unreachable: %w", ErrNodeUnreachable, m.ID, err)
 		}
-		r.nodes[m.ID] = sess
+		r.nodeSessions[m.ID] = sess
 	}
 	return states, nil
 }
@@ -184,11 +184,11 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 	var loaded, closed int
 	for _, s := range states {
 		if s.BackupID == 0 {
-			hasData = hasData || !s.Empty
+			hasData = hasData || !s.ShardEmpty
 			continue
 		}
 		closed++
-		if s.Loaded {
+		if s.SnapshotLoaded {
 			loaded++
 		}
 	}
@@ -201,15 +201,15 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 	return planReject
 }
 
-// loadAllShards closes all shards, loads their states from the backup, switches all nodes to the backup's hash
+// restoreAllShards closes all shards, loads their states from the backup, switches all nodes to the backup's hash
 // secret, and opens the shards.
-func (r *restoreRun) loadAllShards(file io.Reader) error {
-	for shard := range r.leaders {
+func (r *restoreRun) restoreAllShards(file io.Reader) error {
+	for shard := range r.leaderSessions {
 		if _, err := r.callLeader(r.ctx, shard, request{Op: opCloseShard, RestoreID: r.header.BackupID}); err != nil {
 			return err
 		}
 	}
-	setSecret := request{Op: opSetSecret, Secret: r.header.HashSecret, InUse: r.header.AnchorShards(), Split: r.header.Split}
+	setSecret := request{Op: opSetHashSecret, Secret: r.header.HashSecret, AnchorShards: r.header.AnchorShards(), AllShardsActivated: r.header.AllShardsActivated}
 	changed, err := r.callLeader(r.ctx, 0, setSecret)
 	if err != nil {
 		return err
@@ -218,16 +218,16 @@ func (r *restoreRun) loadAllShards(file io.Reader) error {
 	if err != nil {
 		return err
 	}
-	for shard := range r.leaders {
+	for shard := range r.leaderSessions {
 		if err := r.loadShard(shard, backup.NextShard()); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
-	for id, sess := range r.nodes {
+	for id, sess := range r.nodeSessions {
 		resp, err := sess.call(ctx, request{Op: opAdoptCluster, Cluster: changed.Cluster})
-		if err = resp.combinedError(err); err != nil {
+		if err = resp.callOrResponseError(err); err != nil {
 			return fmt.Errorf("node %s could not apply the backup's hash secret: %w", id, err)
 		}
 	}
@@ -236,7 +236,7 @@ func (r *restoreRun) loadAllShards(file io.Reader) error {
 
 // loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it.
 func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
-	sess := r.leaders[shard]
+	sess := r.leaderSessions[shard]
 	stop := context.AfterFunc(r.ctx, func() { _ = sess.Close() })
 	defer stop()
 	if err := sess.send(request{Op: opLoadShard, RestoreID: r.header.BackupID}); err != nil {
@@ -254,7 +254,7 @@ func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	if err == nil {
 		err = sess.receive(&resp)
 	}
-	if err = resp.combinedError(err); err != nil {
+	if err = resp.callOrResponseError(err); err != nil {
 		return fmt.Errorf("restore shard %d: %w", shard, errors.Join(context.Cause(r.ctx), err))
 	}
 	return nil
@@ -270,7 +270,7 @@ func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
 // openShards opens the closed shards. restoreID returns the ID of the restore that closed a shard, or 0 if the
 // shard is open.
 func (r *restoreRun) openShards(ctx context.Context, restoreID func(shard int) uint64) error {
-	for shard := range r.leaders {
+	for shard := range r.leaderSessions {
 		if n := restoreID(shard); n != 0 {
 			if _, err := r.callLeader(ctx, shard, request{Op: opOpenShard, RestoreID: n}); err != nil {
 				return err
@@ -283,15 +283,15 @@ func (r *restoreRun) openShards(ctx context.Context, restoreID func(shard int) u
 // callLeader sends a request to the leader of a shard. If the session fails, it sends the request to the current
 // leader again, which is safe because every step is idempotent.
 func (r *restoreRun) callLeader(ctx context.Context, shard int, req request) (response, error) {
-	resp, err := r.leaders[shard].call(ctx, req)
+	resp, err := r.leaderSessions[shard].call(ctx, req)
 	if err != nil {
-		_ = r.leaders[shard].Close()
+		_ = r.leaderSessions[shard].Close()
 		var sess *session
 		if sess, resp, err = r.service.openLeaderSession(ctx, allocator.ShardID(shard), req); err == nil {
-			r.leaders[shard] = sess
+			r.leaderSessions[shard] = sess
 		}
 	}
-	if err = resp.combinedError(err); err != nil {
+	if err = resp.callOrResponseError(err); err != nil {
 		return resp, fmt.Errorf("restore shard %d: %w", shard, err)
 	}
 	return resp, nil

@@ -8,8 +8,8 @@ import (
 
 // TestChooseRestorePlan checks the plan for each combination of shard states.
 func TestChooseRestorePlan(t *testing.T) {
-	empty, full := raftfsm.RestoreState{Empty: true}, raftfsm.RestoreState{}
-	closed, loaded := raftfsm.RestoreState{Empty: true, BackupID: 1}, raftfsm.RestoreState{BackupID: 1, Loaded: true}
+	empty, full := raftfsm.RestoreState{ShardEmpty: true}, raftfsm.RestoreState{}
+	closed, loaded := raftfsm.RestoreState{ShardEmpty: true, BackupID: 1}, raftfsm.RestoreState{BackupID: 1, SnapshotLoaded: true}
 	for name, tt := range map[string]struct {
 		states []raftfsm.RestoreState
 		want   restorePlan

@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// leaderTimeout limits how long to search for the leader of a shard, and how long to wait for it to be ready.
-	leaderTimeout      = 10 * time.Second
+	// leaderWaitTimeout limits how long to search for the leader of a shard, and how long to wait for it to be ready.
+	leaderWaitTimeout  = 10 * time.Second
 	leaderPollInterval = 20 * time.Millisecond
 )
 
 // server handles the sessions that the coordinator of a backup or restore opens with this node.
 type server struct {
-	cfg            *Config
-	onSecretChange atomic.Pointer[func(context.Context) error] // See Service.OnSecretChange.
+	cfg                *Config
+	onHashSecretChange atomic.Pointer[func(context.Context) error] // See Service.OnHashSecretChange.
 }
 
 // serve handles one session. The first request determines the kind of session.
@@ -50,20 +50,20 @@ func (s *server) serve(c net.Conn, _ string, shard uint16) {
 // serveBackup freezes the state of a shard that this node leads, again for each further opFreeze request. It then
 // sends the last frozen state.
 func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
-	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderWaitTimeout)
 	defer cancel()
 	r := s.cfg.Replica(shard)
 	if r == nil {
-		return sess.send(response{Reason: shardrpc.ReasonNoReplica})
+		return sess.send(response{UnavailableReason: shardrpc.ReasonNoReplica})
 	}
 	if reason, leader := r.CheckServing(ctx, true); reason != shardrpc.ReasonNone {
-		return sess.send(response{Reason: reason, Leader: leader})
+		return sess.send(response{UnavailableReason: reason, Leader: leader})
 	}
 	for {
 		header, view := r.FSM.Freeze()
 		var req request
-		frozen := raftfsm.ShardBackupInfo{Time: header.Stamp, Vector: view.TransferVector()}
-		if err := sess.send(response{Frozen: frozen, Split: s.cfg.Cluster().Split}); err != nil {
+		frozen := raftfsm.ShardBackupInfo{LogTime: header.Stamp, Vector: view.TransferVector()}
+		if err := sess.send(response{Frozen: frozen, AllShardsActivated: s.cfg.Cluster().AllShardsActivated}); err != nil {
 			return err
 		}
 		if err := sess.receive(&req); err != nil {
@@ -87,16 +87,16 @@ func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 func (s *server) serveRestore(sess *session, shard allocator.ShardID, req request) error {
 	r := s.cfg.Replica(shard)
 	if r == nil {
-		return sess.send(response{Reason: shardrpc.ReasonNoReplica})
+		return sess.send(response{UnavailableReason: shardrpc.ReasonNoReplica})
 	}
 	for {
 		if !r.Group.IsLeader() {
 			reason, leader := r.CheckServing(s.cfg.Streams.Context(), false)
-			return sess.send(response{Reason: reason, Leader: leader})
+			return sess.send(response{UnavailableReason: reason, Leader: leader})
 		}
 		var resp response
 		var err error
-		if req.Op == opSetSecret {
+		if req.Op == opSetHashSecret {
 			resp.Cluster, err = s.setHashSecret(req)
 		} else {
 			err = s.runRestoreStep(r, sess, req)
@@ -104,7 +104,7 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 		if err != nil {
 			resp.Error = err.Error()
 		}
-		resp.Restore = r.FSM.RestoreState()
+		resp.RestoreState = r.FSM.RestoreState()
 		if err := sess.send(resp); err != nil {
 			return err
 		}
@@ -119,8 +119,8 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
 	switch req.Op {
-	case opRestoreState:
-		ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	case opGetRestoreState:
+		ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderWaitTimeout)
 		defer cancel()
 		return r.Group.Barrier(ctx)
 	case opCloseShard:
@@ -128,7 +128,7 @@ func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 	case opLoadShard:
 		snapshot := raftfsm.NewBlockReader(sess.in)
 		var err error
-		if state := r.FSM.RestoreState(); state.BackupID != req.RestoreID || !state.Loaded {
+		if state := r.FSM.RestoreState(); state.BackupID != req.RestoreID || !state.SnapshotLoaded {
 			err = restore.Load(snapshot)
 		}
 		_, drainErr := io.Copy(io.Discard, snapshot)
@@ -144,7 +144,7 @@ func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 
 // waitUntilServing waits until a reopened shard serves requests, or until this node is no longer its leader.
 func (s *server) waitUntilServing(r *Replica) error {
-	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderWaitTimeout)
 	defer cancel()
 	pause := time.NewTicker(leaderPollInterval)
 	defer pause.Stop()
@@ -164,12 +164,12 @@ func (s *server) waitUntilServing(r *Replica) error {
 // setHashSecret changes the cluster configuration to the hash secret and active shards of a backup. It returns the new
 // configuration, encoded.
 func (s *server) setHashSecret(req request) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderWaitTimeout)
 	defer cancel()
 	if len(req.Secret) != len([16]byte{}) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
-	c, err := s.cfg.ChangeCluster(ctx, clusterconfig.HashSecretChange([16]byte(req.Secret), req.InUse, req.Split))
+	c, err := s.cfg.ChangeCluster(ctx, clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.AllShardsActivated))
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (s *server) serveAdoptCluster(sess *session, req request) error {
 	if err == nil {
 		err = s.cfg.AdoptCluster(c)
 	}
-	if callback := s.onSecretChange.Load(); callback != nil && err == nil {
+	if callback := s.onHashSecretChange.Load(); callback != nil && err == nil {
 		err = (*callback)(ctx)
 	}
 	var resp response

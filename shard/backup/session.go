@@ -35,40 +35,40 @@ const (
 type op uint8
 
 const (
-	opFreeze       op = iota + 1 // Freeze the shard's state, replacing any frozen state.
-	opSendSnapshot               // Send the frozen state.
-	opRestoreState               // Report the progress of a restore in the shard.
-	opCloseShard                 // This and the next two are the steps of raftfsm.ShardRestore.
+	opFreeze          op = iota + 1 // Freeze the shard's state, replacing any frozen state.
+	opSendSnapshot                  // Send the frozen state.
+	opGetRestoreState               // Report the progress of a restore in the shard.
+	opCloseShard                    // This and the next two are the steps of raftfsm.ShardRestore.
 	opLoadShard
 	opOpenShard
-	opSetSecret    // Set the hash secret and active shards. Sent to the leader of shard 0.
-	opAdoptCluster // Adopt the cluster configuration in the request.
+	opSetHashSecret // Set the hash secret and active shards. Sent to the leader of shard 0.
+	opAdoptCluster  // Adopt the cluster configuration in the request.
 )
 
 // request is a message from the coordinator.
 type request struct {
-	Op        op     `json:"Ask"`
-	RestoreID uint64 `json:"Number,omitempty"` // Identifies the restore.
-	Secret    []byte `json:"Secret,omitempty"`
-	InUse     int    `json:"InUse,omitempty"` // This field, the one before and the one after are for opSetSecret.
-	Split     bool   `json:"Split,omitempty"`
+	Op                 op     `json:"Ask"`
+	RestoreID          uint64 `json:"Number,omitempty"` // Identifies the restore.
+	Secret             []byte `json:"Secret,omitempty"`
+	AnchorShards       int    `json:"InUse,omitempty"` // This field, the one before and the one after are for opSetHashSecret.
+	AllShardsActivated bool   `json:"Split,omitempty"`
 	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
 	Cluster []byte `json:"Cluster,omitempty"`
 }
 
 // response is a node's response to a request.
 type response struct {
-	Reason  shardrpc.Reason         `json:"Reason"`          // Set if the node cannot serve as the shard's leader.
-	Leader  shardrpc.NodeID         `json:"Leader"`          // The current leader, if known.
-	Error   string                  `json:"Error"`           // Set if the operation failed.
-	Frozen  raftfsm.ShardBackupInfo `json:"Frozen"`          // For opFreeze.
-	Split   bool                    `json:"Split,omitempty"` // For opFreeze: the node knows that the cluster was split.
-	Restore raftfsm.RestoreState    `json:"Restore"`         // For the operations of a restore.
-	Cluster []byte                  `json:"Cluster"`         // For opSetSecret: the new configuration.
+	UnavailableReason  shardrpc.Reason         `json:"Reason"`          // Set if the node cannot serve as the shard's leader.
+	Leader             shardrpc.NodeID         `json:"Leader"`          // The current leader, if known.
+	Error              string                  `json:"Error"`           // Set if the operation failed.
+	Frozen             raftfsm.ShardBackupInfo `json:"Frozen"`          // For opFreeze.
+	AllShardsActivated bool                    `json:"Split,omitempty"` // For opFreeze: the node knows that the cluster was split.
+	RestoreState       raftfsm.RestoreState    `json:"Restore"`         // For the operations of a restore.
+	Cluster            []byte                  `json:"Cluster"`         // For opSetHashSecret: the new configuration.
 }
 
-// combinedError returns err if it is not nil, and otherwise the error in the response, if any.
-func (r response) combinedError(err error) error {
+// callOrResponseError returns err if it is not nil, and otherwise the error in the response, if any.
+func (r response) callOrResponseError(err error) error {
 	if err == nil && r.Error != "" {
 		return errors.New(r.Error)
 	}

@@ -31,7 +31,7 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 		return false // The proposer rejects an invalid command.
 	}
 	fullReason := a.Replica.CapacityRejection()
-	hasQueue, mayBypass := a.mayBypassLog(preview)
+	hasQueue, mayBypass := a.countDemandAndScreen(preview)
 	if !mayBypass && fullReason == shardrpc.ReasonNone {
 		return false
 	}
@@ -63,20 +63,20 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	return true
 }
 
-// mayBypassLog reports whether it is worth predicting the outcome of a reservation before proposing it. That is the
-// case if one of its SKUs has a wait queue (hasQueue), was recently sold out, or may have few or no units in this
+// countDemandAndScreen reports whether it is worth predicting the outcome of a reservation before proposing it. That is
+// the case if one of its SKUs has a wait queue (hasQueue), was recently sold out, or may have few or no units in this
 // shard. The call also counts the reservation as demand.
-func (a *admission) mayBypassLog(preview *ledger.Preview) (hasQueue, mayBypass bool) {
+func (a *admission) countDemandAndScreen(preview *ledger.Preview) (hasQueue, mayBypass bool) {
 	hasQueue, scarce := a.queues.queuedOrScarce(preview)
 	return hasQueue, !a.demand.countRequest(preview) || hasQueue || scarce
 }
 
 // prediction is the outcome that a reservation would have if it were applied now.
 type prediction struct {
-	outcome         ledger.Prediction
-	logTime         allocator.Millis
-	appliedCommands uint64        // the number of commands that the state had applied
-	unknownSKU      allocator.SKU // the first SKU that has no bucket in this shard
+	outcome               ledger.Prediction
+	logTime               allocator.Millis
+	appliedCommands       uint64        // the number of commands that the state had applied
+	firstSKUWithoutBucket allocator.SKU // the first SKU that has no bucket in this shard
 }
 
 // predict computes the outcome of a reservation from the applied state. It also records which of the reservation's
@@ -86,11 +86,11 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	a.Replica.Read(func(s *ledger.State) {
 		predicted.outcome = preview.Predict(s, predicted.logTime)
 		predicted.appliedCommands = s.AppliedCommands()
-		for sku := range preview.SKUs() {
+		for sku := range preview.SKUQuantities() {
 			if s.HasBucket(sku) {
 				a.demand.recordBucket(sku, s.Available(sku))
-			} else if predicted.unknownSKU == "" {
-				predicted.unknownSKU = allocator.SKU(strings.Clone(string(sku)))
+			} else if predicted.firstSKUWithoutBucket == "" {
+				predicted.firstSKUWithoutBucket = allocator.SKU(strings.Clone(string(sku)))
 			}
 		}
 	})
@@ -101,7 +101,7 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 func (a *admission) enqueue(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
 	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
 		Needs:           waitqueue.NeedsFromLines(lines),
-		PolicyUnchecked: predicted.unknownSKU != "",
+		PolicyUnchecked: predicted.firstSKUWithoutBucket != "",
 		QueuedAt:        predicted.logTime,
 	})
 }
@@ -109,14 +109,14 @@ func (a *admission) enqueue(p *shardrpc.Proposal, lines []allocator.Line, predic
 // rejectIfSoldOut rejects a reservation if the cached levels prove that all shards together have too few units. It
 // returns false, and does nothing, if there is no such proof or if the request is willing to wait for stock.
 func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) bool {
-	if !p.WaitUntil.IsZero() {
+	if !p.WaitQueueDeadline.IsZero() {
 		return false
 	}
 	short, available, ok := waitqueue.FindSoldOutLine(a.Levels, lines, a.Shard, predicted.appliedCommands)
 	if !ok {
 		return false
 	}
-	a.Metrics.rejections.Inc()
+	a.Metrics.outOfStockRejections.Inc()
 	a.queues.markScarce(short.SKU)
 	res := allocator.Result{
 		Code:      allocator.CodeInsufficientStock,
@@ -132,22 +132,22 @@ func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line
 // enqueueIfSKUExists queues a reservation until this shard has a bucket for its unknown SKU. During a flood of
 // requests for nonexistent SKUs, it first asks the anchor whether the SKU exists.
 func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
-	if !a.existence.shouldCheckFirst(predicted.unknownSKU) {
+	if !a.existence.shouldCheckBeforeQueueing(predicted.firstSKUWithoutBucket) {
 		a.enqueue(p, lines, predicted)
 		return
 	}
-	a.existence.check(predicted.unknownSKU, p.Deadline, func(e existenceResult) {
+	a.existence.check(predicted.firstSKUWithoutBucket, p.Deadline, func(e existenceResult) {
 		switch e {
-		case skuExists:
+		case skuMayExist:
 			a.enqueue(p, lines, predicted)
 		case skuAbsent:
-			notFound := allocator.Result{Code: allocator.CodeSKUNotFound, At: predicted.logTime, SKU: predicted.unknownSKU}
+			notFound := allocator.Result{Code: allocator.CodeSKUNotFound, At: predicted.logTime, SKU: predicted.firstSKUWithoutBucket}
 			a.respond(p, a.responseWithoutLog(notFound))
 		case existenceTimedOut:
 			a.respond(p, shardrpc.Response{
 				Outcome: shardrpc.NotApplied,
 				Reason:  shardrpc.ReasonStockUnreachable,
-				Shard:   allocator.AnchorShard(predicted.unknownSKU, a.AnchorShards()),
+				Shard:   allocator.AnchorShard(predicted.firstSKUWithoutBucket, a.AnchorShards()),
 			})
 		case existenceOverloaded:
 			a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))

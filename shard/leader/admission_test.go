@@ -41,7 +41,7 @@ func (k liveLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 
 func (k liveLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, _, ok := k.Cut(sku)
-	return ok && cut.MissesNoUnits() && cut.HasBucket() && cut.SellableUnits() < units
+	return ok && cut.MissesNoUnits() && cut.HasBucket() && cut.AvailableOrInTransit() < units
 }
 
 // runClusterWithLevels is like runCluster, but gives the leaders a level cache that is never stale.
@@ -201,7 +201,7 @@ func TestWaitQueueServesInArrivalOrder(t *testing.T) {
 		var rejected atomic.Int64
 		wait := func(n int, maxWait time.Duration) {
 			home.frontend.Propose(&shardrpc.Proposal{
-				Command: newReserve(n, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitUntil: time.Now().Add(maxWait),
+				Command: newReserve(n, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitQueueDeadline: time.Now().Add(maxWait),
 				Done: func(r shardrpc.Response) {
 					if allocator.ResultCode(r.Result) == allocator.CodeOK {
 						order <- n
@@ -256,7 +256,7 @@ func TestDisconnectedRequestGetsNoUnits(t *testing.T) {
 		served := make(chan int, 2)
 		for n, dead := range []bool{true, false} {
 			home.frontend.Propose(&shardrpc.Proposal{
-				Command: newReserve(10+n, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitUntil: time.Now().Add(30 * time.Second),
+				Command: newReserve(10+n, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitQueueDeadline: time.Now().Add(30 * time.Second),
 				CallerDisconnected: func() bool { return dead },
 				Done: func(r shardrpc.Response) {
 					if allocator.ResultCode(r.Result) == allocator.CodeOK {
@@ -285,7 +285,7 @@ func TestPauseRejectsQueuedRequests(t *testing.T) {
 		for i, home := range []*simShard{anchor, c.shards[(anchor.shard+1)%4]} {
 			home.frontend.Propose(&shardrpc.Proposal{
 				Shard: home.shard, Command: newReserve(10+i, "hot", 1).AppendTo(nil),
-				Deadline: time.Now().Add(time.Minute), WaitUntil: time.Now().Add(30 * time.Second),
+				Deadline: time.Now().Add(time.Minute), WaitQueueDeadline: time.Now().Add(30 * time.Second),
 				Done: func(r shardrpc.Response) { responses <- allocator.ResultCode(r.Result) },
 			})
 		}
@@ -344,8 +344,8 @@ type deposedCluster struct {
 	staleReport allocator.BucketReport
 }
 
-func (c deposedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
-	results := c.Cluster.ReadStock(ctx, query)
+func (c deposedCluster) ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult {
+	results := c.Cluster.ReadReachableStock(ctx, query)
 	for _, stock := range results {
 		if report := stock.Cut.ReportOf(c.staleReport.Shard); report != nil && !query.Strong {
 			*report = c.staleReport
@@ -380,7 +380,7 @@ func TestPauseTakesPrecedenceOverShortage(t *testing.T) {
 		home := c.shards[0]
 		response := make(chan shardrpc.Response, 1)
 		home.frontend.Propose(&shardrpc.Proposal{
-			Command: newReserve(1, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitUntil: time.Now().Add(time.Second),
+			Command: newReserve(1, "hot", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute), WaitQueueDeadline: time.Now().Add(time.Second),
 			Done: func(r shardrpc.Response) { response <- r },
 		})
 		home.proposeAndWait(t, &allocator.SetPaused{SKU: "hot", Paused: true}, time.Minute)
@@ -446,7 +446,7 @@ func TestPullForUnknownShardFails(t *testing.T) {
 		response := make(chan shardrpc.Response, 1)
 		home.frontend.Propose(&shardrpc.Proposal{
 			Command: (&allocator.TransferOut{SKU: sku, To: 7, Quantity: 1}).AppendTo(nil), Deadline: time.Now().Add(time.Minute),
-			Demands: []shardrpc.WaitingRequest{{Units: 1}}, NoPull: true, Done: func(r shardrpc.Response) { response <- r },
+			WaitingRequests: []shardrpc.WaitingRequest{{Units: 1}}, NoPull: true, Done: func(r shardrpc.Response) { response <- r },
 		})
 		if code := allocator.ResultCode((<-response).Result); code == allocator.CodeOK {
 			t.Error("the transfer to a nonexistent shard succeeded, want a rejection")

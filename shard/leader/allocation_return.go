@@ -28,7 +28,7 @@ func (r *allocationReturner) run(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-			var due []allocator.Allocation
+			var due []allocator.TemporaryAllocation
 			now := r.Replica.Now()
 			r.Replica.Read(func(s *ledger.State) { due = s.Allocations("", now) })
 			for i := range due {
@@ -46,7 +46,7 @@ func (r *allocationReturner) run(ctx context.Context) {
 // Reserved units may still be released, so the move needs the unsold total from a linearizable read of all shards.
 // Such a read costs barriers. A cheaper read comes first, because usually all remaining units are reserved and
 // there is nothing to do.
-func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Allocation) {
+func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.TemporaryAllocation) {
 	ctx, cancel := context.WithTimeout(ctx, slowReadTimeout)
 	defer cancel()
 	move, transfers := r.planMoveBack(ctx, due, false)
@@ -65,11 +65,11 @@ func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Alloca
 // transfers that bring other shards' units here. The move is nil if it would have no effect. Both results are nil if
 // the read is incomplete or inconsistent.
 func (r *allocationReturner) planMoveBack(
-	ctx context.Context, due *allocator.Allocation, strong bool,
+	ctx context.Context, due *allocator.TemporaryAllocation, strong bool,
 ) (move *allocator.MoveStock, transfers []*shardrpc.Proposal) {
 	target := r.Cluster.ReadBuckets(ctx, due.SKU, strong)
 	source := r.Cluster.ReadBuckets(ctx, due.SourceSKU, strong)
-	if len(target.Missing)+len(source.Missing) > 0 || !target.Cut.MissesNoUnits() {
+	if len(target.MissingShards)+len(source.MissingShards) > 0 || !target.Cut.MissesNoUnits() {
 		return nil, nil
 	}
 	move = &allocator.MoveStock{
@@ -86,22 +86,22 @@ func (r *allocationReturner) planMoveBack(
 		}
 	}
 	local := target.Cut.ReportOf(r.Shard)
-	unsold := max(0, target.Cut.SellableUnits()+target.Cut.Reserved()-local.NotInStock)
+	unsold := max(0, target.Cut.AvailableOrInTransit()+target.Cut.Reserved()-local.NotInWarehouse)
 	move.ClusterAvailable = allocator.ClusterAvailable{SKU: due.SKU, Units: min(due.Units, unsold)}
 	for i := range target.Cut {
-		if b := &target.Cut[i]; b != local && b.Available > b.NotInStock {
+		if b := &target.Cut[i]; b != local && b.Available > b.NotInWarehouse {
 			out := allocator.TransferOut{SKU: due.SKU, To: r.Shard, Quantity: min(b.Available, due.Units, allocator.MaxQuantity)}
 			transfers = append(transfers, &shardrpc.Proposal{
-				Shard:    b.Shard,
-				Command:  out.AppendTo(nil),
-				Deadline: time.Now().Add(allocationMoveTimeout),
-				NoPull:   true,
-				NoRetry:  true,
-				Done:     func(shardrpc.Response) {},
+				Shard:         b.Shard,
+				Command:       out.AppendTo(nil),
+				Deadline:      time.Now().Add(allocationMoveTimeout),
+				NoPull:        true,
+				NotIdempotent: true,
+				Done:          func(shardrpc.Response) {},
 			})
 		}
 	}
-	if local.Available <= local.NotInStock && move.ClusterAvailable.Units == due.Units && !move.Policy.Deleted {
+	if local.Available <= local.NotInWarehouse && move.ClusterAvailable.Units == due.Units && !move.Policy.Deleted {
 		move = nil
 	}
 	return move, transfers

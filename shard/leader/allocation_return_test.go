@@ -63,7 +63,7 @@ func testAllocationMovesBack(t *testing.T, backorderLimit allocator.Quantity) {
 		c.shards[0].proposeAndWait(t, &allocator.Cancel{ID: held.Reservation.ID}, time.Minute)
 		<-time.After(time.Minute)
 		check("after the cancellation", 94, 0)
-		if rest := c.shards[1].report(partner).Allocations; len(rest) > 0 {
+		if rest := c.shards[1].report(partner).ReceivedAllocations; len(rest) > 0 {
 			t.Errorf("the remaining allocations are %+v, want none", rest)
 		}
 	})

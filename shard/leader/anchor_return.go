@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// anchorReturnScanInterval is the time between two scans of anchorReturnScanBuckets buckets. At this rate,
+	// anchorReturnScanInterval is the time between two scans of anchorReturnBucketsPerScan buckets. At this rate,
 	// scanning a million buckets takes about two minutes.
-	anchorReturnScanInterval = 100 * time.Millisecond
-	anchorReturnScanBuckets  = 1024
+	anchorReturnScanInterval   = 100 * time.Millisecond
+	anchorReturnBucketsPerScan = 1024
 	// anchorReturnTimeout limits a transfer to the anchor. A later scan finds the units that were not sent.
 	anchorReturnTimeout = time.Second
 )
@@ -47,11 +47,11 @@ func (r *anchorReturner) scan() {
 	}
 	var found []allocator.Line
 	r.Replica.Read(func(s *ledger.State) {
-		found, r.nextBucket = s.UnitsToReturnToAnchor(r.nextBucket, anchorReturnScanBuckets)
+		found, r.nextBucket = s.UnitsToReturnToAnchor(r.nextBucket, anchorReturnBucketsPerScan)
 	})
 	deadline := time.Now().Add(anchorReturnTimeout)
 	for _, units := range found {
-		if r.queues.hasClaim(units.SKU) {
+		if r.queues.hasSatisfiableRequest(units.SKU) {
 			continue
 		}
 		out := allocator.TransferOut{
@@ -59,7 +59,7 @@ func (r *anchorReturner) scan() {
 			To:       allocator.AnchorShard(units.SKU, r.AnchorShards()),
 			Quantity: min(units.Quantity, allocator.MaxQuantity),
 		}
-		r.Metrics.returnedToAnchor.Inc()
+		r.Metrics.anchorReturnTransfers.Inc()
 		r.submit(nil, out.AppendTo(nil), deadline, func(raftfsm.Completion) {})
 	}
 }

@@ -84,7 +84,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 		var stats allocator.Stats
 		s.Replica.Read(func(st *ledger.State) {
 			stats = st.Stats()
-			for _, w := range st.WatchedSKUs(maxScannedWatchedSKUs) {
+			for _, w := range st.WatchedSKUStocks(maxScannedWatchedSKUs) {
 				sum := watched[w.SKU]
 				sum.Available += w.Available
 				sum.Reserved += w.Reserved

@@ -18,8 +18,8 @@ const maxTrackedSKUs = 65_536
 // sold a few units per second falls below it within half a minute after the last request.
 const minRecentDemandRate = 0.1
 
-// minQuickSaleRate is the demand, in units per second, at which a SKU counts as selling quickly.
-const minQuickSaleRate = 10
+// minFastSellingRate is the demand, in units per second, at which a SKU counts as selling quickly.
+const minFastSellingRate = 10
 
 // demandTracker counts the units requested from this shard, whether or not the requests succeed. It tracks only
 // SKUs that have a bucket in this shard. It is safe for concurrent use.
@@ -52,7 +52,7 @@ func newDemandTracker() *demandTracker {
 // a bucket with plenty of units in this shard.
 func (d *demandTracker) countRequest(preview *ledger.Preview) (allWellStocked bool) {
 	allWellStocked = true
-	for sku, units := range preview.SKUs() {
+	for sku, units := range preview.SKUQuantities() {
 		counter := d.lookup(sku)
 		if counter != nil {
 			counter.requestedUnits.Add(int64(units))
@@ -108,7 +108,7 @@ func (d *demandTracker) requestedUnits(sku allocator.SKU) int64 {
 // sellsQuickly reports whether a SKU is in high demand at this shard. A single order does not count, although it
 // briefly gives a new meter a high rate.
 func (d *demandTracker) sellsQuickly(sku allocator.SKU) bool {
-	return d.rate(sku) >= minQuickSaleRate && d.requestedUnits(sku) >= minQuickSaleRate
+	return d.rate(sku) >= minFastSellingRate && d.requestedUnits(sku) >= minFastSellingRate
 }
 
 // recentlyRequestedSKUs returns the SKUs that were requested recently.

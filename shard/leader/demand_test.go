@@ -30,7 +30,7 @@ func TestRateMeter(t *testing.T) {
 	const start = allocator.Millis(1_700_000_000_000)
 	for now := start; now < start+5000; now++ {
 		m.add(20, now)
-		if age := now - start; age >= 2*minMeterAgeMillis && math.Abs(m.rate(now)-20_000) > 200 {
+		if age := now - start; age >= 2*minAveragingPeriodMillis && math.Abs(m.rate(now)-20_000) > 200 {
 			t.Fatalf("after %d ms of 20,000 units/s the rate is %v, want 20,000 within 200", age, m.rate(now))
 		}
 	}

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// remoteBucketBudget is the number of buckets outside their anchor shards, in the whole cluster, up to which
+	// maxNonAnchorBuckets is the number of buckets outside their anchor shards, in the whole cluster, up to which
 	// distribution opens new ones. They take about 170 MB. Each anchor shard has an equal part of the budget.
-	remoteBucketBudget = 1 << 18
+	maxNonAnchorBuckets = 1 << 18
 
-	// maxBatchTransfers limits the transfers of one batch to a quarter of a log entry. Transfers have priority over
+	// maxTransfersPerBatch limits the transfers of one batch to a quarter of a log entry. Transfers have priority over
 	// reservations, so only one batch is in progress at a time, and distributionBatchPause follows it.
-	maxBatchTransfers      = 1024
+	maxTransfersPerBatch   = 1024
 	distributionBatchPause = 25 * time.Millisecond
-	// maxDeliveryBacklog is the number of unacknowledged messages to a responsive shard at which distribution waits.
-	// The transfers for waiting requests queue behind those messages.
-	maxDeliveryBacklog = 4 * allocator.MaxMessages
+	// maxOutboxBacklogToDistribute is the number of unacknowledged messages to a responsive shard at which distribution
+	// waits. The transfers for waiting requests queue behind those messages.
+	maxOutboxBacklogToDistribute = 4 * allocator.MaxMessagesPerTransfer
 	// distributionTimeout limits the read of a batch, and then its transfers. A shard that gets nothing pulls instead.
 	distributionTimeout = 2 * time.Second
 	// A batch is read up to levelReadAttempts times, levelReadPause apart, until all shards respond.
@@ -34,7 +34,7 @@ const (
 // distributor sends the stock of SKUs that are likely to sell from their anchor to the other active shards. The
 // transfers of a batch share log entries and messages, so they cost far less than the pulls that they replace.
 //
-// onCommandResponse and onGrant are safe for concurrent use and do not block.
+// enqueueIfSalesLikely and enqueueOnFirstPull are safe for concurrent use and do not block.
 type distributor struct {
 	*Frontend
 	queues *waitQueues
@@ -45,8 +45,8 @@ func newDistributor(s *Frontend, queues *waitQueues) *distributor {
 	return &distributor{Frontend: s, queues: queues, queue: newDistributionQueue(s.Metrics.pendingDistribution)}
 }
 
-// onCommandResponse queues the SKU of a successful command that makes sales likely.
-func (d *distributor) onCommandResponse(command []byte, response shardrpc.Response) {
+// enqueueIfSalesLikely queues the SKU of a successful command that makes sales likely.
+func (d *distributor) enqueueIfSalesLikely(command []byte, response shardrpc.Response) {
 	if response.Outcome != shardrpc.Applied || allocator.ResultCode(response.Result) != allocator.CodeOK {
 		return
 	}
@@ -55,9 +55,9 @@ func (d *distributor) onCommandResponse(command []byte, response shardrpc.Respon
 	}
 }
 
-// onGrant queues a SKU when another shard pulls its first units from the anchor. The transfer must not have been
-// proposed yet.
-func (d *distributor) onGrant(grant *allocator.TransferOut) {
+// enqueueOnFirstPull queues a SKU when another shard pulls its first units from the anchor. The transfer must not have
+// been proposed yet.
+func (d *distributor) enqueueOnFirstPull(grant *allocator.TransferOut) {
 	if grant.Quantity == 0 || allocator.AnchorShard(grant.SKU, d.AnchorShards()) != d.Shard {
 		return
 	}
@@ -91,7 +91,7 @@ func (d *distributor) distributeBatch(ctx context.Context) {
 	if d.Replica.CapacityRejection() != shardrpc.ReasonNone {
 		return
 	}
-	limit := min(maxBatchTransfers/max(1, d.ActiveShards()-1), shardrpc.MaxSKUsPerRead)
+	limit := min(maxTransfersPerBatch/max(1, d.ActiveShards()-1), shardrpc.MaxSKUsPerBucketsRequest)
 	skus := d.queue.takeDue(limit)
 	if len(skus) == 0 {
 		return
@@ -110,12 +110,12 @@ func (d *distributor) distributeBatch(ctx context.Context) {
 
 // readLevels reads SKUs from all shards. It repeats an incomplete read, because this node may first have to discover
 // the leaders of shards that it has not contacted recently.
-func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []shardrpc.CutResult {
+func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	ctx, cancel := context.WithTimeout(ctx, distributionTimeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
-		levels := d.Cluster.ReadStock(ctx, shardrpc.StockQuery{SKUs: skus})
-		if len(levels[0].Missing) == 0 || attempt == levelReadAttempts || !sleep.For(ctx, levelReadPause) {
+		levels := d.Cluster.ReadReachableStock(ctx, shardrpc.StockQuery{SKUs: skus})
+		if len(levels[0].MissingShards) == 0 || attempt == levelReadAttempts || !sleep.For(ctx, levelReadPause) {
 			return levels
 		}
 	}
@@ -126,16 +126,16 @@ func (d *distributor) readLevels(ctx context.Context, skus []allocator.SKU) []sh
 func (d *distributor) deliveryIsBehind(responded allocator.Cut) (behind bool) {
 	d.Replica.Read(func(s *ledger.State) {
 		for i := range responded {
-			behind = behind || s.UnacknowledgedMessages(responded[i].Shard) >= maxDeliveryBacklog
+			behind = behind || s.UnacknowledgedMessageCount(responded[i].Shard) >= maxOutboxBacklogToDistribute
 		}
 	})
 	return behind
 }
 
 // planTransfers returns the transfers for a batch of SKUs, within this anchor's part of the bucket budget.
-func (d *distributor) planTransfers(skus []allocator.SKU, levels []shardrpc.CutResult) []allocator.TransferOut {
-	budget := remoteBucketBudget / d.AnchorShards()
-	d.Replica.Read(func(s *ledger.State) { budget -= s.RemoteBucketCount() })
+func (d *distributor) planTransfers(skus []allocator.SKU, levels []shardrpc.SKUReadResult) []allocator.TransferOut {
+	budget := maxNonAnchorBuckets / d.AnchorShards()
+	d.Replica.Read(func(s *ledger.State) { budget -= s.PeerBucketCountOfAnchoredSKUs() })
 	now := d.Replica.Now()
 	var transfers []allocator.TransferOut
 	for i, sku := range skus {

@@ -13,8 +13,9 @@ const (
 	// distributionDelay is how long a SKU waits in the queue. A client that creates a SKU and reads or corrects it at
 	// once then finds no units in transit.
 	distributionDelay = time.Second
-	// maxQueuedSKUs limits the queue to about 10 MB. Further SKUs are dropped, and other shards pull their units.
-	maxQueuedSKUs = 65_536
+	// maxDistributionQueueLen limits the queue to about 10 MB. Further SKUs are dropped, and other shards pull their
+	// units.
+	maxDistributionQueueLen = 65_536
 )
 
 // distributionQueue holds the SKUs that are waiting to be distributed, each once and oldest first. It is safe for
@@ -44,7 +45,7 @@ func newDistributionQueue(pending prometheus.Gauge) *distributionQueue {
 func (q *distributionQueue) add(sku allocator.SKU) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if _, queued := q.queued[sku]; queued || q.closed || len(q.entries) >= maxQueuedSKUs {
+	if _, queued := q.queued[sku]; queued || q.closed || len(q.entries) >= maxDistributionQueueLen {
 		return
 	}
 	if len(q.entries) == 0 {

@@ -36,15 +36,15 @@ type recordedCluster struct {
 }
 
 func (c recordedCluster) Propose(p *shardrpc.Proposal) {
-	if len(p.Demands) > 0 {
+	if len(p.WaitingRequests) > 0 {
 		c.traffic.pulls.Add(1)
 	}
 	c.Cluster.Propose(p)
 }
 
-func (c recordedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
+func (c recordedCluster) ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult {
 	c.traffic.reads.Add(1)
-	return c.Cluster.ReadStock(ctx, query)
+	return c.Cluster.ReadReachableStock(ctx, query)
 }
 
 // createMany creates SKUs concurrently, as an import does.
@@ -269,7 +269,7 @@ func TestDistributedStockReturnsWhenBackordersAreAllowed(t *testing.T) {
 
 func TestDistributionStaysWithinItsBudget(t *testing.T) {
 	const shards = 32
-	const budget = remoteBucketBudget / shards
+	const budget = maxNonAnchorBuckets / shards
 	runCluster(t, shards, 1, func(t *testing.T, c *simCluster) {
 		anchor := c.shards[0]
 		skus := skusAnchoredAt(0, shards, budget/(shards-1)+10)
@@ -320,14 +320,14 @@ func TestLargeImportIsDistributedInBatches(t *testing.T) {
 				t.Errorf("expected %d distributed SKUs after 5 seconds, got %d", skus, got)
 			}
 		})
-		if limit := mostProposed.Load(); limit > maxBatchTransfers {
-			t.Errorf("expected at most %d transfers in the proposal queue, got %d", maxBatchTransfers, limit)
+		if limit := mostProposed.Load(); limit > maxTransfersPerBatch {
+			t.Errorf("expected at most %d transfers in the proposal queue, got %d", maxTransfersPerBatch, limit)
 		}
 	}, countProposed)
 }
 
 func TestDistributionWaitsForDelivery(t *testing.T) {
-	const skus = 2 * maxDeliveryBacklog
+	const skus = 2 * maxOutboxBacklogToDistribute
 	var stalled atomic.Bool
 	stallDelivery := func(s *simShard, _ *Config) {
 		s.intercept = func(it *raftfsm.Item) bool {
@@ -343,8 +343,8 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 		c.createMany(t, skusAnchoredAt(0, 2, skus), 4)
 		<-time.After(2 * distributionTime)
 		c.shards[0].Read(func(state *ledger.State) {
-			if backlog := state.UnacknowledgedMessages(1); backlog >= maxDeliveryBacklog+maxBatchTransfers {
-				t.Errorf("expected the outbox to stop growing at %d messages, got %d", maxDeliveryBacklog, backlog)
+			if backlog := state.UnacknowledgedMessageCount(1); backlog >= maxOutboxBacklogToDistribute+maxTransfersPerBatch {
+				t.Errorf("expected the outbox to stop growing at %d messages, got %d", maxOutboxBacklogToDistribute, backlog)
 			}
 		})
 		stalled.Store(false)

@@ -21,26 +21,26 @@ const (
 	absentCacheTTL = time.Second
 	// maxExistenceWaiters limits the requests that wait for a response from an anchor.
 	maxExistenceWaiters = 16_384
-	// minExistenceInterval is the minimum time between two requests to one anchor. An occasional check is not
+	// minExistenceQueryInterval is the minimum time between two requests to one anchor. An occasional check is not
 	// delayed. During a flood of nonexistent SKUs, the interval makes each request cover many SKUs, and slows down
 	// clients that send one request after another.
-	minExistenceInterval = 50 * time.Millisecond
+	minExistenceQueryInterval = 50 * time.Millisecond
 	// absentSKUsPerSecond limits how many nonexistent SKUs a shard checks per second, after an initial burst of
 	// absentSKUBurst. Further checks wait, so that a flood of nonexistent SKUs uses a bounded share of the machine.
 	// SKUs that exist do not count.
 	absentSKUsPerSecond = 1000
-	absentSKUBurst      = shardrpc.MaxSKUsPerRequest
-	// existenceTimeout limits one request to an anchor.
-	existenceTimeout = 250 * time.Millisecond
+	absentSKUBurst      = shardrpc.MaxSKUsPerListOrLookup
+	// existenceQueryTimeout limits one request to an anchor.
+	existenceQueryTimeout = 250 * time.Millisecond
 )
 
 // existenceResult is the outcome of checking whether a SKU exists.
 type existenceResult uint8
 
 const (
-	// skuExists means that the SKU exists, or that the request to its anchor failed. In the second case, the pull
+	// skuMayExist means that the SKU exists, or that the request to its anchor failed. In the second case, the pull
 	// that follows reports the failure.
-	skuExists           existenceResult = iota + 1
+	skuMayExist         existenceResult = iota + 1
 	skuAbsent                           // The SKU does not exist.
 	existenceTimedOut                   // The anchor did not respond before the deadline.
 	existenceOverloaded                 // Too many requests are waiting for anchors.
@@ -84,9 +84,9 @@ func newExistenceChecker(ctx context.Context, shards int, cluster Cluster) *exis
 	}
 }
 
-// shouldCheckFirst reports whether a SKU's existence should be checked before a request for it is queued. That is
-// the case if the SKU is cached as nonexistent, or if many nonexistent SKUs were requested recently.
-func (c *existenceChecker) shouldCheckFirst(sku allocator.SKU) bool {
+// shouldCheckBeforeQueueing reports whether a SKU's existence should be checked before a request for it is queued. That
+// is the case if the SKU is cached as nonexistent, or if many nonexistent SKUs were requested recently.
+func (c *existenceChecker) shouldCheckBeforeQueueing(sku allocator.SKU) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Now().Before(c.absentUntil[sku]) || c.absentLimiter.Tokens() < absentSKUBurst/2
@@ -114,7 +114,7 @@ func (c *existenceChecker) addWaiter(sku allocator.SKU, deadline time.Time, done
 	anchor := allocator.AnchorShard(sku, c.anchorShards)
 	if c.waiters[anchor] == nil {
 		c.waiters[anchor] = make(map[allocator.SKU][]*existenceWaiter)
-		go c.queryAnchor(anchor)
+		go c.runAnchorQueries(anchor)
 	}
 	w := &existenceWaiter{done: done}
 	w.timeout = time.AfterFunc(time.Until(deadline), func() { w.once.Do(func() { done(existenceTimedOut) }) })
@@ -122,8 +122,8 @@ func (c *existenceChecker) addWaiter(sku allocator.SKU, deadline time.Time, done
 	return 0
 }
 
-// queryAnchor sends batches of checks to one anchor until none are pending.
-func (c *existenceChecker) queryAnchor(anchor allocator.ShardID) {
+// runAnchorQueries sends batches of checks to one anchor until none are pending.
+func (c *existenceChecker) runAnchorQueries(anchor allocator.ShardID) {
 	for {
 		c.waitForNextRequest(anchor)
 		batch := c.takeBatch(anchor)
@@ -131,7 +131,7 @@ func (c *existenceChecker) queryAnchor(anchor allocator.ShardID) {
 			return
 		}
 		skus := slices.Collect(maps.Keys(batch))
-		ctx, cancel := context.WithTimeout(c.ctx, existenceTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, existenceQueryTimeout)
 		exist, err := c.cluster.SKUsExist(ctx, anchor, skus)
 		cancel()
 		if err == nil {
@@ -141,7 +141,7 @@ func (c *existenceChecker) queryAnchor(anchor allocator.ShardID) {
 			if err == nil && !exist[i] {
 				c.notifyWaiters(batch[sku], skuAbsent)
 			} else {
-				c.notifyWaiters(batch[sku], skuExists)
+				c.notifyWaiters(batch[sku], skuMayExist)
 			}
 		}
 	}
@@ -203,10 +203,10 @@ func (c *existenceChecker) takeBatch(anchor allocator.ShardID) map[allocator.SKU
 		delete(c.waiters, anchor)
 		return nil
 	}
-	c.nextRequestAt[anchor] = time.Now().Add(minExistenceInterval)
-	batch := make(map[allocator.SKU][]*existenceWaiter, min(len(waiting), shardrpc.MaxSKUsPerRequest))
+	c.nextRequestAt[anchor] = time.Now().Add(minExistenceQueryInterval)
+	batch := make(map[allocator.SKU][]*existenceWaiter, min(len(waiting), shardrpc.MaxSKUsPerListOrLookup))
 	for sku, waiters := range waiting {
-		if len(batch) == shardrpc.MaxSKUsPerRequest {
+		if len(batch) == shardrpc.MaxSKUsPerListOrLookup {
 			break
 		}
 		batch[sku] = waiters

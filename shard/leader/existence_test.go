@@ -115,7 +115,7 @@ func TestExistenceChecksAreBatched(t *testing.T) {
 		}
 		<-time.After(absentCacheTTL)
 		ask("sku-7")
-		<-time.After(2 * minExistenceInterval)
+		<-time.After(2 * minExistenceQueryInterval)
 		if a.requestCount() != 3 {
 			t.Errorf("after the cache entry expired, got %d requests, want 3", a.requestCount())
 		}

@@ -43,9 +43,9 @@ type Cluster interface {
 	Propose(p *shardrpc.Proposal)
 	// ReadBuckets reads a SKU's bucket from every shard, and lists the shards that did not respond. With strong,
 	// each leader first confirms its leadership with a barrier, so the read is linearizable.
-	ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.CutResult
+	ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.SKUReadResult
 	// ReadStock reads the quantities of several SKUs from every shard.
-	ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult
+	ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult
 	// SKUsExist asks an anchor shard which of the given SKUs exist.
 	SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error)
 }
@@ -140,7 +140,7 @@ func (f *Frontend) Propose(p *shardrpc.Proposal) {
 		if term != nil && f.isServing() && (term.admission.tryBypassLog(p) || term.admission.proposeWaitlistBehindQueue(p)) {
 			return
 		}
-	} else if len(p.Demands) > 0 {
+	} else if len(p.WaitingRequests) > 0 {
 		f.handlePull(term, p)
 		return
 	}
@@ -185,8 +185,8 @@ func (f *Frontend) onLogResult(p *shardrpc.Proposal, r shardrpc.Response) {
 // the router can explain how the requests differ.
 func (f *Frontend) withOriginalReservation(command, rejection []byte) []byte {
 	f.Replica.Read(func(st *ledger.State) {
-		if first, ok := st.OriginalReservation(command); ok {
-			rejection = allocator.Result{Code: allocator.CodeKeyReused, At: st.Now(), Reservation: first}.AppendTo(nil)
+		if first, ok := st.ReservationCreatedByCommand(command); ok {
+			rejection = allocator.Result{Code: allocator.CodeKeyReused, At: st.LogTime(), Reservation: first}.AppendTo(nil)
 		}
 	})
 	return rejection
@@ -220,7 +220,7 @@ func (f *Frontend) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 	key, ok := attemptKey(p)
 	if !ok {
 		if term := f.term.Load(); term != nil {
-			term.distributor.onCommandResponse(p.Command, r)
+			term.distributor.enqueueIfSalesLikely(p.Command, r)
 		}
 		p.Done(r)
 		return
@@ -228,7 +228,7 @@ func (f *Frontend) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 	waiting := f.attempts.Finish(key)
 	term := f.term.Load()
 	if term != nil && r.Outcome == shardrpc.Applied && allocator.ResultCode(r.Result) == allocator.CodeOK {
-		term.queues.onServed(p.Command)
+		term.queues.onReserveSucceeded(p.Command)
 	}
 	p.Done(r)
 	f.resolveWaitingAttempts(waiting, p.Command, r)
@@ -247,7 +247,7 @@ func (f *Frontend) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstCo
 		switch {
 		case keyInLog:
 			f.submit(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) { p.Done(f.responseFor(p.Command, c)) })
-		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeNotInStock &&
+		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeWouldBackorder &&
 			allocator.SameRequest(firstCommand, p.Command):
 			p.Done(r)
 		default:
@@ -297,16 +297,16 @@ func (f *Frontend) handlePull(term *termState, p *shardrpc.Proposal) {
 		p.Done(f.notApplied(shardrpc.ReasonInvalid))
 		return
 	}
-	pull := waitqueue.PullRequest{SKU: out.SKU, Requester: out.To, OpenBucket: out.OpenBucket, Claims: make([]waitqueue.Claim, len(p.Demands))}
-	for i, c := range p.Demands {
+	pull := waitqueue.PullRequest{SKU: out.SKU, Requester: out.To, OpenBucket: out.OpenBucket, Claims: make([]waitqueue.Claim, len(p.WaitingRequests))}
+	for i, c := range p.WaitingRequests {
 		pull.Claims[i] = waitqueue.Claim{QueuedAt: c.WaitingSince, Units: c.Units}
 	}
-	out.Quantity, ok = term.queues.grant(pull)
+	out.Quantity, ok = term.queues.unitsToGrant(pull)
 	if !ok {
 		p.Done(f.responseWithoutLog(allocator.Result{}))
 		return
 	}
-	term.distributor.onGrant(out)
+	term.distributor.enqueueOnFirstPull(out)
 	f.submit(p.Span, out.AppendTo(nil), p.Deadline, func(c raftfsm.Completion) { p.Done(f.responseFor(p.Command, c)) })
 }
 
@@ -325,9 +325,9 @@ func (f *Frontend) DemandRate(sku allocator.SKU) float64 {
 	return 0
 }
 
-// RecentlyRequestedSKUs returns the SKUs that this shard anchors and that were requested from it recently. It
+// RecentlyRequestedAnchoredSKUs returns the SKUs that this shard anchors and that were requested from it recently. It
 // returns nil on a follower.
-func (f *Frontend) RecentlyRequestedSKUs() (skus []allocator.SKU) {
+func (f *Frontend) RecentlyRequestedAnchoredSKUs() (skus []allocator.SKU) {
 	term := f.term.Load()
 	if term == nil {
 		return nil
@@ -336,12 +336,12 @@ func (f *Frontend) RecentlyRequestedSKUs() (skus []allocator.SKU) {
 	return slices.DeleteFunc(term.demand.recentlyRequestedSKUs(), anchoredElsewhere)
 }
 
-// ReportBucket returns this shard's bucket of a SKU, and the number of requests in the SKU's wait queue at the same
-// moment.
-func (f *Frontend) ReportBucket(sku allocator.SKU) (r allocator.BucketReport, waiting int) {
-	readBucket := func() { f.Replica.Read(func(st *ledger.State) { r = st.Bucket(sku) }) }
+// BucketAndQueueLen returns this shard's bucket of a SKU, and the number of requests in the SKU's wait queue at the
+// same moment.
+func (f *Frontend) BucketAndQueueLen(sku allocator.SKU) (r allocator.BucketReport, waiting int) {
+	readBucket := func() { f.Replica.Read(func(st *ledger.State) { r = st.FullBucketReport(sku) }) }
 	if term := f.term.Load(); term != nil {
-		waiting = term.queues.queueLenDuring(sku, readBucket)
+		waiting = term.queues.readWithQueueLen(sku, readBucket)
 		r.DemandRate = term.demand.rate(sku)
 		r.RequestedUnits = term.demand.requestedUnits(sku)
 		return r, waiting

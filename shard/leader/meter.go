@@ -10,9 +10,9 @@ import (
 // weight.
 const meterTimeConstantMillis = 1000
 
-// minMeterAgeMillis is the shortest period over which a rateMeter averages, so that the first request does not look
-// like a flood.
-const minMeterAgeMillis = 100
+// minAveragingPeriodMillis is the shortest period over which a rateMeter averages, so that the first request does not
+// look like a flood.
+const minAveragingPeriodMillis = 100
 
 // rateMeter estimates demand in units per second, as an exponentially weighted moving average. The zero value is
 // ready to use. The caller passes in the time, from any monotonic clock.
@@ -56,7 +56,7 @@ func (m *rateMeter) rate(now allocator.Millis) float64 {
 		return 0
 	}
 	// A new meter has less history than the average assumes, so its value is scaled up.
-	age := max(float64(now-m.firstAddAt), minMeterAgeMillis)
+	age := max(float64(now-m.firstAddAt), minAveragingPeriodMillis)
 	return m.weightedRate * m.decay(now) / (1 - math.Exp(-age/meterTimeConstantMillis))
 }
 

@@ -8,15 +8,15 @@ import (
 
 // Metrics holds the metrics of wait queues, pulls and distribution. All shards of a node share one Metrics.
 type Metrics struct {
-	queuedRequests     prometheus.Gauge
-	queueDuration      prometheus.Histogram
-	pullDuration       prometheus.Histogram
-	rejections         prometheus.Counter
-	viewsWithLostUnits prometheus.Counter
+	queuedRequests       prometheus.Gauge
+	queueDuration        prometheus.Histogram
+	pullDuration         prometheus.Histogram
+	outOfStockRejections prometheus.Counter
+	viewsWithLostUnits   prometheus.Counter
 
-	returnedToAnchor    prometheus.Counter
-	distributedUnits    prometheus.Counter
-	pendingDistribution prometheus.Gauge
+	anchorReturnTransfers prometheus.Counter
+	distributedUnits      prometheus.Counter
+	pendingDistribution   prometheus.Gauge
 }
 
 // NewMetrics creates the metrics and registers them with reg, which may be nil.
@@ -40,7 +40,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Help:                        "Time that another shard took to respond to a request for units of a SKU.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
-		rejections: prometheus.NewCounter(prometheus.CounterOpts{
+		outOfStockRejections: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_refusals_total",
 			Help: "Requests that a leader rejected as out of stock without writing a log entry. The shards' combined stock was too low for these requests.",
 		}),
@@ -48,7 +48,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_shard_false_refusals_total",
 			Help: "Reads of a SKU's stock across all shards that missed some units. Stockade discards such a read, so that it cannot cause a false out-of-stock rejection. Any value above 0 indicates a bug.",
 		}),
-		returnedToAnchor: prometheus.NewCounter(prometheus.CounterOpts{
+		anchorReturnTransfers: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
 			Help: "Transfers in which a shard returned unused units of a SKU with backorders, a shortfall or a waitlist to the anchor shard.",
 		}),
@@ -62,8 +62,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.queuedRequests, m.queueDuration, m.pullDuration, m.rejections, m.viewsWithLostUnits)
-		reg.MustRegister(m.returnedToAnchor, m.distributedUnits, m.pendingDistribution)
+		reg.MustRegister(m.queuedRequests, m.queueDuration, m.pullDuration, m.outOfStockRejections, m.viewsWithLostUnits)
+		reg.MustRegister(m.anchorReturnTransfers, m.distributedUnits, m.pendingDistribution)
 		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // Released dashboards may use this metric.
 			Name: "stockade_shard_level_moves_total",
 			Help: "No longer used. Always 0.",
@@ -72,8 +72,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// recordDeparture records that a request has left the wait queues.
-func (m *Metrics) recordDeparture(queuedAt time.Time) {
+// recordQueueExit records that a request has left the wait queues.
+func (m *Metrics) recordQueueExit(queuedAt time.Time) {
 	m.queuedRequests.Dec()
 	m.queueDuration.Observe(time.Since(queuedAt).Seconds())
 }

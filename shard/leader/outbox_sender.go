@@ -33,21 +33,21 @@ type sendResult struct {
 func newOutboxSender(s *Frontend) *outboxSender {
 	// The channel has room for every proposal that can be in flight, so a callback never blocks, even after run has
 	// returned.
-	o := &outboxSender{Frontend: s, results: make(chan sendResult, (outbox.MaxInFlight+1)*allocator.MaxShards)}
+	o := &outboxSender{Frontend: s, results: make(chan sendResult, (outbox.MaxInFlightPerDestination+1)*allocator.MaxShards)}
 	o.sender = outbox.NewSender(o)
 	return o
 }
 
 // Destinations implements outbox.Outbox.
 func (o *outboxSender) Destinations() (to []allocator.ShardID) {
-	o.Replica.Read(func(st *ledger.State) { to = st.OutboxDestinations() })
+	o.Replica.Read(func(st *ledger.State) { to = st.ShardsWithPendingMessages() })
 	return to
 }
 
 // MessagesAfter implements outbox.Outbox.
 func (o *outboxSender) MessagesAfter(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
 	in := allocator.TransferIn{From: o.Shard}
-	o.Replica.Read(func(st *ledger.State) { in.Messages, in.FirstSeq = st.Outbox(to, after, limit) })
+	o.Replica.Read(func(st *ledger.State) { in.Messages, in.FirstSeq = st.OutboxMessages(to, after, limit) })
 	return in
 }
 
@@ -61,7 +61,7 @@ func (o *outboxSender) run(ctx context.Context) {
 		for _, s := range sends {
 			o.send(s)
 		}
-		timer.Reset(timerDuration(next))
+		timer.Reset(durationUntilDue(next))
 		select {
 		case <-ctx.Done():
 			return
@@ -93,9 +93,9 @@ func (o *outboxSender) handleResult(result sendResult) {
 	case res.Code != allocator.CodeOK:
 		o.handleFailure(result.proposal, res.Code.String()) // The destination is missing an earlier message.
 	case result.proposal.IsAck:
-		o.sender.OnAcked(to, res.Through)
+		o.sender.OnAckApplied(to, res.SeqPartsOrTime)
 	default:
-		o.sender.OnDelivered(to, res.Through)
+		o.sender.OnDelivered(to, res.SeqPartsOrTime)
 	}
 }
 

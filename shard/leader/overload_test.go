@@ -21,7 +21,7 @@ type throttledCluster struct {
 }
 
 func (c *throttledCluster) Propose(p *shardrpc.Proposal) {
-	if len(p.Demands) == 0 {
+	if len(p.WaitingRequests) == 0 {
 		c.Cluster.Propose(p)
 		return
 	}

@@ -46,13 +46,13 @@ func (pl *puller) run(ctx context.Context) {
 		for _, a := range actions {
 			pl.execute(a)
 		}
-		if pl.queues.checkEmpty() {
+		if pl.queues.refreshFlagAndReportEmpty() {
 			applied = nil
 		}
-		timer.Reset(timerDuration(next))
+		timer.Reset(durationUntilDue(next))
 		select {
 		case <-ctx.Done():
-			pl.rejectRemaining()
+			pl.respondNotLeaderToQueued()
 			return
 		case <-applied:
 			applied = pl.Replica.NextApply()
@@ -63,20 +63,20 @@ func (pl *puller) run(ctx context.Context) {
 	}
 }
 
-// timerDuration returns the time until next. The zero time means that nothing is due, and gives a long duration.
-func timerDuration(next time.Time) time.Duration {
+// durationUntilDue returns the time until next. The zero time means that nothing is due, and gives a long duration.
+func durationUntilDue(next time.Time) time.Duration {
 	if next.IsZero() {
 		return time.Hour
 	}
 	return time.Until(next)
 }
 
-// rejectRemaining responds to the queued requests at the end of the term, so that they are retried at the next
+// respondNotLeaderToQueued responds to the queued requests at the end of the term, so that they are retried at the next
 // leader. A request whose command is in the log gets its response from the log, because the command may still be
 // applied.
-func (pl *puller) rejectRemaining() {
+func (pl *puller) respondNotLeaderToQueued() {
 	for _, r := range pl.queues.close() {
-		pl.respondQueued(r.(*queuedRequest), pl.notApplied(shardrpc.ReasonNotLeader))
+		pl.respondToDequeued(r.(*queuedRequest), pl.notApplied(shardrpc.ReasonNotLeader))
 	}
 }
 
@@ -85,24 +85,24 @@ func (pl *puller) execute(a waitqueue.Action) {
 	r, _ := a.Request.(*queuedRequest)
 	switch a.Kind {
 	case waitqueue.ActionPropose:
-		if pl.checkConnected(a.ID, r) {
-			pl.Replica.Submit(pl.logItem(a.ID, r))
+		if pl.keepIfCallerConnected(a.EntryID, r) {
+			pl.Replica.Submit(pl.logItemFor(a.EntryID, r))
 		}
-	case waitqueue.ActionReject:
+	case waitqueue.ActionRejectOutOfStock:
 		pl.rejectOrRecheck(r, a)
 	case waitqueue.ActionTimeOut:
 		if len(a.MissingShards) > 0 { // An unreachable shard prevented a decision.
-			pl.respondQueued(r, shardrpc.Response{
+			pl.respondToDequeued(r, shardrpc.Response{
 				Outcome: shardrpc.NotApplied,
 				Reason:  shardrpc.ReasonStockUnreachable,
 				Shard:   a.MissingShards[0],
 			})
 			return
 		}
-		pl.respondQueued(r, pl.notApplied(shardrpc.ReasonDeadline))
+		pl.respondToDequeued(r, pl.notApplied(shardrpc.ReasonDeadline))
 	case waitqueue.ActionShed:
-		pl.respondQueued(r, pl.notApplied(shardrpc.ReasonOverloaded))
-	case waitqueue.ActionRead:
+		pl.respondToDequeued(r, pl.notApplied(shardrpc.ReasonOverloaded))
+	case waitqueue.ActionReadStock:
 		pl.refreshView(a.SKU)
 	case waitqueue.ActionPull:
 		pl.pull(a)
@@ -111,8 +111,8 @@ func (pl *puller) execute(a waitqueue.Action) {
 	}
 }
 
-// logItem returns the log item that proposes a queued request whose units are in this shard.
-func (pl *puller) logItem(id waitqueue.EntryID, r *queuedRequest) *raftfsm.Item {
+// logItemFor returns the log item that proposes a queued request whose units are in this shard.
+func (pl *puller) logItemFor(id waitqueue.EntryID, r *queuedRequest) *raftfsm.Item {
 	return newLogItem(r.Span, r.Command, r.Deadline, func(c raftfsm.Completion) {
 		pl.onLogResult(id, r, pl.responseFor(r.Command, c))
 	})
@@ -122,16 +122,16 @@ func (pl *puller) logItem(id waitqueue.EntryID, r *queuedRequest) *raftfsm.Item 
 // caller proposes them in the same log entry as the transfer.
 func (pl *puller) itemsServedByTransfer(command []byte) (served []*raftfsm.Item) {
 	for _, a := range pl.queues.onIncomingTransfer(command) {
-		if r := a.Request.(*queuedRequest); pl.checkConnected(a.ID, r) {
-			served = append(served, pl.logItem(a.ID, r))
+		if r := a.Request.(*queuedRequest); pl.keepIfCallerConnected(a.EntryID, r) {
+			served = append(served, pl.logItemFor(a.EntryID, r))
 		}
 	}
 	return served
 }
 
-// checkConnected reports whether the sender of a request can still receive the response. If not, it removes the
+// keepIfCallerConnected reports whether the sender of a request can still receive the response. If not, it removes the
 // request from the queues, so that later requests get the units.
-func (pl *puller) checkConnected(id waitqueue.EntryID, r *queuedRequest) bool {
+func (pl *puller) keepIfCallerConnected(id waitqueue.EntryID, r *queuedRequest) bool {
 	if r.CallerDisconnected == nil || !r.CallerDisconnected() {
 		return true
 	}
@@ -139,9 +139,9 @@ func (pl *puller) checkConnected(id waitqueue.EntryID, r *queuedRequest) bool {
 	return false
 }
 
-// respondQueued responds to a request that has left the wait queues.
-func (pl *puller) respondQueued(r *queuedRequest, resp shardrpc.Response) {
-	pl.queues.recordDeparture(r)
+// respondToDequeued responds to a request that has left the wait queues.
+func (pl *puller) respondToDequeued(r *queuedRequest, resp shardrpc.Response) {
+	pl.queues.recordQueueExit(r)
 	pl.respond(r.Proposal, resp)
 }
 
@@ -156,8 +156,8 @@ func (pl *puller) onLogResult(id waitqueue.EntryID, r *queuedRequest, resp shard
 		}
 		resp = pl.notApplied(shardrpc.ReasonNotLeader) // The command took no units, and the next leader can pull them.
 	}
-	pl.queues.update(func(s *waitqueue.Scheduler) { s.OnDecided(id) })
-	pl.respondQueued(r, resp)
+	pl.queues.update(func(s *waitqueue.Scheduler) { s.OnFinalLogResult(id) })
+	pl.respondToDequeued(r, resp)
 }
 
 // rejectOrRecheck handles a request for which all shards together have too few units. It rejects a reservation
@@ -190,14 +190,14 @@ func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
 // short of the same SKU, it is rejected. If it is now short of a different SKU, it is queued again.
 func (pl *puller) onRecheckResult(r *queuedRequest, a waitqueue.Action, resp shardrpc.Response) {
 	if resp.Outcome != shardrpc.Applied || allocator.DecodeResult(resp.Result, &r.lastResult) != nil {
-		pl.respondQueued(r, resp)
+		pl.respondToDequeued(r, resp)
 		return
 	}
 	if !allocator.ResultHasShortages(resp.Result) {
 		if r.lastResult.Code == allocator.CodeInsufficientStock { // a change of a reservation
-			pl.rejectOutOfStock(r.needs, r.lastResult, r.Deadline, func(resp shardrpc.Response) { pl.respondQueued(r, resp) })
+			pl.rejectOutOfStock(r.needs, r.lastResult, r.Deadline, func(resp shardrpc.Response) { pl.respondToDequeued(r, resp) })
 		} else {
-			pl.respondQueued(r, resp)
+			pl.respondToDequeued(r, resp)
 		}
 		return
 	}
@@ -205,16 +205,16 @@ func (pl *puller) onRecheckResult(r *queuedRequest, a waitqueue.Action, resp sha
 		pl.rejectForShortage(r, a)
 		return
 	}
-	pl.queues.recordDeparture(r)
+	pl.queues.recordQueueExit(r)
 	pl.enqueueAfterShortage(r.Proposal, resp.Result)
 }
 
 // rejectForShortage rejects a queued request as out of stock.
 func (pl *puller) rejectForShortage(r *queuedRequest, a waitqueue.Action) {
-	pl.Metrics.rejections.Inc()
+	pl.Metrics.outOfStockRejections.Inc()
 	pl.queues.markScarce(a.SKU)
 	pl.rejectOutOfStock(r.needs, pl.shortageResult(r, a), r.Deadline, func(resp shardrpc.Response) {
-		pl.respondQueued(r, resp)
+		pl.respondToDequeued(r, resp)
 	})
 }
 
@@ -244,14 +244,14 @@ func (pl *puller) refreshView(sku allocator.SKU) {
 	known := false
 	pl.Replica.Read(func(s *ledger.State) { known = s.HasBucket(sku) })
 	if known {
-		pl.readAllShards(sku)
+		pl.refreshViewOfAllShards(sku)
 		return
 	}
 	pl.existence.check(sku, time.Now().Add(slowReadTimeout), func(e existenceResult) {
 		anchor := allocator.AnchorShard(sku, pl.AnchorShards())
 		switch e {
-		case skuExists, existenceTimedOut: // A read of all shards also works if the anchor is slow.
-			pl.readAllShards(sku)
+		case skuMayExist, existenceTimedOut: // A read of all shards also works if the anchor is slow.
+			pl.refreshViewOfAllShards(sku)
 		case skuAbsent:
 			anchorOnly := allocator.Cut{{Shard: anchor, ActiveShards: pl.ActiveShards()}}
 			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, time.Now(), anchorOnly, nil, true) })
@@ -261,9 +261,9 @@ func (pl *puller) refreshView(sku allocator.SKU) {
 	})
 }
 
-// readAllShards reports the stock of a SKU to the scheduler. It uses the level table if its entry is recent, and
-// otherwise a linearizable read. Both sources can justify a rejection.
-func (pl *puller) readAllShards(sku allocator.SKU) {
+// refreshViewOfAllShards reports the stock of a SKU to the scheduler. It uses the level table if its entry is recent,
+// and otherwise a linearizable read. Both sources can justify a rejection.
+func (pl *puller) refreshViewOfAllShards(sku allocator.SKU) {
 	if pl.demand.sellsQuickly(sku) || !pl.queues.latestWaitUntil(sku).IsZero() {
 		pl.Levels.Track(sku) // The SKU sells quickly, or a request waits for stock to return.
 	}
@@ -272,14 +272,14 @@ func (pl *puller) readAllShards(sku allocator.SKU) {
 		pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, asOf, cut, nil, canReject) })
 		return
 	}
-	queued := pl.Reader.read(readRequest{
+	queued := pl.Reader.enqueueReads(readRequest{
 		sku:    sku,
 		strong: true,
-		done: func(asOf time.Time, stock shardrpc.CutResult) {
+		done: func(asOf time.Time, stock shardrpc.SKUReadResult) {
 			canReject := pl.isCaughtUp(stock.Cut)
-			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, asOf, stock.Cut, stock.Missing, canReject) })
+			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, asOf, stock.Cut, stock.MissingShards, canReject) })
 		},
-		doneLate: func(asOf time.Time, stock shardrpc.CutResult) {
+		doneLate: func(asOf time.Time, stock shardrpc.SKUReadResult) {
 			canReject := pl.isCaughtUp(stock.Cut)
 			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnLateRead(sku, asOf, stock.Cut, canReject) })
 		},
@@ -301,15 +301,15 @@ func (pl *puller) isCaughtUp(cut allocator.Cut) bool {
 func (pl *puller) pull(a waitqueue.Action) {
 	began := time.Now()
 	out := allocator.TransferOut{SKU: a.SKU, To: pl.Shard, Quantity: min(a.Quantity, allocator.MaxQuantity), OpenBucket: a.OpenBucket}
-	span := pl.queues.firstWaitSpan(a.SKU).Start("pull")
+	span := pl.queues.firstWaitSpan(a.SKU).StartChild("pull")
 	pl.Cluster.Propose(&shardrpc.Proposal{
-		Shard:    a.Donor,
-		Command:  out.AppendTo(nil),
-		Deadline: began.Add(pullTimeout),
-		NoPull:   true,
-		NoRetry:  true, // A retry would move more units than needed.
-		Demands:  encodeClaims(a),
-		Span:     span,
+		Shard:           a.Donor,
+		Command:         out.AppendTo(nil),
+		Deadline:        began.Add(pullTimeout),
+		NoPull:          true,
+		NotIdempotent:   true, // A retry would move more units than needed.
+		WaitingRequests: encodeClaims(a),
+		Span:            span,
 		Done: func(r shardrpc.Response) {
 			span.End()
 			pl.Metrics.pullDuration.Observe(time.Since(began).Seconds())
@@ -324,7 +324,7 @@ func (pl *puller) pull(a waitqueue.Action) {
 }
 
 // This fails to compile if a pull cannot carry as many claims as the scheduler produces.
-const _ = uint(shardrpc.MaxWaitingDemands - waitqueue.MaxClaims)
+const _ = uint(shardrpc.MaxWaitingRequests - waitqueue.MaxClaimsPerPull)
 
 // encodeClaims converts the claims of a pull to their wire type. A pull that only opens a bucket gets one empty
 // claim, because the receiver recognizes a pull by its claims.
@@ -343,5 +343,5 @@ func grantedUnits(r shardrpc.Response) allocator.Quantity {
 	if r.Outcome != shardrpc.Applied || allocator.DecodeResult(r.Result, &res) != nil {
 		return 0
 	}
-	return res.Granted
+	return res.UnitCount
 }

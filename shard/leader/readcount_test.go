@@ -20,9 +20,9 @@ type readCountingCluster struct {
 	reads *atomic.Int64
 }
 
-func (l readCountingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
+func (l readCountingCluster) ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult {
 	l.reads.Add(1)
-	return l.Cluster.ReadStock(ctx, query)
+	return l.Cluster.ReadReachableStock(ctx, query)
 }
 
 // TestRejectedCartsShareReads rejects many carts at once. The carts share the reads for their other lines.

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// readIntervalPerShard is the minimum time between two reads, per active shard. A read costs each shard a
+	// readIntervalPerActiveShard is the minimum time between two reads, per active shard. A read costs each shard a
 	// barrier, regardless of the number of SKUs.
-	readIntervalPerShard = 2500 * time.Microsecond
+	readIntervalPerActiveShard = 2500 * time.Microsecond
 	// maxReadInterval is the longest time that a batch waits to fill, or for an earlier read to finish.
 	maxReadInterval = 25 * time.Millisecond
 	// maxActiveReads limits the reads that have been running for less than slowReadTimeout.
@@ -50,9 +50,9 @@ type readRequest struct {
 	strong bool // The read must be linearizable.
 	// done is called once, at most slowReadTimeout after the read has started. The result lists the shards that
 	// have not responded by then as missing. The read started at asOf, which is after the request was queued.
-	done func(asOf time.Time, stock shardrpc.CutResult)
+	done func(asOf time.Time, stock shardrpc.SKUReadResult)
 	// doneLate is called after done if the missing shards respond after all. It may be nil.
-	doneLate func(asOf time.Time, stock shardrpc.CutResult)
+	doneLate func(asOf time.Time, stock shardrpc.SKUReadResult)
 }
 
 // readBatch holds the requests that share one read.
@@ -67,9 +67,9 @@ func NewBatchReader(ctx context.Context, cluster Cluster, activeShards func() in
 	return &BatchReader{ctx: ctx, cluster: cluster, activeShards: activeShards, batchBySKU: make(map[allocator.SKU]*readBatch)}
 }
 
-// read queues requests, which share as few batches as possible. It returns false, and queues nothing, if too many
-// requests are waiting.
-func (r *BatchReader) read(requests ...readRequest) bool {
+// enqueueReads queues requests, which share as few batches as possible. It returns false, and queues nothing, if too
+// many requests are waiting.
+func (r *BatchReader) enqueueReads(requests ...readRequest) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.queuedRequests+len(requests) > maxQueuedReadRequests {
@@ -99,13 +99,13 @@ func (r *BatchReader) batchFor(sku allocator.SKU) *readBatch {
 	return batch
 }
 
-func (b *readBatch) full() bool { return len(b.skus) == shardrpc.MaxSKUsPerRead }
+func (b *readBatch) full() bool { return len(b.skus) == shardrpc.MaxSKUsPerBucketsRequest }
 
 // startDueBatches starts the batches that are full or have waited long enough. r.mu must be held.
 func (r *BatchReader) startDueBatches() {
 	for len(r.queue) > 0 && r.activeReads < maxActiveReads {
 		batch := r.queue[0]
-		wait := r.interval() - time.Since(r.lastStart)
+		wait := r.minTimeBetweenReads() - time.Since(r.lastStart)
 		if wait > 0 && !batch.full() {
 			r.wakeAfter(wait)
 			return
@@ -122,13 +122,13 @@ func (r *BatchReader) startDueBatches() {
 	}
 }
 
-// interval returns the minimum time between the starts of two reads. A running read extends the interval, so that
-// batches grow under load, but a stalled read does not block later ones. r.mu must be held.
-func (r *BatchReader) interval() time.Duration {
+// minTimeBetweenReads returns the minimum time between the starts of two reads. A running read extends the interval, so
+// that batches grow under load, but a stalled read does not block later ones. r.mu must be held.
+func (r *BatchReader) minTimeBetweenReads() time.Duration {
 	if r.activeReads > 0 {
 		return maxReadInterval
 	}
-	return min(time.Duration(r.activeShards())*readIntervalPerShard, maxReadInterval)
+	return min(time.Duration(r.activeShards())*readIntervalPerActiveShard, maxReadInterval)
 }
 
 // wakeAfter schedules startDueBatches. r.mu must be held.
@@ -150,11 +150,11 @@ func (r *BatchReader) run(batch *readBatch, started time.Time) {
 	ctx, cancel := context.WithTimeout(r.ctx, lateReadTimeout)
 	defer cancel()
 	slow := false
-	results := r.cluster.ReadStock(ctx, shardrpc.StockQuery{
+	results := r.cluster.ReadReachableStock(ctx, shardrpc.StockQuery{
 		SKUs:      batch.skus,
 		Strong:    batch.strong,
 		SlowAfter: slowReadTimeout,
-		OnSlow: func(partial []shardrpc.CutResult) {
+		OnSlow: func(partial []shardrpc.SKUReadResult) {
 			slow = true
 			batch.deliver(started, partial)
 			if !r.markLate() {
@@ -188,7 +188,7 @@ func (r *BatchReader) markLate() bool {
 	return r.lateReads <= maxLateReads
 }
 
-func (b *readBatch) deliver(asOf time.Time, results []shardrpc.CutResult) {
+func (b *readBatch) deliver(asOf time.Time, results []shardrpc.SKUReadResult) {
 	for i, sku := range b.skus {
 		for _, request := range b.requests[sku] {
 			request.done(asOf, results[i])
@@ -196,10 +196,10 @@ func (b *readBatch) deliver(asOf time.Time, results []shardrpc.CutResult) {
 	}
 }
 
-func (b *readBatch) deliverLate(asOf time.Time, results []shardrpc.CutResult) {
+func (b *readBatch) deliverLate(asOf time.Time, results []shardrpc.SKUReadResult) {
 	for i, sku := range b.skus {
 		for _, request := range b.requests[sku] {
-			if request.doneLate != nil && len(results[i].Missing) == 0 {
+			if request.doneLate != nil && len(results[i].MissingShards) == 0 {
 				request.doneLate(asOf, results[i])
 			}
 		}

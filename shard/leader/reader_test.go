@@ -21,14 +21,14 @@ type stallingCluster struct {
 	running *atomic.Int64
 }
 
-func (c stallingCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
+func (c stallingCluster) ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult {
 	c.running.Add(1)
 	defer c.running.Add(-1)
-	results := make([]shardrpc.CutResult, len(query.SKUs))
+	results := make([]shardrpc.SKUReadResult, len(query.SKUs))
 	if query.SKUs[0] != "stalled" {
 		return results
 	}
-	results[0].Missing = []allocator.ShardID{1}
+	results[0].MissingShards = []allocator.ShardID{1}
 	select {
 	case <-time.After(query.SlowAfter):
 		query.OnSlow(results)
@@ -42,10 +42,10 @@ func TestStalledReadsAreBoundedAndDoNotDelayOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var running, responses atomic.Int64
 		reader := NewBatchReader(t.Context(), stallingCluster{running: &running}, func() int { return 3 })
-		count := func(time.Time, shardrpc.CutResult) { responses.Add(1) }
+		count := func(time.Time, shardrpc.SKUReadResult) { responses.Add(1) }
 		const stalledReads = 100
 		for range stalledReads {
-			reader.read(readRequest{sku: "stalled", done: count})
+			reader.enqueueReads(readRequest{sku: "stalled", done: count})
 			<-time.After(maxReadInterval)
 			synctest.Wait()
 		}
@@ -55,7 +55,7 @@ func TestStalledReadsAreBoundedAndDoNotDelayOthers(t *testing.T) {
 
 		queued := time.Now()
 		delay := make(chan time.Duration, 1)
-		reader.read(readRequest{sku: "other", done: func(time.Time, shardrpc.CutResult) { delay <- time.Since(queued) }})
+		reader.enqueueReads(readRequest{sku: "other", done: func(time.Time, shardrpc.SKUReadResult) { delay <- time.Since(queued) }})
 		if got := <-delay; got > maxReadInterval {
 			t.Errorf("expected an independent read within %v, got it after %v", maxReadInterval, got)
 		}
@@ -88,7 +88,7 @@ func TestRejectedCartListsShortagesFromSeveralBatches(t *testing.T) {
 		if got := (<-responses).Result; string(got) != string(want.AppendTo(nil)) {
 			t.Errorf("expected all %d lines to be listed, got a different result of %d bytes", lines, len(got))
 		}
-		if want := int64(lines/shardrpc.MaxSKUsPerRead + 1); reads.Load() != want {
+		if want := int64(lines/shardrpc.MaxSKUsPerBucketsRequest + 1); reads.Load() != want {
 			t.Errorf("expected %d reads, got %d", want, reads.Load())
 		}
 	}, countReads)
@@ -100,9 +100,9 @@ type successorCluster struct {
 	successor *simShard
 }
 
-func (c successorCluster) ReadStock(_ context.Context, query shardrpc.StockQuery) (results []shardrpc.CutResult) {
+func (c successorCluster) ReadReachableStock(_ context.Context, query shardrpc.StockQuery) (results []shardrpc.SKUReadResult) {
 	for _, sku := range query.SKUs {
-		results = append(results, shardrpc.CutResult{Cut: allocator.Cut{c.successor.report(sku)}})
+		results = append(results, shardrpc.SKUReadResult{Cut: allocator.Cut{c.successor.report(sku)}})
 	}
 	return results
 }

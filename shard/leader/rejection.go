@@ -35,7 +35,7 @@ func (f *Frontend) rejectOutOfStock(
 			cart.shortages[i] = lineShortage(need, cut)
 		case !f.hasEnoughLocally(need):
 			f.Levels.RecordUse(need.SKU)
-			record := func(_ time.Time, stock shardrpc.CutResult) { cart.record(i, need, stock) }
+			record := func(_ time.Time, stock shardrpc.SKUReadResult) { cart.record(i, need, stock) }
 			reads = append(reads, readRequest{sku: need.SKU, done: record})
 		}
 	}
@@ -47,7 +47,7 @@ func (f *Frontend) rejectOutOfStock(
 	cart.pendingReads = len(reads)
 	cart.timeout = time.AfterFunc(min(slowReadTimeout, time.Until(deadline)/2), cart.finish)
 	cart.mu.Unlock()
-	if !f.Reader.read(reads...) {
+	if !f.Reader.enqueueReads(reads...) {
 		cart.finish()
 	}
 }
@@ -71,9 +71,9 @@ type cartRejection struct {
 }
 
 // record stores the result of the read for one line, and responds after the last read.
-func (c *cartRejection) record(index int, need waitqueue.Need, stock shardrpc.CutResult) {
+func (c *cartRejection) record(index int, need waitqueue.Need, stock shardrpc.SKUReadResult) {
 	c.mu.Lock()
-	if !c.finished && len(stock.Missing) == 0 {
+	if !c.finished && len(stock.MissingShards) == 0 {
 		c.shortages[index] = lineShortage(need, stock.Cut)
 	}
 	c.pendingReads--
@@ -110,7 +110,7 @@ func (c *cartRejection) finish() {
 // lineShortage returns the shortage of a line according to cut. It returns the zero value if all shards together have
 // enough units.
 func lineShortage(n waitqueue.Need, cut allocator.Cut) (s allocator.Shortage) {
-	if units := cut.SellableUnits(); units < n.Quantity {
+	if units := cut.AvailableOrInTransit(); units < n.Quantity {
 		s = allocator.Shortage{SKU: n.SKU, Requested: n.Quantity, Available: units, HasBucket: true}
 	}
 	return s

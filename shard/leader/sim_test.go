@@ -154,7 +154,7 @@ func (s *simShard) Submit(it *raftfsm.Item) {
 func (s *simShard) apply(command []byte) raftfsm.Completion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.state.Begin(s.Now()); err != nil {
+	if err := s.state.BeginBatch(s.Now()); err != nil {
 		panic(err)
 	}
 	result, err := s.state.Apply(command, nil)
@@ -198,7 +198,7 @@ func (s *simShard) NextApply() <-chan struct{} {
 }
 
 func (s *simShard) report(sku allocator.SKU) (r allocator.BucketReport) {
-	s.Read(func(st *ledger.State) { r = st.Bucket(sku) })
+	s.Read(func(st *ledger.State) { r = st.FullBucketReport(sku) })
 	return r
 }
 
@@ -234,8 +234,8 @@ func (c *simCluster) Propose(p *shardrpc.Proposal) {
 }
 
 // ReadStock implements Cluster.
-func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.CutResult {
-	results := make([]shardrpc.CutResult, len(query.SKUs))
+func (c *simCluster) ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult {
+	results := make([]shardrpc.SKUReadResult, len(query.SKUs))
 	var reads sync.WaitGroup
 	for i, sku := range query.SKUs {
 		reads.Go(func() { results[i] = c.ReadBuckets(ctx, sku, query.Strong) })
@@ -245,7 +245,7 @@ func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) [
 }
 
 // Buckets implements Cluster. It reads each shard at a different time.
-func (c *simCluster) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.CutResult) {
+func (c *simCluster) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.SKUReadResult) {
 	if strong {
 		c.mu.Lock()
 		c.barriers += len(c.shards)
@@ -264,7 +264,7 @@ func (c *simCluster) ReadBuckets(ctx context.Context, sku allocator.SKU, strong 
 			mu.Lock()
 			defer mu.Unlock()
 			if !s.reachable() || ctx.Err() != nil {
-				all.Missing = append(all.Missing, s.shard)
+				all.MissingShards = append(all.MissingShards, s.shard)
 				return
 			}
 			all.Cut = append(all.Cut, s.report(sku))
@@ -304,7 +304,7 @@ func (s *simShard) propose(cmd allocator.Command, timeout, maxWait time.Duration
 		Done: func(r shardrpc.Response) { response <- r },
 	}
 	if maxWait > 0 {
-		p.WaitUntil = time.Now().Add(maxWait)
+		p.WaitQueueDeadline = time.Now().Add(maxWait)
 	}
 	s.frontend.Propose(p)
 	return response

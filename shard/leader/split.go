@@ -16,7 +16,7 @@ func (f *Frontend) checkHomeAfterSplit(
 ) (reason shardrpc.Reason, home allocator.ShardID) {
 	activeShards := f.ActiveShards()
 	switch {
-	case !allocator.SplitCanChangeHome(p.Command), p.RedirectedFromShard0:
+	case !allocator.HomeDependsOnActiveShards(p.Command), p.RedirectedFromShard0:
 	case int(f.Shard) >= activeShards: // This node has not learned of the split yet.
 		return shardrpc.ReasonNotReady, f.Shard
 	case term != nil && activeShards == term.anchorShards, term == nil && activeShards == f.AnchorShards():

@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose alert level,
+	// alertScanInterval is the time between two scans of alertBucketsPerScan buckets for SKUs whose alert level,
 	// judged by this shard's bucket alone, differs from the last reported one. Up to alertBatchSize of them are
 	// then read from all shards.
-	alertScanInterval = 250 * time.Millisecond
-	alertScanBuckets  = 4096
-	alertBatchSize    = 64
+	alertScanInterval   = 250 * time.Millisecond
+	alertBucketsPerScan = 4096
+	alertBatchSize      = 64
 
-	// backInStockScanInterval is the time between two scans of backInStockScanBuckets buckets for low and sold-out
+	// backInStockScanInterval is the time between two scans of backInStockBucketsPerScan buckets for low and sold-out
 	// SKUs that may have units again in other shards. Such SKUs accumulate, so they have their own, slower scan.
-	backInStockScanInterval = 2 * time.Second
-	backInStockScanBuckets  = 32_768
+	backInStockScanInterval   = 2 * time.Second
+	backInStockBucketsPerScan = 32_768
 
 	// alertTimeout limits a read of all shards, and a proposal. A later scan finds the changes that were not recorded.
 	alertTimeout = time.Second
@@ -32,7 +32,7 @@ const (
 type stockAlerter struct {
 	*Frontend
 	// These fields hold the bucket at which each scan continues.
-	nextChangedBucket     int
+	nextAlertScanBucket   int
 	nextBackInStockBucket int
 }
 
@@ -45,7 +45,7 @@ func (a *stockAlerter) run(ctx context.Context) {
 	for {
 		select {
 		case <-changed.C:
-			a.scanChanged(ctx)
+			a.scanAlertLevelChanges(ctx)
 		case <-recovered.C:
 			a.scanBackInStock(ctx)
 		case <-ctx.Done():
@@ -54,21 +54,21 @@ func (a *stockAlerter) run(ctx context.Context) {
 	}
 }
 
-// scanChanged checks the SKUs whose alert level, judged by this shard's bucket alone, differs from the last
+// scanAlertLevelChanges checks the SKUs whose alert level, judged by this shard's bucket alone, differs from the last
 // reported one.
-func (a *stockAlerter) scanChanged(ctx context.Context) {
+func (a *stockAlerter) scanAlertLevelChanges(ctx context.Context) {
 	onlyShard := a.ActiveShards() == 1
 	limit := alertBatchSize
 	if onlyShard {
-		limit = alertScanBuckets
+		limit = alertBucketsPerScan
 	}
 	now := a.Replica.Now()
 	var found []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
-		found, a.nextChangedBucket = st.PendingStockAlerts(a.nextChangedBucket, alertScanBuckets, limit, now)
+		found, a.nextAlertScanBucket = st.StockAlertCandidates(a.nextAlertScanBucket, alertBucketsPerScan, limit, now)
 	})
 	if !onlyShard {
-		found = a.confirmChanges(ctx, found)
+		found = a.confirmAlertLevelChanges(ctx, found)
 	}
 	a.proposeStockReports(found)
 }
@@ -81,22 +81,22 @@ func (a *stockAlerter) scanBackInStock(ctx context.Context) {
 	now := a.Replica.Now()
 	var found []allocator.Line
 	a.Replica.Read(func(st *ledger.State) {
-		found, a.nextBackInStockBucket = st.PossiblyBackInStock(a.nextBackInStockBucket, backInStockScanBuckets, shardrpc.MaxSKUsPerRead, now)
+		found, a.nextBackInStockBucket = st.PossiblyBackInStock(a.nextBackInStockBucket, backInStockBucketsPerScan, shardrpc.MaxSKUsPerBucketsRequest, now)
 	})
-	a.proposeStockReports(a.confirmChanges(ctx, found))
+	a.proposeStockReports(a.confirmAlertLevelChanges(ctx, found))
 }
 
-// confirmChanges returns the candidates whose alert level over all shards differs from the last reported one, with
-// their available and reserved units. An event needs a linearizable read, but a cheaper read first rules out most
+// confirmAlertLevelChanges returns the candidates whose alert level over all shards differs from the last reported one,
+// with their available and reserved units. An event needs a linearizable read, but a cheaper read first rules out most
 // candidates.
-func (a *stockAlerter) confirmChanges(ctx context.Context, candidates []allocator.Line) []allocator.Line {
-	candidates = a.readChangedSKUs(ctx, candidates, false)
-	return a.readChangedSKUs(ctx, candidates, true)
+func (a *stockAlerter) confirmAlertLevelChanges(ctx context.Context, candidates []allocator.Line) []allocator.Line {
+	candidates = a.readSKUsWithAlertDue(ctx, candidates, false)
+	return a.readSKUsWithAlertDue(ctx, candidates, true)
 }
 
-// readChangedSKUs performs one read for confirmChanges. It omits a SKU whose reports are incomplete or
+// readSKUsWithAlertDue performs one read for confirmAlertLevelChanges. It omits a SKU whose reports are incomplete or
 // inconsistent.
-func (a *stockAlerter) readChangedSKUs(ctx context.Context, candidates []allocator.Line, strong bool) []allocator.Line {
+func (a *stockAlerter) readSKUsWithAlertDue(ctx context.Context, candidates []allocator.Line, strong bool) []allocator.Line {
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -106,12 +106,12 @@ func (a *stockAlerter) readChangedSKUs(ctx context.Context, candidates []allocat
 	}
 	ctx, cancel := context.WithTimeout(ctx, alertTimeout)
 	defer cancel()
-	results := a.Cluster.ReadStock(ctx, shardrpc.StockQuery{SKUs: skus, Strong: strong})
+	results := a.Cluster.ReadReachableStock(ctx, shardrpc.StockQuery{SKUs: skus, Strong: strong})
 
 	var totals []allocator.Line
 	for i, result := range results {
-		if len(result.Missing) == 0 && result.Cut.MissesNoUnits() {
-			totals = append(totals, allocator.Line{SKU: skus[i], Quantity: result.Cut.SellableUnits() + result.Cut.Reserved()})
+		if len(result.MissingShards) == 0 && result.Cut.MissesNoUnits() {
+			totals = append(totals, allocator.Line{SKU: skus[i], Quantity: result.Cut.AvailableOrInTransit() + result.Cut.Reserved()})
 		}
 	}
 	now := a.Replica.Now()

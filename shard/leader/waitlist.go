@@ -57,11 +57,11 @@ func (a *admission) enqueueWaitlistActivation(result []byte, until time.Time) {
 		return
 	}
 	activation := &shardrpc.Proposal{
-		Command:   allocator.ActivateWaitlistEntry{ID: joined.Reservation.ID}.AppendTo(nil),
-		NoPull:    true,
-		WaitUntil: until,
-		Deadline:  until.Add(shardrpc.DefaultTimeout),
-		Done:      func(shardrpc.Response) {},
+		Command:           allocator.ActivateWaitlistEntry{ID: joined.Reservation.ID}.AppendTo(nil),
+		NoPull:            true,
+		WaitQueueDeadline: until,
+		Deadline:          until.Add(shardrpc.DefaultTimeout),
+		Done:              func(shardrpc.Response) {},
 	}
 	// One unit is enough to activate the entry, so that further units can accumulate for it on the waitlist.
 	oneUnit := []waitqueue.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}}

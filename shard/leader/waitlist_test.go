@@ -27,7 +27,7 @@ func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 				joined, _ := s.proposeAndWait(t, (*allocator.JoinWaitlist)(entry), time.Minute)
 				served = append(served, func() (held bool) {
 					s.Read(func(st *ledger.State) {
-						r, _ := st.Reservation(joined.Reservation.ID)
+						r, _ := st.ReservationFromRecord(joined.Reservation.ID)
 						held = r.Status == allocator.StatusReserved
 					})
 					return held

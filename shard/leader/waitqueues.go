@@ -46,8 +46,8 @@ func newWaitQueues(s *Frontend) *waitQueues {
 }
 
 // Level implements waitqueue.LocalState.
-func (w *waitQueues) Level(sku allocator.SKU) (r allocator.BucketReport) {
-	w.Replica.Read(func(s *ledger.State) { r = s.Level(sku) })
+func (w *waitQueues) BriefBucketReport(sku allocator.SKU) (r allocator.BucketReport) {
+	w.Replica.Read(func(s *ledger.State) { r = s.BriefBucketReport(sku) })
 	return r
 }
 
@@ -67,11 +67,11 @@ func (w *waitQueues) update(change func(*waitqueue.Scheduler)) {
 func (w *waitQueues) add(r *queuedRequest, a waitqueue.Arrival) {
 	r.queuedAt = time.Now()
 	r.needs = a.Needs
-	r.waitSpan = r.Span.Start("wait")
+	r.waitSpan = r.Span.StartChild("wait")
 	a.Request = r
 	a.LocalArrivalTime = r.queuedAt
 	a.Deadline = r.Deadline
-	a.WaitUntil = r.WaitUntil
+	a.WaitUntil = r.WaitQueueDeadline
 	a.AnyOfKey, _ = allocator.ReserveKeyIfAlternatives(r.Command)
 	var rejection *shardrpc.Response
 	w.update(func(s *waitqueue.Scheduler) {
@@ -109,13 +109,13 @@ func (w *waitQueues) enqueueLocked(s *waitqueue.Scheduler, r *queuedRequest, a w
 
 // isKeyUsed reports whether the state already has a record under the idempotency key of an encoded reservation.
 func (w *waitQueues) isKeyUsed(command []byte) (known bool) {
-	w.Replica.Read(func(s *ledger.State) { _, known = s.OriginalReservation(command) })
+	w.Replica.Read(func(s *ledger.State) { _, known = s.ReservationCreatedByCommand(command) })
 	return known
 }
 
-// onServed handles a successful reservation. If it is an attempt of an any_of request, the other attempts stop
-// waiting for units.
-func (w *waitQueues) onServed(command []byte) {
+// onReserveSucceeded handles a successful reservation. If it is an attempt of an any_of request, the other attempts
+// stop waiting for units.
+func (w *waitQueues) onReserveSucceeded(command []byte) {
 	if key, ok := allocator.ReserveKeyIfAlternatives(command); ok && w.hasQueuedOrScarce.Load() {
 		w.update(func(s *waitqueue.Scheduler) { s.OnAnyOfServed(key) })
 	}
@@ -134,7 +134,7 @@ func (w *waitQueues) onIncomingTransfer(command []byte) (proposals []waitqueue.A
 	}
 	w.update(func(s *waitqueue.Scheduler) {
 		for _, m := range in.Messages {
-			if m.Kind.CarriesUnits() {
+			if m.Kind.CarriesUnassignedUnits() {
 				s.OnIncomingTransfer(m.SKU, in.From, m.Quantity)
 			}
 		}
@@ -143,9 +143,9 @@ func (w *waitQueues) onIncomingTransfer(command []byte) (proposals []waitqueue.A
 	return proposals
 }
 
-// recordDeparture updates the metrics and the trace of a request that has left the queues.
-func (w *waitQueues) recordDeparture(r *queuedRequest) {
-	w.Metrics.recordDeparture(r.queuedAt)
+// recordQueueExit updates the metrics and the trace of a request that has left the queues.
+func (w *waitQueues) recordQueueExit(r *queuedRequest) {
+	w.Metrics.recordQueueExit(r.queuedAt)
 	if r.waitSpan == nil {
 		return
 	}
@@ -190,7 +190,7 @@ func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
 	}
 	w.update(func(s *waitqueue.Scheduler) {
 		for _, sku := range skus {
-			s.OnLevelChanged(sku)
+			s.OnRemoteLevelChanged(sku)
 		}
 	})
 }
@@ -209,8 +209,9 @@ func (w *waitQueues) step() ([]waitqueue.Action, time.Time) {
 	return w.scheduler.Step(time.Now())
 }
 
-// checkEmpty reports whether no request is queued. If no SKU is scarce either, it clears hasQueuedOrScarce.
-func (w *waitQueues) checkEmpty() bool {
+// refreshFlagAndReportEmpty reports whether no request is queued. If no SKU is scarce either, it clears
+// hasQueuedOrScarce.
+func (w *waitQueues) refreshFlagAndReportEmpty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	empty := w.scheduler.Len() == 0
@@ -229,11 +230,11 @@ func (w *waitQueues) close() []any {
 	return w.scheduler.Close()
 }
 
-// grant decides how many units another shard gets for its pull. It returns false if there is nothing to send.
-func (w *waitQueues) grant(pull waitqueue.PullRequest) (allocator.Quantity, bool) {
+// unitsToGrant decides how many units another shard gets for its pull. It returns false if there is nothing to send.
+func (w *waitQueues) unitsToGrant(pull waitqueue.PullRequest) (allocator.Quantity, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.scheduler.Grant(pull)
+	return w.scheduler.UnitsToGrant(pull)
 }
 
 // planDistribution plans the distribution of a SKU. See waitqueue.Scheduler.PlanDistribution.
@@ -245,20 +246,21 @@ func (w *waitQueues) planDistribution(
 	return w.scheduler.PlanDistribution(sku, reports, now, maxNewBuckets)
 }
 
-// queueLenDuring calls read and returns the length of a SKU's queue at that moment. No request joins or leaves the
+// readWithQueueLen calls read and returns the length of a SKU's queue at that moment. No request joins or leaves the
 // queue until read returns.
-func (w *waitQueues) queueLenDuring(sku allocator.SKU, read func()) int {
+func (w *waitQueues) readWithQueueLen(sku allocator.SKU, read func()) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	read()
 	return w.scheduler.QueueLen(sku)
 }
 
-// hasClaim reports whether a queued request has a claim on the units of a SKU. See waitqueue.Scheduler.HasClaim.
-func (w *waitQueues) hasClaim(sku allocator.SKU) bool {
+// hasSatisfiableRequest reports whether a queued request has a claim on the units of a SKU. See
+// waitqueue.Scheduler.HasSatisfiableRequest.
+func (w *waitQueues) hasSatisfiableRequest(sku allocator.SKU) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.scheduler.HasClaim(sku)
+	return w.scheduler.HasSatisfiableRequest(sku)
 }
 
 // latestWaitUntil returns the latest time until which a queued request waits for a SKU to be back in stock. It
@@ -287,7 +289,7 @@ func (w *waitQueues) queuedOrScarce(preview *ledger.Preview) (hasQueue, scarce b
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for sku := range preview.SKUs() {
+	for sku := range preview.SKUQuantities() {
 		hasQueue = hasQueue || w.scheduler.HasQueue(sku)
 		scarce = scarce || w.scarce.Has(sku, now)
 	}

@@ -46,39 +46,39 @@ type shardCache struct {
 	reports map[allocator.SKU]*allocator.BucketReport
 }
 
-// streamState is the subscriber's state of the stream to one node. levelCache.mu guards shards. The other fields
+// subscriberState is the subscriber's state of the stream to one node. levelCache.mu guards shards. The other fields
 // belong to the poller's goroutine.
-type streamState struct {
-	shards       map[allocator.ShardID]*shardCache // the shards that the node leads
-	sendTimes    [maxRecordedSendTimes]instant     // indexed by poll number modulo maxRecordedSendTimes
-	lastPoll     uint64                            // the number of the last poll
-	subscription subscription
+type subscriberState struct {
+	shards         map[allocator.ShardID]*shardCache // the shards that the node leads
+	sendTimes      [maxRecordedSendTimes]instant     // indexed by poll number modulo maxRecordedSendTimes
+	lastPollNumber uint64                            // the number of the last poll
+	subscription   subscription
 }
 
-func newStreamState() *streamState {
-	return &streamState{
+func newSubscriberState() *subscriberState {
+	return &subscriberState{
 		shards:       make(map[allocator.ShardID]*shardCache),
 		subscription: subscription{skus: make(map[allocator.SKU]bool)},
 	}
 }
 
 // recordPoll records that a poll is sent now, and returns its number.
-func (s *streamState) recordPoll(now instant) uint64 {
-	s.lastPoll++
-	s.sendTimes[s.lastPoll%maxRecordedSendTimes] = now
-	return s.lastPoll
+func (s *subscriberState) recordPoll(now instant) uint64 {
+	s.lastPollNumber++
+	s.sendTimes[s.lastPollNumber%maxRecordedSendTimes] = now
+	return s.lastPollNumber
 }
 
 // sentAt returns when a poll was sent. It returns 0 if the number is invalid or too old.
-func (s *streamState) sentAt(poll uint64) instant {
-	if poll == 0 || poll > s.lastPoll || s.lastPoll-poll >= maxRecordedSendTimes {
+func (s *subscriberState) sentAt(poll uint64) instant {
+	if poll == 0 || poll > s.lastPollNumber || s.lastPollNumber-poll >= maxRecordedSendTimes {
 		return 0
 	}
 	return s.sendTimes[poll%maxRecordedSendTimes]
 }
 
 // dropSKUs removes the reports of SKUs that a stream has unsubscribed from.
-func (c *levelCache) dropSKUs(state *streamState, skus []allocator.SKU) {
+func (c *levelCache) dropSKUs(state *subscriberState, skus []allocator.SKU) {
 	if len(skus) == 0 {
 		return
 	}
@@ -95,7 +95,7 @@ func (c *levelCache) dropSKUs(state *streamState, skus []allocator.SKU) {
 // applyReply stores the levels of a reply, and returns the tracked SKUs that changed. allChanged is true if the cache
 // switched to this stream for a shard, so that any SKU may have changed. The levels are stored before asOf advances.
 func (c *levelCache) applyReply(
-	state *streamState, reply shardrpc.LevelsResponse, find func(allocator.SKU) *trackedSKU,
+	state *subscriberState, reply shardrpc.LevelsResponse, find func(allocator.SKU) *trackedSKU,
 ) (changed []allocator.SKU, allChanged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -170,11 +170,11 @@ func (c *levelCache) updateAsOf() {
 // skuView holds the levels of one SKU in all shards, and the values derived from them. It is computed on the first
 // lookup after the levels change, and is immutable afterwards.
 type skuView struct {
-	version, epoch  uint64
-	cut             allocator.Cut // nil if the level of an active shard is unknown
-	canReject       bool          // The cut may justify a rejection.
-	sellableUnits   allocator.Quantity
-	shardsWithStock []ShardStock // sorted by available units, highest first
+	version, epoch      uint64
+	cut                 allocator.Cut // nil if the level of an active shard is unknown
+	canJustifyRejection bool          // The cut may justify a rejection.
+	sellableUnits       allocator.Quantity
+	shardsWithStock     []ShardStock // sorted by available units, highest first
 }
 
 // viewOf returns the current view of a SKU, and rebuilds the view if it has been invalidated.
@@ -216,6 +216,6 @@ func (v *skuView) computeSummary() {
 	slices.SortFunc(v.shardsWithStock, func(a, b ShardStock) int {
 		return cmp.Or(cmp.Compare(b.Available, a.Available), cmp.Compare(a.Shard, b.Shard))
 	})
-	v.canReject = v.cut != nil && v.cut.CanJustifyRejection()
-	v.sellableUnits = v.cut.SellableUnits()
+	v.canJustifyRejection = v.cut != nil && v.cut.CanJustifyRejection()
+	v.sellableUnits = v.cut.AvailableOrInTransit()
 }

@@ -15,7 +15,7 @@ func TestCacheAcceptsAnyReply(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := levelCache{shards: make([]*shardCache, 2), activeShards: 2}
 		w := &trackedSKU{sku: "a"}
-		f := newStreamState()
+		f := newSubscriberState()
 		f.subscription.skus["a"] = true
 		for now := range instant(rapid.IntRange(1, 3).Draw(t, "polls")) {
 			f.recordPoll(now + 1)

@@ -9,7 +9,7 @@ import (
 // metrics holds the Prometheus metrics of a Table.
 type metrics struct {
 	polls       *prometheus.CounterVec // by result
-	age         prometheus.Histogram
+	cacheAge    prometheus.Histogram
 	trackedSKUs prometheus.Gauge
 }
 
@@ -25,7 +25,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "stockade_levels_polls_total",
 			Help: "Requests that this process sent to nodes to refresh its stock level cache. Values of `result`: `answered` and `failed`.",
 		}, []string{"result"}),
-		age: prometheus.NewHistogram(prometheus.HistogramOpts{
+		cacheAge: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_levels_age_seconds",
 			Help:                        "Age of the oldest data in the stock level cache. Sampled every 10 ms while the cache tracks any SKU.",
 			Buckets:                     []float64{.005, .01, .015, .02, .03, .04, .05, .075, .1, .25, 1, 10},
@@ -37,7 +37,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		}),
 	}
 	if r != nil {
-		r.MustRegister(m.polls, m.age, m.trackedSKUs)
+		r.MustRegister(m.polls, m.cacheAge, m.trackedSKUs)
 	}
 	return m
 }

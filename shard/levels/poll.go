@@ -12,7 +12,7 @@ import (
 
 const (
 	// pollInterval is the time between two polls of a node. Levels are then typically at most 25 ms old, which is
-	// half of MaxAge. That time covers a poll, the proof of leadership and the next poll, each with its network
+	// half of MaxAgeToReject. That time covers a poll, the proof of leadership and the next poll, each with its network
 	// latency.
 	pollInterval = 10 * time.Millisecond
 	// pollTimeout is how long a poll may take before its stream is abandoned.
@@ -43,12 +43,12 @@ func (t *Table) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		t.runWhilePolling(ctx, pollers, &running)
+		t.supervisePollers(ctx, pollers, &running)
 	}
 }
 
-// runWhilePolling starts pollers and expires SKUs until there is nothing left to poll for.
-func (t *Table) runWhilePolling(ctx context.Context, pollers map[shardrpc.NodeID]*poller, running *sync.WaitGroup) {
+// supervisePollers starts pollers and expires SKUs until there is nothing left to poll for.
+func (t *Table) supervisePollers(ctx context.Context, pollers map[shardrpc.NodeID]*poller, running *sync.WaitGroup) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	var lastDiscovery time.Time
@@ -88,14 +88,14 @@ func (t *Table) expireSKUs() {
 	n := t.tracked.expire(now)
 	t.metrics.trackedSKUs.Set(float64(n))
 	if n == 0 {
-		t.trackingSince = 0
+		t.nonEmptySince = 0
 		return
 	}
-	if t.trackingSince == 0 {
-		t.trackingSince = now
+	if t.nonEmptySince == 0 {
+		t.nonEmptySince = now
 	}
 	if at := instant(t.cache.asOf.Load()); at > 0 { // Time without tracked SKUs does not count as age.
-		t.metrics.age.Observe(time.Duration(now - max(at, t.trackingSince)).Seconds())
+		t.metrics.cacheAge.Observe(time.Duration(now - max(at, t.nonEmptySince)).Seconds())
 	}
 }
 
@@ -153,7 +153,7 @@ func (p *poller) pollUntilError(ctx context.Context, node shardrpc.Node) (respon
 		polls.WithLabelValues(pollFailed).Inc()
 		return false
 	}
-	state := newStreamState()
+	state := newSubscriberState()
 	for p.awaitWork(ctx) {
 		began := time.Now()
 		if err := p.poll(ctx, stream, state); err != nil {
@@ -171,7 +171,7 @@ func (p *poller) pollUntilError(ctx context.Context, node shardrpc.Node) (respon
 }
 
 // poll sends one poll and applies the reply.
-func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, state *streamState) error {
+func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, state *subscriberState) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	t := p.table
@@ -183,7 +183,7 @@ func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, state *s
 	if err != nil {
 		return err
 	}
-	t.terms.record(p.id, reportedTerms{sentSeq: sentSeq, terms: reply.Terms})
+	t.terms.record(p.id, reportedTerms{pollSentSeq: sentSeq, terms: reply.Terms})
 	t.cache.setActiveShards(t.cfg.Directory.ActiveShards())
 	changed, allChanged := t.cache.applyReply(state, reply, t.tracked.find)
 	if allChanged {

@@ -8,14 +8,16 @@ import (
 )
 
 const (
-	// maxSKUsOnFirstUse is how many SKUs the table accepts on their first use. It covers the SKUs of a flash sale.
-	maxSKUsOnFirstUse = 16
+	// maxSKUsTrackedOnFirstUse is how many SKUs the table accepts on their first use. It covers the SKUs of a flash
+	// sale.
+	maxSKUsTrackedOnFirstUse = 16
 	// minPopularUses is how often any further SKU must be used within popularityWindow. Every poll looks up every SKU
 	// in the table, so a batched read is cheaper for a SKU that is used less often.
 	minPopularUses   = 10
 	popularityWindow = time.Second
-	// maxCountedSKUs limits the SKUs that are counted in one window. When it is reached, a new window starts.
-	maxCountedSKUs = 16_384
+	// maxSKUsPerPopularityWindow limits the SKUs that are counted in one window. When it is reached, a new window
+	// starts.
+	maxSKUsPerPopularityWindow = 16_384
 )
 
 // popularity counts the recent uses of SKUs that are not in the table. It is safe for concurrent use.
@@ -29,7 +31,7 @@ type popularity struct {
 func (p *popularity) record(sku allocator.SKU, now instant) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.uses == nil || len(p.uses) >= maxCountedSKUs || now-p.windowStart >= instant(popularityWindow) {
+	if p.uses == nil || len(p.uses) >= maxSKUsPerPopularityWindow || now-p.windowStart >= instant(popularityWindow) {
 		p.uses = make(map[allocator.SKU]int)
 		p.windowStart = now
 	}

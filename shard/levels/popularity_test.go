@@ -23,8 +23,8 @@ func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
 			}
 			<-time.After(popularityWindow / 2)
 		}
-		if got := table.tracked.len(); got != maxSKUsOnFirstUse {
-			t.Errorf("expected %d polled SKUs, got %d", maxSKUsOnFirstUse, got)
+		if got := table.tracked.len(); got != maxSKUsTrackedOnFirstUse {
+			t.Errorf("expected %d polled SKUs, got %d", maxSKUsTrackedOnFirstUse, got)
 		}
 		for use := 1; use <= minPopularUses; use++ {
 			if kept, want := table.RecordUse("popular"), use == minPopularUses; kept != want {

@@ -23,7 +23,7 @@ const (
 	maxReplyRows = 24 * 1024
 )
 
-var errTooManyLevels = errors.New("too many SKUs requested for one stock level stream")
+var errTooManySubscribedSKUs = errors.New("too many SKUs requested for one stock level stream")
 
 // Replica is the part of a local replica that is needed to reply to polls.
 type Replica interface {
@@ -52,7 +52,7 @@ type streamServer struct {
 	replicas    func() []Replica
 	sentReports prometheus.Counter
 
-	skus                map[allocator.SKU]bool
+	subscribedSKUs      map[allocator.SKU]bool
 	subscriptionVersion int // incremented whenever skus may have changed
 	polls               [maxRecordedPolls]receivedPoll
 	pollCount           uint64 // the number of polls received
@@ -61,8 +61,8 @@ type streamServer struct {
 
 // receivedPoll records the number of a poll, and when the poll arrived.
 type receivedPoll struct {
-	number  uint64
-	arrived sequence
+	number     uint64
+	arrivalSeq eventSeq
 }
 
 // sentState records what the subscriber has been sent for one shard.
@@ -70,7 +70,7 @@ type sentState struct {
 	fingerprints        map[allocator.SKU]ledger.LevelFingerprint
 	appliedIndex        uint64 // the last applied log entry before the state was read
 	subscriptionVersion int    // the stream's subscriptionVersion at that time
-	complete            bool   // All changes fitted into the reply.
+	allChangesSent      bool   // All changes fitted into the reply.
 }
 
 // OpenStream opens the serving side of a stream for one subscriber. The Table must belong to the node self. Each poll
@@ -79,19 +79,19 @@ func (t *Table) OpenStream(
 	self shardrpc.NodeID, replicas func() []Replica, sentReports prometheus.Counter,
 ) shardrpc.LevelStream {
 	return &streamServer{
-		table:       t,
-		self:        self,
-		replicas:    replicas,
-		sentReports: sentReports,
-		skus:        make(map[allocator.SKU]bool),
-		sent:        make(map[allocator.ShardID]*sentState),
+		table:          t,
+		self:           self,
+		replicas:       replicas,
+		sentReports:    sentReports,
+		subscribedSKUs: make(map[allocator.SKU]bool),
+		sent:           make(map[allocator.ShardID]*sentState),
 	}
 }
 
 // Poll implements shardrpc.LevelStream. It replies at once, without waiting for changes or for a proof.
 func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsResponse, error) {
 	reply := shardrpc.LevelsResponse{PollNumber: r.PollNumber}
-	if err := s.subscribe(r); err != nil {
+	if err := s.updateSubscription(r); err != nil {
 		return reply, err
 	}
 	s.polls[s.pollCount%maxRecordedPolls] = receivedPoll{r.PollNumber, s.table.terms.nextSequence()}
@@ -116,45 +116,46 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 		s.sent[r.Shard()] = sent
 		// The state must be read after the proof of leadership.
 		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changedReports(r, sent, &rowsLeft)}
-		if sent.complete {
+		if sent.allChangesSent {
 			levels.AsOfPoll = s.newestPollBefore(proven)
 		}
 		s.sentReports.Add(float64(len(levels.Changed)))
 		reply.Shards = append(reply.Shards, levels)
 	}
 	// Polls for terms alone must not cause further polls, or nodes would keep each other awake.
-	if len(s.skus) > 0 && voters > 1 {
-		s.table.pollForTerms()
+	if len(s.subscribedSKUs) > 0 && voters > 1 {
+		s.table.extendTermPolling()
 	}
 	return reply, nil
 }
 
-// subscribe adds and drops the SKUs that a poll lists. It returns an error if the stream then has too many SKUs.
-func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
+// updateSubscription adds and drops the SKUs that a poll lists. It returns an error if the stream then has too many
+// SKUs.
+func (s *streamServer) updateSubscription(r shardrpc.LevelsRequest) error {
 	if len(r.Subscribe)+len(r.Unsubscribe) == 0 {
 		return nil
 	}
 	s.subscriptionVersion++
 	for _, sku := range r.Unsubscribe {
-		delete(s.skus, sku)
+		delete(s.subscribedSKUs, sku)
 		for _, sent := range s.sent {
 			delete(sent.fingerprints, sku)
 		}
 	}
 	for _, sku := range r.Subscribe {
-		s.skus[sku] = true
+		s.subscribedSKUs[sku] = true
 	}
-	if len(s.skus) > shardrpc.MaxSKUsPerLevelStream {
-		return errTooManyLevels
+	if len(s.subscribedSKUs) > shardrpc.MaxSKUsPerLevelStream {
+		return errTooManySubscribedSKUs
 	}
 	return nil
 }
 
 // newestPollBefore returns the number of the newest poll that arrived before a sequence number, or 0 if there is
 // none.
-func (s *streamServer) newestPollBefore(before sequence) (number uint64) {
+func (s *streamServer) newestPollBefore(before eventSeq) (number uint64) {
 	for _, p := range s.polls {
-		if p.arrived < before {
+		if p.arrivalSeq < before {
 			number = max(number, p.number)
 		}
 	}
@@ -164,19 +165,19 @@ func (s *streamServer) newestPollBefore(before sequence) (number uint64) {
 // proveLeadership returns the latest sequence number at which a quorum of the voters was known to be in the
 // replica's term. No leader of a later term can have existed before that point. at is 0 if there is no such proof.
 // It also returns the number of voters, and whether the replica leads at all.
-func (s *streamServer) proveLeadership(r Replica) (at sequence, voters int, leads bool) {
+func (s *streamServer) proveLeadership(r Replica) (at eventSeq, voters int, leads bool) {
 	now := s.table.terms.nextSequence() // This must be taken before the term is read.
 	term, leads := r.ServingTerm()
 	if !leads {
 		return 0, 0, false
 	}
 	voterIDs := r.Voters()
-	confirmed := make([]sequence, len(voterIDs))
+	confirmed := make([]eventSeq, len(voterIDs))
 	for i, id := range voterIDs {
 		if id == s.self {
 			confirmed[i] = now
 		} else {
-			confirmed[i] = s.table.terms.lastConfirmed(id, r.Shard(), term)
+			confirmed[i] = s.table.terms.lastSeqConfirmedInTerm(id, r.Shard(), term)
 		}
 	}
 	slices.Sort(confirmed)
@@ -191,23 +192,23 @@ func (s *streamServer) proveLeadership(r Replica) (at sequence, voters int, lead
 // subscription has changed since the last complete reply.
 func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int) (reports []allocator.BucketReport) {
 	applied := r.AppliedIndex()
-	if sent.complete && sent.appliedIndex == applied && sent.subscriptionVersion == s.subscriptionVersion {
+	if sent.allChangesSent && sent.appliedIndex == applied && sent.subscriptionVersion == s.subscriptionVersion {
 		return nil
 	}
 	sent.appliedIndex = applied
 	sent.subscriptionVersion = s.subscriptionVersion
-	sent.complete = true
+	sent.allChangesSent = true
 	r.Read(func(st *ledger.State) {
-		for sku := range s.skus {
+		for sku := range s.subscribedSKUs {
 			fingerprint := st.LevelFingerprint(sku)
 			if last, ok := sent.fingerprints[sku]; ok && last == fingerprint {
 				continue
 			}
 			if *rowsLeft <= 0 {
-				sent.complete = false
+				sent.allChangesSent = false
 				return
 			}
-			report := st.Level(sku)
+			report := st.BriefBucketReport(sku)
 			report.DemandRate = r.DemandRate(sku)
 			sent.fingerprints[sku] = fingerprint
 			reports = append(reports, report)

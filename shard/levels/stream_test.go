@@ -29,7 +29,7 @@ func newFakeReplica(t *testing.T, shard allocator.ShardID, shards int) *fakeRepl
 	return &fakeReplica{state: state}
 }
 
-func (r *fakeReplica) Shard() allocator.ShardID         { return r.state.Level("any").Shard }
+func (r *fakeReplica) Shard() allocator.ShardID         { return r.state.BriefBucketReport("any").Shard }
 func (r *fakeReplica) VotingTerm() (uint64, bool)       { return 7, true }
 func (r *fakeReplica) ServingTerm() (uint64, bool)      { return 7, true }
 func (r *fakeReplica) Voters() []shardrpc.NodeID        { return []shardrpc.NodeID{"n1"} }

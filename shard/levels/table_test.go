@@ -148,7 +148,7 @@ func cachedUnits(l *Table, sku allocator.SKU) allocator.Quantity {
 	if !ok {
 		return -1
 	}
-	return cut.SellableUnits()
+	return cut.AvailableOrInTransit()
 }
 
 func cacheAge(l *Table, sku allocator.SKU) time.Duration {
@@ -202,7 +202,7 @@ func TestLevelsOfAllShards(t *testing.T) {
 }
 
 // TestLevelsBecomeStale makes a leader stop proving its leadership. Its reports must still be stored, but must not
-// justify a rejection once they are older than MaxAge.
+// justify a rejection once they are older than MaxAgeToReject.
 func TestLevelsBecomeStale(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
@@ -210,7 +210,7 @@ func TestLevelsBecomeStale(t *testing.T) {
 		synctest.Wait() // Also wait for the polls that are due right now.
 		n1.set(func(f *fakeLeader) { f.proves = false })
 		_, asOf, _ := l.Cut("a")
-		<-time.After(time.Until(asOf.Add(MaxAge)))
+		<-time.After(time.Until(asOf.Add(MaxAgeToReject)))
 		if _, now, _ := l.Cut("a"); !now.Equal(asOf) || !l.SoldOut("a", 8) {
 			t.Errorf("at MaxAge, asOf has advanced by %v and SoldOut is %v, want 0s and true", now.Sub(asOf), l.SoldOut("a", 8))
 		}
@@ -245,7 +245,7 @@ func TestIdleTimeDoesNotCountAsAge(t *testing.T) {
 		n1.set(func(f *fakeLeader) { f.delay = 30 * time.Millisecond })
 		useFor(l, time.Second, "a")
 		var m dto.Metric
-		if err := l.metrics.age.Write(&m); err != nil {
+		if err := l.metrics.cacheAge.Write(&m); err != nil {
 			t.Fatal(err)
 		}
 		if n, sum := m.GetHistogram().GetSampleCount(), m.GetHistogram().GetSampleSum(); n < 100 || sum/float64(n) > 0.05 {
@@ -263,7 +263,7 @@ func TestNewerProofWins(t *testing.T) {
 		step := func(what string, want allocator.Quantity, fresh bool) {
 			t.Helper()
 			useFor(l, 100*time.Millisecond, "a")
-			if got := cachedUnits(l, "a"); got != want || cacheAge(l, "a") <= MaxAge != fresh {
+			if got := cachedUnits(l, "a"); got != want || cacheAge(l, "a") <= MaxAgeToReject != fresh {
 				t.Errorf("%s: got %d units that are %v old, want %d units and fresh=%v", what, got, cacheAge(l, "a"), want, fresh)
 			}
 		}
@@ -310,7 +310,7 @@ func TestLevelsAfterAReconnect(t *testing.T) {
 		if got := slices.Sorted(slices.Values(first.Subscribe)); !slices.Equal(got, []allocator.SKU{"a", "b"}) || first.PollNumber != 1 {
 			t.Errorf("the new stream subscribed to %v in poll %d, want [a b] in poll 1", got, first.PollNumber)
 		}
-		if cachedUnits(l, "b") != 5 || cacheAge(l, "b") > MaxAge {
+		if cachedUnits(l, "b") != 5 || cacheAge(l, "b") > MaxAgeToReject {
 			t.Errorf("after the reconnect, got %d units that are %v old, want 5 within MaxAge", cachedUnits(l, "b"), cacheAge(l, "b"))
 		}
 	})
@@ -457,23 +457,23 @@ func TestPeerTermsAreConfirmed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
 		n1.set(func(f *fakeLeader) { f.terms = []shardrpc.ShardTerm{{Shard: 5, Term: 2}, {Shard: 1, Term: 7}} })
-		if l.terms.lastConfirmed("n1", 1, 7) != 0 {
+		if l.terms.lastSeqConfirmedInTerm("n1", 1, 7) != 0 {
 			t.Error("the term is confirmed before the first poll, want it unconfirmed")
 		}
 		before := l.terms.nextSequence()
-		l.pollForTerms()
+		l.extendTermPolling()
 		<-time.After(100 * time.Millisecond)
-		if at := l.terms.lastConfirmed("n1", 1, 7); at <= before || at >= l.terms.nextSequence() {
+		if at := l.terms.lastSeqConfirmedInTerm("n1", 1, 7); at <= before || at >= l.terms.nextSequence() {
 			t.Errorf("the term is confirmed at sequence %d, want after %d and before now", at, before)
 		}
 		for _, no := range []shardrpc.ShardTerm{{Shard: 1, Term: 6}, {Shard: 1, Term: 8}, {Shard: 5, Term: 7}, {}} {
-			if l.terms.lastConfirmed("n1", no.Shard, no.Term) != 0 {
+			if l.terms.lastSeqConfirmedInTerm("n1", no.Shard, no.Term) != 0 {
 				t.Errorf("the term %v is confirmed, want it unconfirmed", no)
 			}
 		}
 		<-time.After(2 * termPollDuration)
 		n1.takeRequests()
-		l.pollForTerms()
+		l.extendTermPolling()
 		<-time.After(2 * termPollDuration)
 		if n := len(n1.takeRequests()); n < 90 || n > 110 {
 			t.Errorf("got %d polls for terms, want 90 to 110", n)

@@ -15,9 +15,9 @@ import (
 // An active subscriber renews this time every pollInterval.
 const termPollDuration = time.Second
 
-// sequence is a counter value that orders the events of this process. An earlier event has a lower value. It does
+// eventSeq is a counter value that orders the events of this process. An earlier event has a lower value. It does
 // not depend on a clock, so a faulty clock cannot reverse the order.
-type sequence uint64
+type eventSeq uint64
 
 // peerTerms stores the Raft terms that the nodes have reported for their replicas. A local leader uses them to
 // prove that it has not been deposed (see DESIGN.md).
@@ -31,15 +31,15 @@ type peerTerms struct {
 
 // reportedTerms holds the terms from one node's last reply. The slice is immutable once it is recorded.
 type reportedTerms struct {
-	sentSeq sequence // taken just before the poll was sent
-	terms   []shardrpc.ShardTerm
+	pollSentSeq eventSeq // taken just before the poll was sent
+	terms       []shardrpc.ShardTerm
 }
 
 // nextSequence returns a sequence number that is higher than all earlier ones.
-func (t *peerTerms) nextSequence() sequence { return sequence(t.lastSequence.Add(1)) }
+func (t *peerTerms) nextSequence() eventSeq { return eventSeq(t.lastSequence.Add(1)) }
 
-// pollForTerms makes the Table poll all nodes for their terms during the next termPollDuration.
-func (t *Table) pollForTerms() {
+// extendTermPolling makes the Table poll all nodes for their terms during the next termPollDuration.
+func (t *Table) extendTermPolling() {
 	now := t.now()
 	if until := t.terms.pollUntil.Swap(int64(now + instant(termPollDuration))); instant(until) <= now {
 		signal(t.wake)
@@ -54,10 +54,10 @@ func (t *peerTerms) record(node shardrpc.NodeID, reply reportedTerms) {
 	t.replies[node] = reply
 }
 
-// lastConfirmed returns the latest sequence number at which a node's replica of a shard was certainly not beyond
-// the given term. That is when the poll was sent that the node last replied to. It returns 0 if that reply had a
+// lastSeqConfirmedInTerm returns the latest sequence number at which a node's replica of a shard was certainly not
+// beyond the given term. That is when the poll was sent that the node last replied to. It returns 0 if that reply had a
 // different term, or if there is no reply.
-func (t *peerTerms) lastConfirmed(node shardrpc.NodeID, shard allocator.ShardID, term uint64) sequence {
+func (t *peerTerms) lastSeqConfirmedInTerm(node shardrpc.NodeID, shard allocator.ShardID, term uint64) eventSeq {
 	t.mu.Lock()
 	reply := t.replies[node]
 	t.mu.Unlock()
@@ -66,5 +66,5 @@ func (t *peerTerms) lastConfirmed(node shardrpc.NodeID, shard allocator.ShardID,
 	if !ok || reply.terms[at].Term != term {
 		return 0
 	}
-	return reply.sentSeq
+	return reply.pollSentSeq
 }

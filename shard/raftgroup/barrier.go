@@ -17,7 +17,7 @@ type barrierBatcher struct {
 
 	mu      sync.Mutex
 	next    *barrierRound // The round that starts next, or nil if no caller waits for one.
-	running chan struct{} // Closed when run exits. It is nil while run is not active.
+	runDone chan struct{} // Closed when run exits. It is nil while run is not active.
 	closed  bool
 }
 
@@ -54,8 +54,8 @@ func (b *barrierBatcher) joinNextRound() *barrierRound {
 	if b.next == nil {
 		b.next = &barrierRound{done: make(chan struct{})}
 	}
-	if b.running == nil {
-		b.running = make(chan struct{})
+	if b.runDone == nil {
+		b.runDone = make(chan struct{})
 		go b.run()
 	}
 	return b.next
@@ -76,8 +76,8 @@ func (b *barrierBatcher) takeNextRound() *barrierRound {
 	round := b.next
 	b.next = nil
 	if round == nil {
-		close(b.running)
-		b.running = nil
+		close(b.runDone)
+		b.runDone = nil
 	}
 	return round
 }
@@ -87,7 +87,7 @@ func (b *barrierBatcher) takeNextRound() *barrierRound {
 func (b *barrierBatcher) close(ctx context.Context) {
 	b.mu.Lock()
 	b.closed = true
-	running := b.running
+	running := b.runDone
 	b.mu.Unlock()
 	if running == nil {
 		return

@@ -19,12 +19,12 @@ import (
 // The entries of a returning node then have older terms than those of the other nodes. It cannot win an election,
 // and it stops when it is asked to overwrite committed entries (wal.Log.DeleteRange).
 
-// coldStartAfter is how long a replica must be without a leader before it performs a cold start. By then, the other
-// replicas may have had leaders that it does not know of.
-const coldStartAfter = time.Minute
+// leaderlessTimeForColdStart is how long a replica must be without a leader before it performs a cold start. By then,
+// the other replicas may have had leaders that it does not know of.
+const leaderlessTimeForColdStart = time.Minute
 
-// termEpoch is the time from which a cold start counts the seconds to get a term.
-var termEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+// coldStartTermEpoch is the time from which a cold start counts the seconds to get a term.
+var coldStartTermEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // coldStart raises the term of the first election after a restart or a long time without a leader.
 type coldStart struct {
@@ -47,11 +47,11 @@ func (c *coldStart) recordLeaderContact() {
 func (c *coldStart) interceptVoteRequest(req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse, wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.leaderSeenAt) < coldStartAfter {
+	if time.Since(c.leaderSeenAt) < leaderlessTimeForColdStart {
 		return false
 	}
 	if c.termFloor == 0 {
-		c.termFloor = uint64(max(0, wall.Sub(termEpoch)/time.Second))
+		c.termFloor = uint64(max(0, wall.Sub(coldStartTermEpoch)/time.Second))
 	}
 	if req.Term > c.termFloor {
 		return false

@@ -14,7 +14,7 @@ import (
 func TestTermsAfterAFullStop(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var c coldStart
-		now := termEpoch.Add(1000 * time.Second)
+		now := coldStartTermEpoch.Add(1000 * time.Second)
 		ask := func(term uint64) uint64 {
 			var resp raft.RequestVoteResponse
 			if !c.interceptVoteRequest(&raft.RequestVoteRequest{Term: term}, &resp, now) {
@@ -31,7 +31,7 @@ func TestTermsAfterAFullStop(t *testing.T) {
 		if got := ask(8); got != 0 {
 			t.Errorf("a vote request in a normal failover was raised to term %d, want it to be sent", got)
 		}
-		<-time.After(coldStartAfter)
+		<-time.After(leaderlessTimeForColdStart)
 		if got := ask(8); got == 0 {
 			t.Error("a vote request after a minute without a leader was sent, want its term to be raised")
 		}

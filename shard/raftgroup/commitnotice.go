@@ -25,8 +25,8 @@ const commitNoticeDelay = 10 * time.Millisecond
 // Notices are sent by the goroutines of timers. These end with their request, at the latest when the transport is
 // closed, and start no further timer once the leader's term has ended.
 type commitNotifier struct {
-	// progress returns the state of the local log. It returns false unless this replica is the leader.
-	progress func() (logProgress, bool)
+	// leaderProgress returns the state of the local log. It returns false unless this replica is the leader.
+	leaderProgress func() (logProgress, bool)
 	// send sends a request, unless the term of the request has ended. It reports a success to recordAck.
 	send func(raft.ServerID, *raft.AppendEntriesRequest)
 
@@ -42,10 +42,10 @@ type logProgress struct {
 
 // noticeTarget records which entries and which commit index a follower is known to have received.
 type noticeTarget struct {
-	matched     ackPosition // The last entry that it acknowledged, and the leader's term at that time.
-	matchedTerm uint64      // The term of that entry.
-	commitIndex uint64      // The highest commit index that it acknowledged.
-	timer       *time.Timer // Calls notify. It is nil until the first notice is needed.
+	lastAck            ackPosition // The last entry that it acknowledged, and the leader's term at that time.
+	lastAckedEntryTerm uint64      // The term of that entry.
+	ackedCommitIndex   uint64      // The highest commit index that it acknowledged.
+	timer              *time.Timer // Calls notify. It is nil until the first notice is needed.
 }
 
 // recordAck records that a follower accepted a request. It schedules a notice if the follower now has entries that it
@@ -68,14 +68,14 @@ func (n *commitNotifier) recordAck(id raft.ServerID, req *raft.AppendEntriesRequ
 		target = new(noticeTarget)
 		n.followers[id] = target
 	}
-	if target.matched.after(matched) {
+	if target.lastAck.after(matched) {
 		return // The response to a later request arrived first.
 	}
-	target.matched = matched
-	target.matchedTerm = term
-	target.commitIndex = max(target.commitIndex, min(req.LeaderCommitIndex, index))
+	target.lastAck = matched
+	target.lastAckedEntryTerm = term
+	target.ackedCommitIndex = max(target.ackedCommitIndex, min(req.LeaderCommitIndex, index))
 	switch {
-	case target.commitIndex >= index:
+	case target.ackedCommitIndex >= index:
 	case target.timer == nil:
 		target.timer = time.AfterFunc(commitNoticeDelay, func() { n.notify(id) })
 	default:
@@ -92,24 +92,24 @@ func (n *commitNotifier) notify(id raft.ServerID) {
 
 // nextNotice returns the notice for a follower, or nil if there is nothing to send now.
 func (n *commitNotifier) nextNotice(id raft.ServerID) *raft.AppendEntriesRequest {
-	log, leading := n.progress()
+	log, leading := n.leaderProgress()
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	target := n.followers[id]
 	switch {
-	case !leading, target.commitIndex >= target.matched.index:
+	case !leading, target.ackedCommitIndex >= target.lastAck.index:
 		return nil
-	case log.lastIndex > target.matched.index:
+	case log.lastIndex > target.lastAck.index:
 		return nil // Raft is sending more entries, and the commit index with them.
-	case log.commitIndex <= target.commitIndex:
+	case log.commitIndex <= target.ackedCommitIndex:
 		target.timer.Reset(commitNoticeDelay) // The quorum is still incomplete.
 		return nil
 	}
 	return &raft.AppendEntriesRequest{
-		Term:              target.matched.term,
-		PrevLogEntry:      target.matched.index,
-		PrevLogTerm:       target.matchedTerm,
+		Term:              target.lastAck.term,
+		PrevLogEntry:      target.lastAck.index,
+		PrevLogTerm:       target.lastAckedEntryTerm,
 		LeaderCommitIndex: log.commitIndex,
 	}
 }

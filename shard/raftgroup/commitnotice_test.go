@@ -80,7 +80,7 @@ func TestCommitNoticeContent(t *testing.T) {
 				var sent []*raft.AppendEntriesRequest
 				state := c.states[0]
 				notifier := &commitNotifier{followers: map[raft.ServerID]*noticeTarget{}}
-				notifier.progress = func() (logProgress, bool) {
+				notifier.leaderProgress = func() (logProgress, bool) {
 					mu.Lock()
 					defer mu.Unlock()
 					return state.log, state.leading

@@ -24,10 +24,11 @@ type Config struct {
 	WAL          *wal.WAL
 	Net          *raftnet.Net
 	Raft         raft.Config // The group sets LocalID, Logger and NotifyCh itself.
-	// StartupStatuses returns the statuses that the other nodes reported when this node started. See peer_acks.go.
-	StartupStatuses func(context.Context) []shardrpc.Status
-	WallClock       func() time.Time
-	Metrics         *Metrics
-	Fatal           func(error) // Stops the node.
-	Log             *slog.Logger
+	// PeerStatusesAtStartup returns the statuses that the other nodes reported when this node started. See
+	// peer_acks.go.
+	PeerStatusesAtStartup func(context.Context) []shardrpc.Status
+	WallClock             func() time.Time
+	Metrics               *Metrics
+	Fatal                 func(error) // Stops the node.
+	Log                   *slog.Logger
 }

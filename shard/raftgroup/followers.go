@@ -12,8 +12,8 @@ const (
 	// responsiveWindow is how recently a follower must have responded to count as responsive. It is generous
 	// because, on a network that drops large packets, a large packet blocks the connection until that times out.
 	responsiveWindow = 4 * time.Second
-	// alarmInterval is the minimum time between two alarms about the same follower.
-	alarmInterval = time.Minute
+	// minFollowerAlarmInterval is the minimum time between two alarms about the same follower.
+	minFollowerAlarmInterval = time.Minute
 )
 
 // followerTracker records what a leader has learned about its followers from their responses.
@@ -88,7 +88,7 @@ func (w *snapshotLoopDetector) recordInstall(now time.Time) bool {
 	if extra := len(w.recent) - snapshotAlarmCount; extra > 0 {
 		w.recent = slices.Delete(w.recent, 0, extra)
 	}
-	if len(w.recent) < snapshotAlarmCount || now.Sub(w.recent[0]) > snapshotAlarmWindow || now.Sub(w.alarmedAt) < alarmInterval {
+	if len(w.recent) < snapshotAlarmCount || now.Sub(w.recent[0]) > snapshotAlarmWindow || now.Sub(w.alarmedAt) < minFollowerAlarmInterval {
 		return false
 	}
 	w.alarmedAt = now

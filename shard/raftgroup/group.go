@@ -32,16 +32,16 @@ import (
 type Group struct {
 	Raft *raft.Raft // Set by Start.
 
-	cfg             Config
-	logAdapter      *logAdapter
-	logStore        *wal.Log
-	snapshots       *snapshots.Store
-	logTracker      *logTracker
-	transport       *transport
-	barriers        *barrierBatcher
-	leader          leaderTracker
-	hasState        bool        // Open found Raft state on disk.
-	initialPosition ackPosition // The term and last index that Open found.
+	cfg               Config
+	logAdapter        *logAdapter
+	logStore          *wal.Log
+	snapshots         *snapshots.Store
+	logTracker        *logTracker
+	transport         *transport
+	barriers          *barrierBatcher
+	leader            leaderTracker
+	hadStateOnDisk    bool        // Open found Raft state on disk.
+	positionAtStartup ackPosition // The term and last index that Open found.
 }
 
 // Open opens the stored Raft state of a shard on this node. If the state is corrupt, it fails without modifying
@@ -69,10 +69,10 @@ func (g *Group) open() (err error) {
 	if err != nil {
 		return err
 	}
-	g.logStore.ProtectCommitted(g.cfg.Dir, g.logTracker.protectedIndexes)
+	g.logStore.ProtectCommitted(g.cfg.Dir, g.logTracker.snapshotAndCommitIndexes)
 	g.logStore.AllowAsyncAppend(g.logTracker.canDeferSync)
-	g.initialPosition = g.logTracker.positionOnDisk()
-	g.hasState, err = raft.HasExistingState(g.logStore, g.logStore.Votes(), g.snapshots)
+	g.positionAtStartup = g.logTracker.positionOnDisk()
+	g.hadStateOnDisk, err = raft.HasExistingState(g.logStore, g.logStore.Votes(), g.snapshots)
 	return err
 }
 
@@ -81,7 +81,7 @@ func (g *Group) open() (err error) {
 func (g *Group) resetLogIfDirMissing() error {
 	_, err := os.Stat(g.cfg.Dir)
 	if errors.Is(err, fs.ErrNotExist) && g.cfg.Bootstrapped {
-		return g.logStore.Reset()
+		return g.logStore.ResetForRebuild()
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (g *Group) resetLogIfDirMissing() error {
 // Bootstrap writes the first log entry of a new group, unless the replica already has state. The entry lists the
 // voters, and must be the same on every replica.
 func (g *Group) Bootstrap(servers []string) error {
-	if g.hasState {
+	if g.hadStateOnDisk {
 		return nil
 	}
 	var first raft.Configuration
@@ -119,12 +119,12 @@ func (g *Group) raftConfig(notifications chan<- bool) *raft.Config {
 // Start starts Raft with the given state machine. Raft sends true to notifications when it gains leadership and
 // false when it loses it, and blocks until the value is received.
 func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
-	g.logTracker.terms = fsm.Terms
+	g.logTracker.appliedTerms = fsm.Terms
 	filter := newRPCFilter(g.logTracker, g.cfg.Log)
-	if g.logStore.Votes().Withheld() || g.hasState {
+	if g.logStore.Votes().Withheld() || g.hadStateOnDisk {
 		filter.votes = new(voteFilter)
 	}
-	if !g.hasState {
+	if !g.hadStateOnDisk {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
@@ -153,7 +153,7 @@ func (f failStopFSM) Restore(content io.ReadCloser) error {
 		err = f.group.snapshots.DamageError(err)
 	}
 	if err != nil {
-		f.group.cfg.WAL.Fail(err)
+		f.group.cfg.WAL.FailAndExitGoroutine(err)
 	}
 	return nil
 }
@@ -166,19 +166,20 @@ func (g *Group) Run(ctx context.Context) {
 	running.Go(g.transport.Run) // It returns after PrepareShutdown.
 	running.Go(func() {
 		r := &rebuilder{
-			cfg:             &g.cfg,
-			votes:           g.transport.filter.votes,
-			logTracker:      g.logTracker,
-			initialPosition: g.initialPosition,
+			cfg:               &g.cfg,
+			votes:             g.transport.filter.votes,
+			logTracker:        g.logTracker,
+			positionAtStartup: g.positionAtStartup,
 		}
 		r.run(ctx)
 	})
 	g.leader.watch(ctx, g.Raft)
 }
 
-// Stop closes the transport and waits for pending barriers until ctx ends. Both would otherwise block Shutdown.
-func (g *Group) Stop(ctx context.Context) {
-	g.logAdapter.quiet.Store(true)
+// PrepareShutdown closes the transport and waits for pending barriers until ctx ends. Both would otherwise block
+// Shutdown.
+func (g *Group) PrepareShutdown(ctx context.Context) {
+	g.logAdapter.shuttingDown.Store(true)
 	if g.transport != nil {
 		_ = g.transport.Close() // This comes first, so that nothing waits for an RPC.
 	}

@@ -137,16 +137,16 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 		})
 		must(t, err)
 		s.Group, err = Open(Config{
-			Self:            raft.ServerID(name),
-			Dir:             filepath.Join(dir, "replica"),
-			WAL:             log,
-			Net:             openNet(t, n, name),
-			Raft:            testConfig(),
-			StartupStatuses: func(context.Context) []shardrpc.Status { return nil },
-			WallClock:       time.Now,
-			Metrics:         NewMetrics(nil),
-			Fatal:           fail,
-			Log:             testLogger(),
+			Self:                  raft.ServerID(name),
+			Dir:                   filepath.Join(dir, "replica"),
+			WAL:                   log,
+			Net:                   openNet(t, n, name),
+			Raft:                  testConfig(),
+			PeerStatusesAtStartup: func(context.Context) []shardrpc.Status { return nil },
+			WallClock:             time.Now,
+			Metrics:               NewMetrics(nil),
+			Fatal:                 fail,
+			Log:                   testLogger(),
 		})
 		must(t, err)
 		must(t, s.Bootstrap(names))
@@ -159,7 +159,7 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 		running.Go(func() { s.Run(ctx) })
 		t.Cleanup(func() {
 			cancel()
-			s.Stop(context.Background()) // Shutdown would leave a pending barrier blocked.
+			s.PrepareShutdown(context.Background()) // Shutdown would leave a pending barrier blocked.
 			s.Shutdown()
 			running.Wait()
 		})

@@ -32,8 +32,8 @@ var routineErrors = map[string]bool{
 // elsewhere.
 type logAdapter struct {
 	log *slog.Logger
-	// quiet is set during shutdown, when Raft reports the closed transport as an error.
-	quiet atomic.Bool
+	// shuttingDown is set during shutdown, when Raft reports the closed transport as an error.
+	shuttingDown atomic.Bool
 
 	mu   sync.Mutex
 	seen map[string]*loggedMessage // Keyed by message. The messages are constants, so the map is bounded.
@@ -78,7 +78,7 @@ func (l *logAdapter) allow(msg string, now time.Time) (suppressed int, ok bool) 
 // Accept implements hclog.SinkAdapter.
 func (l *logAdapter) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	slogLevel := slog.LevelDebug
-	if level == hclog.Error && !routineErrors[msg] && !l.quiet.Load() {
+	if level == hclog.Error && !routineErrors[msg] && !l.shuttingDown.Load() {
 		slogLevel = slog.LevelWarn
 	}
 	if level < hclog.Info || !l.log.Enabled(context.Background(), slogLevel) {

@@ -14,18 +14,18 @@ import (
 // logTracker reports which of a replica's log entries are committed, applied or durable. The write-ahead log and
 // the RPC filter use it, even while Raft is still starting.
 type logTracker struct {
-	self         raft.ServerID
-	provenCommit uint64                    // See findProvenCommit.
-	fatal        func(error)               // Stops the node.
-	terms        func() raftfsm.LogTerms   // Returns the terms of the applied entries. Set before Raft starts.
-	raft         atomic.Pointer[raft.Raft] // nil until Raft has started.
-	logStore     *wal.Log
-	snapshots    *snapshots.Store
+	self                 raft.ServerID
+	commitIndexAtStartup uint64                    // See inferCommitIndexFromLog.
+	fatal                func(error)               // Stops the node.
+	appliedTerms         func() raftfsm.LogTerms   // Returns the terms of the applied entries. Set before Raft starts.
+	raft                 atomic.Pointer[raft.Raft] // nil until Raft has started.
+	logStore             *wal.Log
+	snapshots            *snapshots.Store
 }
 
 func newLogTracker(self raft.ServerID, log *wal.Log, s *snapshots.Store, fatal func(error)) (*logTracker, error) {
-	proven, err := findProvenCommit(log)
-	return &logTracker{self: self, provenCommit: proven, fatal: fatal, logStore: log, snapshots: s}, err
+	proven, err := inferCommitIndexFromLog(log)
+	return &logTracker{self: self, commitIndexAtStartup: proven, fatal: fatal, logStore: log, snapshots: s}, err
 }
 
 // positionOnDisk returns the stored current term, and the last index in the log or the latest snapshot.
@@ -93,10 +93,10 @@ func (t *logTracker) hasCaughtUp(term, commit uint64) bool {
 // waitSynced waits until all log entries are on disk.
 func (t *logTracker) waitSynced() error { return t.logStore.Sync() }
 
-// protectedIndexes returns the last index of the latest snapshot, and the highest index that is known to be
+// snapshotAndCommitIndexes returns the last index of the latest snapshot, and the highest index that is known to be
 // committed. The write-ahead log uses them to detect a deletion of committed entries.
-func (t *logTracker) protectedIndexes() (snapshot, commit uint64) {
-	commit = t.provenCommit
+func (t *logTracker) snapshotAndCommitIndexes() (snapshot, commit uint64) {
+	commit = t.commitIndexAtStartup
 	if r := t.raft.Load(); r != nil {
 		commit = max(commit, r.CommitIndex(), r.AppliedIndex())
 	}
@@ -109,10 +109,10 @@ func (t *logTracker) protectedIndexes() (snapshot, commit uint64) {
 func (t *logTracker) failIfEntryConflicts(index, term uint64) bool {
 	var l raft.Log
 	switch {
-	case index == 0 || index > max(t.provenCommit, t.snapshots.LastEntry().Index):
+	case index == 0 || index > max(t.commitIndexAtStartup, t.snapshots.LastEntry().Index):
 		return false
 	case t.logStore.GetLog(index, &l) != nil:
-		l.Term = t.terms().TermAt(index) // The entry has been compacted.
+		l.Term = t.appliedTerms().TermAt(index) // The entry has been compacted.
 	}
 	if l.Term == 0 || l.Term == term {
 		return false
@@ -124,8 +124,8 @@ func (t *logTracker) failIfEntryConflicts(index, term uint64) bool {
 // failIfTermsDiverge stops the node and returns true if the terms in a received snapshot conflict with the terms of
 // the entries that were committed here.
 func (t *logTracker) failIfTermsDiverge(theirs raftfsm.LogTerms) bool {
-	ours := t.terms()
-	for index := t.provenCommit; index > t.snapshots.LastEntry().Index; index-- {
+	ours := t.appliedTerms()
+	for index := t.commitIndexAtStartup; index > t.snapshots.LastEntry().Index; index-- {
 		var l raft.Log
 		if t.logStore.GetLog(index, &l) == nil && l.Type == raft.LogCommand { // The state machine sees only commands.
 			ours = append(ours, raftfsm.TermSpan{Term: l.Term, First: index, Last: index})
@@ -140,12 +140,12 @@ func (t *logTracker) failIfTermsDiverge(theirs raftfsm.LogTerms) bool {
 	return true
 }
 
-// findProvenCommit returns an index that the log itself proves to be committed, or 0 if there is none. It is needed
-// because, after a restart, Raft knows no commit index until a leader sends one.
+// inferCommitIndexFromLog returns an index that the log itself proves to be committed, or 0 if there is none. It is
+// needed because, after a restart, Raft knows no commit index until a leader sends one.
 //
 // A leader proposes a batch of commands only after its previous batch and the barrier of its term are committed.
 // The last batch in the log therefore proves that the previous batch and all entries of older terms are committed.
-func findProvenCommit(store *wal.Log) (uint64, error) {
+func inferCommitIndexFromLog(store *wal.Log) (uint64, error) {
 	first, _ := store.FirstIndex() // Neither call can fail.
 	index, _ := store.LastIndex()
 	newestTerm := uint64(0) // The term of the last batch of commands.

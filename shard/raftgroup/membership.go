@@ -26,8 +26,8 @@ func (g *Group) Leader() (shardrpc.NodeID, time.Time) { return g.leader.get() }
 // IsRebuilding reports whether this replica withholds its votes because it may lack acknowledged entries.
 func (g *Group) IsRebuilding() bool { return g.transport.filter.votes.isWithheld() }
 
-// CommitIndex returns the highest commit index that this replica has reached or has received from a leader.
-func (g *Group) CommitIndex() uint64 {
+// HighestKnownCommitIndex returns the highest commit index that this replica has reached or has received from a leader.
+func (g *Group) HighestKnownCommitIndex() uint64 {
 	return max(g.Raft.CommitIndex(), g.transport.filter.highestLeaderCommit.Load())
 }
 
@@ -63,9 +63,9 @@ func (g *Group) FollowerLags() map[raft.ServerID]uint64 {
 	return lags
 }
 
-// IsCaughtUp reports whether a server is responsive and has nearly all entries. The result is meaningful only on
+// IsServerCaughtUp reports whether a server is responsive and has nearly all entries. The result is meaningful only on
 // the leader.
-func (g *Group) IsCaughtUp(server string) bool {
+func (g *Group) IsServerCaughtUp(server string) bool {
 	id := raft.ServerID(server)
 	if id == g.cfg.Self {
 		return true

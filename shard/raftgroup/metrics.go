@@ -11,31 +11,31 @@ import (
 
 // Metrics holds the Prometheus metrics that all Raft groups of a node share.
 type Metrics struct {
-	elections     *prometheus.CounterVec // Labeled by shard.
-	snapshots     *prometheus.CounterVec // Labeled by shard.
-	snapshotBytes *prometheus.GaugeVec   // Labeled by shard.
-	snapshotTime  *prometheus.GaugeVec   // Labeled by shard.
-	snapshotsSent *prometheus.CounterVec // Labeled by shard and peer.
-	alarms        *prometheus.CounterVec // Labeled by shard, peer and why.
+	electionsWon          *prometheus.CounterVec // Labeled by shard.
+	snapshotsWritten      *prometheus.CounterVec // Labeled by shard.
+	lastSnapshotBytes     *prometheus.GaugeVec   // Labeled by shard.
+	lastSnapshotTimestamp *prometheus.GaugeVec   // Labeled by shard.
+	snapshotsSent         *prometheus.CounterVec // Labeled by shard and peer.
+	alarms                *prometheus.CounterVec // Labeled by shard, peer and why.
 }
 
 // NewMetrics creates the metrics and registers them with r, which may be nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	byShard := []string{"shard"}
 	m := &Metrics{
-		elections: prometheus.NewCounterVec(prometheus.CounterOpts{
+		electionsWon: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_shard_elections_won_total",
 			Help: "Number of times that this node became the shard's leader.",
 		}, byShard),
-		snapshots: prometheus.NewCounterVec(prometheus.CounterOpts{
+		snapshotsWritten: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_snapshots_written_total",
 			Help: "Snapshots written by this node, including snapshots received from the leader.",
 		}, byShard),
-		snapshotBytes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		lastSnapshotBytes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_snapshot_size_bytes",
 			Help: "Size of the last snapshot that this node created or received.",
 		}, byShard),
-		snapshotTime: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		lastSnapshotTimestamp: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_snapshot_timestamp_seconds",
 			Help: "Time of the last snapshot that this node created or received, as a Unix timestamp. 0 if there has been none since the process started.",
 		}, byShard),
@@ -49,15 +49,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}, []string{"shard", "peer", "why"}),
 	}
 	if r != nil {
-		r.MustRegister(m.elections, m.snapshots, m.snapshotBytes, m.snapshotTime, m.snapshotsSent, m.alarms)
+		r.MustRegister(m.electionsWon, m.snapshotsWritten, m.lastSnapshotBytes, m.lastSnapshotTimestamp, m.snapshotsSent, m.alarms)
 	}
 	return m
 }
 
 // These are the values of the label "why" of the follower alarm metric.
 const (
-	alarmStuck     = "stuck"     // The follower responds but accepts no entries.
-	alarmSnapshots = "snapshots" // The follower needs snapshots repeatedly.
+	alarmStuck             = "stuck"     // The follower responds but accepts no entries.
+	alarmRepeatedSnapshots = "snapshots" // The follower needs snapshots repeatedly.
 )
 
 // InitAlarmCounters creates the alarm counters for the other replicas of a shard, with the value 0. Prometheus's
@@ -66,7 +66,7 @@ func (m *Metrics) InitAlarmCounters(shard allocator.ShardID, hosts []string, sel
 	for _, host := range hosts {
 		if host != string(self) {
 			m.alarms.WithLabelValues(shardLabel(shard), host, alarmStuck)
-			m.alarms.WithLabelValues(shardLabel(shard), host, alarmSnapshots)
+			m.alarms.WithLabelValues(shardLabel(shard), host, alarmRepeatedSnapshots)
 		}
 	}
 }
@@ -79,9 +79,9 @@ func (m *Metrics) countAlarm(shard allocator.ShardID, follower shardrpc.NodeID, 
 // snapshotObserver returns a callback that updates a shard's snapshot metrics after a snapshot has become durable.
 func (m *Metrics) snapshotObserver(shard allocator.ShardID) func(bytes int64) {
 	l := shardLabel(shard)
-	written := m.snapshots.WithLabelValues(l)
-	size := m.snapshotBytes.WithLabelValues(l)
-	taken := m.snapshotTime.WithLabelValues(l)
+	written := m.snapshotsWritten.WithLabelValues(l)
+	size := m.lastSnapshotBytes.WithLabelValues(l)
+	taken := m.lastSnapshotTimestamp.WithLabelValues(l)
 	return func(bytes int64) {
 		written.Inc()
 		taken.SetToCurrentTime()

@@ -30,10 +30,10 @@ var errVotesWithheld = errors.New("this replica is being rebuilt and cannot vote
 // rebuilder enables voting on a starting replica as soon as the replica is known to have all its acknowledged
 // entries.
 type rebuilder struct {
-	cfg             *Config
-	votes           *voteFilter
-	logTracker      *logTracker
-	initialPosition ackPosition // The term and last index on disk at startup.
+	cfg               *Config
+	votes             *voteFilter
+	logTracker        *logTracker
+	positionAtStartup ackPosition // The term and last index on disk at startup.
 }
 
 // run returns when voting is enabled or ctx ends.
@@ -45,15 +45,15 @@ func (r *rebuilder) run(ctx context.Context) {
 	case storedVotes.Withheld():
 		r.cfg.Log.Warn("replica log is empty; rebuilding from the other replicas, and not voting until caught up")
 	default:
-		acked, witness := findLostAck(r.initialPosition, r.cfg.Self, r.cfg.Shard, r.cfg.StartupStatuses(ctx))
+		acked, witness := findLostAck(r.positionAtStartup, r.cfg.Self, r.cfg.Shard, r.cfg.PeerStatusesAtStartup(ctx))
 		if acked == (ackPosition{}) {
 			r.votes.votingEnabled.Store(true)
 			return
 		}
 		r.cfg.Log.Error("replica is missing entries that it had acknowledged: the disk lost writes or was restored from an older copy. Rebuilding from the "+
 			"other replicas. Never start a node from a copy of its data directory; use stockade cluster replace (see docs/operations/recovery.md#stale-disks)",
-			"known_to", witness, "had", acked.index, "has", r.initialPosition.index)
-		r.votes.setMinCandidate(acked)
+			"known_to", witness, "had", acked.index, "has", r.positionAtStartup.index)
+		r.votes.setMinCandidatePosition(acked)
 	}
 	ticker := time.NewTicker(rebuildPollInterval)
 	defer ticker.Stop()
@@ -79,27 +79,27 @@ type voteFilter struct {
 	mu                sync.Mutex
 	leaderTerm        uint64
 	leaderCommitIndex uint64
-	// minCandidate is the log position that a candidate needs to get a vote while voting is disabled. If it is
+	// minCandidatePosition is the log position that a candidate needs to get a vote while voting is disabled. If it is
 	// zero, no candidate gets one.
-	minCandidate ackPosition
+	minCandidatePosition ackPosition
 }
 
 // isWithheld reports whether voting is still disabled.
 func (v *voteFilter) isWithheld() bool { return v != nil && !v.votingEnabled.Load() }
 
-// setMinCandidate lets the replica vote for candidates whose log reaches position, the last position that the
+// setMinCandidatePosition lets the replica vote for candidates whose log reaches position, the last position that the
 // replica is known to have acknowledged.
-func (v *voteFilter) setMinCandidate(position ackPosition) {
+func (v *voteFilter) setMinCandidatePosition(position ackPosition) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.minCandidate = position
+	v.minCandidatePosition = position
 }
 
 // allowsCandidate reports whether a candidate with this log position may get a vote while voting is disabled.
 func (v *voteFilter) allowsCandidate(candidate ackPosition) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.minCandidate != ackPosition{} && !v.minCandidate.after(candidate)
+	return v.minCandidatePosition != ackPosition{} && !v.minCandidatePosition.after(candidate)
 }
 
 // intercept rejects an election RPC if votes are withheld, and reports whether it did. For an AppendEntries

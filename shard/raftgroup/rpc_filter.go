@@ -16,7 +16,7 @@ import (
 // rpcFilter inspects each incoming Raft RPC before Raft receives it. It works around these problems of
 // hashicorp/raft v1.8.0:
 //   - A follower may commit its own stale entries beyond the last entry in the request. See limitCommitIndex.
-//   - A follower does not know the terms of entries that are only in a snapshot. See skipApplied.
+//   - A follower does not know the terms of entries that are only in a snapshot. See stripAppliedEntries.
 //   - A follower installs every snapshot that it receives, even if it has newer entries. See isRedundantSnapshot.
 //   - A replica that is being rebuilt would vote like any other. See rebuild.go.
 //   - A leader may have entries that are not on its disk yet. After losing leadership, it must not acknowledge them
@@ -56,7 +56,7 @@ type logState interface {
 
 // Check implements raftnet.RPCFilter. It reports whether to pass rpc on to Raft, and may modify the request. If it
 // returns false, the filter responds to the request itself.
-func (f *rpcFilter) Check(rpc *raft.RPC) bool {
+func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 	if f.votes.intercept(rpc) {
 		return false
 	}
@@ -75,7 +75,7 @@ func (f *rpcFilter) Check(rpc *raft.RPC) bool {
 		f.peerAcks.record(raft.ServerID(req.ID), ackPosition{req.Term, req.LeaderCommitIndex})
 		f.observeCommit(req.LeaderCommitIndex)
 		limitCommitIndex(req)
-		f.skipApplied(req)
+		f.stripAppliedEntries(req)
 	case *raft.InstallSnapshotRequest:
 		if req.Term >= f.state.currentTerm() && f.state.failIfEntryConflicts(req.LastLogIndex, req.LastLogTerm) {
 			rpc.Respond(nil, errDivergedLog)
@@ -118,15 +118,15 @@ func checkEntries(entries []*raft.Log) error {
 		switch {
 		case l.Type > raft.LogConfiguration || l.Type == raft.LogAddPeerDeprecated || l.Type == raft.LogRemovePeerDeprecated:
 			return fmt.Errorf("entry %d has type %d, which no version of Stockade writes", l.Index, l.Type)
-		case l.Type == raft.LogConfiguration && !isConfiguration(l.Data):
+		case l.Type == raft.LogConfiguration && !isValidRaftConfiguration(l.Data):
 			return fmt.Errorf("entry %d is not a valid Raft configuration", l.Index)
 		}
 	}
 	return nil
 }
 
-// isConfiguration reports whether Raft can decode data as a configuration. The decoder panics on invalid data.
-func isConfiguration(data []byte) (ok bool) {
+// isValidRaftConfiguration reports whether Raft can decode data as a configuration. The decoder panics on invalid data.
+func isValidRaftConfiguration(data []byte) (ok bool) {
 	defer func() { ok = recover() == nil }()
 	raft.DecodeConfiguration(data)
 	return
@@ -140,13 +140,14 @@ func limitCommitIndex(req *raft.AppendEntriesRequest) {
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 }
 
-// skipApplied removes already applied entries from a request that starts before the first entry of the local log.
+// stripAppliedEntries removes already applied entries from a request that starts before the first entry of the local
+// log.
 //
 // Raft looks up the entry that precedes the request in its log, and rejects the request if that entry is only in a
 // snapshot. This happens when a request is retried after a lost response, or when it replaces uncommitted entries.
 // The leader would then send snapshots endlessly. Applied entries need no consistency check, because every leader
 // of the current or a later term has them. Raft itself rejects requests from older terms.
-func (f *rpcFilter) skipApplied(req *raft.AppendEntriesRequest) {
+func (f *rpcFilter) stripAppliedEntries(req *raft.AppendEntriesRequest) {
 	applied, first := f.state.appliedIndex(), f.state.firstIndex()
 	if req.PrevLogEntry == 0 || req.PrevLogEntry > applied || first > 0 && req.PrevLogEntry >= first {
 		return

@@ -167,7 +167,7 @@ func TestSkipApplied(t *testing.T) {
 			req := appendRequest(tt.previous, 100)
 			req.Entries = []*raft.Log{{Index: tt.previous + 1}, {Index: tt.previous + 2}}
 			limitCommitIndex(req)
-			(&rpcFilter{state: tt.past}).skipApplied(req)
+			(&rpcFilter{state: tt.past}).stripAppliedEntries(req)
 			var entries []uint64
 			for _, l := range req.Entries {
 				entries = append(entries, l.Index)
@@ -189,7 +189,7 @@ func TestSkipApplied(t *testing.T) {
 func TestRebuildUsesLeadersFullCommitIndex(t *testing.T) {
 	g := &rpcFilter{votes: new(voteFilter), state: fakeLogState{term: 1}, log: testLogger()}
 	req := appendRequest(2, 200)
-	if !g.Check(&raft.RPC{Command: req}) || req.LeaderCommitIndex != 2 {
+	if !g.Admit(&raft.RPC{Command: req}) || req.LeaderCommitIndex != 2 {
 		t.Errorf("Raft receives commit index %d, want the request to pass with 2", req.LeaderCommitIndex)
 	}
 	if term, commit := g.votes.leaderCommit(); term != 2 || commit != 200 || g.highestLeaderCommit.Load() != 200 {
@@ -209,7 +209,7 @@ func TestFilterDiscardsRedundantSnapshots(t *testing.T) {
 			g := &rpcFilter{state: fakeLogState{term: 3, contained: 7}, log: testLogger()}
 			content, answer := strings.NewReader(strings.Repeat("x", 1<<20)), make(chan raft.RPCResponse, 1)
 			rpc := raft.RPC{Command: &raft.InstallSnapshotRequest{Term: tt.term, LastLogIndex: 7}, Reader: content, RespChan: answer}
-			if passed := g.Check(&rpc); passed != !tt.declined {
+			if passed := g.Admit(&rpc); passed != !tt.declined {
 				t.Fatalf("Check returned %v, want %v", passed, !tt.declined)
 			}
 			if !tt.declined {
@@ -230,7 +230,7 @@ func TestLogTracker(t *testing.T) {
 		s, _ := waitForLeader(t, startReplicas(t, "a"))
 		commitNextRecord(t, s)
 		h, last, term := s.logTracker, s.Raft.LastIndex(), s.Raft.CurrentTerm()
-		if _, commit := h.protectedIndexes(); h.currentTerm() != term || h.appliedIndex() != last || commit != last || h.firstIndex() != 1 {
+		if _, commit := h.snapshotAndCommitIndexes(); h.currentTerm() != term || h.appliedIndex() != last || commit != last || h.firstIndex() != 1 {
 			t.Errorf("got term %d, applied %d, commit %d and first %d, want %d, %d, %[6]d and 1",
 				h.currentTerm(), h.appliedIndex(), commit, h.firstIndex(), term, last)
 		}
@@ -330,7 +330,7 @@ func FuzzRPCFilter(f *testing.F) {
 		}
 		shown := previous + uint64(len(types))
 		g := &rpcFilter{state: fakeLogState{term: 2, applied: applied, first: first}, log: testLogger(), votes: new(voteFilter)}
-		if passed := g.Check(&raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}); passed != good {
+		if passed := g.Admit(&raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}); passed != good {
 			t.Fatalf("Check returned %v, want %v", passed, good)
 		}
 		if !good {

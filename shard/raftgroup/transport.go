@@ -36,7 +36,7 @@ func newTransport(cfg *Config, filter *rpcFilter, progress func() (logProgress, 
 		wallClock: cfg.WallClock,
 		metrics:   cfg.Metrics,
 	}
-	t.notifier = &commitNotifier{progress: progress, send: t.sendNotice, followers: map[raft.ServerID]*noticeTarget{}}
+	t.notifier = &commitNotifier{leaderProgress: progress, send: t.sendNotice, followers: map[raft.ServerID]*noticeTarget{}}
 	return t
 }
 
@@ -101,7 +101,7 @@ func (t *transport) InstallSnapshot(
 	peer := clusterconfig.NodeOf(id)
 	t.metrics.snapshotsSent.WithLabelValues(shardLabel(t.shard), string(peer)).Inc()
 	if t.followers.recordSnapshotInstall(id, time.Now()) {
-		t.metrics.countAlarm(t.shard, peer, alarmSnapshots)
+		t.metrics.countAlarm(t.shard, peer, alarmRepeatedSnapshots)
 		t.log.Error("follower repeatedly needs snapshots; check whether it is slow or often "+
 			"disconnected. If it is neither, move its replica directory away and restart its node", "peer", peer, "snapshots", snapshotAlarmCount, "within", snapshotAlarmWindow)
 	}

@@ -30,10 +30,10 @@ const (
 // It stops the node if a leadership transfer is stuck. Restarting only the group would be unsafe, because Raft's
 // shutdown does not wait for the goroutines of the transfer, and they could act on the next instance.
 func (g *Group) RunWatchdog(ctx context.Context) {
-	g.cfg.Metrics.elections.WithLabelValues(shardLabel(g.cfg.Shard)).Inc()
+	g.cfg.Metrics.electionsWon.WithLabelValues(shardLabel(g.cfg.Shard)).Inc()
 	ticker := time.NewTicker(watchdogInterval)
 	defer ticker.Stop()
-	var transfer transferTimer
+	var transfer leadershipTransferTimer
 	stuck := make(map[raft.ServerID]*stuckFollowerDetector)
 	for {
 		select {
@@ -77,11 +77,11 @@ func (g *Group) isTransferringLeadership(ctx context.Context) bool {
 	return errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// transferTimer measures how long a leadership transfer has been in progress. The zero value is ready to use.
-type transferTimer struct{ since time.Time }
+// leadershipTransferTimer measures how long a leadership transfer has been in progress. The zero value is ready to use.
+type leadershipTransferTimer struct{ since time.Time }
 
 // isOverdue records whether a transfer is in progress, and reports whether it has lasted for stuckTransferTimeout.
-func (w *transferTimer) isOverdue(now time.Time, transferring bool) bool {
+func (w *leadershipTransferTimer) isOverdue(now time.Time, transferring bool) bool {
 	switch {
 	case !transferring:
 		w.since = time.Time{}
@@ -113,7 +113,7 @@ func (w *stuckFollowerDetector) shouldAlarm(now time.Time, s followerState) bool
 		}
 		return false
 	}
-	if now.Sub(w.since) < stuckFollowerTimeout || now.Sub(w.alarmedAt) < alarmInterval {
+	if now.Sub(w.since) < stuckFollowerTimeout || now.Sub(w.alarmedAt) < minFollowerAlarmInterval {
 		return false
 	}
 	w.alarmedAt = now

@@ -32,7 +32,7 @@ func TestLeadershipTransferIsDetected(t *testing.T) {
 }
 
 func TestTransferTimer(t *testing.T) {
-	var w transferTimer
+	var w leadershipTransferTimer
 	now := time.Now()
 	steps := []struct {
 		after        time.Duration

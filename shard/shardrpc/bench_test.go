@@ -29,7 +29,7 @@ func newRemoteNode(b *testing.B) Node {
 	b.Cleanup(port.close)
 	c := NewClient(ClientConfig{Node: "n1", Cluster: testCluster, Address: l.Addr().String()})
 	b.Cleanup(c.Close)
-	for c.currentConn() == nil {
+	for c.currentConnAndCloseStaleHTTP() == nil {
 		<-time.After(time.Millisecond)
 	}
 	return c

@@ -8,11 +8,11 @@ import (
 
 // BulkJobRequest asks the leader of allocator.BulkJobShard for the entries of a bulk job. The read is linearizable.
 type BulkJobRequest struct {
-	Job  allocator.Key `json:"Job"`
-	From int           `json:"From"` // The index of the first entry to return.
+	Job        allocator.Key `json:"Job"`
+	FirstEntry int           `json:"From"` // The index of the first entry to return.
 }
 
-func (r BulkJobRequest) isValid() bool { return r.From >= 0 }
+func (r BulkJobRequest) isValid() bool { return r.FirstEntry >= 0 }
 
 // BulkJobResponse is the response to a BulkJobRequest.
 type BulkJobResponse struct {

@@ -48,33 +48,33 @@ type ClientConfig struct {
 //
 // All methods are safe for concurrent use.
 type Client struct {
-	cfg              ClientConfig
-	address          atomic.Pointer[string]    // address for the next connection
-	dialFailingSince atomic.Pointer[time.Time] // see DialFailingSince
-	peer             *peernet.Peer
-	httpTransport    *http.Transport
-	lastConn         atomic.Pointer[peernet.Conn] // the connection that currentConn last returned
-	ownEndpoint      *peernet.Endpoint            // owns peer; nil if ClientConfig.Peer was set
-	inFlight         atomic.Int64                 // number of proposals awaiting a response
-	levelStreamCount atomic.Uint64                // level streams opened so far
+	cfg               ClientConfig
+	address           atomic.Pointer[string]    // address for the next connection
+	dialFailingSince  atomic.Pointer[time.Time] // see DialFailingSince
+	peer              *peernet.Peer
+	httpTransport     *http.Transport
+	lastConn          atomic.Pointer[peernet.Conn] // the connection that currentConnAndCloseStaleHTTP last returned
+	ownEndpoint       *peernet.Endpoint            // owns peer; nil if ClientConfig.Peer was set
+	proposalsInFlight atomic.Int64                 // number of proposals awaiting a response
+	lastLevelStreamID atomic.Uint64                // level streams opened so far
 }
 
 // NewClient returns a client that connects in the background.
 func NewClient(cfg ClientConfig) *Client {
 	c := &Client{cfg: cfg, peer: cfg.Peer}
 	c.address.Store(&cfg.Address)
-	c.httpTransport = peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, "") })
+	c.httpTransport = peerhttp.NewTransport(func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, "") })
 	if c.peer == nil {
 		log := cfg.Log
 		if log == nil {
 			log = slog.New(slog.DiscardHandler)
 		}
 		c.ownEndpoint = peernet.New(peernet.Config{
-			Cluster:    cfg.Cluster,
-			Format:     func() format.Version { return format.FirstReleased },
-			Dial:       c.dial,
-			CountEvent: cfg.Metrics.orUnregistered().CountConnectionEvent,
-			Log:        log,
+			Cluster:              cfg.Cluster,
+			Format:               func() format.Version { return format.OldestReleased },
+			Dial:                 c.dial,
+			CountConnectionEvent: cfg.Metrics.orUnregistered().CountConnectionEvent,
+			Log:                  log,
 		})
 		c.peer = c.ownEndpoint.Peer(string(cfg.Node))
 	}
@@ -109,14 +109,14 @@ func (c *Client) Close() {
 	c.httpTransport.CloseIdleConnections()
 }
 
-// ReadBuckets implements Node. A request may name at most MaxBucketsPerRequest shards.
+// ReadBuckets implements Node. A request may name at most MaxShardsPerBucketsRequest shards.
 func (c *Client) ReadBuckets(ctx context.Context, r BucketsRequest) ([]BucketResponse, error) {
 	responses, err := callHTTP[[]BucketResponse](ctx, c, "buckets", r)
 	for i := range responses {
 		r := responses[i].Report
 		bad := r != nil && !isValidReport(r)
-		for j := range responses[i].Levels {
-			bad = bad || !isValidReport(&responses[i].Levels[j])
+		for j := range responses[i].ExtraSKUReports {
+			bad = bad || !isValidReport(&responses[i].ExtraSKUReports[j])
 		}
 		if bad {
 			return nil, fmt.Errorf("node %s: %w", c.cfg.Node, errInvalidReport)
@@ -130,12 +130,12 @@ func (c *Client) ReadReservation(ctx context.Context, r ReservationRequest) (Res
 	return callHTTP[ReservationResponse](ctx, c, "reservation", r)
 }
 
-// ListSKUs implements Node. A request may ask for at most MaxSKUsPerRequest rows.
+// ListSKUs implements Node. A request may ask for at most MaxSKUsPerListOrLookup rows.
 func (c *Client) ListSKUs(ctx context.Context, r ListSKUsRequest) (ListSKUsResponse, error) {
 	return callHTTP[ListSKUsResponse](ctx, c, "skus", r)
 }
 
-// LookupSKUs implements Node. A request may name at most MaxSKUsPerRequest SKUs.
+// LookupSKUs implements Node. A request may name at most MaxSKUsPerListOrLookup SKUs.
 func (c *Client) LookupSKUs(ctx context.Context, r SKULookupRequest) (SKULookupResponse, error) {
 	return callHTTP[SKULookupResponse](ctx, c, "exist", r)
 }
@@ -172,7 +172,7 @@ func (c *Client) ReadEvents(ctx context.Context, r EventsRequest, consume func(e
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	c.currentConn() // Called for its side effect of closing stale HTTP connections.
+	c.currentConnAndCloseStaleHTTP() // Called for its side effect of closing stale HTTP connections.
 	s, err := peerhttp.Call[Status](ctx, c.httpTransport, "/status", statusRequest{c.cfg.Node, c.cfg.Cluster})
 	return s, c.wrapError("status", err)
 }
@@ -189,7 +189,7 @@ func callHTTP[A any](ctx context.Context, c *Client, requestName string, request
 // callHTTPStreaming sends a read request and calls consume for each part of the response. The request is canceled
 // when the peernet connection closes, because that connection detects an unresponsive node within seconds.
 func callHTTPStreaming[A any](ctx context.Context, c *Client, requestName string, request any, consume func(A) error) error {
-	conn := c.currentConn()
+	conn := c.currentConnAndCloseStaleHTTP()
 	if conn == nil {
 		return c.wrapError(requestName, ErrUnreachable)
 	}
@@ -200,10 +200,10 @@ func callHTTPStreaming[A any](ctx context.Context, c *Client, requestName string
 	return c.wrapError(requestName, peerhttp.CallStreaming(ctx, c.httpTransport, "/"+requestName, request, consume))
 }
 
-// currentConn returns the peernet connection, whose handshake has verified the node's identity. It returns nil if
-// there is no connection. If the connection has changed since the last call, the idle HTTP connections may be dead,
-// so currentConn closes them.
-func (c *Client) currentConn() *peernet.Conn {
+// currentConnAndCloseStaleHTTP returns the peernet connection, whose handshake has verified the node's identity. It
+// returns nil if there is no connection. If the connection has changed since the last call, the idle HTTP connections
+// may be dead, so currentConnAndCloseStaleHTTP closes them.
+func (c *Client) currentConnAndCloseStaleHTTP() *peernet.Conn {
 	conn := c.peer.CurrentConn()
 	if c.lastConn.Swap(conn) != conn {
 		c.httpTransport.CloseIdleConnections()

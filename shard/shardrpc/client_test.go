@@ -122,7 +122,7 @@ func (w lineWriter) Write(b []byte) (int, error) {
 // waitConnected waits until c is connected, and returns c.
 func waitConnected(t *testing.T, c *Client) *Client {
 	t.Helper()
-	waitFor(t, "the connection to open", func() bool { return c.currentConn() != nil })
+	waitFor(t, "the connection to open", func() bool { return c.currentConnAndCloseStaleHTTP() != nil })
 	return c
 }
 
@@ -180,16 +180,16 @@ func TestProposalArrivesAsItWasSent(t *testing.T) {
 	p := got.proposal("x", 5*time.Second)
 	p.Shard = 17
 	p.NoPull = true
-	p.Demands = []WaitingRequest{{99, 3}, {100, 1}}
-	p.WaitUntil = p.Deadline.Add(-time.Millisecond)
+	p.WaitingRequests = []WaitingRequest{{99, 3}, {100, 1}}
+	p.WaitQueueDeadline = p.Deadline.Add(-time.Millisecond)
 	c.Propose(p)
 	r := got.next()
 	if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || r.Leader != "n2" || r.Shard != 17 || since.Sub(r.UnavailableSince).Abs() > time.Second {
 		t.Errorf("got response %+v, want ReasonNotLeader from shard 17 with leader n2 since %v", r, since)
 	}
 	received := <-seen
-	if received.Shard != 17 || !received.NoPull || !slices.Equal(received.Demands, p.Demands) || string(received.Command) != "x" ||
-		received.WaitUntil.Sub(p.WaitUntil).Abs() > time.Second || received.Deadline.Sub(p.Deadline).Abs() > time.Second {
+	if received.Shard != 17 || !received.NoPull || !slices.Equal(received.WaitingRequests, p.WaitingRequests) || string(received.Command) != "x" ||
+		received.WaitQueueDeadline.Sub(p.WaitQueueDeadline).Abs() > time.Second || received.Deadline.Sub(p.Deadline).Abs() > time.Second {
 		t.Errorf("the proposal arrived as %+v, want %+v", received, p)
 	}
 }
@@ -302,7 +302,7 @@ func TestAnotherNodeOrClusterIsNotUsed(t *testing.T) {
 		if _, err := c.Status(t.Context()); err == nil {
 			t.Errorf("%s: Status succeeded, want an error", name)
 		}
-		if c.currentConn() != nil {
+		if c.currentConnAndCloseStaleHTTP() != nil {
 			t.Errorf("%s: the client is connected, want a rejected handshake", name)
 		}
 	}
@@ -324,7 +324,7 @@ func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 	waiting, transfer := newResponseCollector(t), newResponseCollector(t)
 	for i := range maxPendingPerConn + surplus {
 		p := waiting.proposal(fmt.Sprint(i), time.Minute)
-		p.WaitUntil = time.Now().Add(time.Minute)
+		p.WaitQueueDeadline = time.Now().Add(time.Minute)
 		c.Propose(p)
 	}
 	final := transfer.proposal("units", time.Minute)
@@ -356,7 +356,7 @@ func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 
 func TestClientLimitsPendingProposals(t *testing.T) {
 	c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
-	c.inFlight.Store(maxPendingPerClient)
+	c.proposalsInFlight.Store(maxPendingPerClient)
 	got := newResponseCollector(t)
 	c.Propose(got.proposal("one too many", time.Minute))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
@@ -384,7 +384,7 @@ func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 func TestReadFailsWhenNodeStopsResponding(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		wires := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
-		t.Cleanup(wires.Wait) // Packets in flight need virtual time, which stops when the test ends.
+		t.Cleanup(wires.WaitConnsClosed) // Packets in flight need virtual time, which stops when the test ends.
 		hang := make(chan struct{})
 		node := &fakeNode{status: leaderStatus("n1", 1, 0), buckets: func(BucketsRequest) ([]BucketResponse, error) {
 			wires.Pause("node", true)
@@ -486,10 +486,10 @@ func TestSetAddress(t *testing.T) {
 	t.Cleanup(c.Close)
 	waitConnected(t, c)
 	c.SetAddress("new")
-	if c.currentConn() == nil {
+	if c.currentConnAndCloseStaleHTTP() == nil {
 		t.Error("SetAddress closed a working connection")
 	}
 	servers["old"].breakConns(true)
-	waitFor(t, "the connection to break", func() bool { return c.currentConn() == nil || servers["new"].hasConns() })
+	waitFor(t, "the connection to break", func() bool { return c.currentConnAndCloseStaleHTTP() == nil || servers["new"].hasConns() })
 	waitConnected(t, c)
 }

@@ -2,9 +2,9 @@ package shardrpc
 
 import "time"
 
-// logTimeMaxAge is how long a process extrapolates from a sample of log time before it requests a new one. The
+// logTimeRefreshAge is how long a process extrapolates from a sample of log time before it requests a new one. The
 // local clock drifts, and may stop while the machine is suspended.
-const logTimeMaxAge = time.Second
+const logTimeRefreshAge = time.Second
 
 // logTimeSample is a log time that a leader reported, together with the local time at which the report arrived.
 type logTimeSample struct {
@@ -12,13 +12,13 @@ type logTimeSample struct {
 	receivedAt time.Time // on this process's monotonic clock
 }
 
-// Now estimates the current log time, which is the clock that leaders use to start sales and expire reservations.
-// It uses the log time of shard 0, because every cluster has that shard and the others differ by a few seconds at
-// most. Until the leader of shard 0 has reported its log time, it returns the wall-clock time.
-func (d *Directory) Now() time.Time {
+// EstimatedLogTime estimates the current log time, which is the clock that leaders use to start sales and expire
+// reservations. It uses the log time of shard 0, because every cluster has that shard and the others differ by a few
+// seconds at most. Until the leader of shard 0 has reported its log time, it returns the wall-clock time.
+func (d *Directory) EstimatedLogTime() time.Time {
 	r := d.logTime.Load()
-	if r == nil || time.Since(r.receivedAt) > logTimeMaxAge {
-		d.Refresh()
+	if r == nil || time.Since(r.receivedAt) > logTimeRefreshAge {
+		d.RequestRefresh()
 	}
 	if r == nil {
 		return time.Now()
@@ -28,7 +28,7 @@ func (d *Directory) Now() time.Time {
 
 // learnLogTime stores the log time from s if s is the status of the leader of shard 0.
 func (d *Directory) learnLogTime(s *ShardStatus) {
-	if s.Shard == 0 && s.Ready && s.LogTime > 0 {
+	if s.Shard == 0 && s.IsReadyLeader && s.LogTime > 0 {
 		d.logTime.Store(&logTimeSample{time.UnixMilli(int64(s.LogTime)), time.Now()})
 	}
 }

@@ -64,10 +64,10 @@ type member struct {
 
 // shardRoute holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
 type shardRoute struct {
-	leader       NodeID    // empty if unknown
-	term         uint64    // highest term with a leader in any status; never decreases
-	failingSince time.Time // first failure since the last success; zero if there is none
-	reason       Reason    // of the last failure
+	leader            NodeID    // empty if unknown
+	term              uint64    // highest term with a leader in any status; never decreases
+	failingSince      time.Time // first failure since the last success; zero if there is none
+	lastFailureReason Reason    // of the last failure
 }
 
 // NewDirectory returns a directory without members.
@@ -112,7 +112,7 @@ func (d *Directory) SetMember(id NodeID, node Node) {
 	d.mu.Lock()
 	d.members[id] = &member{node: node}
 	d.mu.Unlock()
-	d.Refresh()
+	d.RequestRefresh()
 }
 
 // RemoveMember removes a node, also as the leader of any shard.
@@ -142,7 +142,7 @@ func (d *Directory) Member(id NodeID) (Node, bool) {
 func (d *Directory) Leader(shard allocator.ShardID) (NodeID, Node, bool) {
 	id, node, ok := d.knownLeader(shard)
 	if !ok {
-		d.Refresh()
+		d.RequestRefresh()
 	}
 	return id, node, ok
 }
@@ -197,13 +197,13 @@ func (d *Directory) RecordSuccess(shard allocator.ShardID) {
 	if int(shard) < len(d.lastSuccessNanos) {
 		d.lastSuccessNanos[shard].Store(int64(time.Since(d.createdAt)))
 	}
-	if reason, since := d.lastFailure(shard); reason == ReasonNone && since.IsZero() {
+	if reason, since := d.recordedOutage(shard); reason == ReasonNone && since.IsZero() {
 		return // the usual case, without the write lock
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if int(shard) < len(d.routes) {
-		d.routes[shard].failingSince, d.routes[shard].reason = time.Time{}, ReasonNone
+		d.routes[shard].failingSince, d.routes[shard].lastFailureReason = time.Time{}, ReasonNone
 	}
 }
 
@@ -220,7 +220,7 @@ func (d *Directory) RecordFailure(shard allocator.ShardID, reason Reason, since 
 		return
 	}
 	r := &d.routes[shard]
-	r.reason = reason
+	r.lastFailureReason = reason
 	if r.failingSince.IsZero() || since.Before(r.failingSince) {
 		r.failingSince = since
 	}
@@ -229,7 +229,7 @@ func (d *Directory) RecordFailure(shard allocator.ShardID, reason Reason, since 
 // recordNoLeader records a failure because the leader of shard is unknown. It keeps the reason of an earlier
 // failure, which is more informative.
 func (d *Directory) recordNoLeader(shard allocator.ShardID) {
-	reason, _ := d.lastFailure(shard)
+	reason, _ := d.recordedOutage(shard)
 	if reason == ReasonNone {
 		reason = ReasonNotLeader
 	}
@@ -242,7 +242,7 @@ func (d *Directory) recordNoLeader(shard allocator.ShardID) {
 // without a leader), so that all reports of the outage agree. The time is never before the last success, because an
 // unused connection or an isolated replica may have been broken long before the outage.
 func (d *Directory) Outage(shard allocator.ShardID) (Reason, time.Time) {
-	reason, since := d.lastFailure(shard)
+	reason, since := d.recordedOutage(shard)
 	if since.IsZero() {
 		return reason, since
 	}
@@ -257,18 +257,18 @@ func (d *Directory) Outage(shard allocator.ShardID) (Reason, time.Time) {
 	return reason, since
 }
 
-// lastFailure returns the reason of the shard's last failure, and the recorded start of its outage.
-func (d *Directory) lastFailure(shard allocator.ShardID) (Reason, time.Time) {
+// recordedOutage returns the reason of the shard's last failure, and the recorded start of its outage.
+func (d *Directory) recordedOutage(shard allocator.ShardID) (Reason, time.Time) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if int(shard) >= len(d.routes) {
 		return ReasonNoReplica, time.Time{}
 	}
-	return d.routes[shard].reason, d.routes[shard].failingSince
+	return d.routes[shard].lastFailureReason, d.routes[shard].failingSince
 }
 
-// Refresh schedules a background query of all nodes for their leaders. It does not block.
-func (d *Directory) Refresh() {
+// RequestRefresh schedules a background query of all nodes for their leaders. It does not block.
+func (d *Directory) RequestRefresh() {
 	select {
 	case d.refreshRequested <- struct{}{}:
 	default: // A refresh is already scheduled.
@@ -282,9 +282,9 @@ type MemberStatus struct {
 	Err    error  // nil if Status is current
 }
 
-// Statuses requests the status of all nodes concurrently, and waits for all responses or until ctx ends. The result
-// is sorted by node ID.
-func (d *Directory) Statuses(ctx context.Context) []MemberStatus {
+// FetchStatuses requests the status of all nodes concurrently, and waits for all responses or until ctx ends. The
+// result is sorted by node ID.
+func (d *Directory) FetchStatuses(ctx context.Context) []MemberStatus {
 	ids := d.Members()
 	var wait sync.WaitGroup
 	for _, id := range ids {
@@ -393,14 +393,14 @@ func (d *Directory) fetchStatus(ctx context.Context, id NodeID) {
 	}
 	m.status = status
 	for i := range status.Shards {
-		d.learnStatus(id, &status.Shards[i])
+		d.learnLeaderAndLogTime(id, &status.Shards[i])
 	}
 }
 
-// learnStatus updates a shard's route from the status that node id reported. The highest term wins. Within a term,
-// the leader's own status overrides that of other nodes. A status without a leader is ignored, because its term may
-// belong to an election that the node cannot win. The caller must hold d.mu.
-func (d *Directory) learnStatus(id NodeID, s *ShardStatus) {
+// learnLeaderAndLogTime updates a shard's route from the status that node id reported. The highest term wins. Within a
+// term, the leader's own status overrides that of other nodes. A status without a leader is ignored, because its term
+// may belong to an election that the node cannot win. The caller must hold d.mu.
+func (d *Directory) learnLeaderAndLogTime(id NodeID, s *ShardStatus) {
 	if int(s.Shard) >= len(d.routes) || s.Term < d.routes[s.Shard].term {
 		return
 	}
@@ -408,7 +408,7 @@ func (d *Directory) learnStatus(id NodeID, s *ShardStatus) {
 		return
 	}
 	r := &d.routes[s.Shard]
-	if s.Term > r.term || r.leader == "" || (s.Ready && s.Leader == id) {
+	if s.Term > r.term || r.leader == "" || (s.IsReadyLeader && s.Leader == id) {
 		r.leader = s.Leader
 	}
 	r.term = s.Term

@@ -46,22 +46,22 @@ func TestDirectoryDiscoversLeaders(t *testing.T) {
 	})
 }
 
-// TestDirectoryTracksLogTime checks that EstimatedLogTime extrapolates from the log time of shard 0, and refreshes it when it is
-// old.
+// TestDirectoryTracksLogTime checks that EstimatedLogTime extrapolates from the log time of shard 0, and refreshes it
+// when it is old.
 func TestDirectoryTracksLogTime(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		reported := time.Now().Add(-time.Hour)
 		status := leaderStatus("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(reported.UnixMilli())
 		d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{status: status}})
-		<-time.After(logTimeMaxAge)
-		if now := d.Now(); !now.Equal(reported.Add(logTimeMaxAge)) {
+		<-time.After(logTimeRefreshAge)
+		if now := d.EstimatedLogTime(); !now.Equal(reported.Add(logTimeRefreshAge)) {
 			t.Errorf("Now returned %v, want one second after %v", now, reported)
 		}
 		<-time.After(time.Minute)
-		d.Now() // triggers a refresh
+		d.EstimatedLogTime() // triggers a refresh
 		synctest.Wait()
-		if now := d.Now(); !now.Equal(reported) {
+		if now := d.EstimatedLogTime(); !now.Equal(reported) {
 			t.Errorf("after a refresh, Now returned %v, want %v", now, reported)
 		}
 		d.Close()
@@ -93,7 +93,7 @@ func TestDirectoryPrefersTheHighestTerm(t *testing.T) {
 	reportStatus := func(from, leader NodeID, term uint64, ready bool) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.learnStatus(from, &ShardStatus{Leader: leader, Term: term, Ready: ready})
+		d.learnLeaderAndLogTime(from, &ShardStatus{Leader: leader, Term: term, IsReadyLeader: ready})
 	}
 	for i, step := range []struct {
 		from, leader NodeID
@@ -135,7 +135,7 @@ func TestDirectoryTreatsGossipAsAHint(t *testing.T) {
 	reportStatus := func(from NodeID, term uint64) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.learnStatus(from, &ShardStatus{Leader: from, Term: term, Ready: true})
+		d.learnLeaderAndLogTime(from, &ShardStatus{Leader: from, Term: term, IsReadyLeader: true})
 	}
 	d.LearnLeaderInTerm(0, "n1", 3)
 	if got := d.leaderName(0); got != "n1" {
@@ -220,10 +220,10 @@ func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
 func TestStatusesReportUnreachableNodes(t *testing.T) {
 	n1, n2 := &fakeNode{status: leaderStatus("n1", 1, 0)}, &fakeNode{status: leaderStatus("n2", 1)}
 	d := newTestDirectory(t, 1, map[NodeID]Node{"n1": n1, "n2": n2})
-	d.Statuses(t.Context())
+	d.FetchStatuses(t.Context())
 	down := errors.New("down")
 	n2.setStatus(Status{}, down)
-	all := d.Statuses(t.Context())
+	all := d.FetchStatuses(t.Context())
 	if len(all) != 2 || all[0].Err != nil || !errors.Is(all[1].Err, down) || all[1].Status.Node != "n2" {
 		t.Errorf("Statuses returned %+v, want n1 without an error, and n2 with its error and last status", all)
 	}

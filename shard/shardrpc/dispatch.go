@@ -40,7 +40,7 @@ type DispatcherConfig struct {
 //   - Applied: the result is returned.
 //   - A rejection that another node would repeat, such as overload or an invalid command: it is returned immediately.
 //   - ReasonHomeShardChanged: the proposal is redirected to the shard that handles it since a split.
-//   - Unknown: the same command is sent again, which is safe unless it is marked NoRetry. After one unknown
+//   - Unknown: the same command is sent again, which is safe unless it is marked NotIdempotent. After one unknown
 //     outcome, the proposal cannot end as NotApplied, whatever later attempts return.
 //   - A transient failure: the command is retried until the deadline. The response then has the last reason and the
 //     start of the outage.
@@ -48,12 +48,12 @@ type DispatcherConfig struct {
 // A proposal has no goroutine of its own. It advances in callbacks from nodes and timers. All methods are safe for
 // concurrent use.
 type Dispatcher struct {
-	dir           *Directory
-	maxInFlight   int
-	metrics       *Metrics
-	attempts      *outcomeCounters
-	proposals     *outcomeCounters
-	inFlightGauge prometheus.Gauge
+	dir              *Directory
+	maxInFlight      int
+	metrics          *Metrics
+	attemptCounters  *outcomeCounters
+	proposalCounters *outcomeCounters
+	inFlightGauge    prometheus.Gauge
 
 	mu       sync.Mutex
 	inFlight *deadlines.Set[*pendingProposal]
@@ -66,7 +66,7 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	m := cfg.Metrics.orUnregistered()
 	d := &Dispatcher{
 		dir: cfg.Directory, maxInFlight: cfg.MaxInFlight, metrics: m,
-		attempts: newOutcomeCounters(m.attempts), proposals: newOutcomeCounters(m.proposals), inFlightGauge: m.inFlight,
+		attemptCounters: newOutcomeCounters(m.attempts), proposalCounters: newOutcomeCounters(m.proposals), inFlightGauge: m.inFlight,
 	}
 	if d.maxInFlight <= 0 {
 		d.maxInFlight = DefaultMaxInFlight
@@ -82,7 +82,7 @@ func (d *Dispatcher) Directory() *Directory { return d.dir }
 func (d *Dispatcher) Close() {
 	d.mu.Lock()
 	d.closed = true
-	pending := d.inFlight.Clear()
+	pending := d.inFlight.TakeAll()
 	d.mu.Unlock()
 	for _, f := range pending {
 		f.abort(ReasonStopping)
@@ -95,11 +95,11 @@ func (d *Dispatcher) Close() {
 func (d *Dispatcher) Propose(p *Proposal) {
 	now := time.Now()
 	f := &pendingProposal{
-		d:             d,
-		p:             p,
-		deadline:      p.Deadline,
-		maybeApplied:  p.unknownReason != ReasonNone,
-		unknownReason: p.unknownReason,
+		d:                    d,
+		p:                    p,
+		deadline:             p.Deadline,
+		maybeApplied:         p.unknownReasonBeforeRedirect != ReasonNone,
+		unknownOutcomeReason: p.unknownReasonBeforeRedirect,
 	}
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(DefaultTimeout)
@@ -156,7 +156,7 @@ func (d *Dispatcher) expireOverdue() {
 // finish updates the metrics and calls p.Done. For a failure, it adds the start of the outage if the directory
 // knows it. With ReasonStockUnreachable, a start time reported by the home shard takes precedence.
 func (d *Dispatcher) finish(p *Proposal, r Response) {
-	d.proposals.count(r)
+	d.proposalCounters.count(r)
 	if r.Outcome != Applied && (r.UnavailableSince.IsZero() || r.Reason != ReasonStockUnreachable) {
 		if _, since := d.dir.Outage(r.Shard); !since.IsZero() {
 			r.UnavailableSince = since
@@ -198,15 +198,15 @@ type pendingProposal struct {
 
 	// mu guards the following fields. It is never held while a Node or Done is
 	// called.
-	mu            sync.Mutex
-	finished      bool     // Done was or will be called
-	attemptNumber int      // number of the last attempt
-	currentNode   NodeID   // node that has the current attempt; empty between attempts
-	maybeApplied  bool     // Some attempt had an unknown outcome.
-	unknownReason Reason   // reason of the last unknown outcome
-	followedHint  bool     // The last retry followed a leader hint.
-	backoffCount  int      // number of pauses so far
-	lastResponse  Response // outcome of the last attempt
+	mu                   sync.Mutex
+	finished             bool     // Done was or will be called
+	attemptNumber        int      // number of the last attempt
+	currentNode          NodeID   // node that has the current attempt; empty between attempts
+	maybeApplied         bool     // Some attempt had an unknown outcome.
+	unknownOutcomeReason Reason   // reason of the last unknown outcome
+	followedHint         bool     // The last retry followed a leader hint.
+	backoffCount         int      // number of pauses so far
+	lastResponse         Response // outcome of the last attempt
 }
 
 // startAttempt sends the proposal to the presumed leader, or schedules a retry if no leader is known.
@@ -250,7 +250,7 @@ func (f *pendingProposal) startAttemptAt(now time.Time) {
 
 // traceAttempt creates a child span for an attempt at node, and wraps p.Done to end that span.
 func (p *Proposal) traceAttempt(node NodeID) {
-	span, done := p.Span.Start("propose"), p.Done
+	span, done := p.Span.StartChild("propose"), p.Done
 	span.SetString("stockade.node", string(node))
 	span.SetInt("stockade.shard", int64(p.Shard))
 	p.Span = span
@@ -271,7 +271,7 @@ func (f *pendingProposal) shouldAbandon() bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.maybeApplied || !f.p.Unkeyed
+	return !f.maybeApplied || !f.p.UnkeyedReservation
 }
 
 // attemptDeadline returns the deadline of an attempt, which is slightly before the proposal's deadline. The margin
@@ -284,7 +284,7 @@ func attemptDeadline(now, deadline time.Time) time.Time {
 // handleResponse processes the response to an attempt. It ignores duplicate responses and responses to earlier
 // attempts, which only a faulty node would send.
 func (f *pendingProposal) handleResponse(attempt int, r Response) {
-	f.d.attempts.count(r)
+	f.d.attemptCounters.count(r)
 	if r.Reason != ReasonStockUnreachable && r.Reason != ReasonHomeShardChanged {
 		r.Shard = f.p.Shard
 	}
@@ -296,13 +296,13 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	}
 	f.currentNode = ""
 	if r.Outcome != Applied && r.Outcome != NotApplied {
-		f.maybeApplied, f.unknownReason = true, r.Reason
+		f.maybeApplied, f.unknownOutcomeReason = true, r.Reason
 	}
 	f.lastResponse = r
 	f.mu.Unlock()
 
 	f.d.updateDirectory(f.p.Shard, from, r)
-	switch next := nextAction(r, f.p.NoRetry); next {
+	switch next := nextAction(r, f.p.NotIdempotent); next {
 	case actionComplete:
 		f.complete(r)
 	case actionFollowHint:
@@ -362,8 +362,8 @@ func (f *pendingProposal) complete(r Response) {
 	moved := r.Outcome == NotApplied && r.Reason == ReasonHomeShardChanged
 	unknownReason := ReasonNone
 	if f.maybeApplied && r.Outcome != Applied {
-		unknownReason = f.unknownReason
-		r.Outcome, r.Reason = Unknown, f.unknownReason
+		unknownReason = f.unknownOutcomeReason
+		r.Outcome, r.Reason = Unknown, f.unknownOutcomeReason
 	}
 	f.mu.Unlock()
 	f.d.inFlightGauge.Dec()
@@ -381,7 +381,7 @@ func (f *pendingProposal) redirect(to allocator.ShardID, unknownReason Reason) {
 	next.RedirectedFromShard0 = f.p.Shard == 0
 	next.Shard = to
 	next.Deadline = f.deadline
-	next.unknownReason = unknownReason
+	next.unknownReasonBeforeRedirect = unknownReason
 	f.d.Propose(&next)
 }
 
@@ -396,7 +396,7 @@ func (f *pendingProposal) abort(reason Reason) {
 	case f.currentNode != "":
 		r.Outcome = Unknown
 	case f.maybeApplied:
-		r.Outcome, r.Reason = Unknown, f.unknownReason
+		r.Outcome, r.Reason = Unknown, f.unknownOutcomeReason
 	case f.lastResponse.Reason != ReasonNone && reason == ReasonDeadline:
 		r.Reason, r.UnavailableSince = f.lastResponse.Reason, f.lastResponse.UnavailableSince
 	}

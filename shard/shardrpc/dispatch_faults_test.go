@@ -23,7 +23,7 @@ import (
 //   - Each proposal ends exactly once, and by its deadline.
 //   - A proposal that ended as NotApplied is never applied, not even later.
 //   - A proposal that ended as Applied was applied.
-//   - A proposal marked NoRetry is applied at most once.
+//   - A proposal marked NotIdempotent is applied at most once.
 func TestDispatcherOutcomesUnderFaults(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		seed := rapid.Uint64().Draw(rt, "seed")
@@ -61,7 +61,7 @@ func faultyRun(seed uint64, faults int) []string {
 	for _, id := range []NodeID{"n1", "n2", "n3"} {
 		n := &fakeNode{propose: c.propose}
 		n.status = leaderStatus(id, 1)
-		n.status.Shards = []ShardStatus{{Leader: "n2", Term: 1, Ready: id == "n2"}}
+		n.status.Shards = []ShardStatus{{Leader: "n2", Term: 1, IsReadyLeader: id == "n2"}}
 		dir.SetMember(id, n)
 	}
 	d := NewDispatcher(DispatcherConfig{Directory: dir})
@@ -78,12 +78,12 @@ func faultyRun(seed uint64, faults int) []string {
 func (c *faultyCluster) send(d *Dispatcher, name string, once bool) {
 	deadline := time.Now().Add(faultyTimeout)
 	d.Propose(&Proposal{
-		Command: []byte(name), Deadline: deadline, NoRetry: once,
+		Command: []byte(name), Deadline: deadline, NotIdempotent: once,
 		Done: func(r Response) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.ended[name] = append(c.ended[name], r)
-			if time.Now().After(deadline.Add(2 * deadlines.SweepInterval)) {
+			if time.Now().After(deadline.Add(2 * deadlines.MinSweepInterval)) {
 				c.late = append(c.late, name)
 			}
 		},

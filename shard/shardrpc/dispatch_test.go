@@ -76,7 +76,7 @@ func TestProposalOutcomes(t *testing.T) {
 				d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {status: leaderStatus("n1", 1, 0), propose: s.propose}})
 				got := newResponseCollector(t)
 				p := got.proposal("x", time.Second)
-				p.NoRetry = c.once
+				p.NotIdempotent = c.once
 				d.Propose(p)
 				r := got.next()
 				if r.Outcome != c.outcome || r.Reason != c.reason {

@@ -18,7 +18,7 @@ func TestEveryAttemptCarriesWaitUntil(t *testing.T) {
 		answer := func(responses ...Response) func(*Proposal) {
 			s := &scriptedNode{responses: responses}
 			return func(p *Proposal) {
-				seen = append(seen, p.WaitUntil)
+				seen = append(seen, p.WaitQueueDeadline)
 				s.propose(p)
 			}
 		}
@@ -28,7 +28,7 @@ func TestEveryAttemptCarriesWaitUntil(t *testing.T) {
 		})
 		got := newResponseCollector(t)
 		p := got.proposal("x", time.Second)
-		p.WaitUntil = until
+		p.WaitQueueDeadline = until
 		d.Propose(p)
 		got.next()
 		if len(seen) != 4 {
@@ -42,22 +42,22 @@ func TestEveryAttemptCarriesWaitUntil(t *testing.T) {
 	})
 }
 
-// TestWaitUntilIsSentAsDuration checks that WaitUntil survives the conversion to a duration and back.
+// TestWaitUntilIsSentAsDuration checks that WaitQueueDeadline survives the conversion to a duration and back.
 func TestWaitUntilIsSentAsDuration(t *testing.T) {
 	got := make(chan time.Time, 1)
 	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-		got <- p.WaitUntil
+		got <- p.WaitQueueDeadline
 		p.Done(Response{Outcome: Applied})
 	}}
 	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	p := newResponseCollector(t).proposal("x", time.Minute)
-	p.WaitUntil = time.Now().Add(10 * time.Second)
+	p.WaitQueueDeadline = time.Now().Add(10 * time.Second)
 	c.Propose(p)
-	if at := <-got; at.Sub(p.WaitUntil).Abs() > 5*time.Second {
-		t.Errorf("WaitUntil arrived as %v, want about %v", at, p.WaitUntil)
+	if at := <-got; at.Sub(p.WaitQueueDeadline).Abs() > 5*time.Second {
+		t.Errorf("WaitUntil arrived as %v, want about %v", at, p.WaitQueueDeadline)
 	}
 	again := newResponseCollector(t).proposal("y", time.Minute)
-	again.WaitUntil = time.Now().Add(-time.Second) // already over, as may happen at a second attempt
+	again.WaitQueueDeadline = time.Now().Add(-time.Second) // already over, as may happen at a second attempt
 	c.Propose(again)
 	if at := <-got; !at.IsZero() {
 		t.Errorf("a WaitUntil in the past arrived as %v, want zero", at)
@@ -118,7 +118,7 @@ func TestAbandonedProposalIsNotRetried(t *testing.T) {
 				var left atomic.Bool
 				late := make(chan Response, 1)
 				d.Propose(&Proposal{
-					Deadline: time.Now().Add(time.Minute), Unkeyed: c.unkeyed, Abandoned: &left, Done: func(r Response) { late <- r },
+					Deadline: time.Now().Add(time.Minute), UnkeyedReservation: c.unkeyed, Abandoned: &left, Done: func(r Response) { late <- r },
 				})
 				p := <-held
 				left.Store(true)

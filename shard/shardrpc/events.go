@@ -11,9 +11,9 @@ import (
 const (
 	// eventsTimeout limits a read of retained events. It does not apply to a read that starts with a snapshot.
 	eventsTimeout = time.Second
-	// nodeLostAfter is how long an unreachable node is still expected to return with events that no other node has.
-	// It is longer than a restart takes.
-	nodeLostAfter = 30 * time.Second
+	// eventSourceLostAfter is how long an unreachable node is still expected to return with events that no other node
+	// has. It is longer than a restart takes.
+	eventSourceLostAfter = 30 * time.Second
 )
 
 // ReadEvents reads a shard's events from r.From onward, from any replica, and returns the position after them.
@@ -32,7 +32,7 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 		if err != nil {
 			return r.From, err
 		}
-		r.NotBefore = now
+		r.MinReplicaPosition = now
 	}
 	if r.From != (events.Position{}) {
 		var cancel context.CancelFunc
@@ -51,11 +51,11 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 		switch {
 		case consumeErr != nil:
 			return r.From, consumeErr
-		case err == nil && a.Reason == ReasonNone && !a.Truncated:
+		case err == nil && a.Reason == ReasonNone && !a.NotRetained:
 			return a.Next, nil
 		case delivered: // The next replica would send the same events again.
 			return r.From, d.unavailableError(r.Shard)
-		case err == nil && a.Truncated:
+		case err == nil && a.NotRetained:
 			truncated = true
 		case err != nil || a.Reason != ReasonNoReplica:
 			unreachable = true
@@ -68,7 +68,7 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 }
 
 // eventSources lists the nodes to ask for events, in order of preference: the local node, which is the cheapest,
-// then the leader, then the others. It omits other nodes that have been unreachable for nodeLostAfter.
+// then the leader, then the others. It omits other nodes that have been unreachable for eventSourceLostAfter.
 func (d *Directory) eventSources(r EventsRequest) []Node {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -80,7 +80,7 @@ func (d *Directory) eventSources(r EventsRequest) []Node {
 			local = append(local, m.node)
 		case int(r.Shard) < len(d.routes) && d.routes[r.Shard].leader == id:
 			leader = append(leader, m.node)
-		case client.DisconnectedSince().IsZero() || time.Since(client.DisconnectedSince()) < nodeLostAfter:
+		case client.DisconnectedSince().IsZero() || time.Since(client.DisconnectedSince()) < eventSourceLostAfter:
 			others = append(others, m.node)
 		}
 	}

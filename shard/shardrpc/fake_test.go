@@ -116,7 +116,7 @@ func (n *fakeNode) setStatus(s Status, err error) {
 func leaderStatus(id NodeID, term uint64, shards ...allocator.ShardID) Status {
 	s := Status{Node: id, ClusterID: testCluster}
 	for _, shard := range shards {
-		s.Shards = append(s.Shards, ShardStatus{Shard: shard, Leader: id, Ready: true, Term: term, Voters: []NodeID{id}})
+		s.Shards = append(s.Shards, ShardStatus{Shard: shard, Leader: id, IsReadyLeader: true, Term: term, Voters: []NodeID{id}})
 	}
 	return s
 }

@@ -19,10 +19,10 @@ import (
 //	                     bit 4: RedirectedFromShard0; the other bits are 0
 //	  timeout  number    milliseconds left, at most MaxTimeout
 //	  wait     number    milliseconds left to wait for units, at most MaxTimeout
-//	  demands  number, at most MaxWaitingDemands; then for each
+//	  demands  number, at most MaxWaitingRequests; then for each
 //	    since  number    log time in milliseconds, at most maxLogTime
 //	    units  number    at most allocator.MaxOnHand
-//	  span     24 bytes  see trace.Span.ID
+//	  span     24 bytes  see trace.Span.CombinedID
 //	  command  to the end, at most allocator.MaxCommandLen bytes
 //
 //	response:
@@ -39,10 +39,10 @@ import (
 const (
 	flagNoPull = 1 << iota
 	flagWait
-	flagDemands
+	flagWaitingRequests
 	flagSpan
 	flagRedirected // since format 4
-	flagsKnown     = flagNoPull | flagWait | flagDemands | flagSpan | flagRedirected
+	flagsKnown     = flagNoPull | flagWait | flagWaitingRequests | flagSpan | flagRedirected
 )
 
 // maxLogTime is the largest valid log time in milliseconds, which is after the year 9999.
@@ -63,13 +63,13 @@ var (
 
 // wireRequest holds the fields of a proposal that are sent to another node.
 type wireRequest struct {
-	noPull     bool
-	redirected bool
-	timeout    time.Duration // whole milliseconds
-	wait       time.Duration // whole milliseconds; 0 if the proposal does not wait for units
-	demands    []WaitingRequest
-	spanID     []byte // nil if the request is not traced
-	command    []byte
+	noPull           bool
+	redirected       bool
+	timeout          time.Duration // whole milliseconds
+	waitQueueTimeout time.Duration // whole milliseconds; 0 if the proposal does not wait for units
+	waitingRequests  []WaitingRequest
+	spanID           []byte // nil if the request is not traced
+	command          []byte
 }
 
 // wireResponse is a Response prepared for sending to another node.
@@ -82,11 +82,11 @@ type wireResponse struct {
 // or result.
 const maxHeaderLen = 8*binary.MaxVarintLen64 + 3 + MaxNodeIDLen
 
-const maxDemandLen = 2 * binary.MaxVarintLen64
+const maxWaitingRequestLen = 2 * binary.MaxVarintLen64
 
-// size returns an upper bound of the request's encoded size.
-func (r wireRequest) size() int {
-	return maxHeaderLen + len(r.demands)*maxDemandLen + len(r.spanID) + len(r.command)
+// maxSize returns an upper bound of the request's encoded size.
+func (r wireRequest) maxSize() int {
+	return maxHeaderLen + len(r.waitingRequests)*maxWaitingRequestLen + len(r.spanID) + len(r.command)
 }
 
 func (r wireRequest) appendTo(b []byte) []byte {
@@ -97,13 +97,13 @@ func (r wireRequest) appendTo(b []byte) []byte {
 	if r.redirected {
 		flags |= flagRedirected
 	}
-	wait := clampedMillis(r.wait)
+	wait := clampedMillis(r.waitQueueTimeout)
 	if wait > 0 {
 		flags |= flagWait
 	}
-	demands := r.demands[:min(len(r.demands), MaxWaitingDemands)]
+	demands := r.waitingRequests[:min(len(r.waitingRequests), MaxWaitingRequests)]
 	if len(demands) > 0 {
-		flags |= flagDemands
+		flags |= flagWaitingRequests
 	}
 	if r.spanID != nil {
 		flags |= flagSpan
@@ -114,13 +114,13 @@ func (r wireRequest) appendTo(b []byte) []byte {
 		b = binary.AppendUvarint(b, wait)
 	}
 	if len(demands) > 0 {
-		b = appendDemands(b, demands)
+		b = appendWaitingRequests(b, demands)
 	}
 	b = append(b, r.spanID...)
 	return append(b, r.command...)
 }
 
-func appendDemands(b []byte, demands []WaitingRequest) []byte {
+func appendWaitingRequests(b []byte, demands []WaitingRequest) []byte {
 	b = binary.AppendUvarint(b, uint64(len(demands)))
 	for _, c := range demands {
 		b = binary.AppendUvarint(b, min(uint64(max(c.WaitingSince, 0)), maxLogTime))
@@ -212,8 +212,8 @@ func (r *frameDecoder) bytes(n uint64) []byte {
 	return v
 }
 
-func (r *frameDecoder) demands() (all []WaitingRequest) {
-	for range r.uvarint(MaxWaitingDemands) {
+func (r *frameDecoder) waitingRequests() (all []WaitingRequest) {
+	for range r.uvarint(MaxWaitingRequests) {
 		if r.err != nil {
 			return nil
 		}
@@ -247,13 +247,13 @@ func decodeRequest(b []byte) (wireRequest, error) {
 	}
 	item := wireRequest{noPull: flags&flagNoPull != 0, redirected: flags&flagRedirected != 0, timeout: r.duration()}
 	if flags&flagWait != 0 {
-		item.wait = r.duration()
+		item.waitQueueTimeout = r.duration()
 	}
-	if flags&flagDemands != 0 {
-		item.demands = r.demands()
+	if flags&flagWaitingRequests != 0 {
+		item.waitingRequests = r.waitingRequests()
 	}
 	if flags&flagSpan != 0 {
-		item.spanID = r.bytes(trace.IDLen)
+		item.spanID = r.bytes(trace.CombinedIDLen)
 	}
 	item.command = r.rest(allocator.MaxCommandLen)
 	return item, r.err

@@ -27,13 +27,13 @@ var genDemand = rapid.Custom(func(t *rapid.T) WaitingRequest {
 
 var genRequest = rapid.Custom(func(t *rapid.T) wireRequest {
 	return wireRequest{
-		noPull:     rapid.Bool().Draw(t, "final"),
-		redirected: rapid.Bool().Draw(t, "cleared"),
-		timeout:    time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "timeout")) * time.Millisecond,
-		wait:       time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "wait")) * time.Millisecond,
-		demands:    rapid.SliceOfN(genDemand, 0, MaxWaitingDemands).Draw(t, "claims"),
-		spanID:     rapid.SampledFrom([][]byte{nil, bytes.Repeat([]byte{7}, trace.IDLen)}).Draw(t, "span"),
-		command:    rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "command"),
+		noPull:           rapid.Bool().Draw(t, "final"),
+		redirected:       rapid.Bool().Draw(t, "cleared"),
+		timeout:          time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "timeout")) * time.Millisecond,
+		waitQueueTimeout: time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "wait")) * time.Millisecond,
+		waitingRequests:  rapid.SliceOfN(genDemand, 0, MaxWaitingRequests).Draw(t, "claims"),
+		spanID:           rapid.SampledFrom([][]byte{nil, bytes.Repeat([]byte{7}, trace.CombinedIDLen)}).Draw(t, "span"),
+		command:          rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "command"),
 	}
 })
 
@@ -57,8 +57,8 @@ func TestRequestsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := genRequest.Draw(t, "request")
 		body := want.appendTo(nil)
-		if len(body) > want.size() {
-			t.Fatalf("encoded %d bytes, want at most the announced %d", len(body), want.size())
+		if len(body) > want.maxSize() {
+			t.Fatalf("encoded %d bytes, want at most the announced %d", len(body), want.maxSize())
 		}
 		got, err := decodeRequest(body)
 		if err != nil || !sameRequest(got, want) {
@@ -97,7 +97,7 @@ func TestFrameFormat(t *testing.T) {
 	response := toWireResponse(Response{
 		Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: 5, UnavailableSince: epoch.Add(-time.Second), Result: []byte{7},
 	}, epoch)
-	waiting := wireRequest{timeout: time.Second, wait: 700 * time.Millisecond, demands: []WaitingRequest{{300, 2}}, command: []byte("c")}
+	waiting := wireRequest{timeout: time.Second, waitQueueTimeout: 700 * time.Millisecond, waitingRequests: []WaitingRequest{{300, 2}}, command: []byte("c")}
 	traced := wireRequest{timeout: time.Second, spanID: []byte("a trace's 16 and 8 bytes"), command: []byte("c")}
 	for _, c := range []struct {
 		name, want string
@@ -123,13 +123,13 @@ func TestMalformedFramesAreRejected(t *testing.T) {
 	}{
 		{"unknown flag", false, []byte{flagRedirected << 1, 0}, errUnknownFlags},
 		{"wait too long", false, []byte{flagWait, 0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
-		{"waiting time out of range", false, append(append([]byte{flagDemands, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errOutOfRange},
-		{"too many demands", false, []byte{flagDemands, 0, MaxWaitingDemands + 1, 0, 0}, errOutOfRange},
+		{"waiting time out of range", false, append(append([]byte{flagWaitingRequests, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errOutOfRange},
+		{"too many demands", false, []byte{flagWaitingRequests, 0, MaxWaitingRequests + 1, 0, 0}, errOutOfRange},
 		{"timeout too long", false, []byte{0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
 		{"command longer than allowed", false, make([]byte, allocator.MaxCommandLen+3), errOutOfRange},
 		{"endless number", false, append([]byte{0}, bytes.Repeat([]byte{0xff}, 12)...), errOutOfRange},
 		{"truncated span", false, []byte{flagSpan, 0, 1, 2}, errTruncated},
-		{"truncated demand", false, []byte{flagDemands, 0, 1, 3}, errTruncated},
+		{"truncated demand", false, []byte{flagWaitingRequests, 0, 1, 3}, errTruncated},
 		{"shard out of range", true, []byte{1, 0, 0x80, 0x08, 0, 0}, errOutOfRange},
 		{"no outcome", true, []byte{0, 0, 0, 0, 0}, errUnknownOutcome},
 		{"unknown reason", true, []byte{1, 200, 0, 0, 0}, errUnknownOutcome},
@@ -172,8 +172,8 @@ const framePerByte, frameBaseBytes = 32, 32 << 10
 // FuzzProposals decodes arbitrary bytes with both decoders, which must not panic. Accepted data must be within the
 // limits, and must survive a round trip.
 func FuzzProposals(f *testing.F) {
-	f.Add(wireRequest{noPull: true, timeout: time.Second, wait: time.Minute, command: []byte("abc")}.appendTo(nil))
-	f.Add(wireRequest{demands: make([]WaitingRequest, MaxWaitingDemands)}.appendTo(nil))
+	f.Add(wireRequest{noPull: true, timeout: time.Second, waitQueueTimeout: time.Minute, command: []byte("abc")}.appendTo(nil))
+	f.Add(wireRequest{waitingRequests: make([]WaitingRequest, MaxWaitingRequests)}.appendTo(nil))
 	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStoreError, Leader: "n1", UnavailableSince: epoch}, epoch).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var item wireRequest
@@ -184,7 +184,7 @@ func FuzzProposals(f *testing.F) {
 			r, errResponse = decodeResponse(body, epoch)
 		})
 		if errRequest == nil {
-			if item.timeout > MaxTimeout || item.wait > MaxTimeout || len(item.demands) > MaxWaitingDemands || len(item.command) > allocator.MaxCommandLen {
+			if item.timeout > MaxTimeout || item.waitQueueTimeout > MaxTimeout || len(item.waitingRequests) > MaxWaitingRequests || len(item.command) > allocator.MaxCommandLen {
 				t.Errorf("decoded request %+v, want one within the limits", item)
 			}
 			if got, err := decodeRequest(item.appendTo(nil)); err != nil || !sameRequest(got, item) {
@@ -203,6 +203,6 @@ func FuzzProposals(f *testing.F) {
 }
 
 func sameRequest(a, b wireRequest) bool {
-	return a.noPull == b.noPull && a.timeout == b.timeout && a.wait == b.wait && slices.Equal(a.demands, b.demands) &&
+	return a.noPull == b.noPull && a.timeout == b.timeout && a.waitQueueTimeout == b.waitQueueTimeout && slices.Equal(a.waitingRequests, b.waitingRequests) &&
 		bytes.Equal(a.spanID, b.spanID) && bytes.Equal(a.command, b.command)
 }

@@ -6,10 +6,12 @@ import (
 	"sync"
 )
 
-// readSkippedSKUs completes the responses of a format 3 node, which ignores BucketsRequest.ExtraSKUs, with one
-// request per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
-func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, responses []BucketResponse) {
-	skipped := func(a BucketResponse) bool { return a.Report != nil && len(a.Packed) == 0 && len(a.Levels) == 0 }
+// readExtraSKUsFromFormat3Node completes the responses of a format 3 node, which ignores BucketsRequest.ExtraSKUs, with
+// one request per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
+func readExtraSKUsFromFormat3Node(ctx context.Context, node Node, request BucketsRequest, responses []BucketResponse) {
+	skipped := func(a BucketResponse) bool {
+		return a.Report != nil && len(a.PackedExtraSKUs) == 0 && len(a.ExtraSKUReports) == 0
+	}
 	if !slices.ContainsFunc(responses, skipped) {
 		return
 	}
@@ -27,7 +29,7 @@ func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, res
 	for i := range responses {
 		for _, single := range bySKU {
 			if i < len(single) && single[i].Report != nil {
-				responses[i].Levels = append(responses[i].Levels, *single[i].Report)
+				responses[i].ExtraSKUReports = append(responses[i].ExtraSKUReports, *single[i].Report)
 			}
 		}
 	}

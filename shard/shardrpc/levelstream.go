@@ -17,7 +17,7 @@ import (
 // when its connection closes.
 const maxLevelStreams = 4
 
-var errNoStream = errors.New("the stock level stream has ended")
+var errLevelStreamEnded = errors.New("the stock level stream has ended")
 
 // levelsStreamRequest is the wire form of a poll: a LevelsRequest with the ID of its stream. It is sent as JSON in
 // a peernet request.
@@ -39,7 +39,7 @@ func (c *Client) OpenLevelStream(context.Context) (LevelStream, error) {
 	if conn == nil {
 		return nil, c.wrapError("levels", ErrUnreachable)
 	}
-	return &clientLevelStream{c, conn, c.levelStreamCount.Add(1)}, nil
+	return &clientLevelStream{c, conn, c.lastLevelStreamID.Add(1)}, nil
 }
 
 // pendingPoll receives the response to one poll.
@@ -65,7 +65,7 @@ func (s *clientLevelStream) Poll(ctx context.Context, r LevelsRequest) (reply Le
 		return reply, err
 	}
 	p := pendingPoll{done: make(chan error, 1)}
-	s.conn.Call(peernet.Header{Kind: peernet.KindLevels}, peernet.Text(request), deadline, 0, &p)
+	s.conn.Call(peernet.Header{Kind: peernet.KindLevelsPoll}, peernet.Text(request), deadline, 0, &p)
 	select {
 	case err = <-p.done:
 	case <-ctx.Done():
@@ -156,7 +156,7 @@ func (s *levelServer) findOrOpenStream(
 		}
 	}
 	if !first {
-		return nil, errNoStream
+		return nil, errLevelStreamEnded
 	}
 	levels, err := s.node.OpenLevelStream(ctx)
 	if err != nil {

@@ -21,22 +21,22 @@ const (
 	// about 30 MB.
 	DefaultMaxInFlight = 65_536
 
-	// MaxBucketsPerRequest limits the shards of one BucketsRequest. A report has a vector with
+	// MaxShardsPerBucketsRequest limits the shards of one BucketsRequest. A report has a vector with
 	// three numbers per shard, so that 64 reports of 1,024 shards have up to 64 × 1,024 × 3 × 10 B
 	// = 2 MiB.
-	MaxBucketsPerRequest = 64
+	MaxShardsPerBucketsRequest = 64
 
-	// MaxSKUsPerRead limits the SKUs of one BucketsRequest. In a cluster of 64 shards, their levels in all shards
-	// take about 10 MiB.
-	MaxSKUsPerRead = 256
+	// MaxSKUsPerBucketsRequest limits the SKUs of one BucketsRequest. In a cluster of 64 shards, their levels in all
+	// shards take about 10 MiB.
+	MaxSKUsPerBucketsRequest = 256
 
-	// MaxHistoryRequestSize limits a request to Node.CallSalesHistory, in bytes. The request is sent as base64, and
-	// nodes accept HTTP requests of up to 128 KiB.
-	MaxHistoryRequestSize = 64 << 10
+	// MaxSalesHistoryRequestSize limits a request to Node.CallSalesHistory, in bytes. The request is sent as base64,
+	// and nodes accept HTTP requests of up to 128 KiB.
+	MaxSalesHistoryRequestSize = 64 << 10
 
-	// MaxSKUsPerRequest limits the rows of a ListSKUsRequest and the SKUs of a SKULookupRequest. A row is smaller
+	// MaxSKUsPerListOrLookup limits the rows of a ListSKUsRequest and the SKUs of a SKULookupRequest. A row is smaller
 	// than 256 B, so 1,000 rows take at most 256 KiB.
-	MaxSKUsPerRequest = 1000
+	MaxSKUsPerListOrLookup = 1000
 
 	// MaxSearchResults limits the reservations that one SearchRequest returns. With 32 lines each, they take up to
 	// 1 MiB.
@@ -47,8 +47,8 @@ const (
 	// MB in the subscriber.
 	MaxSKUsPerLevelStream = 1024
 
-	// MaxWaitingDemands limits the length of Proposal.WaitingRequests.
-	MaxWaitingDemands = 32
+	// MaxWaitingRequests limits the length of Proposal.WaitingRequests.
+	MaxWaitingRequests = 32
 )
 
 const (

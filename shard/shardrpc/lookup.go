@@ -8,7 +8,7 @@ import (
 )
 
 // This file has one Dispatcher method for each kind of SKU lookup at a shard's leader. All lookups are sent as a
-// SKULookupRequest, because released nodes know only that message. Each method takes at most MaxSKUsPerRequest
+// SKULookupRequest, because released nodes know only that message. Each method takes at most MaxSKUsPerListOrLookup
 // SKUs, is linearizable, and retries until ctx ends. Its error is an *UnavailableError.
 
 // SKUsExist reports for each SKU whether it exists. anchor must be the anchor shard of all the SKUs.

@@ -29,7 +29,7 @@ func openPort(l net.Listener, node Node) *testPort {
 	RegisterHTTPHandlers(mux, node)
 	p := &testPort{Listener: l, from: l, http: make(chan net.Conn), server: peerhttp.NewServer(mux, slog.New(slog.DiscardHandler))}
 	p.peers = peernet.New(peernet.Config{Cluster: self.ClusterID, Self: string(self.Node), NewestFormat: format.Newest, Log: slog.New(slog.DiscardHandler)})
-	Serve(p.peers, node, nil)
+	RegisterPeernetHandlers(p.peers, node, nil)
 	p.done.Go(func() { _ = p.server.Serve(p) })
 	p.done.Go(p.accept)
 	return p

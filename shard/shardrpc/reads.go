@@ -20,7 +20,7 @@ type UnavailableError struct {
 
 // Error implements error.
 func (e *UnavailableError) Error() string {
-	s := fmt.Sprintf("shard %d is unavailable: %s", e.Shard, e.Reason.Phrase())
+	s := fmt.Sprintf("shard %d is unavailable: %s", e.Shard, e.Reason.Explanation())
 	if !e.Since.IsZero() {
 		s += ", since " + e.Since.UTC().Format(time.RFC3339Nano)
 	}
@@ -36,18 +36,18 @@ func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError
 	return &UnavailableError{Shard: shard, Reason: reason, Since: since}
 }
 
-// CutResult is the result of reading one SKU from all active shards. ReadStock leaves WaitQueueLengths empty, and ReadLevels
-// guarantees it only for its first SKU.
-type CutResult struct {
-	allocator.Cut                     // one report per shard that responded, in shard order
-	Waiting       []int               // number of requests in the wait queue, for each report
-	Missing       []allocator.ShardID // the shards that did not respond
+// SKUReadResult is the result of reading one SKU from all active shards. ReadReachableStock leaves WaitQueueLengths
+// empty, and ReadLevels guarantees it only for its first SKU.
+type SKUReadResult struct {
+	allocator.Cut                        // one report per shard that responded, in shard order
+	WaitQueueLengths []int               // number of requests in the wait queue, for each report
+	MissingShards    []allocator.ShardID // the shards that did not respond
 }
 
 // ReadBuckets reads sku from every active shard, with one concurrent request per leader node. It retries until ctx
 // ends, and then lists the shards that have not responded in MissingShards. If no shard is missing, the cut has one
 // report per shard, in order. If strong is true, the read is linearizable.
-func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) CutResult {
+func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) SKUReadResult {
 	g := &bucketRead{
 		d:         d,
 		request:   BucketsRequest{SKU: sku, Strong: strong},
@@ -56,19 +56,19 @@ func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong 
 	return g.run(ctx)
 }
 
-// ReadLevels is like ReadBuckets for up to MaxSKUsPerRead SKUs, and returns one result per SKU. The reports have
-// the available, reserved, committed and in-transit units, and optionally the metadata. They may omit the fields
+// ReadLevels is like ReadBuckets for up to MaxSKUsPerBucketsRequest SKUs, and returns one result per SKU. The reports
+// have the available, reserved, committed and in-transit units, and optionally the metadata. They may omit the fields
 // that only a stock reconciliation needs.
-func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withMetadata bool) []CutResult {
+func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withMetadata bool) []SKUReadResult {
 	g := &bucketRead{
 		d:         d,
 		request:   BucketsRequest{SKU: skus[0], ExtraSKUs: skus[1:], WithMetadata: withMetadata},
 		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
-	all := make([]CutResult, len(skus))
+	all := make([]SKUReadResult, len(skus))
 	all[0] = g.run(ctx)
 	for i, sku := range skus[1:] {
-		result, ok := g.extraSKUResult(i, all[0].Missing)
+		result, ok := g.extraSKUResult(i, all[0].MissingShards)
 		if !ok {
 			result = d.ReadBuckets(ctx, sku, false)
 		}
@@ -87,11 +87,11 @@ type bucketRead struct {
 }
 
 // run repeats rounds of requests, with backoff, until all shards have responded or ctx ends.
-func (b *bucketRead) run(ctx context.Context) CutResult {
+func (b *bucketRead) run(ctx context.Context) SKUReadResult {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		b.runRound(ctx)
 		all := b.result()
-		if len(all.Missing) == 0 || ctx.Err() != nil {
+		if len(all.MissingShards) == 0 || ctx.Err() != nil {
 			return all
 		}
 		sleep.For(ctx, pause/2+rand.N(pause/2))
@@ -103,16 +103,16 @@ func (b *bucketRead) run(ctx context.Context) CutResult {
 
 // extraSKUResult returns the result that run received for element i of the request's ExtraSKUs. It returns false if
 // a node of an older release ignored that SKU.
-func (b *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all CutResult, ok bool) {
-	all.Missing = missing
+func (b *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all SKUReadResult, ok bool) {
+	all.MissingShards = missing
 	for _, a := range b.responses {
 		switch {
 		case a.Report == nil:
-		case i >= len(a.Levels):
+		case i >= len(a.ExtraSKUReports):
 			return all, false
 		default:
-			report := a.Levels[i]
-			report.Vector = a.Levels[0].Vector
+			report := a.ExtraSKUReports[i]
+			report.TransferVector = a.ExtraSKUReports[0].TransferVector
 			all.Cut = append(all.Cut, report)
 		}
 	}
@@ -136,18 +136,18 @@ func (b *bucketRead) runRound(ctx context.Context) {
 	wait.Wait()
 }
 
-// groupMissingByLeader groups the missing shards by leader node, in batches of at most MaxBucketsPerRequest.
+// groupMissingByLeader groups the missing shards by leader node, in batches of at most MaxShardsPerBucketsRequest.
 func (b *bucketRead) groupMissingByLeader() []nodeBatch {
 	batchIndex := make(map[NodeID]int) // index of each node's latest batch
 	var all []nodeBatch
-	for _, shard := range b.result().Missing {
+	for _, shard := range b.result().MissingShards {
 		id, node, ok := b.d.dir.Leader(shard)
 		if !ok {
 			b.d.dir.recordNoLeader(shard)
 			continue
 		}
 		i, ok := batchIndex[id]
-		if !ok || len(all[i].shards) == MaxBucketsPerRequest {
+		if !ok || len(all[i].shards) == MaxShardsPerBucketsRequest {
 			i = len(all)
 			batchIndex[id] = i
 			all = append(all, nodeBatch{id: id, node: node})
@@ -168,8 +168,8 @@ func (b *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 		}
 		return
 	}
-	if request.Packed {
-		readSkippedSKUs(ctx, q.node, request, responses)
+	if request.PackExtraSKUs {
+		readExtraSKUsFromFormat3Node(ctx, q.node, request, responses)
 	}
 	for _, a := range responses {
 		if a.Report == nil || int(a.Shard) >= len(b.responses) {
@@ -184,18 +184,18 @@ func (b *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 }
 
 // result assembles the responses received so far for the request's main SKU.
-func (b *bucketRead) result() (all CutResult) {
+func (b *bucketRead) result() (all SKUReadResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all.Cut = make(allocator.Cut, 0, len(b.responses))
-	all.Waiting = make([]int, 0, len(b.responses))
+	all.WaitQueueLengths = make([]int, 0, len(b.responses))
 	for i, a := range b.responses {
 		if a.Report == nil {
-			all.Missing = append(all.Missing, allocator.ShardID(i))
+			all.MissingShards = append(all.MissingShards, allocator.ShardID(i))
 			continue
 		}
 		all.Cut = append(all.Cut, *a.Report)
-		all.Waiting = append(all.Waiting, a.Waiting)
+		all.WaitQueueLengths = append(all.WaitQueueLengths, a.WaitQueueLength)
 	}
 	return all
 }

@@ -44,8 +44,8 @@ func TestReadBucketsSendsOneRequestPerLeader(t *testing.T) {
 		d := newTwoNodeDispatcher(n1, n2)
 		synctest.Wait() // now the directory knows the leaders
 		all := d.ReadBuckets(t.Context(), "a", true)
-		if len(all.Missing) != 0 || len(all.Cut) != 100 || asked.Load() != 2 {
-			t.Errorf("got %d reports with %v missing from %d requests, want all 100 from 2", len(all.Cut), all.Missing, asked.Load())
+		if len(all.MissingShards) != 0 || len(all.Cut) != 100 || asked.Load() != 2 {
+			t.Errorf("got %d reports with %v missing from %d requests, want all 100 from 2", len(all.Cut), all.MissingShards, asked.Load())
 		}
 		for i := range all.Cut {
 			if int(all.Cut[i].Shard) != i {
@@ -75,8 +75,8 @@ func TestReadBucketsRetriesMissingShards(t *testing.T) {
 		}
 		d := newTwoNodeDispatcher(n1, n2)
 		all := d.ReadBuckets(t.Context(), "a", false)
-		if len(all.Missing) != 0 || len(all.Cut) != 100 || tries != 3 {
-			t.Errorf("got %d reports with %v missing after %d attempts, want all 100 after 3", len(all.Cut), all.Missing, tries)
+		if len(all.MissingShards) != 0 || len(all.Cut) != 100 || tries != 3 {
+			t.Errorf("got %d reports with %v missing after %d attempts, want all 100 after 3", len(all.Cut), all.MissingShards, tries)
 		}
 		d.Directory().Close()
 	})
@@ -90,8 +90,8 @@ func TestReadBucketsListsMissingShards(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		all := d.ReadBuckets(ctx, "a", false)
-		if len(all.Cut) != 50 || len(all.Missing) != 50 || all.Missing[0] != 1 {
-			t.Errorf("got %d reports with %v missing, want 50 with the odd shards missing", len(all.Cut), all.Missing)
+		if len(all.Cut) != 50 || len(all.MissingShards) != 50 || all.MissingShards[0] != 1 {
+			t.Errorf("got %d reports with %v missing, want 50 with the odd shards missing", len(all.Cut), all.MissingShards)
 		}
 		if reason, since := d.Directory().Outage(1); reason != ReasonUnreachable || since.IsZero() {
 			t.Errorf("the outage of a missing shard is %v since %v, want ReasonUnreachable with a time", reason, since)
@@ -103,23 +103,23 @@ func TestReadBucketsListsMissingShards(t *testing.T) {
 func TestReadBucketsSplitsLargeRequests(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var shards []allocator.ShardID
-		for s := range allocator.ShardID(3*MaxBucketsPerRequest - 1) {
+		for s := range allocator.ShardID(3*MaxShardsPerBucketsRequest - 1) {
 			shards = append(shards, s)
 		}
 		dir := NewDirectory(DirectoryConfig{Shards: len(shards)})
 		var asked atomic.Int64
 		dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, shards...), buckets: func(r BucketsRequest) ([]BucketResponse, error) {
 			asked.Add(1)
-			if len(r.Shards) > MaxBucketsPerRequest {
-				t.Errorf("one request has %d shards, want at most %d", len(r.Shards), MaxBucketsPerRequest)
+			if len(r.Shards) > MaxShardsPerBucketsRequest {
+				t.Errorf("one request has %d shards, want at most %d", len(r.Shards), MaxShardsPerBucketsRequest)
 			}
 			return (&fakeNode{}).ReadBuckets(t.Context(), r)
 		}})
 		d := NewDispatcher(DispatcherConfig{Directory: dir})
 		synctest.Wait()
 		all := d.ReadBuckets(t.Context(), "a", false)
-		if len(all.Cut) != len(shards) || len(all.Missing) != 0 || asked.Load() != 3 {
-			t.Errorf("got %d reports with %v missing from %d requests, want all shards from 3", len(all.Cut), all.Missing, asked.Load())
+		if len(all.Cut) != len(shards) || len(all.MissingShards) != 0 || asked.Load() != 3 {
+			t.Errorf("got %d reports with %v missing from %d requests, want all shards from 3", len(all.Cut), all.MissingShards, asked.Load())
 		}
 		dir.Close()
 	})

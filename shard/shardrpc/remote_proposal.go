@@ -31,38 +31,38 @@ func (c *Client) Propose(p *Proposal) {
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: p.Shard})
 	case conn == nil:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonUnreachable, Shard: p.Shard, UnavailableSince: c.peer.DisconnectedSince()})
-	case c.inFlight.Load() >= maxPendingPerClient && !p.NoPull:
+	case c.proposalsInFlight.Load() >= maxPendingPerClient && !p.NoPull:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: p.Shard})
 	default:
-		c.inFlight.Add(1)
+		c.proposalsInFlight.Add(1)
 		conn.Call(peernet.Header{Kind: peernet.KindPropose, Shard: uint16(p.Shard)}, a, p.Deadline, 0, a)
 	}
 }
 
 // Size implements peernet.Message.
-func (rp *remoteProposal) Size() int { return rp.toWireRequest().size() }
+func (rp *remoteProposal) Size() int { return rp.toWireRequest().maxSize() }
 
 // AppendTo implements peernet.Message.
 func (rp *remoteProposal) AppendTo(b []byte) []byte { return rp.toWireRequest().appendTo(b) }
 
 func (rp *remoteProposal) toWireRequest() wireRequest {
 	item := wireRequest{
-		noPull:     rp.p.NoPull,
-		redirected: rp.p.RedirectedFromShard0,
-		demands:    rp.p.Demands,
-		command:    rp.p.Command,
-		timeout:    attemptDeadline(rp.sentAt, rp.p.Deadline).Sub(rp.sentAt),
-		spanID:     rp.p.Span.ID(),
+		noPull:          rp.p.NoPull,
+		redirected:      rp.p.RedirectedFromShard0,
+		waitingRequests: rp.p.WaitingRequests,
+		command:         rp.p.Command,
+		timeout:         attemptDeadline(rp.sentAt, rp.p.Deadline).Sub(rp.sentAt),
+		spanID:          rp.p.Span.CombinedID(),
 	}
-	if !rp.p.WaitUntil.IsZero() {
-		item.wait = rp.p.WaitUntil.Sub(rp.sentAt)
+	if !rp.p.WaitQueueDeadline.IsZero() {
+		item.waitQueueTimeout = rp.p.WaitQueueDeadline.Sub(rp.sentAt)
 	}
 	return item
 }
 
 // HandleResponse implements peernet.ResponseHandler.
 func (rp *remoteProposal) HandleResponse(body []byte, err error) {
-	rp.client.inFlight.Add(-1)
+	rp.client.proposalsInFlight.Add(-1)
 	now := time.Now()
 	r := Response{Outcome: Unknown, Reason: ReasonUnreachable, Shard: rp.p.Shard}
 	switch {
@@ -80,12 +80,12 @@ func (rp *remoteProposal) HandleResponse(body []byte, err error) {
 	rp.p.Done(r)
 }
 
-// Serve makes an endpoint serve proposals and level streams for a node. It must be called before the endpoint has
-// connections. The spans of traced proposals go to traces, which may be nil.
-func Serve(e *peernet.Endpoint, node Node, traces *trace.Exporter) {
+// RegisterPeernetHandlers makes an endpoint serve proposals and level streams for a node. It must be called before the
+// endpoint has connections. The spans of traced proposals go to traces, which may be nil.
+func RegisterPeernetHandlers(e *peernet.Endpoint, node Node, traces *trace.Exporter) {
 	e.Handle(peernet.KindPropose, func(r peernet.Request) error { return handleProposal(node, traces, r) })
 	levels := &levelServer{endpoint: e, node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
-	e.Handle(peernet.KindLevels, levels.serve)
+	e.Handle(peernet.KindLevelsPoll, levels.serve)
 }
 
 // handleProposal decodes a proposal from another process and passes it to the node.
@@ -105,7 +105,7 @@ func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error 
 	case item.timeout <= 0:
 		done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: shard})
 		return nil
-	case from.PendingRequests() > maxPendingPerConn && !item.noPull:
+	case from.PendingIncomingRequests() > maxPendingPerConn && !item.noPull:
 		done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: shard})
 		return nil
 	}
@@ -115,11 +115,11 @@ func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error 
 		Deadline:             now.Add(item.timeout),
 		NoPull:               item.noPull,
 		RedirectedFromShard0: item.redirected,
-		Demands:              item.demands,
+		WaitingRequests:      item.waitingRequests,
 		Done:                 done,
 	}
-	if item.wait > 0 {
-		p.WaitUntil = now.Add(item.wait)
+	if item.waitQueueTimeout > 0 {
+		p.WaitQueueDeadline = now.Add(item.waitQueueTimeout)
 		p.CallerDisconnected = from.IsClosed
 	}
 	if item.spanID != nil {

@@ -21,10 +21,10 @@ import (
 
 var fullReport = allocator.BucketReport{
 	Shard: 3, SKU: "sku-1", HasBucket: true, IsAnchor: true, Policy: allocator.Policy{Version: 7, MaxPerBuyer: 3, LateConfirm: allocator.LateConfirmReject},
-	Adjusted: -4, Available: 5, Flows: []allocator.TransferFlow{{Peer: 1, Sent: 2, Acked: 1, Received: 3}},
+	NetAdjustment: -4, Available: 5, Flows: []allocator.TransferFlow{{Peer: 1, Sent: 2, Acked: 1, Received: 3}},
 	Outbox: []allocator.InTransitMessage{{To: 1, Seq: 9, Quantity: 4}}, Metadata: []byte(`{"a":1}`),
-	Vector:    allocator.TransferVector{Sent: []uint64{1, 2, 0, 4}, Acked: []uint64{1, 1, 0, 4}, Received: []uint64{0, 5, 0, 6}},
-	StateHash: math.MaxUint64, ActiveShards: 4, DemandRate: 2.5,
+	TransferVector: allocator.TransferVector{LastSentSeq: []uint64{1, 2, 0, 4}, LastAckedSeq: []uint64{1, 1, 0, 4}, LastReceivedSeq: []uint64{0, 5, 0, 6}},
+	StateHash:      math.MaxUint64, ActiveShards: 4, DemandRate: 2.5,
 }
 
 var fullReservation = allocator.Reservation{
@@ -55,9 +55,9 @@ func TestDocumentFixtures(t *testing.T) {
 		BulkJob          BulkJobRequest
 		BulkJobAnswer    BulkJobResponse
 	}
-	formattest.CheckDocuments[documents](t, "documents")
+	formattest.CheckJSONCompatibility[documents](t, "documents")
 	// Format 5 gained fields after its fixture was written. This fixture has all fields of the release.
-	formattest.CheckDocuments[documents](t, "released")
+	formattest.CheckJSONCompatibility[documents](t, "released")
 }
 
 // TestReportValidation checks that a valid bucket report arrives unchanged, and that an invalid one is rejected.
@@ -93,7 +93,7 @@ func TestReportValidation(t *testing.T) {
 		t.Errorf("got  %+v (%v)\nwant %+v", got, err, fullReport)
 	}
 	for _, change := range []func(){
-		func() { report.DemandRate = -1 }, func() { report.DemandRate = 1e300 }, func() { report.Vector.Received = []uint64{1} },
+		func() { report.DemandRate = -1 }, func() { report.DemandRate = 1e300 }, func() { report.TransferVector.LastReceivedSeq = []uint64{1} },
 	} {
 		report = fullReport
 		change()
@@ -149,13 +149,13 @@ func TestEventsAreStreamed(t *testing.T) {
 func limitCheckingNode(t *testing.T) *fakeNode {
 	return &fakeNode{
 		buckets: func(r BucketsRequest) ([]BucketResponse, error) {
-			if len(r.Shards) > MaxBucketsPerRequest || !allocator.ValidSKU(r.SKU) {
+			if len(r.Shards) > MaxShardsPerBucketsRequest || !allocator.ValidSKU(r.SKU) {
 				t.Errorf("got a request for %d buckets of %q, want it rejected by validation", len(r.Shards), r.SKU)
 			}
 			return nil, nil
 		},
 		skus: func(r ListSKUsRequest) (ListSKUsResponse, error) {
-			if r.Limit > MaxSKUsPerRequest {
+			if r.Limit > MaxSKUsPerListOrLookup {
 				t.Errorf("got a request for %d SKUs, want it rejected by validation", r.Limit)
 			}
 			return ListSKUsResponse{}, nil
@@ -172,8 +172,8 @@ const requestPerByte, levelsPerByte, baseBytes = 256, 1024, 128 << 10
 func FuzzRequests(f *testing.F) {
 	paths := []string{"/buckets", "/reservation", "/skus", "/exist", "/open", "/samples", "/status", "/events"}
 	for i, r := range []any{
-		BucketsRequest{SKU: "a", Shards: make([]allocator.ShardID, MaxBucketsPerRequest+1)}, ReservationRequest{ID: fullReservation.ID},
-		ListSKUsRequest{Limit: MaxSKUsPerRequest + 1}, SKULookupRequest{SKUs: make([]allocator.SKU, 5000)}, SearchRequest{Limit: 3}, 7,
+		BucketsRequest{SKU: "a", Shards: make([]allocator.ShardID, MaxShardsPerBucketsRequest+1)}, ReservationRequest{ID: fullReservation.ID},
+		ListSKUsRequest{Limit: MaxSKUsPerListOrLookup + 1}, SKULookupRequest{SKUs: make([]allocator.SKU, 5000)}, SearchRequest{Limit: 3}, 7,
 		statusRequest{Node: "n1"}, EventsRequest{From: events.EndOfLog}, levelsStreamRequest{1, LevelsRequest{PollNumber: 1, Subscribe: []allocator.SKU{"a"}}},
 	} {
 		b, err := peerhttp.Encode(r)

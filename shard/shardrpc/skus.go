@@ -25,7 +25,7 @@ type ListSKUsRequest struct {
 }
 
 func (r ListSKUsRequest) isValid() bool {
-	return r.Limit <= MaxSKUsPerRequest && !slices.Contains(r.Filter.Words, "")
+	return r.Limit <= MaxSKUsPerListOrLookup && !slices.Contains(r.Filter.Words, "")
 }
 
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
@@ -100,7 +100,7 @@ func containsFold(text, word string) bool {
 
 // Evaluate computes the response to the request from a view of the ledger.
 func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
-	for s := range view.SKUs(names, r.Prefix, r.After) {
+	for s := range view.AnchoredSKURows(names, r.Prefix, r.After) {
 		if len(a.SKUs) >= r.Limit && !r.CountOnly {
 			break
 		}

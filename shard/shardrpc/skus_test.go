@@ -16,7 +16,7 @@ func BenchmarkSKUs(b *testing.B) {
 		name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprintf("ART-%07d", i*7919%size)) }
 		for i := 0; i < size && err == nil; i++ {
 			put := allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}, Metadata: []byte(`{"name":"Desk lamp"}`)}
-			if err = s.Begin(1); err == nil {
+			if err = s.BeginBatch(1); err == nil {
 				_, err = s.Apply(put.AppendTo(nil), nil)
 			}
 		}

@@ -9,39 +9,39 @@ import (
 	"stockade/allocator"
 )
 
-// stockReadRounds is how often ReadStock tries each shard. The second round follows a hint to a new leader.
-const stockReadRounds = 2
+// maxStockReadRounds is how often ReadReachableStock tries each shard. The second round follows a hint to a new leader.
+const maxStockReadRounds = 2
 
 // StockQuery describes a batched read of stock from all active shards.
 type StockQuery struct {
-	// SKUs lists the SKUs to read: at least one and at most MaxSKUsPerRead.
+	// SKUs lists the SKUs to read: at least one and at most MaxSKUsPerBucketsRequest.
 	SKUs []allocator.SKU
 	// Strong makes the read linearizable, at the cost of one barrier in each shard.
 	Strong bool
 	// OnSlow is called once, on the caller's goroutine, if the read is still running after SlowAfter. It receives
 	// the results so far. It may be nil.
-	OnSlow    func(partial []CutResult)
+	OnSlow    func(partial []SKUReadResult)
 	SlowAfter time.Duration
 }
 
-// ReadStock reads the quantities and transfer totals of several SKUs from all active shards, with one request per
-// node. It returns one result per SKU. The reports support the sums and checks of allocator.Cut, except
+// ReadReachableStock reads the quantities and transfer totals of several SKUs from all active shards, with one request
+// per node. It returns one result per SKU. The reports support the sums and checks of allocator.Cut, except
 // CanJustifyRejection and Reconcile, which need policies and outboxes.
 //
-// Unlike ReadBuckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as
+// Unlike ReadBuckets, ReadReachableStock does not wait for an election. It lists a shard without a reachable leader as
 // missing.
-func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []CutResult {
+func (d *Dispatcher) ReadReachableStock(ctx context.Context, query StockQuery) []SKUReadResult {
 	g := &bucketRead{
 		d:         d,
-		request:   BucketsRequest{SKU: query.SKUs[0], ExtraSKUs: query.SKUs[1:], Strong: query.Strong, Packed: true},
+		request:   BucketsRequest{SKU: query.SKUs[0], ExtraSKUs: query.SKUs[1:], Strong: query.Strong, PackExtraSKUs: true},
 		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
 	finished := make(chan struct{})
 	go func() { // ends with ctx at the latest
 		defer close(finished)
-		for range stockReadRounds {
+		for range maxStockReadRounds {
 			g.runRound(ctx)
-			if ctx.Err() != nil || len(g.result().Missing) == 0 {
+			if ctx.Err() != nil || len(g.result().MissingShards) == 0 {
 				return
 			}
 		}
@@ -60,12 +60,12 @@ func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []CutResul
 }
 
 // stockResults arranges the responses received so far by SKU.
-func (b *bucketRead) stockResults(skus []allocator.SKU) []CutResult {
+func (b *bucketRead) stockResults(skus []allocator.SKU) []SKUReadResult {
 	b.mu.Lock()
 	responses := slices.Clone(b.responses)
 	b.mu.Unlock()
 
-	results := make([]CutResult, len(skus))
+	results := make([]SKUReadResult, len(skus))
 	for i := range results {
 		results[i].Cut = make(allocator.Cut, 0, len(responses))
 	}
@@ -75,7 +75,7 @@ func (b *bucketRead) stockResults(skus []allocator.SKU) []CutResult {
 			if ok {
 				results[i].Cut = append(results[i].Cut, reports[i])
 			} else {
-				results[i].Missing = append(results[i].Missing, allocator.ShardID(shard))
+				results[i].MissingShards = append(results[i].MissingShards, allocator.ShardID(shard))
 			}
 		}
 	}
@@ -89,11 +89,11 @@ func (a *BucketResponse) stockReports(skus []allocator.SKU) ([]allocator.BucketR
 	}
 	reports := make([]allocator.BucketReport, 1, len(skus))
 	reports[0] = *a.Report
-	if len(a.Packed) == 0 {
-		reports = append(reports, a.Levels...)
+	if len(a.PackedExtraSKUs) == 0 {
+		reports = append(reports, a.ExtraSKUReports...)
 		return reports, len(reports) == len(skus)
 	}
-	decoder := stockDecoder{rest: a.Packed}
+	decoder := stockDecoder{rest: a.PackedExtraSKUs}
 	shards := int(decoder.next())
 	applied := uint64(decoder.next())
 	for _, sku := range skus[1:] {
@@ -162,7 +162,7 @@ func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
 		return
 	}
 	report.HasBucket = true
-	report.Deposited = d.next() // the net total, so that NetInflow returns it
+	report.InitialAndRestocked = d.next() // the net total, so that NetInflow returns it
 	report.Available = d.next()
 	report.Reserved = d.next()
 	report.Committed = d.next()

@@ -22,7 +22,7 @@ func stockLevel(shard allocator.ShardID, sku allocator.SKU) allocator.BucketRepo
 		return report
 	}
 	report.HasBucket = true
-	report.Deposited = -7
+	report.InitialAndRestocked = -7
 	report.Available = allocator.Quantity(len(sku)) + 10*allocator.Quantity(shard)
 	report.Reserved = 2
 	report.Committed = 3
@@ -43,10 +43,10 @@ func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
 			first := level(request.SKU)
 			answer := BucketResponse{Shard: shard, Report: &first}
 			if version >= 6 {
-				answer.Packed = PackStock(request.ExtraSKUs, level)
+				answer.PackedExtraSKUs = PackStock(request.ExtraSKUs, level)
 			} else if version >= 4 {
 				for _, sku := range request.ExtraSKUs {
-					answer.Levels = append(answer.Levels, level(sku))
+					answer.ExtraSKUReports = append(answer.ExtraSKUReports, level(sku))
 				}
 			}
 			responses = append(responses, answer)
@@ -63,13 +63,13 @@ func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 				d := newTwoNodeDispatcher(stockNode(t, 6, &requests), stockNode(t, version, &requests))
 				defer d.Directory().Close()
 				synctest.Wait()
-				results := d.ReadStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
+				results := d.ReadReachableStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
 				if requests.Load() != wantRequests {
 					t.Errorf("expected %d requests, got %d", wantRequests, requests.Load())
 				}
 				for i, sku := range stockSKUs {
 					if !results[i].IsComplete(100) {
-						t.Fatalf("%s: expected all shards, got none of %v", sku, results[i].Missing)
+						t.Fatalf("%s: expected all shards, got none of %v", sku, results[i].MissingShards)
 					}
 					for _, got := range results[i].Cut {
 						if want := stockLevel(got.Shard, sku); !reflect.DeepEqual(got, want) {
@@ -94,8 +94,8 @@ func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
 		defer d.Directory().Close()
 		synctest.Wait()
 		started := time.Now()
-		results := d.ReadStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
-		if last := results[len(results)-1]; time.Since(started) > 0 || len(last.Cut) != 50 || len(last.Missing) != 50 {
+		results := d.ReadReachableStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
+		if last := results[len(results)-1]; time.Since(started) > 0 || len(last.Cut) != 50 || len(last.MissingShards) != 50 {
 			t.Errorf("expected 50 reports at once, got %d after %v", len(last.Cut), time.Since(started))
 		}
 	})
@@ -112,9 +112,9 @@ func TestSlowStockReadReportsAPartialResultFirst(t *testing.T) {
 		defer d.Directory().Close()
 		synctest.Wait()
 		partialReports := 0
-		results := d.ReadStock(t.Context(), StockQuery{
+		results := d.ReadReachableStock(t.Context(), StockQuery{
 			SKUs: stockSKUs, Strong: true, SlowAfter: time.Millisecond,
-			OnSlow: func(partial []CutResult) { partialReports = len(partial[1].Cut) },
+			OnSlow: func(partial []SKUReadResult) { partialReports = len(partial[1].Cut) },
 		})
 		if partialReports != 50 || len(results[1].Cut) != 100 {
 			t.Errorf("expected 50 and then 100 reports, got %d and %d", partialReports, len(results[1].Cut))
@@ -129,7 +129,7 @@ func TestMalformedPackedStockIsRejected(t *testing.T) {
 		malformed = append(malformed, packed[:size])
 	}
 	for _, data := range malformed {
-		answer := BucketResponse{Report: new(allocator.BucketReport), Packed: data}
+		answer := BucketResponse{Report: new(allocator.BucketReport), PackedExtraSKUs: data}
 		if _, ok := answer.stockReports(stockSKUs); ok {
 			t.Errorf("expected %x to be rejected, but it was accepted", data)
 		}

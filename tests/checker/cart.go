@@ -11,7 +11,7 @@ func (r reservationState) afterChange(c *Call, maxClockAhead time.Duration) (sta
 		if stored.operationKey != c.OperationKey {
 			continue
 		}
-		if c.Outcome != Reserved || !r.matchID(c) || c.ReservationUnits != 0 && c.ReservationUnits != stored.unitsAfter {
+		if c.Outcome != Reserved || !r.matchOrAdoptID(c) || c.ReservationUnits != 0 && c.ReservationUnits != stored.unitsAfter {
 			return nil
 		}
 		return []reservationState{r}
@@ -19,11 +19,11 @@ func (r reservationState) afterChange(c *Call, maxClockAhead time.Duration) (sta
 	switch {
 	case c.Outcome == Reserved:
 		for _, n := range r.applyCall(c, nil) {
-			if n.matchResponse(c, maxClockAhead) {
+			if n.matchOrAdoptResponse(c, maxClockAhead) {
 				states = append(states, n)
 			}
 		}
-	case c.Outcome == InsufficientStock && r.status == Reserved && c.Units > 0, c.Outcome != InsufficientStock && r.matchResponse(c, maxClockAhead):
+	case c.Outcome == InsufficientStock && r.status == Reserved && c.Units > 0, c.Outcome != InsufficientStock && r.matchOrAdoptResponse(c, maxClockAhead):
 		states = append(states, r)
 	}
 	return states

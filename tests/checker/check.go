@@ -18,21 +18,22 @@ type Rules struct {
 	// MaxClockAhead is how far a shard's log time may be ahead of the recorder's clock. MaxClockBehind is how far
 	// it may be behind.
 	MaxClockAhead, MaxClockBehind time.Duration
-	// MaxStaleness is how old the stock levels behind a rejection may be when the call begins.
-	MaxStaleness time.Duration
+	// MaxRejectionStaleness is how old the stock levels behind a rejection may be when the call begins.
+	MaxRejectionStaleness time.Duration
 	// AllowLateConfirm is true if an expired reservation can still be confirmed while units are available.
 	AllowLateConfirm bool
-	// SearchTimeout limits the search for a linearization of all calls of one SKU. If it expires, the SKU is
+	// LinearizationTimeout limits the search for a linearization of all calls of one SKU. If it expires, the SKU is
 	// reported as undecided. If it is 0, only the totals of each SKU are checked.
-	SearchTimeout time.Duration
+	LinearizationTimeout time.Duration
 }
 
 // FinalState is the state of the cluster after all calls have ended.
 type FinalState struct {
 	// At is the time when the state was read.
 	At time.Duration
-	// Status maps the IDs of some reservations to their states: Reserved, Sold, FullyReturned, Canceled or Expired.
-	Status map[string]Outcome
+	// StatusByReservationID maps the IDs of some reservations to their states: Reserved, Sold, FullyReturned, Canceled
+	// or Expired.
+	StatusByReservationID map[string]Outcome
 	// ReservationUnits maps the same IDs to their units. A value of 0 means that there are none or the number is
 	// unknown.
 	ReservationUnits map[string]int
@@ -88,27 +89,27 @@ type Report struct {
 	Violations      []Violation
 	Calls           int
 	UnknownOutcomes int // The number of calls with an unknown outcome.
-	Keys            int // The number of reservation keys that were checked.
+	ReservationKeys int // The number of reservation keys that were checked.
 	StockRejections int
 	Succeeded       map[Kind]int // The number of successful calls, including retries.
-	// LinearizedSKUs lists the SKUs for which a linearization of all calls was found. UndecidedSKUs lists the SKUs that had
-	// too many calls, or whose search timed out. The search is skipped for SKUs with expired reservations. The
+	// LinearizedSKUs lists the SKUs for which a linearization of all calls was found. UndecidedSKUs lists the SKUs that
+	// had too many calls, or whose search timed out. The search is skipped for SKUs with expired reservations. The
 	// totals of every SKU are checked in any case.
-	Linearized, Undecided []string
+	LinearizedSKUs, UndecidedSKUs []string
 }
 
 // String summarizes the report in one line.
 func (r Report) String() string {
 	return fmt.Sprintf("%d calls, %d of them with an unknown outcome; %d keys and %d rejections; succeeded: %v; "+
 		"linearized SKUs: %v, undecided: %v; %d violations",
-		r.Calls, r.UnknownOutcomes, r.Keys, r.StockRejections, r.Succeeded, r.Linearized, r.Undecided, len(r.Violations))
+		r.Calls, r.UnknownOutcomes, r.ReservationKeys, r.StockRejections, r.Succeeded, r.LinearizedSKUs, r.UndecidedSKUs, len(r.Violations))
 }
 
 // Check checks a history against the rules and the final state, which may be nil.
 func Check(calls []Call, rules Rules, final *FinalState) Report {
 	c := &checker{
 		rules: rules, report: Report{Calls: len(calls), Succeeded: map[Kind]int{}},
-		holds: map[string][]unitHold{}, rejections: map[string][]stockRejection{}, delayedReserveUnits: map[string]int{},
+		holds: map[string][]unitHold{}, rejections: map[string][]stockRejection{}, maybeReservedAfterRejection: map[string]int{},
 	}
 	for i := range calls {
 		c.historyEnd = max(c.historyEnd, calls[i].End+1)
@@ -116,7 +117,7 @@ func Check(calls []Call, rules Rules, final *FinalState) Report {
 	}
 	calls, c.stockChanges = splitStockChanges(calls)
 	keys, callsByKey := groupByKey(calls)
-	c.report.Keys = len(keys)
+	c.report.ReservationKeys = len(keys)
 	c.checkUniqueIDs(calls)
 	for _, key := range keys {
 		c.checkKey(key, callsByKey[key], final)
@@ -138,9 +139,9 @@ type checker struct {
 	holds        map[string][]unitHold // by SKU
 	stockChanges map[string][]unitChange
 	rejections   map[string][]stockRejection
-	// delayedReserveUnits has, for each SKU, the units that a delayed attempt may have reserved after its retry was
-	// rejected.
-	delayedReserveUnits map[string]int
+	// maybeReservedAfterRejection has, for each SKU, the units that a delayed attempt may have reserved after its retry
+	// was rejected.
+	maybeReservedAfterRejection map[string]int
 }
 
 func (c *checker) addViolation(calls []Call, format string, args ...any) {
@@ -184,30 +185,30 @@ func (c *checker) checkUniqueIDs(calls []Call) {
 func (c *checker) checkKey(key string, calls []Call, final *FinalState) {
 	all := calls
 	if final != nil {
-		all = append(slices.Clone(calls), finalReads(calls, final, max(c.historyEnd, final.At))...)
+		all = append(slices.Clone(calls), finalStateAsReadCalls(calls, final, max(c.historyEnd, final.At))...)
 	}
-	if !porcupine.CheckOperations(keyModel(&c.rules), toOperations(all)) {
+	if !porcupine.CheckOperations(reservationModel(&c.rules), toOperations(all)) {
 		c.addViolation(all, "the calls of key %s are not linearizable", key)
 	}
 	if h, mayExist := holdFromCalls(key, all, c.rules.MaxClockAhead, c.historyEnd); mayExist {
 		c.holds[h.sku] = append(c.holds[h.sku], h.splitByCartChanges(calls)...)
 	} else if slices.ContainsFunc(calls, func(call Call) bool { return call.Kind == Reserve && call.hasUnknownOutcome() }) {
-		c.delayedReserveUnits[h.sku] += h.units
+		c.maybeReservedAfterRejection[h.sku] += h.units
 	}
 	for _, call := range calls {
 		if call.Outcome == InsufficientStock {
 			c.report.StockRejections++
-			periodStart := earliestDecisionTime(&call, calls) - c.rules.MaxStaleness
+			periodStart := earliestDecisionTime(&call, calls) - c.rules.MaxRejectionStaleness
 			c.rejections[call.SKU] = append(c.rejections[call.SKU], stockRejection{call, periodStart})
 		}
 	}
 }
 
-// finalReads returns at most one read call, which reports the final state of a key's reservation. It returns nil if
-// that state is not known.
-func finalReads(calls []Call, final *FinalState, end time.Duration) (reads []Call) {
+// finalStateAsReadCalls returns at most one read call, which reports the final state of a key's reservation. It returns
+// nil if that state is not known.
+func finalStateAsReadCalls(calls []Call, final *FinalState, end time.Duration) (reads []Call) {
 	for _, call := range calls {
-		status, known := final.Status[call.ID]
+		status, known := final.StatusByReservationID[call.ID]
 		if call.ID != "" && known && len(reads) == 0 {
 			reads = append(reads, Call{
 				Server: "the end", Kind: Read, Key: call.Key, ID: call.ID, SKU: call.SKU, Units: call.Units,
@@ -233,7 +234,7 @@ func (c *checker) checkSKU(sku string) {
 	}
 	taken := maxTakenLevels(holds, changes)
 	for _, r := range c.rejections[sku] {
-		if available := stock - peakLevel(taken, r.periodStart, r.call.End); available >= r.call.Units {
+		if available := stock - peakLevel(taken, r.earliestStockReadAt, r.call.End); available >= r.call.Units {
 			c.addViolation([]Call{r.call}, "%d units of %s were rejected, but at least %d were available throughout",
 				r.call.Units, sku, available)
 		}
@@ -247,7 +248,7 @@ const maxLinearizedOperations = 5000
 
 // linearizeSKU searches for a linearization of all operations on a SKU's units, and adds the result to the report.
 func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockRejection) {
-	if c.rules.SearchTimeout == 0 {
+	if c.rules.LinearizationTimeout == 0 {
 		return
 	}
 	all, ok := skuOperations(holds, c.stockChanges[sku], rejections)
@@ -255,14 +256,14 @@ func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockR
 		return
 	}
 	if len(all) > maxLinearizedOperations {
-		c.report.Undecided = append(c.report.Undecided, sku)
+		c.report.UndecidedSKUs = append(c.report.UndecidedSKUs, sku)
 		return
 	}
-	switch porcupine.CheckOperationsTimeout(skuModel(c.rules.InitialStock[sku]), all, c.rules.SearchTimeout) {
+	switch porcupine.CheckOperationsTimeout(skuModel(c.rules.InitialStock[sku]), all, c.rules.LinearizationTimeout) {
 	case porcupine.Ok:
-		c.report.Linearized = append(c.report.Linearized, sku)
+		c.report.LinearizedSKUs = append(c.report.LinearizedSKUs, sku)
 	case porcupine.Unknown:
-		c.report.Undecided = append(c.report.Undecided, sku)
+		c.report.UndecidedSKUs = append(c.report.UndecidedSKUs, sku)
 	case porcupine.Illegal:
 		c.addViolation(nil, "the %d reservations and %d rejections of %s are not linearizable",
 			len(holds), len(rejections), sku)
@@ -271,7 +272,7 @@ func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockR
 
 // checkFinalState checks that the final stock levels of a SKU are within the bounds that the responses imply.
 func (c *checker) checkFinalState(sku string, final *FinalState) {
-	lower, upper := 0, c.delayedReserveUnits[sku]
+	lower, upper := 0, c.maybeReservedAfterRejection[sku]
 	minShipped, maxShipped := 0, 0
 	for _, h := range c.holds[sku] {
 		if h.latestEnd < forever {
@@ -327,7 +328,7 @@ func FindStalls(calls []Call, healed []time.Duration, within time.Duration) (stu
 
 // WriteVisualization writes an HTML page that shows the calls of one key and the search for their linearization.
 func WriteVisualization(w io.Writer, calls []Call, rules Rules) error {
-	m := keyModel(&rules)
+	m := reservationModel(&rules)
 	_, info := porcupine.CheckOperationsVerbose(m, toOperations(calls), time.Minute)
 	return porcupine.Visualize(m, info, w)
 }

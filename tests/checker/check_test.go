@@ -15,7 +15,7 @@ import (
 
 const ms = time.Millisecond
 
-var defaultRules = Rules{InitialStock: map[string]int{"s": 3}, MaxClockAhead: ms, MaxStaleness: 5 * ms, SearchTimeout: time.Minute}
+var defaultRules = Rules{InitialStock: map[string]int{"s": 3}, MaxClockAhead: ms, MaxRejectionStaleness: 5 * ms, LinearizationTimeout: time.Minute}
 
 // millis returns a duration of n milliseconds.
 func millis(n int) time.Duration { return time.Duration(n) * ms }
@@ -64,7 +64,7 @@ func TestHistories(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
 		"sale": {calls: []Call{
 			reserveCall("a", 2, 1, 2, Reserved, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold), reserveCall("b", 2, 10, 11, InsufficientStock, ""),
-		}, final: &FinalState{Status: map[string]Outcome{"r1": Sold}, ReservedOrCommitted: map[string]int{"s": 2}}},
+		}, final: &FinalState{StatusByReservationID: map[string]Outcome{"r1": Sold}, ReservedOrCommitted: map[string]int{"s": 2}}},
 		"retry": {calls: []Call{
 			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("a", 2, 3, 4, Reserved, "r1"), reserveCall("a", 2, 5, 6, Reserved, "r1"),
 		}},
@@ -140,13 +140,13 @@ func TestHistories(t *testing.T) {
 		}, wantViolation: "key a"},
 		"expired by the final state": {calls: []Call{
 			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 10),
-		}, final: &FinalState{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}},
+		}, final: &FinalState{At: 20 * ms, StatusByReservationID: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}},
 		"expired too early in the final state": {calls: []Call{
 			withExpiry(reserveCall("a", 1, 1, 2, Reserved, "r1"), 30),
-		}, final: &FinalState{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "key a"},
+		}, final: &FinalState{At: 20 * ms, StatusByReservationID: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "key a"},
 		"final state has another status": {calls: []Call{
 			reserveCall("a", 1, 1, 2, Reserved, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold),
-		}, final: &FinalState{Status: map[string]Outcome{"r1": Reserved}, ReservedOrCommitted: map[string]int{"s": 1}}, wantViolation: "key a"},
+		}, final: &FinalState{StatusByReservationID: map[string]Outcome{"r1": Reserved}, ReservedOrCommitted: map[string]int{"s": 1}}, wantViolation: "key a"},
 		"final state has lost a unit": {calls: []Call{
 			reserveCall("a", 1, 1, 2, Reserved, "r1"),
 		}, final: &FinalState{ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "in the end 0 units"},
@@ -212,7 +212,7 @@ func (s *modelServer) apply(c Call) Response {
 	a := s.reservations[c.ID]
 	switch {
 	case (c.Kind == Reserve || c.Kind == Adjust) && s.available < max(c.Units, -c.Units):
-		return Response{Outcome: map[Kind]Outcome{Reserve: InsufficientStock, Adjust: Rejected}[c.Kind]}
+		return Response{Outcome: map[Kind]Outcome{Reserve: InsufficientStock, Adjust: RejectedOther}[c.Kind]}
 	case c.changesStock():
 		s.available += c.Units
 		s.onHand += c.Units
@@ -233,17 +233,17 @@ func (s *modelServer) apply(c Call) Response {
 	case c.Kind == Cancel && a.Outcome == Reserved:
 		a.Outcome = Canceled
 		s.available += a.ReservationUnits
-	case (c.Kind == Ship || c.Kind == Return) && a.Outcome != Sold && a.Outcome != Returned:
+	case (c.Kind == Ship || c.Kind == Return) && a.Outcome != Sold && a.Outcome != FullyReturned:
 		return Response{Outcome: NotConfirmed}
 	case c.Kind == Ship && a.ShippedUnits == 0:
 		a.ShippedUnits = a.ReservationUnits
 	case c.Kind == Return && a.ReservationUnits < c.Units:
-		return Response{Outcome: Rejected}
+		return Response{Outcome: RejectedOther}
 	case c.Kind == Return:
 		s.available += c.Units
 		a.ReservationUnits -= c.Units
 		if a.ReservationUnits == 0 {
-			a.Outcome = Returned
+			a.Outcome = FullyReturned
 		}
 	}
 	s.storedResponses[name] = a
@@ -332,11 +332,11 @@ func simulateSale(seed uint64, clients, orders, stock int) ([]Call, *FinalState)
 	}
 	all.Wait()
 	final := &FinalState{
-		At: recorder.Since(time.Now()), Status: map[string]Outcome{}, ReservationUnits: map[string]int{},
+		At: recorder.SinceStart(time.Now()), StatusByReservationID: map[string]Outcome{}, ReservationUnits: map[string]int{},
 		ReservedOrCommitted: map[string]int{"s": s.onHand - s.available}, OnHand: map[string]int{"s": s.onHand},
 	}
 	for id, a := range s.reservations {
-		final.Status[id], final.ReservationUnits[id] = a.Outcome, a.ReservationUnits
+		final.StatusByReservationID[id], final.ReservationUnits[id] = a.Outcome, a.ReservationUnits
 		if a.ShippedUnits > 0 {
 			final.ReservedOrCommitted["s"] -= a.ReservationUnits
 			final.OnHand["s"] -= a.ReservationUnits
@@ -349,11 +349,11 @@ func TestCorrectServerHasNoViolations(t *testing.T) {
 	done := map[Kind]int{}
 	for seed := range uint64(20) {
 		calls, final := simulateSale(seed, 4, 40, 20)
-		r := Check(calls, Rules{InitialStock: map[string]int{"s": 20}, MaxClockAhead: ms, SearchTimeout: time.Minute}, final)
+		r := Check(calls, Rules{InitialStock: map[string]int{"s": 20}, MaxClockAhead: ms, LinearizationTimeout: time.Minute}, final)
 		if len(r.Violations) > 0 {
 			t.Fatalf("seed %d: got the report %v, want no violations; the first is\n%v", seed, r, r.Violations[:1])
 		}
-		if len(r.Linearized) == 0 {
+		if len(r.LinearizedSKUs) == 0 {
 			t.Errorf("seed %d: got the report %v, want a linearized SKU", seed, r)
 		}
 		for kind, n := range r.Succeeded {
@@ -382,7 +382,7 @@ func TestNonLinearizableSKUIsDetected(t *testing.T) {
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
 		t.Fatalf("checking only the totals found %v, want no violations", r.Violations)
 	}
-	rules.SearchTimeout = time.Minute
+	rules.LinearizationTimeout = time.Minute
 	r := Check(calls, rules, nil)
 	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].Description, "rejections of s are not linearizable") {
 		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
@@ -399,7 +399,7 @@ func TestCorruptedHistoriesAreDetected(t *testing.T) {
 	changes := map[string]func(c *Call) bool{
 		"different ID": func(c *Call) bool {
 			c.ID += "x"
-			return c.Kind != Reserve && c.ID != "x" && c.Outcome != Unknown && c.Outcome != Rejected
+			return c.Kind != Reserve && c.ID != "x" && c.Outcome != Unknown && c.Outcome != RejectedOther
 		},
 		"confirm finds it expired": func(c *Call) bool { c.Outcome = Expired; return c.Kind == Confirm && c.Outcome != Unknown },
 		"sold instead of canceled": func(c *Call) bool { was := c.Outcome; c.Outcome = Sold; return c.Kind == Cancel && was == Canceled },
@@ -407,10 +407,13 @@ func TestCorruptedHistoriesAreDetected(t *testing.T) {
 		"extended by half":         func(c *Call) bool { c.Expires -= c.TTL / 2; return c.Kind == Extend && c.Outcome == Reserved },
 		"one unit missing":         func(c *Call) bool { c.ReservationUnits--; return c.ReservationUnits > 0 },
 		"larger change":            func(c *Call) bool { c.Units++; return c.Kind == Change && c.Outcome == Reserved && c.Units != 0 },
-		"larger return":            func(c *Call) bool { c.Units++; return c.Kind == Return && (c.Outcome == Sold || c.Outcome == Returned) },
-		"empty outcome":            func(c *Call) bool { c.Outcome = ""; return true },
-		"larger restock":           func(c *Call) bool { c.Units += 3; return c.Kind == Restock && c.Outcome == StockChanged },
-		"larger removal":           func(c *Call) bool { c.Units -= 3; return c.Kind == Adjust && c.Outcome == StockChanged },
+		"larger return": func(c *Call) bool {
+			c.Units++
+			return c.Kind == Return && (c.Outcome == Sold || c.Outcome == FullyReturned)
+		},
+		"empty outcome":  func(c *Call) bool { c.Outcome = ""; return true },
+		"larger restock": func(c *Call) bool { c.Units += 3; return c.Kind == Restock && c.Outcome == StockChanged },
+		"larger removal": func(c *Call) bool { c.Units -= 3; return c.Kind == Adjust && c.Outcome == StockChanged },
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
@@ -473,7 +476,7 @@ func TestHistoryFileRoundTrip(t *testing.T) {
 
 func TestFindStalls(t *testing.T) {
 	calls := []Call{
-		reserveCall("a", 1, 0, 10, Reserved, "r1"), reserveCall("b", 1, 20, 30, NotExecuted, ""), reserveCall("b", 1, 20, 31, Unknown, ""), reserveCall("b", 1, 20, 31, Invalid, ""),
+		reserveCall("a", 1, 0, 10, Reserved, "r1"), reserveCall("b", 1, 20, 30, NotExecuted, ""), reserveCall("b", 1, 20, 31, Unknown, ""), reserveCall("b", 1, 20, 31, InvalidResponse, ""),
 		reserveCall("b", 1, 40, 100, InsufficientStock, ""),
 	}
 	stuck := FindStalls(calls, []time.Duration{0, 11 * ms, 90 * ms, 101 * ms}, 20*ms)

@@ -104,7 +104,7 @@ func TestExtensions(t *testing.T) {
 		}, wantViolation: "6 units of s are reserved or sold"},
 		"final state is expired before the new time": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 100, 111, Reserved),
-		}, final: &FinalState{At: millis(50), Status: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "key a"},
+		}, final: &FinalState{At: millis(50), StatusByReservationID: map[string]Outcome{"r1": Expired}, ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "key a"},
 		"final state has released the units before the new time": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 100, 111, Reserved), actionCall(Read, "a", "r1", 50, 51, Reserved),
 		}, final: &FinalState{At: millis(52), ReservedOrCommitted: map[string]int{"s": 0}}, wantViolation: "in the end 0 units"},
@@ -138,7 +138,7 @@ func TestLateClock(t *testing.T) {
 // TestInvalidResponseIsViolation checks that an invalid response is a violation, and that its call may still have
 // taken effect.
 func TestInvalidResponseIsViolation(t *testing.T) {
-	odd := actionCall(Cancel, "a", "r1", 3, 4, Invalid)
+	odd := actionCall(Cancel, "a", "r1", 3, 4, InvalidResponse)
 	odd.Note = `200 "{}"`
 	checkHistories(t, map[string]historyCase{
 		"invalid outcome":   {calls: []Call{reserveAllUnits(), odd}, wantViolation: `200 "{}"`},

@@ -42,8 +42,8 @@ func FuzzParseAnswer(f *testing.F) {
 			a.Outcome == NotExecuted && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests,
 			a.Outcome == Unknown && (a.ID != "" || a.Code != ""),
 			!slices.Contains(knownOutcomes, a.Outcome),
-			a.Outcome == Invalid && (a.ID != "" || a.Code == ""),
-			status/100 == 2 && a.Outcome != Invalid && a.Outcome != Unknown && a.Outcome != StockChanged && !slices.Contains(successOutcomes[kind], a.Outcome):
+			a.Outcome == InvalidResponse && (a.ID != "" || a.Code == ""),
+			status/100 == 2 && a.Outcome != InvalidResponse && a.Outcome != Unknown && a.Outcome != StockChanged && !slices.Contains(successOutcomes[kind], a.Outcome):
 			t.Errorf("%s with status %d and body %q was parsed as %+v, want an outcome that fits the status", kind, status, body, a)
 		}
 	})
@@ -53,7 +53,7 @@ func FuzzParseAnswer(f *testing.F) {
 // again.
 func FuzzParse(f *testing.F) {
 	var file bytes.Buffer
-	call := Call{Client: 1, Server: "a", Kind: Reserve, Key: "k", ID: "r-1", SKU: "s", Units: 2, Span: Span{3, 4}, Wait: 5, Expires: 6, Outcome: Reserved, OperationKey: "o", ReservationUnits: 2, TTL: 7, Note: "n"}
+	call := Call{Client: 1, Server: "a", Kind: Reserve, Key: "k", ID: "r-1", SKU: "s", Units: 2, Span: Span{3, 4}, MaxWait: 5, Expires: 6, Outcome: Reserved, OperationKey: "o", ReservationUnits: 2, TTL: 7, Note: "n"}
 	if err := Write(&file, []Call{call, {Kind: Read, Outcome: Unknown}}); err != nil {
 		f.Fatal(err)
 	}

@@ -47,21 +47,21 @@ const (
 	NotExecuted       Outcome = "not_done"  // 429 or 503: the call had no effect.
 	Reserved          Outcome = "held"      // The reservation is open and has its units.
 	Sold              Outcome = "sold"      // The reservation is confirmed.
-	Returned          Outcome = "returned"  // The reservation is confirmed, and all units were returned.
+	FullyReturned     Outcome = "returned"  // The reservation is confirmed, and all units were returned.
 	Canceled          Outcome = "canceled"  // The reservation is canceled.
 	Expired           Outcome = "expired"   // The reservation has expired.
 	InsufficientStock Outcome = "short"     // The call was rejected because of too few units.
-	Rejected          Outcome = "refused"   // The call was rejected for a reason that is not checked.
+	RejectedOther     Outcome = "refused"   // The call was rejected for a reason that is not checked.
 	NotFound          Outcome = "not_found" // The reservation does not exist.
 	NotConfirmed      Outcome = "not_sold"  // A shipment or return found the reservation unconfirmed.
 	StockChanged      Outcome = "done"      // The stock change was applied.
-	Invalid           Outcome = "odd"       // Stockade must never send this response. The effect is unknown.
+	InvalidResponse   Outcome = "odd"       // Stockade must never send this response. The effect is unknown.
 )
 
 // knownOutcomes lists all defined outcomes. Check treats any other value like InvalidResponse.
 var knownOutcomes = []Outcome{
-	Unknown, NotExecuted, Reserved, Sold, Returned, Canceled, Expired,
-	InsufficientStock, Rejected, NotFound, NotConfirmed, StockChanged, Invalid,
+	Unknown, NotExecuted, Reserved, Sold, FullyReturned, Canceled, Expired,
+	InsufficientStock, RejectedOther, NotFound, NotConfirmed, StockChanged, InvalidResponse,
 }
 
 // Call is one request and its response. Times are relative to the start of the recorder.
@@ -77,7 +77,7 @@ type Call struct {
 	ReservationUnits int    `json:"has,omitempty"`   // The reservation's units in the response, or 0.
 	ShippedUnits     int    `json:"away,omitempty"`  // The shipped units in the response, including returned ones, or 0.
 	Span
-	Wait    time.Duration `json:"wait,omitempty"`    // How long the request could wait for units.
+	MaxWait time.Duration `json:"wait,omitempty"`    // How long the request could wait for units.
 	TTL     time.Duration `json:"ttl,omitempty"`     // The TTL that an extension requested.
 	Expires time.Duration `json:"expires,omitempty"` // The expiry time in the response, or 0.
 	Outcome Outcome       `json:"outcome"`
@@ -89,7 +89,7 @@ func (c *Call) hasUnknownOutcome() bool { return c.Outcome == Unknown || c.hasIn
 
 // hasInvalidResponse reports whether the call got a response that Stockade must never send.
 func (c *Call) hasInvalidResponse() bool {
-	return c.Outcome == Invalid || !slices.Contains(knownOutcomes, c.Outcome)
+	return c.Outcome == InvalidResponse || !slices.Contains(knownOutcomes, c.Outcome)
 }
 
 // changesStock reports whether a call changes the stock, not a reservation.
@@ -106,13 +106,13 @@ type Recorder struct {
 // NewRecorder returns a recorder whose time starts now.
 func NewRecorder() *Recorder { return &Recorder{startedAt: time.Now()} }
 
-// Since converts a wall-clock time to the time since the start of the recorder.
-func (r *Recorder) Since(t time.Time) time.Duration { return t.Sub(r.startedAt) }
+// SinceStart converts a wall-clock time to the time since the start of the recorder.
+func (r *Recorder) SinceStart(t time.Time) time.Duration { return t.Sub(r.startedAt) }
 
 // Begin records the start of a call. Call End on the result when the response arrives, or when the client stops
 // waiting for it.
 func (r *Recorder) Begin(c Call) *PendingCall {
-	c.Begin = r.Since(time.Now())
+	c.Begin = r.SinceStart(time.Now())
 	return &PendingCall{recorder: r, call: c}
 }
 
@@ -132,7 +132,7 @@ type PendingCall struct {
 // End records the response to a call. If the response has a reservation ID, the call gets that ID. The expiry time
 // in the response comes from the cluster's clock.
 func (p *PendingCall) End(a Response) {
-	p.call.End = p.recorder.Since(time.Now())
+	p.call.End = p.recorder.SinceStart(time.Now())
 	p.call.Outcome = a.Outcome
 	p.call.ReservationUnits = a.ReservationUnits
 	p.call.ShippedUnits = a.ShippedUnits
@@ -141,7 +141,7 @@ func (p *PendingCall) End(a Response) {
 		p.call.ID = a.ID
 	}
 	if !a.Expires.IsZero() {
-		p.call.Expires = p.recorder.Since(a.Expires)
+		p.call.Expires = p.recorder.SinceStart(a.Expires)
 	}
 	p.recorder.mu.Lock()
 	defer p.recorder.mu.Unlock()

@@ -42,15 +42,15 @@ func (r *reservationState) equal(other *reservationState) bool {
 		r.shippedUnits == other.shippedUnits && slices.Equal(r.storedResults, other.storedResults)
 }
 
-// keyModel returns a model of how the calls of one key change its reservation. A reservation may expire any time
-// after its expiry time, but at most MaxClockAhead before it.
-func keyModel(rules *Rules) porcupine.Model {
+// reservationModel returns a model of how the calls of one key change its reservation. A reservation may expire any
+// time after its expiry time, but at most MaxClockAhead before it.
+func reservationModel(rules *Rules) porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{reservationState{status: NotExecuted}} },
 		Step: func(state, input, _ any) []any {
 			r, c := state.(reservationState), input.(Call)
 			var next []any
-			for _, r := range append(r.afterExpiry(&c, rules.MaxClockAhead), r) {
+			for _, r := range append(r.afterPossibleExpiry(&c, rules.MaxClockAhead), r) {
 				for _, n := range r.afterCall(&c, rules) {
 					next = append(next, n)
 				}
@@ -70,9 +70,9 @@ func keyModel(rules *Rules) porcupine.Model {
 	return m.ToModel()
 }
 
-// afterExpiry returns the expired state if the reservation may have expired before the call ended. Otherwise, it
-// returns nil.
-func (r reservationState) afterExpiry(c *Call, maxClockAhead time.Duration) []reservationState {
+// afterPossibleExpiry returns the expired state if the reservation may have expired before the call ended. Otherwise,
+// it returns nil.
+func (r reservationState) afterPossibleExpiry(c *Call, maxClockAhead time.Duration) []reservationState {
 	if r.status != Reserved || r.earliestExpiry == 0 || !c.hasUnknownOutcome() && c.End+maxClockAhead < r.earliestExpiry {
 		return nil
 	}
@@ -86,11 +86,11 @@ func (r reservationState) afterCall(c *Call, rules *Rules) (states []reservation
 	switch {
 	case c.hasUnknownOutcome():
 		return append(r.applyCall(c, rules), r)
-	case c.Outcome == NotExecuted || c.Outcome == Rejected:
+	case c.Outcome == NotExecuted || c.Outcome == RejectedOther:
 		return []reservationState{r}
 	case c.Kind == Reserve:
 		return r.afterReserve(c)
-	case (c.Kind == Ship || c.Kind == Return) && c.Outcome != Sold && c.Outcome != Returned:
+	case (c.Kind == Ship || c.Kind == Return) && c.Outcome != Sold && c.Outcome != FullyReturned:
 		return r.afterRejectedShipOrReturn(c, rules)
 	case c.Kind == Return:
 		return r.afterReturn(c, rules)
@@ -100,13 +100,13 @@ func (r reservationState) afterCall(c *Call, rules *Rules) (states []reservation
 		r.shippedUnits = r.units // A successful response proves that the shipment took effect.
 	}
 	for _, n := range r.applyCall(c, rules) {
-		if n.matchResponse(c, rules.MaxClockAhead) {
+		if n.matchOrAdoptResponse(c, rules.MaxClockAhead) {
 			states = append(states, n)
 		}
 	}
 	// A read, a retry or a rejection leaves the state unchanged. Of these, only a read may report the outcome
 	// Reserved.
-	if (c.Kind == Read || c.Outcome != Reserved) && r.matchResponse(c, rules.MaxClockAhead) {
+	if (c.Kind == Read || c.Outcome != Reserved) && r.matchOrAdoptResponse(c, rules.MaxClockAhead) {
 		states = append(states, r)
 	}
 	return states
@@ -122,13 +122,13 @@ func (r reservationState) afterReserve(c *Call) []reservationState {
 		return []reservationState{r}
 	case c.Outcome != Reserved:
 		return nil
-	case r.cartChanged && r.matchID(c) && (matchesCurrentUnits || r.status == Sold):
+	case r.cartChanged && r.matchOrAdoptID(c) && (matchesCurrentUnits || r.status == Sold):
 		return []reservationState{r}
 	case r.cartChanged || c.ReservationUnits != c.Units && !matchesCurrentUnits:
 		return nil
 	case r.status == NotExecuted:
 		return r.applyCall(c, nil)
-	case !r.matchID(c) || r.originalExpiry != 0 && c.Expires != 0 && r.originalExpiry != c.Expires:
+	case !r.matchOrAdoptID(c) || r.originalExpiry != 0 && c.Expires != 0 && r.originalExpiry != c.Expires:
 		return nil
 	}
 	r.originalExpiry = max(r.originalExpiry, c.Expires)
@@ -142,7 +142,7 @@ func (r reservationState) afterReserve(c *Call) []reservationState {
 // Otherwise, it returns nil.
 func (r reservationState) afterRejectedShipOrReturn(c *Call, rules *Rules) []reservationState {
 	reportsEnded := c.Outcome == Canceled || c.Outcome == Expired
-	if (c.Outcome == NotConfirmed && r.status != Sold) || (reportsEnded && r.matchResponse(c, rules.MaxClockAhead)) {
+	if (c.Outcome == NotConfirmed && r.status != Sold) || (reportsEnded && r.matchOrAdoptResponse(c, rules.MaxClockAhead)) {
 		return []reservationState{r}
 	}
 	return nil
@@ -155,7 +155,7 @@ func (r reservationState) afterReturn(c *Call, rules *Rules) []reservationState 
 		if stored.operationKey == c.OperationKey {
 			original := r
 			original.units = stored.unitsAfter
-			if !original.matchResponse(c, rules.MaxClockAhead) {
+			if !original.matchOrAdoptResponse(c, rules.MaxClockAhead) {
 				return nil
 			}
 			return []reservationState{r}
@@ -163,38 +163,38 @@ func (r reservationState) afterReturn(c *Call, rules *Rules) []reservationState 
 	}
 	var states []reservationState
 	for _, n := range r.applyCall(c, rules) {
-		if n.matchResponse(c, rules.MaxClockAhead) {
+		if n.matchOrAdoptResponse(c, rules.MaxClockAhead) {
 			states = append(states, n)
 		}
 	}
 	return states
 }
 
-// matchID reports whether a call's reservation ID is consistent with this state. If the state has no ID yet, it
+// matchOrAdoptID reports whether a call's reservation ID is consistent with this state. If the state has no ID yet, it
 // adopts the call's ID.
-func (r *reservationState) matchID(c *Call) bool {
+func (r *reservationState) matchOrAdoptID(c *Call) bool {
 	if r.id == "" {
 		r.id = c.ID
 	}
 	return r.id == c.ID || c.ID == ""
 }
 
-// matchResponse reports whether a call's response is consistent with this state. It may adopt the ID and the expiry
-// time from the response.
-func (r *reservationState) matchResponse(c *Call, maxClockAhead time.Duration) bool {
+// matchOrAdoptResponse reports whether a call's response is consistent with this state. It may adopt the ID and the
+// expiry time from the response.
+func (r *reservationState) matchOrAdoptResponse(c *Call, maxClockAhead time.Duration) bool {
 	want, unitsMatch := c.Outcome, (c.ReservationUnits == 0 || c.ReservationUnits == r.units) && (c.ShippedUnits == 0 || c.ShippedUnits == r.shippedUnits)
 	switch want {
-	case Returned:
+	case FullyReturned:
 		want, unitsMatch = Sold, r.units == 0
 	case InsufficientStock:
 		want = Expired // A late confirmation found too few units.
 	}
-	return r.status == want && unitsMatch && r.matchID(c) && r.matchExpiry(c, maxClockAhead)
+	return r.status == want && unitsMatch && r.matchOrAdoptID(c) && r.matchOrAdoptExpiry(c, maxClockAhead)
 }
 
-// matchExpiry reports whether a response's expiry time is consistent with this state. If the state's expiry time is
-// not known exactly, it adopts the time from the response.
-func (r *reservationState) matchExpiry(c *Call, maxClockAhead time.Duration) bool {
+// matchOrAdoptExpiry reports whether a response's expiry time is consistent with this state. If the state's expiry time
+// is not known exactly, it adopts the time from the response.
+func (r *reservationState) matchOrAdoptExpiry(c *Call, maxClockAhead time.Duration) bool {
 	switch {
 	case c.Expires == 0, c.Expires == r.earliestExpiry && !r.maybeExtended:
 		return true
@@ -221,7 +221,7 @@ func (r reservationState) applyCall(c *Call, rules *Rules) []reservationState {
 	case c.Kind == Cancel && (r.status == Reserved || r.status == Expired):
 		r.status = Canceled
 	case c.Kind == Extend && r.status == Reserved && r.isValidExtension(c, rules):
-		r.maybeExtended = true // matchExpiry clears this when a response shows the new time.
+		r.maybeExtended = true // matchOrAdoptExpiry clears this when a response shows the new time.
 	case c.Kind == Ship && r.status == Sold && r.shippedUnits == 0 && r.units > 0:
 		r.shippedUnits = r.units
 	case c.Kind == Return && r.status == Sold && c.Units <= r.units && !r.hasApplied(c):

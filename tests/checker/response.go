@@ -35,13 +35,13 @@ var (
 // its original response. A confirm request may be retried after all units were returned.
 var successOutcomes = map[Kind][]Outcome{
 	Reserve: {Reserved},
-	Confirm: {Sold, Returned},
+	Confirm: {Sold, FullyReturned},
 	Cancel:  {Canceled, Expired},
 	Extend:  {Reserved},
 	Change:  {Reserved},
-	Ship:    {Sold, Returned},
-	Return:  {Sold, Returned},
-	Read:    {Reserved, Sold, Returned, Canceled, Expired},
+	Ship:    {Sold, FullyReturned},
+	Return:  {Sold, FullyReturned},
+	Read:    {Reserved, Sold, FullyReturned, Canceled, Expired},
 }
 
 // ParseResponse parses the response to a call. A status of 0 means that no response arrived. A response that the
@@ -68,7 +68,7 @@ func ParseResponse(kind Kind, status int, body []byte) Response {
 
 // invalidResponse describes a response that Stockade must never send.
 func invalidResponse(status int, body []byte) Response {
-	return Response{Outcome: Invalid, Code: fmt.Sprintf("%d %.200q", status, body)}
+	return Response{Outcome: InvalidResponse, Code: fmt.Sprintf("%d %.200q", status, body)}
 }
 
 // parseReservation parses a successful response that contains a reservation. It distinguishes a reservation whose
@@ -101,7 +101,7 @@ func parseReservation(kind Kind, status int, body []byte) Response {
 		a.ShippedUnits += l.Quantity
 	}
 	if a.Outcome == Sold && len(document.Lines) > 0 && a.ReservationUnits == 0 {
-		a.Outcome = Returned
+		a.Outcome = FullyReturned
 	}
 	if a.ID == "" || !slices.Contains(successOutcomes[kind], a.Outcome) {
 		return invalidResponse(status, body)
@@ -129,7 +129,7 @@ func parseProblem(body []byte) (a Response) {
 	a.Code = document.Code
 	a.Outcome = outcomeByErrorCode[a.Code]
 	if a.Outcome == "" {
-		a.Outcome = Rejected
+		a.Outcome = RejectedOther
 	}
 	return a
 }

@@ -29,14 +29,14 @@ func readWithUnits(from, to int, o Outcome, units int) Call {
 // finalState returns a final state with the status and units of r1, and the reserved or committed units of the SKU
 // s.
 func finalState(status Outcome, unitsAfter, taken int) *FinalState {
-	return &FinalState{At: millis(90), Status: map[string]Outcome{"r1": status}, ReservationUnits: map[string]int{"r1": unitsAfter}, ReservedOrCommitted: map[string]int{"s": taken}}
+	return &FinalState{At: millis(90), StatusByReservationID: map[string]Outcome{"r1": status}, ReservationUnits: map[string]int{"r1": unitsAfter}, ReservedOrCommitted: map[string]int{"s": taken}}
 }
 
 func TestReturns(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
 		"partial return and then the rest": {calls: afterSale(
-			returnCall("x", 1, 5, 6, Sold, 2), readWithUnits(7, 8, Sold, 2), returnCall("y", 2, 9, 10, Returned, 0), readWithUnits(11, 12, Returned, 0),
-		), final: finalState(Returned, 0, 0)},
+			returnCall("x", 1, 5, 6, Sold, 2), readWithUnits(7, 8, Sold, 2), returnCall("y", 2, 9, 10, FullyReturned, 0), readWithUnits(11, 12, FullyReturned, 0),
+		), final: finalState(FullyReturned, 0, 0)},
 		"retry gets the original response": {calls: afterSale(
 			returnCall("x", 1, 5, 6, Sold, 2), returnCall("y", 1, 7, 8, Sold, 1), returnCall("x", 1, 9, 10, Sold, 2), readWithUnits(11, 12, Sold, 1),
 		), final: finalState(Sold, 1, 1)},
@@ -59,23 +59,23 @@ func TestReturns(t *testing.T) {
 			returnCall("x", 1, 5, 6, Sold, 2), readWithUnits(7, 8, Sold, 3),
 		), wantViolation: "key a"},
 		"not applied in the final reservation": {calls: afterSale(
-			returnCall("x", 3, 5, 6, Returned, 0),
+			returnCall("x", 3, 5, 6, FullyReturned, 0),
 		), final: finalState(Sold, 3, 3), wantViolation: "key a"},
 		"not applied in the final stock": {calls: afterSale(
-			returnCall("x", 3, 5, 6, Returned, 0),
+			returnCall("x", 3, 5, 6, FullyReturned, 0),
 		), final: &FinalState{ReservedOrCommitted: map[string]int{"s": 3}}, wantViolation: "in the end 3 units"},
 		"unknown return took effect":                        {calls: afterSale(returnCall("x", 1, 5, 6, Unknown, 0), readWithUnits(7, 8, Sold, 3), readWithUnits(9, 10, Sold, 2)), final: finalState(Sold, 2, 2)},
 		"unknown return had no effect":                      {calls: afterSale(returnCall("x", 1, 5, 6, Unknown, 0), readWithUnits(9, 10, Sold, 3)), final: finalState(Sold, 3, 3)},
 		"unexecuted return changes the final reservation":   {calls: afterSale(returnCall("x", 1, 5, 6, NotExecuted, 0)), final: finalState(Sold, 2, 2), wantViolation: "key a"},
 		"unexecuted return changes the final stock":         {calls: afterSale(returnCall("x", 1, 5, 6, NotExecuted, 0)), final: &FinalState{ReservedOrCommitted: map[string]int{"s": 2}}, wantViolation: "in the end 2 units"},
-		"more than was sold":                                {calls: afterSale(returnCall("x", 2, 5, 6, Sold, 1), returnCall("y", 2, 7, 8, Returned, 0)), wantViolation: "key a"},
-		"return before the sale":                            {calls: []Call{reserveCall("a", 3, 1, 2, Reserved, "r1"), returnCall("x", 3, 5, 6, Returned, 0)}, wantViolation: "key a"},
+		"more than was sold":                                {calls: afterSale(returnCall("x", 2, 5, 6, Sold, 1), returnCall("y", 2, 7, 8, FullyReturned, 0)), wantViolation: "key a"},
+		"return before the sale":                            {calls: []Call{reserveCall("a", 3, 1, 2, Reserved, "r1"), returnCall("x", 3, 5, 6, FullyReturned, 0)}, wantViolation: "key a"},
 		"return before the sale is rejected":                {calls: []Call{reserveCall("a", 3, 1, 2, Reserved, "r1"), returnCall("x", 3, 5, 6, NotConfirmed, 0)}},
 		"rejected as unconfirmed after the sale":            {calls: afterSale(returnCall("x", 1, 5, 6, NotConfirmed, 0)), wantViolation: "key a"},
-		"confirm after a return":                            {calls: afterSale(returnCall("x", 3, 5, 6, Returned, 0), actionCall(Confirm, "a", "r1", 7, 8, Returned))},
-		"cancel after a return is rejected":                 {calls: afterSale(returnCall("x", 3, 5, 6, Returned, 0), actionCall(Cancel, "a", "r1", 7, 8, Sold))},
+		"confirm after a return":                            {calls: afterSale(returnCall("x", 3, 5, 6, FullyReturned, 0), actionCall(Confirm, "a", "r1", 7, 8, FullyReturned))},
+		"cancel after a return is rejected":                 {calls: afterSale(returnCall("x", 3, 5, 6, FullyReturned, 0), actionCall(Cancel, "a", "r1", 7, 8, Sold))},
 		"more than was sold, without units in the response": {calls: afterSale(returnCall("x", 2, 5, 6, Sold, 1), returnCall("y", 2, 7, 8, Sold, 0)), wantViolation: "key a"},
-		"reported as fully returned although units remain":  {calls: afterSale(returnCall("x", 1, 5, 6, Returned, 0)), wantViolation: "key a"},
+		"reported as fully returned although units remain":  {calls: afterSale(returnCall("x", 1, 5, 6, FullyReturned, 0)), wantViolation: "key a"},
 		"unknown return takes effect before the sale":       {calls: []Call{reserveCall("a", 3, 1, 2, Reserved, "r1"), returnCall("x", 1, 5, 6, Unknown, 0), readWithUnits(7, 8, Reserved, 2)}, wantViolation: "key a"},
 		"first of two unknown returns took effect": {calls: afterSale(
 			returnCall("x", 1, 5, 6, Unknown, 0), returnCall("y", 1, 5, 6, Unknown, 0), readWithUnits(7, 8, Sold, 2), returnCall("y", 1, 9, 10, Sold, 1), returnCall("x", 1, 11, 12, Sold, 2),
@@ -134,13 +134,13 @@ func TestNonLinearizableReturnIsDetected(t *testing.T) {
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
 		t.Fatalf("checking only the totals found %v, want no violations", r.Violations)
 	}
-	rules.SearchTimeout = time.Minute
+	rules.LinearizationTimeout = time.Minute
 	r := Check(calls, rules, nil)
 	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].Description, "rejections of s are not linearizable") {
 		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
 	}
 	calls[2].Units, calls[2].ReservationUnits = 1, 2 // Only one unit is returned, and b reserves it.
-	if r := Check(calls, rules, nil); len(r.Violations) > 0 || len(r.Linearized) != 1 {
+	if r := Check(calls, rules, nil); len(r.Violations) > 0 || len(r.LinearizedSKUs) != 1 {
 		t.Errorf("got the report %v with %v, want a linearized SKU and no violations", r, r.Violations)
 	}
 }

@@ -39,7 +39,7 @@ type unitChange struct {
 type stockRejection struct {
 	call Call
 	// The start of the period in which too few units must have been available at some time.
-	periodStart time.Duration
+	earliestStockReadAt time.Duration
 }
 
 // holdFromCalls combines the calls of a key into a hold. A request that was retried until it got a response took
@@ -68,13 +68,13 @@ func holdFromCalls(key string, calls []Call, maxClockAhead, end time.Duration) (
 			if c.Outcome == Reserved {
 				h.latestStart = min(h.latestStart, c.End)
 			}
-		case c.Kind == Cancel && c.Outcome != NotExecuted && c.Outcome != Rejected:
+		case c.Kind == Cancel && c.Outcome != NotExecuted && c.Outcome != RejectedOther:
 			h.earliestEnd = min(h.earliestEnd, c.Begin)
 		}
 		switch c.Outcome {
 		case Canceled, Expired:
 			h.latestEnd = min(h.latestEnd, c.End)
-		case Sold, Returned:
+		case Sold, FullyReturned:
 			soldBy = min(soldBy, c.End)
 		}
 		// Stockade does not extend a reservation that has ended. The reservation therefore lasted until the latest
@@ -255,7 +255,7 @@ func skuOperations(holds []unitHold, changes []unitChange, rejections []stockRej
 		add(c.earliest, c.latest, skuOperation{units: c.units})
 	}
 	for _, r := range rejections {
-		add(r.periodStart, r.call.End, skuOperation{units: r.call.Units, rejected: true})
+		add(r.earliestStockReadAt, r.call.End, skuOperation{units: r.call.Units, rejected: true})
 	}
 	return all, true
 }

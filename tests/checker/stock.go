@@ -20,7 +20,7 @@ func possibleChanges(calls []Call, kinds ...Kind) (all []unitChange) {
 	indexByName := map[name]int{}
 	for i := range calls {
 		c := &calls[i]
-		done := c.Outcome == StockChanged || c.Outcome == Sold || c.Outcome == Returned
+		done := c.Outcome == StockChanged || c.Outcome == Sold || c.Outcome == FullyReturned
 		if c.Kind == Change {
 			done = c.Outcome == Reserved
 		}

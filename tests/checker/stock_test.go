@@ -38,11 +38,11 @@ func TestStockChanges(t *testing.T) {
 		"reserved after the removal":           {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, StockChanged), reserveCall("a", 2, 10, 11, Reserved, "r1")}, wantViolation: "2 units of s are reserved or sold at 11ms, but the stock is at most 1"},
 		"reserved after an unknown removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Unknown), reserveCall("a", 3, 10, 11, Reserved, "r1")}, final: finalStock(3, 3)},
 		"rejected after an unknown removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Unknown), reserveCall("a", 3, 10, 11, InsufficientStock, "")}, final: finalStock(1, 0)},
-		"rejected after a rejected removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Rejected), reserveCall("a", 3, 10, 11, InsufficientStock, "")}, wantViolation: "3 units of s were rejected"},
-		"rejected removal changes the stock":   {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Rejected)}, final: finalStock(1, 0), wantViolation: "in the end 1 units of s are on hand"},
+		"rejected after a rejected removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, RejectedOther), reserveCall("a", 3, 10, 11, InsufficientStock, "")}, wantViolation: "3 units of s were rejected"},
+		"rejected removal changes the stock":   {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, RejectedOther)}, final: finalStock(1, 0), wantViolation: "in the end 1 units of s are on hand"},
 		"reserved units are removed":           {calls: []Call{reserveCall("a", 3, 1, 2, Reserved, "r1"), stockCall(Adjust, "x", -2, 5, 9, StockChanged)}, wantViolation: "3 units of s are reserved or sold at 9ms, but the stock is at most 1"},
 		"removed during a concurrent cancel":   {calls: []Call{reserveCall("a", 3, 1, 2, Reserved, "r1"), actionCall(Cancel, "a", "r1", 3, 6, Canceled), stockCall(Adjust, "x", -2, 4, 5, StockChanged)}, final: finalStock(1, 0)},
-		"invalid response":                     {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Invalid)}, wantViolation: "invalid response"},
+		"invalid response":                     {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, InvalidResponse)}, wantViolation: "invalid response"},
 	})
 }
 
@@ -58,13 +58,13 @@ func TestNonLinearizableRestockIsDetected(t *testing.T) {
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
 		t.Fatalf("checking only the totals found %v, want no violations", r.Violations)
 	}
-	rules.SearchTimeout = time.Minute
+	rules.LinearizationTimeout = time.Minute
 	r := Check(calls, rules, nil)
 	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].Description, "rejections of s are not linearizable") {
 		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
 	}
 	calls[0].Units = 1 // Only one unit is added, and b reserves it.
-	if r := Check(calls, rules, nil); len(r.Violations) > 0 || len(r.Linearized) != 1 {
+	if r := Check(calls, rules, nil); len(r.Violations) > 0 || len(r.LinearizedSKUs) != 1 {
 		t.Errorf("got the report %v with %v, want a linearized SKU and no violations", r, r.Violations)
 	}
 }

@@ -81,7 +81,7 @@ func (c *client) returnUnits(reserveCall checker.Call, id string) error {
 			req.body = map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": req.Units}}}
 		}
 		got, err := c.sendWithRetries(req)
-		if err == nil && got.Outcome != checker.Sold && got.Outcome != checker.Returned {
+		if err == nil && got.Outcome != checker.Sold && got.Outcome != checker.FullyReturned {
 			err = fmt.Errorf("returning %d units of %s had the outcome %s %s, want success", req.Units, id, got.Outcome, got.Code)
 		}
 		if err != nil {

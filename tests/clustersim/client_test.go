@@ -244,7 +244,7 @@ func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time
 	}
 	reserveCall.Kind, reserveCall.ID = kind, id
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/" + string(kind)})
-	if err == nil && (got.Outcome == checker.Rejected || got.Outcome == checker.Invalid) {
+	if err == nil && (got.Outcome == checker.RejectedOther || got.Outcome == checker.InvalidResponse) {
 		err = fmt.Errorf("%s of %s was unexpectedly rejected with %s", kind, id, got.Code)
 	}
 	if err != nil || kind != checker.Confirm || got.Outcome != checker.Sold {

@@ -126,5 +126,5 @@ func (c *cluster) close() {
 		h.stop(c.t)
 		h.closingNodes.Wait()
 	}
-	c.net.Links().Wait()
+	c.net.Links().WaitConnsClosed()
 }

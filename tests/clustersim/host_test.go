@@ -87,7 +87,7 @@ func (h *host) open() error {
 	if err != nil {
 		return err
 	}
-	node.OnSecretChange(func(context.Context) error {
+	node.OnHashSecretChange(func(context.Context) error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.dataHandler, h.adminHandler = newHandlers(node, h.cluster.baseConfig.Logger)
@@ -204,7 +204,7 @@ func (h *host) kill() error {
 	if oldDir == "" || err != nil {
 		return err
 	}
-	h.disk, err = h.disk.AfterKill(oldDir, h.dir())
+	h.disk, err = h.disk.SuccessorAfterKill(oldDir, h.dir())
 	return err
 }
 

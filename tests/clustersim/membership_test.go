@@ -69,7 +69,7 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 		if err != nil {
 			return err
 		}
-		if now := (group{len(s.Shards[0].Servers), len(s.Shards[0].Voters)}); now.servers > 0 && now != seen {
+		if now := (group{len(s.Shards[0].RaftServerIDs), len(s.Shards[0].Voters)}); now.servers > 0 && now != seen {
 			seen = now
 			changes--
 		}

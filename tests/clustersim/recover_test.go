@@ -58,7 +58,7 @@ func (sim *simulation) recoverFromSurvivors(rng *rand.Rand) (s savedBackup, err 
 		err = found.WriteBackup(&b, "test")
 		s.backup = b.Bytes()
 		for i, shard := range found.Shards {
-			sim.logf("shard %d comes from %s, %d entries are left out", i, shard.Node, shard.OmittedEntries)
+			sim.logf("shard %d comes from %s, %d entries are left out", i, shard.SourceNode, shard.OmittedEntries)
 		}
 	}
 	sim.restartStoppedNodes()

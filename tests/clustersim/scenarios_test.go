@@ -54,7 +54,7 @@ func (sim *simulation) waitForLeader(shard int) (leader *host) {
 	sim.eventually(fmt.Sprintf("shard %d has a leader", shard), startTimeout, func() error {
 		for _, h := range sim.hosts {
 			s, err := h.status()
-			if err == nil && slices.ContainsFunc(s.Shards, func(s shardrpc.ShardStatus) bool { return int(s.Shard) == shard && s.Ready }) {
+			if err == nil && slices.ContainsFunc(s.Shards, func(s shardrpc.ShardStatus) bool { return int(s.Shard) == shard && s.IsReadyLeader }) {
 				leader = h
 				return nil
 			}

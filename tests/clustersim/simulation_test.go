@@ -199,7 +199,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		cluster: newCluster(t, seed, defaultHosts, defaultShards), seed: seed, scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
 		maxOrderPause: 150 * time.Millisecond, startedAt: time.Now(), deadline: time.Now().Add(maxVirtualTime), faultCounts: map[string]int{},
 		recorder:    checker.NewRecorder(),
-		finalState:  checker.FinalState{Status: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}},
+		finalState:  checker.FinalState{StatusByReservationID: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}},
 		stateHashes: stateHashLog{seen: map[replicaPosition]observedHash{}},
 	}
 	sim.activeShards.Store(defaultShards)
@@ -389,7 +389,7 @@ func (sim *simulation) waitUntilHealthy() {
 				if shard.Rebuilding {
 					return fmt.Errorf("shard %d is being rebuilt on %s", shard.Shard, h.name)
 				}
-				if shard.Ready {
+				if shard.IsReadyLeader {
 					leaders++
 				}
 			}
@@ -439,10 +439,10 @@ func (sim *simulation) powerCycleAll() {
 func (sim *simulation) readFinalState() {
 	sim.retryAbandonedRequests()
 	<-time.After(2 * mediumTTL) // Only reservations with longTTL stay open.
-	sim.finalState.At = sim.recorder.Since(time.Now())
+	sim.finalState.At = sim.recorder.SinceStart(time.Now())
 	for _, id := range sim.reservations.ids {
 		got := sim.readReservation(id)
-		sim.finalState.Status[id], sim.finalState.ReservationUnits[id] = got.Outcome, got.ReservationUnits
+		sim.finalState.StatusByReservationID[id], sim.finalState.ReservationUnits[id] = got.Outcome, got.ReservationUnits
 	}
 	sim.checkReplicasAgree()
 	for _, sku := range sim.skus {
@@ -501,7 +501,7 @@ func (sim *simulation) readReservation(id string) (got checker.Response) {
 // checkHistory checks that a correct inventory could have given the recorded responses, and that they match the
 // final state of the cluster.
 func (sim *simulation) checkHistory(t *testing.T) {
-	rules := checker.Rules{InitialStock: map[string]int{}, MaxClockAhead: maxClockError, MaxClockBehind: maxLogTimeLag, MaxStaleness: maxRejectionStaleness, SearchTimeout: linearizationTimeout}
+	rules := checker.Rules{InitialStock: map[string]int{}, MaxClockAhead: maxClockError, MaxClockBehind: maxLogTimeLag, MaxRejectionStaleness: maxRejectionStaleness, LinearizationTimeout: linearizationTimeout}
 	// After a jump of many hours, log time stays ahead until the clocks agree again.
 	if sim.faultCounts[clockJumpFault] > 0 {
 		rules.MaxClockBehind = maxVirtualTime

@@ -43,7 +43,7 @@ func (sim *simulation) splitDuringFaults(rng *rand.Rand) {
 	after := time.Duration(rng.Int64N(int64(8 * time.Second)))
 	split.Go(func() {
 		<-time.After(after)
-		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.Split})
+		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.ActivateAllShards})
 	})
 	sim.injectFaults(rng)
 	split.Wait()

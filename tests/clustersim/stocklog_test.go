@@ -78,7 +78,7 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 	responses, _ := node.LocalRPC().ReadBuckets(context.Background(), q) // The node may be stopping.
 	for _, a := range responses {
 		if a.Report != nil {
-			fmt.Fprintf(text, " [%s, %d waiting]", bucketText(a.Report), a.Waiting)
+			fmt.Fprintf(text, " [%s, %d waiting]", bucketText(a.Report), a.WaitQueueLength)
 		}
 	}
 	if cut, asOf, ok := node.LevelTable().Cut(sku); ok {

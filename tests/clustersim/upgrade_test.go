@@ -40,7 +40,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		sim.replaceVersion(rng, sim.hosts[2], after)
 		sim.waitForFormat(before)
-		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: after})
+		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: after})
 		sim.waitForFormat(after)
 		sim.waitForProgress()
 

@@ -47,8 +47,8 @@ func TestBench(t *testing.T) {
 	for _, line := range runs {
 		r := runCommand(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
 		var result bench.Result
-		if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.Code != clitest.ExitOK {
-			t.Errorf("%s: exit code %d, %v: %s%s", line, r.Code, err, r.Stderr, r.Stdout)
+		if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.ExitCode != clitest.ExitOK {
+			t.Errorf("%s: exit code %d, %v: %s%s", line, r.ExitCode, err, r.Stderr, r.Stdout)
 			continue
 		}
 		if result.Proof.Sold == 0 || !result.Proof.Holds() || result.Cluster.Nodes != 3 {
@@ -71,8 +71,8 @@ func TestBenchReports(t *testing.T) {
 	baseArgs := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
 	html := filepath.Join(t.TempDir(), "r.html")
 	r := runCommand(t, append(baseArgs, "--duration", "300ms", "--html", html, "--json")...)
-	if r.Code != clitest.ExitOK {
-		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
+	if r.ExitCode != clitest.ExitOK {
+		t.Errorf("exit code %d: %s%s", r.ExitCode, r.Stdout, r.Stderr)
 	}
 	if text := testfile.Read(t, html); !strings.Contains(text, "</html>") {
 		t.Errorf("the HTML report is incomplete: %.200s", text)
@@ -80,11 +80,11 @@ func TestBenchReports(t *testing.T) {
 	result := testfile.Write(t, "r.json", r.Stdout)
 	pass := testfile.Write(t, "pass.yaml", "objectives: [{measure: proof.holds, at_least: 1}]")
 	fail := testfile.Write(t, "fail.yaml", "objectives: [{measure: proof.holds, at_least: 1}, {measure: proof.sold, at_most: 0}]")
-	if r := runCommand(t, "bench", "check", "--slo", pass, result); r.Code != clitest.ExitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
+	if r := runCommand(t, "bench", "check", "--slo", pass, result); r.ExitCode != clitest.ExitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
 		t.Errorf("bench check returned %+v, want exit code 0 and one PASS line", r)
 	}
 	r = runCommand(t, "bench", "check", "--slo", fail, result, "--json")
-	r.Expect(t, clitest.ExitError, "one or more objectives were not met")
+	r.ExpectCodeAndStderr(t, clitest.ExitError, "one or more objectives were not met")
 	if strings.Count(r.Stdout, `"pass":true`) != 1 || strings.Count(r.Stdout, `"pass":false`) != 1 {
 		t.Errorf("bench check printed %s, want one passed and one failed objective", r.Stdout)
 	}

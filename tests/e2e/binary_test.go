@@ -71,14 +71,14 @@ func runCommand(t *testing.T, args ...string) clitest.Result {
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		t.Errorf("start stockade %v: %v", args, err) // Callers can be on any goroutine, so this must not be Fatal.
 	}
-	return clitest.Result{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
+	return clitest.Result{ExitCode: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
 // startDev starts "stockade dev" on free ports, and waits until it is ready. At the end of the test, the process must
 // stop gracefully.
 func startDev(t *testing.T, flags ...string) *process {
 	t.Helper()
-	p := &process{id: "dev", dir: t.TempDir(), args: append(clitest.OnFreePorts("dev"), flags...)}
+	p := &process{id: "dev", dir: t.TempDir(), args: append(clitest.WithFreePortFlags("dev"), flags...)}
 	p.startWithCleanup(t)
 	p.waitUntilReady(t)
 	t.Cleanup(func() {

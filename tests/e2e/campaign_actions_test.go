@@ -56,7 +56,7 @@ func (b *campaignBuyer) returnUnits(call checker.Call) {
 			body = map[string]any{"lines": []map[string]any{{"sku": call.SKU, "quantity": call.Units}}}
 		}
 		got := b.sendAction(call, checker.Return, body, b.rand.IntN(4) == 0)
-		if got.Outcome != checker.Sold && got.Outcome != checker.Returned {
+		if got.Outcome != checker.Sold && got.Outcome != checker.FullyReturned {
 			b.campaign.t.Errorf("returning %d units of %s had the outcome %s %s, want success", call.Units, call.ID, got.Outcome, got.Code)
 			return
 		}

@@ -262,7 +262,7 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 	})
 	switch {
 	case got.Code == codeBelowReserved && err == nil: // This rejection is valid.
-	case err != nil || got.Outcome == checker.Rejected || got.Outcome == checker.Unknown || got.Outcome == checker.Invalid:
+	case err != nil || got.Outcome == checker.RejectedOther || got.Outcome == checker.Unknown || got.Outcome == checker.InvalidResponse:
 		c.t.Errorf("client %d: %s of %s had the unexpected outcome %s %s (error %v)", call.Client, call.Kind, call.Key, got.Outcome, got.Code, err)
 	case got.ID != "":
 		c.mu.Lock()
@@ -290,13 +290,13 @@ func (c *campaign) send(addr, path, key string, body any) (apitest.Response, err
 // campaignRules returns the initial stock and the tolerances for checking an operation history.
 func campaignRules(calls []checker.Call) checker.Rules {
 	r := checker.Rules{
-		InitialStock: map[string]int{plentifulSKU: plentifulStock}, MaxClockAhead: maxLogTimeLead, MaxClockBehind: maxLogTimeLag, MaxStaleness: maxRejectionStaleness,
+		InitialStock: map[string]int{plentifulSKU: plentifulStock}, MaxClockAhead: maxLogTimeLead, MaxClockBehind: maxLogTimeLag, MaxRejectionStaleness: maxRejectionStaleness,
 		AllowLateConfirm: true,
 	}
 	for _, c := range calls {
 		r.InitialStock[c.SKU] = campaignStock(c.SKU)
 	}
-	r.SearchTimeout = min(linearizationTimeoutPerSKU, linearizationTimeoutTotal/time.Duration(len(r.InitialStock)))
+	r.LinearizationTimeout = min(linearizationTimeoutPerSKU, linearizationTimeoutTotal/time.Duration(len(r.InitialStock)))
 	return r
 }
 
@@ -309,7 +309,7 @@ func (c *campaign) verify(healed []time.Time) {
 	failOnViolations(c.t, report)
 	since := make([]time.Duration, len(healed))
 	for i, at := range healed {
-		since[i] = c.recorder.Since(at)
+		since[i] = c.recorder.SinceStart(at)
 	}
 	for _, at := range checker.FindStalls(calls, since, progressTimeout) {
 		c.t.Errorf("no call succeeded within %v of the end of the fault at %v", progressTimeout, at)
@@ -353,9 +353,9 @@ func failOnViolations(t *testing.T, report checker.Report) {
 
 // readFinalState reads the recent reservations and all stock levels, and checks that the replicas agree.
 func (c *campaign) readFinalState() checker.FinalState {
-	final := checker.FinalState{Status: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}}
+	final := checker.FinalState{StatusByReservationID: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}}
 	<-time.After(3 * briefTTL) // Short reservations expire, including the extended ones.
-	final.At = c.recorder.Since(time.Now())
+	final.At = c.recorder.SinceStart(time.Now())
 	for id, at := range c.lastResponseAt {
 		if time.Since(at) > maxVerifiedAge {
 			continue
@@ -367,7 +367,7 @@ func (c *campaign) readFinalState() checker.FinalState {
 			c.t.Errorf("reading the reservation %s failed: %v", id, err)
 		}
 		got := checker.ParseResponse(checker.Read, resp.Status, resp.Body)
-		final.Status[id], final.ReservationUnits[id] = got.Outcome, got.ReservationUnits
+		final.StatusByReservationID[id], final.ReservationUnits[id] = got.Outcome, got.ReservationUnits
 	}
 	checkReplicasAgree(c.t, c.nodes)
 	skus := []string{plentifulSKU}
@@ -438,7 +438,7 @@ func TestSavedHistory(t *testing.T) {
 	}
 	report := checker.Check(calls, campaignRules(calls), nil)
 	failOnViolations(t, report)
-	if report.Calls == 0 || report.Keys == 0 {
+	if report.Calls == 0 || report.ReservationKeys == 0 {
 		t.Errorf("%s has no calls", name)
 	}
 	if key := os.Getenv(historyKeyEnv); key != "" {

@@ -28,7 +28,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	current := nodes[0]
 	current.stop(t)
 	current.startVersion(t, "")
-	runCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).Expect(t, clitest.ExitOK)
+	runCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
 	var skus []string

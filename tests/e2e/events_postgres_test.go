@@ -60,7 +60,7 @@ func writeReservationEvent(to *sink.Postgres, buyer string) error {
 	return err
 }
 
-// ownsAllReservations implements sink.Postgres.OwnsReservation for a cluster that owns every reservation.
+// ownsAllReservations implements sink.Postgres.ClusterCreatedReservation for a cluster that owns every reservation.
 func ownsAllReservations(context.Context, string) (bool, error) { return true, nil }
 
 // TestPostgresSinkOnRealDatabases writes events to a real PostgreSQL server, including databases with unusual
@@ -79,7 +79,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	})
 	open := func(t *testing.T, url string) *sink.Postgres {
 		t.Helper()
-		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, OwnsReservation: ownsAllReservations}
+		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
 		t.Cleanup(func() { s.Close() })
 		if _, err := s.Open(t.Context()); err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	}
 
 	t.Run("a standby sink holds no snapshot", func(t *testing.T) {
-		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, OwnsReservation: ownsAllReservations}
+		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
 		defer second.Close()
 		if _, err := second.Open(t.Context()); err == nil {
 			t.Fatal("a second sink opened the same tables, want an error")
@@ -111,9 +111,9 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		}
 		first.Close()
 		other := sink.Postgres{
-			URL:             db.urlFor("postgres", "earlier"),
-			Timeout:         clitest.Timeout,
-			OwnsReservation: func(_ context.Context, id string) (bool, error) { return id != "r1", nil },
+			URL:                       db.urlFor("postgres", "earlier"),
+			Timeout:                   clitest.Timeout,
+			ClusterCreatedReservation: func(_ context.Context, id string) (bool, error) { return id != "r1", nil },
 		}
 		defer other.Close()
 		if _, err := other.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "search_path") {
@@ -159,7 +159,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 			GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
 		var s *sink.Postgres
 		await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
-			s = &sink.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, OwnsReservation: ownsAllReservations}
+			s = &sink.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
 			_, err := s.Open(t.Context())
 			return err
 		})
@@ -307,13 +307,13 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
 		await.Eventually(t, "PgBouncer accepts connections, and the lock is free", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, OwnsReservation: ownsAllReservations}
+			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err
 		})
 		await.Eventually(t, "the sink rejects transaction pooling", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, OwnsReservation: ownsAllReservations}
+			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
 			defer s.Close()
 			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
 				return fmt.Errorf("%w", err)

@@ -94,7 +94,7 @@ func TestHAProxyTakesFastPath(t *testing.T) {
 	needHAProxy(t)
 	const requests = 10
 	stub := startFastPathStub(t)
-	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", stub.authority, stub.routers)
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", stub.authority, stub.routers)
 	for range requests {
 		conn := sendReserve(t, front, `{}`)
 		expectStatus(t, conn, http.StatusOK)

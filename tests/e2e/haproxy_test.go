@@ -48,7 +48,7 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	})
 	release := sync.OnceFunc(func() { close(released) })
 	defer release()
-	host := clitest.LoopbackPrefix() + "1"
+	host := clitest.RandomLoopbackPrefix() + "1"
 	front := startHAProxy(t, host, authority, routers)
 	waiting := occupySlots(t, front, routerSlots, &received)
 
@@ -86,7 +86,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	const body = `{"sku":"` + sku + `","quantity":1,"wait_ms":30000}`
 	node := sharedNodes(t)[0]
 	routers, authority := startTLSRouters(t, node)
-	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
 	stream, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+front+"/v1/events?sku="+sku, nil)
 	if err != nil {
@@ -140,7 +140,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 			_, _ = io.WriteString(w, id)
 		})
 	})
-	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, nodes, "inter 3s", "inter 500ms")
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, nodes, "inter 3s", "inter 500ms")
 	for _, step := range []state{
 		{want: "r1 r2"}, // Routers and the nodes of older releases never fail the check because of the header.
 		{fallback: "r1", want: "r2"},
@@ -190,8 +190,8 @@ func startTLSRouters(t *testing.T, node *process) (routers []*process, authority
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
 	for _, id := range []string{"r1", "r2"} {
-		host := clitest.LoopbackPrefix() + "1"
-		runCommand(t, "certs", "create", dir, "--router", id+"="+host).Expect(t, clitest.ExitOK)
+		host := clitest.RandomLoopbackPrefix() + "1"
+		runCommand(t, "certs", "create", dir, "--router", id+"="+host).ExpectCodeAndStderr(t, clitest.ExitOK)
 		routers = append(routers, startRouter(t, id, "--join", node.Gossip, "--http", host+":8400", "--ops", host+":8401",
 			"--certs", filepath.Join(dir, id), "--accept-plain", "--gossip-key-file", ""))
 	}
@@ -217,7 +217,7 @@ func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers 
 		t.Fatal(err)
 	}
 	for _, id := range []string{"r1", "r2"} {
-		host := clitest.LoopbackPrefix() + "1"
+		host := clitest.RandomLoopbackPrefix() + "1"
 		if _, err := ca.Issue(certs.Member{Name: id, IsRouter: true, Addresses: []string{host}}, 24*time.Hour); err != nil {
 			t.Fatal(err)
 		}
@@ -330,11 +330,11 @@ func TestHAProxy(t *testing.T) {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}
 	nodes := sharedNodes(t)
-	at := clitest.LoopbackPrefix()
+	at := clitest.RandomLoopbackPrefix()
 	dir := filepath.Join(t.TempDir(), "certs")
 	var routers []*process
 	for _, n := range []string{"1", "2"} {
-		runCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).Expect(t, clitest.ExitOK)
+		runCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).ExpectCodeAndStderr(t, clitest.ExitOK)
 		routers = append(routers, startRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
 			// The nodes have no certificates.
 			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", ""))

@@ -166,7 +166,7 @@ func (l *machineFaultRun) runAdminCommand(args ...string) (out string) {
 	args = append(args, "--ops-url", l.adminURLs(), "--certs", filepath.Join(l.certsDir, "n1"))
 	err := await.Poll(clitest.Timeout, func() error {
 		r := runCommand(l.t, args...)
-		if out = r.Stdout; r.Code != clitest.ExitOK {
+		if out = r.Stdout; r.ExitCode != clitest.ExitOK {
 			return errors.New(r.Stderr)
 		}
 		return nil
@@ -348,7 +348,7 @@ func (l *machineFaultRun) rollingRestart() {
 	for _, p := range l.nodes {
 		l.runAdminCommand("cluster", "drain", p.id, "--wait")
 		p.restart(l.t)
-		runCommand(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certsDir, p.id)).Expect(l.t, clitest.ExitOK)
+		runCommand(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certsDir, p.id)).ExpectCodeAndStderr(l.t, clitest.ExitOK)
 		l.runAdminCommand("cluster", "undrain", p.id)
 	}
 }
@@ -483,6 +483,6 @@ func (l *machineFaultRun) recordProblem(format string, args ...any) {
 func (l *machineFaultRun) verifyBackups(t *testing.T) {
 	t.Helper()
 	r := runCommand(t, "backup", "verify", l.backupDir)
-	r.Expect(t, clitest.ExitOK)
+	r.ExpectCodeAndStderr(t, clitest.ExitOK)
 	t.Logf("backups:\n%s\n%s", r.Stdout, testfile.Read(t, filepath.Join(l.backupDir, "log")))
 }

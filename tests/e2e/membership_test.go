@@ -26,7 +26,7 @@ const membersLiveEnv = "MEMBERS_LIVE"
 // machine.
 func TestMembersUnderLoad(t *testing.T) {
 	live := int(numberFromEnvOrSkip(t, membersLiveEnv, "members"))
-	dir, network := t.TempDir(), clitest.LoopbackPrefix()
+	dir, network := t.TempDir(), clitest.RandomLoopbackPrefix()
 	var all []*process
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
 		all = append(all, newNode(dir, network, n))
@@ -42,7 +42,7 @@ func TestMembersUnderLoad(t *testing.T) {
 	m := &membershipLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
 	m.runPhase("nothing changes", func() { <-time.After(failoverWindow) })
 	m.runPhase("one shard becomes six", func() {
-		if r := runCommand(t, "cluster", "split", "--yes"); r.Code != clitest.ExitOK {
+		if r := runCommand(t, "cluster", "split", "--yes"); r.ExitCode != clitest.ExitOK {
 			t.Fatal(r.Stderr)
 		}
 		<-time.After(failoverWindow)
@@ -66,7 +66,7 @@ func TestMembersUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		await.Eventually(t, "the cluster accepts the replacement", clitest.Timeout, func() error {
-			if r := runCommand(t, "cluster", "replace", lost.id); r.Code != clitest.ExitOK {
+			if r := runCommand(t, "cluster", "replace", lost.id); r.ExitCode != clitest.ExitOK {
 				return fmt.Errorf("%s", r.Stderr)
 			}
 			return nil
@@ -150,7 +150,7 @@ func (m *membershipLoad) failureCounts() map[int]int {
 // runNodeCommand runs a "stockade cluster" command for a node, and waits until the change is complete.
 func (m *membershipLoad) runNodeCommand(command, node string) {
 	await.Eventually(m.t, command+" "+node, clitest.Timeout, func() error {
-		if r := runCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.Code != clitest.ExitOK {
+		if r := runCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.ExitCode != clitest.ExitOK {
 			return fmt.Errorf("%s", r.Stderr)
 		}
 		return nil

@@ -19,7 +19,7 @@ func TestMovedNodeIsFound(t *testing.T) {
 	router, moved := startRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
 	moved.kill(t)
 	old, _, _ := strings.Cut(moved.Peer, ":")
-	host := clitest.LoopbackPrefix() + "1"
+	host := clitest.RandomLoopbackPrefix() + "1"
 	for _, p := range nodes { // The other nodes get the new address at their next start.
 		for i := range p.args {
 			p.args[i] = strings.ReplaceAll(p.args[i], old+":", host+":")

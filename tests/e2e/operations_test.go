@@ -87,7 +87,7 @@ func TestOperations(t *testing.T) {
 	o := &operator{
 		t:             t,
 		root:          t.TempDir(),
-		addressPrefix: clitest.LoopbackPrefix(),
+		addressPrefix: clitest.RandomLoopbackPrefix(),
 		pathEnv:       filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"),
 		services:      make(map[string]*process),
 	}

@@ -57,7 +57,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 		case <-r.Context().Done():
 		}
 	})
-	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers)
 	occupySlots(t, front, routerSlots-freeSlots, &blocked)
 	s := newBuyerLoad(t, front, "burst", libraryTimeout)
 	s.startArrivals(4)
@@ -88,7 +88,7 @@ func testAllNodesDown(t *testing.T) {
 	startAll(t, nodes)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
 	routers, authority := startTLSRouters(t, nodes[0])
-	s := startBuyerLoad(t, clitest.LoopbackPrefix()+"1", authority, routers, "outage", 100)
+	s := startBuyerLoad(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, "outage", 100)
 	for _, p := range routers {
 		s.running.Go(func() { throttle(s.ctx, p) })
 	}

@@ -23,7 +23,7 @@ func TestFileOwnedByRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p, at := &process{id: "a", dir: dir}, clitest.LoopbackPrefix()+"1"
+	p, at := &process{id: "a", dir: dir}, clitest.RandomLoopbackPrefix()+"1"
 	p.args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.dataDir()}
 	p.startWithCleanup(t)
 	p.waitUntilReady(t)

@@ -71,7 +71,7 @@ func (c *sharedCluster) shutDown() {
 
 // newNodes prepares the processes of a cluster of three nodes, each with its own loopback address.
 func newNodes(dir string, args ...string) []*process {
-	network := clitest.LoopbackPrefix()
+	network := clitest.RandomLoopbackPrefix()
 	return []*process{newNode(dir, network, "1", args...), newNode(dir, network, "2", args...), newNode(dir, network, "3", args...)}
 }
 
@@ -254,7 +254,7 @@ func startRouter(t *testing.T, id string, args ...string) *process {
 // newRouter prepares the process of a router.
 func newRouter(t *testing.T, id string, args ...string) *process {
 	t.Helper()
-	host := clitest.LoopbackPrefix() + "1"
+	host := clitest.RandomLoopbackPrefix() + "1"
 	return &process{id: id, dir: t.TempDir(), args: append([]string{"router", "--id", id, "--http", host + ":8400", "--ops", host + ":8401"}, args...)}
 }
 

@@ -95,7 +95,7 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 		p.startWithCleanup(t)
 	}
 	startAll(t, w.nodes)
-	host := clitest.LoopbackPrefix() + "1" // The address must stay the same across restarts.
+	host := clitest.RandomLoopbackPrefix() + "1" // The address must stay the same across restarts.
 	w.router = startRouter(t, "r1", "--http", host+":8400", "--ops", host+":8401",
 		"--initial-cluster", w.nodes[0].args[slices.Index(w.nodes[0].args, "--initial-cluster")+1])
 	tls, err := certs.ClientTLSConfig(filepath.Join(w.certsDir, "n1"))
@@ -116,7 +116,7 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 func (w *monitoredCluster) runAdminCommand(t *testing.T, args ...string) string {
 	t.Helper()
 	r := runCommand(t, append(args, "--ops-url", "https://"+w.nodes[0].Ops, "--certs", filepath.Join(w.certsDir, "n1"))...)
-	if r.Code != clitest.ExitOK {
+	if r.ExitCode != clitest.ExitOK {
 		t.Errorf("the command %v failed: %s%s", args, r.Stdout, r.Stderr)
 	}
 	return r.Stdout
@@ -355,7 +355,7 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &prometheusServer{addr: clitest.LoopbackPrefix() + "1:8490"}
+	p := &prometheusServer{addr: clitest.RandomLoopbackPrefix() + "1:8490"}
 	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address="+p.addr, "--log.level=warn")
 	cmd.Dir = dir
 	startServer(t, cmd, p.addr, "/-/ready")

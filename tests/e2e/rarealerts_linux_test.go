@@ -32,8 +32,8 @@ import (
 // each. TestPrometheus covers the most important alerts.
 func TestRareAlerts(t *testing.T) {
 	numberFromEnvOrSkip(t, "ALERTS", "alerts")
-	r := &rareAlertsCluster{machines: &machines{t: t, addressPrefix: clitest.LoopbackPrefix()}}
-	dir, sink := t.TempDir(), clitest.LoopbackPrefix()+"1:9100"
+	r := &rareAlertsCluster{machines: &machines{t: t, addressPrefix: clitest.RandomLoopbackPrefix()}}
+	dir, sink := t.TempDir(), clitest.RandomLoopbackPrefix()+"1:9100"
 	binary := buildBinaryWithFaults(t)
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
 		node := newNode(dir, r.addressPrefix, n, slices.Concat(monitoredNodeArgs, []string{"--snapshot-entries", "100"})...)
@@ -178,7 +178,7 @@ func startStalledSink(t *testing.T, w *monitoredCluster, metrics string) {
 	if err := os.WriteFile(secrets, []byte("whsec_"+strings.Repeat("c2Vj", 10)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startServer(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.LoopbackPrefix()+"1:1/stock", "--secrets", secrets,
+	startServer(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.RandomLoopbackPrefix()+"1:1/stock", "--secrets", secrets,
 		"--state", filepath.Join(dir, "state"), "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
 }
 

@@ -35,13 +35,13 @@ func TestDataFromFirstRelease(t *testing.T) {
 		t.Fatalf("the backup with the first release failed: %v: %s", err, out)
 	}
 	late.stop(t)
-	runCommand(t, "cluster", "recover", filepath.Join(late.dataDir(), "n1"), "--to", recovered, "--give-up").Expect(t, clitest.ExitOK)
+	runCommand(t, "cluster", "recover", filepath.Join(late.dataDir(), "n1"), "--to", recovered, "--give-up").ExpectCodeAndStderr(t, clitest.ExitOK)
 	late.startVersion(t, "")
 	finishUpgrade(t, late)
 	all := []*process{late}
 	for _, file := range []string{backup, recovered} {
 		p := startSingleNode(t, dir, "new "+filepath.Base(file), "")
-		runCommand(t, "restore", file, "--ops-url", "http://"+p.Ops).Expect(t, clitest.ExitOK)
+		runCommand(t, "restore", file, "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 		all = append(all, p)
 	}
 	for _, p := range all {
@@ -70,7 +70,7 @@ func TestDataFromFirstRelease(t *testing.T) {
 // current version.
 func startSingleNode(t *testing.T, dir, id, program string) *process {
 	t.Helper()
-	host := clitest.LoopbackPrefix() + "1"
+	host := clitest.RandomLoopbackPrefix() + "1"
 	p := &process{id: id, dir: filepath.Join(dir, id), program: program}
 	p.args = []string{
 		"dev", "--nodes", "1", "--shards", "1", "--retention", "1m", "--seed", "none", "--data-dir", p.dataDir(),

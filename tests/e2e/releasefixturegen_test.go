@@ -49,7 +49,7 @@ func TestWriteReleaseFixtures(t *testing.T) {
 }
 
 func writeReleaseFixture(t *testing.T, r *release) {
-	host := clitest.LoopbackPrefix() + "1"
+	host := clitest.RandomLoopbackPrefix() + "1"
 	node := &process{id: "n1", dir: t.TempDir(), program: r.binaryPath(t)}
 	args := append(r.activeShardFlags(fixtureShards), "--id", node.id, "--initial-cluster", node.id+"="+host+":8402",
 		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.dataDir(), "--retention", fixtureRetention.String())
@@ -189,12 +189,12 @@ func expectLogTails(t *testing.T, dataDir string) {
 		var newest uint64
 		for _, snapshot := range contents.Snapshots {
 			if snapshot.Shard == shard.Shard {
-				newest = max(newest, snapshot.Index)
+				newest = max(newest, snapshot.LastLogIndex)
 			}
 		}
-		if newest == 0 || shard.Last <= newest {
+		if newest == 0 || shard.LastIndex <= newest {
 			t.Fatalf("shard %d: want a snapshot and a log tail, but the snapshot ends at entry %d and the log at %d",
-				shard.Shard, newest, shard.Last)
+				shard.Shard, newest, shard.LastIndex)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func TestReleaseFixtures(t *testing.T) {
 				}
 				expectSameResponses(driver, manifest.Calls, changedFields[r.format])
 				driver.advance(r.format)
-				_, err := node.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
+				_, err := node.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: format.Newest})
 				noError(t, err)
 				driver.advance(format.Newest)
 				driver.finish()
@@ -137,7 +137,7 @@ func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
 	cfg.Clock = simtime.Clock{}
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	var store *history.Store
-	cfg.SalesHistory = func(ctx context.Context, question []byte) ([]byte, error) { return store.HandleRequest(ctx, question) }
+	cfg.HandleSalesHistoryRequest = func(ctx context.Context, question []byte) ([]byte, error) { return store.HandleRequest(ctx, question) }
 	node, err := shard.Open(t.Context(), cfg)
 	noError(t, err)
 	store, err = history.OpenStore(dataDir, cfg.Logger)
@@ -164,7 +164,7 @@ type virtualNode struct {
 func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
 	t.Helper()
 	recorder := history.NewRecorder(history.Config{
-		Self: string(n.ID()), Shards: fixtureShards, LocalNode: n.LocalRPC(), Store: n.store, Log: n.log,
+		ProcessName: string(n.ID()), ShardCount: fixtureShards, LocalNode: n.LocalRPC(), Store: n.store, Log: n.log,
 		Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 			return map[shardrpc.NodeID]shardrpc.Node{n.ID(): n.LocalRPC()}
 		},

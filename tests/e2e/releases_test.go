@@ -53,7 +53,7 @@ func (r *release) binaryPath(t *testing.T) string {
 // activeShardFlags returns the flags for a cluster with the given number of shards, all of which are active.
 func (r *release) activeShardFlags(shards int) []string {
 	flags := []string{"--shards", strconv.Itoa(shards)}
-	if r.format > format.FirstReleased { // In the first release, all shards are always active.
+	if r.format > format.OldestReleased { // In the first release, all shards are always active.
 		flags = append(flags, "--in-use", strconv.Itoa(shards))
 	}
 	return flags

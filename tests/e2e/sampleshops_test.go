@@ -44,7 +44,7 @@ func TestSampleShops(t *testing.T) {
 		"go": goShop + " AT", "typescript": "node typescript/shop/shop.mjs AT", "python": "python3 -B python/shop/shop.py AT", "php": "php -q -S AT -t php/shop",
 	} {
 		t.Run(name, func(t *testing.T) {
-			at, proxy := clitest.LoopbackPrefix()+"9:8080", newFaultyProxy(t, nodes, false, nil)
+			at, proxy := clitest.RandomLoopbackPrefix()+"9:8080", newFaultyProxy(t, nodes, false, nil)
 			words := strings.Fields(strings.Replace(command, "AT", at, 1))
 			cmd := exec.Command(words[0], words[1:]...)
 			cmd.Dir, cmd.Env = clientsDir, append(os.Environ(), "STOCKADE_URL="+proxy.URL, "STOCKADE_OPS_URL=http://"+nodes[0].Ops, "PYTHONPATH=python")

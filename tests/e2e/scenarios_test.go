@@ -16,7 +16,7 @@ type scenario struct {
 // after you change the steps of a scenario. A finished run must leave no open reservation, which would keep the
 // records of other runs from being purged.
 var scenarios = []scenario{
-	{"cart", format.FirstReleased, []func(*scenarioRun){
+	{"cart", format.OldestReleased, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@tee", `{"on_hand":10,"max_per_buyer":2,"metadata":{"name":"Tee"}}`)
 			r.create("@mug", `{"on_hand":10,"safety_stock":1}`)
@@ -36,7 +36,7 @@ var scenarios = []scenario{
 			r.expect("@mug", stockTotals{OnHand: 10, Committed: 1})
 		},
 	}},
-	{"restock, adjustment and pause", format.FirstReleased, []func(*scenarioRun){
+	{"restock, adjustment and pause", format.OldestReleased, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@mug", `{"on_hand":5}`)
 			r.post("/v1/skus/@mug/restock", `{"quantity":7,"reference":"receipt"}`)

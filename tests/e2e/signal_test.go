@@ -19,7 +19,7 @@ import (
 // probe must fail during the shutdown, and a second signal must end the process immediately. The process leaves its
 // temporary directory behind, and the next start must remove that directory.
 func TestSecondSignal(t *testing.T) {
-	p := &process{id: "dev", dir: t.TempDir(), args: clitest.OnFreePorts("dev", "--nodes", "1", "--shards", "1")}
+	p := &process{id: "dev", dir: t.TempDir(), args: clitest.WithFreePortFlags("dev", "--nodes", "1", "--shards", "1")}
 	p.startWithCleanup(t)
 	p.waitUntilReady(t)
 	c, err := net.Dial("tcp", p.HTTP)

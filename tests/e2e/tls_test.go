@@ -31,7 +31,7 @@ func createCertificates(t *testing.T, dir string, all []*process) {
 		}
 		args = append(args, p.id+"="+host)
 	}
-	runCommand(t, args...).Expect(t, clitest.ExitOK)
+	runCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
 }
 
 // TestSecurityChangesUnderLoad enables TLS in a running cluster by two rolling restarts, and switches its clients
@@ -66,7 +66,7 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 
 	// Clients get a token before it is required. They get no certificate.
 	made := runCommand(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
-	made.Expect(t, clitest.ExitOK)
+	made.ExpectCodeAndStderr(t, clitest.ExitOK)
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
 	trust := func() client.Config {
 		c, err := certs.ClientTLSConfig(dir)
@@ -100,8 +100,8 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 			t.Errorf("want %d reserved units of %s, got: %s %s", want, sku, r.Stdout, r.Stderr)
 		}
 	}
-	runCommand(t, "health", "--ops-url", "http://"+nodes[1].Ops).Expect(t, clitest.ExitError, "400", "use https://")
-	runCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).Expect(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
+	runCommand(t, "health", "--ops-url", "http://"+nodes[1].Ops).ExpectCodeAndStderr(t, clitest.ExitError, "400", "use https://")
+	runCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).ExpectCodeAndStderr(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
 }
 
 // rotateSecrets performs one step of the rotation of the gossip keys and the CA, and waits until all processes have
@@ -114,13 +114,13 @@ func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, aut
 		names := strings.Fields(runCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
 		args = append(args, names[len(names)-1]) // The last key is not the primary key.
 	}
-	runCommand(t, args...).Expect(t, clitest.ExitOK)
+	runCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
 		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeysFile), []byte(testfile.Read(t, file)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	runCommand(t, "certs", authority, dir).Expect(t, clitest.ExitOK)
+	runCommand(t, "certs", authority, dir).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
 		await.Eventually(t, p.id+" reloads its keys and certificates", clitest.Timeout, func() error {
 			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {

@@ -56,7 +56,7 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.restart(u.nodes[1], old)
 	u.restart(u.nodes[2], "")
 	early := runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
-	early.Expect(t, clitest.ExitError, "(waiting for "+u.nodes[1].id+")")
+	early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.nodes[1].id+")")
 	u.restart(u.nodes[1], "")
 
 	// A rollback is possible even after all nodes were upgraded, and from snapshots that the new version wrote.
@@ -133,7 +133,7 @@ func (u *upgradeRun) restart(p *process, program string) {
 	u.t.Logf("restarting %s with %s", p.id, cmp.Or(program, "the current version"))
 	p.stop(u.t)
 	p.startVersion(u.t, program)
-	runCommand(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).Expect(u.t, clitest.ExitOK)
+	runCommand(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(u.t, clitest.ExitOK)
 	u.healedAt = append(u.healedAt, time.Now())
 	if p != u.router {
 		u.leadEvenShards(p)
@@ -238,7 +238,7 @@ func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) 
 // finishUpgrade finalizes an upgrade, and waits until the given nodes use the newest format.
 func finishUpgrade(t *testing.T, nodes ...*process) {
 	t.Helper()
-	runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).Expect(t, clitest.ExitOK)
+	runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range nodes {
 		waitForFormat(t, p, format.Newest)
 	}

@@ -28,12 +28,12 @@ func HashBytes(h uint64, b []byte) uint64 {
 	for ; len(b) > 16; b = b[16:] {
 		h = MultiplyFold(binary.LittleEndian.Uint64(b)^HashConstant1, binary.LittleEndian.Uint64(b[8:])^h)
 	}
-	low, high := lastWords(b)
+	low, high := packTailBytes(b)
 	return MultiplyFold(MultiplyFold(low^HashConstant1, high^h), HashConstant2)
 }
 
-// lastWords packs the last bytes of the input, at most sixteen, into two 64-bit words.
-func lastWords(b []byte) (low, high uint64) {
+// packTailBytes packs the last bytes of the input, at most sixteen, into two 64-bit words.
+func packTailBytes(b []byte) (low, high uint64) {
 	switch n := len(b); {
 	case n >= 8:
 		return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[n-8:])

@@ -5,20 +5,20 @@ package container
 // a search returns.
 //
 // Index uses extendible hashing: a directory points to small open-addressing tables (segments), and a full segment
-// is split. An insertion therefore moves at most segmentSlots entries, regardless of the size of the index.
+// is split. An insertion therefore moves at most segmentSplitSlots entries, regardless of the size of the index.
 // Segments are never merged, because the next flash sale may need them again.
 type Index struct {
-	directory []uint32 // Maps the top bits of a hash to a segment. It has 1<<directoryDepth entries.
-	segments  []segment
-	depth     uint
-	count     int
-	slots     int // The total slots in all segments, for the memory estimate.
+	directory      []uint32 // Maps the top bits of a hash to a segment. It has 1<<directoryDepth entries.
+	segments       []segment
+	directoryDepth uint
+	count          int
+	totalSlots     int // The total slots in all segments, for the memory estimate.
 }
 
 const (
 	initialSegmentSlots = 16 // The slots in the only segment of an empty index.
 	// A segment of this size is split instead of grown, so an insertion moves at most 8 KiB.
-	segmentSlots = 1024
+	segmentSplitSlots = 1024
 	// slotsPerCacheLine is the number of slots in one cache line. A search starts at the beginning of a cache line,
 	// so that most searches read only one.
 	slotsPerCacheLine = 8
@@ -41,7 +41,7 @@ const MaxIndexValue = 1<<32 - 2
 // NewIndex returns an empty index.
 func NewIndex() Index {
 	return Index{
-		directory: []uint32{0}, segments: []segment{{slots: make([]uint64, initialSegmentSlots)}}, slots: initialSegmentSlots,
+		directory: []uint32{0}, segments: []segment{{slots: make([]uint64, initialSegmentSlots)}}, totalSlots: initialSegmentSlots,
 	}
 }
 
@@ -53,7 +53,7 @@ func (s *segment) startSlot(slot uint64) uint64 {
 }
 
 func (x *Index) segmentFor(hash uint64) *segment {
-	return &x.segments[x.directory[hash>>1>>(63-x.depth)]]
+	return &x.segments[x.directory[hash>>1>>(63-x.directoryDepth)]]
 }
 
 // Probe iterates over the values that may belong to a hash, one cache line at a time. The used slots of a cache
@@ -180,12 +180,12 @@ func (s *segment) closeGap(gap uint64) {
 
 // makeRoom grows or splits a full segment.
 func (x *Index) makeRoom(s *segment, hash uint64) {
-	if len(s.slots) < segmentSlots || uint(s.depth) == maxDirectoryDepth {
-		x.slots += len(s.slots)
+	if len(s.slots) < segmentSplitSlots || uint(s.depth) == maxDirectoryDepth {
+		x.totalSlots += len(s.slots)
 		s.rehash(make([]uint64, 2*len(s.slots)), s.slots)
 		return
 	}
-	if uint(s.depth) == x.depth {
+	if uint(s.depth) == x.directoryDepth {
 		x.doubleDirectory()
 	}
 	x.split(s, hash)
@@ -207,19 +207,19 @@ func (x *Index) doubleDirectory() {
 		wide[2*i], wide[2*i+1] = s, s
 	}
 	x.directory = wide
-	x.depth++
+	x.directoryDepth++
 }
 
 // split divides a segment by the next bit of its hashes.
 func (x *Index) split(s *segment, hash uint64) {
-	var old [segmentSlots]uint64
+	var old [segmentSplitSlots]uint64
 	copy(old[:], s.slots)
 	clear(s.slots)
 	s.count = 0
 	s.depth++
 	depth := s.depth
-	x.segments = append(x.segments, segment{slots: make([]uint64, segmentSlots), depth: depth})
-	x.slots += segmentSlots
+	x.segments = append(x.segments, segment{slots: make([]uint64, segmentSplitSlots), depth: depth})
+	x.totalSlots += segmentSplitSlots
 	lower := &x.segments[len(x.segments)-1]
 	halves := [2]*segment{lower, x.segmentFor(hash)} // The append may have moved s.
 	for _, slot := range old {
@@ -230,8 +230,8 @@ func (x *Index) split(s *segment, hash uint64) {
 	}
 	// The directory entries of the old segment are adjacent. The first half of
 	// them now points to the lower part.
-	span := 1 << (x.depth - uint(depth))
-	first := int(hash>>1>>(63-x.depth)) &^ (2*span - 1)
+	span := 1 << (x.directoryDepth - uint(depth))
+	first := int(hash>>1>>(63-x.directoryDepth)) &^ (2*span - 1)
 	for i := range span {
 		x.directory[first+i] = uint32(len(x.segments) - 1)
 	}
@@ -256,5 +256,5 @@ func (x *Index) Len() int { return x.count }
 
 // MemoryBytes returns an estimate of the memory that the index uses.
 func (x *Index) MemoryBytes() int64 {
-	return int64(x.slots)*8 + int64(len(x.directory))*4 + int64(len(x.segments))*32
+	return int64(x.totalSlots)*8 + int64(len(x.directory))*4 + int64(len(x.segments))*32
 }

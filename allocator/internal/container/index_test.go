@@ -78,8 +78,8 @@ func TestIndexAgainstMap(t *testing.T) {
 			t.Fatal("the index contains a value that was never inserted")
 		}
 	}
-	if m.index.depth < 3 {
-		t.Errorf("the directory depth is %d, want at least 3 so that the test covers splits", m.index.depth)
+	if m.index.directoryDepth < 3 {
+		t.Errorf("the directory depth is %d, want at least 3 so that the test covers splits", m.index.directoryDepth)
 	}
 }
 

@@ -6,7 +6,7 @@ func TestPagedFreeze(t *testing.T) {
 	var p PagedArray[int]
 	epoch := uint64(1)
 	for i := range 200 {
-		*p.Edit(p.Grow(epoch), epoch) = i
+		*p.Edit(p.AppendZero(epoch), epoch) = i
 	}
 	frozen := p.Freeze()
 	epoch++
@@ -14,7 +14,7 @@ func TestPagedFreeze(t *testing.T) {
 		*p.Edit(i, epoch) += 1000
 	}
 	for i := 200; i < 300; i++ {
-		*p.Edit(p.Grow(epoch), epoch) = i + 1000
+		*p.Edit(p.AppendZero(epoch), epoch) = i + 1000
 	}
 	for i := range uint32(300) {
 		if *p.At(i) != int(i)+1000 {

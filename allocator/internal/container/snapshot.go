@@ -67,12 +67,12 @@ func (w *SnapshotWriter) Bytes(b []byte) {
 // SnapshotReader decodes a snapshot from an io.Reader. After the first error, which it stores in Err, its methods
 // return zeros.
 type SnapshotReader struct {
-	Version uint64
-	r       io.Reader
-	buf     []byte
-	unread  []byte // The part of buf that has been read but not consumed.
-	Err     error
-	zero    [512]byte
+	Version         uint64
+	r               io.Reader
+	buf             []byte
+	unread          []byte // The part of buf that has been read but not consumed.
+	Err             error
+	zerosAfterError [512]byte
 }
 
 // NewSnapshotReader returns a SnapshotReader that reads from r.
@@ -100,7 +100,7 @@ func (r *SnapshotReader) Take(n int) []byte {
 		r.fill(n)
 	}
 	if r.Err != nil {
-		return r.zero[:n]
+		return r.zerosAfterError[:n]
 	}
 	b := r.unread[:n]
 	r.unread = r.unread[n:]
@@ -145,7 +145,7 @@ func (r *SnapshotReader) Bytes(n int) []byte {
 	}
 	all := make([]byte, 0, min(n, snapshotBufferSize))
 	for len(all) < n && r.Err == nil {
-		piece := r.Take(min(n-len(all), len(r.zero)))
+		piece := r.Take(min(n-len(all), len(r.zerosAfterError)))
 		all = append(all, piece...)
 	}
 	return all
@@ -165,8 +165,8 @@ func (r *SnapshotReader) ExpectEOF() {
 	}
 }
 
-// Flag writes a boolean as a 64-bit number that is 0 or 1.
-func (w *SnapshotWriter) Flag(set bool) {
+// Uint64Bool writes a boolean as a 64-bit number that is 0 or 1.
+func (w *SnapshotWriter) Uint64Bool(set bool) {
 	if set {
 		w.Uint64s(1)
 	} else {
@@ -174,8 +174,8 @@ func (w *SnapshotWriter) Flag(set bool) {
 	}
 }
 
-// Flag reads a boolean that SnapshotWriter.Flag wrote.
-func (r *SnapshotReader) Flag() bool { return r.U64AtMost(1, "flag") != 0 }
+// Uint64Bool reads a boolean that SnapshotWriter.Uint64Bool wrote.
+func (r *SnapshotReader) Uint64Bool() bool { return r.U64AtMost(1, "flag") != 0 }
 
 // U8 reads one byte.
 func (r *SnapshotReader) U8() uint8 { return r.Take(1)[0] }

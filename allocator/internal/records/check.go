@@ -111,9 +111,9 @@ func (t *Table) checkQueues() error {
 		switch {
 		case (expiry != nil) != (p.OpenCount > 0), (purge != nil) != purgeable:
 			return fmt.Errorf("page %d with %d open reservations is in the wrong queue", p.Number, p.OpenCount)
-		case expiry != nil && (expiry.number != p.Number || uint64(expiry.at) > first):
+		case expiry != nil && (expiry.pageNumber != p.Number || uint64(expiry.at) > first):
 			return fmt.Errorf("page %d: the next expiry is %d, but %d is scheduled", p.Number, first, expiry.at)
-		case purge != nil && (purge.number != p.Number || purge.at != t.purgeTime(p)):
+		case purge != nil && (purge.pageNumber != p.Number || purge.at != t.purgeTime(p)):
 			return fmt.Errorf("page %d: release is scheduled at %d, expected %d", p.Number, purge.at, t.purgeTime(p))
 		}
 	}
@@ -131,10 +131,10 @@ func (h *pageHeap) check() error {
 	for i := range h.entries {
 		e := &h.entries[i]
 		if i > 0 && e.before(&h.entries[(i-1)/2]) {
-			return fmt.Errorf("page %d, due at %d, is queued behind a later page", e.number, e.at)
+			return fmt.Errorf("page %d, due at %d, is queued behind a later page", e.pageNumber, e.at)
 		}
 		if int(e.slot) >= len(h.positions) || h.positions[e.slot] != uint32(i+1) {
-			return fmt.Errorf("page %d is not at its recorded queue position", e.number)
+			return fmt.Errorf("page %d is not at its recorded queue position", e.pageNumber)
 		}
 	}
 	return nil

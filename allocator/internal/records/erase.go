@@ -24,7 +24,7 @@ func (t *Table) EraseBuyer(cmd *allocator.EraseBuyer) (erased allocator.Quantity
 // pagesWithBuyer returns the slots of the pages in the selected part that may contain the buyer. It returns true
 // instead if the buyer has an open reservation in one of them.
 func (t *Table) pagesWithBuyer(cmd *allocator.EraseBuyer) (slots []uint32, hasOpen bool) {
-	encodedID := allocator.EncodeBuyerID(cmd.BuyerID)
+	encodedID := allocator.LengthPrefixedBuyerID(cmd.BuyerID)
 	for slot, p := range t.pages {
 		if p == nil || p.Number%cmd.Parts != cmd.Part {
 			continue

@@ -13,13 +13,13 @@ type pageHeap struct {
 // pageDeadline is the time at which a page is next due for an expiry or a purge.
 type pageDeadline struct {
 	at          allocator.Millis
-	number      uint64 // The page's number.
+	pageNumber  uint64 // The page's number.
 	slot        uint32 // The page's slot.
 	recordIndex uint32 // The index of the record that expires.
 }
 
 func (e *pageDeadline) before(o *pageDeadline) bool {
-	return e.at < o.at || e.at == o.at && e.number < o.number
+	return e.at < o.at || e.at == o.at && e.pageNumber < o.pageNumber
 }
 
 func (h *pageHeap) top() *pageDeadline {

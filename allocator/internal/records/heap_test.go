@@ -18,7 +18,7 @@ func TestHeapOrder(t *testing.T) {
 			h.remove(slot)
 			delete(want, slot)
 		} else {
-			e := pageDeadline{at: allocator.Millis(rnd.IntN(50)), number: uint64(slot) ^ 0x55, slot: slot}
+			e := pageDeadline{at: allocator.Millis(rnd.IntN(50)), pageNumber: uint64(slot) ^ 0x55, slot: slot}
 			h.set(e)
 			want[slot] = e
 		}

@@ -26,7 +26,7 @@ func (t *Table) keyAt(h Handle) *allocator.Key {
 	if p := t.pages[h.Slot]; p != nil {
 		return &p.Records[h.RecordIndex].Key
 	}
-	return t.Receipts.keyAt(t.purgedPageNumbers[h.Slot], uint8(h.RecordIndex))
+	return t.Receipts.keyAt(t.purgedPageNumbersPlusOne[h.Slot], uint8(h.RecordIndex))
 }
 
 // indexReceiptKeys adds the keys of a receipt page from a snapshot to the key index.
@@ -35,7 +35,7 @@ func (t *Table) indexReceiptKeys(p *ReceiptPage) {
 		return
 	}
 	p.slot = t.addPage(nil)
-	t.purgedPageNumbers[p.slot] = p.Number + 1
+	t.purgedPageNumbersPlusOne[p.slot] = p.Number + 1
 	for key, recordIndex := range p.keys() {
 		t.byKey.Insert(container.HashKey(key), p.slot*RecordsPerPage+uint32(recordIndex))
 	}
@@ -53,12 +53,12 @@ func (t *Table) keyResolvesTo(key *allocator.Key, to Handle) bool {
 }
 
 // PurgeReceiptPage removes the receipt page at an index, together with its keys. The page must be an overdue page
-// or the first page after the overdue ones. See ReceiptTable.OverduePages.
+// or the first page after the overdue ones. See ReceiptTable.OverduePreorderPages.
 func (t *Table) PurgeReceiptPage(at int) {
 	p := t.Receipts.Pages[at]
 	t.Receipts.remove(at)
 	for _, line := range p.lines {
-		t.trimSales(line.Bucket)
+		t.trimSalesIndex(line.Bucket)
 	}
 	if !p.hasKeys {
 		return
@@ -66,28 +66,28 @@ func (t *Table) PurgeReceiptPage(at int) {
 	for key, recordIndex := range p.keys() {
 		t.byKey.Remove(container.HashKey(key), p.slot*RecordsPerPage+uint32(recordIndex))
 	}
-	t.purgedPageNumbers[p.slot] = 0
+	t.purgedPageNumbersPlusOne[p.slot] = 0
 	t.freeSlots = append(t.freeSlots, p.slot)
 }
 
 // PurgedRecordSeq returns the sequence number of the purged record that a handle from FindByKey refers to.
 func (t *Table) PurgedRecordSeq(h Handle) uint64 {
-	return (t.purgedPageNumbers[h.Slot]-1)*RecordsPerPage + uint64(h.RecordIndex) + 1
+	return (t.purgedPageNumbersPlusOne[h.Slot]-1)*RecordsPerPage + uint64(h.RecordIndex) + 1
 }
 
 // OperationReceiptAt returns the receipt of the purged operation that a handle refers to. It returns nil if the
 // handle refers to a sale.
 func (t *Table) OperationReceiptAt(h Handle) *OperationReceipt {
-	page, _ := t.Receipts.Search(t.purgedPageNumbers[h.Slot] - 1)
+	page, _ := t.Receipts.Search(t.purgedPageNumbersPlusOne[h.Slot] - 1)
 	if at, ok := t.Receipts.Pages[page].findOperation(uint8(h.RecordIndex)); ok {
 		return &t.Receipts.Pages[page].operations[at]
 	}
 	return nil
 }
 
-// ReleaseKey detaches the idempotency key from the record of an operation on a SKU that has since been deleted. The
-// key can then be used again for a later SKU with the same name.
-func (t *Table) ReleaseKey(h Handle) {
+// FreeKeyForReuse detaches the idempotency key from the record of an operation on a SKU that has since been deleted.
+// The key can then be used again for a later SKU with the same name.
+func (t *Table) FreeKeyForReuse(h Handle) {
 	p := t.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
 	ref := h.Slot*RecordsPerPage + uint32(h.RecordIndex)
@@ -98,10 +98,10 @@ func (t *Table) ReleaseKey(h Handle) {
 	t.byKey.Insert(container.HashKey(&r.Key), ref)
 }
 
-// ReleaseReceiptKey works like ReleaseKey for an operation whose record has been purged. It deletes the operation's
-// receipt.
-func (t *Table) ReleaseReceiptKey(h Handle) {
-	page, _ := t.Receipts.Search(t.purgedPageNumbers[h.Slot] - 1)
+// DeleteOperationReceipt works like FreeKeyForReuse for an operation whose record has been purged. It deletes the
+// operation's receipt.
+func (t *Table) DeleteOperationReceipt(h Handle) {
+	page, _ := t.Receipts.Search(t.purgedPageNumbersPlusOne[h.Slot] - 1)
 	p := t.Receipts.Edit(page)
 	at, _ := p.findOperation(uint8(h.RecordIndex))
 	t.byKey.Remove(container.HashKey(&p.operations[at].key), h.Slot*RecordsPerPage+uint32(h.RecordIndex))

@@ -10,21 +10,21 @@ import (
 // LineProgress tracks the shipped, returned and backordered units of one reservation line. A line without such units
 // has no LineProgress, so that an ordinary sale needs no memory for it.
 type LineProgress struct {
-	RecordIndex uint8 // The index of the reservation in its page.
-	Line        uint8 // The index of the line in the reservation.
-	BulkShipped bool  // An allocator.ShipSoldBefore command has shipped the line.
-	OrderFlags  uint8 // The OrderFlag bits, which are the same for all lines of a reservation.
-	// LastShippedSeconds is the time of the latest shipment in seconds after the page's BaseTime, rounded up. It is zero if
-	// there was no shipment.
-	LastShippedSeconds    uint32
-	Shipped               uint32 // The total shipped units.
-	Returned              uint32 // The total returned units.
-	ReturnedAfterShipment uint32 // The part of Returned that had been shipped.
+	RecordIndex         uint8 // The index of the reservation in its page.
+	LineIndex           uint8 // The index of the line in the reservation.
+	ShippedBySoldBefore bool  // An allocator.ShipSoldBefore command has shipped the line.
+	OrderFlags          uint8 // The OrderFlag bits, which are the same for all lines of a reservation.
+	// LastShippedOffsetSeconds is the time of the latest shipment in seconds after the page's BaseTime, rounded up. It
+	// is zero if there was no shipment.
+	LastShippedOffsetSeconds uint32
+	Shipped                  uint32 // The total shipped units.
+	Returned                 uint32 // The total returned units.
+	ReturnedAfterShipment    uint32 // The part of Returned that had been shipped.
 
 	Backordered uint32 // The units that have not arrived yet.
-	// ReadyAt is the time from which the line counts as sold, if that is later than the confirmation. It is NotReady while
-	// a pre-order waits for units. It is set only together with OrderFlags.
-	ReadyAt allocator.Millis
+	// CountsAsSoldAt is the time from which the line counts as sold, if that is later than the confirmation. It is
+	// PreorderStillWaiting while a pre-order waits for units. It is set only together with OrderFlags.
+	CountsAsSoldAt allocator.Millis
 }
 
 // The bits of LineProgress.OrderFlags.
@@ -34,7 +34,7 @@ const (
 )
 
 // AwaitsUnits reports whether the line belongs to a pre-order that is still waiting for units.
-func (m LineProgress) AwaitsUnits() bool { return m.ReadyAt == NotReady }
+func (m LineProgress) AwaitsUnits() bool { return m.CountsAsSoldAt == PreorderStillWaiting }
 
 // ProgressList contains the LineProgress entries of a page, sorted by record index and line.
 type ProgressList []LineProgress
@@ -42,8 +42,8 @@ type ProgressList []LineProgress
 // Search returns the position of a line's entry and whether it exists. If it does not, the position is where to
 // insert it.
 func (m ProgressList) Search(recordIndex uint8, line int) (at int, ok bool) {
-	return slices.BinarySearchFunc(m, LineProgress{RecordIndex: recordIndex, Line: uint8(line)}, func(a, b LineProgress) int {
-		return cmp.Or(cmp.Compare(a.RecordIndex, b.RecordIndex), cmp.Compare(a.Line, b.Line))
+	return slices.BinarySearchFunc(m, LineProgress{RecordIndex: recordIndex, LineIndex: uint8(line)}, func(a, b LineProgress) int {
+		return cmp.Or(cmp.Compare(a.RecordIndex, b.RecordIndex), cmp.Compare(a.LineIndex, b.LineIndex))
 	})
 }
 
@@ -63,7 +63,7 @@ func (m ProgressList) Get(recordIndex uint8, line int) LineProgress {
 func (m *ProgressList) Edit(recordIndex uint8, line int) *LineProgress {
 	at, ok := m.Search(recordIndex, line)
 	if !ok {
-		*m = slices.Insert(*m, at, LineProgress{RecordIndex: recordIndex, Line: uint8(line)})
+		*m = slices.Insert(*m, at, LineProgress{RecordIndex: recordIndex, LineIndex: uint8(line)})
 	}
 	return &(*m)[at]
 }
@@ -73,26 +73,26 @@ func (m *ProgressList) Edit(recordIndex uint8, line int) *LineProgress {
 func (m ProgressList) ReturnWindowStart(recordIndex uint8, base, sold allocator.Millis) allocator.Millis {
 	at, _ := m.Search(recordIndex, 0)
 	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
-		sold = max(sold, base+allocator.Millis(m[at].LastShippedSeconds)*1000)
+		sold = max(sold, base+allocator.Millis(m[at].LastShippedOffsetSeconds)*1000)
 		if !m[at].AwaitsUnits() {
-			sold = max(sold, m[at].ReadyAt)
+			sold = max(sold, m[at].CountsAsSoldAt)
 		}
 	}
 	return sold
 }
 
-// ReadyAt returns the time at which the last backordered unit of a pre-order arrived. It returns zero if the
+// PreorderFilledAt returns the time at which the last backordered unit of a pre-order arrived. It returns zero if the
 // reservation is not a pre-order or is still waiting for units.
-func (m ProgressList) ReadyAt(recordIndex uint8) (ready allocator.Millis) {
+func (m ProgressList) PreorderFilledAt(recordIndex uint8) (ready allocator.Millis) {
 	at, _ := m.Search(recordIndex, 0)
 	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
 		if m[at].OrderFlags&OrderFlagPreorder == 0 || m[at].AwaitsUnits() {
 			break
 		}
-		ready = max(ready, m[at].ReadyAt)
+		ready = max(ready, m[at].CountsAsSoldAt)
 	}
 	return ready
 }
 
-// NotReady is the value of LineProgress.ReadyAt while a pre-order is waiting for units.
-const NotReady = allocator.MaxLogTime + 1
+// PreorderStillWaiting is the value of LineProgress.CountsAsSoldAt while a pre-order is waiting for units.
+const PreorderStillWaiting = allocator.MaxLogTime + 1

@@ -23,13 +23,13 @@ import (
 
 // Receipt is the compact form of a sale whose record has been purged. It contains no pointers.
 type Receipt struct {
-	Key           allocator.Key // Zero if the receipt was created before format 5.
-	Buyer         allocator.BuyerHash
-	Fingerprint   allocator.Fingerprint
-	createdMillis uint32 // Milliseconds after the page's BaseTime.
+	Key                 allocator.Key // Zero if the receipt was created before format 5.
+	Buyer               allocator.BuyerHash
+	Fingerprint         allocator.Fingerprint
+	createdOffsetMillis uint32 // Milliseconds after the page's BaseTime.
 	// The time of the sale in seconds after the page's BaseTime, rounded up.
-	soldSeconds uint32
-	firstLine   uint16 // The index of the first line in the page's lines.
+	soldOffsetSeconds uint32
+	firstLine         uint16 // The index of the first line in the page's lines.
 	// Revision is the revision of the record. It is zero if the reservation was never changed or if the revision is
 	// unknown.
 	Revision          uint16
@@ -43,10 +43,10 @@ type Receipt struct {
 type OperationReceipt struct {
 	key         allocator.Key
 	Fingerprint allocator.Fingerprint
-	// BucketRef is the changed SKU's bucket plus one, or zero for an operation on a reservation.
-	BucketRef   uint32
-	recordIndex uint8 // The index that the record had in its page.
-	Kind        allocator.Kind
+	// BucketPlusOne is the changed SKU's bucket plus one, or zero for an operation on a reservation.
+	BucketPlusOne uint32
+	recordIndex   uint8 // The index that the record had in its page.
+	Kind          allocator.Kind
 }
 
 // ReceiptLine contains the sold units of one SKU in a receipt.
@@ -57,16 +57,16 @@ type ReceiptLine struct {
 
 // ReceiptPage contains the receipts that remain of one purged page of records.
 type ReceiptPage struct {
-	Number     uint64
-	epoch      uint64
-	BaseTime   allocator.Millis
-	LastEnded  allocator.Millis // The latest time at which a return window in this page started.
-	Receipts   []Receipt        // Sorted by record index.
-	lines      []ReceiptLine
-	Progress   ProgressList
-	operations []OperationReceipt // Sorted by record index.
-	hasKeys    bool               // The table's key index contains keys of this page.
-	slot       uint32             // The page's slot, if hasKeys is set. It may differ between replicas.
+	Number                uint64
+	epoch                 uint64
+	BaseTime              allocator.Millis
+	LastReturnWindowStart allocator.Millis // The latest time at which a return window in this page started.
+	Receipts              []Receipt        // Sorted by record index.
+	lines                 []ReceiptLine
+	Progress              ProgressList
+	operations            []OperationReceipt // Sorted by record index.
+	hasKeys               bool               // The table's key index contains keys of this page.
+	slot                  uint32             // The page's slot, if hasKeys is set. It may differ between replicas.
 }
 
 // ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
@@ -75,9 +75,9 @@ type ReceiptTable struct {
 	Pages            []*ReceiptPage   // Sorted by page number.
 	ReturnWindow     allocator.Millis // How long sold units can be returned. Zero disables receipts.
 	CompleteAfterSeq uint64           // Every sale with a higher sequence number gets a receipt.
-	// OverduePages is the number of pages at the start of Pages whose return window has ended. They are kept
+	// OverduePreorderPages is the number of pages at the start of Pages whose return window has ended. They are kept
 	// because they contained pre-orders that were waiting for units.
-	OverduePages int
+	OverduePreorderPages int
 	// purgedBelowPage is a page number. A sale in a lower page that has no receipt is past its return window. The
 	// value is zero until the first receipt page is purged.
 	purgedBelowPage uint64
@@ -88,7 +88,7 @@ type ReceiptTable struct {
 	lineCount        int
 	operationCount   int
 	// The number of LineProgress entries in both receipt pages and record pages.
-	ProgressCount int
+	LineProgressCount int
 
 	sales *salesIndex // Shared with the Table. It is nil in a frozen copy.
 }
@@ -181,13 +181,13 @@ func (t *ReceiptTable) IsPastReturnWindow(seq uint64) bool {
 func (t *ReceiptTable) add(p *ReceiptPage) {
 	at, _ := t.Search(p.Number)
 	t.Pages = slices.Insert(t.Pages, at, p)
-	if at < t.OverduePages {
-		t.OverduePages++
+	if at < t.OverduePreorderPages {
+		t.OverduePreorderPages++
 	}
 	t.count += len(p.Receipts)
 	t.lineCount += len(p.lines)
 	t.operationCount += len(p.operations)
-	t.ProgressCount += len(p.Progress)
+	t.LineProgressCount += len(p.Progress)
 }
 
 // Edit returns the page at an index for writing. It first copies the page if that is from an earlier epoch.
@@ -227,10 +227,10 @@ func (t *ReceiptTable) ReplaceLines(seq uint64, lines []RecordLine) {
 // NextPurgeAt returns the time at which the first page that is not overdue may be purged. It returns false if there
 // is no such page.
 func (t *ReceiptTable) NextPurgeAt() (allocator.Millis, bool) {
-	if len(t.Pages) == t.OverduePages {
+	if len(t.Pages) == t.OverduePreorderPages {
 		return 0, false
 	}
-	return min(t.Pages[t.OverduePages].LastEnded+t.ReturnWindow+1, allocator.MaxLogTime), true
+	return min(t.Pages[t.OverduePreorderPages].LastReturnWindowStart+t.ReturnWindow+1, allocator.MaxLogTime), true
 }
 
 // remove removes the page at an index, which must be an overdue page or the first page after the overdue ones.
@@ -239,17 +239,17 @@ func (t *ReceiptTable) remove(at int) {
 	copy(t.Pages[1:], t.Pages[:at])
 	t.Pages[0] = nil
 	t.Pages = t.Pages[1:]
-	if at < t.OverduePages {
-		t.OverduePages--
+	if at < t.OverduePreorderPages {
+		t.OverduePreorderPages--
 	}
-	// Sales from before receipts were enabled become unreturnable too. Otherwise, a return of such a sale could take the
-	// units of the purged receipts.
+	// Sales from before receipts were enabled become unreturnable too. Otherwise, a return of such a sale could take
+	// the units of the purged receipts.
 	t.purgedBelowPage = max(t.purgedBelowPage, p.Number+1, t.CompleteAfterSeq/RecordsPerPage+1)
 	t.count -= len(p.Receipts)
 	t.lineCount -= len(p.lines)
 	t.operationCount -= len(p.operations)
-	t.ProgressCount -= len(p.Progress)
-	t.PurgedSalesUntil = max(t.PurgedSalesUntil, p.LastEnded)
+	t.LineProgressCount -= len(p.Progress)
+	t.PurgedSalesUntil = max(t.PurgedSalesUntil, p.LastReturnWindowStart)
 }
 
 // countKeys returns the number of idempotency keys in all receipts.
@@ -278,7 +278,7 @@ func (t *ReceiptTable) memoryBytes() int64 {
 		progressBytes  = 32
 	)
 	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lineCount)*lineBytes +
-		int64(t.operationCount)*operationBytes + int64(t.ProgressCount)*progressBytes
+		int64(t.operationCount)*operationBytes + int64(t.LineProgressCount)*progressBytes
 }
 
 // Seq returns the sequence number of a receipt's reservation.
@@ -295,21 +295,21 @@ func (p *ReceiptPage) LinesOf(r *Receipt) []ReceiptLine {
 // store that time, so CreatedAt returns the time of the sale instead.
 func (p *ReceiptPage) CreatedAt(r *Receipt) allocator.Millis {
 	if r.Key == (allocator.Key{}) {
-		return p.EndedAt(r)
+		return p.SoldAt(r)
 	}
-	return p.BaseTime + allocator.Millis(r.createdMillis)
+	return p.BaseTime + allocator.Millis(r.createdOffsetMillis)
 }
 
-// EndedAt returns the time at which a receipt's reservation was confirmed. The result may be up to one second too
+// SoldAt returns the time at which a receipt's reservation was confirmed. The result may be up to one second too
 // late.
-func (p *ReceiptPage) EndedAt(r *Receipt) allocator.Millis {
-	return p.BaseTime + allocator.Millis(r.soldSeconds)*1000
+func (p *ReceiptPage) SoldAt(r *Receipt) allocator.Millis {
+	return p.BaseTime + allocator.Millis(r.soldOffsetSeconds)*1000
 }
 
 // addReceiptsFor creates the receipts for a page of records that is being purged. It returns nil if the page needs
 // no receipts. See Table.PurgePage for the other arguments.
 func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
-	t.ProgressCount -= len(p.Progress)
+	t.LineProgressCount -= len(p.Progress)
 	if t.ReturnWindow == 0 {
 		return nil
 	}
@@ -339,9 +339,9 @@ func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func
 		if r := &p.Records[i]; r.IsSold() {
 			page.addSale(p, i, shippedBefore)
 		} else if keepKeys && p.needsOperationReceipt(r) {
-			receipt := OperationReceipt{key: r.Key, Fingerprint: r.Fingerprint, BucketRef: r.FirstLine.Bucket, recordIndex: uint8(i), Kind: r.Kind}
+			receipt := OperationReceipt{key: r.Key, Fingerprint: r.Fingerprint, BucketPlusOne: r.FirstLine.Bucket, recordIndex: uint8(i), Kind: r.Kind}
 			page.operations = append(page.operations, receipt)
-			page.LastEnded = max(page.LastEnded, r.Ended)
+			page.LastReturnWindowStart = max(page.LastReturnWindowStart, r.Ended)
 		}
 	}
 	t.add(page)
@@ -358,31 +358,31 @@ func (p *Page) needsOperationReceipt(r *Record) bool {
 func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint32) allocator.Millis) {
 	r := &from.Records[at]
 	e := Receipt{
-		Buyer:       from.BuyerOf(r),
-		soldSeconds: uint32((r.Ended - from.BaseTime + 999) / 1000),
-		firstLine:   uint16(len(p.lines)),
-		LineCount:   r.LineCount,
-		RecordIndex: uint8(at),
+		Buyer:             from.BuyerOf(r),
+		soldOffsetSeconds: uint32((r.Ended - from.BaseTime + 999) / 1000),
+		firstLine:         uint16(len(p.lines)),
+		LineCount:         r.LineCount,
+		RecordIndex:       uint8(at),
 	}
 	if p.hasKeys {
 		e.Key = r.Key
 		e.Fingerprint = r.Fingerprint
-		e.createdMillis = r.createdMillis
+		e.createdOffsetMillis = r.createdOffsetMillis
 		e.PartiallySold = r.Flags&FlagPartiallySold != 0
 		e.Revision = uint16(min(from.Revision(r), 1<<16-1))
 		e.BuyerOnOtherShard = r.Flags&FlagBuyerOnOtherShard != 0
 	}
 	p.Receipts = append(p.Receipts, e)
-	ended := p.EndedAt(&e)
-	p.LastEnded = max(p.LastEnded, from.Progress.ReturnWindowStart(e.RecordIndex, from.BaseTime, ended))
+	ended := p.SoldAt(&e)
+	p.LastReturnWindowStart = max(p.LastReturnWindowStart, from.Progress.ReturnWindowStart(e.RecordIndex, from.BaseTime, ended))
 	for j := range int(r.LineCount) {
 		l := from.Line(r, j)
 		p.lines = append(p.lines, ReceiptLine{l.Bucket, l.Units})
 		// The receipt rounds the time of the sale up. If that moves the sale past the SKU's last bulk shipment,
 		// the line must be marked as shipped explicitly.
 		before := shippedBefore(l.Bucket)
-		if ended >= before && r.Ended < before && from.Progress.Get(e.RecordIndex, j).ReadyAt < before {
-			p.Progress.Edit(e.RecordIndex, j).BulkShipped = true
+		if ended >= before && r.Ended < before && from.Progress.Get(e.RecordIndex, j).CountsAsSoldAt < before {
+			p.Progress.Edit(e.RecordIndex, j).ShippedBySoldBefore = true
 		}
 	}
 }

@@ -13,20 +13,20 @@ import (
 // The record of an operation reuses some fields for the stored result (see Table.StoreResult). Its FirstLine.Bucket
 // is the changed SKU's bucket plus one, or zero if there is none.
 type Record struct {
-	Key              allocator.Key
-	Fingerprint      allocator.Fingerprint
-	Ended            allocator.Millis // Zero while the reservation is open.
-	createdMillis    uint32           // Milliseconds after the page's BaseTime.
-	TTL              uint32           // The originally granted TTL in milliseconds, for replays.
-	textOffset       uint32           // The offset of the record's texts in the page's text.
-	FirstLine        RecordLine
-	extraLinesOffset uint16 // The index of the second line in the page's extraLines.
-	LineCount        uint8
-	Status           allocator.Status // Zero for an operation.
-	buyerIDLen       uint8            // The length of the buyer ID.
-	referenceLen     uint8            // The length of the reference.
-	Kind             allocator.Kind   // The command that created the record.
-	Flags            uint8
+	Key                 allocator.Key
+	Fingerprint         allocator.Fingerprint
+	Ended               allocator.Millis // Zero while the reservation is open.
+	createdOffsetMillis uint32           // Milliseconds after the page's BaseTime.
+	TTL                 uint32           // The originally granted TTL in milliseconds, for replays.
+	textOffset          uint32           // The offset of the record's texts in the page's text.
+	FirstLine           RecordLine
+	extraLinesOffset    uint16 // The index of the second line in the page's extraLines.
+	LineCount           uint8
+	Status              allocator.Status // Zero for an operation.
+	buyerIDLen          uint8            // The length of the buyer ID.
+	referenceLen        uint8            // The length of the reference.
+	Kind                allocator.Kind   // The command that created the record.
+	Flags               uint8
 }
 
 // The bits of Record.Flags for a reservation.
@@ -46,8 +46,8 @@ type RecordLine struct {
 	Bucket uint32
 	// The reserved or sold units. A cancellation or an expiry does not reset them.
 	Units uint32
-	// BuyerCounterRef is the index of the per-buyer counter plus one, or zero if there is none.
-	BuyerCounterRef uint32
+	// BuyerCounterPlusOne is the index of the per-buyer counter plus one, or zero if there is none.
+	BuyerCounterPlusOne uint32
 }
 
 // reset zeroes the record. Fields are set one by one, here and wherever a record is created, because copying a
@@ -56,12 +56,12 @@ func (r *Record) reset() {
 	r.Key = allocator.Key{}
 	r.Fingerprint = 0
 	r.Ended = 0
-	r.createdMillis = 0
+	r.createdOffsetMillis = 0
 	r.TTL = 0
 	r.textOffset = 0
 	r.FirstLine.Bucket = 0
 	r.FirstLine.Units = 0
-	r.FirstLine.BuyerCounterRef = 0
+	r.FirstLine.BuyerCounterPlusOne = 0
 	r.extraLinesOffset = 0
 	r.LineCount = 0
 	r.Status = 0
@@ -104,17 +104,17 @@ const noExpiry = ^uint64(0)
 // allocations that contain no pointers.
 type Page struct {
 	// The page contains the sequence numbers from Number*RecordsPerPage+1 on.
-	Number    uint64
-	epoch     uint64
-	BaseTime  allocator.Millis // The records' creation times are relative to this time.
-	LastEnded allocator.Millis
-	Count     int // The number of records.
-	OpenCount int // The number of open reservations.
-	Records   *[RecordsPerPage]Record
-	expires   *[RecordsPerPage]uint64 // The log time of each expiry, with endedBit set for ended records.
-	lines     []RecordLine
-	text      []byte
-	Progress  ProgressList
+	Number     uint64
+	epoch      uint64
+	BaseTime   allocator.Millis // The records' creation times are relative to this time.
+	LastEnded  allocator.Millis
+	Count      int // The number of records.
+	OpenCount  int // The number of open reservations.
+	Records    *[RecordsPerPage]Record
+	expires    *[RecordsPerPage]uint64 // The log time of each expiry, with endedBit set for ended records.
+	extraLines []RecordLine
+	text       []byte
+	Progress   ProgressList
 }
 
 func newPage(number, epoch uint64, base allocator.Millis) *Page {
@@ -126,7 +126,7 @@ func newPage(number, epoch uint64, base allocator.Millis) *Page {
 // reset empties a page for reuse. No frozen copy may share the page's records, expiry times or lines. The text is
 // not reused, because a frozen copy may still share it (see clone).
 func (p *Page) reset(number, epoch uint64, base allocator.Millis) {
-	*p = Page{Number: number, epoch: epoch, BaseTime: base, Records: p.Records, expires: p.expires, lines: p.lines[:0]}
+	*p = Page{Number: number, epoch: epoch, BaseTime: base, Records: p.Records, expires: p.expires, extraLines: p.extraLines[:0]}
 	for i := range p.expires {
 		p.expires[i] = noExpiry
 	}
@@ -140,7 +140,7 @@ func (p *Page) clone(epoch uint64) *Page {
 	fresh.expires = new([RecordsPerPage]uint64)
 	*fresh.Records = *p.Records
 	*fresh.expires = *p.expires
-	fresh.lines = append([]RecordLine(nil), p.lines...)
+	fresh.extraLines = append([]RecordLine(nil), p.extraLines...)
 	fresh.Progress = slices.Clone(p.Progress)
 	return &fresh
 }
@@ -150,7 +150,7 @@ func (p *Page) Line(r *Record, i int) *RecordLine {
 	if i == 0 {
 		return &r.FirstLine
 	}
-	return &p.lines[int(r.extraLinesOffset)+i-1]
+	return &p.extraLines[int(r.extraLinesOffset)+i-1]
 }
 
 // textOf returns all texts of a record.
@@ -194,7 +194,7 @@ func (p *Page) Revision(r *Record) uint64 {
 	if r.Flags&FlagChanged == 0 {
 		return 0
 	}
-	return uint64(p.lines[int(r.extraLinesOffset)+int(r.LineCount)-1].Bucket)
+	return uint64(p.extraLines[int(r.extraLinesOffset)+int(r.LineCount)-1].Bucket)
 }
 
 // Expires returns the time at which the reservation at an index expires, or would have expired if it had not ended.
@@ -205,7 +205,7 @@ func (p *Page) Seq(i int) uint64 { return p.Number*RecordsPerPage + uint64(i) + 
 
 // Created returns the time at which a record was created.
 func (p *Page) Created(r *Record) allocator.Millis {
-	return p.BaseTime + allocator.Millis(r.createdMillis)
+	return p.BaseTime + allocator.Millis(r.createdOffsetMillis)
 }
 
 // nextExpiry returns the expiry time and the index of the open record that expires first. On a tie it chooses the

@@ -14,9 +14,9 @@ import (
 // The index is not part of the replicated state. A restore rebuilds it, so its stale entries differ between replicas
 // and must never affect a result.
 
-// trimsPerPurgedLine limits the index entries that are examined for each purged line of a sale. Any value above one
-// removes stale entries faster than they appear.
-const trimsPerPurgedLine = 8
+// salesIndexTrimsPerPurgedLine limits the index entries that are examined for each purged line of a sale. Any value
+// above one removes stale entries faster than they appear.
+const salesIndexTrimsPerPurgedLine = 8
 
 // saleQueue is a queue of sequence numbers. Each number is stored as a varint of its difference from the previous
 // one, which takes one byte for a SKU that sells often, and two or three bytes in a large catalog.
@@ -46,13 +46,13 @@ func (q *saleQueue) pop() uint64 {
 type salesIndex struct {
 	queues     container.PagedArray[saleQueue] // It is never frozen, so the epoch is always 0.
 	deltaBytes int                             // The total length of all queues.
-	visited    uint64                          // See Table.SalesVisited.
+	visited    uint64                          // See Table.SalesIndexEntriesVisited.
 }
 
 // queue returns the queue of a bucket.
 func (x *salesIndex) queue(bucket uint32) *saleQueue {
 	for x.queues.Len() <= int(bucket) {
-		x.queues.Grow(0)
+		x.queues.AppendZero(0)
 	}
 	return x.queues.At(bucket)
 }
@@ -106,22 +106,22 @@ func (t *Table) rebuildSalesIndex() {
 	}
 }
 
-// trimSalesOf calls trimSales for each sold line of a page that was purged without receipts.
-func (t *Table) trimSalesOf(p *Page) {
+// trimSalesIndexForPage calls trimSalesIndex for each sold line of a page that was purged without receipts.
+func (t *Table) trimSalesIndexForPage(p *Page) {
 	for at := range p.Count {
 		r := &p.Records[at]
 		for i := 0; r.IsSold() && i < int(r.LineCount); i++ {
-			t.trimSales(p.Line(r, i).Bucket)
+			t.trimSalesIndex(p.Line(r, i).Bucket)
 		}
 	}
 }
 
-// trimSales removes purged sales from the front of a bucket's queue. A sale in a page that is kept for a pre-order
+// trimSalesIndex removes purged sales from the front of a bucket's queue. A sale in a page that is kept for a pre-order
 // moves to the back, because it would otherwise block the queue for an unlimited time.
-func (t *Table) trimSales(bucket uint32) {
+func (t *Table) trimSalesIndex(bucket uint32) {
 	q := t.sales.queue(bucket)
 	previousLen := len(q.deltas)
-	for range trimsPerPurgedLine {
+	for range salesIndexTrimsPerPurgedLine {
 		if len(q.deltas) == 0 {
 			break
 		}
@@ -130,7 +130,7 @@ func (t *Table) trimSales(bucket uint32) {
 		number := (seq - 1) / RecordsPerPage
 		_, hasRecords := t.SlotOf(number)
 		position, hasReceipts := t.Receipts.Search(number)
-		if hasRecords || hasReceipts && position >= t.Receipts.OverduePages {
+		if hasRecords || hasReceipts && position >= t.Receipts.OverduePreorderPages {
 			break
 		}
 		*q = rest
@@ -148,11 +148,12 @@ type SoldLine struct {
 	Progress LineProgress
 }
 
-// SweepSales calls keep once for each indexed line of a bucket, and removes the line from the index if keep returns
-// false. It may remove a line without a call if the line was sold before the given time and has no LineProgress.
+// FilterSalesIndex calls keep once for each indexed line of a bucket, and removes the line from the index if keep
+// returns false. It may remove a line without a call if the line was sold before the given time and has no
+// LineProgress.
 //
 // Its cost depends only on the number of indexed sales of this bucket.
-func (t *Table) SweepSales(bucket uint32, before allocator.Millis, keep func(SoldLine) bool) {
+func (t *Table) FilterSalesIndex(bucket uint32, before allocator.Millis, keep func(SoldLine) bool) {
 	q := t.sales.queue(bucket)
 	pending := *q
 	*q = saleQueue{}
@@ -183,8 +184,9 @@ func (t *Table) SweepSales(bucket uint32, before allocator.Millis, keep func(Sol
 	}
 }
 
-// SalesVisited returns the number of index entries that SweepSales has visited. Tests use it to measure work.
-func (t *Table) SalesVisited() uint64 { return t.sales.visited }
+// SalesIndexEntriesVisited returns the number of index entries that FilterSalesIndex has visited. Tests use it to
+// measure work.
+func (t *Table) SalesIndexEntriesVisited() uint64 { return t.sales.visited }
 
 // salePage is a page of records or of receipts. Both pointers are nil if the page has been purged.
 type salePage struct {
@@ -211,7 +213,7 @@ func (p *salePage) soldWhollyBefore(before allocator.Millis) bool {
 	case p.records != nil:
 		return p.records.LastEnded < before && len(p.records.Progress) == 0
 	case p.receipts != nil:
-		return p.receipts.LastEnded < before && len(p.receipts.Progress) == 0
+		return p.receipts.LastReturnWindowStart < before && len(p.receipts.Progress) == 0
 	}
 	return true
 }
@@ -235,7 +237,7 @@ func (p *salePage) line(recordIndex uint8, bucket uint32) (SoldLine, bool) {
 	r := &page.Receipts[at]
 	for i, line := range page.LinesOf(r) {
 		if line.Bucket == bucket {
-			return SoldLine{Units: line.Units, SoldAt: page.EndedAt(r), Progress: page.Progress.Get(recordIndex, i)}, true
+			return SoldLine{Units: line.Units, SoldAt: page.SoldAt(r), Progress: page.Progress.Get(recordIndex, i)}, true
 		}
 	}
 	return SoldLine{}, false

@@ -7,10 +7,10 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounters are
+// ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounterCount are
 // the numbers of those items in the state, and bound the references in each line. Errors are stored in the reader.
 func (t *Table) ReadSnapshot(from *container.SnapshotReader, buckets, buyerCounters int) {
-	r := &tableReader{SnapshotReader: from, buckets: buckets, buyerCounters: buyerCounters}
+	r := &tableReader{SnapshotReader: from, bucketCount: buckets, buyerCounterCount: buyerCounters}
 	r.readRecords(t)
 	if r.Version > 2 && r.Err == nil {
 		r.readReceipts(t)
@@ -23,7 +23,7 @@ func (t *Table) ReadSnapshot(from *container.SnapshotReader, buckets, buyerCount
 // tableReader decodes and validates the records and receipts in a snapshot.
 type tableReader struct {
 	*container.SnapshotReader
-	buckets, buyerCounters int
+	bucketCount, buyerCounterCount int
 }
 
 func (r *tableReader) readRecords(t *Table) {
@@ -75,12 +75,12 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	p.lines = make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
-		e := Receipt{Buyer: r.Bytes16(), soldSeconds: r.U32(), firstLine: uint16(first), LineCount: r.U8(), RecordIndex: r.U8()}
+		e := Receipt{Buyer: r.Bytes16(), soldOffsetSeconds: r.U32(), firstLine: uint16(first), LineCount: r.U8(), RecordIndex: r.U8()}
 		r.Check(e.LineCount > 0 && e.LineCount <= allocator.MaxLines && (i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex), "bad receipt")
 		if r.Version > 3 {
 			e.Key = r.Bytes16()
 			e.Fingerprint = allocator.Fingerprint(r.U64())
-			e.createdMillis = r.U32()
+			e.createdOffsetMillis = r.U32()
 			e.Revision = r.U16()
 			bits := r.Bits(2)
 			e.PartiallySold = bits&1 != 0
@@ -93,7 +93,7 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	for i := 0; i < lines && r.Err == nil; i++ {
 		l := r.U64()
 		p.lines = append(p.lines, ReceiptLine{uint32(l >> 32), uint32(l)})
-		r.Check(int(l>>32) < r.buckets, "bad receipt line")
+		r.Check(int(l>>32) < r.bucketCount, "bad receipt line")
 	}
 	r.Check(first == lines, "lines without a receipt")
 	p.Progress = r.readProgress(func(recordIndex uint8) int {
@@ -105,7 +105,7 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	})
 	for i := range p.Receipts {
 		receipt := &p.Receipts[i]
-		p.LastEnded = max(p.LastEnded, p.Progress.ReturnWindowStart(receipt.RecordIndex, p.BaseTime, p.EndedAt(receipt)))
+		p.LastReturnWindowStart = max(p.LastReturnWindowStart, p.Progress.ReturnWindowStart(receipt.RecordIndex, p.BaseTime, p.SoldAt(receipt)))
 	}
 	if r.Version > 3 {
 		r.readOperationReceipts(p)
@@ -115,18 +115,18 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 
 // readOperationReceipts reads the receipts of the idempotent operations in a page.
 func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
-	p.LastEnded = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page end time"))
+	p.LastReturnWindowStart = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page end time"))
 	for n := r.U64AtMost(RecordsPerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
 		d := OperationReceipt{
-			key:         r.Bytes16(),
-			Fingerprint: allocator.Fingerprint(r.U64()),
-			BucketRef:   r.U32(),
-			recordIndex: r.U8(),
-			Kind:        allocator.Kind(r.U8()),
+			key:           r.Bytes16(),
+			Fingerprint:   allocator.Fingerprint(r.U64()),
+			BucketPlusOne: r.U32(),
+			recordIndex:   r.U8(),
+			Kind:          allocator.Kind(r.U8()),
 		}
 		_, sold := p.Search(d.recordIndex)
 		ascending := len(p.operations) == 0 || p.operations[len(p.operations)-1].recordIndex < d.recordIndex
-		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.BucketRef) <= r.buckets, "bad keyed operation")
+		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.BucketPlusOne) <= r.bucketCount, "bad keyed operation")
 		p.operations = append(p.operations, d)
 		p.hasKeys = true
 	}
@@ -136,22 +136,22 @@ func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
 // reservation at a record index.
 func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list ProgressList) {
 	for n := r.U64AtMost(RecordsPerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
-		m := LineProgress{RecordIndex: r.U8(), Line: r.U8()}
+		m := LineProgress{RecordIndex: r.U8(), LineIndex: r.U8()}
 		bits := r.Bits(3)
-		m.BulkShipped = bits&1 != 0
+		m.ShippedBySoldBefore = bits&1 != 0
 		m.OrderFlags = bits >> 1
-		m.LastShippedSeconds = r.U32()
+		m.LastShippedOffsetSeconds = r.U32()
 		m.Shipped = r.U32()
 		m.Returned = r.U32()
 		m.ReturnedAfterShipment = r.U32()
 		m.Backordered = r.U32()
 		r.Check(r.Version > 3 || m.OrderFlags == 0, "bad move")
 		if m.OrderFlags != 0 {
-			m.ReadyAt = allocator.Millis(r.U64())
-			r.Check(m.ReadyAt >= 0 && m.ReadyAt <= NotReady, "bad move")
+			m.CountsAsSoldAt = allocator.Millis(r.U64())
+			r.Check(m.CountsAsSoldAt >= 0 && m.CountsAsSoldAt <= PreorderStillWaiting, "bad move")
 		}
-		at, duplicate := list.Search(m.RecordIndex, int(m.Line))
-		r.Check(!duplicate && at == len(list) && int(m.Line) < lineCount(m.RecordIndex) && m.ReturnedAfterShipment <= m.Returned, "bad move")
+		at, duplicate := list.Search(m.RecordIndex, int(m.LineIndex))
+		r.Check(!duplicate && at == len(list) && int(m.LineIndex) < lineCount(m.RecordIndex) && m.ReturnedAfterShipment <= m.Returned, "bad move")
 		list = append(list, m)
 	}
 	return list
@@ -164,7 +164,7 @@ func (r *tableReader) installPage(t *Table, p *Page) {
 	t.count += p.Count
 	t.openCount += p.OpenCount
 	t.textBytes += int64(len(p.text))
-	t.lineCount += int64(len(p.lines))
+	t.lineCount += int64(len(p.extraLines))
 	for i := range p.Count {
 		t.byKey.Insert(container.HashKey(&p.Records[i].Key), slot*RecordsPerPage+uint32(i))
 	}
@@ -172,7 +172,7 @@ func (r *tableReader) installPage(t *Table, p *Page) {
 		expires, at := p.nextExpiry()
 		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), p.Number, slot, uint32(at)})
 	}
-	t.reschedulePage(slot)
+	t.schedulePurgeIfAllEnded(slot)
 }
 
 // readPage reads one page of records.
@@ -188,7 +188,7 @@ func (r *tableReader) readPage(t *Table) *Page {
 		r.readRecord(p, i)
 	}
 	for i := 0; i < lines && r.Err == nil; i++ {
-		p.lines = append(p.lines, decodeRecordLine(r.Take(recordLineBytes)))
+		p.extraLines = append(p.extraLines, decodeRecordLine(r.Take(recordLineBytes)))
 	}
 	p.text = r.Bytes(text)
 	for i := 0; i < p.Count && r.Err == nil; i++ {
@@ -205,7 +205,7 @@ func (r *tableReader) readPage(t *Table) *Page {
 			}
 			return int(rec.LineCount)
 		})
-		t.Receipts.ProgressCount += len(p.Progress)
+		t.Receipts.LineProgressCount += len(p.Progress)
 	}
 	return p
 }
@@ -219,7 +219,7 @@ func (r *tableReader) readRecord(p *Page, i int) {
 	rec.Key = allocator.Key(b[:16])
 	rec.Fingerprint = allocator.Fingerprint(le.Uint64(b[16:]))
 	rec.Ended = allocator.Millis(le.Uint64(b[24:]))
-	rec.createdMillis = le.Uint32(b[32:])
+	rec.createdOffsetMillis = le.Uint32(b[32:])
 	rec.TTL = le.Uint32(b[36:])
 	rec.textOffset = le.Uint32(b[40:])
 	rec.FirstLine = decodeRecordLine(b[44:])
@@ -241,7 +241,7 @@ func (r *tableReader) readRecord(p *Page, i int) {
 
 func decodeRecordLine(b []byte) RecordLine {
 	le := binary.LittleEndian
-	return RecordLine{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), BuyerCounterRef: le.Uint32(b[8:])}
+	return RecordLine{Bucket: le.Uint32(b), Units: le.Uint32(b[4:]), BuyerCounterPlusOne: le.Uint32(b[8:])}
 }
 
 // isValidRecord reports whether the record has a valid kind and status, and whether all of its references are in
@@ -254,19 +254,19 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	case allocator.KindReserve:
 	case allocator.KindChange, allocator.KindExchange, allocator.KindReturn, allocator.KindPutSKU, allocator.KindRestock,
 		allocator.KindAdjust, allocator.KindShip, allocator.KindInventoryCount, allocator.KindMoveStock:
-		return rec.Status == 0 && p.StoredResultOf(rec).Valid() && int(rec.FirstLine.Bucket) <= r.buckets
+		return rec.Status == 0 && p.StoredResultOf(rec).Valid() && int(rec.FirstLine.Bucket) <= r.bucketCount
 	default:
 		return false
 	}
 	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting {
 		return false
 	}
-	if rec.LineCount == 0 || rec.LineCount > allocator.MaxLines || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.lines) {
+	if rec.LineCount == 0 || rec.LineCount > allocator.MaxLines || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.extraLines) {
 		return false
 	}
 	for i := range int(rec.LineCount) {
 		l := p.Line(rec, i)
-		if int(l.Bucket) >= r.buckets || int(l.BuyerCounterRef) > r.buyerCounters {
+		if int(l.Bucket) >= r.bucketCount || int(l.BuyerCounterPlusOne) > r.buyerCounterCount {
 			return false
 		}
 	}

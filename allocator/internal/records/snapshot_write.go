@@ -21,14 +21,14 @@ const (
 func (t *Table) WriteSnapshot(w *container.SnapshotWriter) {
 	w.Uint64s(t.lastSeq, uint64(len(t.PageNumbers(0, allocator.MaxSeq))))
 	for _, p := range t.SortedPages() {
-		w.Uint64s(p.Number, uint64(p.BaseTime), uint64(p.Count), uint64(len(p.lines)), uint64(len(p.text)))
+		w.Uint64s(p.Number, uint64(p.BaseTime), uint64(p.Count), uint64(len(p.extraLines)), uint64(len(p.text)))
 		for i := range p.Count {
 			w.EnsureRoom(recordBytes)
 			w.Buf = p.Records[i].appendTo(w.Buf, p.expires[i])
 		}
-		for i := range p.lines {
+		for i := range p.extraLines {
 			w.EnsureRoom(recordLineBytes)
-			w.Buf = p.lines[i].appendTo(w.Buf)
+			w.Buf = p.extraLines[i].appendTo(w.Buf)
 		}
 		w.Bytes(p.text)
 		if w.Version > 2 {
@@ -48,13 +48,13 @@ func (t *ReceiptTable) writeTo(w *container.SnapshotWriter) {
 			r := &p.Receipts[i]
 			w.EnsureRoom(receiptBytes)
 			w.Buf = append(w.Buf, r.Buyer[:]...)
-			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.soldSeconds)
+			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.soldOffsetSeconds)
 			w.Buf = append(w.Buf, r.LineCount, r.RecordIndex)
 			if w.Version > 3 {
 				w.EnsureRoom(receiptKeyPartBytes)
 				w.Buf = append(w.Buf, r.Key[:]...)
 				w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(r.Fingerprint))
-				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.createdMillis)
+				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.createdOffsetMillis)
 				w.Buf = binary.LittleEndian.AppendUint16(w.Buf, r.Revision)
 				w.Bits(r.PartiallySold, r.BuyerOnOtherShard)
 			}
@@ -70,13 +70,13 @@ func (t *ReceiptTable) writeTo(w *container.SnapshotWriter) {
 }
 
 func (p *ReceiptPage) writeOperationReceipts(w *container.SnapshotWriter) {
-	w.Uint64s(uint64(p.LastEnded), uint64(len(p.operations)))
+	w.Uint64s(uint64(p.LastReturnWindowStart), uint64(len(p.operations)))
 	for i := range p.operations {
 		d := &p.operations[i]
 		w.EnsureRoom(operationReceiptBytes)
 		w.Buf = append(w.Buf, d.key[:]...)
 		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(d.Fingerprint))
-		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.BucketRef)
+		w.Buf = binary.LittleEndian.AppendUint32(w.Buf, d.BucketPlusOne)
 		w.Buf = append(w.Buf, d.recordIndex, byte(d.Kind))
 	}
 }
@@ -85,13 +85,13 @@ func (m ProgressList) writeTo(w *container.SnapshotWriter) {
 	w.Uint64s(uint64(len(m)))
 	for _, e := range m {
 		w.EnsureRoom(lineProgressBytes + 8)
-		w.Buf = append(w.Buf, e.RecordIndex, e.Line)
-		w.Bits(e.BulkShipped, e.OrderFlags&OrderFlagPreorder != 0, e.OrderFlags&OrderFlagExchanged != 0)
-		for _, v := range [...]uint32{e.LastShippedSeconds, e.Shipped, e.Returned, e.ReturnedAfterShipment, e.Backordered} {
+		w.Buf = append(w.Buf, e.RecordIndex, e.LineIndex)
+		w.Bits(e.ShippedBySoldBefore, e.OrderFlags&OrderFlagPreorder != 0, e.OrderFlags&OrderFlagExchanged != 0)
+		for _, v := range [...]uint32{e.LastShippedOffsetSeconds, e.Shipped, e.Returned, e.ReturnedAfterShipment, e.Backordered} {
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, v)
 		}
 		if e.OrderFlags != 0 {
-			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.ReadyAt))
+			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.CountsAsSoldAt))
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (l *RecordLine) appendTo(to []byte) []byte {
 	le := binary.LittleEndian
 	to = le.AppendUint32(to, l.Bucket)
 	to = le.AppendUint32(to, l.Units)
-	return le.AppendUint32(to, l.BuyerCounterRef)
+	return le.AppendUint32(to, l.BuyerCounterPlusOne)
 }
 
 func (r *Record) appendTo(to []byte, expires uint64) []byte {
@@ -108,7 +108,7 @@ func (r *Record) appendTo(to []byte, expires uint64) []byte {
 	to = append(to, r.Key[:]...)
 	to = le.AppendUint64(to, uint64(r.Fingerprint))
 	to = le.AppendUint64(to, uint64(r.Ended))
-	to = le.AppendUint32(to, r.createdMillis)
+	to = le.AppendUint32(to, r.createdOffsetMillis)
 	to = le.AppendUint32(to, r.TTL)
 	to = le.AppendUint32(to, r.textOffset)
 	to = r.FirstLine.appendTo(to)

@@ -16,27 +16,28 @@ import (
 // ended is in purgeQueue. An entry in expiryQueue may be too early, because finding the exact time requires a scan of
 // the page. The top entry is always exact.
 type Table struct {
-	// pages is indexed by slot. An entry is nil if the slot is free, or if its page was purged and receipts keep its keys.
+	// pages is indexed by slot. An entry is nil if the slot is free, or if its page was purged and receipts keep its
+	// keys.
 	pages []*Page
-	// purgedPageNumbers is indexed by slot. An entry is the number plus one of the purged page whose keys still use the
-	// slot, or zero if there is no such page.
-	purgedPageNumbers []uint64
-	freeSlots         []uint32
-	byNumber          container.Index // Maps a page number to its slot.
-	byKey             container.Index // Maps a key to slot*RecordsPerPage + record index.
-	expiryQueue       pageHeap
-	purgeQueue        pageHeap
-	retention         allocator.Millis // How long ended records are kept.
-	epoch             uint64
-	lastSeq           uint64 // The highest sequence number that was used or skipped.
-	currentSlot       uint32 // The slot of the page that is being filled, if there is one.
-	sparePages        []*Page
-	count             int
-	openCount         int // The number of open reservations.
-	EndedByStatus     [allocator.StatusExpired + 1]uint64
-	LateConfirms      uint64 // The total of expired reservations that were confirmed.
-	textBytes         int64
-	lineCount         int64
+	// purgedPageNumbersPlusOne is indexed by slot. An entry is the number plus one of the purged page whose keys still
+	// use the slot, or zero if there is no such page.
+	purgedPageNumbersPlusOne []uint64
+	freeSlots                []uint32
+	byNumber                 container.Index // Maps a page number to its slot.
+	byKey                    container.Index // Maps a key to slot*RecordsPerPage + record index.
+	expiryQueue              pageHeap
+	purgeQueue               pageHeap
+	retention                allocator.Millis // How long ended records are kept.
+	epoch                    uint64
+	lastSeq                  uint64 // The highest sequence number that was used or skipped.
+	currentSlot              uint32 // The slot of the page that is being filled, if there is one.
+	sparePages               []*Page
+	count                    int
+	openCount                int // The number of open reservations.
+	EndedByStatus            [allocator.StatusExpired + 1]uint64
+	LateConfirms             uint64 // The total of expired reservations that were confirmed.
+	textBytes                int64
+	lineCount                int64
 
 	Receipts ReceiptTable
 	sales    *salesIndex // Shared with Receipts. It is nil in a frozen copy.
@@ -198,9 +199,9 @@ func (t *Table) Add(
 	r.reset()
 	r.Key = *key
 	r.Fingerprint = fingerprint
-	r.createdMillis = uint32(now - p.BaseTime)
+	r.createdOffsetMillis = uint32(now - p.BaseTime)
 	r.textOffset = uint32(len(p.text))
-	r.extraLinesOffset = uint16(len(p.lines))
+	r.extraLinesOffset = uint16(len(p.extraLines))
 	p.Count++
 	t.count++
 	t.lastSeq++
@@ -222,21 +223,21 @@ func (t *Table) slotForNextRecord(now allocator.Millis) uint32 {
 }
 
 // After a restore or an election, a shard skips ahead to the page number that it would have reached by starting one
-// page every skipMillisPerPage since skipEpoch, which is the year 2000. That rate is 128,000 records per second. As
-// long as the shard's average rate since its previous skip is lower, all earlier records have lower numbers,
+// page every seqSkipMillisPerPage since seqSkipOriginTime, which is the year 2000. That rate is 128,000 records per
+// second. As long as the shard's average rate since its previous skip is lower, all earlier records have lower numbers,
 // including records in log entries that were lost.
 //
 // The skip never reaches the last quarter of the numbers, so that a clock that is wrong by decades cannot use them
 // up.
 const (
-	skipMillisPerPage = allocator.Millis(2)
-	skipEpoch         = allocator.Millis(946_684_800_000)
-	maxSkipPage       = allocator.MaxSeq / RecordsPerPage / 4 * 3
+	seqSkipMillisPerPage = allocator.Millis(2)
+	seqSkipOriginTime    = allocator.Millis(946_684_800_000)
+	maxSeqSkipPageNumber = allocator.MaxSeq / RecordsPerPage / 4 * 3
 )
 
-// SkipUsedSeqs skips all sequence numbers that may have been used before the given time.
-func (t *Table) SkipUsedSeqs(now allocator.Millis) {
-	if number := min(uint64(max(now-skipEpoch, 0)/skipMillisPerPage), maxSkipPage); number > t.lastSeq/RecordsPerPage {
+// SkipPossiblyUsedSeqs skips all sequence numbers that may have been used before the given time.
+func (t *Table) SkipPossiblyUsedSeqs(now allocator.Millis) {
+	if number := min(uint64(max(now-seqSkipOriginTime, 0)/seqSkipMillisPerPage), maxSeqSkipPageNumber); number > t.lastSeq/RecordsPerPage {
 		t.skipToPage(number)
 	}
 }
@@ -250,9 +251,9 @@ func (t *Table) PageCloseTime() (allocator.Millis, bool) {
 	return t.pages[t.currentSlot].BaseTime + t.retention, true
 }
 
-// CloseOldPage stops filling the current page once PageCloseTime is reached. Only closed pages are purged, and a
-// quiet shard could otherwise take weeks to fill one, keeping its buyer IDs and references all that time.
-func (t *Table) CloseOldPage(now allocator.Millis) {
+// CloseCurrentPageIfDue stops filling the current page once PageCloseTime is reached. Only closed pages are purged, and
+// a quiet shard could otherwise take weeks to fill one, keeping its buyer IDs and references all that time.
+func (t *Table) CloseCurrentPageIfDue(now allocator.Millis) {
 	if due, ok := t.PageCloseTime(); ok && due <= now {
 		t.skipToPage(t.lastSeq/RecordsPerPage + 1)
 	}
@@ -264,7 +265,7 @@ func (t *Table) skipToPage(number uint64) {
 	partial := t.lastSeq%RecordsPerPage != 0
 	t.lastSeq = number * RecordsPerPage
 	if partial {
-		t.reschedulePage(t.currentSlot)
+		t.schedulePurgeIfAllEnded(t.currentSlot)
 	}
 }
 
@@ -290,7 +291,7 @@ func (t *Table) addPage(p *Page) uint32 {
 		t.pages[slot] = p
 	} else {
 		t.pages = append(t.pages, p)
-		t.purgedPageNumbers = append(t.purgedPageNumbers, 0)
+		t.purgedPageNumbersPlusOne = append(t.purgedPageNumbersPlusOne, 0)
 	}
 	if p != nil {
 		t.byNumber.Insert(hashPageNumber(p.Number), slot)
@@ -321,9 +322,9 @@ func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.BuyerHash, buyer
 	t.appendText(p, reference)
 }
 
-// AddLine appends an additional line of the newest record to its page.
-func (t *Table) AddLine(p *Page, l RecordLine) {
-	p.lines = append(p.lines, l)
+// AddExtraLine appends an additional line of the newest record to its page.
+func (t *Table) AddExtraLine(p *Page, l RecordLine) {
+	p.extraLines = append(p.extraLines, l)
 	t.lineCount++
 }
 
@@ -334,19 +335,19 @@ const maxPageLines = RecordsPerPage * allocator.MaxLines
 // allocates space at the end of the page's lines. The number of lines must not decrease.
 func (t *Table) ReplaceLines(p *Page, r *Record, lines []RecordLine, revision uint64) {
 	if r.Flags&FlagChanged == 0 || len(lines) > int(r.LineCount) {
-		if len(p.lines) > 2*maxPageLines {
+		if len(p.extraLines) > 2*maxPageLines {
 			t.compactLines(p)
 		}
 		r.Flags |= FlagChanged
 		r.LineCount = uint8(len(lines))
-		r.extraLinesOffset = uint16(len(p.lines))
-		p.lines = append(p.lines, make([]RecordLine, len(lines))...)
+		r.extraLinesOffset = uint16(len(p.extraLines))
+		p.extraLines = append(p.extraLines, make([]RecordLine, len(lines))...)
 		t.lineCount += int64(len(lines))
 	}
 	for i, l := range lines {
 		*p.Line(r, i) = l
 	}
-	p.lines[int(r.extraLinesOffset)+len(lines)-1].Bucket = uint32(revision)
+	p.extraLines[int(r.extraLinesOffset)+len(lines)-1].Bucket = uint32(revision)
 	if r.IsSold() {
 		t.indexExchange(p, r)
 	}
@@ -357,12 +358,12 @@ func (t *Table) compactLines(p *Page) {
 	packed := make([]RecordLine, 0, maxPageLines)
 	for i := range p.Count {
 		r := &p.Records[i]
-		used := p.lines[r.extraLinesOffset:][:max(0, r.extraLineCount())]
+		used := p.extraLines[r.extraLinesOffset:][:max(0, r.extraLineCount())]
 		r.extraLinesOffset = uint16(len(packed))
 		packed = append(packed, used...)
 	}
-	t.lineCount += int64(len(packed) - len(p.lines))
-	p.lines = packed
+	t.lineCount += int64(len(packed) - len(p.extraLines))
+	p.extraLines = packed
 }
 
 // CompactTexts removes the texts of a page that no record uses. It does nothing unless the page's text is large and
@@ -390,8 +391,8 @@ func (t *Table) CompactTexts(p *Page) {
 	p.text = packed
 }
 
-// shrinkTextIfFull releases the spare capacity of a full page's text.
-func (t *Table) shrinkTextIfFull(p *Page) {
+// shrinkTextOfFullPage releases the spare capacity of a full page's text.
+func (t *Table) shrinkTextOfFullPage(p *Page) {
 	if p.Count == RecordsPerPage && cap(p.text)-len(p.text) > len(p.text)/16 {
 		p.text = append(make([]byte, 0, len(p.text)), p.text...)
 	}
@@ -402,7 +403,7 @@ func (t *Table) OpenReservation(h Handle, p *Page, expires allocator.Millis) {
 	p.expires[h.RecordIndex] = uint64(expires)
 	p.OpenCount++
 	t.openCount++
-	t.shrinkTextIfFull(p)
+	t.shrinkTextOfFullPage(p)
 	if e := t.expiryQueue.entryFor(h.Slot); e == nil || expires < e.at {
 		t.expiryQueue.set(pageDeadline{expires, p.Number, h.Slot, uint32(h.RecordIndex)})
 	}
@@ -420,7 +421,7 @@ func (t *Table) StoreResult(h Handle, result allocator.StoredResult, now allocat
 	p.expires[h.RecordIndex] = uint64(now) | endedBit
 	r.Ended = now
 	p.LastEnded = now
-	t.reschedulePage(h.Slot)
+	t.schedulePurgeIfAllEnded(h.Slot)
 }
 
 // Extend moves the expiry of an open reservation to a later time.
@@ -456,20 +457,20 @@ func (t *Table) EndReservation(h Handle, status allocator.Status, now allocator.
 	if status == allocator.StatusConfirmed {
 		t.indexSale(p, h.RecordIndex)
 	}
-	t.reschedulePage(h.Slot)
+	t.schedulePurgeIfAllEnded(h.Slot)
 	t.makeTopExpiryExact()
 }
 
-// reschedulePage removes a page without open reservations from expiryQueue, and adds it to purgeQueue if it is
+// schedulePurgeIfAllEnded removes a page without open reservations from expiryQueue, and adds it to purgeQueue if it is
 // closed.
-func (t *Table) reschedulePage(slot uint32) {
+func (t *Table) schedulePurgeIfAllEnded(slot uint32) {
 	p := t.pages[slot]
 	if p.OpenCount > 0 {
 		return
 	}
 	t.expiryQueue.remove(slot)
 	if p.Number < t.lastSeq/RecordsPerPage {
-		t.purgeQueue.set(pageDeadline{at: t.purgeTime(p), number: p.Number, slot: slot})
+		t.purgeQueue.set(pageDeadline{at: t.purgeTime(p), pageNumber: p.Number, slot: slot})
 	}
 }
 
@@ -504,7 +505,7 @@ func (t *Table) makeTopExpiryExact() {
 			return
 		}
 		expires, at := p.nextExpiry()
-		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), e.number, e.slot, uint32(at)})
+		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), e.pageNumber, e.slot, uint32(at)})
 	}
 }
 
@@ -524,17 +525,17 @@ func (t *Table) PurgePage(slot uint32, keepKeys bool, shippedBefore func(bucket 
 	t.purgeQueue.remove(slot)
 	t.pages[slot] = nil
 	if receipts != nil && receipts.hasKeys {
-		t.purgedPageNumbers[slot] = p.Number + 1
+		t.purgedPageNumbersPlusOne[slot] = p.Number + 1
 		receipts.slot = slot
 	} else {
 		t.freeSlots = append(t.freeSlots, slot)
 	}
 	if receipts == nil {
-		t.trimSalesOf(p)
+		t.trimSalesIndexForPage(p)
 	}
 	t.count -= p.Count
 	t.textBytes -= int64(len(p.text))
-	t.lineCount -= int64(len(p.lines))
+	t.lineCount -= int64(len(p.extraLines))
 	if p.epoch == t.epoch && len(t.sparePages) < maxSparePages {
 		t.sparePages = append(t.sparePages, p) // No frozen copy shares the page.
 	}

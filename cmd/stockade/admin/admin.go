@@ -56,8 +56,8 @@ func NewFromSettings(s settings.Values) (*Client, error) {
 	return all, err
 }
 
-// PerURL returns a separate client for each base URL. These clients do not fail over.
-func (c *Client) PerURL() []*Client {
+// SplitByURL returns a separate client for each base URL. These clients do not fail over.
+func (c *Client) SplitByURL() []*Client {
 	each := make([]*Client, len(c.baseURLs))
 	for i, base := range c.baseURLs {
 		each[i] = New(base, c.http)
@@ -80,14 +80,14 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	token, err := s.Token()
 	if err != nil || token == "" {
-		return &http.Client{Transport: transport, CheckRedirect: rejectMethodChange}, err
+		return &http.Client{Transport: transport, CheckRedirect: rejectMethodChangingRedirect}, err
 	}
-	return &http.Client{Transport: &bearerTransport{transport, "Bearer " + token}, CheckRedirect: rejectMethodChange}, nil
+	return &http.Client{Transport: &bearerTransport{transport, "Bearer " + token}, CheckRedirect: rejectMethodChangingRedirect}, nil
 }
 
-// rejectMethodChange is a CheckRedirect function that rejects a redirect that changes the request method. If a
-// write became a GET, the response to that GET would look like a successful write.
-func rejectMethodChange(next *http.Request, via []*http.Request) error {
+// rejectMethodChangingRedirect is a CheckRedirect function that rejects a redirect that changes the request method. If
+// a write became a GET, the response to that GET would look like a successful write.
+func rejectMethodChangingRedirect(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
 		return fmt.Errorf("the server redirects to %s, which would turn this write into a GET: use that address in --ops-url", next.URL.Host)
 	}
@@ -143,7 +143,7 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 // stream.
 func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 	var dialErrs error // The errors of the URLs that were unreachable.
-	for _, base := range c.orderByResponsiveness(ctx) {
+	for _, base := range c.urlsFromFirstResponsive(ctx) {
 		response, err := c.send(ctx, base, r)
 		if !IsDialError(err) {
 			return response, err
@@ -232,12 +232,12 @@ func newRequest(ctx context.Context, base string, r Request) (*http.Request, err
 // Problem is an error response of the API.
 type Problem struct {
 	api.Problem
-	Document []byte // The response body as it was received.
+	RawBody []byte // The response body as it was received.
 }
 
 // ParseErrorResponse converts an error response to an error. It returns a *Problem if body is a problem document.
 func ParseErrorResponse(status string, body []byte) error {
-	p := &Problem{Document: body}
+	p := &Problem{RawBody: body}
 	if json.Unmarshal(body, &p.Problem) != nil || p.Code == "" {
 		return fmt.Errorf("the server responded with %s: %.200q", status, bytes.TrimSpace(body))
 	}

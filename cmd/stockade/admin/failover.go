@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// An admin port has maxProbeTime to respond to a probe, or the command's remaining time divided by probeTimeDivisor
-	// if that is shorter.
-	maxProbeTime     = time.Second
-	probeTimeDivisor = 5
+	// An admin port has maxProbeTime to respond to a probe, or the command's remaining time divided by
+	// remainingTimeToProbeRatio if that is shorter.
+	maxProbeTime              = time.Second
+	remainingTimeToProbeRatio = 5
 )
 
-// orderByResponsiveness returns the base URLs in the order in which to try them. The list starts with the first URL
+// urlsFromFirstResponsive returns the base URLs in the order in which to try them. The list starts with the first URL
 // that responds to a probe in time, and the URLs before that one move to the end. Probing replaces a retry of the
 // request itself, because many commands are not safe to send twice.
-func (c *Client) orderByResponsiveness(ctx context.Context) []string {
+func (c *Client) urlsFromFirstResponsive(ctx context.Context) []string {
 	if len(c.baseURLs) < 2 {
 		return c.baseURLs
 	}
@@ -33,7 +33,7 @@ func (c *Client) orderByResponsiveness(ctx context.Context) []string {
 func (c *Client) respondsToProbe(ctx context.Context, base string) bool {
 	limit := maxProbeTime
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/probeTimeDivisor)
+		limit = min(limit, time.Until(deadline)/remainingTimeToProbeRatio)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

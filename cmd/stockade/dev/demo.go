@@ -21,13 +21,13 @@ type demo struct {
 
 // These constants shape the simulated flash sale of one SKU.
 const (
-	saleUnits                 = 24_000
-	saleRampUp                = 12 * time.Second // The time that demand takes to reach its peak.
-	peakReservationsPerSecond = 260              // The demand at that peak.
-	soldOutDuration           = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
-	pauseBetweenSales         = 8 * time.Second
-	buyerTickInterval         = 20 * time.Millisecond
-	demoTTLSeconds            = 10
+	unitsPerFlashSale          = 24_000
+	saleRampUp                 = 12 * time.Second // The time that demand takes to reach its peak.
+	peakReservationsPerSecond  = 260              // The demand at that peak.
+	demandAfterSoldOutDuration = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
+	pauseBetweenSales          = 8 * time.Second
+	buyerTickInterval          = 20 * time.Millisecond
+	demoReservationTTLSeconds  = 10
 	// backgroundReservationsPerSecond is the combined demand for all backgroundSKUs.
 	backgroundReservationsPerSecond = 6
 )
@@ -41,7 +41,7 @@ var (
 // run simulates sales until ctx is canceled.
 func (d *demo) run(ctx context.Context) {
 	for _, sku := range backgroundSKUs {
-		d.ensureSKU(ctx, sku, 2*saleUnits)
+		d.ensureSKU(ctx, sku, 2*unitsPerFlashSale)
 		go d.generateBuyers(ctx, func(time.Duration) float64 { return backgroundReservationsPerSecond / float64(len(backgroundSKUs)) }, sku)
 	}
 	for round := 0; ctx.Err() == nil; round++ {
@@ -49,7 +49,7 @@ func (d *demo) run(ctx context.Context) {
 		if cycle := round / len(flashSaleSKUs); cycle > 0 {
 			sku = fmt.Sprintf("%s-%d", sku, cycle+1)
 		}
-		d.ensureSKU(ctx, sku, saleUnits)
+		d.ensureSKU(ctx, sku, unitsPerFlashSale)
 		sale, end := context.WithCancel(ctx)
 		go d.endWhenSoldOut(sale, sku, end)
 		rate := func(t time.Duration) float64 {
@@ -61,11 +61,11 @@ func (d *demo) run(ctx context.Context) {
 	}
 }
 
-// endWhenSoldOut calls end once a SKU has been sold out for soldOutDuration.
+// endWhenSoldOut calls end once a SKU has been sold out for demandAfterSoldOutDuration.
 func (d *demo) endWhenSoldOut(ctx context.Context, sku string, end func()) {
 	for ctx.Err() == nil {
 		if a, err := d.client.Availability(ctx, sku); err == nil && a.SoldOut && !a.MayReturn {
-			sleep.For(ctx, soldOutDuration)
+			sleep.For(ctx, demandAfterSoldOutDuration)
 			end()
 			return
 		}
@@ -104,7 +104,7 @@ func (d *demo) simulateBuyer(ctx context.Context, sku string) {
 	reservation, err := d.client.Reserve(ctx, client.NewKey(), api.ReserveRequest{
 		SKU:        sku,
 		Quantity:   []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)],
-		TTLSeconds: demoTTLSeconds,
+		TTLSeconds: demoReservationTTLSeconds,
 		BuyerID:    fmt.Sprintf("buyer-%d", rand.N(1_000_000)),
 	})
 	if err != nil {

@@ -27,20 +27,20 @@ import (
 )
 
 const (
-	// portStep is the distance between the ports of the nodes: 8400, 8410, 8420.
-	portStep = 10
-	// createRetryInterval is the time between attempts to create a SKU while a shard elects its leader.
-	createRetryInterval = 100 * time.Millisecond
+	// portOffsetPerNode is the distance between the ports of the nodes: 8400, 8410, 8420.
+	portOffsetPerNode = 10
+	// createSKURetryInterval is the time between attempts to create a SKU while a shard elects its leader.
+	createSKURetryInterval = 100 * time.Millisecond
 )
 
 // cluster is a development cluster whose nodes all run in this process.
 type cluster struct {
 	*server.Process
-	settings     settings.Values
-	dir          *dataDir
-	nodes        []node
-	initialPeers []clusterconfig.Peer
-	admin        *admin.Client // A client for the first node's admin port.
+	settings       settings.Values
+	dir            *dataDir
+	nodes          []node
+	initialPeers   []clusterconfig.Peer
+	firstNodeAdmin *admin.Client // A client for the first node's admin port.
 }
 
 // node is one node of the development cluster.
@@ -56,7 +56,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	if err != nil {
 		return err
 	}
-	defer dir.close()
+	defer dir.removeIfTemporary()
 	var advice string
 	if inContainerImage {
 		s, advice = adaptToContainer(s)
@@ -115,8 +115,8 @@ func (c *cluster) start(ctx context.Context) error {
 			return err
 		}
 		c.nodes = append(c.nodes, node{settings: s})
-		if err = c.openNode(ctx, i); err != nil && i > 0 {
-			err = fmt.Errorf("node %s (each additional node listens %d ports higher): %w", nodeID(i), portStep, err)
+		if err = c.openNodePorts(ctx, i); err != nil && i > 0 {
+			err = fmt.Errorf("node %s (each additional node listens %d ports higher): %w", nodeID(i), portOffsetPerNode, err)
 		}
 		if err != nil {
 			return err
@@ -129,22 +129,22 @@ func (c *cluster) start(ctx context.Context) error {
 	if err := c.startNodes(ctx); err != nil {
 		return err
 	}
-	c.admin = admin.New("http://"+dialableAddr(c.nodes[0].service.Addresses.Ops), http.DefaultClient)
+	c.firstNodeAdmin = admin.New("http://"+dialableAddr(c.nodes[0].service.Addresses.Ops), http.DefaultClient)
 	for i := range c.nodes[1:] {
 		c.nodes[i+1].service.AddGossipPeer(c.nodes[0].service.Addresses.Gossip)
 	}
 	return nil
 }
 
-// nodeSettings returns the settings that "stockade node" would have for node i. Each nonzero port is portStep
+// nodeSettings returns the settings that "stockade node" would have for node i. Each nonzero port is portOffsetPerNode
 // higher than that of the previous node.
 func (c *cluster) nodeSettings(i int) (settings.Values, error) {
-	s := c.settings.WithDefaultsFor(settings.ForNode).With("id", nodeID(i)).With("data-dir", c.nodeDir(i))
+	s := c.settings.WithMissingDefaultsFrom(settings.ForNode).With("id", nodeID(i)).With("data-dir", c.nodeDir(i))
 	for _, port := range []string{"http", "ops", "peer", "gossip"} {
 		if s.Text(port) == "" {
 			continue // Gossip is off.
 		}
-		addr, err := server.AddToPort(s.Text(port), portStep*i)
+		addr, err := server.AddToPort(s.Text(port), portOffsetPerNode*i)
 		if err != nil {
 			return nil, err
 		}
@@ -153,14 +153,14 @@ func (c *cluster) nodeSettings(i int) (settings.Values, error) {
 	return s, nil
 }
 
-// openNode opens the ports of node i, without starting the node.
-func (c *cluster) openNode(ctx context.Context, i int) error {
+// openNodePorts opens the ports of node i, without starting the node.
+func (c *cluster) openNodePorts(ctx context.Context, i int) error {
 	s, err := c.OpenNode(ctx, c.nodes[i].settings)
 	if err != nil {
 		return err
 	}
 	if c.settings.Bool("demo") {
-		s.DemoHandler = c.nodeControlHandler(i)
+		s.DemoNodeControlHandler = c.nodeControlHandler(i)
 	}
 	c.nodes[i].service = s
 	return nil
@@ -213,7 +213,7 @@ func (c *cluster) nodeCount() (int, error) {
 
 // createSeedSKUs creates the SKUs in --seed that do not exist yet, through the admin API.
 func (c *cluster) createSeedSKUs(ctx context.Context) error {
-	for _, s := range c.settings.Seeds("seed") {
+	for _, s := range c.settings.SeedSKUs("seed") {
 		err := c.createSKU(ctx, string(s.SKU), int64(s.Units))
 		if p, ok := errors.AsType[*admin.Problem](err); ok && p.Status == http.StatusUnauthorized {
 			c.Log.Warn("skipped --seed because the cluster requires authentication; create the SKUs with stockade sku put and an API token")
@@ -235,7 +235,7 @@ func (c *cluster) createSKU(ctx context.Context, sku string, units int64) error 
 		Body:   api.PutSKURequest{OnHand: &units},
 	}
 	for {
-		_, err := c.admin.Do(ctx, put)
+		_, err := c.firstNodeAdmin.Do(ctx, put)
 		problem, ok := errors.AsType[*admin.Problem](err)
 		switch {
 		case !ok:
@@ -245,7 +245,7 @@ func (c *cluster) createSKU(ctx context.Context, sku string, units int64) error 
 		case !problem.Retryable:
 			return err
 		}
-		if !sleep.For(ctx, createRetryInterval) {
+		if !sleep.For(ctx, createSKURetryInterval) {
 			return ctx.Err()
 		}
 	}
@@ -268,7 +268,7 @@ func (c *cluster) printBanner(w io.Writer, version, advice string) error {
 		shell = "Git Bash" // The native Windows shells use different quoting.
 	}
 	sku, create := "demo", fmt.Sprintf("  curl -sS -X PUT http://%s/v1/skus/demo -H 'Content-Type: application/json' -d '{\"on_hand\":1000}'\n", first.Ops)
-	if seeds := c.settings.Seeds("seed"); len(seeds) > 0 {
+	if seeds := c.settings.SeedSKUs("seed"); len(seeds) > 0 {
 		sku, create = string(seeds[0].SKU), ""
 	}
 	demo := "To watch a simulated flash sale, restart with --demo."

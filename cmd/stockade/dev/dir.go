@@ -23,16 +23,16 @@ import (
 // for an open file.
 
 const (
-	tempDirPrefix  = "stockade-dev-"
-	markerFileName = "stockade-dev-temporary"
-	markerText     = "stockade dev removes this directory.\n"
+	tempDirPrefix      = "stockade-dev-"
+	tempMarkerFileName = "stockade-dev-temporary"
+	tempMarkerText     = "stockade dev removes this directory.\n"
 )
 
 // dataDir is the data directory of a development cluster.
 type dataDir struct {
-	path      string
-	temporary bool
-	marker    *os.File // The locked marker file. Nil unless the directory is temporary.
+	path             string
+	temporary        bool
+	lockedTempMarker *os.File // The locked marker file. Nil unless the directory is temporary.
 }
 
 // openDataDir opens userDir, which is the value of --data-dir. If userDir is empty, it creates a temporary directory
@@ -45,23 +45,23 @@ func openDataDir(userDir string) (*dataDir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary data directory: %w", err)
 	}
-	marker, err := os.OpenFile(filepath.Join(path, markerFileName), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	marker, err := os.OpenFile(filepath.Join(path, tempMarkerFileName), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
 		err = lockFile(marker)
 	}
 	if err == nil {
-		_, err = marker.WriteString(markerText)
+		_, err = marker.WriteString(tempMarkerText)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot mark the data directory as temporary: %w", err), removeTempDir(path, marker))
 	}
-	return &dataDir{path: path, temporary: true, marker: marker}, nil
+	return &dataDir{path: path, temporary: true, lockedTempMarker: marker}, nil
 }
 
 // makePermanent removes the marker file from a directory that was passed as --data-dir, so that no later run
 // deletes the directory. It returns an error if a running "stockade dev" has locked the marker.
 func makePermanent(path string) error {
-	marker, err := os.OpenFile(filepath.Join(path, markerFileName), os.O_RDWR, 0)
+	marker, err := os.OpenFile(filepath.Join(path, tempMarkerFileName), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -77,10 +77,10 @@ func makePermanent(path string) error {
 	return nil
 }
 
-// close deletes the directory if it is temporary.
-func (d *dataDir) close() {
+// removeIfTemporary deletes the directory if it is temporary.
+func (d *dataDir) removeIfTemporary() {
 	if d.temporary {
-		_ = removeTempDir(d.path, d.marker) // If this fails, the next run deletes what is left.
+		_ = removeTempDir(d.path, d.lockedTempMarker) // If this fails, the next run deletes what is left.
 	}
 }
 
@@ -89,7 +89,7 @@ func (d *dataDir) close() {
 func removeTempDir(path string, marker *os.File) error {
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
-		if e.Name() != markerFileName {
+		if e.Name() != tempMarkerFileName {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(path, e.Name())))
 		}
 	}
@@ -116,7 +116,7 @@ func removeIfAbandoned(path string) bool {
 	if err != nil || !info.IsDir() || platform.IsOwnedByOtherUser(info) {
 		return false
 	}
-	name := filepath.Join(path, markerFileName)
+	name := filepath.Join(path, tempMarkerFileName)
 	if info, err = os.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false
 	}

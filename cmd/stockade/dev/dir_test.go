@@ -10,7 +10,7 @@ import (
 // simulateKill releases the marker's lock and leaves the files in place, as a killed process does.
 func (d *dataDir) simulateKill(t *testing.T) {
 	t.Helper()
-	if err := d.marker.Close(); err != nil {
+	if err := d.lockedTempMarker.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -21,7 +21,7 @@ func openDir(t *testing.T, named string) *dataDir {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(d.close)
+	t.Cleanup(d.removeIfTemporary)
 	return d
 }
 
@@ -86,7 +86,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	if _, err := openDataDir(inUse.path); err == nil {
 		t.Errorf("opening the directory of a running process succeeded, want an error")
 	}
-	inUse.close()
+	inUse.removeIfTemporary()
 	if hasNodeFile(inUse.path) {
 		t.Errorf("%s is still there after a stop", inUse.path)
 	}

@@ -36,7 +36,7 @@ func (c *cluster) nodeControlHandler(self int) http.Handler {
 
 func (c *cluster) killNode(i int) error {
 	if n := &c.nodes[i]; n.service != nil {
-		c.Kill(n.service)
+		c.KillService(n.service)
 		n.service = nil
 	}
 	return nil
@@ -49,7 +49,7 @@ func (c *cluster) restartNode(i int) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), restartTimeout)
 	defer cancel()
-	if err := c.openNode(ctx, i); err != nil {
+	if err := c.openNodePorts(ctx, i); err != nil {
 		return err
 	}
 	err := c.nodes[i].service.StartNode(ctx, c.initialPeers...)

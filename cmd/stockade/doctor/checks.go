@@ -65,10 +65,10 @@ var (
 		{"zones", "", nil},
 		{"memory", "all nodes have memory available for new reservations", nil},
 	}
-	// nodeChecks examine the metrics and the readiness that each node reports about itself.
-	nodeChecks = []check{
+	// nodeMetricChecks examine the metrics and the readiness that each node reports about itself.
+	nodeMetricChecks = []check{
 		{"invariants", "no invariant violations", checkInvariants},
-		{"clocks", "node clocks are in sync", checkClocks},
+		{"clocks", "node clocks are in sync", checkClockSkew},
 		{"disks", "all disks have enough free space and low write latency", checkDisks},
 		{"files", "open file limits are sufficient", checkOpenFiles},
 		{"certs", "no certificate expires soon", checkCertificates},
@@ -76,21 +76,21 @@ var (
 	}
 	// machineChecks examine the machine that the command runs on.
 	machineChecks = []check{
-		{"memory", "", checkMemory},
+		{"memory", "", checkMachineMemory},
 		{"data-dir", "", checkDataDir},
 	}
 )
 
 // These thresholds apply only to doctor. The thresholds that alerts share are in package diagnose.
 const (
-	slowFsyncThreshold = 10 * time.Millisecond // An SSD needs less than a millisecond.
-	minOpenFileLimit   = 10_000                // Each client connection uses a file descriptor.
-	maxOpenFileRatio   = 0.8                   // The fraction of the open file limit that may be in use.
+	slowFsyncThreshold    = 10 * time.Millisecond // An SSD needs less than a millisecond.
+	minOpenFileLimit      = 10_000                // Each client connection uses a file descriptor.
+	maxOpenFileUsageRatio = 0.8                   // The fraction of the open file limit that may be in use.
 )
 
 // runChecks runs all checks on the observations and returns their findings.
 func (o *observations) runChecks() (all []Finding) {
-	for _, err := range o.urlErrs {
+	for _, err := range o.adminURLErrs {
 		f := newFinding(LevelProblem, cmp.Or(admin.TLSAdvice(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
 		f.Check = "ops-url"
 		all = append(all, f)
@@ -98,7 +98,7 @@ func (o *observations) runChecks() (all []Finding) {
 	reported := diagnose.Findings(&o.cluster)
 	run := func(checks []check, suffix string) {
 		for _, c := range checks {
-			found := o.findingsForCheck(reported, c.name)
+			found := o.convertTroublesForCheck(reported, c.name)
 			if c.run != nil {
 				found = append(found, c.run(o)...)
 			}
@@ -118,18 +118,18 @@ func (o *observations) runChecks() (all []Finding) {
 	case 0:
 		run([]check{{name: "invariants"}}, "")
 	case len(o.nodes):
-		run(nodeChecks, "")
+		run(nodeMetricChecks, "")
 	default:
-		run(nodeChecks, fmt.Sprintf(" (%d of %d nodes responded)", responding, len(o.nodes)))
+		run(nodeMetricChecks, fmt.Sprintf(" (%d of %d nodes responded)", responding, len(o.nodes)))
 	}
 	run(machineChecks, "")
 	return all
 }
 
-// findingsForCheck converts the problems that package diagnose reported for one check to findings. If a problem
+// convertTroublesForCheck converts the problems that package diagnose reported for one check to findings. If a problem
 // concerns a node that is down and did not respond, the finding includes the error from querying that node. Such a
 // finding always has LevelProblem, even if other nodes have taken over.
-func (o *observations) findingsForCheck(reported []api.Trouble, check string) (found []Finding) {
+func (o *observations) convertTroublesForCheck(reported []api.Trouble, check string) (found []Finding) {
 	for _, t := range reported {
 		if t.Check != check {
 			continue
@@ -205,7 +205,7 @@ func (n *nodeReport) isStarting() bool {
 // nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down.
 func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 	for i := range o.nodes {
-		for _, n := range o.nodes[i].cluster.Nodes {
+		for _, n := range o.nodes[i].clusterView.Nodes {
 			if n.ID == id && !n.Alive {
 				nodes = append(nodes, o.nodes[i].ID)
 			}
@@ -292,8 +292,8 @@ func checkInvariants(o *observations) (found []Finding) {
 	return found
 }
 
-// checkClocks reports the two nodes whose clocks differ most, if the difference exceeds the allowed skew.
-func checkClocks(o *observations) []Finding {
+// checkClockSkew reports the two nodes whose clocks differ most, if the difference exceeds the allowed skew.
+func checkClockSkew(o *observations) []Finding {
 	offset := diagnose.MaxClockSkew.Seconds()
 	var ahead, behind string
 	for i := range o.nodes {
@@ -357,7 +357,7 @@ func checkOpenFiles(o *observations) (found []Finding) {
 	for i := range o.nodes {
 		m := o.nodes[i].metrics
 		open, limit := m.sum("process_open_fds"), m.sum("process_max_fds")
-		if limit > 0 && (limit < minOpenFileLimit || open > maxOpenFileRatio*limit) {
+		if limit > 0 && (limit < minOpenFileLimit || open > maxOpenFileUsageRatio*limit) {
 			found = append(found, newFinding(levelWarning, "Each connection uses one file descriptor. Raise the limit to 65536 (ulimit -n, or LimitNOFILE in the systemd unit) and restart the node",
 				"node %s has %.0f open files, and its limit is %.0f", o.nodes[i].ID, open, limit).withRemedy("", "systemctl edit stockade@node", o.nodes[i].ID))
 		}

@@ -22,15 +22,15 @@ import (
 	"stockade/router/api"
 )
 
-// stepTimeout limits each step of the examination: finding the cluster, querying its nodes, and testing the disk. A
-// node needs a second to return the cluster status if another node is unresponsive.
-const stepTimeout = 3 * time.Second
+// examinationStepTimeout limits each step of the examination: finding the cluster, querying its nodes, and testing the
+// disk. A node needs a second to return the cluster status if another node is unresponsive.
+const examinationStepTimeout = 3 * time.Second
 
 // observations holds everything that doctor has collected about the cluster and the machine. The checks read it.
 type observations struct {
-	http    *http.Client
-	scheme  string  // The scheme of the first URL that responded, such as "https:".
-	urlErrs []error // One error for each given URL that failed.
+	http         *http.Client
+	scheme       string  // The scheme of the first URL that responded, such as "https:".
+	adminURLErrs []error // One error for each given URL that failed.
 	// The status from the first URL that responded. It has no nodes if none did.
 	cluster api.Cluster
 	nodes   []nodeReport // One report for each node in cluster.
@@ -41,7 +41,7 @@ type observations struct {
 type nodeReport struct {
 	api.Node                 // The node's entry in the cluster status.
 	adminPortErr error       // If the admin port failed, cluster, readiness and metrics are empty.
-	cluster      api.Cluster // The cluster status as this node sees it.
+	clusterView  api.Cluster // The cluster status as this node sees it.
 	readiness    api.Readiness
 	metrics      metrics
 	dataPortErr  error // Why the data port did not respond, or nil.
@@ -65,7 +65,7 @@ func Examine(ctx context.Context, client *http.Client, urls []string, dataDir st
 	var wg sync.WaitGroup
 	wg.Go(func() { o.machine = examineMachine(ctx, dataDir) })
 	wg.Go(func() { // Get the list of nodes from the URLs, and then query each node.
-		o.findCluster(ctx, urls)
+		o.fetchClusterStatus(ctx, urls)
 		o.queryNodes(ctx)
 		o.mergeNodeViews()
 	})
@@ -73,10 +73,10 @@ func Examine(ctx context.Context, client *http.Client, urls []string, dataDir st
 	return o.runChecks()
 }
 
-// findCluster requests the cluster status from all URLs concurrently, and keeps that of the first URL that
+// fetchClusterStatus requests the cluster status from all URLs concurrently, and keeps that of the first URL that
 // succeeds.
-func (o *observations) findCluster(ctx context.Context, urls []string) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
+	ctx, cancel := context.WithTimeout(ctx, examinationStepTimeout)
 	defer cancel()
 	clusters, errs := make([]api.Cluster, len(urls)), make([]error, len(urls))
 	var wg sync.WaitGroup
@@ -86,7 +86,7 @@ func (o *observations) findCluster(ctx context.Context, urls []string) {
 	wg.Wait()
 	for i, base := range urls {
 		if errs[i] != nil {
-			o.urlErrs = append(o.urlErrs, fmt.Errorf("%s: %w", base, errs[i]))
+			o.adminURLErrs = append(o.adminURLErrs, fmt.Errorf("%s: %w", base, errs[i]))
 		} else if len(o.cluster.Nodes) == 0 {
 			o.cluster = clusters[i]
 			o.scheme, _, _ = strings.Cut(base, "//")
@@ -96,7 +96,7 @@ func (o *observations) findCluster(ctx context.Context, urls []string) {
 
 // queryNodes queries all nodes of the cluster concurrently and fills in o.nodes.
 func (o *observations) queryNodes(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, examinationStepTimeout)
 	defer cancel()
 	count := make(map[string]int)
 	for _, n := range o.cluster.Nodes {
@@ -127,17 +127,17 @@ func (o *observations) mergeNodeViews() {
 			n.Alive, o.cluster.Nodes[j].Alive = true, true
 		}
 		// All views list the nodes in the same order, unless a node is joining or leaving.
-		for i := range min(len(n.cluster.Nodes), len(o.nodes)) {
-			if o.nodes[i].ID == n.cluster.Nodes[i].ID && n.cluster.Nodes[i].Alive {
+		for i := range min(len(n.clusterView.Nodes), len(o.nodes)) {
+			if o.nodes[i].ID == n.clusterView.Nodes[i].ID && n.clusterView.Nodes[i].Alive {
 				o.nodes[i].Alive, o.cluster.Nodes[i].Alive = true, true
 			}
 		}
-		for i := range min(len(n.cluster.Shards), len(o.cluster.Shards)) {
+		for i := range min(len(n.clusterView.Shards), len(o.cluster.Shards)) {
 			if o.cluster.Shards[i].Leader == nil {
-				o.cluster.Shards[i] = n.cluster.Shards[i]
+				o.cluster.Shards[i] = n.clusterView.Shards[i]
 			}
 		}
-		o.cluster.FailureTolerance = max(o.cluster.FailureTolerance, n.cluster.FailureTolerance)
+		o.cluster.FailureTolerance = max(o.cluster.FailureTolerance, n.clusterView.FailureTolerance)
 	}
 }
 
@@ -146,7 +146,7 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	base := o.scheme + "//" + n.Ops
 	var wg sync.WaitGroup
 	var errs [3]error
-	wg.Go(func() { errs[0] = o.fetch(ctx, base, "/v1/cluster", &n.cluster) })
+	wg.Go(func() { errs[0] = o.fetch(ctx, base, "/v1/cluster", &n.clusterView) })
 	wg.Go(func() { errs[1] = o.fetch(ctx, base, "/readyz", &n.readiness) })
 	wg.Go(func() { errs[2] = o.fetch(ctx, base, "/metrics", &n.metrics) })
 	wg.Go(func() { n.dataPortErr = o.fetch(ctx, o.scheme+"//"+n.HTTP, "/v1/nodes", new(api.NodeList)) })
@@ -167,7 +167,7 @@ func (o *observations) fetch(ctx context.Context, base, path string, target any)
 	body, err := admin.New(base, o.http).Do(ctx, r)
 	var p *admin.Problem
 	if errors.As(err, &p) && path == "/readyz" {
-		body, err = p.Document, nil // A "not ready" response also lists the shards.
+		body, err = p.RawBody, nil // A "not ready" response also lists the shards.
 	}
 	if err != nil {
 		return simplifyRequestError(err)
@@ -185,7 +185,7 @@ func simplifyRequestError(err error) error {
 	var u *url.Error
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no response within %v", stepTimeout)
+		return fmt.Errorf("no response within %v", examinationStepTimeout)
 	case errors.As(err, &u):
 		return u.Err
 	}

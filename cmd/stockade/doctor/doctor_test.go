@@ -75,7 +75,7 @@ func healthyObservations(t *testing.T) *observations {
 	read(&o.cluster)
 	for _, n := range o.cluster.Nodes {
 		report := nodeReport{Node: n, readiness: api.Readiness{Shards: []api.ShardReadiness{{Shard: 0, Ready: true}, {Shard: 1, Ready: true}}}}
-		read(&report.cluster)
+		read(&report.clusterView)
 		report.metrics = readMetrics(t, healthyMetrics)
 		o.nodes = append(o.nodes, report)
 	}
@@ -116,11 +116,11 @@ func TestChecks(t *testing.T) {
 			o.nodes[2].adminPortErr, o.nodes[2].Alive = &admin.Problem{Problem: api.Problem{Code: problems.NotReady}}, false
 		}, []string{"warning nodes node c is starting"}},
 		"port closed here": {func(o *observations) { o.nodes[2].adminPortErr = refused }, []string{"warning nodes node c is running, but its admin port"}},
-		"port closed between two": {func(o *observations) { o.nodes[0].cluster.Nodes[1].Alive = false },
+		"port closed between two": {func(o *observations) { o.nodes[0].clusterView.Nodes[1].Alive = false },
 			[]string{"problem nodes node b is running, but its peer port 10.0.0.2:8402 is unreachable from a"}},
 		"cut between two, seen from one": {func(o *observations) {
 			o.cluster.Nodes[1].Alive, o.nodes[1].Alive, o.nodes[1].adminPortErr, o.cluster.FailureTolerance = false, false, refused, 0
-			o.nodes[0].cluster.Nodes[1].Alive, o.cluster.Shards[1].Leader, o.nodes[1].cluster = false, nil, api.Cluster{}
+			o.nodes[0].clusterView.Nodes[1].Alive, o.cluster.Shards[1].Leader, o.nodes[1].clusterView = false, nil, api.Cluster{}
 			o.mergeNodeViews()
 		}, []string{"problem nodes node b is running but is unreachable from a and from this machine"}},
 		"data port closed": {func(o *observations) { o.nodes[1].dataPortErr = refused }, []string{"warning nodes the data port of node b"}},
@@ -155,7 +155,7 @@ func TestChecks(t *testing.T) {
 		"data directory": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", dataDirErr: os.ErrPermission} },
 			[]string{"problem data-dir cannot write to /data: permission denied"}},
 		"data directory of a node that had to end": {func(o *observations) {
-			o.machine = machineInfo{dataDir: "/data", fault: &shardrpc.Fault{Reason: "it is damaged"}}
+			o.machine = machineInfo{dataDir: "/data", recordedNodeFault: &shardrpc.Fault{Reason: "it is damaged"}}
 		}, []string{"problem data-dir the node that uses /data exited with a fatal error: it is damaged"}},
 		"data directory full": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", diskBytes: 50e9, freeDiskBytes: 2e9} },
 			[]string{"warning data-dir the disk for /data is almost full"}},

@@ -27,18 +27,18 @@ type machineInfo struct {
 	diskBytes, freeDiskBytes     uint64 // These describe the file system of dataDir.
 	fsyncLatency                 time.Duration
 	dataDirErr                   error           // Why dataDir could not be examined, or nil.
-	fault                        *shardrpc.Fault // The fatal error that a node recorded in dataDir, or nil.
+	recordedNodeFault            *shardrpc.Fault // The fatal error that a node recorded in dataDir, or nil.
 }
 
 // examineMachine measures this machine's memory. If dataDir is not empty, it also measures the free space and the
 // fsync latency of that directory's disk.
 func examineMachine(ctx context.Context, dataDir string) machineInfo {
 	m := machineInfo{dataDir: dataDir}
-	m.memoryBytes, m.freeMemoryBytes = readMemorySize()
+	m.memoryBytes, m.freeMemoryBytes = readTotalAndFreeMemory()
 	if dataDir == "" {
 		return m
 	}
-	m.fault = clusterconfig.LoadFault(dataDir)
+	m.recordedNodeFault = clusterconfig.LoadFault(dataDir)
 	space, err := disk.UsageWithContext(ctx, dataDir)
 	if err != nil {
 		m.dataDirErr = err
@@ -54,13 +54,13 @@ func examineMachine(ctx context.Context, dataDir string) machineInfo {
 		took, err := measureFsyncLatency(dataDir)
 		measured <- result{took, err}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, examinationStepTimeout)
 	defer cancel()
 	select {
 	case r := <-measured:
 		m.fsyncLatency, m.dataDirErr = r.Duration, r.error
 	case <-ctx.Done():
-		m.dataDirErr = fmt.Errorf("a test write with fsync did not complete within %v", stepTimeout)
+		m.dataDirErr = fmt.Errorf("a test write with fsync did not complete within %v", examinationStepTimeout)
 	}
 	return m
 }
@@ -100,9 +100,9 @@ func measureFsyncLatency(dir string) (took time.Duration, err error) {
 	return times[len(times)/2], nil
 }
 
-// readMemorySize returns the total and the available memory of the machine in bytes. If a cgroup has a lower limit,
-// it returns the values of the cgroup. It returns zeros if the system does not report them.
-func readMemorySize() (total, free uint64) {
+// readTotalAndFreeMemory returns the total and the available memory of the machine in bytes. If a cgroup has a lower
+// limit, it returns the values of the cgroup. It returns zeros if the system does not report them.
+func readTotalAndFreeMemory() (total, free uint64) {
 	if machine, err := mem.VirtualMemory(); err == nil {
 		total, free = machine.Total, machine.Available
 	}
@@ -133,7 +133,7 @@ func readNamedNumbers(path string) map[string]uint64 {
 	return numbers
 }
 
-func checkMemory(o *observations) []Finding {
+func checkMachineMemory(o *observations) []Finding {
 	m := &o.machine
 	if m.memoryBytes == 0 {
 		return nil
@@ -150,10 +150,10 @@ func checkDataDir(o *observations) []Finding {
 	if m.dataDir == "" {
 		return nil
 	}
-	reportsSameFault := func(n nodeReport) bool { return n.Fault != nil && n.Fault.At == api.TimeOf(m.fault.At) }
-	if m.fault != nil && !slices.ContainsFunc(o.nodes, reportsSameFault) {
-		f := newFinding(LevelProblem, "Follow the instructions in this message, then start the node", "the node that uses %s exited with a fatal error: %s", m.dataDir, m.fault.Reason)
-		f.Since = api.TimeOf(m.fault.At)
+	reportsSameFault := func(n nodeReport) bool { return n.Fault != nil && n.Fault.At == api.TimeOf(m.recordedNodeFault.At) }
+	if m.recordedNodeFault != nil && !slices.ContainsFunc(o.nodes, reportsSameFault) {
+		f := newFinding(LevelProblem, "Follow the instructions in this message, then start the node", "the node that uses %s exited with a fatal error: %s", m.dataDir, m.recordedNodeFault.Reason)
+		f.Since = api.TimeOf(m.recordedNodeFault.At)
 		return []Finding{f}
 	}
 	if m.dataDirErr != nil {

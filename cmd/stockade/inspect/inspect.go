@@ -28,14 +28,14 @@ import (
 
 // Contents is the result of inspecting a path. Which fields are set depends on the kind of path.
 type Contents struct {
-	Node      *Node      `json:"node,omitempty"`
-	Shards    []Shard    `json:"shards,omitempty"`
-	Segments  []Segment  `json:"segments,omitempty"`
-	Entries   []Entry    `json:"entries,omitempty"`
-	Snapshots []Snapshot `json:"snapshots,omitempty"`
-	Backup    *Backup    `json:"backup,omitempty"`
-	SKUs      []SKU      `json:"skus,omitempty"`
-	Damage    []string   `json:"damage,omitempty"` // Each message names the corrupt data and says what to do.
+	Node       *Node      `json:"node,omitempty"`
+	Shards     []Shard    `json:"shards,omitempty"`
+	Segments   []Segment  `json:"segments,omitempty"`
+	LogEntries []Entry    `json:"entries,omitempty"`
+	Snapshots  []Snapshot `json:"snapshots,omitempty"`
+	Backup     *Backup    `json:"backup,omitempty"`
+	SKUs       []SKU      `json:"skus,omitempty"`
+	Damage     []string   `json:"damage,omitempty"` // Each message names the corrupt data and says what to do.
 }
 
 // Node describes the node that owns a data directory.
@@ -44,7 +44,7 @@ type Node struct {
 	// A prefix of the ID that distinguishes this data directory from earlier ones of the same node.
 	Incarnation   string         `json:"incarnation"`
 	Created       api.Time       `json:"created"`
-	ProcessID     string         `json:"process,omitempty"` // The ID of the process that is using the directory.
+	LockHolderPID string         `json:"process,omitempty"` // The ID of the process that is using the directory.
 	RemovalReason string         `json:"removed,omitempty"` // Why the node is no longer a cluster member.
 	Cluster       *clusterOnDisk `json:"cluster"`           // Nil until the cluster has formed.
 }
@@ -53,9 +53,9 @@ type Node struct {
 type clusterOnDisk struct {
 	ID               string   `json:"id"`
 	Format           int      `json:"format"` // The format version that the nodes write.
-	Formed           api.Time `json:"formed"`
+	FormedAt         api.Time `json:"formed"`
 	Shards           int      `json:"shards"`
-	Replicas         int      `json:"replicas"`
+	ReplicasPerShard int      `json:"replicas"`
 	RetentionSeconds int64    `json:"retention_seconds"`
 	Members          []string `json:"members"` // Each member has the form ID=ADDR.
 }
@@ -68,29 +68,29 @@ type Shard struct {
 
 // Segment describes one segment file of the write-ahead log.
 type Segment struct {
-	Path  string `json:"path"`
-	Spare bool   `json:"spare,omitempty"` // True if the log does not use any data in this file.
+	Path   string `json:"path"`
+	Unused bool   `json:"spare,omitempty"` // True if the log does not use any data in this file.
 	wal.SegmentStats
 }
 
 // Entry describes one Raft log entry in a segment.
 type Entry struct {
-	Shard    int            `json:"shard"`
-	Index    uint64         `json:"index"`
-	Term     uint64         `json:"term"`
-	Type     string         `json:"type"`
-	Commands map[string]int `json:"commands,omitempty"` // The number of commands of each kind.
+	Shard               int            `json:"shard"`
+	Index               uint64         `json:"index"`
+	Term                uint64         `json:"term"`
+	Type                string         `json:"type"`
+	CommandCountsByKind map[string]int `json:"commands,omitempty"` // The number of commands of each kind.
 }
 
 // Snapshot describes a snapshot file of one shard.
 type Snapshot struct {
-	Path      string    `json:"path"`
-	Shard     int       `json:"shard"`
-	ClusterID string    `json:"cluster_id"`
-	Index     uint64    `json:"index"` // The index of the last log entry that the snapshot includes.
-	Term      uint64    `json:"term"`
-	Size      int64     `json:"size"`
-	Written   time.Time `json:"written"`
+	Path         string    `json:"path"`
+	Shard        int       `json:"shard"`
+	ClusterID    string    `json:"cluster_id"`
+	LastLogIndex uint64    `json:"index"` // The index of the last log entry that the snapshot includes.
+	Term         uint64    `json:"term"`
+	Size         int64     `json:"size"`
+	Written      time.Time `json:"written"`
 }
 
 // SKU holds the stock levels of one SKU in a snapshot or backup.
@@ -178,20 +178,20 @@ func (c *Contents) readDataDir(dir string) error {
 		c.Node.Cluster = &clusterOnDisk{
 			ID:               cluster.ID,
 			Format:           int(cluster.Format),
-			Formed:           api.TimeOf(cluster.FormedAt),
+			FormedAt:         api.TimeOf(cluster.FormedAt),
 			Shards:           cluster.Shards,
-			Replicas:         cluster.Replicas,
+			ReplicasPerShard: cluster.Replicas,
 			RetentionSeconds: int64(cluster.Retention().Seconds()),
 		}
 		for _, p := range cluster.Peers(nil) {
 			c.Node.Cluster.Members = append(c.Node.Cluster.Members, p.String())
 		}
 	}
-	c.Node.ProcessID, err = clusterconfig.LockHolder(dir)
+	c.Node.LockHolderPID, err = clusterconfig.LockHolder(dir)
 	if err != nil {
 		return err
 	}
-	if c.Node.ProcessID == "" {
+	if c.Node.LockHolderPID == "" {
 		if err := c.readWAL(filepath.Join(dir, clusterconfig.WALDir), found.Shards); err != nil {
 			return err
 		}
@@ -227,7 +227,7 @@ func (c *Contents) readWAL(dir string, shards int) error {
 	for _, path := range files {
 		// OpenReader has already reported any corruption in the segments that are in use.
 		s, _ := wal.ReadSegment(path, func(int, *raft.Log) {})
-		c.Segments = append(c.Segments, Segment{path, r.Shards != nil && !slices.Contains(r.Segments, path), s})
+		c.Segments = append(c.Segments, Segment{path, r.Shards != nil && !slices.Contains(r.LiveSegmentPaths, path), s})
 	}
 	return err
 }
@@ -241,7 +241,7 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 		if err == nil {
 			err = c.readSnapshot(s.StatePath, false)
 		}
-		if errors.Is(err, fs.ErrNotExist) && c.Node.ProcessID != "" {
+		if errors.Is(err, fs.ErrNotExist) && c.Node.LockHolderPID != "" {
 			continue // The running node has deleted the snapshot in the meantime.
 		}
 		if err := c.recordDamage(err); err != nil {
@@ -254,7 +254,7 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 			if len(found) > 0 {
 				newest = found[0].LastEntry
 			}
-			_ = c.recordDamage(snapshots.CheckGap(dir, s.First, s.Last, newest)) // CheckGap reports only corruption.
+			_ = c.recordDamage(snapshots.CheckNoGapBeforeLog(dir, s.FirstIndex, s.LastIndex, newest)) // CheckGap reports only corruption.
 		}
 	}
 	return err
@@ -288,12 +288,12 @@ func (c *Contents) addEntry(shard int, l *raft.Log) {
 	}
 	if e.Type == "commands" {
 		var err error
-		e.Commands, err = countCommands(l.Data)
+		e.CommandCountsByKind, err = countCommands(l.Data)
 		if err != nil {
 			c.Damage = append(c.Damage, fmt.Sprintf("entry %d of shard %d: %v", l.Index, shard, err))
 		}
 	}
-	c.Entries = append(c.Entries, e)
+	c.LogEntries = append(c.LogEntries, e)
 }
 
 // countCommands counts the commands in an entry by kind.
@@ -324,7 +324,7 @@ func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 	if listSKUs {
 		h, state, err = raftfsm.ReadSnapshot(f)
 	} else {
-		h, err = raftfsm.VerifySnapshot(f)
+		h, err = raftfsm.VerifySnapshotChecksums(f)
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) && filepath.Base(path) != snapshots.StateFile {
 		c.Damage = append(c.Damage, path+" is not a backup, or its header is corrupt. Use another copy of this backup, or an older backup")
@@ -337,13 +337,13 @@ func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.Snapshots = append(c.Snapshots, Snapshot{
-		Path:      path,
-		Shard:     int(h.Shard),
-		ClusterID: h.ClusterID,
-		Index:     h.Index,
-		Term:      h.Term,
-		Size:      info.Size(),
-		Written:   info.ModTime().UTC(),
+		Path:         path,
+		Shard:        int(h.Shard),
+		ClusterID:    h.ClusterID,
+		LastLogIndex: h.Index,
+		Term:         h.Term,
+		Size:         info.Size(),
+		Written:      info.ModTime().UTC(),
 	})
 	if state != nil {
 		all := make(stockBySKU)
@@ -360,7 +360,7 @@ type stockBySKU map[string]SKU
 // that are being transferred between shards.
 func (u stockBySKU) addShard(state *ledger.State, inTransit func(*allocator.BucketReport) allocator.Quantity) {
 	for _, sku := range state.SKUs() {
-		b, s := state.Bucket(sku), u[string(sku)]
+		b, s := state.FullBucketReport(sku), u[string(sku)]
 		s.SKU = string(sku)
 		s.Available += int64(b.Available)
 		s.Reserved += int64(b.Reserved)
@@ -394,18 +394,18 @@ func netUnitsSent(b *allocator.BucketReport) (sum allocator.Quantity) {
 
 // Backup summarizes a backup. It omits the cluster's hash secret, which the backup contains.
 type Backup struct {
-	ClusterID string    `json:"cluster_id"`
-	TakenAt   time.Time `json:"taken_at"`
-	Version   string    `json:"version"`
-	Shards    int       `json:"shards"`
-	Retention string    `json:"retention"`
+	ClusterID       string    `json:"cluster_id"`
+	TakenAt         time.Time `json:"taken_at"`
+	StockadeVersion string    `json:"version"`
+	Shards          int       `json:"shards"`
+	Retention       string    `json:"retention"`
 	raftfsm.BackupTotals
 }
 
 // SummarizeBackup builds the summary of a backup from its header and the totals of its verification.
 func SummarizeBackup(h *raftfsm.BackupHeader, all raftfsm.BackupTotals) *Backup {
 	return &Backup{
-		ClusterID: h.ClusterID, TakenAt: h.Taken, Version: h.Version, Shards: len(h.Shards),
+		ClusterID: h.ClusterID, TakenAt: h.TakenAt, StockadeVersion: h.ProgramVersion, Shards: len(h.Shards),
 		Retention: (time.Duration(h.RetentionMS) * time.Millisecond).String(), BackupTotals: all,
 	}
 }

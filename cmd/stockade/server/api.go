@@ -20,21 +20,21 @@ import (
 
 // backend holds the components that a service's router and HTTP API depend on.
 type backend struct {
-	dispatcher *shardrpc.Dispatcher
-	levels     *levels.Table
-	members    router.Members
-	traces     *trace.Exporter
+	dispatcher    *shardrpc.Dispatcher
+	levels        *levels.Table
+	clusterConfig router.Members
+	traces        *trace.Exporter
 
 	// The remaining fields are set only on a node, not on a standalone router.
-	self           shardrpc.NodeID
-	node           shardrpc.Node
-	backups        httpapi.Backups
-	onSecretChange func(callback func(context.Context) error) // Registers a callback for a new hash secret.
-	busySKUs       func() []allocator.SKU
+	self               shardrpc.NodeID
+	localNode          shardrpc.Node
+	backups            httpapi.Backups
+	onHashSecretChange func(callback func(context.Context) error) // Registers a callback for a new hash secret.
+	busySKUs           func() []allocator.SKU
 }
 
-// nodes returns a client for each node of the cluster.
-func (b *backend) nodes() map[shardrpc.NodeID]shardrpc.Node {
+// nodeClients returns a client for each node of the cluster.
+func (b *backend) nodeClients() map[shardrpc.NodeID]shardrpc.Node {
 	all := make(map[shardrpc.NodeID]shardrpc.Node)
 	for _, id := range b.dispatcher.Directory().Members() {
 		if node, ok := b.dispatcher.Directory().Member(id); ok {
@@ -44,22 +44,22 @@ func (b *backend) nodes() map[shardrpc.NodeID]shardrpc.Node {
 	return all
 }
 
-// historyNodes returns the nodes that store the sales history. Before firstSalesHistoryFormat, other nodes may not
-// support the sales history, so historyNodes returns only the local node, if there is one.
-func (b *backend) historyNodes() map[shardrpc.NodeID]shardrpc.Node {
-	if b.members.Cluster().Format >= firstSalesHistoryFormat {
-		return b.nodes()
+// salesHistoryNodes returns the nodes that store the sales history. Before firstSalesHistoryFormat, other nodes may not
+// support the sales history, so salesHistoryNodes returns only the local node, if there is one.
+func (b *backend) salesHistoryNodes() map[shardrpc.NodeID]shardrpc.Node {
+	if b.clusterConfig.Cluster().Format >= firstSalesHistoryFormat {
+		return b.nodeClients()
 	}
-	if b.node == nil {
+	if b.localNode == nil {
 		return nil
 	}
-	return map[shardrpc.NodeID]shardrpc.Node{b.self: b.node}
+	return map[shardrpc.NodeID]shardrpc.Node{b.self: b.localNode}
 }
 
 // zones returns the zone of each node.
 func (b *backend) zones() map[shardrpc.NodeID]string {
 	zones := make(map[shardrpc.NodeID]string)
-	for _, member := range b.members.Cluster().Members {
+	for _, member := range b.clusterConfig.Cluster().Members {
 		zones[member.ID] = member.Zone
 	}
 	return zones
@@ -70,13 +70,13 @@ const firstSalesHistoryFormat = 4
 
 // startAPI creates the router and the HTTP handlers on top of a backend, and opens both readiness gates.
 func (s *Service) startAPI(b backend) error {
-	shards := b.members.Cluster().Shards
+	shards := b.clusterConfig.Cluster().Shards
 	s.health = &health{
-		acceptsPlain: s.security.certs.AllowsPlaintext(),
-		shardCount:   shards,
-		self:         b.self,
-		node:         b.node,
-		directory:    b.dispatcher.Directory(),
+		acceptsPlaintext: s.security.certs.AllowsPlaintext(),
+		shardCount:       shards,
+		self:             b.self,
+		localNode:        b.localNode,
+		directory:        b.dispatcher.Directory(),
 	}
 	a := &apiStack{
 		Service:       s,
@@ -84,24 +84,24 @@ func (s *Service) startAPI(b backend) error {
 		routerMetrics: router.NewMetrics(s.Metrics),
 		httpMetrics:   httpapi.NewMetrics(s.Metrics),
 	}
-	a.consoleAggregator = &console.Aggregator{Nodes: a.nodes}
-	if b.node == nil {
+	a.consoleAggregator = &console.Aggregator{Nodes: a.nodeClients}
+	if b.localNode == nil {
 		a.consoleAggregator.LocalRecorder = &s.consoleRecorder
 	}
 	// With TLS only, a client that has a cluster certificate needs no token, and can create the first one.
-	a.access = access.New(b.members.Cluster, s.security.certs != nil && !s.security.certs.AllowsPlaintext())
-	s.history = history.NewRecorder(history.Config{
-		Self: cmp.Or(string(b.self), s.Addresses.HTTP), Shards: shards, Nodes: a.historyNodes, Zones: a.zones,
-		LocalNode: b.node, Store: s.historyStore.Load(), Log: s.log,
+	a.authenticator = access.New(b.clusterConfig.Cluster, s.security.certs != nil && !s.security.certs.AllowsPlaintext())
+	s.salesHistoryRecorder = history.NewRecorder(history.Config{
+		ProcessName: cmp.Or(string(b.self), s.Addresses.HTTP), ShardCount: shards, Nodes: a.salesHistoryNodes, Zones: a.zones,
+		LocalNode: b.localNode, Store: s.salesHistoryStore.Load(), Log: s.log,
 	})
-	go s.history.Run(s.stopping)
-	if b.onSecretChange != nil {
-		b.onSecretChange(a.replaceRouter)
+	go s.salesHistoryRecorder.Run(s.stopping)
+	if b.onHashSecretChange != nil {
+		b.onHashSecretChange(a.replaceRouter)
 	}
 	if err := a.replaceRouter(context.Background()); err != nil {
 		return err
 	}
-	readCluster := func(ctx context.Context) (api.Cluster, error) { return a.router.Load().Nodes(ctx) }
+	readCluster := func(ctx context.Context) (api.Cluster, error) { return a.router.Load().CachedCluster(ctx) }
 	s.Metrics.MustRegister(newClusterCollector(s.health, readCluster))
 	source := console.SampleSource{
 		Requests:  a.httpMetrics.ReserveOutcomes,
@@ -121,7 +121,7 @@ type apiStack struct {
 	routerMetrics     *router.Metrics
 	httpMetrics       *httpapi.Metrics
 	consoleAggregator *console.Aggregator
-	access            *access.Authenticator
+	authenticator     *access.Authenticator
 
 	mu     sync.Mutex // Serializes replaceRouter.
 	router atomic.Pointer[router.Router]
@@ -137,22 +137,22 @@ func (a *apiStack) readStock(ctx context.Context, sku string, strong bool) (rout
 func (a *apiStack) replaceRouter(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := router.New(router.Config{Members: a.members, Dispatcher: a.dispatcher, Levels: a.levels, Metrics: a.routerMetrics})
+	r := router.New(router.Config{Members: a.clusterConfig, Dispatcher: a.dispatcher, Levels: a.levels, Metrics: a.routerMetrics})
 	data, ops := httpapi.New(httpapi.Config{
 		Router:            r,
 		Metrics:           a.httpMetrics,
 		Log:               a.log,
 		AllowsPlaintext:   a.security.certs.AllowsPlaintext(),
-		Access:            a.access,
+		Access:            a.authenticator,
 		Traces:            a.traces,
-		History:           a.history,
+		History:           a.salesHistoryRecorder,
 		ShuttingDown:      a.stopping,
 		Health:            a.health,
-		MetricsPage:       metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
+		MetricsPage:       metricsHandler(withClusterLabel(a.Metrics, a.clusterConfig.Cluster().ID), a.log),
 		Backups:           a.backups,
 		Node:              a.self,
 		ConsoleAggregator: a.consoleAggregator,
-		Demo:              a.DemoHandler,
+		Demo:              a.DemoNodeControlHandler,
 	})
 	a.dataServer.gate.open(data)
 	a.adminServer.gate.open(ops)

@@ -26,14 +26,14 @@ func (b nodeBackups) Backup(ctx context.Context, w io.Writer) error {
 func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {
 	done, err := b.node.Restore(ctx, r)
 	return api.Restored{
-		ClusterID: done.ClusterID, TakenAt: api.TimeOf(done.Taken), RestoredAt: api.TimeOf(done.FinishedAt),
-		SKUs: done.SKUs, OnHand: done.Units, Reservations: done.Reservations,
+		ClusterID: done.ClusterID, TakenAt: api.TimeOf(done.TakenAt), RestoredAt: api.TimeOf(done.FinishedAt),
+		SKUs: done.SKUs, OnHand: done.OnHandUnits, Reservations: done.OpenReservations,
 	}, toBackupProblem(err)
 }
 
 // toBackupProblem converts a node's backup or restore error to the corresponding API error. It returns nil for nil.
 func toBackupProblem(err error) error {
-	code := problems.BackupIncomplete
+	code := problems.BackupOrRestoreIncomplete
 	var halfRestored *backup.IncompleteRestoreError
 	var unavailable *shardrpc.UnavailableError
 	switch {
@@ -45,9 +45,9 @@ func toBackupProblem(err error) error {
 	case errors.Is(err, raftfsm.ErrBackupDamaged):
 		code = problems.BackupDamaged
 	case errors.Is(err, backup.ErrSettingsMismatch):
-		code = problems.BackupMismatch
+		code = problems.BackupSettingsMismatch
 	case errors.Is(err, backup.ErrClusterNotEmpty):
-		code = problems.ClusterInUse
+		code = problems.ClusterNotEmpty
 	}
 	return &problems.Error{Code: code, Detail: err.Error()}
 }

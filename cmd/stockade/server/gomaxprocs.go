@@ -13,10 +13,11 @@ const (
 	// cpuSampleInterval is how often CPU usage is measured. It is also how long a burst of load may be limited to
 	// one core.
 	cpuSampleInterval = 100 * time.Millisecond
-	// busyCPUPercent is the CPU usage, in percent of one core, at which the process switches to all cores.
-	busyCPUPercent = 90
-	// scaleDownDelay is how long CPU usage must stay below busyCPUPercent before the process returns to one core.
-	scaleDownDelay = time.Second
+	// allCoresThresholdCPUPercent is the CPU usage, in percent of one core, at which the process switches to all cores.
+	allCoresThresholdCPUPercent = 90
+	// returnToOneCoreDelay is how long CPU usage must stay below allCoresThresholdCPUPercent before the process returns
+	// to one core.
+	returnToOneCoreDelay = time.Second
 )
 
 // tuneGOMAXPROCS sets GOMAXPROCS to 1 while one core is enough, and to the default otherwise, until ctx is
@@ -61,12 +62,12 @@ type procsTuner struct {
 
 // update records the CPU time that was used during elapsed, and reports whether useAllCores has changed.
 func (t *procsTuner) update(used, elapsed time.Duration) bool {
-	if used >= elapsed*busyCPUPercent/100 {
+	if used >= elapsed*allCoresThresholdCPUPercent/100 {
 		t.lowLoadFor = 0
 	} else {
 		t.lowLoadFor += elapsed
 	}
-	all := t.lowLoadFor == 0 || t.useAllCores && t.lowLoadFor < scaleDownDelay
+	all := t.lowLoadFor == 0 || t.useAllCores && t.lowLoadFor < returnToOneCoreDelay
 	changed := all != t.useAllCores
 	t.useAllCores = all
 	return changed

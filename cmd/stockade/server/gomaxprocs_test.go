@@ -12,10 +12,10 @@ func TestProcsTunerFollowsLoad(t *testing.T) {
 		all           bool
 	}{
 		{90 * time.Millisecond, 100 * time.Millisecond, true},
-		{10 * time.Millisecond, scaleDownDelay / 2, true}, // The load has not been low for long enough.
+		{10 * time.Millisecond, returnToOneCoreDelay / 2, true}, // The load has not been low for long enough.
 		{90 * time.Millisecond, 100 * time.Millisecond, true},
-		{10 * time.Millisecond, scaleDownDelay / 2, true},
-		{10 * time.Millisecond, scaleDownDelay / 2, false},
+		{10 * time.Millisecond, returnToOneCoreDelay / 2, true},
+		{10 * time.Millisecond, returnToOneCoreDelay / 2, false},
 		{80 * time.Millisecond, 100 * time.Millisecond, false},
 		{95 * time.Millisecond, 100 * time.Millisecond, true}, // High load takes effect immediately.
 		{10 * time.Millisecond, 100 * time.Millisecond, true},

@@ -29,11 +29,11 @@ type gossipService struct {
 	listenAddr string
 	keys       *gossip.Keys // Nil if gossip is not encrypted.
 
-	port     *gossip.Port       // Nil until openPort is called.
-	members  *gossip.Membership // Nil until start is called.
-	stop     context.CancelFunc // Cancels ctx, which ends watchMembership.
-	ctx      context.Context
-	watchers sync.WaitGroup
+	port         *gossip.Port       // Nil until openPort is called.
+	members      *gossip.Membership // Nil until start is called.
+	stopWatching context.CancelFunc // Cancels ctx, which ends watchMembership.
+	ctx          context.Context
+	watchers     sync.WaitGroup
 }
 
 // GossipKeysFile is the name of the file in a certificate directory that holds the gossip encryption keys.
@@ -85,8 +85,8 @@ func gossipKeyFile(s settings.Values) string {
 // find each other from their peer addresses, even if --join is not set or its members are gone.
 func defaultGossipAddr(peer string) (string, error) { return AddToPort(peer, 1) }
 
-// open opens the gossip port. It is called long before start, so that a port conflict is reported early.
-func (g *gossipService) open(ctx context.Context) (err error) {
+// openPort opens the gossip port. It is called long before start, so that a port conflict is reported early.
+func (g *gossipService) openPort(ctx context.Context) (err error) {
 	if g == nil {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (g *gossipService) start(s *Service, cluster string, meta gossip.Meta, node
 		return err
 	}
 	g.members = members
-	g.ctx, g.stop = context.WithCancel(context.Background())
+	g.ctx, g.stopWatching = context.WithCancel(context.Background())
 	s.Addresses.Gossip = members.Addr()
 	if g.keys != nil { // Reloading allows key rotation without a restart.
 		go s.reloadPeriodically("gossip keys", func() ([]any, error) {
@@ -115,7 +115,7 @@ func (g *gossipService) start(s *Service, cluster string, meta gossip.Meta, node
 			if !changed {
 				return nil, err
 			}
-			return []any{"keys", len(g.keys.All()), "sends_with", gossip.KeyName(g.keys.All()[0])}, err
+			return []any{"keys", len(g.keys.All()), "sends_with", gossip.KeyFingerprint(g.keys.All()[0])}, err
 		})
 	}
 	return members.UpdateMeta(func(f *gossip.Meta) { f.PeerAddr = fillUnspecifiedHost(f.PeerAddr, members.Addr()) })
@@ -152,11 +152,11 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	}
 	id := string(node.ID())
 	meta := gossip.Meta{
-		ID:          id,
-		Role:        gossip.Node,
-		Incarnation: nodes()[id],
-		Fingerprint: cluster.SettingsFingerprint(),
-		PeerAddr:    s.Addresses.Peer,
+		ID:              id,
+		Role:            gossip.Node,
+		Incarnation:     nodes()[id],
+		ClusterSettings: cluster.SettingsFingerprint(),
+		PeerAddr:        s.Addresses.Peer,
 	}
 	if err := g.start(s, cluster.ID, meta, nodes); err != nil {
 		return err
@@ -181,7 +181,7 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	if g == nil {
 		return nil
 	}
-	if err := g.open(ctx); err != nil {
+	if err := g.openPort(ctx); err != nil {
 		return err
 	}
 	var cluster string
@@ -207,8 +207,8 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	})
 }
 
-// findNodes asks the members in --join for the IDs and peer addresses of the cluster's nodes.
-func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, error) {
+// queryJoinAddrsForNodes asks the members in --join for the IDs and peer addresses of the cluster's nodes.
+func (g *gossipService) queryJoinAddrsForNodes(ctx context.Context) ([]clusterconfig.Peer, error) {
 	found, err := gossip.FindNodes(ctx, g.settings.List("join"))
 	var nodes []clusterconfig.Peer
 	for _, f := range found {
@@ -288,7 +288,7 @@ func (g *gossipService) close() error {
 	case g.members == nil:
 		return g.port.Close()
 	}
-	g.stop()
+	g.stopWatching()
 	g.watchers.Wait()
 	return g.members.Close()
 }

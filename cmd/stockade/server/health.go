@@ -22,13 +22,13 @@ const leaderQueryTimeout = 500 * time.Millisecond
 
 // health implements the liveness, startup and readiness probes of a node or router. It is safe for concurrent use.
 type health struct {
-	acceptsPlain bool // True if connections without TLS are accepted too.
-	shardCount   int
-	self         shardrpc.NodeID
-	node         shardrpc.Node // Nil for a standalone router.
-	directory    *shardrpc.Directory
+	acceptsPlaintext bool // True if connections without TLS are accepted too.
+	shardCount       int
+	self             shardrpc.NodeID
+	localNode        shardrpc.Node // Nil for a standalone router.
+	directory        *shardrpc.Directory
 
-	hasCaughtUp        atomic.Bool // Set once the local replicas have caught up after the start.
+	caughtUpSinceStart atomic.Bool // Set once the local replicas have caught up after the start.
 	behindLoadBalancer atomic.Bool // Set once a load balancer has probed /readyz.
 	stopping           atomic.Bool
 
@@ -55,12 +55,12 @@ func (h *health) RecordLoadBalancerProbe() { h.behindLoadBalancer.Store(true) }
 //   - With strict, it reports whether a rolling restart may continue with the next process. Every shard must have a
 //     reachable leader, and the local replicas must be caught-up voters.
 func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
-	local := h.localReplicas(ctx)
+	local := h.localReplicaStatuses(ctx)
 	var hasLeader map[allocator.ShardID]bool
 	if strict && len(local) < h.shardCount {
 		hasLeader = h.shardsWithLeader(ctx)
 	}
-	r := api.Readiness{AcceptsPlain: h.acceptsPlain}
+	r := api.Readiness{AcceptsPlain: h.acceptsPlaintext}
 	anyUsable := false
 	allReady := true
 	caughtUp := true
@@ -69,7 +69,7 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		reason, since := h.outageReason(id, local[id], hasLeader)
 		unusable := reason != ""
 		if !unusable {
-			reason = replicaLagReason(local[id])
+			reason = replicaNotCaughtUpReason(local[id])
 		}
 		s := h.shardReadiness(id, reason, since)
 		anyUsable = anyUsable || !unusable
@@ -80,19 +80,19 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		r.Shards = append(r.Shards, s)
 	}
 	if caughtUp {
-		h.hasCaughtUp.Store(true)
+		h.caughtUpSinceStart.Store(true)
 	}
-	r.Ready = !h.stopping.Load() && anyUsable && h.hasCaughtUp.Load() && (allReady || !strict)
+	r.Ready = !h.stopping.Load() && anyUsable && h.caughtUpSinceStart.Load() && (allReady || !strict)
 	return r
 }
 
-// localReplicas returns the status of this node's replicas by shard. It returns nil for a standalone router, or if
-// the status is unavailable.
-func (h *health) localReplicas(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
-	if h.node == nil {
+// localReplicaStatuses returns the status of this node's replicas by shard. It returns nil for a standalone router, or
+// if the status is unavailable.
+func (h *health) localReplicaStatuses(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
+	if h.localNode == nil {
 		return nil
 	}
-	status, err := h.node.Status(ctx)
+	status, err := h.localNode.Status(ctx)
 	if err != nil {
 		return nil
 	}
@@ -109,9 +109,9 @@ func (h *health) shardsWithLeader(ctx context.Context) map[allocator.ShardID]boo
 	ctx, cancel := context.WithTimeout(ctx, leaderQueryTimeout)
 	defer cancel()
 	hasLeader := make(map[allocator.ShardID]bool)
-	for _, m := range h.directory.Statuses(ctx) {
+	for _, m := range h.directory.FetchStatuses(ctx) {
 		for i := range m.Status.Shards {
-			if s := &m.Status.Shards[i]; s.Ready && m.Err == nil {
+			if s := &m.Status.Shards[i]; s.IsReadyLeader && m.Err == nil {
 				hasLeader[s.Shard] = true
 			}
 		}
@@ -178,7 +178,7 @@ func (h *health) outageReason(
 	case local.Leader != h.self:
 		node, _ := h.directory.Member(local.Leader)
 		return h.leaderUnreachableReason(local.Leader, node)
-	case !local.Ready:
+	case !local.IsReadyLeader:
 		return "the local replica is the leader but is still applying earlier log entries", local.LeaderSince
 	}
 	return "", time.Time{}
@@ -190,16 +190,16 @@ func (h *health) outageReason(
 func (h *health) leaderUnreachableReason(leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
 	if c, remote := node.(interface{ DisconnectedSince() time.Time }); remote {
 		if since := c.DisconnectedSince(); !since.IsZero() {
-			h.directory.Refresh()
+			h.directory.RequestRefresh()
 			return fmt.Sprintf("the last known leader, node %s, is unreachable", leader), since
 		}
 	}
 	return "", time.Time{}
 }
 
-// replicaLagReason returns why the local replica is not a caught-up voter. It returns "" if the replica is caught
-// up or local is nil.
-func replicaLagReason(local *shardrpc.ShardStatus) string {
+// replicaNotCaughtUpReason returns why the local replica is not a caught-up voter. It returns "" if the replica is
+// caught up or local is nil.
+func replicaNotCaughtUpReason(local *shardrpc.ShardStatus) string {
 	if local == nil {
 		return ""
 	}

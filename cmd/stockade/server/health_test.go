@@ -21,7 +21,7 @@ type statusNode struct {
 func (n statusNode) Status(context.Context) (shardrpc.Status, error) { return n.status, nil }
 
 // leaderNode is node b as the ready leader of shard 0.
-var leaderNode = statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", Ready: true}}}}
+var leaderNode = statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", IsReadyLeader: true}}}}
 
 // TestReady checks which replica states fail the strict readiness probe, and the reported reasons.
 func TestReady(t *testing.T) {
@@ -33,7 +33,7 @@ func TestReady(t *testing.T) {
 		since   api.Time
 	}{
 		{"follows", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900}, "", 0},
-		{"leads", shardrpc.ShardStatus{Leader: "a", Ready: true, CommitIndex: 1, AppliedIndex: 1}, "", 0},
+		{"leads", shardrpc.ShardStatus{Leader: "a", IsReadyLeader: true, CommitIndex: 1, AppliedIndex: 1}, "", 0},
 		{"a bit behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900 - diagnose.MaxReplicaLag}, "", 0},
 		{"applied more than it knows committed", shardrpc.ShardStatus{Leader: "b", CommitIndex: 3, AppliedIndex: 900}, "", 0},
 		{"no leader", shardrpc.ShardStatus{LeaderSince: since}, "the local replica has no known leader", api.TimeOf(since)},
@@ -45,7 +45,7 @@ func TestReady(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 			defer directory.Close()
-			h := &health{shardCount: 1, self: "a", directory: directory, node: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
+			h := &health{shardCount: 1, self: "a", directory: directory, localNode: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
 			got := h.Ready(t.Context(), true)
 			if got.Ready != (tc.missing == "") || got.Shards[0].Ready != got.Ready || !strings.Contains(got.Shards[0].Missing, tc.missing) {
 				t.Errorf("Ready returned %+v, want the reason %q", got, tc.missing)
@@ -83,7 +83,7 @@ func TestReadyForRequests(t *testing.T) {
 			defer directory.Close()
 			h := &health{shardCount: 2, self: "a", directory: directory}
 			for i, s := range steps {
-				h.node = statusNode{status: shardrpc.Status{Shards: s.shards[:]}}
+				h.localNode = statusNode{status: shardrpc.Status{Shards: s.shards[:]}}
 				if got, strict := h.Ready(t.Context(), false), h.Ready(t.Context(), true); got.Ready != s.want || strict.Ready != s.strict {
 					t.Errorf("step %d: %+v, want %v; strictly %v, want %v", i, got, s.want, strict.Ready, s.strict)
 				}
@@ -97,7 +97,7 @@ func TestOutageStartIsStable(t *testing.T) {
 	node := &statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 9000}}}}
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
-	h := &health{shardCount: 1, self: "a", node: node, directory: directory}
+	h := &health{shardCount: 1, self: "a", localNode: node, directory: directory}
 	first := h.Ready(t.Context(), true).Shards[0].Since
 	h.notReadySince[0] = h.notReadySince[0].Add(-time.Minute)
 	if second := h.Ready(t.Context(), true).Shards[0].Since; second != first-60_000 {
@@ -134,7 +134,7 @@ func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
 				}
 			}
 			status := shardrpc.Status{Shards: []shardrpc.ShardStatus{{LeaderSince: leaderLostAt}}}
-			h := &health{shardCount: 1, self: "a", directory: directory, node: statusNode{status: status}}
+			h := &health{shardCount: 1, self: "a", directory: directory, localNode: statusNode{status: status}}
 			if got := h.Ready(t.Context(), true).Shards[0].Since; got != api.TimeOf(want) {
 				t.Errorf("the probe says since %v, want %v", got, want)
 			}
@@ -186,7 +186,7 @@ func TestReadyRequiresReachableLeader(t *testing.T) {
 			since := time.UnixMilli(1_700_000_000_000)
 			directory.SetMember("b", downNode{since: since})
 			directory.LearnLeader(0, "b")
-			h := &health{shardCount: 1, self: "a", node: own, directory: directory}
+			h := &health{shardCount: 1, self: "a", localNode: own, directory: directory}
 			got := h.Ready(t.Context(), true)
 			if got.Ready || !strings.Contains(got.Shards[0].Missing, "the last known leader, node b, is unreachable") || got.Shards[0].Since != api.TimeOf(since) {
 				t.Errorf("Ready returned %+v, want an unreachable leader since %v", got, since)

@@ -46,7 +46,7 @@ const (
 // returns.
 type httpServer struct {
 	name     string
-	gate     *readinessGate // Responds with "not ready" until the API exists.
+	gate     *startupGate // Responds with "not ready" until the API exists.
 	server   eventloop.Server
 	listener net.Listener
 	failed   chan error // Receives the error if serving ends before stop is called.
@@ -54,8 +54,8 @@ type httpServer struct {
 
 // newDataServer creates the server of the data port, which runs on event loops.
 func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
-	g := new(readinessGate)
-	server := newServerWithLimits(g, dataWriteTimeout, sec.log)
+	g := new(startupGate)
+	server := newHTTPServerWithTimeouts(g, dataWriteTimeout, sec.log)
 	const name = "http"
 	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
 	return &httpServer{
@@ -69,8 +69,8 @@ func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
 
 // newAdminServer creates the server of the admin port, which uses net/http.
 func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
-	g := new(readinessGate)
-	server := newServerWithLimits(g, adminWriteTimeout, sec.log)
+	g := new(startupGate)
+	server := newHTTPServerWithTimeouts(g, adminWriteTimeout, sec.log)
 	return &httpServer{
 		name:     "ops",
 		gate:     g,
@@ -80,7 +80,7 @@ func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
 	}
 }
 
-func newServerWithLimits(h http.Handler, writeTimeout time.Duration, log *slog.Logger) *http.Server {
+func newHTTPServerWithTimeouts(h http.Handler, writeTimeout time.Duration, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: readHeaderTimeout,

@@ -78,9 +78,10 @@ func advertisedAddr(listenAddr, configured string) (string, error) {
 	return net.JoinHostPort(ip, port), nil
 }
 
-// checkExposure returns an error if one of the named address settings is reachable from other machines, unless
-// --certs or --insecure is set. Without TLS, anyone who reaches a port could sell stock and administer the cluster.
-func checkExposure(s settings.Values, names ...string) error {
+// checkNotExposedWithoutTLS returns an error if one of the named address settings is reachable from other machines,
+// unless --certs or --insecure is set. Without TLS, anyone who reaches a port could sell stock and administer the
+// cluster.
+func checkNotExposedWithoutTLS(s settings.Values, names ...string) error {
 	if s.Bool("insecure") || s.Text("certs") != "" {
 		return nil
 	}

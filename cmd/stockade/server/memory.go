@@ -21,9 +21,9 @@ const (
 	resumeBelowMemoryUsage = 0.95
 
 	memorySampleInterval = time.Second
-	// forcedGCInterval is how often a garbage collection is forced while memory is full. Purged reservations count
-	// as live until the next collection, and a node that rejects requests allocates too little to trigger one.
-	forcedGCInterval = 10 * time.Second
+	// gcIntervalWhileMemoryFull is how often a garbage collection is forced while memory is full. Purged reservations
+	// count as live until the next collection, and a node that rejects requests allocates too little to trigger one.
+	gcIntervalWhileMemoryFull = 10 * time.Second
 )
 
 // setMemoryLimit sets Go's memory limit to 90% of the memory of the container or machine. It respects a GOMEMLIMIT
@@ -38,12 +38,12 @@ func setMemoryLimit(log *slog.Logger) {
 // memoryMonitor tracks the memory usage of the process. It counts only the heap that was live after the last
 // garbage collection, because the heap grows to twice that size between collections.
 type memoryMonitor struct {
-	usedBits atomic.Uint64 // The result of Usage, as math.Float64bits.
+	usageFloatBits atomic.Uint64 // The result of Usage, as math.Float64bits.
 }
 
 // Usage returns the live heap as a fraction of its allowed size. Once memory is full, the result stays at or above
 // 1 until the usage drops below resumeBelowMemoryUsage.
-func (m *memoryMonitor) Usage() float64 { return math.Float64frombits(m.usedBits.Load()) }
+func (m *memoryMonitor) Usage() float64 { return math.Float64frombits(m.usageFloatBits.Load()) }
 
 // run samples the memory usage until ctx is canceled.
 func (m *memoryMonitor) run(ctx context.Context) {
@@ -51,7 +51,7 @@ func (m *memoryMonitor) run(ctx context.Context) {
 	defer tick.Stop()
 	var collected time.Time
 	for {
-		if m.Usage() >= 1 && time.Since(collected) >= forcedGCInterval {
+		if m.Usage() >= 1 && time.Since(collected) >= gcIntervalWhileMemoryFull {
 			runtime.GC()
 			collected = time.Now()
 		}
@@ -70,7 +70,7 @@ func (m *memoryMonitor) record(used float64) {
 	if m.Usage() >= 1 && used >= resumeBelowMemoryUsage {
 		used = max(used, 1)
 	}
-	m.usedBits.Store(math.Float64bits(used))
+	m.usageFloatBits.Store(math.Float64bits(used))
 }
 
 // liveHeapUsage returns the live heap as a fraction of its allowed size, which is maxLiveHeapRatio of the memory

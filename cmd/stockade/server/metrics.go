@@ -65,7 +65,7 @@ func ServeMetrics(ctx context.Context, addr string, r *prometheus.Registry, log 
 	}
 	pages := http.NewServeMux()
 	pages.Handle("/metrics", metricsHandler(r, log))
-	server := newServerWithLimits(pages, adminWriteTimeout, log)
+	server := newHTTPServerWithTimeouts(pages, adminWriteTimeout, log)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed.
 	return nil
@@ -80,25 +80,25 @@ type clusterCollector struct {
 	reachableShards func(context.Context) []bool // The result is indexed by shard.
 	readCluster     func(context.Context) (api.Cluster, error)
 
-	reachableDesc, toleranceDesc, inactiveDesc, faultDesc *prometheus.Desc
+	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc *prometheus.Desc
 }
 
 func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, error)) *clusterCollector {
 	return &clusterCollector{
 		reachableShards: h.reachableShards, readCluster: cluster,
-		reachableDesc: prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
-		toleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
-		inactiveDesc:  prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
-		faultDesc:     prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
+		shardReachableDesc:   prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
+		failureToleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
+		shardInactiveDesc:    prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
+		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
-	ch <- c.reachableDesc
-	ch <- c.toleranceDesc
-	ch <- c.inactiveDesc
-	ch <- c.faultDesc
+	ch <- c.shardReachableDesc
+	ch <- c.failureToleranceDesc
+	ch <- c.shardInactiveDesc
+	ch <- c.nodeFaultDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -112,24 +112,24 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	for shard, reached := range c.reachableShards(ctx) {
-		flag(c.reachableDesc, reached, strconv.Itoa(shard))
+		flag(c.shardReachableDesc, reached, strconv.Itoa(shard))
 	}
 	cluster, _ := c.readCluster(ctx) // After an error, the cluster is empty and yields no series.
 	for i := range cluster.Shards {
-		flag(c.inactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
+		flag(c.shardInactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
 	}
 	for _, n := range cluster.Nodes {
-		flag(c.faultDesc, n.Fault != nil && n.Fault.Data, n.ID, "data")
-		flag(c.faultDesc, n.Fault != nil && !n.Fault.Data, n.ID, "invariant")
+		flag(c.nodeFaultDesc, n.Fault != nil && n.Fault.Data, n.ID, "data")
+		flag(c.nodeFaultDesc, n.Fault != nil && !n.Fault.Data, n.ID, "invariant")
 	}
 	if len(cluster.Nodes) >= minFaultTolerantNodes {
-		ch <- prometheus.MustNewConstMetric(c.toleranceDesc, prometheus.GaugeValue, float64(cluster.FailureTolerance))
+		ch <- prometheus.MustNewConstMetric(c.failureToleranceDesc, prometheus.GaugeValue, float64(cluster.FailureTolerance))
 	}
 }
 
 // reachableShards reports for each shard whether it is usable from this process.
 func (h *health) reachableShards(ctx context.Context) []bool {
-	local, all := h.localReplicas(ctx), make([]bool, h.shardCount)
+	local, all := h.localReplicaStatuses(ctx), make([]bool, h.shardCount)
 	for i := range all {
 		id := allocator.ShardID(i)
 		outage, _ := h.outageReason(id, local[id], nil)

@@ -35,7 +35,7 @@ func RunNode(ctx context.Context, load SettingsLoader, version string, log io.Wr
 		return node.StartNode(ctx)
 	}, func(context.Context) error {
 		node := p.services[0]
-		id = string(node.config.NodeID)
+		id = string(node.nodeConfig.NodeID)
 		addrs := node.Addresses
 		p.Log.Info("ready", "node", id, "http", addrs.HTTP, "ops", addrs.Ops, "peer", addrs.Peer, "gossip", addrs.Gossip,
 			"version", version)
@@ -53,14 +53,14 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 	if s.Text("data-dir") == "" {
 		return nil, errNoDataDir
 	}
-	cfg, err := shardConfig(s)
+	cfg, err := buildNodeConfig(s)
 	if err != nil {
 		return nil, err
 	}
 	if s, err = withDefaultPeerAddr(s, cfg); err != nil {
 		return nil, err
 	}
-	if err := checkExposure(s, "http", "ops", "peer"); err != nil {
+	if err := checkNotExposedWithoutTLS(s, "http", "ops", "peer"); err != nil {
 		return nil, err
 	}
 	tlsCerts, err := openCerts(s)
@@ -75,7 +75,7 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 		return nil, err
 	}
 	if gossipSvc != nil && s.Text("join") != "" {
-		cfg.FindPeers = gossipSvc.findNodes
+		cfg.FindPeers = gossipSvc.queryJoinAddrsForNodes
 	}
 	service, err := p.openService(ctx, Addresses{HTTP: s.Text("http"), Ops: s.Text("ops"), Peer: s.Text("peer")}, tlsCerts)
 	if err != nil {
@@ -83,7 +83,7 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 	}
 	cfg.Traces = trace.New(s.Text("otlp"), string(cfg.NodeID), p.version, p.Log)
 	service.gossip = gossipSvc
-	service.config = cfg
+	service.nodeConfig = cfg
 	return service, nil
 }
 
@@ -124,9 +124,9 @@ func withDefaultPeerAddr(s settings.Values, cfg shard.Config) (settings.Values, 
 	return s.With("peer", found.PeerAddr), nil
 }
 
-// shardConfig builds a node's configuration from its settings. For settings that the user has not set, the values
+// buildNodeConfig builds a node's configuration from its settings. For settings that the user has not set, the values
 // stored in the data directory override the defaults.
-func shardConfig(s settings.Values) (shard.Config, error) {
+func buildNodeConfig(s settings.Values) (shard.Config, error) {
 	cfg := shard.DefaultConfig()
 	cfg.DataDir = s.Text("data-dir")
 	cfg.Shards, cfg.InUse = s.Int("shards"), s.Int("in-use")
@@ -150,7 +150,7 @@ func shardConfig(s settings.Values) (shard.Config, error) {
 	if !s.IsSet("retention") && found.Retention > 0 {
 		cfg.Retention = found.Retention
 	}
-	if cfg.NodeID == "" || string(found.NodeID) == s["id"].LegacyText {
+	if cfg.NodeID == "" || string(found.NodeID) == s["id"].YAMLNormalizedText {
 		cfg.NodeID = found.NodeID
 	}
 	return cfg, nil

@@ -20,23 +20,23 @@ import (
 // a shorter interval would load the nodes when many routers wait for a shard's leader.
 const readyPollInterval = 100 * time.Millisecond
 
-// loadBalancerDelay is how long a stopping process keeps accepting requests after /readyz starts to fail. It
+// loadBalancerDrainDelay is how long a stopping process keeps accepting requests after /readyz starts to fail. It
 // applies only if a load balancer has probed /readyz. HAProxy needs up to four seconds with the configuration in
 // deploy/haproxy, and Kubernetes needs about two seconds to update all machines.
-const loadBalancerDelay = 5 * time.Second
+const loadBalancerDrainDelay = 5 * time.Second
 
-// ErrLogged marks an error that has already been logged, so that the caller does not print it again.
-var ErrLogged = errors.New("logged")
+// ErrAlreadyLogged marks an error that has already been logged, so that the caller does not print it again.
+var ErrAlreadyLogged = errors.New("logged")
 
 // Process manages the startup and shutdown of the services in one operating system process. It has one service,
 // except in "stockade dev", which has one for each node.
 type Process struct {
-	Log      *slog.Logger
-	logLevel slog.LevelVar
-	settings settings.Values
-	version  string
-	failures chan error // Receives the fatal error of a service.
-	memory   memoryMonitor
+	Log              *slog.Logger
+	logLevel         slog.LevelVar
+	settings         settings.Values
+	version          string
+	fatalServiceErrs chan error // Receives the fatal error of a service.
+	memory           memoryMonitor
 
 	mu       sync.Mutex // Held during shutdown and by WithShutdownBlocked.
 	services []*Service
@@ -44,7 +44,7 @@ type Process struct {
 
 // NewProcess returns a Process without services. Its log goes to w, with the level and format in the settings.
 func NewProcess(s settings.Values, version string, w io.Writer) *Process {
-	p := &Process{settings: s, version: version, failures: make(chan error)}
+	p := &Process{settings: s, version: version, fatalServiceErrs: make(chan error)}
 	_ = p.logLevel.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.
 	options := &slog.HandlerOptions{Level: &p.logLevel}
 	if s.Text("log-format") == "json" {
@@ -64,7 +64,7 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	}
 	setMemoryLimit(p.Log)
 	go p.memory.run(ctx)
-	err := p.startAndWait(ctx, start, whenReady)
+	err := p.startAndRunUntilDone(ctx, start, whenReady)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		_ = p.stop() // The first error matters more.
 		return err
@@ -79,20 +79,20 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	return nil
 }
 
-// startAndWait starts the services, and waits until ctx is canceled or a service fails. It does not stop the
+// startAndRunUntilDone starts the services, and waits until ctx is canceled or a service fails. It does not stop the
 // services.
-func (p *Process) startAndWait(ctx context.Context, start, whenReady func(context.Context) error) error {
+func (p *Process) startAndRunUntilDone(ctx context.Context, start, whenReady func(context.Context) error) error {
 	// Startup is aborted if a service fails or ctx is canceled.
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	started := make(chan error, 1)
-	go func() { started <- p.start(starting, start, whenReady) }()
+	go func() { started <- p.startUntilReady(starting, start, whenReady) }()
 	select {
 	case err := <-started:
 		if err != nil {
 			return err
 		}
-	case err := <-p.failures:
+	case err := <-p.fatalServiceErrs:
 		cancel(err)
 		// Startup must have returned before the services are stopped.
 		return errors.Join(p.logFatal(err), <-started)
@@ -101,21 +101,21 @@ func (p *Process) startAndWait(ctx context.Context, start, whenReady func(contex
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case err := <-p.failures:
+	case err := <-p.fatalServiceErrs:
 		return p.logFatal(err)
 	}
 }
 
 // logFatal logs the error that ends the process, because operators look for it in the log. It returns the error
-// marked with ErrLogged.
+// marked with ErrAlreadyLogged.
 func (p *Process) logFatal(err error) error {
 	p.Log.Error("fatal error: " + ExplainPermissionError(err).Error())
-	return errors.Join(ErrLogged, err)
+	return errors.Join(ErrAlreadyLogged, err)
 }
 
-// start calls the start function, waits until all services are ready, and calls whenReady. It then notifies systemd
-// and writes the address file.
-func (p *Process) start(ctx context.Context, start, whenReady func(context.Context) error) error {
+// startUntilReady calls the start function, waits until all services are ready, and calls whenReady. It then notifies
+// systemd and writes the address file.
+func (p *Process) startUntilReady(ctx context.Context, start, whenReady func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err
 	}
@@ -155,13 +155,14 @@ func (p *Process) notifySystemd(state string) {
 	}
 }
 
-// waitForLoadBalancers makes /readyz fail, and then waits for loadBalancerDelay if a load balancer needs to notice.
+// waitForLoadBalancers makes /readyz fail, and then waits for loadBalancerDrainDelay if a load balancer needs to
+// notice.
 func (p *Process) waitForLoadBalancers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.markAllStopping() {
-		p.Log.Info("still accepting requests while load balancers detect that /readyz is failing", "for", loadBalancerDelay)
-		time.Sleep(loadBalancerDelay)
+		p.Log.Info("still accepting requests while load balancers detect that /readyz is failing", "for", loadBalancerDrainDelay)
+		time.Sleep(loadBalancerDrainDelay)
 	}
 }
 
@@ -187,7 +188,7 @@ func (p *Process) stop() error {
 		// Otherwise, the nodes of "stockade dev" would warn that their peers are gone.
 		p.logLevel.Set(slog.LevelError)
 	}
-	return errors.Join(p.runOnAllServices(ctx, (*Service).drain), p.runOnAllServices(ctx, (*Service).close))
+	return errors.Join(p.runOnAllServices(ctx, (*Service).drainDataPort), p.runOnAllServices(ctx, (*Service).close))
 }
 
 // runOnAllServices runs one shutdown step on all services concurrently, and joins the errors.
@@ -225,12 +226,12 @@ func (p *Process) WithShutdownBlocked(change func() error) error {
 	return change()
 }
 
-// Kill stops a service abruptly, without completing requests or transferring leadership. Call it from within
+// KillService stops a service abruptly, without completing requests or transferring leadership. Call it from within
 // WithShutdownBlocked.
-func (p *Process) Kill(s *Service) {
+func (p *Process) KillService(s *Service) {
 	p.services = slices.DeleteFunc(p.services, func(other *Service) bool { return other == s })
 	canceled, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = s.drain(canceled) // The errors only report the aborted requests, which are intended.
+	_ = s.drainDataPort(canceled) // The errors only report the aborted requests, which are intended.
 	_ = s.close(canceled)
 }

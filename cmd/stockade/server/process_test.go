@@ -55,7 +55,7 @@ func TestGossipWithoutKeys(t *testing.T) {
 }
 
 // TestServiceFailureStopsProcess checks that after a service fails, the process logs one error, stops the service
-// and returns ErrLogged.
+// and returns ErrAlreadyLogged.
 func TestServiceFailureStopsProcess(t *testing.T) {
 	for _, when := range []string{"running", "starting"} {
 		t.Run(when, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 				broken <- io.ErrShortWrite
 				return nil
 			})
-			if err == nil || !errors.Is(err, ErrLogged) || !closed {
+			if err == nil || !errors.Is(err, ErrAlreadyLogged) || !closed {
 				t.Errorf("Run returned %v and closed is %v, want ErrLogged and true", err, closed)
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), io.ErrShortWrite.Error()) {
@@ -124,7 +124,7 @@ func TestStopOrder(t *testing.T) {
 	}()
 	<-entered
 	stopped := make(chan error)
-	go func() { stopped <- errors.Join(s.drain(t.Context()), s.close(t.Context())) }()
+	go func() { stopped <- errors.Join(s.drainDataPort(t.Context()), s.close(t.Context())) }()
 	<-s.stopping
 	close(leave)
 	if inFlight = <-done; inFlight != http.StatusNoContent {
@@ -154,7 +154,7 @@ func TestStoppingServiceStillResponds(t *testing.T) {
 	if err != nil || response.StatusCode != http.StatusOK || !response.Close {
 		t.Errorf("a request to the stopping service returned %+v, %v; want status 200 and a closed connection", response, err)
 	}
-	if err := errors.Join(s.drain(t.Context()), s.close(t.Context())); err != nil {
+	if err := errors.Join(s.drainDataPort(t.Context()), s.close(t.Context())); err != nil {
 		t.Error(err)
 	}
 }
@@ -173,7 +173,7 @@ func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 		if p.markAllStopping() != waits {
 			t.Errorf("markAllStopping returned %v, want %v", !waits, waits)
 		}
-		if err := errors.Join(s.drain(t.Context()), s.close(t.Context())); err != nil {
+		if err := errors.Join(s.drainDataPort(t.Context()), s.close(t.Context())); err != nil {
 			t.Error(err)
 		}
 	}
@@ -196,7 +196,7 @@ func TestStopIsBounded(t *testing.T) {
 	<-entered
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if err := errors.Join(s.drain(ctx), s.close(ctx)); err == nil || !strings.Contains(err.Error(), "requests were aborted") {
+	if err := errors.Join(s.drainDataPort(ctx), s.close(ctx)); err == nil || !strings.Contains(err.Error(), "requests were aborted") {
 		t.Errorf("shutdown returned %v, want an error about aborted requests", err)
 	}
 	if err := <-broken; err == nil {
@@ -266,7 +266,7 @@ func (l logLines) Write(b []byte) (int, error) {
 // TestSnapshotEntries checks that --snapshot-entries sets both the snapshot threshold and the number of entries
 // that are kept after a snapshot, so that the setting bounds the log.
 func TestSnapshotEntries(t *testing.T) {
-	cfg, err := shardConfig(nodeSettings(t, "--snapshot-entries", "300", "--data-dir", t.TempDir()))
+	cfg, err := buildNodeConfig(nodeSettings(t, "--snapshot-entries", "300", "--data-dir", t.TempDir()))
 	if after, behind := cfg.Storage.SnapshotAfter, cfg.Storage.Trailing; err != nil || after != 300 || behind != 300 {
 		t.Errorf("a snapshot after %d entries, with %d behind it, %v; want 300 of each", after, behind, err)
 	}
@@ -276,7 +276,7 @@ func TestSnapshotEntries(t *testing.T) {
 // --initial-cluster.
 func TestDefaultPeerAddrFromInitialCluster(t *testing.T) {
 	s := nodeSettings(t, "--id", "b", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir())
-	cfg, err := shardConfig(s)
+	cfg, err := buildNodeConfig(s)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,19 +11,19 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// readinessGate is an HTTP handler that responds with "not ready" until open is called. It lets a port listen
+// startupGate is an HTTP handler that responds with "not ready" until open is called. It lets a port listen
 // before the API exists, because a new node may have to wait for other nodes. It is safe for concurrent use.
-type readinessGate struct {
-	handler          atomic.Pointer[http.Handler]
-	closeConnections atomic.Bool // Set at shutdown, so that clients reconnect to another process.
+type startupGate struct {
+	handler                atomic.Pointer[http.Handler]
+	closeAfterEachResponse atomic.Bool // Set at shutdown, so that clients reconnect to another process.
 }
 
 // open makes the gate pass all requests to h.
-func (g *readinessGate) open(h http.Handler) { g.handler.Store(&h) }
+func (g *startupGate) open(h http.Handler) { g.handler.Store(&h) }
 
 // ServeAsync implements eventloop.Handler.
-func (g *readinessGate) ServeAsync(x *eventloop.Exchange) bool {
-	x.Response.Close = g.closeConnections.Load() // See closeConnectionIfStopping.
+func (g *startupGate) ServeAsync(x *eventloop.Exchange) bool {
+	x.Response.Close = g.closeAfterEachResponse.Load() // See closeConnectionIfStopping.
 	if h := g.handler.Load(); h != nil {
 		if h, ok := (*h).(eventloop.Handler); ok {
 			return h.ServeAsync(x)
@@ -34,14 +34,14 @@ func (g *readinessGate) ServeAsync(x *eventloop.Exchange) bool {
 
 // closeConnectionIfStopping makes the response close its connection if the process is shutting down. Otherwise, the
 // shutdown could close a reused connection while the client's next request is in flight.
-func (g *readinessGate) closeConnectionIfStopping(w http.ResponseWriter) {
-	if g.closeConnections.Load() {
+func (g *startupGate) closeConnectionIfStopping(w http.ResponseWriter) {
+	if g.closeAfterEachResponse.Load() {
 		w.Header().Set("Connection", "close")
 	}
 }
 
 // ServeHTTP implements http.Handler.
-func (g *readinessGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g *startupGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.closeConnectionIfStopping(w)
 	if h := g.handler.Load(); h != nil {
 		(*h).ServeHTTP(w, r)

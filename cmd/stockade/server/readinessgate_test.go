@@ -12,7 +12,7 @@ import (
 
 // TestReadinessGate checks the responses before and after the gate is opened.
 func TestReadinessGate(t *testing.T) {
-	g := new(readinessGate)
+	g := new(startupGate)
 	get := func(path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))

@@ -37,7 +37,7 @@ func RunRouter(ctx context.Context, load SettingsLoader, version string, log io.
 	if len(known) == 0 && s.Text("join") == "" {
 		return errNoClusterAddress
 	}
-	if err := checkExposure(s, "http", "ops"); err != nil {
+	if err := checkNotExposedWithoutTLS(s, "http", "ops"); err != nil {
 		return err
 	}
 	tlsCerts, err := openCerts(s)
@@ -90,7 +90,7 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: network.Dial, Metrics: metrics, Log: s.log,
 		})
 	}
-	members := &clusterMembers{network: network, peers: shard.NewPeers("", directory, newClient)}
+	members := &polledClusterConfig{network: network, peers: shard.NewPeers("", directory, newClient)}
 	pollCtx, stop := context.WithCancel(context.Background())
 	s.closeBackend = func(ctx context.Context) error {
 		defer traces.Flush(ctx)
@@ -106,13 +106,13 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	members.poller.Go(func() { members.pollCluster(pollCtx, s.log) })
 	s.gossip.watchMembership(directory, func(node shardrpc.NodeID, addr string) { members.peers.SetAddress(node, addr) })
 	return s.startAPI(backend{
-		dispatcher: dispatcher, levels: table, members: members, traces: traces,
+		dispatcher: dispatcher, levels: table, clusterConfig: members, traces: traces,
 	})
 }
 
-// clusterMembers holds a standalone router's copy of the cluster configuration, and its connections to the nodes.
+// polledClusterConfig holds a standalone router's copy of the cluster configuration, and its connections to the nodes.
 // It implements router.Members.
-type clusterMembers struct {
+type polledClusterConfig struct {
 	network peerport.Network
 	peers   *shard.Peers
 	adoptMu sync.Mutex // Serializes adoptIfNewer.
@@ -121,10 +121,10 @@ type clusterMembers struct {
 }
 
 // Cluster implements router.Members.
-func (m *clusterMembers) Cluster() *clusterconfig.Cluster { return m.current.Load() }
+func (m *polledClusterConfig) Cluster() *clusterconfig.Cluster { return m.current.Load() }
 
 // Change implements router.Members.
-func (m *clusterMembers) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+func (m *polledClusterConfig) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	c, err := clusterconfig.RequestChange(ctx, m.network, m.peers.Addresses(), change)
 	if err == nil {
 		m.adoptIfNewer(c, nil)
@@ -134,7 +134,7 @@ func (m *clusterMembers) Change(ctx context.Context, change clusterconfig.Change
 
 // adoptIfNewer makes c the current configuration if c is a newer revision for the same cluster, and reports whether
 // it did. The addresses in known override those in c.
-func (m *clusterMembers) adoptIfNewer(c *clusterconfig.Cluster, known []clusterconfig.Peer) bool {
+func (m *polledClusterConfig) adoptIfNewer(c *clusterconfig.Cluster, known []clusterconfig.Peer) bool {
 	m.adoptMu.Lock()
 	defer m.adoptMu.Unlock()
 	if current := m.Cluster(); current != nil && (c.ID != current.ID || c.Revision <= current.Revision) {
@@ -150,7 +150,7 @@ func (m *clusterMembers) adoptIfNewer(c *clusterconfig.Cluster, known []clusterc
 const clusterPollInterval = time.Second
 
 // pollCluster polls the nodes for newer cluster configurations until ctx is canceled.
-func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
+func (m *polledClusterConfig) pollCluster(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(clusterPollInterval)
 	defer tick.Stop()
 	for {

@@ -42,9 +42,9 @@ type portSecurity struct {
 
 // The values of the "why" label of stockade_tls_refused_total.
 const (
-	rejectedSilent    = "silent"
-	rejectedBusy      = "busy"
-	rejectedHandshake = "handshake"
+	tlsRejectClientSilent      = "silent"
+	tlsRejectTooManyHandshakes = "busy"
+	tlsRejectHandshakeFailed   = "handshake"
 )
 
 func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *portSecurity {
@@ -70,16 +70,16 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 // rejection, unless the client sent nothing.
 func (s *portSecurity) rejectionRecorder(port string) func(from net.Addr, cause error) {
 	return func(from net.Addr, cause error) {
-		reason := rejectedHandshake
+		reason := tlsRejectHandshakeFailed
 		switch {
 		case errors.Is(cause, certs.ErrNoHandshake):
-			reason = rejectedSilent
+			reason = tlsRejectClientSilent
 		case errors.Is(cause, certs.ErrTooManyHandshakes):
-			reason = rejectedBusy
+			reason = tlsRejectTooManyHandshakes
 		}
 		s.rejections.WithLabelValues(port, reason).Inc()
-		if reason != rejectedSilent {
-			s.rejectLog.Rejected(port, from, cause)
+		if reason != tlsRejectClientSilent {
+			s.rejectLog.LogOncePerHost(port, from, cause)
 		}
 	}
 }
@@ -92,12 +92,12 @@ func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listene
 	return s.certs.Listen(l, certs.HTTPPort, s.rejectionRecorder(port))
 }
 
-// warnIfNotCovered logs a warning for each advertised address that the certificate does not cover. Clients that
+// warnIfCertOmitsHosts logs a warning for each advertised address that the certificate does not cover. Clients that
 // discover such an address cannot connect to it.
-func (s *portSecurity) warnIfNotCovered(addresses ...string) {
+func (s *portSecurity) warnIfCertOmitsHosts(addresses ...string) {
 	for _, addr := range addresses {
 		host, _, _ := net.SplitHostPort(addr)
-		if err := s.certs.VerifyHostname(host); err != nil {
+		if err := s.certs.CheckHTTPCertCoversHost(host); err != nil {
 			s.log.Warn("the certificate does not cover an advertised address, so clients cannot connect to it; reissue the certificate with this address, or set --http-advertise and --ops-advertise to addresses that it covers", "address", addr, "error", err)
 		}
 	}
@@ -106,5 +106,5 @@ func (s *portSecurity) warnIfNotCovered(addresses ...string) {
 // peerNetwork returns the network for connections to and from nodes. l is the listener of the peer port, or nil for
 // a standalone router.
 func (s *portSecurity) peerNetwork(l net.Listener) peerport.TCP {
-	return peerport.TCP{Certs: s.certs, OnRejected: s.rejectionRecorder("peer"), Listener: l}
+	return peerport.TCP{Certs: s.certs, OnTLSHandshakeFailed: s.rejectionRecorder("peer"), Listener: l}
 }

@@ -27,23 +27,23 @@ type Service struct {
 	Addresses       Addresses            // The addresses that the service listens on.
 	Metrics         *prometheus.Registry // The registry behind /metrics.
 	configuredAddrs Addresses            // The addresses from the settings, which may have hostnames and port 0.
-	// DemoHandler lets the console kill and restart nodes. It is nil except in "stockade dev --demo", and must be
-	// set before the start.
-	DemoHandler http.Handler
+	// DemoNodeControlHandler lets the console kill and restart nodes. It is nil except in "stockade dev --demo", and
+	// must be set before the start.
+	DemoNodeControlHandler http.Handler
 
-	process *Process
-	log     *slog.Logger
-	config  shard.Config // Unused for a standalone router.
+	process    *Process
+	log        *slog.Logger
+	nodeConfig shard.Config // Unused for a standalone router.
 
 	security                *portSecurity
 	listeners               []net.Listener // The data port, the admin port and, for a node, the peer port.
 	dataServer, adminServer *httpServer
 
-	health          *health
-	consoleRecorder console.Recorder
-	history         *history.Recorder             // Set by startAPI.
-	historyStore    atomic.Pointer[history.Store] // The node's sales history. Nil for a standalone router.
-	gossip          *gossipService                // Nil when gossip is off.
+	health               *health
+	consoleRecorder      console.Recorder
+	salesHistoryRecorder *history.Recorder             // Set by startAPI.
+	salesHistoryStore    atomic.Pointer[history.Store] // The node's sales history. Nil for a standalone router.
+	gossip               *gossipService                // Nil when gossip is off.
 	// closeBackend stops the components behind the HTTP servers. It completes the requests in flight, transfers
 	// leadership and closes the components. ctx limits the first two steps.
 	closeBackend func(ctx context.Context) error
@@ -118,8 +118,8 @@ func (s *Service) closeListeners() {
 	}
 }
 
-// StartNode starts the node behind the HTTP servers. If initial is not empty, it replaces the list of initial nodes from
-// the settings. The components start in this order:
+// StartNode starts the node behind the HTTP servers. If initial is not empty, it replaces the list of initial nodes
+// from the settings. The components start in this order:
 //
 //  1. The listeners. OpenNode has opened all but the gossip port. Opening them first reports a port conflict before
 //     anything runs, and fixes random ports before the node advertises them.
@@ -130,7 +130,7 @@ func (s *Service) closeListeners() {
 //
 // After an error, the caller must still stop the service.
 func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) error {
-	cfg := s.config
+	cfg := s.nodeConfig
 	if len(initial) > 0 {
 		cfg.InitialPeers = initial
 	}
@@ -144,11 +144,11 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 	cfg.Version = s.process.version
 	cfg.GossipsAddress = s.gossip != nil
 	cfg.ConsoleSamples = s.consoleRecorder.SamplesSince
-	cfg.MemoryUsage = s.process.memory.Usage
-	cfg.SalesHistory = func(ctx context.Context, request []byte) ([]byte, error) {
-		return s.historyStore.Load().HandleRequest(ctx, request)
+	cfg.MemoryUsedRatio = s.process.memory.Usage
+	cfg.HandleSalesHistoryRequest = func(ctx context.Context, request []byte) ([]byte, error) {
+		return s.salesHistoryStore.Load().HandleRequest(ctx, request)
 	}
-	if err := s.gossip.open(ctx); err != nil {
+	if err := s.gossip.openPort(ctx); err != nil {
 		return err
 	}
 	node, err := shard.Open(ctx, cfg)
@@ -157,29 +157,29 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 	}
 	s.closeBackend = func(ctx context.Context) error {
 		defer cfg.Traces.Flush(ctx)
-		return errors.Join(node.Close(ctx), s.historyStore.Load().Close())
+		return errors.Join(node.Close(ctx), s.salesHistoryStore.Load().Close())
 	}
 	// This is safe now, because the node has locked the data directory.
 	store, err := history.OpenStore(cfg.DataDir, s.log)
 	if err != nil {
 		return err
 	}
-	s.historyStore.Store(store)
+	s.salesHistoryStore.Store(store)
 	s.log = s.log.With("node", string(node.ID()))
 	go s.forwardFailure(node.Fatal())
 	if err := s.gossip.startForNode(s, node); err != nil {
 		return err
 	}
 	return s.startAPI(backend{
-		dispatcher:     node.Dispatcher(),
-		levels:         node.LevelTable(),
-		members:        node,
-		traces:         cfg.Traces,
-		self:           node.ID(),
-		node:           node.LocalRPC(),
-		backups:        nodeBackups{node},
-		onSecretChange: node.OnSecretChange,
-		busySKUs:       node.BusySKUs,
+		dispatcher:         node.Dispatcher(),
+		levels:             node.LevelTable(),
+		clusterConfig:      node,
+		traces:             cfg.Traces,
+		self:               node.ID(),
+		localNode:          node.LocalRPC(),
+		backups:            nodeBackups{node},
+		onHashSecretChange: node.OnHashSecretChange,
+		busySKUs:           node.AnchoredSKUsByDemand,
 	})
 }
 
@@ -196,7 +196,7 @@ func (s *Service) setAdvertisedAddrs(cfg *shard.Config) (err error) {
 		cfg.Address, err = advertisedAddr(s.Addresses.Peer, "")
 	}
 	if err == nil {
-		s.security.warnIfNotCovered(cfg.DataAddr, cfg.AdminAddr)
+		s.security.warnIfCertOmitsHosts(cfg.DataAddr, cfg.AdminAddr)
 	}
 	return err
 }
@@ -207,7 +207,7 @@ func (s *Service) forwardFailure(failed <-chan error) {
 	select {
 	case err := <-failed:
 		select {
-		case s.process.failures <- err:
+		case s.process.fatalServiceErrs <- err:
 		case <-s.stopping:
 		}
 	case <-s.stopping:
@@ -228,7 +228,7 @@ func (s *Service) forwardFailure(failed <-chan error) {
 // markStopping makes /readyz fail and makes each response on the data port close its connection. It reports whether
 // a load balancer has probed this service.
 func (s *Service) markStopping() (behindLoadBalancer bool) {
-	s.dataServer.gate.closeConnections.Store(true)
+	s.dataServer.gate.closeAfterEachResponse.Store(true)
 	if s.health == nil {
 		return false
 	}
@@ -236,8 +236,8 @@ func (s *Service) markStopping() (behindLoadBalancer bool) {
 	return s.health.behindLoadBalancer.Load()
 }
 
-// drain closes the data port and waits for the requests in flight until ctx is canceled.
-func (s *Service) drain(ctx context.Context) error {
+// drainDataPort closes the data port and waits for the requests in flight until ctx is canceled.
+func (s *Service) drainDataPort(ctx context.Context) error {
 	close(s.stopping)
 	s.markStopping() // KillService calls drainDataPort without the first step.
 	if err := s.dataServer.stop(ctx); err != nil {
@@ -249,8 +249,8 @@ func (s *Service) drain(ctx context.Context) error {
 // close stops the backend, leaves the gossip and closes the admin port.
 func (s *Service) close(ctx context.Context) error {
 	var errs []error
-	if s.history != nil {
-		s.history.Wait() // The recorder still sends its last rows to the nodes.
+	if s.salesHistoryRecorder != nil {
+		s.salesHistoryRecorder.Wait() // The recorder still sends its last rows to the nodes.
 	}
 	if s.closeBackend != nil {
 		errs = append(errs, s.closeBackend(ctx))

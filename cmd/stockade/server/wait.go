@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// waitLogInterval is the minimum time between two log messages about what startup is waiting for.
-const waitLogInterval = 5 * time.Second
+// startupWaitLogInterval is the minimum time between two log messages about what startup is waiting for.
+const startupWaitLogInterval = 5 * time.Second
 
 // retryUntilSuccess calls f once per interval until f succeeds or ctx is canceled. It passes the latest error to report
-// at most once per waitLogInterval.
+// at most once per startupWaitLogInterval.
 func retryUntilSuccess(ctx context.Context, interval time.Duration, f func() error, report func(error)) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -20,7 +20,7 @@ func retryUntilSuccess(ctx context.Context, interval time.Duration, f func() err
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() == nil && time.Since(lastReport) >= waitLogInterval {
+		if ctx.Err() == nil && time.Since(lastReport) >= startupWaitLogInterval {
 			lastReport = time.Now()
 			report(err)
 		}
@@ -32,14 +32,14 @@ func retryUntilSuccess(ctx context.Context, interval time.Duration, f func() err
 	}
 }
 
-// fileReloadInterval is how often a service checks its certificate and gossip key files for changes.
-const fileReloadInterval = 2 * time.Second
+// certAndKeyReloadInterval is how often a service checks its certificate and gossip key files for changes.
+const certAndKeyReloadInterval = 2 * time.Second
 
-// reloadPeriodically calls reload every fileReloadInterval until the service stops. what names the files in log
+// reloadPeriodically calls reload every certAndKeyReloadInterval until the service stops. what names the files in log
 // messages. reload returns log attributes if the files have changed, and nil otherwise. After an error, the
 // previous contents stay in use.
 func (s *Service) reloadPeriodically(what string, reload func() (logAttrs []any, err error)) {
-	tick := time.NewTicker(fileReloadInterval)
+	tick := time.NewTicker(certAndKeyReloadInterval)
 	defer tick.Stop()
 	lastErr, failures := "", 0
 	for {

@@ -41,8 +41,8 @@ func AddFlags(cmd *cobra.Command, s Scope) {
 		if setting.Kind.Placeholder == "" {
 			f.NoOptDefVal = "true" // For example, --insecure alone means true.
 		}
-		if setting.DefaultHint != "" && s != ForDev {
-			f.DefValue = setting.DefaultHint // This affects only the help text.
+		if setting.DefaultDescription != "" && s != ForDev {
+			f.DefValue = setting.DefaultDescription // This affects only the help text.
 		}
 		// These calls cannot fail, because the flag exists.
 		switch {
@@ -61,6 +61,6 @@ func AddFlags(cmd *cobra.Command, s Scope) {
 			_ = cmd.Flags().MarkDeprecated(old.Name, old.Help) // The flag exists.
 		}
 	}
-	cmd.Flags().String(configKey, "", "read settings from a YAML `FILE` whose keys are the flag names")
-	_ = cmd.MarkFlagFilename(configKey, "yaml", "yml")
+	cmd.Flags().String(configFileKey, "", "read settings from a YAML `FILE` whose keys are the flag names")
+	_ = cmd.MarkFlagFilename(configFileKey, "yaml", "yml")
 }

@@ -30,36 +30,36 @@ type Kind struct {
 	// The values of an enumeration, which are matched without regard to case.
 	allowedValues []string
 	// True if the text is kept as written, even if YAML would parse it as a number.
-	verbatim bool
+	keepRawYAMLText bool
 	// validate returns an error for an invalid text. The message completes a sentence, as in "must be an integer".
 	validate func(text string) error
 }
 
 var (
-	errInvalidAddress     = errors.New("must be HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:8400")
-	errUnreachableAddress = errors.New("must be a HOST:PORT that other machines can connect to, such as 10.0.0.1:8400 (not 0.0.0.0 or port 0)")
-	errInvalidMembers     = errors.New("must be a list of ID=HOST:PORT with unique IDs and addresses, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
-	errInvalidNetworks    = errors.New("must be a list of networks in CIDR notation, such as 10.0.0.0/8,fd00::/8")
-	errInvalidSeeds       = fmt.Errorf(`must be "none" or a list of SKU=UNITS with unique SKUs and 0 to %d units each`, allocator.MaxQuantity)
-	errInvalidURL         = errors.New("must be an http or https URL without a path, such as http://127.0.0.1:8401")
+	errInvalidAddress       = errors.New("must be HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:8400")
+	errInvalidAdvertiseAddr = errors.New("must be a HOST:PORT that other machines can connect to, such as 10.0.0.1:8400 (not 0.0.0.0 or port 0)")
+	errInvalidMembers       = errors.New("must be a list of ID=HOST:PORT with unique IDs and addresses, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
+	errInvalidNetworks      = errors.New("must be a list of networks in CIDR notation, such as 10.0.0.0/8,fd00::/8")
+	errInvalidSeeds         = fmt.Errorf(`must be "none" or a list of SKU=UNITS with unique SKUs and 0 to %d units each`, allocator.MaxQuantity)
+	errInvalidURL           = errors.New("must be an http or https URL without a path, such as http://127.0.0.1:8401")
 )
 
 var (
-	boolKind          = Kind{Placeholder: "", allowedValues: []string{"true", "false"}, validate: oneOfValidator("true", "false")}
-	listenAddrKind    = Kind{Placeholder: "ADDR", validate: checkAddress}
-	advertiseAddrKind = Kind{Placeholder: "ADDR", validate: checkAdvertiseAddr}
-	advertiseIPKind   = Kind{Placeholder: "ADDR", validate: checkAdvertiseIP}
-	addrListKind      = Kind{Placeholder: "ADDR,...", validate: checkAddresses}
-	networkListKind   = Kind{Placeholder: "CIDR,...", validate: func(text string) error { _, err := parseNetworks(text); return err }}
-	memberListKind    = Kind{Placeholder: "ID=ADDR,...", validate: func(text string) error { _, err := parseMembers(text); return err }}
-	seedListKind      = Kind{Placeholder: "SKU=UNITS", validate: func(text string) error { _, err := parseSeeds(text); return err }}
-	urlListKind       = Kind{Placeholder: "URL", validate: checkURLs}
-	optionalURLKind   = Kind{Placeholder: "URL", validate: checkOptionalURL}
+	boolKind              = Kind{Placeholder: "", allowedValues: []string{"true", "false"}, validate: oneOfValidator("true", "false")}
+	listenAddrKind        = Kind{Placeholder: "ADDR", validate: checkAddress}
+	advertiseAddrKind     = Kind{Placeholder: "ADDR", validate: checkAdvertiseAddr}
+	advertiseIPOrAddrKind = Kind{Placeholder: "ADDR", validate: checkAdvertiseIPOrAddr}
+	addrListKind          = Kind{Placeholder: "ADDR,...", validate: checkAddresses}
+	networkListKind       = Kind{Placeholder: "CIDR,...", validate: func(text string) error { _, err := parseNetworks(text); return err }}
+	memberListKind        = Kind{Placeholder: "ID=ADDR,...", validate: func(text string) error { _, err := parseMembers(text); return err }}
+	seedListKind          = Kind{Placeholder: "SKU=UNITS", validate: func(text string) error { _, err := parseSeedSKUs(text); return err }}
+	urlListKind           = Kind{Placeholder: "URL", validate: checkURLs}
+	optionalURLKind       = Kind{Placeholder: "URL", validate: checkOptionalURL}
 )
 
 // textKind returns a Kind that accepts any text. arg is the placeholder in help texts.
 func textKind(arg string) Kind {
-	return Kind{Placeholder: arg, verbatim: true, validate: func(string) error { return nil }}
+	return Kind{Placeholder: arg, keepRawYAMLText: true, validate: func(string) error { return nil }}
 }
 
 // intKind returns a Kind that accepts integers from low to high.
@@ -169,16 +169,16 @@ func enumKind(values ...string) Kind {
 
 func oneOfValidator(values ...string) func(string) error {
 	return func(text string) error {
-		if canonicalValue(values, text) != "" {
+		if findIgnoringCase(values, text) != "" {
 			return nil
 		}
 		return fmt.Errorf("must be %s", strings.Join(values, " or "))
 	}
 }
 
-// canonicalValue returns the element of values that equals text when case is ignored. It returns "" if there is
+// findIgnoringCase returns the element of values that equals text when case is ignored. It returns "" if there is
 // none.
-func canonicalValue(values []string, text string) string {
+func findIgnoringCase(values []string, text string) string {
 	if i := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, text) }); i >= 0 {
 		return values[i]
 	}
@@ -187,7 +187,7 @@ func canonicalValue(values []string, text string) string {
 
 // identifierKind returns a Kind that accepts a valid ID, such as that of a node or zone, or an empty text.
 func identifierKind(arg string) Kind {
-	return Kind{Placeholder: arg, verbatim: true, validate: func(text string) error {
+	return Kind{Placeholder: arg, keepRawYAMLText: true, validate: func(text string) error {
 		if text == "" || ValidID(text) {
 			return nil
 		}
@@ -225,12 +225,12 @@ func checkAdvertiseAddr(text string) error {
 	anyHost := host == "" || net.ParseIP(host).IsUnspecified()
 	anyPort := strings.Trim(port, "0") == ""
 	if err != nil || checkAddress(text) != nil || anyHost || anyPort {
-		return errUnreachableAddress
+		return errInvalidAdvertiseAddr
 	}
 	return nil
 }
 
-func checkAdvertiseIP(text string) error {
+func checkAdvertiseIPOrAddr(text string) error {
 	if ip := net.ParseIP(text); ip != nil && !ip.IsUnspecified() {
 		return nil
 	}
@@ -296,18 +296,18 @@ func parseMembers(text string) ([]clusterconfig.Peer, error) {
 	return members, nil
 }
 
-// Seed is a SKU with its initial stock, which "stockade dev" creates at startup.
-type Seed struct {
+// SeedSKU is a SKU with its initial stock, which "stockade dev" creates at startup.
+type SeedSKU struct {
 	SKU   allocator.SKU
 	Units allocator.Quantity
 }
 
-// parseSeeds parses a comma-separated list of SKU=UNITS pairs, or the word "none".
-func parseSeeds(text string) ([]Seed, error) {
+// parseSeedSKUs parses a comma-separated list of SKU=UNITS pairs, or the word "none".
+func parseSeedSKUs(text string) ([]SeedSKU, error) {
 	if text == "none" {
 		return nil, nil
 	}
-	var seeds []Seed
+	var seeds []SeedSKU
 	for _, item := range splitList(text) {
 		name, count, ok := strings.Cut(item, "=")
 		units, err := strconv.ParseInt(count, 10, 64)
@@ -315,10 +315,10 @@ func parseSeeds(text string) ([]Seed, error) {
 		if !ok || err != nil || units < 0 || units > allocator.MaxQuantity || !allocator.ValidSKU(sku) {
 			return nil, errInvalidSeeds
 		}
-		if slices.ContainsFunc(seeds, func(s Seed) bool { return s.SKU == sku }) {
+		if slices.ContainsFunc(seeds, func(s SeedSKU) bool { return s.SKU == sku }) {
 			return nil, errInvalidSeeds
 		}
-		seeds = append(seeds, Seed{sku, allocator.Quantity(units)})
+		seeds = append(seeds, SeedSKU{sku, allocator.Quantity(units)})
 	}
 	return seeds, nil
 }

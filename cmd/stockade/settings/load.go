@@ -15,9 +15,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// configKey is the setting that names the configuration file. It can be set with --config or STOCKADE_CONFIG, but
+// configFileKey is the setting that names the configuration file. It can be set with --config or STOCKADE_CONFIG, but
 // not in the file itself.
-const configKey = "config"
+const configFileKey = "config"
 
 const defaultOrigin = "default"
 
@@ -47,9 +47,9 @@ func Load(flags *pflag.FlagSet, s Scope) (Values, error) {
 	return merged, nil
 }
 
-// LogsJSON reports whether a command's log format is JSON. It works even if other settings are invalid, so that
+// IsLogFormatJSON reports whether a command's log format is JSON. It works even if other settings are invalid, so that
 // their error can be logged in the right format.
-func LogsJSON(flags *pflag.FlagSet) bool {
+func IsLogFormatJSON(flags *pflag.FlagSet) bool {
 	if flags.Lookup(logFormatKey) == nil {
 		return false // The command has no log.
 	}
@@ -68,9 +68,9 @@ func readSources(flags *pflag.FlagSet) ([]source, error) {
 	environment, given := envSource(), flagSource(flags)
 	var path, from string
 	for _, src := range []source{environment, given} {
-		if named, ok := src.values[configKey]; ok {
-			path, from = named.(string), src.describeOrigin(configKey)
-			delete(src.values, configKey)
+		if named, ok := src.values[configFileKey]; ok {
+			path, from = named.(string), src.describeOrigin(configFileKey)
+			delete(src.values, configFileKey)
 		}
 	}
 	configured, err := fileSource(path, from)
@@ -156,7 +156,7 @@ func envSource() source {
 func flagSource(flags *pflag.FlagSet) source {
 	src := source{values: make(map[string]any), describeOrigin: func(key string) string { return "flag --" + key }}
 	flags.Visit(func(f *pflag.Flag) {
-		if findSetting(f.Name) != nil || f.Name == configKey {
+		if findSetting(f.Name) != nil || f.Name == configFileKey {
 			src.values[f.Name] = f.Value.String()
 		}
 	})
@@ -176,8 +176,8 @@ func (src source) mergeInto(merged Values, s Scope) error {
 		}
 		text, err := yamlToFlagText(src.values[key], setting.isList)
 		value := Value{Text: text, Origin: src.describeOrigin(key)}
-		if written, ok := src.rawScalars[key]; ok && setting.Kind.verbatim && written != text {
-			value.Text, value.LegacyText = written, text
+		if written, ok := src.rawScalars[key]; ok && setting.Kind.keepRawYAMLText && written != text {
+			value.Text, value.YAMLNormalizedText = written, text
 		}
 		if err == nil {
 			err = setting.Kind.validate(value.Text)
@@ -186,7 +186,7 @@ func (src source) mergeInto(merged Values, s Scope) error {
 			return fmt.Errorf("setting %s is %q (%s): the value %w", key, text, src.describeOrigin(key), err)
 		}
 		if setting.Scope&s != 0 {
-			value.Text = cmp.Or(canonicalValue(setting.Kind.allowedValues, value.Text), value.Text)
+			value.Text = cmp.Or(findIgnoringCase(setting.Kind.allowedValues, value.Text), value.Text)
 			merged[key] = value
 		}
 	}
@@ -194,9 +194,9 @@ func (src source) mergeInto(merged Values, s Scope) error {
 }
 
 var (
-	errNoValue   = errors.New("must not be empty: set a value or remove the key")
-	errNotScalar = errors.New("must be a single string, number or boolean")
-	errNotList   = errors.New("must be a string, number or boolean, or a list of these")
+	errNoValue         = errors.New("must not be empty: set a value or remove the key")
+	errNotScalar       = errors.New("must be a single string, number or boolean")
+	errNotScalarOrList = errors.New("must be a string, number or boolean, or a list of these")
 )
 
 // yamlToFlagText converts a decoded YAML value to the text that the equivalent flag would have. It joins a YAML
@@ -208,7 +208,7 @@ func yamlToFlagText(v any, list bool) (string, error) {
 		for i, item := range items {
 			text, err := yamlToFlagText(item, false)
 			if err != nil {
-				return "", errNotList
+				return "", errNotScalarOrList
 			}
 			texts[i] = text
 		}

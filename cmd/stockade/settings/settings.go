@@ -19,24 +19,24 @@ const (
 	ForDev Scope = 1 << iota
 	ForNode
 	ForRouter
-	ForCommands // CLI commands that call the API of a running cluster.
-	ForDoctor   // "stockade doctor" and "stockade support", in addition to ForCommands.
+	ForClientCommands // CLI commands that call the API of a running cluster.
+	ForDoctor         // "stockade doctor" and "stockade support", in addition to ForClientCommands.
 
 	forDevAndNode = ForDev | ForNode
 	forServers    = ForDev | ForNode | ForRouter
-	ForAll        = forServers | ForCommands
+	ForAll        = forServers | ForClientCommands
 )
 
 // Setting defines one configuration setting. All sources derive their names from Name, such as --data-dir on the
 // command line, STOCKADE_DATA_DIR in the environment, and data-dir in the configuration file.
 type Setting struct {
-	Name        string
-	Scope       Scope
-	Kind        Kind
-	Default     string // The default value as a user would write it, or "" if there is none.
-	DefaultHint string // Describes what nodes and routers use if the setting is not set.
-	Help        string // The description in the help text and in docs/configuration.md.
-	isList      bool   // True if the flag may be repeated, or may have a comma-separated list.
+	Name               string
+	Scope              Scope
+	Kind               Kind
+	Default            string // The default value as a user would write it, or "" if there is none.
+	DefaultDescription string // Describes what nodes and routers use if the setting is not set.
+	Help               string // The description in the help text and in docs/configuration.md.
+	isList             bool   // True if the flag may be repeated, or may have a comma-separated list.
 	// DevDefault overrides Default for "stockade dev" if it is not empty.
 	DevDefault string
 }
@@ -87,20 +87,20 @@ var All = []Setting{
 	{Name: "ops", Scope: forServers, Kind: listenAddrKind, Default: "127.0.0.1:8401",
 		Help: "listen address of the admin port, which serves the admin API, console, health checks and metrics"},
 	{Name: "http-advertise", Scope: ForNode, Kind: advertiseAddrKind,
-		DefaultHint: "the --http address", Help: "data port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
+		DefaultDescription: "the --http address", Help: "data port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
 	{Name: "ops-advertise", Scope: ForNode, Kind: advertiseAddrKind,
-		DefaultHint: "the --ops address", Help: "admin port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
+		DefaultDescription: "the --ops address", Help: "admin port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
 	{Name: "peer", Scope: forDevAndNode, Kind: listenAddrKind, Default: "127.0.0.1:8402",
 		Help: "listen address of the peer port, which carries Raft and internal RPC. If --initial-cluster lists this node, the address in that list replaces the default"},
-	{Name: "gossip", Scope: forServers, Kind: listenAddrKind, DefaultHint: "node: peer port + 1; router: a random port",
+	{Name: "gossip", Scope: forServers, Kind: listenAddrKind, DefaultDescription: "node: peer port + 1; router: a random port",
 		Help: "listen address for gossip (TCP and UDP). Gossip is on if you set --gossip or --join, or if the peer port listens on an address other than loopback"},
-	{Name: "gossip-advertise", Scope: ForNode | ForRouter, Kind: advertiseIPKind,
+	{Name: "gossip-advertise", Scope: ForNode | ForRouter, Kind: advertiseIPOrAddrKind,
 		Help: "IP or IP:PORT at which other members reach the gossip port, if it differs from the listen address"},
 	{Name: "gossip-key-file", Scope: forServers, Kind: textKind("FILE"),
-		DefaultHint: "gossip-keys in the --certs directory", Help: "file with the gossip encryption keys, one base64 key per line. The first key encrypts outgoing messages. Use the same keys on all members"},
+		DefaultDescription: "gossip-keys in the --certs directory", Help: "file with the gossip encryption keys, one base64 key per line. The first key encrypts outgoing messages. Use the same keys on all members"},
 	{Name: "gossip-allow", Scope: ForNode | ForRouter, Kind: networkListKind, isList: true,
-		DefaultHint: "all networks", Help: "networks from which gossip members are accepted"},
-	{Name: "certs", Scope: ForNode | ForRouter | ForCommands, Kind: textKind("DIR"),
+		DefaultDescription: "all networks", Help: "networks from which gossip members are accepted"},
+	{Name: "certs", Scope: ForNode | ForRouter | ForClientCommands, Kind: textKind("DIR"),
 		Help: "certificate directory from stockade certs create. A CLI command reads the CA certificate and an optional client certificate from it. A node or router uses it for TLS and gossip encryption"},
 	{Name: "accept-plain", Scope: ForNode | ForRouter, Kind: boolKind, Default: "false",
 		Help: "with --certs, also accept connections without TLS. Use this only while you migrate a cluster to TLS"},
@@ -146,9 +146,9 @@ var All = []Setting{
 		Help: "how long Linux may delay this process's timers. A longer delay means fewer wakeups and less CPU time. Use 0 to keep the system's value"},
 	{Name: "otlp", Scope: forServers, Kind: optionalURLKind,
 		Help: "base URL of an OTLP/HTTP receiver, such as http://127.0.0.1:4318. Only requests whose traceparent header has the sampled flag are traced"},
-	{Name: "token", Scope: ForCommands, Kind: textKind("TOKEN|@FILE"),
+	{Name: "token", Scope: ForClientCommands, Kind: textKind("TOKEN|@FILE"),
 		Help: "API token, or @FILE to read the token from a file. Prefer a file, because other users of this machine can see command-line flags"},
-	{Name: "ops-url", Scope: ForCommands, Kind: urlListKind, Default: "http://127.0.0.1:8401", isList: true,
+	{Name: "ops-url", Scope: ForClientCommands, Kind: urlListKind, Default: "http://127.0.0.1:8401", isList: true,
 		Help: "base URL of the admin port. The default uses https if --certs is set. If you list several URLs, a command tries the next one when a node is unreachable. The health and bench commands are exceptions, and do not fail over"},
 }
 

@@ -68,7 +68,7 @@ func FuzzConfigFile(f *testing.F) {
 			cmd := new(cobra.Command)
 			AddFlags(cmd, s)
 			flags := cmd.Flags()
-			if err := flags.Set(configKey, path); err != nil {
+			if err := flags.Set(configFileKey, path); err != nil {
 				t.Fatal(err)
 			}
 			var loaded Values
@@ -92,7 +92,7 @@ func readAllSettings(s Values) {
 		case strings.HasPrefix(arg, "ID="):
 			s.Members(name)
 		case strings.HasPrefix(arg, "SKU="):
-			s.Seeds(name)
+			s.SeedSKUs(name)
 		default:
 			s.Text(name)
 		}
@@ -109,11 +109,11 @@ func FuzzSettings(f *testing.F) {
 	f.Add("http", "[::1%eth0]:65536")
 	f.Add("join", strings.Repeat(",", 5000))
 	f.Fuzz(func(t *testing.T, name, text string) {
-		for _, s := range []Scope{ForNode, ForDev, ForRouter, ForCommands} {
+		for _, s := range []Scope{ForNode, ForDev, ForRouter, ForClientCommands} {
 			cmd := new(cobra.Command)
 			AddFlags(cmd, s)
 			flags := cmd.Flags()
-			if name == configKey || flags.Set(name, text) != nil {
+			if name == configFileKey || flags.Set(name, text) != nil {
 				continue // covered by FuzzConfigFile
 			}
 			var loaded Values
@@ -136,14 +136,14 @@ func TestLenientValueSyntax(t *testing.T) {
 	}
 	cmd := new(cobra.Command)
 	AddFlags(cmd, ForNode)
-	if err := cmd.Flags().Set(configKey, path); err != nil {
+	if err := cmd.Flags().Set(configFileKey, path); err != nil {
 		t.Fatal(err)
 	}
 	s, err := Load(cmd.Flags(), ForNode)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Text("id") != "010" || s["id"].LegacyText != "8" || s.Text("zone") != "1e3" || s.Text("log-level") != "info" || !s.Bool("insecure") || s.Int("shards") != 3 {
+	if s.Text("id") != "010" || s["id"].YAMLNormalizedText != "8" || s.Text("zone") != "1e3" || s.Text("log-level") != "info" || !s.Bool("insecure") || s.Int("shards") != 3 {
 		t.Errorf("Load returned %+v, want the names as written and the other values normalized", s)
 	}
 	if s.Duration("stop-timeout") != 45*time.Second || s.Duration("retention") != 30*time.Minute || s.Duration("returns-for") != 9*24*time.Hour {

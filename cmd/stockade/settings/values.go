@@ -21,9 +21,9 @@ import (
 type Value struct {
 	Text   string
 	Origin string
-	// LegacyText is the value as the first release parsed it from YAML, if that differs from Text. For example, that
-	// release read the node ID 010 as the number 8, and stored "8" in the data directory.
-	LegacyText string
+	// YAMLNormalizedText is the value as the first release parsed it from YAML, if that differs from Text. For example,
+	// that release read the node ID 010 as the number 8, and stored "8" in the data directory.
+	YAMLNormalizedText string
 }
 
 // Values holds the validated settings of a command by name. It must not be modified after loading.
@@ -59,8 +59,8 @@ func (s Values) Networks(name string) []netip.Prefix { return mustParse(s, name,
 // Members returns the nodes in a setting that is a list of ID=ADDR pairs.
 func (s Values) Members(name string) []clusterconfig.Peer { return mustParse(s, name, parseMembers) }
 
-// Seeds returns the SKUs in a setting that is a list of SKU=UNITS pairs.
-func (s Values) Seeds(name string) []Seed { return mustParse(s, name, parseSeeds) }
+// SeedSKUs returns the SKUs in a setting that is a list of SKU=UNITS pairs.
+func (s Values) SeedSKUs(name string) []SeedSKU { return mustParse(s, name, parseSeedSKUs) }
 
 func mustParse[T any](s Values, name string, parse func(string) (T, error)) T {
 	v, err := parse(s.Text(name))
@@ -80,9 +80,9 @@ func (s Values) With(name, text string) Values {
 // IsSet reports whether a setting was set explicitly instead of having its default value.
 func (s Values) IsSet(name string) bool { return s[name].Origin != defaultOrigin }
 
-// WithDefaultsFor returns a copy of the values that also contains the missing settings of another scope, with their
-// defaults.
-func (s Values) WithDefaultsFor(other Scope) Values {
+// WithMissingDefaultsFrom returns a copy of the values that also contains the missing settings of another scope, with
+// their defaults.
+func (s Values) WithMissingDefaultsFrom(other Scope) Values {
 	all := maps.Clone(s)
 	for _, setting := range settingsInScope(other) {
 		if _, ok := all[setting.Name]; !ok {

@@ -73,9 +73,9 @@ func (b *backoff) recordFailure(sent time.Time, busy bool, pause time.Duration) 
 	}
 }
 
-// isOutage reports whether so many requests in a row have failed that the receiver seems to be down, rather than
-// rejecting particular events.
-func (b *backoff) isOutage() bool {
+// receiverSeemsDown reports whether so many requests in a row have failed that the receiver seems to be down, rather
+// than rejecting particular events.
+func (b *backoff) receiverSeemsDown() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.consecutiveFailures >= maxConcurrentDeliveries

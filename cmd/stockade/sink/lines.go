@@ -25,14 +25,14 @@ UPDATE stockade_lines l SET quantity = 0 WHERE l.reservation = ANY($1::text[]) A
 	subtractReturnSQL = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
 )
 
-// lineColumns contains all lines of some reservations as columns, so that one statement can write them.
-type lineColumns struct {
+// reservationLineColumns contains all lines of some reservations as columns, so that one statement can write them.
+type reservationLineColumns struct {
 	reservations []string
 	skus         []string
 	quantities   []int64
 }
 
-func (c *lineColumns) add(reservation string, lines []api.Line) {
+func (c *reservationLineColumns) add(reservation string, lines []api.Line) {
 	for _, l := range lines {
 		c.reservations = append(c.reservations, reservation)
 		c.skus = append(c.skus, l.SKU)
@@ -40,10 +40,10 @@ func (c *lineColumns) add(reservation string, lines []api.Line) {
 	}
 }
 
-// queueLines adds statements to the batch that write the lines of reservations. A changed reservation may omit a line
-// that was removed, so its unlisted lines get the quantity 0.
-func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
-	var all, changed lineColumns
+// queueReservationLines adds statements to the batch that write the lines of reservations. A changed reservation may
+// omit a line that was removed, so its unlisted lines get the quantity 0.
+func queueReservationLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
+	var all, changed reservationLineColumns
 	for id, r := range reservations {
 		all.add(id, r.Lines)
 		if r.Revision != 0 {
@@ -56,10 +56,11 @@ func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
 	}
 }
 
-// queueReceiptLines adds statements to the batch that apply an exchange or a late return to the lines of an order.
-func queueReceiptLines(batch *pgx.Batch, id string, e *api.Event) {
+// queueExchangeOrLateReturn adds statements to the batch that apply an exchange or a late return to the lines of an
+// order.
+func queueExchangeOrLateReturn(batch *pgx.Batch, id string, e *api.Event) {
 	if e.Type == api.EventExchanged {
-		var lines lineColumns
+		var lines reservationLineColumns
 		lines.add(id, e.Data.Receipt.Lines)
 		batch.Queue(upsertLinesOfStoredReservationsSQL, lines.reservations, lines.skus, lines.quantities)
 		batch.Queue(zeroUnlistedLinesSQL, lines.reservations, lines.skus)

@@ -37,7 +37,7 @@ const (
 INSERT INTO stockade_movements (event, type, sku, at, quantity, reservation, reference)
 SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::timestamptz[], $5::bigint[], $6::text[], $7::text[])
 ON CONFLICT (event, type, sku) DO UPDATE SET quantity = stockade_movements.quantity + excluded.quantity`
-	updateLineTotalsSQL = `
+	updateShippedAndReturnedSQL = `
 UPDATE stockade_lines l SET shipped = n.shipped, returned = n.returned
 FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bigint[]) AS n (reservation, sku, shipped, returned)
 WHERE l.reservation = n.reservation AND l.sku = n.sku`
@@ -63,33 +63,33 @@ func (p *Postgres) ensureOptionalTable(ctx context.Context, name, create string)
 	return writable, err
 }
 
-// lineKey identifies a line of a reservation.
-type lineKey struct{ reservation, sku string }
+// reservationLineKey identifies a line of a reservation.
+type reservationLineKey struct{ reservation, sku string }
 
 // movementBuilder derives movements by comparing a batch of events with the quantities in the tables.
 type movementBuilder struct {
-	sold   map[lineKey]int64 // The sold units of each line, net of returns.
-	onHand map[string]int64
-	totals map[lineKey]lineTotals // Only reservations with shipments or returns have entries.
-	rows   []movement
+	netSoldUnits       map[reservationLineKey]int64 // The sold units of each line, net of returns.
+	onHand             map[string]int64
+	shippedAndReturned map[reservationLineKey]shippedAndReturnedUnits // Only reservations with shipments or returns have entries.
+	rows               []movement
 }
 
-// lineTotals contains the units of a line that were shipped and returned so far.
-type lineTotals struct{ shipped, returned int64 }
+// shippedAndReturnedUnits contains the units of a line that were shipped and returned so far.
+type shippedAndReturnedUnits struct{ shipped, returned int64 }
 
 // movement is a row of stockade_movements.
 type movement struct {
-	event, kind, sku string
-	at               time.Time
-	quantity         int64
-	reservation      *string
-	reference        *string
+	eventID, kind, sku string
+	at                 time.Time
+	quantity           int64
+	reservationID      *string
+	reference          *string
 }
 
 // newMovementBuilder loads the stored quantities of the reservations and SKUs that the events change. A new
 // confirmation needs no stored data, so a flash sale causes no reads.
 func newMovementBuilder(ctx context.Context, tx pgx.Tx, events []api.Event) (*movementBuilder, error) {
-	b := &movementBuilder{sold: make(map[lineKey]int64), onHand: make(map[string]int64), totals: make(map[lineKey]lineTotals)}
+	b := &movementBuilder{netSoldUnits: make(map[reservationLineKey]int64), onHand: make(map[string]int64), shippedAndReturned: make(map[reservationLineKey]shippedAndReturnedUnits)}
 	var ids, skus []string
 	for i := range events {
 		switch e := &events[i]; {
@@ -102,11 +102,11 @@ func newMovementBuilder(ctx context.Context, tx pgx.Tx, events []api.Event) (*mo
 		}
 	}
 	if len(ids) > 0 {
-		var key lineKey
+		var key reservationLineKey
 		var units int64
 		rows, _ := tx.Query(ctx, selectSoldLinesSQL, ids) // ForEachRow returns the query's error.
 		_, err := pgx.ForEachRow(rows, []any{&key.reservation, &key.sku, &units}, func() error {
-			b.sold[key] = units
+			b.netSoldUnits[key] = units
 			return nil
 		})
 		if err != nil {
@@ -135,61 +135,61 @@ func (b *movementBuilder) addEvent(e *api.Event) {
 		b.addStockChange(e)
 	case e.Type == api.EventReturnedLate:
 		for _, returned := range r.Lines {
-			b.sold[lineKey{r.ID, returned.SKU}] -= returned.Quantity
-			b.addMovement(e, "returned", lineKey{r.ID, returned.SKU}, e.Timestamp, returned.Quantity)
+			b.netSoldUnits[reservationLineKey{r.ID, returned.SKU}] -= returned.Quantity
+			b.addMovement(e, "returned", reservationLineKey{r.ID, returned.SKU}, e.Timestamp, returned.Quantity)
 		}
 	case e.Type == api.EventExchanged:
 		b.addExchange(e)
 	case r != nil && r.Status == api.StatusConfirmed:
 		for _, line := range r.Lines {
-			b.addSale(e, line)
+			b.addSaleAndReturns(e, line)
 		}
-		b.setLineTotals(r.ID, r.Lines, r.Shipped, r.Returned)
+		b.setShippedAndReturned(r.ID, r.Lines, r.Shipped, r.Returned)
 	}
 	if r := e.Data.Receipt; r != nil {
-		b.setLineTotals(r.ID, r.Lines, r.Shipped, r.Returned)
+		b.setShippedAndReturned(r.ID, r.Lines, r.Shipped, r.Returned)
 	}
 }
 
-// setLineTotals records the shipped and returned units of each line of a reservation.
-func (b *movementBuilder) setLineTotals(id string, lines, shipped, returned []api.Line) {
+// setShippedAndReturned records the shipped and returned units of each line of a reservation.
+func (b *movementBuilder) setShippedAndReturned(id string, lines, shipped, returned []api.Line) {
 	if len(shipped)+len(returned) == 0 {
 		return
 	}
 	for _, line := range lines {
-		b.totals[lineKey{id, line.SKU}] = lineTotals{unitsOf(shipped, line.SKU), unitsOf(returned, line.SKU)}
+		b.shippedAndReturned[reservationLineKey{id, line.SKU}] = shippedAndReturnedUnits{unitsOf(shipped, line.SKU), unitsOf(returned, line.SKU)}
 	}
 }
 
-// addSale adds the sale of a line of a confirmed reservation if the line is new, and any units that were returned
-// since the previous event.
-func (b *movementBuilder) addSale(e *api.Event, line api.Line) {
+// addSaleAndReturns adds the sale of a line of a confirmed reservation if the line is new, and any units that were
+// returned since the previous event.
+func (b *movementBuilder) addSaleAndReturns(e *api.Event, line api.Line) {
 	r := e.Data.Reservation
-	key := lineKey{r.ID, line.SKU}
-	before, known := b.sold[key]
+	key := reservationLineKey{r.ID, line.SKU}
+	before, known := b.netSoldUnits[key]
 	if !known {
 		before = line.Quantity + unitsOf(r.Returned, line.SKU)
 		b.addMovement(e, "sold", key, r.EndedAt, before)
 	}
 	b.addMovement(e, "returned", key, e.Timestamp, before-line.Quantity)
-	b.sold[key] = line.Quantity
+	b.netSoldUnits[key] = line.Quantity
 }
 
 // addExchange adds the units that an exchange sold and returned. It ignores an order that is not in the tables.
 func (b *movementBuilder) addExchange(e *api.Event) {
 	r := e.Data.Receipt
 	isKnown := func(line api.Line) bool {
-		_, known := b.sold[lineKey{r.ID, line.SKU}]
+		_, known := b.netSoldUnits[reservationLineKey{r.ID, line.SKU}]
 		return known
 	}
 	if !slices.ContainsFunc(r.Lines, isKnown) {
 		return
 	}
 	for _, line := range r.Lines {
-		key := lineKey{r.ID, line.SKU}
-		b.addMovement(e, "sold", key, e.Timestamp, max(0, line.Quantity-b.sold[key]))
-		b.addMovement(e, "returned", key, e.Timestamp, max(0, b.sold[key]-line.Quantity))
-		b.sold[key] = line.Quantity
+		key := reservationLineKey{r.ID, line.SKU}
+		b.addMovement(e, "sold", key, e.Timestamp, max(0, line.Quantity-b.netSoldUnits[key]))
+		b.addMovement(e, "returned", key, e.Timestamp, max(0, b.netSoldUnits[key]-line.Quantity))
+		b.netSoldUnits[key] = line.Quantity
 	}
 }
 
@@ -198,17 +198,17 @@ func (b *movementBuilder) addStockChange(e *api.Event) {
 	sku := e.Data.SKU
 	change := sku.OnHand - b.onHand[sku.SKU]
 	b.onHand[sku.SKU] = sku.OnHand
-	b.addMovement(e, strings.TrimPrefix(string(e.Type), "sku."), lineKey{sku: sku.SKU}, e.Timestamp, change)
+	b.addMovement(e, strings.TrimPrefix(string(e.Type), "sku."), reservationLineKey{sku: sku.SKU}, e.Timestamp, change)
 }
 
 // addMovement appends a movement, unless its quantity is zero.
-func (b *movementBuilder) addMovement(e *api.Event, kind string, key lineKey, at api.Time, quantity int64) {
+func (b *movementBuilder) addMovement(e *api.Event, kind string, key reservationLineKey, at api.Time, quantity int64) {
 	if quantity == 0 {
 		return
 	}
-	m := movement{event: e.ID, kind: kind, sku: key.sku, at: at.Time(), quantity: quantity}
+	m := movement{eventID: e.ID, kind: kind, sku: key.sku, at: at.Time(), quantity: quantity}
 	if key.reservation != "" {
-		m.reservation = &key.reservation
+		m.reservationID = &key.reservation
 	}
 	if e.Data.Reference != "" {
 		m.reference = &e.Data.Reference
@@ -233,16 +233,16 @@ func (p *Postgres) queueMovements(ctx context.Context, tx pgx.Tx, batch *pgx.Bat
 	for i := range events {
 		builder.addEvent(&events[i])
 	}
-	if len(builder.totals) > 0 {
+	if len(builder.shippedAndReturned) > 0 {
 		var ids, skus []string
 		var shipped, returned []int64
-		for key, t := range builder.totals {
+		for key, t := range builder.shippedAndReturned {
 			ids = append(ids, key.reservation)
 			skus = append(skus, key.sku)
 			shipped = append(shipped, t.shipped)
 			returned = append(returned, t.returned)
 		}
-		batch.Queue(updateLineTotalsSQL, ids, skus, shipped, returned)
+		batch.Queue(updateShippedAndReturnedSQL, ids, skus, shipped, returned)
 	}
 	p.queueMovementRows(batch, builder.rows)
 	return nil
@@ -262,12 +262,12 @@ func (p *Postgres) queueMovementRows(batch *pgx.Batch, rows []movement) {
 			text := p.replaceUnsupportedChars(*m.reference)
 			m.reference = &text
 		}
-		events = append(events, m.event)
+		events = append(events, m.eventID)
 		kinds = append(kinds, m.kind)
 		skus = append(skus, m.sku)
 		at = append(at, m.at)
 		quantities = append(quantities, m.quantity)
-		reservations = append(reservations, m.reservation)
+		reservations = append(reservations, m.reservationID)
 		references = append(references, m.reference)
 	}
 	batch.Queue(upsertMovementsSQL, events, kinds, skus, at, quantities, reservations, references)

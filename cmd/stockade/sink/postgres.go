@@ -25,9 +25,9 @@ type Postgres struct {
 	// Timeout limits the write of one batch, so that a server that hangs causes an error.
 	Timeout time.Duration
 
-	// OwnsReservation reports whether this cluster created a reservation ID. Restoring a backup does not change the
-	// result.
-	OwnsReservation func(ctx context.Context, id string) (bool, error)
+	// ClusterCreatedReservation reports whether this cluster created a reservation ID. Restoring a backup does not
+	// change the result.
+	ClusterCreatedReservation func(ctx context.Context, id string) (bool, error)
 
 	conn              *pgx.Conn
 	canWriteMovements bool
@@ -35,9 +35,9 @@ type Postgres struct {
 	charset           *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
 }
 
-// createTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in these
-// tables after the cluster has purged them.
-const createTablesSQL = `
+// createRequiredTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in
+// these tables after the cluster has purged them.
+const createRequiredTablesSQL = `
 CREATE TABLE IF NOT EXISTS stockade_reservations (
   id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
   created_at timestamptz NOT NULL, expires_at timestamptz NOT NULL, ended_at timestamptz);
@@ -48,9 +48,9 @@ CREATE TABLE IF NOT EXISTS stockade_skus (
   version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
 CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL);`
 
-// countTablesSQL counts the required tables that exist. Checking first lets a role without the CREATE privilege use
-// them.
-const countTablesSQL = `SELECT count(*) FROM pg_tables WHERE schemaname = current_schema()
+// countRequiredTablesSQL counts the required tables that exist. Checking first lets a role without the CREATE privilege
+// use them.
+const countRequiredTablesSQL = `SELECT count(*) FROM pg_tables WHERE schemaname = current_schema()
   AND tablename IN ('stockade_reservations', 'stockade_lines', 'stockade_skus', 'stockade_position')`
 
 // tryLockTablesSQL takes the lock that lets one process write the tables of a schema. The lock lasts as long as the
@@ -94,11 +94,11 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 		return "", errDestinationLocked
 	}
 	var tableCount int
-	if err := p.conn.QueryRow(ctx, countTablesSQL).Scan(&tableCount); err != nil {
+	if err := p.conn.QueryRow(ctx, countRequiredTablesSQL).Scan(&tableCount); err != nil {
 		return "", fmt.Errorf("check for tables: %w", err)
 	}
 	if tableCount < 4 {
-		if _, err := p.conn.Exec(ctx, createTablesSQL); err != nil {
+		if _, err := p.conn.Exec(ctx, createRequiredTablesSQL); err != nil {
 			return "", fmt.Errorf("create tables: %w", err)
 		}
 	}
@@ -130,7 +130,7 @@ func (p *Postgres) checkTablesBelongToCluster(ctx context.Context) error {
 	}
 	ours := false
 	if err == nil {
-		ours, err = p.OwnsReservation(ctx, id)
+		ours, err = p.ClusterCreatedReservation(ctx, id)
 	}
 	if err != nil {
 		return fmt.Errorf("check that the tables belong to this cluster: %w", err)
@@ -160,12 +160,12 @@ func (p *Postgres) connect(ctx context.Context) error {
 		return err
 	}
 	p.charset = charsets[p.conn.PgConn().ParameterStatus("server_encoding")]
-	return p.checkSessionPooling(ctx)
+	return p.rejectTransactionPooling(ctx)
 }
 
-// checkSessionPooling returns an error if a connection pooler shares server connections between clients. The advisory
-// lock would then belong to whichever client gets the server connection next.
-func (p *Postgres) checkSessionPooling(ctx context.Context) error {
+// rejectTransactionPooling returns an error if a connection pooler shares server connections between clients. The
+// advisory lock would then belong to whichever client gets the server connection next.
+func (p *Postgres) rejectTransactionPooling(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	pid := func(c *pgx.Conn) (pid uint32, err error) {
@@ -207,7 +207,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	for i := 0; i < len(events) && p.charset != nil; i++ {
 		p.escapeSKUs(&events[i].Data)
 	}
-	if err := p.queueStateChanges(batch, events); err != nil {
+	if err := p.queueReservationAndSKUUpdates(batch, events); err != nil {
 		return Result{}, err
 	}
 	if p.canWritePreorders {
@@ -229,9 +229,9 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	return Result{Delivered: len(events)}, nil
 }
 
-// queueStateChanges adds statements to the batch that update reservations, lines and SKUs. Each reservation and SKU
-// is written once, in its state after the last event.
-func (p *Postgres) queueStateChanges(batch *pgx.Batch, events []api.Event) error {
+// queueReservationAndSKUUpdates adds statements to the batch that update reservations, lines and SKUs. Each reservation
+// and SKU is written once, in its state after the last event.
+func (p *Postgres) queueReservationAndSKUUpdates(batch *pgx.Batch, events []api.Event) error {
 	latest := make(map[string]*api.Reservation)
 	skus := make(map[string]*api.SKUSummary)
 	// later holds the exchanges and late returns of each order since the last event that contains its full state.
@@ -263,7 +263,7 @@ func (p *Postgres) queueStateChanges(batch *pgx.Batch, events []api.Event) error
 	p.queueReservations(batch, latest)
 	for id, all := range later {
 		for _, e := range all {
-			queueReceiptLines(batch, id, e)
+			queueExchangeOrLateReturn(batch, id, e)
 		}
 	}
 	for _, s := range skus {
@@ -295,7 +295,7 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 		ended = append(ended, optionalTime(r.EndedAt))
 	}
 	batch.Queue(upsertReservationsSQL, ids, statuses, buyers, references, created, expires, ended)
-	queueLines(batch, all)
+	queueReservationLines(batch, all)
 }
 
 // charsets maps the PostgreSQL names of common single-byte encodings to their character sets. With any other

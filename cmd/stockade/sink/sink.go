@@ -56,10 +56,10 @@ const (
 	maxCaughtUpEventAge = 10 * time.Second
 )
 
-// Worker reads the events of a cluster and writes them to a Sink.
-type Worker struct {
-	// Events streams the events after a cursor, as client.Client.Events does.
-	Events        func(ctx context.Context, after string) iter.Seq2[api.Event, error]
+// Exporter reads the events of a cluster and writes them to a Sink.
+type Exporter struct {
+	// StreamEvents streams the events after a cursor, as client.Client.Events does.
+	StreamEvents  func(ctx context.Context, after string) iter.Seq2[api.Event, error]
 	Sink          Sink
 	InitialCursor string // The cursor at which an empty destination starts.
 	Log           *slog.Logger
@@ -71,7 +71,7 @@ type Worker struct {
 }
 
 // RegisterMetrics registers the worker's Prometheus metrics.
-func (w *Worker) RegisterMetrics(r prometheus.Registerer) {
+func (w *Exporter) RegisterMetrics(r prometheus.Registerer) {
 	w.deliveredEvents = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "stockade_sink_events_total",
 		Help: "Total number of events that `stockade events` delivered to its destination.",
@@ -86,7 +86,7 @@ func (w *Worker) RegisterMetrics(r prometheus.Registerer) {
 	}, w.lagSeconds))
 }
 
-func (w *Worker) lagSeconds() float64 {
+func (w *Exporter) lagSeconds() float64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.behindSince.IsZero() {
@@ -96,7 +96,7 @@ func (w *Worker) lagSeconds() float64 {
 }
 
 // setCaughtUp records whether all events are written, for the lag metric.
-func (w *Worker) setCaughtUp(caughtUp bool) {
+func (w *Exporter) setCaughtUp(caughtUp bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if caughtUp {
@@ -108,7 +108,7 @@ func (w *Worker) setCaughtUp(caughtUp bool) {
 
 // Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
 // permanently stops accepting events. It retries after all other failures.
-func (w *Worker) Run(ctx context.Context) error {
+func (w *Exporter) Run(ctx context.Context) error {
 	for pause := minBackoff; ctx.Err() == nil; pause = min(2*pause, maxBackoff) {
 		w.setCaughtUp(false)
 		progressed, err := w.openAndExport(ctx)
@@ -127,7 +127,7 @@ func (w *Worker) Run(ctx context.Context) error {
 }
 
 // openAndExport opens the sink and exports events until an error occurs. It reports whether any write succeeded.
-func (w *Worker) openAndExport(ctx context.Context) (progressed bool, err error) {
+func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err error) {
 	after, err := w.openWhenUnlocked(ctx)
 	defer func() { err = errors.Join(err, w.Sink.Close()) }()
 	if err != nil {
@@ -149,7 +149,7 @@ func (w *Worker) openAndExport(ctx context.Context) (progressed bool, err error)
 
 // openWhenUnlocked opens the sink as soon as no other process exports to its destination. While on standby, the
 // worker reports that it is caught up, so that the lag metric raises no alert.
-func (w *Worker) openWhenUnlocked(ctx context.Context) (after string, err error) {
+func (w *Exporter) openWhenUnlocked(ctx context.Context) (after string, err error) {
 	for onStandby := false; ; onStandby = true {
 		after, err = w.Sink.Open(ctx)
 		if !errors.Is(err, errDestinationLocked) {
@@ -167,14 +167,14 @@ func (w *Worker) openWhenUnlocked(ctx context.Context) (after string, err error)
 }
 
 // exportEvents writes the events after a cursor until an error occurs. It reports whether any write succeeded.
-func (w *Worker) exportEvents(ctx context.Context, after string) (progressed bool, err error) {
+func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	read := make(chan api.Event, maxBatchEvents)
 	var readErr error // It may be read once the channel is closed.
 	go func() {
 		defer close(read)
-		for e, err := range w.Events(ctx, after) {
+		for e, err := range w.StreamEvents(ctx, after) {
 			if err != nil {
 				readErr = err
 				return

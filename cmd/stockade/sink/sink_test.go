@@ -79,7 +79,7 @@ func exportAll(t *testing.T, s *fakeStream, to Sink) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	w := &Worker{Events: s.read, Sink: notifyingSink{to, s.end(), cancel}, Log: slog.New(slog.DiscardHandler)}
+	w := &Exporter{StreamEvents: s.read, Sink: notifyingSink{to, s.end(), cancel}, Log: slog.New(slog.DiscardHandler)}
 	if err := w.Run(ctx); err != nil {
 		t.Error(err)
 	}

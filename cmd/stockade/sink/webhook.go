@@ -38,8 +38,8 @@ const (
 	maxEventsAwaitingRetry = 1000
 	// maxRetryAfter limits the delay that a receiver can request with the Retry-After header.
 	maxRetryAfter = time.Hour
-	// secretPrefix is the prefix that Standard Webhooks defines for a signing secret.
-	secretPrefix = "whsec_"
+	// webhookSecretPrefix is the prefix that Standard Webhooks defines for a signing secret.
+	webhookSecretPrefix = "whsec_"
 	// maxSecretsFileBytes limits the part of the secrets file that is used.
 	maxSecretsFileBytes = 4096
 )
@@ -57,13 +57,13 @@ type Webhook struct {
 	SecretsFile string
 	Log         *slog.Logger
 
-	http       http.Client
-	lockedFile *os.File
-	backoff    backoff
-	queues     map[string]*deliveryQueue // The undelivered events, by ordering key.
+	http          http.Client
+	stateLockFile *os.File
+	backoff       backoff
+	queues        map[string]*deliveryQueue // The undelivered events, by ordering key.
 	// deliveredInThisWrite counts the accepted events, and awaitingRetry the events in queues that wait for a retry.
 	// Each Write counts both from zero.
-	delivered, awaitingRetry atomic.Int64
+	deliveredInThisWrite, awaitingRetry atomic.Int64
 }
 
 // deliveryQueue holds the undelivered events of one reservation, SKU or buyer, in order. At most one goroutine
@@ -93,11 +93,11 @@ func (h *Webhook) Open(context.Context) (after string, err error) {
 	if info, err := os.Stat(h.StateFile); err == nil && !info.Mode().IsRegular() {
 		return "", fmt.Errorf("state file %s is not a regular file", h.StateFile)
 	}
-	if h.lockedFile == nil {
-		h.lockedFile, err = os.OpenFile(h.StateFile+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if h.stateLockFile == nil {
+		h.stateLockFile, err = os.OpenFile(h.StateFile+".lock", os.O_RDWR|os.O_CREATE, 0o600)
 	}
 	if err == nil {
-		err = lockFile(h.lockedFile)
+		err = lockFile(h.stateLockFile)
 	}
 	if err != nil {
 		return "", err
@@ -113,9 +113,9 @@ func (h *Webhook) readSigningKeys() (keys [][]byte, err error) {
 		return nil, err
 	}
 	for _, secret := range strings.Fields(string(text[:min(len(text), maxSecretsFileBytes)])) {
-		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, secretPrefix))
+		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, webhookSecretPrefix))
 		if err != nil || len(key) < 24 {
-			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.SecretsFile, secretPrefix)
+			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.SecretsFile, webhookSecretPrefix)
 		}
 		keys = append(keys, key)
 	}
@@ -131,7 +131,7 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	defer stop(nil)
 	var posting sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentDeliveries)
-	for _, queue := range h.enqueueAndListDue(events) {
+	for _, queue := range h.enqueueAndListDueQueues(events) {
 		slots <- struct{}{}
 		posting.Go(func() {
 			defer func() { <-slots }()
@@ -157,15 +157,15 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	if err := h.saveAbandoned(abandoned); err != nil {
 		return result, err
 	}
-	result.Delivered = int(h.delivered.Load())
+	result.Delivered = int(h.deliveredInThisWrite.Load())
 	result.Abandoned = len(abandoned)
 	return result, h.saveState(after)
 }
 
-// enqueueAndListDue adds events to their queues, and returns the queues that can be delivered now. It resets the
+// enqueueAndListDueQueues adds events to their queues, and returns the queues that can be delivered now. It resets the
 // counters for this Write.
-func (h *Webhook) enqueueAndListDue(events []api.Event) (due []*deliveryQueue) {
-	h.delivered.Store(0)
+func (h *Webhook) enqueueAndListDueQueues(events []api.Event) (due []*deliveryQueue) {
+	h.deliveredInThisWrite.Store(0)
 	h.awaitingRetry.Store(0)
 	now := time.Now()
 	for _, queue := range h.queues {
@@ -236,7 +236,7 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *deliveryQueue) error 
 		err := h.send(ctx, e)
 		if err == nil {
 			h.backoff.recordSuccess(sent)
-			h.delivered.Add(1)
+			h.deliveredInThisWrite.Add(1)
 			queue.events = queue.events[1:]
 			queue.failingSince = time.Time{}
 			continue
@@ -254,16 +254,16 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *deliveryQueue) error 
 		isQueueStuck := len(queue.events) >= maxEventsAwaitingRetry && age > maxRetryDelay
 		full := h.awaitingRetry.Load() >= maxEventsAwaitingRetry || isQueueStuck
 		switch {
-		case !h.backoff.isOutage() && (age > abandonEventsAfter || (full && !failure.isOverloaded())):
+		case !h.backoff.receiverSeemsDown() && (age > abandonEventsAfter || (full && !failure.isOverloaded())):
 			queue.abandoned = append(queue.abandoned, *e)
 			queue.events = queue.events[1:]
-			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.abandonedFile())
+			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.abandonedEventsPath())
 		case full, failure.status == http.StatusTooManyRequests:
 			// Retrying within this Write keeps new events from being read.
 			h.Log.Warn("webhook is not accepting events; pausing all deliveries", "event", e.ID, "error", err)
 		default:
 			pause := jitter(min(max(age, minRetryDelay), maxRetryDelay))
-			if failure.isOverloaded() && h.backoff.isOutage() { // During an outage, the backoff spaces all requests.
+			if failure.isOverloaded() && h.backoff.receiverSeemsDown() { // During an outage, the backoff spaces all requests.
 				pause = jitter(minRetryDelay)
 			}
 			queue.retryAt = now.Add(pause)
@@ -361,11 +361,11 @@ func signatureHeaderValue(keys [][]byte, id, timestamp string, body []byte) stri
 
 // Close implements Sink.
 func (h *Webhook) Close() error {
-	if h.lockedFile == nil {
+	if h.stateLockFile == nil {
 		return nil
 	}
-	err := h.lockedFile.Close()
-	h.lockedFile = nil
+	err := h.stateLockFile.Close()
+	h.stateLockFile = nil
 	h.queues = nil
 	return err
 }

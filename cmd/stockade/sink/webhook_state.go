@@ -59,9 +59,9 @@ func (h *Webhook) saveState(after string) error {
 	return os.Rename(part, h.StateFile)
 }
 
-// abandonedFile returns the path of the file with the events that are no longer retried. Appending its lines to the
-// state file retries them.
-func (h *Webhook) abandonedFile() string { return h.StateFile + ".refused" }
+// abandonedEventsPath returns the path of the file with the events that are no longer retried. Appending its lines to
+// the state file retries them.
+func (h *Webhook) abandonedEventsPath() string { return h.StateFile + ".refused" }
 
 // saveAbandoned appends events to the file of abandoned events.
 func (h *Webhook) saveAbandoned(events []api.Event) error {
@@ -72,7 +72,7 @@ func (h *Webhook) saveAbandoned(events []api.Event) error {
 	if err != nil {
 		return err
 	}
-	return writeAndSync(h.abandonedFile(), os.O_APPEND, text)
+	return writeAndSync(h.abandonedEventsPath(), os.O_APPEND, text)
 }
 
 // encodeJSONLines returns one line of JSON for each event, without its cursor.

@@ -41,7 +41,7 @@ func newReceiver(t *testing.T) *receiver {
 	r := &receiver{t: t, dir: t.TempDir(), received: make(map[string][]string), keys: [][]byte{bytes.Repeat([]byte("new "), 8), bytes.Repeat([]byte("old "), 8)}}
 	secrets := ""
 	for _, key := range r.keys {
-		secrets += secretPrefix + base64.StdEncoding.EncodeToString(key) + "\n"
+		secrets += webhookSecretPrefix + base64.StdEncoding.EncodeToString(key) + "\n"
 	}
 	if err := os.WriteFile(filepath.Join(r.dir, "secrets"), []byte(secrets), 0o600); err != nil {
 		t.Fatal(err)
@@ -206,7 +206,7 @@ func TestManyRejectedEvents(t *testing.T) {
 				result, err, len(r.received), n)
 		}
 		h.Close()
-		refused, err := os.ReadFile(h.abandonedFile())
+		refused, err := os.ReadFile(h.abandonedEventsPath())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -294,7 +294,7 @@ func TestStatusGoneStopsExport(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
 		r.respond = func(_ *api.Event, w http.ResponseWriter) { w.WriteHeader(http.StatusGone) }
-		w := &Worker{Events: newFakeStream(99).read, Sink: r.newWebhook(), Log: slog.New(slog.DiscardHandler)}
+		w := &Exporter{StreamEvents: newFakeStream(99).read, Sink: r.newWebhook(), Log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := w.Run(ctx); !errors.Is(err, errDestinationGone) || r.requests > 3 {

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Timeout limits how long a test waits for a node or a process. A passing test never reaches it, even on a busy machine.
+// Timeout limits how long a test waits for a node or a process. A passing test never reaches it, even on a busy
+// machine.
 const Timeout = 60 * time.Second
 
 // These constants are the exit codes that docs/configuration.md documents.
@@ -25,17 +26,17 @@ const (
 
 // Result is the exit code and the output of a command that has finished.
 type Result struct {
-	Code   int
-	Stdout string
-	Stderr string
+	ExitCode int
+	Stdout   string
+	Stderr   string
 }
 
-// Expect checks the exit code, and that standard error contains each of parts. Standard error must have one line after
-// an error, two lines after a usage error, and none otherwise.
-func (r Result) Expect(t *testing.T, code int, parts ...string) {
+// ExpectCodeAndStderr checks the exit code, and that standard error contains each of parts. Standard error must have
+// one line after an error, two lines after a usage error, and none otherwise.
+func (r Result) ExpectCodeAndStderr(t *testing.T, code int, parts ...string) {
 	t.Helper()
-	if r.Code != code {
-		t.Errorf("exit code is %d, want %d; standard error: %s", r.Code, code, r.Stderr)
+	if r.ExitCode != code {
+		t.Errorf("exit code is %d, want %d; standard error: %s", r.ExitCode, code, r.Stderr)
 	}
 	lines := strings.Count(r.Stderr, "\n")
 	wantLines := map[int]int{ExitOK: 0, ExitError: 1, ExitUsage: 2}[code]
@@ -49,14 +50,15 @@ func (r Result) Expect(t *testing.T, code int, parts ...string) {
 	}
 }
 
-// OnFreePorts appends flags to args that make "stockade dev" or "stockade node" choose free ports.
-func OnFreePorts(args ...string) []string {
+// WithFreePortFlags appends flags to args that make "stockade dev" or "stockade node" choose free ports.
+func WithFreePortFlags(args ...string) []string {
 	return append(args, "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--peer", "127.0.0.1:0")
 }
 
-// LoopbackPrefix returns the first three bytes of a random loopback address, such as "127.12.34.". With it, a test can
-// configure fixed ports before anything listens on them. Two calls return the same prefix in one of 65,000 cases.
-func LoopbackPrefix() string {
+// RandomLoopbackPrefix returns the first three bytes of a random loopback address, such as "127.12.34.". With it, a
+// test can configure fixed ports before anything listens on them. Two calls return the same prefix in one of 65,000
+// cases.
+func RandomLoopbackPrefix() string {
 	return fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(256))
 }
 

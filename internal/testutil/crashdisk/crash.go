@@ -19,7 +19,7 @@ type CrashMode int
 
 // These are the crash modes.
 const (
-	KeepNothing       CrashMode = iota // Only synced changes survive.
+	KeepSyncedOnly    CrashMode = iota // Only synced changes survive.
 	KeepEverything                     // All changes survive, as when a process is killed.
 	KeepNamesAndSizes                  // Names and file sizes survive, but appended data reads as zeros.
 	KeepNamesOnly                      // Names survive, but each file has its last synced size and content.
@@ -76,7 +76,7 @@ func (n *inode) writeCrashImage(path string, mode CrashMode, r *rand.Rand) error
 // survivingNames returns the entries of a directory that survive a power failure in the given mode.
 func (n *inode) survivingNames(mode CrashMode, r *rand.Rand) map[string]*inode {
 	switch mode {
-	case KeepNothing:
+	case KeepSyncedOnly:
 		return n.durableEntries
 	case KeepRandom:
 	default:
@@ -97,7 +97,7 @@ func (n *inode) survivingNames(mode CrashMode, r *rand.Rand) map[string]*inode {
 // survivingContent returns the content of a file that survives a power failure in the given mode.
 func (n *inode) survivingContent(mode CrashMode, r *rand.Rand) []byte {
 	switch mode {
-	case KeepNothing, KeepNamesOnly:
+	case KeepSyncedOnly, KeepNamesOnly:
 		return n.syncedContent
 	case KeepEverything:
 		return n.content

@@ -127,7 +127,7 @@ func TestCrashModes(t *testing.T) {
 		{"files outside the directory", []string{`1 openat(AT_FDCWD</w>, "/dd", O_RDWR|O_CREAT, 0600) = 5</dd>`, `1 write(5</dd>, "x", 1) = 1`, `1 write(1<socket:[5]>, "x", 1) = 1`}, ``, ``, ``, ``},
 	} {
 		t.Run(test.what, func(t *testing.T) {
-			for l, want := range map[CrashMode]string{KeepNothing: test.nothing, KeepEverything: test.everything, KeepNamesOnly: test.names, KeepNamesAndSizes: test.sizes} {
+			for l, want := range map[CrashMode]string{KeepSyncedOnly: test.nothing, KeepEverything: test.everything, KeepNamesOnly: test.names, KeepNamesAndSizes: test.sizes} {
 				if got := crashImageAfter(t, l, 0, test.lines...); got != want {
 					t.Errorf("keeping %v: the crash left %s, want %s", l, got, want)
 				}
@@ -191,17 +191,17 @@ func TestNextProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := describeCrashImage(t, off, KeepNothing, 0); got != `a"one"` {
+	if got := describeCrashImage(t, off, KeepSyncedOnly, 0); got != `a"one"` {
 		t.Errorf("a disk created from a directory kept %s, want all of its content", got)
 	}
-	killed.ContinueWith(second)
-	if got := describeCrashImage(t, killed, KeepNothing, 0); got != `a""` {
+	killed.SwitchToRecording(second)
+	if got := describeCrashImage(t, killed, KeepSyncedOnly, 0); got != `a""` {
 		t.Errorf("before the next process synced, the crash left %s, want an empty file", got)
 	}
 	if err := killed.ReplayTo(second.Len()); err != nil {
 		t.Fatal(err)
 	}
-	if got := describeCrashImage(t, killed, KeepNothing, 0); got != `a"one"` {
+	if got := describeCrashImage(t, killed, KeepSyncedOnly, 0); got != `a"one"` {
 		t.Errorf("after the next process synced, the crash left %s, want the full content", got)
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 // Disk is the state of the recorded files after some number of steps of a Recording.
 type Disk struct {
-	recording *Recording
-	nextStep  int
-	root      *inode
-	syncs     map[int]*pendingSync
+	recording    *Recording
+	nextStep     int
+	root         *inode
+	pendingSyncs map[int]*pendingSync
 }
 
 // inode is a file or a directory.
@@ -41,10 +41,10 @@ type dirChange struct {
 
 // pendingSync is an fsync in progress. It makes durable the state that the node had when the fsync started.
 type pendingSync struct {
-	node        *inode
-	content     []byte
-	entries     map[string]*inode
-	changeCount int
+	node              *inode
+	content           []byte
+	entries           map[string]*inode
+	coveredDirChanges int
 }
 
 func newDir() *inode {
@@ -53,7 +53,7 @@ func newDir() *inode {
 
 // NewDisk returns an empty disk, positioned before the first step of the recording.
 func (r *Recording) NewDisk() *Disk {
-	return &Disk{recording: r, root: newDir(), syncs: map[int]*pendingSync{}}
+	return &Disk{recording: r, root: newDir(), pendingSyncs: map[int]*pendingSync{}}
 }
 
 // NewDiskFrom is like NewDisk, but the disk starts with the content of dir, all of which is durable.
@@ -85,11 +85,11 @@ func (n *inode) load(dir string) error {
 	return nil
 }
 
-// ContinueWith switches to the recording of a process that was started after the previous one was killed. That
+// SwitchToRecording switches to the recording of a process that was started after the previous one was killed. That
 // process may have used a different directory, and must have found the files as they are readable at the current
 // step.
-func (d *Disk) ContinueWith(r *Recording) {
-	clear(d.syncs)
+func (d *Disk) SwitchToRecording(r *Recording) {
+	clear(d.pendingSyncs)
 	d.recording, d.nextStep = r, 0
 	d.root.resetSyncIDs()
 }
@@ -114,9 +114,9 @@ func (d *Disk) ReplayTo(to int) error {
 	return nil
 }
 
-// Content returns the readable content of a file, given its path relative to the recorded directory. It returns nil
+// ReadFile returns the readable content of a file, given its path relative to the recorded directory. It returns nil
 // if the file does not exist.
-func (d *Disk) Content(name string) []byte {
+func (d *Disk) ReadFile(name string) []byte {
 	n, err := d.find(filepath.Join(d.recording.root, name))
 	if err != nil {
 		return nil
@@ -143,8 +143,8 @@ func (d *Disk) parent(path string) (dir *inode, name string, err error) {
 	return dir, filepath.Base(path), err
 }
 
-// addChange applies c to the directory's current entries, and records it as not yet durable.
-func (n *inode) addChange(c dirChange) {
+// addUnsyncedDirChange applies c to the directory's current entries, and records it as not yet durable.
+func (n *inode) addUnsyncedDirChange(c dirChange) {
 	n.unsyncedChanges = append(n.unsyncedChanges, c)
 	c.apply(n.entries)
 }
@@ -169,12 +169,12 @@ type (
 	writeStep  struct {
 		path   string
 		offset int64 // -1 appends to the file
-		b      []byte
+		data   []byte
 	}
 	resizeStep struct {
-		path   string
-		size   int64
-		shrink bool // also truncate a longer file
+		path      string
+		size      int64
+		mayShrink bool // also truncate a longer file
 	}
 	renameStep    struct{ from, to string }
 	removeStep    struct{ path string }
@@ -188,7 +188,7 @@ type (
 
 func (s *createStep) String() string { return "create " + s.path }
 func (s *writeStep) String() string {
-	return fmt.Sprintf("write %d bytes at %d of %s", len(s.b), s.offset, s.path)
+	return fmt.Sprintf("write %d bytes at %d of %s", len(s.data), s.offset, s.path)
 }
 func (s *resizeStep) String() string    { return fmt.Sprintf("make %s %d bytes long", s.path, s.size) }
 func (s *renameStep) String() string    { return "rename " + s.from + " to " + filepath.Base(s.to) }
@@ -200,7 +200,7 @@ func (s *endSyncStep) String() string   { return fmt.Sprintf("end sync %d", s.id
 func (s *createStep) apply(d *Disk) error {
 	dir, name, err := d.parent(s.path)
 	if err == nil && dir.entries[name] == nil {
-		dir.addChange(dirChange{addedName: name, node: &inode{}})
+		dir.addUnsyncedDirChange(dirChange{addedName: name, node: &inode{}})
 	}
 	return err
 }
@@ -211,7 +211,7 @@ func (s *makeDirStep) apply(d *Disk) error {
 	}
 	dir, name, err := d.parent(s.path)
 	if err == nil {
-		dir.addChange(dirChange{addedName: name, node: newDir()})
+		dir.addUnsyncedDirChange(dirChange{addedName: name, node: newDir()})
 	}
 	return err
 }
@@ -222,7 +222,7 @@ func (s *removeStep) apply(d *Disk) error {
 	}
 	dir, name, err := d.parent(s.path)
 	if err == nil {
-		dir.addChange(dirChange{removedName: name})
+		dir.addUnsyncedDirChange(dirChange{removedName: name})
 	}
 	return err
 }
@@ -236,7 +236,7 @@ func (s *renameStep) apply(d *Disk) error {
 	if moved == nil {
 		return errNoSuchFile
 	}
-	dir.addChange(dirChange{removedName: name, addedName: filepath.Base(s.to), node: moved})
+	dir.addUnsyncedDirChange(dirChange{removedName: name, addedName: filepath.Base(s.to), node: moved})
 	return nil
 }
 
@@ -249,8 +249,8 @@ func (s *writeStep) apply(d *Disk) error {
 	if at < 0 {
 		at = int64(len(n.content))
 	}
-	n.grow(at + int64(len(s.b)))
-	copy(n.content[at:], s.b)
+	n.grow(at + int64(len(s.data)))
+	copy(n.content[at:], s.data)
 	return nil
 }
 
@@ -267,7 +267,7 @@ func (s *resizeStep) apply(d *Disk) error {
 		return err
 	}
 	n.grow(s.size)
-	if s.shrink {
+	if s.mayShrink {
 		n.content = n.content[:s.size:s.size]
 	}
 	return nil
@@ -276,19 +276,19 @@ func (s *resizeStep) apply(d *Disk) error {
 func (s *beginSyncStep) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err == nil {
-		d.syncs[s.id] = &pendingSync{
-			node:        n,
-			content:     slices.Clone(n.content),
-			entries:     maps.Clone(n.entries),
-			changeCount: len(n.unsyncedChanges),
+		d.pendingSyncs[s.id] = &pendingSync{
+			node:              n,
+			content:           slices.Clone(n.content),
+			entries:           maps.Clone(n.entries),
+			coveredDirChanges: len(n.unsyncedChanges),
 		}
 	}
 	return err
 }
 
 func (s *endSyncStep) apply(d *Disk) error {
-	w := d.syncs[s.id]
-	delete(d.syncs, s.id)
+	w := d.pendingSyncs[s.id]
+	delete(d.pendingSyncs, s.id)
 	n := w.node
 	if s.id < n.lastSyncID { // An fsync that started later has already completed, and covered more.
 		return nil
@@ -299,10 +299,10 @@ func (s *endSyncStep) apply(d *Disk) error {
 		return nil
 	}
 	n.durableEntries = w.entries
-	n.unsyncedChanges = slices.Clone(n.unsyncedChanges[w.changeCount:])
-	for id, other := range d.syncs { // Adjust the other pending fsyncs to the shortened list of changes.
+	n.unsyncedChanges = slices.Clone(n.unsyncedChanges[w.coveredDirChanges:])
+	for id, other := range d.pendingSyncs { // Adjust the other pending fsyncs to the shortened list of changes.
 		if other.node == n && id != s.id {
-			other.changeCount = max(0, other.changeCount-w.changeCount)
+			other.coveredDirChanges = max(0, other.coveredDirChanges-w.coveredDirChanges)
 		}
 	}
 	return nil

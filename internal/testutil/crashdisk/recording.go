@@ -31,22 +31,22 @@ const tracedSyscalls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,ren
 	"open,creat,writev,pwritev,pwritev2,truncate,rename,unlink,mkdir,rmdir,link,linkat,symlink,symlinkat," +
 	"copy_file_range,sendfile,splice,sync,syncfs,sync_file_range"
 
-// maxRecordedBuffer is the size of the largest buffer that strace records without truncating it.
-const maxRecordedBuffer = 64 << 20
+// maxRecordedBufferBytes is the size of the largest buffer that strace records without truncating it.
+const maxRecordedBufferBytes = 64 << 20
 
 // StraceCommand returns the command line that runs command under strace and writes the recording to file.
 func StraceCommand(file string, command ...string) []string {
 	return append([]string{
-		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(maxRecordedBuffer), "--seccomp-bpf", "-e", "trace=" + tracedSyscalls, "-e", "signal=none", "-o", file,
+		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(maxRecordedBufferBytes), "--seccomp-bpf", "-e", "trace=" + tracedSyscalls, "-e", "signal=none", "-o", file,
 	}, command...)
 }
 
 // Recording is the sequence of operations that processes performed on the files under a directory, in the order in
 // which the system calls completed.
 type Recording struct {
-	root        string
-	steps       []step
-	nameChanges []int // indexes of the steps that change directory entries
+	root                 string
+	steps                []step
+	dirChangeStepIndexes []int // indexes of the steps that change directory entries
 }
 
 // Len returns the number of steps.
@@ -64,21 +64,21 @@ func (r *Recording) HasStep(pattern *regexp.Regexp) bool {
 // results directly follow a change of a directory entry. Such changes are rare, and a bug around one is visible
 // only until the next fsync.
 func (r *Recording) RandomCrashPoint(random *rand.Rand) int {
-	if len(r.nameChanges) == 0 || random.IntN(2) == 0 {
+	if len(r.dirChangeStepIndexes) == 0 || random.IntN(2) == 0 {
 		return random.IntN(len(r.steps) + 1)
 	}
-	return r.nameChanges[random.IntN(len(r.nameChanges))] + 1
+	return r.dirChangeStepIndexes[random.IntN(len(r.dirChangeStepIndexes))] + 1
 }
 
 // ParseRecording parses the output of strace into a Recording of the files under root. It returns an error if an
 // unsupported system call touches those files, or if strace truncated a buffer.
 func ParseRecording(from io.Reader, root string) (*Recording, error) {
-	p := &parser{root: root, unfinishedCalls: map[string]string{}, syncs: map[string]int{}, files: map[string]*openFile{}}
+	p := &parser{root: root, unfinishedCalls: map[string]string{}, pendingSyncIDByThread: map[string]int{}, openFilesByFD: map[string]*openFile{}}
 	lines := bufio.NewReaderSize(from, 1<<20)
 	for n := 1; ; n++ {
 		line, err := lines.ReadString('\n')
 		if errors.Is(err, io.EOF) {
-			return &Recording{root: root, steps: p.steps, nameChanges: p.nameChanges}, nil
+			return &Recording{root: root, steps: p.steps, dirChangeStepIndexes: p.dirChangeStepIndexes}, nil
 		}
 		if err == nil {
 			err = p.parseLine(strings.TrimSuffix(line, "\n"))
@@ -91,13 +91,13 @@ func ParseRecording(from io.Reader, root string) (*Recording, error) {
 
 // parser converts lines of strace output into steps.
 type parser struct {
-	root            string
-	steps           []step
-	nameChanges     []int
-	unfinishedCalls map[string]string // by thread, the first part of a call that is in progress
-	syncs           map[string]int    // by thread, the ID of the fsync that is in progress
-	syncCount       int
-	files           map[string]*openFile // by descriptor
+	root                  string
+	steps                 []step
+	dirChangeStepIndexes  []int
+	unfinishedCalls       map[string]string // by thread, the first part of a call that is in progress
+	pendingSyncIDByThread map[string]int    // by thread, the ID of the fsync that is in progress
+	syncCount             int
+	openFilesByFD         map[string]*openFile // by descriptor
 }
 
 // openFile is the state of an open file descriptor.
@@ -151,7 +151,7 @@ func (p *parser) beginSync(thread, text string) error {
 		return err
 	}
 	p.syncCount++
-	p.syncs[thread] = p.syncCount
+	p.pendingSyncIDByThread[thread] = p.syncCount
 	p.add(&beginSyncStep{path, p.syncCount})
 	return nil
 }
@@ -165,7 +165,7 @@ func (p *parser) parseCall(thread, text string) error {
 	}
 	result := strings.TrimLeft(strings.TrimLeft(rest[at+1:], " "), "= ")
 	if strings.HasPrefix(result, "-1 ") || strings.HasPrefix(result, "?") {
-		delete(p.syncs, thread)
+		delete(p.pendingSyncIDByThread, thread)
 		return nil // The call failed or will be restarted.
 	}
 	args := strings.Split(rest[:at], ", ")
@@ -203,8 +203,8 @@ func (p *parser) dispatchCall(name, thread string, args []string, result string)
 	case "mkdirat":
 		return p.addPathStep(args, func(path string) step { return &makeDirStep{path} })
 	case "fsync", "fdatasync":
-		if sync, ok := p.syncs[thread]; ok {
-			delete(p.syncs, thread)
+		if sync, ok := p.pendingSyncIDByThread[thread]; ok {
+			delete(p.pendingSyncIDByThread, thread)
 			p.add(&endSyncStep{sync})
 		}
 		return nil
@@ -218,7 +218,7 @@ func (p *parser) dispatchCall(name, thread string, args []string, result string)
 func (p *parser) add(s step) {
 	switch s.(type) {
 	case *createStep, *makeDirStep, *renameStep, *removeStep:
-		p.nameChanges = append(p.nameChanges, len(p.steps))
+		p.dirChangeStepIndexes = append(p.dirChangeStepIndexes, len(p.steps))
 	}
 	p.steps = append(p.steps, s)
 }
@@ -280,7 +280,7 @@ func (p *parser) openat(args []string, result string) error {
 		p.add(&resizeStep{path, 0, true})
 	}
 	fd, _, _ := strings.Cut(result, "<")
-	p.files[fd] = &openFile{append: strings.Contains(flags, "O_APPEND")}
+	p.openFilesByFD[fd] = &openFile{append: strings.Contains(flags, "O_APPEND")}
 	return nil
 }
 
@@ -308,7 +308,7 @@ func (p *parser) write(args []string, result string) error {
 		return err
 	}
 	fd, _, _ := strings.Cut(args[0], "<")
-	f := p.files[fd]
+	f := p.openFilesByFD[fd]
 	switch {
 	case f == nil:
 		return errors.New("write to a descriptor whose offset is unknown")
@@ -325,7 +325,7 @@ func (p *parser) write(args []string, result string) error {
 func (p *parser) updateOffset(name string, args []string, result string) error {
 	fd, _, _ := strings.Cut(args[0], "<")
 	_, ok, err := p.descriptorPath(args[0])
-	f := p.files[fd]
+	f := p.openFilesByFD[fd]
 	if err != nil || !ok || f == nil {
 		return err
 	}

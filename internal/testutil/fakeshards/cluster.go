@@ -22,21 +22,21 @@ type Cluster struct {
 	nodes []shardrpc.NodeID
 
 	Mu              sync.Mutex      // Mu guards the fields below.
-	States          []*ledger.State // The ledger of each shard.
+	Ledgers         []*ledger.State // The ledger of each shard.
 	events          []*events.Log
-	index           uint64              // The simulated log index of the last command.
-	Now             allocator.Millis    // The log time.
+	logIndex        uint64              // The simulated log index of the last command.
+	LogTime         allocator.Millis    // The log time.
 	AppliedCommands []allocator.Command // Every command that was applied for a proposal.
 	BucketReads     int                 // The number of ReadBuckets requests that nodes have served.
-	// fault chooses the fault for each proposal. If it is nil, all proposals are applied.
-	fault func(p *shardrpc.Proposal) Fault
-	// AlterReport, if set, modifies each bucket report before a node returns it.
-	AlterReport func(*allocator.BucketReport)
-	down        map[shardrpc.NodeID]bool
-	held        []func() // The proposals that wait for ReleaseHeld.
-	// HoldMessages stops the automatic delivery of messages between shards.
-	HoldMessages bool
-	Waiting      map[allocator.ShardID]int // The number of waiting requests that each shard reports.
+	// chooseFault chooses the fault for each proposal. If it is nil, all proposals are applied.
+	chooseFault func(p *shardrpc.Proposal) Fault
+	// AlterBucketReport, if set, modifies each bucket report before a node returns it.
+	AlterBucketReport func(*allocator.BucketReport)
+	down              map[shardrpc.NodeID]bool
+	heldProposals     []func() // The proposals that wait for ApplyHeldProposals.
+	// HoldShardMessages stops the automatic delivery of messages between shards.
+	HoldShardMessages      bool
+	WaitingRequestsByShard map[allocator.ShardID]int // The number of waiting requests that each shard reports.
 }
 
 // Fault is a failure that a test injects into a proposal.
@@ -48,19 +48,19 @@ const (
 	LostResponse              // The proposal is applied, but its outcome is reported as unknown.
 	LostRequest               // The proposal is not applied, and its outcome is reported as unknown.
 	Overload                  // The proposal is not applied, and the shard reports overload.
-	Hold                      // The proposal is not applied until ReleaseHeld is called.
+	HoldProposal              // The proposal is not applied until ApplyHeldProposals is called.
 )
 
 // New returns a cluster whose shards are led by the nodes n1, n2 and n3 in turn.
 func New(t testing.TB, shards int) *Cluster {
 	t.Helper()
-	c := &Cluster{nodes: []shardrpc.NodeID{"n1", "n2", "n3"}, Now: 1_800_000_000_000, down: make(map[shardrpc.NodeID]bool)}
+	c := &Cluster{nodes: []shardrpc.NodeID{"n1", "n2", "n3"}, LogTime: 1_800_000_000_000, down: make(map[shardrpc.NodeID]bool)}
 	for i := range shards {
 		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.States = append(c.States, s)
+		c.Ledgers = append(c.Ledgers, s)
 		c.events = append(c.events, events.NewLog(1<<16))
 	}
 	return c
@@ -73,11 +73,11 @@ func (c *Cluster) Leader(shard allocator.ShardID) shardrpc.NodeID {
 
 // Dispatcher returns a new dispatcher that is connected to the cluster until the test ends.
 func (c *Cluster) Dispatcher(t testing.TB) *shardrpc.Dispatcher {
-	dir := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(c.States)})
+	dir := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(c.Ledgers)})
 	for _, id := range c.nodes {
 		dir.SetMember(id, &node{cluster: c, id: id})
 	}
-	dir.Statuses(t.Context()) // The directory learns the log time from the statuses.
+	dir.FetchStatuses(t.Context()) // The directory learns the log time from the statuses.
 	d := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: dir})
 	t.Cleanup(func() {
 		d.Close()
@@ -90,16 +90,16 @@ func (c *Cluster) Dispatcher(t testing.TB) *shardrpc.Dispatcher {
 func (c *Cluster) InjectFaults(f func(p *shardrpc.Proposal) Fault) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.fault = f
+	c.chooseFault = f
 }
 
-// Always injects the same fault into every proposal.
-func Always(f Fault) func(*shardrpc.Proposal) Fault {
+// AlwaysFault injects the same fault into every proposal.
+func AlwaysFault(f Fault) func(*shardrpc.Proposal) Fault {
 	return func(*shardrpc.Proposal) Fault { return f }
 }
 
-// Sequence injects the given faults into consecutive proposals, and none after that.
-func Sequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
+// FaultSequence injects the given faults into consecutive proposals, and none after that.
+func FaultSequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
 	return func(*shardrpc.Proposal) Fault {
 		if len(faults) == 0 {
 			return NoFault
@@ -110,18 +110,18 @@ func Sequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
 	}
 }
 
-// CommandCount returns the number of proposals that were applied.
-func (c *Cluster) CommandCount() int {
+// AppliedCommandCount returns the number of proposals that were applied.
+func (c *Cluster) AppliedCommandCount() int {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	return len(c.AppliedCommands)
 }
 
-// ReleaseHeld applies the proposals that the HoldProposal fault has delayed.
-func (c *Cluster) ReleaseHeld() {
+// ApplyHeldProposals applies the proposals that the HoldProposal fault has delayed.
+func (c *Cluster) ApplyHeldProposals() {
 	c.Mu.Lock()
-	held := c.held
-	c.held = nil
+	held := c.heldProposals
+	c.heldProposals = nil
 	c.Mu.Unlock()
 	for _, f := range held {
 		f()
@@ -132,22 +132,22 @@ func (c *Cluster) ReleaseHeld() {
 func (c *Cluster) AdvanceTime(span allocator.Millis) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.Now += span
+	c.LogTime += span
 }
 
 // MustApply applies an encoded command to a shard's ledger, and panics if the ledger returns an error. The caller
 // must hold c.Mu if other goroutines use the cluster.
 func (c *Cluster) MustApply(shard allocator.ShardID, cmd []byte) allocator.Result {
-	s := c.States[shard]
-	if err := s.Begin(c.Now); err != nil {
+	s := c.Ledgers[shard]
+	if err := s.BeginBatch(c.LogTime); err != nil {
 		panic(err)
 	}
 	out, err := s.Apply(cmd, nil)
 	if err != nil {
 		panic(err)
 	}
-	c.index++
-	c.events[shard].Add(c.index, s.Events())
+	c.logIndex++
+	c.events[shard].Add(c.logIndex, s.EncodedEventsOfBatch())
 	var res allocator.Result
 	if err := allocator.DecodeResult(out, &res); err != nil {
 		panic(err)
@@ -157,17 +157,17 @@ func (c *Cluster) MustApply(shard allocator.ShardID, cmd []byte) allocator.Resul
 
 // tick advances the log time by a millisecond, and lets a shard do the work that is due. The caller must hold c.Mu.
 func (c *Cluster) tick(shard allocator.ShardID) {
-	c.Now++
-	if err := c.States[shard].Begin(c.Now); err != nil {
+	c.LogTime++
+	if err := c.Ledgers[shard].BeginBatch(c.LogTime); err != nil {
 		panic(err)
 	}
-	c.index++
-	c.events[shard].Add(c.index, c.States[shard].Events())
+	c.logIndex++
+	c.events[shard].Add(c.logIndex, c.Ledgers[shard].EncodedEventsOfBatch())
 }
 
-// apply applies a command as a shard's leader would, including the transfers that it needs. The caller must hold
-// c.Mu.
-func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
+// applyWithTransfers applies a command as a shard's leader would, including the transfers that it needs. The caller
+// must hold c.Mu.
+func (c *Cluster) applyWithTransfers(shard allocator.ShardID, cmd []byte) []byte {
 	decoded, err := allocator.DecodeCommand(cmd)
 	if err != nil {
 		panic(fmt.Sprintf("the router sent a command that cannot be decoded: %v", err))
@@ -176,7 +176,7 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 	res := c.MustApply(shard, cmd)
 	if len(res.Shortages) > 0 {
 		for _, short := range res.Shortages {
-			c.Pull(shard, short.SKU)
+			c.TransferAllAvailableTo(shard, short.SKU)
 		}
 		res = c.MustApply(shard, cmd)
 		needsClusterTotal := []allocator.Kind{allocator.KindInventoryCount, allocator.KindChange, allocator.KindExchange}
@@ -185,7 +185,7 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 			res = c.MustApply(shard, allocator.ClusterAvailable{SKU: res.SKU, Units: res.Available}.AppendTo(slices.Clip(cmd)))
 		}
 	}
-	if !c.HoldMessages {
+	if !c.HoldShardMessages {
 		c.DeliverAll()
 	}
 	return res.AppendTo(nil)
@@ -196,8 +196,8 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 func (c *Cluster) DeliverAll() {
 	for more := true; more; {
 		more = false
-		for from, s := range c.States {
-			for _, to := range s.OutboxDestinations() {
+		for from, s := range c.Ledgers {
+			for _, to := range s.ShardsWithPendingMessages() {
 				c.DeliverBetween(allocator.ShardID(from), to)
 				more = true
 			}
@@ -207,21 +207,21 @@ func (c *Cluster) DeliverAll() {
 
 // DeliverBetween delivers the pending messages from one shard to another. The caller must hold c.Mu.
 func (c *Cluster) DeliverBetween(from, to allocator.ShardID) {
-	messages, first := c.States[from].Outbox(to, 0, allocator.MaxMessages)
+	messages, first := c.Ledgers[from].OutboxMessages(to, 0, allocator.MaxMessagesPerTransfer)
 	if len(messages) == 0 {
 		return
 	}
 	in := allocator.TransferIn{From: from, FirstSeq: first, Messages: messages}
-	ack := allocator.TransferAck{To: to, ThroughSeq: c.MustApply(to, in.AppendTo(nil)).Through}
+	ack := allocator.TransferAck{To: to, ThroughSeq: c.MustApply(to, in.AppendTo(nil)).SeqPartsOrTime}
 	c.MustApply(from, ack.AppendTo(nil))
 }
 
-// Pull transfers all available units of a SKU to one shard. The caller must hold c.Mu if other goroutines use the
-// cluster.
-func (c *Cluster) Pull(to allocator.ShardID, sku allocator.SKU) {
-	for i, s := range c.States {
+// TransferAllAvailableTo transfers all available units of a SKU to one shard. The caller must hold c.Mu if other
+// goroutines use the cluster.
+func (c *Cluster) TransferAllAvailableTo(to allocator.ShardID, sku allocator.SKU) {
+	for i, s := range c.Ledgers {
 		from := allocator.ShardID(i)
-		if b := s.Bucket(sku); from == to || !b.HasBucket {
+		if b := s.FullBucketReport(sku); from == to || !b.HasBucket {
 			continue
 		}
 		out := allocator.TransferOut{SKU: sku, To: to, Quantity: allocator.MaxQuantity, OpenBucket: true}
@@ -230,12 +230,12 @@ func (c *Cluster) Pull(to allocator.ShardID, sku allocator.SKU) {
 	}
 }
 
-// Reserved returns the reserved units of a SKU, summed over all shards.
-func (c *Cluster) Reserved(sku allocator.SKU) (sum allocator.Quantity) {
+// TotalReservedUnits returns the reserved units of a SKU, summed over all shards.
+func (c *Cluster) TotalReservedUnits(sku allocator.SKU) (sum allocator.Quantity) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	for _, s := range c.States {
-		sum += s.Bucket(sku).Reserved
+	for _, s := range c.Ledgers {
+		sum += s.FullBucketReport(sku).Reserved
 	}
 	return sum
 }
@@ -257,7 +257,7 @@ func (n *node) Propose(p *shardrpc.Proposal) {
 	case leader != n.id:
 		r.Reason, r.Leader = shardrpc.ReasonNotLeader, leader
 	default:
-		r = n.cluster.serve(p, r)
+		r = n.cluster.applyOrInjectFault(p, r)
 	}
 	n.cluster.Mu.Unlock()
 	if r.Outcome != 0 {
@@ -265,34 +265,34 @@ func (n *node) Propose(p *shardrpc.Proposal) {
 	}
 }
 
-// serve applies a proposal or injects its fault. It returns the zero Response for a held proposal. The caller must
-// hold c.Mu.
-func (c *Cluster) serve(p *shardrpc.Proposal, r shardrpc.Response) shardrpc.Response {
+// applyOrInjectFault applies a proposal or injects its fault. It returns the zero Response for a held proposal. The
+// caller must hold c.Mu.
+func (c *Cluster) applyOrInjectFault(p *shardrpc.Proposal, r shardrpc.Response) shardrpc.Response {
 	f := NoFault
-	if c.fault != nil {
-		f = c.fault(p)
+	if c.chooseFault != nil {
+		f = c.chooseFault(p)
 	}
 	switch f {
 	case LostResponse:
-		c.apply(p.Shard, p.Command)
+		c.applyWithTransfers(p.Shard, p.Command)
 		return shardrpc.Response{Outcome: shardrpc.Unknown, Reason: shardrpc.ReasonLeadershipLost, Shard: p.Shard}
 	case LostRequest:
 		return shardrpc.Response{Outcome: shardrpc.Unknown, Reason: shardrpc.ReasonLeadershipLost, Shard: p.Shard}
 	case Overload:
 		r.Reason = shardrpc.ReasonOverloaded
 		return r
-	case Hold:
-		c.held = append(c.held, func() { p.Done(c.applyHeld(p)) })
+	case HoldProposal:
+		c.heldProposals = append(c.heldProposals, func() { p.Done(c.applyHeld(p)) })
 		return shardrpc.Response{}
 	case NoFault:
 	}
-	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.apply(p.Shard, p.Command)}
+	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.applyWithTransfers(p.Shard, p.Command)}
 }
 
 func (c *Cluster) applyHeld(p *shardrpc.Proposal) shardrpc.Response {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.apply(p.Shard, p.Command)}
+	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.applyWithTransfers(p.Shard, p.Command)}
 }
 
 // checkLeader returns ReasonNone if the node leads the shard. Otherwise, it returns ReasonNotLeader and the leader.
@@ -316,25 +316,25 @@ func (n *node) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shar
 		a := shardrpc.BucketResponse{Shard: shard}
 		a.Reason, a.Leader = n.checkLeader(shard)
 		if a.Reason == shardrpc.ReasonNone {
-			report := n.cluster.States[shard].Bucket(r.SKU)
-			for report.LimitBackfillRunning { // A real shard finishes this count in the background.
+			report := n.cluster.Ledgers[shard].FullBucketReport(r.SKU)
+			for report.BuyerLimitBackfillRunning { // A real shard finishes this count in the background.
 				n.cluster.tick(shard)
-				report = n.cluster.States[shard].Bucket(r.SKU)
+				report = n.cluster.Ledgers[shard].FullBucketReport(r.SKU)
 			}
-			if n.cluster.AlterReport != nil {
-				n.cluster.AlterReport(&report)
+			if n.cluster.AlterBucketReport != nil {
+				n.cluster.AlterBucketReport(&report)
 			}
-			a.Report, a.Waiting = &report, n.cluster.Waiting[shard]
+			a.Report, a.WaitQueueLength = &report, n.cluster.WaitingRequestsByShard[shard]
 			for _, sku := range r.ExtraSKUs {
-				level := n.cluster.States[shard].Level(sku)
-				level.Metadata = n.cluster.States[shard].Metadata(sku)
-				if n.cluster.AlterReport != nil {
-					n.cluster.AlterReport(&level)
+				level := n.cluster.Ledgers[shard].BriefBucketReport(sku)
+				level.Metadata = n.cluster.Ledgers[shard].Metadata(sku)
+				if n.cluster.AlterBucketReport != nil {
+					n.cluster.AlterBucketReport(&level)
 				}
-				a.Levels = append(a.Levels, level)
+				a.ExtraSKUReports = append(a.ExtraSKUReports, level)
 			}
-			if len(a.Levels) > 0 {
-				a.Levels[0].Vector = n.cluster.States[shard].TransferVector()
+			if len(a.ExtraSKUReports) > 0 {
+				a.ExtraSKUReports[0].TransferVector = n.cluster.Ledgers[shard].TransferVector()
 			}
 		}
 		all = append(all, a)
@@ -351,7 +351,7 @@ func (n *node) ReadReservation(_ context.Context, r shardrpc.ReservationRequest)
 	}
 	a.Reason, a.Leader = n.checkLeader(r.ID.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		a.Reservation, a.Found = n.cluster.States[r.ID.Shard].ReservationOrReceipt(r.ID)
+		a.Reservation, a.Found = n.cluster.Ledgers[r.ID.Shard].ReservationOrReceipt(r.ID)
 		a.Found = a.Found && (r.IncludeReceipts || a.Reservation.Created != 0)
 	}
 	return a, nil
@@ -366,7 +366,7 @@ func (n *node) ListSKUs(_ context.Context, r shardrpc.ListSKUsRequest) (a shardr
 	}
 	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		view := n.cluster.States[r.Shard].Freeze()
+		view := n.cluster.Ledgers[r.Shard].Freeze()
 		a = r.Evaluate(view, ledger.SKUIndex{}.ExtendedTo(view))
 	}
 	return a, nil
@@ -376,7 +376,7 @@ func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a sha
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	for i, sku := range r.SKUs {
-		s := n.cluster.States[r.Shard]
+		s := n.cluster.Ledgers[r.Shard]
 		if r.PreviewCounts != nil {
 			a.OnHandAfterCounts = append(a.OnHandAfterCounts, s.OnHandAfterCount(sku, r.PreviewCounts[i]))
 		}
@@ -385,7 +385,7 @@ func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a sha
 			a.WaitlistPosition = s.WaitlistPosition(sku, *r.WaitlistEntryID)
 		}
 		if r.IdempotencyKeys != nil {
-			a.Fingerprints = append(a.Fingerprints, s.FingerprintForKey(r.IdempotencyKeys[i]))
+			a.Fingerprints = append(a.Fingerprints, s.SKUOperationFingerprint(r.IdempotencyKeys[i]))
 		}
 	}
 	return a, nil
@@ -400,7 +400,7 @@ func (n *node) ReadBulkJob(_ context.Context, r shardrpc.BulkJobRequest) (a shar
 	}
 	a.Reason, a.Leader = n.checkLeader(allocator.BulkJobShard)
 	if a.Reason == shardrpc.ReasonNone {
-		a.Page = n.cluster.States[allocator.BulkJobShard].BulkJob(r.Job, r.From)
+		a.Page = n.cluster.Ledgers[allocator.BulkJobShard].BulkJobPage(r.Job, r.FirstEntry)
 	}
 	return a, nil
 }
@@ -414,7 +414,7 @@ func (n *node) SearchReservations(_ context.Context, r shardrpc.SearchRequest) (
 	defer n.cluster.Mu.Unlock()
 	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		view := n.cluster.States[r.Shard].Freeze()
+		view := n.cluster.Ledgers[r.Shard].Freeze()
 		a.Reservations, a.SoldCount = view.SearchReservations(r.Filter, r.Limit), view.CountSalesBefore(r.CountSoldBefore)
 	}
 	return a, nil
@@ -426,10 +426,10 @@ func (n *node) ReadEvents(
 	n.cluster.Mu.Lock()
 	var pages [][]byte
 	if r.From == (events.Position{}) {
-		for some := range n.cluster.States[r.Shard].Freeze().CurrentStateEvents() {
-			pages = append(pages, events.AppendEntry(nil, events.Position{Index: n.cluster.index}, some))
+		for some := range n.cluster.Ledgers[r.Shard].Freeze().CurrentStateEvents() {
+			pages = append(pages, events.AppendEntry(nil, events.Position{Index: n.cluster.logIndex}, some))
 		}
-		a.Next.Index = n.cluster.index + 1
+		a.Next.Index = n.cluster.logIndex + 1
 	} else {
 		var page []byte
 		page, a.Next, err = n.cluster.events[r.Shard].EntriesFrom(r.From)
@@ -454,15 +454,15 @@ func (n *node) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) {
 func (n *node) Status(context.Context) (shardrpc.Status, error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
-	s := shardrpc.Status{Node: n.id, ClusterID: "c1", HTTPAddress: "http-" + string(n.id)}
+	s := shardrpc.Status{Node: n.id, ClusterID: "c1", DataAddress: "http-" + string(n.id)}
 	if n.cluster.down[n.id] {
 		return shardrpc.Status{}, shardrpc.ErrUnreachable
 	}
-	for i := range n.cluster.States {
+	for i := range n.cluster.Ledgers {
 		leader := n.cluster.Leader(allocator.ShardID(i))
 		s.Shards = append(s.Shards, shardrpc.ShardStatus{
-			Shard: allocator.ShardID(i), Leader: leader, Ready: leader == n.id, Term: 1, Voters: n.cluster.nodes,
-			CommitIndex: 7, AppliedIndex: 7, LogTime: n.cluster.Now,
+			Shard: allocator.ShardID(i), Leader: leader, IsReadyLeader: leader == n.id, Term: 1, Voters: n.cluster.nodes,
+			CommitIndex: 7, AppliedIndex: 7, LogTime: n.cluster.LogTime,
 		})
 	}
 	return s, nil

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Allocated returns the number of bytes that are allocated on the heap while f runs. This includes memory that is
+// AllocatedBytes returns the number of bytes that are allocated on the heap while f runs. This includes memory that is
 // freed again, and the allocations of other goroutines.
-func Allocated(f func()) uint64 {
+func AllocatedBytes(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
@@ -22,7 +22,7 @@ func Allocated(f func()) uint64 {
 func CheckAllocationBound(t testing.TB, input []byte, perByte, baseBytes uint64, f func()) {
 	t.Helper()
 	size := uint64(len(input)) // f may change input
-	if allocated, limit := Allocated(f), size*perByte+baseBytes; allocated > limit {
+	if allocated, limit := AllocatedBytes(f), size*perByte+baseBytes; allocated > limit {
 		t.Errorf("allocated %d bytes for %d bytes of input, want at most %d", allocated, size, limit)
 	}
 }

@@ -56,10 +56,10 @@ func TestCheckAllocationBound(t *testing.T) {
 
 func TestAllocated(t *testing.T) {
 	const size = 1 << 20
-	if took := fuzzing.Allocated(func() { sink = make([]byte, size) }); took < size || took > 2*size {
+	if took := fuzzing.AllocatedBytes(func() { sink = make([]byte, size) }); took < size || took > 2*size {
 		t.Errorf("Allocated returned %d, want about %d", took, size)
 	}
-	if took := fuzzing.Allocated(func() {}); took > size {
+	if took := fuzzing.AllocatedBytes(func() {}); took > size {
 		t.Errorf("Allocated returned %d for an empty function, want at most %d", took, size)
 	}
 }

@@ -21,26 +21,26 @@ const maxPacketsInFlight = 4096
 //
 // All methods are safe for concurrent use. A Network with nil Links uses plain pipes.
 type Links struct {
-	delay func() time.Duration
-	mark  []byte
-	done  sync.WaitGroup // two goroutines per connection
+	delay        func() time.Duration
+	markerPrefix []byte
+	forwarders   sync.WaitGroup // two goroutines per connection
 
-	mu    sync.Mutex
-	gates map[string]chan struct{} // one for each blocked host or link; closed to unblock it
+	mu             sync.Mutex
+	unblockSignals map[string]chan struct{} // one for each blocked host or link; closed to unblock it
 }
 
 // NewLinks returns links that delay each packet by the duration that delay returns. The packets of one connection
-// stay in order. PauseMarked affects only the connections that have carried a packet starting with mark. If mark is
-// nil, no connection is marked.
+// stay in order. PauseMarkedConns affects only the connections that have carried a packet starting with mark. If mark
+// is nil, no connection is marked.
 func NewLinks(delay func() time.Duration, mark []byte) *Links {
-	return &Links{delay: delay, mark: mark, gates: make(map[string]chan struct{})}
+	return &Links{delay: delay, markerPrefix: mark, unblockSignals: make(map[string]chan struct{})}
 }
 
 // Pause stops or resumes all traffic to and from a host.
 func (w *Links) Pause(host string, stop bool) { w.setBlocked("host "+host, stop) }
 
-// PauseMarked is like Pause, but affects only the host's marked connections.
-func (w *Links) PauseMarked(host string, stop bool) { w.setBlocked("marked "+host, stop) }
+// PauseMarkedConns is like Pause, but affects only the host's marked connections.
+func (w *Links) PauseMarkedConns(host string, stop bool) { w.setBlocked("marked "+host, stop) }
 
 // BlockDirection stops or resumes the traffic from one host to another, without affecting the opposite direction.
 // Data that was sent while the direction was blocked is delivered afterwards, if the connection is still open.
@@ -51,12 +51,12 @@ func linkKey(from, to string) string { return "link " + from + " > " + to }
 func (w *Links) setBlocked(key string, stop bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch gate := w.gates[key]; {
+	switch gate := w.unblockSignals[key]; {
 	case stop && gate == nil:
-		w.gates[key] = make(chan struct{})
+		w.unblockSignals[key] = make(chan struct{})
 	case !stop && gate != nil:
 		close(gate)
-		delete(w.gates, key)
+		delete(w.unblockSignals, key)
 	}
 }
 
@@ -64,21 +64,21 @@ func (w *Links) setBlocked(key string, stop bool) {
 func (w *Links) UnblockAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, gate := range w.gates {
+	for _, gate := range w.unblockSignals {
 		close(gate)
 	}
-	clear(w.gates)
+	clear(w.unblockSignals)
 }
 
-// Wait blocks until all connections are closed.
-func (w *Links) Wait() { w.done.Wait() }
+// WaitConnsClosed blocks until all connections are closed.
+func (w *Links) WaitConnsClosed() { w.forwarders.Wait() }
 
-// gate returns a channel that is closed when the host or link with the given key is unblocked. It returns nil if
-// the host or link is not blocked.
-func (w *Links) gate(key string) <-chan struct{} {
+// unblockSignal returns a channel that is closed when the host or link with the given key is unblocked. It returns nil
+// if the host or link is not blocked.
+func (w *Links) unblockSignal(key string) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if g := w.gates[key]; g != nil {
+	if g := w.unblockSignals[key]; g != nil {
 		return g
 	}
 	return nil
@@ -90,7 +90,7 @@ func (w *Links) waitConnectable(ctx context.Context, from, to string) error {
 		return nil
 	}
 	for _, what := range []string{linkKey(from, to), linkKey(to, from)} {
-		if gate := w.gate(what); gate != nil {
+		if gate := w.unblockSignal(what); gate != nil {
 			select {
 			case <-gate:
 			case <-ctx.Done():
@@ -109,16 +109,16 @@ func (w *Links) pipe(from, to string) (near, far net.Conn) {
 	near, inner := net.Pipe()
 	outer, far := net.Pipe()
 	s := &stream{links: w, hosts: []string{from, to}}
-	w.done.Go(func() { s.forward(inner, outer, linkKey(from, to)) })
-	w.done.Go(func() { s.forward(outer, inner, linkKey(to, from)) })
+	w.forwarders.Go(func() { s.forward(inner, outer, linkKey(from, to)) })
+	w.forwarders.Go(func() { s.forward(outer, inner, linkKey(to, from)) })
 	return near, far
 }
 
 // stream is the state that both directions of a connection share.
 type stream struct {
-	links  *Links
-	hosts  []string
-	marked atomic.Bool
+	links           *Links
+	hosts           []string
+	sawMarkerPrefix atomic.Bool
 }
 
 // packet is the data of one write, with the time at which to deliver it.
@@ -132,8 +132,8 @@ func (s *stream) forward(in, out net.Conn, direction string) {
 	packets := make(chan packet, maxPacketsInFlight)
 	go s.read(in, packets)
 	for p := range packets {
-		if s.links.mark != nil && bytes.HasPrefix(p.data, s.links.mark) {
-			s.marked.Store(true)
+		if s.links.markerPrefix != nil && bytes.HasPrefix(p.data, s.links.markerPrefix) {
+			s.sawMarkerPrefix.Store(true)
 		}
 		<-time.After(time.Until(p.due))
 		s.waitUnblocked(direction)
@@ -163,14 +163,14 @@ func (s *stream) read(in net.Conn, packets chan<- packet) {
 
 // waitUnblocked blocks while either host is paused or the given direction is blocked.
 func (s *stream) waitUnblocked(direction string) {
-	if gate := s.links.gate(direction); gate != nil {
+	if gate := s.links.unblockSignal(direction); gate != nil {
 		<-gate
 	}
 	for _, host := range s.hosts {
-		if gate := s.links.gate("host " + host); gate != nil {
+		if gate := s.links.unblockSignal("host " + host); gate != nil {
 			<-gate
 		}
-		if gate := s.links.gate("marked " + host); gate != nil && s.marked.Load() {
+		if gate := s.links.unblockSignal("marked " + host); gate != nil && s.sawMarkerPrefix.Load() {
 			<-gate
 		}
 	}

@@ -18,11 +18,11 @@ import (
 type Network struct {
 	links *Links // nil if data is delivered without delay
 
-	mu            sync.Mutex
-	listeners     map[string]*listener
-	conns         map[*conn]bool
-	isolated      map[string]bool // hosts that can neither dial nor be dialed
-	dropThreshold map[string]int  // by destination host; see DropLargeWrites
+	mu             sync.Mutex
+	listeners      map[string]*listener
+	conns          map[*conn]bool
+	isolated       map[string]bool // hosts that can neither dial nor be dialed
+	dropSizeByHost map[string]int  // by destination host; see DropLargeWrites
 }
 
 // New returns a network that delivers data without delay.
@@ -31,11 +31,11 @@ func New() *Network { return NewWithLinks(nil) }
 // NewWithLinks returns a network whose connections run over the given links.
 func NewWithLinks(w *Links) *Network {
 	return &Network{
-		links:         w,
-		listeners:     map[string]*listener{},
-		conns:         map[*conn]bool{},
-		isolated:      map[string]bool{},
-		dropThreshold: map[string]int{},
+		links:          w,
+		listeners:      map[string]*listener{},
+		conns:          map[*conn]bool{},
+		isolated:       map[string]bool{},
+		dropSizeByHost: map[string]int{},
 	}
 }
 
@@ -52,7 +52,7 @@ func (n *Network) Isolate(host string, isolate bool) {
 	n.isolated[host] = isolate
 	var broken []*conn
 	for c := range n.conns {
-		if isolate && (c.from == host || c.to == host) {
+		if isolate && (c.dialingHost == host || c.dialedHost == host) {
 			broken = append(broken, c)
 		}
 	}
@@ -74,7 +74,7 @@ func (n *Network) Isolated(host string) bool {
 func (n *Network) DropLargeWrites(host string, limit int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.dropThreshold[host] = limit
+	n.dropSizeByHost[host] = limit
 }
 
 // BreakConnections closes all connections between two hosts, as a restarting middlebox would.
@@ -82,7 +82,7 @@ func (n *Network) BreakConnections(a, b string) {
 	n.mu.Lock()
 	var broken []*conn
 	for c := range n.conns {
-		if c.from == a && c.to == b || c.from == b && c.to == a {
+		if c.dialingHost == a && c.dialedHost == b || c.dialingHost == b && c.dialedHost == a {
 			broken = append(broken, c)
 		}
 	}
@@ -123,8 +123,8 @@ func (h *Host) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, fmt.Errorf("dial %s: connection refused", addr)
 	}
 	a, b := h.net.links.pipe(h.name, addr)
-	near := &conn{Conn: a, net: h.net, from: h.name, to: addr, peer: addr}
-	far := &conn{Conn: b, net: h.net, from: h.name, to: addr, peer: h.name}
+	near := &conn{Conn: a, net: h.net, dialingHost: h.name, dialedHost: addr, peer: addr}
+	far := &conn{Conn: b, net: h.net, dialingHost: h.name, dialedHost: addr, peer: h.name}
 	h.net.conns[near], h.net.conns[far] = true, true
 	h.net.mu.Unlock()
 	select {
@@ -175,10 +175,10 @@ func (l *listener) Addr() net.Addr { return l.addr }
 // conn is one end of a connection.
 type conn struct {
 	net.Conn
-	net      *Network
-	from, to string // the dialing host and the dialed host
-	peer     string // the host at the other end
-	dropping bool   // All writes are dropped. Guarded by net.mu.
+	net                     *Network
+	dialingHost, dialedHost string // the dialing host and the dialed host
+	peer                    string // the host at the other end
+	dropsWrites             bool   // All writes are dropped. Guarded by net.mu.
 }
 
 // RemoteAddr implements net.Conn.
@@ -186,9 +186,9 @@ func (c *conn) RemoteAddr() net.Addr { return address(c.peer) }
 
 func (c *conn) Write(b []byte) (int, error) {
 	c.net.mu.Lock()
-	limit := c.net.dropThreshold[c.peer]
-	c.dropping = c.dropping || limit > 0 && len(b) >= limit
-	lost := c.dropping
+	limit := c.net.dropSizeByHost[c.peer]
+	c.dropsWrites = c.dropsWrites || limit > 0 && len(b) >= limit
+	lost := c.dropsWrites
 	c.net.mu.Unlock()
 	if lost {
 		return len(b), nil

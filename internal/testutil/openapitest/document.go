@@ -13,8 +13,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// resourceURL is the URL under which the document is registered with the schema compiler.
-const resourceURL = "mem:///openapi.json"
+// documentURL is the URL under which the document is registered with the schema compiler.
+const documentURL = "mem:///openapi.json"
 
 // Document is a parsed OpenAPI document with its schemas ready for use. It is not
 // safe for concurrent use.
@@ -38,7 +38,7 @@ func Parse(text []byte) (*Document, error) {
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft2020)
 	c.AssertFormat()
-	if err := c.AddResource(resourceURL, root); err != nil {
+	if err := c.AddResource(documentURL, root); err != nil {
 		return nil, fmt.Errorf("use the OpenAPI document: %w", err)
 	}
 	return &Document{Root: root, schemas: c}, nil
@@ -86,8 +86,8 @@ func EscapePointerToken(name string) string {
 	return strings.NewReplacer("~", "~0", "/", "~1").Replace(name)
 }
 
-// NotFoundPointer is the JSON Pointer of the shared response for all paths that the document does not list.
-const NotFoundPointer = "/components/responses/NotFound"
+// NotFoundResponsePointer is the JSON Pointer of the shared response for all paths that the document does not list.
+const NotFoundResponsePointer = "/components/responses/NotFound"
 
 // Response is an HTTP response to be checked.
 type Response struct {
@@ -102,7 +102,7 @@ type Response struct {
 // required headers, and its body matches the schema.
 func (d *Document) Check(a Response) error {
 	if a.Path == "" {
-		return d.CheckBody(NotFoundPointer, a)
+		return d.CheckBody(NotFoundResponsePointer, a)
 	}
 	method := a.Method
 	if method == http.MethodHead {
@@ -176,7 +176,7 @@ func (d *Document) matchMediaType(pointer, media string) string {
 
 // CheckSchema validates a JSON text against the schema at a pointer.
 func (d *Document) CheckSchema(pointer string, body []byte) error {
-	schema, err := d.schemas.Compile(resourceURL + "#" + pointer)
+	schema, err := d.schemas.Compile(documentURL + "#" + pointer)
 	if err != nil {
 		return fmt.Errorf("compile the schema: %w", err)
 	}

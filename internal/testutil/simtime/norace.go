@@ -2,4 +2,4 @@
 
 package simtime
 
-const raceDetector = false
+const raceDetectorEnabled = false

@@ -2,4 +2,4 @@
 
 package simtime
 
-const raceDetector = true
+const raceDetectorEnabled = true

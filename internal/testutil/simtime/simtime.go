@@ -20,7 +20,7 @@ import (
 // Test runs f in a bubble like synctest.Test, with GOMAXPROCS set to 1 under the race detector.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
-	if raceDetector {
+	if raceDetectorEnabled {
 		procs.acquire()
 		defer procs.release()
 	}

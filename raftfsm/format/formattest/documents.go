@@ -14,10 +14,10 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// CheckDocuments runs RunFixtures for the JSON documents that nodes send to each other. Each field of D is one
-// document. Every JSON key that any format version has sent must still be accepted. Every field of a document must
-// have an explicit JSON name, so that renaming a Go field cannot change the wire format.
-func CheckDocuments[D any](t *testing.T, kind string) {
+// CheckJSONCompatibility runs ForEachVersionFixture for the JSON documents that nodes send to each other. Each field of
+// D is one document. Every JSON key that any format version has sent must still be accepted. Every field of a document
+// must have an explicit JSON name, so that renaming a Go field cannot change the wire format.
+func CheckJSONCompatibility[D any](t *testing.T, kind string) {
 	t.Helper()
 	for document := range reflect.TypeFor[D]().Fields() {
 		requireJSONNames(t, document.Type)
@@ -31,7 +31,7 @@ func CheckDocuments[D any](t *testing.T, kind string) {
 		}
 		return b
 	}
-	RunFixtures(t, kind, write, func(t *testing.T, _ format.Version, b []byte) {
+	ForEachVersionFixture(t, kind, write, func(t *testing.T, _ format.Version, b []byte) {
 		var d D
 		if err := json.Unmarshal(b, &d, json.RejectUnknownMembers(true), jsonv1.FormatDurationAsNano(true)); err != nil {
 			t.Error(err)

@@ -15,10 +15,10 @@ import (
 
 var update = flag.Bool("update", false, "write the files of the newest format that are missing in testdata")
 
-// RunFixtures calls read in a subtest for each file testdata/KIND-vN.bin, where N is the format that wrote the
-// file. The test fails if there is no file for the newest format. With the flag -update, that file is created from
+// ForEachVersionFixture calls read in a subtest for each file testdata/KIND-vN.bin, where N is the format that wrote
+// the file. The test fails if there is no file for the newest format. With the flag -update, that file is created from
 // the result of write. An existing file is never changed, because a released format cannot change.
-func RunFixtures(t *testing.T, kind string, write func() []byte, read func(t *testing.T, written format.Version, b []byte)) {
+func ForEachVersionFixture(t *testing.T, kind string, write func() []byte, read func(t *testing.T, written format.Version, b []byte)) {
 	t.Helper()
 	pattern := filepath.Join("testdata", kind+"-v%d.bin")
 	newest := fmt.Sprintf(pattern, format.Newest)

@@ -27,8 +27,8 @@ import (
 )
 
 var (
-	products = []string{"mug", "tee"}
-	messages = map[string]string{
+	products         = []string{"mug", "tee"}
+	messagesByStatus = map[string]string{
 		"ordering":        "We are processing your order. Please reload the page.",
 		"reserved":        "Your items are reserved.",
 		"paying":          "We are processing your payment. Please reload the page.",
@@ -38,8 +38,8 @@ var (
 		"refund_rejected": "This order can no longer be refunded.",
 		"rejected":        "These items are not available. You were not charged.",
 	}
-	// buttons maps an order's status to the action that the buyer can take and the status that follows.
-	buttons = map[string][2]string{"reserved": {"pay", "paying"}, "paid": {"refund", "refunding"}}
+	// actionAndNextByStatus maps an order's status to the action that the buyer can take and the status that follows.
+	actionAndNextByStatus = map[string][2]string{"reserved": {"pay", "paying"}, "paid": {"refund", "refunding"}}
 )
 
 var page = template.Must(template.New("").Parse(`<!doctype html><html lang="en"><meta charset="utf-8"><title>Shop</title><h1>Shop</h1>
@@ -52,8 +52,8 @@ var page = template.Must(template.New("").Parse(`<!doctype html><html lang="en">
 {{with index $.Buttons .Status 0}}<button name="do" value="{{.}}">{{.}}</button>{{end}}</p></form>{{end}}`))
 
 type order struct {
-	Key, Status, ID string
-	Lines           []api.Line
+	Key, Status, ReservationID string
+	Lines                      []api.Line
 }
 
 type buyer struct {
@@ -66,31 +66,31 @@ type shop struct {
 	buyers   sync.Map
 }
 
-// advance performs the order's pending step. If the outcome is unknown or Stockade is unavailable, the order keeps its
-// status, and the next page load repeats the same call.
-func (s *shop) advance(ctx context.Context, buyerID string, o *order) {
+// advanceOrder performs the order's pending step. If the outcome is unknown or Stockade is unavailable, the order keeps
+// its status, and the next page load repeats the same call.
+func (s *shop) advanceOrder(ctx context.Context, buyerID string, o *order) {
 	var r *api.Reservation
 	var err error
 	onRejection := "rejected"
 	if o.Status == "ordering" {
 		request := api.ReserveRequest{Lines: o.Lines, BuyerID: buyerID, TTLSeconds: 1800}
 		if r, err = s.stockade.Reserve(ctx, o.Key, request); err == nil {
-			o.ID, o.Status = r.ID, "reserved"
+			o.ReservationID, o.Status = r.ID, "reserved"
 		}
 	}
 	switch o.Status {
 	case "reserved":
 		// Read the current state, because the reservation may have expired.
-		if r, err = s.stockade.Reservation(ctx, o.ID); err == nil && r.Status != api.StatusReserved {
+		if r, err = s.stockade.Reservation(ctx, o.ReservationID); err == nil && r.Status != api.StatusReserved {
 			o.Status = onRejection
 		}
 	case "paying":
-		if _, err = s.stockade.Confirm(ctx, o.ID); err == nil { // Capture the payment after this succeeds.
+		if _, err = s.stockade.Confirm(ctx, o.ReservationID); err == nil { // Capture the payment after this succeeds.
 			o.Status = "paid"
 		}
 	case "refunding":
 		onRejection = "refund_rejected"
-		if _, err = s.stockade.Return(ctx, "refund-"+o.Key, o.ID, o.Lines...); err == nil {
+		if _, err = s.stockade.Return(ctx, "refund-"+o.Key, o.ReservationID, o.Lines...); err == nil {
 			o.Status = "refunded"
 		}
 	}
@@ -99,13 +99,13 @@ func (s *shop) advance(ctx context.Context, buyerID string, o *order) {
 	}
 }
 
-// act records the buyer's action. The form contains the order's idempotency key, so a double click does not
+// recordAction records the buyer's action. The form contains the order's idempotency key, so a double click does not
 // create a second order.
-func (b *buyer) act(form *http.Request) {
+func (b *buyer) recordAction(form *http.Request) {
 	key, do := form.FormValue("order"), form.FormValue("do")
 	for _, o := range b.orders {
 		if o.Key == key {
-			if button, has := buttons[o.Status]; has && do == button[0] {
+			if button, has := actionAndNextByStatus[o.Status]; has && do == button[0] {
 				o.Status = button[1]
 			}
 			return
@@ -134,12 +134,12 @@ func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r.Method == http.MethodPost {
-		b.act(r)
+		b.recordAction(r)
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
 	for _, o := range b.orders {
-		s.advance(r.Context(), fmt.Sprintf("%x", sha256.Sum256([]byte(cookie.Value))), o)
+		s.advanceOrder(r.Context(), fmt.Sprintf("%x", sha256.Sum256([]byte(cookie.Value))), o)
 	}
 	left := make(map[string]any)
 	for _, sku := range products {
@@ -149,7 +149,7 @@ func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	// Ignore write errors, which mean that the buyer has disconnected.
-	_ = page.Execute(w, map[string]any{"Left": left, "Key": client.NewKey(), "Orders": b.orders, "Messages": messages, "Buttons": buttons})
+	_ = page.Execute(w, map[string]any{"Left": left, "Key": client.NewKey(), "Orders": b.orders, "Messages": messagesByStatus, "Buttons": actionAndNextByStatus})
 }
 
 func main() {

@@ -20,9 +20,9 @@ type actionRunner interface {
 	// apply moves a planned step to changed, or back to pending if the plan is outdated. If it returns a rejection,
 	// no other attempt can apply the plan either.
 	apply(ctx context.Context, t *skuTask) error
-	// cancel moves a planned step to changed if the plan was applied. Otherwise, it invalidates the plan and moves the
-	// step to pending.
-	cancel(ctx context.Context, t *skuTask) error
+	// cancelPlan moves a planned step to changed if the plan was applied. Otherwise, it invalidates the plan and moves
+	// the step to pending.
+	cancelPlan(ctx context.Context, t *skuTask) error
 	// revert moves a changed step to reverted. It returns an error if that would override a later change.
 	revert(ctx context.Context, t *skuTask) error
 }
@@ -60,8 +60,8 @@ func (a shipAction) apply(ctx context.Context, t *skuTask) error {
 	return err
 }
 
-func (shipAction) cancel(context.Context, *skuTask) error { return errNoUndo }
+func (shipAction) cancelPlan(context.Context, *skuTask) error { return errCannotBeUndone }
 
-func (shipAction) revert(context.Context, *skuTask) error { return errNoUndo }
+func (shipAction) revert(context.Context, *skuTask) error { return errCannotBeUndone }
 
-var errNoUndo = invalidIDError("belongs to a bulk change with sold_before, which cannot be undone")
+var errCannotBeUndone = invalidIDError("belongs to a bulk change with sold_before, which cannot be undone")

@@ -40,9 +40,9 @@ const skusPerRound = 1000
 // Change is a bulk change with a given ID. It may not have started yet. A Change serves one request, and is not safe
 // for concurrent use.
 type Change interface {
-	// Select returns the sorted SKUs to which a request applies. It calls match if it needs the SKUs that currently
+	// SelectSKUs returns the sorted SKUs to which a request applies. It calls match if it needs the SKUs that currently
 	// match the request's selectors, sorted and without duplicates.
-	Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error)
+	SelectSKUs(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error)
 	// IsFinished reports whether an earlier attempt has completed the change.
 	IsFinished() bool
 	// Apply starts or continues the change, for the SKUs that SelectSKUs returned. If it returns an error, it has
@@ -103,8 +103,8 @@ func requestFingerprint(req api.BulkRequest) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// applyExclusions removes the SKUs that a request excludes, and checks that the expected number is left.
-func applyExclusions(req *api.BulkRequest, skus []string) ([]string, error) {
+// applyExclusionsAndCheckCount removes the SKUs that a request excludes, and checks that the expected number is left.
+func applyExclusionsAndCheckCount(req *api.BulkRequest, skus []string) ([]string, error) {
 	excluded := slices.Sorted(slices.Values(req.Without))
 	skus = slices.DeleteFunc(skus, func(sku string) bool {
 		_, found := slices.BinarySearch(excluded, sku)

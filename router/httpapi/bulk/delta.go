@@ -16,7 +16,7 @@ import (
 // return window. An older plan is canceled and replaced.
 const maxPlanAge = 30 * time.Second
 
-const countAdvice = "Count the SKU to correct its stock"
+const inventoryCountAdvice = "Count the SKU to correct its stock"
 
 // deltaAction adds units to a SKU or removes units from it.
 type deltaAction struct {
@@ -29,31 +29,31 @@ type deltaAction struct {
 
 func (a deltaAction) plan(_ context.Context, t *skuTask) error {
 	t.step.State = stepPlanned
-	t.step.Version++
+	t.step.PlanVersion++
 	return nil
 }
 
 // idempotencyKey returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a
 // change that was interrupted before an upgrade is not applied twice.
 func (a deltaAction) idempotencyKey(s *step) string {
-	if s.Version == 1 {
+	if s.PlanVersion == 1 {
 		return "change " + a.jobID
 	}
-	return "change " + a.jobID + " " + strconv.FormatUint(s.Version, 10)
+	return "change " + a.jobID + " " + strconv.FormatUint(s.PlanVersion, 10)
 }
 
 // apply sends the stock movement and then seals its idempotency key, after which no command with that key can take
 // effect. Sealing yields the time of the movement. It also makes a rejection final: the ledger does not store a
 // rejected movement, so a concurrent attempt could otherwise still succeed.
 func (a deltaAction) apply(ctx context.Context, t *skuTask) error {
-	if a.router.Now().Sub(t.step.At.Time()) > maxPlanAge {
-		return a.cancel(ctx, t)
+	if a.router.LogTime().Sub(t.step.At.Time()) > maxPlanAge {
+		return a.cancelPlan(ctx, t)
 	}
 	_, sendErr := a.send(ctx, t.sku, a.idempotencyKey(&t.step))
 	if sendErr != nil && !isRejection(sendErr) {
 		return sendErr
 	}
-	if err := a.cancel(ctx, t); err != nil {
+	if err := a.cancelPlan(ctx, t); err != nil {
 		return err
 	}
 	applied := t.step.State == stepChanged
@@ -67,7 +67,7 @@ func (a deltaAction) apply(ctx context.Context, t *skuTask) error {
 	return sendErr
 }
 
-func (a deltaAction) cancel(ctx context.Context, t *skuTask) error {
+func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 	kind := allocator.KindAdjust
 	if a.delta > 0 {
 		kind = allocator.KindRestock
@@ -75,7 +75,7 @@ func (a deltaAction) cancel(ctx context.Context, t *skuTask) error {
 	appliedAt, err := a.router.SealKey(ctx, t.sku, a.idempotencyKey(&t.step), kind, t.step.At)
 	switch {
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurgedError("the bulk change", t.sku, countAdvice)
+		return outcomePurgedError("the bulk change", t.sku, inventoryCountAdvice)
 	case err != nil:
 		return err
 	case appliedAt == 0:
@@ -97,8 +97,8 @@ func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
 	case hasCode(err, allocator.CodePreconditionFailed):
 		return countedAfterChangeError(t.sku)
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurgedError("an earlier undo", t.sku, countAdvice)
-	case hasCode(err, allocator.CodeBelowReserved):
+		return outcomePurgedError("an earlier undo", t.sku, inventoryCountAdvice)
+	case hasCode(err, allocator.CodeTooFewAvailableToRemove):
 		return unitsUnavailableError(t.sku)
 	case err == nil:
 		t.step.State = stepReverted
@@ -115,7 +115,7 @@ func countedAfterChangeError(sku string) error {
 // unitsUnavailableError returns the error for added units that are no longer available.
 func unitsUnavailableError(sku string) error {
 	return &problems.Error{
-		Code: allocator.CodeBelowReserved.String(),
+		Code: allocator.CodeTooFewAvailableToRemove.String(),
 		Detail: "SKU " + sku + " has fewer available units than the bulk change added, so its stock was not reverted. " +
 			"Repeat the undo when the units are available, or count the SKU",
 	}
@@ -131,7 +131,7 @@ func outcomePurgedError(request, sku, advice string) error {
 }
 
 // send restocks a SKU if delta is positive, and adjusts it otherwise.
-func (a deltaAction) send(ctx context.Context, sku, key string) (router.SKUChange, error) {
+func (a deltaAction) send(ctx context.Context, sku, key string) (router.SKUChangeResult, error) {
 	if a.delta > 0 {
 		return a.router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: a.delta, Reference: a.reference})
 	}

@@ -13,13 +13,13 @@ type skuEdit interface {
 	// plan stores the previous values in the step. It reports whether the SKU needs the change.
 	plan(sku *allocator.BucketReport, s *step) (needed bool, err error)
 	// send sends the command that makes the change.
-	send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error)
+	send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error)
 	// wasApplied reports whether the plan took effect, for a SKU that no longer has the planned version.
 	wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error)
 	// isReverted reports whether the SKU has its previous values.
 	isReverted(sku *allocator.BucketReport, s *step) bool
 	// sendRevert sends the command that restores the previous values, unless that would override a later change.
-	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error)
+	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error)
 }
 
 // editAction is the action for an edit.
@@ -33,45 +33,45 @@ func (a editAction) plan(ctx context.Context, t *skuTask) error {
 	if err != nil {
 		return err
 	}
-	plan := step{Index: t.index, State: stepPlanned, Version: sku.Policy.PublicVersion(), Incarnation: sku.Policy.Incarnation}
+	plan := step{SKUIndex: t.index, State: stepPlanned, PlanVersion: sku.Policy.PublicVersion(), Incarnation: sku.Policy.Incarnation}
 	needed, err := a.edit.plan(&sku, &plan)
 	switch {
 	case err != nil:
 		return err
 	case needed:
 		t.step = plan
-		t.plannedFrom = &sku
+		t.skuAtPlanTime = &sku
 	default:
-		t.step = step{Index: t.index, State: stepUnchanged}
+		t.step = step{SKUIndex: t.index, State: stepUnchanged}
 	}
 	return nil
 }
 
 func (a editAction) apply(ctx context.Context, t *skuTask) error {
-	return a.resolvePlan(ctx, t, stepChanged, a.edit.send)
+	return a.sendOrResolvePlan(ctx, t, stepChanged, a.edit.send)
 }
 
-func (a editAction) cancel(ctx context.Context, t *skuTask) error {
-	return a.resolvePlan(ctx, t, stepPending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
+func (a editAction) cancelPlan(ctx context.Context, t *skuTask) error {
+	return a.sendOrResolvePlan(ctx, t, stepPending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
 		return putPolicy(ctx, a.router, sku, "", "{}") // This raises only the version.
 	})
 }
 
-// resolvePlan ends a plan. If the SKU still has the planned version, resolvePlan calls send and moves the step to
-// the state next. Otherwise, it finds out whether the plan was applied.
-func (a editAction) resolvePlan(ctx context.Context, t *skuTask, next stepState,
-	send func(context.Context, *allocator.BucketReport) (router.SKUChange, error),
+// sendOrResolvePlan ends a plan. If the SKU still has the planned version, sendOrResolvePlan calls send and moves the
+// step to the state next. Otherwise, it finds out whether the plan was applied.
+func (a editAction) sendOrResolvePlan(ctx context.Context, t *skuTask, next stepState,
+	send func(context.Context, *allocator.BucketReport) (router.SKUChangeResult, error),
 ) error {
-	err := a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
+	err := a.retryWithFreshSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Incarnation != t.step.Incarnation:
 			t.step.State = stepPending
-		case sku.Policy.PublicVersion() == t.step.Version:
+		case sku.Policy.PublicVersion() == t.step.PlanVersion:
 			result, err := send(ctx, sku)
 			if err != nil {
 				return err
 			}
-			t.effect = result.Effect
+			t.shardAcks = result.Effect
 			t.step.State = next
 		default:
 			return a.resolveOutdatedPlan(ctx, t, sku)
@@ -92,7 +92,7 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *al
 	case err != nil:
 		return err
 	case applied:
-		t.effect = a.router.AwaitPolicy(ctx, sku)
+		t.shardAcks = a.router.AwaitPolicyPropagation(ctx, sku)
 		t.step.State = stepChanged
 	default:
 		t.step.State = stepPending
@@ -101,28 +101,28 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *al
 }
 
 func (a editAction) revert(ctx context.Context, t *skuTask) error {
-	return a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
+	return a.retryWithFreshSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Incarnation != t.step.Incarnation:
 			return recreatedError(t.sku)
 		case a.edit.isReverted(sku, &t.step):
-			t.effect = a.router.AwaitPolicy(ctx, sku)
+			t.shardAcks = a.router.AwaitPolicyPropagation(ctx, sku)
 		default:
 			t.sentRevert = true
 			result, err := a.edit.sendRevert(ctx, sku, &t.step)
 			if err != nil {
 				return err
 			}
-			t.effect = result.Effect
+			t.shardAcks = result.Effect
 		}
 		t.step.State = stepReverted
 		return nil
 	})
 }
 
-// retryWithSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since
+// retryWithFreshSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since
 // the read. Another attempt may have sealed the command's key for the same reason.
-func (a editAction) retryWithSKU(ctx context.Context, t *skuTask, do func(*allocator.BucketReport) error) error {
+func (a editAction) retryWithFreshSKU(ctx context.Context, t *skuTask, do func(*allocator.BucketReport) error) error {
 	for range maxConflictRetries {
 		sku, err := a.readSKU(ctx, t)
 		if err == nil {
@@ -132,15 +132,15 @@ func (a editAction) retryWithSKU(ctx context.Context, t *skuTask, do func(*alloc
 			return err
 		}
 	}
-	return errContended
+	return errSKUContended
 }
 
 // readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored
 // plan. The read may be outdated, but it leads only to a command that requires the planned version.
 func (a editAction) readSKU(ctx context.Context, t *skuTask) (allocator.BucketReport, error) {
-	sku := t.plannedFrom
-	t.plannedFrom = nil
-	if sku != nil && sku.Policy.PublicVersion() == t.step.Version && sku.Policy.Incarnation == t.step.Incarnation {
+	sku := t.skuAtPlanTime
+	t.skuAtPlanTime = nil
+	if sku != nil && sku.Policy.PublicVersion() == t.step.PlanVersion && sku.Policy.Incarnation == t.step.Incarnation {
 		return *sku, nil
 	}
 	return a.router.ReadAtAnchor(ctx, t.sku)

@@ -35,12 +35,12 @@ type job struct {
 
 // jobEntry is one entry of a job. It is stored as compressed JSON, which is part of format 6.
 type jobEntry struct {
-	Attempt string     `json:"attempt,omitempty"` // A random name for the attempt that stores SKUs or Header.
-	SKUs    []string   `json:"skus,omitempty"`    // The next part of that attempt's selection.
-	Header  *jobHeader `json:"header,omitempty"`  // Header starts the job with that attempt's selection.
+	AttemptID string     `json:"attempt,omitempty"` // A random name for the attempt that stores SKUs or Header.
+	SKUs      []string   `json:"skus,omitempty"`    // The next part of that attempt's selection.
+	Header    *jobHeader `json:"header,omitempty"`  // Header starts the job with that attempt's selection.
 
-	Steps []step `json:"steps,omitempty"` // Steps replace the stored steps with the same index.
-	Undo  bool   `json:"undo,omitzero"`   // Undo starts the undo. No plan is stored afterward.
+	Steps      []step `json:"steps,omitempty"` // Steps replace the stored steps with the same index.
+	StartsUndo bool   `json:"undo,omitzero"`   // Undo starts the undo. No plan is stored afterward.
 }
 
 // jobHeader describes the request that started a job.
@@ -63,12 +63,12 @@ const (
 
 // step is everything that a job stores about one SKU.
 type step struct {
-	Index int       `json:"i"`
-	State stepState `json:"state,omitempty"`
+	SKUIndex int       `json:"i"`
+	State    stepState `json:"state,omitempty"`
 
-	// Version identifies the plan. For a pause or a policy change, it is the public version of the SKU that the plan
-	// applies to. For a stock change, it counts the plans.
-	Version     uint64           `json:"version,omitzero"`
+	// PlanVersion identifies the plan. For a pause or a policy change, it is the public version of the SKU that the
+	// plan applies to. For a stock change, it counts the plans.
+	PlanVersion uint64           `json:"version,omitzero"`
 	Incarnation allocator.Millis `json:"born,omitzero"`   // Incarnation distinguishes a re-created SKU from a deleted one.
 	Before      api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
 	After       api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
@@ -105,7 +105,7 @@ func (j *job) loadNewEntries(ctx context.Context) error {
 			if err := json.NewDecoder(flate.NewReader(bytes.NewReader(stored.Data))).Decode(&e); err != nil {
 				return fmt.Errorf("decode entry %d of bulk job %q: %w", j.entryCount, j.id, err)
 			}
-			j.applyEntry(&e, api.Time(stored.At))
+			j.applyEntry(&e, api.Time(stored.AppendedAt))
 		}
 	}
 	return nil
@@ -115,14 +115,14 @@ func (j *job) loadNewEntries(ctx context.Context) error {
 func (j *job) applyEntry(e *jobEntry, at api.Time) {
 	j.entryCount++
 	if len(e.SKUs) > 0 {
-		j.selectionsByAttempt[e.Attempt] = append(j.selectionsByAttempt[e.Attempt], e.SKUs...)
+		j.selectionsByAttempt[e.AttemptID] = append(j.selectionsByAttempt[e.AttemptID], e.SKUs...)
 	}
 	if e.Header != nil {
 		j.header = e.Header
-		j.skus = j.selectionsByAttempt[e.Attempt]
+		j.skus = j.selectionsByAttempt[e.AttemptID]
 		j.steps = make([]step, len(j.skus))
 		for i := range j.steps {
-			j.steps[i].Index = i
+			j.steps[i].SKUIndex = i
 		}
 		clear(j.selectionsByAttempt)
 	}
@@ -130,9 +130,9 @@ func (j *job) applyEntry(e *jobEntry, at api.Time) {
 		if s.State == stepPlanned {
 			s.At = at
 		}
-		j.steps[s.Index] = s
+		j.steps[s.SKUIndex] = s
 	}
-	if e.Undo {
+	if e.StartsUndo {
 		j.undoStartedAt = at
 	}
 }
@@ -141,13 +141,13 @@ func (j *job) applyEntry(e *jobEntry, at api.Time) {
 // current state of the job, because another attempt may have stored entries in the meantime.
 func (j *job) appendEntries(ctx context.Context, next func() *jobEntry) error {
 	for e := next(); e != nil && j.writeErr == nil; e = next() {
-		j.writeErr = j.tryAppend(ctx, e)
+		j.writeErr = j.appendOrCatchUp(ctx, e)
 	}
 	return j.writeErr
 }
 
-// tryAppend stores an entry. If another entry was stored first, it catches up instead.
-func (j *job) tryAppend(ctx context.Context, e *jobEntry) error {
+// appendOrCatchUp stores an entry. If another entry was stored first, it catches up instead.
+func (j *job) appendOrCatchUp(ctx context.Context, e *jobEntry) error {
 	encoded := e.encode()
 	if len(encoded) > allocator.MaxBulkEntryLen {
 		return fmt.Errorf("entry %d of bulk job %q is too long: %d bytes", j.entryCount, j.id, len(encoded))

@@ -15,10 +15,10 @@ import (
 // TestStoredNames pins the JSON names of stored data, which other releases must be able to read.
 func TestStoredNames(t *testing.T) {
 	e := jobEntry{
-		Attempt: "a", SKUs: []string{"mug"}, Undo: true,
+		AttemptID: "a", SKUs: []string{"mug"}, StartsUndo: true,
 		Header: &jobHeader{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Reference: "r"}},
 		Steps: []step{
-			{Index: 1, State: stepPlanned, Version: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
+			{SKUIndex: 1, State: stepPlanned, PlanVersion: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
 			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged}, {State: stepReverted}, {State: stepPending},
 		},
 	}

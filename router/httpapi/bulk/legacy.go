@@ -57,7 +57,7 @@ type legacyOutcome struct {
 	changed       bool
 	needsUndoData bool // The SKU belongs in an undoChunk.
 	data          undoData
-	effect        api.Effect
+	shardAcks     api.Effect
 	err           error
 }
 
@@ -72,8 +72,9 @@ func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, 
 	return c, nil
 }
 
-// chunksBySKU returns the deciding chunk for each SKU: one that marks the SKU as undone, or else the oldest one.
-func (c *legacyChange) chunksBySKU() map[string]*undoChunk {
+// decidingChunksBySKU returns the deciding chunk for each SKU: one that marks the SKU as undone, or else the oldest
+// one.
+func (c *legacyChange) decidingChunksBySKU() map[string]*undoChunk {
 	chunks := make(map[string]*undoChunk)
 	for i := range c.chunks {
 		for _, sku := range c.chunks[i].SKUs {
@@ -85,8 +86,8 @@ func (c *legacyChange) chunksBySKU() map[string]*undoChunk {
 	return chunks
 }
 
-// Select implements Change.
-func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
+// SelectSKUs implements Change.
+func (c *legacyChange) SelectSKUs(_ context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
 	skus, err := match()
 	if err != nil {
 		return nil, err
@@ -100,11 +101,11 @@ func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match fun
 		}
 	}
 	if req.Filter != "" { // The SKUs that an earlier attempt has changed may no longer match.
-		skus = slices.AppendSeq(skus, maps.Keys(c.chunksBySKU()))
+		skus = slices.AppendSeq(skus, maps.Keys(c.decidingChunksBySKU()))
 		slices.Sort(skus)
 		skus = slices.Compact(skus)
 	}
-	return applyExclusions(req, skus)
+	return applyExclusionsAndCheckCount(req, skus)
 }
 
 // IsFinished implements Change. It returns false, because the chunks do not show whether a change is complete.
@@ -113,7 +114,7 @@ func (*legacyChange) IsFinished() bool { return false }
 // Apply implements Change.
 func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
 	template := undoChunk{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: requestFingerprint(*req)}
-	done := c.chunksBySKU()
+	done := c.decidingChunksBySKU()
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, skusPerRound) {
 		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
@@ -156,12 +157,12 @@ func (c *legacyChange) UndoScope() (Action, []string, error) {
 	}
 	oldest := &c.chunks[len(c.chunks)-1]
 	action := Action{Paused: oldest.Paused, Rules: oldest.Rules, Delta: oldest.Delta}
-	return action, slices.Collect(maps.Keys(c.chunksBySKU())), nil
+	return action, slices.Collect(maps.Keys(c.decidingChunksBySKU())), nil
 }
 
 // Undo implements Change.
 func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
-	chunks := c.chunksBySKU()
+	chunks := c.decidingChunksBySKU()
 	skus := slices.Sorted(maps.Keys(chunks))
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, skusPerRound) {
@@ -199,7 +200,7 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 		opposite.HappenedAt = p.At // A later count with counted_at then includes the adjustment.
 	}
 	if c.router.ClusterConfig().Format >= format.Version6 { // The ledger can also detect a count with booked.
-		result, err := c.router.UndoMovement(ctx, sku, "undo "+c.id, &opposite, api.TimeOf(c.router.Now()))
+		result, err := c.router.UndoMovement(ctx, sku, "undo "+c.id, &opposite, api.TimeOf(c.router.LogTime()))
 		o.changed = o.changed || !result.Replayed
 		if hasCode(err, allocator.CodePreconditionFailed) {
 			return countedAfterChangeError(sku)
@@ -224,7 +225,7 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 		return nil
 	})
 	for i, o := range outcomes {
-		progress.addEffect(o.effect)
+		progress.addPendingShards(o.shardAcks)
 		if o.err != nil {
 			progress.addError(skus[i], o.err)
 		} else {
@@ -237,7 +238,7 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 
 // storeUndoChunks writes the changed SKUs to the audit log. SKUs with the same undo data share a chunk.
 func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcomes []legacyOutcome) {
-	template.At = api.TimeOf(c.router.Now())
+	template.At = api.TimeOf(c.router.LogTime())
 	groups := make(map[undoData][]string)
 	sizes := make(map[undoData]int)
 	flush := func(data undoData) {
@@ -271,7 +272,7 @@ func (c *legacyChange) setPaused(ctx context.Context, sku string, paused bool, o
 	o.changed = true
 	o.needsUndoData = true
 	result, err := c.router.SetPaused(ctx, sku, paused)
-	o.effect = result.Effect
+	o.shardAcks = result.Effect
 	o.data.Version = result.Version
 	return err
 }
@@ -299,7 +300,7 @@ func (c *legacyChange) patchPolicy(ctx context.Context, sku string, rules, expec
 		o.data.Before = previous
 		return nil
 	})
-	o.effect = result.Effect
+	o.shardAcks = result.Effect
 	if errors.Is(err, errNoChange) {
 		return nil
 	}

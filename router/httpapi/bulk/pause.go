@@ -7,7 +7,8 @@ import (
 	"stockade/router"
 )
 
-// pauseEdit pauses or resumes a SKU. The anchor records the last pause or resume, so other edits do not affect the undo.
+// pauseEdit pauses or resumes a SKU. The anchor records the last pause or resume, so other edits do not affect the
+// undo.
 type pauseEdit struct {
 	router *router.Router
 	jobID  string
@@ -18,27 +19,27 @@ func (e pauseEdit) plan(sku *allocator.BucketReport, _ *step) (bool, error) {
 	return sku.Policy.Paused != e.paused, nil
 }
 
-func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
+func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
 	return e.router.SetPausedByJob(ctx, sku, e.paused, e.jobID)
 }
 
 // wasApplied also reports true if a later pause or resume hides the outcome, so that a retry does not override it.
 func (e pauseEdit) wasApplied(_ context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
-	return e.isLastChange(sku, s) || sku.LastPause.Version > s.Version+1, nil
+	return e.isLastPauseOrResume(sku, s) || sku.LastPauseOrResume.Version > s.PlanVersion+1, nil
 }
 
-// isLastChange reports whether the step's plan is the last pause or resume of the SKU.
-func (e pauseEdit) isLastChange(sku *allocator.BucketReport, s *step) bool {
-	return sku.LastPause.Version == s.Version+1 && e.router.PausedByJob(sku, e.jobID)
+// isLastPauseOrResume reports whether the step's plan is the last pause or resume of the SKU.
+func (e pauseEdit) isLastPauseOrResume(sku *allocator.BucketReport, s *step) bool {
+	return sku.LastPauseOrResume.Version == s.PlanVersion+1 && e.router.PauseLastSetByJob(sku, e.jobID)
 }
 
 func (e pauseEdit) isReverted(sku *allocator.BucketReport, _ *step) bool {
 	return sku.Policy.Paused != e.paused
 }
 
-func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error) {
-	if !e.isLastChange(sku, s) {
-		return router.SKUChange{}, preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
+func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error) {
+	if !e.isLastPauseOrResume(sku, s) {
+		return router.SKUChangeResult{}, preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
 			"change, so it was not reverted. Pause or resume it manually")
 	}
 	return e.router.SetPausedByJob(ctx, sku, !e.paused, e.jobID)

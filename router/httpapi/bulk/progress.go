@@ -55,8 +55,8 @@ func (p *Progress) addRejected(sku, code, detail string) {
 	p.Result.Reasons[i].Count++
 }
 
-// addEffect reports the shards that have not acknowledged a change.
-func (p *Progress) addEffect(effect api.Effect) {
+// addPendingShards reports the shards that have not acknowledged a change.
+func (p *Progress) addPendingShards(effect api.Effect) {
 	for _, shard := range effect.PendingShards {
 		if i, found := slices.BinarySearch(p.Result.PendingShards, shard); !found {
 			p.Result.PendingShards = slices.Insert(p.Result.PendingShards, i, shard)

@@ -30,8 +30,9 @@ func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
 	return s.After != "", nil
 }
 
-// send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same result.
-func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChange, error) {
+// send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same
+// result.
+func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
 	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), e.rules)
 }
 
@@ -40,9 +41,10 @@ func (e rulesEdit) idempotencyKey(version uint64) string {
 	return "change " + e.jobID + " " + strconv.FormatUint(version, 10)
 }
 
-// wasApplied asks the ledger about the plan's key. The SKU's fields prove nothing, because other requests edit them too.
+// wasApplied asks the ledger about the plan's key. The SKU's fields prove nothing, because other requests edit them
+// too.
 func (e rulesEdit) wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
-	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.idempotencyKey(s.Version), allocator.KindPutSKU, s.At)
+	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.idempotencyKey(s.PlanVersion), allocator.KindPutSKU, s.At)
 	if hasCode(err, allocator.CodeKeyExpired) { // This must not be stored as a rejection, which an undo would skip.
 		return false, outcomePurgedError("the bulk change", string(sku.SKU), "Check the SKU's policy")
 	}
@@ -53,9 +55,9 @@ func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
 	return policyHasValues(sku, s.Before)
 }
 
-func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChange, error) {
+func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error) {
 	if !policyHasValues(sku, s.After) {
-		return router.SKUChange{}, fieldsModifiedError(string(sku.SKU))
+		return router.SKUChangeResult{}, fieldsModifiedError(string(sku.SKU))
 	}
 	return putPolicy(ctx, e.router, sku, "", s.Before)
 }
@@ -75,10 +77,10 @@ func policyHasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
 // putPolicy applies a patch to a SKU that still has the reported version.
 func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
 	patch api.MergePatch,
-) (router.SKUChange, error) {
+) (router.SKUChangeResult, error) {
 	policy, err := patchedPolicy(sku, patch)
 	if err != nil {
-		return router.SKUChange{}, err
+		return router.SKUChangeResult{}, err
 	}
 	req := &router.PutSKURequest{SKU: string(sku.SKU), Key: key, IfMatch: sku.Policy.PublicVersion()}
 	req.PatchSKURequest = policy

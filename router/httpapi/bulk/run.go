@@ -29,7 +29,7 @@ var (
 		Code:   allocator.CodeKeyReused.String(),
 		Detail: "the bulk change with this Idempotency-Key was undone. To apply the change again, use a new key",
 	}
-	errContended = &problems.Error{
+	errSKUContended = &problems.Error{
 		Code:   problems.Overloaded,
 		Detail: "other requests kept modifying the SKU. Retry the request",
 	}
@@ -38,7 +38,7 @@ var (
 		Detail: "a shard did not respond, so the SKU may or may not have been changed. " +
 			"Retry the request, with the same Idempotency-Key if it had one",
 	}
-	errTooLarge = &problems.Error{
+	errSelectionTooLarge = &problems.Error{
 		Code:   problems.InvalidRequest,
 		Detail: "the selection is too large to store. Nothing was changed. Split the change, for example by prefix",
 	}
@@ -50,33 +50,33 @@ type skuTask struct {
 	index      int
 	step       step       // The step that a transition reads and updates.
 	err        error      // Why the attempt gave up on the SKU. A retry may succeed.
-	effect     api.Effect // Whether all shards have acknowledged the SKU's new policy.
+	shardAcks  api.Effect // Whether all shards have acknowledged the SKU's new policy.
 	sentRevert bool       // This attempt has sent the command that reverts the SKU.
 
-	plannedFrom *allocator.BucketReport // The SKU as this attempt read it for its plan, until the plan is applied.
+	skuAtPlanTime *allocator.BucketReport // The SKU as this attempt read it for its plan, until the plan is applied.
 }
 
 // transition moves a task's step to its next state. It is called again after a temporary error.
 type transition func(ctx context.Context, t *skuTask) error
 
-// Select implements Change. Once the job has started, it returns the stored selection.
-func (j *job) Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
+// SelectSKUs implements Change. Once the job has started, it returns the stored selection.
+func (j *job) SelectSKUs(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
 	if j.header != nil || j.evicted {
-		return j.skus, j.checkRetry(req)
+		return j.skus, j.checkRequestMayContinue(req)
 	}
 	skus, err := match()
 	if err != nil {
 		return nil, err
 	}
-	skus, err = applyExclusions(req, skus)
+	skus, err = applyExclusionsAndCheckCount(req, skus)
 	if err != nil && j.loadNewEntries(ctx) == nil && j.header != nil { // A concurrent attempt has changed what matches.
-		return j.skus, j.checkRetry(req)
+		return j.skus, j.checkRequestMayContinue(req)
 	}
 	return skus, err
 }
 
-// checkRetry returns an error unless the request may continue or replay the job.
-func (j *job) checkRetry(req *api.BulkRequest) error {
+// checkRequestMayContinue returns an error unless the request may continue or replay the job.
+func (j *job) checkRequestMayContinue(req *api.BulkRequest) error {
 	switch {
 	case j.evicted:
 		return errEvicted
@@ -97,10 +97,10 @@ func (s *step) isUnfinished() bool { return s.State == stepPending || s.State ==
 
 // Apply implements Change. The result includes the SKUs that earlier attempts have finished.
 func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
-	if err := j.start(ctx, req, skus); err != nil {
+	if err := j.storeSelectionAndHeader(ctx, req, skus); err != nil {
 		return err
 	}
-	if err := j.checkRetry(req); err != nil { // A concurrent request may have started the job first.
+	if err := j.checkRequestMayContinue(req); err != nil { // A concurrent request may have started the job first.
 		return err
 	}
 	progress.Begin(j.skus)
@@ -114,8 +114,8 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 	return nil
 }
 
-// start stores the selection and then the header, unless the job has already started.
-func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) error {
+// storeSelectionAndHeader stores the selection and then the header, unless the job has already started.
+func (j *job) storeSelectionAndHeader(ctx context.Context, req *api.BulkRequest, skus []string) error {
 	if j.header != nil {
 		return nil
 	}
@@ -123,8 +123,8 @@ func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) er
 	for part := range slices.Chunk(skus, skusPerRound) {
 		size += len((&jobEntry{SKUs: part}).encode())
 	}
-	if size > allocator.BulkJobBudget {
-		return errTooLarge
+	if size > allocator.MaxTotalBulkJobBytes {
+		return errSelectionTooLarge
 	}
 	attempt := rand.Text()
 	return j.appendEntries(ctx, func() *jobEntry {
@@ -133,9 +133,9 @@ func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) er
 		}
 		rest := skus[len(j.selectionsByAttempt[attempt]):]
 		if len(rest) > skusPerRound {
-			return &jobEntry{Attempt: attempt, SKUs: rest[:skusPerRound]}
+			return &jobEntry{AttemptID: attempt, SKUs: rest[:skusPerRound]}
 		}
-		return &jobEntry{Attempt: attempt, SKUs: rest, Header: &jobHeader{requestFingerprint(*req), ActionOf(req)}}
+		return &jobEntry{AttemptID: attempt, SKUs: rest, Header: &jobHeader{requestFingerprint(*req), ActionOf(req)}}
 	})
 }
 
@@ -146,22 +146,22 @@ func (j *job) applyRound(ctx context.Context, round []*skuTask) {
 		if j.undoStartedAt != 0 {
 			return
 		}
-		j.runTransition(ctx, round, stepPending, storingRejections(act.plan))
+		j.runTransition(ctx, round, stepPending, withFinalRejections(act.plan))
 		if j.undoStartedAt == 0 {
-			j.runTransition(ctx, round, stepPlanned, storingRejections(act.apply))
+			j.runTransition(ctx, round, stepPlanned, withFinalRejections(act.apply))
 		}
 	}
 }
 
-// storingRejections returns a transition that makes a rejection final. Any other error leaves the step for a retry.
-func storingRejections(next transition) transition {
+// withFinalRejections returns a transition that makes a rejection final. Any other error leaves the step for a retry.
+func withFinalRejections(next transition) transition {
 	return func(ctx context.Context, t *skuTask) error {
 		err := next(ctx, t)
 		if !isRejection(err) {
 			return err
 		}
 		problem := toProblem(err)
-		t.step = step{Index: t.index, State: stepRejected, Code: problem.Code, Detail: problem.Detail}
+		t.step = step{SKUIndex: t.index, State: stepRejected, Code: problem.Code, Detail: problem.Detail}
 		return nil
 	}
 }
@@ -175,7 +175,7 @@ func isRejection(err error) bool {
 
 // reportApplied adds the stored outcome of a SKU to the result.
 func (j *job) reportApplied(t *skuTask, progress *Progress) {
-	progress.addEffect(t.effect)
+	progress.addPendingShards(t.shardAcks)
 	switch s := &j.steps[t.index]; {
 	case s.State == stepRejected:
 		progress.addRejected(t.sku, s.Code, s.Detail)
@@ -190,7 +190,7 @@ func (j *job) reportApplied(t *skuTask, progress *Progress) {
 
 // unfinishedError returns the reason why an attempt has not finished a SKU.
 func (j *job) unfinishedError(t *skuTask) error {
-	err := cmp.Or[error](t.err, j.writeErr, errContended)
+	err := cmp.Or[error](t.err, j.writeErr, errSKUContended)
 	mayBeApplied := j.steps[t.index].State == stepPlanned || t.sentRevert
 	if mayBeApplied && router.IsTransient(err) { // The error would claim that nothing was changed.
 		return errOutcomeUnknown
@@ -207,7 +207,7 @@ func (j *job) UndoScope() (Action, []string, error) {
 	case j.header == nil:
 		return Action{}, nil, invalidIDError("does not match any stored bulk change. Bulk changes are stored for up to 60 days")
 	case j.header.SoldBefore != 0:
-		return Action{}, nil, errNoUndo
+		return Action{}, nil, errCannotBeUndone
 	}
 	return j.header.Action, j.skus, nil
 }
@@ -219,7 +219,7 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 		if j.undoStartedAt != 0 {
 			return nil
 		}
-		return &jobEntry{Undo: true}
+		return &jobEntry{StartsUndo: true}
 	})
 	if errors.Is(err, errEvicted) {
 		j.evicted = true
@@ -231,7 +231,7 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 	act := j.actionRunner()
 	tasks := j.newTasks(func(s *step) bool { return s.State == stepPlanned || s.State == stepChanged || s.State == stepReverted })
 	for round := range slices.Chunk(tasks, skusPerRound) {
-		j.runTransition(ctx, round, stepPlanned, act.cancel)
+		j.runTransition(ctx, round, stepPlanned, act.cancelPlan)
 	}
 	tasks = slices.DeleteFunc(tasks, func(t *skuTask) bool {
 		s := j.steps[t.index].State
@@ -254,7 +254,7 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 
 // reportReverted adds the stored outcome of a SKU to the result of an undo.
 func (j *job) reportReverted(t *skuTask, progress *Progress) {
-	progress.addEffect(t.effect)
+	progress.addPendingShards(t.shardAcks)
 	if s := j.steps[t.index].State; s == stepPlanned || s == stepChanged {
 		progress.addError(t.sku, j.unfinishedError(t))
 		return

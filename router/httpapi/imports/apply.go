@@ -42,7 +42,7 @@ func (im *Import) Apply(ctx context.Context) {
 				return nil
 			})
 			if i := slices.IndexFunc(im.steps, func(s step) bool { return router.IsTransient(s.err) }); i >= 0 {
-				im.postponePuts(im.steps[i].err)
+				im.failPendingPuts(im.steps[i].err)
 				return im.steps[i].err
 			}
 		}
@@ -50,9 +50,9 @@ func (im *Import) Apply(ctx context.Context) {
 	})
 }
 
-// postponePuts marks all remaining PUTs as failed with a transient error, which defers them to the next attempt.
+// failPendingPuts marks all remaining PUTs as failed with a transient error, which defers them to the next attempt.
 // They may create bundles whose components are still missing.
-func (im *Import) postponePuts(cause error) {
+func (im *Import) failPendingPuts(cause error) {
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.put != nil {
 			s.err = cause
@@ -126,9 +126,9 @@ func (im *Import) Results() []api.ImportResult {
 	return all
 }
 
-// InvalidRowResult reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it also
-// returns the row's result.
-func (im *Import) InvalidRowResult(row int) (api.ImportResult, bool) {
+// ResultIfSkippedOrInvalid reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it
+// also returns the row's result.
+func (im *Import) ResultIfSkippedOrInvalid(row int) (api.ImportResult, bool) {
 	s := step{err: im.validateRow(im.File.Rows[row])}
 	return im.rowResult(row, &s), s.err != nil
 }
@@ -136,7 +136,7 @@ func (im *Import) InvalidRowResult(row int) (api.ImportResult, bool) {
 // rowResult builds the result of row i from its step.
 func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	row, r := im.File.Rows[i], s.ImportResult
-	r.Line = row.Lines[0]
+	r.Line = row.LineNumbers[0]
 	r.SKU = row.SKU
 	r.Status = http.StatusOK
 	if r.Outcome == api.ImportCreated {

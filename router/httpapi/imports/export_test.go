@@ -52,7 +52,7 @@ func TestExportCanBeImported(t *testing.T) {
 			t.Errorf("%s: the export time is %v, want %v", name, r.ExportedAt, exportedAt)
 		}
 		var got api.ImportSKU
-		if err := json.Unmarshal(r.AppendJSON(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
+		if err := json.Unmarshal(r.AppendJSON(nil, false), &got); err != nil || got.SKU != name || *r.InitialOrRestockUnits != 100 || *r.Counted != 130 || *r.Booked != 120 {
 			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, 130 counted and 120 booked", name, r.AppendJSON(nil, false), err)
 		}
 		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
@@ -82,7 +82,7 @@ func TestTemplate(t *testing.T) {
 	if err := errors.Join(book.SetSheetRow("Sheet1", "A2", &[]any{"00417", "Lamp", 12, 2, 1, 3, eight, eight.Add(4 * time.Hour)}), book.Write(&file)); err != nil {
 		t.Fatal(err)
 	}
-	f, err := stockfile.Read(&file, stockfile.Options{Overrides: map[string]string{"time_zone": "Europe/Berlin"}})
+	f, err := stockfile.Read(&file, stockfile.Options{ExplicitParameters: map[string]string{"time_zone": "Europe/Berlin"}})
 	if err != nil || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
 		t.Fatalf("reading the template returned %+v and error %v, want all columns mapped", f, err)
 	}

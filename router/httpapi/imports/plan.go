@@ -28,21 +28,21 @@ var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "delive
 // Import is one import of a stock file, with its options and its plan. Without a Router, as in the CLI, it can only
 // validate rows and summarize results.
 type Import struct {
-	Router      *router.Router
-	File        *stockfile.File
-	Format3SKUs bool // See input.Decoder.
+	Router                 *router.Router
+	File                   *stockfile.File
+	RequireFormat3SKUNames bool // See input.Decoder.
 
 	UpdatesPolicies        bool     // The import updates the policies of existing SKUs.
 	RecordsInventoryCounts bool     // The import records the quantities of existing SKUs as inventory counts.
-	BookedNow              bool     // The user has stated that no stock has moved since the count.
-	CountedAt              api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
+	NoMovementsSinceCount  bool     // The user has stated that no stock has moved since the count.
+	DefaultCountedAt       api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
 	RestockReference       string   // If RestockReference is not empty, the import is a restock with this reference.
 	CreatePaused           bool     // New SKUs are created paused.
-	OpensAt                api.Time // The sale start for new SKUs whose rows have none.
+	DefaultSaleStart       api.Time // The sale start for new SKUs whose rows have none.
 
-	// The book inventory that BookedNow supplied for each count. It is part of the plan hash.
-	assumedBooked []int64
-	steps         []step // One step for each row.
+	// The book inventory that NoMovementsSinceCount supplied for each count. It is part of the plan hash.
+	assumedBookInventories []int64
+	steps                  []step // One step for each row.
 }
 
 // New creates an Import from query parameters that are individually valid. It also returns an error for each
@@ -52,13 +52,13 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 	im = &Import{
 		UpdatesPolicies:        strings.Contains(existing, "policy"),
 		RecordsInventoryCounts: strings.Contains(existing, "count"),
-		BookedNow:              parameter("booked") != "",
+		NoMovementsSinceCount:  parameter("booked") != "",
 		RestockReference:       cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
 		CreatePaused:           parameter("paused") == "1" || parameter("paused") == "true",
 	}
-	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // This fails only if the parameter is missing.
-	im.CountedAt = input.MovementTime(im.CountedAt, parameter("counted_at"))
-	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
+	_ = im.DefaultCountedAt.UnmarshalText([]byte(parameter("counted_at"))) // This fails only if the parameter is missing.
+	im.DefaultCountedAt = input.RoundUpMovementTime(im.DefaultCountedAt, parameter("counted_at"))
+	_ = im.DefaultSaleStart.UnmarshalText([]byte(parameter("opens_at")))
 	if im.RecordsInventoryCounts && im.RestockReference != "" {
 		conflicts = append(conflicts, api.FieldError{Parameter: "delivery", Detail: "cannot be combined with existing=count, because a file is either a restock or an inventory count"})
 	}
@@ -67,10 +67,10 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 
 // Read parses the stock file into im.File, with the format options that the parameters specify. See stockfile.Read.
 func (im *Import) Read(file io.Reader, parameter func(name string) string, o stockfile.Options) (err error) {
-	o.Overrides = make(map[string]string)
+	o.ExplicitParameters = make(map[string]string)
 	o.IsRestock = im.RestockReference != ""
 	for _, name := range stockfile.Parameters {
-		o.Overrides[name] = parameter(name)
+		o.ExplicitParameters[name] = parameter(name)
 	}
 	im.File, err = stockfile.Read(file, o)
 	return err
@@ -122,7 +122,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 			s.err = im.planRestock(s, row, existing[row.SKU])
 		}
 	}
-	return router.Retry(ctx, func() error { return cmp.Or(im.previewTimedCounts(ctx), im.checkRepeatedRestocks(ctx)) })
+	return router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
 }
 
 // updatesExisting reports whether the import may change existing SKUs.
@@ -134,12 +134,12 @@ func (im *Import) updatesExisting() bool {
 // without stock and then restocked, so that a repeated import recognizes the restock for it too.
 func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
 	switch {
-	case row.Units == nil:
+	case row.InitialOrRestockUnits == nil:
 		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
-	case *row.Units < 0 || *row.Units > int64(allocator.MaxQuantity):
-		detail := fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.Units, allocator.MaxQuantity)
+	case *row.InitialOrRestockUnits < 0 || *row.InitialOrRestockUnits > int64(allocator.MaxQuantity):
+		detail := fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.InitialOrRestockUnits, allocator.MaxQuantity)
 		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", detail)})}
-	case *row.Units == 0:
+	case *row.InitialOrRestockUnits == 0:
 		return nil
 	case current == nil && s.put.SafetyStock > 0:
 		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
@@ -148,7 +148,7 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 	case len(current.policy.Components) > 0:
 		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: allocator.SKU(row.SKU)}
 	}
-	s.restock = &api.RestockRequest{Quantity: *row.Units, Reference: im.RestockReference}
+	s.restock = &api.RestockRequest{Quantity: *row.InitialOrRestockUnits, Reference: im.RestockReference}
 	return nil
 }
 
@@ -184,9 +184,9 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	return err
 }
 
-// previewTimedCounts sets the planned on-hand level for counts that have a time. It must ask the shards, because
+// previewCountsWithTime sets the planned on-hand level for counts that have a time. It must ask the shards, because
 // stock may have moved since that time.
-func (im *Import) previewTimedCounts(ctx context.Context) error {
+func (im *Import) previewCountsWithTime(ctx context.Context) error {
 	var counts []*api.CountItem
 	var steps []*step
 	for i := range im.steps {
@@ -226,7 +226,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			policy:       router.SettingsAsPatch(s.Anchor),
 			version:      p.PublicVersion(),
 			paused:       p.Paused,
-			levels:       s.Sums(),
+			levels:       s.TotalLevels(),
 			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),
 		}
@@ -253,17 +253,17 @@ func (im *Import) validateRow(row *stockfile.Row) error {
 
 // planCreate fills in the step that creates the SKU of a row.
 func (im *Import) planCreate(s *step, row *stockfile.Row) error {
-	if row.Units == nil {
+	if row.InitialOrRestockUnits == nil {
 		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	}
-	if *row.Units < 0 { // Shop platforms export negative stock after overselling.
-		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.Units))})}
+	if *row.InitialOrRestockUnits < 0 { // Shop platforms export negative stock after overselling.
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.InitialOrRestockUnits))})}
 	}
 	var want api.ImportSKU
 	if err := im.decodeRow(row, row.AppendJSON(nil, false), false, &want); err != nil {
 		return err
 	}
-	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.OpensAt)
+	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.DefaultSaleStart)
 	put := api.PutSKURequest{OnHand: &want.OnHand, PatchSKURequest: want.PatchSKURequest}
 	if errs := put.Validate(); len(errs) > 0 {
 		return &router.Invalid{Errors: row.AddColumnNames(errs)}
@@ -284,7 +284,7 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 
 // decodeRow decodes the JSON form of a row. Its errors name the columns of the file.
 func (im *Import) decodeRow(row *stockfile.Row, text []byte, patch bool, into any) error {
-	d := input.Decoder{IsMergePatch: patch, Format3SKUs: im.Format3SKUs}
+	d := input.Decoder{IsMergePatch: patch, RequireFormat3SKUNames: im.RequireFormat3SKUNames}
 	d.Read(text, into)
 	if len(d.Errors) > 0 {
 		return &router.Invalid{Errors: row.AddColumnNames(d.Errors)}
@@ -300,7 +300,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 	s.After = current.levels.OnHand
 	policy := current.policy
 	if !im.updatesExisting() { // The CLI uses the result to recognize a SKU that an earlier attempt has created.
-		policy.SaleStartsAt = cmp.Or(im.OpensAt, policy.SaleStartsAt)
+		policy.SaleStartsAt = cmp.Or(im.DefaultSaleStart, policy.SaleStartsAt)
 		s.Paused = current.paused
 	}
 	if im.UpdatesPolicies || !im.updatesExisting() {
@@ -326,7 +326,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 			return err
 		}
 	}
-	if s.count != nil && s.count.CountedAt == 0 { // previewTimedCounts handles counts with a time.
+	if s.count != nil && s.count.CountedAt == 0 { // previewCountsWithTime handles counts with a time.
 		s.After = s.count.Counted - s.count.Booked + current.levels.Booked
 	}
 	if s.put != nil || s.count != nil {
@@ -346,8 +346,8 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 		}
 		errs = append(errs, *uncounted)
 	}
-	at := cmp.Or(row.CountedAt, im.CountedAt)
-	if row.Booked == nil && !im.BookedNow && at == 0 {
+	at := cmp.Or(row.CountedAt, im.DefaultCountedAt)
+	if row.Booked == nil && !im.NoMovementsSinceCount && at == 0 {
 		errs = append(errs, row.MissingColumnError("booked", "is missing, so the time of the count is unknown. Enter the counts in an exported file, which has this column. Otherwise, give the time of the count or declare that no stock has moved since then: specify counted_at=TIME or booked=now"))
 	}
 	if len(errs) > 0 {
@@ -357,14 +357,14 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 	if row.Booked != nil {
 		count.Booked = *row.Booked
 	} else if at == 0 {
-		im.assumedBooked = append(im.assumedBooked, count.Booked)
+		im.assumedBookInventories = append(im.assumedBookInventories, count.Booked)
 	}
 	same := count.Counted >= 0 && count.Counted-count.Booked == current.levels.OnHand-current.levels.Booked
 	// A count with a time is recorded even if its numbers match, unless it is an unedited row of an export.
-	if same && (at == 0 || row.CountedAt == 0 && row.CountFromExport && row.Booked != nil) {
+	if same && (at == 0 || row.CountedAt == 0 && row.CountedFromOnHandColumn && row.Booked != nil) {
 		return nil, nil
 	}
-	if at == 0 && im.usesExportTime(row, current) {
+	if at == 0 && im.countsAtExportTime(row, current) {
 		at = row.ExportedAt
 	}
 	if at == 0 && row.Booked == nil && im.Router.ClusterConfig().Format >= format.Version5 {
@@ -377,15 +377,15 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 	return &count, im.validateCount(row, current, &count)
 }
 
-// maxExportAge is the age up to which the time of an export is the time of its counts. It leaves the import a minute
-// to finish before the counts are too old.
-const maxExportAge = api.Time(allocator.MaxInventoryCountAge) - api.Time(time.Minute/time.Millisecond)
+// maxExportAgeForCountTime is the age up to which the time of an export is the time of its counts. It leaves the import
+// a minute to finish before the counts are too old.
+const maxExportAgeForCountTime = api.Time(allocator.MaxInventoryCountAge) - api.Time(time.Minute/time.Millisecond)
 
-// usesExportTime reports whether the count of a row is recorded with the time of its export. Otherwise the count is
+// countsAtExportTime reports whether the count of a row is recorded with the time of its export. Otherwise the count is
 // recorded with the exported book inventory, which does not expire.
-func (im *Import) usesExportTime(row *stockfile.Row, current *currentSKU) bool {
+func (im *Import) countsAtExportTime(row *stockfile.Row, current *currentSKU) bool {
 	exported := row.Booked != nil && row.ExportedAt != 0
-	return exported && current.asOf-row.ExportedAt <= maxExportAge && im.Router.ClusterConfig().Format >= format.Version6
+	return exported && current.asOf-row.ExportedAt <= maxExportAgeForCountTime && im.Router.ClusterConfig().Format >= format.Version6
 }
 
 // validateCount returns an error if a count is negative or too old, or if the SKU has sales but no reported
@@ -397,7 +397,7 @@ func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *
 	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.MaxInventoryCountAge):
 		return &router.Rejection{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
 	case current.levels.Committed > 0 && !current.hasShipments:
-		return router.ShippingUnknown(row.SKU)
+		return router.NoShipmentsReported(row.SKU)
 	}
 	return nil
 }

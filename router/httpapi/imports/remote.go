@@ -16,8 +16,8 @@ import (
 
 // MapRemoteResult returns a node's result for a row with the line numbers and column headings of the file.
 //
-// If IsAmbiguousResult reports true for the result, isNewSKU must say whether the row's SKU was missing on the node.
-// Otherwise, pass false.
+// If IsAmbiguousQuantityError reports true for the result, isNewSKU must say whether the row's SKU was missing on the
+// node. Otherwise, pass false.
 func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU bool) api.ImportResult {
 	row := im.File.Rows[index]
 	if remote.Problem != nil && remote.Problem.Code == problems.InvalidRequest {
@@ -27,13 +27,13 @@ func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU b
 			case !isQuantityError(errs[i]):
 			case im.lacksCountColumn(row) && !isNewSKU:
 				errs[i] = *row.CheckUsableAsCount()
-			case row.Units == nil:
+			case row.InitialOrRestockUnits == nil:
 				errs[i] = row.MissingQuantityError()
 			}
 		}
 		return im.rowResult(index, &step{err: &router.Invalid{Errors: row.AddColumnNames(errs)}})
 	}
-	remote.Line = row.Lines[0]
+	remote.Line = row.LineNumbers[0]
 	if remote.Outcome == "" && remote.Problem != nil { // Nodes of the first release send no outcome.
 		remote.Outcome = api.ImportRefused
 	}
@@ -41,10 +41,10 @@ func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU b
 	return remote
 }
 
-// IsAmbiguousResult reports whether a node's result for a row has two possible causes. A node reports an error at /on_hand
-// if the SKU exists and the file has no column that is an inventory count. It also does so if the SKU does not exist
-// and the row's quantity cannot be its initial stock. The two errors differ only in their wording.
-func (im *Import) IsAmbiguousResult(index int, remote api.ImportResult) bool {
+// IsAmbiguousQuantityError reports whether a node's result for a row has two possible causes. A node reports an error
+// at /on_hand if the SKU exists and the file has no column that is an inventory count. It also does so if the SKU does
+// not exist and the row's quantity cannot be its initial stock. The two errors differ only in their wording.
+func (im *Import) IsAmbiguousQuantityError(index int, remote api.ImportResult) bool {
 	row, problem := im.File.Rows[index], remote.Problem
 	if problem == nil || problem.Code != problems.InvalidRequest || !slices.ContainsFunc(problem.Errors, isQuantityError) {
 		return false

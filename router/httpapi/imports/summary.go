@@ -17,20 +17,20 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// PlanHash returns a hash of what the import will do to each SKU. If BookedNow has supplied the book inventory of
-// any count, a dash and a hash of those values follow. The results must be from before Apply.
+// PlanHash returns a hash of what the import will do to each SKU. If NoMovementsSinceCount has supplied the book
+// inventory of any count, a dash and a hash of those values follow. The results must be from before Apply.
 func (im *Import) PlanHash(results []api.ImportResult) string {
 	digest := sha256.New()
-	fmt.Fprintf(digest, "%q %t %d\n", im.RestockReference, im.CreatePaused, im.OpensAt)
+	fmt.Fprintf(digest, "%q %t %d\n", im.RestockReference, im.CreatePaused, im.DefaultSaleStart)
 	for i := range results {
 		r, row := &results[i], im.File.Rows[i]
 		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status,
-			formatOptional(row.Units), formatOptional(row.Counted), formatOptional(row.Booked),
-			row.FieldsJSON, cmp.Or(row.CountedAt, im.CountedAt))
+			formatOptional(row.InitialOrRestockUnits), formatOptional(row.Counted), formatOptional(row.Booked),
+			row.PolicyFieldsJSON, cmp.Or(row.CountedAt, im.DefaultCountedAt))
 	}
 	plan := hex.EncodeToString(digest.Sum(nil)[:8])
-	if im.assumedBooked != nil {
-		booked := sha256.Sum256(fmt.Append(nil, im.assumedBooked))
+	if im.assumedBookInventories != nil {
+		booked := sha256.Sum256(fmt.Append(nil, im.assumedBookInventories))
 		plan += "-" + hex.EncodeToString(booked[:8])
 	}
 	return plan
@@ -89,7 +89,7 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 		if r.Problem == nil {
 			continue
 		}
-		reason := reasonKey(r.Problem)
+		reason := problemGroupingKey(r.Problem)
 		n, known := indexByReason[reason]
 		if !known {
 			n = len(lines)
@@ -97,17 +97,17 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 			firstSKUs = append(firstSKUs, r.SKU)
 			lines = append(lines, nil)
 			s.Reasons = append(s.Reasons, api.ImportReason{
-				Outcome: r.Outcome, Code: r.Problem.Code, Detail: fullDetail(r.Problem),
+				Outcome: r.Outcome, Code: r.Problem.Code, Detail: detailWithAllErrors(r.Problem),
 			})
 		}
 		s.Reasons[n].Count++
-		lines[n] = append(lines[n], im.File.Rows[i].Lines...)
+		lines[n] = append(lines[n], im.File.Rows[i].LineNumbers...)
 	}
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
 		r.Lines = formatLineRanges(lines[i])
 		if r.Count > 1 { // The detail is that of the first row.
-			r.Detail = generalizeDetail(r.Detail, firstSKUs[i])
+			r.Detail = generalizeDetailToEachSKU(r.Detail, firstSKUs[i])
 		}
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
@@ -131,9 +131,9 @@ func largestChanges(results []api.ImportResult) []api.ImportChange {
 	return all[:min(len(all), maxListedChanges)]
 }
 
-// generalizeDetail turns an error detail about one SKU into one about several, by replacing the name with "each
-// SKU".
-func generalizeDetail(detail, sku string) string {
+// generalizeDetailToEachSKU turns an error detail about one SKU into one about several, by replacing the name with
+// "each SKU".
+func generalizeDetailToEachSKU(detail, sku string) string {
 	if rest, begins := strings.CutPrefix(detail, "SKU "+sku+" "); begins {
 		return "Each SKU " + rest
 	}
@@ -153,7 +153,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 			continue
 		}
 		candidates = append(candidates, i)
-		patterns[i] = namePattern(r.SKU)
+		patterns[i] = characterClassPattern(r.SKU)
 		patternCounts[patterns[i]]++
 		s.Units += r.After
 		switch {
@@ -175,7 +175,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 		{"largest", func(i int) int64 { return -results[i].After }},
 		{"strangest", func(i int) int64 { return int64(patternCounts[patterns[i]]) }},
 	} {
-		for n := 0; len(candidates) > 0 && (n < examplesPerKind || len(candidates)+len(s.New) <= 3*examplesPerKind); n++ {
+		for n := 0; len(candidates) > 0 && (n < newSKUExamplesPerKind || len(candidates)+len(s.New) <= 3*newSKUExamplesPerKind); n++ {
 			i := slices.MinFunc(candidates, func(a, b int) int { return cmp.Compare(kind.rank(a), kind.rank(b)) })
 			if kind.why == "strangest" && 2*patternCounts[patterns[i]] > len(candidates)+len(s.New) {
 				break // Most names have this pattern, so it is not unusual.
@@ -189,12 +189,13 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 	}
 }
 
-// examplesPerKind is the number of examples that a summary shows of the first, the largest and the most unusual new
-// SKUs.
-const examplesPerKind = 3
+// newSKUExamplesPerKind is the number of examples that a summary shows of the first, the largest and the most unusual
+// new SKUs.
+const newSKUExamplesPerKind = 3
 
-// namePattern reduces a name to its sequence of character classes. For example, TEE-1 and SHIRT-27 both become A-9.
-func namePattern(name string) string {
+// characterClassPattern reduces a name to its sequence of character classes. For example, TEE-1 and SHIRT-27 both
+// become A-9.
+func characterClassPattern(name string) string {
 	return string(slices.Compact([]rune(strings.Map(func(r rune) rune {
 		switch {
 		case r >= '0' && r <= '9':
@@ -223,8 +224,8 @@ func findSimilarSKUs(results []api.ImportResult) []string {
 	return pairs
 }
 
-// fullDetail returns the detail of a row's problem. If the row has several errors, the text lists them all.
-func fullDetail(p *api.Problem) string {
+// detailWithAllErrors returns the detail of a row's problem. If the row has several errors, the text lists them all.
+func detailWithAllErrors(p *api.Problem) string {
 	text := p.Detail
 	if len(p.Errors) > 1 {
 		var all []string
@@ -239,8 +240,8 @@ func fullDetail(p *api.Problem) string {
 // rowSpecificText matches quoted values and numbers, which differ between rows that have the same kind of error.
 var rowSpecificText = regexp.MustCompile(`"[^"]*"|\d[\d.,]*`)
 
-// reasonKey returns a key that is equal for problems with the same cause.
-func reasonKey(p *api.Problem) string {
+// problemGroupingKey returns a key that is equal for problems with the same cause.
+func problemGroupingKey(p *api.Problem) string {
 	if p.Code != problems.InvalidRequest {
 		return p.Code
 	}

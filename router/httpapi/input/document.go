@@ -37,19 +37,19 @@ const (
 //
 // A Decoder can be reused, but is not safe for concurrent use.
 type Decoder struct {
-	src          bytes.Buffer
-	dec          jsontext.Decoder // It validates the syntax before any field is read.
-	json         jsontext.Value
-	offset       int    // The read position in json.
-	scratch      []byte // A buffer for unescaping strings.
-	IsMergePatch bool   // The body is a JSON merge patch (RFC 7396).
+	syntaxCheckerInput bytes.Buffer
+	syntaxChecker      jsontext.Decoder // It validates the syntax before any field is read.
+	json               jsontext.Value
+	offset             int    // The read position in json.
+	scratch            []byte // A buffer for unescaping strings.
+	IsMergePatch       bool   // The body is a JSON merge patch (RFC 7396).
 	// SKU names must be valid in format 3, because the cluster may contain nodes of that format.
-	Format3SKUs   bool
-	Errors        []api.FieldError
-	RejectedItems map[int]error // The errors of invalid batch items, by index.
+	RequireFormat3SKUNames bool
+	Errors                 []api.FieldError
+	BatchItemErrors        map[int]error // The errors of invalid batch items, by index.
 
-	itemIndex    int              // The index of the batch item that is being read.
-	writtenTimes map[int]api.Time // See WrittenTime.
+	itemIndex              int              // The index of the batch item that is being read.
+	unroundedMovementTimes map[int]api.Time // See UnroundedMovementTime.
 }
 
 // objectSchema describes how to decode a JSON object into a struct type.
@@ -113,11 +113,11 @@ func schemaOf(t reflect.Type) *objectSchema {
 // validator is implemented by body types that have rules involving several fields.
 type validator interface{ Validate() []api.FieldError }
 
-// Read decodes body into the struct that into points to. It replaces Errors and RejectedItems with the errors that
+// Read decodes body into the struct that into points to. It replaces Errors and BatchItemErrors with the errors that
 // it finds.
 func (d *Decoder) Read(body []byte, into any) {
-	d.Errors, d.RejectedItems = nil, nil
-	d.itemIndex, d.writtenTimes = 0, nil
+	d.Errors, d.BatchItemErrors = nil, nil
+	d.itemIndex, d.unroundedMovementTimes = 0, nil
 	if d.checkSyntax(body) {
 		d.offset = 0
 		v := reflect.ValueOf(into).Elem()
@@ -132,15 +132,15 @@ func (d *Decoder) checkSyntax(body []byte) bool {
 		d.json = body
 		return true
 	}
-	d.src = *bytes.NewBuffer(body)
-	d.dec.Reset(&d.src)
+	d.syntaxCheckerInput = *bytes.NewBuffer(body)
+	d.syntaxChecker.Reset(&d.syntaxCheckerInput)
 	var err error
-	d.json, err = d.dec.ReadValue()
+	d.json, err = d.syntaxChecker.ReadValue()
 	if err != nil {
 		d.addSyntaxError(err)
 		return false
 	}
-	if _, err = d.dec.ReadToken(); !errors.Is(err, io.EOF) {
+	if _, err = d.syntaxChecker.ReadToken(); !errors.Is(err, io.EOF) {
 		d.addError("", "has extra data after the JSON object")
 		return false
 	}
@@ -346,7 +346,7 @@ func (d *Decoder) readField(f *fieldSchema, v reflect.Value) {
 }
 
 // readList decodes an array of objects or SKU names into the slice v. The errors of a batch item go to
-// RejectedItems instead of Errors.
+// BatchItemErrors instead of Errors.
 func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 	if !d.enterContainer(jsontext.KindBeginArray, "an array") {
 		return
@@ -355,7 +355,7 @@ func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 		v.SetZero()
 	}
 	if f.constraint.isBatch {
-		d.RejectedItems = make(map[int]error)
+		d.BatchItemErrors = make(map[int]error)
 		v.Grow(min(int(f.constraint.max), 1+len(d.json)/typicalItemBytes))
 	}
 	count := 0
@@ -380,7 +380,7 @@ func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 			continue
 		}
 		if f.constraint.isBatch { // problems.Describe adds the item's position to the pointers.
-			d.RejectedItems[count] = &router.Invalid{Errors: slices.Clone(d.Errors[n:])}
+			d.BatchItemErrors[count] = &router.Invalid{Errors: slices.Clone(d.Errors[n:])}
 			d.Errors = d.Errors[:n]
 			continue
 		}
@@ -410,7 +410,7 @@ func (d *Decoder) readString(l *constraint) string {
 	if l.isSKUName {
 		text = NormalizeSKU(text)
 	}
-	if detail := l.checkText(text, d.Format3SKUs); detail != "" {
+	if detail := l.checkText(text, d.RequireFormat3SKUNames); detail != "" {
 		d.addError("", detail)
 	}
 	return text
@@ -463,8 +463,8 @@ func (d *Decoder) readTime(f *fieldSchema) (at api.Time) {
 		d.addError("", "must be an RFC 3339 timestamp after 1970, such as 2026-11-27T18:00:00.000Z")
 		return at
 	}
-	if isMovementTime(f.name) {
-		return d.adjustMovementTime(at, string(text))
+	if isMovementTimeField(f.name) {
+		return d.roundUpMovementTime(at, string(text))
 	}
 	return at
 }

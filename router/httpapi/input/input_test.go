@@ -140,7 +140,7 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	if len(d.Errors) > maxFieldErrors {
 		t.Fatalf("%s has %d errors, want at most %d", kind, len(d.Errors), maxFieldErrors)
 	}
-	if len(d.Errors) != 0 || len(d.RejectedItems) != 0 {
+	if len(d.Errors) != 0 || len(d.BatchItemErrors) != 0 {
 		return
 	}
 	strict := stdjson.NewDecoder(bytes.NewReader(body))

@@ -25,11 +25,11 @@ const (
 	maxQuantity   = int64(allocator.MaxQuantity)
 	maxTTLSeconds = int64(allocator.MaxTTL / 1000)
 	maxPageSize   = 1000 // maxPageSize keeps a page of SKUs below 1 MiB.
-	// maxKeyLen limits idempotency keys. It leaves room for a prefix before a UUID or ULID.
-	maxKeyLen         = 128
-	maxBooked         = 1 << 50 // maxBooked exceeds any real book inventory.
-	maxBulkSKUs       = 100_000 // A bulk change can list about as many SKUs as fit into its body.
-	maxEventCursorLen = 8192    // maxEventCursorLen is enough for the event cursor of a thousand shards.
+	// maxIdempotencyKeyLen limits idempotency keys. It leaves room for a prefix before a UUID or ULID.
+	maxIdempotencyKeyLen = 128
+	maxBookInventory     = 1 << 50 // maxBookInventory exceeds any real book inventory.
+	maxBulkSKUs          = 100_000 // A bulk change can list about as many SKUs as fit into its body.
+	maxEventCursorLen    = 8192    // maxEventCursorLen is enough for the event cursor of a thousand shards.
 )
 
 // constraint defines the valid values of a body field or a parameter.
@@ -54,16 +54,16 @@ var constraints = map[string]constraint{
 	"at_least":            {min: 1, max: maxQuantity},
 	"back_at":             {},
 	"backorder_limit":     {min: 0, max: maxQuantity},
-	"booked":              {min: -maxBooked, max: maxBooked, isValid: isNow, errorDetail: "must be now, or omitted", alternativeField: "counted_at"},
-	"buyer":               {isValid: isBuyerID, errorDetail: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerLen) + " bytes"},
-	"buyer_id":            {min: 1, max: allocator.MaxBuyerLen},
+	"booked":              {min: -maxBookInventory, max: maxBookInventory, isValid: isNow, errorDetail: "must be now, or omitted", alternativeField: "counted_at"},
+	"buyer":               {isValid: isBuyerID, errorDetail: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerIDLen) + " bytes"},
+	"buyer_id":            {min: 1, max: allocator.MaxBuyerIDLen},
 	"buyer_required":      {},
 	"code":                {min: 1, max: allocator.MaxReferenceLen},
 	"columns":             {isValid: func(s string) bool { return s == "" || stockfile.ParseColumns(s) != nil }, errorDetail: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
 	"components":          {max: allocator.MaxLines},
 	"consistency":         oneOf("strong"),
 	"counted":             {min: 0, max: int64(allocator.MaxOnHand)},
-	"counted_at":          {isValid: isTime, errorDetail: timeRule},
+	"counted_at":          {isValid: isTime, errorDetail: invalidTimeDetail},
 	"counts":              {min: 1, max: MaxBatchItems, isBatch: true},
 	"cursor":              {max: allocator.MaxReferenceLen},
 	"dates":               oneOf("dmy", "mdy"),
@@ -79,14 +79,14 @@ var constraints = map[string]constraint{
 	"expect":              {max: 1 << 32},
 	"expected_at":         {},
 	"expires_at":          {},
-	"filter":              {max: maxKeyLen, isValid: isFilter, errorDetail: "must be a comma-separated list of paused, sold_out, opens, ends, and limited, each with an optional not_ prefix"},
+	"filter":              {max: maxIdempotencyKeyLen, isValid: isFilter, errorDetail: "must be a comma-separated list of paused, sold_out, opens, ends, and limited, each with an optional not_ prefix"},
 	"from":                oneOf(api.FromUnshipped, api.FromShipped),
 	"happened_at":         {},
-	"heading":             {isValid: isLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
+	"heading":             {isValid: isHeadingLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
 	"id":                  {min: 1, max: allocator.MaxReferenceLen},
-	"idempotency_key":     {isValid: IsValidIdempotencyKey, errorDetail: IdempotencyKeyRule},
+	"idempotency_key":     {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
 	"instead_of":          {min: 1, max: allocator.MaxLines},
-	"key":                 {isValid: IsValidIdempotencyKey, errorDetail: IdempotencyKeyRule},
+	"key":                 {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
 	"late_confirm":        oneOf(api.LateConfirmRetake, api.LateConfirmReject),
 	"limit":               {isValid: isPageSize, errorDetail: "must be from 1 to " + strconv.Itoa(maxPageSize)},
 	"limit_group":         {max: allocator.MaxLimitGroupLen, isValid: isLimitGroup, errorDetail: "must be text of at most " + strconv.Itoa(allocator.MaxLimitGroupLen) + " bytes, without leading or trailing spaces"},
@@ -104,11 +104,11 @@ var constraints = map[string]constraint{
 	"on_hand":             {min: 0, max: maxQuantity},
 	"op": oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange,
 		api.ActionReturn, api.ActionShip),
-	"opens_at":                  {isValid: isTime, errorDetail: timeRule},
+	"opens_at":                  {isValid: isTime, errorDetail: invalidTimeDetail},
 	"paused":                    boolConstraint,
-	"plan":                      {max: maxKeyLen},
+	"plan":                      {max: maxIdempotencyKeyLen},
 	"preorders":                 oneOf("ready", "waiting"),
-	"prefix":                    {isValid: isSKUPrefix, errorDetail: skuRule, isSKUName: true},
+	"prefix":                    {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
 	"quantity":                  {min: 1, max: maxQuantity},
 	"reason":                    {min: 1, max: allocator.MaxReferenceLen},
 	"reference":                 {min: 0, max: allocator.MaxReferenceLen},
@@ -129,11 +129,11 @@ var constraints = map[string]constraint{
 	"separator":        {isValid: isSeparator, errorDetail: "must be comma, semicolon, tab, spaces, or a single ASCII character"},
 	"sha256":           {isValid: isSHA256, errorDetail: "must be the SHA-256 hash of the token, as 64 hexadecimal digits"},
 	"shard":            {isValid: isShard, errorDetail: "must be a shard number"},
-	"sheet":            {min: 1, max: maxKeyLen},
-	"since":            {isValid: isTime, errorDetail: timeRule},
+	"sheet":            {min: 1, max: maxIdempotencyKeyLen},
+	"since":            {isValid: isTime, errorDetail: invalidTimeDetail},
 	"skip":             {min: 1, max: maxEventCursorLen},
-	"sku":              {isValid: isSKU, errorDetail: skuRule, isSKUName: true},
-	"sku_prefix":       {isValid: isSKUPrefix, errorDetail: skuRule, isSKUName: true},
+	"sku":              {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
+	"sku_prefix":       {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
 	"skus":             {min: 1, max: MaxBatchItems},
 	"BulkRequest.skus": {min: 1, max: maxBulkSKUs},
 	"sold_before":      {},
@@ -143,11 +143,11 @@ var constraints = map[string]constraint{
 	"strict":           boolConstraint,
 	"sums":             oneOf("skip", "goods"),
 	"to":               {min: 1, max: shardrpc.MaxNodeIDLen},
-	"to_sku":           {isValid: isSKU, errorDetail: skuRule, isSKUName: true},
+	"to_sku":           {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
 	"token":            {min: 1, max: shardrpc.MaxNodeIDLen},
 	"top":              oneOf("rate"),
 	"ttl_seconds":      {min: 1, max: maxTTLSeconds},
-	"until":            {isValid: isTime, errorDetail: timeRule},
+	"until":            {isValid: isTime, errorDetail: invalidTimeDetail},
 	"verbose":          boolConstraint,
 	"wait_ms":          {min: 0, max: int64(router.MaxWait / time.Millisecond)},
 	"watch":            {},
@@ -165,8 +165,8 @@ func CheckParameter(name, value string, format3SKUs bool) string {
 // checkText validates a string. It returns the error detail, or "" if the string is valid.
 func (l *constraint) checkText(text string, format3SKUs bool) string {
 	switch n := int64(len(text)); {
-	case format3SKUs && l.isSKUName && text != "" && !allocator.IsPlainSKU(allocator.SKU(text)):
-		return format3SKURule
+	case format3SKUs && l.isSKUName && text != "" && !allocator.IsValidFormat3SKU(allocator.SKU(text)):
+		return invalidFormat3SKUDetail
 	case l.isValid != nil && l.isValid(text):
 		return ""
 	case l.isValid != nil:
@@ -184,8 +184,8 @@ func (l *constraint) rangeText() string {
 	return strconv.FormatInt(l.min, 10) + " to " + strconv.FormatInt(l.max, 10)
 }
 
-// IdempotencyKeyRule is the error detail for an invalid idempotency key.
-const IdempotencyKeyRule = "must be 1 to 128 visible ASCII characters, without spaces"
+// InvalidIdempotencyKeyDetail is the error detail for an invalid idempotency key.
+const InvalidIdempotencyKeyDetail = "must be 1 to 128 visible ASCII characters, without spaces"
 
 // IsValidIdempotencyKey reports whether s can be an idempotency key.
 func IsValidIdempotencyKey(s string) bool {
@@ -194,7 +194,7 @@ func IsValidIdempotencyKey(s string) bool {
 			return false
 		}
 	}
-	return len(s) >= 1 && len(s) <= maxKeyLen
+	return len(s) >= 1 && len(s) <= maxIdempotencyKeyLen
 }
 
 func isSKUPrefix(s string) bool { return s == "" || isSKU(strings.TrimRight(s, " ")) }
@@ -203,9 +203,9 @@ func isSKUPrefix(s string) bool { return s == "" || isSKU(strings.TrimRight(s, "
 // two groups cannot have names that look the same.
 func isLimitGroup(s string) bool { return s == "" || len(s) <= allocator.MaxLimitGroupLen && isSKU(s) }
 
-func isBuyerID(s string) bool { return len(s) <= allocator.MaxBuyerLen && utf8.ValidString(s) }
+func isBuyerID(s string) bool { return len(s) <= allocator.MaxBuyerIDLen && utf8.ValidString(s) }
 
-const timeRule = "must be an RFC 3339 timestamp, such as 2026-11-27T20:00:00Z"
+const invalidTimeDetail = "must be an RFC 3339 timestamp, such as 2026-11-27T20:00:00Z"
 
 func isTime(s string) bool { return new(api.Time).UnmarshalText([]byte(s)) == nil }
 
@@ -218,7 +218,7 @@ func isSeparator(s string) bool {
 	return slices.Contains([]string{"comma", "semicolon", "tab", "spaces"}, s) || len(s) == 1 && s[0] < utf8.RuneSelf && !strings.ContainsAny(s, "\"\n\r\x00")
 }
 
-func isLineNumber(s string) bool {
+func isHeadingLineNumber(s string) bool {
 	n, err := strconv.ParseUint(s, 10, 16)
 	return err == nil && n <= 1000
 }

@@ -11,11 +11,11 @@ import (
 	"stockade/allocator"
 )
 
-// These are the error details for an invalid SKU name. format3SKURule applies until a cluster of the first release
-// has been upgraded.
+// These are the error details for an invalid SKU name. invalidFormat3SKUDetail applies until a cluster of the first
+// release has been upgraded.
 var (
-	skuRule        = "must be text of 1 to " + strconv.Itoa(allocator.MaxSKULen) + " bytes, with no control or invisible characters and no leading or trailing spaces"
-	format3SKURule = "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore, colon, and hyphen until you run stockade cluster upgrade"
+	invalidSKUDetail        = "must be text of 1 to " + strconv.Itoa(allocator.MaxSKULen) + " bytes, with no control or invisible characters and no leading or trailing spaces"
+	invalidFormat3SKUDetail = "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore, colon, and hyphen until you run stockade cluster upgrade"
 )
 
 // isSKU reports whether name is a valid SKU name. It rejects invisible characters, because they would allow two
@@ -23,7 +23,7 @@ var (
 func isSKU(name string) bool {
 	sku := allocator.SKU(name)
 	isInvisible := func(r rune) bool { return !unicode.IsPrint(r) }
-	return allocator.IsPlainSKU(sku) || allocator.ValidSKU(sku) && !strings.ContainsFunc(name, isInvisible)
+	return allocator.IsValidFormat3SKU(sku) || allocator.ValidSKU(sku) && !strings.ContainsFunc(name, isInvisible)
 }
 
 // NormalizeSKU returns a SKU name in Unicode normalization form C, in which names are stored. For example, macOS

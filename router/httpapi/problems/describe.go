@@ -38,19 +38,20 @@ func (e *StockFileError) Error() string { return e.Cause.Error() }
 
 // The CLI finds these sentences in a problem's detail, and replaces them with advice for the command line.
 const (
-	// RetryAdvice is for a request whose outcome is unknown. Do not reword it: every release of the CLI replaces this
-	// exact text with the idempotency key that it generated, and a retry without that key applies a restock twice.
-	RetryAdvice = "Send the same request again, with the same Idempotency-Key if it had one"
-	// NewKeyAdvice is for a rejected PUT, because the rejection is stored under the request's idempotency key.
-	NewKeyAdvice = " If the request had an Idempotency-Key, use a new key."
+	// UnknownOutcomeAdvice is for a request whose outcome is unknown. Do not reword it: every release of the CLI
+	// replaces this exact text with the idempotency key that it generated, and a retry without that key applies a
+	// restock twice.
+	UnknownOutcomeAdvice = "Send the same request again, with the same Idempotency-Key if it had one"
+	// RejectedPutKeyAdvice is for a rejected PUT, because the rejection is stored under the request's idempotency key.
+	RejectedPutKeyAdvice = " If the request had an Idempotency-Key, use a new key."
 )
 
 // Origin describes the request that caused an error. It determines the wording of the problem.
 type Origin struct {
-	IDSalt      allocator.IDSalt // IDSalt formats the cluster's reservation IDs.
-	Op          string           // The operation's name in the OpenAPI document.
-	Pointer     string           // The JSON Pointer of the batch item, or "" for the whole body.
-	SafeToRetry bool             // A retry cannot apply the request twice.
+	IDSalt           allocator.IDSalt // IDSalt formats the cluster's reservation IDs.
+	Op               string           // The operation's name in the OpenAPI document.
+	BatchItemPointer string           // The JSON Pointer of the batch item, or "" for the whole body.
+	SafeToRetry      bool             // A retry cannot apply the request twice.
 
 	CreateOnly bool // The request has If-None-Match: *.
 }
@@ -71,9 +72,9 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		invalidErr     *router.Invalid
 		unavailableErr *router.Unavailable
 		unknownErr     *router.UnknownOutcome
-		id             router.UnknownID
+		id             router.MalformedReservationID
 		changeErr      *clusterconfig.RejectedError
-		shippingErr    router.ShippingUnknown
+		shippingErr    router.NoShipmentsReported
 		componentErr   *router.ComponentInUse
 		fileErr        *StockFileError
 	)
@@ -83,20 +84,20 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		p.Reading = fileErr.Reading
 		return p
 	case errors.As(err, &invalidErr):
-		return invalidRequestProblem(invalidErr.Errors, o.Pointer)
+		return invalidRequestProblem(invalidErr.Errors, o.BatchItemPointer)
 	case errors.As(err, &unavailableErr):
 		return unavailableProblem(unavailableErr)
 	case errors.As(err, &unknownErr):
 		return unknownOutcomeProblem(unknownErr, o)
 	case errors.As(err, &id):
-		return unknownIDProblem(id, o.Pointer)
+		return unknownReservationIDProblem(id, o.BatchItemPointer)
 	case errors.As(err, &shippingErr):
-		coded = &Error{Code: ShippingUnknown, Detail: "cannot apply the count: " + shippingErr.Error() + ". Call POST /v1/skus/" + api.SKUSegment(string(shippingErr)) +
+		coded = &Error{Code: ShipmentsNeverReported, Detail: "cannot apply the count: " + shippingErr.Error() + ". Call POST /v1/skus/" + api.SKUSegment(string(shippingErr)) +
 			"/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first"}
 	case errors.As(err, &componentErr):
 		coded = &Error{Code: SKUIsComponent, Detail: componentErr.Error() + ". Delete SKU " + string(componentErr.Bundle) + " first, or remove this SKU from its components"}
 	case errors.As(err, &changeErr) && changeErr.NotFound:
-		coded = &Error{Code: NodeNotFound, Detail: changeErr.Reason}
+		coded = &Error{Code: NodeOrShardNotFound, Detail: changeErr.Reason}
 	case errors.As(err, &changeErr):
 		coded = &Error{Code: ClusterChangeRejected, Detail: changeErr.Reason}
 	case errors.Is(err, events.ErrNotRetained):
@@ -146,9 +147,9 @@ func invalidRequestProblem(errs []api.FieldError, itemPointer string) *api.Probl
 	return p
 }
 
-// unknownIDProblem returns the problem for a reservation ID that this cluster has not issued. The problem has an
-// errors field, by which clients distinguish it from the problem for a purged reservation.
-func unknownIDProblem(id router.UnknownID, itemPointer string) *api.Problem {
+// unknownReservationIDProblem returns the problem for a reservation ID that this cluster has not issued. The problem
+// has an errors field, by which clients distinguish it from the problem for a purged reservation.
+func unknownReservationIDProblem(id router.MalformedReservationID, itemPointer string) *api.Problem {
 	const reason = "is mistyped or belongs to another cluster"
 	p := New(allocator.CodeReservationNotFound.String(), "N"+id.Error()[1:]+". The ID "+reason+".")
 	p.Errors = []api.FieldError{{Parameter: "id", Detail: reason}}
@@ -184,9 +185,9 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	}
 	def := byResultCode[r.Code]
 	p := New(def.Code, "")
-	p.Detail = expandTemplate(def.detailByOp[o.Op], r, o.IDSalt, p)
+	p.Detail = expandTemplate(def.detailTemplateByOp[o.Op], r, o.IDSalt, p)
 	if p.Detail == "" {
-		p.Detail = cmp.Or(expandTemplate(def.detail, r, o.IDSalt, p), def.fallbackDetail, def.What) + " " + def.adviceFor(o.Op)
+		p.Detail = cmp.Or(expandTemplate(def.detailTemplate, r, o.IDSalt, p), def.fallbackDetail, def.What) + " " + def.adviceFor(o.Op)
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
 		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDSalt, p), p.Detail)
@@ -198,7 +199,7 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 		if r.Code == allocator.CodeLinesExceedReservation && o.Op == "exchange" {
 			field = "/instead_of"
 		}
-		p.Errors = []api.FieldError{api.FieldAt(o.Pointer+field, p.Detail)}
+		p.Errors = []api.FieldError{api.FieldAt(o.BatchItemPointer+field, p.Detail)}
 	}
 	if len(r.DifferingFields) > 0 {
 		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.DifferingFields, " and "), "/", "") + ". " + p.Detail
@@ -206,17 +207,17 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if len(r.AnyOf) > 0 {
 		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + def.adviceFor(o.Op)
 	}
-	if r.Split && r.Code == allocator.CodeInsufficientStock {
+	if r.LineAllowedSplit && r.Code == allocator.CodeInsufficientStock {
 		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + def.adviceFor(o.Op)
 	}
-	addRejectionLists(r, o, p)
+	addDifferingFieldsAndShortages(r, o, p)
 	return p
 }
 
-// addRejectionLists copies a rejection's lists of differing fields and of shortages into the problem.
-func addRejectionLists(r *router.Rejection, o Origin, p *api.Problem) {
+// addDifferingFieldsAndShortages copies a rejection's lists of differing fields and of shortages into the problem.
+func addDifferingFieldsAndShortages(r *router.Rejection, o Origin, p *api.Problem) {
 	for _, field := range r.DifferingFields {
-		p.Errors = append(p.Errors, api.FieldAt(o.Pointer+field, "differs from the original request with this key"))
+		p.Errors = append(p.Errors, api.FieldAt(o.BatchItemPointer+field, "differs from the original request with this key"))
 	}
 	for _, s := range r.Shortages {
 		shortage := api.Shortage{SKU: string(s.SKU), Requested: int64(s.Requested), Available: int64(s.Available)}
@@ -297,15 +298,15 @@ func setQuantityField(to **int64, q allocator.Quantity, code allocator.Code) str
 func unavailableProblem(u *router.Unavailable) *api.Problem {
 	shard := int(u.Shard)
 	where := "Shard " + strconv.Itoa(shard)
-	code, detail := ShardUnavailable, where+" is unavailable"+SinceSuffix(u.Since)+": "+u.Reason.Phrase()
+	code, detail := ShardUnavailable, where+" is unavailable"+SinceSuffix(u.Since)+": "+u.Reason.Explanation()
 	switch {
-	case u.Local && u.Reason == shardrpc.ReasonDeadline:
+	case u.RejectedByRouter && u.Reason == shardrpc.ReasonDeadline:
 		code, detail = DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent to a shard"
-	case u.Local && u.Reason == shardrpc.ReasonNotReady:
+	case u.RejectedByRouter && u.Reason == shardrpc.ReasonNotReady:
 		code, detail = NotReady, "This request requires a newer format version. Once all nodes run the new release, finalize the upgrade with stockade cluster upgrade"
-	case u.Local && u.WaitLimitReached:
+	case u.RejectedByRouter && u.TooManyWaitingRequests:
 		code, detail = Overloaded, "Too many requests with wait_ms are queued on this node"
-	case u.Local:
+	case u.RejectedByRouter:
 		code, detail = Overloaded, "Too many requests are in progress on this node"
 	case u.Reason == shardrpc.ReasonInvalid:
 		return NewInternalError()
@@ -322,7 +323,7 @@ func unavailableProblem(u *router.Unavailable) *api.Problem {
 		advice = "Start these nodes, and then retry. If they are permanently lost, see stockade cluster recover --help"
 	}
 	p := New(code, detail+". Nothing was changed. "+advice+".")
-	if !u.Local {
+	if !u.RejectedByRouter {
 		p.Shard, p.Since = &shard, api.TimeOf(u.Since)
 	}
 	return p
@@ -339,7 +340,7 @@ func SinceSuffix(t time.Time) string {
 // unknownOutcomeProblem returns the problem for a request that may or may not have been applied. u is nil if the
 // request timed out and its shard is unknown.
 func unknownOutcomeProblem(u *router.UnknownOutcome, o Origin) *api.Problem {
-	advice := RetryAdvice + ", until you get a different response."
+	advice := UnknownOutcomeAdvice + ", until you get a different response."
 	if !o.SafeToRetry {
 		advice = "The request had no Idempotency-Key, so a retry may apply it twice."
 	}

@@ -14,34 +14,34 @@ import (
 
 // These are the error codes that do not correspond to a result code of the ledger.
 const (
-	InvalidRequest        = "invalid-request"
-	PathNotFound          = "path-not-found"
-	MethodNotAllowed      = "method-not-allowed"
-	CrossOrigin           = "cross-origin-refused"
-	ShardUnavailable      = "shard-unavailable"
-	StockUnreachable      = "stock-unreachable"
-	MemoryFull            = "memory-full"
-	Unauthorized          = "unauthorized"
-	Forbidden             = "forbidden"
-	RateLimited           = "rate-limited"
-	TokenNotFound         = "token-not-found"
-	NodeNotFound          = "node-not-found"
-	ClusterChangeRejected = "cluster-change-refused"
-	ShippingUnknown       = "shipping-unknown"
-	SKUIsComponent        = "sku-is-component"
-	SaleStartDropped      = "sale-start-dropped"
-	Overloaded            = "overloaded"
-	DeadlineExceeded      = "deadline-exceeded"
-	EventsCompacted       = "events-compacted"
-	NotReady              = "not-ready"
-	NotLive               = "not-live"
-	UnknownOutcome        = "outcome-unknown"
-	Internal              = "internal-error"
+	InvalidRequest          = "invalid-request"
+	PathNotFound            = "path-not-found"
+	MethodNotAllowed        = "method-not-allowed"
+	CrossOrigin             = "cross-origin-refused"
+	ShardUnavailable        = "shard-unavailable"
+	StockUnreachable        = "stock-unreachable"
+	MemoryFull              = "memory-full"
+	Unauthorized            = "unauthorized"
+	Forbidden               = "forbidden"
+	RateLimited             = "rate-limited"
+	TokenNotFound           = "token-not-found"
+	NodeOrShardNotFound     = "node-not-found"
+	ClusterChangeRejected   = "cluster-change-refused"
+	ShipmentsNeverReported  = "shipping-unknown"
+	SKUIsComponent          = "sku-is-component"
+	SaleStartWouldBeRemoved = "sale-start-dropped"
+	Overloaded              = "overloaded"
+	DeadlineExceeded        = "deadline-exceeded"
+	EventsCompacted         = "events-compacted"
+	NotReady                = "not-ready"
+	NotLive                 = "not-live"
+	UnknownOutcome          = "outcome-unknown"
+	Internal                = "internal-error"
 
-	BackupDamaged    = "backup-damaged"
-	BackupMismatch   = "backup-does-not-fit"
-	ClusterInUse     = "cluster-in-use"
-	BackupIncomplete = "backup-incomplete"
+	BackupDamaged             = "backup-damaged"
+	BackupSettingsMismatch    = "backup-does-not-fit"
+	ClusterNotEmpty           = "cluster-in-use"
+	BackupOrRestoreIncomplete = "backup-incomplete"
 )
 
 // definition specifies the response for one error code, and its explanation. In the embedded Explanation, What
@@ -54,28 +54,30 @@ type definition struct {
 	api.Explanation
 	resultCode allocator.Code // The ledger's result code, if the problem is a rejection.
 
-	// detail is the template for the start of the response's detail field, which ends with Do. Its placeholders are
-	// replaced with values that also become fields of the response (see placeholderValue). If detail is empty or a
-	// value is unknown, What is sent instead. detailByOp has templates for the whole field, by operation.
-	detail       string
-	detailByOp   map[string]string
-	fieldPointer string // The JSON Pointer of the invalid body field, if the code implies one.
+	// detailTemplate is the template for the start of the response's detail field, which ends with Do. Its placeholders
+	// are replaced with values that also become fields of the response (see placeholderValue). If detail is empty or a
+	// value is unknown, What is sent instead. detailTemplateByOp has templates for the whole field, by operation.
+	detailTemplate     string
+	detailTemplateByOp map[string]string
+	fieldPointer       string // The JSON Pointer of the invalid body field, if the code implies one.
 
 	// What and Do cover every operation that can return the code. Where that would be irrelevant or misleading in
 	// one response, fallbackDetail replaces What, and advice replaces Do. advice is keyed by operation, with anyOp
 	// as the default.
 	fallbackDetail string
-	advice         map[string]string
+	adviceByOp     map[string]string
 }
 
 // anyOp is the key of the advice for operations that have no entry of their own.
 const anyOp = "*"
 
 // adviceFor returns the sentences that end the detail of a response to op.
-func (p *definition) adviceFor(op string) string { return cmp.Or(p.advice[op], p.advice[anyOp], p.Do) }
+func (p *definition) adviceFor(op string) string {
+	return cmp.Or(p.adviceByOp[op], p.adviceByOp[anyOp], p.Do)
+}
 
 // definitions lists all error codes. Rejections come first, in their order of precedence.
-var definitions = slices.Concat(rejections, otherProblems)
+var definitions = slices.Concat(rejectionDefinitions, nonRejectionDefinitions)
 
 // byCode indexes the definitions by error code, and byResultCode by the ledger's result code. byResultCode contains nil
 // for result codes that are internal to the cluster.
@@ -117,8 +119,8 @@ func defaultRetryAdvice(status int) string {
 	return "No. The same request would be rejected again."
 }
 
-// otherProblems defines the error codes that are not rejections by the ledger.
-var otherProblems = []definition{
+// nonRejectionDefinitions defines the error codes that are not rejections by the ledger.
+var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: InvalidRequest, Status: http.StatusBadRequest,
 		Title: "Invalid request",
@@ -132,7 +134,7 @@ var otherProblems = []definition{
 		Do:    "Check the path and the port. The data port (8400) serves reservations and availability. The admin port (8401) serves SKU and cluster management.",
 	}},
 	{Explanation: api.Explanation{
-		Code: ShippingUnknown, Status: http.StatusConflict,
+		Code: ShipmentsNeverReported, Status: http.StatusConflict,
 		Title: "Shipment status unknown",
 		What:  "The SKU has confirmed sales, but no shipment was ever reported for it. Stockade cannot determine whether the inventory count includes the sold units.",
 		Do:    "Call POST /v1/skus/SKU/ship on the admin port. It marks all units sold before sold_before as shipped. If nothing has shipped, use a time before the first sale. Then retry the count. If the count uses the booked field, read that value again first.",
@@ -144,7 +146,7 @@ var otherProblems = []definition{
 		Do:    "Delete the bundle first, or remove this SKU from its components.",
 	}},
 	{Explanation: api.Explanation{
-		Code: SaleStartDropped, Status: http.StatusConflict,
+		Code: SaleStartWouldBeRemoved, Status: http.StatusConflict,
 		Title: "Sale start time would be removed",
 		What:  "PUT replaces the whole policy and resets omitted fields to their defaults. The SKU has a future sale_starts_at that the request omits, so the sale would open immediately.",
 		Do:    "Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the SKU's ETag or *.",
@@ -193,7 +195,7 @@ var otherProblems = []definition{
 		Do:    "List the API tokens with GET /v1/cluster/tokens.",
 	}},
 	{Explanation: api.Explanation{
-		Code: NodeNotFound, Status: http.StatusNotFound,
+		Code: NodeOrShardNotFound, Status: http.StatusNotFound,
 		Title: "Node or shard not found",
 		What:  "The request names a node that is not a member of the cluster, or a shard that does not exist.",
 		Do:    "List the nodes and shards with GET /v1/cluster. A removed node is no longer a member.",
@@ -211,19 +213,19 @@ var otherProblems = []definition{
 		Do:    "Check the file with stockade backup verify. Use another copy or an older backup.",
 	}},
 	{Explanation: api.Explanation{
-		Code: BackupMismatch, Status: http.StatusConflict,
+		Code: BackupSettingsMismatch, Status: http.StatusConflict,
 		Title: "Backup does not match the cluster",
 		What:  "The cluster must have the same number of shards and the same retention period as the backup. Both are fixed when a cluster is created.",
 		Do:    "Create a new cluster with the settings given in the detail field, and restore into it.",
 	}},
 	{Explanation: api.Explanation{
-		Code: ClusterInUse, Status: http.StatusConflict,
+		Code: ClusterNotEmpty, Status: http.StatusConflict,
 		Title: "Cluster not empty",
 		What:  "A restore replaces all data, so it requires a cluster that has no SKUs or reservations.",
 		Do:    "Create a new cluster with empty data directories, and restore into it.",
 	}},
 	{Explanation: api.Explanation{
-		Code: BackupIncomplete, Status: http.StatusServiceUnavailable,
+		Code: BackupOrRestoreIncomplete, Status: http.StatusServiceUnavailable,
 		Title: "Backup or restore incomplete",
 		What:  "A node failed or was unreachable. The detail field names the node. A restore requires all nodes.",
 		Done:  "A failed backup changes nothing. For a failed restore, the detail field says whether the restore had begun. If it had, sales stay blocked until you complete the restore.",

@@ -20,12 +20,12 @@ import (
 // precedence.
 func TestEveryOutcomeHasARow(t *testing.T) {
 	for _, code := range allocator.Codes() {
-		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeNoBucket, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeHomeShardChanged, allocator.CodeNotInStock}, code)
+		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeNoBucket, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeHomeShardChanged, allocator.CodeWouldBackorder}, code)
 		if def := byResultCode[code]; internal != (def == nil) {
 			t.Errorf("code %s: internal is %v and defined is %v, want exactly one of them", code, internal, def != nil)
 		}
 	}
-	if !slices.IsSortedFunc(rejections, func(a, b definition) int { return int(a.resultCode) - int(b.resultCode) }) {
+	if !slices.IsSortedFunc(rejectionDefinitions, func(a, b definition) int { return int(a.resultCode) - int(b.resultCode) }) {
 		t.Error("the rejections are not in the order of their result codes")
 	}
 }
@@ -38,8 +38,8 @@ func TestEveryRejection(t *testing.T) {
 		Lines: []allocator.Line{{SKU: "demo", Quantity: 1}},
 	}
 	full := router.Rejection{SKU: "demo", Requested: 3, Available: 2, Limit: 1, Reservation: held}
-	for i := range rejections {
-		def := &rejections[i]
+	for i := range rejectionDefinitions {
+		def := &rejectionDefinitions[i]
 		for _, op := range []string{"extend", "confirm", "return", "cancel", "put_sku", "reserve"} {
 			for _, r := range []router.Rejection{{}, full} {
 				known := r.SKU != ""
@@ -48,7 +48,7 @@ func TestEveryRejection(t *testing.T) {
 				if p.Code != def.resultCode.String() || p.Retryable || known && strings.Contains(p.Detail, "{") || !strings.HasSuffix(p.Detail, ".") {
 					t.Errorf("%s for %s returned %+v, want that code, not retryable, with a complete detail", def.resultCode, op, p)
 				}
-				words := cmp.Or(def.detailByOp[op], def.detail)
+				words := cmp.Or(def.detailTemplateByOp[op], def.detailTemplate)
 				for name, shown := range map[string]bool{
 					"sku": p.SKU != "", "requested": p.Requested != nil, "available": p.Available != nil, "limit": p.Limit != nil, "reservation": p.Reservation != nil,
 				} {
@@ -84,17 +84,17 @@ func TestOtherErrors(t *testing.T) {
 		detail string
 		shard  bool
 	}{
-		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Since: since}, ShardUnavailable, "Shard 5 is unavailable (since 2026-09-21T14:13:20.123Z): " + shardrpc.ReasonNotLeader.Phrase() + ".", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, Since: since}, ShardUnavailable, "Shard 5 is unavailable (since 2026-09-21T14:13:20.123Z): " + shardrpc.ReasonNotLeader.Explanation() + ".", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonNotLeader, Shard: 5, UnreachableNodes: []string{"n2", "n3"}}, ShardUnavailable, "Unreachable nodes: n2, n3. Nothing was changed. Start these nodes", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Shard: 5}, ShardUnavailable, "Shard 5 is unavailable: " + shardrpc.ReasonDeadline.Phrase() + ".", true},
+		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Shard: 5}, ShardUnavailable, "Shard 5 is unavailable: " + shardrpc.ReasonDeadline.Explanation() + ".", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonStockUnreachable, Shard: 5, Since: since}, StockUnreachable, "Shard 5 may have the remaining units, but is unreachable (since ", true},
 		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Shard: 5}, Overloaded, "Too many requests are queued for shard 5", true},
-		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}, Overloaded, "Too many requests are in progress on this node", false},
-		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, WaitLimitReached: true}, Overloaded, "Too many requests with wait_ms", false},
-		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}, DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}, Overloaded, "Too many requests are in progress on this node", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true, TooManyWaitingRequests: true}, Overloaded, "Too many requests with wait_ms", false},
+		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}, DeadlineExceeded, "The request timed out (X-Timeout-Ms) before it was sent", false},
 		{&router.UnknownOutcome{Shard: 5}, UnknownOutcome, "The request was sent to shard 5", true},
 		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, InvalidRequest, "/lines must be something else.", false},
-		{router.ShippingUnknown("shirt/red"), ShippingUnknown, "POST /v1/skus/~c2hpcnQvcmVk/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first", false},
+		{router.NoShipmentsReported("shirt/red"), ShipmentsNeverReported, "POST /v1/skus/~c2hpcnQvcmVk/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first", false},
 		{&router.ComponentInUse{SKU: "bulb", Bundle: "set"}, SKUIsComponent, "SKU bulb is a component of SKU set. Delete SKU set first", false},
 		{context.DeadlineExceeded, UnknownOutcome, "a retry may apply it twice", false},
 		{fmt.Errorf("wrapped: %w", context.Canceled), UnknownOutcome, "may or may not have been applied", false},
@@ -127,8 +127,8 @@ func TestAdviceFitsTheOperation(t *testing.T) {
 		{allocator.CodeReservationExpired, "return", "nothing to return", "new reservation"},
 		{allocator.CodeSKUNotFound, "delete_sku", "deleted", "create"},
 		{allocator.CodeQuantityLimitExceeded, "join_waitlist", "per reservation", "in total"},
-		{allocator.CodeBelowReserved, "adjust", "same Idempotency-Key", "new"},
-		{allocator.CodeBelowReserved, "move", "new Idempotency-Key", "same"},
+		{allocator.CodeTooFewAvailableToRemove, "adjust", "same Idempotency-Key", "new"},
+		{allocator.CodeTooFewAvailableToRemove, "move", "new Idempotency-Key", "same"},
 	} {
 		detail := Describe(&router.Rejection{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op}).Detail
 		if !strings.Contains(detail, tc.want) || strings.Contains(detail, tc.unwanted) {

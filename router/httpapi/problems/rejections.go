@@ -8,7 +8,7 @@ import (
 )
 
 // purgedDetailPrefix begins the detail for a reservation that its shard does not have. The ID has this cluster's
-// checksum, so the reservation once existed. unknownIDProblem handles all other IDs.
+// checksum, so the reservation once existed. unknownReservationIDProblem handles all other IDs.
 const purgedDetailPrefix = "The reservation ID is valid, but the reservation ended and was purged after the retention period. "
 
 // purgedDetail is the whole detail for operations that need no further action after the purge.
@@ -16,26 +16,26 @@ const purgedDetail = purgedDetailPrefix + "It no longer reserves any units. Crea
 
 // These texts are used by several definitions, or outside the definitions.
 const (
-	overQuantityDetail     = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
-	bundleConversionDetail = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
-	useNewKeyAdvice        = "Use a new key for a new request. To retry the original request, send exactly the same body."
-	correctStockAdvice     = useNewKeyAdvice + " To correct the quantity of the original request, use /adjust for the difference."
-	lowerSafetyStockAdvice = "Set a lower safety_stock, or retry when more units are available."
-	skuChangedDetail       = "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag."
-	skuExistsDetail        = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
-	restockInsteadAdvice   = "If the returned units can be sold again, add them with /restock on the admin port."
+	perReservationLimitDetail = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
+	bundleConversionDetail    = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
+	useNewKeyAdvice           = "Use a new key for a new request. To retry the original request, send exactly the same body."
+	reusedMovementKeyAdvice   = useNewKeyAdvice + " To correct the quantity of the original request, use /adjust for the difference."
+	lowerSafetyStockAdvice    = "Set a lower safety_stock, or retry when more units are available."
+	skuChangedDetail          = "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag."
+	skuExistsDetail           = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
+	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
-// rejections defines the error code for each of the ledger's result codes that can reach a client, except OK.
-var rejections = []definition{
+// rejectionDefinitions defines the error code for each of the ledger's result codes that can reach a client, except OK.
+var rejectionDefinitions = []definition{
 	{
 		resultCode:     allocator.CodeKeyReused,
-		detail:         "This Idempotency-Key already created reservation {reservation} (status: {status}).",
+		detailTemplate: "This Idempotency-Key already created reservation {reservation} (status: {status}).",
 		fallbackDetail: "This Idempotency-Key was already used for a different request.",
-		advice: map[string]string{
+		adviceByOp: map[string]string{
 			anyOp:     useNewKeyAdvice,
 			"reserve": useNewKeyAdvice + " To modify the existing reservation, use /change.",
-			"restock": correctStockAdvice, "adjust": correctStockAdvice,
+			"restock": reusedMovementKeyAdvice, "adjust": reusedMovementKeyAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
@@ -48,7 +48,7 @@ var rejections = []definition{
 	{
 		resultCode:     allocator.CodeKeyExpired,
 		fallbackDetail: "The timestamp in this Idempotency-Key (a UUIDv7 or ULID) is too old for Stockade to know whether the key was already used.",
-		advice: map[string]string{
+		adviceByOp: map[string]string{
 			anyOp:    "Check your own records for an earlier request with this key. If you still need to send this request, use a new key.",
 			"change": "Keys of /change requests are kept for the retention period only. Read the reservation. If it still needs this change, use a new key.",
 		},
@@ -62,7 +62,7 @@ var rejections = []definition{
 	},
 	{
 		resultCode: allocator.CodeReservationNotFound,
-		detailByOp: map[string]string{
+		detailTemplateByOp: map[string]string{
 			"get_reservation": purgedDetail, "extend": purgedDetail, "change": purgedDetail, "release": purgedDetail, "cancel": purgedDetail, "exchange": purgedDetail,
 			"confirm":    purgedDetailPrefix + "Its units were released. Create a new reservation, or refund the payment.",
 			"ship":       purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
@@ -77,9 +77,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationCanceled,
-		detail:     "Reservation {reservation} was canceled at {ended}.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeReservationCanceled,
+		detailTemplate: "Reservation {reservation} was canceled at {ended}.",
+		detailTemplateByOp: map[string]string{
 			"confirm": "Cannot confirm reservation {reservation} (status: {status}): it was canceled, or all of its units were returned. Create a new reservation if the buyer still wants the units.",
 		},
 		Explanation: api.Explanation{
@@ -90,9 +90,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationConfirmed,
-		detail:     "Reservation {reservation} was already confirmed at {ended}.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeReservationConfirmed,
+		detailTemplate: "Reservation {reservation} was already confirmed at {ended}.",
+		detailTemplateByOp: map[string]string{
 			"confirm": "Reservation {reservation} was already confirmed with different lines. Compare the lines in the reservation field with what the buyer paid for, and use /exchange to add or remove units.",
 		},
 		Explanation: api.Explanation{
@@ -103,8 +103,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationWaiting,
-		detail:     "Reservation {reservation} is still on the waitlist and has no units yet.",
+		resultCode:     allocator.CodeReservationWaiting,
+		detailTemplate: "Reservation {reservation} is still on the waitlist and has no units yet.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation still on the waitlist",
@@ -113,9 +113,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationNotConfirmed,
-		detail:     "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeReservationNotConfirmed,
+		detailTemplate: "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
+		detailTemplateByOp: map[string]string{
 			"exchange": "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
 		},
 		Explanation: api.Explanation{
@@ -127,12 +127,12 @@ var rejections = []definition{
 	},
 	{
 		resultCode:     allocator.CodeReturnPeriodOver,
-		detail:         "Reservation {reservation} is past its return window.",
+		detailTemplate: "Reservation {reservation} is past its return window.",
 		fallbackDetail: "The reservation is past its return window.",
-		detailByOp: map[string]string{
+		detailTemplateByOp: map[string]string{
 			"ship": "The reservation is past its return window, and its lines were purged. Retry with the shipped lines and an Idempotency-Key, or mark all older sales as shipped with POST /v1/skus/SKU/ship on the admin port.",
 		},
-		advice: map[string]string{
+		adviceByOp: map[string]string{
 			anyOp:      "Look up the order in your own records.",
 			"return":   restockInsteadAdvice,
 			"exchange": "Create a new reservation for the replacement units.",
@@ -145,10 +145,10 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode:   allocator.CodeLinesExceedReservation,
-		fieldPointer: "/lines",
-		detail:       "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeLinesExceedReservation,
+		fieldPointer:   "/lines",
+		detailTemplate: "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
+		detailTemplateByOp: map[string]string{
 			"exchange": "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped. Use the SKUs listed in the reservation's lines, and retry with a new Idempotency-Key.",
 			"ship":     "The request lists {requested} of SKU {sku}, but only {available} can still be shipped. Read the reservation, and correct the lines.",
 			"return":   "The request lists {requested} of SKU {sku}, but only {available} can be returned. If you have not reported their shipment yet, report it first and then retry.",
@@ -161,9 +161,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode:   allocator.CodeReturnSourceRequired,
-		fieldPointer: "/from",
-		detail:       "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
+		resultCode:     allocator.CodeReturnSourceRequired,
+		fieldPointer:   "/from",
+		detailTemplate: "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Return source required",
@@ -172,8 +172,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationBackordered,
-		detail:     "Cannot ship all of reservation {reservation}: it still has {requested} of SKU {sku} on backorder.",
+		resultCode:     allocator.CodeReservationBackordered,
+		detailTemplate: "Cannot ship all of reservation {reservation}: it still has {requested} of SKU {sku} on backorder.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation has backordered units",
@@ -182,8 +182,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationShipped,
-		detail:     "Cannot exchange units of reservation {reservation}: all of them were shipped or returned.",
+		resultCode:     allocator.CodeReservationShipped,
+		detailTemplate: "Cannot exchange units of reservation {reservation}: all of them were shipped or returned.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation already shipped",
@@ -192,8 +192,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeReservationFull,
-		detail:     "Reservation {reservation} would exceed its size limit with SKU {sku}.",
+		resultCode:     allocator.CodeExchangeExceedsCartLimits,
+		detailTemplate: "Reservation {reservation} would exceed its size limit with SKU {sku}.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation size limit reached",
@@ -203,12 +203,12 @@ var rejections = []definition{
 	},
 	{
 		resultCode:     allocator.CodeReservationExpired,
-		detail:         "Reservation {reservation} expired at {expires}.",
+		detailTemplate: "Reservation {reservation} expired at {expires}.",
 		fallbackDetail: "The reservation expired, and its units were released.",
-		detailByOp: map[string]string{
+		detailTemplateByOp: map[string]string{
 			"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} no longer has enough stock: {requested} needed, {available} available. Create a new reservation if the buyer still wants the units.",
 		},
-		advice: map[string]string{
+		adviceByOp: map[string]string{
 			anyOp:    "Create a new reservation if the buyer still wants the units.",
 			"return": "Its units were already released, so there is nothing to return.",
 			"ship":   "Only a confirmed reservation can be shipped.",
@@ -221,12 +221,12 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeSKUNotFound,
-		detail:     "SKU {sku} does not exist.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeSKUNotFound,
+		detailTemplate: "SKU {sku} does not exist.",
+		detailTemplateByOp: map[string]string{
 			"put_sku": "SKU {sku} does not exist. To create it, set on_hand or components.",
 		},
-		advice: map[string]string{
+		adviceByOp: map[string]string{
 			"delete_sku": "Check the spelling (SKUs are case-sensitive). The SKU may already have been deleted.",
 		},
 		Explanation: api.Explanation{
@@ -237,12 +237,12 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodePreconditionFailed,
-		detail:     "SKU {sku} has changed since you read it, or already exists.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodePreconditionFailed,
+		detailTemplate: "SKU {sku} has changed since you read it, or already exists.",
+		detailTemplateByOp: map[string]string{
 			"change":      "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
 			"confirm":     "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
-			"put_sku":     skuChangedDetail + NewKeyAdvice,
+			"put_sku":     skuChangedDetail + RejectedPutKeyAdvice,
 			"patch_sku":   skuChangedDetail,
 			"delete_sku":  skuChangedDetail,
 			"import_skus": "SKU {sku} was changed by another request during the import. Import the file again.",
@@ -255,9 +255,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode:   allocator.CodeBookedTooHigh,
-		fieldPointer: "/booked",
-		detail:       "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
+		resultCode:     allocator.CodeBookedTooHigh,
+		fieldPointer:   "/booked",
+		detailTemplate: "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Book inventory too high",
@@ -266,8 +266,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeCountTooOld,
-		detail:     "SKU {sku} was counted too long ago for the count to be applied.",
+		resultCode:     allocator.CodeCountTooOld,
+		detailTemplate: "SKU {sku} was counted too long ago for the count to be applied.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Inventory count too old",
@@ -276,9 +276,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeSKUExists,
-		detail:     "SKU {sku} already exists, and on_hand can be set only when a SKU is created.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeSKUExists,
+		detailTemplate: "SKU {sku} already exists, and on_hand can be set only when a SKU is created.",
+		detailTemplateByOp: map[string]string{
 			"import_skus": "SKU {sku} already exists and was not changed. Import with existing=policy to update its policy, existing=count to record an inventory count, or existing=policy,count for both.",
 		},
 		Explanation: api.Explanation{
@@ -289,8 +289,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeSKUOnSale,
-		detail:     "Cannot delete SKU {sku} while it is on sale.",
+		resultCode:     allocator.CodeSKUOnSale,
+		detailTemplate: "Cannot delete SKU {sku} while it is on sale.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU still on sale",
@@ -299,9 +299,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeTokenRequired,
-		detail:     "SKU {sku} must be reserved on its own, with an unexpired purchase token for this SKU and buyer as the Idempotency-Key.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeTokenRequired,
+		detailTemplate: "SKU {sku} must be reserved on its own, with an unexpired purchase token for this SKU and buyer as the Idempotency-Key.",
+		detailTemplateByOp: map[string]string{
 			"change":   "SKU {sku} requires a purchase token, so it cannot be added to an existing reservation. Create a separate reservation for it.",
 			"exchange": "SKU {sku} requires a purchase token, so it cannot be added in an exchange. Create a separate reservation for it.",
 		},
@@ -313,10 +313,10 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode:   allocator.CodeBuyerRequired,
-		fieldPointer: "/buyer_id",
-		detail:       "SKU {sku} can be reserved only with a buyer_id.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeBuyerRequired,
+		fieldPointer:   "/buyer_id",
+		detailTemplate: "SKU {sku} can be reserved only with a buyer_id.",
+		detailTemplateByOp: map[string]string{
 			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it.",
 		},
 		Explanation: api.Explanation{
@@ -327,9 +327,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeSKUPaused,
-		detail:     "Sales of SKU {sku} are paused.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeSKUPaused,
+		detailTemplate: "Sales of SKU {sku} are paused.",
+		detailTemplateByOp: map[string]string{
 			"confirm":  "The reservation expired, and sales of SKU {sku} are paused. Retry the same request after sales resume. It will succeed if the units are still available.",
 			"exchange": "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
 			"change":   "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
@@ -342,8 +342,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeSaleNotOpen,
-		detail:     "The sale of SKU {sku} has not started or has already ended.",
+		resultCode:     allocator.CodeSaleNotOpen,
+		detailTemplate: "The sale of SKU {sku} has not started or has already ended.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Sale not open",
@@ -352,12 +352,12 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeQuantityLimitExceeded,
-		detail:     "SKU {sku} can have at most {limit} units in total. It has room for {available} more, but the request adds {requested}.",
-		detailByOp: map[string]string{
-			"reserve": overQuantityDetail, "join_waitlist": overQuantityDetail, "change": overQuantityDetail, "exchange": overQuantityDetail,
+		resultCode:     allocator.CodeQuantityLimitExceeded,
+		detailTemplate: "SKU {sku} can have at most {limit} units in total. It has room for {available} more, but the request adds {requested}.",
+		detailTemplateByOp: map[string]string{
+			"reserve": perReservationLimitDetail, "join_waitlist": perReservationLimitDetail, "change": perReservationLimitDetail, "exchange": perReservationLimitDetail,
 		},
-		advice: map[string]string{anyOp: "Use a smaller quantity."},
+		adviceByOp: map[string]string{anyOp: "Use a smaller quantity."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Quantity limit exceeded",
@@ -366,10 +366,10 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode:   allocator.CodeTTLLimitExceeded,
-		fieldPointer: "/ttl_seconds",
-		detail:       "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeTTLLimitExceeded,
+		fieldPointer:   "/ttl_seconds",
+		detailTemplate: "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
+		detailTemplateByOp: map[string]string{
 			"change": "SKU {sku} allows a TTL of at most {limit} seconds, but the reservation would last another {requested} seconds. Request a shorter TTL, or create a separate reservation for this SKU.",
 		},
 		Explanation: api.Explanation{
@@ -380,9 +380,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeBuyerLimitExceeded,
-		detail:     "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeBuyerLimitExceeded,
+		detailTemplate: "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
+		detailTemplateByOp: map[string]string{
 			"exchange": "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The exchange needs {requested} more, but the limit allows {available}. The reservation is unchanged.",
 			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Request fewer units or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
 			"confirm":  "The reservation expired, and confirming it now would exceed the per-buyer limit of {limit} for SKU {sku}. It needs {requested}, but this buyer can get only {available} more.",
@@ -395,8 +395,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeBuyerCountedElsewhere,
-		detail:     "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
+		resultCode:     allocator.CodeBuyerCountedElsewhere,
+		detailTemplate: "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit tracked in another shard",
@@ -405,8 +405,8 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeWaitlistFull,
-		detail:     "The waitlist of SKU {sku} is full.",
+		resultCode:     allocator.CodeWaitlistFull,
+		detailTemplate: "The waitlist of SKU {sku} is full.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Waitlist full",
@@ -415,9 +415,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeSKUHasComponents,
-		detail:     "SKU {sku} is a bundle and has no stock of its own.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeSKUHasComponents,
+		detailTemplate: "SKU {sku} is a bundle and has no stock of its own.",
+		detailTemplateByOp: map[string]string{
 			"put_sku": bundleConversionDetail, "patch_sku": bundleConversionDetail,
 		},
 		Explanation: api.Explanation{
@@ -428,9 +428,9 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeInsufficientStock,
-		detail:     "Not enough stock of SKU {sku}: {requested} requested, {available} available.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeInsufficientStock,
+		detailTemplate: "Not enough stock of SKU {sku}: {requested} requested, {available} available.",
+		detailTemplateByOp: map[string]string{
 			"exchange": "Not enough stock of SKU {sku} for the exchange: {requested} needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 		},
@@ -443,16 +443,16 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeBelowReserved,
-		detail:     "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
-		detailByOp: map[string]string{
+		resultCode:     allocator.CodeTooFewAvailableToRemove,
+		detailTemplate: "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
+		detailTemplateByOp: map[string]string{
 			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
 		},
-		advice: map[string]string{
+		adviceByOp: map[string]string{
 			anyOp:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
 			"adjust":  "Remove fewer units, or pause the SKU, wait until its open reservations end, and retry with the same Idempotency-Key.",
 			"move":    "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
-			"put_sku": lowerSafetyStockAdvice + NewKeyAdvice, "patch_sku": lowerSafetyStockAdvice,
+			"put_sku": lowerSafetyStockAdvice + RejectedPutKeyAdvice, "patch_sku": lowerSafetyStockAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
@@ -462,7 +462,7 @@ var rejections = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeBuyerHasReservations,
+		resultCode: allocator.CodeBuyerHasOpenReservations,
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Buyer has open reservations",

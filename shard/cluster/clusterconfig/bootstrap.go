@@ -26,15 +26,15 @@ type clusterFormation struct {
 	cfg  Config
 	self Member
 
-	mu             sync.Mutex
-	seenMembers    map[shardrpc.NodeID]Member // This node, and the nodes that have sent a hello.
-	proposedIDs    map[shardrpc.NodeID]string // The cluster ID that each node proposes.
-	cluster        *Cluster                   // nil until the cluster has formed.
-	clusterChanged chan struct{}              // Closed when cluster is replaced.
-	err            error                      // Set if the cluster cannot form.
-	done           chan struct{}              // Closed when cluster or err is set.
-	changeHandler  func(context.Context, Change) (*Cluster, error)
-	fetchConfig    func(context.Context, shardrpc.NodeID) // nil until the node has started its replicas.
+	mu                 sync.Mutex
+	seenMembers        map[shardrpc.NodeID]Member // This node, and the nodes that have sent a hello.
+	proposedClusterIDs map[shardrpc.NodeID]string // The cluster ID that each node proposes.
+	cluster            *Cluster                   // nil until the cluster has formed.
+	clusterChanged     chan struct{}              // Closed when cluster is replaced.
+	err                error                      // Set if the cluster cannot form.
+	done               chan struct{}              // Closed when cluster or err is set.
+	changeHandler      func(context.Context, Change) (*Cluster, error)
+	fetchConfig        func(context.Context, shardrpc.NodeID) // nil until the node has started its replicas.
 }
 
 // newClusterFormation returns the formation state of a node. cluster is the stored configuration, or nil on the first
@@ -42,10 +42,10 @@ type clusterFormation struct {
 func newClusterFormation(cfg Config, self Member, cluster *Cluster) *clusterFormation {
 	b := &clusterFormation{
 		cfg: cfg, self: self, cluster: cluster,
-		seenMembers:    map[shardrpc.NodeID]Member{self.ID: self},
-		proposedIDs:    make(map[shardrpc.NodeID]string),
-		done:           make(chan struct{}),
-		clusterChanged: make(chan struct{}),
+		seenMembers:        map[shardrpc.NodeID]Member{self.ID: self},
+		proposedClusterIDs: make(map[shardrpc.NodeID]string),
+		done:               make(chan struct{}),
+		clusterChanged:     make(chan struct{}),
 	}
 	if cluster != nil {
 		close(b.done)
@@ -69,9 +69,9 @@ type helloMessage struct {
 	Settings sharedSettings `json:"Settings"`
 	// ClusterID is the ID of the node's cluster, or of the cluster that it proposes to form. It is empty while the
 	// node has not seen all initial nodes.
-	ClusterID string `json:"View"`
-	Formed    bool   `json:"Formed"`   // The node already has a cluster.
-	Revision  uint64 `json:"Revision"` // The node's revision of the configuration.
+	ClusterID  string `json:"View"`
+	HasCluster bool   `json:"Formed"`   // The node already has a cluster.
+	Revision   uint64 `json:"Revision"` // The node's revision of the configuration.
 }
 
 // response is the response to every request of this package. Only responses carry the cluster configuration,
@@ -87,7 +87,7 @@ func (f *clusterFormation) handleHello(ctx context.Context, hello helloMessage) 
 	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && from.CheckNode(string(hello.ID)) != nil {
 		return r, Reject("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", hello.ID)
 	}
-	if err := f.recordHello(&hello); errors.Is(err, errOutdated) {
+	if err := f.recordHello(&hello); errors.Is(err, errOwnConfigOutdated) {
 		return r, err
 	} else if err != nil {
 		return r, &RejectedError{Reason: err.Error()}
@@ -108,10 +108,10 @@ func (f *clusterFormation) fetchIfNewer(ctx context.Context, hello *helloMessage
 	}
 }
 
-// clusterRequest requests the cluster configuration. If the node has an older revision than the awaited one, it waits up
-// to revisionWaitTimeout for a newer one before it responds.
+// clusterRequest requests the cluster configuration. If the node has an older revision than the awaited one, it waits
+// up to revisionWaitTimeout for a newer one before it responds.
 type clusterRequest struct {
-	Revision uint64 `json:"Revision"`
+	AwaitedRevision uint64 `json:"Revision"`
 }
 
 // revisionWaitTimeout limits the wait for a revision. It leaves time to respond before the request times out.
@@ -119,7 +119,7 @@ const revisionWaitTimeout = requestTimeout / 2
 
 // handleClusterRequest returns the cluster configuration to any process that may connect to the peer port.
 func (f *clusterFormation) handleClusterRequest(ctx context.Context, req clusterRequest) (response, error) {
-	f.awaitRevision(ctx, req.Revision)
+	f.awaitRevision(ctx, req.AwaitedRevision)
 	r := f.ownResponse()
 	if r.Cluster == nil {
 		return r, errors.New("the cluster has not formed yet")
@@ -156,7 +156,7 @@ func (f *clusterFormation) ownResponse() response {
 	defer f.mu.Unlock()
 	hello := helloMessage{Member: f.self, Settings: f.cfg.sharedSettings(), ClusterID: f.proposedClusterID()}
 	if f.cluster != nil {
-		hello.Formed, hello.Revision = true, f.cluster.Revision
+		hello.HasCluster, hello.Revision = true, f.cluster.Revision
 	}
 	return response{helloMessage: hello, Cluster: f.cluster}
 }
@@ -207,27 +207,28 @@ func (f *clusterFormation) recordHello(hello *helloMessage) error {
 		return err
 	}
 	f.seenMembers[id] = Member{ID: id, Incarnation: hello.Incarnation, Address: addr, Zone: hello.Zone}
-	f.proposedIDs[id] = hello.ClusterID
+	f.proposedClusterIDs[id] = hello.ClusterID
 	f.formIfAgreed()
 	return nil
 }
 
 // checkMember returns an error if the sender of hello does not belong to the existing cluster. A node without a
 // cluster is accepted, so that it can learn the configuration and ask to join. A node with a newer revision gets
-// errOutdated, because it may have become a member in that revision. The caller must hold f.mu.
+// errOwnConfigOutdated, because it may have become a member in that revision. The caller must hold f.mu.
 func (f *clusterFormation) checkMember(hello *helloMessage) error {
 	err := f.cluster.checkIdentity(hello.ID, hello.Incarnation)
-	if err == nil || !hello.Formed {
+	if err == nil || !hello.HasCluster {
 		return nil
 	}
 	if hello.ClusterID == f.cluster.ID && hello.Revision > f.cluster.Revision {
-		return errOutdated
+		return errOwnConfigOutdated
 	}
 	return err
 }
 
-// errOutdated is the response to an unknown node that has a newer revision of the configuration than this node.
-var errOutdated = errors.New("the node does not have the latest cluster configuration yet")
+// errOwnConfigOutdated is the response to an unknown node that has a newer revision of the configuration than this
+// node.
+var errOwnConfigOutdated = errors.New("the node does not have the latest cluster configuration yet")
 
 // checkCompatible returns an error if this node cannot form a cluster with the sender of hello. The caller must
 // hold f.mu.
@@ -242,9 +243,9 @@ func (f *clusterFormation) checkCompatible(hello *helloMessage) error {
 	return nil
 }
 
-// processResponse handles the response of peer p to this node's hello. If p already has a cluster, this node takes
+// processHelloResponse handles the response of peer p to this node's hello. If p already has a cluster, this node takes
 // that configuration.
-func (f *clusterFormation) processResponse(p Peer, resp *response) error {
+func (f *clusterFormation) processHelloResponse(p Peer, resp *response) error {
 	if resp.ID != p.ID {
 		return f.fail(fmt.Errorf("the node at %s should be %q but is %q: check --initial-cluster", p.Addr, p.ID, resp.ID))
 	}
@@ -256,7 +257,7 @@ func (f *clusterFormation) processResponse(p Peer, resp *response) error {
 		return err
 	}
 	if c.hasMember(f.self) { // A node that is not yet a member accepts any settings.
-		if err := c.checkMatchesConfig(f.cfg); err != nil {
+		if err := c.checkMatchesNodeConfig(f.cfg); err != nil {
 			return f.fail(err)
 		}
 	}
@@ -282,7 +283,7 @@ func (f *clusterFormation) formIfAgreed() {
 		return
 	}
 	for _, p := range f.cfg.InitialPeers {
-		if p.ID != f.self.ID && f.proposedIDs[p.ID] != id {
+		if p.ID != f.self.ID && f.proposedClusterIDs[p.ID] != id {
 			return
 		}
 	}
@@ -309,12 +310,12 @@ func (f *clusterFormation) finish(c *Cluster, err error) {
 
 // sharedSettings are the settings that must be equal on all initial nodes.
 type sharedSettings struct {
-	Newest      format.Version `json:"Newest"`
-	Shards      int            `json:"Shards"`
-	InUse       int            `json:"InUse"`
-	Replicas    int            `json:"Replicas"`
-	RetentionMS int64          `json:"RetentionMS"`
-	Initial     []Peer         `json:"Initial"` // Sorted by ID.
+	NewestFormat format.Version `json:"Newest"`
+	Shards       int            `json:"Shards"`
+	ActiveShards int            `json:"InUse"`
+	Replicas     int            `json:"Replicas"`
+	RetentionMS  int64          `json:"RetentionMS"`
+	InitialPeers []Peer         `json:"Initial"` // Sorted by ID.
 }
 
 func (c Config) sharedSettings() sharedSettings {
@@ -331,12 +332,12 @@ func describeDifferences(ours, theirs sharedSettings) string {
 			all = append(all, fmt.Sprintf("%s: %v and %v", what, a, b))
 		}
 	}
-	differ("newest supported format", ours.Newest, theirs.Newest)
+	differ("newest supported format", ours.NewestFormat, theirs.NewestFormat)
 	differ("--shards", ours.Shards, theirs.Shards)
-	differ("--in-use", ours.InUse, theirs.InUse)
+	differ("--in-use", ours.ActiveShards, theirs.ActiveShards)
 	differ("replicas per shard", ours.Replicas, theirs.Replicas)
 	differ("retention period in ms", ours.RetentionMS, theirs.RetentionMS)
-	differ("--initial-cluster", formatInitialCluster(ours.Initial), formatInitialCluster(theirs.Initial))
+	differ("--initial-cluster", formatInitialCluster(ours.InitialPeers), formatInitialCluster(theirs.InitialPeers))
 	return strings.Join(all, "; ")
 }
 

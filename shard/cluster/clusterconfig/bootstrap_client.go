@@ -59,7 +59,7 @@ func (m *Manager) helloUntilDone(ctx context.Context, p Peer, missing *unreachab
 	for {
 		resp, err := m.sendHello(ctx, p)
 		if err == nil {
-			err = m.formation.processResponse(p, resp)
+			err = m.formation.processHelloResponse(p, resp)
 		} else if ctx.Err() != nil {
 			return // Keep the previous error, which is more informative.
 		}
@@ -136,7 +136,7 @@ var errRequestTimeout = fmt.Errorf("no response within %v", requestTimeout)
 func callPeer(ctx context.Context, d Dialer, p Peer, path string, request any) (*response, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errRequestTimeout)
 	defer cancel()
-	client := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return d.Dial(ctx, string(p.ID), p.Addr) })
+	client := peerhttp.NewTransport(func(ctx context.Context) (net.Conn, error) { return d.Dial(ctx, string(p.ID), p.Addr) })
 	defer client.CloseIdleConnections()
 	resp, err := peerhttp.Call[response](ctx, client, path, request)
 	if err == nil && resp.Rejection != nil {

@@ -20,18 +20,18 @@ type Op string
 // These are the kinds of change. Repeating a change that has taken effect does not change the configuration again,
 // except for a SetPreferredLeader without a node.
 const (
-	Join            Op = "join"    // Adds a member, or updates the zone of a member.
-	Drain           Op = "drain"   // Stops a node from leading shards.
-	Undrain         Op = "undrain" // Reverts Drain or Replace.
-	Remove          Op = "remove"  // Starts to move a node's replicas away so that it can leave.
-	Replace         Op = "replace" // Lets an empty node take over the ID of a node that lost its data.
-	Handoff         Op = "handoff" // Changes the preferred leader of a shard.
-	opFinishRemoval Op = "forget"  // Deletes a removed node that has no replicas left.
-	SetHashSecret   Op = "secret"  // Takes the hash secret and the active shards from a backup.
-	Upgrade         Op = "upgrade" // Switches to a newer format that all nodes support.
-	Split           Op = "split"   // Activates all shards.
-	SetSales        Op = "sales"   // Stops or resumes all sales.
-	SetReturnWindow Op = "returns" // Sets the return window, overriding the nodes' settings.
+	Join                Op = "join"    // Adds a member, or updates the zone of a member.
+	Drain               Op = "drain"   // Stops a node from leading shards.
+	Undrain             Op = "undrain" // Reverts Drain or Replace.
+	Remove              Op = "remove"  // Starts to move a node's replicas away so that it can leave.
+	Replace             Op = "replace" // Lets an empty node take over the ID of a node that lost its data.
+	SetPreferredLeader  Op = "handoff" // Changes the preferred leader of a shard.
+	opFinishRemoval     Op = "forget"  // Deletes a removed node that has no replicas left.
+	AdoptBackupSettings Op = "secret"  // Takes the hash secret and the active shards from a backup.
+	UpgradeFormat       Op = "upgrade" // Switches to a newer format that all nodes support.
+	ActivateAllShards   Op = "split"   // Activates all shards.
+	StopOrResumeSales   Op = "sales"   // Stops or resumes all sales.
+	SetReturnWindow     Op = "returns" // Sets the return window, overriding the nodes' settings.
 
 	CreateToken Op = "new-token"    // Creates an API token. The name must be unused.
 	SetToken    Op = "set-token"    // Creates or updates a token. An empty hash keeps the secret.
@@ -47,18 +47,18 @@ type Change struct {
 	Member       Member           `json:"Member"`           // For Join.
 	Token        Token            `json:"Token"`            // For token changes. RevokeToken needs only the name.
 	Format       format.Version   `json:"Format"`           // For UpgradeFormat.
-	StopSales    bool             `json:"Stop,omitzero"`    // For SetSales. False resumes sales.
-	Sales        SalesState       `json:"Sales,omitzero"`   // For SetSales: the time and author of the change.
+	StopSales    bool             `json:"Stop,omitzero"`    // For StopOrResumeSales. False resumes sales.
+	Sales        SalesState       `json:"Sales,omitzero"`   // For StopOrResumeSales: the time and author of the change.
 	ReturnWindow allocator.Millis `json:"Returns,omitzero"` // For SetReturnWindow.
-	// The unexported fields are for SetHashSecret. They are never sent to other nodes.
-	secret string
-	inUse  int
-	split  bool
+	// The unexported fields are for AdoptBackupSettings. They are never sent to other nodes.
+	hashSecret         string
+	anchorShards       int
+	allShardsActivated bool
 
 	// IdempotencyKey identifies the request across retries. It may be empty, and is ignored before format 6.
 	IdempotencyKey string `json:"Key,omitzero"`
-	// IfSalesVersion makes SetSales conditional on SalesState.Version, unless it is 0. It is ignored before format
-	// 6.
+	// IfSalesVersion makes StopOrResumeSales conditional on SalesState.Version, unless it is 0. It is ignored before
+	// format 6.
 	IfSalesVersion uint64 `json:"IfSalesVersion,omitzero"`
 }
 
@@ -66,10 +66,10 @@ type Change struct {
 // replicas left.
 func FinishRemovalChange(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
 
-// HashSecretChange returns the change that a restore uses to take over the settings of a backup: the secret for
+// BackupSettingsChange returns the change that a restore uses to take over the settings of a backup: the secret for
 // hashing idempotency keys, buyers and IDs, the number of anchor shards, and whether the cluster was split.
-func HashSecretChange(secret [hashSecretBytes]byte, inUse int, split bool) Change {
-	return Change{Op: SetHashSecret, secret: hex.EncodeToString(secret[:]), inUse: inUse, split: split}
+func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool) Change {
+	return Change{Op: AdoptBackupSettings, hashSecret: hex.EncodeToString(secret[:]), anchorShards: inUse, allShardsActivated: split}
 }
 
 // RejectedError reports that a request is invalid and must not be retried unchanged. Reason says why, and what to
@@ -78,8 +78,8 @@ type RejectedError struct {
 	Reason   string `json:"Reason"`
 	NotFound bool   `json:"Unknown"` // The node, shard or token does not exist.
 
-	// Outdated reports that Change.IfSalesVersion did not match.
-	Outdated bool `json:"Outdated,omitzero"`
+	// SalesVersionMismatch reports that Change.IfSalesVersion did not match.
+	SalesVersionMismatch bool `json:"Outdated,omitzero"`
 }
 
 // Error returns the reason.
@@ -105,15 +105,15 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	switch change.Op {
 	case Join:
 		return c.withJoinedMember(change.Member)
-	case Handoff:
+	case SetPreferredLeader:
 		return c.withPreferredLeader(change.Shard, change.Node)
-	case SetHashSecret:
-		return c.withHashSecret(change), nil
-	case Upgrade:
+	case AdoptBackupSettings:
+		return c.withBackupSettings(change), nil
+	case UpgradeFormat:
 		return c.withFormat(change.Format), nil
-	case Split:
+	case ActivateAllShards:
 		return c.withAllShardsActive()
-	case SetSales:
+	case StopOrResumeSales:
 		return c.withSalesState(change), nil
 	case SetReturnWindow:
 		return c.withReturnWindow(change.ReturnWindow)
@@ -136,7 +136,7 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case Undrain:
 		return c.withMemberState(m, Serving), nil
 	case Replace:
-		return c.withMemberState(m, Lost), nil
+		return c.withMemberState(m, DataLost), nil
 	case Remove:
 		return c.replanPlacement(c.withMemberState(m, Leaving))
 	case opFinishRemoval:
@@ -154,18 +154,18 @@ func (c *Cluster) nextRevision(members []Member) *Cluster {
 	return &next
 }
 
-// withHashSecret applies a SetHashSecret change. A change from another process has no effect, because the secret is
-// not sent.
-func (c *Cluster) withHashSecret(change Change) *Cluster {
-	inUse := cmp.Or(change.inUse, c.Shards)
-	unchanged := change.secret == c.HashSecret && inUse == c.AnchorShards() && change.split == c.Split
-	if change.secret == "" || unchanged {
+// withBackupSettings applies a AdoptBackupSettings change. A change from another process has no effect, because the
+// secret is not sent.
+func (c *Cluster) withBackupSettings(change Change) *Cluster {
+	inUse := cmp.Or(change.anchorShards, c.Shards)
+	unchanged := change.hashSecret == c.HashSecret && inUse == c.AnchorShards() && change.allShardsActivated == c.AllShardsActivated
+	if change.hashSecret == "" || unchanged {
 		return c
 	}
 	next := c.nextRevision(c.Members)
-	next.HashSecret, next.Split = change.secret, change.split
+	next.HashSecret, next.AllShardsActivated = change.hashSecret, change.allShardsActivated
 	if inUse != c.AnchorShards() {
-		next.InUse, next.InitialInUse = inUse, c.InitialAnchorShards()
+		next.ConfiguredAnchorShards, next.AnchorShardsBeforeRestore = inUse, c.InitialAnchorShards()
 	}
 	return next
 }
@@ -173,7 +173,7 @@ func (c *Cluster) withHashSecret(change Change) *Cluster {
 // withAllShardsActive applies an ActivateAllShards change, which cannot be undone.
 func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 	switch {
-	case c.Split:
+	case c.AllShardsActivated:
 		return c, nil
 	case c.Shards == 1:
 		return nil, Reject("cannot activate more shards: this cluster was created with only one shard, and shards cannot be added")
@@ -181,7 +181,7 @@ func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 		return nil, Reject("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can activate the rest", c.AnchorShards())
 	}
 	next := c.nextRevision(c.Members)
-	next.Split = true
+	next.AllShardsActivated = true
 	return next, nil
 }
 
@@ -189,10 +189,11 @@ func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 type SalesState struct {
 	Generation allocator.SalesGeneration `json:"turn"`
 	Since      time.Time                 `json:"since"`
-	By         string                    `json:"by"`
+	ChangedBy  string                    `json:"by"`
 
-	// RequestCount counts the requests to stop or resume sales since format 6, including those that had no effect.
-	RequestCount uint64 `json:"requests,omitzero"`
+	// StopResumeRequestCount counts the requests to stop or resume sales since format 6, including those that had no
+	// effect.
+	StopResumeRequestCount uint64 `json:"requests,omitzero"`
 }
 
 func (c *Cluster) withSalesState(change Change) *Cluster {

@@ -20,7 +20,7 @@ func newMember(name string) Member {
 // TestRandomClusterChanges applies random membership changes. Each must either be rejected with a reason, or give a
 // valid configuration in which no shard has fewer replicas than before.
 func TestRandomClusterChanges(t *testing.T) {
-	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, Handoff, opFinishRemoval}
+	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, SetPreferredLeader, opFinishRemoval}
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := twoNodeConfig()
 		cfg.Shards = rapid.IntRange(1, 8).Draw(t, "shards")
@@ -53,7 +53,7 @@ func TestRandomClusterChanges(t *testing.T) {
 				t.Fatalf("%s changed the hosts from %v to %v, want more replicas per shard",
 					change.Op, now.Hosts, next.Hosts)
 			}
-			if again, err := next.ApplyChange(change); again != next && change.Op != opFinishRemoval && change.Op != Handoff {
+			if again, err := next.ApplyChange(change); again != next && change.Op != opFinishRemoval && change.Op != SetPreferredLeader {
 				t.Fatalf("repeating %s gave a different configuration (error %v), want no change", change.Op, err)
 			}
 			now = next
@@ -93,15 +93,15 @@ func TestRejectedChanges(t *testing.T) {
 	}
 	rejection(Change{Op: Remove, Node: "b"}, false, "3 replicas, but only 2 nodes would remain: add a node first")
 	rejection(Change{Op: Remove, Node: "x"}, true, `node "x" is not in the cluster`)
-	rejection(Change{Op: Handoff, Shard: 2}, true, "shard 2 does not exist")
+	rejection(Change{Op: SetPreferredLeader, Shard: 2}, true, "shard 2 does not exist")
 	rejection(Change{Op: Join, Member: newMember("b")}, false, "stockade cluster replace b")
 	rejection(Change{Op: Join, Member: Member{ID: "d"}}, false, "a valid identity and address")
 	rejection(Change{Op: "paint", Node: "a"}, false, "does not support the cluster change")
 	must(Change{Op: Drain, Node: "a"})
 	must(Change{Op: Drain, Node: "b"})
 	rejection(Change{Op: Drain, Node: "c"}, false, "all others are drained")
-	rejection(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "is not drained")
-	must(Change{Op: Handoff, Shard: 1, Node: "c"})
+	rejection(Change{Op: SetPreferredLeader, Shard: 1, Node: "a"}, false, "is not drained")
+	must(Change{Op: SetPreferredLeader, Shard: 1, Node: "c"})
 	if now.Hosts[1][0] != "c" {
 		t.Errorf("shard 1 is on %v, want c first", now.Hosts[1])
 	}

@@ -26,9 +26,9 @@ const (
 	// hashSecretBytes is the key length of SipHash-128.
 	hashSecretBytes = clusterIDBytes
 
-	// maxExpiriesPerBatch limits how many reservations one log entry expires, so that applying the entry takes at
+	// maxExpiriesPerLogEntry limits how many reservations one log entry expires, so that applying the entry takes at
 	// most milliseconds.
-	maxExpiriesPerBatch = 1024
+	maxExpiriesPerLogEntry = 1024
 )
 
 // Peer is a node with the address of its peer port.
@@ -56,10 +56,10 @@ type State string
 
 // These are the states of a member.
 const (
-	Serving State = ""        // The node hosts and leads shards.
-	Drained State = "drained" // The node hosts shards but does not lead them.
-	Leaving State = "leaving" // The node is removed once its replicas have moved away.
-	Lost    State = "lost"    // The node's data is gone, and a new node may take over its ID.
+	Serving  State = ""        // The node hosts and leads shards.
+	Drained  State = "drained" // The node hosts shards but does not lead them.
+	Leaving  State = "leaving" // The node is removed once its replicas have moved away.
+	DataLost State = "lost"    // The node's data is gone, and a new node may take over its ID.
 )
 
 // ShortIncarnation returns the public prefix of the incarnation. It distinguishes a node from an earlier node with
@@ -87,12 +87,13 @@ type Cluster struct {
 	ID       string         `json:"cluster_id"`
 	Revision uint64         `json:"revision"` // The number of changes since the cluster formed.
 	Shards   int            `json:"shards"`
-	// InUse is the number of anchor shards, which are the shards with the lowest IDs. 0 means all shards.
-	InUse int  `json:"in_use,omitempty"`
-	Split bool `json:"split,omitempty"` // It is true once all shards have been activated.
-	// InitialInUse is the original number of anchor shards if a restore has changed it, and otherwise 0. Replaying
-	// a log from its start needs the original number.
-	InitialInUse int `json:"founded,omitempty"`
+	// ConfiguredAnchorShards is the number of anchor shards, which are the shards with the lowest IDs. 0 means all
+	// shards.
+	ConfiguredAnchorShards int  `json:"in_use,omitempty"`
+	AllShardsActivated     bool `json:"split,omitempty"` // It is true once all shards have been activated.
+	// AnchorShardsBeforeRestore is the original number of anchor shards if a restore has changed it, and otherwise 0.
+	// Replaying a log from its start needs the original number.
+	AnchorShardsBeforeRestore int `json:"founded,omitempty"`
 	// Replicas is the target number of replicas per shard. A cluster with fewer nodes has fewer replicas.
 	Replicas    int             `json:"replicas"`
 	RetentionMS int64           `json:"retention_ms"`
@@ -105,9 +106,9 @@ type Cluster struct {
 	ReturnWindowMS int64     `json:"returns_ms,omitzero"`
 	FormedAt       time.Time `json:"formed"`
 
-	// RequestIDs has the IDs of the latest changes that had an idempotency key, oldest first. It is used from
-	// format 6 on.
-	RequestIDs []string `json:"requests,omitempty"`
+	// RecentChangeRequestIDs has the IDs of the latest changes that had an idempotency key, oldest first. It is used
+	// from format 6 on.
+	RecentChangeRequestIDs []string `json:"requests,omitempty"`
 }
 
 // newCluster returns the first configuration of a cluster with the given members. Every node that knows the same
@@ -119,15 +120,15 @@ func newCluster(cfg Config, members []Member) *Cluster {
 	// Plan cannot fail, because cfg has been validated.
 	hosts, _ := placement.Plan(placementNodes(members), min(replicas, len(members)), make(placement.Table, cfg.Shards))
 	return &Cluster{
-		Hosts:       hosts,
-		Format:      cfg.NewestFormat,
-		ID:          hashMembers(clusterIDHashPrefix, members),
-		Shards:      cfg.Shards,
-		InUse:       cfg.initialActiveShards(),
-		Replicas:    replicas,
-		RetentionMS: cfg.Retention.Milliseconds(),
-		HashSecret:  hashMembers(secretHashPrefix, members),
-		Members:     members,
+		Hosts:                  hosts,
+		Format:                 cfg.NewestFormat,
+		ID:                     hashMembers(clusterIDHashPrefix, members),
+		Shards:                 cfg.Shards,
+		ConfiguredAnchorShards: cfg.initialActiveShards(),
+		Replicas:               replicas,
+		RetentionMS:            cfg.Retention.Milliseconds(),
+		HashSecret:             hashMembers(secretHashPrefix, members),
+		Members:                members,
 	}
 }
 
@@ -174,12 +175,12 @@ func (c *Cluster) LedgerConfig(shard allocator.ShardID) ledger.Config {
 		Shards:         c.Shards,
 		InUse:          c.InitialAnchorShards(),
 		Retention:      allocator.Millis(c.RetentionMS),
-		ExpiryPerStamp: maxExpiriesPerBatch,
+		ExpiryPerStamp: maxExpiriesPerLogEntry,
 	}
 }
 
-// Secret returns the key that all nodes and routers use to hash idempotency keys, buyers and IDs.
-func (c *Cluster) Secret() (key [hashSecretBytes]byte) {
+// HashSecretKey returns the key that all nodes and routers use to hash idempotency keys, buyers and IDs.
+func (c *Cluster) HashSecretKey() (key [hashSecretBytes]byte) {
 	_, _ = hex.Decode(key[:], []byte(c.HashSecret)) // validate has checked the encoding.
 	return key
 }
@@ -189,19 +190,21 @@ func (c *Cluster) Retention() time.Duration { return time.Duration(c.RetentionMS
 
 // AnchorShards returns the number of shards that can be the anchor of a SKU. They are the shards with the lowest
 // IDs. The other shards have no stock unless the cluster was split.
-func (c *Cluster) AnchorShards() int { return cmp.Or(c.InUse, c.Shards) }
+func (c *Cluster) AnchorShards() int { return cmp.Or(c.ConfiguredAnchorShards, c.Shards) }
 
 // ActiveShards returns the number of shards that process reservations. These are the anchor shards, or all shards
 // after a split.
 func (c *Cluster) ActiveShards() int {
-	if c.Split {
+	if c.AllShardsActivated {
 		return c.Shards
 	}
 	return c.AnchorShards()
 }
 
 // InitialAnchorShards returns the number of anchor shards at the time the cluster formed.
-func (c *Cluster) InitialAnchorShards() int { return cmp.Or(c.InitialInUse, c.AnchorShards()) }
+func (c *Cluster) InitialAnchorShards() int {
+	return cmp.Or(c.AnchorShardsBeforeRestore, c.AnchorShards())
+}
 
 // SettingsFingerprint describes the cluster's fixed settings. Do not reword the result. Nodes exchange it through
 // gossip and reject a node whose fingerprint differs, so a new wording would partition the gossip in a rolling
@@ -275,9 +278,9 @@ func (c *Cluster) validate(source string) error {
 		c.RetentionMS < 1 || c.RetentionMS > math.MaxInt64/int64(time.Millisecond):
 		return fmt.Errorf("%s is corrupt: invalid settings (%d shards, %d replicas per shard, retention period %d ms); %s",
 			source, c.Shards, c.Replicas, c.RetentionMS, remedy)
-	case min(c.InUse, c.InitialInUse) < 0, max(c.InUse, c.InitialInUse) > c.Shards:
+	case min(c.ConfiguredAnchorShards, c.AnchorShardsBeforeRestore) < 0, max(c.ConfiguredAnchorShards, c.AnchorShardsBeforeRestore) > c.Shards:
 		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s",
-			source, max(c.InUse, c.InitialInUse), c.Shards, remedy)
+			source, max(c.ConfiguredAnchorShards, c.AnchorShardsBeforeRestore), c.Shards, remedy)
 	case !validMembers(c.Members):
 		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", source, remedy)
 	case !c.validHosts():
@@ -325,7 +328,7 @@ func (c *Cluster) checkIdentity(id shardrpc.NodeID, incarnation string) error {
 		return fmt.Errorf("node %q is not a member of cluster %s (members: %s): if the node was removed, its data directory can no longer be used; start it with an empty data directory to join as a new node",
 			id, c.ID, joinMemberNames(c.Members))
 	}
-	if m.Incarnation != incarnation && m.State != Lost {
+	if m.Incarnation != incarnation && m.State != DataLost {
 		return fmt.Errorf("node %q is a member of cluster %s with a different identity (expected %s…, found %s…), so its data directory was lost or replaced. Start "+
 			`the node with its original data directory. If that is permanently lost, run "stockade cluster replace %s" and start the node with an empty data directory`,
 			id, c.ID, m.ShortIncarnation(), incarnation[:shortIncarnationLen], id)
@@ -336,8 +339,8 @@ func (c *Cluster) checkIdentity(id shardrpc.NodeID, incarnation string) error {
 // ErrRemoved means that the node is no longer a member of its cluster.
 var ErrRemoved = errors.New("its data directory can no longer be used; start it with an empty data directory to join as a new node")
 
-// removalError returns an ErrRemoved that says whether the node was removed or replaced.
-func (c *Cluster) removalError(id shardrpc.NodeID) error {
+// removedOrReplacedError returns an ErrRemoved that says whether the node was removed or replaced.
+func (c *Cluster) removedOrReplacedError(id shardrpc.NodeID) error {
 	why := "was removed from"
 	if _, ok := c.Member(id); ok {
 		why = "was replaced in"
@@ -360,9 +363,9 @@ func (c *Cluster) hasMember(self Member) bool {
 	return ok && m.Incarnation == self.Incarnation
 }
 
-// checkMatchesConfig returns an error if the node's startup configuration contradicts the cluster. Addresses may
+// checkMatchesNodeConfig returns an error if the node's startup configuration contradicts the cluster. Addresses may
 // differ.
-func (c *Cluster) checkMatchesConfig(cfg Config) error {
+func (c *Cluster) checkMatchesNodeConfig(cfg Config) error {
 	if err := c.checkFormatSupported(cfg.NewestFormat); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ var errOtherCluster = errors.New("it belongs to another cluster")
 // Safety does not depend on this check, because nodes of different clusters reject each other's connections anyway.
 // Its purpose is that an isolated node exits with a clear error.
 func (m *Manager) ConfirmMembership(ctx context.Context) error {
-	if !m.wasFormed {
+	if !m.wasFormedAtStart {
 		return nil
 	}
 	cluster, _ := m.formation.result()

@@ -146,10 +146,10 @@ func FuzzHelloMessage(f *testing.F) {
 		f.Add(b)
 	}
 	introduce(func(*response) {})
-	introduce(func(in *response) { in.Cluster, in.Formed = formed, true })
+	introduce(func(in *response) { in.Cluster, in.HasCluster = formed, true })
 	introduce(func(in *response) { in.Cluster = &Cluster{Shards: -1, Members: formed.Members} })
 	introduce(func(in *response) { in.Incarnation, in.Settings = "0b", sharedSettings{} })
-	introduce(func(in *response) { in.Settings.Initial = make([]Peer, 5000) })
+	introduce(func(in *response) { in.Settings.InitialPeers = make([]Peer, 5000) })
 	f.Add([]byte(`{"Cluster":{"members":[` + repeatJSONItem("{}") + `]}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		asked := newClusterFormation(cfg, self, nil)
@@ -162,7 +162,7 @@ func FuzzHelloMessage(f *testing.F) {
 			}
 			// Errors are allowed.
 			_, _ = asked.handleHello(t.Context(), in.helloMessage)
-			_ = asking.processResponse(cfg.InitialPeers[1], &in)
+			_ = asking.processHelloResponse(cfg.InitialPeers[1], &in)
 			_, _ = member.handleHello(t.Context(), in.helloMessage)
 			_ = checkSameCluster(formed.ID, other.ID, &in)
 		})
@@ -184,7 +184,7 @@ func checkBootstrap(t *testing.T, a *clusterFormation) {
 		}
 	}
 	c := a.cluster
-	if c != nil && errors.Join(c.validate("it"), c.checkIdentity(a.self.ID, a.self.Incarnation), c.checkMatchesConfig(a.cfg)) != nil {
+	if c != nil && errors.Join(c.validate("it"), c.checkIdentity(a.self.ID, a.self.Incarnation), c.checkMatchesNodeConfig(a.cfg)) != nil {
 		t.Errorf("the bootstrap formed %+v, want a valid cluster that includes this node", c)
 	}
 	in, err := a.handleClusterRequest(t.Context(), clusterRequest{})

@@ -29,21 +29,21 @@ func (change *Change) requestID() string {
 }
 
 // Version returns a number that increases with every request to stop or resume sales. It is never 0.
-func (s SalesState) Version() uint64 { return s.RequestCount + 1 }
+func (s SalesState) Version() uint64 { return s.StopResumeRequestCount + 1 }
 
-// checkAndRecordRequest rejects a change that is outdated, and otherwise records the request. The argument next is the result
-// of applying the change to c, and is c itself if the change has no effect.
+// checkAndRecordRequest rejects a change that is outdated, and otherwise records the request. The argument next is the
+// result of applying the change to c, and is c itself if the change has no effect.
 //
 // A request without an effect is recorded too. Otherwise, a delayed copy of the request could take effect later, and
 // a second stop would not invalidate a delayed request to end the first stop.
 func (c *Cluster) checkAndRecordRequest(change Change, next *Cluster) (*Cluster, error) {
-	if change.IdempotencyKey == "" && change.Op != SetSales {
+	if change.IdempotencyKey == "" && change.Op != StopOrResumeSales {
 		return next, nil
 	}
 	hasEffect := next != c
 	id := change.requestID()
-	if change.IdempotencyKey != "" && slices.Contains(c.RequestIDs, id) {
-		rotatesLeader := change.Op == Handoff && change.Node == "" // This change has an effect every time.
+	if change.IdempotencyKey != "" && slices.Contains(c.RecentChangeRequestIDs, id) {
+		rotatesLeader := change.Op == SetPreferredLeader && change.Node == "" // This change has an effect every time.
 		if hasEffect && !rotatesLeader {
 			return nil, Reject("a request with this Idempotency-Key was already applied, and a later request has " +
 				"overridden it: to make the change again, use a new key")
@@ -51,19 +51,19 @@ func (c *Cluster) checkAndRecordRequest(change Change, next *Cluster) (*Cluster,
 		return c, nil
 	}
 	if hasEffect && change.IfSalesVersion != 0 && change.IfSalesVersion != c.Sales.Version() {
-		return nil, &RejectedError{Outdated: true, Reason: "nothing was changed, because another request has " +
+		return nil, &RejectedError{SalesVersionMismatch: true, Reason: "nothing was changed, because another request has " +
 			"stopped or resumed sales in the meantime: check the current state, and then try again"}
 	}
 
 	if !hasEffect {
 		next = c.nextRevision(c.Members)
 	}
-	if change.Op == SetSales {
-		next.Sales.RequestCount = c.Sales.RequestCount + 1
+	if change.Op == StopOrResumeSales {
+		next.Sales.StopResumeRequestCount = c.Sales.StopResumeRequestCount + 1
 	}
 	if change.IdempotencyKey != "" {
-		retained := c.RequestIDs[max(0, len(c.RequestIDs)-MaxRequestIDs+1):]
-		next.RequestIDs = append(slices.Clone(retained), id)
+		retained := c.RecentChangeRequestIDs[max(0, len(c.RecentChangeRequestIDs)-MaxRequestIDs+1):]
+		next.RecentChangeRequestIDs = append(slices.Clone(retained), id)
 	}
 	return next, nil
 }

@@ -30,8 +30,8 @@ func mustChange(t *testing.T, c *Cluster, changes ...Change) *Cluster {
 
 // TestDelayedChangeIsRejected applies some changes, and then one that was sent before the last of them.
 func TestDelayedChangeIsRejected(t *testing.T) {
-	stop := Change{Op: SetSales, StopSales: true}
-	resume := Change{Op: SetSales}
+	stop := Change{Op: StopOrResumeSales, StopSales: true}
+	resume := Change{Op: StopOrResumeSales}
 	keyed := func(change Change) Change {
 		change.IdempotencyKey = "key"
 		return change
@@ -62,13 +62,13 @@ func TestDelayedChangeIsRejected(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			_, err := mustChange(t, clusterOfFormat(format.Version6), c.applied...).ApplyChange(c.delayed)
-			if rejection, ok := errors.AsType[*RejectedError](err); !ok || rejection.Outdated != c.wantOutdated {
+			if rejection, ok := errors.AsType[*RejectedError](err); !ok || rejection.SalesVersionMismatch != c.wantOutdated {
 				t.Errorf("expected a rejection with Outdated %t, got %#v", c.wantOutdated, err)
 			}
 
 			// Older leaders would drop the new fields, so format 5 must not use them.
 			old := mustChange(t, clusterOfFormat(format.Version5), append(c.applied, c.delayed)...)
-			if old.RequestIDs != nil || old.Sales.RequestCount != 0 {
+			if old.RecentChangeRequestIDs != nil || old.Sales.StopResumeRequestCount != 0 {
 				t.Errorf("expected no recorded requests in format 5, got %s", old.Encode())
 			}
 		})
@@ -76,7 +76,7 @@ func TestDelayedChangeIsRejected(t *testing.T) {
 }
 
 func TestRetryChangesNothing(t *testing.T) {
-	for _, change := range []Change{{Op: SetSales, StopSales: true, IfSalesVersion: 1, IdempotencyKey: "key"}, {Op: Handoff, IdempotencyKey: "key"}} {
+	for _, change := range []Change{{Op: StopOrResumeSales, StopSales: true, IfSalesVersion: 1, IdempotencyKey: "key"}, {Op: SetPreferredLeader, IdempotencyKey: "key"}} {
 		once := mustChange(t, clusterOfFormat(format.Version6), change)
 		if twice := mustChange(t, once, change); twice != once {
 			t.Errorf("expected a retry of %s to change nothing, got %s", change.Op, twice.Encode())
@@ -85,8 +85,8 @@ func TestRetryChangesNothing(t *testing.T) {
 }
 
 func TestKeyOfDifferentChangeIsIndependent(t *testing.T) {
-	resume := Change{Op: SetSales, IdempotencyKey: "key"}
-	stop := Change{Op: SetSales, StopSales: true, IdempotencyKey: "key"}
+	resume := Change{Op: StopOrResumeSales, IdempotencyKey: "key"}
+	stop := Change{Op: StopOrResumeSales, StopSales: true, IdempotencyKey: "key"}
 	if c := mustChange(t, clusterOfFormat(format.Version6), resume, stop); !c.Sales.Generation.Stopped() {
 		t.Error("expected sales to be stopped, but they are running")
 	}
@@ -94,11 +94,11 @@ func TestKeyOfDifferentChangeIsIndependent(t *testing.T) {
 
 func TestRetainedRequestsAreBounded(t *testing.T) {
 	c := clusterOfFormat(format.Version6)
-	request := func(i int) *Change { return &Change{Op: SetSales, IdempotencyKey: strconv.Itoa(i)} }
+	request := func(i int) *Change { return &Change{Op: StopOrResumeSales, IdempotencyKey: strconv.Itoa(i)} }
 	for i := range MaxRequestIDs + 1 {
 		c = mustChange(t, c, *request(i))
 	}
-	if len(c.RequestIDs) != MaxRequestIDs || c.RequestIDs[0] != request(1).requestID() {
-		t.Errorf("expected the latest %d requests, got %d that start with %s", MaxRequestIDs, len(c.RequestIDs), c.RequestIDs[0])
+	if len(c.RecentChangeRequestIDs) != MaxRequestIDs || c.RecentChangeRequestIDs[0] != request(1).requestID() {
+		t.Errorf("expected the latest %d requests, got %d that start with %s", MaxRequestIDs, len(c.RecentChangeRequestIDs), c.RecentChangeRequestIDs[0])
 	}
 }

@@ -29,9 +29,9 @@ func (m *Manager) OnNewerRevision(fetch func(context.Context, shardrpc.NodeID)) 
 	m.formation.fetchConfig = fetch
 }
 
-// NotifyPeers announces this node's revision to the given nodes in parallel. It returns when they have adopted the
+// AnnounceRevision announces this node's revision to the given nodes in parallel. It returns when they have adopted the
 // revision or ctx ends. A node that misses the announcement catches up later.
-func (m *Manager) NotifyPeers(ctx context.Context, nodes []Peer) {
+func (m *Manager) AnnounceRevision(ctx context.Context, nodes []Peer) {
 	var requests sync.WaitGroup
 	for _, node := range nodes {
 		requests.Go(func() {

@@ -41,7 +41,7 @@ func readJSON(path string, v any) (found bool, err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
-	case errors.Is(err, atomicfile.ErrTooLong):
+	case errors.Is(err, atomicfile.ErrFileTooLarge):
 		return false, fmt.Errorf("%s is corrupt (%w): restore the file, or start as a new node with an empty data directory", path, err)
 	case err != nil:
 		return false, err

@@ -98,12 +98,12 @@ func (c Config) validateInitialPeers() error {
 // replicas returns the target number of replicas per shard for a new cluster.
 func (c Config) replicas() int { return cmp.Or(c.Replicas, DefaultReplicas) }
 
-// inactiveShardsFormat is the first format that supports inactive shards.
-const inactiveShardsFormat format.Version = 4
+// firstFormatWithInactiveShards is the first format that supports inactive shards.
+const firstFormatWithInactiveShards format.Version = 4
 
 // initialActiveShards returns the number of active shards for a new cluster. 0 means all shards.
 func (c Config) initialActiveShards() int {
-	if c.NewestFormat < inactiveShardsFormat {
+	if c.NewestFormat < firstFormatWithInactiveShards {
 		return 0
 	}
 	return c.InUse
@@ -133,15 +133,15 @@ type Dialer interface {
 // Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
 // and FormOrJoin in this order, and then Adopt for each new revision.
 //
-// FormOrJoin, Adopt and SetBootstrapped write to the data directory, and must not run concurrently with each other.
-// Cluster and the registered handlers are always safe for concurrent use.
+// FormOrJoin, Adopt and MarkRaftGroupsBootstrapped write to the data directory, and must not run concurrently with each
+// other. Cluster and the registered handlers are always safe for concurrent use.
 type Manager struct {
 	cfg                   Config
 	dialer                Dialer
 	log                   *slog.Logger
 	dir                   *dataDir
 	formation             *clusterFormation
-	wasFormed             bool // The cluster had formed before this start.
+	wasFormedAtStart      bool // The cluster had formed before this start.
 	raftGroupsInitialized bool // See RaftGroupsBootstrapped.
 }
 
@@ -163,7 +163,7 @@ func Open(cfg Config, d Dialer, log *slog.Logger) (*Manager, error) {
 	if err != nil {
 		return nil, errors.Join(err, dir.close())
 	}
-	m.wasFormed = cluster != nil
+	m.wasFormedAtStart = cluster != nil
 	m.formation = newClusterFormation(cfg, m.Self(), cluster)
 	return m, nil
 }
@@ -186,7 +186,7 @@ func (m *Manager) loadCluster() (*Cluster, error) {
 		m.log.Warn("ignoring --in-use, which applies only when a cluster is created",
 			"in_use", file.AnchorShards(), "asked_for", m.cfg.InUse)
 	}
-	return &file.Cluster, file.checkMatchesConfig(m.cfg)
+	return &file.Cluster, file.checkMatchesNodeConfig(m.cfg)
 }
 
 // readCluster reads cluster.json in dir and checks it against the identity. It returns nil if the cluster has not
@@ -208,7 +208,7 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 		return nil, err
 	}
 	if !file.hasMember(Member{ID: id.NodeID, Incarnation: id.Incarnation}) && file.Revision > 0 {
-		return file, file.removalError(id.NodeID)
+		return file, file.removedOrReplacedError(id.NodeID)
 	}
 	if err := file.checkIdentity(id.NodeID, id.Incarnation); err != nil {
 		return nil, fmt.Errorf("%s does not match %s in the same directory: %w", clusterFile, nodeFile, err)
@@ -261,10 +261,10 @@ func WithPeerConn(ctx context.Context, c PeerConn) context.Context {
 // PeerConnFromContext returns the connection that WithPeerConn stored in ctx. It panics if there is none.
 func PeerConnFromContext(ctx context.Context) PeerConn { return ctx.Value(peerConnKey{}).(PeerConn) }
 
-// Join returns the cluster configuration. On the first start, it forms or joins the cluster, and waits for the
+// FormOrJoin returns the cluster configuration. On the first start, it forms or joins the cluster, and waits for the
 // other nodes until ctx ends. The configuration is on disk when it returns.
-func (m *Manager) Join(ctx context.Context) (*Cluster, error) {
-	if m.wasFormed {
+func (m *Manager) FormOrJoin(ctx context.Context) (*Cluster, error) {
+	if m.wasFormedAtStart {
 		cluster, err := m.formation.result()
 		if err != nil {
 			return nil, err
@@ -332,20 +332,20 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 	}
 	m.formation.setCluster(c)
 	if !c.hasMember(m.Self()) {
-		return true, c.removalError(m.cfg.NodeID)
+		return true, c.removedOrReplacedError(m.cfg.NodeID)
 	}
 	return true, nil
 }
 
 // WasFormedAtStart reports whether the data directory already contained a cluster configuration when it was opened.
-func (m *Manager) WasFormedAtStart() bool { return m.wasFormed }
+func (m *Manager) WasFormedAtStart() bool { return m.wasFormedAtStart }
 
-// Bootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get its
-// data from the other nodes, and must not write a first log entry of its own.
-func (m *Manager) Bootstrapped() bool { return m.raftGroupsInitialized }
+// RaftGroupsBootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get
+// its data from the other nodes, and must not write a first log entry of its own.
+func (m *Manager) RaftGroupsBootstrapped() bool { return m.raftGroupsInitialized }
 
-// SetBootstrapped records durably that each replica has its first log entry.
-func (m *Manager) SetBootstrapped() error {
+// MarkRaftGroupsBootstrapped records durably that each replica has its first log entry.
+func (m *Manager) MarkRaftGroupsBootstrapped() error {
 	cluster, err := m.formation.result()
 	if err != nil {
 		return err

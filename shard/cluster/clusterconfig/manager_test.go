@@ -99,8 +99,8 @@ func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, 
 	}()
 	ctx, cancel := context.WithTimeout(h.t.Context(), 20*time.Second)
 	defer cancel()
-	if err = f.CheckReachable(ctx, listen); err == nil {
-		r.cluster, err = f.Join(ctx)
+	if err = f.CheckOwnAddressReachable(ctx, listen); err == nil {
+		r.cluster, err = f.FormOrJoin(ctx)
 	}
 	if err != nil {
 		<-time.After(time.Second) // Let the other nodes receive the error.
@@ -272,7 +272,7 @@ func TestNewNodeJoins(t *testing.T) {
 			cfg.FindPeers = func(context.Context) ([]Peer, error) { return []Peer{{"n1", "n1"}}, nil }
 			joined, err := h.start(cfg, cfg.Address, h.net.Host(cfg.Address))
 			check(t, err)
-			if c := joined.cluster; c.ID != first.cluster.ID || !c.hasMember(joined.Self()) || !joined.Bootstrapped() {
+			if c := joined.cluster; c.ID != first.cluster.ID || !c.hasMember(joined.Self()) || !joined.RaftGroupsBootstrapped() {
 				t.Errorf("the node is in %+v, want it to be a bootstrapped member of the existing cluster", c)
 			}
 			joined.stop(t)
@@ -297,9 +297,9 @@ func TestNodeOfAnOlderVersion(t *testing.T) {
 		first := h.formCluster("n1")[0]
 		const newer = format.Newest + 1
 		why := fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", newer, format.Newest)
-		next, err := first.cluster.ApplyChange(Change{Op: Upgrade, Format: newer})
+		next, err := first.cluster.ApplyChange(Change{Op: UpgradeFormat, Format: newer})
 		check(t, err)
-		if old, err := next.ApplyChange(Change{Op: Upgrade, Format: format.Newest}); old != next {
+		if old, err := next.ApplyChange(Change{Op: UpgradeFormat, Format: format.Newest}); old != next {
 			t.Errorf("a downgrade gave format %d and error %v, want no change", old.Format, err)
 		}
 		_, err = first.Adopt(next)
@@ -351,7 +351,7 @@ func TestLatecomerAdoptsTheCluster(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2", "n3")
 		all, _ := h.startAll(h.config("n1"), h.config("n2"), h.config("n3"))
 		for _, r := range all {
-			check(t, r.SetBootstrapped())
+			check(t, r.MarkRaftGroupsBootstrapped())
 		}
 		defer all[0].stop(t)
 		defer all[1].stop(t)
@@ -360,9 +360,9 @@ func TestLatecomerAdoptsTheCluster(t *testing.T) {
 		check(t, all[2].dir.saveIdentity())
 		check(t, os.Remove(all[2].dir.filePath(clusterFile)))
 		all[2].stop(t)
-		if late := h.formCluster("n3")[0]; late.cluster.ID != formed || late.Bootstrapped() {
+		if late := h.formCluster("n3")[0]; late.cluster.ID != formed || late.RaftGroupsBootstrapped() {
 			t.Errorf("the node is in cluster %s (bootstrapped: %v), want %s and not bootstrapped",
-				late.cluster.ID, late.Bootstrapped(), formed)
+				late.cluster.ID, late.RaftGroupsBootstrapped(), formed)
 		}
 	})
 }
@@ -374,7 +374,7 @@ func TestRestartChecksSettings(t *testing.T) {
 		h := newTestNetwork(t, "n1")
 		first, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
 		check(t, err)
-		check(t, first.SetBootstrapped())
+		check(t, first.MarkRaftGroupsBootstrapped())
 		first.stop(t)
 
 		other := h.config("n1")
@@ -387,7 +387,7 @@ func TestRestartChecksSettings(t *testing.T) {
 		h.base.InitialPeers = nil
 		again, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
 		check(t, err)
-		if again.Self().Incarnation != first.Self().Incarnation || again.cluster.ID != first.cluster.ID || !again.WasFormedAtStart() || !again.Bootstrapped() {
+		if again.Self().Incarnation != first.Self().Incarnation || again.cluster.ID != first.cluster.ID || !again.WasFormedAtStart() || !again.RaftGroupsBootstrapped() {
 			t.Errorf("a restart changed %+v in %+v to %+v in %+v, want the same node and cluster",
 				first.Self(), first.cluster, again.Self(), again.cluster)
 		}

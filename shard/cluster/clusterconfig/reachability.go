@@ -9,13 +9,13 @@ import (
 
 var errDifferentNode = errors.New("a different node responds at that address")
 
-// CheckReachable returns an error if the address that the other nodes use for this node does not lead to its peer
-// port at listenAddr. Such a node could send but not receive. It would consider itself healthy, but its replicas
+// CheckOwnAddressReachable returns an error if the address that the other nodes use for this node does not lead to its
+// peer port at listenAddr. Such a node could send but not receive. It would consider itself healthy, but its replicas
 // would never catch up.
 //
 // The two addresses may legitimately differ, because the port may listen on a wildcard address or be behind NAT. If
 // comparing them is inconclusive, the node dials itself at the address that the other nodes use.
-func (m *Manager) CheckReachable(ctx context.Context, listenAddr string) error {
+func (m *Manager) CheckOwnAddressReachable(ctx context.Context, listenAddr string) error {
 	known := m.Address()
 	if known == "" || m.formation.isSingleNode() || addressReachesListener(known, listenAddr) {
 		return nil

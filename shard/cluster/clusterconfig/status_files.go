@@ -17,8 +17,8 @@ const (
 	// FaultFile records why the node exited if its data was corrupt or had diverged from the other replicas. The
 	// node deletes the file once corruption is repaired. After other faults, the operator deletes it.
 	FaultFile = "fault.json"
-	// backupFile records the time of the last cluster backup that was taken through this node.
-	backupFile = "backup.json"
+	// lastBackupTimeFile records the time of the last cluster backup that was taken through this node.
+	lastBackupTimeFile = "backup.json"
 )
 
 // SaveFault writes a fault to the data directory.
@@ -41,12 +41,12 @@ func LoadFault(dataDir string) *shardrpc.Fault {
 
 // SaveBackupTime records in the data directory that a backup was taken through this node.
 func SaveBackupTime(dataDir string, at time.Time) error {
-	return writeStatusFile(dataDir, backupFile, at)
+	return writeStatusFile(dataDir, lastBackupTimeFile, at)
 }
 
 // LastBackupTime returns the time that SaveBackupTime recorded, or the zero time if it is unknown.
 func LastBackupTime(dataDir string) (at time.Time) {
-	_, _ = readStatusFile(dataDir, backupFile, &at) // After an error, the time is unknown.
+	_, _ = readStatusFile(dataDir, lastBackupTimeFile, &at) // After an error, the time is unknown.
 	return at
 }
 

@@ -27,8 +27,8 @@ const (
 	RoleAdmin Role = "admin"
 )
 
-// stockRoleFormat is the first format that supports RoleStock.
-const stockRoleFormat format.Version = 4
+// firstFormatWithStockRole is the first format that supports RoleStock.
+const firstFormatWithStockRole format.Version = 4
 
 // Token is a bearer token of the HTTP API, without its secret.
 type Token struct {
@@ -82,7 +82,7 @@ func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	switch {
 	case op == RevokeToken:
 		tokens = slices.Delete(tokens, i, i+1)
-	case t.Role == RoleStock && c.Format < stockRoleFormat:
+	case t.Role == RoleStock && c.Format < firstFormatWithStockRole:
 		return nil, Reject("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
 	case t.ExpiresAtMS != 0 && c.Format < format.Version5:
 		return nil, Reject("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")

@@ -105,7 +105,7 @@ func TestTokenChangesRequireCertificate(t *testing.T) {
 
 // TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
 func TestDocumentFixtures(t *testing.T) {
-	formattest.CheckDocuments[struct {
+	formattest.CheckJSONCompatibility[struct {
 		Introduction helloMessage
 		Reply        response
 		Change       Change
@@ -118,7 +118,7 @@ func TestDocumentFixtures(t *testing.T) {
 func TestChangeEncodingOmitsSecret(t *testing.T) {
 	want := Change{Op: CreateToken, Node: "a", Shard: 3, Member: sampleCluster().Members[1], Token: sampleToken("shop"), Format: 9}
 	sent := want
-	sent.secret = "s"
+	sent.hashSecret = "s"
 	b, err := peerhttp.Encode(sent)
 	check(t, err)
 	var got Change

@@ -62,8 +62,8 @@ func (c *Config) knownNodes() map[string]string {
 
 func (c *Config) validate() error {
 	switch {
-	case c.ClusterID == "" || len(c.ClusterID) > maxLabelLen:
-		return fmt.Errorf("gossip requires a cluster ID of 1 to %d bytes", maxLabelLen)
+	case c.ClusterID == "" || len(c.ClusterID) > maxClusterIDLen:
+		return fmt.Errorf("gossip requires a cluster ID of 1 to %d bytes", maxClusterIDLen)
 	case c.Meta.ID == "" || c.Meta.Role != Node && c.Meta.Role != Router:
 		return errors.New("gossip requires a member ID and role")
 	case c.Port == nil || c.Log == nil:
@@ -78,5 +78,5 @@ func (c *Config) validate() error {
 	return err
 }
 
-// maxLabelLen is memberlist's limit for the length of a label. The cluster ID is used as the label.
-const maxLabelLen = 255
+// maxClusterIDLen is memberlist's limit for the length of a label. The cluster ID is used as the label.
+const maxClusterIDLen = 255

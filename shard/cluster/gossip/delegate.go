@@ -66,7 +66,7 @@ func (c LeaderClaim) isInvalid() bool {
 
 // GetBroadcasts implements memberlist.Delegate.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
-	return d.queue.GetBroadcasts(overhead, limit)
+	return d.claimBroadcasts.GetBroadcasts(overhead, limit)
 }
 
 // LocalState implements memberlist.Delegate.
@@ -118,12 +118,12 @@ func (d *delegate) recordMember(n *memberlist.Node, state State) {
 		state = Departed
 	}
 	(*Membership)(d).updateMember(Member{
-		Meta:       memberMeta,
-		GossipAddr: addressOf(n),
-		State:      state,
-		Since:      time.Now(),
-		Started:    time.Unix(0, started),
-		name:       n.Name,
+		Meta:           memberMeta,
+		GossipAddr:     addressOf(n),
+		State:          state,
+		StateSince:     time.Now(),
+		Started:        time.Unix(0, started),
+		memberlistName: n.Name,
 	})
 }
 
@@ -152,8 +152,8 @@ func (c *Config) checkMember(meta *Meta) error {
 		return fmt.Errorf("unknown role %q", meta.Role)
 	case meta.Role == Router:
 		return nil
-	case meta.Fingerprint != "" && c.Meta.Fingerprint != "" && meta.Fingerprint != c.Meta.Fingerprint:
-		return fmt.Errorf("node %q has %s, but the cluster has %s", meta.ID, meta.Fingerprint, c.Meta.Fingerprint)
+	case meta.ClusterSettings != "" && c.Meta.ClusterSettings != "" && meta.ClusterSettings != c.Meta.ClusterSettings:
+		return fmt.Errorf("node %q has %s, but the cluster has %s", meta.ID, meta.ClusterSettings, c.Meta.ClusterSettings)
 	case c.NodeIncarnations == nil:
 		return nil
 	}

@@ -70,7 +70,7 @@ func newOfflineMember() *Membership {
 	m := &Membership{cfg: nodeConfig("a"), viewChanged: make(chan struct{})}
 	m.view.Store(new(View))
 	m.metrics = newMetrics(nil, m.View)
-	m.queue.RetransmitMult, m.queue.NumNodes = retransmitMultiplier, func() int { return len(m.cfg.knownNodes()) }
+	m.claimBroadcasts.RetransmitMult, m.claimBroadcasts.NumNodes = retransmitMultiplier, func() int { return len(m.cfg.knownNodes()) }
 	return m
 }
 
@@ -122,7 +122,7 @@ func FuzzMember(f *testing.F) {
 			return
 		}
 		members := m.View().Members
-		if len(members) != 1 || members[0].State != Alive || members[0].name != name {
+		if len(members) != 1 || members[0].State != Alive || members[0].memberlistName != name {
 			t.Fatalf("after %q joined with %q, the members are %+v, want only that live member", name, meta, members)
 		}
 		d.NotifyLeave(n)

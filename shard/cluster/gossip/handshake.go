@@ -22,7 +22,7 @@ const (
 
 // handshakeMessage is both the request and the response of a handshake.
 type handshakeMessage struct {
-	Cluster   string `json:"cluster,omitempty"` // Empty if the sender does not know its cluster yet.
+	ClusterID string `json:"cluster,omitempty"` // Empty if the sender does not know its cluster yet.
 	Name      string `json:"name,omitempty"`
 	Meta      *Meta  `json:"facts,omitempty"` // The sender's metadata.
 	Rejection string `json:"refused,omitempty"`
@@ -71,7 +71,7 @@ func (m *Membership) serveHandshake(c net.Conn) {
 		return
 	}
 	self := m.currentMeta()
-	resp := handshakeMessage{Cluster: m.cfg.ClusterID, Name: m.name, Meta: &self}
+	resp := handshakeMessage{ClusterID: m.cfg.ClusterID, Name: m.memberlistName, Meta: &self}
 	if err := m.checkHandshake(req); err != nil {
 		resp.Rejection = err.Error()
 		m.metrics.rejected.WithLabelValues(rejectedMember).Inc()
@@ -82,11 +82,11 @@ func (m *Membership) serveHandshake(c net.Conn) {
 // checkHandshake returns an error if the sender of req cannot be a member. A request without a cluster ID is only a
 // query, and is always accepted.
 func (m *Membership) checkHandshake(req handshakeMessage) error {
-	if req.Cluster == "" {
+	if req.ClusterID == "" {
 		return nil
 	}
-	if req.Cluster != m.cfg.ClusterID {
-		return fmt.Errorf("it belongs to cluster %s, not to cluster %s", m.cfg.ClusterID, req.Cluster)
+	if req.ClusterID != m.cfg.ClusterID {
+		return fmt.Errorf("it belongs to cluster %s, not to cluster %s", m.cfg.ClusterID, req.ClusterID)
 	}
 	if req.Meta == nil {
 		return errors.New("the handshake does not identify the sender")

@@ -130,14 +130,14 @@ func NewKey() []byte {
 // keyBytes selects AES-256.
 const keyBytes = 32
 
-// KeyName returns a name for a key that does not reveal it.
-func KeyName(key []byte) string {
+// KeyFingerprint returns a name for a key that does not reveal it.
+func KeyFingerprint(key []byte) string {
 	sum := sha256.Sum256(key)
-	return hex.EncodeToString(sum[:keyNameBytes])
+	return hex.EncodeToString(sum[:keyFingerprintBytes])
 }
 
-// keyNameBytes is how many bytes of the hash KeyName uses. It is enough to distinguish a few keys.
-const keyNameBytes = 4
+// keyFingerprintBytes is how many bytes of the hash KeyFingerprint uses. It is enough to distinguish a few keys.
+const keyFingerprintBytes = 4
 
 func parseKeys(content []byte) (*Keys, error) {
 	var all [][]byte

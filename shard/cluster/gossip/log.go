@@ -37,7 +37,7 @@ var logLevelByPrefix = map[string]slog.Level{
 }
 
 // rejectionPatterns maps substrings of memberlist's log lines to the reason label of the rejection metric.
-var rejectionPatterns = []struct{ part, reason string }{
+var rejectionPatterns = []struct{ substring, reason string }{
 	{"crypt", rejectedEncryption},
 	{" label", rejectedLabel},
 	{"Failed to decode", rejectedMessage},
@@ -52,8 +52,8 @@ var rejectionPatterns = []struct{ part, reason string }{
 	{"size is", rejectedMessage},
 }
 
-// routinePatterns are substrings of the lines that memberlist logs whenever a member restarts or is down.
-var routinePatterns = []string{"unexpected node", "Refuting", "TCP ping", "UDP ping", "Push/Pull with", "Failed to send"}
+// routineLogPatterns are substrings of the lines that memberlist logs whenever a member restarts or is down.
+var routineLogPatterns = []string{"unexpected node", "Refuting", "TCP ping", "UDP ping", "Push/Pull with", "Failed to send"}
 
 // Write implements io.Writer.
 func (l *logAdapter) Write(line []byte) (int, error) {
@@ -64,7 +64,7 @@ func (l *logAdapter) Write(line []byte) (int, error) {
 		level, rest = slog.LevelDebug, text
 	}
 	matches := func(part string) bool { return strings.Contains(rest, part) }
-	if level > slog.LevelDebug && !l.countRejection(rest) && slices.ContainsFunc(routinePatterns, matches) {
+	if level > slog.LevelDebug && !l.countRejection(rest) && slices.ContainsFunc(routineLogPatterns, matches) {
 		level = slog.LevelDebug
 	}
 	if level == slog.LevelDebug || l.limit.Allow() {
@@ -77,7 +77,7 @@ func (l *logAdapter) Write(line []byte) (int, error) {
 // is.
 func (l *logAdapter) countRejection(text string) bool {
 	for _, s := range rejectionPatterns {
-		if strings.Contains(text, s.part) {
+		if strings.Contains(text, s.substring) {
 			l.metrics.rejected.WithLabelValues(s.reason).Inc()
 			return true
 		}

@@ -15,24 +15,24 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// announceRounds is how many gossip rounds an announcement waits. After two rounds, several members have received
+// announceWaitRounds is how many gossip rounds an announcement waits. After two rounds, several members have received
 // it and pass it on. Waiting longer in a small cluster would only resend it to the same members.
-const announceRounds = 2
+const announceWaitRounds = 2
 
 // Membership is this process's participation in the gossip. All methods are safe for concurrent use.
 //
 // Between Start and Close, it runs memberlist's goroutines, the readers of the port (transport.go) and the search
 // for missing members (rejoin.go).
 type Membership struct {
-	cfg       Config
-	name      string
-	list      *memberlist.Memberlist
-	transport *transport
-	queue     memberlist.TransmitLimitedQueue
-	metrics   *metrics
-	log       *logAdapter
-	stop      context.CancelFunc
-	running   sync.WaitGroup
+	cfg             Config
+	memberlistName  string
+	list            *memberlist.Memberlist
+	transport       *transport
+	claimBroadcasts memberlist.TransmitLimitedQueue
+	metrics         *metrics
+	log             *logAdapter
+	stop            context.CancelFunc
+	running         sync.WaitGroup
 
 	view        atomic.Pointer[View]
 	mu          sync.Mutex // Guards the following fields, and writes to view.
@@ -56,17 +56,17 @@ func Start(cfg Config) (*Membership, error) {
 		return nil, err
 	}
 	m := &Membership{
-		cfg:         cfg,
-		name:        memberName(cfg.Meta.Role, cfg.Meta.ID, time.Now().UnixNano()),
-		localMeta:   cfg.Meta,
-		encodedMeta: meta,
-		seedAddrs:   cfg.SeedAddrs,
-		viewChanged: make(chan struct{}),
+		cfg:            cfg,
+		memberlistName: formatMemberlistName(cfg.Meta.Role, cfg.Meta.ID, time.Now().UnixNano()),
+		localMeta:      cfg.Meta,
+		encodedMeta:    meta,
+		seedAddrs:      cfg.SeedAddrs,
+		viewChanged:    make(chan struct{}),
 	}
 	m.view.Store(new(View))
 	m.metrics = newMetrics(cfg.Metrics, m.View)
 	m.log = newLogAdapter(cfg.Log, m.metrics)
-	m.queue = memberlist.TransmitLimitedQueue{RetransmitMult: retransmitMultiplier, NumNodes: m.countAlive}
+	m.claimBroadcasts = memberlist.TransmitLimitedQueue{RetransmitMult: retransmitMultiplier, NumNodes: m.countAlive}
 	m.transport = newTransport(&m.cfg, m.serveHandshake, m.metrics)
 	m.list, err = memberlist.Create(m.memberlistConfig())
 	if err != nil {
@@ -86,7 +86,7 @@ const retransmitMultiplier = 4
 // memberlistConfig returns the configuration for memberlist, based on its defaults for a local network.
 func (m *Membership) memberlistConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label = m.name, m.cfg.ClusterID
+	c.Name, c.Label = m.memberlistName, m.cfg.ClusterID
 	c.Transport = m.transport
 	c.AdvertiseAddr, c.AdvertisePort = m.advertisedAddr()
 	c.BindPort = m.transport.addr().Port
@@ -123,7 +123,7 @@ func (m *Membership) Close() error {
 	m.running.Wait()
 	// The flag lets other members distinguish a graceful shutdown from a crash.
 	err := m.UpdateMeta(func(f *Meta) { f.Leaving = true })
-	_ = m.list.Leave(announceRounds * m.cfg.Timing.GossipInterval) // A timeout is harmless, as in UpdateMeta.
+	_ = m.list.Leave(announceWaitRounds * m.cfg.Timing.GossipInterval) // A timeout is harmless, as in UpdateMeta.
 	if err = errors.Join(err, m.list.Shutdown()); err != nil {
 		return fmt.Errorf("stop gossip: %w", err)
 	}
@@ -161,7 +161,7 @@ func (m *Membership) UpdateMeta(change func(*Meta)) error {
 		return err
 	}
 	// An error means only that the broadcast is still in progress.
-	_ = m.list.UpdateNode(announceRounds * m.cfg.Timing.GossipInterval)
+	_ = m.list.UpdateNode(announceWaitRounds * m.cfg.Timing.GossipInterval)
 	return nil
 }
 
@@ -196,7 +196,7 @@ func (m *Membership) mergeClaims(claims []LeaderClaim) {
 	m.publish(next)
 	// Queue under the lock, so that an older claim cannot replace a newer one.
 	for _, c := range fresh {
-		m.queue.QueueBroadcast(claimBroadcast{c, encodeClaims([]LeaderClaim{c})})
+		m.claimBroadcasts.QueueBroadcast(claimBroadcast{c, encodeClaims([]LeaderClaim{c})})
 	}
 }
 

@@ -63,7 +63,7 @@ type testMember struct {
 func nodeConfig(id string, join ...string) Config {
 	return Config{
 		Meta: Meta{
-			ID: id, Role: Node, Incarnation: "inc-" + id, Fingerprint: "3 shards",
+			ID: id, Role: Node, Incarnation: "inc-" + id, ClusterSettings: "3 shards",
 			PeerAddr: id + ":8402",
 		},
 		ClusterID: testClusterID, NodeIncarnations: func() map[string]string { return map[string]string{"a": "inc-a", "b": "inc-b", "c": "inc-c"} },
@@ -124,7 +124,7 @@ func (p *testMember) waitForView(what string, wanted func(*View) bool) {
 		select {
 		case <-changed:
 		case <-timeout:
-			p.t.Fatalf("%s does not see %s; it sees %+v; its log:\n%s", p.name, what, p.View(), p.log)
+			p.t.Fatalf("%s does not see %s; it sees %+v; its log:\n%s", p.memberlistName, what, p.View(), p.log)
 		}
 	}
 }
@@ -304,7 +304,7 @@ func TestForeignMembersAreRejected(t *testing.T) {
 	unknown := nodeConfig("d", a.Addr())
 	unknown.NodeIncarnations = nil
 	differs := nodeConfig("b", a.Addr())
-	differs.Meta.Fingerprint, differs.NodeIncarnations = "16 shards", nil
+	differs.Meta.ClusterSettings, differs.NodeIncarnations = "16 shards", nil
 	encrypted := nodeConfig("b", a.Addr())
 	encrypted.Keys = keysOf(t, newKey())
 	for _, tt := range []struct {
@@ -335,11 +335,11 @@ func TestForeignMembersAreRejected(t *testing.T) {
 	}
 	for _, p := range []*testMember{a, b, c} {
 		if !exactlyAlive("a", "b", "c")(p.View()) {
-			t.Errorf("%s sees %+v, want exactly a, b and c", p.name, p.View())
+			t.Errorf("%s sees %+v, want exactly a, b and c", p.memberlistName, p.View())
 		}
 		for _, m := range p.View().Members {
-			if m.Incarnation != "inc-"+m.ID || m.Fingerprint != "3 shards" {
-				t.Errorf("%s accepted %+v, want only the original nodes", p.name, m)
+			if m.Incarnation != "inc-"+m.ID || m.ClusterSettings != "3 shards" {
+				t.Errorf("%s accepted %+v, want only the original nodes", p.memberlistName, m)
 			}
 		}
 	}

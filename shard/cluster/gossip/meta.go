@@ -26,9 +26,9 @@ type Meta struct {
 	Role Role   `json:"r"`
 	// Incarnation identifies a node's data directory.
 	Incarnation string `json:"n,omitempty"`
-	// Fingerprint describes the fixed settings of the cluster, such as "6 shards, a retention of 15m0s". Nodes with
+	// ClusterSettings describes the fixed settings of the cluster, such as "6 shards, a retention of 15m0s". Nodes with
 	// different settings are rejected.
-	Fingerprint string `json:"f,omitempty"`
+	ClusterSettings string `json:"f,omitempty"`
 
 	// PeerAddr is the address of the peer port. It is empty for a router.
 	PeerAddr string `json:"p,omitempty"`
@@ -61,13 +61,13 @@ func decodeMeta(b []byte) (f Meta, err error) {
 // nameSeparator separates the ID and the start time in a member's name. IDs have no @.
 const nameSeparator = "@"
 
-// memberName returns a member's name in memberlist, which is unique to one run of its process.
-func memberName(role Role, id string, started int64) string {
+// formatMemberlistName returns a member's name in memberlist, which is unique to one run of its process.
+func formatMemberlistName(role Role, id string, started int64) string {
 	return string(role) + "/" + id + nameSeparator + strconv.FormatInt(started, 36)
 }
 
-// parseStartTime extracts the start time, in Unix nanoseconds, from a result of memberName. It returns false if
-// name is malformed.
+// parseStartTime extracts the start time, in Unix nanoseconds, from a result of formatMemberlistName. It returns false
+// if name is malformed.
 func parseStartTime(name string) (started int64, ok bool) {
 	i := strings.LastIndex(name, nameSeparator)
 	if i < 0 {

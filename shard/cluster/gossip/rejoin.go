@@ -16,8 +16,8 @@ import (
 const (
 	// joinTimeout limits one attempt to join a member.
 	joinTimeout = 3 * time.Second
-	// initialRejoinInterval is the interval between join attempts while no other member is alive.
-	initialRejoinInterval = time.Second
+	// rejoinIntervalWhileAlone is the interval between join attempts while no other member is alive.
+	rejoinIntervalWhileAlone = time.Second
 	// routerRetention is how long a dead or departed router stays in the view. A node stays for as long as it
 	// belongs to the cluster.
 	routerRetention = 10 * time.Minute
@@ -36,7 +36,7 @@ func (m *Membership) rejoinLoop(ctx context.Context) {
 		}
 		pause := m.cfg.Timing.RejoinInterval
 		if m.countAlive() <= 1 && len(m.seeds()) > 0 {
-			pause = min(pause, initialRejoinInterval)
+			pause = min(pause, rejoinIntervalWhileAlone)
 		}
 		if !sleep.For(ctx, pause/2+rand.N(pause)) {
 			return
@@ -50,7 +50,7 @@ func (m *Membership) rejoinLoop(ctx context.Context) {
 func (m *Membership) restoreShadowedMembers() {
 	v := m.View()
 	for _, n := range m.list.Members() {
-		if !slices.ContainsFunc(v.Members, func(known Member) bool { return known.name == n.Name }) {
+		if !slices.ContainsFunc(v.Members, func(known Member) bool { return known.memberlistName == n.Name }) {
 			(*delegate)(m).recordMember(n, Alive)
 		}
 	}
@@ -101,13 +101,13 @@ func (m *Membership) join(ctx context.Context, target string) error {
 	var errs []error
 	for _, addr := range addrs {
 		resp, err := dialHandshake(ctx, addr, handshakeMessage{
-			Cluster: m.cfg.ClusterID,
-			Name:    m.name,
-			Meta:    &memberMeta,
+			ClusterID: m.cfg.ClusterID,
+			Name:      m.memberlistName,
+			Meta:      &memberMeta,
 		})
 		switch {
 		case err != nil:
-		case resp.Name == m.name:
+		case resp.Name == m.memberlistName:
 			return nil // The address is this member's own.
 		case resp.Rejection != "":
 			err = fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Rejection)
@@ -137,7 +137,7 @@ func (m *Membership) pruneMembers(before time.Time) {
 	next, nodes := &View{Leaders: v.Leaders}, m.cfg.knownNodes()
 	for i := range v.Members {
 		old := &v.Members[i]
-		keep := old.State == Alive || old.Since.After(before)
+		keep := old.State == Alive || old.StateSince.After(before)
 		if _, member := nodes[old.ID]; old.Role == Node {
 			keep = member || m.cfg.NodeIncarnations == nil
 		}
@@ -174,11 +174,11 @@ func resolve(ctx context.Context, target string) ([]string, error) {
 func DiscoverClusterID(ctx context.Context, join []string) (cluster string, err error) {
 	var where []string
 	err = handshakeAll(ctx, join, func(addr string, resp handshakeMessage) error {
-		if cluster != "" && resp.Cluster != cluster {
+		if cluster != "" && resp.ClusterID != cluster {
 			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s",
-				strings.Join(where, " and "), cluster, addr, resp.Cluster)
+				strings.Join(where, " and "), cluster, addr, resp.ClusterID)
 		}
-		cluster = resp.Cluster
+		cluster = resp.ClusterID
 		where = append(where, addr)
 		return nil
 	})

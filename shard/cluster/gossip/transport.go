@@ -20,8 +20,8 @@ import (
 const (
 	// maxPendingConns limits the number of connections that are being identified or are in a handshake.
 	maxPendingConns = 64
-	// identifyTimeout limits how long a new connection may take to send its first bytes or its handshake.
-	identifyTimeout = 3 * time.Second
+	// firstBytesTimeout limits how long a new connection may take to send its first bytes or its handshake.
+	firstBytesTimeout = 3 * time.Second
 	// packetBacklog is how many packets may wait before further ones are dropped.
 	packetBacklog = 1024
 	// maxPacketBytes limits the size of a packet. memberlist sends at most 1,400 bytes, plus the label and
@@ -64,25 +64,25 @@ func (p *Port) addr() *net.TCPAddr { return p.tcp.Addr().(*net.TCPAddr) }
 // and separates handshakes (handshake.go) from memberlist's streams.
 type transport struct {
 	*Port
-	allow          []netip.Prefix
-	serveHandshake func(net.Conn)
-	metrics        *metrics
+	allowedNetworks []netip.Prefix
+	serveHandshake  func(net.Conn)
+	metrics         *metrics
 
-	packets        chan *memberlist.Packet
-	streams        chan net.Conn
-	pendingPermits chan struct{}
-	closed         chan struct{}
-	once           sync.Once
-	running        sync.WaitGroup
+	packets            chan *memberlist.Packet
+	streams            chan net.Conn
+	pendingConnPermits chan struct{}
+	closed             chan struct{}
+	once               sync.Once
+	running            sync.WaitGroup
 }
 
 // newTransport starts to read from the port. For each connection that begins with the handshake magic, it consumes
 // the magic and calls serveHandshake, which must close the connection.
 func newTransport(cfg *Config, serveHandshake func(net.Conn), m *metrics) *transport {
 	t := &transport{
-		Port: cfg.Port, allow: cfg.AllowedNetworks, serveHandshake: serveHandshake, metrics: m,
+		Port: cfg.Port, allowedNetworks: cfg.AllowedNetworks, serveHandshake: serveHandshake, metrics: m,
 		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn),
-		pendingPermits: make(chan struct{}, maxPendingConns), closed: make(chan struct{}),
+		pendingConnPermits: make(chan struct{}, maxPendingConns), closed: make(chan struct{}),
 	}
 	t.running.Go(t.readPackets)
 	t.running.Go(t.accept)
@@ -208,9 +208,9 @@ func (t *transport) admitConn(c net.Conn) {
 		reason = rejectedNetwork
 	} else {
 		select {
-		case t.pendingPermits <- struct{}{}:
+		case t.pendingConnPermits <- struct{}{}:
 			t.running.Go(func() {
-				defer func() { <-t.pendingPermits }()
+				defer func() { <-t.pendingConnPermits }()
 				t.routeConn(c)
 			})
 			return
@@ -223,7 +223,7 @@ func (t *transport) admitConn(c net.Conn) {
 
 // routeConn reads the first bytes of a connection, and passes it to the handshake handler or to memberlist.
 func (t *transport) routeConn(c net.Conn) {
-	_ = c.SetDeadline(time.Now().Add(identifyTimeout))
+	_ = c.SetDeadline(time.Now().Add(firstBytesTimeout))
 	var head [len(handshakeMagic)]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
 		t.metrics.rejected.WithLabelValues(rejectedSilent).Inc()
@@ -236,21 +236,21 @@ func (t *transport) routeConn(c net.Conn) {
 	}
 	_ = c.SetDeadline(time.Time{})
 	select {
-	case t.streams <- &peekconn.Conn{Conn: c, Head: head[:]}:
+	case t.streams <- &peekconn.Conn{Conn: c, Peeked: head[:]}:
 	case <-t.closed:
 		_ = c.Close()
 	}
 }
 
 func (t *transport) isAllowed(from net.Addr) bool {
-	if len(t.allow) == 0 {
+	if len(t.allowedNetworks) == 0 {
 		return true
 	}
 	addr, err := netip.ParseAddrPort(from.String())
 	if err != nil {
 		return false
 	}
-	for _, p := range t.allow {
+	for _, p := range t.allowedNetworks {
 		if p.Contains(addr.Addr().Unmap()) {
 			return true
 		}

@@ -19,11 +19,11 @@ const (
 // Member is a node or a router known by gossip.
 type Member struct {
 	Meta
-	GossipAddr string // The address of the member's gossip port.
-	State      State
-	Since      time.Time // When State last changed, by this process's clock.
-	Started    time.Time // When the member started, by its own clock.
-	name       string
+	GossipAddr     string // The address of the member's gossip port.
+	State          State
+	StateSince     time.Time // When State last changed, by this process's clock.
+	Started        time.Time // When the member started, by its own clock.
+	memberlistName string
 }
 
 // LeaderClaim is a node's announcement that it leads a shard in a term.
@@ -64,8 +64,8 @@ func (v *View) withMember(m Member) *View {
 	i, ok := v.find(m.Role, m.ID)
 	next := &View{Leaders: v.Leaders}
 	old := v.memberOrZero(i, ok)
-	if m.State == old.State && m.name == old.name {
-		m.Since = old.Since
+	if m.State == old.State && m.memberlistName == old.memberlistName {
+		m.StateSince = old.StateSince
 	}
 	switch earlier := m.Started.Before(old.Started); {
 	case !ok:

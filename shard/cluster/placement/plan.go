@@ -29,7 +29,7 @@ type Table [][]string
 //
 // The result is deterministic, and does not depend on the order of nodes.
 func Plan(nodes []Node, replicas int, current Table) (Table, error) {
-	p := &planner{nodes: make(map[string]Node, len(nodes)), load: make(map[string]int, len(nodes))}
+	p := &planner{nodes: make(map[string]Node, len(nodes)), replicasPerNode: make(map[string]int, len(nodes))}
 	for _, n := range nodes {
 		if _, duplicate := p.nodes[n.Name]; duplicate || n.Name == "" {
 			return nil, fmt.Errorf("node %q has an empty or duplicate name", n.Name)
@@ -63,10 +63,10 @@ func Plan(nodes []Node, replicas int, current Table) (Table, error) {
 
 // planner holds the table that Plan is building.
 type planner struct {
-	nodes map[string]Node
-	names []string // The sorted node names.
-	table Table
-	load  map[string]int // The number of replicas on each node.
+	nodes           map[string]Node
+	names           []string // The sorted node names.
+	table           Table
+	replicasPerNode map[string]int // The number of replicas on each node.
 }
 
 // keepValidHosts initializes the table from current. It drops the hosts that no longer exist or exceed the number
@@ -84,7 +84,7 @@ func (p *planner) keepValidHosts(current Table, replicas int) {
 
 func (p *planner) addReplica(s int, name string) {
 	p.table[s] = append(p.table[s], name)
-	p.load[name]++
+	p.replicasPerNode[name]++
 }
 
 // bestNewHost returns the best node for another replica of shard s. It prefers an unused zone, and then the lowest
@@ -95,7 +95,7 @@ func (p *planner) bestNewHost(s int) string {
 	return slices.MinFunc(free, func(a, b string) int {
 		return cmp.Or(
 			cmp.Compare(pairsWith(a), pairsWith(b)),
-			cmp.Compare(p.load[a], p.load[b]),
+			cmp.Compare(p.replicasPerNode[a], p.replicasPerNode[b]),
 			cmp.Compare(a, b))
 	})
 }
@@ -111,8 +111,8 @@ func (p *planner) spreadAcrossZones(s int) bool {
 		p.table[s] = hosts
 		if p.sameZonePairs(append(rest, to)) < p.sameZonePairs(hosts) {
 			hosts[i] = to
-			p.load[from]--
-			p.load[to]++
+			p.replicasPerNode[from]--
+			p.replicasPerNode[to]++
 			return true
 		}
 	}
@@ -135,10 +135,10 @@ func (p *planner) sameZonePairs(hosts []string) (pairs int) {
 // replicas would then share a zone. It reports whether it moved one.
 func (p *planner) balanceReplicas() bool {
 	byLoad := slices.Clone(p.names)
-	slices.SortStableFunc(byLoad, func(a, b string) int { return cmp.Compare(p.load[a], p.load[b]) })
+	slices.SortStableFunc(byLoad, func(a, b string) int { return cmp.Compare(p.replicasPerNode[a], p.replicasPerNode[b]) })
 	for _, to := range byLoad {
 		for _, from := range slices.Backward(byLoad) {
-			if p.load[from]-p.load[to] < 2 {
+			if p.replicasPerNode[from]-p.replicasPerNode[to] < 2 {
 				break
 			}
 			if p.moveReplica(from, to) {
@@ -168,8 +168,8 @@ func (p *planner) moveReplica(from, to string) bool {
 		return false
 	}
 	p.table[chosen][position] = to
-	p.load[from]--
-	p.load[to]++
+	p.replicasPerNode[from]--
+	p.replicasPerNode[to]++
 	return true
 }
 

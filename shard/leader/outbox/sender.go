@@ -19,10 +19,10 @@ const (
 	// ackDelay is how long delivered messages may stay in the outbox, so that one log entry removes many of them.
 	ackDelay = 100 * time.Millisecond
 
-	// MaxInFlight limits the TransferIn commands in flight to one destination. Each takes as long to commit as a
-	// reservation, so the sender does not wait for one before sending the next. A higher limit would only pile
-	// commands up at an unresponsive destination.
-	MaxInFlight = 4
+	// MaxInFlightPerDestination limits the TransferIn commands in flight to one destination. Each takes as long to
+	// commit as a reservation, so the sender does not wait for one before sending the next. A higher limit would only
+	// pile commands up at an unresponsive destination.
+	MaxInFlightPerDestination = 4
 )
 
 // Outbox gives access to the shard's unacknowledged messages. It must expose only messages from committed log
@@ -35,7 +35,7 @@ type Outbox interface {
 }
 
 // Proposal is a command for the caller to propose: a TransferIn at the destination, or a TransferAck at the source.
-// The caller must report its outcome with OnDelivered, OnAcked or OnFailed.
+// The caller must report its outcome with OnDelivered, OnAckApplied or OnFailed.
 type Proposal struct {
 	To allocator.ShardID
 	// IsAck is true if Command is a TransferAck for the source's own log, and false if it is a TransferIn for To.
@@ -45,9 +45,9 @@ type Proposal struct {
 
 // Sender schedules the delivery of a shard's outbox during one leader term. It is not safe for concurrent use.
 //
-// Each destination can have MaxInFlight TransferIn commands and one TransferAck in flight. After a failure, the
-// Sender resends all unacknowledged messages. That is safe because the destination applies each sequence number
-// only once.
+// Each destination can have MaxInFlightPerDestination TransferIn commands and one TransferAck in flight. After a
+// failure, the Sender resends all unacknowledged messages. That is safe because the destination applies each sequence
+// number only once.
 type Sender struct {
 	outbox       Outbox
 	destinations map[allocator.ShardID]*destination
@@ -55,16 +55,16 @@ type Sender struct {
 
 // destination is the delivery state for one other shard.
 type destination struct {
-	inFlight         int // the number of TransferIn commands in flight
-	ackInFlight      bool
-	mustResend       bool      // A delivery failed. Resending starts once no TransferIn is in flight.
-	sentThrough      uint64    // the last sequence number that was sent
-	deliveredThrough uint64    // The destination has applied all messages up to this one.
-	ackedThrough     uint64    // The source has removed all messages up to this one.
-	ackAt            time.Time // when the next TransferAck is due; zero if none is scheduled
-	retryPause       time.Duration
-	retryAt          time.Time
-	failingSince     time.Time // zero while deliveries succeed
+	inFlight            int // the number of TransferIn commands in flight
+	ackInFlight         bool
+	mustResend          bool      // A delivery failed. Resending starts once no TransferIn is in flight.
+	sentThroughSeq      uint64    // the last sequence number that was sent
+	deliveredThroughSeq uint64    // The destination has applied all messages up to this one.
+	removedThroughSeq   uint64    // The source has removed all messages up to this one.
+	ackDueAt            time.Time // when the next TransferAck is due; zero if none is scheduled
+	retryPause          time.Duration
+	retryAt             time.Time
+	failingSince        time.Time // zero while deliveries succeed
 }
 
 // NewSender creates the Sender for a new leader term.
@@ -85,30 +85,30 @@ func (s *Sender) Step(now time.Time) (sends []Proposal, next time.Time) {
 			next = earlier(next, dest.retryAt)
 			continue
 		}
-		if dest.deliveredThrough > dest.ackedThrough && !dest.ackInFlight {
-			if dest.ackAt.IsZero() {
-				dest.ackAt = now.Add(ackDelay)
+		if dest.deliveredThroughSeq > dest.removedThroughSeq && !dest.ackInFlight {
+			if dest.ackDueAt.IsZero() {
+				dest.ackDueAt = now.Add(ackDelay)
 			}
-			if dest.ackAt.After(now) {
-				next = earlier(next, dest.ackAt)
+			if dest.ackDueAt.After(now) {
+				next = earlier(next, dest.ackDueAt)
 			} else {
 				dest.ackInFlight = true
-				dest.ackAt = time.Time{}
-				ack := allocator.TransferAck{To: to, ThroughSeq: dest.deliveredThrough}
+				dest.ackDueAt = time.Time{}
+				ack := allocator.TransferAck{To: to, ThroughSeq: dest.deliveredThroughSeq}
 				sends = append(sends, Proposal{To: to, IsAck: true, Command: ack.AppendTo(nil)})
 			}
 		}
 		if dest.mustResend && dest.inFlight == 0 {
 			dest.mustResend = false
-			dest.sentThrough = dest.deliveredThrough
+			dest.sentThroughSeq = dest.deliveredThroughSeq
 		}
-		for !dest.mustResend && dest.inFlight < MaxInFlight {
-			in := s.outbox.MessagesAfter(to, dest.sentThrough, allocator.MaxMessages)
+		for !dest.mustResend && dest.inFlight < MaxInFlightPerDestination {
+			in := s.outbox.MessagesAfter(to, dest.sentThroughSeq, allocator.MaxMessagesPerTransfer)
 			if len(in.Messages) == 0 {
 				break
 			}
 			dest.inFlight++
-			dest.sentThrough = in.FirstSeq + uint64(len(in.Messages)) - 1
+			dest.sentThroughSeq = in.FirstSeq + uint64(len(in.Messages)) - 1
 			sends = append(sends, Proposal{To: to, Command: in.AppendTo(nil)})
 		}
 	}
@@ -128,16 +128,16 @@ func earlier(a, b time.Time) time.Time {
 func (s *Sender) OnDelivered(to allocator.ShardID, through uint64) {
 	dest := s.destinations[to]
 	dest.inFlight--
-	dest.deliveredThrough = max(dest.deliveredThrough, through)
+	dest.deliveredThroughSeq = max(dest.deliveredThroughSeq, through)
 	dest.retryPause = minRetryPause
 	dest.failingSince = time.Time{}
 }
 
-// OnAcked reports a successful TransferAck. The source has removed all messages up to the sequence number through.
-func (s *Sender) OnAcked(to allocator.ShardID, through uint64) {
+// OnAckApplied reports a successful TransferAck. The source has removed all messages up to the sequence number through.
+func (s *Sender) OnAckApplied(to allocator.ShardID, through uint64) {
 	dest := s.destinations[to]
 	dest.ackInFlight = false
-	dest.ackedThrough = max(dest.ackedThrough, through)
+	dest.removedThroughSeq = max(dest.removedThroughSeq, through)
 }
 
 // OnFailed reports that a proposal failed or has an unknown outcome, and schedules a retry. It returns when the
@@ -156,7 +156,7 @@ func (s *Sender) OnFailed(now time.Time, send Proposal) (since time.Time, persis
 			return dest.failingSince, false
 		}
 		dest.mustResend = true
-		dest.deliveredThrough = dest.ackedThrough
+		dest.deliveredThroughSeq = dest.removedThroughSeq
 	}
 	dest.retryAt = now.Add(dest.retryPause)
 	persistent = dest.retryPause == maxRetryPause

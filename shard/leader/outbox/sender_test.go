@@ -38,8 +38,8 @@ func destinationsOf(sends []Proposal) (to []int) {
 	return to
 }
 
-// TestMessagesArePipelined checks that messages are sent while earlier ones are in flight, up to MaxInFlight. One
-// delayed acknowledgement must then remove them all.
+// TestMessagesArePipelined checks that messages are sent while earlier ones are in flight, up to
+// MaxInFlightPerDestination. One delayed acknowledgement must then remove them all.
 func TestMessagesArePipelined(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	box := fakeOutbox{1: 1, 2: 7, 3: 0}
@@ -54,7 +54,7 @@ func TestMessagesArePipelined(t *testing.T) {
 	}
 	step(1, 2)
 	step()
-	for box[2] < 7+MaxInFlight-1 {
+	for box[2] < 7+MaxInFlightPerDestination-1 {
 		box[2]++
 		step(2)
 	}
@@ -73,7 +73,7 @@ func TestMessagesArePipelined(t *testing.T) {
 	step(2)
 	c.OnDelivered(2, box[2])
 	step() // Only one acknowledgement is in flight at a time.
-	c.OnAcked(2, through)
+	c.OnAckApplied(2, through)
 	due = now.Add(ackDelay)
 	step()
 }

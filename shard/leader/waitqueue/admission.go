@@ -144,7 +144,7 @@ func FindSoldOutLine(
 		if !known || !IsCaughtUp(cut, home, applied) {
 			return short, 0, false
 		}
-		return line, min(cut.SellableUnits(), line.Quantity-1), true
+		return line, min(cut.AvailableOrInTransit(), line.Quantity-1), true
 	}
 	return short, 0, false
 }
@@ -166,11 +166,11 @@ type PullRequest struct {
 	Claims     []Claim
 }
 
-// Grant decides how many units another shard gets for a pull. It returns false if there is nothing to send, not
+// UnitsToGrant decides how many units another shard gets for a pull. It returns false if there is nothing to send, not
 // even an empty bucket. The shard gets what its claims need and a part of the unclaimed units, so that its next
 // reservations need no pull. A SKU that keeps its stock at the anchor gets only what the claims need.
-func (s *Scheduler) Grant(pull PullRequest) (units allocator.Quantity, ok bool) {
-	bucket := s.local.Level(pull.SKU)
+func (s *Scheduler) UnitsToGrant(pull PullRequest) (units allocator.Quantity, ok bool) {
+	bucket := s.local.BriefBucketReport(pull.SKU)
 	units, free := s.UnitsForClaims(pull.SKU, bucket.Available, pull.Requester, pull.Claims)
 	if unclaimed := free - units; units > 0 && unclaimed > 0 && !bucket.Policy.KeepsStockAtAnchor() {
 		units += extraGrant(&bucket, unclaimed)

@@ -74,7 +74,7 @@ func (l fixedLevels) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool) {
 }
 
 func (l fixedLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
-	return l[sku].SellableUnits() < units
+	return l[sku].AvailableOrInTransit() < units
 }
 
 // TestFindSoldOutLine checks that a rejection needs a report of the home shard that is not ahead of the local
@@ -115,7 +115,7 @@ func TestGrant(t *testing.T) {
 		{PullRequest{SKU: "b", Requester: 1, OpenBucket: true}, true, 0},
 		{PullRequest{SKU: "c", Requester: 1, OpenBucket: true, Claims: claims}, false, 0},
 	} {
-		if units, ok := d.Grant(tt.ask); ok != tt.ok || units < tt.min || units > levels[tt.ask.SKU].Available {
+		if units, ok := d.UnitsToGrant(tt.ask); ok != tt.ok || units < tt.min || units > levels[tt.ask.SKU].Available {
 			t.Errorf("the pull %+v got %d units and %v, want %d up to the available units and %v", tt.ask, units, ok, tt.min, tt.ok)
 		}
 	}
@@ -143,7 +143,7 @@ func TestGrantsGrowWithTheStock(t *testing.T) {
 		tt.bucket.HasBucket = true
 		tt.bucket.ActiveShards = 6
 		scheduler := NewScheduler(0, 6, fixedLocalState{"a": tt.bucket})
-		got, _ := scheduler.Grant(PullRequest{SKU: "a", Requester: 1, Claims: []Claim{{QueuedAt: 1, Units: needed}}})
+		got, _ := scheduler.UnitsToGrant(PullRequest{SKU: "a", Requester: 1, Claims: []Claim{{QueuedAt: 1, Units: needed}}})
 		if got != tt.want {
 			t.Errorf("%s: expected %d units, got %d", tt.name, tt.want, got)
 		}
@@ -153,7 +153,7 @@ func TestGrantsGrowWithTheStock(t *testing.T) {
 // fixedLocalState implements LocalState with constant buckets.
 type fixedLocalState map[allocator.SKU]allocator.BucketReport
 
-func (l fixedLocalState) Level(sku allocator.SKU) allocator.BucketReport { return l[sku] }
+func (l fixedLocalState) BriefBucketReport(sku allocator.SKU) allocator.BucketReport { return l[sku] }
 
 func TestScarceSKUsExpireAndAreBounded(t *testing.T) {
 	now := time.UnixMilli(1_000_000)

@@ -21,8 +21,8 @@ import (
 // The zero value is ready to use. All methods are safe for concurrent use.
 type Attempts[P any] struct {
 	mu sync.Mutex
-	// For each key with a running attempt, inProgress holds the attempts that wait for it.
-	inProgress map[allocator.Key][]P
+	// For each key with a running attempt, waitingByRunningKey holds the attempts that wait for it.
+	waitingByRunningKey map[allocator.Key][]P
 }
 
 // Begin registers an attempt. It returns true if no other attempt with the key is running. The caller must then run
@@ -30,14 +30,14 @@ type Attempts[P any] struct {
 func (a *Attempts[P]) Begin(key allocator.Key, p P) (first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if waiting, ok := a.inProgress[key]; ok {
-		a.inProgress[key] = append(waiting, p)
+	if waiting, ok := a.waitingByRunningKey[key]; ok {
+		a.waitingByRunningKey[key] = append(waiting, p)
 		return false
 	}
-	if a.inProgress == nil {
-		a.inProgress = make(map[allocator.Key][]P)
+	if a.waitingByRunningKey == nil {
+		a.waitingByRunningKey = make(map[allocator.Key][]P)
 	}
-	a.inProgress[key] = nil
+	a.waitingByRunningKey[key] = nil
 	return true
 }
 
@@ -46,7 +46,7 @@ func (a *Attempts[P]) Begin(key allocator.Key, p P) (first bool) {
 func (a *Attempts[P]) Finish(key allocator.Key) (waiting []P) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	waiting = a.inProgress[key]
-	delete(a.inProgress, key)
+	waiting = a.waitingByRunningKey[key]
+	delete(a.waitingByRunningKey, key)
 	return waiting
 }

@@ -33,7 +33,7 @@ func TestAttempts(t *testing.T) {
 	answered(key)
 	enter(key, "a1", true)
 	answered(key)
-	if len(all.inProgress) != 0 {
-		t.Errorf("%d keys remain after all attempts finished, want 0", len(all.inProgress))
+	if len(all.waitingByRunningKey) != 0 {
+		t.Errorf("%d keys remain after all attempts finished, want 0", len(all.waitingByRunningKey))
 	}
 }

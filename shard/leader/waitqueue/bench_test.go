@@ -54,7 +54,7 @@ func BenchmarkServe(b *testing.B) {
 				b.Fatalf("got the actions %s, want one proposal", describeActions(actions))
 			}
 			c.setAvailable("a", 0)
-			c.scheduler.OnDecided(actions[0].ID)
+			c.scheduler.OnFinalLogResult(actions[0].EntryID)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/entries, "ns/entry")

@@ -13,9 +13,9 @@ type countingState struct {
 	reads int
 }
 
-func (s *countingState) Level(sku allocator.SKU) allocator.BucketReport {
+func (s *countingState) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	s.reads++
-	return s.LocalState.Level(sku)
+	return s.LocalState.BriefBucketReport(sku)
 }
 
 func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {

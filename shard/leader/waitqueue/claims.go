@@ -13,9 +13,9 @@ type Claim struct {
 	Units    allocator.Quantity
 }
 
-// MaxClaims limits the claims of one pull. Further claims are merged into the last one, which takes the time of the
-// youngest.
-const MaxClaims = 32
+// MaxClaimsPerPull limits the claims of one pull. Further claims are merged into the last one, which takes the time of
+// the youngest.
+const MaxClaimsPerPull = 32
 
 // addClaim appends a claim. It merges the claim into the last one if both have the same time or the list is full,
 // and ignores a claim without units.
@@ -23,7 +23,7 @@ func addClaim(claims []Claim, c Claim) []Claim {
 	switch n := len(claims); {
 	case c.Units <= 0:
 		return claims
-	case n > 0 && (claims[n-1].QueuedAt == c.QueuedAt || n == MaxClaims):
+	case n > 0 && (claims[n-1].QueuedAt == c.QueuedAt || n == MaxClaimsPerPull):
 		claims[n-1].QueuedAt = c.QueuedAt
 		claims[n-1].Units += c.Units
 		return claims

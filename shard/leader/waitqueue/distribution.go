@@ -6,9 +6,9 @@ import (
 	"stockade/allocator"
 )
 
-// minShare is the smallest share that is distributed. Smaller shares run out so soon that most reservations would have
-// to search all shards, instead of pulling from the anchor.
-const minShare = 2
+// minUnitsPerShare is the smallest share that is distributed. Smaller shares run out so soon that most reservations
+// would have to search all shards, instead of pulling from the anchor.
+const minUnitsPerShare = 2
 
 // Distribution is the plan for distributing the stock of one SKU.
 type Distribution struct {
@@ -17,14 +17,14 @@ type Distribution struct {
 	NewBuckets int
 }
 
-// PlanDistribution plans how the anchor tops up the other shards with a SKU. A shard that has less than half of an equal
-// share is topped up to a full share. The anchor keeps its own share and the units that its waiting requests claim.
-// If its share does not exceed the SKU's LowAt, it keeps LowAt+1 units instead.
+// PlanDistribution plans how the anchor tops up the other shards with a SKU. A shard that has less than half of an
+// equal share is topped up to a full share. The anchor keeps its own share and the units that its waiting requests
+// claim. If its share does not exceed the SKU's LowAt, it keeps LowAt+1 units instead.
 //
 // reports has the levels of the shards that responded. It may be stale or incomplete, which only makes the shares less
 // even. The plan opens at most maxNewBuckets buckets.
 func (s *Scheduler) PlanDistribution(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
-	anchor := s.local.Level(sku)
+	anchor := s.local.BriefBucketReport(sku)
 	if !anchor.HasBucket || !anchor.IsAnchor || !isDistributable(&anchor.Policy, now) {
 		return Distribution{}
 	}
@@ -35,11 +35,11 @@ func (s *Scheduler) PlanDistribution(sku allocator.SKU, reports allocator.Cut, n
 	levels := make([]allocator.Quantity, len(others))
 	total := unclaimed
 	for i := range others {
-		levels[i] = expectedLevel(&others[i], &anchor, others)
+		levels[i] = availablePlusIncoming(&others[i], &anchor, others)
 		total += levels[i]
 	}
 	share := total / allocator.Quantity(anchor.ActiveShards)
-	if share < minShare {
+	if share < minUnitsPerShare {
 		return Distribution{}
 	}
 
@@ -72,8 +72,8 @@ func isDistributable(policy *allocator.Policy, now allocator.Millis) bool {
 	return !policy.Paused && !policy.HasSaleEnded(now) && !policy.Deleted && !policy.IsBundle && !policy.KeepsStockAtAnchor()
 }
 
-// expectedLevel returns the available units of a shard plus the units in transit to it.
-func expectedLevel(shard, anchor *allocator.BucketReport, others allocator.Cut) allocator.Quantity {
+// availablePlusIncoming returns the available units of a shard plus the units in transit to it.
+func availablePlusIncoming(shard, anchor *allocator.BucketReport, others allocator.Cut) allocator.Quantity {
 	inTransitFrom := func(source *allocator.BucketReport) allocator.Quantity {
 		return max(0, source.FlowWith(shard.Shard).Sent-shard.FlowWith(source.Shard).Received)
 	}

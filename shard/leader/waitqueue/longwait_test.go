@@ -12,7 +12,7 @@ import (
 type emptyShard struct{}
 
 // Level implements waitqueue.LocalState.
-func (emptyShard) Level(sku allocator.SKU) allocator.BucketReport {
+func (emptyShard) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	return allocator.BucketReport{SKU: sku, HasBucket: true, ActiveShards: 2}
 }
 
@@ -50,7 +50,7 @@ func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
 	rejected := 0
 	actions, _ := d.Step(now)
 	for _, a := range actions {
-		if a.Kind == waitqueue.ActionReject {
+		if a.Kind == waitqueue.ActionRejectOutOfStock {
 			rejected++
 		}
 	}

@@ -43,7 +43,9 @@ func newInvariantChecker(t *rapid.T) *invariantChecker {
 }
 
 // Level implements LocalState.
-func (w *invariantChecker) Level(sku allocator.SKU) allocator.BucketReport { return *w.buckets[sku] }
+func (w *invariantChecker) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
+	return *w.buckets[sku]
+}
 
 // step runs one step of the scheduler and checks its actions.
 func (w *invariantChecker) step() {
@@ -68,30 +70,30 @@ func (w *invariantChecker) step() {
 // checkAction checks one action.
 func (w *invariantChecker) checkAction(a Action) {
 	switch a.Kind {
-	case ActionPropose, ActionReject, ActionTimeOut:
-		if _, ok := w.queued[a.ID]; !ok || w.proposed[a.ID] {
-			w.t.Fatalf("entry %d has left or is proposed, but got the action %s, want none", a.ID, describeAction(a))
+	case ActionPropose, ActionRejectOutOfStock, ActionTimeOut:
+		if _, ok := w.queued[a.EntryID]; !ok || w.proposed[a.EntryID] {
+			w.t.Fatalf("entry %d has left or is proposed, but got the action %s, want none", a.EntryID, describeAction(a))
 		}
 		if a.Kind == ActionPropose {
-			w.proposed[a.ID] = true
+			w.proposed[a.EntryID] = true
 			return
 		}
-		if a.Kind == ActionReject && !a.SKUNotFound && (a.Available >= a.Quantity || w.now.Before(w.waitUntil[a.ID])) {
+		if a.Kind == ActionRejectOutOfStock && !a.SKUNotFound && (a.Available >= a.Quantity || w.now.Before(w.waitUntil[a.EntryID])) {
 			w.t.Fatalf("got %s with %d available units and a wait until %v, want a rejection only for a shortage after the wait",
-				describeAction(a), a.Available, w.waitUntil[a.ID])
+				describeAction(a), a.Available, w.waitUntil[a.EntryID])
 		}
-		if a.Kind == ActionTimeOut && w.now.Before(w.deadline[a.ID]) {
+		if a.Kind == ActionTimeOut && w.now.Before(w.deadline[a.EntryID]) {
 			w.t.Fatalf("got %s before the deadline, want the entry to stay", describeAction(a))
 		}
-		delete(w.queued, a.ID)
-	case ActionRead:
+		delete(w.queued, a.EntryID)
+	case ActionReadStock:
 		w.activeReads[a.SKU]++
 		if w.activeReads[a.SKU] > 1 {
 			w.t.Fatalf("got a second concurrent read of %s, want one at a time", a.SKU)
 		}
 	case ActionPull:
 		validDonor := a.Donor != w.scheduler.home && a.Donor < checkedShards
-		validClaims := totalUnits(a.Claims) == a.Quantity && len(a.Claims) <= MaxClaims
+		validClaims := totalUnits(a.Claims) == a.Quantity && len(a.Claims) <= MaxClaimsPerPull
 		if !validDonor || !validClaims || !a.OpenBucket && a.Quantity == 0 {
 			w.t.Fatalf("got %s, want a non-empty pull from another shard with matching claims", describeAction(a))
 		}
@@ -148,7 +150,7 @@ func (w *invariantChecker) deliverView(t *rapid.T) {
 	for i := range allocator.ShardID(checkedShards) {
 		r := allocator.BucketReport{Shard: i, ActiveShards: checkedShards}
 		if i == w.scheduler.home {
-			r = w.Level(sku)
+			r = w.BriefBucketReport(sku)
 		} else if rapid.IntRange(0, 9).Draw(t, "silent") == 0 {
 			missing = append(missing, i)
 			continue
@@ -157,7 +159,7 @@ func (w *invariantChecker) deliverView(t *rapid.T) {
 			r.Available = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "available"))
 			acked := allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "acked"))
 			r.Flows = []allocator.TransferFlow{{Peer: w.scheduler.home, Sent: acked + allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "sent")), Acked: acked}}
-			r.Deposited = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "deposited"))
+			r.InitialAndRestocked = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "deposited"))
 		}
 		cut = append(cut, r)
 	}
@@ -199,7 +201,7 @@ func TestSchedulerIsConsistent(t *testing.T) {
 			},
 			"done": func(t *rapid.T) {
 				if id := w.takeProposedEntry(t); id > 0 {
-					w.scheduler.OnDecided(id)
+					w.scheduler.OnFinalLogResult(id)
 					delete(w.queued, id)
 				}
 			},
@@ -210,7 +212,7 @@ func TestSchedulerIsConsistent(t *testing.T) {
 					w.scheduler.markDirty(q)
 				}
 			},
-			"changed": func(t *rapid.T) { w.scheduler.OnLevelChanged(rapid.SampledFrom(checkedSKUs).Draw(t, "sku")) },
+			"changed": func(t *rapid.T) { w.scheduler.OnRemoteLevelChanged(rapid.SampledFrom(checkedSKUs).Draw(t, "sku")) },
 			"later":   func(t *rapid.T) { w.now = w.now.Add(drawDuration(t) / 20) },
 			"":        func(t *rapid.T) { w.step() },
 		})

@@ -8,15 +8,15 @@ import (
 	"stockade/allocator"
 )
 
-// pullLagSeconds is the typical age of a donor's level when the donor decides a pull that is based on it. It covers
-// the 10 to 20 ms between level updates, and the network latency.
-const pullLagSeconds = 0.02
+// donorLevelAgeSeconds is the typical age of a donor's level when the donor decides a pull that is based on it. It
+// covers the 10 to 20 ms between level updates, and the network latency.
+const donorLevelAgeSeconds = 0.02
 
 // donorStock is another shard's stock of a SKU. Rate is the demand at that shard in units per second.
 type donorStock struct {
-	Shard     allocator.ShardID
-	Available allocator.Quantity
-	Rate      float64
+	Shard      allocator.ShardID
+	Available  allocator.Quantity
+	DemandRate float64
 }
 
 // plannedPull is the quantity to request from one donor.
@@ -42,7 +42,7 @@ func planPulls(home allocator.ShardID, need allocator.Quantity, stocks []donorSt
 		if stock.Shard != home && stock.Available > 0 {
 			donors = append(donors, rankedDonor{
 				donorStock: stock,
-				magnitude:  bits.Len64(uint64(stock.expectedAvailable())),
+				magnitude:  bits.Len64(uint64(stock.availableWhenPullArrives())),
 				tieBreaker: tieBreaker(home, round, stock.Shard),
 			})
 		}
@@ -82,8 +82,8 @@ func tieBreaker(home allocator.ShardID, round int, donor allocator.ShardID) uint
 	return x ^ x>>31
 }
 
-// expectedAvailable estimates how many units the donor still has when a pull reaches it.
-func (d donorStock) expectedAvailable() allocator.Quantity {
-	sold := min(max(d.Rate, 0)*pullLagSeconds, float64(d.Available))
+// availableWhenPullArrives estimates how many units the donor still has when a pull reaches it.
+func (d donorStock) availableWhenPullArrives() allocator.Quantity {
+	sold := min(max(d.DemandRate, 0)*donorLevelAgeSeconds, float64(d.Available))
 	return d.Available - allocator.Quantity(sold)
 }

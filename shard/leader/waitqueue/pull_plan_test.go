@@ -17,9 +17,9 @@ func drawDonors(t *rapid.T) []donorStock {
 	fastest := rapid.SampledFrom([]float64{0, 1, 100, 100_000}).Draw(t, "fastest")
 	for i := range donors {
 		donors[i] = donorStock{
-			Shard:     allocator.ShardID(i),
-			Available: allocator.Quantity(rapid.Int64Range(0, top).Draw(t, "available")),
-			Rate:      rapid.Float64Range(0, fastest).Draw(t, "rate"),
+			Shard:      allocator.ShardID(i),
+			Available:  allocator.Quantity(rapid.Int64Range(0, top).Draw(t, "available")),
+			DemandRate: rapid.Float64Range(0, fastest).Draw(t, "rate"),
 		}
 	}
 	return donors
@@ -79,7 +79,7 @@ func TestHomesPullFromDifferentDonors(t *testing.T) {
 	if a := planPulls(3, 1, donors, 0); a[0].Donor != 9 {
 		t.Errorf("the plan is %+v, want shard 9 first because it has the most units", a)
 	}
-	donors[9].Rate = 100 / pullLagSeconds // The donor runs out before the pull arrives.
+	donors[9].DemandRate = 100 / donorLevelAgeSeconds // The donor runs out before the pull arrives.
 	if a := planPulls(3, 1, donors, 0); a[0].Donor == 9 {
 		t.Errorf("the plan starts with shard 9, want a shard that is expected to have units")
 	}

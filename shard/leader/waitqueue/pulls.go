@@ -9,14 +9,14 @@ import (
 
 // pullState tracks the units that a queue has requested from other shards, and those that it still has to request.
 type pullState struct {
-	donors    []donorStock                             // the other shards' stock in the view, minus the units requested from them
-	requested map[allocator.ShardID]allocator.Quantity // the quantity of the unfinished pull from each donor
-	round     int                                      // the number of calls of planPulls
+	donors                []donorStock                             // the other shards' stock in the view, minus the units requested from them
+	unitsRequestedByDonor map[allocator.ShardID]allocator.Quantity // the quantity of the unfinished pull from each donor
+	planningRound         int                                      // the number of calls of planPulls
 	// The anchor was asked to open the bucket after the current view arrived.
 	bucketRequested bool
 	unmetClaims     []Claim   // the units that no pull covers yet, as of the last step
 	lastGrantAt     time.Time // when a donor last granted units
-	anchor          anchorPull
+	anchorPull      anchorPull
 	incoming        incomingTransfer
 	// grants holds the recent grants of each donor. Units that were granted after the view was read are in transit,
 	// although the view does not show them.
@@ -31,17 +31,17 @@ const anchorDeliveryWait = 500 * time.Millisecond
 // is tried first because undistributed stock is there.
 type anchorPull struct {
 	// The anchor granted too few units, or they did not arrive in time. The queue now needs a view.
-	exhausted      bool
-	receivedBefore allocator.Quantity // the total units received from the anchor when the last pull started
-	granted        allocator.Quantity // the units granted since then
+	gaveUp              bool
+	unitsReceivedBefore allocator.Quantity // the total units received from the anchor when the last pull started
+	granted             allocator.Quantity // the units granted since then
 }
 
 // incomingTransfer is a TransferIn that has been proposed in this shard. Requests can reserve its units in the same
 // log entry.
 type incomingTransfer struct {
-	from           allocator.ShardID
-	units          allocator.Quantity
-	receivedBefore allocator.Quantity // the total units received from that shard before this transfer
+	from                allocator.ShardID
+	units               allocator.Quantity
+	unitsReceivedBefore allocator.Quantity // the total units received from that shard before this transfer
 }
 
 // unappliedUnits returns how many units of the transfer have not reached the local bucket yet.
@@ -49,7 +49,7 @@ func (t *incomingTransfer) unappliedUnits(local *allocator.BucketReport) allocat
 	if t.units == 0 {
 		return 0
 	}
-	return max(0, t.units-(local.FlowWith(t.from).Received-t.receivedBefore))
+	return max(0, t.units-(local.FlowWith(t.from).Received-t.unitsReceivedBefore))
 }
 
 // grant records the units that a donor sent for one pull.
@@ -60,8 +60,8 @@ type grant struct {
 
 func newPullState() pullState {
 	return pullState{
-		requested: make(map[allocator.ShardID]allocator.Quantity),
-		grants:    make(map[allocator.ShardID][]grant),
+		unitsRequestedByDonor: make(map[allocator.ShardID]allocator.Quantity),
+		grants:                make(map[allocator.ShardID][]grant),
 	}
 }
 
@@ -75,8 +75,8 @@ func (p *pullState) updateDonors(home allocator.ShardID, view *stockView) {
 	p.donors = p.donors[:0]
 	for i := range view.cut {
 		if r := &view.cut[i]; r.Shard != home {
-			available := max(0, r.Available-p.requested[r.Shard])
-			p.donors = append(p.donors, donorStock{Shard: r.Shard, Available: available, Rate: r.DemandRate})
+			available := max(0, r.Available-p.unitsRequestedByDonor[r.Shard])
+			p.donors = append(p.donors, donorStock{Shard: r.Shard, Available: available, DemandRate: r.DemandRate})
 		}
 	}
 }
@@ -85,13 +85,13 @@ func (p *pullState) updateDonors(home allocator.ShardID, view *stockView) {
 // keep selling while it has no leader.
 const anchorSkipDuration = 250 * time.Millisecond
 
-// outageDuration is how long after anchorSkipDuration a shard still counts as unresponsive. During this time, pulls
-// are sent to it again.
-const outageDuration = time.Second
+// unresponsiveAfterSkipDuration is how long after anchorSkipDuration a shard still counts as unresponsive. During this
+// time, pulls are sent to it again.
+const unresponsiveAfterSkipDuration = time.Second
 
 // isUnresponsive reports whether a shard has recently stopped responding to pulls.
 func (s *Scheduler) isUnresponsive(shard allocator.ShardID, now time.Time) bool {
-	return now.Before(s.skipAnchorUntil[shard].Add(outageDuration))
+	return now.Before(s.skipAnchorUntil[shard].Add(unresponsiveAfterSkipDuration))
 }
 
 // OnPullFailed reports that a donor did not respond to an ActionPull. The call of OnPullFinished for that pull must
@@ -102,7 +102,7 @@ func (s *Scheduler) OnPullFailed(now time.Time, donor allocator.ShardID) {
 	w.finishingPullFailed = true
 	if !w.isResponsive(now) {
 		s.skipAnchorUntil[donor] = now.Add(anchorSkipDuration)
-		s.cancelBacklog(donor)
+		s.cancelPullBacklog(donor)
 	}
 }
 
@@ -114,10 +114,10 @@ func (s *Scheduler) OnPullFinished(now time.Time, sku allocator.SKU, donor alloc
 		return
 	}
 	if q.view.cut == nil {
-		q.pulls.anchor.granted += units
-		q.pulls.anchor.exhausted = units < q.pulls.requested[donor]
+		q.pulls.anchorPull.granted += units
+		q.pulls.anchorPull.gaveUp = units < q.pulls.unitsRequestedByDonor[donor]
 	}
-	delete(q.pulls.requested, donor)
+	delete(q.pulls.unitsRequestedByDonor, donor)
 	if units > 0 {
 		q.reads.fruitlessCount = 0
 		q.pulls.grants[donor] = append(q.pulls.grants[donor], grant{now, units})
@@ -136,8 +136,8 @@ func (s *Scheduler) OnIncomingTransfer(sku allocator.SKU, from allocator.ShardID
 		return
 	}
 	if incoming := &q.pulls.incoming; incoming.units == 0 || incoming.from != from {
-		local := s.local.Level(sku)
-		*incoming = incomingTransfer{from: from, receivedBefore: local.FlowWith(from).Received}
+		local := s.local.BriefBucketReport(sku)
+		*incoming = incomingTransfer{from: from, unitsReceivedBefore: local.FlowWith(from).Received}
 	}
 	q.pulls.incoming.units += units
 	s.markDirty(q)
@@ -148,7 +148,7 @@ func (p *pullState) unitsInTransit(
 	home allocator.ShardID, local *allocator.BucketReport, view *stockView, anchor allocator.ShardID,
 ) (sum allocator.Quantity) {
 	if view.cut == nil {
-		return max(0, p.anchor.granted-(local.FlowWith(anchor).Received-p.anchor.receivedBefore))
+		return max(0, p.anchorPull.granted-(local.FlowWith(anchor).Received-p.anchorPull.unitsReceivedBefore))
 	}
 	for i := range view.cut {
 		r := &view.cut[i]
@@ -172,22 +172,22 @@ func (p *pullState) unitsInTransit(
 func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) bool {
 	pulls := &q.pulls
 	anchor := allocator.AnchorShard(q.sku, q.scheduler.anchorShards)
-	skipAnchor := pulls.anchor.exhausted || now.Before(q.scheduler.skipAnchorUntil[anchor])
+	skipAnchor := pulls.anchorPull.gaveUp || now.Before(q.scheduler.skipAnchorUntil[anchor])
 	if skipAnchor || anchor == q.scheduler.home || q.view.cut != nil {
 		return false
 	}
-	if len(pulls.requested) > 0 { // OnPullFinished will mark the queue as dirty.
+	if len(pulls.unitsRequestedByDonor) > 0 { // OnPullFinished will mark the queue as dirty.
 		return true
 	}
 	if expected > 0 {
 		// OnPullFinished has set a timer for this check.
-		pulls.anchor.exhausted = now.Sub(pulls.lastGrantAt) >= anchorDeliveryWait
-		return !pulls.anchor.exhausted
+		pulls.anchorPull.gaveUp = now.Sub(pulls.lastGrantAt) >= anchorDeliveryWait
+		return !pulls.anchorPull.gaveUp
 	}
 	if len(pulls.unmetClaims) == 0 {
 		return local.HasBucket && len(q.view.missingShards) == 0 // After a failed read, only another read can find units.
 	}
-	pulls.anchor = anchorPull{receivedBefore: local.FlowWith(anchor).Received}
+	pulls.anchorPull = anchorPull{unitsReceivedBefore: local.FlowWith(anchor).Received}
 	planned := plannedPull{Donor: anchor, Quantity: totalUnits(pulls.unmetClaims)}
 	q.startPull(planned, slices.Clone(pulls.unmetClaims), !local.HasBucket, now)
 	return true
@@ -198,11 +198,11 @@ func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator
 func (q *queue) pullFromDonors(now time.Time) bool {
 	pulls := &q.pulls
 	idle := slices.DeleteFunc(slices.Clone(pulls.donors), func(donor donorStock) bool {
-		_, inProgress := pulls.requested[donor.Shard]
+		_, inProgress := pulls.unitsRequestedByDonor[donor.Shard]
 		return inProgress
 	})
-	planned := planPulls(q.scheduler.home, totalUnits(pulls.unmetClaims), idle, pulls.round)
-	pulls.round++
+	planned := planPulls(q.scheduler.home, totalUnits(pulls.unmetClaims), idle, pulls.planningRound)
+	pulls.planningRound++
 	var claims []Claim
 	for _, pull := range planned {
 		claims, pulls.unmetClaims = splitClaims(pulls.unmetClaims, pull.Quantity)
@@ -216,7 +216,7 @@ func (q *queue) pullFromDonors(now time.Time) bool {
 // reports whether it started a pull.
 func (q *queue) requestBucket(now time.Time) bool {
 	anchor := allocator.AnchorShard(q.sku, q.scheduler.anchorShards)
-	if len(q.pulls.requested) > 0 || q.pulls.bucketRequested || !q.view.hasBucket(anchor) {
+	if len(q.pulls.unitsRequestedByDonor) > 0 || q.pulls.bucketRequested || !q.view.hasBucket(anchor) {
 		return false
 	}
 	q.pulls.bucketRequested = true
@@ -227,7 +227,7 @@ func (q *queue) requestBucket(now time.Time) bool {
 // startPull sends one pull, or queues it in the donor's window. With open, the pull opens a bucket in this shard
 // even if it brings no units. A queue has at most one pull per donor at a time.
 func (q *queue) startPull(planned plannedPull, claims []Claim, open bool, now time.Time) {
-	q.pulls.requested[planned.Donor] = planned.Quantity
+	q.pulls.unitsRequestedByDonor[planned.Donor] = planned.Quantity
 	for i := range q.pulls.donors {
 		if donor := &q.pulls.donors[i]; donor.Shard == planned.Donor {
 			donor.Available = max(0, donor.Available-planned.Quantity)

@@ -74,7 +74,7 @@ func TestBucketIsOpenedOnce(t *testing.T) {
 		}
 		for _, a := range actions {
 			switch {
-			case a.Kind == ActionRead:
+			case a.Kind == ActionReadStock:
 				c.deliverView(sku, 0, 0, 0)
 			case a.OpenBucket:
 				opens++
@@ -100,7 +100,7 @@ func TestDonorHasOnePullAtATime(t *testing.T) {
 	c.setAvailable("a", 1) // A reservation was canceled.
 	c.expectActions(proposeAction(first))
 	c.setAvailable("a", 0)
-	c.scheduler.OnDecided(first)
+	c.scheduler.OnFinalLogResult(first)
 	c.expectActions()
 	if c.scheduler.HasQueue("a") {
 		t.Error("the SKU has a queue after its last entry left, want none")
@@ -157,7 +157,7 @@ func TestUnresponsiveShardDoesNotBlockQueue(t *testing.T) {
 		t.Errorf("after the step, %d units are claimed, want 1", claim)
 	}
 	c.setAvailable("a", 0)
-	c.scheduler.OnDecided(small)
+	c.scheduler.OnFinalLogResult(small)
 	c.deliverView("a", 0, 4, -1) // Four remote units and one local unit are enough.
 	c.setAvailable("a", 1)
 	c.expectActions(pullAction("a", 1, 4))
@@ -165,12 +165,12 @@ func TestUnresponsiveShardDoesNotBlockQueue(t *testing.T) {
 		t.Errorf("once the large entry is satisfiable, %d units are claimed, want 5", claim)
 	}
 	c.now = simStart.Add(time.Second)
-	c.expectActions(Action{Kind: ActionTimeOut, ID: large, MissingShards: []allocator.ShardID{2}})
+	c.expectActions(Action{Kind: ActionTimeOut, EntryID: large, MissingShards: []allocator.ShardID{2}})
 }
 
 // TestDoubleCountedGrantTriggersPromptRead delivers levels that are newer than their asOf time. They include a unit
 // that was granted after that time, so the unit counts as in transit twice. The entry that waits for the second
-// unit must get another read soon, not after idleReadPause.
+// unit must get another read soon, not after longWaitReadPause.
 func TestDoubleCountedGrantTriggersPromptRead(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -189,7 +189,7 @@ func TestDoubleCountedGrantTriggersPromptRead(t *testing.T) {
 	}
 	cut[1].Flows = []allocator.TransferFlow{{Peer: 0, Sent: 1}} // the unit that was granted
 	cut[2].Available = 1                                        // a unit that was released
-	c.scheduler.OnLevelChanged("a")
+	c.scheduler.OnRemoteLevelChanged("a")
 	c.scheduler.OnRead("a", c.now.Add(-5*time.Millisecond), cut, nil, true)
 	_, next := c.scheduler.Step(c.now)
 	if wait := next.Sub(c.now); next.IsZero() || wait > maxReadPause {

@@ -67,7 +67,7 @@ func (l *loadTest) tick() {
 			l.pending = append(l.pending, pendingPull{sku: action.SKU, sent: l.now, due: l.busyUntil.Add(l.latency)})
 		case ActionPropose:
 			l.served++
-			l.scheduler.OnDecided(action.ID)
+			l.scheduler.OnFinalLogResult(action.EntryID)
 		case ActionShed:
 			l.overloaded++
 			l.slowestRejection = max(l.slowestRejection, l.now.Sub(action.Request.(time.Time)))
@@ -146,7 +146,7 @@ func TestQueuedPullsTurnToOtherShardsWhenTheAnchorFails(t *testing.T) {
 	actions, _ := l.scheduler.Step(l.now)
 	reads := 0
 	for _, action := range actions {
-		if action.Kind == ActionRead {
+		if action.Kind == ActionReadStock {
 			reads++
 		}
 	}
@@ -164,7 +164,7 @@ func TestOneFailedPullDoesNotAbandonAResponsiveAnchor(t *testing.T) {
 	l.scheduler.OnPullFinished(l.now, l.pending[1].sku, 1, 0)
 	actions, _ := l.scheduler.Step(l.now)
 	for _, action := range actions {
-		if action.Kind == ActionRead && action.SKU != l.pending[1].sku {
+		if action.Kind == ActionReadStock && action.SKU != l.pending[1].sku {
 			t.Fatalf("expected only the failed SKU to be read from all shards, got %s", describeActions(actions))
 		}
 	}
@@ -175,7 +175,7 @@ func TestBurstIsLimitedBeforeTheFirstResponse(t *testing.T) {
 	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(lines)
 	l.tick()
-	l.now = l.now.Add(maxPullWait)
+	l.now = l.now.Add(maxPullWaitToAdmit)
 	for range 100 {
 		l.request(lines)
 	}

@@ -12,7 +12,7 @@ import (
 type queue struct {
 	scheduler           *Scheduler
 	sku                 allocator.SKU
-	seq                 uint64   // increases in order of creation
+	creationSeq         uint64   // increases in order of creation
 	entries             []*entry // in order of arrival; may include removed entries
 	dirty               bool
 	levelFingerprint    ledger.LevelFingerprint // the last seen fingerprint of this shard's bucket
@@ -24,7 +24,7 @@ type queue struct {
 }
 
 func newQueue(s *Scheduler, sku allocator.SKU, seq uint64) *queue {
-	return &queue{scheduler: s, sku: sku, seq: seq, pulls: newPullState()}
+	return &queue{scheduler: s, sku: sku, creationSeq: seq, pulls: newPullState()}
 }
 
 // add inserts an entry in order of arrival. That is at the end, unless the entry comes from other queues because
@@ -35,12 +35,12 @@ func (q *queue) add(e *entry) {
 		at--
 	}
 	q.entries = slices.Insert(q.entries, at, e)
-	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxFruitlessCountAfterJoin)
+	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxFruitlessCountAfterEnqueue)
 }
 
-// recheckPolicy makes all entries go through the log once more after the SKU's policy has changed, because only the
-// log checks policies.
-func (q *queue) recheckPolicy() {
+// markPolicyUnchecked makes all entries go through the log once more after the SKU's policy has changed, because only
+// the log checks policies.
+func (q *queue) markPolicyUnchecked() {
 	for _, e := range q.entries {
 		e.PolicyUnchecked = true
 	}
@@ -49,13 +49,13 @@ func (q *queue) recheckPolicy() {
 // serve rejects the entries that are out of stock, proposes the entries whose units are in this shard, and gets
 // units for the rest. It deletes the queue once it is empty and idle.
 func (q *queue) serve(now time.Time) {
-	local := q.scheduler.local.Level(q.sku)
+	local := q.scheduler.local.BriefBucketReport(q.sku)
 	q.rejectUnsatisfiable(&local, now)
 	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool { return e.removed })
 	if len(q.entries) == 0 {
 		q.reads.fruitlessCount = 0
 		// Keep an empty queue while a read or pull is unfinished, so that later entries do not repeat it.
-		if !q.reads.inProgress && len(q.pulls.requested) == 0 {
+		if !q.reads.inProgress && len(q.pulls.unitsRequestedByDonor) == 0 {
 			delete(q.scheduler.queues, q.sku)
 		}
 		return
@@ -69,7 +69,7 @@ func (q *queue) serve(now time.Time) {
 // other entries. It spares entries in a long wait. If the SKU does not exist, it rejects those too.
 func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time) {
 	view := &q.view
-	if !view.canReject {
+	if !view.canJustifyRejection {
 		return
 	}
 	notFound := !local.HasBucket && view.provesSKUAbsent(q.sku, q.scheduler.anchorShards)
@@ -77,7 +77,7 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 		// The bucket must arrive first, because its policy may reject the entries for another reason.
 		return
 	}
-	units := view.totalUnits()
+	units := view.sellableUpperBound()
 	for _, e := range q.entries {
 		need := e.positionIn(q).need
 		if e.removed || e.proposed || !view.canRejectEntry(e, now) {
@@ -88,7 +88,7 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 		if mayStay && !notFound {
 			continue
 		}
-		a := Action{Kind: ActionReject, ID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, SKUNotFound: notFound}
+		a := Action{Kind: ActionRejectOutOfStock, EntryID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, SKUNotFound: notFound}
 		if !notFound {
 			a.Available = units
 		}
@@ -106,7 +106,7 @@ func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Q
 	expected = q.pulls.unitsInTransit(home, local, &q.view, allocator.AnchorShard(q.sku, q.scheduler.anchorShards))
 	localUnits := local.Available + q.pulls.incoming.unappliedUnits(local)
 	clusterUnits := q.reachableUnits(local, expected)
-	for _, requested := range q.pulls.requested {
+	for _, requested := range q.pulls.unitsRequestedByDonor {
 		expected += requested
 	}
 	covered := expected // units from earlier pulls that no entry has been assigned yet
@@ -147,7 +147,7 @@ func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Q
 // respond to the last read do not count.
 func (q *queue) reachableUnits(local *allocator.BucketReport, inTransit allocator.Quantity) allocator.Quantity {
 	if len(q.view.missingShards) == 0 {
-		return q.view.totalUnits()
+		return q.view.sellableUpperBound()
 	}
 	sum := local.Available + inTransit
 	for i := range q.view.cut {
@@ -191,13 +191,13 @@ func (q *queue) pullOrRead(local *allocator.BucketReport, expected allocator.Qua
 	lacking := len(q.pulls.unmetClaims) > 0
 	// Only one round of pulls runs at a time. Donors grant more than was requested, which may be enough for the
 	// entries that have arrived since.
-	betweenRounds := expected == 0 || len(q.pulls.requested) == 0 && now.Sub(q.pulls.lastGrantAt) > maxReadPause
+	betweenRounds := expected == 0 || len(q.pulls.unitsRequestedByDonor) == 0 && now.Sub(q.pulls.lastGrantAt) > maxReadPause
 	if q.view.isUsableForPulls(now) && betweenRounds {
 		if lacking && q.pullFromDonors(now) || !local.HasBucket && q.requestBucket(now) {
 			return
 		}
 	}
 	// Expected units may have been counted twice, once in the view and once as a grant. An entry that waits for
-	// them must not have to wait for idleReadPause.
+	// them must not have to wait for longWaitReadPause.
 	q.scheduleRead(lacking || !local.HasBucket || expected > 0, now)
 }

@@ -18,8 +18,8 @@ const (
 // ScarceSKUs is the set of SKUs for which a request was recently rejected as out of stock. The zero value is ready
 // to use. It is not safe for concurrent use.
 type ScarceSKUs struct {
-	until      map[allocator.SKU]time.Time
-	lastExpiry time.Time
+	until        map[allocator.SKU]time.Time
+	latestExpiry time.Time
 }
 
 // Add marks a SKU as scarce for scarceDuration.
@@ -27,8 +27,8 @@ func (s *ScarceSKUs) Add(sku allocator.SKU, now time.Time) {
 	if s.until == nil || len(s.until) >= maxScarceSKUs {
 		s.until = make(map[allocator.SKU]time.Time)
 	}
-	s.lastExpiry = now.Add(scarceDuration)
-	s.until[sku] = s.lastExpiry
+	s.latestExpiry = now.Add(scarceDuration)
+	s.until[sku] = s.latestExpiry
 }
 
 // Has reports whether a SKU is currently marked as scarce.
@@ -38,7 +38,7 @@ func (s *ScarceSKUs) Has(sku allocator.SKU, now time.Time) bool {
 
 // Empty reports whether all marks have expired. If so, it clears the set.
 func (s *ScarceSKUs) Empty(now time.Time) bool {
-	if now.After(s.lastExpiry) {
+	if now.After(s.latestExpiry) {
 		clear(s.until)
 	}
 	return len(s.until) == 0

@@ -54,7 +54,7 @@ type Arrival struct {
 
 // LocalState reads the buckets in this shard's applied state.
 type LocalState interface {
-	Level(sku allocator.SKU) allocator.BucketReport
+	BriefBucketReport(sku allocator.SKU) allocator.BucketReport
 }
 
 // Scheduler holds the wait queues of one shard during one leader term. The caller reports events to it, and
@@ -64,20 +64,20 @@ type Scheduler struct {
 	anchorShards int
 	local        LocalState
 
-	queues          map[allocator.SKU]*queue
-	entries         map[EntryID]*entry
-	anyOfEntries    map[allocator.Key][]*entry // by AnyOfKey
-	longWaitCount   int                        // the number of entries with a WaitUntil
-	lastID          EntryID
-	lastQueueSeq    uint64
-	timers          timerHeap
-	skipAnchorUntil map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
-	needsByAnchor   map[allocator.ShardID]int       // the number of needs of all entries, by their SKU's anchor
-	dirtyQueues     []*queue                        // the queues to serve in the next step
-	actions         []Action                        // the actions that the next Step returns
+	queues            map[allocator.SKU]*queue
+	entries           map[EntryID]*entry
+	anyOfEntries      map[allocator.Key][]*entry // by AnyOfKey
+	longWaitCount     int                        // the number of entries with a WaitUntil
+	lastID            EntryID
+	lastQueueSeq      uint64
+	timers            timerHeap
+	skipAnchorUntil   map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
+	needCountByAnchor map[allocator.ShardID]int       // the number of needs of all entries, by their SKU's anchor
+	dirtyQueues       []*queue                        // the queues to serve in the next step
+	actions           []Action                        // the actions that the next Step returns
 
-	windows       []*pullWindow // by the shard that is pulled from
-	initialWindow float64       // minPullWindow, except in simulations
+	pullWindows       []*pullWindow // by the shard that is pulled from
+	initialWindowSize float64       // minPullWindow, except in simulations
 }
 
 // entry is a queued request.
@@ -91,14 +91,14 @@ type entry struct {
 
 	// These fields summarize positions, so that serving one queue takes constant time per entry, however large its
 	// cart.
-	positionIndex       map[*queue]int // nil for up to maxScannedPositions positions
-	shortInClusterCount int            // positions with shortInCluster set
-	coveredLocallyCount int            // positions with coveredLocally set
-	withBucketCount     int            // leading positions that are known to have a bucket in this shard
+	positionIndex              map[*queue]int // nil for up to maxPositionsWithoutIndex positions
+	shortInClusterCount        int            // positions with shortInCluster set
+	coveredLocallyCount        int            // positions with coveredLocally set
+	leadingPositionsWithBucket int            // leading positions that are known to have a bucket in this shard
 }
 
-// maxScannedPositions is the size of a cart up to which a linear search is faster than a map.
-const maxScannedPositions = 32
+// maxPositionsWithoutIndex is the size of a cart up to which a linear search is faster than a map.
+const maxPositionsWithoutIndex = 32
 
 // position is the state of an entry in the queue of one SKU.
 type position struct {
@@ -113,15 +113,15 @@ type position struct {
 // SKUs.
 func NewScheduler(home allocator.ShardID, anchorShards int, local LocalState) *Scheduler {
 	return &Scheduler{
-		home:            home,
-		anchorShards:    anchorShards,
-		local:           local,
-		queues:          make(map[allocator.SKU]*queue),
-		entries:         make(map[EntryID]*entry),
-		anyOfEntries:    make(map[allocator.Key][]*entry),
-		skipAnchorUntil: make(map[allocator.ShardID]time.Time),
-		needsByAnchor:   make(map[allocator.ShardID]int),
-		initialWindow:   minPullWindow,
+		home:              home,
+		anchorShards:      anchorShards,
+		local:             local,
+		queues:            make(map[allocator.SKU]*queue),
+		entries:           make(map[EntryID]*entry),
+		anyOfEntries:      make(map[allocator.Key][]*entry),
+		skipAnchorUntil:   make(map[allocator.ShardID]time.Time),
+		needCountByAnchor: make(map[allocator.ShardID]int),
+		initialWindowSize: minPullWindow,
 	}
 }
 
@@ -161,9 +161,9 @@ func (s *Scheduler) Requests(sku allocator.SKU) iter.Seq[any] {
 	}
 }
 
-// HasClaim reports whether a request in the queue of a SKU may yet be served with the units that exist. A request
-// that waits for more units than all shards have together has no claim on them.
-func (s *Scheduler) HasClaim(sku allocator.SKU) bool {
+// HasSatisfiableRequest reports whether a request in the queue of a SKU may yet be served with the units that exist. A
+// request that waits for more units than all shards have together has no claim on them.
+func (s *Scheduler) HasSatisfiableRequest(sku allocator.SKU) bool {
 	q := s.queues[sku]
 	hasClaim := func(e *entry) bool { return !e.removed && (e.proposed || e.isSatisfiable()) }
 	return q != nil && slices.ContainsFunc(q.entries, hasClaim)
@@ -186,7 +186,7 @@ func (s *Scheduler) LatestWaitUntil(sku allocator.SKU) (until time.Time) {
 func (s *Scheduler) BlockedByDownAnchor(now time.Time, needs []Need) (anchor allocator.ShardID, ok bool) {
 	for _, n := range needs {
 		anchor = allocator.AnchorShard(n.SKU, s.anchorShards)
-		if s.needsByAnchor[anchor] >= MaxEntriesPerDownAnchor && s.isUnresponsive(anchor, now) {
+		if s.needCountByAnchor[anchor] >= MaxEntriesPerDownAnchor && s.isUnresponsive(anchor, now) {
 			return anchor, true
 		}
 	}
@@ -198,7 +198,7 @@ func (s *Scheduler) BlockedByDownAnchor(now time.Time, needs []Need) (anchor all
 func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
 	longWait := !a.WaitUntil.IsZero()
 	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxLongWaitEntries
-	if full || !a.ExemptFromShedding && s.isCongested(&a) {
+	if full || !a.ExemptFromShedding && s.wouldWaitTooLongForPull(&a) {
 		return 0, false
 	}
 	s.lastID++
@@ -222,7 +222,7 @@ func (s *Scheduler) joinQueues(e *entry) {
 	e.shortInClusterCount = 0
 	e.coveredLocallyCount = 0
 	e.positionIndex = nil
-	if len(e.Needs) > maxScannedPositions {
+	if len(e.Needs) > maxPositionsWithoutIndex {
 		e.positionIndex = make(map[*queue]int, len(e.Needs))
 	}
 	for i, n := range e.Needs {
@@ -231,10 +231,10 @@ func (s *Scheduler) joinQueues(e *entry) {
 			s.lastQueueSeq++
 			q = newQueue(s, n.SKU, s.lastQueueSeq)
 			s.queues[n.SKU] = q
-			s.windowFor(allocator.AnchorShard(n.SKU, s.anchorShards)).newQueues++
+			s.windowFor(allocator.AnchorShard(n.SKU, s.anchorShards)).unservedNewQueueCount++
 		}
 		q.add(e)
-		s.needsByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]++
+		s.needCountByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]++
 		e.positions[i] = position{queue: q, need: n.Quantity}
 		if e.positionIndex != nil {
 			e.positionIndex[q] = i
@@ -261,7 +261,7 @@ func (s *Scheduler) Requeue(id EntryID, needs []Need, policyUnchecked bool) {
 		e.Needs = needs
 		s.joinQueues(e)
 	}
-	e.withBucketCount = 0
+	e.leadingPositionsWithBucket = 0
 	for i := range e.positions {
 		e.setCoveredLocally(&e.positions[i], false) // The log has shown otherwise.
 		e.positions[i].queue.reads.fruitlessCount++
@@ -271,8 +271,8 @@ func (s *Scheduler) Requeue(id EntryID, needs []Need, policyUnchecked bool) {
 	s.timers.add(timer{at: e.Deadline, entryID: e.id}) // The deadline timer may have fired while the entry was proposed.
 }
 
-// OnDecided removes a proposed entry for which the log has returned a final result.
-func (s *Scheduler) OnDecided(id EntryID) {
+// OnFinalLogResult removes a proposed entry for which the log has returned a final result.
+func (s *Scheduler) OnFinalLogResult(id EntryID) {
 	if e := s.entries[id]; e != nil {
 		for i := range e.positions {
 			e.positions[i].queue.reads.fruitlessCount = 0
@@ -310,7 +310,7 @@ func (s *Scheduler) removeEntry(e *entry) {
 // leaveQueues subtracts an entry's needs from the counts per anchor, and marks its queues as dirty.
 func (s *Scheduler) leaveQueues(e *entry) {
 	for _, n := range e.Needs {
-		s.needsByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]--
+		s.needCountByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]--
 	}
 	s.markQueuesDirty(e)
 }
@@ -333,12 +333,12 @@ func (s *Scheduler) Close() (requests []any) {
 	clear(s.queues)
 	s.actions = nil
 	s.dirtyQueues = nil
-	s.windows = nil
+	s.pullWindows = nil
 	return requests
 }
 
-// OnLevelChanged reports that another shard's level of a SKU has changed.
-func (s *Scheduler) OnLevelChanged(sku allocator.SKU) {
+// OnRemoteLevelChanged reports that another shard's level of a SKU has changed.
+func (s *Scheduler) OnRemoteLevelChanged(sku allocator.SKU) {
 	if q := s.queues[sku]; q != nil {
 		q.reads.levelChanged = true
 		s.markDirty(q)
@@ -354,7 +354,7 @@ func (s *Scheduler) OnApplied(fingerprint func(allocator.SKU) ledger.LevelFinger
 			continue
 		}
 		if q.hasLevelFingerprint && !m.SamePolicy(q.levelFingerprint) {
-			q.recheckPolicy()
+			q.markPolicyUnchecked()
 		}
 		q.levelFingerprint = m
 		q.hasLevelFingerprint = true
@@ -382,7 +382,7 @@ func (s *Scheduler) markQueuesDirty(e *entry) {
 func (s *Scheduler) Step(now time.Time) (actions []Action, next time.Time) {
 	s.fireDueTimers(now)
 	s.serveDirtyQueues(now)
-	s.advanceBacklogs(now)
+	s.advancePullBacklogs(now)
 	s.serveDirtyQueues(now) // the queues of shed requests and canceled pulls
 	actions, s.actions = s.actions, nil
 	return actions, s.nextTimer()
@@ -407,7 +407,7 @@ func (s *Scheduler) TakeProposals(now time.Time) (proposals []Action) {
 // serveDirtyQueues serves queues until none is dirty.
 func (s *Scheduler) serveDirtyQueues(now time.Time) {
 	// Serve the oldest queue first, so that the actions do not depend on the iteration order of a map.
-	slices.SortFunc(s.dirtyQueues, func(a, b *queue) int { return cmp.Compare(b.seq, a.seq) })
+	slices.SortFunc(s.dirtyQueues, func(a, b *queue) int { return cmp.Compare(b.creationSeq, a.creationSeq) })
 	for len(s.dirtyQueues) > 0 {
 		q := s.dirtyQueues[len(s.dirtyQueues)-1]
 		s.dirtyQueues = s.dirtyQueues[:len(s.dirtyQueues)-1]
@@ -419,7 +419,7 @@ func (s *Scheduler) serveDirtyQueues(now time.Time) {
 // propose marks an entry as proposed, and emits the action that proposes it.
 func (s *Scheduler) propose(e *entry) {
 	e.proposed = true
-	s.emit(Action{Kind: ActionPropose, ID: e.id, Request: e.Request})
+	s.emit(Action{Kind: ActionPropose, EntryID: e.id, Request: e.Request})
 }
 
 // timeOut removes an entry whose deadline has passed. The action names the unreachable shards that prevented a
@@ -436,16 +436,16 @@ func (s *Scheduler) timeOut(e *entry) {
 			missing = []allocator.ShardID{allocator.AnchorShard(sku, s.anchorShards)}
 		}
 	}
-	s.emit(Action{Kind: ActionTimeOut, ID: e.id, Request: e.Request, MissingShards: missing})
+	s.emit(Action{Kind: ActionTimeOut, EntryID: e.id, Request: e.Request, MissingShards: missing})
 	s.removeEntry(e)
 }
 
 // firstSKUWithoutBucket returns the first SKU of an entry that has no bucket in this shard and gets none from an
 // incoming transfer. It returns "" if there is no such SKU.
 func (s *Scheduler) firstSKUWithoutBucket(e *entry) allocator.SKU {
-	for ; e.withBucketCount < len(e.positions); e.withBucketCount++ {
-		q := e.positions[e.withBucketCount].queue
-		if q.pulls.incoming.units == 0 && !s.local.Level(q.sku).HasBucket {
+	for ; e.leadingPositionsWithBucket < len(e.positions); e.leadingPositionsWithBucket++ {
+		q := e.positions[e.leadingPositionsWithBucket].queue
+		if q.pulls.incoming.units == 0 && !s.local.BriefBucketReport(q.sku).HasBucket {
 			return q.sku
 		}
 	}
@@ -460,16 +460,16 @@ type ActionKind uint8
 // These are the kinds of actions.
 const (
 	// ActionPropose proposes the entry ID, whose units are all in this shard. The caller must then call Requeue or
-	// OnDecided.
+	// OnFinalLogResult.
 	ActionPropose ActionKind = iota + 1
-	// ActionReject rejects the entry ID, which needs Quantity units of SKU while all shards together have only
-	// Available. If SKUNotFound is set, the SKU does not exist. The scheduler has removed the entry.
-	ActionReject
+	// ActionRejectOutOfStock rejects the entry ID, which needs Quantity units of SKU while all shards together have
+	// only Available. If SKUNotFound is set, the SKU does not exist. The scheduler has removed the entry.
+	ActionRejectOutOfStock
 	// ActionTimeOut ends the entry ID, whose deadline has passed. MissingShards lists unreachable shards that may
 	// have its units. The scheduler has removed the entry.
 	ActionTimeOut
-	// ActionRead reads the stock of SKU in all shards. The caller must then call OnRead.
-	ActionRead
+	// ActionReadStock reads the stock of SKU in all shards. The caller must then call OnRead.
+	ActionReadStock
 	// ActionReportLostUnits reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
 	// The scheduler bases no rejection on that read.
 	ActionReportLostUnits
@@ -484,7 +484,7 @@ const (
 // Action is an instruction from the Scheduler to its caller. The ActionKind constants say which fields are set.
 type Action struct {
 	Kind          ActionKind
-	ID            EntryID
+	EntryID       EntryID
 	Request       any // the Request of the entry's Arrival
 	SKU           allocator.SKU
 	Available     allocator.Quantity

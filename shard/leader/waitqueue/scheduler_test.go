@@ -24,7 +24,7 @@ func newSchedulerTest(t *testing.T) *schedulerTest {
 }
 
 // Level implements LocalState.
-func (c *schedulerTest) Level(sku allocator.SKU) allocator.BucketReport {
+func (c *schedulerTest) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	if r := c.buckets[sku]; r != nil {
 		return *r
 	}
@@ -83,7 +83,7 @@ func (c *schedulerTest) deliverView(sku allocator.SKU, units ...allocator.Quanti
 		}
 		r := allocator.BucketReport{Shard: allocator.ShardID(i), ActiveShards: 3, SKU: sku, HasBucket: true, Available: n}
 		if i == 0 {
-			r = c.Level(sku)
+			r = c.BriefBucketReport(sku)
 		}
 		cut = append(cut, r)
 	}
@@ -120,16 +120,16 @@ func describeActions(all []Action) (s string) {
 	return s
 }
 
-func proposeAction(id EntryID) Action { return Action{Kind: ActionPropose, ID: id} }
+func proposeAction(id EntryID) Action { return Action{Kind: ActionPropose, EntryID: id} }
 
-func readAction(sku allocator.SKU) Action { return Action{Kind: ActionRead, SKU: sku} }
+func readAction(sku allocator.SKU) Action { return Action{Kind: ActionReadStock, SKU: sku} }
 
 func pullAction(sku allocator.SKU, donor allocator.ShardID, units allocator.Quantity) Action {
 	return Action{Kind: ActionPull, SKU: sku, Donor: donor, Quantity: units}
 }
 
 func rejectAction(id EntryID, n Need, units allocator.Quantity) Action {
-	return Action{Kind: ActionReject, ID: id, SKU: n.SKU, Quantity: n.Quantity, Available: units}
+	return Action{Kind: ActionRejectOutOfStock, EntryID: id, SKU: n.SKU, Quantity: n.Quantity, Available: units}
 }
 
 // skuAnchoredAt returns a SKU whose anchor, in a cluster of three, is shard.
@@ -156,14 +156,14 @@ func TestFirstComeFirstServed(t *testing.T) {
 	c.setAvailable("a", 3)
 	c.expectActions() // The units are kept for the proposed entries.
 	c.setAvailable("a", 0)
-	c.scheduler.OnDecided(second)
-	c.scheduler.OnDecided(first)
+	c.scheduler.OnFinalLogResult(second)
+	c.scheduler.OnFinalLogResult(first)
 	c.scheduler.OnPullFinished(c.now, "a", 1, 3)
 	c.scheduler.OnPullFinished(c.now, "a", 2, 1)
 	c.expectActions(readAction("a"))
 	c.setAvailable("a", 1)
 	c.expectActions(proposeAction(third))
-	c.scheduler.OnDecided(third)
+	c.scheduler.OnFinalLogResult(third)
 	c.expectActions()
 	if c.scheduler.Len() != 0 || c.scheduler.HasQueue("a") {
 		t.Error("an entry or a queue remains after all entries were served, want none")
@@ -182,7 +182,7 @@ func TestLargeRequestDoesNotBlockQueue(t *testing.T) {
 	c.deliverView("a", 2, 0, 0)
 	c.expectActions(rejectAction(large, Need{"a", 5}, 2), proposeAction(small))
 	c.setAvailable("a", 0)
-	c.scheduler.OnDecided(small)
+	c.scheduler.OnFinalLogResult(small)
 	c.expectActions()
 	if n := c.scheduler.QueueLen("a"); n != 1 {
 		t.Errorf("the queue has %d entries, want only entry %d", n, waits)
@@ -207,13 +207,13 @@ func TestLongWaitsAreServedInOrder(t *testing.T) {
 		c.setAvailable("a", 1)
 		c.expectActions(proposeAction(ids[0]))
 		c.setAvailable("a", 0)
-		c.scheduler.OnDecided(ids[0])
+		c.scheduler.OnFinalLogResult(ids[0])
 		c.expectActions()
 		ids = ids[1:]
 	}
 	// A level change reveals a unit in another shard, which is then pulled.
 	c.now = c.now.Add(20 * time.Millisecond)
-	c.scheduler.OnLevelChanged("a")
+	c.scheduler.OnRemoteLevelChanged("a")
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 0, 1)
 	c.expectActions(pullAction("a", 2, 1))
@@ -287,7 +287,7 @@ func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 	small := c.enqueueNeeds(Need{"a", 1})
 	c.expectActions(proposeAction(small))
 	c.setAvailable("a", 0)
-	c.scheduler.OnDecided(small)
+	c.scheduler.OnFinalLogResult(small)
 	c.setAvailable("b", 1)
 	c.expectActions(readAction("a"))
 	c.setAvailable("a", 1)
@@ -318,7 +318,7 @@ func TestUncheckedEntryIsProposedOnce(t *testing.T) {
 func (c *schedulerTest) expectAnchorPull(sku allocator.SKU, units allocator.Quantity) {
 	c.t.Helper()
 	claim := pullAction(sku, 2, 1)
-	claim.OpenBucket = !c.Level(sku).HasBucket
+	claim.OpenBucket = !c.BriefBucketReport(sku).HasBucket
 	c.expectActions(claim)
 	c.scheduler.OnPullFinished(c.now, sku, 2, units)
 }
@@ -347,8 +347,8 @@ func TestUnknownSKU(t *testing.T) {
 	c.expectAnchorPull(sku, 0)
 	c.expectActions(readAction(sku))
 	anchor := allocator.BucketReport{Shard: 2, ActiveShards: 3}
-	c.scheduler.OnRead(sku, c.now, allocator.Cut{c.Level(sku), anchor}, []allocator.ShardID{1}, true)
-	c.expectActions(Action{Kind: ActionReject, ID: id, SKU: sku, Quantity: 1, SKUNotFound: true})
+	c.scheduler.OnRead(sku, c.now, allocator.Cut{c.BriefBucketReport(sku), anchor}, []allocator.ShardID{1}, true)
+	c.expectActions(Action{Kind: ActionRejectOutOfStock, EntryID: id, SKU: sku, Quantity: 1, SKUNotFound: true})
 }
 
 // TestMissingShardIsNamed checks that an entry times out, instead of being rejected, if only an unresponsive shard
@@ -364,7 +364,7 @@ func TestMissingShardIsNamed(t *testing.T) {
 		for acted := false; !acted && c.now.Before(simStart.Add(time.Second)); {
 			actions, next := c.scheduler.Step(c.now)
 			acted = len(actions) > 0
-			if acted && actions[0].Kind != ActionRead {
+			if acted && actions[0].Kind != ActionReadStock {
 				t.Fatalf("got the actions %s, want only reads", describeActions(actions))
 			} else if acted {
 				reads++
@@ -376,14 +376,14 @@ func TestMissingShardIsNamed(t *testing.T) {
 	if reads < 10 || reads > 60 {
 		t.Errorf("got %d reads in a second, want 10 to 60", reads)
 	}
-	c.expectActions(Action{Kind: ActionTimeOut, ID: id, MissingShards: []allocator.ShardID{1}})
+	c.expectActions(Action{Kind: ActionTimeOut, EntryID: id, MissingShards: []allocator.ShardID{1}})
 	if next := c.expectActions(); !next.IsZero() {
 		t.Error("a timer remains after the last entry left, want none")
 	}
 }
 
 // TestRejectionNeedsValidView checks that a view justifies no rejection if it is stale, incomplete, inconsistent or
-// not marked canReject.
+// not marked canJustifyRejection.
 func TestRejectionNeedsValidView(t *testing.T) {
 	empty := func(shard allocator.ShardID) allocator.BucketReport {
 		return allocator.BucketReport{Shard: shard, ActiveShards: 3, HasBucket: true}
@@ -411,7 +411,7 @@ func TestRejectionNeedsValidView(t *testing.T) {
 		c.expectActions(readAction("a"))
 		c.scheduler.OnRead("a", c.now.Add(-tt.age), tt.cut, tt.missing, tt.canReject)
 		got, _ := c.scheduler.Step(c.now)
-		if rejected := len(got) > 0 && got[0].Kind == ActionReject && got[0].ID == id; rejected != tt.rejected {
+		if rejected := len(got) > 0 && got[0].Kind == ActionRejectOutOfStock && got[0].EntryID == id; rejected != tt.rejected {
 			t.Errorf("%s: got the actions %s, want a rejection: %v", name, describeActions(got), tt.rejected)
 		}
 	}
@@ -427,7 +427,7 @@ func TestViewWithLostUnitsIsReported(t *testing.T) {
 	for i := range cut {
 		cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), ActiveShards: 3, HasBucket: true}
 	}
-	cut[1].Deposited = 1
+	cut[1].InitialAndRestocked = 1
 	c.scheduler.OnRead("a", c.now, cut, nil, true)
 	c.expectActions(Action{Kind: ActionReportLostUnits, SKU: "a"})
 }
@@ -460,7 +460,7 @@ func TestEntriesOfDownAnchorAreBounded(t *testing.T) {
 	stranded(true, []Need{{skuAnchoredAt(2), 1}, gone[0]})
 	stranded(false, []Need{{skuAnchoredAt(2), 1}})
 	for id := range EntryID(MaxEntriesPerDownAnchor) {
-		c.scheduler.OnDecided(id + 1)
+		c.scheduler.OnFinalLogResult(id + 1)
 	}
 	stranded(false, gone)
 }
@@ -477,9 +477,9 @@ func TestDeadlineComesWhileProposed(t *testing.T) {
 	c.now = c.now.Add(2 * time.Second)
 	c.expectActions()
 	c.setAvailable("a", 0)
-	c.scheduler.OnDecided(good)
+	c.scheduler.OnFinalLogResult(good)
 	c.scheduler.Requeue(bad, nil, false)
-	c.expectActions(Action{Kind: ActionTimeOut, ID: bad})
+	c.expectActions(Action{Kind: ActionTimeOut, EntryID: bad})
 }
 
 // TestCloseReturnsUnproposedRequests checks that Close returns each request that is not in the log exactly once,
@@ -524,7 +524,7 @@ func TestRequeueKeepsPosition(t *testing.T) {
 	if c.scheduler.QueueLen("a") != 1 || c.scheduler.QueueLen("b") != 2 {
 		t.Errorf("the queues of a and b have %d and %d entries, want 1 and 2", c.scheduler.QueueLen("a"), c.scheduler.QueueLen("b"))
 	}
-	c.scheduler.OnDecided(first)
+	c.scheduler.OnFinalLogResult(first)
 	c.expectActions(proposeAction(third))
 }
 
@@ -544,7 +544,7 @@ func TestUnitsInTransitAreNotPulledAgain(t *testing.T) {
 	// The queue first waits for the granted units, which may include extra units.
 	c.expectActions()
 	c.now = c.now.Add(maxReadPause + time.Millisecond)
-	cut := allocator.Cut{c.Level("a"),
+	cut := allocator.Cut{c.BriefBucketReport("a"),
 		{Shard: 1, ActiveShards: 3, HasBucket: true, Flows: []allocator.TransferFlow{{Peer: 0, Sent: 3}}},
 		{Shard: 2, ActiveShards: 3, HasBucket: true, Available: 3},
 	}

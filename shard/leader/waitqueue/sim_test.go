@@ -237,7 +237,7 @@ func (sim *simulation) createSKU(sku allocator.SKU) {
 			continue
 		}
 		anchor.mustApply(&allocator.TransferOut{SKU: sku, To: sh.shard, Quantity: parts[i], OpenBucket: sim.rand.IntN(4) > 0})
-		if messages, first := anchor.state.Outbox(sh.shard, 0, 1); first > 0 {
+		if messages, first := anchor.state.OutboxMessages(sh.shard, 0, 1); first > 0 {
 			sh.mustApply(&allocator.TransferIn{From: anchor.shard, FirstSeq: first, Messages: messages})
 			anchor.mustApply(&allocator.TransferAck{To: sh.shard, ThroughSeq: first})
 		}
@@ -409,7 +409,7 @@ func (sim *simulation) checkInvariants() error {
 		for sku := range sh.touched {
 			cut := make(allocator.Cut, sim.activeShards)
 			for i, o := range sim.shards[:sim.activeShards] {
-				cut[i] = o.state.Bucket(sku)
+				cut[i] = o.state.FullBucketReport(sku)
 			}
 			b := cut.Reconcile()
 			if !b.Balanced {
@@ -449,9 +449,9 @@ func (sim *simulation) continuouslyAvailable(sku allocator.SKU, o *order) alloca
 func (sim *simulation) clusterUnits(sku allocator.SKU) allocator.Quantity {
 	cut := make(allocator.Cut, sim.activeShards)
 	for i, o := range sim.shards[:sim.activeShards] {
-		cut[i] = o.state.Level(sku)
+		cut[i] = o.state.BriefBucketReport(sku)
 	}
-	return cut.SellableUnits()
+	return cut.AvailableOrInTransit()
 }
 
 func (sim *simulation) hasTransit() bool {

@@ -18,7 +18,7 @@ func (sh *simShard) queueDistribution(sku allocator.SKU) {
 		var reports allocator.Cut
 		for _, other := range sim.shards[:sh.activeShards] {
 			if !sim.dead[other.shard] && !sim.drawLoss() {
-				sim.after(sim.drawLatency(), other.label("reports its level"), func() { reports = append(reports, other.state.Level(sku)) })
+				sim.after(sim.drawLatency(), other.label("reports its level"), func() { reports = append(reports, other.state.BriefBucketReport(sku)) })
 			}
 		}
 		sim.after(sim.drawLatency()+sim.drawLatency(), sh.label("distributes "+string(sku)), func() {
@@ -32,11 +32,11 @@ func (sh *simShard) queueDistribution(sku allocator.SKU) {
 // distribute plans the transfers of a SKU and proposes them. Each may be applied after the stock has changed.
 func (sh *simShard) distribute(sku allocator.SKU, reports allocator.Cut) {
 	sim, scheduler := sh.sim, sh.scheduler
-	plan := scheduler.PlanDistribution(sku, reports, sh.state.Now(), sim.rand.IntN(2*sim.plan.shards))
+	plan := scheduler.PlanDistribution(sku, reports, sh.state.LogTime(), sim.rand.IntN(2*sim.plan.shards))
 	unclaimed := sh.state.Available(sku) - totalUnits(scheduler.localClaims(sku))
 	for _, out := range plan.Transfers {
 		unclaimed -= out.Quantity
-		if unclaimed < minShare {
+		if unclaimed < minUnitsPerShare {
 			sim.violation = fmt.Sprintf("expected shard %d to keep its claims and its share of %s, but it plans %+v",
 				sh.shard, sku, plan)
 		}
@@ -44,7 +44,7 @@ func (sh *simShard) distribute(sku allocator.SKU, reports allocator.Cut) {
 			if sh.drawDroppedCommand(scheduler) {
 				return
 			}
-			if sh.apply(out.AppendTo(nil)).Granted > 0 {
+			if sh.apply(out.AppendTo(nil)).UnitCount > 0 {
 				sim.counts.topUps++
 			}
 			sh.scheduleStep()
@@ -58,7 +58,7 @@ func (sh *simShard) returnSmallStocks() {
 	const small = 5
 	for _, sku := range sh.sim.skus {
 		anchor, units := sh.sim.anchor(sku), sh.state.Available(sku)
-		if anchor != sh && units > 0 && units < small && sh.state.UnacknowledgedMessages(anchor.shard) == 0 {
+		if anchor != sh && units > 0 && units < small && sh.state.UnacknowledgedMessageCount(anchor.shard) == 0 {
 			sh.apply((&allocator.TransferOut{SKU: sku, To: anchor.shard, Quantity: units}).AppendTo(nil))
 		}
 	}

@@ -42,7 +42,7 @@ func (l *replicaLog) add(command []byte) {
 func (sh *simShard) beginEntry() []skuState {
 	stamp, before := sh.logTime(), sh.skuStates()
 	sh.log.entries = append(sh.log.entries, logEntry{stamp: stamp})
-	if err := sh.state.Begin(stamp); err != nil {
+	if err := sh.state.BeginBatch(stamp); err != nil {
 		panic(err)
 	}
 	after := sh.skuStates()
@@ -71,7 +71,7 @@ type skuState struct {
 func (sh *simShard) skuStates() []skuState {
 	all := make([]skuState, len(sh.sim.skus))
 	for i, sku := range sh.sim.skus {
-		b := sh.state.Level(sku)
+		b := sh.state.BriefBucketReport(sku)
 		all[i] = skuState{b.Available, b.Reserved + b.Committed, b.Policy.Paused}
 	}
 	return all
@@ -102,7 +102,7 @@ func (sh *simShard) restart() {
 		sh.snapshot()
 	}
 	before, replica := sh.state, sh.replay()
-	if replica.Hash() != before.Hash() || replica.AppliedCommands() != before.AppliedCommands() || replica.Now() != before.Now() {
+	if replica.Hash() != before.Hash() || replica.AppliedCommands() != before.AppliedCommands() || replica.LogTime() != before.LogTime() {
 		sh.sim.violation = "the replica that was rebuilt from a snapshot and the log differs from the original"
 	}
 	if err := replica.CheckInvariants(); err != nil {
@@ -127,7 +127,7 @@ func (sh *simShard) replay() *ledger.State {
 	if len(sh.log.snapshot) > 0 {
 		st, err = ledger.Restore(bytes.NewReader(sh.log.snapshot))
 		if sh.shard == 0 {
-			st.SetHomeShardCount(sh.log.activeShards)
+			st.SetActiveShardCount(sh.log.activeShards)
 		}
 	}
 	for _, e := range sh.log.entries {
@@ -137,9 +137,9 @@ func (sh *simShard) replay() *ledger.State {
 		case e.command != nil:
 			_, err = st.Apply(e.command, nil)
 		case e.activeShards > 0:
-			st.SetHomeShardCount(e.activeShards)
+			st.SetActiveShardCount(e.activeShards)
 		default:
-			err = st.Begin(e.stamp)
+			err = st.BeginBatch(e.stamp)
 		}
 	}
 	if err != nil {
@@ -253,13 +253,13 @@ func checkReservations(sim *simulation) error {
 		}
 		sim.counts.reservations++
 		state := o.reservationShard().state
-		r, found := state.Reservation(o.reservation)
+		r, found := state.ReservationFromRecord(o.reservation)
 		switch {
 		case !found:
 			return sim.failure("the reservation of order %d is missing", o.number)
 		case o.confirmed && r.Status != allocator.StatusConfirmed:
 			return sim.failure("order %d is %v, want confirmed", o.number, r.Status)
-		case r.Status != o.expected.status(state.Now()) || !slices.Equal(r.Lines, o.expected.lines) || r.Expires != o.expected.expires:
+		case r.Status != o.expected.status(state.LogTime()) || !slices.Equal(r.Lines, o.expected.lines) || r.Expires != o.expected.expires:
 			return sim.failure("order %d is %+v, want %+v", o.number, r, o.expected)
 		case r.Status == allocator.StatusExpired && r.Ended < r.Expires:
 			return sim.failure("order %d ended at %d, want no earlier than its expiry at %d", o.number, r.Ended, r.Expires)
@@ -274,7 +274,7 @@ func checkReservations(sim *simulation) error {
 	for _, sku := range sim.skus {
 		var have allocator.Quantity
 		for _, sh := range sim.shards {
-			b := sh.state.Bucket(sku)
+			b := sh.state.FullBucketReport(sku)
 			have += b.Reserved + b.Committed
 		}
 		if have != want[sku] {

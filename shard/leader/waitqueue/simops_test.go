@@ -149,7 +149,7 @@ func (sim *simulation) stockChangeTask(sku allocator.SKU, delta allocator.Quanti
 			sim.expectResult(t.description, r, true, *t.storedCode)
 			return
 		}
-		sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeBelowReserved)
+		sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeTooFewAvailableToRemove)
 		if len(r.Shortages) == 0 {
 			t.storedCode = &r.Code
 		}
@@ -223,15 +223,15 @@ func (sim *simulation) setPaused(sku allocator.SKU, paused bool, delay time.Dura
 		if was.paused != paused {
 			want = pauseState{version: was.version + 1, paused: paused}
 		}
-		if r.Code != allocator.CodeOK || r.Version != want.version {
+		if r.Code != allocator.CodeOK || r.PolicyVersion != want.version {
 			sim.violation = fmt.Sprintf("task %q returned %v with version %d, want success with version %d",
-				t.description, r.Code, r.Version, want.version)
+				t.description, r.Code, r.PolicyVersion, want.version)
 		}
 		sim.policies[sku] = want
 	}
 	t.onResponse = func(r allocator.Result) {
 		sim.openOrders++ // Keep the run going until the change has taken effect.
-		sim.awaitPolicyVersion(sku, r.Version, func() {
+		sim.awaitPolicyVersion(sku, r.PolicyVersion, func() {
 			sim.openOrders--
 			if paused {
 				sim.counts.pauses++
@@ -253,7 +253,7 @@ func (sim *simulation) awaitPolicyVersion(sku allocator.SKU, version uint64, don
 		longest = max(longest, there)
 		lost := sim.drawLoss()
 		sim.after(there, sh.label("reports its policy version"), func() {
-			b := sh.state.Level(sku)
+			b := sh.state.BriefBucketReport(sku)
 			if lost || b.HasBucket && b.Policy.Version < version || !b.HasBucket && version > 1 && sim.hasMessagesFor(sh) {
 				behind++
 			}
@@ -277,7 +277,7 @@ func (sim *simulation) awaitPolicyVersion(sku allocator.SKU, version uint64, don
 
 // hasMessagesFor reports whether any shard has unacknowledged messages for h.
 func (sim *simulation) hasMessagesFor(sh *simShard) bool {
-	return slices.ContainsFunc(sim.shards, func(from *simShard) bool { return slices.Contains(from.state.OutboxDestinations(), sh.shard) })
+	return slices.ContainsFunc(sim.shards, func(from *simShard) bool { return slices.Contains(from.state.ShardsWithPendingMessages(), sh.shard) })
 }
 
 // checkNoPausedSale records a violation if a command took units of a SKU that is paused in this shard, or whose
@@ -298,7 +298,7 @@ func (sh *simShard) checkPolicyRejection(o *order, r allocator.Result) {
 	case allocator.CodeSKUPaused:
 		sh.sim.counts.paused++
 		p := sh.sim.policies[r.SKU]
-		if !sh.state.Level(r.SKU).Policy.Paused || !p.paused && !p.effective.IsZero() && !o.arrivedAt.Before(p.effective) {
+		if !sh.state.BriefBucketReport(r.SKU).Policy.Paused || !p.paused && !p.effective.IsZero() && !o.arrivedAt.Before(p.effective) {
 			sh.sim.violation = o.label(fmt.Sprintf("was rejected as paused, but %s is not paused", r.SKU))()
 		}
 		sh.reject(o, "paused")

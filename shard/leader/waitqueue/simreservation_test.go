@@ -55,7 +55,7 @@ func (sh *expectedReservation) status(now allocator.Millis) allocator.Status {
 // buyerUnits returns the units of a SKU that the order's buyer has reserved or bought in this shard, excluding that
 // order.
 func (sh *simShard) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Quantity) {
-	now := sh.state.Now()
+	now := sh.state.LogTime()
 	for _, b := range sh.sim.orders {
 		if b == o.firstAttempt() || b.buyer != o.buyer || b.reservation == (allocator.ReservationID{}) || b.reservationShard() != sh {
 			continue
@@ -103,7 +103,7 @@ func (sim *simulation) checkReservedUnits(sh *simShard) {
 			continue
 		}
 		into := reserved
-		switch o.expected.status(sh.state.Now()) {
+		switch o.expected.status(sh.state.LogTime()) {
 		case allocator.StatusConfirmed:
 			into = committed
 		case allocator.StatusReserved:
@@ -115,7 +115,7 @@ func (sim *simulation) checkReservedUnits(sh *simShard) {
 		}
 	}
 	for sku := range sh.touched {
-		if b := sh.state.Level(sku); b.Reserved != reserved[sku] || b.Committed != committed[sku] {
+		if b := sh.state.BriefBucketReport(sku); b.Reserved != reserved[sku] || b.Committed != committed[sku] {
 			sim.violation = fmt.Sprintf("shard %d has %d of %s reserved and %d committed, want %d and %d",
 				sh.shard, b.Reserved, sku, b.Committed, reserved[sku], committed[sku])
 		}
@@ -264,7 +264,7 @@ func (sh *simShard) forbidsLateConfirm(o *order, c *allocator.Confirm) bool {
 	return slices.ContainsFunc(lines, func(l allocator.Line) bool {
 		hasLimit := sh.sim.plan.buyerLimit > 0 && o.buyer != (allocator.BuyerHash{})
 		limited := hasLimit && (sh.sim.buyerUnits(o, l.SKU)+l.Quantity > sh.sim.plan.buyerLimit || sh.hasBuyerMoved(o))
-		return limited || sh.state.Level(l.SKU).Policy.Paused
+		return limited || sh.state.BriefBucketReport(l.SKU).Policy.Paused
 	})
 }
 

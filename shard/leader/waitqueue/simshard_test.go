@@ -62,7 +62,7 @@ func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
 func (sh *simShard) newTerm() {
 	sh.scheduler = NewScheduler(sh.shard, sh.state.Config().InUse, sh)
 	if sh.sim.plan.narrowWindows {
-		sh.scheduler.initialWindow = 1
+		sh.scheduler.initialWindowSize = 1
 	}
 	sh.sender = outbox.NewSender(sh)
 	sh.scarce = ScarceSKUs{}
@@ -70,16 +70,18 @@ func (sh *simShard) newTerm() {
 }
 
 // Destinations implements outbox.Outbox.
-func (sh *simShard) Destinations() []allocator.ShardID { return sh.state.OutboxDestinations() }
+func (sh *simShard) Destinations() []allocator.ShardID { return sh.state.ShardsWithPendingMessages() }
 
 // MessagesAfter implements outbox.Outbox.
 func (sh *simShard) MessagesAfter(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
-	messages, first := sh.state.Outbox(to, after, limit)
+	messages, first := sh.state.OutboxMessages(to, after, limit)
 	return allocator.TransferIn{From: sh.shard, FirstSeq: first, Messages: messages}
 }
 
 // Level implements LocalState.
-func (sh *simShard) Level(sku allocator.SKU) allocator.BucketReport { return sh.state.Level(sku) }
+func (sh *simShard) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
+	return sh.state.BriefBucketReport(sku)
+}
 
 func (sh *simShard) label(what string) func() string {
 	return func() string { return fmt.Sprintf("shard %d %s", sh.shard, what) }
@@ -154,7 +156,7 @@ func (sh *simShard) receive(o *order) {
 	}
 	var p ledger.Preview
 	p.DecodeReserve(o.command)
-	switch Decide(p.Predict(sh.state, sh.state.Now()), sh.hasQueue(o)) {
+	switch Decide(p.Predict(sh.state, sh.state.LogTime()), sh.hasQueue(o)) {
 	case DecisionPropose:
 		sh.propose(o)
 	case DecisionEnqueue:
@@ -235,7 +237,7 @@ func (sh *simShard) scheduleStep() {
 	sh.sim.after(0, sh.label("steps"), func() {
 		sh.stepScheduled = false
 		actions, next := sh.scheduler.Step(sh.sim.now)
-		if slices.ContainsFunc(sh.scheduler.windows, func(sim *pullWindow) bool { return len(sim.backlog) > 0 }) {
+		if slices.ContainsFunc(sh.scheduler.pullWindows, func(sim *pullWindow) bool { return len(sim.backlog) > 0 }) {
 			sh.sim.counts.backlogs++
 		}
 		for _, a := range actions {
@@ -250,7 +252,7 @@ func (sh *simShard) scheduleStep() {
 }
 
 func describeAction(a Action) string {
-	kinds := [...]string{ActionPropose: "propose", ActionReject: "refuse", ActionTimeOut: "late", ActionRead: "look", ActionReportLostUnits: "unsound", ActionPull: "pull", ActionShed: "shed"}
+	kinds := [...]string{ActionPropose: "propose", ActionRejectOutOfStock: "refuse", ActionTimeOut: "late", ActionReadStock: "look", ActionReportLostUnits: "unsound", ActionPull: "pull", ActionShed: "shed"}
 	a.Request = nil
 	return fmt.Sprintf("%s %+v", kinds[a.Kind], a)
 }
@@ -259,13 +261,13 @@ func (sh *simShard) execute(a Action) {
 	switch a.Kind {
 	case ActionPropose:
 		sh.proposeQueued(a.Request.(*order))
-	case ActionReject:
+	case ActionRejectOutOfStock:
 		sh.rejectOrRecheck(a.Request.(*order), a)
 	case ActionTimeOut:
 		a.Request.(*order).end(fmt.Sprintf("late, missing %v", a.MissingShards))
 	case ActionShed:
 		a.Request.(*order).retry()
-	case ActionRead:
+	case ActionReadStock:
 		sh.refreshView(a.SKU)
 	case ActionReportLostUnits:
 		sh.sim.violation = "a consistent view lacks units"
@@ -292,7 +294,7 @@ func (sh *simShard) proposeQueued(o *order) {
 			policyUnchecked := o.recordShortage(r)
 			scheduler.Requeue(id, o.needs, policyUnchecked)
 		} else {
-			scheduler.OnDecided(id)
+			scheduler.OnFinalLogResult(id)
 			o.onLogResult(r)
 		}
 		sh.scheduleStep()
@@ -307,7 +309,7 @@ func (sh *simShard) rejectOrRecheck(o *order, a Action) {
 	}
 	var p ledger.Preview
 	available := sh.sim.continuouslyAvailable(a.SKU, o)
-	if p.DecodeReserve(o.command) && CanRejectWithoutLog(p.Predict(sh.state, sh.state.Now()), true) {
+	if p.DecodeReserve(o.command) && CanRejectWithoutLog(p.Predict(sh.state, sh.state.LogTime()), true) {
 		sh.scarce.Add(a.SKU, sh.sim.now)
 		sh.rejectForShortage(o, Need{a.SKU, a.Quantity}, available)
 		return
@@ -347,7 +349,7 @@ func (sh *simShard) rejectForShortage(o *order, n Need, available allocator.Quan
 	if o.outcome == "" && o.firstAttempt().tookEffect() {
 		sh.sim.violation = o.label("was rejected although an attempt with its key took effect")()
 	}
-	paused := func(n Need) bool { return sh.state.Level(n.SKU).Policy.Paused }
+	paused := func(n Need) bool { return sh.state.BriefBucketReport(n.SKU).Policy.Paused }
 	if o.task == nil && slices.ContainsFunc(o.needs, paused) {
 		sh.sim.violation = o.label(fmt.Sprintf("was rejected for a shortage of %s, want a rejection as paused", n.SKU))()
 	}
@@ -496,9 +498,9 @@ func (sh *simShard) send(c *outbox.Sender, s outbox.Proposal) {
 		case sh.sim.drawLoss(), r.Code != allocator.CodeOK:
 			end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
 		case s.IsAck:
-			end(0, "has delivered", func() { c.OnAcked(s.To, r.Through) })
+			end(0, "has delivered", func() { c.OnAckApplied(s.To, r.SeqPartsOrTime) })
 		default:
-			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.OnDelivered(s.To, r.Through) })
+			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.OnDelivered(s.To, r.SeqPartsOrTime) })
 		}
 	})
 }
@@ -534,7 +536,7 @@ func (sh *simShard) pull(a Action) {
 		return fmt.Sprintf("shard %d is asked by shard %d",
 			a.Donor, sh.shard)
 	}, func() {
-		grant, ok := donor.scheduler.Grant(PullRequest{SKU: a.SKU, Requester: sh.shard, OpenBucket: a.OpenBucket, Claims: a.Claims})
+		grant, ok := donor.scheduler.UnitsToGrant(PullRequest{SKU: a.SKU, Requester: sh.shard, OpenBucket: a.OpenBucket, Claims: a.Claims})
 		if grant > a.Quantity {
 			sh.sim.counts.extraGrants++
 		}
@@ -552,14 +554,14 @@ func (sh *simShard) pull(a Action) {
 		}, func() {
 			r := donor.apply(out)
 			donor.scheduleStep()
-			if r.Granted > 0 {
+			if r.UnitCount > 0 {
 				sh.sim.transfers[a.SKU]++
 			}
 			if sh.sim.drawLoss() {
 				outcome(simPullTimeout, 0)
 				return
 			}
-			outcome(sh.sim.drawLatency(), r.Granted)
+			outcome(sh.sim.drawLatency(), r.UnitCount)
 		})
 	})
 }
@@ -598,7 +600,7 @@ func (sh *simShard) read(sku allocator.SKU) {
 		}
 		slowest = max(slowest, latency)
 		sh.sim.after(batching+latency, other.label("is read"), func() {
-			report := other.state.Level(sku)
+			report := other.state.BriefBucketReport(sku)
 			reports[i] = &report
 		})
 	}
@@ -649,14 +651,14 @@ func (sh *simShard) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 // FindSoldOutLine implements Levels.
 func (sh *simShard) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	cut, asOf, ok := sh.Cut(sku)
-	return ok && sh.sim.now.Sub(asOf) <= MaxViewAgeToReject && cut.CanJustifyRejection() && cut.SellableUnits() < units
+	return ok && sh.sim.now.Sub(asOf) <= MaxViewAgeToReject && cut.CanJustifyRejection() && cut.AvailableOrInTransit() < units
 }
 
 // publishLevels sends this shard's levels to all shards, and schedules the next update.
 func (sh *simShard) publishLevels() {
 	l := publishedLevels{sh.sim.now, map[allocator.SKU]allocator.BucketReport{}, map[allocator.SKU]ledger.LevelFingerprint{}}
 	for _, sku := range sh.sim.skus {
-		r := sh.state.Level(sku)
+		r := sh.state.BriefBucketReport(sku)
 		r.DemandRate = sh.sim.rates[sh.shard]
 		l.reports[sku], l.marks[sku] = r, sh.state.LevelFingerprint(sku)
 	}
@@ -677,7 +679,7 @@ func (sh *simShard) publishLevels() {
 					now.reports[sku] = before.reports[sku]
 					continue
 				}
-				o.scheduler.OnLevelChanged(sku)
+				o.scheduler.OnRemoteLevelChanged(sku)
 			}
 			o.scheduleStep()
 		})

@@ -12,7 +12,7 @@ import (
 func (sim *simulation) split() {
 	first := sim.shards[0]
 	first.log.entries = append(first.log.entries, logEntry{activeShards: sim.plan.shards})
-	first.state.SetHomeShardCount(sim.plan.shards)
+	first.state.SetActiveShardCount(sim.plan.shards)
 	sim.activeShards = sim.plan.shards
 	sim.counts.splits++
 	for _, sh := range sim.shards {

@@ -26,7 +26,7 @@ func HomeAfterSplit(
 	staysAtShard0 := true
 	hasReplica := readShard0(func(st *ledger.State) { staysAtShard0, _ = st.IsHomeFor(command) })
 	if !hasReplica || staysAtShard0 {
-		readLocal(func(st *ledger.State) { decidedHere = st.HasReserveKey(command) })
+		readLocal(func(st *ledger.State) { decidedHere = st.HasSeenKeyOfReserve(command) })
 	}
 	return home, !decidedHere
 }

@@ -11,7 +11,7 @@ import (
 const (
 	// MaxViewAgeToReject is the maximum age of a stock view that justifies a rejection. A view that was read after
 	// the request arrived, and after its long wait ended, justifies one at any age.
-	MaxViewAgeToReject = allocator.MaxCutAge * time.Millisecond
+	MaxViewAgeToReject = allocator.MaxRejectionCutAgeMillis * time.Millisecond
 
 	// MaxViewAgeToPull is the maximum age of a stock view that is used to choose donors. A stale view does little
 	// harm, because a donor that has run out grants nothing.
@@ -21,22 +21,22 @@ const (
 	minReadPause = time.Millisecond
 	maxReadPause = 50 * time.Millisecond
 
-	// idleReadPause is the pause between reads if all entries are in a long wait. It is a fallback, because
-	// OnLevelChanged normally reports new stock.
-	idleReadPause = 250 * time.Millisecond
+	// longWaitReadPause is the pause between reads if all entries are in a long wait. It is a fallback, because
+	// OnRemoteLevelChanged normally reports new stock.
+	longWaitReadPause = 250 * time.Millisecond
 
-	// maxFruitlessCountAfterJoin caps readSchedule.fruitlessCount when an entry joins the queue, so that the new entry
-	// does not inherit a long pause.
-	maxFruitlessCountAfterJoin = 3
+	// maxFruitlessCountAfterEnqueue caps readSchedule.fruitlessCount when an entry joins the queue, so that the new
+	// entry does not inherit a long pause.
+	maxFruitlessCountAfterEnqueue = 3
 )
 
 // stockView is the result of reading a SKU's stock in all shards.
 type stockView struct {
-	cut           allocator.Cut // nil if no shard has been read
-	missingShards []allocator.ShardID
-	asOf          time.Time // The view includes everything that was acknowledged before this time.
-	canReject     bool      // The view may justify a rejection.
-	justArrived   bool      // The queue has not been served since the view arrived.
+	cut                 allocator.Cut // nil if no shard has been read
+	missingShards       []allocator.ShardID
+	asOf                time.Time // The view includes everything that was acknowledged before this time.
+	canJustifyRejection bool      // The view may justify a rejection.
+	justArrived         bool      // The queue has not been served since the view arrived.
 }
 
 // readSchedule determines when a queue next reads the stock of all shards.
@@ -48,8 +48,8 @@ type readSchedule struct {
 	fruitlessCount int       // consecutive reads and proposals that served no entry
 }
 
-// OnRead reports the result of an ActionRead. cut has the stock of the responding shards as of asOf, and missing
-// lists the other shards. canReject says whether the result may justify a rejection.
+// OnRead reports the result of an ActionReadStock. cut has the stock of the responding shards as of asOf, and missing
+// lists the other shards. canJustifyRejection says whether the result may justify a rejection.
 func (s *Scheduler) OnRead(
 	sku allocator.SKU, asOf time.Time, cut allocator.Cut, missing []allocator.ShardID, canReject bool,
 ) {
@@ -59,14 +59,14 @@ func (s *Scheduler) OnRead(
 	}
 	q.reads.inProgress = false
 	q.reads.fruitlessCount++
-	q.setView(stockView{cut: cut, missingShards: missing, asOf: asOf, canReject: canReject})
+	q.setView(stockView{cut: cut, missingShards: missing, asOf: asOf, canJustifyRejection: canReject})
 }
 
-// OnLateRead reports the full result of an ActionRead for which OnRead has already reported missing shards. It has
+// OnLateRead reports the full result of an ActionReadStock for which OnRead has already reported missing shards. It has
 // no effect if the queue has received a complete view in the meantime.
 func (s *Scheduler) OnLateRead(sku allocator.SKU, asOf time.Time, cut allocator.Cut, canReject bool) {
 	if q := s.queues[sku]; q != nil && len(q.view.missingShards) > 0 {
-		q.setView(stockView{cut: cut, asOf: asOf, canReject: canReject})
+		q.setView(stockView{cut: cut, asOf: asOf, canJustifyRejection: canReject})
 	}
 }
 
@@ -75,19 +75,19 @@ func (q *queue) setView(view stockView) {
 	q.view = view
 	q.pulls.updateDonors(q.scheduler.home, &q.view)
 	if q.view.hasLostUnits() {
-		q.view.canReject = false
+		q.view.canJustifyRejection = false
 		q.scheduler.emit(Action{Kind: ActionReportLostUnits, SKU: q.sku})
 	}
 	q.scheduler.markDirty(q)
 }
 
-// totalUnits returns the available units of all shards, including units in transit. If the view is incomplete or
-// inconsistent, it proves no upper bound, and totalUnits returns the largest possible quantity.
-func (v *stockView) totalUnits() allocator.Quantity {
+// sellableUpperBound returns the available units of all shards, including units in transit. If the view is incomplete
+// or inconsistent, it proves no upper bound, and sellableUpperBound returns the largest possible quantity.
+func (v *stockView) sellableUpperBound() allocator.Quantity {
 	if v.cut == nil || len(v.missingShards) > 0 || !v.cut.MissesNoUnits() {
 		return math.MaxInt64
 	}
-	return v.cut.SellableUnits()
+	return v.cut.AvailableOrInTransit()
 }
 
 // hasLostUnits reports whether a complete and consistent view accounts for fewer units than the SKU was stocked
@@ -124,7 +124,7 @@ func (v *stockView) isUsableForPulls(now time.Time) bool {
 // canRejectEntry reports whether the view may justify rejecting an entry. The view must either be fresh, or have been
 // read after the entry arrived and after its long wait ended.
 func (v *stockView) canRejectEntry(e *entry, now time.Time) bool {
-	if !v.canReject {
+	if !v.canJustifyRejection {
 		return false
 	}
 	return now.Sub(v.asOf) <= MaxViewAgeToReject || !v.asOf.Before(e.LocalArrivalTime) && !v.asOf.Before(e.WaitUntil)
@@ -151,7 +151,7 @@ func (q *queue) scheduleRead(urgent bool, now time.Time) {
 	reads.inProgress = true
 	reads.startedAt = now
 	reads.levelChanged = false
-	q.scheduler.emit(Action{Kind: ActionRead, SKU: q.sku})
+	q.scheduler.emit(Action{Kind: ActionReadStock, SKU: q.sku})
 }
 
 // readPause returns the minimum time between two reads. The pause grows with each fruitless read. It has a jitter
@@ -161,10 +161,10 @@ func (q *queue) readPause(urgent bool) time.Duration {
 	case q.reads.levelChanged:
 		return minReadPause
 	case !urgent:
-		return idleReadPause
+		return longWaitReadPause
 	case q.reads.fruitlessCount == 0:
 		return 0
 	}
 	longest := min(minReadPause<<min(q.reads.fruitlessCount-1, 10), maxReadPause)
-	return longest - longest*time.Duration((int(q.scheduler.home)*7+q.pulls.round)%8)/16
+	return longest - longest*time.Duration((int(q.scheduler.home)*7+q.pulls.planningRound)%8)/16
 }

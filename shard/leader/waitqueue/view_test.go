@@ -13,7 +13,7 @@ func TestFailedReadIsRepeated(t *testing.T) {
 	const sku = "a"
 	anchor := allocator.AnchorShard(sku, 2)
 	scheduler := NewScheduler(1-anchor, 2, fixedLocalState{sku: {HasBucket: true}})
-	isLook := func(a Action) bool { return a.Kind == ActionRead }
+	isLook := func(a Action) bool { return a.Kind == ActionReadStock }
 	now := simStart
 	scheduler.OnPullFailed(now, anchor)
 	scheduler.Enqueue(Arrival{Needs: []Need{{SKU: sku, Quantity: 1}}, LocalArrivalTime: now, Deadline: now.Add(time.Minute)})

@@ -46,7 +46,7 @@ type Disk struct {
 	poweredOff bool
 	failSyncs  bool
 	full       bool
-	stalled    chan struct{} // closed when the stall ends; nil if fsyncs are not stalled
+	stallEnded chan struct{} // closed when the stall ends; nil if fsyncs are not stalled
 }
 
 var _ wal.Files = (*Disk)(nil)
@@ -59,8 +59,8 @@ type unsyncedFile struct {
 // unsyncedSector is a sector whose content on the disk differs from its content in the file.
 type unsyncedSector struct {
 	onDisk []byte
-	// dirty is true if the next fsync will write the sector. A failed fsync clears it, as a real kernel does.
-	dirty bool
+	// awaitsNextSync is true if the next fsync will write the sector. A failed fsync clears it, as a real kernel does.
+	awaitsNextSync bool
 }
 
 // New returns a disk on which each fsync takes the duration that syncTime returns. The seed determines which writes
@@ -92,11 +92,11 @@ func (d *Disk) StallSyncs(stall bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case stall && d.stalled == nil:
-		d.stalled = make(chan struct{})
-	case !stall && d.stalled != nil:
-		close(d.stalled)
-		d.stalled = nil
+	case stall && d.stallEnded == nil:
+		d.stallEnded = make(chan struct{})
+	case !stall && d.stallEnded != nil:
+		close(d.stallEnded)
+		d.stallEnded = nil
 	}
 }
 
@@ -159,7 +159,7 @@ func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode CrashMode) erro
 	}
 	for _, at := range slices.Sorted(maps.Keys(p.sectors)) {
 		s := p.sectors[at]
-		persisted := s.dirty && (mode == KeepEverything || mode == KeepRandomSectors && d.rand.IntN(2) == 0)
+		persisted := s.awaitsNextSync && (mode == KeepEverything || mode == KeepRandomSectors && d.rand.IntN(2) == 0)
 		if !persisted && err == nil {
 			_, err = f.WriteAt(s.onDisk, at)
 		}
@@ -167,10 +167,10 @@ func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode CrashMode) erro
 	return errors.Join(err, f.Close())
 }
 
-// AfterKill returns a new Disk that represents this one after its process was killed. The new Disk uses the
+// SuccessorAfterKill returns a new Disk that represents this one after its process was killed. The new Disk uses the
 // directory to, which must be a copy of the directory from. All written data is readable, but unsynced data is
 // still not durable. The receiver must be powered off, and cannot be used afterwards.
-func (d *Disk) AfterKill(from, to string) (*Disk, error) {
+func (d *Disk) SuccessorAfterKill(from, to string) (*Disk, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.poweredOff {
@@ -285,7 +285,7 @@ func (f *file) markDirty(at int64, length int) error {
 			}
 			p.sectors[s] = &unsyncedSector{onDisk: content}
 		}
-		p.sectors[s].dirty = true
+		p.sectors[s].awaitsNextSync = true
 	}
 	return nil
 }
@@ -304,7 +304,7 @@ func (f *file) Sync() error {
 	d := f.disk
 	d.mu.Lock()
 	written, err := f.dirtySectors()
-	stalled := d.stalled
+	stalled := d.stallEnded
 	d.mu.Unlock()
 	if err != nil {
 		return err
@@ -324,7 +324,7 @@ func (f *file) Sync() error {
 	}
 	if d.failSyncs {
 		for at := range written {
-			p.sectors[at].dirty = false
+			p.sectors[at].awaitsNextSync = false
 		}
 		return ErrIO
 	}
@@ -340,7 +340,7 @@ func (f *file) dirtySectors() (map[int64][]byte, error) {
 	}
 	written := make(map[int64][]byte)
 	for at, s := range p.sectors {
-		if !s.dirty {
+		if !s.awaitsNextSync {
 			continue
 		}
 		content, err := f.readSector(at)

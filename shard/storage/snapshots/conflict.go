@@ -46,7 +46,7 @@ func (s *Store) reconcileLogWithSnapshot(last LastEntry) error {
 	if err != nil {
 		return err
 	}
-	if err := CheckGap(s.cfg.Dir, first, end, last); err != nil {
+	if err := CheckNoGapBeforeLog(s.cfg.Dir, first, end, last); err != nil {
 		return err
 	}
 	if first == 0 || first > last.Index {
@@ -68,9 +68,9 @@ func (s *Store) reconcileLogWithSnapshot(last LastEntry) error {
 	return s.cfg.Log.DeleteRange(first, end)
 }
 
-// CheckGap returns a *wal.DamageError if entries are missing between a replica's newest snapshot, which ends at
-// last, and its log, which has the entries from first to end.
-func CheckGap(replicaDir string, first, end uint64, last LastEntry) error {
+// CheckNoGapBeforeLog returns a *wal.DamageError if entries are missing between a replica's newest snapshot, which ends
+// at last, and its log, which has the entries from first to end.
+func CheckNoGapBeforeLog(replicaDir string, first, end uint64, last LastEntry) error {
 	if end <= last.Index || first <= last.Index+1 {
 		return nil
 	}

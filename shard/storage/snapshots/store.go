@@ -52,11 +52,11 @@ type Config struct {
 // Store implements raft.SnapshotStore. The methods that it adds are safe for concurrent use.
 type Store struct {
 	*raft.FileSnapshotStore
-	cfg    Config
-	newest atomic.Pointer[LastEntry]
-	// lastCreated holds the time at which the last snapshot was created. It is empty during a creation, and so also
-	// acts as a lock.
-	lastCreated chan time.Time
+	cfg             Config
+	newestLastEntry atomic.Pointer[LastEntry]
+	// lastCreationTime holds the time at which the last snapshot was created. It is empty during a creation, and so
+	// also acts as a lock.
+	lastCreationTime chan time.Time
 }
 
 // LastEntry identifies the last log entry that a snapshot covers. The zero value means that there is no snapshot.
@@ -65,8 +65,8 @@ type LastEntry struct{ Index, Term uint64 }
 // Open verifies and opens the snapshots of a replica. It empties a log that conflicts with the newest snapshot, and
 // removes incomplete snapshots. If it finds damage, it returns an error and modifies nothing.
 func Open(cfg Config) (*Store, error) {
-	s := &Store{cfg: cfg, lastCreated: make(chan time.Time, 1)}
-	s.lastCreated <- time.Time{}
+	s := &Store{cfg: cfg, lastCreationTime: make(chan time.Time, 1)}
+	s.lastCreationTime <- time.Time{}
 	if err := atomicfile.MakeDir(s.path()); err != nil {
 		return nil, fmt.Errorf("create replica directory: %w", err)
 	}
@@ -80,7 +80,7 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.newest.Store(&last)
+	s.newestLastEntry.Store(&last)
 	// The log may be emptied on the strength of the newest snapshot, so that snapshot's name must be durable first.
 	if err := platform.SyncDir(s.path()); err != nil {
 		return nil, fmt.Errorf("fsync snapshot directory in %s: %w", cfg.Dir, err)
@@ -102,7 +102,7 @@ func (s *Store) path(snapshot ...string) string {
 }
 
 // LastEntry returns the last entry that the newest snapshot covers.
-func (s *Store) LastEntry() LastEntry { return *s.newest.Load() }
+func (s *Store) LastEntry() LastEntry { return *s.newestLastEntry.Load() }
 
 // DamageError wraps err, a failure to load the store's snapshots, as NewDamageError does.
 func (s *Store) DamageError(err error) error { return s.damageErrorAt(s.path(), err) }
@@ -126,9 +126,9 @@ func (s *Store) Create(
 ) (raft.SnapshotSink, error) {
 	// Raft distinguishes snapshots of the same entry by the millisecond in their names, so wait for a new
 	// millisecond.
-	time.Sleep(time.Until((<-s.lastCreated).Add(time.Millisecond)))
+	time.Sleep(time.Until((<-s.lastCreationTime).Add(time.Millisecond)))
 	k, err := s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
-	s.lastCreated <- time.Now()
+	s.lastCreationTime <- time.Now()
 	if err != nil {
 		return nil, s.stopNodeAfterWriteError(err)
 	}
@@ -147,11 +147,11 @@ func (s *Store) stopNodeAfterWriteError(err error) error {
 	return err
 }
 
-// recordWritten records that a snapshot is durable. The newest index never decreases, because a snapshot from the
-// leader may be older than one that was taken locally in the meantime.
-func (s *Store) recordWritten(last LastEntry, size int64) {
-	for old := s.newest.Load(); last.Index > old.Index && !s.newest.CompareAndSwap(old, &last); {
-		old = s.newest.Load()
+// recordWrittenAndCheckLog records that a snapshot is durable. The newest index never decreases, because a snapshot
+// from the leader may be older than one that was taken locally in the meantime.
+func (s *Store) recordWrittenAndCheckLog(last LastEntry, size int64) {
+	for old := s.newestLastEntry.Load(); last.Index > old.Index && !s.newestLastEntry.CompareAndSwap(old, &last); {
+		old = s.newestLastEntry.Load()
 	}
 	s.cfg.Logger.Debug("snapshot written", "index", last.Index, "term", last.Term, "bytes", size)
 	s.cfg.OnWritten(size)
@@ -185,6 +185,6 @@ func (s *sink) Close() error {
 	if err != nil {
 		return s.store.stopNodeAfterWriteError(err)
 	}
-	s.store.recordWritten(s.last, s.size)
+	s.store.recordWrittenAndCheckLog(s.last, s.size)
 	return nil
 }

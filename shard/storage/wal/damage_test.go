@@ -112,7 +112,7 @@ func TestVotes(t *testing.T) {
 
 	check(t, os.RemoveAll(filepath.Join(dir, "journal")))
 	cfg := testConfig(dir, nil)
-	cfg.RebuildIfMissing = true
+	cfg.WithholdVotesIfMissing = true
 	j, err = wal.Open(cfg)
 	check(t, err)
 	if !j.Log(2).Votes().Withheld() {

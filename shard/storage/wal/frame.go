@@ -16,15 +16,15 @@ const (
 	// maxFrameLen limits the records of one frame, in bytes. It is far more than 16 replicas can append at once.
 	maxFrameLen = 1 << 30
 
-	recordEntry    = 1
-	recordBounds   = 2
-	recordSegments = 3
+	recordKindEntry       = 1
+	recordKindBounds      = 2
+	recordKindSegmentList = 3
 
 	// entryHeaderLen is the size of the fixed part of an entry record, after the prefix. The package comment
 	// describes the format.
 	entryHeaderLen  = 25
 	entryPrefixLen  = 3 // kind and shard
-	boundsLen       = 19
+	boundsRecordLen = 19
 	checksumLen     = 4
 	segmentRangeLen = 20
 )
@@ -46,7 +46,7 @@ func (b bounds) contains(index uint64) bool { return b.first <= index && index <
 // segmentRange identifies a segment file and the range of WAL positions that it holds. The end is 0 for the active
 // segment.
 type segmentRange struct {
-	file       uint32
+	fileNumber uint32
 	begin, end uint64
 }
 
@@ -94,7 +94,7 @@ func frameRecords(frame []byte) []byte {
 
 // appendEntry appends an entry record to b. The entry's Extensions field must hold its checksum.
 func appendEntry(b []byte, shard uint16, l *raft.Log) []byte {
-	b = append(b, recordEntry)
+	b = append(b, recordKindEntry)
 	b = binary.LittleEndian.AppendUint16(b, shard)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(l.Data)))
 	b = append(b, l.Extensions...)
@@ -142,17 +142,17 @@ func entryChecksum(l *raft.Log) uint32 {
 }
 
 func appendBounds(b []byte, shard uint16, x bounds) []byte {
-	b = append(b, recordBounds)
+	b = append(b, recordKindBounds)
 	b = binary.LittleEndian.AppendUint16(b, shard)
 	b = binary.LittleEndian.AppendUint64(b, x.first)
 	return binary.LittleEndian.AppendUint64(b, x.last)
 }
 
-func appendSegments(b []byte, all []segmentRange) []byte {
-	b = append(b, recordSegments)
+func appendSegmentList(b []byte, all []segmentRange) []byte {
+	b = append(b, recordKindSegmentList)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(all)))
 	for _, s := range all {
-		b = binary.LittleEndian.AppendUint32(b, s.file)
+		b = binary.LittleEndian.AppendUint32(b, s.fileNumber)
 		b = binary.LittleEndian.AppendUint64(b, s.begin)
 		b = binary.LittleEndian.AppendUint64(b, s.end)
 	}
@@ -180,18 +180,18 @@ func readRecords(b []byte, visitor recordVisitor) error {
 			return errMalformedRecord
 		}
 		switch rest[0] {
-		case recordEntry:
+		case recordKindEntry:
 			shard := binary.LittleEndian.Uint16(rest[1:])
 			index := binary.LittleEndian.Uint64(rest[entryPrefixLen+8:])
 			visitor.entry(shard, index, uint32(at+entryPrefixLen), uint32(size-entryPrefixLen))
-		case recordBounds:
+		case recordKindBounds:
 			x := bounds{binary.LittleEndian.Uint64(rest[3:]), binary.LittleEndian.Uint64(rest[11:])}
 			if x.first > x.last || x.first == 0 && x.last > 0 {
 				return errMalformedRecord
 			}
 			visitor.bounds(binary.LittleEndian.Uint16(rest[1:]), x)
-		case recordSegments:
-			visitor.segments(readSegments(rest[3:size]))
+		case recordKindSegmentList:
+			visitor.segments(decodeSegmentList(rest[3:size]))
 		}
 		at += size
 	}
@@ -201,23 +201,23 @@ func readRecords(b []byte, visitor recordVisitor) error {
 // recordLen returns the length of the record at the start of b, or 0 if the record is invalid.
 func recordLen(b []byte) int {
 	switch {
-	case b[0] == recordEntry && len(b) >= entryPrefixLen+entryHeaderLen:
+	case b[0] == recordKindEntry && len(b) >= entryPrefixLen+entryHeaderLen:
 		return entryPrefixLen + entryHeaderLen + int(binary.LittleEndian.Uint32(b[entryPrefixLen:]))
-	case b[0] == recordBounds:
-		return boundsLen
-	case b[0] == recordSegments && len(b) >= 3:
+	case b[0] == recordKindBounds:
+		return boundsRecordLen
+	case b[0] == recordKindSegmentList && len(b) >= 3:
 		return 3 + segmentRangeLen*int(binary.LittleEndian.Uint16(b[1:]))
 	}
 	return 0
 }
 
-func readSegments(b []byte) []segmentRange {
+func decodeSegmentList(b []byte) []segmentRange {
 	all := make([]segmentRange, 0, len(b)/segmentRangeLen)
 	for ; len(b) >= segmentRangeLen; b = b[segmentRangeLen:] {
 		all = append(all, segmentRange{
-			file:  binary.LittleEndian.Uint32(b),
-			begin: binary.LittleEndian.Uint64(b[4:]),
-			end:   binary.LittleEndian.Uint64(b[12:]),
+			fileNumber: binary.LittleEndian.Uint32(b),
+			begin:      binary.LittleEndian.Uint64(b[4:]),
+			end:        binary.LittleEndian.Uint64(b[12:]),
 		})
 	}
 	return all

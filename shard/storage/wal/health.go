@@ -47,13 +47,13 @@ func IsAccessError(err error) bool {
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// repairPrecondition is the part of the repair advice that says what to verify before moving any data away.
-const repairPrecondition = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
+// repairPreconditionAdvice is the part of the repair advice that says what to verify before moving any data away.
+const repairPreconditionAdvice = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
 // damageError returns a *DamageError for a file of the WAL, with advice on how to rebuild the node.
 func (wal *WAL) damageError(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, Problem: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
-		"To repair the node, "+repairPrecondition+"move the directory %s away and restart the node. "+
+		"To repair the node, "+repairPreconditionAdvice+"move the directory %s away and restart the node. "+
 			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", wal.cfg.Dir)}
 }
 
@@ -148,16 +148,16 @@ func (h *writeMonitor) CheckSlowWrite() error {
 	return nil
 }
 
-// Fail stops the node, and ends the calling goroutine with runtime.Goexit, so that Raft cannot continue after a
-// failed write.
-func (h *writeMonitor) Fail(err error) {
+// FailAndExitGoroutine stops the node, and ends the calling goroutine with runtime.Goexit, so that Raft cannot continue
+// after a failed write.
+func (h *writeMonitor) FailAndExitGoroutine(err error) {
 	h.fail(err)
 	runtime.Goexit()
 }
 
 // RunAndCatchFailure runs f, which calls into Raft and therefore into the WAL, and returns its error. It uses a
-// separate goroutine, so that FailAndExitGoroutine cannot end the caller's goroutine. If the WAL has failed, RunAndCatchFailure
-// returns that failure instead.
+// separate goroutine, so that FailAndExitGoroutine cannot end the caller's goroutine. If the WAL has failed,
+// RunAndCatchFailure returns that failure instead.
 func (h *writeMonitor) RunAndCatchFailure(f func() error) error {
 	result := make(chan error, 1)
 	go func() {

@@ -15,9 +15,9 @@ func (w *writer) load() (last []byte, err error) {
 	if err := w.findSegments(); err != nil {
 		return nil, err
 	}
-	l := loader{writer: w, entries: make([]map[uint64]diskExtent, len(wal.logs))}
-	for i := range l.entries {
-		l.entries[i] = make(map[uint64]diskExtent)
+	l := loader{writer: w, locationsByShard: make([]map[uint64]entryLocation, len(wal.logs))}
+	for i := range l.locationsByShard {
+		l.locationsByShard[i] = make(map[uint64]entryLocation)
 	}
 	for _, s := range append(slices.Clone(w.sealed), w.active) {
 		if err := l.loadSegment(s); err != nil {
@@ -65,9 +65,9 @@ func (w *writer) findSegments() error {
 		return wal.damageError(wal.cfg.Dir, -1, "no readable segment found")
 	}
 	for _, n := range liveSegments[:len(liveSegments)-1] {
-		s := wal.segments[n.file]
+		s := wal.segments[n.fileNumber]
 		if s == nil {
-			return wal.damageError(segmentPath(wal.cfg.Dir, n.file), -1, "the segment is missing")
+			return wal.damageError(segmentPath(wal.cfg.Dir, n.fileNumber), -1, "the segment is missing")
 		}
 		s.segmentRange = n
 		w.sealed = append(w.sealed, s)
@@ -127,27 +127,27 @@ func (s *segment) readAll() ([]byte, error) {
 
 // loader is a recordVisitor that replays the frames in order. For each index, the last entry wins.
 type loader struct {
-	writer    *writer
-	entries   []map[uint64]diskExtent // by shard and index
-	lastFrame []byte
+	writer           *writer
+	locationsByShard []map[uint64]entryLocation // by shard and index
+	lastFrame        []byte
 
 	// The following fields describe the current frame.
-	segment       *segment
-	recordsOffset uint32 // offset of the frame's records in the segment
-	unknownShard  bool   // A record names a shard that does not exist.
+	segment         *segment
+	recordsOffset   uint32 // offset of the frame's records in the segment
+	sawUnknownShard bool   // A record names a shard that does not exist.
 }
 
 func (l *loader) entry(shard uint16, index uint64, offset, size uint32) {
-	if int(shard) >= len(l.entries) {
-		l.unknownShard = true
+	if int(shard) >= len(l.locationsByShard) {
+		l.sawUnknownShard = true
 		return
 	}
-	l.entries[shard][index] = diskExtent{l.segment.file, l.recordsOffset + offset, size}
+	l.locationsByShard[shard][index] = entryLocation{l.segment.fileNumber, l.recordsOffset + offset, size}
 }
 
 func (l *loader) bounds(shard uint16, b bounds) {
-	if int(shard) >= len(l.entries) {
-		l.unknownShard = true
+	if int(shard) >= len(l.locationsByShard) {
+		l.sawUnknownShard = true
 		return
 	}
 	l.writer.wal.logs[shard].durableBounds = b
@@ -170,7 +170,7 @@ func (l *loader) loadSegment(s *segment) error {
 			break
 		}
 		l.recordsOffset = uint32(s.usedBytes) + frameHeaderLen
-		if err := readRecords(frameRecords(frame), l); err != nil || l.unknownShard {
+		if err := readRecords(frameRecords(frame), l); err != nil || l.sawUnknownShard {
 			return wal.damageError(s.path, s.usedBytes, "a frame contains invalid records")
 		}
 		l.lastFrame = frame
@@ -224,15 +224,15 @@ func (l *loader) buildLogs() error {
 	wal := l.writer.wal
 	for shard, log := range wal.logs {
 		log.currentBounds = log.durableBounds
-		log.extents = make([]diskExtent, log.currentBounds.len())
-		for i := range log.extents {
+		log.entryLocations = make([]entryLocation, log.currentBounds.len())
+		for i := range log.entryLocations {
 			index := log.currentBounds.first + uint64(i)
-			at, ok := l.entries[shard][index]
+			at, ok := l.locationsByShard[shard][index]
 			if !ok {
 				return wal.damageError(wal.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.currentBounds.first, log.currentBounds.last)
 			}
-			log.extents[i] = at
-			wal.segments[at.file].liveBytes += int64(at.size)
+			log.entryLocations[i] = at
+			wal.segments[at.fileNumber].liveBytes += int64(at.size)
 		}
 	}
 	return nil

@@ -19,17 +19,17 @@ type Log struct {
 	mayAppendAsync           func(entries []*raft.Log) bool   // see AllowAsyncAppend; may be nil
 
 	// WAL.mu guards the following fields.
-	currentBounds bounds       // includes changes that are not durable yet
-	durableBounds bounds       // the bounds on disk
-	extents       []diskExtent // one per entry, in index order
+	currentBounds  bounds          // includes changes that are not durable yet
+	durableBounds  bounds          // the bounds on disk
+	entryLocations []entryLocation // one per entry, in index order
 	// cachedEntries holds the newest entries, including all that are not durable yet.
 	cachedEntries  []*raft.Log
 	lastAppendDone <-chan struct{} // closed once the last append is durable; nil before the first
 }
 
-// diskExtent is the location of an entry on disk. It is zero until the entry has been written.
-type diskExtent struct {
-	file, offset, size uint32
+// entryLocation is the location of an entry on disk. It is zero until the entry has been written.
+type entryLocation struct {
+	fileNumber, offset, size uint32
 }
 
 // ProtectCommitted makes the log reject deletions that would lose committed entries. The function progress returns
@@ -55,9 +55,9 @@ func (l *Log) Sync() error {
 	return l.waitDurable(last)
 }
 
-// Reset durably empties the log and withholds the replica's vote, so that the replica can be rebuilt from the
+// ResetForRebuild durably empties the log and withholds the replica's vote, so that the replica can be rebuilt from the
 // others.
-func (l *Log) Reset() error {
+func (l *Log) ResetForRebuild() error {
 	l.votes.SetWithheld(true)
 	b := l.bounds()
 	written, err := l.deleteEntries(b.first, b.last)
@@ -94,7 +94,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		if len(e.Extensions) == 0 {
 			e.Extensions = binary.LittleEndian.AppendUint32(nil, entryChecksum(e))
 		} else if err := verifyEntry(e); err != nil {
-			l.wal.Fail(fmt.Errorf("an entry for shard %d was corrupted in memory or in transit: %w; check this machine's memory", l.shard, err))
+			l.wal.FailAndExitGoroutine(fmt.Errorf("an entry for shard %d was corrupted in memory or in transit: %w; check this machine's memory", l.shard, err))
 		}
 	}
 	written, err := l.append(entries)
@@ -110,7 +110,7 @@ func (l *Log) waitDurable(written <-chan struct{}) error {
 	select {
 	case <-written:
 	case <-l.wal.failed:
-		l.wal.Fail(l.wal.err)
+		l.wal.FailAndExitGoroutine(l.wal.err)
 	case <-l.wal.writer.ended:
 		select {
 		case <-written:
@@ -145,7 +145,7 @@ func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 		})
 		b.frame = appendEntry(b.frame, l.shard, e)
 		l.currentBounds.last = e.Index
-		l.extents = append(l.extents, diskExtent{})
+		l.entryLocations = append(l.entryLocations, entryLocation{})
 		l.cachedEntries = append(l.cachedEntries, e)
 	}
 	l.trimCache()
@@ -170,20 +170,20 @@ func (l *Log) trimCache() {
 	if len(l.cachedEntries) < 2*keep {
 		return
 	}
-	old := l.extents[len(l.extents)-len(l.cachedEntries) : len(l.extents)-keep]
-	if unwritten := slices.Index(old, diskExtent{}); unwritten >= 0 {
+	old := l.entryLocations[len(l.entryLocations)-len(l.cachedEntries) : len(l.entryLocations)-keep]
+	if unwritten := slices.Index(old, entryLocation{}); unwritten >= 0 {
 		old = old[:unwritten]
 	}
 	l.cachedEntries = slices.Delete(l.cachedEntries, 0, len(old))
 }
 
-// recordExtent stores the disk location of an entry that has been written. It returns false if the entry was
+// recordEntryLocation stores the disk location of an entry that has been written. It returns false if the entry was
 // deleted or replaced in the meantime.
-func (l *Log) recordExtent(e *batchEntry, at diskExtent) bool {
+func (l *Log) recordEntryLocation(e *batchEntry, at entryLocation) bool {
 	if !l.currentBounds.contains(e.index) {
 		return false
 	}
-	p := &l.extents[e.index-l.currentBounds.first]
+	p := &l.entryLocations[e.index-l.currentBounds.first]
 	if e.entry == nil {
 		if *p != e.copiedFrom {
 			return false
@@ -198,12 +198,12 @@ func (l *Log) recordExtent(e *batchEntry, at diskExtent) bool {
 // indexInCache returns the position in l.cachedEntries of the entry with the given index. The result is negative if the
 // entry is not cached.
 func (l *Log) indexInCache(index uint64) int {
-	return int(index-l.currentBounds.first) - (len(l.extents) - len(l.cachedEntries))
+	return int(index-l.currentBounds.first) - (len(l.entryLocations) - len(l.cachedEntries))
 }
 
 // GetLog implements raft.LogStore.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
-	at, s, ok := l.find(index, entry)
+	at, s, ok := l.findCachedOrLocate(index, entry)
 	for s != nil {
 		err := readEntry(s, at, entry)
 		if err == nil && entry.Index == index {
@@ -211,9 +211,9 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 		}
 		// The segment may have been reused meanwhile. Then the entry was copied or deleted.
 		before := at
-		at, s, ok = l.find(index, entry)
+		at, s, ok = l.findCachedOrLocate(index, entry)
 		if at == before && s != nil {
-			l.wal.Fail(l.wal.damageError(s.path, int64(at.offset), "cannot read entry %d of shard %d: %v", index, l.shard, err))
+			l.wal.FailAndExitGoroutine(l.wal.damageError(s.path, int64(at.offset), "cannot read entry %d of shard %d: %v", index, l.shard, err))
 		}
 	}
 	if !ok {
@@ -222,9 +222,9 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// find looks up an entry, and returns false if the log does not contain it. A cached entry is copied
+// findCachedOrLocate looks up an entry, and returns false if the log does not contain it. A cached entry is copied
 // to entry, and the segment is nil. Otherwise the result is the location of the entry on disk.
-func (l *Log) find(index uint64, entry *raft.Log) (at diskExtent, s *segment, ok bool) {
+func (l *Log) findCachedOrLocate(index uint64, entry *raft.Log) (at entryLocation, s *segment, ok bool) {
 	l.wal.mu.Lock()
 	defer l.wal.mu.Unlock()
 	if !l.currentBounds.contains(index) {
@@ -234,11 +234,11 @@ func (l *Log) find(index uint64, entry *raft.Log) (at diskExtent, s *segment, ok
 		*entry = *l.cachedEntries[i]
 		return at, nil, true
 	}
-	at = l.extents[index-l.currentBounds.first]
-	return at, l.wal.segments[at.file], true
+	at = l.entryLocations[index-l.currentBounds.first]
+	return at, l.wal.segments[at.fileNumber], true
 }
 
-func readEntry(s *segment, at diskExtent, entry *raft.Log) error {
+func readEntry(s *segment, at entryLocation, entry *raft.Log) error {
 	b := make([]byte, at.size)
 	if _, err := s.ReadAt(b, int64(at.offset)); err != nil {
 		return err
@@ -254,7 +254,7 @@ func readEntry(s *segment, at diskExtent, entry *raft.Log) error {
 // this node stops.
 func (l *Log) DeleteRange(low, high uint64) error {
 	if err := l.checkDeletion(low, high); err != nil {
-		l.wal.Fail(err)
+		l.wal.FailAndExitGoroutine(err)
 	}
 	_, err := l.deleteEntries(low, high)
 	return err
@@ -270,19 +270,19 @@ func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err erro
 	if l.currentBounds.first == 0 || low > high {
 		return nil, nil
 	}
-	deleted := l.extents[low-l.currentBounds.first : high-l.currentBounds.first+1]
+	deleted := l.entryLocations[low-l.currentBounds.first : high-l.currentBounds.first+1]
 	switch {
 	case low == l.currentBounds.first && high == l.currentBounds.last:
 		l.currentBounds = bounds{}
-		l.extents = nil
+		l.entryLocations = nil
 		l.cachedEntries = nil
 	case low == l.currentBounds.first:
 		l.currentBounds.first = high + 1
-		l.extents = l.extents[len(deleted):]
-		l.cachedEntries = l.cachedEntries[max(0, len(l.cachedEntries)-len(l.extents)):]
+		l.entryLocations = l.entryLocations[len(deleted):]
+		l.cachedEntries = l.cachedEntries[max(0, len(l.cachedEntries)-len(l.entryLocations)):]
 	case high == l.currentBounds.last:
 		l.currentBounds.last = low - 1
-		l.extents = l.extents[:len(l.extents)-len(deleted)]
+		l.entryLocations = l.entryLocations[:len(l.entryLocations)-len(deleted)]
 		left := max(0, len(l.cachedEntries)-len(deleted))
 		clear(l.cachedEntries[left:])
 		l.cachedEntries = l.cachedEntries[:left]
@@ -290,8 +290,8 @@ func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err erro
 		return nil, fmt.Errorf("cannot delete entries %d to %d from the middle of the log of shard %d", low, high, l.shard)
 	}
 	for _, p := range deleted {
-		if p != (diskExtent{}) {
-			wal.nextBatch.freedBytes[p.file] += int64(p.size)
+		if p != (entryLocation{}) {
+			wal.nextBatch.freedBytes[p.fileNumber] += int64(p.size)
 		}
 	}
 	l.appendBoundsRecord()
@@ -327,6 +327,6 @@ func (l *Log) DivergenceError(index uint64) error {
 // ReplicaRepairAdvice returns the repair instructions for the damaged replica in dir, for the case that the WAL is
 // intact.
 func ReplicaRepairAdvice(dir string) string {
-	return fmt.Sprintf("To repair the replica, "+repairPrecondition+
+	return fmt.Sprintf("To repair the replica, "+repairPreconditionAdvice+
 		"move the directory %s away and restart the node. The replica is then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", dir)
 }

@@ -12,9 +12,9 @@ import (
 
 // ShardSummary describes the log and the vote that a WAL holds for one shard.
 type ShardSummary struct {
-	First         uint64 `json:"first_index"` // Both indexes are 0 if the log is empty.
+	FirstIndex    uint64 `json:"first_index"` // Both indexes are 0 if the log is empty.
 	FirstTerm     uint64 `json:"first_term"`  // of the first entry
-	Last          uint64 `json:"last_index"`
+	LastIndex     uint64 `json:"last_index"`
 	LastTerm      uint64 `json:"last_term"` // of the last entry
 	Term          uint64 `json:"term"`      // the replica's current term
 	VotedTerm     uint64 `json:"voted_term"`
@@ -24,9 +24,9 @@ type ShardSummary struct {
 
 // Reader gives read-only access to a WAL. No process may write to the WAL while the Reader is open.
 type Reader struct {
-	Shards   []ShardSummary // by shard
-	Segments []string       // paths of the live segments
-	wal      *WAL
+	Shards           []ShardSummary // by shard
+	LiveSegmentPaths []string       // paths of the live segments
+	wal              *WAL
 }
 
 // OpenReader opens a WAL for reading, and verifies it as Open does.
@@ -49,21 +49,21 @@ func (r *Reader) Close() error { return r.wal.writer.closeFiles() }
 func (r *Reader) summarize() error {
 	wal := r.wal
 	for _, s := range append(slices.Clone(wal.writer.sealed), wal.writer.active) {
-		r.Segments = append(r.Segments, s.path)
+		r.LiveSegmentPaths = append(r.LiveSegmentPaths, s.path)
 	}
 	for shard, l := range wal.logs {
 		v := l.votes.vote
 		h := ShardSummary{
-			First:         l.currentBounds.first,
-			Last:          l.currentBounds.last,
+			FirstIndex:    l.currentBounds.first,
+			LastIndex:     l.currentBounds.last,
 			Term:          v.term,
 			VotedTerm:     v.votedTerm,
 			VotedFor:      string(v.votedFor),
 			VotesWithheld: v.withheld,
 		}
-		if h.Last > 0 {
+		if h.LastIndex > 0 {
 			var first, last raft.Log
-			if err := errors.Join(r.Entry(shard, h.First, &first), r.Entry(shard, h.Last, &last)); err != nil {
+			if err := errors.Join(r.Entry(shard, h.FirstIndex, &first), r.Entry(shard, h.LastIndex, &last)); err != nil {
 				return err
 			}
 			h.FirstTerm, h.LastTerm = first.Term, last.Term
@@ -76,8 +76,8 @@ func (r *Reader) summarize() error {
 // Entry reads a shard's entry with the given index. The index must be within the bounds of the shard's log.
 func (r *Reader) Entry(shard int, index uint64, entry *raft.Log) error {
 	l := r.wal.logs[shard]
-	at := l.extents[index-l.currentBounds.first]
-	return readEntry(r.wal.segments[at.file], at, entry)
+	at := l.entryLocations[index-l.currentBounds.first]
+	return readEntry(r.wal.segments[at.fileNumber], at, entry)
 }
 
 // readOnly is a Files that opens files read-only.
@@ -94,10 +94,10 @@ func (readOnly) Open(path string) (File, error) {
 
 // SegmentStats summarizes the content of a segment file.
 type SegmentStats struct {
-	Size    int64 `json:"size"`
-	Used    int64 `json:"used"` // bytes of frames
-	Frames  int   `json:"frames"`
-	Entries int   `json:"entries"` // including entries that were later replaced or deleted
+	Size      int64 `json:"size"`
+	UsedBytes int64 `json:"used"` // bytes of frames
+	Frames    int   `json:"frames"`
+	Entries   int   `json:"entries"` // including entries that were later replaced or deleted
 }
 
 // ReadSegment calls entry for each entry in the segment at path, which must be in its WAL directory. It does not
@@ -116,30 +116,30 @@ func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s SegmentStat
 	s.Size = int64(len(content))
 	begin := binary.LittleEndian.Uint64(content[8:])
 	for {
-		frame, position, ok := decodeFrame(content[s.Used:], wal.votes.walID)
-		if !ok || position != begin+uint64(s.Used) {
+		frame, position, ok := decodeFrame(content[s.UsedBytes:], wal.votes.walID)
+		if !ok || position != begin+uint64(s.UsedBytes) {
 			break
 		}
 		r := entryVisitor{records: frameRecords(frame), visit: entry}
 		if err := errors.Join(readRecords(r.records, &r), r.err); err != nil {
-			return s, wal.damageError(path, s.Used, "a frame contains invalid records")
+			return s, wal.damageError(path, s.UsedBytes, "a frame contains invalid records")
 		}
 		s.Frames++
-		s.Entries += r.entries
-		s.Used += int64(len(frame))
+		s.Entries += r.entryCount
+		s.UsedBytes += int64(len(frame))
 	}
-	if at := findValidFrame(content, s.Used, begin, wal.votes.walID); at >= 0 {
-		return s, wal.damageError(path, s.Used, "an unreadable frame is followed by a valid one (at offset %d)", at)
+	if at := findValidFrame(content, s.UsedBytes, begin, wal.votes.walID); at >= 0 {
+		return s, wal.damageError(path, s.UsedBytes, "an unreadable frame is followed by a valid one (at offset %d)", at)
 	}
 	return s, nil
 }
 
 // entryVisitor is a recordVisitor that decodes the entries of a frame and passes them to visit.
 type entryVisitor struct {
-	records []byte
-	visit   func(shard int, l *raft.Log)
-	entries int
-	err     error
+	records    []byte
+	visit      func(shard int, l *raft.Log)
+	entryCount int
+	err        error
 }
 
 func (r *entryVisitor) entry(shard uint16, _ uint64, offset, size uint32) {
@@ -148,7 +148,7 @@ func (r *entryVisitor) entry(shard uint16, _ uint64, offset, size uint32) {
 		r.err = err
 		return
 	}
-	r.entries++
+	r.entryCount++
 	r.visit(int(shard), l)
 }
 

@@ -64,7 +64,7 @@ func (w *writer) openSegment(file uint32, create bool) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &segment{segmentRange: segmentRange{file: file}, File: f, path: path}, nil
+	return &segment{segmentRange: segmentRange{fileNumber: file}, File: f, path: path}, nil
 }
 
 // rotate seals the active segment and switches to a spare one. The first frame of the new segment omits the
@@ -75,7 +75,7 @@ func (w *writer) rotate() error {
 		return err
 	}
 	w.active.end = w.position
-	frame, free := w.buildFirstFrame(next)
+	frame, free := w.buildFirstFrameAndFreeSegments(next)
 	next.begin = w.position
 	next.end = 0
 	next.usedBytes = 0
@@ -123,7 +123,7 @@ func (w *writer) compactSparsestSegment() error {
 	defer wal.mu.Unlock()
 	b := wal.nextBatch
 	for _, c := range copies {
-		if !c.log.currentBounds.contains(c.index) || c.log.extents[c.index-c.log.currentBounds.first] != c.copiedFrom {
+		if !c.log.currentBounds.contains(c.index) || c.log.entryLocations[c.index-c.log.currentBounds.first] != c.copiedFrom {
 			continue // The entry was deleted in the meantime.
 		}
 		c.offset = uint32(len(b.frame)) + entryPrefixLen
@@ -149,8 +149,8 @@ func (w *writer) sparsestSegment() (from *segment, copies []batchEntry) {
 		return nil, nil
 	}
 	for _, l := range wal.logs {
-		for i, p := range l.extents {
-			if p.file == from.file {
+		for i, p := range l.entryLocations {
+			if p.fileNumber == from.fileNumber {
 				copies = append(copies, batchEntry{
 					log:        l,
 					index:      l.currentBounds.first + uint64(i),
@@ -182,14 +182,14 @@ func (w *writer) takeSpareSegment() (*segment, error) {
 	}
 	wal.mu.Lock()
 	defer wal.mu.Unlock()
-	wal.segments[created.file] = created.segment
+	wal.segments[created.fileNumber] = created.segment
 	return created.segment, nil
 }
 
-// buildFirstFrame returns the first frame for the segment next. It also removes the segments without live entries
-// from w.sealed, and returns them. The previously active segment always stays live until the next rotation, because
-// the deletion of its entries may not be durable yet.
-func (w *writer) buildFirstFrame(next *segment) (frame []byte, free []*segment) {
+// buildFirstFrameAndFreeSegments returns the first frame for the segment next. It also removes the segments without
+// live entries from w.sealed, and returns them. The previously active segment always stays live until the next
+// rotation, because the deletion of its entries may not be durable yet.
+func (w *writer) buildFirstFrameAndFreeSegments(next *segment) (frame []byte, free []*segment) {
 	wal := w.wal
 	wal.mu.Lock()
 	defer wal.mu.Unlock()
@@ -202,8 +202,8 @@ func (w *writer) buildFirstFrame(next *segment) (frame []byte, free []*segment) 
 		liveSegments = append(liveSegments, s.segmentRange)
 		return false
 	})
-	liveSegments = append(liveSegments, w.active.segmentRange, segmentRange{file: next.file, begin: w.position})
-	frame = appendSegments(newFrame(nil), liveSegments)
+	liveSegments = append(liveSegments, w.active.segmentRange, segmentRange{fileNumber: next.fileNumber, begin: w.position})
+	frame = appendSegmentList(newFrame(nil), liveSegments)
 	for _, l := range wal.logs {
 		frame = appendBounds(frame, l.shard, l.durableBounds)
 	}

@@ -20,7 +20,7 @@ import (
 
 const (
 	votesFile = "votes.db"
-	idLen     = 16
+	walIDLen  = 16
 
 	// boltLockTimeout limits the wait for bolt's file lock. That lock should always be free, because the data
 	// directory is locked.
@@ -31,8 +31,8 @@ const (
 	voteHeaderLen = 21
 )
 
-// idKey is the bolt key of the WAL's random ID, which ties the segments to the votes file.
-const idKey = "journal"
+// walIDKey is the bolt key of the WAL's random ID, which ties the segments to the votes file.
+const walIDKey = "journal"
 
 // errNotFound is returned for a missing value. Raft recognizes it by its text, so the text must not change.
 var errNotFound = errors.New("not found")
@@ -50,16 +50,16 @@ const (
 // would read all its pages, and crash the process if any is damaged. Nothing is written before that, because a node
 // that fails to start must not modify any file.
 type voteStore struct {
-	dir           string
-	walID         []byte
-	initialValues map[string][]byte // the values that were read at startup, by key
-	mu            sync.Mutex        // serializes writes, so that the write timeout measures only the disk
-	db            *raftboltdb.BoltStore
+	dir             string
+	walID           []byte
+	valuesAtStartup map[string][]byte // the values that were read at startup, by key
+	mu              sync.Mutex        // serializes writes, so that the write timeout measures only the disk
+	db              *raftboltdb.BoltStore
 }
 
 func (s *voteStore) set(key, value []byte) (err error) {
 	if s.db == nil {
-		if err := writeVotes(s.dir, s.initialValues); err != nil {
+		if err := replaceVotesFile(s.dir, s.valuesAtStartup); err != nil {
 			return err
 		}
 		s.db, err = openBolt(s.dir, votesFile, bbolt.Options{})
@@ -70,8 +70,8 @@ func (s *voteStore) set(key, value []byte) (err error) {
 	return s.db.Set(key, value)
 }
 
-// writeVotes atomically creates or replaces the votes file in dir.
-func writeVotes(dir string, values map[string][]byte) error {
+// replaceVotesFile atomically creates or replaces the votes file in dir.
+func replaceVotesFile(dir string, values map[string][]byte) error {
 	const tmp = votesFile + ".tmp"
 	if err := os.RemoveAll(filepath.Join(dir, tmp)); err != nil {
 		return err
@@ -105,12 +105,12 @@ func (s *voteStore) close() error {
 // writes it as one value. With two writes, a crash between them could let a replica vote twice in one term
 // (hashicorp/raft issue 661). A failed write stops the node, as it does for a Log.
 type Votes struct {
-	wal *WAL
-	key string
+	wal     *WAL
+	boltKey string
 
-	mu           sync.Mutex
-	vote         vote
-	nextVoteTerm uint64 // set by the first step of a vote, and written by the second
+	mu              sync.Mutex
+	vote            vote
+	pendingVoteTerm uint64 // set by the first step of a vote, and written by the second
 }
 
 // vote is the persistent election state of a replica.
@@ -152,16 +152,16 @@ func openBolt(dir, name string, opts bbolt.Options) (*raftboltdb.BoltStore, erro
 	return raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, name), NoSync: opts.NoSync, BoltOptions: &opts})
 }
 
-// createVotes creates the votes file with a new WAL ID, and returns that ID. It stores a value for every replica,
-// so that a missing value can be recognized as damage.
-func createVotes(cfg Config) (id []byte, err error) {
-	id = make([]byte, idLen)
+// createVotesFileWithNewID creates the votes file with a new WAL ID, and returns that ID. It stores a value for every
+// replica, so that a missing value can be recognized as damage.
+func createVotesFileWithNewID(cfg Config) (id []byte, err error) {
+	id = make([]byte, walIDLen)
 	rand.Read(id) // never fails
-	values := map[string][]byte{idKey: id}
+	values := map[string][]byte{walIDKey: id}
 	for shard := range cfg.Shards {
-		values[voteKey(shard)] = vote{withheld: cfg.RebuildIfMissing}.encode()
+		values[voteKey(shard)] = vote{withheld: cfg.WithholdVotesIfMissing}.encode()
 	}
-	return id, writeVotes(cfg.Dir, values)
+	return id, replaceVotesFile(cfg.Dir, values)
 }
 
 // loadVotes reads the WAL's ID and the votes of all replicas.
@@ -173,17 +173,17 @@ func (wal *WAL) loadVotes() error {
 			return err
 		}
 		defer func() { _ = db.Close() }() // opened for reading
-		wal.votes.walID, err = db.Get([]byte(idKey))
+		wal.votes.walID, err = db.Get([]byte(walIDKey))
 		if err != nil {
 			return fmt.Errorf("write-ahead log ID: %w", err)
 		}
-		wal.votes.initialValues = map[string][]byte{idKey: wal.votes.walID}
+		wal.votes.valuesAtStartup = map[string][]byte{walIDKey: wal.votes.walID}
 		for shard, l := range wal.logs {
-			l.votes = &Votes{wal: wal, key: voteKey(shard)}
-			value, err := db.Get([]byte(l.votes.key))
+			l.votes = &Votes{wal: wal, boltKey: voteKey(shard)}
+			value, err := db.Get([]byte(l.votes.boltKey))
 			if err == nil {
 				l.votes.vote, err = decodeVote(value)
-				wal.votes.initialValues[l.votes.key] = value
+				wal.votes.valuesAtStartup[l.votes.boltKey] = value
 			}
 			if err != nil {
 				return fmt.Errorf("vote for shard %d: %w", shard, err)
@@ -207,13 +207,13 @@ func (v *Votes) persist(to vote) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		defer v.wal.beginWrite(&v.wal.voteWrite)()
-		return callAndRecover(func() error { return s.set([]byte(v.key), to.encode()) })
+		return callAndRecover(func() error { return s.set([]byte(v.boltKey), to.encode()) })
 	}()
 	if err != nil {
-		v.wal.Fail(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.wal.cfg.Dir, err, failedWriteAdvice))
+		v.wal.FailAndExitGoroutine(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.wal.cfg.Dir, err, failedWriteAdvice))
 	}
 	if first := v.wal.Failure(); first != nil {
-		v.wal.Fail(first)
+		v.wal.FailAndExitGoroutine(first)
 	}
 	v.vote = to
 }
@@ -226,7 +226,7 @@ func (v *Votes) Set(key, value []byte) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	to := v.vote
-	to.votedTerm = v.nextVoteTerm
+	to.votedTerm = v.pendingVoteTerm
 	to.votedFor = bytes.Clone(value)
 	v.persist(to)
 	return nil
@@ -238,7 +238,7 @@ func (v *Votes) SetUint64(key []byte, value uint64) error {
 	defer v.mu.Unlock()
 	switch string(key) {
 	case keyVotedTerm:
-		v.nextVoteTerm = value // Raft sets the candidate next
+		v.pendingVoteTerm = value // Raft sets the candidate next
 	case keyCurrentTerm:
 		to := v.vote
 		to.term = value

@@ -18,13 +18,13 @@ import (
 type Config struct {
 	Dir    string
 	Shards int // number of logs, which are numbered from 0
-	// RebuildIfMissing is true if the replicas have had a log before. If the WAL has to be created now, their votes are
-	// lost, so they must not vote until they are rebuilt. See Votes.Withheld.
-	RebuildIfMissing bool
-	SegmentSize      int
-	CachedEntries    int           // number of each log's newest entries to keep in memory
-	WriteTimeout     time.Duration // The node stops if one write takes longer.
-	Files            Files         // defaults to OS
+	// WithholdVotesIfMissing is true if the replicas have had a log before. If the WAL has to be created now, their
+	// votes are lost, so they must not vote until they are rebuilt. See Votes.Withheld.
+	WithholdVotesIfMissing bool
+	SegmentSize            int
+	CachedEntries          int           // number of each log's newest entries to keep in memory
+	WriteTimeout           time.Duration // The node stops if one write takes longer.
+	Files                  Files         // defaults to OS
 	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must end the process,
 	// and must not block.
 	Fatal func(error)
@@ -87,8 +87,8 @@ type batch struct {
 type batchEntry struct {
 	log          *Log
 	index        uint64
-	entry        *raft.Log  // nil if the entry is being copied out of a sparse segment
-	copiedFrom   diskExtent // location of the original, if the entry is being copied
+	entry        *raft.Log     // nil if the entry is being copied out of a sparse segment
+	copiedFrom   entryLocation // location of the original, if the entry is being copied
 	offset, size uint32
 }
 
@@ -161,12 +161,12 @@ func createEmptyWAL(cfg Config) error {
 	if err := os.Mkdir(tmpCfg.Dir, 0o700); err != nil {
 		return err
 	}
-	id, err := createVotes(tmpCfg)
+	id, err := createVotesFileWithNewID(tmpCfg)
 	if err != nil {
 		return err
 	}
-	first := segmentRange{file: 1}
-	path := segmentPath(tmpCfg.Dir, first.file)
+	first := segmentRange{fileNumber: 1}
+	path := segmentPath(tmpCfg.Dir, first.fileNumber)
 	if err := cfg.Files.Create(path, int64(cfg.SegmentSize)); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func createEmptyWAL(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(sealFrame(appendSegments(newFrame(nil), []segmentRange{first}), id, 0), 0)
+	_, err = f.WriteAt(sealFrame(appendSegmentList(newFrame(nil), []segmentRange{first}), id, 0), 0)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -330,10 +330,10 @@ func (w *writer) recordDurableBatch(b *batch, at int64) {
 	}
 	for i := range b.entries {
 		e := &b.entries[i]
-		if e.log.recordExtent(e, diskExtent{w.active.file, uint32(at) + e.offset, e.size}) {
+		if e.log.recordEntryLocation(e, entryLocation{w.active.fileNumber, uint32(at) + e.offset, e.size}) {
 			w.active.liveBytes += int64(e.size)
 			if e.entry == nil {
-				wal.segments[e.copiedFrom.file].liveBytes -= int64(e.copiedFrom.size)
+				wal.segments[e.copiedFrom.fileNumber].liveBytes -= int64(e.copiedFrom.size)
 			}
 		}
 	}

@@ -166,7 +166,7 @@ func (l *crashTest) stop() {
 	cut.Wait()
 	check(l.t, os.CopyFS(to, os.DirFS(l.dir)))
 	if l.random.IntN(3) == 0 { // only the process was killed
-		disk, err := l.disk.AfterKill(l.dir, to)
+		disk, err := l.disk.SuccessorAfterKill(l.dir, to)
 		check(l.t, err)
 		l.disk = disk
 	} else {

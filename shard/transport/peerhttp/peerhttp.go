@@ -33,8 +33,8 @@ const (
 	// maxDocumentSize limits one JSON document in a response, in bytes. Only the in-transit messages in bucket
 	// reports can grow without a bound. All other content is smaller than 8 MiB.
 	maxDocumentSize = 16 << 20
-	// maxErrorSize limits the text of an error response, in bytes.
-	maxErrorSize = 4 << 10
+	// maxErrorTextSize limits the text of an error response, in bytes.
+	maxErrorTextSize = 4 << 10
 	// maxHeaderSize limits the HTTP headers of a request or response, in bytes.
 	maxHeaderSize = 4 << 10
 
@@ -132,9 +132,9 @@ func HandleStreaming[Q, A any](mux *http.ServeMux, path string, handler func(ctx
 	})
 }
 
-// NewClient returns an HTTP transport for the single node to which dial connects. The transport never sends a
+// NewTransport returns an HTTP transport for the single node to which dial connects. The transport never sends a
 // request twice. The caller must call CloseIdleConnections after the last request.
-func NewClient(dial func(context.Context) (net.Conn, error)) *http.Transport {
+func NewTransport(dial func(context.Context) (net.Conn, error)) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout) // The transport's ctx does not end with the request.
@@ -180,7 +180,7 @@ func CallStreaming[A any](ctx context.Context, c *http.Transport, path string, r
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(io.LimitReader(response.Body, maxErrorSize))
+		text, err := io.ReadAll(io.LimitReader(response.Body, maxErrorTextSize))
 		return errors.Join(fmt.Errorf("peer returned an error: %s", bytes.TrimSpace(text)), err)
 	}
 	limited := &io.LimitedReader{R: response.Body}

@@ -48,7 +48,7 @@ func TestRequestCancellationAndLimits(t *testing.T) {
 		server := NewServer(mux, slog.New(slog.DiscardHandler))
 		defer server.Close()
 		go server.Serve(magicStrippingListener{port}) //nolint:errcheck // it ends with the test
-		client := NewClient(func(ctx context.Context) (net.Conn, error) { return host.Dial(ctx, "", "b") })
+		client := NewTransport(func(ctx context.Context) (net.Conn, error) { return host.Dial(ctx, "", "b") })
 		defer client.CloseIdleConnections()
 
 		leaves, leave := context.WithCancel(t.Context())

@@ -34,23 +34,23 @@ var (
 // Conn is a connection on which both sides send requests. All methods are safe for concurrent use. Its two
 // goroutines, readLoop and writeLoop, end when it closes. The read loop blocks only on the network.
 type Conn struct {
-	nc              net.Conn
-	peer            string // name of the remote node; empty if the peer is not a node
-	processID       uint16 // of the peer (see duplicate_node.go); 0 if unknown
-	dialled         bool   // This side opened the connection.
-	handlers        *handlerTable
-	wake            chan struct{}   // signals that frames are queued or the connection has closed
-	ctx             context.Context // canceled when the connection closes
-	cancel          context.CancelFunc
-	receivedData    atomic.Bool  // A message has arrived since the last liveness check.
-	pendingRequests atomic.Int64 // the peer's requests that await a response
+	nc                         net.Conn
+	peer                       string // name of the remote node; empty if the peer is not a node
+	peerProcessID              uint16 // of the peer (see duplicate_node.go); 0 if unknown
+	isOutbound                 bool   // This side opened the connection.
+	handlers                   *handlerTable
+	wake                       chan struct{}   // signals that frames are queued or the connection has closed
+	ctx                        context.Context // canceled when the connection closes
+	cancel                     context.CancelFunc
+	receivedSinceLivenessCheck atomic.Bool  // A message has arrived since the last liveness check.
+	pendingIncomingRequests    atomic.Int64 // the peer's requests that await a response
 
-	mu         sync.Mutex // guards the following fields
-	queue      writeQueue
-	calls      *deadlines.Set[pendingCall]
-	lastCallID uint64
-	idleTime   time.Duration
-	closed     closeInfo
+	mu            sync.Mutex // guards the following fields
+	queue         writeQueue
+	outgoingCalls *deadlines.Set[pendingCall]
+	lastCallID    uint64
+	idleTime      time.Duration
+	closed        closeInfo
 }
 
 // closeInfo records why and when a connection was closed. It is zero while the connection is open.
@@ -61,23 +61,24 @@ type closeInfo struct {
 
 func newConn(nc net.Conn, peer string, dialled bool, h *handlerTable) *Conn {
 	c := &Conn{
-		nc:       nc,
-		peer:     peer,
-		dialled:  dialled,
-		handlers: h,
-		wake:     make(chan struct{}, 1),
-		queue:    writeQueue{writeSeq: 1},
+		nc:         nc,
+		peer:       peer,
+		isOutbound: dialled,
+		handlers:   h,
+		wake:       make(chan struct{}, 1),
+		queue:      writeQueue{nextWriteSeq: 1},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.calls = deadlines.New[pendingCall](c.expireCalls)
+	c.outgoingCalls = deadlines.New[pendingCall](c.expireCalls)
 	return c
 }
 
 // Peer returns the name of the remote node. It returns an empty string if the peer is not a node.
 func (c *Conn) Peer() string { return c.peer }
 
-// PendingRequests returns the number of the peer's requests that await a response, including the one being handled.
-func (c *Conn) PendingRequests() int { return int(c.pendingRequests.Load()) }
+// PendingIncomingRequests returns the number of the peer's requests that await a response, including the one being
+// handled.
+func (c *Conn) PendingIncomingRequests() int { return int(c.pendingIncomingRequests.Load()) }
 
 // closeWithError closes the connection and fails all pending calls with err. For a call that was still queued, the
 // error also wraps ErrUnsent.
@@ -88,9 +89,9 @@ func (c *Conn) closeWithError(err error) {
 		return
 	}
 	c.closed = closeInfo{err, time.Now()}
-	pending := c.calls.Clear()
+	pending := c.outgoingCalls.TakeAll()
 	c.queue.discard()
-	nextWriteSeq := c.queue.writeSeq
+	nextWriteSeq := c.queue.nextWriteSeq
 	c.mu.Unlock()
 	c.cancel()
 	_ = c.nc.Close()
@@ -124,8 +125,8 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 	}
 	c.lastCallID++
 	h.CallID = c.lastCallID
-	c.calls.Add(h.CallID, deadline, pendingCall{handler, c.queue.writeSeq})
-	if m.Size() > maxBodyLen {
+	c.outgoingCalls.Add(h.CallID, deadline, pendingCall{handler, c.queue.nextWriteSeq})
+	if m.Size() > maxFrameBodyLen {
 		c.mu.Unlock()
 		c.enqueue(h, m)
 		return
@@ -137,26 +138,26 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 	}
 	c.mu.Unlock()
 	if delay == 0 {
-		c.wakeWriter(full)
+		c.wakeWriterOrCloseIfFull(full)
 	}
 }
 
 // Respond sends the response to the request with the given call ID.
 func (c *Conn) Respond(id uint64, m Message) {
-	c.pendingRequests.Add(-1)
+	c.pendingIncomingRequests.Add(-1)
 	c.enqueue(Header{Kind: KindResponse, CallID: id}, m)
 }
 
 // Reject responds with an error to the request with the given call ID.
 func (c *Conn) Reject(id uint64, reason error) {
-	c.pendingRequests.Add(-1)
+	c.pendingIncomingRequests.Add(-1)
 	c.enqueue(Header{Kind: KindRejection, CallID: id}, Text(reason.Error()))
 }
 
 // enqueue queues a message for immediate sending.
 func (c *Conn) enqueue(h Header, m Message) {
 	var frame []byte
-	if m.Size() > maxBodyLen {
+	if m.Size() > maxFrameBodyLen {
 		frame = AppendFrame(make([]byte, 0, headerLen+m.Size()), h, m)
 	}
 	c.mu.Lock()
@@ -169,11 +170,11 @@ func (c *Conn) enqueue(h Header, m Message) {
 	}
 	full := c.queue.isFull()
 	c.mu.Unlock()
-	c.wakeWriter(full)
+	c.wakeWriterOrCloseIfFull(full)
 }
 
-// wakeWriter wakes the write loop. If the write queue is full, it closes the connection first.
-func (c *Conn) wakeWriter(full bool) {
+// wakeWriterOrCloseIfFull wakes the write loop. If the write queue is full, it closes the connection first.
+func (c *Conn) wakeWriterOrCloseIfFull(full bool) {
 	if full {
 		c.closeWithError(errPeerNotReading)
 	}
@@ -244,7 +245,7 @@ func (r *Request) RetainBody() []byte {
 }
 
 // handlerTable holds the request handler for each frame kind. An error from a handler closes the connection.
-type handlerTable [kindEnd]func(Request) error
+type handlerTable [numKinds]func(Request) error
 
 // readLoop reads and dispatches messages until the connection is closed.
 func (c *Conn) readLoop() {
@@ -252,8 +253,8 @@ func (c *Conn) readLoop() {
 	for {
 		h, body, owned, err := frames.Next()
 		if err == nil {
-			if !c.receivedData.Load() {
-				c.receivedData.Store(true)
+			if !c.receivedSinceLivenessCheck.Load() {
+				c.receivedSinceLivenessCheck.Store(true)
 			}
 			err = c.dispatch(h, body, owned)
 		}
@@ -274,10 +275,10 @@ func (c *Conn) dispatch(h Header, body []byte, owned bool) error {
 	case KindRejection:
 		c.completeCall(h.CallID, nil, errors.New(string(body)))
 	default:
-		if h.Kind >= kindEnd || c.handlers[h.Kind] == nil {
+		if h.Kind >= numKinds || c.handlers[h.Kind] == nil {
 			return errUnknownKind
 		}
-		c.pendingRequests.Add(1)
+		c.pendingIncomingRequests.Add(1)
 		return c.handlers[h.Kind](Request{h, c, body, owned})
 	}
 	return nil
@@ -286,7 +287,7 @@ func (c *Conn) dispatch(h Header, body []byte, owned bool) error {
 // completeCall passes a response or an error to the call's handler. It ignores late and duplicate responses.
 func (c *Conn) completeCall(id uint64, body []byte, err error) {
 	c.mu.Lock()
-	k, ok := c.calls.Take(id)
+	k, ok := c.outgoingCalls.Take(id)
 	c.mu.Unlock()
 	if ok {
 		k.handler.HandleResponse(body, err)
@@ -296,7 +297,7 @@ func (c *Conn) completeCall(id uint64, body []byte, err error) {
 // expireCalls fails the calls whose deadline has passed with ErrTimeout.
 func (c *Conn) expireCalls() {
 	c.mu.Lock()
-	overdue := c.calls.TakeOverdue(time.Now())
+	overdue := c.outgoingCalls.TakeOverdue(time.Now())
 	c.mu.Unlock()
 	for _, k := range overdue {
 		k.handler.HandleResponse(nil, ErrTimeout)
@@ -307,7 +308,7 @@ func (c *Conn) expireCalls() {
 // livenessInterval.
 func (c *Conn) checkLiveness() {
 	c.mu.Lock()
-	if c.receivedData.Swap(false) {
+	if c.receivedSinceLivenessCheck.Swap(false) {
 		c.idleTime = 0
 	} else {
 		c.idleTime += livenessInterval

@@ -46,7 +46,7 @@ func TestBrokenConnectionEndsItsCalls(t *testing.T) {
 func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
-		defer w.Wait()
+		defer w.WaitConnsClosed()
 		withTwoNodes(t, memnet.NewWithLinks(w), func(a, b *testNode) {
 			a.send("b", kindEcho, "x", time.Minute, 0).expect(t, "x")
 			time.Sleep(time.Minute)
@@ -111,7 +111,7 @@ func TestLargeMessagesDoNotDelayShortOnes(t *testing.T) {
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
 		done.Go(c.writeLoop)
-		c.enqueue(Header{Kind: KindResponse}, Text(strings.Repeat("x", 3*maxBodyLen)))
+		c.enqueue(Header{Kind: KindResponse}, Text(strings.Repeat("x", 3*maxFrameBodyLen)))
 		synctest.Wait() // The first fragment is being sent.
 		c.enqueue(Header{Kind: kindPing}, Text(""))
 		frames := NewReader(far)
@@ -133,9 +133,9 @@ func TestUnreadConnectionIsClosed(t *testing.T) {
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
 		done.Go(c.writeLoop)
-		body := Text(strings.Repeat("x", maxBodyLen))
+		body := Text(strings.Repeat("x", maxFrameBodyLen))
 		for i := 0; c.closeErr() == nil; i++ {
-			if i*maxBodyLen > 2*maxQueuedBytes {
+			if i*maxFrameBodyLen > 2*maxQueuedBytes {
 				t.Fatal("the connection is still open after queuing twice maxQueuedBytes")
 			}
 			c.enqueue(Header{Kind: KindResponse}, body)
@@ -154,7 +154,7 @@ func TestBothChooseTheSameConnection(t *testing.T) {
 				go b.Peer("a")
 				synctest.Wait()
 				from, to := a.Peer("b").CurrentConn(), b.Peer("a").CurrentConn()
-				if from == nil || to == nil || from.dialled == to.dialled {
+				if from == nil || to == nil || from.isOutbound == to.isOutbound {
 					t.Fatalf("a has %+v, b has %+v, want the two ends of one connection", from, to)
 				}
 				n.BreakConnections("a", "b")
@@ -206,7 +206,7 @@ func TestInvalidDataIsLogged(t *testing.T) {
 				t.Errorf("a normal close logged %q, want nothing", log.String())
 			}
 			c := dialTo(t, n, "b")
-			_, err := clientHandshake(c, handshake{format: format.FirstReleased, cluster: testCluster, target: "b", sender: "a"}, time.Now().Add(time.Second))
+			_, err := clientHandshake(c, handshake{format: format.OldestReleased, cluster: testCluster, target: "b", sender: "a"}, time.Now().Add(time.Second))
 			check(t, err)
 			_, err = c.Write(last)
 			check(t, err)

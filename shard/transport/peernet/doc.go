@@ -13,13 +13,13 @@
 // After the handshake (see handshake.go), each side sends frames. A frame consists of a 16-byte header and a body.
 // Numbers in the header are little-endian.
 //
-//	length  4 bytes  of the body, at most maxBodyLen
+//	length  4 bytes  of the body, at most maxFrameBodyLen
 //	kind    1 byte
 //	0       1 byte
 //	shard   2 bytes
 //	call    8 bytes  ID chosen by the caller and repeated in the response
 //
-// A message longer than maxBodyLen is sent in fragments, one such message at a time. Short messages are sent
+// A message longer than maxFrameBodyLen is sent in fragments, one such message at a time. Short messages are sent
 // between the fragments, so a long message does not delay heartbeats. Long streams such as snapshots use their own
 // connections (see Endpoint.OpenStream).
 //

@@ -25,26 +25,26 @@ const (
 // ErrDuplicateNode is the reason why a duplicate process is rejected, and why it eventually exits.
 var ErrDuplicateNode = errors.New("another process is running with the same node identity")
 
-// duplicateConn returns an open connection to node that belongs to a process other than processID, or nil if there
-// is none. The caller must hold e.mu.
-func (e *Endpoint) duplicateConn(node string, processID uint16) *Conn {
+// connToOtherProcess returns an open connection to node that belongs to a process other than peerProcessID, or nil if
+// there is none. The caller must hold e.mu.
+func (e *Endpoint) connToOtherProcess(node string, processID uint16) *Conn {
 	if node == "" || processID == 0 {
 		return nil
 	}
 	for c := range e.conns {
-		if c.peer == node && c.processID != 0 && c.processID != processID && !c.IsClosed() {
+		if c.peer == node && c.peerProcessID != 0 && c.peerProcessID != processID && !c.IsClosed() {
 			return c
 		}
 	}
 	return nil
 }
 
-// rejectDuplicate reports whether nc must be rejected because another process with the same node identity is
+// checkAndLogDuplicate reports whether nc must be rejected because another process with the same node identity is
 // connected. If so, it logs both addresses.
-func (e *Endpoint) rejectDuplicate(nc net.Conn, node string, processID uint16) bool {
+func (e *Endpoint) checkAndLogDuplicate(nc net.Conn, node string, processID uint16) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	c := e.duplicateConn(node, processID)
+	c := e.connToOtherProcess(node, processID)
 	if c == nil {
 		return false
 	}
@@ -57,9 +57,9 @@ func (e *Endpoint) rejectDuplicate(nc net.Conn, node string, processID uint16) b
 	return true
 }
 
-// exitIfDuplicate calls Config.OnDuplicateNode if no peer is connected, and at least one peer has rejected this
+// notifyIfSelfIsDuplicate calls Config.OnDuplicateNode if no peer is connected, and at least one peer has rejected this
 // process as a duplicate for duplicateExitDelay.
-func (e *Endpoint) exitIfDuplicate() {
+func (e *Endpoint) notifyIfSelfIsDuplicate() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	rejected := false

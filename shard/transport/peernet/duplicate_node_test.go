@@ -20,7 +20,7 @@ import (
 func TestDuplicateNode(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
-		defer w.Wait()
+		defer w.WaitConnsClosed()
 		n := memnet.NewWithLinks(w)
 		var log bytes.Buffer
 		a := openNodeAt(t, n, "a", Config{Self: "a", Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
@@ -64,7 +64,7 @@ func TestDuplicateNode(t *testing.T) {
 func TestConnectionClearsDuplicateRejection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewLinks(func() time.Duration { return time.Microsecond }, nil)
-		defer w.Wait()
+		defer w.WaitConnsClosed()
 		n := memnet.NewWithLinks(w)
 		c := openNodeAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), OnDuplicateNode: func(err error) { t.Error(err) }})
 		_, _ = c.Peer("a").Conn(t.Context()) // Node a is not listening yet.

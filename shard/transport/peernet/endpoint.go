@@ -33,10 +33,10 @@ type Config struct {
 	// OnDuplicateNode is called when this process must exit, because the other nodes are connected to another
 	// process with the same node identity. It may be nil, and must not block.
 	OnDuplicateNode func(error)
-	// CountEvent is called with "opened", "failed" or "broken" for each such event on a connection to a node. It
-	// may be nil.
-	CountEvent func(result string)
-	Log        *slog.Logger
+	// CountConnectionEvent is called with "opened", "failed" or "broken" for each such event on a connection to a node.
+	// It may be nil.
+	CountConnectionEvent func(result string)
+	Log                  *slog.Logger
 }
 
 // Endpoint manages a process's connections to nodes. All methods except Handle and HandleStreams are safe for
@@ -48,7 +48,7 @@ type Endpoint struct {
 	ctx            context.Context // canceled by Close
 	cancel         context.CancelFunc
 	done           sync.WaitGroup
-	// processID is a random number that distinguishes this process from others with the same node identity. It is 0
+	// peerProcessID is a random number that distinguishes this process from others with the same node identity. It is 0
 	// if this process is not a node.
 	processID uint16
 
@@ -101,10 +101,10 @@ func (e *Endpoint) Close() {
 	e.done.Wait()
 }
 
-// countEvent reports a connection event to Config.CountEvent, if that is set.
-func (e *Endpoint) countEvent(result string) {
-	if e.cfg.CountEvent != nil {
-		e.cfg.CountEvent(result)
+// countConnectionEvent reports a connection event to Config.CountConnectionEvent, if that is set.
+func (e *Endpoint) countConnectionEvent(result string) {
+	if e.cfg.CountConnectionEvent != nil {
+		e.cfg.CountConnectionEvent(result)
 	}
 }
 
@@ -132,7 +132,7 @@ func (e *Endpoint) monitorConns() {
 		for _, c := range e.allConns() {
 			c.checkLiveness()
 		}
-		e.exitIfDuplicate()
+		e.notifyIfSelfIsDuplicate()
 	}
 }
 
@@ -157,11 +157,11 @@ func (e *Endpoint) Accept(nc net.Conn) error {
 		_ = nc.Close()
 		return err
 	}
-	if hello.purpose != purposeFrames {
+	if hello.purpose != purposeMultiplexedFrames {
 		return e.serveStream(nc, hello)
 	}
 	c := newConn(nc, hello.sender, false, &e.handlers)
-	c.processID = hello.processID
+	c.peerProcessID = hello.processID
 	return e.serveConn(c)
 }
 
@@ -175,11 +175,11 @@ func (e *Endpoint) validateHandshake(nc net.Conn, hello handshake) handshakeRepl
 		return replyWrongCluster
 	case hello.target != e.cfg.Self && hello.target != name:
 		return replyWrongNode
-	case hello.sender == "" && hello.purpose != purposeFrames:
+	case hello.sender == "" && hello.purpose != purposeMultiplexedFrames:
 		return replyUnauthorized
 	case hello.sender != "" && e.cfg.CheckIdentity != nil && e.cfg.CheckIdentity(nc, hello.sender) != nil:
 		return replyUnauthorized
-	case e.rejectDuplicate(nc, hello.sender, hello.processID):
+	case e.checkAndLogDuplicate(nc, hello.sender, hello.processID):
 		return replyDuplicateNode
 	}
 	return replyAccepted
@@ -235,7 +235,7 @@ func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 		_ = c.nc.Close()
 		return nil, errClosed
 	}
-	if e.duplicateConn(c.peer, c.processID) != nil {
+	if e.connToOtherProcess(c.peer, c.peerProcessID) != nil {
 		_ = c.nc.Close()
 		return nil, ErrDuplicateNode
 	}

@@ -22,8 +22,8 @@ const (
 	// KindRejection is an error response to a request. Its body is the error text.
 	KindRejection
 
-	// KindAppend is a raft.AppendEntriesRequest. Package raftnet handles this kind and the next four.
-	KindAppend
+	// KindAppendEntries is a raft.AppendEntriesRequest. Package raftnet handles this kind and the next four.
+	KindAppendEntries
 	// KindVote is a raft.RequestVoteRequest.
 	KindVote
 	// KindPreVote is a raft.RequestPreVoteRequest.
@@ -35,25 +35,25 @@ const (
 
 	// KindPropose is a proposal, for package shardrpc.
 	KindPropose
-	// KindLevels is a poll for stock levels, for package shardrpc.
-	KindLevels
+	// KindLevelsPoll is a poll for stock levels, for package shardrpc.
+	KindLevelsPoll
 
-	kindEnd
+	numKinds
 )
 
 const (
 	headerLen = 16
 
-	// maxBodyLen limits the body of a frame. It also bounds how much of a long message can be sent ahead of a
+	// maxFrameBodyLen limits the body of a frame. It also bounds how much of a long message can be sent ahead of a
 	// heartbeat.
-	maxBodyLen = 32 << 10
+	maxFrameBodyLen = 32 << 10
 
 	// maxMessageLen limits a fragmented message. Raft's largest request has 16 entries of slightly more than 1 MiB
 	// each.
 	maxMessageLen = 32 << 20
 
 	// readBufferSize is large enough for the largest frame plus several short ones.
-	readBufferSize = 2 * maxBodyLen
+	readBufferSize = 2 * maxFrameBodyLen
 )
 
 var (
@@ -114,10 +114,10 @@ func (t Text) AppendTo(b []byte) []byte { return append(b, t...) }
 
 // Reader reads frames, and reassembles fragmented messages.
 type Reader struct {
-	r            *bufio.Reader
-	lastFrameLen int    // bytes of the last frame that are still buffered in r
-	assembled    []byte // the fragments of the current long message received so far
-	missingBytes uint64 // bytes of the long message that have not arrived yet
+	r              *bufio.Reader
+	lastFrameLen   int    // bytes of the last frame that are still buffered in r
+	partialMessage []byte // the fragments of the current long message received so far
+	missingBytes   uint64 // bytes of the long message that have not arrived yet
 }
 
 // NewReader returns a Reader that reads frames from r.
@@ -166,7 +166,7 @@ func (f *Reader) readFrame() (h Header, body []byte, err error) {
 		return h, nil, err
 	}
 	h, length := decodeHeader(b)
-	if length > maxBodyLen {
+	if length > maxFrameBodyLen {
 		return h, nil, errTooLong
 	}
 	b, err = f.r.Peek(headerLen + int(length))
@@ -184,18 +184,18 @@ func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
 	switch {
 	case size == 0 || h.CallID > maxMessageLen || f.missingBytes > 0 && f.missingBytes != h.CallID+size:
 		return nil, errBadFragment
-	case uint64(len(f.assembled))+size+h.CallID < headerLen:
+	case uint64(len(f.partialMessage))+size+h.CallID < headerLen:
 		return nil, errTruncated
 	}
-	if have := len(f.assembled); have+len(fragment) > cap(f.assembled) {
-		f.assembled = slices.Grow(f.assembled, min(len(fragment)+int(h.CallID), len(fragment)+4*have))
+	if have := len(f.partialMessage); have+len(fragment) > cap(f.partialMessage) {
+		f.partialMessage = slices.Grow(f.partialMessage, min(len(fragment)+int(h.CallID), len(fragment)+4*have))
 	}
-	f.assembled = append(f.assembled, fragment...)
+	f.partialMessage = append(f.partialMessage, fragment...)
 	f.missingBytes = h.CallID
 	if f.missingBytes > 0 {
 		return nil, nil
 	}
-	whole := f.assembled
-	f.assembled = nil
+	whole := f.partialMessage
+	f.partialMessage = nil
 	return whole, nil
 }

@@ -24,7 +24,7 @@ func readAll(stream []byte) (bodies []string, err error) {
 
 // fragmented encodes a message as two fragments with a short message between them.
 func fragmented(message string) []byte {
-	whole := AppendFrame(nil, Header{Kind: KindAppend}, Text(message))
+	whole := AppendFrame(nil, Header{Kind: KindAppendEntries}, Text(message))
 	b := AppendFrame(nil, Header{Kind: kindFragment, CallID: uint64(len(whole) - 5)}, Text(whole[:5]))
 	b = AppendFrame(b, Header{Kind: kindPing}, Text("short"))
 	return AppendFrame(b, Header{Kind: kindFragment}, Text(whole[5:]))
@@ -44,7 +44,7 @@ func TestDamagedFrames(t *testing.T) {
 		return AppendFrame(nil, Header{Kind: kindFragment, CallID: left}, Text(content))
 	}
 	tests := map[string][]byte{
-		"too long":             Header{Kind: kindPing}.appendTo(nil, maxBodyLen+1),
+		"too long":             Header{Kind: kindPing}.appendTo(nil, maxFrameBodyLen+1),
 		"an empty fragment":    fragment(9, ""),
 		"a huge message":       fragment(maxMessageLen+1, "x"),
 		"inconsistent lengths": append(fragment(90, "x"), fragment(90, "x")...),
@@ -62,7 +62,7 @@ func TestDamagedFrames(t *testing.T) {
 // FuzzFrames reads arbitrary data as a connection's content. False lengths must not allocate
 // memory.
 func FuzzFrames(f *testing.F) {
-	f.Add(AppendFrame(nil, Header{Kind: KindAppend, Shard: 3, CallID: 4}, Text("content")))
+	f.Add(AppendFrame(nil, Header{Kind: KindAppendEntries, Shard: 3, CallID: 4}, Text("content")))
 	f.Add(fragmented("content"))
 	f.Add(AppendFrame(nil, Header{Kind: kindFragment, CallID: maxMessageLen}, Text("x")))
 	f.Fuzz(func(t *testing.T, stream []byte) {

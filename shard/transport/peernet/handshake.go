@@ -31,7 +31,7 @@ const (
 type Purpose uint8
 
 const (
-	purposeFrames Purpose = iota
+	purposeMultiplexedFrames Purpose = iota
 	// PurposeSnapshot marks a stream that carries a Raft snapshot. See Endpoint.OpenStream.
 	PurposeSnapshot
 	// PurposeBackup marks a stream for a backup or a restore.
@@ -53,7 +53,7 @@ type handshake struct {
 }
 
 // handshakeReply is the accepting side's one-byte reply to a handshake. If the dialing side sent a process ID, a
-// successful reply is replyAcceptedWithID, followed by the two bytes of the accepting side's process ID.
+// successful reply is replyAcceptedWithProcessID, followed by the two bytes of the accepting side's process ID.
 type handshakeReply uint8
 
 const (
@@ -63,7 +63,7 @@ const (
 	replyWrongNode
 	replyUnauthorized
 	replyDuplicateNode
-	replyAcceptedWithID
+	replyAcceptedWithProcessID
 )
 
 var rejectionMessages = map[handshakeReply]string{
@@ -100,7 +100,7 @@ func readHandshakeReply(r io.Reader) (processID uint16, err error) {
 	switch v := handshakeReply(reply[0]); v {
 	case replyAccepted:
 		return 0, nil
-	case replyAcceptedWithID:
+	case replyAcceptedWithProcessID:
 		_, err := io.ReadFull(r, reply[1:])
 		return binary.BigEndian.Uint16(reply[1:]), err
 	case replyDuplicateNode:
@@ -117,7 +117,7 @@ func readHandshakeReply(r io.Reader) (processID uint16, err error) {
 // encodeReply encodes the accepting side's reply to the handshake h.
 func (h handshake) encodeReply(v handshakeReply, processID uint16) []byte {
 	if v == replyAccepted && h.processID != 0 {
-		return binary.BigEndian.AppendUint16([]byte{byte(replyAcceptedWithID)}, processID)
+		return binary.BigEndian.AppendUint16([]byte{byte(replyAcceptedWithProcessID)}, processID)
 	}
 	return []byte{byte(v)}
 }

@@ -25,7 +25,7 @@ func TestHandshakeValidation(t *testing.T) {
 			want string
 		}{
 			{handshake{cluster: testCluster, target: "b"}, ""},
-			{handshake{format: format.FirstReleased, cluster: testCluster, target: "b"}, ""},
+			{handshake{format: format.OldestReleased, cluster: testCluster, target: "b"}, ""},
 			{handshake{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
 			{handshake{cluster: testCluster, target: "b", sender: "a.1"}, ""},
 			{handshake{cluster: strings.Repeat("b2", clusterIDLen), target: "b"}, "another cluster"},
@@ -53,7 +53,7 @@ func TestHandshakeFixtures(t *testing.T) {
 		check(t, err)
 		return b
 	}
-	formattest.RunFixtures(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
+	formattest.ForEachVersionFixture(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
 		want.format = written
 		if got, err := readHandshake(bytes.NewReader(b[len(Magic):])); err != nil || got != want {
 			t.Errorf("readHandshake returned %+v, %v, want %+v", got, err, want)
@@ -98,7 +98,7 @@ func TestHandshakeChecksIncarnation(t *testing.T) {
 	e := New(Config{Cluster: testCluster, Self: "b.2", NewestFormat: format.Newest})
 	defer e.Close()
 	for target, want := range map[string]handshakeReply{"b": replyAccepted, "b.2": replyAccepted, "b.1": replyWrongNode, "": replyWrongNode} {
-		if got := e.validateHandshake(nil, handshake{format: format.FirstReleased, cluster: testCluster, target: target}); got != want {
+		if got := e.validateHandshake(nil, handshake{format: format.OldestReleased, cluster: testCluster, target: target}); got != want {
 			t.Errorf("target %q got reply %d, want %d", target, got, want)
 		}
 	}

@@ -31,7 +31,7 @@ type testNode struct {
 }
 
 const (
-	kindEcho    = KindAppend
+	kindEcho    = KindAppendEntries
 	kindIgnored = KindVote
 )
 

@@ -32,10 +32,10 @@ type Peer struct {
 	createdAt      time.Time
 	firstDialDone  chan struct{} // closed after the first attempt to connect
 
-	mu         sync.Mutex
-	outbound   *Conn     // latest connection dialed by this process; may be nil or closed
-	inbound    *Conn     // latest connection dialed by the peer; may be nil or closed
-	rejectedAt time.Time // see rejectedAsDuplicateSince
+	mu                         sync.Mutex
+	outbound                   *Conn     // latest connection dialed by this process; may be nil or closed
+	inbound                    *Conn     // latest connection dialed by the peer; may be nil or closed
+	firstRejectedAsDuplicateAt time.Time // see rejectedAsDuplicateSince
 }
 
 // Peer returns the peer with the given name. The first call for a name starts to connect in the background.
@@ -118,16 +118,16 @@ func (e *Endpoint) maintainConn(p *Peer) {
 		}
 		if err == nil {
 			p.setRejectedAsDuplicate(false) // also if the peer dialed the connection
-			e.countEvent("opened")
-			e.cfg.Log.Info("connected to node", "peer", p.name, "dialled", c.dialled)
+			e.countConnectionEvent("opened")
+			e.cfg.Log.Info("connected to node", "peer", p.name, "dialled", c.isOutbound)
 			<-c.ctx.Done()
 			pause = minRedialDelay
 			if p.ctx.Err() == nil {
-				e.countEvent("broken")
+				e.countConnectionEvent("broken")
 				e.cfg.Log.Info("lost connection to node", "peer", p.name, "error", c.closeErr())
 			}
 		} else {
-			e.countEvent("failed")
+			e.countConnectionEvent("failed")
 			e.cfg.Log.Debug("cannot connect to node", "peer", p.name, "error", err)
 		}
 		sleep.For(p.ctx, pause/2+rand.N(pause))
@@ -137,17 +137,17 @@ func (e *Endpoint) maintainConn(p *Peer) {
 
 // connect dials p and starts to serve the connection.
 func (e *Endpoint) connect(p *Peer) (*Conn, error) {
-	nc, processID, err := e.dial(p.ctx, p.name, purposeFrames, 0)
+	nc, processID, err := e.dial(p.ctx, p.name, purposeMultiplexedFrames, 0)
 	p.setRejectedAsDuplicate(errors.Is(err, ErrDuplicateNode))
 	if err != nil {
 		return nil, err
 	}
-	if e.rejectDuplicate(nc, p.name, processID) {
+	if e.checkAndLogDuplicate(nc, p.name, processID) {
 		_ = nc.Close()
 		return nil, ErrDuplicateNode
 	}
 	c := newConn(nc, p.name, true, &e.handlers)
-	c.processID = processID
+	c.peerProcessID = processID
 	return c, e.serveConn(c)
 }
 
@@ -157,9 +157,9 @@ func (p *Peer) setRejectedAsDuplicate(rejected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !rejected {
-		p.rejectedAt = time.Time{}
-	} else if p.rejectedAt.IsZero() {
-		p.rejectedAt = time.Now()
+		p.firstRejectedAsDuplicateAt = time.Time{}
+	} else if p.firstRejectedAsDuplicateAt.IsZero() {
+		p.firstRejectedAsDuplicateAt = time.Now()
 	}
 }
 
@@ -168,7 +168,7 @@ func (p *Peer) setRejectedAsDuplicate(rejected bool) {
 func (p *Peer) rejectedAsDuplicateSince() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.rejectedAt
+	return p.firstRejectedAsDuplicateAt
 }
 
 // CurrentConn returns the connection that both sides use for their requests, or nil if there is none.
@@ -209,7 +209,7 @@ func (p *Peer) DisconnectedSince() time.Time {
 func (p *Peer) setConn(c *Conn) (old *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.dialled {
+	if c.isOutbound {
 		old, p.outbound = p.outbound, c
 	} else {
 		old, p.inbound = p.inbound, c

@@ -16,7 +16,7 @@ type writeQueue struct {
 	frames           []byte      // encoded frames for the next write
 	longMessages     [][]byte    // messages to send in fragments, oldest first
 	longMessageBytes int         // unsent bytes in longMessages
-	writeSeq         uint64      // sequence number of the next write
+	nextWriteSeq     uint64      // sequence number of the next write
 	timer            *time.Timer // sends delayed frames; nil until needed
 	flushScheduled   bool        // timer is running
 }
@@ -24,7 +24,7 @@ type writeQueue struct {
 // add adds a frame to the next write.
 func (q *writeQueue) add(h Header, m Message) { q.frames = AppendFrame(q.frames, h, m) }
 
-// addLongMessage queues an encoded frame whose body exceeds maxBodyLen, to be sent in fragments.
+// addLongMessage queues an encoded frame whose body exceeds maxFrameBodyLen, to be sent in fragments.
 func (q *writeQueue) addLongMessage(frame []byte) {
 	q.longMessages = append(q.longMessages, frame)
 	q.longMessageBytes += len(frame)
@@ -43,7 +43,7 @@ func (q *writeQueue) takeNextWrite(spare []byte) []byte {
 		b = q.appendFragment(b)
 	}
 	if len(b) > 0 {
-		q.writeSeq++
+		q.nextWriteSeq++
 	}
 	q.frames = spare
 	return b
@@ -53,7 +53,7 @@ func (q *writeQueue) takeNextWrite(spare []byte) []byte {
 // queue.
 func (q *writeQueue) appendFragment(b []byte) []byte {
 	rest := q.longMessages[0]
-	fragment := rest[:min(len(rest), maxBodyLen)]
+	fragment := rest[:min(len(rest), maxFrameBodyLen)]
 	rest = rest[len(fragment):]
 	q.longMessageBytes -= len(fragment)
 	q.longMessages[0] = rest

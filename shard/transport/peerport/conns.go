@@ -41,10 +41,10 @@ func (s *connSet) add(c net.Conn) *trackedConn {
 	return t
 }
 
-// markHTTP records that c carries HTTP requests. If there are too many such connections, it closes an arbitrary
-// other one and returns true. An unauthenticated client with many connections therefore cannot lock out the
+// markHTTPAndEvictIfFull records that c carries HTTP requests. If there are too many such connections, it closes an
+// arbitrary other one and returns true. An unauthenticated client with many connections therefore cannot lock out the
 // cluster's nodes for long.
-func (s *connSet) markHTTP(c *trackedConn) (evicted bool) {
+func (s *connSet) markHTTPAndEvictIfFull(c *trackedConn) (evicted bool) {
 	var other *trackedConn
 	s.mu.Lock()
 	if s.httpConns == nil {
@@ -74,11 +74,11 @@ func (c *trackedConn) Close() error {
 }
 
 // CheckNode returns an error if the process that dialed this connection is not allowed to identify itself as node.
-func (c *trackedConn) CheckNode(node string) error { return certs.CheckNode(c.Conn, node) }
+func (c *trackedConn) CheckNode(node string) error { return certs.VerifyPeerIsNode(c.Conn, node) }
 
 // IsUnauthenticated reports whether the peer connected without a certificate, which is allowed while the cluster
 // migrates to TLS.
-func (c *trackedConn) IsUnauthenticated() bool { return certs.IsUnauthenticated(c.Conn) }
+func (c *trackedConn) IsUnauthenticated() bool { return certs.IsPlaintextOnTLSPort(c.Conn) }
 
 // closeAll closes every tracked connection, and makes add close all later ones.
 func (s *connSet) closeAll() {
@@ -95,7 +95,7 @@ func (s *connSet) closeAll() {
 // httpConn is a connection for HTTP requests that reports 4xx responses. Nodes never send requests that cause them.
 type httpConn struct {
 	*trackedConn
-	onRejected func(from net.Addr, status string)
+	on4xxResponse func(from net.Addr, status string)
 }
 
 // Write implements net.Conn. It detects 4xx responses here, because the HTTP server rejects malformed requests
@@ -104,7 +104,7 @@ func (c *httpConn) Write(b []byte) (int, error) {
 	const status = len("HTTP/1.1 ")
 	if len(b) > status && bytes.HasPrefix(b, []byte("HTTP/1.")) && b[status] == '4' {
 		line, _, _ := bytes.Cut(b[status:], []byte("\r\n"))
-		c.onRejected(c.RemoteAddr(), string(line))
+		c.on4xxResponse(c.RemoteAddr(), string(line))
 	}
 	return c.trackedConn.Write(b)
 }

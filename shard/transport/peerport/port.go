@@ -91,9 +91,9 @@ func Open(cfg Config) (*Port, error) {
 // clusterconfig.PeerConn.
 func (p *Port) HTTPListener() net.Listener { return p.httpQueue }
 
-// JoinCluster makes the port pass peernet connections to endpoint. It is called once, when the node knows its
+// AttachClusterEndpoint makes the port pass peernet connections to endpoint. It is called once, when the node knows its
 // cluster. Closing the port also closes the endpoint.
-func (p *Port) JoinCluster(cluster string, endpoint *peernet.Endpoint) {
+func (p *Port) AttachClusterEndpoint(cluster string, endpoint *peernet.Endpoint) {
 	p.membership.Store(&membership{cluster, endpoint})
 	if p.closed.Load() { // The port was closed concurrently.
 		endpoint.Close()
@@ -163,19 +163,19 @@ func (p *Port) route(c *trackedConn) (rejectReason string) {
 	case peernet.Magic:
 		return p.routePeernet(c)
 	}
-	p.rejectLog.Rejected("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
+	p.rejectLog.LogOncePerHost("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
 	return "unknown"
 }
 
 // routeHTTP passes c to the HTTP listener.
 func (p *Port) routeHTTP(c *trackedConn) {
 	_ = c.SetDeadline(time.Time{})
-	if p.conns.markHTTP(c) {
+	if p.conns.markHTTPAndEvictIfFull(c) {
 		p.rejections.WithLabelValues("busy").Inc()
 	}
 	p.httpQueue.push(&httpConn{c, func(from net.Addr, status string) {
 		p.rejections.WithLabelValues("request").Inc()
-		p.rejectLog.Rejected("peer", from, fmt.Errorf("invalid peer request (returned status %q)", status))
+		p.rejectLog.LogOncePerHost("peer", from, fmt.Errorf("invalid peer request (returned status %q)", status))
 	}})
 }
 
@@ -191,7 +191,7 @@ func (p *Port) routePeernet(c *trackedConn) (rejectReason string) {
 	case err == nil:
 		return ""
 	case errors.Is(err, peernet.ErrHandshakeRejected):
-		p.rejectLog.Rejected("peer", c.RemoteAddr(), err)
+		p.rejectLog.LogOncePerHost("peer", c.RemoteAddr(), err)
 		return "greeting"
 	}
 	return "silent"

@@ -37,7 +37,7 @@ func openTestPort(t *testing.T, n *memnet.Network, name string) *Port {
 	t.Helper()
 	p, err := Open(Config{Network: n.Host(name), ListenAddress: name, Log: discardLog})
 	check(t, err)
-	p.JoinCluster(clusterA, peernet.New(peernet.Config{
+	p.AttachClusterEndpoint(clusterA, peernet.New(peernet.Config{
 		Cluster: clusterA, Self: name, Format: func() format.Version { return format.Newest }, NewestFormat: format.Newest, Log: discardLog,
 	}))
 	return p

@@ -27,15 +27,16 @@ var (
 const (
 	appendHeaderLen = 32
 	entryHeaderLen  = 25
-	voteLen         = 25
+	voteRequestLen  = 25
 	responseLen     = 17
 )
 
 // These flags appear in vote requests and in responses.
 const (
-	// In a response, flagYes means success or a granted vote. In a vote request, it marks a leadership transfer.
-	flagYes       = 1 << iota
-	flagNoBackoff // raft.AppendEntriesResponse.NoRetryBackoff
+	// In a response, flagSuccessOrLeadershipTransfer means success or a granted vote. In a vote request, it marks a
+	// leadership transfer.
+	flagSuccessOrLeadershipTransfer = 1 << iota
+	flagNoBackoff                   // raft.AppendEntriesResponse.NoRetryBackoff
 )
 
 // appendEntriesMessage encodes a raft.AppendEntriesRequest as a peernet.Message.
@@ -78,7 +79,7 @@ type voteRequest struct {
 	flags                     byte
 }
 
-func (v voteRequest) Size() int { return voteLen }
+func (v voteRequest) Size() int { return voteRequestLen }
 func (v voteRequest) AppendTo(b []byte) []byte {
 	return append(appendUint64s(b, v.term, v.lastIndex, v.lastTerm), v.flags)
 }
@@ -106,13 +107,13 @@ func flagIf(set bool, f byte) byte {
 func toResponse(raftResponse any) response {
 	switch r := raftResponse.(type) {
 	case *raft.AppendEntriesResponse:
-		return response{r.Term, r.LastLog, flagIf(r.Success, flagYes) | flagIf(r.NoRetryBackoff, flagNoBackoff)}
+		return response{r.Term, r.LastLog, flagIf(r.Success, flagSuccessOrLeadershipTransfer) | flagIf(r.NoRetryBackoff, flagNoBackoff)}
 	case *raft.RequestVoteResponse:
-		return response{r.Term, 0, flagIf(r.Granted, flagYes)}
+		return response{r.Term, 0, flagIf(r.Granted, flagSuccessOrLeadershipTransfer)}
 	case *raft.RequestPreVoteResponse:
-		return response{r.Term, 0, flagIf(r.Granted, flagYes)}
+		return response{r.Term, 0, flagIf(r.Granted, flagSuccessOrLeadershipTransfer)}
 	case *raft.InstallSnapshotResponse:
-		return response{r.Term, 0, flagIf(r.Success, flagYes)}
+		return response{r.Term, 0, flagIf(r.Success, flagSuccessOrLeadershipTransfer)}
 	}
 	return response{} // The response to TimeoutNow is empty.
 }
@@ -173,7 +174,7 @@ func decodeResponse(b []byte) (response, error) {
 func decodeRequest(k peernet.Kind, body []byte, from raft.RPCHeader) (any, error) {
 	d := decoder{b: body}
 	switch k {
-	case peernet.KindAppend:
+	case peernet.KindAppendEntries:
 		r := &raft.AppendEntriesRequest{
 			RPCHeader: from,
 			Term:      d.u64(), PrevLogEntry: d.u64(), PrevLogTerm: d.u64(), LeaderCommitIndex: d.u64(),
@@ -184,7 +185,7 @@ func decodeRequest(k peernet.Kind, body []byte, from raft.RPCHeader) (any, error
 		r := &raft.RequestVoteRequest{
 			RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64(),
 		}
-		r.LeadershipTransfer = d.u8()&flagYes != 0
+		r.LeadershipTransfer = d.u8()&flagSuccessOrLeadershipTransfer != 0
 		return r, d.finish()
 	case peernet.KindPreVote:
 		r := &raft.RequestPreVoteRequest{RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64()}

@@ -19,9 +19,9 @@ var sampleRequests = []struct {
 	message peernet.Message
 	command any
 }{
-	{peernet.KindAppend, &appendEntriesMessage{Term: 3}, &raft.AppendEntriesRequest{RPCHeader: fromB, Term: 3}},
+	{peernet.KindAppendEntries, &appendEntriesMessage{Term: 3}, &raft.AppendEntriesRequest{RPCHeader: fromB, Term: 3}},
 	{
-		peernet.KindAppend,
+		peernet.KindAppendEntries,
 		&appendEntriesMessage{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 1 << 40, Entries: []*raft.Log{
 			{Index: 5, Term: 3, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("more")}, {Index: 6, Term: 3, Data: []byte("x")},
 		}},
@@ -32,7 +32,7 @@ var sampleRequests = []struct {
 			},
 		},
 	},
-	{peernet.KindVote, voteRequest{7, 8, 9, flagYes}, &raft.RequestVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9, LeadershipTransfer: true}},
+	{peernet.KindVote, voteRequest{7, 8, 9, flagSuccessOrLeadershipTransfer}, &raft.RequestVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9, LeadershipTransfer: true}},
 	{peernet.KindPreVote, voteRequest{7, 8, 9, 0}, &raft.RequestPreVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9}},
 	{peernet.KindTimeoutNow, peernet.Text(""), &raft.TimeoutNowRequest{RPCHeader: fromB}},
 }
@@ -56,7 +56,7 @@ func TestRequestRoundTrip(t *testing.T) {
 }
 
 func TestResponseRoundTrip(t *testing.T) {
-	for _, a := range []response{{}, {1, 2, flagYes}, {1 << 60, 1 << 50, flagYes | flagNoBackoff}} {
+	for _, a := range []response{{}, {1, 2, flagSuccessOrLeadershipTransfer}, {1 << 60, 1 << 50, flagSuccessOrLeadershipTransfer | flagNoBackoff}} {
 		if got, err := decodeResponse(a.AppendTo(nil)); err != nil || got != a {
 			t.Errorf("a round trip of %+v returned %+v, %v, want the same response", a, got, err)
 		}

@@ -51,7 +51,7 @@ func TestGroupsSurvivePartitions(t *testing.T) {
 // slowNetwork returns a network that delays each packet.
 func slowNetwork(t *testing.T, delay time.Duration) *memnet.Network {
 	w := memnet.NewLinks(func() time.Duration { return delay }, nil)
-	t.Cleanup(w.Wait)
+	t.Cleanup(w.WaitConnsClosed)
 	return memnet.NewWithLinks(w)
 }
 

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// snapshotBytesPerTimeout scales the time that a follower has to install a snapshot. The leader waits one
+	// snapshotBytesPerExtraTimeout scales the time that a follower has to install a snapshot. The leader waits one
 	// additional Config.Timeout for each such number of bytes.
-	snapshotBytesPerTimeout = 256 << 10
+	snapshotBytesPerExtraTimeout = 256 << 10
 
 	// snapshotBufferSize is the size of the writes in which a snapshot is sent.
 	snapshotBufferSize = 64 << 10
@@ -74,13 +74,13 @@ func (t *Transport) InstallSnapshot(
 		err = out.Flush()
 	}
 	if err == nil {
-		err = nc.SetReadDeadline(time.Now().Add(timeout * time.Duration(1+req.Size/snapshotBytesPerTimeout)))
+		err = nc.SetReadDeadline(time.Now().Add(timeout * time.Duration(1+req.Size/snapshotBytesPerExtraTimeout)))
 	}
 	if err != nil {
 		return err
 	}
 	a, err := readResponse(nc)
-	resp.Term, resp.Success = a.term, a.flags&flagYes != 0
+	resp.Term, resp.Success = a.term, a.flags&flagSuccessOrLeadershipTransfer != 0
 	return err
 }
 

@@ -34,15 +34,15 @@ type Config struct {
 
 // Net carries a node's Raft messages. Its methods are safe for concurrent use.
 type Net struct {
-	cfg      Config
-	endpoint *peernet.Endpoint
-	shards   []atomic.Pointer[Transport]
+	cfg               Config
+	endpoint          *peernet.Endpoint
+	transportsByShard []atomic.Pointer[Transport]
 }
 
 // New returns a Net on an endpoint, which must not have connections yet.
 func New(e *peernet.Endpoint, cfg Config) *Net {
-	n := &Net{cfg: cfg, endpoint: e, shards: make([]atomic.Pointer[Transport], cfg.Shards)}
-	for _, k := range []peernet.Kind{peernet.KindAppend, peernet.KindVote, peernet.KindPreVote, peernet.KindTimeoutNow} {
+	n := &Net{cfg: cfg, endpoint: e, transportsByShard: make([]atomic.Pointer[Transport], cfg.Shards)}
+	for _, k := range []peernet.Kind{peernet.KindAppendEntries, peernet.KindVote, peernet.KindPreVote, peernet.KindTimeoutNow} {
 		e.Handle(k, n.serve)
 	}
 	e.HandleStreams(peernet.PurposeSnapshot, n.receiveSnapshot)
@@ -51,10 +51,10 @@ func New(e *peernet.Endpoint, cfg Config) *Net {
 
 // transport returns the transport of a shard, or nil if it has no open replica.
 func (n *Net) transport(shard uint16) *Transport {
-	if int(shard) >= len(n.shards) {
+	if int(shard) >= len(n.transportsByShard) {
 		return nil
 	}
-	return n.shards[shard].Load()
+	return n.transportsByShard[shard].Load()
 }
 
 // maxQueuedRequests limits the requests that wait for a shard's Raft. Each leader sends at most three at a time (a
@@ -91,7 +91,7 @@ func (n *Net) serve(r peernet.Request) error {
 	switch {
 	case t == nil:
 		r.From.Reject(r.CallID, errNoReplica)
-	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, call: r.CallID}):
+	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, callID: r.CallID}):
 		r.From.Reject(r.CallID, errQueueFull)
 	}
 	return nil
@@ -107,30 +107,30 @@ func rpcHeader(id raft.ServerID) raft.RPCHeader {
 // It has no pipeline, which can block a follower silently (hashicorp/raft issue 612) and gains
 // nothing with large batches.
 type Transport struct {
-	net       *Net
-	shard     uint16
-	consumer  chan raft.RPC
-	filter    RPCFilter
-	queue     chan incomingRequest
-	rpc       raft.RPC              // the request that Raft is handling
-	responses chan raft.RPCResponse // receives Raft's response to currentRPC
-	ctx       context.Context       // canceled when the transport or the endpoint is closed
-	cancel    context.CancelFunc
+	net        *Net
+	shard      uint16
+	consumer   chan raft.RPC
+	filter     RPCFilter
+	queue      chan incomingRequest
+	currentRPC raft.RPC              // the request that Raft is handling
+	responses  chan raft.RPCResponse // receives Raft's response to currentRPC
+	ctx        context.Context       // canceled when the transport or the endpoint is closed
+	cancel     context.CancelFunc
 }
 
 // incomingRequest is a Raft request from another node that waits in a shard's queue.
 type incomingRequest struct {
 	command  any
 	from     *peernet.Conn
-	call     uint64
+	callID   uint64
 	snapshot *incomingSnapshot // nil unless the request installs a snapshot
 }
 
 // RPCFilter intercepts the requests of other nodes before Raft handles them, and can delay Raft's responses.
 type RPCFilter interface {
-	// Check is called for each request, after Raft has finished the previous one. If it returns false, Raft does
+	// Admit is called for each request, after Raft has finished the previous one. If it returns false, Raft does
 	// not receive the request, and Admit must arrange for the response. Admit may replace the reader of a snapshot.
-	Check(*raft.RPC) bool
+	Admit(*raft.RPC) bool
 	// WaitSynced is called after a successful response to any request but a snapshot, and before that response is
 	// sent. If it returns an error, the request is rejected with that error instead.
 	WaitSynced() error
@@ -165,7 +165,7 @@ func (t *Transport) tryEnqueue(r incomingRequest) bool {
 
 // Run passes the incoming requests to Raft one at a time and sends the responses, until the transport is closed.
 func (t *Transport) Run() {
-	slot := &t.net.shards[t.shard]
+	slot := &t.net.transportsByShard[t.shard]
 	slot.Store(t)
 	for t.ctx.Err() == nil {
 		select {
@@ -182,14 +182,14 @@ func (t *Transport) Run() {
 
 // handle passes a request through the filter to Raft, and sends the response.
 func (t *Transport) handle(r incomingRequest) {
-	t.rpc = raft.RPC{Command: r.command, RespChan: t.responses}
+	t.currentRPC = raft.RPC{Command: r.command, RespChan: t.responses}
 	if r.snapshot != nil {
-		t.rpc.Reader, t.rpc.RespChan = r.snapshot, r.snapshot.response
+		t.currentRPC.Reader, t.currentRPC.RespChan = r.snapshot, r.snapshot.response
 	}
-	passed := t.filter == nil || t.filter.Check(&t.rpc)
+	passed := t.filter == nil || t.filter.Admit(&t.currentRPC)
 	if passed {
 		select {
-		case t.consumer <- t.rpc:
+		case t.consumer <- t.currentRPC:
 		case <-t.ctx.Done():
 		}
 	}
@@ -214,9 +214,9 @@ func (t *Transport) respond(r incomingRequest, a raft.RPCResponse) {
 	switch {
 	case r.snapshot != nil: // receiveSnapshot returns by itself when the transport closes.
 	case a.Error != nil:
-		r.from.Reject(r.call, a.Error)
+		r.from.Reject(r.callID, a.Error)
 	default:
-		r.from.Respond(r.call, toResponse(a.Response))
+		r.from.Respond(r.callID, toResponse(a.Response))
 	}
 }
 
@@ -305,9 +305,9 @@ func (*Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft
 func (t *Transport) AppendEntries(
 	id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	a, err := t.roundTrip(id, peernet.KindAppend, (*appendEntriesMessage)(req))
+	a, err := t.roundTrip(id, peernet.KindAppendEntries, (*appendEntriesMessage)(req))
 	resp.Term, resp.LastLog = a.term, a.lastIndex
-	resp.Success = a.flags&flagYes != 0
+	resp.Success = a.flags&flagSuccessOrLeadershipTransfer != 0
 	resp.NoRetryBackoff = a.flags&flagNoBackoff != 0
 	return err
 }
@@ -316,9 +316,9 @@ func (t *Transport) AppendEntries(
 func (t *Transport) RequestVote(
 	id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	request := voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, flagIf(req.LeadershipTransfer, flagYes)}
+	request := voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, flagIf(req.LeadershipTransfer, flagSuccessOrLeadershipTransfer)}
 	a, err := t.roundTrip(id, peernet.KindVote, request)
-	resp.Term, resp.Granted = a.term, a.flags&flagYes != 0
+	resp.Term, resp.Granted = a.term, a.flags&flagSuccessOrLeadershipTransfer != 0
 	return err
 }
 
@@ -327,7 +327,7 @@ func (t *Transport) RequestPreVote(
 	id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	a, err := t.roundTrip(id, peernet.KindPreVote, voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, 0})
-	resp.Term, resp.Granted = a.term, a.flags&flagYes != 0
+	resp.Term, resp.Granted = a.term, a.flags&flagSuccessOrLeadershipTransfer != 0
 	return err
 }
 

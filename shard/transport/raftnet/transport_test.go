@@ -152,7 +152,7 @@ type oddIndexFilter struct {
 	syncs atomic.Int32
 }
 
-func (g *oddIndexFilter) Check(rpc *raft.RPC) bool {
+func (g *oddIndexFilter) Admit(rpc *raft.RPC) bool {
 	if g.busy.Load() {
 		g.t.Error("a request is checked while Raft is busy")
 	}

@@ -11,9 +11,9 @@ import (
 	"text/template"
 )
 
-// generatedFiles maps the path of each generated file, relative to the clients' directory, to the type syntax of its
-// language.
-var generatedFiles = map[string]typeSyntax{
+// syntaxByGeneratedFile maps the path of each generated file, relative to the clients' directory, to the type syntax of
+// its language.
+var syntaxByGeneratedFile = map[string]typeSyntax{
 	"typescript/stockade.cjs":   {}, // JavaScript has no types.
 	"typescript/stockade.d.cts": typeScriptSyntax,
 	"python/stockade/api.py":    pythonSyntax,
@@ -52,7 +52,7 @@ func renderFiles(specPath, clientsDir string) (map[string][]byte, error) {
 		return nil, err
 	}
 	files := make(map[string][]byte)
-	for name, syntax := range generatedFiles {
+	for name, syntax := range syntaxByGeneratedFile {
 		path := filepath.Join(clientsDir, name)
 		templatePath := path + ".tmpl"
 		tmpl, err := template.New(filepath.Base(templatePath)).Funcs(templateFuncs(api, syntax)).ParseFiles(templatePath)

@@ -23,8 +23,8 @@ type operation struct {
 	ResponseFields []string
 }
 
-// maxResponseFields limits operation.ResponseFields. Older nodes can lack the required fields that follow.
-const maxResponseFields = 2
+// maxIdentifyingResponseFields limits operation.ResponseFields. Older nodes can lack the required fields that follow.
+const maxIdentifyingResponseFields = 2
 
 // field is an argument of an operation, or a property of an object.
 type field struct {
@@ -97,15 +97,15 @@ type operationObject struct {
 	Summary     string
 	Description string
 	Parameters  []*parameter
-	RequestBody bodyObject
-	Responses   map[string]bodyObject // The key is the HTTP status.
+	RequestBody requestOrResponseBody
+	Responses   map[string]requestOrResponseBody // The key is the HTTP status.
 
 	// AddedFields lists the fields that the first release did not have.
 	AddedFields []string `json:"x-added"`
 }
 
-// bodyObject is an OpenAPI request body or response.
-type bodyObject struct {
+// requestOrResponseBody is an OpenAPI request body or response.
+type requestOrResponseBody struct {
 	Content map[string]struct{ Schema *schema } // The key is the media type.
 }
 
@@ -136,7 +136,7 @@ func (api *spec) parseOperation(method, path string, text []byte) (operation, er
 	op.Response, op.Stream = object.successSchema()
 	if op.Response != nil {
 		required := api.requiredFields(op.Response)
-		op.ResponseFields = required[:min(len(required), maxResponseFields)]
+		op.ResponseFields = required[:min(len(required), maxIdentifyingResponseFields)]
 	}
 	if op.Stream {
 		op.Doc = "Yields the same events as `watch`, and also checkpoints.\n\n" +
@@ -177,8 +177,9 @@ func (o *operationObject) successSchema() (s *schema, stream bool) {
 	return s, stream
 }
 
-// headerArguments maps the headers that a caller can set to their argument names. The client sets other headers itself.
-var headerArguments = map[string]string{"Idempotency-Key": "key", "If-Match": "if_match", "If-None-Match": "if_none_match"}
+// argumentNamesByHeader maps the headers that a caller can set to their argument names. The client sets other headers
+// itself.
+var argumentNamesByHeader = map[string]string{"Idempotency-Key": "key", "If-Match": "if_match", "If-None-Match": "if_none_match"}
 
 // parameterField converts a parameter to an argument. The name is empty for a header that callers cannot set.
 func (api *spec) parameterField(p *parameter) field {
@@ -189,7 +190,7 @@ func (api *spec) parameterField(p *parameter) field {
 	if p.In != "header" {
 		return f
 	}
-	f.Name = headerArguments[p.Name]
+	f.Name = argumentNamesByHeader[p.Name]
 	if f.Name == "key" {
 		f.Required = false
 		f.Doc = "The idempotency key. Repeat a call with the same key to retry it safely. " +

@@ -8,27 +8,27 @@ import (
 
 // typeSyntax describes how a language writes types.
 type typeSyntax struct {
-	jsonTypes         map[string]string // jsonTypes maps the name of a JSON type to the language's type.
-	void              string            // void is the result type of a method that returns nothing.
-	arrayFormat       string            // arrayFormat formats an array, given the type of its items.
-	simpleArrayFormat string            // simpleArrayFormat, if set, replaces arrayFormat for a one-word item type.
-	literalsFormat    string            // literalsFormat, if set, formats a comma-separated list of allowed strings.
-	quote             string            // quote encloses a string literal.
+	namesByJSONType        map[string]string // namesByJSONType maps the name of a JSON type to the language's type.
+	void                   string            // void is the result type of a method that returns nothing.
+	arrayFormat            string            // arrayFormat formats an array, given the type of its items.
+	oneWordItemArrayFormat string            // oneWordItemArrayFormat, if set, replaces arrayFormat for a one-word item type.
+	literalsFormat         string            // literalsFormat, if set, formats a comma-separated list of allowed strings.
+	quote                  string            // quote encloses a string literal.
 }
 
 var typeScriptSyntax = typeSyntax{
-	jsonTypes: map[string]string{
+	namesByJSONType: map[string]string{
 		"string": "string", "integer": "number", "number": "number", "boolean": "boolean", "null": "null",
 		"object": "Record<string, unknown>",
 	},
-	void:              "void",
-	arrayFormat:       "(%s)[]",
-	simpleArrayFormat: "%s[]",
-	quote:             "'",
+	void:                   "void",
+	arrayFormat:            "(%s)[]",
+	oneWordItemArrayFormat: "%s[]",
+	quote:                  "'",
 }
 
 var pythonSyntax = typeSyntax{
-	jsonTypes: map[string]string{
+	namesByJSONType: map[string]string{
 		"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None",
 		"object": "dict[str, Any]",
 	},
@@ -39,7 +39,7 @@ var pythonSyntax = typeSyntax{
 }
 
 var phpDocSyntax = typeSyntax{
-	jsonTypes: map[string]string{
+	namesByJSONType: map[string]string{
 		"string": "string", "integer": "int", "number": "float", "boolean": "bool", "null": "null",
 		"object": "array<string, mixed>",
 	},
@@ -119,8 +119,8 @@ func (api *spec) formatType(syntax typeSyntax, s *schema) string {
 		return formatLiteralType(syntax, resolved)
 	case resolved.Items != nil:
 		item := api.formatType(syntax, resolved.Items)
-		if syntax.simpleArrayFormat != "" && !strings.Contains(item, " ") {
-			return fmt.Sprintf(syntax.simpleArrayFormat, item)
+		if syntax.oneWordItemArrayFormat != "" && !strings.Contains(item, " ") {
+			return fmt.Sprintf(syntax.oneWordItemArrayFormat, item)
 		}
 		return fmt.Sprintf(syntax.arrayFormat, item)
 	default:
@@ -129,7 +129,7 @@ func (api *spec) formatType(syntax typeSyntax, s *schema) string {
 			names = []any{resolved.Type}
 		}
 		for _, name := range names {
-			variants = append(variants, syntax.jsonTypes[name.(string)])
+			variants = append(variants, syntax.namesByJSONType[name.(string)])
 		}
 	}
 	return strings.Join(variants, " | ")
@@ -145,7 +145,7 @@ func formatLiteralType(syntax typeSyntax, s *schema) string {
 	nullSuffix := ""
 	for _, value := range values {
 		if value == nil {
-			nullSuffix = " | " + syntax.jsonTypes["null"]
+			nullSuffix = " | " + syntax.namesByJSONType["null"]
 			continue
 		}
 		literals = append(literals, syntax.quote+value.(string)+syntax.quote)
