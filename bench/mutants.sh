@@ -77,19 +77,19 @@ plant "an old policy overwrites a newer one" allocator/ledger/transfer.go \
 plant "units in transit are not counted" allocator/cut.go \
 	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
 plant "a transfer that timed out is not retried" shard/leader/outbox/sender.go \
-	'dest.deliveredThrough = dest.ackedThrough' 'dest.deliveredThrough = dest.sentThrough' "${protocol[@]}"
+	'dest.deliveredThroughSeq = dest.removedThroughSeq' 'dest.deliveredThroughSeq = dest.sentThroughSeq' "${protocol[@]}"
 plant "the newer of two competing requests keeps its units" shard/leader/waitqueue/claims.go \
 	'cmp.Compare(s.home, requester)) < 0' 'cmp.Compare(s.home, requester)) > 0' ./shard/leader/waitqueue Test
 plant "stale stock levels justify a rejection" allocator/cut.go \
-	'const MaxCutAge = 50' 'const MaxCutAge = 50_000' ./shard/levels TestLevels
+	'const MaxRejectionCutAgeMillis = 50' 'const MaxRejectionCutAgeMillis = 50_000' ./shard/levels TestLevels
 plant "after shard activation, the old home shard still accepts some moved keys" allocator/ledger/reserve.go \
-	's.belongsToOtherHome(&cmd.Key, &cmd.Buyer)' 's.belongsToOtherHome(&cmd.Key, &cmd.Buyer) && cmd.Key[9]%4 != 1' "${protocol[@]}"
+	's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer)' 's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer) && cmd.Key[9]%4 != 1' "${protocol[@]}"
 plant "the new home shard does not consult the old one" shard/leader/waitqueue/split.go \
 	'!hasReplica || staysAtShard0' '!hasReplica && !staysAtShard0' "${protocol[@]}"
 plant "after shard activation, a SKU's additional shards are not reported" allocator/ledger/read.go \
-	'shards: s.numHomeShards, hasBucket: true' 'shards: s.cfg.InUse, hasBucket: true' "${protocol[@]}"
+	'activeShards: s.numActiveShards, hasBucket: true' 'activeShards: s.cfg.InUse, hasBucket: true' "${protocol[@]}"
 plant "a moved buyer can reserve at the old home shard again" allocator/ledger/reserve.go \
-	' || s.belongsToOtherHome(&allocator.Key{}, buyer)' '' "${protocol[@]}"
+	' || s.reassignedToOtherHome(&allocator.Key{}, buyer)' '' "${protocol[@]}"
 
 # Raft and time.
 plant "a strong read does not wait for committed entries to be applied" shard/raftgroup/barrier.go \
@@ -105,11 +105,11 @@ plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go 
 
 # Pre-orders and products.
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
-	'max(soldAt, progress.ReadyAt) < s.at' 'soldAt < s.at' ./allocator/ledger 'TestDays$'
+	'max(soldAt, progress.CountsAsSoldAt) < s.at' 'soldAt < s.at' ./allocator/ledger 'TestDays$'
 plant "lines of one cart are not summed for a shared limit" allocator/ledger/limit_group.go \
 	'l.groupUnitsInOtherLines += all[i].Quantity' 'l.groupUnitsInOtherLines += 0' ./allocator/ledger 'TestDays$'
 plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
-	'm.ReadyAt = max(s.clock.now, 1)' 'm.ReadyAt = 0' ./allocator/ledger 'TestDays$'
+	'm.CountsAsSoldAt = max(s.clock.now, 1)' 'm.CountsAsSoldAt = 0' ./allocator/ledger 'TestDays$'
 
 # Overload.
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
