@@ -13,7 +13,7 @@ import (
 // DeleteSKU deletes a SKU. The SKU must be paused or past its sale window on all shards, and must have no reserved
 // units or pending shipments. ifMatch is the required version, or 0 for any version.
 //
-// It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeBelowReserved. It returns a
+// It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeTooFewAvailableToRemove. It returns a
 // *ComponentInUse if the SKU is a component of a bundle.
 func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
 	if err := r.requireFormat4(); err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // EraseBuyer removes a buyer's ID from all shards, and returns the number of reservations and receipts that had it.
-// It is idempotent. It is rejected with CodeBuyerHasReservations if the buyer has an open reservation.
+// It is idempotent. It is rejected with CodeBuyerHasOpenReservations if the buyer has an open reservation.
 func (r *stockOps) EraseBuyer(ctx context.Context, buyerID string) (erased int64, err error) {
 	if err := r.requireFormat4(); err != nil {
 		return 0, err

@@ -10,7 +10,7 @@ import (
 )
 
 // Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. The move
-// can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUHasComponents, CodeBelowReserved or
+// can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUHasComponents, CodeTooFewAvailableToRemove or
 // CodeQuantityLimitExceeded.
 func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (SKUChangeResult, error) {
 	switch {

@@ -67,7 +67,7 @@ type SKUChangeResult struct {
 // use the new policy, and lists those that do not yet. It can be rejected with these codes:
 //   - CodeSKUNotFound, for a new SKU without OnHand
 //   - CodeSKUExists, for an existing SKU with OnHand
-//   - CodeBelowReserved, for a safety stock that is too high
+//   - CodeTooFewAvailableToRemove, for a safety stock that is too high
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
 func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
 	res, err := r.PutSKUWithoutWaiting(ctx, req)
@@ -295,7 +295,7 @@ func waitForCachedLevelsToExpire(ctx context.Context) {
 }
 
 // Adjust corrects the stock of a SKU by a delta on its anchor shard. It can be rejected with CodeKeyReused,
-// CodeSKUNotFound, CodeBelowReserved or CodeQuantityLimitExceeded.
+// CodeSKUNotFound, CodeTooFewAvailableToRemove or CodeQuantityLimitExceeded.
 func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (SKUChangeResult, error) {
 	if req.Delta == 0 {
 		return SKUChangeResult{}, invalidField(api.FieldAt("/delta", "must not be 0"))

@@ -64,7 +64,7 @@ type Node struct {
 	peerFaults     peerFaults
 
 	*clusterManager // Provides Cluster, Change and SetPeerAddress.
-	*backup.Service // Provides Backup, Restore and OnSecretChange.
+	*backup.Service // Provides Backup, Restore and OnHashSecretChange.
 }
 
 // Open starts a node. On the first start, it waits for the other initial nodes until ctx ends, and forms the

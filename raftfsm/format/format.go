@@ -23,7 +23,7 @@ type Version uint8
 //	      SKU names that are not plain. Inactive shards, and splits.
 //	5     Idempotency keys that are retained for the return window. Timestamps on stock movements.
 //	      Pre-orders, which are filled in order. Setting units aside for the first waitlist entry.
-//	      Exchanges. Limit groups. MaxHold. Creating a SKU as paused. Stopping all sales.
+//	      Exchanges. Limit groups. MaxReservationLifetime. Creating a SKU as paused. Stopping all sales.
 //	6     The ledger's rules version, with the rules in ledger/rules.go. Bulk jobs in shard 0.
 //	      Idempotency keys and a version of the sales state in the cluster configuration.
 const Newest Version = 6

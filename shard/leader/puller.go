@@ -218,7 +218,7 @@ func (pl *puller) rejectForShortage(r *queuedRequest, a waitqueue.Action) {
 	})
 }
 
-// shortageResult builds the result for an ActionReject. It replaces this shard's local shortage with the quantities
+// shortageResult builds the result for an ActionRejectOutOfStock. It replaces this shard's local shortage with the quantities
 // of the whole cluster.
 func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator.Result {
 	res := r.lastResult

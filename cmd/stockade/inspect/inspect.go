@@ -254,7 +254,7 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 			if len(found) > 0 {
 				newest = found[0].LastEntry
 			}
-			_ = c.recordDamage(snapshots.CheckNoGapBeforeLog(dir, s.FirstIndex, s.LastIndex, newest)) // CheckGap reports only corruption.
+			_ = c.recordDamage(snapshots.CheckNoGapBeforeLog(dir, s.FirstIndex, s.LastIndex, newest)) // CheckNoGapBeforeLog reports only corruption.
 		}
 	}
 	return err
