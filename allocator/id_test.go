@@ -49,7 +49,7 @@ func TestReservationIDTypos(t *testing.T) {
 func expectMistyped(t *testing.T, text string) {
 	t.Helper()
 	if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrReservationIDChecksum) {
-		t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDCheck", text, id, err)
+		t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDChecksum", text, id, err)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestReservationIDForm(t *testing.T) {
 		good[:5] + "é" + good[7:], ReservationID{}.String(), ReservationID{MaxShards, 1}.String(),
 	} {
 		if id, err := IDSalt(0).Parse(text); !errors.Is(err, ErrMalformedReservationID) {
-			t.Errorf("Parse(%q) = %v, %v, want ErrReservationIDForm", text, id, err)
+			t.Errorf("Parse(%q) = %v, %v, want ErrMalformedReservationID", text, id, err)
 		}
 	}
 }

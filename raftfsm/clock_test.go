@@ -43,7 +43,7 @@ func newLeaderClock(t *testing.T) (*LogClock, *fakeClock) {
 	machine := newFakeClock()
 	c := NewLogClock(machine)
 	if !c.JumpForwardOnColdStart(machine.wall) || !c.BecomeLeader() {
-		t.Fatal("ColdStart or BecomeLeader returned false for a new clock, want true")
+		t.Fatal("JumpForwardOnColdStart or BecomeLeader returned false for a new clock, want true")
 	}
 	return c, machine
 }
@@ -160,7 +160,7 @@ func TestClockColdStart(t *testing.T) {
 			c := NewLogClock(newFakeClock())
 			test.setup(c)
 			if got := c.JumpForwardOnColdStart(test.wall); got != test.jumps {
-				t.Errorf("ColdStart returned %v, want %v", got, test.jumps)
+				t.Errorf("JumpForwardOnColdStart returned %v, want %v", got, test.jumps)
 			}
 			c.BecomeLeader()
 			if got := c.Stamp(); got != test.want {

@@ -77,7 +77,7 @@ func TestClassifyKnowsEveryErrorOfRaft(t *testing.T) {
 	}
 	for _, name := range declared {
 		if !known[name] {
-			t.Errorf("raft.%s has no row in errorClasses", name)
+			t.Errorf("raft.%s has no row in raftErrorOutcomes", name)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func declaredErrors(file *ast.File) (names []string) {
 func classifiedErrors(file *ast.File) (names []string) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.ValueSpec); ok {
-			return spec.Names[0].Name == "errorClasses"
+			return spec.Names[0].Name == "raftErrorOutcomes"
 		}
 		sel, ok := n.(*ast.SelectorExpr)
 		if !ok {

@@ -106,7 +106,7 @@ func TestStockChanges(t *testing.T) {
 		t.Errorf("%d on hand (%v), want 12", s.OnHand(), err)
 	}
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !isRejectedWith(err, allocator.CodeTooFewAvailableToRemove) {
-		t.Errorf("removing more units than exist returned %v, want CodeBelowReserved", err)
+		t.Errorf("removing more units than exist returned %v, want CodeTooFewAvailableToRemove", err)
 	}
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Reason: "nothing"}); !errors.As(err, new(*Invalid)) {
 		t.Errorf("an adjustment by 0 returned %v, want an *Invalid", err)

@@ -88,6 +88,6 @@ func TestAvailabilityCountsMovingUnitsOnce(t *testing.T) {
 	}
 	available, err := r.AvailableUnits(t.Context(), []allocator.SKU{"a"})
 	if err != nil || available["a"] != 10 {
-		t.Errorf("AvailableOf: expected 10 units, got %v and error %v", available, err)
+		t.Errorf("AvailableUnits: expected 10 units, got %v and error %v", available, err)
 	}
 }

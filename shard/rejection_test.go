@@ -149,7 +149,7 @@ func TestRejectedConfirmStaysRejected(t *testing.T) {
 		<-time.After(2 * time.Second) // The reservation expires.
 		other := ask(reserve(2, sku, 1))
 		if r := ask(adjust); r.Code != allocator.CodeTooFewAvailableToRemove || r.Requested != 1 || r.Available != 0 {
-			t.Errorf("Adjust returned %+v, want CodeBelowReserved with 1 requested and 0 available", r)
+			t.Errorf("Adjust returned %+v, want CodeTooFewAvailableToRemove with 1 requested and 0 available", r)
 		}
 		confirmed := func(when string) {
 			t.Helper()

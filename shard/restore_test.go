@@ -83,7 +83,7 @@ func TestInterruptedRestore(t *testing.T) {
 		}
 		_, err = c.nodes["n2"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
 		if !errors.Is(err, backup.ErrNodeUnreachable) || !strings.Contains(err.Error(), "node n1 is unreachable") {
-			t.Errorf("Restore with a stopped node returned %v, want ErrNodeMissing for n1", err)
+			t.Errorf("Restore with a stopped node returned %v, want ErrNodeUnreachable for n1", err)
 		}
 		c.start("n1")
 		must(t, restore(0).OpenShard()) // Simulate a restore that fails after opening one shard.

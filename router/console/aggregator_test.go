@@ -238,7 +238,7 @@ func TestExplainMissingData(t *testing.T) {
 		{api.Moment{Seconds: failed}, nil, "reservation requests are failing"},
 	} {
 		if got := explainUncountedSales(&c.m, c.err); got != c.want {
-			t.Errorf("explainMissingData returned %q, want %q", got, c.want)
+			t.Errorf("explainUncountedSales returned %q, want %q", got, c.want)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 func TestAdminWriteRoutesReadAuditState(t *testing.T) {
 	for _, r := range adminRoutes {
 		if changes := r.role == roleAdmin && r.method != http.MethodGet && r.handle != nil; changes && r.readAuditState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
-			t.Errorf("route %s changes something, but has no readState function", r.op)
+			t.Errorf("route %s changes something, but has no readAuditState function", r.op)
 		}
 	}
 }

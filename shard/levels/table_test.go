@@ -212,11 +212,11 @@ func TestLevelsBecomeStale(t *testing.T) {
 		_, asOf, _ := l.Cut("a")
 		<-time.After(time.Until(asOf.Add(MaxAgeToReject)))
 		if _, now, _ := l.Cut("a"); !now.Equal(asOf) || !l.SoldOut("a", 8) {
-			t.Errorf("at MaxAge, asOf has advanced by %v and SoldOut is %v, want 0s and true", now.Sub(asOf), l.SoldOut("a", 8))
+			t.Errorf("at MaxAgeToReject, asOf has advanced by %v and SoldOut is %v, want 0s and true", now.Sub(asOf), l.SoldOut("a", 8))
 		}
 		<-time.After(1)
 		if l.SoldOut("a", 8) || len(l.ShardsWithStock("a")) != 2 {
-			t.Error("beyond MaxAge, the levels are sold out or list no shards, want them usable only for routing")
+			t.Error("beyond MaxAgeToReject, the levels are sold out or list no shards, want them usable only for routing")
 		}
 		n1.setLevel(0, 1)
 		useFor(l, time.Second, "a")
@@ -311,7 +311,7 @@ func TestLevelsAfterAReconnect(t *testing.T) {
 			t.Errorf("the new stream subscribed to %v in poll %d, want [a b] in poll 1", got, first.PollNumber)
 		}
 		if cachedUnits(l, "b") != 5 || cacheAge(l, "b") > MaxAgeToReject {
-			t.Errorf("after the reconnect, got %d units that are %v old, want 5 within MaxAge", cachedUnits(l, "b"), cacheAge(l, "b"))
+			t.Errorf("after the reconnect, got %d units that are %v old, want 5 within MaxAgeToReject", cachedUnits(l, "b"), cacheAge(l, "b"))
 		}
 	})
 }

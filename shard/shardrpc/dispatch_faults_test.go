@@ -154,7 +154,7 @@ func (c *faultyCluster) violations() (problems []string) {
 		case r.Outcome == Applied && times == 0:
 			problems = append(problems, fmt.Sprintf("proposal %s ended as applied and was not", name))
 		case i%3 == 0 && times > 1:
-			problems = append(problems, fmt.Sprintf("proposal %s, marked NoRetry, was applied %d times", name, times))
+			problems = append(problems, fmt.Sprintf("proposal %s, marked NotIdempotent, was applied %d times", name, times))
 		}
 	}
 	if len(c.late) > 0 {

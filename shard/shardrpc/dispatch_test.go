@@ -117,7 +117,7 @@ func TestRetryActionForEveryReason(t *testing.T) {
 			t.Errorf("%v: got action %d, want %d (listed: %v)", r, got, next, listed)
 		}
 		if got := nextAction(Response{Outcome: Unknown, Reason: r}, true); got != actionComplete {
-			t.Errorf("%v: a NoRetry command is retried after an unknown outcome", r)
+			t.Errorf("%v: a NotIdempotent command is retried after an unknown outcome", r)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 	}
 	sim.restartStoppedNodes()
 	if _, err := c.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(s.backup)); !errors.Is(err, backup.ErrClusterNotEmpty) {
-		t.Errorf("a second Restore returned %v, want ErrClusterInUse", err)
+		t.Errorf("a second Restore returned %v, want ErrClusterNotEmpty", err)
 	}
 	for _, sku := range skus {
 		if sums := sim.readReconciliation(sku); !sums.Balanced {

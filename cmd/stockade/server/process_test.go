@@ -78,7 +78,7 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 				return nil
 			})
 			if err == nil || !errors.Is(err, ErrAlreadyLogged) || !closed {
-				t.Errorf("Run returned %v and closed is %v, want ErrLogged and true", err, closed)
+				t.Errorf("Run returned %v and closed is %v, want ErrAlreadyLogged and true", err, closed)
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), io.ErrShortWrite.Error()) {
 				t.Errorf("the log has %d errors, want one with the cause: %s", n, log.String())

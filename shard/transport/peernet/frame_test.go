@@ -54,7 +54,7 @@ func TestDamagedFrames(t *testing.T) {
 	}
 	for name, b := range tests {
 		if got, err := readAll(append(bytes.Clone(ping), b...)); len(got) != 1 || !errors.Is(err, ErrCorruptFrame) {
-			t.Errorf("%s: read %d frames and then %v, want 1 frame and then ErrFrame", name, len(got), err)
+			t.Errorf("%s: read %d frames and then %v, want 1 frame and then ErrCorruptFrame", name, len(got), err)
 		}
 	}
 }
