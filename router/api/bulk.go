@@ -40,6 +40,9 @@ type BulkRequest struct {
 	// Delta is the number of units to add to each SKU, or a negative number to remove units. It requires an
 	// Idempotency-Key.
 	Delta int64 `json:"delta,omitzero"`
+	// AllowNegative accepts a negative Delta that exceeds a SKU's available stock, and records the excess as a
+	// shortfall. It requires Delta.
+	AllowNegative bool `json:"allow_negative,omitzero"`
 	// SoldBefore marks all units that were sold before this time as shipped. This action cannot be undone.
 	SoldBefore Time `json:"sold_before,omitzero"`
 
@@ -54,6 +57,9 @@ func (r *BulkRequest) Validate() (errs []FieldError) {
 	}
 	if countTrue(r.Paused != nil, len(r.Rules) > len("{}"), r.Delta != 0, r.SoldBefore != 0) != 1 {
 		errs = append(errs, FieldAt("", "must have exactly one action: paused, rules, delta or sold_before"))
+	}
+	if r.AllowNegative && r.Delta == 0 {
+		errs = append(errs, FieldAt("/allow_negative", "requires delta"))
 	}
 	return errs
 }

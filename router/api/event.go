@@ -26,6 +26,9 @@ const (
 	EventShipped EventType = "reservation.shipped"
 	// EventShippedLate reports a shipment after the retention period. The event has a [Receipt].
 	EventShippedLate EventType = "reservation.shipped_late"
+	// EventShipmentCanceled reports that shipped units count as unshipped again. The event has a [Receipt], whose
+	// Lines lists these units. Within the retention period, it also has the [Reservation].
+	EventShipmentCanceled EventType = "reservation.shipment_canceled"
 	// EventReady reports that the last backordered unit of a confirmed reservation has arrived. The event has a
 	// [Receipt].
 	EventReady EventType = "reservation.ready"
@@ -83,6 +86,9 @@ type Event struct {
 	Timestamp Time `json:"timestamp,omitzero"`
 	// Data is the reservation, SKU or buyer that the event is about.
 	Data EventData `json:"data,omitzero"`
+	// Truncated reports whether the lists of lines in Data were cut to keep the event within 60 KiB. It is never
+	// set in a stream that was requested with the parameter full=true.
+	Truncated bool `json:"truncated,omitzero"`
 }
 
 // EventData contains the subject of an event, in its state after the change. The type of the event determines
@@ -91,7 +97,8 @@ type EventData struct {
 	// Reservation is the reservation after the change. For [EventReturnedLate], only ID, Status and Lines are
 	// meaningful, and Lines lists the units of this return.
 	Reservation *Reservation `json:"reservation,omitempty"`
-	// Receipt is set for [EventReady], [EventExchanged], [EventShippedLate] and [EventReturnedLate].
+	// Receipt is set for [EventReady], [EventExchanged], [EventShippedLate], [EventReturnedLate] and
+	// [EventShipmentCanceled].
 	Receipt *Receipt `json:"receipt,omitempty"`
 	// SKU is the SKU after the change. It is set for event types that start with "sku.".
 	SKU *SKUSummary `json:"sku,omitempty"`
@@ -111,8 +118,8 @@ type EventData struct {
 type Receipt struct {
 	// ID is the ID of the reservation.
 	ID string `json:"id"`
-	// Lines lists the units of this shipment or return. For [EventReady] and [EventExchanged], it lists all sold
-	// units.
+	// Lines lists the units of this shipment, canceled shipment or return. For [EventReady] and [EventExchanged],
+	// it lists all sold units.
 	Lines []Line `json:"lines"`
 	// Shipped lists the total units that have been shipped, if they are still known.
 	Shipped []Line `json:"shipped,omitempty"`

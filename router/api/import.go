@@ -6,8 +6,8 @@ import "cmp"
 type ImportSKU struct {
 	// SKU is the name of the SKU.
 	SKU string `json:"sku"`
-	// OnHand is the initial stock of a new SKU. With the parameter existing=count, it is the counted quantity of
-	// an existing SKU.
+	// OnHand is the initial stock of a new SKU, where a negative number is a shortfall. With the parameter
+	// existing=count, it is the counted quantity of an existing SKU.
 	OnHand int64 `json:"on_hand"`
 	PatchSKURequest
 }

@@ -37,6 +37,9 @@ type Line struct {
 	// reserves as many units as it can. If AtLeast is 0, the full Quantity is required. It is allowed in the
 	// same requests as AnyOf.
 	AtLeast int64 `json:"at_least,omitzero"`
+	// RestockSKU is the SKU that receives the units instead of SKU, such as another location. It is allowed only
+	// in a return with [FromShipped] and an idempotency key, and cannot be combined with [DispositionWriteOff].
+	RestockSKU string `json:"restock_sku,omitempty"`
 }
 
 // InParts reports whether the line accepts a partial quantity, or units from several SKUs.
@@ -68,8 +71,8 @@ type ReserveRequest struct {
 	// AtLeast is the minimum number of units to accept if fewer than Quantity are available. Stockade then
 	// reserves as many units as it can. It cannot be combined with WaitMS.
 	AtLeast int64 `json:"at_least,omitzero"`
-	// Lines is the cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Lines
-	// cannot be combined with SKU and Quantity.
+	// Lines is the cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed.
+	// Lines cannot be combined with SKU and Quantity.
 	Lines []Line `json:"lines,omitempty"`
 	// TTLSeconds is the number of seconds until the reservation expires. The default is the smallest
 	// DefaultTTLSeconds of its SKUs.
@@ -148,6 +151,9 @@ type Reservation struct {
 	// reserve or waitlist request whose idempotency key was used before. It is [StatusCanceled] for a confirmed
 	// reservation of which all units were returned.
 	StatusNow Status `json:"status_now,omitempty"`
+	// Truncated reports whether the lists of lines were cut to keep the response to a batch small. This happens
+	// only to reservations with more than 32 lines. Get the reservation to read all of its lines.
+	Truncated bool `json:"truncated,omitzero"`
 }
 
 // LateReturn is the response to a shipment or return after the retention period, when only a compact record
@@ -314,6 +320,17 @@ type ShipRequest struct {
 	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
+// CancelShipmentRequest takes back a shipment. The units count as unshipped again, and the order stays sold.
+// The request requires an idempotency key.
+type CancelShipmentRequest struct {
+	// Lines lists the units whose shipment is canceled. If it is empty, the request covers all shipped units that
+	// were not returned.
+	Lines []Line `json:"lines,omitempty"`
+	// HappenedAt is the time since when the units are in the warehouse, and is required. For a shipment that never
+	// left, use the time of the shipment. For a shipment that came back, use the time of its arrival.
+	HappenedAt Time `json:"happened_at"`
+}
+
 // CancelKeyRequest cancels a reservation by the idempotency key that created it. Use it if you never received
 // the reservation's ID.
 type CancelKeyRequest struct {
@@ -343,6 +360,8 @@ const (
 	ActionReturn ActionOp = "return"
 	// ActionShip records a shipment, like a [ShipRequest].
 	ActionShip ActionOp = "ship"
+	// ActionCancelShipment takes back a shipment, like a [CancelShipmentRequest].
+	ActionCancelShipment ActionOp = "cancel_shipment"
 )
 
 // ActionsRequest performs 1 to 1,000 independent actions. Each one succeeds or fails separately.
@@ -357,8 +376,8 @@ type Action struct {
 	Op ActionOp `json:"op"`
 	// ID is the ID of the reservation.
 	ID string `json:"id"`
-	// Lines lists the lines for "confirm", "change", "exchange", "return" or "ship", as in the single operation.
-	// AnyOf and AtLeast are allowed only with "change" and "exchange".
+	// Lines lists the lines for "confirm", "change", "exchange", "return", "ship" or "cancel_shipment", as in the
+	// single operation. AnyOf and AtLeast are allowed only with "change" and "exchange".
 	Lines []Line `json:"lines,omitempty"`
 	// InsteadOf lists the unshipped units to remove from the order, for [ActionExchange].
 	InsteadOf []Line `json:"instead_of,omitempty"`
@@ -372,15 +391,16 @@ type Action struct {
 	// Revision is the revision that the reservation must have, for [ActionConfirm] and [ActionChange]. It works
 	// like the If-Match header. A reservation that was never changed has revision 1.
 	Revision int64 `json:"revision,omitzero"`
-	// IdempotencyKey is the idempotency key of this action. It is required for "change", for "exchange", and for
-	// "ship" with Lines. It is optional for "return" and for "ship" without Lines. It is not allowed for
-	// "confirm", "cancel" and "extend", which are idempotent without a key.
+	// IdempotencyKey is the idempotency key of this action. It is required for "change", "exchange" and
+	// "cancel_shipment", for "ship" with Lines, and for "return" with a RestockSKU. It is optional for other returns
+	// and shipments. It is not allowed for "confirm", "cancel" and "extend", which are idempotent without a key.
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
 	// From specifies whether the units had shipped, for [ActionReturn].
 	From ReturnFrom `json:"from,omitempty"`
 	// Disposition specifies what happens to the units, for [ActionReturn].
 	Disposition Disposition `json:"disposition,omitempty"`
 	// HappenedAt is the time of the return or shipment, for [ActionReturn] and [ActionShip]. The default is now.
+	// It is required for [ActionCancelShipment].
 	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
@@ -395,14 +415,18 @@ func (a *Action) Validate() (errs []FieldError) {
 	exchanges := a.Op == ActionExchange
 	returns := a.Op == ActionReturn
 	ships := a.Op == ActionShip
+	cancelsShipment := a.Op == ActionCancelShipment
+	movesStock := returns || ships || cancelsShipment
 	rejectUnlessOp("extend or change", "/ttl_seconds", a.TTLSeconds != 0 && a.Op != ActionExtend && !changes)
-	rejectUnlessOp("confirm, change, exchange, return or ship", "/lines", len(a.Lines) > 0 && (a.Op == ActionCancel || a.Op == ActionExtend))
+	rejectUnlessOp("confirm, change, exchange, return, ship or cancel_shipment", "/lines",
+		len(a.Lines) > 0 && (a.Op == ActionCancel || a.Op == ActionExtend))
 	rejectUnlessOp("exchange", "/instead_of", len(a.InsteadOf) > 0 && !exchanges)
 	rejectUnlessOp("change or return", "/buyer_id", a.BuyerID != "" && !changes && !returns)
-	rejectUnlessOp("change, exchange, return or ship", "/idempotency_key", a.IdempotencyKey != "" && !changes && !exchanges && !returns && !ships)
+	rejectUnlessOp("change, exchange, return, ship or cancel_shipment", "/idempotency_key",
+		a.IdempotencyKey != "" && !changes && !exchanges && !movesStock)
 	rejectUnlessOp("change", "/reference", a.Reference != nil && !changes)
 	rejectUnlessOp("confirm or change", "/revision", a.Revision != 0 && !changes && a.Op != ActionConfirm)
-	rejectUnlessOp("return or ship", "/happened_at", a.HappenedAt != 0 && !returns && !ships)
+	rejectUnlessOp("return, ship or cancel_shipment", "/happened_at", a.HappenedAt != 0 && !movesStock)
 	rejectUnlessOp("return", "/from", a.From != "" && !returns)
 	rejectUnlessOp("return", "/disposition", a.Disposition != "" && !returns)
 	if a.Op == ActionExtend && a.TTLSeconds == 0 {
@@ -416,6 +440,12 @@ func (a *Action) Validate() (errs []FieldError) {
 	}
 	if exchanges && a.IdempotencyKey == "" {
 		errs = append(errs, FieldAt("/idempotency_key", "is required for an exchange, so that a retry does not exchange the units twice"))
+	}
+	if cancelsShipment && a.IdempotencyKey == "" {
+		errs = append(errs, FieldAt("/idempotency_key", "is required, so that a retry does not cancel a later shipment"))
+	}
+	if cancelsShipment && a.HappenedAt == 0 {
+		errs = append(errs, FieldAt("/happened_at", "is missing"))
 	}
 	if exchanges {
 		errs = append(errs, (&ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}).Validate()...)
@@ -471,6 +501,9 @@ type Availability struct {
 	// Shards lists the stock in each shard, from a consistent read that counts every unit exactly once. It is
 	// set only with consistency=strong.
 	Shards []AvailabilityShard `json:"shards,omitempty"`
+	// Tracked points to false for an untracked SKU, and for a bundle that has only untracked components. Available
+	// is then 1,000,000,000 while the SKU is on sale. Tracked is nil for all other SKUs. See [IsTracked].
+	Tracked *bool `json:"tracked,omitzero"`
 }
 
 // AvailabilityShard contains one shard's figures in a strongly consistent availability read.
@@ -499,7 +532,7 @@ type AvailabilityList struct {
 	Data []Availability `json:"data"`
 	// Unknown lists the requested SKUs that do not exist.
 	Unknown []string `json:"unknown"`
-	// Total is the sum over all entries in Data.
+	// Total is the sum over all tracked SKUs in Data.
 	Total AvailabilityTotal `json:"total"`
 }
 
@@ -513,10 +546,11 @@ type AvailabilityTotal struct {
 }
 
 // TotalOf returns the combined availability of the SKUs. A SKU that appears more than once is counted once.
+// Untracked SKUs are not counted.
 func TotalOf(all []Availability) (t AvailabilityTotal) {
 	counted := make(map[string]bool, len(all))
 	for i := range all {
-		if a := &all[i]; !counted[a.SKU] {
+		if a := &all[i]; !counted[a.SKU] && IsTracked(a.Tracked) {
 			counted[a.SKU] = true
 			t.Available += a.Available
 			t.InStock += a.InStock
@@ -531,7 +565,7 @@ type AvailabilityPage struct {
 	Data []Availability `json:"data"`
 	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
 	NextCursor *string `json:"next_cursor"`
-	// Total is the sum over all entries in Data. It is set only if the whole result fits on one page.
+	// Total is the sum over all tracked SKUs in Data. It is set only if the whole result fits on one page.
 	Total *AvailabilityTotal `json:"total,omitempty"`
 }
 

@@ -130,7 +130,14 @@ type PatchSKURequest struct {
 	// Metadata contains your own data as a JSON object of up to 4 KiB in canonical form. A PATCH request merges
 	// it into the existing metadata.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
+	// Tracked specifies whether Stockade tracks the stock of the SKU. An untracked SKU, such as postage, never
+	// sells out. The value is fixed when the SKU is created. If Tracked is nil, a new SKU is tracked, and an
+	// existing SKU keeps its value.
+	Tracked *bool `json:"tracked,omitzero"`
 }
+
+// IsTracked reports whether the value of a Tracked field describes a tracked SKU. Nil means tracked.
+func IsTracked(tracked *bool) bool { return tracked == nil || *tracked }
 
 // NameIn returns the product name from a SKU's metadata, which is the string in its "name" member. It returns
 // "" if there is no such string.
@@ -205,7 +212,8 @@ func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 // PutSKURequest creates a SKU or replaces its policy. A field that is not set takes its default value, not
 // its previous value.
 type PutSKURequest struct {
-	// OnHand is the initial stock of a new SKU. Leave it nil to replace the policy of an existing SKU.
+	// OnHand is the initial stock of a new SKU. A negative number creates the SKU with a shortfall. Leave OnHand
+	// nil to replace the policy of an existing SKU.
 	OnHand *int64 `json:"on_hand,omitzero"`
 	PatchSKURequest
 }
@@ -241,6 +249,9 @@ type SKU struct {
 	// Buckets lists the SKU's stock in each shard.
 	Buckets []Bucket `json:"buckets"`
 	Policy
+	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs. See
+	// [IsTracked].
+	Tracked *bool `json:"tracked,omitzero"`
 	// Components lists the components of one unit, if the SKU is a bundle. For a bundle, Available is the number
 	// of complete bundles that the components allow.
 	Components []Component `json:"components,omitempty"`
@@ -318,6 +329,9 @@ type SKUSummary struct {
 	// released units cover the shortfall first.
 	Short int64 `json:"short"`
 	Policy
+	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs. See
+	// [IsTracked].
+	Tracked *bool `json:"tracked,omitzero"`
 	// CreatedAt is the time when the SKU was created.
 	CreatedAt Time `json:"created_at"`
 	// UpdatedAt is the time when the policy was last changed.
@@ -388,6 +402,9 @@ type AdjustRequest struct {
 	Reason string `json:"reason"`
 	// HappenedAt is the time when the stock actually changed. The default is now.
 	HappenedAt Time `json:"happened_at,omitzero"`
+	// AllowNegative accepts a loss that exceeds the available stock, and records the excess as a shortfall. It has
+	// no effect if Delta is positive.
+	AllowNegative bool `json:"allow_negative,omitzero"`
 }
 
 // MoveRequest moves units to another SKU. With BackAt, the move is a temporary allocation.
