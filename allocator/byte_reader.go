@@ -120,6 +120,20 @@ func (c *byteReader) uvarintAtMost(limit uint64, reason string) uint64 {
 	return v
 }
 
+// minLineLen is a lower bound for the encoded length of a line or a shortage.
+const minLineLen = 2
+
+// lineCount reads the length of a list of lines or shortages. It fails if the remaining input is too short for the
+// list, so that a short input cannot cause a large allocation.
+func (c *byteReader) lineCount(tooMany string) int {
+	n := int(c.uvarintAtMost(MaxLines, tooMany))
+	if n*minLineLen > len(c.buf)-c.offset {
+		c.fail("too short")
+		return 0
+	}
+	return n
+}
+
 // signedQuantity reads a zigzag-encoded quantity that may be negative.
 func (c *byteReader) signedQuantity() Quantity {
 	u := c.uvarint()

@@ -245,7 +245,7 @@ func (c *byteReader) readReservation(r *Reservation) {
 
 // resultLines reads a list of lines in a result. Unlike the lines of a command, these may have a quantity of zero.
 func (c *byteReader) resultLines() (lines []Line) {
-	n := int(c.uvarintAtMost(MaxLines, "too many lines"))
+	n := c.lineCount("too many lines")
 	if n > 0 {
 		lines = make([]Line, n)
 	}
@@ -257,7 +257,7 @@ func (c *byteReader) resultLines() (lines []Line) {
 }
 
 func (c *byteReader) readShortages() []Shortage {
-	n := int(c.uvarintAtMost(MaxLines, "too many shortages"))
+	n := c.lineCount("too many shortages")
 	c.check(n > 0, "empty part")
 	all := make([]Shortage, n)
 	for i := 0; i < n && c.failure == ""; i++ {

@@ -53,13 +53,14 @@ func newEncoder(b []byte, kind Kind) coder { return coder{encoding: true, out: a
 // A codeFields method may assign to fields even when encoding. The AppendTo methods therefore take their command by
 // value.
 type coder struct {
-	byteReader              // The input, when decoding.
-	out           []byte    // The output, when encoding.
-	encoding      bool      // The coder encodes. Otherwise it decodes.
-	copyStrings   bool      // Decoded strings and blobs are copied instead of sharing memory with the input.
-	lineBuf       []Line    // Reusable memory for a decoded list of lines.
-	secondLineBuf []Line    // Reusable memory for the second list of an Exchange.
-	messageBuf    []Message // Reusable memory for the messages of a TransferIn.
+	byteReader               // The input, when decoding.
+	out            []byte    // The output, when encoding.
+	encoding       bool      // The coder encodes. Otherwise it decodes.
+	copyStrings    bool      // Decoded strings and blobs are copied instead of sharing memory with the input.
+	lineBuf        []Line    // Reusable memory for the field Lines.
+	removedLineBuf []Line    // Reusable memory for the field RemovedLines.
+	bundleBuf      []Line    // Reusable memory for the field Bundles.
+	messageBuf     []Message // Reusable memory for the messages of a TransferIn.
 }
 
 // hasTrailingPart reports whether an optional, non-empty part follows at the end of the command. When encoding, it

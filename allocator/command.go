@@ -39,6 +39,7 @@ const (
 	KindRaiseRules
 	KindAppendBulkEntry
 	KindSealKey
+	KindCancelShipment
 )
 
 // Command is an input to a shard's state machine. The process that creates a command encodes it once, and the same
@@ -68,8 +69,12 @@ type Reserve struct {
 	// of stock. Insufficient stock then takes precedence over the limits of lines that would not be reserved anyway.
 	// Since format 4.
 	HasAlternatives bool
-	// NoBackorderMask has bit i set if line i must not be backordered. It requires HasAlternatives. Since format 5.
-	NoBackorderMask uint32
+	// NoBackorder contains the positions of the lines that must not be backordered. It requires HasAlternatives. Since
+	// format 5.
+	NoBackorder LineSet
+	// Bundles lists the bundles that the lines were expanded from, sorted by SKU, with the total quantity of each. The
+	// ledger validates their policies when it takes the units, but never reserves or queues a bundle. Since format 6.
+	Bundles []Line
 	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry
 	// gets no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
 	EligibleAt Millis
@@ -128,7 +133,8 @@ type Change struct {
 	// HasAlternatives works as in Reserve. A rejection is not stored under the key, because the router makes its
 	// last attempt without this flag.
 	HasAlternatives  bool
-	NoBackorderMask  uint32 // See Reserve.NoBackorderMask.
+	NoBackorder      LineSet // See Reserve.NoBackorder.
+	Bundles          []Line  // See Reserve.Bundles.
 	ClusterAvailable ClusterAvailable
 }
 
@@ -139,10 +145,11 @@ type Exchange struct {
 	Fingerprint      Fingerprint
 	KeyTime          Millis // See Reserve.KeyTime.
 	ID               ReservationID
-	Lines            []Line // The units to add to the reservation.
-	RemovedLines     []Line // The units to remove. Their SKUs must not appear in Lines.
-	HasAlternatives  bool   // See Change.HasAlternatives.
-	NoBackorderMask  uint32 // See Reserve.NoBackorderMask.
+	Lines            []Line  // The units to add to the reservation.
+	RemovedLines     []Line  // The units to remove. Their SKUs must not appear in Lines.
+	HasAlternatives  bool    // See Change.HasAlternatives.
+	NoBackorder      LineSet // See Reserve.NoBackorder.
+	Bundles          []Line  // See Reserve.Bundles.
 	ClusterAvailable ClusterAvailable
 }
 
@@ -194,6 +201,16 @@ type Ship struct {
 	At          Millis // The time of the shipment, or zero for now.
 }
 
+// CancelShipment makes shipped units of a confirmed reservation unshipped again. The units stay sold. Since format 6.
+type CancelShipment struct {
+	Key         Key // Never zero.
+	Fingerprint Fingerprint
+	KeyTime     Millis // See Reserve.KeyTime.
+	ID          ReservationID
+	Lines       []Line // The units to take back. An empty list selects all shipped units that were not returned.
+	At          Millis // The time from which the units are in the warehouse again, or zero for now.
+}
+
 // ShipSoldBefore marks as shipped all units of a SKU that this shard sold before the time Before.
 type ShipSoldBefore struct {
 	SKU    SKU
@@ -207,7 +224,8 @@ type PutSKU struct {
 	Fingerprint Fingerprint
 	SKU         SKU
 	Policy      Policy
-	// HasOnHand creates the SKU with OnHandDelta units. The command is then rejected if the SKU exists.
+	// HasOnHand creates the SKU with OnHand units. The command is then rejected if the SKU exists. From format 6 on,
+	// OnHand may be negative, which creates the SKU without units and then adjusts it as with Adjust.AllowNegative.
 	HasOnHand        bool
 	OnHand           Quantity
 	IfNoneMatch      bool   // The command is rejected if the SKU exists.
@@ -239,7 +257,7 @@ type Restock struct {
 }
 
 // Adjust changes a SKU's stock by Delta. It is applied at the SKU's anchor. A negative Delta can remove only
-// available units.
+// available units, unless AllowNegative is set.
 type Adjust struct {
 	Key              Key
 	Fingerprint      Fingerprint
@@ -253,6 +271,9 @@ type Adjust struct {
 	// FirstUndoAttemptAt marks an adjustment that reverts the movement at At, and is the time of the first attempt to
 	// do so. The adjustment is rejected if the SKU was counted or created after that movement. Since format 6.
 	FirstUndoAttemptAt Millis
+	// AllowNegative records a loss beyond the available units as a shortfall. Unlike an InventoryCount, the adjustment
+	// also changes the book inventory. Since format 6.
+	AllowNegative bool
 }
 
 // InventoryCount corrects a SKU's stock on hand to the result of a physical count. It is applied at the SKU's

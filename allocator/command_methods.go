@@ -34,6 +34,7 @@ var kindNames = [len(commandFactories)]string{
 	KindRaiseRules:            "RaiseRules",
 	KindAppendBulkEntry:       "AppendBulkEntry",
 	KindSealKey:               "SealKey",
+	KindCancelShipment:        "CancelShipment",
 }
 
 // Name returns the name under which "stockade inspect" lists commands of this kind. It returns an empty string for an
@@ -320,6 +321,16 @@ func (*SetSalesState) Kind() Kind { return KindSetSalesState }
 
 // AppendTo implements Command.
 func (c SetSalesState) AppendTo(b []byte) []byte {
+	x := newEncoder(b, c.Kind())
+	c.codeFields(&x)
+	return x.out
+}
+
+// Kind implements Command.
+func (*CancelShipment) Kind() Kind { return KindCancelShipment }
+
+// AppendTo implements Command.
+func (c CancelShipment) AppendTo(b []byte) []byte {
 	x := newEncoder(b, c.Kind())
 	c.codeFields(&x)
 	return x.out

@@ -73,6 +73,10 @@ const (
 	EventPreorderReady
 	// EventExchanged means that units of a confirmed reservation were exchanged. Its Reservation may be a receipt.
 	EventExchanged
+	// EventShipmentCanceled means that shipped units of a confirmed reservation became unshipped again. Its Reservation
+	// has the canceled units as Lines, and the totals after the change in Shipped, Returned and Backordered. It may be
+	// a receipt. Since format 6.
+	EventShipmentCanceled
 
 	eventKindCount
 )
@@ -115,6 +119,7 @@ var eventClasses = [eventKindCount]eventClass{
 	EventBuyerErased:         classReservation,
 	EventPreorderReady:       classReservation,
 	EventExchanged:           classReservation,
+	EventShipmentCanceled:    classReservation,
 
 	EventSKUCreated:     classSKU,
 	EventSKUChanged:     classSKU,

@@ -39,6 +39,7 @@ var commandFactories = [...]func(old Command) Command{
 	KindRaiseRules:            zeroCommand[RaiseRules],
 	KindAppendBulkEntry:       zeroCommand[AppendBulkEntry],
 	KindSealKey:               zeroCommand[SealKey],
+	KindCancelShipment:        zeroCommand[CancelShipment],
 }
 
 // zeroCommand returns a zeroed command of type T. It reuses the memory of old if old has that type.
@@ -64,14 +65,14 @@ const (
 	reserveFlagReference
 	reserveFlagPurchaseToken // This flag has no payload.
 	reserveFlagAlternatives  // This flag has no payload.
-	reserveFlagInStockMask
+	reserveFlagNoBackorder
 )
 
 func (c *Reserve) codeFields(x *coder) {
 	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	has := x.presenceBits(c.KeyTime != 0, c.TTL != 0, c.Buyer != BuyerHash{}, c.BuyerID != "", c.Reference != "",
-		c.HasPurchaseToken, c.HasAlternatives, c.NoBackorderMask != 0)
+		c.HasPurchaseToken, c.HasAlternatives, !c.NoBackorder.IsZero())
 	codeOptionalNumber(x, has&reserveFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&reserveFlagTTL, &c.TTL, MaxTTL)
 	if has&reserveFlagBuyer != 0 {
@@ -85,7 +86,7 @@ func (c *Reserve) codeFields(x *coder) {
 	}
 	c.HasPurchaseToken = has&reserveFlagPurchaseToken != 0
 	c.HasAlternatives = has&reserveFlagAlternatives != 0
-	codeOptionalNumber(x, has&reserveFlagInStockMask, &c.NoBackorderMask, 1<<MaxLines-1)
+	x.optionalLineSet(has&reserveFlagNoBackorder, &c.NoBackorder)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
 	// A purchase token for several lines requires an extra byte. Routers before format 5 do not write it, so their
@@ -93,11 +94,13 @@ func (c *Reserve) codeFields(x *coder) {
 	if c.HasPurchaseToken && len(c.Lines) > 1 {
 		x.check(x.presenceBits(true) == 1, "purchase token used with multiple SKUs")
 	}
+	x.bundles(&c.Bundles)
 }
 
 func (c *JoinWaitlist) codeFields(x *coder) {
 	(*Reserve)(c).codeFields(x)
-	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != BuyerHash{} && !c.HasAlternatives && c.NoBackorderMask == 0, "incomplete")
+	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != BuyerHash{}, "incomplete")
+	x.check(!c.HasAlternatives && c.NoBackorder.IsZero() && len(c.Bundles) == 0, "alternatives or bundles on a waitlist")
 	x.trailingTime(&c.EligibleAt)
 }
 
@@ -127,7 +130,7 @@ const (
 	changeFlagBuyer
 	changeFlagReference
 	changeFlagAlternatives // This flag has no payload.
-	changeFlagInStockMask
+	changeFlagNoBackorder
 )
 
 func (c *Change) codeFields(x *coder) {
@@ -135,7 +138,7 @@ func (c *Change) codeFields(x *coder) {
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.reservationID(&c.ID)
 	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.NewBuyer != BuyerHash{},
-		c.HasNewReference, c.HasAlternatives, c.NoBackorderMask != 0)
+		c.HasNewReference, c.HasAlternatives, !c.NoBackorder.IsZero())
 	codeOptionalNumber(x, has&changeFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&changeFlagIfMatch, &c.IfMatch, 1<<64-1)
 	codeOptionalNumber(x, has&changeFlagTTL, &c.TTL, MaxTTL)
@@ -148,8 +151,9 @@ func (c *Change) codeFields(x *coder) {
 		x.text(&c.NewReference, 0, MaxReferenceLen)
 	}
 	c.HasAlternatives = has&changeFlagAlternatives != 0
-	codeOptionalNumber(x, has&changeFlagInStockMask, &c.NoBackorderMask, 1<<MaxLines-1)
+	x.optionalLineSet(has&changeFlagNoBackorder, &c.NoBackorder)
 	x.lines(&c.Lines)
+	x.bundles(&c.Bundles)
 	x.clusterAvailable(&c.ClusterAvailable)
 }
 
@@ -159,15 +163,28 @@ func (c *Exchange) codeFields(x *coder) {
 	x.reservationID(&c.ID)
 	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	x.boolFlags(&c.HasAlternatives)
-	codeNumber(x, &c.NoBackorderMask, 0, 1<<MaxLines-1)
-	x.lines(&c.RemovedLines)
-	x.lineBuf, x.secondLineBuf = x.secondLineBuf, x.lineBuf // The second list must not overwrite the first.
+	x.lineSet(&c.NoBackorder)
+	x.linesUsing(&x.removedLineBuf, &c.RemovedLines)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines)+len(c.RemovedLines) > 0, "no lines")
-	for _, l := range c.Lines {
-		x.check(!slices.ContainsFunc(c.RemovedLines, func(o Line) bool { return o.SKU == l.SKU }), "SKU exchanged for itself")
-	}
+	x.check(!haveCommonSKU(c.Lines, c.RemovedLines), "SKU exchanged for itself")
+	x.bundles(&c.Bundles)
 	x.clusterAvailable(&c.ClusterAvailable)
+}
+
+// haveCommonSKU reports whether a SKU is in both lists, which must be sorted by SKU.
+func haveCommonSKU(a, b []Line) bool {
+	for len(a) > 0 && len(b) > 0 {
+		switch {
+		case a[0].SKU < b[0].SKU:
+			a = a[1:]
+		case a[0].SKU > b[0].SKU:
+			b = b[1:]
+		default:
+			return true
+		}
+	}
+	return false
 }
 
 func (c *Return) codeFields(x *coder) {
@@ -198,6 +215,15 @@ func (c *Ship) codeFields(x *coder) {
 	x.trailingTime(&c.At)
 }
 
+func (c *CancelShipment) codeFields(x *coder) {
+	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
+	x.check(c.Key != Key{}, "missing idempotency key")
+	x.reservationID(&c.ID)
+	x.lines(&c.Lines)
+	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
+	codeNumber(x, &c.At, 0, MaxLogTime)
+}
+
 func (c *ShipSoldBefore) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	codeNumber(x, &c.Before, 0, MaxLogTime)
@@ -208,11 +234,20 @@ func (c *PutSKU) codeFields(x *coder) {
 	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.sku(&c.SKU)
 	x.policy(&c.Policy)
-	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused)
-	codeNumber(x, &c.OnHand, 0, MaxQuantity)
+	isNegative := c.OnHand < 0
+	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative)
+	if isNegative {
+		missing := -c.OnHand
+		codeNumber(x, &missing, 1, MaxQuantity)
+		c.OnHand = -missing
+	} else {
+		codeNumber(x, &c.OnHand, 0, MaxQuantity)
+	}
 	x.check(c.HasOnHand || c.OnHand == 0, "quantity set without the on-hand flag")
 	hasNoStock := c.OnHand|c.Policy.SafetyStock|c.Policy.BackorderLimit == 0
 	x.check(!c.Policy.IsBundle || hasNoStock, "stock set on a SKU with components")
+	canBeUntracked := hasNoStock && c.Policy.LowAt == 0 && !c.Policy.IsBundle
+	x.check(!c.Policy.Untracked || canBeUntracked, "stock or components set on an untracked SKU")
 	codeNumber(x, &c.IfMatch, 0, 1<<64-1)
 	x.blob(&c.Metadata, MaxMetadataLen, "metadata too long")
 	x.clusterAvailable(&c.ClusterAvailable)
@@ -245,16 +280,21 @@ func (c *Adjust) codeFields(x *coder) {
 	x.signedDelta(&c.Delta)
 	x.check(c.Delta != 0 && c.Delta >= -MaxQuantity && c.Delta <= MaxQuantity, "quantity out of range")
 	x.text(&c.Reason, 0, MaxReferenceLen)
-	if x.hasZeroPrefixedPart(c.At|c.KeyTime|c.FirstUndoAttemptAt != 0) {
+	if x.hasZeroPrefixedPart(c.At != 0 || c.hasFormat6Fields()) {
 		codeNumber(x, &c.At, 0, MaxLogTime)
-		if x.hasZeroPrefixedPart(c.KeyTime|c.FirstUndoAttemptAt != 0) {
+		if x.hasZeroPrefixedPart(c.hasFormat6Fields()) {
 			codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 			codeNumber(x, &c.FirstUndoAttemptAt, 0, MaxLogTime)
-			x.check(c.KeyTime|c.FirstUndoAttemptAt != 0, "empty part")
+			c.AllowNegative = x.hasZeroPrefixedPart(c.AllowNegative) // The marker is the whole part.
+			x.check(c.hasFormat6Fields(), "empty part")
 		}
-		x.check(c.At|c.KeyTime|c.FirstUndoAttemptAt != 0, "empty part")
+		x.check(c.At != 0 || c.hasFormat6Fields(), "empty part")
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
+}
+
+func (c *Adjust) hasFormat6Fields() bool {
+	return c.KeyTime != 0 || c.FirstUndoAttemptAt != 0 || c.AllowNegative
 }
 
 func (c *InventoryCount) codeFields(x *coder) {
@@ -420,20 +460,31 @@ func (x *coder) buyer(b *BuyerHash) {
 	x.check(*b != BuyerHash{}, "empty buyer")
 }
 
-// lines encodes or decodes a list of lines, which must be sorted by SKU.
-func (x *coder) lines(list *[]Line) {
+// lines encodes or decodes the field Lines of a command.
+func (x *coder) lines(list *[]Line) { x.linesUsing(&x.lineBuf, list) }
+
+// bundles encodes or decodes the field Bundles of a command. An empty list takes no bytes.
+func (x *coder) bundles(list *[]Line) {
+	if x.hasZeroPrefixedPart(len(*list) > 0) {
+		x.linesUsing(&x.bundleBuf, list)
+		x.check(len(*list) > 0, "empty part")
+	}
+}
+
+// linesUsing encodes or decodes a list of lines, which must be sorted by SKU. A decoded list uses the memory of buf.
+func (x *coder) linesUsing(buf, list *[]Line) {
 	if x.encoding {
 		x.out = appendLines(x.out, *list)
 		return
 	}
-	n := int(x.uvarintAtMost(MaxLines, "too many lines"))
+	n := x.lineCount("too many lines")
 	if n == 0 {
 		return
 	}
-	if n > cap(x.lineBuf) {
-		x.lineBuf = make([]Line, n)
+	if n > cap(*buf) {
+		*buf = make([]Line, n)
 	}
-	lines := x.lineBuf[:n]
+	lines := (*buf)[:n]
 	for i := range lines {
 		l := &lines[i]
 		l.SKU = SKU(x.toString(x.byteReader.sku()))
@@ -503,7 +554,7 @@ func (x *coder) policy(p *Policy) {
 	hasIncarnation := p.Incarnation != 0
 	hasBackorderOrLowAt := p.BackorderLimit|p.LowAt != 0
 	hasFormat5Fields := p.RequiresFormat5()
-	x.boolFlags(&reject, &p.IsBundle, &hasFormat5Fields)
+	x.boolFlags(&reject, &p.IsBundle, &hasFormat5Fields, &p.Untracked)
 	if hasFormat5Fields {
 		x.format5Policy(p)
 		x.check(p.RequiresFormat5(), "empty part")

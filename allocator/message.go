@@ -85,7 +85,7 @@ func (k MessageKind) CarriesAvailableUnits() bool {
 // RequiredRules implements VersionedCommand.
 func (c *TransferIn) RequiredRules() RulesVersion {
 	for i := range c.Messages {
-		if c.Messages[i].Kind >= MessageReleasedUnits {
+		if c.Messages[i].Kind >= MessageReleasedUnits || c.Messages[i].Policy.Untracked {
 			return Rules6
 		}
 	}

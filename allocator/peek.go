@@ -97,8 +97,12 @@ func IdempotencyKeyOf(cmd []byte) *Key {
 }
 
 func (k Kind) hasIdempotencyKey() bool {
-	return k == KindReserve || k == KindReturn || k == KindShip || k == KindChange || k == KindExchange ||
-		k == KindInventoryCount || k == KindMoveStock || k == KindPutSKU || k == KindRestock || k == KindAdjust
+	switch k {
+	case KindReserve, KindReturn, KindShip, KindCancelShipment, KindChange, KindExchange,
+		KindInventoryCount, KindMoveStock, KindPutSKU, KindRestock, KindAdjust:
+		return true
+	}
+	return false
 }
 
 // ReservationSeqOf returns the sequence number of the reservation in an encoded Confirm, Cancel or Extend. It

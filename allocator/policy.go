@@ -48,6 +48,9 @@ type Policy struct {
 	Deleted          bool `json:"Deleted"`
 	// IsBundle means that the SKU consists of other SKUs and has no stock. Only routers interpret its components.
 	IsBundle bool `json:"Composed"`
+	// Untracked means that the SKU never sells out. A shard creates the units that a reservation takes, and discards
+	// the units that become free. The value is fixed when the SKU is created. Since format 6.
+	Untracked bool `json:"Untracked,omitzero"`
 	// Incarnation distinguishes this SKU from deleted SKUs with the same name. It is normally the SKU's creation
 	// time. It is zero if no SKU had been deleted at the anchor when this one was created.
 	Incarnation Millis `json:"Born"`
@@ -127,7 +130,7 @@ func (p *Policy) AppendFixedFields(b []byte) []byte {
 	b = le.AppendUint64(b, uint64(p.SaleEnds))
 	b = append(b, byte(p.LateConfirm))
 	b = appendBits(b, p.Paused, p.RequirePurchaseToken, p.AnchorNeedsStock, p.Deleted)
-	return appendBits(b, p.HasOwnMetrics, p.BuyerRequired, p.IsBundle)
+	return appendBits(b, p.HasOwnMetrics, p.BuyerRequired, p.IsBundle, p.Untracked)
 }
 
 // ReadFixedFields decodes the output of AppendFixedFields into p, and reports whether it is valid.
@@ -155,10 +158,11 @@ func (c *byteReader) fixedPolicy(p *Policy) {
 	p.AnchorNeedsStock = bits&4 != 0
 	p.Deleted = bits&8 != 0
 
-	bits = c.bits(3)
+	bits = c.bits(4)
 	p.HasOwnMetrics = bits&1 != 0
 	p.BuyerRequired = bits&2 != 0
 	p.IsBundle = bits&4 != 0
+	p.Untracked = bits&8 != 0
 
 	ok := p.SafetyStock >= 0 && p.MaxPerReservation >= 0 && p.MaxPerBuyer >= 0 && p.DefaultTTL >= 0 &&
 		p.MaxTTL >= 0 && max(p.DefaultTTL, p.MaxTTL) <= MaxTTL && p.LateConfirm <= LateConfirmReject

@@ -49,12 +49,16 @@ const (
 	CodeNoBucket
 	// CodePreconditionFailed means that a precondition, such as If-Match or If-None-Match, is not met.
 	CodePreconditionFailed
+	// CodeSKUUntracked means that the command changes or waits for the stock of a SKU with Policy.Untracked.
+	CodeSKUUntracked
 	// CodeBookedTooHigh means that an inventory count states a higher book inventory than the SKU has ever had.
 	CodeBookedTooHigh
 	// CodeCountTooOld means that the stock movements since the inventory count are no longer retained.
 	CodeCountTooOld
 	// CodeSKUExists means that the command sets the initial stock of a SKU that already exists.
 	CodeSKUExists
+	// CodeTrackingFixed means that the command would change Policy.Untracked of an existing SKU.
+	CodeTrackingFixed
 	// CodeSKUOnSale means that the SKU cannot be deleted, because its sale is neither paused nor over.
 	CodeSKUOnSale
 	// CodeTokenRequired means that the SKU requires a purchase token, and that the request has no valid token for
@@ -66,7 +70,7 @@ const (
 	CodeSKUPaused
 	// CodeSaleNotOpen means that the current time is outside the SKU's sale window.
 	CodeSaleNotOpen
-	// CodeWouldBackorder means that a line in NoBackorderMask would have to be backordered. The router then tries the
+	// CodeWouldBackorder means that a line in NoBackorder would have to be backordered. The router then tries the
 	// next alternative. It is internal.
 	CodeWouldBackorder
 	// CodeQuantityLimitExceeded means that a line exceeds MaxPerReservation, or that added stock would exceed
@@ -121,9 +125,11 @@ var codeNames = [codeCount]string{
 	CodeSKUNotFound:               "sku-not-found",
 	CodeNoBucket:                  "sku-unknown",
 	CodePreconditionFailed:        "precondition-failed",
+	CodeSKUUntracked:              "sku-untracked",
 	CodeBookedTooHigh:             "booked-too-high",
 	CodeCountTooOld:               "count-too-old",
 	CodeSKUExists:                 "sku-exists",
+	CodeTrackingFixed:             "sku-tracking-fixed",
 	CodeSKUOnSale:                 "sku-on-sale",
 	CodeTokenRequired:             "purchase-token-required",
 	CodeBuyerRequired:             "buyer-required",
@@ -154,6 +160,7 @@ var codeByByte = [codeCount]Code{
 	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasOpenReservations, CodeSKUHasComponents,
 	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerCountedElsewhere,
 	CodeReservationBackordered, CodeWouldBackorder, CodeReservationShipped, CodeExchangeExceedsCartLimits,
+	CodeSKUUntracked, CodeTrackingFixed,
 }
 
 // byteByCode is the inverse of codeByByte.

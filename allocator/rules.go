@@ -47,12 +47,47 @@ type VersionedCommand interface {
 func (c *Restock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }
 
 // RequiredRules implements VersionedCommand.
-func (c *Adjust) RequiredRules() RulesVersion {
-	return rules6If(c.KeyTime != 0 || c.FirstUndoAttemptAt != 0)
+func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.hasFormat6Fields()) }
+
+// RequiredRules implements VersionedCommand.
+func (c *MoveStock) RequiredRules() RulesVersion {
+	return rules6If(c.KeyTime != 0 || c.Policy.Untracked)
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *MoveStock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }
+func (c *PutSKU) RequiredRules() RulesVersion { return rules6If(c.OnHand < 0 || c.Policy.Untracked) }
+
+// RequiredRules implements VersionedCommand.
+func (c *Reserve) RequiredRules() RulesVersion {
+	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder))
+}
+
+// RequiredRules implements VersionedCommand.
+func (c *Change) RequiredRules() RulesVersion {
+	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder))
+}
+
+// RequiredRules implements VersionedCommand.
+func (c *Exchange) RequiredRules() RulesVersion {
+	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder) || len(c.RemovedLines) > MaxLinesFormat5)
+}
+
+// RequiredRules implements VersionedCommand.
+func (c *Confirm) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }
+
+// RequiredRules implements VersionedCommand.
+func (c *Return) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }
+
+// RequiredRules implements VersionedCommand.
+func (c *Ship) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }
+
+// RequiredRules implements VersionedCommand.
+func (*CancelShipment) RequiredRules() RulesVersion { return Rules6 }
+
+// isFormat6Cart reports whether format 5 cannot express a cart.
+func isFormat6Cart(lines, bundles []Line, noBackorder LineSet) bool {
+	return len(lines) > MaxLinesFormat5 || len(bundles) > 0 || len(noBackorder.rest) > 0
+}
 
 func rules6If(required bool) RulesVersion {
 	if required {

@@ -37,7 +37,9 @@ type Fingerprint uint64
 // far from overflow.
 const (
 	MaxSKULen              = 128                                 // Bytes in a SKU's name, which must fit a fixed-size record.
-	MaxLines               = 32                                  // Lines in one cart.
+	MaxLines               = 2000                                // Lines in one cart, from format 6 on.
+	MaxLinesFormat5        = 32                                  // Lines in one cart, up to format 5.
+	MaxCandidates          = 32                                  // Alternatives of one line, or components of one bundle.
 	MaxQuantity            = 1_000_000_000                       // Units in one line, restock or adjustment.
 	MaxOnHand              = 1_000_000_000_000                   // Units of one SKU. This allows 1,000 maximal restocks.
 	MaxBuyerIDLen          = 128                                 // Bytes in a buyer ID.
@@ -50,6 +52,13 @@ const (
 	MaxShards              = 1024                                // Shards in a cluster.
 	MaxCommandLen          = 256 * 1024                          // Bytes in one encoded command.
 )
+
+// CartWeight returns how many reservations a cart of the given number of lines counts as, wherever work is bounded by
+// a number of reservations. Every cart that format 5 allows has the weight 1, so old logs keep their meaning.
+func CartWeight(lines int) int { return max(1, (lines+MaxLinesFormat5-1)/MaxLinesFormat5) }
+
+// UntrackedAvailable is the number of available units that is reported for a SKU with Policy.Untracked.
+const UntrackedAvailable = 1_000_000_000
 
 // maxQuantityDelta bounds signed quantities. It is far above the stock that a SKU can have, and far below an
 // overflow.

@@ -95,7 +95,7 @@ func (r *reservationOps) changeCommand(
 	}
 	if search != nil {
 		cmd.HasAlternatives = true
-		cmd.NoBackorderMask = search.inStockMask(lines)
+		cmd.NoBackorder = search.inStockMask(lines)
 		search.isReservationChange = true
 	}
 	if cmd.HasNewReference {
@@ -131,7 +131,7 @@ func (r *reservationOps) exchangeCommand(
 			newCanonicalBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)),
 	}
 	if search != nil {
-		cmd.HasAlternatives, cmd.NoBackorderMask = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.NoBackorder = true, search.inStockMask(lines)
 	}
 	for _, l := range returned {
 		mayUseSKU := func(line cartLine) bool { return search.lineMayUse(&line, string(l.SKU)) }

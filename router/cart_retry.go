@@ -118,7 +118,7 @@ func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, 
 		next := *cmd
 		next.Lines = lines
 		next.HasAlternatives = true
-		next.NoBackorderMask = p.search.inStockMask(lines)
+		next.NoBackorder = p.search.inStockMask(lines)
 		// A purchase token is valid only for the first candidate SKU and its components.
 		isUsed := func(option candidate) bool { return option.plannedUnits > 0 }
 		next.HasPurchaseToken = next.HasPurchaseToken && !slices.ContainsFunc(p.search.cartLines[0].candidates[1:], isUsed)
@@ -129,11 +129,11 @@ func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, 
 	case *allocator.Change:
 		cmd.Lines = lines
 		cmd.HasAlternatives = !p.search.sentFinalAttempt
-		cmd.NoBackorderMask = p.search.inStockMask(lines)
+		cmd.NoBackorder = p.search.inStockMask(lines)
 	case *allocator.Exchange:
 		cmd.Lines = lines
 		cmd.HasAlternatives = !p.search.sentFinalAttempt
-		cmd.NoBackorderMask = p.search.inStockMask(lines)
+		cmd.NoBackorder = p.search.inStockMask(lines)
 		err = cmp.Or(err, checkExchangeSKUsDiffer(cmd))
 	}
 	return &shardrpc.Proposal{

@@ -82,15 +82,15 @@ func (c *cartSearch) commandLines() ([]allocator.Line, error) {
 		}
 	}
 	merged, err := mergeLines(lines)
-	if err == nil && len(merged) > allocator.MaxLines {
-		err = invalidField(api.FieldAt("/lines", fmt.Sprintf("must have at most %d SKUs, including bundle components and every SKU that a split line uses", allocator.MaxLines)))
+	if err == nil && len(merged) > allocator.MaxLinesFormat5 {
+		err = invalidField(api.FieldAt("/lines", fmt.Sprintf("must have at most %d SKUs, including bundle components and every SKU that a split line uses", allocator.MaxLinesFormat5)))
 	}
 	return merged, err
 }
 
 // inStockMask sets bit i if line i of a command must not be backordered. That is the case if the SKU comes from an
 // any_of with alternatives, and no rejection has shown yet that it has too few units in stock.
-func (c *cartSearch) inStockMask(lines []allocator.Line) (bits uint32) {
+func (c *cartSearch) inStockMask(lines []allocator.Line) (bits allocator.LineSet) {
 	for i, l := range lines {
 		if !c.supportsInStockMask || c.sentFinalAttempt {
 			break
@@ -105,7 +105,7 @@ func (c *cartSearch) inStockMask(lines []allocator.Line) (bits uint32) {
 			return len(line.candidates) > 1 && slices.ContainsFunc(line.candidates, takesSKU)
 		}
 		if mayBeInStock && slices.ContainsFunc(c.cartLines, hasAlternatives) {
-			bits |= 1 << i
+			bits.Add(i)
 		}
 	}
 	return bits

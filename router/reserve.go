@@ -58,7 +58,7 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 		Lines:     lines,
 	}
 	if search != nil {
-		cmd.HasAlternatives, cmd.NoBackorderMask = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.NoBackorder = true, search.inStockMask(lines)
 	}
 	p := &proposal{
 		maxWait:        time.Duration(req.WaitMS) * time.Millisecond,

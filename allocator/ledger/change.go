@@ -122,7 +122,7 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 		l := s.findOrAddPlanLine(&plan, line.SKU)
 		l.newQuantity = line.Quantity
 		l.Quantity = max(0, line.Quantity-l.oldQuantity)
-		l.requireInStock = cmd.NoBackorderMask>>n&1 != 0
+		l.requireInStock = cmd.NoBackorder.Has(n)
 	}
 	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
@@ -241,7 +241,7 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 
 // releaseAndReserveChangedLines releases the units of the lines that shrink, and reserves the units of the lines that
 // grow. It returns the lines that the reservation keeps. A removed line stays with zero units, unless the reservation
-// would then exceed allocator.MaxLines.
+// would then exceed allocator.MaxLinesFormat5.
 func (s *State) releaseAndReserveChangedLines(plan *changePlan, seq uint64) []changeLine {
 	for i := range plan.lines {
 		if l := &plan.lines[i]; l.newQuantity < l.oldQuantity {
@@ -268,7 +268,7 @@ func (s *State) releaseAndReserveChangedLines(plan *changePlan, seq uint64) []ch
 		}
 	}
 	kept := plan.lines
-	for i := len(kept) - 1; i >= 0 && len(kept) > allocator.MaxLines; i-- {
+	for i := len(kept) - 1; i >= 0 && len(kept) > allocator.MaxLinesFormat5; i-- {
 		if kept[i].newQuantity == 0 {
 			kept = slices.Delete(kept, i, i+1)
 		}
@@ -308,7 +308,7 @@ func (s *State) addGrownLineToBuyerCounter(buyer *allocator.BuyerHash, l records
 
 // writeLines stores the lines of a reservation and increments its revision.
 func (s *State) writeLines(h records.Handle, lines []changeLine) {
-	var recordLines [allocator.MaxLines]records.RecordLine
+	var recordLines [allocator.MaxLinesFormat5]records.RecordLine
 	for i := range lines {
 		recordLines[i] = lines[i].recordLine
 	}

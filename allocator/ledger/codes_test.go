@@ -330,7 +330,7 @@ var codeCases = []struct {
 	{allocator.CodeWouldBackorder, "reserve only units in stock", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.BackorderLimit = 1
-		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, NoBackorderMask: 1}
+		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)}
 	}},
 	{allocator.CodeReservationBackordered, "ship all of a pre-order", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
@@ -352,7 +352,7 @@ var codeCases = []struct {
 		s.mustApply(&allocator.EnableFormat5{})
 		c := &allocator.Exchange{Key: s.nextKey(), ID: s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 9)}
 		s.mustApply(&allocator.Confirm{ID: c.ID})
-		for i := range allocator.MaxLines {
+		for i := range allocator.MaxLinesFormat5 {
 			c.Lines = append(c.Lines, allocator.Line{SKU: allocator.SKU([]byte{'b', 'a' + byte(i/26), 'a' + byte(i%26)}), Quantity: 1})
 		}
 		return c

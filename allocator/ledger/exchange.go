@@ -87,7 +87,7 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 		l := s.findOrAddPlanLine(&plan, line.SKU)
 		l.newQuantity += line.Quantity
 		l.Quantity = line.Quantity
-		l.requireInStock = cmd.NoBackorderMask>>n&1 != 0
+		l.requireInStock = cmd.NoBackorder.Has(n)
 	}
 	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
@@ -99,7 +99,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 	for i := range plan.lines {
 		switch l := &plan.lines[i]; {
 		case l.Quantity == 0:
-		case len(plan.lines) > allocator.MaxLines || l.newQuantity > allocator.MaxQuantity:
+		case len(plan.lines) > allocator.MaxLinesFormat5 || l.newQuantity > allocator.MaxQuantity:
 			return allocator.CodeExchangeExceedsCartLimits, i
 		case l.hasBucket && s.stock.at(l.bucket).policy.Deleted:
 			return allocator.CodeSKUNotFound, i
@@ -111,7 +111,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 // rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
 // lines keep their units, and new lines start with zero units.
 func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSale {
-	var recordLines [allocator.MaxLines]records.RecordLine
+	var recordLines [allocator.MaxLinesFormat5]records.RecordLine
 	first, _ := sale.pageLineProgress.Search(sale.indexInPage, 0)
 	for i := range lines {
 		recordLines[i].Bucket = lines[i].bucket

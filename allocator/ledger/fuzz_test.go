@@ -100,11 +100,19 @@ func sampleCommands() []allocator.Command {
 		&allocator.Restock{SKU: "a", Quantity: 1, KeyTime: 9}, &allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9},
 		&allocator.Adjust{SKU: "a", Delta: 1, KeyTime: 9}, &allocator.Adjust{SKU: "a", Delta: 1, At: 8, KeyTime: 9, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
+		&allocator.CancelShipment{Key: allocator.Key{3}, ID: id},
+		&allocator.CancelShipment{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, ID: id, Lines: lines, At: 6},
+		&allocator.Adjust{SKU: "a", Delta: -5, AllowNegative: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
+		&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: -3},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{Untracked: true}},
+		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasPurchaseToken: true, Bundles: lines[:1]},
+		&allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, Bundles: lines[1:], NoBackorder: allocator.NewLineSet(40)},
+		&allocator.Exchange{Key: allocator.Key{3}, ID: id, Lines: lines[:1], RemovedLines: lines[1:], Bundles: lines},
 		&allocator.ActivateWaitlistEntry{ID: id}, &allocator.JoinWaitlist{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.BuyerHash{2}, Lines: lines[:1], EligibleAt: 9999},
-		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasAlternatives: true, NoBackorderMask: 1<<32 - 1}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, HasAlternatives: true, NoBackorderMask: 1},
+		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0, 31)}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{RestockExpectedAt: 9999}},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, LimitGroup: allocator.NewLimitGroup("tees"), MaxReservationLifetime: 9}},
-		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], RemovedLines: lines[1:], HasAlternatives: true, NoBackorderMask: 1},
+		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], RemovedLines: lines[1:], HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)},
 		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
 			{Kind: allocator.MessageBackorderUnits, SKU: "a", Quantity: 2}, {Kind: allocator.MessageWaitlistBackorderOffer, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1},
 			{Kind: allocator.MessageBackorderReserved, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1}, {Kind: allocator.MessageBackorderSold, SKU: "a", Quantity: 2, ReservationSeqOrTime: 1},
@@ -178,8 +186,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		}
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
-	if len(kinds) != int(allocator.KindSealKey) {
-		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindSealKey)
+	if len(kinds) != int(allocator.KindCancelShipment) {
+		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindCancelShipment)
 	}
 }
 
@@ -253,7 +261,7 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 		"no extension":          &allocator.Extend{ID: id},
 		"long extension":        &allocator.Extend{ID: id, TTL: allocator.MaxTTL + 1},
 		"deposit too large":     put(func(c *allocator.PutSKU) { c.HasOnHand, c.OnHand = true, allocator.MaxQuantity+1 }),
-		"negative deposit":      put(func(c *allocator.PutSKU) { c.HasOnHand, c.OnHand = true, -1 }),
+		"too large a shortfall": put(func(c *allocator.PutSKU) { c.HasOnHand, c.OnHand = true, -allocator.MaxQuantity-1 }),
 		"negative safety":       put(func(c *allocator.PutSKU) { c.Policy.SafetyStock = -1 }),
 		"negative limit":        put(func(c *allocator.PutSKU) { c.Policy.MaxPerBuyer = -1 }),
 		"long default hold":     put(func(c *allocator.PutSKU) { c.Policy.DefaultTTL = allocator.MaxTTL + 1 }),

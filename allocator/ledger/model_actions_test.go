@@ -94,7 +94,7 @@ func (w *modelCluster) reserve() {
 	c.HasPurchaseToken = len(c.Lines) == 1 && w.pick(4, "token") > 0
 	c.HasAlternatives = w.pick(4, "choice") == 3
 	if c.HasAlternatives {
-		c.NoBackorderMask = uint32(w.pick(4, "inStock"))
+		c.NoBackorder = lineSetOfBits(w.pick(4, "inStock"))
 	}
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(shard, c)
@@ -190,7 +190,7 @@ func (w *modelCluster) change() {
 		c.Lines = w.drawLines(4, 9)
 		c.HasAlternatives = w.pick(4, "choice") == 3
 		if c.HasAlternatives && len(c.Lines) > 0 {
-			c.NoBackorderMask = uint32(w.pick(4, "inStock"))
+			c.NoBackorder = lineSetOfBits(w.pick(4, "inStock"))
 		}
 	}
 	if w.pick(4, "ownTTL") == 3 {
@@ -636,4 +636,14 @@ func (w *modelCluster) verifyHash() {
 	shard := w.pick(len(w.shards), "shard")
 	s := w.shards[shard].real
 	w.applyAndCheck(shard, &allocator.VerifyStateHash{AppliedCommands: s.AppliedCommands(), Hash: s.Hash()})
+}
+
+// lineSetOfBits returns the set that contains position i if bit i is set.
+func lineSetOfBits(bits int) (set allocator.LineSet) {
+	for i := range allocator.MaxLinesFormat5 {
+		if bits>>i&1 != 0 {
+			set.Add(i)
+		}
+	}
+	return set
 }

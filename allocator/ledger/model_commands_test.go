@@ -21,7 +21,7 @@ func (m *model) reserve(c *allocator.Reserve, id allocator.ReservationID) alloca
 	for i, l := range c.Lines {
 		m.validateLine(v, c.Buyer, l)
 		m.validateTTL(v, l.SKU, ttl)
-		m.validateInStock(v, l, c.NoBackorderMask>>i&1 != 0)
+		m.validateInStock(v, l, c.NoBackorder.Has(i))
 		if b := m.buckets[l.SKU]; b != nil && b.Policy.RequirePurchaseToken && (!c.HasPurchaseToken || c.KeyTime+1000 < b.Policy.Incarnation) {
 			v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 		}
@@ -446,7 +446,7 @@ func (m *model) validateChange(
 		if !unknown {
 			m.validateBuyerLimit(v, buyer, more, uncounted)
 		}
-		m.validateInStock(v, more, c.NoBackorderMask>>i&1 != 0)
+		m.validateInStock(v, more, c.NoBackorder.Has(i))
 		m.validateAvailable(v, more)
 	}
 	return v.result()

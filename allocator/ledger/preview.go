@@ -16,7 +16,7 @@ import (
 type Preview struct {
 	decoder        allocator.CommandDecoder
 	decodedReserve *allocator.Reserve // The command that DecodeReserve decoded last.
-	linePlanBuf    [allocator.MaxLines]linePlan
+	linePlanBuf    [allocator.MaxLinesFormat5]linePlan
 }
 
 // Prediction is the expected outcome of a reserve command.
@@ -74,7 +74,7 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 		l := &lines[i]
 		l.Line = cmd.Lines[i]
 		l.buyerCounterRef = 0
-		l.requireInStock = cmd.NoBackorderMask>>i&1 != 0
+		l.requireInStock = cmd.NoBackorder.Has(i)
 		l.bucket, l.hasBucket = s.stock.find(l.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)

@@ -52,7 +52,7 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 		line := &lines[i]
 		line.Line = cmd.Lines[i]
 		line.buyerCounterRef = 0
-		line.requireInStock = cmd.NoBackorderMask>>i&1 != 0
+		line.requireInStock = cmd.NoBackorder.Has(i)
 		line.bucket, line.hasBucket = s.stock.findCached(line.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)

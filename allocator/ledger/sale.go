@@ -26,7 +26,7 @@ type loadedSale struct {
 	pageLineProgress            *records.ProgressList // The shipped, returned and backordered units of all lines in the page.
 	pageLatestReturnWindowStart *allocator.Millis     // The latest return window start in a receipt's page, or nil.
 	numLines                    int
-	lineBuf                     [allocator.MaxLines]saleLine
+	lineBuf                     [allocator.MaxLinesFormat5]saleLine
 }
 
 // saleLine is one line of a sale. Its pointers refer to the stored record or receipt.

@@ -44,7 +44,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"),
 		}
 		c.HasPurchaseToken, c.HasAlternatives = a.flag("token"), a.flag("choice")
-		c.NoBackorderMask = uint32(a.number("in_stock"))
+		c.NoBackorder = lineSetOfBits(a.number("in_stock"))
 		c.Lines = a.lines()
 		return c
 	},
@@ -462,4 +462,14 @@ func (sc *script) balance(a *arguments) string {
 		text += "\n" + p
 	}
 	return text
+}
+
+// lineSetOfBits returns the set that contains position i if bit i is set.
+func lineSetOfBits(bits int64) (set allocator.LineSet) {
+	for i := range allocator.MaxLinesFormat5 {
+		if bits>>i&1 != 0 {
+			set.Add(i)
+		}
+	}
+	return set
 }

@@ -116,11 +116,11 @@ type State struct {
 	storedResult                 allocator.StoredResult // Replaces result if replaysStoredResult is true.
 	replaysStoredResult          bool
 	encodeBuf                    []byte // Holds an encoded result that is being stored or emitted.
-	linePlanBuf                  [allocator.MaxLines]linePlan
-	lineBuf                      [allocator.MaxLines]allocator.Line
-	progressLineBufs             [3][allocator.MaxLines]allocator.Line // For shipped, returned and backordered lines.
+	linePlanBuf                  [allocator.MaxLinesFormat5]linePlan
+	lineBuf                      [allocator.MaxLinesFormat5]allocator.Line
+	progressLineBufs             [3][allocator.MaxLinesFormat5]allocator.Line // For shipped, returned and backordered lines.
 	currentSale                  loadedSale
-	changeLineBuf                [2 * allocator.MaxLines]changeLine
+	changeLineBuf                [2 * allocator.MaxLinesFormat5]changeLine
 	waitlistEntriesAwaitingEvent []records.Handle          // Entries that got an offer or were canceled, and need an event.
 	readyPreordersAwaitingEvent  []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
 	prefetchSink                 uint64                    // Keeps the compiler from removing the reads of Prefetch.

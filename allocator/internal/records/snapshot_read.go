@@ -70,13 +70,13 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	p := &ReceiptPage{epoch: epoch, Number: r.U64AtMost(allocator.MaxSeq/RecordsPerPage, "page number")}
 	p.BaseTime = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page base"))
 	receipts := int(r.U64AtMost(RecordsPerPage, "receipts per page"))
-	lines := int(r.U64AtMost(RecordsPerPage*allocator.MaxLines, "lines per page"))
+	lines := int(r.U64AtMost(RecordsPerPage*allocator.MaxLinesFormat5, "lines per page"))
 	p.Receipts = make([]Receipt, 0, receipts)
 	p.lines = make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
 		e := Receipt{Buyer: r.Bytes16(), soldOffsetSeconds: r.U32(), firstLine: uint16(first), LineCount: r.U8(), RecordIndex: r.U8()}
-		r.Check(e.LineCount > 0 && e.LineCount <= allocator.MaxLines && (i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex), "bad receipt")
+		r.Check(e.LineCount > 0 && e.LineCount <= allocator.MaxLinesFormat5 && (i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex), "bad receipt")
 		if r.Version > 3 {
 			e.Key = r.Bytes16()
 			e.Fingerprint = allocator.Fingerprint(r.U64())
@@ -135,7 +135,7 @@ func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
 // readProgress reads the ProgressList of a page. The function lineCount returns the number of lines of the
 // reservation at a record index.
 func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list ProgressList) {
-	for n := r.U64AtMost(RecordsPerPage*allocator.MaxLines, "moves per page"); n > 0 && r.Err == nil; n-- {
+	for n := r.U64AtMost(RecordsPerPage*allocator.MaxLinesFormat5, "moves per page"); n > 0 && r.Err == nil; n-- {
 		m := LineProgress{RecordIndex: r.U8(), LineIndex: r.U8()}
 		bits := r.Bits(3)
 		m.ShippedBySoldBefore = bits&1 != 0
@@ -253,7 +253,8 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	switch rec.Kind {
 	case allocator.KindReserve:
 	case allocator.KindChange, allocator.KindExchange, allocator.KindReturn, allocator.KindPutSKU, allocator.KindRestock,
-		allocator.KindAdjust, allocator.KindShip, allocator.KindInventoryCount, allocator.KindMoveStock:
+		allocator.KindAdjust, allocator.KindShip, allocator.KindInventoryCount, allocator.KindMoveStock,
+		allocator.KindCancelShipment:
 		return rec.Status == 0 && p.StoredResultOf(rec).Valid() && int(rec.FirstLine.Bucket) <= r.bucketCount
 	default:
 		return false
@@ -261,7 +262,7 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting {
 		return false
 	}
-	if rec.LineCount == 0 || rec.LineCount > allocator.MaxLines || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.extraLines) {
+	if rec.LineCount == 0 || rec.LineCount > allocator.MaxLinesFormat5 || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.extraLines) {
 		return false
 	}
 	for i := range int(rec.LineCount) {

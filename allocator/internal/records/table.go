@@ -329,7 +329,7 @@ func (t *Table) AddExtraLine(p *Page, l RecordLine) {
 }
 
 // maxPageLines is the most lines that the records of one page can use at a time.
-const maxPageLines = RecordsPerPage * allocator.MaxLines
+const maxPageLines = RecordsPerPage * allocator.MaxLinesFormat5
 
 // ReplaceLines sets the lines and the revision of a reservation. If the lines do not fit their current space, it
 // allocates space at the end of the page's lines. The number of lines must not decrease.
