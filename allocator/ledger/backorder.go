@@ -118,7 +118,7 @@ func (s *State) setLineBackordered(
 	m := progress.Edit(indexInPage, line)
 	reduction = allocator.Quantity(m.Backordered) - units
 	m.Backordered = uint32(units)
-	if *m == (records.LineProgress{RecordIndex: indexInPage, LineIndex: uint8(line)}) {
+	if *m == (records.LineProgress{RecordIndex: indexInPage, LineIndex: uint16(line)}) {
 		*progress = slices.Delete(*progress, at, at+1)
 	}
 	s.records.Receipts.LineProgressCount += len(*progress) - before

@@ -129,7 +129,7 @@ func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSa
 	}
 	for at := first; at < len(*sale.pageLineProgress) && (*sale.pageLineProgress)[at].RecordIndex == sale.indexInPage; at++ {
 		m := &(*sale.pageLineProgress)[at]
-		m.LineIndex = uint8(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.LineIndex)+1 }))
+		m.LineIndex = uint16(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.LineIndex)+1 }))
 	}
 	if sale.receiptOnly {
 		s.records.Receipts.ReplaceLines(sale.id.Seq, recordLines[:len(lines)])
@@ -151,13 +151,13 @@ func (s *State) sellAdditionalUnits(sale *loadedSale, plan *changePlan) *loadedS
 		if m.AwaitsUnits() {
 			s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders -= allocator.Quantity(*l.units) - l.shipped
 		}
-		m.OrderFlags = orderFlags | records.OrderFlagExchanged
+		m.Flags |= orderFlags | records.OrderFlagExchanged
 		if added == 0 {
 			continue
 		}
 		s.stock.editBackorderQueues(l.bucket) // The queues are part of the replicated state, even if they stay empty.
 		backordered := s.issueBackorderedPartOf(l.bucket, added)
-		m.ShippedBySoldBefore = false
+		m.SetShippedBySoldBefore(false)
 		m.CountsAsSoldAt = max(s.clock.now, 1)
 		m.Shipped = uint32(l.shipped) + m.ReturnedAfterShipment
 		m.Backordered += uint32(backordered)

@@ -18,6 +18,7 @@ func TestStructSizes(t *testing.T) {
 		of   any
 		size uintptr
 	}{
+		{records.Receipt{}, 56}, {records.LineProgress{}, 32},
 		{records.Record{}, 64}, {records.RecordLine{}, 12}, {bucket{}, 560}, {transferFlow{}, 40}, {buyerCounter{}, 40}, {outboxEntry{}, 24},
 	} {
 		typ := reflect.TypeOf(c.of)

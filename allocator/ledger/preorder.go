@@ -33,8 +33,8 @@ func (s *State) markAsPreorderIfBackordered(sale *loadedSale) {
 	}
 	for i, l := range sale.lines() {
 		m := s.editLineProgress(sale, i)
-		m.ShippedBySoldBefore = s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m)
-		m.OrderFlags |= records.OrderFlagPreorder
+		m.SetShippedBySoldBefore(s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m))
+		m.Flags |= records.OrderFlagPreorder
 		m.CountsAsSoldAt = records.PreorderStillWaiting
 		s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders += allocator.Quantity(*l.units) - l.shipped
 	}

@@ -253,7 +253,7 @@ func (s *State) addReservationRecord(
 	r.Kind = allocator.KindReserve
 	r.Status = allocator.StatusReserved
 	r.TTL = uint32(ttl)
-	r.LineCount = uint8(numLines)
+	r.LineCount = uint16(numLines)
 	if cmd.HasAlternatives {
 		r.Flags |= records.FlagHadAlternatives
 	}

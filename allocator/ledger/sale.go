@@ -152,7 +152,7 @@ func (sale *loadedSale) hasUnshippedUnits() bool {
 func (sale *loadedSale) orderFlags() uint8 {
 	at, _ := sale.pageLineProgress.Search(sale.indexInPage, 0)
 	if at < len(*sale.pageLineProgress) && (*sale.pageLineProgress)[at].RecordIndex == sale.indexInPage {
-		return (*sale.pageLineProgress)[at].OrderFlags
+		return (*sale.pageLineProgress)[at].OrderFlags()
 	}
 	return 0
 }

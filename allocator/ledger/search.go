@@ -14,7 +14,7 @@ func matchesPreorderFilter(filter allocator.PreorderFilter, progress records.Pro
 		return true
 	}
 	first := progress.Get(indexInPage, 0)
-	return first.OrderFlags&records.OrderFlagPreorder != 0 && first.AwaitsUnits() == (filter == allocator.PreordersWaiting)
+	return first.Flags&records.OrderFlagPreorder != 0 && first.AwaitsUnits() == (filter == allocator.PreordersWaiting)
 }
 
 // FindReservationByKey returns the reservation that was created with the filter's idempotency key. It returns nil

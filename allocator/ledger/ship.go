@@ -233,7 +233,7 @@ func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis,
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.
 func (s *stock) shippedByCutoff(bucketNo uint32, soldAt allocator.Millis, progress records.LineProgress) bool {
-	return progress.ShippedBySoldBefore || max(soldAt, progress.CountsAsSoldAt) < s.at(bucketNo).shippedIfSoldBefore
+	return progress.ShippedBySoldBefore() || max(soldAt, progress.CountsAsSoldAt) < s.at(bucketNo).shippedIfSoldBefore
 }
 
 // grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned

@@ -10,10 +10,9 @@ import (
 // LineProgress tracks the shipped, returned and backordered units of one reservation line. A line without such units
 // has no LineProgress, so that an ordinary sale needs no memory for it.
 type LineProgress struct {
-	RecordIndex         uint8 // The index of the reservation in its page.
-	LineIndex           uint8 // The index of the line in the reservation.
-	ShippedBySoldBefore bool  // An allocator.ShipSoldBefore command has shipped the line.
-	OrderFlags          uint8 // The OrderFlag bits, which are the same for all lines of a reservation.
+	RecordIndex uint8  // The index of the reservation in its page.
+	Flags       uint8  // The OrderFlag bits, and the bit for ShippedBySoldBefore.
+	LineIndex   uint16 // The index of the line in the reservation.
 	// LastShippedOffsetSeconds is the time of the latest shipment in seconds after the page's BaseTime, rounded up. It
 	// is zero if there was no shipment.
 	LastShippedOffsetSeconds uint32
@@ -23,15 +22,31 @@ type LineProgress struct {
 
 	Backordered uint32 // The units that have not arrived yet.
 	// CountsAsSoldAt is the time from which the line counts as sold, if that is later than the confirmation. It is
-	// PreorderStillWaiting while a pre-order waits for units. It is set only together with OrderFlags.
+	// PreorderStillWaiting while a pre-order waits for units. It is set only together with an OrderFlag.
 	CountsAsSoldAt allocator.Millis
 }
 
-// The bits of LineProgress.OrderFlags.
+// The bits of LineProgress.Flags. Each OrderFlag is the same for all lines of a reservation. Snapshots store the bits.
 const (
-	OrderFlagPreorder  = 1 << iota // The reservation was confirmed with backordered units.
-	OrderFlagExchanged             // Units of the reservation were exchanged.
+	flagShippedBySoldBefore   = 1 << iota
+	OrderFlagPreorder         // The reservation was confirmed with backordered units.
+	OrderFlagExchanged        // Units of the reservation were exchanged.
+	OrderFlagShipmentCanceled // A shipment of the reservation was canceled. Since format 6.
 )
+
+// OrderFlags returns the OrderFlag bits.
+func (m LineProgress) OrderFlags() uint8 { return m.Flags &^ flagShippedBySoldBefore }
+
+// ShippedBySoldBefore reports whether an allocator.ShipSoldBefore command has shipped the line.
+func (m LineProgress) ShippedBySoldBefore() bool { return m.Flags&flagShippedBySoldBefore != 0 }
+
+// SetShippedBySoldBefore sets the value that ShippedBySoldBefore returns.
+func (m *LineProgress) SetShippedBySoldBefore(shipped bool) {
+	m.Flags &^= flagShippedBySoldBefore
+	if shipped {
+		m.Flags |= flagShippedBySoldBefore
+	}
+}
 
 // AwaitsUnits reports whether the line belongs to a pre-order that is still waiting for units.
 func (m LineProgress) AwaitsUnits() bool { return m.CountsAsSoldAt == PreorderStillWaiting }
@@ -42,7 +57,7 @@ type ProgressList []LineProgress
 // Search returns the position of a line's entry and whether it exists. If it does not, the position is where to
 // insert it.
 func (m ProgressList) Search(recordIndex uint8, line int) (at int, ok bool) {
-	return slices.BinarySearchFunc(m, LineProgress{RecordIndex: recordIndex, LineIndex: uint8(line)}, func(a, b LineProgress) int {
+	return slices.BinarySearchFunc(m, LineProgress{RecordIndex: recordIndex, LineIndex: uint16(line)}, func(a, b LineProgress) int {
 		return cmp.Or(cmp.Compare(a.RecordIndex, b.RecordIndex), cmp.Compare(a.LineIndex, b.LineIndex))
 	})
 }
@@ -59,11 +74,11 @@ func (m ProgressList) Get(recordIndex uint8, line int) LineProgress {
 }
 
 // Edit returns the progress of a line for writing, and inserts an entry if necessary. The pointer is valid until
-// the next call.
+// the next call. An insertion moves all later entries of the page, so do not use Edit for every line of a cart.
 func (m *ProgressList) Edit(recordIndex uint8, line int) *LineProgress {
 	at, ok := m.Search(recordIndex, line)
 	if !ok {
-		*m = slices.Insert(*m, at, LineProgress{RecordIndex: recordIndex, LineIndex: uint8(line)})
+		*m = slices.Insert(*m, at, LineProgress{RecordIndex: recordIndex, LineIndex: uint16(line)})
 	}
 	return &(*m)[at]
 }
@@ -86,7 +101,7 @@ func (m ProgressList) ReturnWindowStart(recordIndex uint8, base, sold allocator.
 func (m ProgressList) PreorderFilledAt(recordIndex uint8) (ready allocator.Millis) {
 	at, _ := m.Search(recordIndex, 0)
 	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
-		if m[at].OrderFlags&OrderFlagPreorder == 0 || m[at].AwaitsUnits() {
+		if m[at].Flags&OrderFlagPreorder == 0 || m[at].AwaitsUnits() {
 			break
 		}
 		ready = max(ready, m[at].CountsAsSoldAt)

@@ -29,11 +29,11 @@ type Receipt struct {
 	createdOffsetMillis uint32 // Milliseconds after the page's BaseTime.
 	// The time of the sale in seconds after the page's BaseTime, rounded up.
 	soldOffsetSeconds uint32
-	firstLine         uint16 // The index of the first line in the page's lines.
 	// Revision is the revision of the record. It is zero if the reservation was never changed or if the revision is
 	// unknown.
 	Revision          uint16
-	LineCount         uint8
+	LineCount         uint16
+	index             uint8 // The index of the receipt in its page.
 	RecordIndex       uint8 // The index that the record had in its page.
 	PartiallySold     bool  // See FlagPartiallySold.
 	BuyerOnOtherShard bool  // See FlagBuyerOnOtherShard.
@@ -63,10 +63,13 @@ type ReceiptPage struct {
 	LastReturnWindowStart allocator.Millis // The latest time at which a return window in this page started.
 	Receipts              []Receipt        // Sorted by record index.
 	lines                 []ReceiptLine
-	Progress              ProgressList
-	operations            []OperationReceipt // Sorted by record index.
-	hasKeys               bool               // The table's key index contains keys of this page.
-	slot                  uint32             // The page's slot, if hasKeys is set. It may differ between replicas.
+	// firstLines has the index in lines of each receipt's first line. It is nil if every receipt has one line. It is
+	// replaced instead of modified, so copies of the page can share it.
+	firstLines []uint32
+	Progress   ProgressList
+	operations []OperationReceipt // Sorted by record index.
+	hasKeys    bool               // The table's key index contains keys of this page.
+	slot       uint32             // The page's slot, if hasKeys is set. It may differ between replicas.
 }
 
 // ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
@@ -212,15 +215,13 @@ func (t *ReceiptTable) ReplaceLines(seq uint64, lines []RecordLine) {
 	p := t.Edit(page)
 	r := &p.Receipts[at]
 	added := len(lines) - int(r.LineCount)
-	p.lines = slices.Insert(p.lines, int(r.firstLine), make([]ReceiptLine, added)...)
-	r.LineCount = uint8(len(lines))
+	p.lines = slices.Insert(p.lines, p.firstLine(r), make([]ReceiptLine, added)...)
+	r.LineCount = uint16(len(lines))
+	p.indexLines()
 	t.lineCount += added
 	for i, l := range lines {
 		p.LinesOf(r)[i] = ReceiptLine{l.Bucket, l.Units}
 		t.sales.add(l.Bucket, seq)
-	}
-	for i := at + 1; i < len(p.Receipts); i++ {
-		p.Receipts[i].firstLine += uint16(added)
 	}
 }
 
@@ -271,14 +272,17 @@ func (t *ReceiptTable) Count() int { return t.count }
 // memoryBytes returns an estimate of the memory that the receipts use.
 func (t *ReceiptTable) memoryBytes() int64 {
 	const (
-		pageBytes      = 144 + 8
+		pageBytes      = 168 + 8
 		receiptBytes   = 56
 		lineBytes      = 8
 		operationBytes = 32
 		progressBytes  = 32
+		firstLineBytes = 4
 	)
+	// Only pages with more lines than receipts have firstLines.
+	firstLines := min(int64(t.count), int64(t.lineCount-t.count)*RecordsPerPage)
 	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lineCount)*lineBytes +
-		int64(t.operationCount)*operationBytes + int64(t.LineProgressCount)*progressBytes
+		int64(t.operationCount)*operationBytes + int64(t.LineProgressCount)*progressBytes + firstLines*firstLineBytes
 }
 
 // Seq returns the sequence number of a receipt's reservation.
@@ -288,7 +292,27 @@ func (p *ReceiptPage) Seq(r *Receipt) uint64 {
 
 // LinesOf returns the lines of a receipt.
 func (p *ReceiptPage) LinesOf(r *Receipt) []ReceiptLine {
-	return p.lines[r.firstLine : int(r.firstLine)+int(r.LineCount)]
+	first := p.firstLine(r)
+	return p.lines[first : first+int(r.LineCount)]
+}
+
+// firstLine returns the index in lines of a receipt's first line.
+func (p *ReceiptPage) firstLine(r *Receipt) int {
+	if p.firstLines == nil {
+		return int(r.index)
+	}
+	return int(p.firstLines[r.index])
+}
+
+// indexLines computes firstLines. It must be called after the number of lines has changed.
+func (p *ReceiptPage) indexLines() {
+	if len(p.lines) == len(p.Receipts) {
+		return
+	}
+	p.firstLines = make([]uint32, len(p.Receipts))
+	for i := 1; i < len(p.Receipts); i++ {
+		p.firstLines[i] = p.firstLines[i-1] + uint32(p.Receipts[i-1].LineCount)
+	}
 }
 
 // CreatedAt returns the time at which a receipt's reservation was created. A receipt from before format 5 does not
@@ -332,7 +356,7 @@ func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func
 		hasKeys:    keepKeys,
 		Receipts:   make([]Receipt, 0, sold),
 		lines:      make([]ReceiptLine, 0, lines),
-		Progress:   slices.Clone(p.Progress),
+		Progress:   make(ProgressList, 0, len(p.Progress)),
 		operations: make([]OperationReceipt, 0, operations),
 	}
 	for i := range p.Count {
@@ -344,6 +368,7 @@ func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func
 			page.LastReturnWindowStart = max(page.LastReturnWindowStart, r.Ended)
 		}
 	}
+	page.indexLines()
 	t.add(page)
 	return page
 }
@@ -354,13 +379,13 @@ func (p *Page) needsOperationReceipt(r *Record) bool {
 	return r.Kind != allocator.KindReserve && r.Kind != allocator.KindChange && p.StoredResultOf(r).OK()
 }
 
-// addSale appends the receipt for the sold record at an index of the page from.
+// addSale appends the receipt, the lines and the progress of the sold record at an index of the page from.
 func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint32) allocator.Millis) {
 	r := &from.Records[at]
 	e := Receipt{
 		Buyer:             from.BuyerOf(r),
 		soldOffsetSeconds: uint32((r.Ended - from.BaseTime + 999) / 1000),
-		firstLine:         uint16(len(p.lines)),
+		index:             uint8(len(p.Receipts)),
 		LineCount:         r.LineCount,
 		RecordIndex:       uint8(at),
 	}
@@ -378,11 +403,20 @@ func (p *ReceiptPage) addSale(from *Page, at int, shippedBefore func(bucket uint
 	for j := range int(r.LineCount) {
 		l := from.Line(r, j)
 		p.lines = append(p.lines, ReceiptLine{l.Bucket, l.Units})
+		progress := LineProgress{RecordIndex: e.RecordIndex, LineIndex: uint16(j)}
+		position, hasProgress := from.Progress.Search(e.RecordIndex, j)
+		if hasProgress {
+			progress = from.Progress[position]
+		}
 		// The receipt rounds the time of the sale up. If that moves the sale past the SKU's last bulk shipment,
 		// the line must be marked as shipped explicitly.
 		before := shippedBefore(l.Bucket)
-		if ended >= before && r.Ended < before && from.Progress.Get(e.RecordIndex, j).CountsAsSoldAt < before {
-			p.Progress.Edit(e.RecordIndex, j).ShippedBySoldBefore = true
+		if ended >= before && r.Ended < before && progress.CountsAsSoldAt < before {
+			progress.SetShippedBySoldBefore(true)
+			hasProgress = true
+		}
+		if hasProgress {
+			p.Progress = append(p.Progress, progress)
 		}
 	}
 }

@@ -8,7 +8,8 @@ import (
 )
 
 // Record stores one reservation or one completed idempotent operation, together with its idempotency key. It takes
-// 64 bytes and contains no pointers. Its page stores its variable-length data and its expiry time.
+// 64 bytes and contains no pointers. Its page stores its variable-length data, the position of its lines, and its
+// expiry time.
 //
 // The record of an operation reuses some fields for the stored result (see Table.StoreResult). Its FirstLine.Bucket
 // is the changed SKU's bucket plus one, or zero if there is none.
@@ -20,8 +21,8 @@ type Record struct {
 	TTL                 uint32           // The originally granted TTL in milliseconds, for replays.
 	textOffset          uint32           // The offset of the record's texts in the page's text.
 	FirstLine           RecordLine
-	extraLinesOffset    uint16 // The index of the second line in the page's extraLines.
-	LineCount           uint8
+	LineCount           uint16
+	index               uint8            // The index of the record in its page.
 	Status              allocator.Status // Zero for an operation.
 	buyerIDLen          uint8            // The length of the buyer ID.
 	referenceLen        uint8            // The length of the reference.
@@ -62,8 +63,8 @@ func (r *Record) reset() {
 	r.FirstLine.Bucket = 0
 	r.FirstLine.Units = 0
 	r.FirstLine.BuyerCounterPlusOne = 0
-	r.extraLinesOffset = 0
 	r.LineCount = 0
+	r.index = 0
 	r.Status = 0
 	r.buyerIDLen = 0
 	r.referenceLen = 0
@@ -113,8 +114,11 @@ type Page struct {
 	Records    *[RecordsPerPage]Record
 	expires    *[RecordsPerPage]uint64 // The log time of each expiry, with endedBit set for ended records.
 	extraLines []RecordLine
-	text       []byte
-	Progress   ProgressList
+	// extraLinesOffsets has the index of each record's second line in extraLines. It stays nil until an index is not
+	// zero, so a page of one-line reservations does not need it.
+	extraLinesOffsets *[RecordsPerPage]uint32
+	text              []byte
+	Progress          ProgressList
 }
 
 func newPage(number, epoch uint64, base allocator.Millis) *Page {
@@ -141,6 +145,10 @@ func (p *Page) clone(epoch uint64) *Page {
 	*fresh.Records = *p.Records
 	*fresh.expires = *p.expires
 	fresh.extraLines = append([]RecordLine(nil), p.extraLines...)
+	if p.extraLinesOffsets != nil {
+		offsets := *p.extraLinesOffsets
+		fresh.extraLinesOffsets = &offsets
+	}
 	fresh.Progress = slices.Clone(p.Progress)
 	return &fresh
 }
@@ -150,7 +158,25 @@ func (p *Page) Line(r *Record, i int) *RecordLine {
 	if i == 0 {
 		return &r.FirstLine
 	}
-	return &p.extraLines[int(r.extraLinesOffset)+i-1]
+	return &p.extraLines[p.extraLinesOffset(r)+i-1]
+}
+
+// extraLinesOffset returns the index of a record's second line in extraLines.
+func (p *Page) extraLinesOffset(r *Record) int {
+	if p.extraLinesOffsets == nil {
+		return 0
+	}
+	return int(p.extraLinesOffsets[r.index])
+}
+
+func (p *Page) setExtraLinesOffset(r *Record, offset int) {
+	if p.extraLinesOffsets == nil {
+		if offset == 0 {
+			return
+		}
+		p.extraLinesOffsets = new([RecordsPerPage]uint32)
+	}
+	p.extraLinesOffsets[r.index] = uint32(offset)
 }
 
 // textOf returns all texts of a record.
@@ -185,7 +211,15 @@ func (r *Record) extraLineCount() int {
 	if r.Flags&FlagChanged != 0 {
 		return int(r.LineCount)
 	}
-	return int(r.LineCount) - 1
+	return max(0, int(r.LineCount)-1)
+}
+
+// usedExtraLineCount returns how many of the page's extra lines belong to a record.
+func (p *Page) usedExtraLineCount() (n int) {
+	for i := range p.Count {
+		n += p.Records[i].extraLineCount()
+	}
+	return n
 }
 
 // Revision returns the revision of a changed reservation, which is at least 2. It returns zero if the reservation
@@ -194,7 +228,7 @@ func (p *Page) Revision(r *Record) uint64 {
 	if r.Flags&FlagChanged == 0 {
 		return 0
 	}
-	return uint64(p.extraLines[int(r.extraLinesOffset)+int(r.LineCount)-1].Bucket)
+	return uint64(p.extraLines[p.extraLinesOffset(r)+int(r.LineCount)-1].Bucket)
 }
 
 // Expires returns the time at which the reservation at an index expires, or would have expired if it had not ended.

@@ -9,7 +9,7 @@ import (
 
 // The sales index lists the sales of each bucket, so that a command can visit them without reading the records of
 // other SKUs. It contains every sale that has unshipped units of the bucket. It may also contain sales that have been
-// shipped or purged, and an exchanged sale may be in it several times.
+// shipped or purged, and a sale may be in it several times after an exchange or a canceled shipment.
 //
 // The index is not part of the replicated state. A restore rebuilds it, so its stale entries differ between replicas
 // and must never affect a result.
@@ -78,14 +78,12 @@ func (t *Table) indexSale(p *Page, at int) {
 	}
 }
 
-// indexExchange adds a sold record to the sales index again, because an exchange may have given it more units.
-func (t *Table) indexExchange(p *Page, r *Record) {
-	for at := range p.Count {
-		if &p.Records[at] == r {
-			t.indexSale(p, at)
-		}
-	}
-}
+// IndexSoldLine adds one line of a sale to the sales index again, because the line has got unshipped units. The sale
+// must have one of the flags in orderFlagsIndexedAgain.
+func (t *Table) IndexSoldLine(bucket uint32, seq uint64) { t.sales.add(bucket, seq) }
+
+// orderFlagsIndexedAgain mark the sales that can be in a bucket's queue more than once.
+const orderFlagsIndexedAgain = OrderFlagExchanged | OrderFlagShipmentCanceled
 
 // rebuildSalesIndex adds all receipts and sold records to an empty sales index.
 func (t *Table) rebuildSalesIndex() {
@@ -160,7 +158,7 @@ func (t *Table) FilterSalesIndex(bucket uint32, before allocator.Millis, keep fu
 	t.sales.deltaBytes -= len(pending.deltas)
 
 	var page salePage
-	exchanged := make(map[uint64]bool)
+	seen := make(map[uint64]bool)
 	for len(pending.deltas) > 0 {
 		seq := pending.pop()
 		t.sales.visited++
@@ -172,11 +170,11 @@ func (t *Table) FilterSalesIndex(bucket uint32, before allocator.Millis, keep fu
 		if !found {
 			continue
 		}
-		if line.Progress.OrderFlags&OrderFlagExchanged != 0 {
-			if exchanged[seq] {
+		if line.Progress.Flags&orderFlagsIndexedAgain != 0 {
+			if seen[seq] {
 				continue
 			}
-			exchanged[seq] = true
+			seen[seq] = true
 		}
 		if keep(line) {
 			t.sales.add(bucket, seq)

@@ -26,6 +26,25 @@ type tableReader struct {
 	bucketCount, buyerCounterCount int
 }
 
+// maxLines returns the most lines that a cart can have in the snapshot's version.
+func (r *tableReader) maxLines() uint16 {
+	if r.Version < largeCartsVersion {
+		return allocator.MaxLinesFormat5
+	}
+	return allocator.MaxLines
+}
+
+// maxPageLines returns the most lines that the records of one page can use at a time.
+func (r *tableReader) maxPageLines() uint64 { return RecordsPerPage * uint64(r.maxLines()) }
+
+// readLineNumber reads a number of lines or the index of a line.
+func (r *tableReader) readLineNumber() uint16 {
+	if r.Version < largeCartsVersion {
+		return uint16(r.U8())
+	}
+	return r.U16()
+}
+
 func (r *tableReader) readRecords(t *Table) {
 	t.lastSeq = r.U64AtMost(allocator.MaxSeq, "sequence number")
 	last := t.lastSeq / RecordsPerPage
@@ -65,18 +84,22 @@ func (r *tableReader) readReceipts(table *Table) {
 	}
 }
 
+// maxPreallocatedLines limits the memory that a damaged number of lines can claim before the lines have been read.
+const maxPreallocatedLines = RecordsPerPage * allocator.MaxLinesFormat5
+
 // readReceiptPage reads one page of receipts.
 func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	p := &ReceiptPage{epoch: epoch, Number: r.U64AtMost(allocator.MaxSeq/RecordsPerPage, "page number")}
 	p.BaseTime = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page base"))
 	receipts := int(r.U64AtMost(RecordsPerPage, "receipts per page"))
-	lines := int(r.U64AtMost(RecordsPerPage*allocator.MaxLinesFormat5, "lines per page"))
+	lines := int(r.U64AtMost(r.maxPageLines(), "lines per page"))
 	p.Receipts = make([]Receipt, 0, receipts)
-	p.lines = make([]ReceiptLine, 0, lines)
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
-		e := Receipt{Buyer: r.Bytes16(), soldOffsetSeconds: r.U32(), firstLine: uint16(first), LineCount: r.U8(), RecordIndex: r.U8()}
-		r.Check(e.LineCount > 0 && e.LineCount <= allocator.MaxLinesFormat5 && (i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex), "bad receipt")
+		e := Receipt{Buyer: r.Bytes16(), soldOffsetSeconds: r.U32(), LineCount: r.readLineNumber(), RecordIndex: r.U8()}
+		e.index = uint8(i)
+		ascending := i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex
+		r.Check(e.LineCount > 0 && e.LineCount <= r.maxLines() && ascending, "bad receipt")
 		if r.Version > 3 {
 			e.Key = r.Bytes16()
 			e.Fingerprint = allocator.Fingerprint(r.U64())
@@ -90,12 +113,14 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 		first += int(e.LineCount)
 		p.Receipts = append(p.Receipts, e)
 	}
+	p.lines = make([]ReceiptLine, 0, min(lines, maxPreallocatedLines))
 	for i := 0; i < lines && r.Err == nil; i++ {
 		l := r.U64()
 		p.lines = append(p.lines, ReceiptLine{uint32(l >> 32), uint32(l)})
 		r.Check(int(l>>32) < r.bucketCount, "bad receipt line")
 	}
 	r.Check(first == lines, "lines without a receipt")
+	p.indexLines()
 	p.Progress = r.readProgress(func(recordIndex uint8) int {
 		at, ok := p.Search(recordIndex)
 		if !ok {
@@ -135,18 +160,16 @@ func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
 // readProgress reads the ProgressList of a page. The function lineCount returns the number of lines of the
 // reservation at a record index.
 func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list ProgressList) {
-	for n := r.U64AtMost(RecordsPerPage*allocator.MaxLinesFormat5, "moves per page"); n > 0 && r.Err == nil; n-- {
-		m := LineProgress{RecordIndex: r.U8(), LineIndex: r.U8()}
-		bits := r.Bits(3)
-		m.ShippedBySoldBefore = bits&1 != 0
-		m.OrderFlags = bits >> 1
+	for n := r.U64AtMost(r.maxPageLines(), "moves per page"); n > 0 && r.Err == nil; n-- {
+		m := LineProgress{RecordIndex: r.U8(), LineIndex: r.readLineNumber(), Flags: r.Bits(4)}
 		m.LastShippedOffsetSeconds = r.U32()
 		m.Shipped = r.U32()
 		m.Returned = r.U32()
 		m.ReturnedAfterShipment = r.U32()
 		m.Backordered = r.U32()
-		r.Check(r.Version > 3 || m.OrderFlags == 0, "bad move")
-		if m.OrderFlags != 0 {
+		r.Check(r.Version > 3 || m.OrderFlags() == 0, "bad move")
+		r.Check(r.Version > 4 || m.Flags&OrderFlagShipmentCanceled == 0, "bad move")
+		if m.OrderFlags() != 0 {
 			m.CountsAsSoldAt = allocator.Millis(r.U64())
 			r.Check(m.CountsAsSoldAt >= 0 && m.CountsAsSoldAt <= PreorderStillWaiting, "bad move")
 		}
@@ -181,7 +204,7 @@ func (r *tableReader) readPage(t *Table) *Page {
 	base := allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page base"))
 	p := newPage(number, t.epoch, base)
 	p.Count = int(r.U64AtMost(RecordsPerPage, "records per page"))
-	lines := int(r.U64AtMost(3*maxPageLines, "lines per page"))
+	lines := int(r.U64AtMost(3*r.maxPageLines(), "lines per page")) // A page also contains lines that are no longer used.
 	text := int(r.U64AtMost(1<<32-1, "page text length"))
 	r.Check(p.Count > 0, "empty page")
 	for i := 0; i < p.Count && r.Err == nil; i++ {
@@ -213,8 +236,8 @@ func (r *tableReader) readPage(t *Table) *Page {
 // readRecord reads one record and its expiry time.
 func (r *tableReader) readRecord(p *Page, i int) {
 	rec := &p.Records[i]
-	// A snapshot can contain millions of records, so each is taken from the buffer in one call.
-	b := (*[recordBytes]byte)(r.Take(recordBytes))
+	// A snapshot can contain millions of records, so each is taken from the buffer in a few large parts.
+	b := (*[recordPrefixBytes]byte)(r.Take(recordPrefixBytes))
 	le := binary.LittleEndian
 	rec.Key = allocator.Key(b[:16])
 	rec.Fingerprint = allocator.Fingerprint(le.Uint64(b[16:]))
@@ -223,14 +246,20 @@ func (r *tableReader) readRecord(p *Page, i int) {
 	rec.TTL = le.Uint32(b[36:])
 	rec.textOffset = le.Uint32(b[40:])
 	rec.FirstLine = decodeRecordLine(b[44:])
-	rec.extraLinesOffset = le.Uint16(b[56:])
-	rec.LineCount = b[58]
-	rec.Status = allocator.Status(b[59])
-	rec.buyerIDLen = b[60]
-	rec.referenceLen = b[61]
-	rec.Kind = allocator.Kind(b[62])
-	rec.Flags = b[63]
-	p.expires[i] = le.Uint64(b[64:])
+	rec.index = uint8(i)
+	if r.Version < largeCartsVersion {
+		p.setExtraLinesOffset(rec, int(r.U16()))
+	} else {
+		p.setExtraLinesOffset(rec, int(r.U32()))
+	}
+	rec.LineCount = r.readLineNumber()
+	suffix := (*[recordSuffixBytes]byte)(r.Take(recordSuffixBytes))
+	rec.Status = allocator.Status(suffix[0])
+	rec.buyerIDLen = suffix[1]
+	rec.referenceLen = suffix[2]
+	rec.Kind = allocator.Kind(suffix[3])
+	rec.Flags = suffix[4]
+	p.expires[i] = le.Uint64(suffix[5:])
 	validTimes := rec.Ended >= 0 && rec.Ended <= allocator.MaxLogTime && p.expires[i]&^endedBit <= uint64(allocator.MaxLogTime)
 	r.Check(validTimes, "bad record")
 	p.LastEnded = max(p.LastEnded, rec.Ended)
@@ -250,6 +279,9 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	if rec.Key == (allocator.Key{}) || int64(rec.textOffset)+int64(rec.textLen()) > int64(len(p.text)) {
 		return false
 	}
+	if p.extraLinesOffset(rec)+rec.extraLineCount() > len(p.extraLines) {
+		return false
+	}
 	switch rec.Kind {
 	case allocator.KindReserve:
 	case allocator.KindChange, allocator.KindExchange, allocator.KindReturn, allocator.KindPutSKU, allocator.KindRestock,
@@ -262,7 +294,7 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	if rec.Status < allocator.StatusReserved || rec.Status > allocator.StatusWaiting {
 		return false
 	}
-	if rec.LineCount == 0 || rec.LineCount > allocator.MaxLinesFormat5 || int(rec.extraLinesOffset)+rec.extraLineCount() > len(p.extraLines) {
+	if rec.LineCount == 0 || rec.LineCount > r.maxLines() {
 		return false
 	}
 	for i := range int(rec.LineCount) {

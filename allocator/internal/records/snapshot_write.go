@@ -7,14 +7,21 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// The encoded sizes of the fixed-size items in a snapshot.
+// largeCartsVersion is the first snapshot version that can store carts of more than allocator.MaxLinesFormat5 lines. It
+// uses two bytes instead of one for the number and the index of a line, and four bytes instead of two for the position
+// of a record's lines.
+const largeCartsVersion = 5
+
+// The encoded sizes of the fixed-size items in a snapshot, from largeCartsVersion on.
 const (
 	recordLineBytes       = 4 + 4 + 4
-	recordBytes           = 64 + 8 // A record and its expiry time.
-	receiptBytes          = 16 + 4 + 1 + 1
+	recordBytes           = recordPrefixBytes + 4 + 2 + recordSuffixBytes
+	recordPrefixBytes     = 16 + 8 + 8 + 3*4 + recordLineBytes // The part before the position and the number of the lines.
+	recordSuffixBytes     = 5 + 8                              // The part after them, which ends with the expiry time.
+	receiptBytes          = 16 + 4 + 2 + 1
 	receiptKeyPartBytes   = 16 + 8 + 4 + 2 + 1 // The part of a receipt that snapshot version 4 introduced.
 	operationReceiptBytes = 16 + 8 + 4 + 1 + 1
-	lineProgressBytes     = 1 + 1 + 1 + 5*4
+	lineProgressBytes     = 1 + 2 + 1 + 5*4
 )
 
 // WriteSnapshot writes the table's part of a snapshot: the records and, from snapshot version 3 on, the receipts.
@@ -23,8 +30,7 @@ func (t *Table) WriteSnapshot(w *container.SnapshotWriter) {
 	for _, p := range t.SortedPages() {
 		w.Uint64s(p.Number, uint64(p.BaseTime), uint64(p.Count), uint64(len(p.extraLines)), uint64(len(p.text)))
 		for i := range p.Count {
-			w.EnsureRoom(recordBytes)
-			w.Buf = p.Records[i].appendTo(w.Buf, p.expires[i])
+			p.writeRecord(w, i)
 		}
 		for i := range p.extraLines {
 			w.EnsureRoom(recordLineBytes)
@@ -49,7 +55,8 @@ func (t *ReceiptTable) writeTo(w *container.SnapshotWriter) {
 			w.EnsureRoom(receiptBytes)
 			w.Buf = append(w.Buf, r.Buyer[:]...)
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, r.soldOffsetSeconds)
-			w.Buf = append(w.Buf, r.LineCount, r.RecordIndex)
+			w.Buf = appendLineNumber(w.Buf, w.Version, r.LineCount)
+			w.Buf = append(w.Buf, r.RecordIndex)
 			if w.Version > 3 {
 				w.EnsureRoom(receiptKeyPartBytes)
 				w.Buf = append(w.Buf, r.Key[:]...)
@@ -85,12 +92,13 @@ func (m ProgressList) writeTo(w *container.SnapshotWriter) {
 	w.Uint64s(uint64(len(m)))
 	for _, e := range m {
 		w.EnsureRoom(lineProgressBytes + 8)
-		w.Buf = append(w.Buf, e.RecordIndex, e.LineIndex)
-		w.Bits(e.ShippedBySoldBefore, e.OrderFlags&OrderFlagPreorder != 0, e.OrderFlags&OrderFlagExchanged != 0)
+		w.Buf = append(w.Buf, e.RecordIndex)
+		w.Buf = appendLineNumber(w.Buf, w.Version, e.LineIndex)
+		w.Buf = append(w.Buf, e.Flags)
 		for _, v := range [...]uint32{e.LastShippedOffsetSeconds, e.Shipped, e.Returned, e.ReturnedAfterShipment, e.Backordered} {
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, v)
 		}
-		if e.OrderFlags != 0 {
+		if e.OrderFlags() != 0 {
 			w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(e.CountsAsSoldAt))
 		}
 	}
@@ -103,16 +111,32 @@ func (l *RecordLine) appendTo(to []byte) []byte {
 	return le.AppendUint32(to, l.BuyerCounterPlusOne)
 }
 
-func (r *Record) appendTo(to []byte, expires uint64) []byte {
+// appendLineNumber appends a number of lines or the index of a line.
+func appendLineNumber(to []byte, version uint64, n uint16) []byte {
+	if version < largeCartsVersion {
+		return append(to, uint8(n))
+	}
+	return binary.LittleEndian.AppendUint16(to, n)
+}
+
+// writeRecord writes the record at an index and its expiry time.
+func (p *Page) writeRecord(w *container.SnapshotWriter, i int) {
+	w.EnsureRoom(recordBytes)
+	r := &p.Records[i]
 	le := binary.LittleEndian
-	to = append(to, r.Key[:]...)
+	to := append(w.Buf, r.Key[:]...)
 	to = le.AppendUint64(to, uint64(r.Fingerprint))
 	to = le.AppendUint64(to, uint64(r.Ended))
 	to = le.AppendUint32(to, r.createdOffsetMillis)
 	to = le.AppendUint32(to, r.TTL)
 	to = le.AppendUint32(to, r.textOffset)
 	to = r.FirstLine.appendTo(to)
-	to = le.AppendUint16(to, r.extraLinesOffset)
-	to = append(to, r.LineCount, byte(r.Status), r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
-	return le.AppendUint64(to, expires)
+	if w.Version < largeCartsVersion {
+		to = le.AppendUint16(to, uint16(p.extraLinesOffset(r)))
+	} else {
+		to = le.AppendUint32(to, uint32(p.extraLinesOffset(r)))
+	}
+	to = appendLineNumber(to, w.Version, r.LineCount)
+	to = append(to, byte(r.Status), r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
+	w.Buf = le.AppendUint64(to, p.expires[i])
 }

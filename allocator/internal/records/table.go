@@ -201,7 +201,8 @@ func (t *Table) Add(
 	r.Fingerprint = fingerprint
 	r.createdOffsetMillis = uint32(now - p.BaseTime)
 	r.textOffset = uint32(len(p.text))
-	r.extraLinesOffset = uint16(len(p.extraLines))
+	r.index = uint8(h.RecordIndex)
+	p.setExtraLinesOffset(r, len(p.extraLines))
 	p.Count++
 	t.count++
 	t.lastSeq++
@@ -328,38 +329,40 @@ func (t *Table) AddExtraLine(p *Page, l RecordLine) {
 	t.lineCount++
 }
 
-// maxPageLines is the most lines that the records of one page can use at a time.
-const maxPageLines = RecordsPerPage * allocator.MaxLinesFormat5
+// minLinesToCompact is the number of extra lines that a page must exceed before it is compacted. It is twice the lines
+// that a page can use in format 5. The value must not change, because nodes of that format reject a snapshot with much
+// larger pages.
+const minLinesToCompact = 2 * RecordsPerPage * allocator.MaxLinesFormat5
 
 // ReplaceLines sets the lines and the revision of a reservation. If the lines do not fit their current space, it
 // allocates space at the end of the page's lines. The number of lines must not decrease.
 func (t *Table) ReplaceLines(p *Page, r *Record, lines []RecordLine, revision uint64) {
 	if r.Flags&FlagChanged == 0 || len(lines) > int(r.LineCount) {
-		if len(p.extraLines) > 2*maxPageLines {
+		if len(p.extraLines) > minLinesToCompact && len(p.extraLines) > 2*p.usedExtraLineCount() {
 			t.compactLines(p)
 		}
 		r.Flags |= FlagChanged
-		r.LineCount = uint8(len(lines))
-		r.extraLinesOffset = uint16(len(p.extraLines))
+		r.LineCount = uint16(len(lines))
+		p.setExtraLinesOffset(r, len(p.extraLines))
 		p.extraLines = append(p.extraLines, make([]RecordLine, len(lines))...)
 		t.lineCount += int64(len(lines))
 	}
 	for i, l := range lines {
 		*p.Line(r, i) = l
 	}
-	p.extraLines[int(r.extraLinesOffset)+len(lines)-1].Bucket = uint32(revision)
+	p.extraLines[p.extraLinesOffset(r)+len(lines)-1].Bucket = uint32(revision)
 	if r.IsSold() {
-		t.indexExchange(p, r)
+		t.indexSale(p, int(r.index)) // An exchange may have given the sale more units.
 	}
 }
 
 // compactLines removes the lines of a page that no record uses.
 func (t *Table) compactLines(p *Page) {
-	packed := make([]RecordLine, 0, maxPageLines)
+	packed := make([]RecordLine, 0, p.usedExtraLineCount())
 	for i := range p.Count {
 		r := &p.Records[i]
-		used := p.extraLines[r.extraLinesOffset:][:max(0, r.extraLineCount())]
-		r.extraLinesOffset = uint16(len(packed))
+		used := p.extraLines[p.extraLinesOffset(r):][:r.extraLineCount()]
+		p.setExtraLinesOffset(r, len(packed))
 		packed = append(packed, used...)
 	}
 	t.lineCount += int64(len(packed) - len(p.extraLines))
@@ -550,10 +553,12 @@ func (t *Table) Count() (all, open int) { return t.count, t.openCount }
 // MemoryBytes returns an estimate of the memory that records, receipts and their indexes use.
 func (t *Table) MemoryBytes() int64 {
 	const (
-		pageBytes      = RecordsPerPage*(64+8) + 168
+		pageBytes      = RecordsPerPage*(64+8) + 176
+		offsetsBytes   = RecordsPerPage * 4
 		lineBytes      = 12
 		heapEntryBytes = 24 + 4
 	)
 	pages := int64(t.byNumber.Len())*(pageBytes+heapEntryBytes) + t.lineCount*lineBytes + t.textBytes
+	pages += min(int64(t.byNumber.Len()), t.lineCount) * offsetsBytes // Only pages with extra lines have offsets.
 	return pages + t.byKey.MemoryBytes() + t.byNumber.MemoryBytes() + t.Receipts.memoryBytes() + t.sales.memoryBytes()
 }
