@@ -46,8 +46,9 @@ func (b *bucket) unassignedInStock() allocator.Quantity {
 	return b.accounts[accountAvailable] + allocator.Quantity(b.setAsideUnits) + b.issuedBackorders - b.unitsNotInStock
 }
 
-// shortfall returns the number of units that count as in stock but are missing. Either an inventory count did not
-// find them, or they were reported as shipped before they arrived. Only the anchor has a shortfall.
+// shortfall returns the number of units that count as in stock but are missing. An inventory count did not find
+// them, they were reported as lost, or they were reported as shipped before they arrived. Only the anchor has a
+// shortfall.
 func (s *persistentState) shortfall(b *bucket) allocator.Quantity {
 	switch {
 	case !b.isAnchor:

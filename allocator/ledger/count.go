@@ -41,11 +41,12 @@ func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
 			s.emitSKUEvent(allocator.EventStockCounted, bucketNo, change, cmd.Reason)
 		}
 	}
-	s.setInventoryCountResult(bucketNo)
+	s.setStockLevelsResult(bucketNo)
 }
 
-// recallPulledUnitsIfShort makes other shards send their pulled units back when a count leaves a shortfall. It is
-// needed only if allocator.Policy.AnchorNeedsStock is already set, because setting that flag sends the policy anyway.
+// recallPulledUnitsIfShort makes other shards send their pulled units back when a count or a loss leaves a
+// shortfall. It is needed only if allocator.Policy.AnchorNeedsStock is already set, because setting that flag sends
+// the policy anyway.
 func (s *State) recallPulledUnitsIfShort(bucketNo uint32) {
 	b := s.stock.at(bucketNo)
 	if s.format5Since == 0 || s.numActiveShards == 1 || !b.policy.AnchorNeedsStock || s.shortfall(b) == 0 || s.anyOutboxFull() {
@@ -71,8 +72,8 @@ func (s *persistentState) OnHandAfterCount(sku allocator.SKU, c allocator.Counte
 	return max(0, c.Units+b.bookInventory()-s.bookInventoryAt(bucketNo, at))
 }
 
-// setInventoryCountResult adds the version and the stock levels of a SKU to the result.
-func (s *State) setInventoryCountResult(bucketNo uint32) {
+// setStockLevelsResult adds the version and the stock levels of a SKU to the result.
+func (s *State) setStockLevelsResult(bucketNo uint32) {
 	s.setPolicyVersionResult(bucketNo)
 	s.result.Stock = s.stockLevelsOf(s.stock.at(bucketNo))
 }
@@ -99,24 +100,42 @@ func (s *State) computeCountCorrection(
 	if change > 0 && s.rejectIfExceedsMaxOnHand(bucketNo, change) {
 		return 0, false
 	}
-	deficit := b.unitsNotInStock - b.policy.BackorderLimit - change
-	available := b.accounts[accountAvailable]
-	if deficit > available && cmd.ClusterAvailable.SKU != cmd.SKU { // Other shards may have the units.
-		s.rejectRemovalBeyondAvailable(allocator.Shortage{SKU: cmd.SKU, Requested: deficit, Available: available, HasBucket: true})
+	if s.rejectIfTransferMayAvoidShortfall(b, change, cmd.ClusterAvailable) {
 		return 0, false
 	}
 	return change, true
 }
 
-// applyCountCorrection changes the on-hand stock without changing the book inventory. Missing units reduce the
-// available units first, and the remainder becomes a shortfall.
+// rejectIfTransferMayAvoidShortfall rejects a change of the on-hand stock that needs more available units than the
+// anchor has, because other shards may have them. It accepts the change once the leader has searched those shards
+// and attached clusterAvailable. It reports whether it rejected the command.
+func (s *State) rejectIfTransferMayAvoidShortfall(
+	b *bucket, change allocator.Quantity, clusterAvailable allocator.ClusterAvailable,
+) bool {
+	deficit := b.unitsNotInStock - b.policy.BackorderLimit - change
+	available := b.accounts[accountAvailable]
+	if deficit <= available || clusterAvailable.SKU == b.sku() {
+		return false
+	}
+	shortage := allocator.Shortage{SKU: b.sku(), Requested: deficit, Available: available, HasBucket: true}
+	s.rejectRemovalBeyondAvailable(shortage)
+	return true
+}
+
+// applyCountCorrection changes the on-hand stock without changing the book inventory.
 func (s *State) applyCountCorrection(bucketNo uint32, change allocator.Quantity) {
+	s.changeOnHandAllowingShortfall(bucketNo, change)
+	s.stock.edit(bucketNo).countCorrection += change
+}
+
+// changeOnHandAllowingShortfall changes the on-hand stock and the book inventory at the anchor. Missing units reduce
+// the available units first, and the remainder becomes a shortfall.
+func (s *State) changeOnHandAllowingShortfall(bucketNo uint32, change allocator.Quantity) {
 	b := s.stock.at(bucketNo)
 	deficit := b.unitsNotInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
 	s.stock.adjust(bucketNo, -min(deficit, available))
 	b = s.stock.edit(bucketNo)
-	b.countCorrection += change
 	b.unitsNotInStock = b.policy.BackorderLimit + max(0, deficit-available)
 }
 

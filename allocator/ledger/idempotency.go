@@ -21,7 +21,8 @@ type idempotentOp struct {
 	sku         allocator.SKU    // Empty if the command changes a reservation.
 	replayOnly  bool             // Replay a stored result, but reject the command if the key is new.
 
-	reservationID allocator.ReservationID // Zero if the command changes a SKU.
+	returnsStockLevels bool                    // The result contains the SKU's stock levels.
+	reservationID      allocator.ReservationID // Zero if the command changes a SKU.
 }
 
 // reservationOp returns the idempotentOp of a command that changes a reservation.
@@ -147,8 +148,8 @@ func (s *persistentState) SKUOperationFingerprint(key allocator.Key) allocator.F
 // setResultFromCurrentState adds the current state of the operation's SKU or reservation to the result.
 func (s *State) setResultFromCurrentState(op *idempotentOp) {
 	if op.sku != "" {
-		if bucketNo, ok := s.stock.find(op.sku); ok && op.kind == allocator.KindInventoryCount {
-			s.setInventoryCountResult(bucketNo)
+		if bucketNo, ok := s.stock.find(op.sku); ok && op.returnsStockLevels {
+			s.setStockLevelsResult(bucketNo)
 		} else if ok {
 			s.setPolicyVersionResult(bucketNo)
 		}

@@ -12,6 +12,7 @@ import "stockade/allocator"
 //   - TTL limits shorten a changed reservation (change.go) and an immediate offer (waitlist.go).
 //   - A write-off releases the units that have not arrived (returns.go).
 //   - A page of records is closed after one retention period (package records).
+//   - An adjustment and the initial stock can create a shortfall (sku.go).
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.

@@ -139,11 +139,11 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
 		return &allocator.Restock{Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
 	},
-	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left= undo_since=
+	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left= undo_since= [negative]
 		return &allocator.Adjust{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
 			Reason: "counted", ClusterAvailable: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
-			FirstUndoAttemptAt: allocator.Millis(a.number("undo_since")),
+			FirstUndoAttemptAt: allocator.Millis(a.number("undo_since")), AllowNegative: a.flag("negative"),
 		}
 	},
 	"seal": func(_ *script, a *arguments) allocator.Command { // SKU key= since=

@@ -58,11 +58,12 @@ func (s *State) putSKU(cmd *allocator.PutSKU) {
 }
 
 // createSKU creates the bucket of a new SKU and deposits the initial stock. The safety stock is taken from that
-// deposit first.
+// deposit first. A negative initial stock becomes a shortfall.
 func (s *State) createSKU(cmd *allocator.PutSKU) {
 	safety := cmd.Policy.SafetyStock
-	if safety > cmd.OnHand {
-		s.rejectRemovalBeyondAvailable(allocator.Shortage{SKU: cmd.SKU, Requested: safety, Available: cmd.OnHand})
+	deposit := max(0, cmd.OnHand)
+	if safety > deposit {
+		s.rejectRemovalBeyondAvailable(allocator.Shortage{SKU: cmd.SKU, Requested: safety, Available: deposit})
 		return
 	}
 	if s.stock.deletedSKUMaxima.maxVersion > 0 && s.anyOutboxFull() {
@@ -81,14 +82,18 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 	if policy.Incarnation != 0 { // Other shards may still have an earlier incarnation of the SKU.
 		s.publishPolicy(bucketNo, policy)
 	}
-	s.stock.deposit(bucketNo, cmd.OnHand)
+	s.stock.deposit(bucketNo, deposit)
+	if cmd.OnHand < 0 {
+		s.changeOnHandAllowingShortfall(bucketNo, cmd.OnHand)
+	}
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safety)
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	if policy.BackorderLimit|policy.LowAt != 0 {
 		s.ensureReceiptsEnabled()
 	}
 	if s.records.Receipts.ReturnWindow != 0 {
-		s.stock.edit(bucketNo).reportedAlertLevel = alertLevelFor(&policy, cmd.OnHand-safety+policy.BackorderLimit)
+		unsold := max(0, cmd.OnHand-safety+policy.BackorderLimit)
+		s.stock.edit(bucketNo).reportedAlertLevel = alertLevelFor(&policy, unsold)
 	}
 	s.result.CreatedSKU = true
 	s.setPolicyVersionResult(bucketNo)
@@ -252,18 +257,36 @@ func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) 
 	return true
 }
 
+// adjust applies an allocator.Adjust.
 func (s *State) adjust(cmd *allocator.Adjust) {
 	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
-	if !ok || s.rejectIfUndoIsStale(bucketNo, cmd) {
+	if !ok || s.rejectIfUndoIsStale(bucketNo, cmd) || !s.applyAdjustmentOrReject(bucketNo, cmd) {
 		return
 	}
-	// An adjustment that the last count already included does not change the on-hand stock, so it needs no checks.
-	if !s.includedInLastCount(bucketNo, cmd.At) &&
-		(s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Delta) || s.rejectIfNotEnoughInStock(bucketNo, -cmd.Delta)) {
-		return
-	}
-	s.stock.adjust(bucketNo, cmd.Delta)
 	s.setPolicyVersionResult(bucketNo)
 	s.capOverdueAllocations(bucketNo, cmd.Delta)
 	s.recordStockMovement(allocator.EventAdjusted, bucketNo, cmd.Delta, cmd.At, cmd.Reason)
+	if cmd.AllowNegative { // The router waits until all shards have the policy version that stops the sale.
+		s.recallPulledUnitsIfShort(bucketNo)
+		s.settleAvailableUnits(bucketNo)
+		s.setStockLevelsResult(bucketNo)
+	}
+}
+
+// applyAdjustmentOrReject changes the units of a bucket by an adjustment. If the adjustment is impossible, it sets a
+// rejection and returns false.
+func (s *State) applyAdjustmentOrReject(bucketNo uint32, cmd *allocator.Adjust) bool {
+	switch {
+	case s.includedInLastCount(bucketNo, cmd.At): // The on-hand stock will not change, so no check is needed.
+	case cmd.AllowNegative && cmd.Delta < 0:
+		if s.rejectIfTransferMayAvoidShortfall(s.stock.at(bucketNo), cmd.Delta, cmd.ClusterAvailable) {
+			return false
+		}
+		s.changeOnHandAllowingShortfall(bucketNo, cmd.Delta)
+		return true
+	case s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Delta), s.rejectIfNotEnoughInStock(bucketNo, -cmd.Delta):
+		return false
+	}
+	s.stock.adjust(bucketNo, cmd.Delta)
+	return true
 }

@@ -323,6 +323,7 @@ func (s *State) dispatch(c allocator.Command) error {
 		})
 	case *allocator.Adjust:
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
+		op.returnsStockLevels = c.AllowNegative
 		return s.applyIdempotently(op, func() bool {
 			s.adjust(c)
 			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
@@ -330,6 +331,7 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.InventoryCount:
 		op := idempotentOp{kind: allocator.KindInventoryCount, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.replayOnly = c.ReplayOnly
+		op.returnsStockLevels = true
 		return s.applyIdempotently(op, func() bool {
 			s.applyInventoryCount(c)
 			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
