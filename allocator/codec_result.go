@@ -103,6 +103,9 @@ const statusFlagLineProgress = 0x80
 
 // preorderFilledAtMarker takes the place of the number of backordered lines when Reservation.PreorderFilledAt follows
 // instead. A filled pre-order has no backordered lines, so a reservation never needs both.
+//
+// A list of exactly 127 backordered lines would start with the same byte. Such a list is therefore preceded by the
+// marker and a time of zero.
 const preorderFilledAtMarker = 0x7f
 
 // statusFlagRevision is a bit in an encoded reservation's status byte. It means that the reservation ends with a
@@ -130,9 +133,10 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	if statuses&statusFlagLineProgress != 0 {
 		b = appendLines(b, r.Shipped)
 		b = appendLines(b, r.Returned)
-		if r.PreorderFilledAt != 0 {
+		if r.PreorderFilledAt != 0 || len(r.Backordered) == preorderFilledAtMarker {
 			b = appendMillis(append(b, preorderFilledAtMarker), r.PreorderFilledAt)
-		} else {
+		}
+		if r.PreorderFilledAt == 0 {
 			b = appendLines(b, r.Backordered)
 		}
 	}
@@ -229,18 +233,26 @@ func (c *byteReader) readReservation(r *Reservation) {
 	if statuses&statusFlagLineProgress != 0 {
 		r.Shipped = c.resultLines()
 		r.Returned = c.resultLines()
-		if c.offset < len(c.buf) && c.buf[c.offset] == preorderFilledAtMarker {
-			c.u8()
-			r.PreorderFilledAt = Millis(c.nonzeroUvarint())
-		} else {
-			r.Backordered = c.resultLines()
-		}
+		c.readBackorderedOrFilledAt(r)
 		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0, "empty part")
 	}
 	if statuses&statusFlagRevision != 0 {
 		r.Revision = c.nonzeroUvarint()
 	}
 	c.check(!r.isZero(), "empty reservation")
+}
+
+// readBackorderedOrFilledAt reads either r.Backordered or r.PreorderFilledAt. See preorderFilledAtMarker.
+func (c *byteReader) readBackorderedOrFilledAt(r *Reservation) {
+	hasMarker := c.offset < len(c.buf) && c.buf[c.offset] == preorderFilledAtMarker
+	if hasMarker {
+		c.u8()
+		r.PreorderFilledAt = Millis(c.uvarint())
+	}
+	if r.PreorderFilledAt == 0 {
+		r.Backordered = c.resultLines()
+		c.check(hasMarker == (len(r.Backordered) == preorderFilledAtMarker), "empty part")
+	}
 }
 
 // resultLines reads a list of lines in a result. Unlike the lines of a command, these may have a quantity of zero.

@@ -55,11 +55,11 @@ func (c Cut) MissesNoUnits() bool {
 }
 
 // CanJustifyRejection reports whether a request for more than AvailableOrInTransit can be rejected for insufficient
-// stock. That requires a consistent cut of a SKU that exists and is not paused in any shard.
+// stock. That requires a consistent cut of a SKU that exists, is tracked, and is not paused in any shard.
 func (c Cut) CanJustifyRejection() bool {
 	known := false
 	for i := range c {
-		if c[i].HasBucket && c[i].Policy.Paused {
+		if c[i].HasBucket && (c[i].Policy.Paused || c[i].Policy.Untracked) {
 			return false
 		}
 		known = known || c[i].HasBucket

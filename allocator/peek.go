@@ -41,7 +41,11 @@ func CartAttemptKey(cmd []byte) (key Key, ok bool) {
 		return ReserveOrWaitlistKey(cmd)
 	}
 	if c, err := DecodeCommand(cmd); err == nil {
-		lines := appendLines(nil, c.(*Reserve).Lines)
+		reserve := c.(*Reserve)
+		lines := appendLines(nil, reserve.Lines)
+		if len(reserve.Bundles) > 0 {
+			lines = appendLines(lines, reserve.Bundles)
+		}
 		binary.LittleEndian.PutUint64(key[:], container.HashBytes(keyPrefixUint64(key), lines))
 	}
 	return key, true

@@ -8,9 +8,9 @@ const (
 	// suffix.
 	MaxNodeIDLen = 72
 
-	// MaxResultLen limits the size of an encoded result in bytes. The largest result, a rejection that includes a
-	// reservation with 32 lines, is smaller than 8 KiB.
-	MaxResultLen = 64 * 1024
+	// MaxResultLen limits the size of an encoded result in bytes. A result has up to four lists of lines and one list of
+	// shortages, and each list takes up to 290 KB.
+	MaxResultLen = 2 << 20
 
 	// MaxTimeout limits the time for a proposal. The longest deadline of the public API is 30 s;
 	// internal requests have shorter ones.

@@ -151,6 +151,22 @@ func (t *Table) FindBySeq(seq uint64) (Handle, bool) {
 	return Handle{slot, at}, true
 }
 
+// CartWeight returns allocator.CartWeight for the lines of the record or receipt with a sequence number. It returns 1
+// if there is neither.
+func (t *Table) CartWeight(seq uint64) int {
+	if h, ok := t.FindBySeq(seq); ok {
+		p, r := t.At(h)
+		if len(p.extraLines) < allocator.MaxLinesFormat5 {
+			return 1 // The page has no large cart. Reading the record would probably miss the CPU's cache.
+		}
+		return allocator.CartWeight(int(r.LineCount))
+	}
+	if page, at, ok := t.Receipts.Find(seq); ok {
+		return allocator.CartWeight(int(t.Receipts.Pages[page].Receipts[at].LineCount))
+	}
+	return 1
+}
+
 // WasPurged reports whether a sequence number has been used or skipped, and its page is not in the table.
 func (t *Table) WasPurged(seq uint64) bool {
 	if seq == 0 || seq > t.lastSeq {
