@@ -1,11 +1,6 @@
 package ledger
 
-import (
-	"slices"
-
-	"stockade/allocator"
-	"stockade/allocator/internal/records"
-)
+import "stockade/allocator"
 
 // A backorder limit makes that many units of a SKU available before they are in stock. It is the opposite of safety
 // stock: the anchor adds the units to the available account as if they had arrived, and counts them in
@@ -106,56 +101,23 @@ func (s *State) adjustIssuedBackorders(bucketNo uint32, change allocator.Quantit
 	}
 }
 
-// setLineBackordered stores the number of backordered units of a line, and returns by how much that number has
-// decreased.
-func (s *State) setLineBackordered(
-	progress *records.ProgressList, indexInPage uint8, line int, units allocator.Quantity,
-) (reduction allocator.Quantity) {
-	at, ok := progress.Search(indexInPage, line)
-	if !ok && units == 0 {
-		return 0
-	}
-	before := len(*progress)
-	m := progress.Edit(indexInPage, line)
-	reduction = allocator.Quantity(m.Backordered) - units
-	m.Backordered = uint32(units)
-	if *m == (records.LineProgress{RecordIndex: indexInPage, LineIndex: uint16(line)}) {
-		*progress = slices.Delete(*progress, at, at+1)
-	}
-	s.records.Receipts.LineProgressCount += len(*progress) - before
-	return reduction
-}
-
-// backorderedAfterReduction returns how many units of a line remain backordered when the line releases some units
-// and keeps the rest. From format 5 on, a line releases its backordered units first.
-func (s *persistentState) backorderedAfterReduction(
-	backordered, reduction, remaining allocator.Quantity,
+// releaseBackorderedPartOfLine handles the backordered units of a line that releases some units and keeps the rest. It
+// returns how many units remain backordered. From format 5 on, a line releases its backordered units first.
+func (s *State) releaseBackorderedPartOfLine(
+	bucketNo uint32, backordered, released, remaining allocator.Quantity,
 ) allocator.Quantity {
+	stillBackordered := max(0, backordered-released)
 	if s.format5Since == 0 {
-		return min(backordered, remaining)
+		stillBackordered = min(backordered, remaining)
 	}
-	return max(0, backordered-reduction)
+	s.releaseBackorderedUnits(bucketNo, backordered-stillBackordered)
+	return stillBackordered
 }
 
-// reduceLineBackordered updates the backordered units of a line that releases some units and keeps the rest. It
-// returns how many of the released units were backordered.
-func (s *State) reduceLineBackordered(
-	progress *records.ProgressList, indexInPage uint8, line int, reduction, remaining allocator.Quantity,
-) allocator.Quantity {
-	if backordered := allocator.Quantity(progress.Get(indexInPage, line).Backordered); backordered > 0 {
-		stillBackordered := s.backorderedAfterReduction(backordered, reduction, remaining)
-		return s.setLineBackordered(progress, indexInPage, line, stillBackordered)
-	}
-	return 0
-}
-
-// rewriteBackorderedQuantities stores the backordered units of all lines of a reservation after a change, which may
-// have reordered the lines.
-func (s *State) rewriteBackorderedQuantities(progress *records.ProgressList, indexInPage uint8, lines []changeLine) {
-	before := len(*progress)
-	*progress = slices.DeleteFunc(*progress, func(m records.LineProgress) bool { return m.RecordIndex == indexInPage })
-	s.records.Receipts.LineProgressCount += len(*progress) - before
-	for i := range lines {
-		s.setLineBackordered(progress, indexInPage, i, lines[i].backordered)
-	}
+// takeUnits moves q available units of a bucket to the account of a reservation or a sale. It returns how many of them
+// are backordered.
+func (s *State) takeUnits(bucketNo uint32, to account, q allocator.Quantity) (backordered allocator.Quantity) {
+	backordered = s.issueBackorderedPartOf(bucketNo, q)
+	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, to, q)
+	return backordered
 }

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"slices"
 
 	"stockade/allocator"
@@ -101,43 +100,61 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 	}
 	plan.buyerCountedHere = s.tracksAllUnitsOfBuyer(&plan.asReserve.Buyer)
 	plan.buyerCountedElsewhere = plan.buyerCountedElsewhere && !plan.buyerCountedHere
-	plan.lines = s.changeLineBuf[:r.LineCount]
-	for i := range plan.lines {
-		l := &plan.lines[i]
+	existing := resize(&s.existingLineBuf, int(r.LineCount))
+	progress := readProgress(p.Progress, uint8(at))
+	for i := range existing {
+		l := &existing[i]
 		*l = changeLine{recordLine: *p.Line(r, i)}
 		l.bucket = l.recordLine.Bucket
 		l.hasBucket = true
 		l.oldQuantity = allocator.Quantity(l.recordLine.Units)
 		l.SKU = s.stock.at(l.bucket).sku()
-		l.backordered = allocator.Quantity(p.Progress.Get(uint8(at), i).Backordered)
+		l.backordered = allocator.Quantity(progress.line(i).Backordered)
 		if l.oldQuantity == 0 {
 			// An earlier change removed the line, and the SKU may have been deleted and recreated since.
 			l.bucket, l.hasBucket = s.stock.findCached(l.SKU)
 		}
+	}
+	plan.lines = s.mergeRequestedLines(existing, cmd.Lines, cmd.NoBackorder)
+	for i := range plan.lines {
+		l := &plan.lines[i]
+		l.newQuantity = l.Quantity
 		if len(cmd.Lines) == 0 {
 			l.newQuantity = l.oldQuantity
 		}
+		l.Quantity = max(0, l.newQuantity-l.oldQuantity)
 	}
-	for n, line := range cmd.Lines {
-		l := s.findOrAddPlanLine(&plan, line.SKU)
-		l.newQuantity = line.Quantity
-		l.Quantity = max(0, line.Quantity-l.oldQuantity)
-		l.requireInStock = cmd.NoBackorder.Has(n)
-	}
-	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
 }
 
-// findOrAddPlanLine returns the plan's line for a SKU, and adds the line if the plan has none.
-func (s *State) findOrAddPlanLine(plan *changePlan, sku allocator.SKU) *changeLine {
-	i := slices.IndexFunc(plan.lines, func(l changeLine) bool { return l.SKU == sku })
-	if i < 0 {
-		i = len(plan.lines)
-		l := changeLine{linePlan: linePlan{Line: allocator.Line{SKU: sku}}}
-		l.bucket, l.hasBucket = s.stock.findCached(sku)
-		plan.lines = append(plan.lines, l)
+// mergeRequestedLines returns the existing lines of a reservation together with a new line for each other requested
+// SKU, sorted by SKU. It sets the Quantity of each line to the requested units. The result uses s.changeLineBuf.
+func (s *State) mergeRequestedLines(
+	existing []changeLine, requested []allocator.Line, noBackorder allocator.LineSet,
+) []changeLine {
+	merged := s.changeLineBuf[:0]
+	for i, line := range requested {
+		for len(existing) > 0 && existing[0].SKU <= line.SKU {
+			merged = append(merged, existing[0])
+			existing = existing[1:]
+		}
+		if len(merged) == 0 || merged[len(merged)-1].SKU != line.SKU {
+			merged = append(merged, s.newChangeLine(line.SKU))
+		}
+		l := &merged[len(merged)-1]
+		l.Quantity = line.Quantity
+		l.requireInStock = noBackorder.Has(i)
 	}
-	return &plan.lines[i]
+	merged = append(merged, existing...)
+	s.changeLineBuf = merged
+	return merged
+}
+
+// newChangeLine returns an empty line for a SKU that is not part of the reservation.
+func (s *State) newChangeLine(sku allocator.SKU) (l changeLine) {
+	l.SKU = sku
+	l.bucket, l.hasBucket = s.stock.findCached(sku)
+	return l
 }
 
 // buyerCounterDelta returns by how many units a line will change the per-buyer counter of the plan's buyer. The
@@ -155,15 +172,13 @@ func (s *persistentState) buyerCounterDelta(plan *changePlan, l *changeLine) all
 // validateChange returns the rejection with the highest precedence among all lines, and the index of the first line
 // that has it. It returns allocator.CodeOK if the change is valid.
 func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.Code, lineIndex int) {
+	s.countUnitsInLimitGroups(&plan.asReserve.Buyer, len(plan.lines), func(i int) (*linePlan, allocator.Quantity) {
+		return &plan.lines[i].linePlan, s.buyerCounterDelta(plan, &plan.lines[i])
+	})
 	for i := range plan.lines {
 		l := &plan.lines[i]
 		if l.newQuantity == 0 {
 			continue
-		}
-		for j := range plan.lines {
-			if other := &plan.lines[j]; s.stock.inSameLimitGroup(&l.linePlan, &other.linePlan) {
-				l.groupUnitsInOtherLines += s.buyerCounterDelta(plan, other)
-			}
 		}
 		code := s.validateChangeLine(plan, l)
 		if code != allocator.CodeOK && (firstCode == allocator.CodeOK || code < firstCode) {
@@ -230,7 +245,7 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 		result.Requested, result.Available = l.newQuantity, 0
 	case code == allocator.CodeBuyerLimitExceeded && l.Quantity == 0: // The line goes to another buyer.
 		result.Requested = l.newQuantity
-		result.Available = max(0, result.Limit-s.unitsAlreadyCountedForLimit(&l.linePlan, &plan.asReserve.Buyer))
+		result.Available = max(0, result.Limit-s.unitsAlreadyCountedForLimit(&l.linePlan))
 	}
 	if code == allocator.CodeNoBucket || code == allocator.CodeInsufficientStock {
 		for i := range plan.lines {
@@ -240,16 +255,14 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 }
 
 // releaseAndReserveChangedLines releases the units of the lines that shrink, and reserves the units of the lines that
-// grow. It returns the lines that the reservation keeps. A removed line stays with zero units, unless the reservation
-// would then exceed allocator.MaxLinesFormat5.
+// grow. It returns the lines that the reservation keeps.
 func (s *State) releaseAndReserveChangedLines(plan *changePlan, seq uint64) []changeLine {
 	for i := range plan.lines {
 		if l := &plan.lines[i]; l.newQuantity < l.oldQuantity {
-			s.releaseLineUnits(&l.recordLine, accountReserved, l.oldQuantity-l.newQuantity, l.newQuantity)
+			released := l.oldQuantity - l.newQuantity
+			s.releaseLineUnits(&l.recordLine, accountReserved, released, l.newQuantity)
 			l.recordLine.Units = uint32(l.newQuantity)
-			backordered := s.backorderedAfterReduction(l.backordered, l.oldQuantity-l.newQuantity, l.newQuantity)
-			s.releaseBackorderedUnits(l.bucket, l.backordered-backordered)
-			l.backordered = backordered
+			l.backordered = s.releaseBackorderedPartOfLine(l.bucket, l.backordered, released, l.newQuantity)
 		}
 		// The old buyer's counter includes the line if the SKU had a limit when the line was reserved.
 		if l := &plan.lines[i].recordLine; plan.changesBuyer && l.BuyerCounterPlusOne != 0 {
@@ -267,21 +280,28 @@ func (s *State) releaseAndReserveChangedLines(plan *changePlan, seq uint64) []ch
 			l.recordLine.BuyerCounterPlusOne = s.addToBuyerCounter(&plan.asReserve.Buyer, l.bucket, l.newQuantity)
 		}
 	}
-	kept := plan.lines
-	for i := len(kept) - 1; i >= 0 && len(kept) > allocator.MaxLinesFormat5; i-- {
-		if kept[i].newQuantity == 0 {
-			kept = slices.Delete(kept, i, i+1)
+	return dropEmptiedLines(plan.lines, s.maxLines())
+}
+
+// dropEmptiedLines removes lines without units, starting with the last one, until at most limit lines are left. Below
+// the limit, a line that a change has removed stays in the reservation with zero units.
+func dropEmptiedLines(lines []changeLine, limit int) []changeLine {
+	isEmpty := func(l changeLine) bool { return l.newQuantity == 0 }
+	firstDropped := len(lines)
+	for excess := len(lines) - limit; excess > 0; {
+		firstDropped--
+		if isEmpty(lines[firstDropped]) {
+			excess--
 		}
 	}
-	return kept
+	return lines[:firstDropped+len(slices.DeleteFunc(lines[firstDropped:], isEmpty))]
 }
 
 // reserveAdditionalUnits reserves the units by which a line grows.
 func (s *State) reserveAdditionalUnits(l *changeLine, buyer *allocator.BuyerHash, seq uint64) {
-	backordered := s.issueBackorderedPartOf(l.bucket, l.Quantity)
+	backordered := s.takeUnits(l.bucket, accountReserved, l.Quantity)
 	l.backordered += backordered
 	s.requestBackorderTicket(allocator.MessageBackorderReserved, l.bucket, seq, backordered)
-	s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountReserved, l.Quantity)
 	l.recordLine.Bucket = l.bucket
 	counterRef := s.addGrownLineToBuyerCounter(buyer, l.recordLine, l.Quantity)
 	l.recordLine.Units = uint32(l.newQuantity)
@@ -308,14 +328,14 @@ func (s *State) addGrownLineToBuyerCounter(buyer *allocator.BuyerHash, l records
 
 // writeLines stores the lines of a reservation and increments its revision.
 func (s *State) writeLines(h records.Handle, lines []changeLine) {
-	var recordLines [allocator.MaxLinesFormat5]records.RecordLine
+	recordLines := resize(&s.recordLineBuf, len(lines))
 	for i := range lines {
 		recordLines[i] = lines[i].recordLine
 	}
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
-	s.records.ReplaceLines(p, r, recordLines[:len(lines)], max(1, p.Revision(r))+1)
-	s.rewriteBackorderedQuantities(&p.Progress, uint8(h.RecordIndex), lines)
+	s.records.ReplaceLines(p, r, recordLines, max(1, p.Revision(r))+1)
+	s.storeBackordered(p, h.RecordIndex, func(i int) allocator.Quantity { return lines[i].backordered })
 }
 
 // writeBuyerAndReference stores the buyer and the reference of a reservation, if a change replaces either of them.

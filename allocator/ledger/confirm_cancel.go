@@ -1,25 +1,27 @@
 package ledger
 
 import (
-	"slices"
-
 	"stockade/allocator"
 	"stockade/allocator/internal/records"
 )
+
+// findReservation returns the handle of a reservation's record, and reports whether there is one.
+func (s *persistentState) findReservation(id allocator.ReservationID) (records.Handle, bool) {
+	h, ok := s.records.FindBySeq(id.Seq)
+	if !ok || id.Shard != s.cfg.Shard {
+		return records.Handle{}, false
+	}
+	_, r := s.records.At(h)
+	return h, r.Kind == allocator.KindReserve
+}
 
 // findReservationOrReject returns the record of a reservation. If there is no record, it sets a rejection and returns
 // false.
 func (s *State) findReservationOrReject(
 	id allocator.ReservationID,
 ) (h records.Handle, p *records.Page, r *records.Record, ok bool) {
-	if id.Shard == s.cfg.Shard {
-		h, ok = s.records.FindBySeq(id.Seq)
-	}
-	if ok {
+	if h, ok = s.findReservation(id); ok {
 		p, r = s.records.At(h)
-		ok = r.Kind == allocator.KindReserve
-	}
-	if ok {
 		return h, p, r, true
 	}
 	s.result.Code = allocator.CodeReservationNotFound
@@ -57,17 +59,18 @@ func (s *State) setReservationResult(h records.Handle) {
 	if s.format5Since == 0 || r.Status != allocator.StatusConfirmed {
 		return
 	}
-	reservation.Shipped = s.progressLineBufs[0][:0]
+	reservation.Shipped = resize(&s.shippedLineBuf, len(reservation.Lines))[:0]
+	progress := readProgress(p.Progress, uint8(h.RecordIndex))
 	for i, line := range reservation.Lines {
 		l := p.Line(r, i)
-		shipped := s.stock.grossShippedUnits(l.Bucket, l.Units, r.Ended, p.Progress.Get(uint8(h.RecordIndex), i))
+		shipped := s.stock.grossShippedUnits(l.Bucket, l.Units, r.Ended, progress.line(i))
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, line.SKU, shipped)
 	}
 }
 
 // linesOf returns the lines of a record. The result uses s.lineBuf, so the next call overwrites it.
 func (s *State) linesOf(p *records.Page, r *records.Record) []allocator.Line {
-	lines := s.lineBuf[:r.LineCount]
+	lines := resize(&s.lineBuf, int(r.LineCount))
 	for i := range lines {
 		l := p.Line(r, i)
 		lines[i] = allocator.Line{SKU: s.stock.at(l.Bucket).sku(), Quantity: allocator.Quantity(l.Units)}
@@ -104,17 +107,20 @@ func (s *State) resolveRequestedReservationLines(h records.Handle, requested []a
 // of the reservation's lines. An empty request selects all units. If the command requests more units than a line has,
 // resolveRequestedQuantities sets a rejection and returns false. The result uses s.linePlanBuf.
 func (s *State) resolveRequestedQuantities(existing, requested []allocator.Line) ([]linePlan, bool) {
-	lines := s.linePlanBuf[:len(existing)]
+	lines := resize(&s.linePlanBuf, len(existing))
 	for i := range lines {
 		lines[i] = linePlan{Line: existing[i], hasBucket: true}
 		if len(requested) != 0 {
 			lines[i].Quantity = 0
 		}
 	}
+	i := 0
 	for _, line := range requested {
-		i := indexOfSKU(lines, line.SKU)
+		for i < len(existing) && existing[i].SKU < line.SKU {
+			i++
+		}
 		units := allocator.Quantity(0)
-		if i >= 0 {
+		if i < len(existing) && existing[i].SKU == line.SKU {
 			units = existing[i].Quantity
 		}
 		if line.Quantity > units {
@@ -130,16 +136,6 @@ func (s *State) resolveRequestedQuantities(existing, requested []allocator.Line)
 func (s *State) rejectExcessQuantity(requested allocator.Line, lineUnits allocator.Quantity) {
 	s.result.Code = allocator.CodeLinesExceedReservation
 	s.setRejectionDetails(requested.SKU, requested.Quantity, lineUnits)
-}
-
-// indexOfSKU returns the index of a SKU's line, or -1 if there is no such line.
-func indexOfSKU(lines []linePlan, sku allocator.SKU) int {
-	for i := range lines {
-		if lines[i].SKU == sku {
-			return i
-		}
-	}
-	return -1
 }
 
 // confirm commits all or some of the units of a reservation, and releases the rest.
@@ -180,14 +176,20 @@ func (s *State) confirm(cmd *allocator.Confirm) {
 	page := s.records.Edit(h.Slot)
 	r = &page.Records[h.RecordIndex]
 	s.flagIfPartialConfirm(page, r, lines)
+	progress := readProgress(page.Progress, uint8(h.RecordIndex))
+	wasBackordered := progress.hasEntries()
 	for i := range lines {
 		l := page.Line(r, i)
 		sold := lines[i].Quantity
 		s.stock.moveBetweenAccounts(l.Bucket, accountReserved, accountCommitted, sold)
-		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units)-sold, sold)
-		backordered := s.reduceLineBackordered(&page.Progress, uint8(h.RecordIndex), i, allocator.Quantity(l.Units)-sold, sold)
-		s.releaseBackorderedUnits(l.Bucket, backordered)
+		released := allocator.Quantity(l.Units) - sold
+		s.releaseLineUnits(l, accountReserved, released, sold)
+		backordered := allocator.Quantity(progress.line(i).Backordered)
+		lines[i].backordered = s.releaseBackorderedPartOfLine(l.Bucket, backordered, released, sold)
 		l.Units = uint32(sold)
+	}
+	if wasBackordered {
+		s.storeBackordered(page, h.RecordIndex, func(i int) allocator.Quantity { return lines[i].backordered })
 	}
 	s.endReservation(h, allocator.StatusConfirmed)
 }
@@ -205,13 +207,14 @@ func (s *State) replayOrRejectRepeatedConfirm(sale *loadedSale, cmd *allocator.C
 	numMatched := 0
 	differs := sale.partiallyConfirmed && len(requested) == 0
 	neverExchanged := sale.orderFlags()&records.OrderFlagExchanged == 0
-	for i, l := range sale.lines() {
-		sold := allocator.Quantity(*l.units + sale.pageLineProgress.Get(sale.indexInPage, i).Returned)
-		at := slices.IndexFunc(requested, func(a allocator.Line) bool { return a.SKU == s.stock.at(l.bucket).sku() })
+	for _, l := range sale.lines {
+		sold := allocator.Quantity(*l.units + l.progress.Returned)
 		hasUnits = hasUnits || *l.units > 0
-		if at >= 0 {
+		// Both lists are sorted. A requested SKU that the sale lacks stops the matching, and is rejected below.
+		if numMatched < len(requested) && requested[numMatched].SKU == s.stock.at(l.bucket).sku() {
+			units := requested[numMatched].Quantity
 			numMatched++
-			differs = differs || requested[at].Quantity > sold || neverExchanged && requested[at].Quantity < sold
+			differs = differs || units > sold || neverExchanged && units < sold
 		} else {
 			differs = differs || neverExchanged && len(requested) > 0 && sold > 0
 		}
@@ -269,10 +272,10 @@ func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvaila
 	buyer := p.BuyerOf(r)
 	allowed := r.Flags&records.FlagLateConfirmRejected == 0
 	var paused *linePlan
+	s.countRequestedUnitsInLimitGroups(&buyer, lines)
 	for i := range lines {
 		if l := &lines[i]; l.Quantity != 0 {
 			b := s.stock.at(l.bucket)
-			s.stock.setGroupUnitsInOtherLines(l, lines)
 			mayResume := s.format5Since != 0 && !b.policy.Deleted
 			allowed = allowed && b.policy.LateConfirm == allocator.LateConfirmIfAvailable && (!s.isPaused(b) || mayResume) &&
 				!s.exceedsBuyerLimit(l, &buyer, b)
@@ -305,9 +308,9 @@ func (s *State) confirmExpired(h records.Handle, lines []linePlan, clusterAvaila
 		*l = records.RecordLine{Bucket: l.Bucket}
 		if lines[i].Quantity != 0 {
 			*l = s.takeAvailableUnits(&lines[i], &buyer, accountCommitted)
-			s.setLineBackordered(&p.Progress, uint8(h.RecordIndex), i, lines[i].backordered)
 		}
 	}
+	s.storeBackordered(p, h.RecordIndex, func(i int) allocator.Quantity { return lines[i].backordered })
 	s.records.LateConfirms++
 	s.endReservation(h, allocator.StatusConfirmed)
 }
@@ -342,11 +345,15 @@ func (s *State) cancel(id allocator.ReservationID) {
 func (s *State) releaseAllUnits(h records.Handle) {
 	page := s.records.Edit(h.Slot)
 	r := &page.Records[h.RecordIndex]
+	progress := readProgress(page.Progress, uint8(h.RecordIndex))
+	wasBackordered := progress.hasEntries()
 	for i := range int(r.LineCount) {
 		l := page.Line(r, i)
 		s.releaseLineUnits(l, accountReserved, allocator.Quantity(l.Units), 0)
-		backordered := s.reduceLineBackordered(&page.Progress, uint8(h.RecordIndex), i, allocator.Quantity(l.Units), 0)
-		s.releaseBackorderedUnits(l.Bucket, backordered)
+		s.releaseBackorderedUnits(l.Bucket, allocator.Quantity(progress.line(i).Backordered))
+	}
+	if wasBackordered {
+		s.storeBackordered(page, h.RecordIndex, func(int) allocator.Quantity { return 0 })
 	}
 }
 

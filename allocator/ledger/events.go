@@ -93,6 +93,7 @@ func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
 			rules:        v.rules,
 		}}
 		n := 0
+		weight := 0 // The total weight of the collected reservations.
 		// flushIf yields the collected events if due is true, and reports whether the iteration continues.
 		flushIf := func(due bool) bool {
 			if !due || n == 0 {
@@ -101,6 +102,7 @@ func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
 			more := yield(s.events, n)
 			s.events = s.events[:0]
 			n = 0
+			weight = 0
 			return more
 		}
 		for bucketNo := range uint32(v.stock.buckets.Len()) {
@@ -117,6 +119,10 @@ func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
 				if p.Records[i].Kind == allocator.KindReserve {
 					s.emitReservationEvent(allocator.EventReservationSnapshot, records.Handle{Slot: slot, RecordIndex: i})
 					n++
+					weight += allocator.CartWeight(int(p.Records[i].LineCount))
+				}
+				if !flushIf(weight >= records.RecordsPerPage) {
+					return
 				}
 			}
 			if !flushIf(true) {

@@ -1,9 +1,6 @@
 package ledger
 
 import (
-	"cmp"
-	"slices"
-
 	"stockade/allocator"
 	"stockade/allocator/internal/records"
 )
@@ -61,9 +58,9 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 	plan.asReserve.HasAlternatives = cmd.HasAlternatives
 	plan.buyerCountedHere = s.tracksAllUnitsOfBuyer(&sale.buyer)
 	plan.buyerCountedElsewhere = sale.buyerCountedElsewhere && !plan.buyerCountedHere
-	plan.lines = s.changeLineBuf[:sale.numLines]
-	for i, sold := range sale.lines() {
-		l := &plan.lines[i]
+	existing := resize(&s.existingLineBuf, len(sale.lines))
+	for i, sold := range sale.lines {
+		l := &existing[i]
 		*l = changeLine{newQuantity: allocator.Quantity(*sold.units) - sold.selectedUnshipped, oldIndexPlusOne: i + 1}
 		l.SKU = s.stock.at(sold.bucket).sku()
 		l.bucket = sold.bucket
@@ -83,13 +80,10 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 			l.recordLine.BuyerCounterPlusOne = counterRef
 		}
 	}
-	for n, line := range cmd.Lines {
-		l := s.findOrAddPlanLine(&plan, line.SKU)
-		l.newQuantity += line.Quantity
-		l.Quantity = line.Quantity
-		l.requireInStock = cmd.NoBackorder.Has(n)
+	plan.lines = s.mergeRequestedLines(existing, cmd.Lines, cmd.NoBackorder)
+	for i := range plan.lines {
+		plan.lines[i].newQuantity += plan.lines[i].Quantity
 	}
-	slices.SortFunc(plan.lines, func(a, b changeLine) int { return cmp.Compare(a.SKU, b.SKU) })
 	return plan
 }
 
@@ -99,7 +93,7 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 	for i := range plan.lines {
 		switch l := &plan.lines[i]; {
 		case l.Quantity == 0:
-		case len(plan.lines) > allocator.MaxLinesFormat5 || l.newQuantity > allocator.MaxQuantity:
+		case len(plan.lines) > s.maxLines() || l.newQuantity > allocator.MaxQuantity:
 			return allocator.CodeExchangeExceedsCartLimits, i
 		case l.hasBucket && s.stock.at(l.bucket).policy.Deleted:
 			return allocator.CodeSKUNotFound, i
@@ -111,14 +105,13 @@ func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocato
 // rewriteSaleLines replaces the lines of a sale with the lines of a plan, and returns the updated sale. Existing
 // lines keep their units, and new lines start with zero units.
 func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSale {
-	var recordLines [allocator.MaxLinesFormat5]records.RecordLine
-	first, _ := sale.pageLineProgress.Search(sale.indexInPage, 0)
+	recordLines := resize(&s.recordLineBuf, len(lines))
 	for i := range lines {
-		recordLines[i].Bucket = lines[i].bucket
+		recordLines[i] = records.RecordLine{Bucket: lines[i].bucket}
 		if lines[i].oldIndexPlusOne == 0 {
 			continue
 		}
-		old := &sale.lineBuf[lines[i].oldIndexPlusOne-1]
+		old := &sale.lines[lines[i].oldIndexPlusOne-1]
 		recordLines[i].Units = *old.units
 		if old.buyerCounterRef != nil {
 			recordLines[i].BuyerCounterPlusOne = *old.buyerCounterRef
@@ -127,27 +120,29 @@ func (s *State) rewriteSaleLines(sale *loadedSale, lines []changeLine) *loadedSa
 			recordLines[i].Bucket = old.bucket
 		}
 	}
-	for at := first; at < len(*sale.pageLineProgress) && (*sale.pageLineProgress)[at].RecordIndex == sale.indexInPage; at++ {
-		m := &(*sale.pageLineProgress)[at]
-		m.LineIndex = uint16(slices.IndexFunc(lines, func(l changeLine) bool { return l.oldIndexPlusOne == int(m.LineIndex)+1 }))
-	}
+	s.replaceProgress(sale.pageLineProgress, sale.indexInPage, len(lines), func(i int) records.LineProgress {
+		if lines[i].oldIndexPlusOne == 0 {
+			return records.LineProgress{}
+		}
+		return sale.lines[lines[i].oldIndexPlusOne-1].progress
+	})
 	if sale.receiptOnly {
-		s.records.Receipts.ReplaceLines(sale.id.Seq, recordLines[:len(lines)])
+		s.records.Receipts.ReplaceLines(sale.id.Seq, recordLines)
 		return s.saleFromReceipt(sale.id)
 	}
 	p := s.records.Edit(sale.record.Slot)
 	r := &p.Records[sale.record.RecordIndex]
-	s.records.ReplaceLines(p, r, recordLines[:len(lines)], p.Revision(r))
+	s.records.ReplaceLines(p, r, recordLines, p.Revision(r))
 	return s.saleFromRecord(sale.id, sale.record)
 }
 
 // sellAdditionalUnits commits the units that an exchange adds to each line, and returns the updated sale.
 func (s *State) sellAdditionalUnits(sale *loadedSale, plan *changePlan) *loadedSale {
 	orderFlags := sale.orderFlags()
-	for i := range sale.lines() {
-		l := &sale.lineBuf[i]
+	for i := range sale.lines {
+		l := &sale.lines[i]
 		added := plan.lines[i].Quantity
-		m := s.editLineProgress(sale, i)
+		m := &l.progress
 		if m.AwaitsUnits() {
 			s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders -= allocator.Quantity(*l.units) - l.shipped
 		}
@@ -156,20 +151,16 @@ func (s *State) sellAdditionalUnits(sale *loadedSale, plan *changePlan) *loadedS
 			continue
 		}
 		s.stock.editBackorderQueues(l.bucket) // The queues are part of the replicated state, even if they stay empty.
-		backordered := s.issueBackorderedPartOf(l.bucket, added)
-		m.SetShippedBySoldBefore(false)
-		m.CountsAsSoldAt = max(s.clock.now, 1)
-		m.Shipped = uint32(l.shipped) + m.ReturnedAfterShipment
+		backordered := s.takeUnits(l.bucket, accountCommitted, added)
+		l.detachFromShipmentCutoff(max(s.clock.now, 1))
 		m.Backordered += uint32(backordered)
-		s.stock.moveBetweenAccounts(l.bucket, accountAvailable, accountCommitted, added)
 		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, backordered)
 		s.addExchangedUnitsToBuyerCounter(sale, l, added)
 		*l.units += uint32(added)
 	}
-	if sale.pageLatestReturnWindowStart != nil {
-		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, s.clock.now)
-	}
+	sale.keepReceiptFrom(s.clock.now)
 	s.markAsPreorderIfBackordered(sale)
+	s.storeSaleProgress(sale)
 	return sale
 }
 

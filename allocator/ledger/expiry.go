@@ -13,10 +13,11 @@ func (s *State) expireOverdueReservations() error {
 		if !ok || at > s.clock.now {
 			return nil
 		}
+		_, r := s.records.At(h)
+		countWork(&s.clock.numExpiredAtTimestamp, allocator.CartWeight(int(r.LineCount)), s.cfg.ExpiryPerStamp)
 		if err := s.expire(h, at); err != nil {
 			return err
 		}
-		s.clock.numExpiredAtTimestamp++
 	}
 	return nil
 }
@@ -47,19 +48,21 @@ func (s *State) purgeExpiredPages() {
 		if !ok || at > s.clock.now {
 			break
 		}
+		countWork(&s.clock.numPagesPurgedAtTimestamp, recordPageWeight(s.records.Page(slot)), maxPagePurgesPerTimestamp)
 		s.purgeRecordPage(slot)
-		s.clock.numPagesPurgedAtTimestamp++
 	}
 	for s.clock.numPagesPurgedAtTimestamp < maxPagePurgesPerTimestamp {
 		if at, ok := s.records.Receipts.NextPurgeAt(); !ok || at > s.clock.now {
 			return
 		}
-		if receipts := &s.records.Receipts; s.hasUnfilledPreorder(receipts.Pages[receipts.OverduePreorderPages]) {
+		receipts := &s.records.Receipts
+		page := receipts.Pages[receipts.OverduePreorderPages]
+		countWork(&s.clock.numPagesPurgedAtTimestamp, receiptPageWeight(page), maxPagePurgesPerTimestamp)
+		if s.hasUnfilledPreorder(page) {
 			receipts.OverduePreorderPages++
 		} else {
 			s.purgeReceiptPage(receipts.OverduePreorderPages)
 		}
-		s.clock.numPagesPurgedAtTimestamp++
 	}
 }
 

@@ -11,6 +11,13 @@ import (
 // result. A retry gets that result again, and a different request with the same key is rejected, as for
 // reservations. When the record is purged, a successful command other than a change leaves a receipt (see package
 // records).
+//
+// The stored result omits a reservation of more than maxLinesInStoredResult lines, because shipping a large order line
+// by line would otherwise take memory in proportion to the square of its lines. The replay then shows the current
+// state of the reservation.
+
+// maxLinesInStoredResult is the size of the largest reservation that is stored as part of a result.
+const maxLinesInStoredResult = allocator.MaxLinesFormat5
 
 // idempotentOp identifies a command with an idempotency key, and the SKU or reservation that the command changes.
 type idempotentOp struct {
@@ -103,8 +110,24 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 		return true
 	}
 	s.storedResult = p.StoredResultOf(r)
-	s.replaysStoredResult = true
+	omitsReservation := op.sku == "" && s.storedResult.Flags&allocator.ResultFlagReservation == 0
+	if omitsReservation && s.usesRules6() {
+		s.replayWithCurrentReservation(op)
+	} else {
+		s.replaysStoredResult = true
+	}
 	return true
+}
+
+// replayWithCurrentReservation sets the result to s.storedResult, together with the current state of the reservation
+// that the stored result omits.
+func (s *State) replayWithCurrentReservation(op *idempotentOp) {
+	s.encodeBuf = s.storedResult.AppendReplayed(s.encodeBuf[:0], s.clock.now)
+	if allocator.DecodeResult(s.encodeBuf, &s.result) != nil {
+		s.replaysStoredResult = true // The client detects the damaged result, as it does for any other replay.
+		return
+	}
+	s.setResultFromCurrentState(op)
 }
 
 // replayFromOperationReceipt is like replayIfKeyKnown for a key that has only a receipt. A receipt does not store
@@ -157,10 +180,16 @@ func (s *State) setResultFromCurrentState(op *idempotentOp) {
 	}
 	if sale := s.saleFromReceipt(op.reservationID); sale != nil {
 		s.setSaleResult(sale)
-	} else if h, _, _, ok := s.findReservationOrReject(op.reservationID); ok {
+		return
+	}
+	h, found := s.findReservation(op.reservationID)
+	switch {
+	case found:
 		s.setReservationResult(h)
-	} else { // The sale's receipt was purged before the receipt of this later operation.
-		s.result.Code = allocator.CodeOK
+	case s.result.Code != allocator.CodeOK: // A rejection needs no reservation.
+	case op.kind == allocator.KindChange: // The reservation has ended and was purged.
+		s.result.Code = allocator.CodeReservationNotFound
+	default: // The sale's receipt was purged before the receipt of this later operation.
 		s.result.Reservation = allocator.Reservation{ID: op.reservationID, Status: allocator.StatusConfirmed}
 	}
 }
@@ -182,7 +211,11 @@ func (s *State) storeResultUnderKey(op *idempotentOp) error {
 			r.FirstLine.Bucket = bucketNo + 1
 		}
 	}
-	s.encodeBuf = allocator.AppendResult(s.encodeBuf[:0], &s.result)
+	stored := s.result
+	if len(stored.Reservation.Lines) > maxLinesInStoredResult {
+		stored.Reservation = allocator.Reservation{}
+	}
+	s.encodeBuf = allocator.AppendResult(s.encodeBuf[:0], &stored)
 	s.records.StoreResult(h, allocator.NewStoredResult(s.encodeBuf), s.clock.now)
 	return nil
 }

@@ -172,8 +172,9 @@ func (sums *recordSums) addReceipts(receipts *records.ReceiptTable) {
 	for _, p := range receipts.Pages {
 		for i := range p.Receipts {
 			r := &p.Receipts[i]
+			progress := readProgress(p.Progress, r.RecordIndex)
 			for j, l := range p.LinesOf(r) {
-				sums.addSoldLine(l.Bucket, l.Units, p.SoldAt(r), p.Progress.Get(r.RecordIndex, j))
+				sums.addSoldLine(l.Bucket, l.Units, p.SoldAt(r), progress.line(j))
 			}
 		}
 	}
@@ -196,14 +197,15 @@ func (sums *recordSums) addSoldLine(bucket, units uint32, soldAt allocator.Milli
 
 func (sums *recordSums) addRecord(p *records.Page, at int) {
 	r := &p.Records[at]
+	progress := readProgress(p.Progress, uint8(at))
 	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
 		switch r.Status {
 		case allocator.StatusReserved:
 			sums.reserved[l.Bucket] += allocator.Quantity(l.Units)
-			sums.backordered[l.Bucket] += allocator.Quantity(p.Progress.Get(uint8(at), i).Backordered)
+			sums.backordered[l.Bucket] += allocator.Quantity(progress.line(i).Backordered)
 		case allocator.StatusConfirmed:
-			sums.addSoldLine(l.Bucket, l.Units, r.Ended, p.Progress.Get(uint8(at), i))
+			sums.addSoldLine(l.Bucket, l.Units, r.Ended, progress.line(i))
 		}
 		if l.BuyerCounterPlusOne != 0 {
 			sums.buyerUnits[l.BuyerCounterPlusOne-1] += allocator.Quantity(l.Units)

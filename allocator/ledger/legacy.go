@@ -32,7 +32,7 @@ var v3MessageKindBits = [...]uint32{
 // outcome is final. It cannot check which reservation bought the units, only that the bucket has that many purged
 // sold units.
 func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool) {
-	lines := s.linePlanBuf[:len(cmd.Lines)]
+	lines := resize(&s.linePlanBuf, len(cmd.Lines))
 	for i, requested := range cmd.Lines {
 		returnable := allocator.Quantity(0)
 		bucketNo, known := s.stock.find(requested.SKU)
@@ -76,14 +76,16 @@ type backorderedLine struct {
 func (s *State) issueTicketsForLegacyBackorders() {
 	issued := make([]allocator.Quantity, s.stock.buckets.Len())
 	for _, l := range s.listBackorderedLines() {
-		sale, i := s.findLineForTicket(l.bucket, l.seq)
+		sale := s.loadReservationForTicket(l.seq)
+		i := slices.IndexFunc(sale.lines, func(line saleLine) bool { return line.bucket == l.bucket })
 		if !l.confirmed {
 			s.requestBackorderTicket(allocator.MessageBackorderReserved, l.bucket, l.seq, sale.backorderedUnits(i))
-		} else if !sale.pageLineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
-			for j, line := range sale.lines() {
+		} else if !sale.lines[i].progress.AwaitsUnits() {
+			for j, line := range sale.lines {
 				unshipped := allocator.Quantity(*line.units) - line.shipped
-				s.setLineBackordered(sale.pageLineProgress, sale.indexInPage, j, min(sale.backorderedUnits(j), unshipped))
+				sale.lines[j].progress.Backordered = uint32(min(sale.backorderedUnits(j), unshipped))
 			}
+			s.storeSaleProgress(sale)
 			s.makePreorderIfBackordered(sale)
 		}
 		issued[l.bucket] += sale.backorderedUnits(i)

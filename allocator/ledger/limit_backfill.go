@@ -65,7 +65,7 @@ func (s *persistentState) limitBackfillPending(bucketNo uint32) bool {
 // remains.
 func (s *State) advanceLimitBackfill() bool {
 	backfill := &s.limitBackfill
-	for ; s.clock.numPagesBackfilledAtTimestamp < maxBackfillPagesPerTimestamp; s.clock.numPagesBackfilledAtTimestamp++ {
+	for s.clock.numPagesBackfilledAtTimestamp < maxBackfillPagesPerTimestamp {
 		if len(backfill.activeBuckets) == 0 {
 			if len(backfill.pendingBuckets) == 0 {
 				return true
@@ -73,16 +73,17 @@ func (s *State) advanceLimitBackfill() bool {
 			endPage := (s.records.LastSeq() + records.RecordsPerPage - 1) / records.RecordsPerPage
 			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endRecordPage: endPage}
 		}
-		more := false
+		weight := 0
 		switch backfill.phase {
 		case backfillPhaseClearCounters:
-			more = s.backfillClearPurgedUnitsInPage(backfill)
+			weight = s.backfillClearPurgedUnitsInPage(backfill)
 		case backfillPhaseReceipts:
-			more = s.backfillReceiptPage(backfill)
+			weight = s.backfillReceiptPage(backfill)
 		case backfillPhaseRecords:
-			more = s.backfillRecordPage(backfill)
+			weight = s.backfillRecordPage(backfill)
 		}
-		if more {
+		countWork(&s.clock.numPagesBackfilledAtTimestamp, max(1, weight), maxBackfillPagesPerTimestamp)
+		if weight > 0 {
 			continue
 		}
 		if backfill.phase == backfillPhaseClearCounters { // Deleted SKUs need only the first phase.
@@ -112,8 +113,8 @@ func (lb *limitBackfill) willVisitReceiptPage(bucket uint32, page uint64) bool {
 }
 
 // backfillClearPurgedUnitsInPage removes the purged units from one page of counters, because the next phase counts the
-// receipts again. It resets the counters of deleted SKUs. It returns false if no page was left.
-func (s *State) backfillClearPurgedUnitsInPage(backfill *limitBackfill) (more bool) {
+// receipts again. It resets the counters of deleted SKUs. It returns 1, or 0 if no page was left.
+func (s *State) backfillClearPurgedUnitsInPage(backfill *limitBackfill) (weight int) {
 	counters := &s.buyerCounters
 	from := int(backfill.nextPage) * records.RecordsPerPage
 	for index := from; index < min(from+records.RecordsPerPage, counters.entries.Len()); index++ {
@@ -130,15 +131,18 @@ func (s *State) backfillClearPurgedUnitsInPage(backfill *limitBackfill) (more bo
 		}
 	}
 	backfill.nextPage++
-	return from < counters.entries.Len()
+	if from >= counters.entries.Len() {
+		return 0
+	}
+	return 1
 }
 
-// backfillReceiptPage adds the next page of receipts to the per-buyer counters. It returns false if no page was
-// left.
-func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
+// backfillReceiptPage adds the next page of receipts to the per-buyer counters. It returns the page's weight, or 0
+// if no page was left.
+func (s *State) backfillReceiptPage(backfill *limitBackfill) (weight int) {
 	at, _ := s.records.Receipts.Search(backfill.nextPage)
 	if at == len(s.records.Receipts.Pages) {
-		return false
+		return 0
 	}
 	p := s.records.Receipts.Pages[at]
 	for i := range p.Receipts {
@@ -153,17 +157,17 @@ func (s *State) backfillReceiptPage(backfill *limitBackfill) (more bool) {
 		}
 	}
 	backfill.nextPage = p.Number + 1
-	return true
+	return receiptPageWeight(p)
 }
 
 // backfillRecordPage adds the lines in the next page of records to the per-buyer counters, unless they are counted
-// already. It returns false if no page was left.
-func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
+// already. It returns the page's weight, or 0 if no page was left.
+func (s *State) backfillRecordPage(backfill *limitBackfill) (weight int) {
 	if backfill.remainingRecordPages == nil {
 		backfill.remainingRecordPages = s.records.PageNumbers(backfill.nextPage, backfill.endRecordPage)
 	}
 	if len(backfill.remainingRecordPages) == 0 {
-		return false
+		return 0
 	}
 	number := backfill.remainingRecordPages[0]
 	backfill.remainingRecordPages = backfill.remainingRecordPages[1:]
@@ -195,7 +199,7 @@ func (s *State) backfillRecordPage(backfill *limitBackfill) (more bool) {
 			l.BuyerCounterPlusOne = s.addToBuyerCounter(&buyer, l.Bucket, allocator.Quantity(l.Units))
 		}
 	}
-	return true
+	return recordPageWeight(p)
 }
 
 // addToBuyerCounter adds units to a buyer's counter for a bucket, and returns the counter's reference.

@@ -8,8 +8,8 @@ import (
 
 // SKUs with the same allocator.Policy.LimitGroup form a limit group and share one per-buyer limit. Examples are the
 // sizes or the locations of one product. Each SKU keeps its own counters (buyer_counters.go), and validation adds
-// them up. A group therefore takes effect as soon as it is set, and a reservation costs one lookup for each SKU in
-// the group.
+// them up. A group therefore takes effect as soon as it is set, and a command costs one lookup for each SKU in the
+// groups of its lines.
 
 // inLimitGroup reports whether a SKU shares its per-buyer limit with a group.
 func inLimitGroup(p *allocator.Policy) bool {
@@ -37,37 +37,67 @@ func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Poli
 	}
 }
 
-// inSameLimitGroup reports whether two different lines count against the same per-buyer limit.
-func (s *stock) inSameLimitGroup(l, other *linePlan) bool {
-	if l == other || !l.hasBucket || !other.hasBucket {
-		return false
+// countUnitsInLimitGroups sets linePlan.unitsInRestOfGroup for all lines of a command. lineAt returns a line, and the
+// units by which the command changes the buyer's count of that line's SKU.
+func (s *persistentState) countUnitsInLimitGroups(
+	buyer *allocator.BuyerHash, numLines int, lineAt func(i int) (*linePlan, allocator.Quantity),
+) {
+	var totals map[allocator.LimitGroup]allocator.Quantity // The buyer's units in each group after the command.
+	for i := range numLines {
+		line, change := lineAt(i)
+		line.unitsInRestOfGroup = 0
+		group := s.limitGroupOf(line)
+		if group == nil {
+			continue
+		}
+		if numLines == 1 { // A single line needs no map.
+			line.unitsInRestOfGroup = s.buyerUnitsInGroup(buyer, group) - s.buyerUnits(buyer, line.bucket)
+			return
+		}
+		if totals == nil {
+			totals = make(map[allocator.LimitGroup]allocator.Quantity)
+		}
+		total, known := totals[*group]
+		if !known {
+			total = s.buyerUnitsInGroup(buyer, group)
+		}
+		totals[*group] = total + change
 	}
-	p, o := &s.at(l.bucket).policy, &s.at(other.bucket).policy
-	return inLimitGroup(p) && inLimitGroup(o) && p.LimitGroup == o.LimitGroup
-}
-
-// setGroupUnitsInOtherLines sets l.groupUnitsInOtherLines to the units that the other lines of the request take from
-// the same limit group.
-func (s *stock) setGroupUnitsInOtherLines(l *linePlan, all []linePlan) {
-	l.groupUnitsInOtherLines = 0
-	for i := 0; l.hasBucket && inLimitGroup(&s.at(l.bucket).policy) && i < len(all); i++ {
-		if s.inSameLimitGroup(l, &all[i]) {
-			l.groupUnitsInOtherLines += all[i].Quantity
+	for i := 0; totals != nil && i < numLines; i++ {
+		line, change := lineAt(i)
+		if group := s.limitGroupOf(line); group != nil {
+			line.unitsInRestOfGroup = totals[*group] - s.buyerUnits(buyer, line.bucket) - change
 		}
 	}
 }
 
-// buyerUnitsInRestOfGroup returns how many units a buyer has reserved or bought of the other SKUs in a bucket's
-// limit group.
-func (s *persistentState) buyerUnitsInRestOfGroup(buyer *allocator.BuyerHash, bucketNo uint32) (units allocator.Quantity) {
-	p := &s.stock.at(bucketNo).policy
-	if !inLimitGroup(p) {
-		return 0
+// countRequestedUnitsInLimitGroups calls countUnitsInLimitGroups for lines that add their whole quantity to the
+// buyer's count.
+func (s *persistentState) countRequestedUnitsInLimitGroups(buyer *allocator.BuyerHash, lines []linePlan) {
+	s.countUnitsInLimitGroups(buyer, len(lines), func(i int) (*linePlan, allocator.Quantity) {
+		return &lines[i], lines[i].Quantity
+	})
+}
+
+// limitGroupOf returns the limit group of a line's SKU, or nil if the SKU is in no group.
+func (s *persistentState) limitGroupOf(line *linePlan) *allocator.LimitGroup {
+	if !line.hasBucket || !inLimitGroup(&s.stock.at(line.bucket).policy) {
+		return nil
 	}
-	for _, other := range s.stock.limitGroups[p.LimitGroup] {
-		if other != bucketNo {
-			units += s.buyerCounters.units(s.buyerCounters.find(buyer, other))
-		}
+	return &s.stock.at(line.bucket).policy.LimitGroup
+}
+
+// buyerUnitsInGroup returns how many units a buyer has reserved or bought of all SKUs in a limit group.
+func (s *persistentState) buyerUnitsInGroup(
+	buyer *allocator.BuyerHash, group *allocator.LimitGroup,
+) (units allocator.Quantity) {
+	for _, member := range s.stock.limitGroups[*group] {
+		units += s.buyerUnits(buyer, member)
 	}
 	return units
+}
+
+// buyerUnits returns how many units of one bucket count against a buyer's limit.
+func (s *persistentState) buyerUnits(buyer *allocator.BuyerHash, bucketNo uint32) allocator.Quantity {
+	return s.buyerCounters.units(s.buyerCounters.find(buyer, bucketNo))
 }

@@ -19,20 +19,24 @@ import (
 // makePreorderIfBackordered turns a sale with backordered units into a pre-order, and requests a ticket for each
 // backordered line. It has no effect on other sales.
 func (s *State) makePreorderIfBackordered(sale *loadedSale) {
+	if sale.firstBackorderedLine() < 0 {
+		return
+	}
 	s.markAsPreorderIfBackordered(sale)
-	for i, l := range sale.lines() {
+	s.storeSaleProgress(sale)
+	for i, l := range sale.lines {
 		s.requestBackorderTicket(allocator.MessageBackorderSold, l.bucket, sale.id.Seq, sale.backorderedUnits(i))
 	}
 }
 
 // markAsPreorderIfBackordered marks all lines of a sale as waiting for units, if any line has backordered units. It
-// requests no tickets.
+// requests no tickets. The caller must call storeSaleProgress afterwards.
 func (s *State) markAsPreorderIfBackordered(sale *loadedSale) {
 	if sale.firstBackorderedLine() < 0 {
 		return
 	}
-	for i, l := range sale.lines() {
-		m := s.editLineProgress(sale, i)
+	for i, l := range sale.lines {
+		m := &sale.lines[i].progress
 		m.SetShippedBySoldBefore(s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m))
 		m.Flags |= records.OrderFlagPreorder
 		m.CountsAsSoldAt = records.PreorderStillWaiting
@@ -42,12 +46,12 @@ func (s *State) markAsPreorderIfBackordered(sale *loadedSale) {
 
 // backorderedUnits returns the number of a line's units that have not arrived.
 func (sale *loadedSale) backorderedUnits(line int) allocator.Quantity {
-	return allocator.Quantity(sale.pageLineProgress.Get(sale.indexInPage, line).Backordered)
+	return allocator.Quantity(sale.lines[line].progress.Backordered)
 }
 
 // firstBackorderedLine returns the index of the first line with backordered units, or -1 if there is none.
 func (sale *loadedSale) firstBackorderedLine() int {
-	for i := range sale.numLines {
+	for i := range sale.lines {
 		if sale.backorderedUnits(i) > 0 {
 			return i
 		}
@@ -55,52 +59,20 @@ func (sale *loadedSale) firstBackorderedLine() int {
 	return -1
 }
 
-// findLineForTicket returns the open or confirmed reservation with sequence number seq, and the index of its line
-// for a bucket. It returns nil if the reservation has ended otherwise, was purged, or has no such line.
-func (s *State) findLineForTicket(bucketNo uint32, seq uint64) (sale *loadedSale, line int) {
-	id := allocator.ReservationID{Shard: s.cfg.Shard, Seq: seq}
-	if h, ok := s.records.FindBySeq(seq); !ok {
-		sale = s.saleFromReceipt(id)
-	} else if _, r := s.records.At(h); r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed {
-		sale = s.saleFromRecord(id, h)
-	}
-	if sale != nil {
-		if line = slices.IndexFunc(sale.lines(), func(l saleLine) bool { return l.bucket == bucketNo }); line >= 0 {
-			return sale, line
-		}
-	}
-	return nil, 0
-}
-
-// fillBackorder gives units that have arrived to a reservation's backordered line, and returns how many of them the
-// line needed.
-func (s *State) fillBackorder(bucketNo uint32, seq uint64, units allocator.Quantity) allocator.Quantity {
-	sale, i := s.findLineForTicket(bucketNo, seq)
-	if sale == nil || sale.backorderedUnits(i) == 0 {
-		return 0
-	}
-	units = min(units, sale.backorderedUnits(i))
-	s.setLineBackordered(sale.pageLineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-units)
-	s.markPreorderReadyIfFilled(sale)
-	return units
-}
-
 // markPreorderReadyIfFilled marks a pre-order as ready to ship if it no longer has backordered units, and queues
-// its event. It has no effect on other sales.
+// its event. It has no effect on other sales. The caller must call storeSaleProgress afterwards.
 func (s *State) markPreorderReadyIfFilled(sale *loadedSale) {
-	if !sale.pageLineProgress.Get(sale.indexInPage, 0).AwaitsUnits() || sale.firstBackorderedLine() >= 0 {
+	if !sale.lines[0].progress.AwaitsUnits() || sale.firstBackorderedLine() >= 0 {
 		return
 	}
-	for i, l := range sale.lines() {
-		m := s.editLineProgress(sale, i)
+	for i, l := range sale.lines {
+		m := &sale.lines[i].progress
 		queues := s.stock.editBackorderQueues(l.bucket)
 		shipped := s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, *m)
 		queues.unshippedInUnfilledPreorders -= allocator.Quantity(*l.units) - shipped
 		m.CountsAsSoldAt = max(s.clock.now, 1)
 	}
-	if sale.pageLatestReturnWindowStart != nil {
-		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, s.clock.now)
-	}
+	sale.keepReceiptFrom(s.clock.now)
 	s.readyPreordersAwaitingEvent = append(s.readyPreordersAwaitingEvent, sale.id)
 }
 
@@ -110,8 +82,8 @@ func (s *State) markPreorderReadyIfFilled(sale *loadedSale) {
 // Released units reduce the backordered units first. Units that leave the warehouse reduce the in-stock units
 // first. A shipment of more units than have arrived is accepted, and the next restock covers the difference.
 func (s *State) deductFromUnfilledPreorder(sale *loadedSale, i int, units allocator.Quantity, leavesWarehouse bool) {
-	l := &sale.lineBuf[i]
-	if !sale.pageLineProgress.Get(sale.indexInPage, i).AwaitsUnits() {
+	l := &sale.lines[i]
+	if !l.progress.AwaitsUnits() {
 		return
 	}
 	s.stock.editBackorderQueues(l.bucket).unshippedInUnfilledPreorders -= units
@@ -122,7 +94,7 @@ func (s *State) deductFromUnfilledPreorder(sale *loadedSale, i int, units alloca
 	} else {
 		s.releaseBackorderedUnits(l.bucket, backordered)
 	}
-	s.setLineBackordered(sale.pageLineProgress, sale.indexInPage, i, sale.backorderedUnits(i)-backordered)
+	l.progress.Backordered -= uint32(backordered)
 }
 
 // emitPreorderReadyEvents emits an event for each pre-order that was just filled and has units to ship. It

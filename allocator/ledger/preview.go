@@ -16,7 +16,7 @@ import (
 type Preview struct {
 	decoder        allocator.CommandDecoder
 	decodedReserve *allocator.Reserve // The command that DecodeReserve decoded last.
-	linePlanBuf    [allocator.MaxLinesFormat5]linePlan
+	linePlanBuf    []linePlan
 }
 
 // Prediction is the expected outcome of a reserve command.
@@ -69,7 +69,7 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 		prediction.Code = allocator.CodeKeyExpired
 		return prediction
 	}
-	lines := p.linePlanBuf[:len(cmd.Lines)]
+	lines := resize(&p.linePlanBuf, len(cmd.Lines))
 	for i := range lines {
 		l := &lines[i]
 		l.Line = cmd.Lines[i]

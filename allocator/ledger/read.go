@@ -8,18 +8,11 @@ import (
 // ReservationFromRecord returns the reservation with the given ID. It returns false if the reservation does not exist
 // or its record has been purged.
 func (s *persistentState) ReservationFromRecord(id allocator.ReservationID) (allocator.Reservation, bool) {
-	if id.Shard != s.cfg.Shard {
-		return allocator.Reservation{}, false
-	}
-	h, ok := s.records.FindBySeq(id.Seq)
+	h, ok := s.findReservation(id)
 	if !ok {
 		return allocator.Reservation{}, false
 	}
-	p, r := s.records.At(h)
-	if r.Kind != allocator.KindReserve {
-		return allocator.Reservation{}, false
-	}
-	return s.stock.reservationFromRecord(p, id, h.RecordIndex), true
+	return s.stock.reservationFromRecord(s.records.Page(h.Slot), id, h.RecordIndex), true
 }
 
 // ReservationOrReceipt is like ReservationFromRecord, but also finds a sale that has only a receipt. Such a sale has no
@@ -50,8 +43,9 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 		Revision:         uint64(r.Revision),
 		PreorderFilledAt: p.Progress.PreorderFilledAt(r.RecordIndex),
 	}
+	progress := readProgress(p.Progress, r.RecordIndex)
 	for i, l := range p.LinesOf(r) {
-		m := p.Progress.Get(r.RecordIndex, i)
+		m := progress.line(i)
 		// Before format 5, the backordered units were not reduced when stock arrived.
 		if !m.AwaitsUnits() {
 			m.Backordered = 0

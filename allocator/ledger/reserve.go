@@ -20,8 +20,8 @@ type linePlan struct {
 	bucket          uint32
 	buyerCounterRef uint32 // The reference of the per-buyer counter, or zero if there is none yet.
 
-	// groupUnitsInOtherLines is the number of units that the command's other lines add to the same limit group.
-	groupUnitsInOtherLines allocator.Quantity
+	// unitsInRestOfGroup is the number of units of the limit group's other SKUs that the buyer has after the command.
+	unitsInRestOfGroup allocator.Quantity
 
 	requireInStock bool               // The line must not be backordered.
 	backordered    allocator.Quantity // The units that were not in stock when the line took them.
@@ -47,7 +47,7 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 		s.result.Code = allocator.CodeKeyExpired
 		return nil
 	}
-	lines := s.linePlanBuf[:len(cmd.Lines)]
+	lines := resize(&s.linePlanBuf, len(cmd.Lines))
 	for i := range lines {
 		line := &lines[i]
 		line.Line = cmd.Lines[i]
@@ -84,8 +84,8 @@ func (s *State) setNewReservationResult(cmd *allocator.Reserve, seq uint64, crea
 func (s *persistentState) validateLines(
 	cmd *allocator.Reserve, lines []linePlan,
 ) (firstCode allocator.Code, lineIndex int) {
+	s.countRequestedUnitsInLimitGroups(&cmd.Buyer, lines)
 	for i := range lines {
-		s.stock.setGroupUnitsInOtherLines(&lines[i], lines)
 		code := s.validateLine(cmd, &lines[i])
 		if code != allocator.CodeOK && (firstCode == allocator.CodeOK || code < firstCode) {
 			firstCode, lineIndex = code, i
@@ -148,15 +148,14 @@ func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buy
 		return false
 	}
 	line.buyerCounterRef = s.buyerCounters.find(buyer, line.bucket)
-	total := s.unitsAlreadyCountedForLimit(line, buyer) + line.oldUnitsNotInBuyerCounter + line.Quantity
+	total := s.unitsAlreadyCountedForLimit(line) + line.oldUnitsNotInBuyerCounter + line.Quantity
 	return total > b.policy.MaxPerBuyer || s.reassignedToOtherHome(&allocator.Key{}, buyer)
 }
 
 // unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units
-// that the line itself takes. line.counterRef must be set.
-func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan, buyer *allocator.BuyerHash) allocator.Quantity {
-	return s.buyerCounters.units(line.buyerCounterRef) + s.buyerUnitsInRestOfGroup(buyer, line.bucket) +
-		line.groupUnitsInOtherLines
+// that the line itself takes. line.buyerCounterRef must be set.
+func (s *persistentState) unitsAlreadyCountedForLimit(line *linePlan) allocator.Quantity {
+	return s.buyerCounters.units(line.buyerCounterRef) + line.unitsInRestOfGroup
 }
 
 // rejectReserve sets the result to the rejection of a line, with the limit and quantities that explain it.
@@ -175,7 +174,7 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 	case allocator.CodeBuyerLimitExceeded:
 		result.Limit, result.Requested = b.policy.MaxPerBuyer, line.Quantity
 		if !s.reassignedToOtherHome(&allocator.Key{}, &cmd.Buyer) {
-			counted := s.unitsAlreadyCountedForLimit(line, &cmd.Buyer)
+			counted := s.unitsAlreadyCountedForLimit(line)
 			result.Available = max(0, result.Limit-counted-line.oldUnitsNotInBuyerCounter)
 		}
 	case allocator.CodeInsufficientStock:
@@ -206,7 +205,7 @@ func (s *State) addShortageIfShort(line *linePlan) {
 		}
 		available = b.accounts[accountAvailable]
 	}
-	if line.Quantity > available {
+	if line.Quantity > available && len(s.result.Shortages) < allocator.MaxLines {
 		s.result.Shortages = append(s.result.Shortages, allocator.Shortage{
 			SKU:       line.SKU,
 			Requested: line.Quantity,
@@ -234,12 +233,16 @@ func (s *State) createReservation(cmd *allocator.Reserve, probe *container.Probe
 	}
 	s.records.OpenReservation(h, page, s.clock.now+ttl)
 	s.setNewReservationResult(cmd, page.Seq(h.RecordIndex), s.clock.now, ttl)
+	hasBackorders := false
 	for i := range lines {
 		if backordered := lines[i].backordered; backordered > 0 {
-			s.setLineBackordered(&page.Progress, uint8(h.RecordIndex), i, backordered)
+			hasBackorders = true
 			s.requestBackorderTicket(allocator.MessageBackorderReserved, lines[i].bucket, page.Seq(h.RecordIndex), backordered)
-			s.addLineProgressToResult(page.Progress, uint8(h.RecordIndex), cmd.Lines)
 		}
+	}
+	if hasBackorders {
+		s.storeBackordered(page, h.RecordIndex, func(i int) allocator.Quantity { return lines[i].backordered })
+		s.addLineProgressToResult(page.Progress, uint8(h.RecordIndex), cmd.Lines)
 	}
 	s.commandEventKind = allocator.EventReserved
 	return nil
@@ -286,8 +289,7 @@ func (s *persistentState) reservationTTL(cmd *allocator.Reserve, lines []linePla
 // takeAvailableUnits moves a line's units from the available account to another account, and returns the line as a
 // record stores it.
 func (s *State) takeAvailableUnits(line *linePlan, buyer *allocator.BuyerHash, to account) records.RecordLine {
-	line.backordered = s.issueBackorderedPartOf(line.bucket, line.Quantity)
-	s.stock.moveBetweenAccounts(line.bucket, accountAvailable, to, line.Quantity)
+	line.backordered = s.takeUnits(line.bucket, to, line.Quantity)
 	return s.buildRecordLineAndChargeBuyer(line, buyer)
 }
 

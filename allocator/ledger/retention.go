@@ -61,9 +61,10 @@ func (s *State) purgeRecordPage(slot uint32) {
 func (s *State) purgeReceiptPage(pageIndex int) {
 	p := s.records.Receipts.Pages[pageIndex]
 	for i := range p.Receipts {
-		for j, l := range p.LinesOf(&p.Receipts[i]) {
-			r := &p.Receipts[i]
-			progress := p.Progress.Get(r.RecordIndex, j)
+		r := &p.Receipts[i]
+		reader := readProgress(p.Progress, r.RecordIndex)
+		for j, l := range p.LinesOf(r) {
+			progress := reader.line(j)
 			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.SoldAt(r), progress)
 			s.stock.markCommittedAsPurged(l.Bucket, unshipped)
 			if progress.AwaitsUnits() {

@@ -35,8 +35,8 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 // rejection and returns false if the return names more units than a line has. It does the same if a line has both
 // kinds of units and the return does not say which kind it means.
 func (s *State) selectReturnedUnits(sale *loadedSale, cmd *allocator.Return) bool {
-	returnable := s.lineBuf[:sale.numLines]
-	for i, l := range sale.lines() {
+	returnable := resize(&s.lineBuf, len(sale.lines))
+	for i, l := range sale.lines {
 		quantity := returnableUnits(cmd.From, allocator.Quantity(*l.units), l.shipped)
 		returnable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: quantity}
 	}
@@ -45,7 +45,7 @@ func (s *State) selectReturnedUnits(sale *loadedSale, cmd *allocator.Return) boo
 		return false
 	}
 	for i := range returned {
-		l, q := &sale.lineBuf[i], returned[i].Quantity
+		l, q := &sale.lines[i], returned[i].Quantity
 		unshipped := allocator.Quantity(*l.units) - l.shipped
 		switch {
 		case cmd.From == allocator.FromShipped, unshipped == 0:
@@ -75,8 +75,8 @@ func returnableUnits(from allocator.ReturnSource, units, shipped allocator.Quant
 
 // returnSelectedUnits applies the return of the units that selectReturnedUnits has selected.
 func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocator.Millis) {
-	for i := range sale.lines() {
-		l := &sale.lineBuf[i]
+	for i := range sale.lines {
+		l := &sale.lines[i]
 		q := l.selectedUnshipped + l.selectedShipped
 		if q == 0 {
 			continue
@@ -86,19 +86,19 @@ func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocato
 		s.deductFromUnfilledPreorder(sale, i, released, false)
 		*l.units -= uint32(q)
 		if s.format5Since == 0 {
-			backordered := s.reduceLineBackordered(sale.pageLineProgress, sale.indexInPage, i, q, allocator.Quantity(*l.units))
-			s.releaseBackorderedUnits(l.bucket, backordered)
+			backordered := s.releaseBackorderedPartOfLine(l.bucket, sale.backorderedUnits(i), q, allocator.Quantity(*l.units))
+			l.progress.Backordered = uint32(backordered)
 		}
 		s.subtractReturnFromBuyerCounter(sale, l, q)
 		if s.records.Receipts.ReturnWindow != 0 {
-			m := s.editLineProgress(sale, i)
-			m.Returned += uint32(q)
-			m.ReturnedAfterShipment += uint32(l.selectedShipped)
+			l.progress.Returned += uint32(q)
+			l.progress.ReturnedAfterShipment += uint32(l.selectedShipped)
 		}
 		s.stock.returnSoldUnits(l.bucket, released, 0, false)
 		s.returnUnitsAndNotifyAnchor(l.bucket, l.selectedUnshipped-released, l.selectedShipped, writeOff, at)
 	}
 	s.markPreorderReadyIfFilled(sale)
+	s.storeSaleProgress(sale)
 }
 
 // unarrivedUnitsInWriteOff returns how many units of a write-off have not arrived yet. They cannot be damaged or
@@ -108,14 +108,14 @@ func (s *persistentState) unarrivedUnitsInWriteOff(sale *loadedSale, line int, w
 	if !writeOff || !s.usesRules6() {
 		return 0
 	}
-	l := &sale.lineBuf[line]
+	l := &sale.lines[line]
 	arrived := allocator.Quantity(*l.units) - l.shipped - sale.backorderedUnits(line)
 	return max(0, l.selectedUnshipped-arrived)
 }
 
 // selectedLines lists the units of a sale that the current command has returned or shipped.
 func (s *persistentState) selectedLines(sale *loadedSale) (lines []allocator.Line) {
-	for _, l := range sale.lines() {
+	for _, l := range sale.lines {
 		if q := l.selectedUnshipped + l.selectedShipped; q > 0 {
 			lines = append(lines, allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: q})
 		}

@@ -13,6 +13,8 @@ import "stockade/allocator"
 //   - A write-off releases the units that have not arrived (returns.go).
 //   - A page of records is closed after one retention period (package records).
 //   - An adjustment and the initial stock can create a shortfall (sku.go).
+//   - A change and an exchange allow allocator.MaxLines lines (large_carts.go). The result for a large reservation is
+//     replayed from its current state (idempotency.go).
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.

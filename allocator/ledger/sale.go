@@ -8,8 +8,8 @@ import (
 )
 
 // loadedSale gives uniform access to a confirmed reservation, whether it is stored as a record or as a receipt. It
-// points into a writable page and is valid only during the current command. findLineForTicket also uses it for open
-// reservations.
+// points into a writable page and is valid only during the current command. loadReservationForTicket also uses it for
+// open reservations.
 type loadedSale struct {
 	id                          allocator.ReservationID
 	record                      records.Handle // Valid unless receiptOnly is true.
@@ -25,18 +25,18 @@ type loadedSale struct {
 	indexInPage                 uint8
 	pageLineProgress            *records.ProgressList // The shipped, returned and backordered units of all lines in the page.
 	pageLatestReturnWindowStart *allocator.Millis     // The latest return window start in a receipt's page, or nil.
-	numLines                    int
-	lineBuf                     [allocator.MaxLinesFormat5]saleLine
+	lines                       []saleLine
 }
 
 // saleLine is one line of a sale. Its pointers refer to the stored record or receipt.
 type saleLine struct {
 	bucket            uint32
-	units             *uint32            // The units that were sold and not returned.
-	buyerCounterRef   *uint32            // The reference of the per-buyer counter. The pointer is nil for a receipt.
-	shipped           allocator.Quantity // The part of units that was shipped.
-	selectedUnshipped allocator.Quantity // The unshipped units that the current command ships or returns.
-	selectedShipped   allocator.Quantity // The shipped units that the current command returns.
+	units             *uint32              // The units that were sold and not returned.
+	buyerCounterRef   *uint32              // The reference of the per-buyer counter. The pointer is nil for a receipt.
+	progress          records.LineProgress // A copy of the line's progress. See storeSaleProgress.
+	shipped           allocator.Quantity   // The part of units that was shipped.
+	selectedUnshipped allocator.Quantity   // The unshipped units that the current command ships or returns.
+	selectedShipped   allocator.Quantity   // The shipped units that the current command returns.
 }
 
 // findSaleOrReject loads a confirmed reservation into s.currentSale and returns it. It also finds a sale that has
@@ -97,12 +97,11 @@ func (s *State) saleFromRecord(id allocator.ReservationID, h records.Handle) *lo
 	sale.revision = p.Revision(r)
 	sale.buyerCountedElsewhere = r.Flags&records.FlagBuyerOnOtherShard != 0
 	sale.returnWindowStart = p.Progress.ReturnWindowStart(sale.indexInPage, p.BaseTime, r.Ended)
-	sale.numLines = int(r.LineCount)
-	for i := range sale.lines() {
+	for i := range resize(&sale.lines, int(r.LineCount)) {
 		l := p.Line(r, i)
-		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, r.Ended, p.Progress.Get(sale.indexInPage, i))
-		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, buyerCounterRef: &l.BuyerCounterPlusOne, shipped: shipped}
+		sale.lines[i] = saleLine{bucket: l.Bucket, units: &l.Units, buyerCounterRef: &l.BuyerCounterPlusOne}
 	}
+	s.loadSaleProgress(sale)
 	return sale
 }
 
@@ -132,29 +131,48 @@ func (s *State) saleFromReceipt(id allocator.ReservationID) *loadedSale {
 	sale.revision = uint64(r.Revision)
 	sale.buyerCountedElsewhere = r.BuyerOnOtherShard
 	sale.returnWindowStart = p.Progress.ReturnWindowStart(sale.indexInPage, p.BaseTime, sale.soldAt)
-	sale.numLines = int(r.LineCount)
-	for i := range sale.lines() {
+	for i := range resize(&sale.lines, int(r.LineCount)) {
 		l := &p.LinesOf(r)[i]
-		shipped := s.stock.netShippedUnits(l.Bucket, l.Units, p.SoldAt(r), p.Progress.Get(sale.indexInPage, i))
-		sale.lineBuf[i] = saleLine{bucket: l.Bucket, units: &l.Units, shipped: shipped}
+		sale.lines[i] = saleLine{bucket: l.Bucket, units: &l.Units}
 	}
+	s.loadSaleProgress(sale)
 	return sale
 }
 
-func (sale *loadedSale) lines() []saleLine { return sale.lineBuf[:sale.numLines] }
+// loadSaleProgress fills in the progress and the shipped units of a sale's lines.
+func (s *State) loadSaleProgress(sale *loadedSale) {
+	progress := readProgress(*sale.pageLineProgress, sale.indexInPage)
+	for i := range sale.lines {
+		l := &sale.lines[i]
+		l.progress = progress.line(i)
+		l.shipped = s.stock.netShippedUnits(l.bucket, *l.units, sale.soldAt, l.progress)
+	}
+}
+
+// keepReceiptFrom keeps the receipt of a sale for a return window that starts at the given time. A sale that still has
+// a record needs nothing.
+func (sale *loadedSale) keepReceiptFrom(windowStart allocator.Millis) {
+	if sale.receiptOnly {
+		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, windowStart)
+	}
+}
+
+// detachFromShipmentCutoff makes a line count as sold at the given time, so that earlier shipment cutoffs no longer
+// cover it. The units that count as shipped now stay shipped.
+func (l *saleLine) detachFromShipmentCutoff(countsAsSoldAt allocator.Millis) {
+	l.progress.SetShippedBySoldBefore(false)
+	l.progress.CountsAsSoldAt = countsAsSoldAt
+	l.progress.Shipped = uint32(l.shipped) + l.progress.ReturnedAfterShipment
+}
 
 // hasUnshippedUnits reports whether any line has units that were neither shipped nor returned.
 func (sale *loadedSale) hasUnshippedUnits() bool {
-	return slices.ContainsFunc(sale.lines(), func(l saleLine) bool { return allocator.Quantity(*l.units) > l.shipped })
+	return slices.ContainsFunc(sale.lines, func(l saleLine) bool { return allocator.Quantity(*l.units) > l.shipped })
 }
 
 // orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.LineProgress.OrderFlags.
 func (sale *loadedSale) orderFlags() uint8 {
-	at, _ := sale.pageLineProgress.Search(sale.indexInPage, 0)
-	if at < len(*sale.pageLineProgress) && (*sale.pageLineProgress)[at].RecordIndex == sale.indexInPage {
-		return (*sale.pageLineProgress)[at].OrderFlags()
-	}
-	return 0
+	return sale.lines[0].progress.OrderFlags()
 }
 
 // setSaleResult adds the current state of a sale to the result.
@@ -163,8 +181,8 @@ func (s *State) setSaleResult(sale *loadedSale) {
 		s.setReservationResult(sale.record)
 		return
 	}
-	lines := s.lineBuf[:sale.numLines]
-	for i, l := range sale.lines() {
+	lines := resize(&s.lineBuf, len(sale.lines))
+	for i, l := range sale.lines {
 		lines[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
 	}
 	reservation := &s.result.Reservation
@@ -178,36 +196,27 @@ func (s *State) setSaleResult(sale *loadedSale) {
 	reservation.Expires = sale.soldAt
 	reservation.Ended = sale.soldAt
 	reservation.Revision = sale.revision
-	reservation.Shipped = s.progressLineBufs[0][:0]
-	for i, l := range sale.lines() {
-		progress := sale.pageLineProgress.Get(sale.indexInPage, i)
-		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, progress)
+	reservation.Shipped = resize(&s.shippedLineBuf, len(lines))[:0]
+	for i, l := range sale.lines {
+		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, l.progress)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, lines[i].SKU, grossShipped)
 	}
-}
-
-// editLineProgress returns the shipped, returned and backordered units of a line for writing, and creates the entry
-// if needed. The pointer is valid until the next call.
-func (s *State) editLineProgress(sale *loadedSale, lineIndex int) *records.LineProgress {
-	before := len(*sale.pageLineProgress)
-	m := sale.pageLineProgress.Edit(sale.indexInPage, lineIndex)
-	s.records.Receipts.LineProgressCount += len(*sale.pageLineProgress) - before
-	return m
 }
 
 // addLineProgressToResult adds the shipped, returned and backordered units of each line to the reservation in the
 // result.
 func (s *State) addLineProgressToResult(progress records.ProgressList, indexInPage uint8, lines []allocator.Line) {
-	if len(progress) == 0 {
+	reader := readProgress(progress, indexInPage)
+	if !reader.hasEntries() {
 		return
 	}
 	reservation := &s.result.Reservation
-	reservation.Shipped = s.progressLineBufs[0][:0]
-	reservation.Returned = s.progressLineBufs[1][:0]
-	reservation.Backordered = s.progressLineBufs[2][:0]
+	reservation.Shipped = resize(&s.shippedLineBuf, len(lines))[:0]
+	reservation.Returned = resize(&s.returnedLineBuf, len(lines))[:0]
+	reservation.Backordered = resize(&s.backorderedLineBuf, len(lines))[:0]
 	reservation.PreorderFilledAt = progress.PreorderFilledAt(indexInPage)
 	for i, l := range lines {
-		m := progress.Get(indexInPage, i)
+		m := reader.line(i)
 		reservation.Shipped = appendNonZeroLine(reservation.Shipped, l.SKU, m.Shipped)
 		reservation.Returned = appendNonZeroLine(reservation.Returned, l.SKU, m.Returned)
 		reservation.Backordered = appendNonZeroLine(reservation.Backordered, l.SKU, m.Backordered)

@@ -33,17 +33,28 @@ func (s *persistentState) FindReservationByKey(f allocator.ReservationFilter) (f
 	return nil
 }
 
-// SearchReservations returns up to limit reservations that match a filter, oldest first. It scans every page that
-// can contain a match, which takes a few milliseconds per hundred thousand reservations.
+// maxLinesInSearchResult is the total number of lines above which a search ends early.
+const maxLinesInSearchResult = 250 * allocator.MaxLinesFormat5
+
+// SearchReservations returns up to limit reservations that match a filter, oldest first. It stops early after the
+// reservation that brings the total number of lines above maxLinesInSearchResult. It scans every page that can contain
+// a match, which takes a few milliseconds per hundred thousand reservations.
 func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (found []allocator.Reservation) {
 	receiptPages := v.records.Receipts.Pages
 	// There can be millions of receipts, so they are searched only for a filter by buyer or for pre-orders.
 	if f.Buyer == (allocator.BuyerHash{}) && f.Preorders == 0 || !f.IncludeSold && !f.IncludeEnded {
 		receiptPages = nil
 	}
+	numCounted, numLines := 0, 0
+	hasRoom := func() bool {
+		for ; numCounted < len(found); numCounted++ {
+			numLines += len(found[numCounted].Lines)
+		}
+		return len(found) < limit && numLines <= maxLinesInSearchResult
+	}
 	searchReceiptsBefore := func(before uint64) {
-		for len(receiptPages) > 0 && receiptPages[0].Number < before && len(found) < limit {
-			for at := range receiptPages[0].Receipts {
+		for len(receiptPages) > 0 && receiptPages[0].Number < before && hasRoom() {
+			for at := 0; at < len(receiptPages[0].Receipts) && hasRoom(); at++ {
 				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, receiptPages[0], at)
 			}
 			receiptPages = receiptPages[1:]
@@ -51,15 +62,16 @@ func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (fou
 	}
 	for _, p := range v.records.SortedPages() {
 		searchReceiptsBefore(p.Number)
-		for at := 0; (p.OpenCount > 0 || f.IncludeSold || f.IncludeEnded) && p.Seq(p.Count-1) > f.AfterSeq && at < p.Count; at++ {
+		mayMatch := (p.OpenCount > 0 || f.IncludeSold || f.IncludeEnded) && p.Seq(p.Count-1) > f.AfterSeq
+		for at := 0; mayMatch && at < p.Count && hasRoom(); at++ {
 			found = v.stock.appendRecordIfMatches(found, &f, v.cfg.Shard, p, at)
 		}
-		if len(found) >= limit {
-			return found[:limit]
+		if !hasRoom() {
+			return found
 		}
 	}
 	searchReceiptsBefore(allocator.MaxSeq)
-	return found[:min(len(found), limit)]
+	return found
 }
 
 // appendRecordIfMatches appends the reservation at an index of a record page to found, if it matches the filter.
@@ -80,9 +92,10 @@ func (s *stock) appendRecordIfMatches(
 		return found
 	}
 	var lines lineFilterMatches
+	progress := readProgress(p.Progress, uint8(at))
 	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
-		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, p.Progress.Get(uint8(at), i))
+		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, progress.line(i))
 	}
 	if !lines.satisfy(f) {
 		return found
@@ -105,8 +118,9 @@ func (s *stock) appendReceiptIfMatches(
 		return found
 	}
 	var lines lineFilterMatches
+	progress := readProgress(p.Progress, r.RecordIndex)
 	for i, l := range p.LinesOf(r) {
-		lines.addLine(f, s, l, p.SoldAt(r), p.Progress.Get(r.RecordIndex, i))
+		lines.addLine(f, s, l, p.SoldAt(r), progress.line(i))
 	}
 	if !lines.satisfy(f) {
 		return found
@@ -151,9 +165,10 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 	if r.Status != allocator.StatusConfirmed {
 		soldAt = allocator.MaxLogTime // No shipment cutoff applies to an unconfirmed reservation.
 	}
+	progress := readProgress(p.Progress, uint8(index))
 	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
-		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, p.Progress.Get(uint8(index), i))
+		s.appendLineWithProgress(&res, l.Bucket, l.Units, soldAt, progress.line(i))
 	}
 	return res
 }

@@ -25,12 +25,13 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 		return false
 	}
 	shipped := false
-	for i, l := range sale.lines() {
+	for i, l := range sale.lines {
 		shipped = shipped || l.selectedUnshipped > 0
 		s.shipLine(sale, i)
 		s.reportShippedChangeToAnchor(l.bucket, s.clampToSaleTimeBeforeRules6(sale.soldAt, cmd.At))
 	}
 	s.markPreorderReadyIfFilled(sale)
+	s.storeSaleProgress(sale)
 	s.setSaleResult(sale)
 	switch {
 	case !shipped && cmd.Key == allocator.Key{}:
@@ -51,15 +52,15 @@ func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line)
 	// A shipment of an unfilled pre-order must name its lines. Otherwise, a retry would ship units that arrived since.
 	if i := sale.firstBackorderedLine(); i >= 0 && len(requested) == 0 && s.format5Since != 0 {
 		s.result.Code = allocator.CodeReservationBackordered
-		s.setRejectionDetails(s.stock.at(sale.lineBuf[i].bucket).sku(), sale.backorderedUnits(i), 0)
+		s.setRejectionDetails(s.stock.at(sale.lines[i].bucket).sku(), sale.backorderedUnits(i), 0)
 		return false
 	}
-	shippable := s.lineBuf[:sale.numLines]
+	shippable := resize(&s.lineBuf, len(sale.lines))
 	coveredByCutoff := func(i int) bool {
 		return s.format5Since != 0 &&
-			s.stock.shippedByCutoff(sale.lineBuf[i].bucket, sale.soldAt, sale.pageLineProgress.Get(sale.indexInPage, i))
+			s.stock.shippedByCutoff(sale.lines[i].bucket, sale.soldAt, sale.lines[i].progress)
 	}
-	for i, l := range sale.lines() {
+	for i, l := range sale.lines {
 		shippable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}
 		if !coveredByCutoff(i) {
 			shippable[i].Quantity -= l.shipped
@@ -67,28 +68,26 @@ func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line)
 	}
 	chosen, ok := s.resolveRequestedQuantities(shippable, requested)
 	for i := range chosen {
-		sale.lineBuf[i].selectedUnshipped = chosen[i].Quantity
+		sale.lines[i].selectedUnshipped = chosen[i].Quantity
 		if coveredByCutoff(i) {
-			sale.lineBuf[i].selectedUnshipped = 0
+			sale.lines[i].selectedUnshipped = 0
 		}
 	}
 	return ok
 }
 
 func (s *State) shipLine(sale *loadedSale, i int) {
-	l := &sale.lineBuf[i]
+	l := &sale.lines[i]
 	if l.selectedUnshipped == 0 {
 		return
 	}
 	s.deductFromUnfilledPreorder(sale, i, l.selectedUnshipped, true)
 	s.stock.markShipped(l.bucket, accountCommitted, l.selectedUnshipped)
 	s.stock.edit(l.bucket).clientReportsShipments = true
-	m := s.editLineProgress(sale, i)
+	m := &l.progress
 	m.Shipped += uint32(l.selectedUnshipped)
 	m.LastShippedOffsetSeconds = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
-	if sale.pageLatestReturnWindowStart != nil {
-		*sale.pageLatestReturnWindowStart = max(*sale.pageLatestReturnWindowStart, sale.pageBaseTime+allocator.Millis(m.LastShippedOffsetSeconds)*1000)
-	}
+	sale.keepReceiptFrom(sale.pageBaseTime + allocator.Millis(m.LastShippedOffsetSeconds)*1000)
 }
 
 // reportShippedChangeToAnchor reports how a bucket's shipped total has changed since the last report. The anchor

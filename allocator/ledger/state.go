@@ -21,8 +21,8 @@ type Config struct {
 	// Retention is how long the record of an ended reservation is kept for retries. Zero means
 	// allocator.DefaultRetention.
 	Retention allocator.Millis
-	// ExpiryPerStamp is the maximum number of reservations that expire at one timestamp. Zero means
-	// DefaultExpiriesPerTimestamp.
+	// ExpiryPerStamp is the maximum number of reservations that expire at one timestamp. A large cart counts as
+	// allocator.CartWeight reservations. Zero means DefaultExpiriesPerTimestamp.
 	ExpiryPerStamp int
 }
 
@@ -108,7 +108,8 @@ type State struct {
 	eventBuffer
 	fatalErr error // The error that made this state unusable.
 
-	// The remaining fields are scratch space for the current command. Reusing them avoids memory allocations.
+	// The remaining fields are scratch space for the current command. Reusing them avoids memory allocations. See
+	// resize.
 	decoder allocator.CommandDecoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the
 	// buffers below.
@@ -116,11 +117,16 @@ type State struct {
 	storedResult                 allocator.StoredResult // Replaces result if replaysStoredResult is true.
 	replaysStoredResult          bool
 	encodeBuf                    []byte // Holds an encoded result that is being stored or emitted.
-	linePlanBuf                  [allocator.MaxLinesFormat5]linePlan
-	lineBuf                      [allocator.MaxLinesFormat5]allocator.Line
-	progressLineBufs             [3][allocator.MaxLinesFormat5]allocator.Line // For shipped, returned and backordered lines.
+	linePlanBuf                  []linePlan
+	lineBuf                      []allocator.Line
+	shippedLineBuf               []allocator.Line
+	returnedLineBuf              []allocator.Line
+	backorderedLineBuf           []allocator.Line
+	recordLineBuf                []records.RecordLine
+	progressBuf                  []records.LineProgress
+	existingLineBuf              []changeLine // The lines of a reservation before a change or an exchange.
+	changeLineBuf                []changeLine
 	currentSale                  loadedSale
-	changeLineBuf                [2 * allocator.MaxLinesFormat5]changeLine
 	waitlistEntriesAwaitingEvent []records.Handle          // Entries that got an offer or were canceled, and need an event.
 	readyPreordersAwaitingEvent  []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
 	prefetchSink                 uint64                    // Keeps the compiler from removing the reads of Prefetch.

@@ -231,13 +231,12 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 		s.endWaitlistEntryWithoutOffer(h, allocator.StatusCanceled)
 		return
 	}
-	backordered := s.issueBackorderedPartOf(bucketNo, units)
-	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountReserved, units)
+	backordered := s.takeUnits(bucketNo, accountReserved, units)
 	s.stock.adjustWaitlistCount(bucketNo, -1)
 	p := s.records.Edit(h.Slot)
 	r := &p.Records[h.RecordIndex]
 	if s.format5Since != 0 {
-		s.setLineBackordered(&p.Progress, uint8(h.RecordIndex), 0, backordered)
+		s.storeBackordered(p, h.RecordIndex, func(int) allocator.Quantity { return backordered })
 		s.requestBackorderTicket(allocator.MessageBackorderReserved, bucketNo, seq, backordered)
 	}
 	r.Status = allocator.StatusReserved
