@@ -25,8 +25,9 @@ const (
 	responseGracePeriod = 500 * time.Millisecond
 	// maxRequestTimeout is the longest timeout that the API accepts.
 	maxRequestTimeout = 30 * time.Second
-	// maxResponseBytes limits the size of a response body. A batch of 1,000 carts with 32 lines each takes 4 MiB.
-	maxResponseBytes = 16 << 20
+	// maxResponseBytes limits the size of a response body. The largest is the response to a full batch, which has
+	// up to 10 MiB for small reservations and up to 8 MiB for large ones.
+	maxResponseBytes = 32 << 20
 )
 
 // request is an HTTP request that can be sent to any node.

@@ -15,6 +15,8 @@ import (
 
 // requestBuilder builds the HTTP requests of a batcher.
 type requestBuilder[T any] interface {
+	// fitsInBatch reports whether an item is small enough to share a request.
+	fitsInBatch(item T) bool
 	// singleRequest builds the request for one item.
 	singleRequest(item T) (*request, error)
 	// batchRequest builds the request for several items.
@@ -48,8 +50,23 @@ type batchItem[T any] struct {
 	probeDelay time.Duration // The probe delay of the call. A batch uses the shortest of its items.
 }
 
-// submit queues one attempt of a call, and waits for its result or for the end of the call's context.
+// submit makes one attempt of a call, in a batch unless the call is large.
 func (b *batcher[T]) submit(k *call, value T) (attemptResult, *api.Reservation) {
+	if k.hasLargeResponse || !b.builder.fitsInBatch(value) {
+		return b.sendLarge(k, value)
+	}
+	result, reservation := b.sendQueued(k, value)
+	if result.outcome == outcomeSucceeded && reservation.Truncated {
+		// The call has taken effect, but the batch's response lacks lines. A replay returns all of them.
+		k.hasLargeResponse = true
+		k.mayHaveTakenEffect = true
+		return b.sendLarge(k, value)
+	}
+	return result, reservation
+}
+
+// sendQueued queues one attempt of a call, and waits for its result or for the end of the call's context.
+func (b *batcher[T]) sendQueued(k *call, value T) (attemptResult, *api.Reservation) {
 	item := &batchItem[T]{
 		value:       value,
 		deadline:    time.Now().Add(k.nextAttemptTimeout()),

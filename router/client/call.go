@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"stockade/router/api"
 )
 
 // call holds the retry state of one call of a client method. Only one goroutine uses it.
@@ -21,6 +23,7 @@ type call struct {
 	attempts           int
 	unsendableAttempts int  // The number of consecutive attempts with outcomeUnsendable.
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
+	hasLargeResponse   bool // The response to the call did not fit into the response to a batch.
 	lastResult         attemptResult
 }
 
@@ -133,4 +136,14 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 	n := k.client.nodes.pick(time.Now(), k.lastResult.node)
 	response := k.client.send(k.ctx, n, r, k.probeDelay())
 	return response.classify(n), response.body
+}
+
+// sendForReservation makes one attempt with a request of its own, and decodes the reservation in the response.
+func (k *call) sendForReservation(r *request) (attemptResult, *api.Reservation) {
+	result, body := k.sendUnbatched(r)
+	if result.outcome != outcomeSucceeded {
+		return result, nil
+	}
+	reservation := decodeResponse[api.Reservation](&result, body)
+	return result, reservation
 }

@@ -26,7 +26,7 @@ const (
 	// batcher. Further calls wait for the next batch.
 	maxBatchSize       = 256
 	maxBatchesInFlight = 2
-	// maxIdleConnsPerNode is enough for the requests of both batchers, and for requests that wait for units.
+	// maxIdleConnsPerNode is enough for the requests of both batchers, of large calls, and of calls that wait for units.
 	maxIdleConnsPerNode = 64
 	dialTimeout         = time.Second
 	// idleConnTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
@@ -72,6 +72,7 @@ type Client struct {
 	retryBudget        *retryBudget
 	reserveBatcher     batcher[api.ReserveBatchItem]
 	actionBatcher      batcher[api.Action]
+	largeRequestSlots  chan struct{} // It holds one value for each large call whose request is in flight.
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -93,6 +94,7 @@ func New(cfg Config) (*Client, error) {
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
 		nodes: nodes, retryBudget: newRetryBudget(time.Now()),
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
+		largeRequestSlots: make(chan struct{}, maxLargeRequestsInFlight),
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}

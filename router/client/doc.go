@@ -48,7 +48,8 @@
 //
 // The client combines concurrent calls on reservations into batch requests. Calls that start while earlier
 // requests are in flight form the next batch. An idle client therefore adds no delay, and a busy client sends
-// few requests. Each call still succeeds or fails separately.
+// few requests. Each call still succeeds or fails separately. A large call, such as a cart with more than 32 lines,
+// gets a request of its own.
 //
 // # Node discovery
 //

@@ -57,6 +57,8 @@ const (
 	SaleNotOpen            Code = "sale-not-open"
 	SKUNotFound            Code = "sku-not-found"
 	SKUPaused              Code = "sku-paused"
+	SKUTrackingFixed       Code = "sku-tracking-fixed"
+	SKUUntracked           Code = "sku-untracked"
 	WaitlistFull           Code = "waitlist-full"
 )
 

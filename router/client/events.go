@@ -10,6 +10,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -28,15 +29,19 @@ const (
 	// streamIdleTimeout is how long a stream may be silent before the client abandons it. It is three times the
 	// interval at which nodes send checkpoints.
 	streamIdleTimeout = 45 * time.Second
-	// maxEventBytes limits a line of the stream. It fits an event with 32 cart lines, its text fields, and a cursor
-	// for 1,000 shards.
-	maxEventBytes = 64 << 10
+	// maxEventBytes limits a line of the stream. It is twice the 4 MiB that an event can take.
+	maxEventBytes = 8 << 20
+	// streamBufferBytes is the size of the read buffer, which holds any event of a small cart.
+	streamBufferBytes = 64 << 10
 	// maxStreamErrorBytes limits how much of an error response to a stream request is read.
 	maxStreamErrorBytes = 64 << 10
 )
 
+var errEventTooLarge = fmt.Errorf("an event exceeds %d bytes", maxEventBytes)
+
 // Watch returns an iterator over the cluster's events. If after is empty, the stream starts now. If after is
-// [Present], it starts with a snapshot. Otherwise, it resumes after the event with that cursor.
+// [Present], it starts with a snapshot. Otherwise, it resumes after the event with that cursor. Events
+// have all of their lines, and are never truncated.
 //
 // If a node fails, Watch continues on another node without losing or duplicating changes. The iterator ends
 // by yielding an empty event and an error in these cases:
@@ -44,6 +49,7 @@ const (
 //   - The context is done.
 //   - Stockade rejects the request, for example with [EventsCompacted].
 //   - No node is reachable when the stream starts.
+//   - The stream has a line that is larger than any valid event.
 func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		for e, err := range c.Events(ctx, after) {
@@ -63,12 +69,15 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 		for failures := 0; ; failures++ {
 			cursorBefore := after
 			n = c.nodes.pick(time.Now(), n)
-			more, err := readEvents(ctx, c, n, &after, yield)
+			more, err := readEvents(ctx, c, n, &after, "&full=true", yield)
+			if rejectsFullEvents(err) {
+				more, err = readEvents(ctx, c, n, &after, "", yield)
+			}
 			if !more {
 				return
 			}
 			unreachable := after == initialCursor && failures+1 >= c.nodes.size()
-			if e := (*Error)(nil); errors.As(err, &e) && e.Final || unreachable || ctx.Err() != nil {
+			if isFinalStreamError(err) || unreachable || ctx.Err() != nil {
 				yield(api.Event{}, errors.Join(err, ctx.Err()))
 				return
 			}
@@ -84,16 +93,30 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 	}
 }
 
-// readEvents yields the events from one node until the stream fails, and advances the cursor in after. more is
-// false if yield has returned false.
+// rejectsFullEvents reports whether err comes from a node that predates the parameter full. Such a node has no large
+// carts, so its events are complete without the parameter.
+func rejectsFullEvents(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && slices.ContainsFunc(e.Problem.Errors, func(f api.FieldError) bool { return f.Parameter == "full" })
+}
+
+// isFinalStreamError reports whether a stream would fail with err again after a reconnect.
+func isFinalStreamError(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Final || errors.Is(err, errEventTooLarge)
+}
+
+// readEvents yields the events from one node until the stream fails, and advances the cursor in after. It appends
+// extraQuery to the query of its request. more is false if yield has returned false.
 func readEvents(
-	ctx context.Context, c *Client, n *node, after *string, yield func(api.Event, error) bool,
+	ctx context.Context, c *Client, n *node, after *string, extraQuery string, yield func(api.Event, error) bool,
 ) (more bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
 	defer idleTimer.Stop()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.baseURL+"/v1/events?after="+url.QueryEscape(*after), nil)
+	target := n.baseURL + "/v1/events?after=" + url.QueryEscape(*after) + extraQuery
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		return true, err
 	}
@@ -115,9 +138,9 @@ func readEvents(
 		return true, streamRequestError(n, res)
 	}
 	c.nodes.recordSuccess(n)
-	lines := bufio.NewReaderSize(res.Body, maxEventBytes)
+	lines := bufio.NewReaderSize(res.Body, streamBufferBytes)
 	for {
-		line, err := lines.ReadSlice('\n')
+		line, err := readLine(lines)
 		if err != nil {
 			if errors.Is(context.Cause(ctx), errUnresponsive) {
 				c.nodes.pauseUnresponsive(n, time.Now())
@@ -136,6 +159,25 @@ func readEvents(
 			return false, nil
 		}
 		*after = e.Cursor
+	}
+}
+
+// readLine returns the next line of a stream, which is valid until the next read. Only a line that exceeds the
+// reader's buffer is copied.
+func readLine(r *bufio.Reader) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := r.ReadSlice('\n')
+		if err == nil && line == nil {
+			return part, nil
+		}
+		if len(line)+len(part) > maxEventBytes {
+			return nil, errEventTooLarge
+		}
+		line = append(line, part...)
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return line, err
+		}
 	}
 }
 

@@ -16,7 +16,7 @@ const (
 	actionsBatchPath = "/v1/actions/batch"
 )
 
-// Reserve reserves units of up to 32 SKUs atomically. Either every line is reserved, or none is.
+// Reserve reserves units of up to 2,000 SKUs atomically. Either every line is reserved, or none is.
 //
 // The key makes the call idempotent, even across processes. A later call with the same key and request
 // returns the original reservation, with its current state in StatusNow. Always check StatusNow, because the
@@ -217,6 +217,9 @@ func (c *Client) ReturnFrom(ctx context.Context, key, id, buyerID string, lines 
 // ReturnAs is like [Client.Return], but accepts all options of an [api.ReturnRequest]. Use it to write off
 // units, to set the time of the return, or to specify whether the units had shipped. If a partial shipment
 // makes the return ambiguous and r.From is empty, the call fails with [FromRequired].
+//
+// To put shipped units into another SKU, such as another location, set RestockSKU on their line and set r.From
+// to [api.FromShipped].
 func (c *Client) ReturnAs(ctx context.Context, key, id string, r api.ReturnRequest) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()
@@ -250,6 +253,28 @@ func (c *Client) ShipAs(ctx context.Context, key, id string, r api.ShipRequest) 
 	}
 	return c.performAction(ctx, api.Action{
 		Op:             api.ActionShip,
+		ID:             id,
+		Lines:          r.Lines,
+		IdempotencyKey: key,
+		HappenedAt:     r.HappenedAt,
+	})
+}
+
+// CancelShipment takes back a shipment while the order stays sold, for example after a shipping label was voided.
+// The given lines count as unshipped again. If there are no lines, it covers all shipped units that were not
+// returned. r.HappenedAt is required. The key makes the call idempotent. If key is empty, CancelShipment generates
+// one. To ship the units again, use a different key than for their first shipment.
+//
+// Common error codes are [ReservationNotFound], [ReturnPeriodOver], [IdempotencyKeyReused],
+// "reservation-not-confirmed" and "lines-exceed-reservation".
+func (c *Client) CancelShipment(
+	ctx context.Context, key, id string, r api.CancelShipmentRequest,
+) (*api.Reservation, error) {
+	if key == "" {
+		key = NewKey()
+	}
+	return c.performAction(ctx, api.Action{
+		Op:             api.ActionCancelShipment,
 		ID:             id,
 		Lines:          r.Lines,
 		IdempotencyKey: key,
@@ -335,15 +360,17 @@ func (k *call) attemptWaitingReserve(r *api.ReserveRequest) (attemptResult, *api
 		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
 	}
 	req.timeout = min(time.Until(k.deadline), k.client.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, maxRequestTimeout)
-	result, body := k.sendUnbatched(req)
-	var reservation *api.Reservation
-	if result.outcome == outcomeSucceeded {
-		reservation = decodeResponse[api.Reservation](&result, body)
-	}
-	return result, reservation
+	return k.sendForReservation(req)
 }
 
 type reserveRequestBuilder struct{}
+
+func (reserveRequestBuilder) fitsInBatch(item api.ReserveBatchItem) bool {
+	var size callSize
+	size.addTexts(item.IdempotencyKey, item.SKU, item.BuyerID, item.Reference)
+	size.addLines(item.Lines)
+	return size.fitsInBatch()
+}
 
 func (reserveRequestBuilder) singleRequest(item api.ReserveBatchItem) (*request, error) {
 	return newPost(reservationsPath, item.IdempotencyKey, &item.ReserveRequest)
@@ -353,10 +380,29 @@ func (reserveRequestBuilder) batchRequest(items []api.ReserveBatchItem) (*reques
 	return newPost(reservationsPath+"/batch", "", &api.ReserveBatchRequest{Reservations: items})
 }
 
+// cancelShipmentBody is an [api.CancelShipmentRequest] that omits a zero time. The server then reports the time as
+// missing, as it does in a batch, instead of taking it for a time in 1970.
+type cancelShipmentBody struct {
+	Lines      []api.Line `json:"lines,omitempty"`
+	HappenedAt api.Time   `json:"happened_at,omitzero"`
+}
+
 type actionRequestBuilder struct{}
+
+func (actionRequestBuilder) fitsInBatch(a api.Action) bool {
+	var size callSize
+	size.addTexts(a.IdempotencyKey, a.ID, a.BuyerID, string(a.From), string(a.Disposition))
+	if a.Reference != nil {
+		size.addTexts(*a.Reference)
+	}
+	size.addLines(a.Lines)
+	size.addLines(a.InsteadOf)
+	return size.fitsInBatch()
+}
 
 func (actionRequestBuilder) singleRequest(a api.Action) (*request, error) {
 	var document any
+	endpoint := string(a.Op)
 	switch {
 	case a.Op == api.ActionExtend:
 		document = &api.ExtendRequest{TTLSeconds: a.TTLSeconds}
@@ -370,10 +416,13 @@ func (actionRequestBuilder) singleRequest(a api.Action) (*request, error) {
 		}
 	case a.Op == api.ActionShip:
 		document = &api.ShipRequest{Lines: a.Lines, HappenedAt: a.HappenedAt}
+	case a.Op == api.ActionCancelShipment:
+		endpoint = "cancel-shipment"
+		document = &cancelShipmentBody{Lines: a.Lines, HappenedAt: a.HappenedAt}
 	case len(a.Lines) > 0:
 		document = &api.ConfirmRequest{Lines: a.Lines}
 	}
-	r, err := newPost(reservationsPath+"/"+url.PathEscape(a.ID)+"/"+string(a.Op), a.IdempotencyKey, document)
+	r, err := newPost(reservationsPath+"/"+url.PathEscape(a.ID)+"/"+endpoint, a.IdempotencyKey, document)
 	if err == nil {
 		r.ifMatch = a.Revision
 	}

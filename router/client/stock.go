@@ -38,6 +38,9 @@ func (s *Stock) SKU(ctx context.Context, sku string) (*api.SKU, error) {
 }
 
 // Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists.
+//
+// If r.Tracked points to false, the SKU never sells out. Restocks, adjustments, inventory counts and moves of such a
+// SKU fail with [SKUUntracked].
 func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest) (*api.SKUVersion, error) {
 	req, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), &r)
 	if err != nil {
@@ -64,7 +67,8 @@ func (s *Stock) Restock(ctx context.Context, key, sku string, r api.RestockReque
 }
 
 // Adjust corrects the stock of a SKU by a positive or negative amount, for example for units that were found
-// or lost.
+// or lost. For a loss, set r.AllowNegative. Otherwise, a loss that exceeds the available stock is rejected and
+// the sale continues.
 func (s *Stock) Adjust(ctx context.Context, key, sku string, r api.AdjustRequest) (*api.SKUVersion, error) {
 	return s.postSKUOperation(ctx, "adjust", key, sku, &r)
 }

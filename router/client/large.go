@@ -1,0 +1,70 @@
+package client
+
+import (
+	"stockade/router/api"
+)
+
+// These constants decide which calls are too large for a batch. A large call gets a request of its own, so that it
+// does not delay small calls, and so that a full batch stays within the server's limits on lines and bytes.
+const (
+	// maxBatchedLines is the largest number of lines that a call in a batch can have.
+	maxBatchedLines = 32
+	// maxBatchedBytes is a call's share of the 4 MiB that the server accepts for a batch.
+	maxBatchedBytes = (4 << 20) / maxBatchSize
+	// maxLargeRequestsInFlight limits the concurrent requests of large calls. Further calls wait.
+	maxLargeRequestsInFlight = 8
+)
+
+// These constants give an upper bound on the size of a call in JSON, without encoding the call.
+const (
+	maxJSONBytesPerTextByte = len(`\u0000`)
+	maxJSONBytesPerText     = len(`"",`)
+	maxJSONBytesPerLine     = 160 // The field names and numbers of a line.
+	maxJSONBytesPerCall     = 512 // The field names, numbers and times of a call.
+)
+
+// callSize is the size of a call as an item of a batch.
+type callSize struct {
+	lines int
+	bytes int // An upper bound, excluding maxJSONBytesPerCall.
+}
+
+func (s *callSize) addTexts(texts ...string) {
+	for _, text := range texts {
+		s.bytes += maxJSONBytesPerText + maxJSONBytesPerTextByte*len(text)
+	}
+}
+
+func (s *callSize) addLines(lines []api.Line) {
+	s.lines += len(lines)
+	for i := range lines {
+		s.bytes += maxJSONBytesPerLine
+		s.addTexts(lines[i].SKU, lines[i].RestockSKU)
+		if lines[i].AnyOf != nil {
+			s.addTexts(*lines[i].AnyOf...)
+		}
+	}
+}
+
+func (s *callSize) fitsInBatch() bool {
+	return s.lines <= maxBatchedLines && maxJSONBytesPerCall+s.bytes <= maxBatchedBytes
+}
+
+// sendLarge makes one attempt of a large call, with a request of its own.
+func (b *batcher[T]) sendLarge(k *call, value T) (attemptResult, *api.Reservation) {
+	r, err := b.builder.singleRequest(value)
+	if err != nil {
+		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
+	}
+	select {
+	case b.client.largeRequestSlots <- struct{}{}:
+		defer func() { <-b.client.largeRequestSlots }()
+	case <-k.ctx.Done():
+		return attemptResult{outcome: outcomeNotExecuted, err: k.ctx.Err()}, nil
+	}
+	if err := k.abortReason(); err != nil { // The client may have been closed during the wait.
+		return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
+	}
+	r.timeout = k.nextAttemptTimeout()
+	return k.sendForReservation(r)
+}
