@@ -117,8 +117,10 @@ func (f *shellDir) runReadmeSamples(language string) {
 		}
 		output += string(f.run(s.run, nil))
 	}
-	if !regexp.MustCompile("^confirmed\n" + order + "-checkout-1 is confirmed\nreservation\\..*\n$").MatchString(output) {
-		f.t.Errorf("the README samples printed %s, want a confirmation, its status and one event", output)
+	want := "^confirmed\n" + order + "-checkout-1 is confirmed\n" +
+		order + "-gift reserved\n" + order + "-pallet insufficient-stock\nreservation\\..*\n$"
+	if !regexp.MustCompile(want).MatchString(output) {
+		f.t.Errorf("the README samples printed %s, want a confirmation, its status, two batch items and one event", output)
 	}
 }
 
@@ -188,6 +190,7 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 		IfMatch        string   `json:"if_match"`
 		IdempotencyKey string   `json:"idempotency_key"`
 		HappenedAt     api.Time `json:"happened_at"`
+		From           api.ReturnFrom
 	}
 	if hook, ok := call.With.(*webhook); ok {
 		header := make(http.Header)
@@ -224,7 +227,11 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 	case "ship":
 		r, err = c.ShipAs(t.Context(), args.Key, args.ID, api.ShipRequest{Lines: args.Lines, HappenedAt: args.HappenedAt})
 	case "return":
-		r, err = c.ReturnAs(t.Context(), args.Key, args.ID, api.ReturnRequest{Lines: args.Lines, HappenedAt: args.HappenedAt})
+		request := api.ReturnRequest{Lines: args.Lines, From: args.From, HappenedAt: args.HappenedAt}
+		r, err = c.ReturnAs(t.Context(), args.Key, args.ID, request)
+	case "cancel_shipment":
+		request := api.CancelShipmentRequest{Lines: args.Lines, HappenedAt: args.HappenedAt}
+		r, err = c.CancelShipment(t.Context(), args.Key, args.ID, request)
 	case "get_reservation":
 		r, err = c.Reservation(t.Context(), args.ID)
 	case "sign_webhook":
@@ -292,6 +299,13 @@ func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON
 	}
 	defer s.Close()
 	switch ctx := t.Context(); call.Call {
+	case "put_sku":
+		if _, err := s.Create(ctx, "", sku, decodeJSON[api.PutSKURequest](t, argsJSON)); err != nil {
+			return nil, err
+		}
+		return s.SKU(ctx, sku)
+	case "get_sku":
+		return s.SKU(ctx, sku)
 	case "restock":
 		return s.Restock(ctx, "", sku, decodeJSON[api.RestockRequest](t, argsJSON))
 	case "adjust":
@@ -332,6 +346,8 @@ func eventSubjects(t *testing.T, c *client.Client, after, sku string, limit int)
 			return nil, err
 		case e.Type == "":
 			return nil, errors.New("an event has no type")
+		case e.Truncated:
+			return nil, errors.New("an event is truncated")
 		case e.Data.SKU != nil && e.Data.SKU.SKU == sku:
 			all = append(all, sku)
 		case e.Data.Reservation != nil && e.Data.Reservation.Lines[0].SKU == sku:

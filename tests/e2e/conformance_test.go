@@ -223,16 +223,16 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 	}
 }
 
-// expectDistinct returns list if it consists of want distinct values. Otherwise it returns a description of the
-// expectation, which matches no response.
+// expectDistinct returns list if it consists of want distinct values, and none of them stands for a truncated event.
+// Otherwise it returns a description of the expectation, which matches no response.
 func expectDistinct(list any, want int) any {
 	values, _ := list.([]any)
 	seen := make(map[any]bool)
 	for _, value := range values {
 		seen[value] = true
 	}
-	if len(seen) != want || len(values) != want {
-		return fmt.Sprintf("%d distinct values", want)
+	if len(seen) != want || len(values) != want || seen["truncated"] {
+		return fmt.Sprintf("%d distinct subjects of events that are not truncated", want)
 	}
 	return list
 }

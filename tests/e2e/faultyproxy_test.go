@@ -39,6 +39,7 @@ import (
 //	503     The request is lost, and a node's or proxy's error with this status returns. "503 for 2" adds Retry-After.
 //	200 B   The request is lost, and the response has status 200 and the body B.
 //	slow    The request is delayed by slowRequestDelay.
+//	older   The parameter full is rejected, as by a node of an older release. Other requests are forwarded.
 //	again   The previous fault repeats indefinitely.
 type faultyProxy struct {
 	*httptest.Server
@@ -118,6 +119,13 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "kill":
 		p.killLeader()
 		p.forward(w, r)
+	case "older":
+		if !r.URL.Query().Has("full") {
+			p.forward(w, r)
+			return
+		}
+		w.WriteHeader(http.StatusBadRequest)
+		_, _ = io.WriteString(w, `{"code":"invalid-request","status":400,"detail":"a test","errors":[{"parameter":"full"}]}`)
 	case "slow":
 		if sleep.For(r.Context(), slowRequestDelay) {
 			p.forward(w, r)

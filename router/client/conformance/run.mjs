@@ -10,25 +10,32 @@ async function make({ call, with: given, take }, client) {
   if (call === 'sign_webhook') return webhookEvent(secret, await signWebhook(secret, given.reference), Buffer.from(given.reference))
   const { id, ...rest } = given
   const answer = client[call.replace(/_(.)/g, (_, letter) => letter.toUpperCase())](...(id ? [id, rest] : [given]))
+  if (call.endsWith('_batch')) return (await answer).map(describeOutcome)
   if (!take) return answer
   const subjects = []
-  for await (const { data } of answer) {
-    if (subjects.push(data.reservation?.id ?? data.sku.sku) === take) return subjects
+  for await (const { data, truncated } of answer) {
+    const subject = truncated ? 'truncated' : (data.reservation?.id ?? data.sku.sku)
+    if (subjects.push(subject) === take) return subjects
   }
 }
+
+const describeError = ({ code, unknown, key, message, requestId }) => ({ code, unknown, key, message, has_request_id: Boolean(requestId) })
+
+const describeOutcome = ({ value, error, key, replayed }) => ({ value, error: error && describeError(error), has_key: Boolean(key), replayed })
 
 const outcomes = []
 let id
 for (const { nodes, seconds, concurrent, ...call } of JSON.parse(readFileSync(0, 'utf8'))) {
-  if (call.with.id === '$id') call.with.id = id
+  for (const fields of [call.with, ...(call.with.actions ?? [])]) {
+    if (fields.id === '$id') fields.id = id
+  }
   try {
     const client = new Stockade(nodes, { timeout: 1000 * seconds })
     const [answer] = await Promise.all(Array.from({ length: concurrent || 1 }, () => make(call, client)))
     id = answer?.id ?? id
     outcomes.push({ answer })
   } catch (error) {
-    const { code, unknown, key, message } = error
-    outcomes.push({ error: { code, unknown, key, message, has_request_id: Boolean(error.requestId) } })
+    outcomes.push({ error: describeError(error) })
   }
 }
 console.log(JSON.stringify(outcomes))

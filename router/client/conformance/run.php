@@ -4,6 +4,7 @@
 
 declare(strict_types=1);
 
+use Stockade\BatchOutcome;
 use Stockade\Stockade;
 use Stockade\StockadeError;
 
@@ -16,16 +17,41 @@ function make(Stockade $client, string $call, array $given, int $take): mixed
         return Stockade::webhookEvent($secret, Stockade::signWebhook($secret, $body), $body);
     }
     $answer = $client->{lcfirst(str_replace('_', '', ucwords($call, '_')))}(...$given);
+    if (str_ends_with($call, '_batch')) {
+        return array_map(describeOutcome(...), $answer);
+    }
     if (!$take) {
         return $answer;
     }
     $subjects = [];
     foreach ($answer as $event) {
-        $subjects[] = $event['data']['reservation']['id'] ?? $event['data']['sku']['sku'];
+        $subject = $event['data']['reservation']['id'] ?? $event['data']['sku']['sku'];
+        $subjects[] = isset($event['truncated']) ? 'truncated' : $subject;
         if (count($subjects) === $take) {
             return $subjects;
         }
     }
+}
+
+function describeError(StockadeError $error): array
+{
+    return [
+        'code' => $error->getCode(),
+        'unknown' => $error->unknown,
+        'key' => $error->key,
+        'message' => $error->getMessage(),
+        'has_request_id' => (bool) $error->requestId,
+    ];
+}
+
+function describeOutcome(BatchOutcome $outcome): array
+{
+    return [
+        'value' => $outcome->value,
+        'error' => $outcome->error ? describeError($outcome->error) : null,
+        'has_key' => (bool) $outcome->key,
+        'replayed' => $outcome->replayed,
+    ];
 }
 
 $outcomes = [];
@@ -33,6 +59,11 @@ $id = null;
 foreach (json_decode(stream_get_contents(STDIN), true) as $one) {
     if (($one['with']['id'] ?? null) === '$id') {
         $one['with']['id'] = $id;
+    }
+    foreach ($one['with']['actions'] ?? [] as $index => $action) {
+        if ($action['id'] === '$id') {
+            $one['with']['actions'][$index]['id'] = $id;
+        }
     }
     try {
         $client = new Stockade($one['nodes'], timeout: $one['seconds']);
@@ -43,13 +74,7 @@ foreach (json_decode(stream_get_contents(STDIN), true) as $one) {
         $id = $answer['id'] ?? $id;
         $outcomes[] = compact('answer');
     } catch (StockadeError $error) {
-        $outcomes[] = ['error' => [
-            'code' => $error->getCode(),
-            'unknown' => $error->unknown,
-            'key' => $error->key,
-            'message' => $error->getMessage(),
-            'has_request_id' => (bool) $error->requestId,
-        ]];
+        $outcomes[] = ['error' => describeError($error)];
     }
 }
 echo json_encode($outcomes);

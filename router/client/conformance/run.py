@@ -9,7 +9,18 @@ from concurrent.futures import ThreadPoolExecutor
 import stockade
 
 
+def describe_error(error: stockade.StockadeError) -> dict[str, object]:
+    return {"code": error.code, "unknown": error.unknown, "key": error.key, "message": str(error), "has_request_id": bool(error.request_id)}
+
+
+def describe_outcome(outcome: stockade.BatchOutcome[object]) -> dict[str, object]:
+    error = describe_error(outcome.error) if outcome.error else None
+    return {"value": outcome.value, "error": error, "has_key": bool(outcome.key), "replayed": outcome.replayed}
+
+
 def subject(event):
+    if event.get("truncated"):
+        return "truncated"
     return event["data"].get("reservation", {}).get("id") or event["data"]["sku"]["sku"]
 
 
@@ -45,8 +56,9 @@ def main():
         given = one["with"]
         arguments = (one["call"], given, one["take"])
         copies = range(one["concurrent"] or 1)
-        if given.get("id") == "$id":
-            given["id"] = last
+        for fields in [given, *given.get("actions", [])]:
+            if fields.get("id") == "$id":
+                fields["id"] = last
         try:
             if one["call"] == "sign_webhook":
                 secret = stockade.new_webhook_secret()
@@ -59,10 +71,12 @@ def main():
                 with ThreadPoolExecutor(len(copies)) as threads:
                     calls = [threads.submit(make, client, *arguments) for _ in copies]
                 answer = [call.result() for call in calls][0]
+            if one["call"].endswith("_batch"):
+                answer = [describe_outcome(outcome) for outcome in answer]
             last = answer.get("id", last) if isinstance(answer, dict) else last
             outcomes.append({"answer": answer})
         except stockade.StockadeError as error:
-            outcomes.append({"error": {"code": error.code, "unknown": error.unknown, "key": error.key, "message": str(error), "has_request_id": bool(error.request_id)}})
+            outcomes.append({"error": describe_error(error)})
     print(json.dumps(outcomes))
 
 

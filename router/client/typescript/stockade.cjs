@@ -33,6 +33,18 @@ const probePath = '/problems/overloaded'
  * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
  */
 
+/**
+ * @typedef {object} Call The retry state of one call. Times are in milliseconds.
+ * @property {number} end The deadline of the call.
+ * @property {number} wait How long a request may wait for units.
+ * @property {number} grace The time beyond the deadline that retries can use.
+ * @property {number} retries
+ * @property {string} node The node of the latest attempt.
+ */
+
+/** @typedef {Partial<api.ReserveBatchItem & Pick<api.Action, 'op'>>} BatchItem The fields that the client reads. */
+/** @typedef {Record<string, unknown> & { status?: number, replayed?: boolean, problem?: object }} BatchResult */
+
 class StockadeError extends Error {
   /** @override */
   name = 'StockadeError'
@@ -78,29 +90,95 @@ class Client {
    * @type {<T>(method: string, path: string, request: object, responseFields?: string[] | null) => Promise<T>}
    */
   async send(method, path, request, responseFields = []) {
-    const { url, headers, body, wait } = compose(method, path, request)
-    const end = Date.now() + this.#timeout + wait
-    let grace = 0
-    for (let attempt = 0, unknown = false; ; attempt++) {
-      const node = this.#current
-      const time = Math.max(1, Math.min(end + grace - Date.now(), attemptTime + wait, 30_000))
-      const limit = Math.min(time, end - Date.now()) + slack
-      headers.set('X-Timeout-Ms', `${time}`)
-      const answer = await this.#exchange(node, url, limit, { method, headers, ...(body && { body }) }, responseFields)
+    const composed = compose(method, path, request)
+    const call = this.#startCall(composed.wait)
+    for (let unknown = false; ; ) {
+      const answer = await this.#attempt(call, method, composed, responseFields)
       if ('body' in answer) return /** @type {never} */ (answer.body)
-      const ours = Boolean(failure(answer).problem) // A proxy may have forwarded the request despite its error.
-      const later = [408, 429, 503].includes(answer.status)
-      const refused = answer.status >= 300 && answer.status < 500 && !later
-      unknown ||= method !== 'GET' && !unsent(answer.cause) && !(ours && (later || refused))
-      // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
-      if (ours && refused && ![401, 403].includes(answer.status) && !['PATCH', 'DELETE'].includes(method)) unknown = false
-      if (!refused) this.#leave(node)
-      if (answer.unresponsive) grace = failoverGrace
-      const { retryAfter = 0 } = answer
-      const pause = retryAfter > 0 ? retryAfter * (1000 + Math.random() * 500) : backoff(attempt)
-      if (refused || Date.now() + pause > end + grace) throw failure(answer, { unknown, key: headers.get('Idempotency-Key') ?? undefined })
-      await sleep(pause)
+      unknown = leavesUnknown(method, answer, unknown)
+      if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) {
+        throw failure(answer, { unknown, key: composed.headers.get('Idempotency-Key') ?? undefined })
+      }
     }
+  }
+
+  /**
+   * Makes a batch call, and retries only the items that need it. The value of an item is the resultField of its
+   * result, and must have valueFields.
+   *
+   * @template Value
+   * @param {string} path
+   * @param {string} itemsField
+   * @param {object[]} given
+   * @param {string} resultField
+   * @param {string[]} valueFields
+   * @returns {Promise<api.BatchOutcome<Value>[]>}
+   */
+  async sendBatch(path, itemsField, given, resultField, valueFields) {
+    /** @type {BatchItem[]} Retries must send the same items, even if the caller changes them meanwhile. */
+    const items = JSON.parse(JSON.stringify(given)).map(keyedItem)
+    const call = this.#startCall(items.reduce((longest, item) => Math.max(longest, Number(item.wait_ms) || 0), 0))
+    /** @type {api.BatchOutcome<Value>[]} */
+    const outcomes = []
+    let pending = items.map((item, index) => ({ item, index }))
+    while (pending.length > 0) {
+      const sent = pending
+      pending = []
+      const request = compose('POST', path, { [itemsField]: sent.map(({ item }) => item) })
+      const answer = await this.#attempt(call, 'POST', request, ['results'])
+      const results = resultsOf(answer, sent.length)
+      for (const [position, { item, index }] of sent.entries()) {
+        const { status = 0, replayed = false, problem, [resultField]: value } = results[position] ?? {}
+        const key = item.idempotency_key
+        if ([200, 201].includes(status) && hasFields(value, valueFields)) {
+          outcomes[index] = { value: /** @type {Value} */ (value), key, replayed }
+          continue
+        }
+        // Without a result of its own, the item shares the failure of the whole request.
+        const failed = problem ? { status, text: JSON.stringify(problem), requestId: answer.requestId } : answer
+        const unknown = leavesUnknown('POST', failed, outcomes[index]?.error?.unknown ?? false)
+        outcomes[index] = { error: failure(failed, { unknown, key }), key, replayed: false }
+        if (!isRejection(failed)) pending.push({ item, index })
+      }
+      if (pending.length > 0 && !(await this.#prepareRetry(call, answer))) break
+    }
+    return outcomes
+  }
+
+  /** @type {(wait: number) => Call} */
+  #startCall(wait) {
+    return { end: Date.now() + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#current }
+  }
+
+  /**
+   * Makes one attempt of a call at the current node.
+   *
+   * @param {Call} call
+   * @param {string} method
+   * @param {ReturnType<typeof compose>} request
+   * @param {string[] | null} responseFields
+   */
+  #attempt(call, method, { url, headers, body }, responseFields) {
+    call.node = this.#current
+    const time = Math.max(1, Math.min(call.end + call.grace - Date.now(), attemptTime + call.wait, 30_000))
+    const limit = Math.min(time, call.end - Date.now()) + slack
+    headers.set('X-Timeout-Ms', `${time}`)
+    return this.#exchange(call.node, url, limit, { method, headers, ...(body && { body }) }, responseFields)
+  }
+
+  /**
+   * Leaves the node of a failed attempt, and pauses. Returns false if no time is left for a retry.
+   *
+   * @type {(call: Call, answer: Answer) => Promise<boolean>}
+   */
+  async #prepareRetry(call, { unresponsive, retryAfter = 0 }) {
+    this.#leave(call.node)
+    if (unresponsive) call.grace = failoverGrace
+    const pause = retryAfter > 0 ? retryAfter * (1000 + Math.random() * 500) : backoff(call.retries)
+    if (Date.now() + pause > call.end + call.grace) return false
+    call.retries++
+    await sleep(pause)
+    return true
   }
 
   /** @type {(node: string, url: string, limit: number, init: RequestInit, responseFields: string[] | null) => Promise<Answer>} */
@@ -114,8 +192,9 @@ class Client {
       const text = await answer.text()
       if (status === 204 && !responseFields?.length) return { status, body: undefined }
       const body = answer.ok && responseFields && parseDocument(text, responseFields)
-      if (body) return { status, body }
-      return { status, text, retryAfter: Number(headers.get('Retry-After')), requestId: headers.get('Request-Id') ?? undefined }
+      const requestId = headers.get('Request-Id') ?? undefined
+      if (body) return { status, body, text, requestId }
+      return { status, text, requestId, retryAfter: Number(headers.get('Retry-After')) }
     } catch (cause) {
       if (cause instanceof Error && 'digest' in cause) throw cause // Next.js throws this to opt out of static rendering.
       return { status: 0, node, cause, unresponsive: attempt.signal.reason instanceof UnresponsiveError }
@@ -219,7 +298,7 @@ class Client {
     for (let failures = 0, began = false; ; failures++) {
       const node = this.#current
       try {
-        for await (const event of this.#stream(node, compose(method, path, { ...request, after }).url)) {
+        for await (const event of this.#streamInFull(node, method, path, { ...request, after })) {
           began = true
           failures = 0
           yield event
@@ -237,6 +316,22 @@ class Client {
     }
   }
 
+  /**
+   * Yields the events of one node with all of their lines. A node that predates the parameter full rejects it. Such a
+   * node has no large carts, so its events are complete without the parameter.
+   *
+   * @type {(node: string, method: string, path: string, request: api.EventsRequest) => AsyncGenerator<api.Event>}
+   */
+  async *#streamInFull(node, method, path, request) {
+    try {
+      yield* this.#stream(node, compose(method, path, { ...request, full: true }).url)
+    } catch (error) {
+      const { problem } = /** @type {api.StockadeError} */ (error)
+      if (!problem?.errors?.some(({ parameter }) => parameter === 'full')) throw error
+      yield* this.#stream(node, compose(method, path, request).url)
+    }
+  }
+
   /** @type {(node: string, url: string) => AsyncGenerator<api.Event>} */
   async *#stream(node, url) {
     const dead = new AbortController()
@@ -248,7 +343,8 @@ class Client {
       for await (const part of answer.body.pipeThrough(new TextDecoderStream())) {
         clearTimeout(timer)
         timer = setTimeout(() => dead.abort(), silence)
-        const lines = (rest + part).split('\n')
+        const lines = part.split('\n') // Only the new part is searched, because a large event has many parts.
+        lines[0] = rest + lines[0]
         rest = lines.pop() ?? ''
         for (const line of lines) {
           const event = parseDocument(line, ['cursor'])
@@ -303,6 +399,16 @@ class Stockade extends Client {
     return this.send('POST', '/v1/reservations/cancel', request, ['id', 'status'])
   }
 
+  /** @param {api.ReserveBatchRequest} request */
+  reserveBatch(request) {
+    return this.sendBatch('/v1/reservations/batch', 'reservations', request.reservations, 'reservation', ['id', 'status'])
+  }
+
+  /** @param {api.ActionsBatchRequest} request */
+  actionsBatch(request) {
+    return this.sendBatch('/v1/actions/batch', 'actions', request.actions, 'reservation', ['id', 'status'])
+  }
+
   /** @param {Given} request */
   listReservations(...request) {
     return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request), ['data', 'next_cursor'])
@@ -321,6 +427,11 @@ class Stockade extends Client {
   /** @param {Given} request */
   ship(...request) {
     return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)), ['id', 'status'])
+  }
+
+  /** @param {Given} request */
+  cancelShipment(...request) {
+    return this.send('POST', '/v1/reservations/{id}/cancel-shipment', keyed(about('id', request)), ['id', 'status'])
   }
 
   /** @param {Given} request */
@@ -423,6 +534,11 @@ class Stockade extends Client {
     return this.send('POST', '/v1/skus/{sku}/count', keyed(about('sku', request)), ['sku', 'version'])
   }
 
+  /** @param {api.CountsBatchRequest} request */
+  countsBatch(request) {
+    return this.sendBatch('/v1/counts/batch', 'counts', request.counts, 'sku', ['sku', 'version'])
+  }
+
   /** @param {Given} request */
   move(...request) {
     return this.send('POST', '/v1/skus/{sku}/move', keyed(about('sku', request)), ['sku', 'version'])
@@ -482,6 +598,43 @@ const about = (name, [first, rest]) => (typeof first === 'object' ? first : { ..
 /** @type {(request: { key?: string }) => object} */
 const keyed = (request) => ({ ...request, key: request?.key ?? newKey() })
 
+/** These actions are idempotent, and accept no key. */
+const keylessActions = ['confirm', 'cancel', 'extend']
+
+/** @type {(item: BatchItem) => BatchItem} */
+const keyedItem = (item) =>
+  keylessActions.includes(item.op ?? '') ? item : { ...item, idempotency_key: item.idempotency_key || newKey() }
+
+/**
+ * Returns the results in a batch response. The list is empty unless the response has one result for each item.
+ *
+ * @type {(answer: Answer, count: number) => BatchResult[]}
+ */
+const resultsOf = (answer, count) => {
+  const { results } = Object(answer.body)
+  return Array.isArray(results) && results.length === count ? results : []
+}
+
+/** The statuses with which a node asks for a retry of a request that it did not execute. */
+const retryLaterStatuses = [408, 429, 503]
+
+/** @type {(answer: Answer) => boolean} */
+const isRejection = ({ status }) => status >= 300 && status < 500 && !retryLaterStatuses.includes(status)
+
+/**
+ * Reports whether the outcome of a call is unknown after a failed attempt, given whether it was unknown before.
+ *
+ * @type {(method: string, answer: Answer, unknownBefore: boolean) => boolean}
+ */
+const leavesUnknown = (method, answer, unknownBefore) => {
+  if (method === 'GET' || unsent(answer.cause)) return unknownBefore
+  if (!failure(answer).problem) return true // A proxy may have forwarded the request despite its error.
+  if (retryLaterStatuses.includes(answer.status)) return unknownBefore
+  if (!isRejection(answer)) return true
+  // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
+  return unknownBefore && ([401, 403].includes(answer.status) || ['PATCH', 'DELETE'].includes(method))
+}
+
 const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_match: 'If-None-Match' }
 
 /**
@@ -532,11 +685,15 @@ function segment(name, value) {
 const parseDocument = (text, fields) => {
   try {
     const parsed = JSON.parse(text)
-    return parsed && typeof parsed === 'object' && fields.every((field) => field in parsed) ? parsed : undefined
+    return hasFields(parsed, fields) ? parsed : undefined
   } catch {
     return undefined
   }
 }
+
+/** @type {(value: unknown, fields: string[]) => boolean} */
+const hasFields = (value, fields) =>
+  typeof value === 'object' && value !== null && fields.every((field) => field in value)
 
 /** @type {(answer: Answer, fields?: { unknown?: boolean, key?: string }) => api.StockadeError} */
 const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => {

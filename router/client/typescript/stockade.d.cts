@@ -1,5 +1,81 @@
 // Generated from openapi.json. Do not edit. To update, run: go generate ./router/client
 
+/** One action on one reservation. The value of `op` determines which other fields are allowed. */
+export interface Action {
+  /** The operation to perform. */
+  op: 'confirm' | 'cancel' | 'extend' | 'change' | 'exchange' | 'return' | 'ship' | 'cancel_shipment'
+  /** The ID of the reservation. */
+  id: string
+  /**
+   * The lines for `confirm`, `change`, `exchange`, `return`, `ship` or `cancel_shipment`, as for the equivalent
+   * endpoint. `any_of` and `at_least` are allowed only with `change` and `exchange`.
+   */
+  lines?: ActionLine[]
+  /** For `exchange`, the unshipped units to remove from the order. */
+  instead_of?: Line[]
+  /** For `change`, the new buyer. For `return`, the reservation's buyer, which you can omit. */
+  buyer_id?: string
+  /** For `change`, the new reference. */
+  reference?: string
+  /** The new lifetime of the reservation, in seconds from now. Required for `extend`, and optional for `change`. */
+  ttl_seconds?: number
+  /**
+   * For `confirm` and `change`, the revision that the reservation must have. It works like the `If-Match` header. A
+   * reservation that was never changed has revision 1.
+   */
+  revision?: number
+  /**
+   * The idempotency key of this action. Required for `change`, `exchange` and `cancel_shipment`, for `ship` with
+   * `lines`, and for `return` with `restock_sku`. Optional for other returns and shipments. Not allowed for `confirm`,
+   * `cancel` and `extend`, which are idempotent without a key.
+   */
+  idempotency_key?: string
+  /** For `return`, whether the units had shipped. */
+  from?: 'unshipped' | 'shipped'
+  /** For `return`, whether the units can be sold again. The default is `resell`. */
+  disposition?: 'resell' | 'write_off'
+  /**
+   * For `return` and `ship`, when the return or shipment took place. The default is now. Required for
+   * `cancel_shipment`, where it is the time since when the units are in the warehouse.
+   */
+  happened_at?: string
+}
+
+/**
+ * One line of an action in a batch. Set either `sku` or `any_of`. The action's `op` determines which other fields are
+ * allowed.
+ */
+export interface ActionLine {
+  /** The name of the SKU. Cannot be combined with `any_of`. */
+  sku?: string
+  /**
+   * Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
+   * has `quantity` units in stock. If there is none, it takes the first SKU that can backorder the units. SKUs that do
+   * not exist, are paused or are outside their sale window are skipped. A SKU in this list must not appear in another
+   * line, unless that line has the same `any_of`. A cart with `any_of` can use `wait_ms` only if it has at most 32
+   * lines.
+   */
+  any_of?: string[]
+  /** The number of units. A line with quantity 0 is ignored, but at least one line must have a positive quantity. */
+  quantity: number
+  /**
+   * Whether to combine units from several `any_of` SKUs if no single SKU has all units in stock. The SKUs are used in
+   * order, and the response has a line for each SKU used. Requires `any_of`, and cannot be combined with `wait_ms`.
+   */
+  split?: boolean
+  /**
+   * The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many units
+   * as it can. Cannot be combined with `wait_ms`.
+   */
+  at_least?: number
+  /**
+   * The SKU that receives the returned units instead of `sku`, such as another location. It must exist, be tracked and
+   * not be a bundle. Allowed only in a return. Requires `from: shipped` and an idempotency key, and cannot be combined
+   * with `disposition: write_off`.
+   */
+  restock_sku?: string
+}
+
 /** How many visitors a waiting room can admit for a SKU. */
 export interface Admission {
   /** The name of the SKU. */
@@ -57,6 +133,11 @@ export interface Availability {
    * `consistency=strong`.
    */
   shards?: AvailabilityShard[]
+  /**
+   * `false` for an untracked SKU, and for a bundle that has only untracked components. `available` and `in_stock` are
+   * then 1,000,000,000 while the SKU is on sale. Absent for all other SKUs.
+   */
+  tracked?: boolean
 }
 
 /** The availability of several SKUs. */
@@ -95,7 +176,7 @@ export interface AvailabilityShard {
 
 /**
  * The sum of the availability of several SKUs, such as all sizes of a product. If both a bundle and its components are
- * included, the same units are counted for each.
+ * included, the same units are counted for each. Untracked SKUs are not counted.
  */
 export interface AvailabilityTotal {
   /** The number of units that can be reserved now. */
@@ -191,7 +272,8 @@ export interface CartLine {
    * Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
    * has `quantity` units in stock. If there is none, it takes the first SKU that can backorder the units. SKUs that do
    * not exist, are paused or are outside their sale window are skipped. A SKU in this list must not appear in another
-   * line.
+   * line, unless that line has the same `any_of`. A cart with `any_of` can use `wait_ms` only if it has at most 32
+   * lines.
    */
   any_of?: string[]
   /**
@@ -217,6 +299,47 @@ export interface Component {
   sku: string
   /** The number of units of the component in one bundle. */
   quantity: number
+}
+
+/** One inventory count in a batch. Set either `counted_at` or `booked`. */
+export interface CountItem {
+  /** The SKU that was counted. */
+  sku: string
+  /** The idempotency key of this count. Keys are scoped to the SKU, so items for different SKUs can share a key. */
+  idempotency_key?: string
+  /** The number of units in the warehouse, including units that are reserved, or sold and not yet shipped. */
+  counted: number
+  /**
+   * When the units were counted, accurate to the millisecond. A time without a fraction means the end of its second.
+   * The time can be up to three days ago.
+   */
+  counted_at?: string
+  /** The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`. */
+  booked?: number
+  /** A note on the count for events and the audit log, up to 255 bytes. */
+  reason?: string
+}
+
+/** The stock of a SKU after an inventory count. */
+export interface CountedSKU {
+  /** The name of the SKU. */
+  sku: string
+  /** The version of the SKU's policy. Sales do not change it. */
+  version: number
+  /** The number of units in the warehouse, including reserved units, committed units and safety stock. */
+  on_hand: number
+  /**
+   * The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
+   * adjustments, moves and shipments. Inventory counts do not change it. In an inventory count, you can send this value
+   * instead of `counted_at`.
+   */
+  booked: number
+  /**
+   * The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds too
+   * few units, or when units ship before their restock is recorded. Incoming and released units cover the shortfall
+   * first.
+   */
+  short: number
 }
 
 /** The result of erasing a buyer. */
@@ -249,11 +372,16 @@ export interface Event {
    * The type of the event. `reservation.present` and `sku.present` are not changes. They report the current state to
    * readers that start with `after=0`.
    */
-  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
+  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
   /** When the change took place. */
   timestamp?: string
   /** The reservation, SKU or buyer that the event is about. */
   data?: EventData
+  /**
+   * `true` if the lists of lines in `data` were cut to keep the event within 60 KiB. To receive complete events,
+   * request the stream with `full=true`.
+   */
+  truncated?: boolean
 }
 
 /** The payload of an event. The event type determines which fields are present. */
@@ -265,9 +393,9 @@ export interface EventData {
   reservation?: Reservation | LateReturn
   /**
    * A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
-   * `reservation.shipped_late` and `reservation.returned_late`. A shipment or return emits a `_late` event once the
-   * retention period (15 minutes by default) has passed since the confirmation. This is the normal case, and does not
-   * mean that anything is overdue.
+   * `reservation.shipped_late`, `reservation.returned_late` and `reservation.shipment_canceled`. A shipment or return
+   * emits a `_late` event once the retention period (15 minutes by default) has passed since the confirmation. This is
+   * the normal case, and does not mean that anything is overdue.
    */
   receipt?: Record<string, unknown>
   /** The SKU after the change. Present for events whose type starts with `sku.`. */
@@ -548,6 +676,8 @@ export type ProblemCode =
   | 'buyer-counted-elsewhere'
   | 'waitlist-full'
   | 'sku-has-components'
+  | 'sku-untracked'
+  | 'sku-tracking-fixed'
   | 'insufficient-stock'
   | 'below-reserved'
   | 'buyer-has-reservations'
@@ -641,6 +771,12 @@ export interface Reservation {
    * a confirmed reservation of which all units were returned. In a replay, `status` is always `reserved` or `waiting`.
    */
   status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'
+  /**
+   * `true` if the lists of lines were cut to keep the response to a batch small. This happens only to reservations with
+   * more than 32 lines, after such reservations have taken up 4 MiB of the response. Get the reservation to read all of
+   * its lines.
+   */
+  truncated?: boolean
 }
 
 /** One page of reservations. */
@@ -649,6 +785,57 @@ export interface ReservationPage {
   data: Reservation[]
   /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
+}
+
+/** One reservation in a batch. Set either `sku` and `quantity`, or `lines`. */
+export interface ReserveBatchItem {
+  /**
+   * The idempotency key of this reservation. It follows the same rules as the `Idempotency-Key` header of a single
+   * reservation.
+   */
+  idempotency_key?: string
+  /** The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with `lines`. */
+  sku?: string
+  /** The number of units of `sku` to reserve. */
+  quantity?: number
+  /**
+   * The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many units
+   * as it can. Cannot be combined with `wait_ms`.
+   */
+  at_least?: number
+  /**
+   * The cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed. Cannot be combined
+   * with `sku` and `quantity`.
+   */
+  lines?: CartLine[]
+  /**
+   * The number of seconds until the reservation expires. The default is the smallest `default_ttl_seconds` of its SKUs.
+   */
+  ttl_seconds?: number
+  /** Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped to it. */
+  buyer_id?: string
+  /** Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged. */
+  reference?: string
+  /**
+   * How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately. If
+   * you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
+   * with the same idempotency key can use a different `wait_ms`.
+   */
+  wait_ms?: number
+}
+
+/** A quantity of one SKU in a return. */
+export interface ReturnLine {
+  /** The name of the SKU. */
+  sku: string
+  /** The number of units. A line with quantity 0 is ignored. */
+  quantity: number
+  /**
+   * The SKU that receives the returned units instead of `sku`, such as another location. It must exist, be tracked and
+   * not be a bundle. Allowed only in a return. Requires `from: shipped` and an idempotency key, and cannot be combined
+   * with `disposition: write_off`.
+   */
+  restock_sku?: string
 }
 
 /** A SKU with its policy and stock levels. */
@@ -766,6 +953,8 @@ export interface SKU {
    * them when they are reachable again. Present only in the response to such a change.
    */
   pending_shards?: number[]
+  /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
+  tracked?: boolean
 }
 
 /** A list of SKUs. */
@@ -898,6 +1087,8 @@ export interface SKUSummary {
   created_at: string
   /** When the policy was last changed. */
   updated_at: string
+  /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
+  tracked?: boolean
 }
 
 /**
@@ -963,8 +1154,8 @@ export interface ReserveRequest {
   /** The number of units of `sku` to reserve. */
   quantity?: number | undefined
   /**
-   * The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be combined with
-   * `sku` and `quantity`.
+   * The cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed. Cannot be combined
+   * with `sku` and `quantity`.
    */
   lines?: CartLine[] | undefined
   /**
@@ -1101,6 +1292,16 @@ export interface CancelKeyRequest {
   buyer_id?: string | undefined
 }
 
+export interface ReserveBatchRequest {
+  /** The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines. */
+  reservations: ReserveBatchItem[]
+}
+
+export interface ActionsBatchRequest {
+  /** The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines. */
+  actions: Action[]
+}
+
 export interface ListReservationsRequest {
   /**
    * The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that contains a
@@ -1169,6 +1370,23 @@ export interface ShipRequest {
   happened_at?: string | undefined
 }
 
+export interface CancelShipmentRequest {
+  /** The ID of the reservation. */
+  id: string
+  /**
+   * Since when the units are in the warehouse. For a shipment that never left, use the time of the shipment. For a
+   * shipment that came back, use the time of its arrival.
+   */
+  happened_at: string
+  /** The units whose shipment is canceled. By default, all shipped units that have not been returned. */
+  lines?: Line[] | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
+}
+
 export interface ReturnRequest {
   /** The ID of the reservation. */
   id: string
@@ -1176,7 +1394,7 @@ export interface ReturnRequest {
    * The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key` with this
    * field.
    */
-  lines?: Line[] | undefined
+  lines?: ReturnLine[] | undefined
   /**
    * The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because Stockade finds the buyer from
    * the reservation.
@@ -1352,7 +1570,10 @@ export interface PutSkuRequest {
   if_match?: string | undefined
   /** Set to `*` to create the resource only if it does not exist. */
   if_none_match?: '*' | undefined
-  /** The initial stock of a new SKU. Omit it to replace the policy of an existing SKU. */
+  /**
+   * The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back as `on_hand: 0`
+   * and `short: 3`. Omit it to replace the policy of an existing SKU.
+   */
   on_hand?: number | undefined
   /** The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`. */
   safety_stock?: number | undefined
@@ -1431,6 +1652,13 @@ export interface PutSkuRequest {
    * limit.
    */
   max_hold_seconds?: number | undefined
+  /**
+   * Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out, such as postage or
+   * a download. Limits and sale windows still apply. An untracked SKU cannot have stock, `safety_stock`,
+   * `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created. If you omit it, a new SKU
+   * is tracked and an existing SKU keeps its value.
+   */
+  tracked?: boolean | undefined
 }
 
 export interface PatchSkuRequest {
@@ -1514,6 +1742,11 @@ export interface PatchSkuRequest {
    * limit.
    */
   max_hold_seconds?: number | null | undefined
+  /**
+   * Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only the current value
+   * is accepted. `null` keeps the value.
+   */
+  tracked?: boolean | null | undefined
 }
 
 export interface DeleteSkuRequest {
@@ -1598,6 +1831,11 @@ export interface AdjustRequest {
   key?: string | undefined
   /** When the stock actually changed. The default is now. */
   happened_at?: string | undefined
+  /**
+   * Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall (`short`), so the SKU
+   * stops selling until incoming or released units cover it. It has no effect if `delta` is positive.
+   */
+  allow_negative?: boolean | undefined
 }
 
 export interface CountRequest {
@@ -1623,6 +1861,11 @@ export interface CountRequest {
    * The time can be up to three days ago.
    */
   counted_at?: string | undefined
+}
+
+export interface CountsBatchRequest {
+  /** The counts to record, from 1 to 1,000. */
+  counts: CountItem[]
 }
 
 export interface MoveRequest {
@@ -1693,6 +1936,11 @@ export interface ChangeSkusRequest {
    * one for its own retries.
    */
   key?: string | undefined
+  /**
+   * Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
+   * Requires `delta`.
+   */
+  allow_negative?: boolean | undefined
 }
 
 export interface UndoChangeRequest {
@@ -1782,7 +2030,7 @@ export interface ListNotesRequest {
 }
 
 type EventType = NonNullable<Event['type']>
-type OfReceipt = 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged'
+type OfReceipt = 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged'
 type Told<Type, Data> = { id: string; type: Type; timestamp: string; data: EventData & Data }
 
 /** An event. Its type determines which fields its data has. */
@@ -1792,6 +2040,17 @@ export type TypedEvent =
   | Told<OfReceipt, Required<Pick<EventData, 'receipt'>>>
   | Told<Extract<EventType, `sku.${string}`>, { sku: SKUSummary }>
   | Told<'buyer.erased', { buyer_id: string }>
+
+/**
+ * The outcome of one item of a batch. It has either the response to the item as its value, or the error that a single
+ * call would have thrown.
+ */
+export type BatchOutcome<Value> = ({ value: Value; error?: undefined } | { value?: undefined; error: StockadeError }) & {
+  /** The idempotency key that was sent. */
+  key: string | undefined
+  /** Whether an earlier call, or an earlier attempt of this call, had already applied the item. */
+  replayed: boolean
+}
 
 export interface Options {
   /** The API token to send as a bearer token. */
@@ -1824,9 +2083,8 @@ export class Stockade {
    * Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
    * you cancel the reservation or it expires, the units become available again.
    *
-   * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at most
-   * 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected, nothing is
-   * reserved.
+   * Send `sku` and `quantity` for one SKU, or `lines` for a cart. The reservation can contain at most 2,000 SKUs,
+   * counting each component of a bundle. A cart is reserved atomically: if one line is rejected, nothing is reserved.
    *
    * Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
    *
@@ -2071,6 +2329,30 @@ export class Stockade {
   cancelKey(request: CancelKeyRequest): Promise<Reservation>
 
   /**
+   * Creates up to 1,000 independent reservations with one request. If items have `wait_ms`, the call returns when the
+   * last item has finished waiting.
+   *
+   * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+   * method reports all failures there, even if the whole request fails.
+   *
+   * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+   * one for its own retries.
+   */
+  reserveBatch(request: ReserveBatchRequest): Promise<BatchOutcome<Reservation>[]>
+
+  /**
+   * Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can take
+   * effect in any order.
+   *
+   * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+   * method reports all failures there, even if the whole request fails.
+   *
+   * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+   * one for its own retries.
+   */
+  actionsBatch(request: ActionsBatchRequest): Promise<BatchOutcome<Reservation | LateReturn>[]>
+
+  /**
    * List the open reservations of a SKU.
    *
    * Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved` or
@@ -2203,6 +2485,45 @@ export class Stockade {
   ship(request: ShipRequest): Promise<Reservation | LateReturn>
 
   /**
+   * Cancel a shipment.
+   *
+   * Takes back a shipment while the order stays sold, for example after you void a shipping label or the carrier brings
+   * the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`. They do
+   * not become available. To refund the buyer, record a return instead.
+   *
+   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+   *
+   * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
+   * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
+   * arrival.
+   *
+   * To ship the units again, use a new `Idempotency-Key`. The key of the canceled shipment only replays that shipment.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the same
+   * key.
+   */
+  cancelShipment(id: string, request: Omit<CancelShipmentRequest, 'id'>): Promise<Reservation | LateReturn>
+  /**
+   * Cancel a shipment.
+   *
+   * Takes back a shipment while the order stays sold, for example after you void a shipping label or the carrier brings
+   * the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`. They do
+   * not become available. To refund the buyer, record a return instead.
+   *
+   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+   *
+   * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
+   * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
+   * arrival.
+   *
+   * To ship the units again, use a new `Idempotency-Key`. The key of the canceled shipment only replays that shipment.
+   *
+   * **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the same
+   * key.
+   */
+  cancelShipment(request: CancelShipmentRequest): Promise<Reservation | LateReturn>
+
+  /**
    * Record a return.
    *
    * Takes back units of a confirmed reservation. The units become available again and no longer count toward the
@@ -2211,6 +2532,10 @@ export class Stockade {
    *
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+   *
+   * To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade records
+   * the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown outcome,
+   * retry it with the same key to complete both steps.
    *
    * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
@@ -2230,6 +2555,10 @@ export class Stockade {
    *
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+   *
+   * To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade records
+   * the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown outcome,
+   * retry it with the same key to complete both steps.
    *
    * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
@@ -2665,9 +2994,13 @@ export class Stockade {
   /**
    * Adjust the stock of a SKU.
    *
-   * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
-   * available units that are physically in the warehouse. It cannot remove reserved units, committed units or safety
-   * stock.
+   * Adds or removes a known number of units, for example to write off damaged goods. By default, a negative `delta` can
+   * remove only available units that are physically in the warehouse. It cannot remove reserved units, committed units
+   * or safety stock.
+   *
+   * To record a loss that has already happened, set `allow_negative`. If the loss exceeds the available stock, the
+   * excess becomes a shortfall (`short`). The SKU then stops selling until incoming or released units cover the
+   * shortfall.
    *
    * Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
    * /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent sales.
@@ -2684,9 +3017,13 @@ export class Stockade {
   /**
    * Adjust the stock of a SKU.
    *
-   * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove only
-   * available units that are physically in the warehouse. It cannot remove reserved units, committed units or safety
-   * stock.
+   * Adds or removes a known number of units, for example to write off damaged goods. By default, a negative `delta` can
+   * remove only available units that are physically in the warehouse. It cannot remove reserved units, committed units
+   * or safety stock.
+   *
+   * To record a loss that has already happened, set `allow_negative`. If the loss exceeds the available stock, the
+   * excess becomes a shortfall (`short`). The SKU then stops selling until incoming or released units cover the
+   * shortfall.
    *
    * Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
    * /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent sales.
@@ -2765,6 +3102,17 @@ export class Stockade {
    * the same key.
    */
   count(request: CountRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Records up to 1,000 inventory counts with one request.
+   *
+   * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+   * method reports all failures there, even if the whole request fails.
+   *
+   * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+   * one for its own retries.
+   */
+  countsBatch(request: CountsBatchRequest): Promise<BatchOutcome<CountedSKU>[]>
 
   /**
    * Move units to another SKU.

@@ -17,6 +17,7 @@ type operation struct {
 	Fields            []field // Fields has the parameters and the fields of the request body, in argument order.
 	HasIdempotencyKey bool
 	Stream            bool    // Stream is true if the response has one JSON document per line.
+	Batch             *batch  // Batch is nil unless the operation is a batch. Response then describes one item's value.
 	Response          *schema // Response is nil if a successful response has no body.
 
 	// ResponseFields are the fields by which a client recognizes the response as one from Stockade.
@@ -67,12 +68,11 @@ func (op operation) AllowsNoArguments() bool {
 // the stock reconciliation, which is a troubleshooting tool.
 var excludedOperations = []string{"import_skus", "nodes", "audit"}
 
-// Operations returns the operations that the generated clients offer. It omits cluster administration. It also omits
-// batches, because concurrent calls work as well and are retried separately.
+// Operations returns the operations that the generated clients offer. It omits cluster administration.
 func (api *spec) Operations() ([]operation, error) {
 	var operations []operation
 	for path, methods := range api.Paths.all {
-		if !strings.HasPrefix(path, "/v1/") || strings.HasPrefix(path, "/v1/cluster") || strings.HasSuffix(path, "/batch") {
+		if !strings.HasPrefix(path, "/v1/") || strings.HasPrefix(path, "/v1/cluster") {
 			continue
 		}
 		for method, text := range methods.all {
@@ -109,6 +109,9 @@ type requestOrResponseBody struct {
 	Content map[string]struct{ Schema *schema } // The key is the media type.
 }
 
+// fullEventsParameter is not an argument, because the clients always ask for events with all of their lines.
+const fullEventsParameter = "full"
+
 // parseOperation builds an operation from the JSON text of an OpenAPI operation object.
 func (api *spec) parseOperation(method, path string, text []byte) (operation, error) {
 	var object operationObject
@@ -118,7 +121,7 @@ func (api *spec) parseOperation(method, path string, text []byte) (operation, er
 	op := operation{ID: object.OperationID, Method: method, Path: path, Doc: object.Summary + ".\n\n" + object.Description}
 	for _, p := range object.Parameters {
 		f := api.parameterField(p)
-		if f.Name != "" {
+		if f.Name != "" && f.Name != fullEventsParameter {
 			op.Fields = append(op.Fields, f)
 		}
 		if f.Name == "key" && method != http.MethodGet {
@@ -134,6 +137,11 @@ func (api *spec) parseOperation(method, path string, text []byte) (operation, er
 	slices.SortStableFunc(op.Fields, func(a, b field) int { return object.argumentRank(a) - object.argumentRank(b) })
 
 	op.Response, op.Stream = object.successSchema()
+	if strings.HasSuffix(path, "/batch") {
+		if err := api.adaptToBatch(&op); err != nil {
+			return operation{}, err
+		}
+	}
 	if op.Response != nil {
 		required := api.requiredFields(op.Response)
 		op.ResponseFields = required[:min(len(required), maxIdentifyingResponseFields)]

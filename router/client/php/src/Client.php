@@ -4,7 +4,16 @@ declare(strict_types=1);
 
 namespace Stockade;
 
-/** Sends requests, and retries them according to the API's retry rules. */
+/**
+ * Sends requests, and retries them according to the API's retry rules.
+ *
+ * A Call is the retry state of one call: its deadline, how long a request may wait for units, the time beyond the
+ * deadline that retries can use, the number of retries, and the node of the latest attempt. Times are in seconds.
+ *
+ * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int}
+ * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
+ *     unresponsive?: bool, id?: ?string}
+ */
 abstract class Client
 {
     /** The deadline of one attempt, and the extra time for its response to arrive, in seconds. */
@@ -15,6 +24,10 @@ abstract class Client
     /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
     private const SILENCE = 45;
     private const UNRESPONSIVE = 'the node is unresponsive';
+    /** The statuses with which a node asks for a retry of a request that it did not execute. */
+    private const RETRY_LATER_STATUSES = [408, 429, 503];
+    /** These actions are idempotent, and accept no key. */
+    private const KEYLESS_ACTIONS = ['confirm', 'cancel', 'extend'];
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
 
     /** @var list<string> */
@@ -125,19 +138,11 @@ abstract class Client
         array $changes = [],
         ?array $responseFields = [],
     ): mixed {
-        [$url, $headers, $body] = $this->compose($method, $path, $given, $changes);
-        $wait = ($given['wait_ms'] ?? 0) / 1000;
-        $end = microtime(true) + $this->timeout + $wait;
-        $grace = 0.0;
-        for ($attempt = 0, $unknown = false;; $attempt++) {
-            $remaining = $end - microtime(true);
-            $limit = max(0.001, min($remaining + $grace, self::ATTEMPT + $wait, 30));
-            $node = $this->current;
-            $answer = $this->roundTrip($url, max(0.001, min($limit, $remaining) + self::SLACK), [
-                CURLOPT_CUSTOMREQUEST => $method,
-                CURLOPT_POSTFIELDS => $body,
-                CURLOPT_HTTPHEADER => [...$headers, 'X-Timeout-Ms: ' . (int) ($limit * 1000)],
-            ]);
+        $request = $this->compose($method, $path, $given, $changes);
+        $call = $this->startCall($given['wait_ms'] ?? 0);
+        $unknown = false;
+        while (true) {
+            $answer = $this->attempt($call, $method, $request);
             $hasDocument = $responseFields !== null && self::hasFields($answer['body'], $responseFields);
             $succeeded = $answer['status'] === 204
                 ? !$responseFields
@@ -145,28 +150,171 @@ abstract class Client
             if ($succeeded) {
                 return $answer['body'];
             }
-            // A proxy may have forwarded the request despite its error.
-            $ours = self::problem($answer) !== null;
-            $later = in_array($answer['status'], [408, 429, 503], true);
-            $refused = $answer['status'] >= 300 && $answer['status'] < 500 && !$later;
-            $unknown = $unknown || $method !== 'GET' && !$answer['unsent'] && !($ours && ($later || $refused));
-            // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
-            $same = !in_array($answer['status'], [401, 403], true) && !in_array($method, ['PATCH', 'DELETE'], true);
-            if ($ours && $refused && $same) {
-                $unknown = false;
-            }
-            if (!$refused) {
-                $this->leave($node);
-            }
-            if ($answer['unresponsive'] ?? false) {
-                $grace = self::FAILOVER_GRACE;
-            }
-            $pause = max(0, $answer['retryAfter']) * random_int(100, 150) / 100 ?: self::backoff($attempt);
-            if ($refused || microtime(true) + $pause > $end + $grace) {
+            $unknown = self::leavesUnknown($method, $answer, $unknown);
+            if (self::isRejection($answer) || !$this->prepareRetry($call, $answer)) {
                 throw self::error($answer, $unknown, $given['key'] ?? null);
             }
-            usleep((int) ($pause * 1e6));
         }
+    }
+
+    /**
+     * Makes a batch call, and retries only the items that need it.
+     *
+     * @param array<array<string, mixed>> $items
+     * @param string $resultField The field of a successful result that has the item's value.
+     * @param list<string> $valueFields The fields that the value must have.
+     * @return list<BatchOutcome<mixed>>
+     */
+    final protected function sendBatch(
+        string $path,
+        string $itemsField,
+        array $items,
+        string $resultField,
+        array $valueFields,
+    ): array {
+        $pending = array_map(self::keyedItem(...), array_values($items)); // An item keeps its index until it is final.
+        $call = $this->startCall(max([0, ...array_filter(array_column($pending, 'wait_ms'), is_int(...))]));
+        $outcomes = [];
+        while ($pending) {
+            $request = $this->compose('POST', $path, [$itemsField => array_values($pending)]);
+            $answer = $this->attempt($call, 'POST', $request);
+            $results = self::resultsOf($answer, count($pending));
+            foreach (array_keys($pending) as $position => $index) {
+                $result = $results[$position] ?? [];
+                $key = $pending[$index]['idempotency_key'] ?? null;
+                $value = $result[$resultField] ?? null;
+                if (in_array($result['status'] ?? 0, [200, 201], true) && self::hasFields($value, $valueFields)) {
+                    $outcomes[$index] = new BatchOutcome($value, key: $key, replayed: $result['replayed'] ?? false);
+                    unset($pending[$index]);
+                    continue;
+                }
+                $failure = $answer; // Without a result of its own, the item shares the failure of the whole request.
+                if (isset($result['status'], $result['problem'])) {
+                    $failure = ['status' => $result['status'], 'body' => $result['problem']] + $answer;
+                }
+                $unknown = self::leavesUnknown('POST', $failure, $outcomes[$index]->error->unknown ?? false);
+                $outcomes[$index] = new BatchOutcome(error: self::error($failure, $unknown, $key), key: $key);
+                if (self::isRejection($failure)) {
+                    unset($pending[$index]);
+                }
+            }
+            if ($pending && !$this->prepareRetry($call, $answer)) {
+                break;
+            }
+        }
+        return $outcomes;
+    }
+
+    /**
+     * Returns an item of a batch without its null fields, and with a generated idempotency key if it needs one.
+     *
+     * @param array<string, mixed> $item
+     * @return array<string, mixed>
+     */
+    private static function keyedItem(array $item): array
+    {
+        $item = array_filter($item, fn (mixed $value): bool => $value !== null);
+        $key = (string) ($item['idempotency_key'] ?? '');
+        if ($key === '' && in_array($item['op'] ?? null, self::KEYLESS_ACTIONS, true)) {
+            return $item;
+        }
+        return ['idempotency_key' => $key === '' ? self::newKey() : $key] + $item;
+    }
+
+    /**
+     * Returns the results in a batch response. The list is empty unless the response has one result for each item.
+     *
+     * @param Answer $answer
+     * @return array<mixed>
+     */
+    private static function resultsOf(array $answer, int $count): array
+    {
+        $results = $answer['body']['results'] ?? null;
+        return $answer['status'] === 200 && is_array($results) && count($results) === $count ? $results : [];
+    }
+
+    /** @return Call */
+    private function startCall(int $waitMilliseconds): array
+    {
+        $wait = $waitMilliseconds / 1000.0;
+        $end = microtime(true) + $this->timeout + $wait;
+        return ['end' => $end, 'wait' => $wait, 'grace' => 0.0, 'retries' => 0, 'node' => $this->current];
+    }
+
+    /**
+     * Makes one attempt of a call at the current node.
+     *
+     * @param Call $call
+     * @param array{string, list<string>, string} $request The result of compose.
+     * @return Answer
+     */
+    private function attempt(array &$call, string $method, array $request): array
+    {
+        [$url, $headers, $body] = $request;
+        $call['node'] = $this->current;
+        $remaining = $call['end'] - microtime(true);
+        $limit = max(0.001, min($remaining + $call['grace'], self::ATTEMPT + $call['wait'], 30));
+        return $this->roundTrip($url, max(0.001, min($limit, $remaining) + self::SLACK), [
+            CURLOPT_CUSTOMREQUEST => $method,
+            CURLOPT_POSTFIELDS => $body,
+            CURLOPT_HTTPHEADER => [...$headers, 'X-Timeout-Ms: ' . (int) ($limit * 1000)],
+        ]);
+    }
+
+    /**
+     * Leaves the node of a failed attempt, and pauses. Returns false if the call has no time for a retry.
+     *
+     * @param Call $call
+     * @param Answer $answer
+     */
+    private function prepareRetry(array &$call, array $answer): bool
+    {
+        $this->leave($call['node']);
+        if ($answer['unresponsive'] ?? false) {
+            $call['grace'] = self::FAILOVER_GRACE;
+        }
+        $pause = max(0, $answer['retryAfter']) * random_int(100, 150) / 100 ?: self::backoff($call['retries']);
+        if (microtime(true) + $pause > $call['end'] + $call['grace']) {
+            return false;
+        }
+        $call['retries']++;
+        usleep((int) ($pause * 1e6));
+        return true;
+    }
+
+    /**
+     * Reports whether a failure is final, so that a retry is pointless.
+     *
+     * @param Answer $answer
+     */
+    private static function isRejection(array $answer): bool
+    {
+        $status = $answer['status'];
+        return $status >= 300 && $status < 500 && !in_array($status, self::RETRY_LATER_STATUSES, true);
+    }
+
+    /**
+     * Reports whether the outcome of a call is unknown after a failed attempt, given whether it was unknown before.
+     *
+     * @param Answer $answer
+     */
+    private static function leavesUnknown(string $method, array $answer, bool $unknownBefore): bool
+    {
+        if ($method === 'GET' || $answer['unsent']) {
+            return $unknownBefore;
+        }
+        if (self::problem($answer) === null) { // A proxy may have forwarded the request despite its error.
+            return true;
+        }
+        if (in_array($answer['status'], self::RETRY_LATER_STATUSES, true)) {
+            return $unknownBefore;
+        }
+        if (!self::isRejection($answer)) {
+            return true;
+        }
+        // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
+        return $unknownBefore
+            && (in_array($answer['status'], [401, 403], true) || in_array($method, ['PATCH', 'DELETE'], true));
     }
 
     /**
@@ -177,9 +325,8 @@ abstract class Client
     final protected function follow(string $method, string $path, array $given): \Generator
     {
         for ($failures = 0, $began = false;; $failures++) {
-            [$url, $headers] = $this->compose($method, $path, $given);
             $node = $this->current;
-            foreach ($this->stream($url, $headers) as $event) {
+            foreach ($this->streamInFull($method, $path, $given) as $event) {
                 if ($event instanceof StockadeError) {
                     $refused = ($event->problem['status'] ?? 500) < 500;
                     if (!$refused) {
@@ -249,8 +396,7 @@ abstract class Client
      * Sends a request to one node. The status is 0 if there is no response.
      *
      * @param array<int, mixed> $options
-     * @return array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool, unresponsive?: bool,
-     *     id?: ?string}
+     * @return Answer
      */
     private function roundTrip(string $url, float $timeout, array $options): array
     {
@@ -355,6 +501,26 @@ abstract class Client
     {
         $trust = $this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca];
         return [CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1] + $trust;
+    }
+
+    /**
+     * Works like stream, but asks for events with all of their lines. A node that predates the parameter full rejects
+     * it. Such a node has no large carts, so its events are complete without the parameter.
+     *
+     * @param array<string, mixed> $given
+     */
+    private function streamInFull(string $method, string $path, array $given): \Generator
+    {
+        [$url, $headers] = $this->compose($method, $path, $given + ['full' => 'true']);
+        foreach ($this->stream($url, $headers) as $event) {
+            $invalidParts = $event instanceof StockadeError ? $event->problem['errors'] ?? [] : [];
+            if (in_array('full', array_column($invalidParts, 'parameter'), true)) {
+                [$url, $headers] = $this->compose($method, $path, $given);
+                yield from $this->stream($url, $headers);
+                return;
+            }
+            yield $event;
+        }
     }
 
     /** Yields the lines of a stream, followed by a StockadeError that describes why the stream ended. */

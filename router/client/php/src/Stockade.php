@@ -16,8 +16,10 @@ namespace Stockade;
  *
  * Pass the fields of a request as named arguments: $stockade->reserve(sku: 'demo', quantity: 1)
  *
+ * @phpstan-type Action array{op: 'confirm' | 'cancel' | 'extend' | 'change' | 'exchange' | 'return' | 'ship' | 'cancel_shipment', id: string, lines?: list<ActionLine>, instead_of?: list<Line>, buyer_id?: string, reference?: string, ttl_seconds?: int, revision?: int, idempotency_key?: string, from?: 'unshipped' | 'shipped', disposition?: 'resell' | 'write_off', happened_at?: string}
+ * @phpstan-type ActionLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int, restock_sku?: string}
  * @phpstan-type Admission array{sku: string, admit: int, more_later: bool, as_of: string}
- * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>}
+ * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>, tracked?: bool}
  * @phpstan-type AvailabilityList array{data: list<Availability>, unknown: list<string>, total: AvailabilityTotal}
  * @phpstan-type AvailabilityPage array{data: list<Availability>, next_cursor: string | null, total?: AvailabilityTotal}
  * @phpstan-type AvailabilityShard array{shard: int, applied: int, available: int, in_transit: int, waiting: int}
@@ -29,8 +31,10 @@ namespace Stockade;
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type Component array{sku: string, quantity: int}
+ * @phpstan-type CountItem array{sku: string, idempotency_key?: string, counted: int, counted_at?: string, booked?: int, reason?: string}
+ * @phpstan-type CountedSKU array{sku: string, version: int, on_hand: int, booked: int, short: int}
  * @phpstan-type ErasedBuyer array{erased: int, silent: list<string>}
- * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData}
+ * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool}
  * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
@@ -45,15 +49,17 @@ namespace Stockade;
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, sku?: string, requested?: int, available?: int, limit?: int, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading}
- * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
+ * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'sku-untracked'|'sku-tracking-fixed'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
- * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'}
+ * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null}
- * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type ReserveBatchItem array{idempotency_key?: string, sku?: string, quantity?: int, at_least?: int, lines?: list<CartLine>, ttl_seconds?: int, buyer_id?: string, reference?: string, wait_ms?: int}
+ * @phpstan-type ReturnLine array{sku: string, quantity: int, restock_sku?: string}
+ * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
  * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, sold_out_at?: string, available?: int}
- * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string}
+ * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
@@ -67,9 +73,8 @@ class Stockade extends Client
      * Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
      * you cancel the reservation or it expires, the units become available again.
      *
-     * Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at
-     * most 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected,
-     * nothing is reserved.
+     * Send `sku` and `quantity` for one SKU, or `lines` for a cart. The reservation can contain at most 2,000 SKUs,
+     * counting each component of a bundle. A cart is reserved atomically: if one line is rejected, nothing is reserved.
      *
      * Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
      *
@@ -92,8 +97,8 @@ class Stockade extends Client
      * @param string|null $sku The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be
      *     combined with `lines`.
      * @param int|null $quantity The number of units of `sku` to reserve.
-     * @param list<CartLine>|null $lines The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are
-     *     summed. Cannot be combined with `sku` and `quantity`.
+     * @param list<CartLine>|null $lines The cart to reserve atomically, with 1 to 2,000 lines after lines with the same
+     *     SKU are summed. Cannot be combined with `sku` and `quantity`.
      * @param int|null $ttl_seconds The number of seconds until the reservation expires. The default is the smallest
      *     `default_ttl_seconds` of its SKUs.
      * @param string|null $buyer_id Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency
@@ -367,6 +372,45 @@ class Stockade extends Client
     }
 
     /**
+     * Creates up to 1,000 independent reservations with one request. If items have `wait_ms`, the call returns when the
+     * last item has finished waiting.
+     *
+     * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+     * method reports all failures there, even if the whole request fails.
+     *
+     * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+     * one for its own retries.
+     *
+     * @param list<ReserveBatchItem> $reservations The reservations to create, from 1 to 1,000. Together, they can have
+     *     up to 64,000 lines.
+     * @return list<BatchOutcome<Reservation>>
+     */
+    public function reserveBatch(
+        array $reservations,
+    ): array {
+        return $this->sendBatch('/v1/reservations/batch', 'reservations', $reservations, 'reservation', ['id', 'status']);
+    }
+
+    /**
+     * Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can take
+     * effect in any order.
+     *
+     * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+     * method reports all failures there, even if the whole request fails.
+     *
+     * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+     * one for its own retries.
+     *
+     * @param list<Action> $actions The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
+     * @return list<BatchOutcome<Reservation | LateReturn>>
+     */
+    public function actionsBatch(
+        array $actions,
+    ): array {
+        return $this->sendBatch('/v1/actions/batch', 'actions', $actions, 'reservation', ['id', 'status']);
+    }
+
+    /**
      * List the open reservations of a SKU.
      *
      * Lists the open reservations that contain the SKU, oldest first. A reservation is open if its state is `reserved`
@@ -505,6 +549,44 @@ class Stockade extends Client
     }
 
     /**
+     * Cancel a shipment.
+     *
+     * Takes back a shipment while the order stays sold, for example after you void a shipping label or the carrier
+     * brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
+     * They do not become available. To refund the buyer, record a return instead.
+     *
+     * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+     *
+     * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
+     * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
+     * arrival.
+     *
+     * To ship the units again, use a new `Idempotency-Key`. The key of the canceled shipment only replays that
+     * shipment.
+     *
+     * **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the
+     * same key.
+     *
+     * @param string $id The ID of the reservation.
+     * @param string $happened_at Since when the units are in the warehouse. For a shipment that never left, use the
+     *     time of the shipment. For a shipment that came back, use the time of its arrival.
+     * @param list<Line>|null $lines The units whose shipment is canceled. By default, all shipped units that have not
+     *     been returned.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
+     * @return Reservation | LateReturn
+     */
+    public function cancelShipment(
+        string $id,
+        string $happened_at,
+        ?array $lines = null,
+        ?string $key = null,
+    ): array {
+        $key ??= self::newKey();
+        return $this->send('POST', '/v1/reservations/{id}/cancel-shipment', get_defined_vars(), responseFields: ['id', 'status']);
+    }
+
+    /**
      * Record a return.
      *
      * Takes back units of a confirmed reservation. The units become available again and no longer count toward the
@@ -513,6 +595,10 @@ class Stockade extends Client
      *
      * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
      * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+     *
+     * To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade
+     * records the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown
+     * outcome, retry it with the same key to complete both steps.
      *
      * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
      * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
@@ -523,8 +609,8 @@ class Stockade extends Client
      * nothing. After a rejection, you can fix the cause and retry with the same key.
      *
      * @param string $id The ID of the reservation.
-     * @param list<Line>|null $lines The units to return. By default, all units that have not been returned yet. Send an
-     *     `Idempotency-Key` with this field.
+     * @param list<ReturnLine>|null $lines The units to return. By default, all units that have not been returned yet.
+     *     Send an `Idempotency-Key` with this field.
      * @param string|null $buyer_id The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because
      *     Stockade finds the buyer from the reservation.
      * @param 'unshipped' | 'shipped'|null $from Whether the returned units had shipped. `shipped` is for units that the
@@ -862,7 +948,8 @@ class Stockade extends Client
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version.
      * @param '*'|null $if_none_match Set to `*` to create the resource only if it does not exist.
-     * @param int|null $on_hand The initial stock of a new SKU. Omit it to replace the policy of an existing SKU.
+     * @param int|null $on_hand The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3`
+     *     reads back as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
      * @param int|null $safety_stock The number of units that are withheld from sale. For a new SKU, it must not exceed
      *     `on_hand`.
      * @param int|null $backorder_limit The maximum number of units that can be reserved or sold beyond the stock on
@@ -901,6 +988,10 @@ class Stockade extends Client
      *     a product. Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
      * @param int|null $max_hold_seconds The maximum total lifetime of a reservation in seconds, from `created_at` and
      *     including all extensions. 0 means no limit.
+     * @param bool|null $tracked Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never
+     *     sells out, such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have
+     *     stock, `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is
+     *     created. If you omit it, a new SKU is tracked and an existing SKU keeps its value.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -927,6 +1018,7 @@ class Stockade extends Client
         ?string $expected_at = null,
         ?string $limit_group = null,
         ?int $max_hold_seconds = null,
+        ?bool $tracked = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('PUT', '/v1/skus/{sku}', get_defined_vars(), responseFields: ['sku', 'version']);
@@ -1109,9 +1201,13 @@ class Stockade extends Client
     /**
      * Adjust the stock of a SKU.
      *
-     * Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-     * only available units that are physically in the warehouse. It cannot remove reserved units, committed units or
-     * safety stock.
+     * Adds or removes a known number of units, for example to write off damaged goods. By default, a negative `delta`
+     * can remove only available units that are physically in the warehouse. It cannot remove reserved units, committed
+     * units or safety stock.
+     *
+     * To record a loss that has already happened, set `allow_negative`. If the loss exceeds the available stock, the
+     * excess becomes a shortfall (`short`). The SKU then stops selling until incoming or released units cover the
+     * shortfall.
      *
      * Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
      * /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent
@@ -1133,6 +1229,9 @@ class Stockade extends Client
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @param string|null $happened_at When the stock actually changed. The default is now.
+     * @param bool|null $allow_negative Whether to accept a loss that exceeds the available stock. The excess becomes a
+     *     shortfall (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
+     *     `delta` is positive.
      * @return SKU | SKUVersion
      */
     public function adjust(
@@ -1141,6 +1240,7 @@ class Stockade extends Client
         string $reason,
         ?string $key = null,
         ?string $happened_at = null,
+        ?bool $allow_negative = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/skus/{sku}/adjust', get_defined_vars(), responseFields: ['sku', 'version']);
@@ -1200,6 +1300,24 @@ class Stockade extends Client
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/skus/{sku}/count', get_defined_vars(), responseFields: ['sku', 'version']);
+    }
+
+    /**
+     * Records up to 1,000 inventory counts with one request.
+     *
+     * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+     * method reports all failures there, even if the whole request fails.
+     *
+     * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+     * one for its own retries.
+     *
+     * @param list<CountItem> $counts The counts to record, from 1 to 1,000.
+     * @return list<BatchOutcome<CountedSKU>>
+     */
+    public function countsBatch(
+        array $counts,
+    ): array {
+        return $this->sendBatch('/v1/counts/batch', 'counts', $counts, 'sku', ['sku', 'version']);
     }
 
     /**
@@ -1310,6 +1428,8 @@ class Stockade extends Client
      * @param string|null $reference The reason for the change or the delivery number, up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
+     * @param bool|null $allow_negative Whether to accept a negative `delta` that exceeds the available stock of a SKU.
+     *     The excess becomes a shortfall. Requires `delta`.
      * @return BulkResult
      */
     public function changeSkus(
@@ -1327,6 +1447,7 @@ class Stockade extends Client
         ?string $sold_before = null,
         ?string $reference = null,
         ?string $key = null,
+        ?bool $allow_negative = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/bulk', get_defined_vars(), responseFields: ['done', 'total']);

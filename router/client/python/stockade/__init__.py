@@ -1,8 +1,9 @@
 """The Python client for Stockade. Use the Stockade class, or AsyncStockade with asyncio."""
 
 from .api import *  # noqa: F403
-from .client import StockadeError as StockadeError
-from .client import new_key as new_key
+from .batch import BatchOutcome as BatchOutcome
 from .client import new_webhook_secret as new_webhook_secret
 from .client import sign_webhook as sign_webhook
 from .client import webhook_event as webhook_event
+from .protocol import StockadeError as StockadeError
+from .protocol import new_key as new_key

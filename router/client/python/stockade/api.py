@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Literal, cast
 
+from .batch import Batch, BatchOutcome
 from .client import AsyncClient, Client
 
 # Pydantic inspects these types at run time. Before Python 3.12, it accepts only the TypedDict of typing_extensions,
@@ -51,6 +52,8 @@ ProblemCode = Literal[
     "buyer-counted-elsewhere",
     "waitlist-full",
     "sku-has-components",
+    "sku-untracked",
+    "sku-tracking-fixed",
     "insufficient-stock",
     "below-reserved",
     "buyer-has-reservations",
@@ -82,6 +85,54 @@ ProblemCode = Literal[
     "outcome-unknown",
     "internal-error",
 ]
+
+
+Action = TypedDict("Action", {
+    "op": 'Literal["confirm", "cancel", "extend", "change", "exchange", "return", "ship", "cancel_shipment"]',
+    "id": 'str',
+    "lines": 'NotRequired[list[ActionLine]]',
+    "instead_of": 'NotRequired[list[Line]]',
+    "buyer_id": 'NotRequired[str]',
+    "reference": 'NotRequired[str]',
+    "ttl_seconds": 'NotRequired[int]',
+    "revision": 'NotRequired[int]',
+    "idempotency_key": 'NotRequired[str]',
+    "from": 'NotRequired[Literal["unshipped", "shipped"]]',
+    "disposition": 'NotRequired[Literal["resell", "write_off"]]',
+    "happened_at": 'NotRequired[str]',
+})
+"""One action on one reservation. The value of `op` determines which other fields are allowed."""
+
+
+class ActionLine(TypedDict):
+    """One line of an action in a batch. Set either `sku` or `any_of`. The action's `op` determines which other fields
+    are allowed.
+    """
+
+    sku: NotRequired[str]
+    """The name of the SKU. Cannot be combined with `any_of`."""
+    any_of: NotRequired[list[str]]
+    """Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
+    has `quantity` units in stock. If there is none, it takes the first SKU that can backorder the units. SKUs that do
+    not exist, are paused or are outside their sale window are skipped. A SKU in this list must not appear in another
+    line, unless that line has the same `any_of`. A cart with `any_of` can use `wait_ms` only if it has at most 32
+    lines.
+    """
+    quantity: int
+    """The number of units. A line with quantity 0 is ignored, but at least one line must have a positive quantity."""
+    split: NotRequired[bool]
+    """Whether to combine units from several `any_of` SKUs if no single SKU has all units in stock. The SKUs are used in
+    order, and the response has a line for each SKU used. Requires `any_of`, and cannot be combined with `wait_ms`.
+    """
+    at_least: NotRequired[int]
+    """The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many
+    units as it can. Cannot be combined with `wait_ms`.
+    """
+    restock_sku: NotRequired[str]
+    """The SKU that receives the returned units instead of `sku`, such as another location. It must exist, be tracked
+    and not be a bundle. Allowed only in a return. Requires `from: shipped` and an idempotency key, and cannot be
+    combined with `disposition: write_off`.
+    """
 
 
 class Admission(TypedDict):
@@ -136,6 +187,10 @@ class Availability(TypedDict):
     """The stock in each shard, from a consistent read that counts every unit exactly once. Present only with
     `consistency=strong`.
     """
+    tracked: NotRequired[bool]
+    """`false` for an untracked SKU, and for a bundle that has only untracked components. `available` and `in_stock` are
+    then 1,000,000,000 while the SKU is on sale. Absent for all other SKUs.
+    """
 
 
 class AvailabilityList(TypedDict):
@@ -177,7 +232,7 @@ class AvailabilityShard(TypedDict):
 
 class AvailabilityTotal(TypedDict):
     """The sum of the availability of several SKUs, such as all sizes of a product. If both a bundle and its components
-    are included, the same units are counted for each.
+    are included, the same units are counted for each. Untracked SKUs are not counted.
     """
 
     available: int
@@ -186,7 +241,11 @@ class AvailabilityTotal(TypedDict):
     """The part of `available` that is physically in stock."""
 
 
-Borrowed = TypedDict("Borrowed", {"from": "str", "quantity": "int", "back_at": "str"})
+Borrowed = TypedDict("Borrowed", {
+    "from": 'str',
+    "quantity": 'int',
+    "back_at": 'str',
+})
 """A temporary allocation that a SKU has received from another SKU."""
 
 
@@ -269,7 +328,8 @@ class CartLine(TypedDict):
     """Alternative SKUs in order of preference, such as the locations of one product. Stockade takes the first SKU that
     has `quantity` units in stock. If there is none, it takes the first SKU that can backorder the units. SKUs that do
     not exist, are paused or are outside their sale window are skipped. A SKU in this list must not appear in another
-    line.
+    line, unless that line has the same `any_of`. A cart with `any_of` can use `wait_ms` only if it has at most 32
+    lines.
     """
     quantity: int
     """The number of units to reserve. A line with quantity 0 is ignored, but at least one line must have a positive
@@ -292,6 +352,46 @@ class Component(TypedDict):
     """The name of the component SKU. It must exist and must not be a bundle."""
     quantity: int
     """The number of units of the component in one bundle."""
+
+
+class CountItem(TypedDict):
+    """One inventory count in a batch. Set either `counted_at` or `booked`."""
+
+    sku: str
+    """The SKU that was counted."""
+    idempotency_key: NotRequired[str]
+    """The idempotency key of this count. Keys are scoped to the SKU, so items for different SKUs can share a key."""
+    counted: int
+    """The number of units in the warehouse, including units that are reserved, or sold and not yet shipped."""
+    counted_at: NotRequired[str]
+    """When the units were counted, accurate to the millisecond. A time without a fraction means the end of its second.
+    The time can be up to three days ago.
+    """
+    booked: NotRequired[int]
+    """The SKU's `booked` value, read at the time of the count. Use it instead of `counted_at`."""
+    reason: NotRequired[str]
+    """A note on the count for events and the audit log, up to 255 bytes."""
+
+
+class CountedSKU(TypedDict):
+    """The stock of a SKU after an inventory count."""
+
+    sku: str
+    """The name of the SKU."""
+    version: int
+    """The version of the SKU's policy. Sales do not change it."""
+    on_hand: int
+    """The number of units in the warehouse, including reserved units, committed units and safety stock."""
+    booked: int
+    """The book inventory: the net total of the initial stock and all reported stock movements, such as restocks,
+    adjustments, moves and shipments. Inventory counts do not change it. In an inventory count, you can send this value
+    instead of `counted_at`.
+    """
+    short: int
+    """The shortfall: units that should be in stock but are missing. A shortfall arises when an inventory count finds
+    too few units, or when units ship before their restock is recorded. Incoming and released units cover the shortfall
+    first.
+    """
 
 
 class ErasedBuyer(TypedDict):
@@ -318,7 +418,7 @@ class Event(TypedDict):
     """The unique ID of the event. It is the same for every reader and on every node, and is never reused, even after a
     restore from a backup.
     """
-    type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.ready", "reservation.exchanged", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]
+    type: NotRequired[Literal["reservation.reserved", "reservation.confirmed", "reservation.canceled", "reservation.expired", "reservation.extended", "reservation.changed", "reservation.returned", "reservation.returned_late", "reservation.shipped", "reservation.shipped_late", "reservation.shipment_canceled", "reservation.ready", "reservation.exchanged", "reservation.waiting", "reservation.offered", "reservation.unlisted", "reservation.present", "buyer.erased", "sku.created", "sku.changed", "sku.restocked", "sku.adjusted", "sku.shipped", "sku.counted", "sku.deleted", "sku.low", "sku.sold_out", "sku.back", "sku.moved", "sku.present"]]
     """The type of the event. `reservation.present` and `sku.present` are not changes. They report the current state to
     readers that start with `after=0`.
     """
@@ -326,6 +426,10 @@ class Event(TypedDict):
     """When the change took place."""
     data: NotRequired[EventData]
     """The reservation, SKU or buyer that the event is about."""
+    truncated: NotRequired[bool]
+    """`true` if the lists of lines in `data` were cut to keep the event within 60 KiB. To receive complete events,
+    request the stream with `full=true`.
+    """
 
 
 class EventData(TypedDict):
@@ -337,9 +441,9 @@ class EventData(TypedDict):
     """
     receipt: NotRequired[dict[str, Any]]
     """A summary of a confirmed order. Present for `reservation.ready`, `reservation.exchanged`,
-    `reservation.shipped_late` and `reservation.returned_late`. A shipment or return emits a `_late` event once the
-    retention period (15 minutes by default) has passed since the confirmation. This is the normal case, and does not
-    mean that anything is overdue.
+    `reservation.shipped_late`, `reservation.returned_late` and `reservation.shipment_canceled`. A shipment or return
+    emits a `_late` event once the retention period (15 minutes by default) has passed since the confirmation. This is
+    the normal case, and does not mean that anything is overdue.
     """
     sku: NotRequired[SKUSummary]
     """The SKU after the change. Present for events whose type starts with `sku.`."""
@@ -647,6 +751,11 @@ class Reservation(TypedDict):
     for a confirmed reservation of which all units were returned. In a replay, `status` is always `reserved` or
     `waiting`.
     """
+    truncated: NotRequired[bool]
+    """`true` if the lists of lines were cut to keep the response to a batch small. This happens only to reservations
+    with more than 32 lines, after such reservations have taken up 4 MiB of the response. Get the reservation to read
+    all of its lines.
+    """
 
 
 class ReservationPage(TypedDict):
@@ -656,6 +765,54 @@ class ReservationPage(TypedDict):
     """The reservations, oldest first."""
     next_cursor: str | None
     """The value to pass as `cursor` to get the next page, or `null` on the last page."""
+
+
+class ReserveBatchItem(TypedDict):
+    """One reservation in a batch. Set either `sku` and `quantity`, or `lines`."""
+
+    idempotency_key: NotRequired[str]
+    """The idempotency key of this reservation. It follows the same rules as the `Idempotency-Key` header of a single
+    reservation.
+    """
+    sku: NotRequired[str]
+    """The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with `lines`."""
+    quantity: NotRequired[int]
+    """The number of units of `sku` to reserve."""
+    at_least: NotRequired[int]
+    """The minimum number of units to accept if fewer than `quantity` are available. Stockade then reserves as many
+    units as it can. Cannot be combined with `wait_ms`.
+    """
+    lines: NotRequired[list[CartLine]]
+    """The cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed. Cannot be
+    combined with `sku` and `quantity`.
+    """
+    ttl_seconds: NotRequired[int]
+    """The number of seconds until the reservation expires. The default is the smallest `default_ttl_seconds` of its
+    SKUs.
+    """
+    buyer_id: NotRequired[str]
+    """Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped to it."""
+    reference: NotRequired[str]
+    """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
+    wait_ms: NotRequired[int]
+    """How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
+    If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
+    with the same idempotency key can use a different `wait_ms`.
+    """
+
+
+class ReturnLine(TypedDict):
+    """A quantity of one SKU in a return."""
+
+    sku: str
+    """The name of the SKU."""
+    quantity: int
+    """The number of units. A line with quantity 0 is ignored."""
+    restock_sku: NotRequired[str]
+    """The SKU that receives the returned units instead of `sku`, such as another location. It must exist, be tracked
+    and not be a bundle. Allowed only in a return. Requires `from: shipped` and an idempotency key, and cannot be
+    combined with `disposition: write_off`.
+    """
 
 
 class SKU(TypedDict):
@@ -762,6 +919,8 @@ class SKU(TypedDict):
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.
     """
+    tracked: NotRequired[bool]
+    """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
 
 
 class SKUList(TypedDict):
@@ -887,6 +1046,8 @@ class SKUSummary(TypedDict):
     """When the SKU was created."""
     updated_at: str
     """When the policy was last changed."""
+    tracked: NotRequired[bool]
+    """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
 
 
 class SKUVersion(TypedDict):
@@ -965,8 +1126,8 @@ class ReserveRequest(TypedDict):
     quantity: NotRequired[int]
     """The number of units of `sku` to reserve."""
     lines: NotRequired[list[CartLine]]
-    """The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be combined with
-    `sku` and `quantity`.
+    """The cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed. Cannot be
+    combined with `sku` and `quantity`.
     """
     ttl_seconds: NotRequired[int]
     """The number of seconds until the reservation expires. The default is the smallest `default_ttl_seconds` of its
@@ -1105,6 +1266,16 @@ class CancelKeyRequest(TypedDict):
     """The `buyer_id` of the request that created the reservation. Omit it if that request had none."""
 
 
+class ReserveBatchRequest(TypedDict):
+    reservations: list[ReserveBatchItem]
+    """The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines."""
+
+
+class ActionsBatchRequest(TypedDict):
+    actions: list[Action]
+    """The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines."""
+
+
 class ListReservationsOptions(TypedDict):
     buyer: NotRequired[str]
     """Returns only the reservations of this `buyer_id`."""
@@ -1179,8 +1350,26 @@ class ShipRequest(ShipOptions):
     """The ID of the reservation."""
 
 
-class ReturnOptions(TypedDict):
+class CancelShipmentOptions(TypedDict):
+    happened_at: str
+    """Since when the units are in the warehouse. For a shipment that never left, use the time of the shipment. For a
+    shipment that came back, use the time of its arrival.
+    """
     lines: NotRequired[list[Line]]
+    """The units whose shipment is canceled. By default, all shipped units that have not been returned."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
+
+
+class CancelShipmentRequest(CancelShipmentOptions):
+    id: str
+    """The ID of the reservation."""
+
+
+class ReturnOptions(TypedDict):
+    lines: NotRequired[list[ReturnLine]]
     """The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key` with this
     field.
     """
@@ -1353,7 +1542,9 @@ class PutSkuOptions(TypedDict):
     if_none_match: NotRequired[Literal["*"]]
     """Set to `*` to create the resource only if it does not exist."""
     on_hand: NotRequired[int]
-    """The initial stock of a new SKU. Omit it to replace the policy of an existing SKU."""
+    """The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back as `on_hand:
+    0` and `short: 3`. Omit it to replace the policy of an existing SKU.
+    """
     safety_stock: NotRequired[int]
     """The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`."""
     backorder_limit: NotRequired[int]
@@ -1417,6 +1608,12 @@ class PutSkuOptions(TypedDict):
     max_hold_seconds: NotRequired[int]
     """The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means
     no limit.
+    """
+    tracked: NotRequired[bool]
+    """Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out, such as postage
+    or a download. Limits and sale windows still apply. An untracked SKU cannot have stock, `safety_stock`,
+    `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created. If you omit it, a new SKU
+    is tracked and an existing SKU keeps its value.
     """
 
 
@@ -1490,6 +1687,10 @@ class PatchSkuOptions(TypedDict):
     max_hold_seconds: NotRequired[int | None]
     """The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means
     no limit.
+    """
+    tracked: NotRequired[bool | None]
+    """Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only the current
+    value is accepted. `null` keeps the value.
     """
 
 
@@ -1581,6 +1782,10 @@ class AdjustOptions(TypedDict):
     """
     happened_at: NotRequired[str]
     """When the stock actually changed. The default is now."""
+    allow_negative: NotRequired[bool]
+    """Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall (`short`), so the SKU
+    stops selling until incoming or released units cover it. It has no effect if `delta` is positive.
+    """
 
 
 class AdjustRequest(AdjustOptions):
@@ -1614,6 +1819,11 @@ class CountRequest(CountOptions):
     slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in base64url, so that
     `a/b` becomes `~YS9i`. The base64url padding is optional.
     """
+
+
+class CountsBatchRequest(TypedDict):
+    counts: list[CountItem]
+    """The counts to record, from 1 to 1,000."""
 
 
 class MoveOptions(TypedDict):
@@ -1678,6 +1888,10 @@ class ChangeSkusRequest(TypedDict):
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
     generates one for its own retries.
+    """
+    allow_negative: NotRequired[bool]
+    """Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
+    Requires `delta`.
     """
 
 
@@ -1785,9 +1999,9 @@ class Stockade(Client):
         Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
         you cancel the reservation or it expires, the units become available again.
 
-        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at
-        most 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected,
-        nothing is reserved.
+        Send `sku` and `quantity` for one SKU, or `lines` for a cart. The reservation can contain at most 2,000 SKUs,
+        counting each component of a bundle. A cart is reserved atomically: if one line is rejected, nothing is
+        reserved.
 
         Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
 
@@ -1811,8 +2025,8 @@ class Stockade(Client):
             sku: The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with
                 `lines`.
             quantity: The number of units of `sku` to reserve.
-            lines: The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be
-                combined with `sku` and `quantity`.
+            lines: The cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed.
+                Cannot be combined with `sku` and `quantity`.
             ttl_seconds: The number of seconds until the reservation expires. The default is the smallest
                 `default_ttl_seconds` of its SKUs.
             buyer_id: Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped
@@ -2012,6 +2226,36 @@ class Stockade(Client):
         """
         return self._send("POST", "/v1/reservations/cancel", {**request}, ["id", "status"])
 
+    def reserve_batch(self, **request: Unpack[ReserveBatchRequest]) -> list[BatchOutcome[Reservation]]:
+        """Creates up to 1,000 independent reservations with one request. If items have `wait_ms`, the call returns when
+        the last item has finished waiting.
+
+        Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+        method reports all failures there, even if the whole request fails.
+
+        Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client
+        generates one for its own retries.
+
+        Args:
+            reservations: The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines.
+        """
+        return self._send_batch(Batch("/v1/reservations/batch", "reservations", request, "reservation", ["id", "status"]))
+
+    def actions_batch(self, **request: Unpack[ActionsBatchRequest]) -> list[BatchOutcome[Reservation | LateReturn]]:
+        """Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can
+        take effect in any order.
+
+        Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+        method reports all failures there, even if the whole request fails.
+
+        Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client
+        generates one for its own retries.
+
+        Args:
+            actions: The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
+        """
+        return self._send_batch(Batch("/v1/actions/batch", "actions", request, "reservation", ["id", "status"]))
+
     def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
 
@@ -2116,6 +2360,35 @@ class Stockade(Client):
         """
         return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, ["id", "status"], keyed=True)
 
+    def cancel_shipment(self, id: str, **request: Unpack[CancelShipmentOptions]) -> Reservation | LateReturn:
+        """Cancel a shipment.
+
+        Takes back a shipment while the order stays sold, for example after you void a shipping label or the carrier
+        brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
+        They do not become available. To refund the buyer, record a return instead.
+
+        Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+
+        `happened_at` is required, so that an inventory count since then does not include the units twice. For a
+        shipment that never left the warehouse, send the time of the shipment. For a shipment that came back, send the
+        time of its arrival.
+
+        To ship the units again, use a new `Idempotency-Key`. The key of the canceled shipment only replays that
+        shipment.
+
+        **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the
+        same key.
+
+        Args:
+            id: The ID of the reservation.
+            happened_at: Since when the units are in the warehouse. For a shipment that never left, use the time of the
+                shipment. For a shipment that came back, use the time of its arrival.
+            lines: The units whose shipment is canceled. By default, all shipped units that have not been returned.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return self._send("POST", "/v1/reservations/{id}/cancel-shipment", {**request, "id": id}, ["id", "status"], keyed=True)
+
     def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
 
@@ -2125,6 +2398,10 @@ class Stockade(Client):
 
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+
+        To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade
+        records the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown
+        outcome, retry it with the same key to complete both steps.
 
         Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
         pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
@@ -2400,7 +2677,8 @@ class Stockade(Client):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
-            on_hand: The initial stock of a new SKU. Omit it to replace the policy of an existing SKU.
+            on_hand: The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back
+                as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
             safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
@@ -2436,6 +2714,10 @@ class Stockade(Client):
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
+            tracked: Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out,
+                such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
+                `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
+                If you omit it, a new SKU is tracked and an existing SKU keeps its value.
         """
         return self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
@@ -2494,6 +2776,8 @@ class Stockade(Client):
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
+            tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
+                the current value is accepted. `null` keeps the value.
         """
         return self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
 
@@ -2611,9 +2895,13 @@ class Stockade(Client):
     def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
         """Adjust the stock of a SKU.
 
-        Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-        only available units that are physically in the warehouse. It cannot remove reserved units, committed units or
-        safety stock.
+        Adds or removes a known number of units, for example to write off damaged goods. By default, a negative `delta`
+        can remove only available units that are physically in the warehouse. It cannot remove reserved units, committed
+        units or safety stock.
+
+        To record a loss that has already happened, set `allow_negative`. If the loss exceeds the available stock, the
+        excess becomes a shortfall (`short`). The SKU then stops selling until incoming or released units cover the
+        shortfall.
 
         Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
         /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent
@@ -2636,6 +2924,9 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             happened_at: When the stock actually changed. The default is now.
+            allow_negative: Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall
+                (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
+                `delta` is positive.
         """
         return self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
@@ -2684,6 +2975,20 @@ class Stockade(Client):
                 end of its second. The time can be up to three days ago.
         """
         return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+
+    def counts_batch(self, **request: Unpack[CountsBatchRequest]) -> list[BatchOutcome[CountedSKU]]:
+        """Records up to 1,000 inventory counts with one request.
+
+        Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+        method reports all failures there, even if the whole request fails.
+
+        Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client
+        generates one for its own retries.
+
+        Args:
+            counts: The counts to record, from 1 to 1,000.
+        """
+        return self._send_batch(Batch("/v1/counts/batch", "counts", request, "sku", ["sku", "version"]))
 
     def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -2782,6 +3087,8 @@ class Stockade(Client):
             reference: The reason for the change or the delivery number, up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
+            allow_negative: Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess
+                becomes a shortfall. Requires `delta`.
         """
         return self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
 
@@ -2953,9 +3260,9 @@ class AsyncStockade(AsyncClient):
         Sets units aside for a buyer until the reservation's TTL runs out. Confirm the reservation to sell the units. If
         you cancel the reservation or it expires, the units become available again.
 
-        Send `sku` and `quantity` for one SKU, or `lines` for a cart of up to 32 lines. The reservation can contain at
-        most 32 SKUs, counting each component of a bundle. A cart is reserved atomically: if one line is rejected,
-        nothing is reserved.
+        Send `sku` and `quantity` for one SKU, or `lines` for a cart. The reservation can contain at most 2,000 SKUs,
+        counting each component of a bundle. A cart is reserved atomically: if one line is rejected, nothing is
+        reserved.
 
         Read `lines` in the response to see what was reserved. It can differ from the request in these cases:
 
@@ -2979,8 +3286,8 @@ class AsyncStockade(AsyncClient):
             sku: The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with
                 `lines`.
             quantity: The number of units of `sku` to reserve.
-            lines: The cart to reserve atomically, with 1 to 32 lines. Lines with the same SKU are summed. Cannot be
-                combined with `sku` and `quantity`.
+            lines: The cart to reserve atomically, with 1 to 2,000 lines after lines with the same SKU are summed.
+                Cannot be combined with `sku` and `quantity`.
             ttl_seconds: The number of seconds until the reservation expires. The default is the smallest
                 `default_ttl_seconds` of its SKUs.
             buyer_id: Your identifier for the buyer, up to 128 bytes. Per-buyer limits and idempotency keys are scoped
@@ -3180,6 +3487,36 @@ class AsyncStockade(AsyncClient):
         """
         return await self._send("POST", "/v1/reservations/cancel", {**request}, ["id", "status"])
 
+    async def reserve_batch(self, **request: Unpack[ReserveBatchRequest]) -> list[BatchOutcome[Reservation]]:
+        """Creates up to 1,000 independent reservations with one request. If items have `wait_ms`, the call returns when
+        the last item has finished waiting.
+
+        Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+        method reports all failures there, even if the whole request fails.
+
+        Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client
+        generates one for its own retries.
+
+        Args:
+            reservations: The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines.
+        """
+        return await self._send_batch(Batch("/v1/reservations/batch", "reservations", request, "reservation", ["id", "status"]))
+
+    async def actions_batch(self, **request: Unpack[ActionsBatchRequest]) -> list[BatchOutcome[Reservation | LateReturn]]:
+        """Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can
+        take effect in any order.
+
+        Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+        method reports all failures there, even if the whole request fails.
+
+        Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client
+        generates one for its own retries.
+
+        Args:
+            actions: The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
+        """
+        return await self._send_batch(Batch("/v1/actions/batch", "actions", request, "reservation", ["id", "status"]))
+
     async def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
 
@@ -3284,6 +3621,35 @@ class AsyncStockade(AsyncClient):
         """
         return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, ["id", "status"], keyed=True)
 
+    async def cancel_shipment(self, id: str, **request: Unpack[CancelShipmentOptions]) -> Reservation | LateReturn:
+        """Cancel a shipment.
+
+        Takes back a shipment while the order stays sold, for example after you void a shipping label or the carrier
+        brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
+        They do not become available. To refund the buyer, record a return instead.
+
+        Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+
+        `happened_at` is required, so that an inventory count since then does not include the units twice. For a
+        shipment that never left the warehouse, send the time of the shipment. For a shipment that came back, send the
+        time of its arrival.
+
+        To ship the units again, use a new `Idempotency-Key`. The key of the canceled shipment only replays that
+        shipment.
+
+        **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the
+        same key.
+
+        Args:
+            id: The ID of the reservation.
+            happened_at: Since when the units are in the warehouse. For a shipment that never left, use the time of the
+                shipment. For a shipment that came back, use the time of its arrival.
+            lines: The units whose shipment is canceled. By default, all shipped units that have not been returned.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
+        """
+        return await self._send("POST", "/v1/reservations/{id}/cancel-shipment", {**request, "id": id}, ["id", "status"], keyed=True)
+
     async def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
 
@@ -3293,6 +3659,10 @@ class AsyncStockade(AsyncClient):
 
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+
+        To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade
+        records the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown
+        outcome, retry it with the same key to complete both steps.
 
         Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
         pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
@@ -3568,7 +3938,8 @@ class AsyncStockade(AsyncClient):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
             if_none_match: Set to `*` to create the resource only if it does not exist.
-            on_hand: The initial stock of a new SKU. Omit it to replace the policy of an existing SKU.
+            on_hand: The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back
+                as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
             safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
@@ -3604,6 +3975,10 @@ class AsyncStockade(AsyncClient):
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
+            tracked: Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out,
+                such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
+                `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
+                If you omit it, a new SKU is tracked and an existing SKU keeps its value.
         """
         return await self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
@@ -3662,6 +4037,8 @@ class AsyncStockade(AsyncClient):
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
                 all extensions. 0 means no limit.
+            tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
+                the current value is accepted. `null` keeps the value.
         """
         return await self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
 
@@ -3779,9 +4156,13 @@ class AsyncStockade(AsyncClient):
     async def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
         """Adjust the stock of a SKU.
 
-        Adds or removes a known number of units, for example to write off damaged goods. A negative `delta` can remove
-        only available units that are physically in the warehouse. It cannot remove reserved units, committed units or
-        safety stock.
+        Adds or removes a known number of units, for example to write off damaged goods. By default, a negative `delta`
+        can remove only available units that are physically in the warehouse. It cannot remove reserved units, committed
+        units or safety stock.
+
+        To record a loss that has already happened, set `allow_negative`. If the loss exceeds the available stock, the
+        excess becomes a shortfall (`short`). The SKU then stops selling until incoming or released units cover the
+        shortfall.
 
         Do not use an adjustment to record a shipment or the result of an inventory count. Use `POST
         /v1/reservations/{id}/ship` or `POST /v1/skus/{sku}/count` instead. Those operations account for concurrent
@@ -3804,6 +4185,9 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             happened_at: When the stock actually changed. The default is now.
+            allow_negative: Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall
+                (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
+                `delta` is positive.
         """
         return await self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
@@ -3852,6 +4236,20 @@ class AsyncStockade(AsyncClient):
                 end of its second. The time can be up to three days ago.
         """
         return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+
+    async def counts_batch(self, **request: Unpack[CountsBatchRequest]) -> list[BatchOutcome[CountedSKU]]:
+        """Records up to 1,000 inventory counts with one request.
+
+        Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+        method reports all failures there, even if the whole request fails.
+
+        Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client
+        generates one for its own retries.
+
+        Args:
+            counts: The counts to record, from 1 to 1,000.
+        """
+        return await self._send_batch(Batch("/v1/counts/batch", "counts", request, "sku", ["sku", "version"]))
 
     async def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -3950,6 +4348,8 @@ class AsyncStockade(AsyncClient):
             reference: The reason for the change or the delivery number, up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
+            allow_negative: Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess
+                becomes a shortfall. Requires `delta`.
         """
         return await self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
 
@@ -4116,6 +4516,8 @@ __all__ = [
     "AsyncStockade",
     "Stockade",
     "TypedEvent",
+    "Action",
+    "ActionLine",
     "Admission",
     "Availability",
     "AvailabilityList",
@@ -4129,6 +4531,8 @@ __all__ = [
     "Buyer",
     "CartLine",
     "Component",
+    "CountItem",
+    "CountedSKU",
     "ErasedBuyer",
     "Event",
     "EventData",
@@ -4149,6 +4553,8 @@ __all__ = [
     "PurchaseToken",
     "Reservation",
     "ReservationPage",
+    "ReserveBatchItem",
+    "ReturnLine",
     "SKU",
     "SKUList",
     "SKUPage",
@@ -4166,10 +4572,13 @@ __all__ = [
     "ConfirmRequest",
     "CancelRequest",
     "CancelKeyRequest",
+    "ReserveBatchRequest",
+    "ActionsBatchRequest",
     "ListReservationsRequest",
     "ReleaseRequest",
     "ExchangeRequest",
     "ShipRequest",
+    "CancelShipmentRequest",
     "ReturnRequest",
     "ShipSkuRequest",
     "JoinWaitlistRequest",
@@ -4190,6 +4599,7 @@ __all__ = [
     "RestockRequest",
     "AdjustRequest",
     "CountRequest",
+    "CountsBatchRequest",
     "MoveRequest",
     "ChangeSkusRequest",
     "UndoChangeRequest",

@@ -6,27 +6,27 @@ import asyncio
 import base64
 import hashlib
 import hmac
-import itertools
 import json
 import os
 import random
-import re
 import socket
 import ssl
 import threading
 import time
-import uuid
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, suppress
+from dataclasses import dataclass
 from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, NamedTuple, Optional, Sequence, Union, cast
-from urllib.parse import quote, urlencode, urlsplit
+from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Iterator, Mapping, Optional, Sequence, Union
+from urllib.parse import urlsplit
 
+from .batch import Batch
 from .failover import Failover, UnresponsiveError
+from .protocol import Answer, Request, StockadeError, compose, new_key, parse_document
 
 if TYPE_CHECKING:
-    from .api import Event, Problem
+    from .api import Event
 
 ATTEMPT = 2.0  # The deadline of one attempt, in seconds.
 SLACK = 0.5  # The extra time for a response to arrive.
@@ -35,101 +35,18 @@ SILENCE = 45.0  # Nodes send a checkpoint every 15 seconds, so a stream that is 
 MAX_BACKOFF_DOUBLINGS = 6  # The backoff has reached its maximum by then, and a larger exponent could overflow.
 PROBE_PATH = "/problems/overloaded"  # Both ports serve this small static page without a token.
 NETWORK_ERRORS = (OSError, HTTPException, ValueError)
-HOLDS = ("/v1/reservations", "/v1/waitlist")  # The paths that create reservations.
-HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
+HOLDS = ("/v1/reservations", "/v1/reservations/batch", "/v1/waitlist")  # The paths that create reservations.
 
 
-class StockadeError(Exception):
-    """The error of a failed call or webhook verification."""
+@dataclass
+class Call:
+    """The retry state of one call. Times are in seconds."""
 
-    def __init__(self, reason: str, problem: Optional[Problem] = None, unknown: bool = False, key: Optional[str] = None, request_id: Optional[str] = None):
-        again = f"; outcome unknown: retry with idempotency key {key}" if unknown and key else ""
-        super().__init__(reason + again)
-        self.problem = problem
-        """The problem document of the last response, if Stockade sent one."""
-        self.code = problem["code"] if problem else None
-        """The machine-readable error code. It is None if Stockade sent no error response."""
-        self.unknown = unknown
-        """Whether the request may have taken effect. If so, repeat the call with the same key to learn the outcome.
-        Otherwise, this call changed nothing."""
-        self.key = key
-        """The idempotency key that was sent."""
-        self.request_id = request_id
-        """The Request-Id of the last response. Use it to find the request in the node's log."""
-
-
-def new_key() -> str:
-    """Returns a new idempotency key, which is a UUIDv7.
-
-    Store the key before you send the request, so that you can retry after a crash. By default, Stockade retains
-    the key of a sale or stock movement for 60 days, and of a canceled or expired reservation for 15 minutes.
-    """
-    now = f"{time.time_ns() // 1_000_000:012x}"
-    return f"{now[:8]}-{now[8:]}-7{str(uuid.uuid4())[15:]}"
-
-
-class Request(NamedTuple):
-    method: str
-    url: str
-    headers: dict[str, str]
-    body: Optional[bytes]
-    wait: float  # How long the request may wait for units, in seconds.
-
-
-def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Request:
-    """Distributes the fields of a request over the path, the headers, and the query or body."""
-    rest = {name.rstrip("_"): value for name, value in given.items()}
-    if keyed:
-        rest["key"] = rest.get("key") or new_key()
-    url = re.sub(r"{(\w+)}", lambda name: segment(name[1], rest.pop(name[1], None)), path)
-    if method == "GET":
-        return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
-    headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
-    return Request(method, url, headers, json.dumps(rest).encode(), rest.get("wait_ms", 0) / 1000)
-
-
-def segment(name: str, given: object) -> str:
-    """Encodes a path segment. SKU names that a proxy might change are encoded in base64url."""
-    if given is None:
-        raise TypeError(f"{name} is required")
-    value = str(given)
-    if name == "sku" and not re.fullmatch(r"(?!\.+$)[A-Za-z0-9_.:-]+", value):
-        return "~" + base64.urlsafe_b64encode(value.encode()).decode()
-    if not value.strip("."):
-        raise ValueError(f"invalid {name} {value!r}: it must not be empty or consist only of dots")  # It would change the path.
-    return quote(value, safe="")
-
-
-class Answer(NamedTuple):
-    status: int  # 0 means no response.
-    text: bytes = b""
-    retry_after: float = 0
-    cause: Optional[Exception] = None
-    node: str = ""  # The node that did not respond.
-    unsent: bool = False  # Whether the connection could not be established.
-    request_id: Optional[str] = None
-
-    def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
-        reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
-        try:
-            problem = json.loads(self.text)
-            if problem["status"] == self.status:
-                return StockadeError(problem["code"] + ": " + problem["detail"], problem, unknown, key, self.request_id)
-        except (ValueError, LookupError, TypeError):  # The body is empty or comes from a proxy.
-            pass
-        return StockadeError(reason, None, unknown, key)
-
-
-def parse_document(text: bytes, fields: Sequence[str]) -> Any:
-    """Parses a JSON object that has the given fields. Returns None for any other text, such as a proxy's login page."""
-    try:
-        parsed = json.loads(text)
-    except ValueError:
-        return None
-    if not isinstance(parsed, dict):
-        return None
-    document = cast("dict[str, Any]", parsed)
-    return document if all(field in document for field in fields) else None
+    end: float  # The deadline of the call.
+    wait: float  # How long a request may wait for units.
+    grace: float = 0  # The time beyond the deadline that retries can use.
+    retries: int = 0
+    node: int = 0  # The node of the latest attempt.
 
 
 class Attempt:
@@ -201,35 +118,54 @@ class Client:
 
     def _insist(self, request: Request, response_fields: Optional[Sequence[str]]) -> Any:
         """Makes a call. The response must be an object with response_fields, or have no content if that is None."""
-        end = time.monotonic() + self._timeout + request.wait
+        call = self._start_call(request.wait)
         unknown = False
-        grace = 0.0
-        for attempt in itertools.count():
-            at = self._failover.current
-            remaining = end - time.monotonic()
-            limit = max(0.001, min(remaining + grace, ATTEMPT + request.wait, 30))
-            answer = self._exchange(at, request, limit, max(0.001, min(limit, remaining) + SLACK))
+        while True:
+            answer = self._attempt(call, request)
             if answer.status == 204 and response_fields is None:
                 return None
             if answer.status // 100 == 2 and response_fields is not None:
                 document = parse_document(answer.text, response_fields)
                 if document is not None:
                     return document
-            ours = answer.error().problem is not None  # A proxy may have forwarded the request despite its error.
-            later = answer.status in (408, 429, 503)
-            refused = 300 <= answer.status < 500 and not later
-            unknown = unknown or request.method != "GET" and not answer.unsent and not (ours and (later or refused))
-            # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
-            if ours and refused and answer.status not in (401, 403) and request.method not in ("PATCH", "DELETE"):
-                unknown = False
-            if not refused:
-                self._failover.leave(at)
-            if isinstance(answer.cause, UnresponsiveError):
-                grace = FAILOVER_GRACE
-            pause = answer.retry_after * random.uniform(1, 1.5) or backoff(attempt)
-            if refused or time.monotonic() + pause > end + grace:
+            unknown = answer.leaves_unknown(request.method, unknown)
+            if answer.is_rejection() or not self._prepare_retry(call, answer):
                 raise answer.error(unknown, request.headers.get("Idempotency-Key")) from answer.cause
-            time.sleep(pause)
+
+    def _send_batch(self, batch: Batch) -> Any:
+        return self._run_batch(batch)
+
+    def _run_batch(self, batch: Batch) -> Any:
+        """Makes a batch call, and retries only the items that need it. Returns the outcomes of the items."""
+        call = self._start_call(batch.wait)
+        while batch.pending:
+            answer = self._attempt(call, batch.request())
+            batch.record(answer)
+            if batch.pending and not self._prepare_retry(call, answer):
+                break
+        return batch.outcomes
+
+    def _start_call(self, wait: float) -> Call:
+        return Call(end=time.monotonic() + self._timeout + wait, wait=wait)
+
+    def _attempt(self, call: Call, request: Request) -> Answer:
+        """Makes one attempt of a call at the current node."""
+        call.node = self._failover.current
+        remaining = call.end - time.monotonic()
+        limit = max(0.001, min(remaining + call.grace, ATTEMPT + call.wait, 30))
+        return self._exchange(call.node, request, limit, max(0.001, min(limit, remaining) + SLACK))
+
+    def _prepare_retry(self, call: Call, answer: Answer) -> bool:
+        """Leaves the node of a failed attempt, and pauses. Returns False if the call has no time for a retry."""
+        self._failover.leave(call.node)
+        if isinstance(answer.cause, UnresponsiveError):
+            call.grace = FAILOVER_GRACE
+        pause = answer.retry_after * random.uniform(1, 1.5) or backoff(call.retries)
+        if time.monotonic() + pause > call.end + call.grace:
+            return False
+        call.retries += 1
+        time.sleep(pause)
+        return True
 
     def _exchange(self, at: int, request: Request, limit: float, timeout: float) -> Answer:
         """Makes one attempt. The node has limit seconds for the request, and the client waits for timeout seconds."""
@@ -279,8 +215,8 @@ class Client:
         while not stream.over:
             at = self._failover.current
             try:
-                url = self._url(at, compose(method, path, {**given, "after": after} if after else given).url)
-                for event in self._read_node(stream, at, url):
+                fields = {**given, "after": after} if after else given
+                for event in self._read_in_full(stream, at, method, path, fields):
                     began, failures = True, 0
                     yield event
                     after = event["cursor"]
@@ -296,6 +232,20 @@ class Client:
                     raise Answer(0, cause=error, node=self._nodes[at].geturl()).error() from error
             time.sleep(backoff(failures))
             failures += 1
+
+    def _read_in_full(self, stream: Stream, at: int, method: str, path: str, given: Mapping[str, Any]) -> Iterator[Any]:
+        """Yields the events of one node with all of their lines.
+
+        A node that predates the parameter full rejects it. Such a node has no large carts, so its events are complete
+        without the parameter.
+        """
+        try:
+            yield from self._read_node(stream, at, self._url(at, compose(method, path, {**given, "full": "true"}).url))
+        except StockadeError as error:
+            invalid_parts = error.problem.get("errors", []) if error.problem else []
+            if stream.over or not any(part.get("parameter") == "full" for part in invalid_parts):
+                raise
+            yield from self._read_node(stream, at, self._url(at, compose(method, path, given).url))
 
     def _read_node(self, stream: Stream, at: int, url: str) -> Iterator[Any]:
         """Yields the events of one connection, and then raises the reason why the connection ended."""
@@ -340,22 +290,54 @@ class AsyncClient(Client):
         try:
             return await asyncio.wrap_future(call)
         except asyncio.CancelledError:
-            # A running thread cannot be canceled. If it creates a reservation with a generated key, the caller has
-            # no way to find that reservation, so cancel it.
-            if path in HOLDS and keyed and not given.get("key") and not call.cancel():
-                give_back = partial(self._give_back, request.headers["Idempotency-Key"], given.get("buyer_id"))
-                if call.done():  # A callback would run immediately and block the event loop.
-                    self._threads.submit(give_back, call)
-                else:
-                    call.add_done_callback(give_back)
+            if path in HOLDS and keyed and not given.get("key"):
+                self._abandon(call, partial(self._give_back, request.headers["Idempotency-Key"], given.get("buyer_id")))
             raise
 
+    async def _send_batch(self, batch: Batch) -> Any:
+        call = self._threads.submit(self._run_batch, batch)
+        try:
+            return await asyncio.wrap_future(call)
+        except asyncio.CancelledError:
+            if batch.path in HOLDS:
+                self._abandon(call, lambda _: self._give_back_batch(batch))
+            raise
+
+    def _abandon(self, call: Future[Any], give_back: Callable[[Future[Any]], None]) -> None:
+        """Cancels a call that has not started, or runs give_back after the call has ended.
+
+        A running thread cannot be canceled. If it creates a reservation with a generated key, the caller has no way
+        to find that reservation, so give_back must cancel it.
+        """
+        if call.cancel():
+            return
+        if call.done():  # A callback would run immediately and block the event loop.
+            self._threads.submit(give_back, call)
+        else:
+            call.add_done_callback(give_back)
+
     def _give_back(self, key: str, buyer: Optional[str], call: Future[Any]) -> None:
-        """Cancels the reservation that an abandoned call created. If that fails, the reservation expires normally."""
+        """Cancels the reservation that an abandoned call created."""
         error = call.exception()
         if not isinstance(error, StockadeError) or error.unknown:
-            with suppress(StockadeError):
-                self._insist(compose("POST", "/v1/reservations/cancel", {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}), [])
+            self._cancel_by_key(key, buyer)
+
+    def _give_back_batch(self, batch: Batch) -> None:
+        """Cancels the reservations that an abandoned batch call created with generated keys."""
+        for item, outcome in zip(batch.items, batch.outcomes):
+            key = item["idempotency_key"]
+            if key in batch.generated_keys and (outcome.error is None or outcome.error.unknown):
+                if not self._cancel_by_key(key, item.get("buyer_id")):
+                    return  # Each further item would block the thread for another timeout.
+
+    def _cancel_by_key(self, key: str, buyer: Optional[str]) -> bool:
+        """Cancels a reservation. Returns False if Stockade is unavailable. The reservation then expires normally."""
+        fields = {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}
+        try:
+            self._insist(compose("POST", "/v1/reservations/cancel", fields), [])
+        except StockadeError as error:
+            return error.problem is not None and Answer(error.problem["status"]).is_rejection()
+        return True
 
     async def _follow(self, method: str, path: str, given: Mapping[str, Any]) -> AsyncIterator[Any]:
         stream = Stream()

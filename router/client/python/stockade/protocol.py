@@ -1,0 +1,129 @@
+"""Encodes requests and classifies responses. It does no I/O."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+import time
+import uuid
+from typing import TYPE_CHECKING, Any, Mapping, NamedTuple, Optional, Sequence
+from urllib.parse import quote, urlencode
+
+if TYPE_CHECKING:
+    from .api import Problem
+
+HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
+RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
+
+
+class StockadeError(Exception):
+    """The error of a failed call or webhook verification."""
+
+    def __init__(self, reason: str, problem: Optional[Problem] = None, unknown: bool = False, key: Optional[str] = None, request_id: Optional[str] = None):
+        again = f"; outcome unknown: retry with idempotency key {key}" if unknown and key else ""
+        super().__init__(reason + again)
+        self.problem = problem
+        """The problem document of the last response, if Stockade sent one."""
+        self.code = problem["code"] if problem else None
+        """The machine-readable error code. It is None if Stockade sent no error response."""
+        self.unknown = unknown
+        """Whether the request may have taken effect. If so, repeat the call with the same key to learn the outcome.
+        Otherwise, this call changed nothing."""
+        self.key = key
+        """The idempotency key that was sent."""
+        self.request_id = request_id
+        """The Request-Id of the last response. Use it to find the request in the node's log."""
+
+
+def new_key() -> str:
+    """Returns a new idempotency key, which is a UUIDv7.
+
+    Store the key before you send the request, so that you can retry after a crash. By default, Stockade retains
+    the key of a sale or stock movement for 60 days, and of a canceled or expired reservation for 15 minutes.
+    """
+    now = f"{time.time_ns() // 1_000_000:012x}"
+    return f"{now[:8]}-{now[8:]}-7{str(uuid.uuid4())[15:]}"
+
+
+class Request(NamedTuple):
+    method: str
+    url: str
+    headers: dict[str, str]
+    body: Optional[bytes]
+    wait: float  # How long the request may wait for units, in seconds.
+
+
+def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Request:
+    """Distributes the fields of a request over the path, the headers, and the query or body."""
+    rest = {name.rstrip("_"): value for name, value in given.items()}
+    if keyed:
+        rest["key"] = rest.get("key") or new_key()
+    url = re.sub(r"{(\w+)}", lambda name: segment(name[1], rest.pop(name[1], None)), path)
+    if method == "GET":
+        return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
+    headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
+    return Request(method, url, headers, json.dumps(rest).encode(), rest.get("wait_ms", 0) / 1000)
+
+
+def segment(name: str, given: object) -> str:
+    """Encodes a path segment. SKU names that a proxy might change are encoded in base64url."""
+    if given is None:
+        raise TypeError(f"{name} is required")
+    value = str(given)
+    if name == "sku" and not re.fullmatch(r"(?!\.+$)[A-Za-z0-9_.:-]+", value):
+        return "~" + base64.urlsafe_b64encode(value.encode()).decode()
+    if not value.strip("."):
+        raise ValueError(f"invalid {name} {value!r}: it must not be empty or consist only of dots")  # It would change the path.
+    return quote(value, safe="")
+
+
+class Answer(NamedTuple):
+    status: int  # 0 means no response.
+    text: bytes = b""
+    retry_after: float = 0
+    cause: Optional[Exception] = None
+    node: str = ""  # The node that did not respond.
+    unsent: bool = False  # Whether the connection could not be established.
+    request_id: Optional[str] = None
+
+    def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
+        reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
+        try:
+            problem = json.loads(self.text)
+            if problem["status"] == self.status:
+                return StockadeError(problem["code"] + ": " + problem["detail"], problem, unknown, key, self.request_id)
+        except (ValueError, LookupError, TypeError):  # The body is empty or comes from a proxy.
+            pass
+        return StockadeError(reason, None, unknown, key)
+
+    def is_rejection(self) -> bool:
+        """Reports whether the failure is final, so that a retry is pointless."""
+        return 300 <= self.status < 500 and self.status not in RETRY_LATER_STATUSES
+
+    def leaves_unknown(self, method: str, unknown_before: bool) -> bool:
+        """Reports whether the outcome of a call is unknown after this failure, given whether it was unknown before."""
+        if method == "GET" or self.unsent:
+            return unknown_before
+        if self.error().problem is None:  # A proxy may have forwarded the request despite its error.
+            return True
+        if self.status in RETRY_LATER_STATUSES:
+            return unknown_before
+        if not self.is_rejection():
+            return True
+        # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
+        return unknown_before and (self.status in (401, 403) or method in ("PATCH", "DELETE"))
+
+
+def parse_document(text: bytes, fields: Sequence[str]) -> Any:
+    """Parses a JSON object that has the given fields. Returns None for any other text, such as a proxy's login page."""
+    try:
+        parsed = json.loads(text)
+    except ValueError:
+        return None
+    return parsed if has_fields(parsed, fields) else None
+
+
+def has_fields(value: object, fields: Sequence[str]) -> bool:
+    """Reports whether a decoded JSON value is an object that has the given fields."""
+    return isinstance(value, dict) and all(field in value for field in fields)
