@@ -98,7 +98,7 @@ func (r *stockOps) AvailableUnits(ctx context.Context, skus []allocator.SKU) (ma
 	available, bundles := make(map[allocator.SKU]int64, len(skus)), bundleList(nil)
 	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
 		if cut.HasBucket() {
-			available[sku] = int64(availableWithoutDoubleCounting(cut.Cut))
+			available[sku] = availableSets(cut.Cut, 1)
 		}
 		bundles = bundles.appendIfBundle(cut.Cut, &api.Availability{SKU: string(sku), Status: api.SaleOn})
 	})
@@ -109,6 +109,16 @@ func (r *stockOps) AvailableUnits(ctx context.Context, skus []allocator.SKU) (ma
 		available[allocator.SKU(b.result.SKU)] = b.maxBundles
 	}
 	return available, err
+}
+
+// availableSets returns how many sets of the given number of units a SKU has available, whether or not it is on sale.
+func availableSets(cut allocator.Cut, units allocator.Quantity) int64 {
+	for i := range cut {
+		if cut[i].HasBucket && cut[i].IsAnchor && cut[i].Policy.Untracked {
+			return allocator.UntrackedAvailable
+		}
+	}
+	return int64(availableWithoutDoubleCounting(cut) / units)
 }
 
 // readTimeoutError returns the error for a read that timed out. The error names a shard with an outage, if there is
@@ -173,9 +183,10 @@ func (r *stockOps) computeAvailability(
 		SKU:       string(sku),
 		Status:    saleStatus(p, now),
 		SoldOut:   s.isSoldOutFor(units),
-		MayReturn: s.AvailableOrInTransit() < units && s.AvailableOrInTransit()+s.Reserved() >= units,
+		MayReturn: !p.Untracked && s.AvailableOrInTransit() < units && s.AvailableOrInTransit()+s.Reserved() >= units,
 		EndsAt:    api.Time(p.SaleEnds),
 		AsOf:      api.TimeOf(asOf),
+		Tracked:   TrackedField(p),
 	}
 	if r.members.Cluster().Sales.Generation.Stopped() {
 		a.Status = api.SalePaused
@@ -188,6 +199,9 @@ func (r *stockOps) computeAvailability(
 	}
 	switch {
 	case a.Status != api.SaleOn, p.IsBundle:
+	case p.Untracked:
+		a.Available = allocator.UntrackedAvailable
+		a.InStock = allocator.UntrackedAvailable
 	case a.SoldOut:
 		a.Status = api.SaleSoldOut
 	default:

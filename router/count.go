@@ -37,7 +37,7 @@ type CountOutcome struct {
 // error, nothing was applied.
 //
 // An item can fail with NoShipmentsReported, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
-// CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
+// CodeSKUUntracked, CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
 func (r *skuOps) RecordCounts(ctx context.Context, items []CountItem) ([]CountOutcome, error) {
 	if err := r.requireFormat4(); err != nil {
 		return nil, err
@@ -144,9 +144,18 @@ func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnkn
 		Short:   int64(res.Stock.Shortfall),
 	}
 	if rejection, ok := errors.AsType[*Rejection](err); ok && rejection.Code == allocator.CodePreconditionFailed {
-		err = NoShipmentsReported(item.SKU)
+		err = r.unknownShippingError(ctx, item.SKU)
 	}
 	return CountOutcome{CountedSKU: counted, Replayed: res.Replayed, Err: err, internalPolicyVersion: res.PolicyVersion}
+}
+
+// unknownShippingError returns the error for a count of a SKU that has sales but no reported shipment. Reporting
+// shipments would not help an untracked SKU, so that SKU gets the same rejection as without sales.
+func (r *skuOps) unknownShippingError(ctx context.Context, sku string) error {
+	if anchor, err := r.ReadAtAnchor(ctx, sku); err == nil && anchor.Policy.Untracked {
+		return &Rejection{Code: allocator.CodeSKUUntracked, SKU: anchor.SKU}
+	}
+	return NoShipmentsReported(sku)
 }
 
 // findSoldWithoutShipments reports for each item whether its SKU has sold units although no shipment of it was ever

@@ -59,6 +59,9 @@ type EventPage struct {
 	encodedEvents [][]byte
 }
 
+// Shard returns the shard whose events the page contains.
+func (p *EventPage) Shard() allocator.ShardID { return p.shard }
+
 // Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
 // result.
 func (p *EventPage) Encoded(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {

@@ -10,8 +10,8 @@ import (
 )
 
 // Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. The move
-// can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUHasComponents, CodeTooFewAvailableToRemove or
-// CodeQuantityLimitExceeded.
+// can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUHasComponents, CodeSKUUntracked,
+// CodeTooFewAvailableToRemove or CodeQuantityLimitExceeded.
 func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (SKUChangeResult, error) {
 	switch {
 	case req.ToSKU == sku:
@@ -88,7 +88,7 @@ func (r *skuOps) returnAllocations(ctx context.Context, stock *Stock) error {
 			Policy:   source.Policy,
 			Quantity: units,
 		}
-		if _, rejected := errors.AsType[*Rejection](err); rejected || source.Policy.IsBundle {
+		if _, rejected := errors.AsType[*Rejection](err); rejected || source.Policy.IsBundle || source.Policy.Untracked {
 			// The source SKU was deleted, so the units have nowhere to return to.
 			cmd.Policy = allocator.Policy{Deleted: true}
 			cmd.EndsAllocation = true

@@ -79,14 +79,32 @@ func (r *stockOps) SearchReservations(
 			cmp.Compare(a.ID.Seq, b.ID.Seq),
 		)
 	})
-	if len(found) > query.Limit {
-		found = found[:query.Limit]
+	if n, isFull := pageLength(found, query.Limit); isFull {
+		found = found[:n]
 		for _, reservation := range found {
 			after[reservation.ID.Shard] = max(after[reservation.ID.Shard], reservation.ID.Seq)
 		}
 		next = encodeSearchCursor(after)
 	}
 	return found, next, nil
+}
+
+// maxPageLines is the number of lines above which a page of reservations ends early. A shard ends its results by the
+// same rule. Carts of up to 32 lines never exceed it.
+const maxPageLines = shardrpc.MaxSearchResults * allocator.MaxLinesFormat5
+
+// pageLength returns how many of the sorted reservations belong to the page, and whether more may follow. A page ends
+// with the reservation that exceeds maxPageLines. It therefore never extends past the last result of a shard that has
+// ended its own results early.
+func pageLength(found []allocator.Reservation, limit int) (n int, isFull bool) {
+	lines := 0
+	for i := range min(len(found), limit) {
+		lines += len(found[i].Lines)
+		if lines > maxPageLines {
+			return i + 1, true
+		}
+	}
+	return min(len(found), limit), len(found) > limit
 }
 
 // shardsToSearch returns the shards that can have matches for a query. A query by buyer needs all active shards,

@@ -1,8 +1,11 @@
 package router
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"stockade/allocator"
 )
 
 // TestSearchReservations pages through open reservations, and searches by buyer, key and age.
@@ -51,5 +54,27 @@ func TestSearchReservations(t *testing.T) {
 	}
 	if _, _, err := r.SearchReservations(t.Context(), ReservationQuery{SKU: "a", Limit: 1, Cursor: "?"}); err == nil {
 		t.Error("an invalid cursor was accepted, want an error")
+	}
+}
+
+// TestPageLength checks that a page of reservations is bounded by its lines as well as by its limit.
+func TestPageLength(t *testing.T) {
+	for _, tc := range []struct {
+		reservations, lines, limit int
+		want                       int
+		wantFull                   bool
+	}{
+		{reservations: 3, lines: 1, limit: 3, want: 3},
+		{reservations: 4, lines: 1, limit: 3, want: 3, wantFull: true},
+		{reservations: 249, lines: 32, limit: 249, want: 249},
+		{reservations: 4, lines: 2000, limit: 100, want: 4},
+		{reservations: 5, lines: 2000, limit: 100, want: 5, wantFull: true}, // The shard may have more.
+		{reservations: 9, lines: 2000, limit: 100, want: 5, wantFull: true},
+	} {
+		cart := allocator.Reservation{Lines: make([]allocator.Line, tc.lines)}
+		got, isFull := pageLength(slices.Repeat([]allocator.Reservation{cart}, tc.reservations), tc.limit)
+		if got != tc.want || isFull != tc.wantFull {
+			t.Errorf("%+v: got a page of %d reservations, and isFull is %t", tc, got, isFull)
+		}
 	}
 }

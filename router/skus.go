@@ -67,7 +67,8 @@ type SKUChangeResult struct {
 // use the new policy, and lists those that do not yet. It can be rejected with these codes:
 //   - CodeSKUNotFound, for a new SKU without OnHand
 //   - CodeSKUExists, for an existing SKU with OnHand
-//   - CodeTooFewAvailableToRemove, for a safety stock that is too high
+//   - CodeBelowReserved, for a safety stock that is too high
+//   - CodeTrackingFixed, for a value of Tracked that differs from the existing SKU's
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
 func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
 	res, err := r.PutSKUWithoutWaiting(ctx, req)
@@ -81,16 +82,9 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResul
 // PutSKUWithoutWaiting is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
 func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
-	if req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0 {
-		if err := r.requireFormat4(); err != nil {
-			return SKUChangeResult{}, err
-		}
-	}
 	policy := policyOf(&req.PatchSKURequest)
-	if policy.RequiresFormat5() || req.Paused {
-		if err := r.requireFormat(format.Version5); err != nil {
-			return SKUChangeResult{}, err
-		}
+	if err := r.requireFormatOfPut(req, &policy); err != nil {
+		return SKUChangeResult{}, err
 	}
 	metadata, err := encodeMetadata(&req.PatchSKURequest)
 	if err == nil {
@@ -113,7 +107,47 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 		cmd.OnHand = allocator.Quantity(*req.OnHand)
 	}
 	cmd.Fingerprint = r.hasher.fingerprint(canonicalPutBody(cmd))
+	// The fingerprint describes only the request, so it must not include the value that the SKU keeps.
+	if err := r.keepTracking(ctx, req, &cmd.Policy); err != nil {
+		return SKUChangeResult{}, err
+	}
 	return r.proposeAtAnchor(ctx, req.SKU, cmd)
+}
+
+// requireFormatOfPut returns an *Unavailable if a request uses a feature that the cluster's format does not have.
+func (r *skuOps) requireFormatOfPut(req *PutSKURequest, policy *allocator.Policy) error {
+	switch {
+	case policy.Untracked || req.OnHand != nil && *req.OnHand < 0:
+		return r.requireFormat(format.Version6)
+	case policy.RequiresFormat5() || req.Paused:
+		return r.requireFormat(format.Version5)
+	case req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0:
+		return r.requireFormat4()
+	}
+	return nil
+}
+
+// keepTracking marks policy as untracked if the request omits Tracked and replaces the policy of an untracked SKU. It
+// returns an *Invalid if the request sets a field that such a SKU cannot have.
+func (r *skuOps) keepTracking(ctx context.Context, req *PutSKURequest, policy *allocator.Policy) error {
+	onlyCreates := req.OnHand != nil || req.IfNoneMatch
+	if req.Tracked != nil || onlyCreates || policy.IsBundle || r.requireFormat(format.Version6) != nil {
+		return nil
+	}
+	anchor, err := r.ReadAtAnchor(ctx, req.SKU)
+	if _, notFound := errors.AsType[*Rejection](err); notFound {
+		return nil // The anchor shard replays or rejects the command.
+	}
+	if err != nil || !anchor.Policy.Untracked {
+		return err
+	}
+	complete := req.PutSKURequest
+	complete.Tracked = new(false)
+	if errs := complete.Validate(); len(errs) > 0 {
+		return &Invalid{errs}
+	}
+	policy.Untracked = true
+	return nil
 }
 
 // policyOf converts a request to a policy, with defaults for the omitted fields.
@@ -141,6 +175,7 @@ func policyOf(want *api.PatchSKURequest) allocator.Policy {
 		RequirePurchaseToken:   want.RequireToken,
 		BuyerRequired:          want.BuyerRequired,
 		IsBundle:               len(want.Components) > 0,
+		Untracked:              !api.IsTracked(want.Tracked),
 	}
 }
 
@@ -159,6 +194,9 @@ func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 	}
 	if p.RequiresFormat5() {
 		b = b.number(int64(p.RestockExpectedAt)).number(int64(p.MaxReservationLifetime)).text(p.LimitGroup.String())
+	}
+	if p.Untracked {
+		b = b.text("untracked")
 	}
 	return b
 }
@@ -218,8 +256,8 @@ func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (b allocator.Buck
 	return b, asUnavailable(err)
 }
 
-// Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound or
-// CodeQuantityLimitExceeded.
+// Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound,
+// CodeSKUUntracked or CodeQuantityLimitExceeded.
 func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (SKUChangeResult, error) {
 	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
 		return SKUChangeResult{}, err
@@ -294,8 +332,9 @@ func waitForCachedLevelsToExpire(ctx context.Context) {
 	sleep.For(ctx, allocator.MaxRejectionCutAgeMillis*time.Millisecond)
 }
 
-// Adjust corrects the stock of a SKU by a delta on its anchor shard. It can be rejected with CodeKeyReused,
-// CodeSKUNotFound, CodeTooFewAvailableToRemove or CodeQuantityLimitExceeded.
+// Adjust corrects the stock of a SKU by a delta on its anchor shard. After a loss that may have caused a shortfall, it
+// waits until all shards know about it. It can be rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUUntracked,
+// CodeTooFewAvailableToRemove or CodeQuantityLimitExceeded.
 func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (SKUChangeResult, error) {
 	if req.Delta == 0 {
 		return SKUChangeResult{}, invalidField(api.FieldAt("/delta", "must not be 0"))
@@ -303,22 +342,37 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
 		return SKUChangeResult{}, err
 	}
-	res, err := r.proposeAtAnchor(ctx, sku, r.adjustCommand(sku, key, req))
+	cmd := r.adjustCommand(sku, key, req)
+	if cmd.AllowNegative {
+		if err := r.requireFormat(format.Version6); err != nil {
+			return SKUChangeResult{}, err
+		}
+	}
+	res, err := r.proposeAtAnchor(ctx, sku, cmd)
 	if err == nil && req.Delta > 0 {
 		waitForCachedLevelsToExpire(ctx)
+	}
+	if err == nil && cmd.AllowNegative {
+		res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.internalPolicyVersion)
 	}
 	return res, err
 }
 
 func (r *skuOps) adjustCommand(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
+	allowNegative := req.AllowNegative && req.Delta < 0
+	body := newCanonicalBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)
+	if allowNegative {
+		body = body.flags(true)
+	}
 	return &allocator.Adjust{
-		Key:         r.hasher.commandKey(domainAdjust, sku, key),
-		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
-		SKU:         allocator.SKU(sku),
-		Delta:       allocator.Quantity(req.Delta),
-		Reason:      req.Reason,
-		At:          allocator.Millis(req.HappenedAt),
-		KeyTime:     r.movementKeyTime(key),
+		Key:           r.hasher.commandKey(domainAdjust, sku, key),
+		Fingerprint:   r.hasher.fingerprint(body),
+		SKU:           allocator.SKU(sku),
+		Delta:         allocator.Quantity(req.Delta),
+		Reason:        req.Reason,
+		AllowNegative: allowNegative,
+		At:            allocator.Millis(req.HappenedAt),
+		KeyTime:       r.movementKeyTime(key),
 	}
 }
 

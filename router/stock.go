@@ -144,6 +144,9 @@ func (s *Stock) HasShipments() bool {
 
 // isSoldOutFor is like SoldOut, for a request for the given number of units.
 func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
+	if s.Anchor.Policy.Untracked {
+		return false
+	}
 	for _, n := range s.WaitQueueLengths {
 		if n > 0 {
 			return false
@@ -184,6 +187,7 @@ func (s *Stock) Document() api.SKU {
 		Paused:    a.Policy.Paused,
 		Sums:      s.TotalLevels(),
 		Policy:    PolicyDocument(&a.Policy),
+		Tracked:   TrackedField(&a.Policy),
 		Buckets:   []api.Bucket{},
 		CreatedAt: api.Time(a.Created),
 		UpdatedAt: api.Time(a.Updated),
@@ -192,6 +196,9 @@ func (s *Stock) Document() api.SKU {
 	v.Components, v.Metadata = ComponentsAndMetadata(a)
 	if a.Policy.IsBundle {
 		v.Available = s.bundleAvailable
+	}
+	if a.Policy.Untracked { // The units that shards create for reservations are not in any warehouse.
+		v.Sums = api.Sums{Available: allocator.UntrackedAvailable, Reserved: v.Reserved, Committed: v.Committed}
 	}
 	for _, l := range a.ReceivedAllocations {
 		v.Borrowed = append(v.Borrowed, api.Borrowed{
@@ -290,19 +297,31 @@ func PolicyDocument(p *allocator.Policy) api.Policy {
 	}
 }
 
+// TrackedField returns the field "tracked" of a response about a SKU. Only untracked SKUs have that field.
+func TrackedField(p *allocator.Policy) *bool {
+	if p.Untracked {
+		return new(false)
+	}
+	return nil
+}
+
 // SummaryDocument converts a row of a SKU list to its API representation.
 func SummaryDocument(s *allocator.SKUSummary) api.SKUSummary {
-	return api.SKUSummary{
+	summary := api.SKUSummary{
 		SKU:         string(s.SKU),
 		Name:        s.Name,
 		Version:     s.Policy.PublicVersion(),
 		Paused:      s.Policy.Paused,
-		OnHand:      int64(s.OnHand),
-		Booked:      int64(s.Booked),
-		Short:       int64(s.Shortfall),
 		SafetyStock: int64(s.Policy.SafetyStock),
 		Policy:      PolicyDocument(&s.Policy),
+		Tracked:     TrackedField(&s.Policy),
 		CreatedAt:   api.Time(s.Created),
 		UpdatedAt:   api.Time(s.Updated),
 	}
+	if !s.Policy.Untracked {
+		summary.OnHand = int64(s.OnHand)
+		summary.Booked = int64(s.Booked)
+		summary.Short = int64(s.Shortfall)
+	}
+	return summary
 }

@@ -34,8 +34,8 @@ type BulkRequest struct {
 	// Paused pauses the SKUs if it points to true, and resumes them if it points to false.
 	Paused *bool `json:"paused,omitzero"`
 	// Rules is a policy update for each SKU, as a JSON merge patch. It accepts the fields of PATCH
-	// /v1/skus/{sku} except "components" and "metadata". A SaleStartsAt more than a minute in the past is
-	// rejected.
+	// /v1/skus/{sku} except "components", "metadata" and "tracked". A SaleStartsAt more than a minute in the
+	// past is rejected.
 	Rules json.RawMessage `json:"rules,omitempty"`
 	// Delta is the number of units to add to each SKU, or a negative number to remove units. It requires an
 	// Idempotency-Key.

@@ -93,6 +93,8 @@ type BusySKU struct {
 	GoneAt Time `json:"gone_at,omitzero"`
 	// Stranded is the number of units that have been in transit between shards for several seconds.
 	Stranded int64 `json:"stranded"`
+	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
+	Tracked *bool `json:"tracked,omitzero"`
 }
 
 // Trouble describes a problem or notice for an operator.

@@ -27,7 +27,7 @@ const (
 	// EventShippedLate reports a shipment after the retention period. The event has a [Receipt].
 	EventShippedLate EventType = "reservation.shipped_late"
 	// EventShipmentCanceled reports that shipped units count as unshipped again. The event has a [Receipt], whose
-	// Lines lists these units. Within the retention period, it also has the [Reservation].
+	// Lines lists these units.
 	EventShipmentCanceled EventType = "reservation.shipment_canceled"
 	// EventReady reports that the last backordered unit of a confirmed reservation has arrived. The event has a
 	// [Receipt].
@@ -86,8 +86,8 @@ type Event struct {
 	Timestamp Time `json:"timestamp,omitzero"`
 	// Data is the reservation, SKU or buyer that the event is about.
 	Data EventData `json:"data,omitzero"`
-	// Truncated reports whether the lists of lines in Data were cut to keep the event within 60 KiB. It is never
-	// set in a stream that was requested with the parameter full=true.
+	// Truncated reports whether the lists of lines in Data were cut to the first 32 SKUs, to keep the event
+	// within 60 KiB. It is never set in a stream that was requested with the parameter full=true.
 	Truncated bool `json:"truncated,omitzero"`
 }
 

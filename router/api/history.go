@@ -15,6 +15,8 @@ type History struct {
 	// SoldOutAt is the time when the SKU first had no available units in the period. It is zero if it did not
 	// sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
+	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
+	Tracked *bool `json:"tracked,omitzero"`
 	// Data contains one row for each interval that had activity.
 	Data []HistoryRow `json:"data"`
 	// Notes lists the audit log entries of the period for this SKU and for the cluster. Only the newest 1,000
@@ -94,6 +96,8 @@ type SKUSale struct {
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
 	// Available is the number of units that are available now. It is nil if the SKU was deleted.
 	Available *int64 `json:"available,omitzero"`
+	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
+	Tracked *bool `json:"tracked,omitzero"`
 }
 
 // Note is an entry in the audit log. It records an administrative change or an event on a node.

@@ -46,7 +46,7 @@ type ImportResult struct {
 
 	// Before is the on-hand quantity of an existing SKU before the import.
 	Before int64 `json:"before,omitzero"`
-	// After is the on-hand quantity after the import.
+	// After is the on-hand quantity after the import. It is negative for a new SKU with a shortfall.
 	After int64 `json:"after,omitzero"`
 	// Rules is the set of policy fields that the import sets, as a JSON merge patch.
 	Rules MergePatch `json:"rules,omitzero"`

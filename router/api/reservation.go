@@ -105,7 +105,7 @@ func (r *ReserveRequest) Validate() []FieldError {
 	case r.WaitMS != 0 && (r.AtLeast != 0 || slices.ContainsFunc(r.Lines, func(l Line) bool { return l.InParts() })):
 		return []FieldError{FieldAt("/wait_ms", "cannot be combined with at_least or split, because a request can wait only for an exact quantity")}
 	}
-	return nil
+	return rejectRestockSKU("/lines", r.Lines)
 }
 
 // Reservation describes units that are set aside for a buyer, or sold to the buyer after confirmation.
@@ -151,8 +151,8 @@ type Reservation struct {
 	// reserve or waitlist request whose idempotency key was used before. It is [StatusCanceled] for a confirmed
 	// reservation of which all units were returned.
 	StatusNow Status `json:"status_now,omitempty"`
-	// Truncated reports whether the lists of lines were cut to keep the response to a batch small. This happens
-	// only to reservations with more than 32 lines. Get the reservation to read all of its lines.
+	// Truncated reports whether the lists of lines were cut to the first 32 SKUs, to keep the response to a
+	// batch small. Get the reservation to read all of its lines.
 	Truncated bool `json:"truncated,omitzero"`
 }
 
@@ -253,7 +253,7 @@ func (r *ChangeRequest) Validate() []FieldError {
 	if len(r.Lines) == 0 && r.BuyerID == "" && r.Reference == nil && r.TTLSeconds == 0 {
 		return []FieldError{FieldAt("", "must have at least one of lines, buyer_id, reference and ttl_seconds")}
 	}
-	return nil
+	return rejectRestockSKU("/lines", r.Lines)
 }
 
 // ExchangeRequest atomically replaces unshipped units of a confirmed reservation with other units. Leave
@@ -271,7 +271,7 @@ func (r *ExchangeRequest) Validate() []FieldError {
 	if len(r.Lines)+len(r.InsteadOf) == 0 {
 		return []FieldError{FieldAt("", "must have lines, instead_of, or both")}
 	}
-	return nil
+	return append(rejectRestockSKU("/lines", r.Lines), rejectRestockSKU("/instead_of", r.InsteadOf)...)
 }
 
 // ReturnRequest returns units of a confirmed reservation.
@@ -447,14 +447,28 @@ func (a *Action) Validate() (errs []FieldError) {
 	if cancelsShipment && a.HappenedAt == 0 {
 		errs = append(errs, FieldAt("/happened_at", "is missing"))
 	}
-	if exchanges {
-		errs = append(errs, (&ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}).Validate()...)
-	}
-	if changes {
+	return append(errs, a.validateAsSingleRequest()...)
+}
+
+// validateAsSingleRequest applies the rules of the request that is equivalent to the action.
+func (a *Action) validateAsSingleRequest() []FieldError {
+	switch a.Op {
+	case ActionExchange:
+		exchange := ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}
+		return exchange.Validate()
+	case ActionChange:
 		change := ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}
-		errs = append(errs, change.Validate()...)
+		return change.Validate()
+	case ActionReturn:
+		request := ReturnRequest{Lines: a.Lines, From: a.From, Disposition: a.Disposition}
+		errs := request.Validate()
+		if request.HasRestockSKU() && a.IdempotencyKey == "" {
+			errs = append(errs, FieldAt("/idempotency_key", "is required with restock_sku, so that a retry can complete the return"))
+		}
+		return errs
+	default:
+		return rejectRestockSKU("/lines", a.Lines)
 	}
-	return errs
 }
 
 // SaleStatus reports whether a SKU is on sale, or why it is not.

@@ -165,7 +165,31 @@ func (r *PatchSKURequest) Validate() (errs []FieldError) {
 	if r.SaleEndsAt != 0 && r.SaleStartsAt >= r.SaleEndsAt {
 		errs = append(errs, FieldAt("/sale_ends_at", "must be later than sale_starts_at"))
 	}
+	errs = append(errs, r.validateUntracked()...)
 	return append(errs, r.validateBundle()...)
+}
+
+// noStockIfUntrackedDetail is the error detail for a field that requires a tracked SKU.
+const noStockIfUntrackedDetail = "cannot be set on an untracked SKU, which has no stock"
+
+// validateUntracked rejects the fields that an untracked SKU cannot have.
+func (r *PatchSKURequest) validateUntracked() (errs []FieldError) {
+	if IsTracked(r.Tracked) {
+		return nil
+	}
+	if r.SafetyStock != 0 {
+		errs = append(errs, FieldAt("/safety_stock", noStockIfUntrackedDetail))
+	}
+	if r.BackorderLimit != 0 {
+		errs = append(errs, FieldAt("/backorder_limit", noStockIfUntrackedDetail))
+	}
+	if r.LowAt != 0 {
+		errs = append(errs, FieldAt("/low_at", noStockIfUntrackedDetail))
+	}
+	if len(r.Components) > 0 {
+		errs = append(errs, FieldAt("/components", "cannot be set on an untracked SKU: set tracked on the components instead"))
+	}
+	return errs
 }
 
 // These constants are the defaults of Policy.DefaultTTLSeconds and Policy.MaxTTLSeconds.
@@ -224,10 +248,13 @@ func (r *PutSKURequest) Validate() []FieldError {
 	if r.OnHand != nil && *r.OnHand != 0 && len(r.Components) > 0 {
 		errs = append(errs, FieldAt("/on_hand", "cannot be combined with components, because a bundle has no stock of its own"))
 	}
+	if r.OnHand != nil && *r.OnHand != 0 && !IsTracked(r.Tracked) {
+		errs = append(errs, FieldAt("/on_hand", noStockIfUntrackedDetail))
+	}
 	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {
 		errs = append(errs, FieldAt("/limit_group", "requires max_per_buyer: set max_per_buyer on every SKU in the group, or remove limit_group"))
 	}
-	if r.OnHand != nil && r.SafetyStock > *r.OnHand {
+	if r.OnHand != nil && r.SafetyStock > max(0, *r.OnHand) {
 		errs = append(errs, FieldAt("/safety_stock", fmt.Sprintf("must not exceed on_hand, which is %d", *r.OnHand)))
 	}
 	return errs

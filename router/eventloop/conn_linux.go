@@ -17,7 +17,7 @@ import (
 // These constants limit the memory that a connection uses for input.
 const (
 	// maxLoopBodyBytes fits a cart of 32 lines with all fields at their maximum. Larger bodies are left
-	// to net/http.
+	// to net/http, so that decoding a large cart does not delay the other connections of a loop.
 	maxLoopBodyBytes = 8 << 10
 	// maxInputBytes is the largest read from a connection. It also limits the pipelined requests that are buffered.
 	maxInputBytes = 32 << 10
@@ -272,6 +272,7 @@ func (c *conn) sendResponse() {
 	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.draining.Load() || response.Close
 	response.Close = c.closeAfterResponse
 	l.output = response.AppendTo(l.output[:0], l.httpDate())
+	response.Reset() // An idle connection must not keep a large body.
 	c.hasServed = true
 	c.write(l.output)
 	c.readAndServe()

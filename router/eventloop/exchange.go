@@ -65,8 +65,15 @@ type Response struct {
 
 // Reset empties the response and keeps its memory.
 func (r *Response) Reset() {
+	if cap(r.Body) > maxReusedBodyBytes {
+		r.Body = nil
+	}
 	*r = Response{Body: r.Body[:0], header: r.header[:0]}
 }
+
+// maxReusedBodyBytes is the largest response body whose memory is reused. Without this limit, every connection that
+// has confirmed a large cart would keep a buffer of that size.
+const maxReusedBodyBytes = 32 << 10
 
 // AddHeader adds a header field. The fields Date, Content-Length and Connection are added automatically.
 func (r *Response) AddHeader(name, value string) { r.header = appendField(r.header, name, value) }

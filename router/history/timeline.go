@@ -85,6 +85,10 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
 		r.Available = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock)
 		onHand = r.OnHand - onHandChanges[t]
+		if !api.IsTracked(now.Tracked) {
+			r.OnHand = 0
+			r.Available = now.Available
+		}
 		data = append(data, *r)
 	}
 	slices.Reverse(data)

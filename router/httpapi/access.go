@@ -178,6 +178,19 @@ func (p principal) authorizeLines(sku string, lines []api.Line) error {
 	return p.authorizeSKU(sku)
 }
 
+// authorizeRestockSKUs calls authorizeSKU for each SKU that receives the units of a returned line.
+func (p principal) authorizeRestockSKUs(lines []api.Line) error {
+	for i := range lines {
+		if lines[i].RestockSKU == "" {
+			continue
+		}
+		if err := p.authorizeSKU(lines[i].RestockSKU); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // authorizeComponents calls authorizeSKU for each component of a bundle.
 func (p principal) authorizeComponents(components []api.Component) error {
 	for i := range components {
@@ -213,12 +226,15 @@ func (p principal) authorizeReservation(r *allocator.Reservation) error {
 	return nil
 }
 
-// authorizeAction checks that the token covers the SKUs of the action's reservation, and any SKUs that a change or
-// an exchange adds. It blocks while it reads the reservation from its shard.
+// authorizeAction checks that the token covers the SKUs of the action's reservation, any SKUs that a change or an
+// exchange adds, and any SKUs that a return restocks. It blocks while it reads the reservation from its shard.
 //
 // A sale from before format 4 leaves no record once it is purged. For a return of such a sale, authorizeAction
 // checks the lines of the request instead.
 func (c *call) authorizeAction(a *api.Action) error {
+	if err := c.authorizeRestockSKUs(a.Lines); err != nil {
+		return err
+	}
 	r, err := c.Router.ReservationOrReceipt(c.ctx, a.ID)
 	rejection, _ := errors.AsType[*router.Rejection](err)
 	switch {

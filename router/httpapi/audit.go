@@ -195,6 +195,7 @@ type skuState struct {
 	Version     uint64 `json:"version"`
 	SafetyStock int64  `json:"safety_stock"`
 	api.Policy
+	Tracked    *bool           `json:"tracked,omitzero"`
 	Components []api.Component `json:"components,omitempty"`
 	Metadata   json.RawMessage `json:"metadata,omitempty"`
 }
@@ -203,12 +204,17 @@ func stateOfSKU(ctx context.Context, c *call) (any, error) {
 	at, err := c.Router.ReadAtAnchor(ctx, c.pathArgs[0])
 	p := &at.Policy
 	components, metadata := router.ComponentsAndMetadata(&at)
+	var onHand int64
+	if !p.Untracked {
+		onHand = int64(at.NetInflow() - at.ShippedElsewhere)
+	}
 	return skuState{
-		OnHand:      int64(at.NetInflow() - at.ShippedElsewhere),
+		OnHand:      onHand,
 		Paused:      p.Paused,
 		Version:     p.PublicVersion(),
 		SafetyStock: int64(p.SafetyStock),
 		Policy:      router.PolicyDocument(p),
+		Tracked:     router.TrackedField(p),
 		Components:  components,
 		Metadata:    metadata,
 	}, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/bulk"
@@ -44,6 +45,11 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if body.Delta != 0 && c.idempotencyKey == "" {
 		c.addHeaderError(headerIdempotencyKey, "is required with delta, so that a retry does not apply the change twice")
 		return nil, c.validationError()
+	}
+	if body.AllowNegative && body.Delta < 0 {
+		if err := c.Router.RequireFormat(format.Version6); err != nil {
+			return nil, err
+		}
 	}
 	var rules api.PatchSKURequest
 	if body.Rules != nil {
@@ -136,7 +142,9 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 	if _, err := c.authorizeSKUs(skus); err != nil {
 		return err
 	}
-	action.Reference = "" // The reference explains the original change.
+	// These two fields apply only to the original change.
+	action.Reference = ""
+	action.AllowNegative = false
 	progress := c.newBulkProgress(&bulkAuditDetail{UndoneID: body.ID, Action: action})
 	if err := change.Undo(ctx, progress); err != nil {
 		return err

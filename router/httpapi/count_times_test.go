@@ -92,7 +92,7 @@ func TestCountFingerprintHasWrittenTime(t *testing.T) {
 // TestExportTimeDatesCounts reports a restock after the import, although the restock arrived before the export. Only a
 // count with a time includes that restock.
 func TestExportTimeDatesCounts(t *testing.T) {
-	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z$`)
+	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z,true$`)
 	h, second := newCountHarness(t)
 	now := api.Time(h.shards.LogTime) // The router's own clock does not follow that of the fake shards.
 	for _, tc := range []struct {
@@ -110,7 +110,7 @@ func TestExportTimeDatesCounts(t *testing.T) {
 		if got := len(exportTime.FindAllString(export, -1)); got != 2 {
 			t.Fatalf("%d rows end with the export time, want 2:\n%s", got, export)
 		}
-		edited := strings.Replace(exportTime.ReplaceAllString(export, tc.exportedAt), ",10,10,", ",10,15,", 1)
+		edited := strings.Replace(exportTime.ReplaceAllString(export, tc.exportedAt+",true"), ",10,10,", ",10,15,", 1)
 		if got := h.importFile("existing=count", edited); got.Changed != 1 || got.Same != 1 {
 			t.Fatalf("%s: the import returned %+v, want one changed and one unchanged row", tc.sku, got)
 		}

@@ -73,7 +73,9 @@ func TestAPIReservationHasAllFields(t *testing.T) {
 	full.Returned = full.Lines
 	full.Backordered = full.Lines
 	full.PreorderFilledAt = fakeNow
-	document := reflect.ValueOf(router.ReservationDocument(testIDCodec, &full))
+	converted := router.ReservationDocument(testIDCodec, &full)
+	converted.Truncated = true // Only the response to a batch sets this field.
+	document := reflect.ValueOf(converted)
 	for i := range document.NumField() {
 		if document.Field(i).IsZero() {
 			t.Errorf("field %s is zero, want a value", document.Type().Field(i).Name)

@@ -39,6 +39,7 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventReturnedAfterPurge:  api.EventReturnedLate,
 	allocator.EventShipped:             api.EventShipped,
 	allocator.EventShippedAfterPurge:   api.EventShippedLate,
+	allocator.EventShipmentCanceled:    api.EventShipmentCanceled,
 	allocator.EventExchanged:           api.EventExchanged,
 	allocator.EventPreorderReady:       api.EventReady,
 	allocator.EventWaitlisted:          api.EventWaiting,
@@ -74,6 +75,7 @@ func streamEvents(c *call) error {
 		connection:           http.NewResponseController(c.w),
 		skuFilter:            allocator.SKU(c.query.Get("sku")),
 		useSSE:               strings.Contains(c.r.Header.Get("Accept"), sseMediaType),
+		wantsFullEvents:      c.boolParam("full"),
 		isFirstReleaseClient: isFirstReleaseGoClient(c.r.Header),
 	}
 	err := c.Router.StreamEvents(c.ctx, after, w.writePages)
@@ -122,6 +124,7 @@ type eventWriter struct {
 	connection           *http.ResponseController
 	skuFilter            allocator.SKU // If skuFilter is not empty, only events of this SKU are sent.
 	useSSE               bool          // The format is server-sent events instead of NDJSON.
+	wantsFullEvents      bool          // Large events are not truncated.
 	isFirstReleaseClient bool          // See isFirstReleaseGoClient.
 	wasPastSnapshot      bool          // At the last heartbeat, the initial snapshot was complete.
 	lastWrite            time.Time
@@ -154,7 +157,11 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 			if w.skuFilter != "" && !eventInvolvesSKU(e, w.skuFilter) || !w.isVisibleToClient(e) {
 				continue
 			}
-			w.appendEvent(cursor, e, texts[i])
+			text := texts[i]
+			if len(text) > maxUntruncatedEventBytes && !w.wantsFullEvents {
+				text = w.encodeTruncatedEvent(cursor.ClusterChecksum, p.Shard(), *e)
+			}
+			w.appendEvent(cursor, e, text)
 			if len(w.out) > eventFlushBytes {
 				if err := w.flush(); err != nil {
 					return err
@@ -236,7 +243,8 @@ func eventInvolvesSKU(e *events.Event, sku allocator.SKU) bool {
 
 // carriesOnlyReceipt reports whether events of this kind contain an api.Receipt instead of a reservation.
 func carriesOnlyReceipt(k allocator.EventKind) bool {
-	return k == allocator.EventShippedAfterPurge || k == allocator.EventPreorderReady || k == allocator.EventExchanged
+	return k == allocator.EventShippedAfterPurge || k == allocator.EventShipmentCanceled ||
+		k == allocator.EventPreorderReady || k == allocator.EventExchanged
 }
 
 // isVisibleToClient reports whether the client can decode the event, and whether its token covers the event's SKUs.
@@ -281,6 +289,12 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 	}
 	b = appendJSON(append(b, `,"data":`...), data)
 	return append(b, '}')
+}
+
+// encodeTruncatedEvent is like encodeEvent, but includes only the first lines of the event's reservation.
+func (w *eventWriter) encodeTruncatedEvent(cluster uint32, shard allocator.ShardID, e events.Event) []byte {
+	e.Reservation = truncateReservation(e.Reservation)
+	return appendTruncatedMarker(w.encodeEvent(cluster, shard, &e))
 }
 
 // appendReceiptData appends the data of an event about a sale whose record may have been purged. Only a return also

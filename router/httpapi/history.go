@@ -91,6 +91,7 @@ func getSalesHistory(c *call) error {
 		Since:       api.Time(timeRange.From * 1000),
 		Until:       api.Time(timeRange.To * 1000),
 		StepSeconds: int64(timeRange.Step / time.Second),
+		Tracked:     current.Tracked,
 		Data:        append([]api.HistoryRow{}, rows...),
 		Notes:       toAPIAuditEntries(entries),
 		Silent:      append([]string{}, unreachable...),
@@ -191,7 +192,7 @@ func (c *call) appendToAuditLog(before, after any) {
 // or a SKU was not found.
 //
 // A rejection that names a SKU counts for that SKU. A reservation counts for the SKUs that it contains. Any other
-// response counts for all SKUs in the request.
+// response counts once for each SKU in the request.
 func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcome *router.BatchOutcome) {
 	if req == nil || code == allocator.CodeSKUNotFound.String() {
 		return
@@ -209,9 +210,13 @@ func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcom
 	if req.SKU != "" {
 		c.History.CountResponse(req.SKU, code, c.record.startedAt)
 	}
+	counted := make(map[string]bool)
 	for i := range req.Lines {
 		for sku := range skusOfLine(&req.Lines[i]) {
-			c.History.CountResponse(sku, code, c.record.startedAt)
+			if !counted[sku] {
+				counted[sku] = true
+				c.History.CountResponse(sku, code, c.record.startedAt)
+			}
 		}
 	}
 }

@@ -496,6 +496,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/reservations/" + unknownReservationID + "/exchange", `{"lines":[{"sku":"demo","quantity":1}]}`},
 	{"POST", "/v1/reservations/" + unknownReservationID + "/return", ""},
 	{"POST", "/v1/reservations/" + unknownReservationID + "/ship", ""},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/cancel-shipment", `{"happened_at":"2026-01-01T00:00:00Z"}`},
 	{"POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"` + unknownReservationID + `"}]}`},
 	{"GET", "/v1/skus/demo/availability", ""},
 	{"GET", "/v1/skus/demo/admission", ""},

@@ -118,7 +118,8 @@ const (
 var dataRoutes = []route{
 	{
 		method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell,
-		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true, handle: withBody(reserve),
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true,
+		acceptsLines: true, handle: withBody(reserve),
 	},
 	{
 		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell,
@@ -139,7 +140,7 @@ var dataRoutes = []route{
 	{
 		method: "POST", path: reservationPath + "/confirm", op: opConfirm, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
-		handle: withBody(confirmReservation),
+		acceptsLines: true, handle: withBody(confirmReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/cancel", op: opCancel, role: roleSell,
@@ -152,20 +153,28 @@ var dataRoutes = []route{
 	},
 	{
 		method: "POST", path: reservationPath + "/change", op: opChangeReservation, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true, handle: withBody(changeReservation),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
+		acceptsLines: true, handle: withBody(changeReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/exchange", op: opExchange, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true, handle: withBody(exchangeUnits),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
+		acceptsLines: true, handle: withBody(exchangeUnits),
 	},
 	{
 		method: "POST", path: reservationPath + "/return", op: opReturn, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyOptionalJSON, handle: withBody(returnUnits),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyOptionalJSON,
+		acceptsLines: true, handle: withBody(returnUnits),
 	},
 	{
 		method: "POST", path: reservationPath + "/ship", op: opShip, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
-		handle: withBody(shipReservation),
+		acceptsLines: true, handle: withBody(shipReservation),
+	},
+	{
+		method: "POST", path: reservationPath + "/cancel-shipment", op: "cancel_shipment", role: roleSell,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
+		acceptsLines: true, handle: withBody(cancelShipment),
 	},
 	{
 		method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell,
@@ -192,7 +201,8 @@ var dataRoutes = []route{
 	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, handlerChecksSKUPrefix: true, handle: listNodes},
 	{
 		method: "GET", path: "/v1/events", op: "events", role: roleRead,
-		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku"}, handle: streamEvents,
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku", "full"},
+		handle: streamEvents,
 	},
 	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listErrorCodes},
 	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: explainErrorCode},

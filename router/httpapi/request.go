@@ -17,10 +17,11 @@ import (
 	"stockade/router/stockfile"
 )
 
-// These constants limit the size of request bodies. A cart with 32 lines and all fields at their maximum length
-// takes 5 KiB. A full batch of one-line reservations takes about 400 KiB.
+// These constants limit the size of request bodies. An exchange with two lists of 2,000 SKUs of the maximum length
+// takes about 650 KiB. A full batch of one-line reservations takes about 400 KiB.
 const (
 	maxBodyBytes      = 64 << 10
+	maxCartBodyBytes  = 1 << 20
 	maxBatchBodyBytes = 4 << 20
 )
 
@@ -72,10 +73,12 @@ func (c *call) readBody() bool {
 // body is too large. The limit also applies to chunked bodies. After an oversized body, the connection is closed.
 func (c *call) receiveBody() bool {
 	limit := int64(maxBodyBytes)
-	switch c.route.body {
-	case bodyBatch:
+	switch {
+	case c.route.acceptsLines:
+		limit = maxCartBodyBytes
+	case c.route.body == bodyBatch:
 		limit = maxBatchBodyBytes
-	case bodyStockFile:
+	case c.route.body == bodyStockFile:
 		limit = stockfile.MaxBytes
 	}
 	c.bodyReader = io.LimitedReader{R: c.r.Body, N: limit + 1}

@@ -155,6 +155,10 @@ func exchangeUnits(c *call, body *api.ExchangeRequest) error {
 
 // returnUnits handles POST /v1/reservations/{id}/return.
 func returnUnits(c *call, body *api.ReturnRequest) error {
+	if body.HasRestockSKU() && c.idempotencyKey == "" {
+		c.addHeaderError(headerIdempotencyKey, "is required with restock_sku, so that a retry can complete the return")
+		return c.validationError()
+	}
 	return c.submitAction(api.Action{
 		Op: api.ActionReturn, Lines: body.Lines, BuyerID: body.BuyerID, IdempotencyKey: c.idempotencyKey,
 		From: body.From, Disposition: body.Disposition, HappenedAt: body.HappenedAt,
@@ -169,6 +173,13 @@ func shipReservation(c *call, body *api.ShipRequest) error {
 	}
 	return c.submitAction(api.Action{
 		Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.idempotencyKey, HappenedAt: body.HappenedAt,
+	})
+}
+
+// cancelShipment handles POST /v1/reservations/{id}/cancel-shipment.
+func cancelShipment(c *call, body *api.CancelShipmentRequest) error {
+	return c.submitAction(api.Action{
+		Op: api.ActionCancelShipment, Lines: body.Lines, IdempotencyKey: c.idempotencyKey, HappenedAt: body.HappenedAt,
 	})
 }
 

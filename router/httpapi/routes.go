@@ -35,6 +35,7 @@ type route struct {
 	// The handler never blocks, so it can run on an event loop. It may return errResponsePending.
 	canRunOnEventLoop      bool
 	body                   bodyKind
+	acceptsLines           bool // The body can contain a cart, and may therefore be larger.
 	requiresIdempotencyKey bool // The Idempotency-Key header is required.
 	ignoresInvalidParams   bool // Invalid parameters and headers are ignored.
 	idempotent             bool // A retry is harmless even without an idempotency key.

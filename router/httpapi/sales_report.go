@@ -74,6 +74,10 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		return s
 	}
 	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
+	s.Tracked = current.Tracked
+	if !api.IsTracked(current.Tracked) {
+		return s
+	}
 	for _, window := range sale.SellOutCandidateQueries(current.Available) {
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
 		rows, _ := c.History.QueryTimeline(c.ctx, window, *current)

@@ -83,6 +83,7 @@ func listBusiestSKUs(c *call, prefix string) error {
 			Rate:        &busy.Rate,
 			SafetyStock: int64(stock.Anchor.Policy.SafetyStock),
 			Policy:      v.Policy,
+			Tracked:     v.Tracked,
 			CreatedAt:   v.CreatedAt,
 			UpdatedAt:   v.UpdatedAt,
 		})

@@ -121,6 +121,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 	c.checkReservationActions()
 	c.checkChangesAndExchanges()
 	c.checkShipmentsAndCounts()
+	c.checkWarehouseEvents()
 	c.checkBatches()
 	c.checkLateConfirm()
 	c.checkStockMovements()
@@ -174,6 +175,7 @@ func (c *openAPIChecker) checkCoverage() {
 		"POST /v1/reservations/{id}/exchange":   410,
 		// The tests in allocator cover the end of the return window.
 		"POST /v1/reservations/{id}/return": 410, "POST /v1/reservations/{id}/ship": 410,
+		"POST /v1/reservations/{id}/cancel-shipment": 410,
 	}
 	c.t.Helper()
 	for path, item := range c.doc.Root["paths"].(map[string]any) {
@@ -419,6 +421,40 @@ func (c *openAPIChecker) checkShipmentsAndCounts() {
 	c.expect(412, "precondition-failed", remove, "deleted", "", `If-Match: "999"`)
 	c.expect(204, "", remove, "deleted", "")
 	c.expect(404, "sku-not-found", remove, "deleted", "")
+}
+
+// checkWarehouseEvents cancels a shipment, returns units into another SKU, records losses, and uses an untracked SKU.
+func (c *openAPIChecker) checkWarehouseEvents() {
+	const (
+		cancelShipment = "POST /v1/reservations/{id}/cancel-shipment"
+		ship           = "POST /v1/reservations/{id}/ship"
+		returnUnits    = "POST /v1/reservations/{id}/return"
+		adjust         = "POST /v1/skus/{sku}/adjust"
+
+		returnInto = `{"from":"shipped","lines":[{"sku":"voided","quantity":1,"restock_sku":%q}]}`
+	)
+	c.expect(201, "", putSKU, "voided", `{"on_hand":10}`)
+	c.expect(201, "", putSKU, "oversold", `{"on_hand":-3}`)
+	c.expect(201, "", putSKU, "postage", `{"tracked":false}`)
+	c.expect(409, "sku-tracking-fixed", putSKU, "postage", `{"tracked":true}`)
+	c.expect(409, "sku-untracked", adjust, "postage", `{"delta":1,"reason":"found"}`)
+
+	now := fmt.Sprintf(`{"happened_at":%q}`, api.TimeOf(time.Now()))
+	order := c.reserve(`{"lines":[{"sku":"voided","quantity":2},{"sku":"postage","quantity":1}]}`)
+	c.expect(409, "reservation-not-confirmed", cancelShipment, order, now, "Idempotency-Key: void")
+	c.expect(200, "", "POST /v1/reservations/{id}/confirm", order, "")
+	c.expect(200, "", ship, order, "")
+	c.expect(200, "", cancelShipment, order, now, "Idempotency-Key: void")
+	oneLine := `{"lines":[{"sku":"voided","quantity":1}],` + now[1:]
+	c.expect(422, "idempotency-key-reused", cancelShipment, order, oneLine, "Idempotency-Key: void")
+	c.expect(400, "lines-exceed-reservation", cancelShipment, order, oneLine, "Idempotency-Key: void-again")
+	c.expect(404, "reservation-not-found", cancelShipment, unknownReservationID, now, "Idempotency-Key: void")
+
+	c.expect(200, "", ship, order, "")
+	c.expect(409, "sku-untracked", returnUnits, order, fmt.Sprintf(returnInto, "postage"), "Idempotency-Key: refund")
+	c.expect(200, "", returnUnits, order, fmt.Sprintf(returnInto, "oversold"), "Idempotency-Key: refund")
+	c.expect(409, "below-reserved", adjust, "voided", `{"delta":-11,"reason":"lost"}`)
+	c.expect(200, "", adjust, "voided", `{"delta":-11,"reason":"lost","allow_negative":true}`)
 }
 
 // checkChangesAndExchanges changes and exchanges reservations, and provokes each of their rejections.

@@ -33,7 +33,14 @@ func (j *job) actionRunner() actionRunner {
 	case a.Paused != nil:
 		return editAction{j.router, pauseEdit{j.router, j.id, *a.Paused}}
 	case a.Delta != 0:
-		return deltaAction{router: j.router, jobID: j.id, delta: a.Delta, reference: a.Reference, undoStartedAt: j.undoStartedAt}
+		return deltaAction{
+			router:        j.router,
+			jobID:         j.id,
+			delta:         a.Delta,
+			allowNegative: a.AllowNegative,
+			reference:     a.Reference,
+			undoStartedAt: j.undoStartedAt,
+		}
 	case a.SoldBefore != 0:
 		return shipAction{j.router, a.SoldBefore}
 	default:

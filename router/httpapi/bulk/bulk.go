@@ -61,13 +61,15 @@ type Action struct {
 	Delta      int64          `json:"delta,omitzero"`
 	SoldBefore api.Time       `json:"sold_before,omitzero"`
 	Reference  string         `json:"reference,omitempty"`
+
+	AllowNegative bool `json:"allow_negative,omitzero"` // A negative Delta may cause a shortfall.
 }
 
 // ActionOf returns the action of a request.
 func ActionOf(req *api.BulkRequest) Action {
 	return Action{
 		Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, SoldBefore: req.SoldBefore,
-		Reference: req.Reference,
+		Reference: req.Reference, AllowNegative: req.AllowNegative,
 	}
 }
 

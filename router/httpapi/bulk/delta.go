@@ -23,6 +23,7 @@ type deltaAction struct {
 	router        *router.Router
 	jobID         string
 	delta         int64
+	allowNegative bool
 	reference     string
 	undoStartedAt api.Time
 }
@@ -135,5 +136,7 @@ func (a deltaAction) send(ctx context.Context, sku, key string) (router.SKUChang
 	if a.delta > 0 {
 		return a.router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: a.delta, Reference: a.reference})
 	}
-	return a.router.Adjust(ctx, sku, key, &api.AdjustRequest{Delta: a.delta, Reason: cmp.Or(a.reference, "corrected")})
+	return a.router.Adjust(ctx, sku, key, &api.AdjustRequest{
+		Delta: a.delta, Reason: cmp.Or(a.reference, "corrected"), AllowNegative: a.allowNegative,
+	})
 }

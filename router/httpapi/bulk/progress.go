@@ -66,5 +66,5 @@ func (p *Progress) addPendingShards(effect api.Effect) {
 
 // toProblem returns the problem that a single request would have returned for an error.
 func toProblem(err error) *api.Problem {
-	return problems.Describe(err, problems.Origin{SafeToRetry: true})
+	return problems.Describe(err, problems.Origin{Op: "change_skus", SafeToRetry: true})
 }

@@ -104,7 +104,7 @@ func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(rules), &fields) // d.Read reports any syntax error.
 	d := input.Decoder{IsMergePatch: true}
-	for _, name := range []string{"components", "metadata"} {
+	for _, name := range []string{"components", "metadata", "tracked"} {
 		if fields[name] != nil {
 			d.Errors = append(d.Errors, api.FieldAt("/"+name, "cannot be set in a bulk change: set it on each SKU individually"))
 		}

@@ -18,7 +18,7 @@ import (
 var exportColumns = []string{
 	"sku", "available", "on_hand", "booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
 	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds", "name",
-	"exported_at",
+	"exported_at", "tracked",
 }
 
 // ExportHeadings returns the first row of an export. It starts with a byte order mark, so that spreadsheet
@@ -46,6 +46,9 @@ func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 		components = string(text)
 		inStock = 0 // A bundle has no stock of its own.
 	}
+	if !api.IsTracked(s.Tracked) {
+		inStock = 0
+	}
 	return []string{
 		protectFromSpreadsheet(s.SKU),
 		number(inStock),
@@ -71,6 +74,7 @@ func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 		number(s.MaxHoldSeconds),
 		protectFromSpreadsheet(api.NameIn(s.Metadata)),
 		timestamp(exportedAt),
+		strconv.FormatBool(api.IsTracked(s.Tracked)),
 	}
 }
 

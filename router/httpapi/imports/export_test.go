@@ -56,6 +56,7 @@ func TestExportCanBeImported(t *testing.T) {
 			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, 130 counted and 120 booked", name, r.AppendJSON(nil, false), err)
 		}
 		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
+		want.Tracked = new(true)
 		if !reflect.DeepEqual(got.PatchSKURequest, want) {
 			t.Errorf("%s was read as %+v, want the policy %+v", name, got, want)
 		}

@@ -121,6 +121,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		if im.RestockReference != "" && s.err == nil {
 			s.err = im.planRestock(s, row, existing[row.SKU])
 		}
+		if s.err == nil && s.Outcome == api.ImportCreated {
+			s.err = im.checkFormatOfNewSKU(row, s.put)
+		}
 	}
 	return router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
 }
@@ -141,6 +144,8 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", detail)})}
 	case *row.InitialOrRestockUnits == 0:
 		return nil
+	case current != nil && !api.IsTracked(current.policy.Tracked):
+		return &router.Rejection{Code: allocator.CodeSKUUntracked, SKU: allocator.SKU(row.SKU)}
 	case current == nil && s.put.SafetyStock > 0:
 		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
 	case current == nil:
@@ -226,7 +231,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			policy:       router.SettingsAsPatch(s.Anchor),
 			version:      p.PublicVersion(),
 			paused:       p.Paused,
-			levels:       s.TotalLevels(),
+			levels:       s.Document().Sums,
 			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),
 		}
@@ -256,9 +261,6 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	if row.InitialOrRestockUnits == nil {
 		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	}
-	if *row.InitialOrRestockUnits < 0 { // Shop platforms export negative stock after overselling.
-		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.InitialOrRestockUnits))})}
-	}
 	var want api.ImportSKU
 	if err := im.decodeRow(row, row.AppendJSON(nil, false), false, &want); err != nil {
 		return err
@@ -269,6 +271,9 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 		return &router.Invalid{Errors: row.AddColumnNames(errs)}
 	}
 	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.CreatePaused, PutSKURequest: put}
+	if api.IsTracked(want.Tracked) {
+		want.Tracked = nil // The default is not worth reporting.
+	}
 	want.Metadata = nil // The result omits the metadata, which may be large. The summary reports the name separately.
 	s.ImportResult = api.ImportResult{
 		Outcome: api.ImportCreated,
@@ -280,6 +285,24 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 		s.OpensAt = want.SaleStartsAt
 	}
 	return nil
+}
+
+// checkFormatOfNewSKU returns an error if the cluster's format does not support a new SKU. The router would reject
+// the SKU with a transient error, which would delay the other rows.
+func (im *Import) checkFormatOfNewSKU(row *stockfile.Row, put *router.PutSKURequest) error {
+	const advice = "requires a newer format version: finalize the upgrade with stockade cluster upgrade"
+	var problem api.FieldError
+	switch {
+	case im.Router.ClusterConfig().Format >= format.Version6:
+		return nil
+	case *put.OnHand < 0:
+		problem = api.FieldAt("/on_hand", fmt.Sprintf("is %d, and negative stock %s", *put.OnHand, advice))
+	case !api.IsTracked(put.Tracked):
+		problem = api.FieldAt("/tracked", "is false, which "+advice)
+	default:
+		return nil
+	}
+	return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{problem})}
 }
 
 // decodeRow decodes the JSON form of a row. Its errors name the columns of the file.
@@ -305,6 +328,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 	}
 	if im.UpdatesPolicies || !im.updatesExisting() {
 		err = im.decodeRow(row, row.PatchJSON(), true, &policy)
+		policy.Tracked = cmp.Or(policy.Tracked, current.policy.Tracked) // An empty cell keeps the value.
 		s.Rules = router.PolicyDiff(&current.policy, &policy)
 	}
 	switch {
@@ -312,6 +336,8 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 		return &router.Rejection{Code: allocator.CodeSKUExists, SKU: allocator.SKU(row.SKU)}
 	case err != nil:
 		return err
+	case api.IsTracked(policy.Tracked) != api.IsTracked(current.policy.Tracked):
+		return &router.Rejection{Code: allocator.CodeTrackingFixed, SKU: allocator.SKU(row.SKU)}
 	case s.Rules != "":
 		s.put = &router.PutSKURequest{
 			SKU: row.SKU, IfMatch: current.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy},
@@ -338,6 +364,12 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 // planCount returns the inventory count for a row. It returns nil if the row has no count, or if the count would
 // change nothing.
 func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.CountItem, error) {
+	if !api.IsTracked(current.policy.Tracked) {
+		if row.Counted == nil || *row.Counted == 0 { // An export lists untracked SKUs with 0 units.
+			return nil, nil
+		}
+		return nil, &router.Rejection{Code: allocator.CodeSKUUntracked, SKU: allocator.SKU(row.SKU)}
+	}
 	var errs []api.FieldError // Report all errors together, so that the user can fix them at once.
 	if row.Counted == nil {
 		uncounted := row.CheckUsableAsCount()

@@ -52,6 +52,9 @@ func (im *Import) IsAmbiguousQuantityError(index int, remote api.ImportResult) b
 	if !im.lacksCountColumn(row) {
 		return false
 	}
+	if units := row.InitialOrRestockUnits; units != nil && *units < 0 {
+		return true // Before format 6, the initial stock cannot be negative.
+	}
 	invalid, ok := errors.AsType[*router.Invalid](im.planCreate(new(step), row))
 	return ok && slices.ContainsFunc(invalid.Errors, isQuantityError)
 }

@@ -155,7 +155,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 		candidates = append(candidates, i)
 		patterns[i] = characterClassPattern(r.SKU)
 		patternCounts[patterns[i]]++
-		s.Units += r.After
+		s.Units += max(0, r.After)
 		switch {
 		case r.Paused:
 			s.Paused++

@@ -360,7 +360,7 @@ func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 	}
 	count := 0
 	for ; d.hasMoreElements(jsontext.KindEndArray); count++ {
-		if count >= int(f.constraint.max) {
+		if count >= int(f.constraint.max) || len(d.Errors) == maxFieldErrors { // Further items are only counted.
 			d.nextValue()
 			continue
 		}
@@ -387,7 +387,11 @@ func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 		prefixPointers(strconv.Itoa(count), d.Errors[n:])
 	}
 	if count < int(f.constraint.min) || count > int(f.constraint.max) {
-		d.addError("", "must have "+f.constraint.rangeText()+" items, but has "+strconv.Itoa(count))
+		detail := "must have " + f.constraint.rangeText() + " items, but has " + strconv.Itoa(count)
+		if count > int(f.constraint.max) && f.constraint.errorDetail != "" {
+			detail += ", and " + f.constraint.errorDetail
+		}
+		d.addError("", detail)
 	}
 }
 

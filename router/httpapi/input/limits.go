@@ -32,12 +32,21 @@ const (
 	maxEventCursorLen    = 8192    // maxEventCursorLen is enough for the event cursor of a thousand shards.
 )
 
+// linesConstraint is the constraint for a list of lines. An order can repeat a SKU, so the list can be longer than
+// allocator.MaxLines. The router applies that limit after it has summed the lines.
+var linesConstraint = constraint{
+	min:         1,
+	max:         5 * allocator.MaxLines,
+	errorDetail: "at most " + strconv.Itoa(allocator.MaxLines) + " lines may remain after equal SKUs are summed",
+}
+
 // constraint defines the valid values of a body field or a parameter.
 type constraint struct {
 	// The range of a number, of a string's length in bytes, or of a list's length.
 	min, max int64
 	isValid  func(string) bool // If isValid is set, it validates a string instead of min and max.
-	// The error if isValid fails. It follows the field's name in a sentence.
+	// The error if isValid fails. It follows the field's name in a sentence. For a list, it is added to the error for
+	// too many items.
 	errorDetail      string
 	isBatch          bool   // Each item of the list is accepted or rejected individually.
 	isSKUName        bool   // The value is a SKU name or a prefix of one.
@@ -50,6 +59,7 @@ var constraints = map[string]constraint{
 	"actions":             {min: 1, max: MaxBatchItems, isBatch: true},
 	"after":               {max: maxEventCursorLen},
 	"all":                 {},
+	"allow_negative":      {},
 	"any_of":              {min: 1, max: allocator.MaxCandidates},
 	"at_least":            {min: 1, max: maxQuantity},
 	"back_at":             {},
@@ -81,16 +91,17 @@ var constraints = map[string]constraint{
 	"expires_at":          {},
 	"filter":              {max: maxIdempotencyKeyLen, isValid: isFilter, errorDetail: "must be a comma-separated list of paused, sold_out, opens, ends, and limited, each with an optional not_ prefix"},
 	"from":                oneOf(api.FromUnshipped, api.FromShipped),
+	"full":                boolConstraint,
 	"happened_at":         {},
 	"heading":             {isValid: isHeadingLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
 	"id":                  {min: 1, max: allocator.MaxReferenceLen},
 	"idempotency_key":     {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
-	"instead_of":          {min: 1, max: allocator.MaxLinesFormat5},
+	"instead_of":          linesConstraint,
 	"key":                 {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
 	"late_confirm":        oneOf(api.LateConfirmRetake, api.LateConfirmReject),
 	"limit":               {isValid: isPageSize, errorDetail: "must be from 1 to " + strconv.Itoa(maxPageSize)},
 	"limit_group":         {max: allocator.MaxLimitGroupLen, isValid: isLimitGroup, errorDetail: "must be text of at most " + strconv.Itoa(allocator.MaxLimitGroupLen) + " bytes, without leading or trailing spaces"},
-	"lines":               {min: 1, max: allocator.MaxLinesFormat5},
+	"lines":               linesConstraint,
 	"Line.quantity":       {min: 0, max: maxQuantity},
 	"locations":           oneOf("all"),
 	"low_at":              {min: 0, max: maxQuantity},
@@ -101,9 +112,9 @@ var constraints = map[string]constraint{
 	"metadata":            {max: allocator.MaxMetadataLen},
 	"node":                {min: 1, max: shardrpc.MaxNodeIDLen},
 	"older_than":          {isValid: isSeconds, errorDetail: "must be a whole number of seconds"},
-	"on_hand":             {min: 0, max: maxQuantity},
+	"on_hand":             {min: -maxQuantity, max: maxQuantity},
 	"op": oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange,
-		api.ActionReturn, api.ActionShip),
+		api.ActionReturn, api.ActionShip, api.ActionCancelShipment),
 	"opens_at":                  {isValid: isTime, errorDetail: invalidTimeDetail},
 	"paused":                    boolConstraint,
 	"plan":                      {max: maxIdempotencyKeyLen},
@@ -117,6 +128,7 @@ var constraints = map[string]constraint{
 	"requests_per_second":       {min: 0, max: maxQuantity},
 	"require_token":             {},
 	"reservations":              {min: 1, max: MaxBatchItems, isBatch: true},
+	"restock_sku":               {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
 	"revision":                  {min: 1, max: 1<<53 - 1},
 	"role": oneOf(clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock,
 		clusterconfig.RoleAdmin),
@@ -146,6 +158,7 @@ var constraints = map[string]constraint{
 	"to_sku":           {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
 	"token":            {min: 1, max: shardrpc.MaxNodeIDLen},
 	"top":              oneOf("rate"),
+	"tracked":          {},
 	"ttl_seconds":      {min: 1, max: maxTTLSeconds},
 	"until":            {isValid: isTime, errorDetail: invalidTimeDetail},
 	"verbose":          boolConstraint,

@@ -23,6 +23,7 @@ const (
 	lowerSafetyStockAdvice    = "Set a lower safety_stock, or retry when more units are available."
 	skuChangedDetail          = "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag."
 	skuExistsDetail           = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
+	trackingFixedAdvice       = "Omit tracked to keep the current value. To change the value, delete the SKU and create it again."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
@@ -55,7 +56,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
-			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange and count requests, and to shipments and returns that list their lines. Any of these requests, and also a restock, adjustment or move, gets this error if its key may have been purged before the cluster was upgraded to format version 5.",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange, cancel-shipment and count requests, and to shipments and returns that list their lines. Any of these requests, and also a restock, adjustment or move, gets this error if its key may have been purged before the cluster was upgraded to format version 5.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
 		},
@@ -64,10 +65,11 @@ var rejectionDefinitions = []definition{
 		resultCode: allocator.CodeReservationNotFound,
 		detailTemplateByOp: map[string]string{
 			"get_reservation": purgedDetail, "extend": purgedDetail, "change": purgedDetail, "release": purgedDetail, "cancel": purgedDetail, "exchange": purgedDetail,
-			"confirm":    purgedDetailPrefix + "Its units were released. Create a new reservation, or refund the payment.",
-			"ship":       purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
-			"return":     purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, retry with its lines, an Idempotency-Key, and its buyer_id if it had one.",
-			"cancel_key": "No reservation matches this key and buyer_id, or the reservation ended and was purged after the retention period. If the reserve request is still in flight, its reservation will expire automatically.",
+			"confirm":         purgedDetailPrefix + "Its units were released. Create a new reservation, or refund the payment.",
+			"ship":            purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
+			"return":          purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, retry with its lines, an Idempotency-Key, and its buyer_id if it had one.",
+			"cancel_shipment": purgedDetailPrefix + restockInsteadAdvice,
+			"cancel_key":      "No reservation matches this key and buyer_id, or the reservation ended and was purged after the retention period. If the reserve request is still in flight, its reservation will expire automatically.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusNotFound,
@@ -116,7 +118,8 @@ var rejectionDefinitions = []definition{
 		resultCode:     allocator.CodeReservationNotConfirmed,
 		detailTemplate: "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
 		detailTemplateByOp: map[string]string{
-			"exchange": "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
+			"exchange":        "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
+			"cancel_shipment": "Reservation {reservation} is {status}, so it has no shipment to cancel.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
@@ -133,9 +136,10 @@ var rejectionDefinitions = []definition{
 			"ship": "The reservation is past its return window, and its lines were purged. Retry with the shipped lines and an Idempotency-Key, or mark all older sales as shipped with POST /v1/skus/SKU/ship on the admin port.",
 		},
 		adviceByOp: map[string]string{
-			anyOp:      "Look up the order in your own records.",
-			"return":   restockInsteadAdvice,
-			"exchange": "Create a new reservation for the replacement units.",
+			anyOp:             "Look up the order in your own records.",
+			"return":          restockInsteadAdvice,
+			"cancel_shipment": restockInsteadAdvice,
+			"exchange":        "Create a new reservation for the replacement units.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusGone,
@@ -149,9 +153,10 @@ var rejectionDefinitions = []definition{
 		fieldPointer:   "/lines",
 		detailTemplate: "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
 		detailTemplateByOp: map[string]string{
-			"exchange": "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped. Use the SKUs listed in the reservation's lines, and retry with a new Idempotency-Key.",
-			"ship":     "The request lists {requested} of SKU {sku}, but only {available} can still be shipped. Read the reservation, and correct the lines.",
-			"return":   "The request lists {requested} of SKU {sku}, but only {available} can be returned. If you have not reported their shipment yet, report it first and then retry.",
+			"exchange":        "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped. Use the SKUs listed in the reservation's lines, and retry with a new Idempotency-Key.",
+			"ship":            "The request lists {requested} of SKU {sku}, but only {available} can still be shipped. Read the reservation, and correct the lines.",
+			"return":          "The request lists {requested} of SKU {sku}, but only {available} can be returned. If you have not reported their shipment yet, report it first and then retry.",
+			"cancel_shipment": "The request lists {requested} of SKU {sku}, but only {available} have shipped and not been returned. Read the reservation, and correct the lines.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
@@ -197,7 +202,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation size limit reached",
-			What:   "A reservation can have at most 32 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each.",
+			What:   "A reservation can have at most 2,000 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each. Before the cluster is upgraded to format version 6, the limit is 32 SKUs.",
 			Do:     "Create a new reservation for the additional units, and use /return for the units that the buyer no longer wants.",
 		},
 	},
@@ -209,9 +214,10 @@ var rejectionDefinitions = []definition{
 			"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} no longer has enough stock: {requested} needed, {available} available. Create a new reservation if the buyer still wants the units.",
 		},
 		adviceByOp: map[string]string{
-			anyOp:    "Create a new reservation if the buyer still wants the units.",
-			"return": "Its units were already released, so there is nothing to return.",
-			"ship":   "Only a confirmed reservation can be shipped.",
+			anyOp:             "Create a new reservation if the buyer still wants the units.",
+			"return":          "Its units were already released, so there is nothing to return.",
+			"ship":            "Only a confirmed reservation can be shipped.",
+			"cancel_shipment": "It has no shipment to cancel.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusGone,
@@ -224,7 +230,7 @@ var rejectionDefinitions = []definition{
 		resultCode:     allocator.CodeSKUNotFound,
 		detailTemplate: "SKU {sku} does not exist.",
 		detailTemplateByOp: map[string]string{
-			"put_sku": "SKU {sku} does not exist. To create it, set on_hand or components.",
+			"put_sku": "SKU {sku} does not exist. To create it, set on_hand or components, or set tracked to false.",
 		},
 		adviceByOp: map[string]string{
 			"delete_sku": "Check the spelling (SKUs are case-sensitive). The SKU may already have been deleted.",
@@ -252,6 +258,20 @@ var rejectionDefinitions = []definition{
 			Title:  "Precondition failed",
 			What:   "If-Match does not match the current version of the SKU, the reservation or the sales state, or If-None-Match is * and the SKU already exists. This code is also returned when an import no longer matches its plan parameter, or when a bulk change selects a different number of SKUs than its expect field states.",
 			Do:     "Read the current version, reapply your change, and retry with the new ETag.",
+		},
+	},
+	{
+		resultCode:     allocator.CodeSKUUntracked,
+		detailTemplate: "SKU {sku} is untracked and has no stock.",
+		adviceByOp: map[string]string{
+			"join_waitlist": "It never sells out, so reserve it instead.",
+			"return":        "Set restock_sku to a tracked SKU, or omit it.",
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "SKU is untracked",
+			What:   "The SKU was created with tracked set to false, so it has no stock and never sells out. You cannot restock, adjust or count it, move units from or to it, or join its waitlist.",
+			Do:     "Omit this SKU from stock changes. To track its stock, delete the SKU and create it again.",
 		},
 	},
 	{
@@ -286,6 +306,20 @@ var rejectionDefinitions = []definition{
 			Title:  "SKU already exists",
 			What:   "The SKU already exists, and on_hand can be set only when a SKU is created.",
 			Do:     "Omit on_hand to update the policy. To add units, use /restock. To record an inventory count, use /count.",
+		},
+	},
+	{
+		resultCode:     allocator.CodeTrackingFixed,
+		detailTemplate: "Cannot change whether SKU {sku} is tracked, because that is fixed when a SKU is created.",
+		adviceByOp: map[string]string{
+			anyOp:     trackingFixedAdvice,
+			"put_sku": trackingFixedAdvice + RejectedPutKeyAdvice,
+		},
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Tracking cannot be changed",
+			What:   "The request would change the tracked field of an existing SKU. The value is fixed when the SKU is created.",
+			Do:     trackingFixedAdvice,
 		},
 	},
 	{
@@ -449,16 +483,17 @@ var rejectionDefinitions = []definition{
 			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
 		},
 		adviceByOp: map[string]string{
-			anyOp:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
-			"adjust":  "Remove fewer units, or pause the SKU, wait until its open reservations end, and retry with the same Idempotency-Key.",
-			"move":    "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
-			"put_sku": lowerSafetyStockAdvice + RejectedPutKeyAdvice, "patch_sku": lowerSafetyStockAdvice,
+			anyOp:         "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
+			"adjust":      "If the units are really gone, set allow_negative to record the excess as a shortfall. Otherwise, remove fewer units, or pause the SKU and wait until its open reservations end. You can retry with the same Idempotency-Key.",
+			"change_skus": "Use a smaller quantity, or wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
+			"move":        "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
+			"put_sku":     lowerSafetyStockAdvice + RejectedPutKeyAdvice, "patch_sku": lowerSafetyStockAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Units are reserved or committed",
 			What:   "The SKU has too few available units for this adjustment, move or safety stock increase. Deleting a SKU returns this code while the SKU has reserved or backordered units. If you report shipments, committed units also prevent the deletion.",
-			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. A rejected adjustment does not use up its Idempotency-Key, so you can send that key again. For a move or a PUT request, use a new key.",
+			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. To record a loss that has already happened, set allow_negative on the adjustment or bulk change. A rejected adjustment does not use up its Idempotency-Key, so you can send that key again. For a move or a PUT request, use a new key.",
 		},
 	},
 	{

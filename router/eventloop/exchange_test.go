@@ -1,0 +1,14 @@
+package eventloop
+
+import "testing"
+
+// TestResetReleasesLargeBody checks that a connection does not keep the memory of a large response.
+func TestResetReleasesLargeBody(t *testing.T) {
+	for size, want := range map[int]int{maxReusedBodyBytes: maxReusedBodyBytes, maxReusedBodyBytes + 1: 0} {
+		r := Response{Body: make([]byte, size)}
+		r.Reset()
+		if cap(r.Body) != want {
+			t.Errorf("Reset kept %d bytes of a body of %d bytes, want %d", cap(r.Body), size, want)
+		}
+	}
+}

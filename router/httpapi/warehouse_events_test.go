@@ -1,0 +1,136 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+// TestLossBeyondAvailableStock records a loss with and without allow_negative, for one SKU and in bulk.
+func TestLossBeyondAvailableStock(t *testing.T) {
+	const (
+		loss        = `{"delta":-13,"reason":"stolen"}`
+		allowedLoss = `{"delta":-13,"reason":"stolen","allow_negative":true}`
+	)
+	h := newUpgradedHarness(t)
+	p := h.do("POST", "/v1/skus/mug/adjust", loss, "Idempotency-Key: k").wantProblem(http.StatusConflict, "below-reserved")
+	if !strings.Contains(p.Detail, "allow_negative") {
+		t.Errorf("the error is %q, want it to mention allow_negative", p.Detail)
+	}
+	for range 2 {
+		h.do("POST", "/v1/skus/mug/adjust", allowedLoss, "Idempotency-Key: k").wantStatus(http.StatusOK)
+	}
+	h.do("POST", "/v1/skus/mug/adjust", loss, "Idempotency-Key: k").wantStatus(http.StatusUnprocessableEntity)
+	if got, want := h.stockLevels("mug"), (api.Sums{Booked: -3, Short: 3}); got != want {
+		t.Errorf("the stock levels are %+v, want %+v", got, want)
+	}
+
+	rejected := h.postBulk("/v1/bulk", `{"skus":["mug"],"delta":-2}`, "Idempotency-Key: first")
+	if rejected.Refused != 1 || !strings.Contains(rejected.Reasons[0].Detail, "allow_negative") {
+		t.Errorf("the bulk change returned %+v, want a rejection that mentions allow_negative", rejected)
+	}
+	change := h.postBulk("/v1/bulk", `{"skus":["mug"],"delta":-2,"allow_negative":true}`, "Idempotency-Key: second")
+	if got := h.stockLevels("mug").Short; got != 5 {
+		t.Errorf("the shortfall after the bulk change is %d, want 5", got)
+	}
+	h.undoBulk(change)
+	if got := h.stockLevels("mug").Short; got != 3 {
+		t.Errorf("the shortfall after the undo is %d, want 3", got)
+	}
+}
+
+// TestWarehouseEventsRequireFormat6 checks that no shard receives a command that a node of format 5 cannot apply.
+func TestWarehouseEventsRequireFormat6(t *testing.T) {
+	h := newHarness(t)
+	order := h.sellUnits("mug", 1, "ann")
+	h.members.cluster.Format = format.Version5
+	before := h.shards.AppliedCommandCount()
+	for _, request := range []struct{ method, path, body string }{
+		{"PUT", "/v1/skus/new", `{"tracked":false}`},
+		{"PUT", "/v1/skus/new", `{"on_hand":-1}`},
+		{"POST", "/v1/skus/mug/adjust", `{"delta":-1,"reason":"lost","allow_negative":true}`},
+		{"POST", "/v1/bulk", `{"all":true,"delta":-1,"allow_negative":true}`},
+		{"POST", order + "/cancel-shipment", `{"happened_at":"2026-01-01T00:00:00Z"}`},
+		{"POST", "/v1/reservations", cartOf(33)},
+	} {
+		h.do(request.method, request.path, request.body, "Idempotency-Key: k").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
+	}
+	if got := h.shards.AppliedCommandCount() - before; got != 0 {
+		t.Errorf("the shards applied %d commands, want none", got)
+	}
+}
+
+// TestCancelShipment cancels a shipment with a single request and with a batch, and checks the event.
+func TestCancelShipment(t *testing.T) {
+	h := newUpgradedHarness(t)
+	order := h.sellUnits("mug", 3, "ann")
+	h.do("POST", order+"/ship", "").wantStatus(http.StatusOK)
+	cursor := h.currentEventCursor()
+	happenedAt := fmt.Sprintf(`"happened_at":%q`, api.Time(fakeNow))
+	body := `{"lines":[{"sku":"mug","quantity":1}],` + happenedAt + `}`
+	h.do("POST", order+"/cancel-shipment", body).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	h.do("POST", order+"/cancel-shipment", `{}`, "Idempotency-Key: k").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	h.do("POST", order+"/cancel-shipment", body, "Idempotency-Key: k").wantStatus(http.StatusOK)
+
+	all := h.eventsAfter(cursor)
+	i := slices.IndexFunc(all, func(e api.Event) bool { return e.Type == api.EventShipmentCanceled })
+	if i < 0 {
+		t.Fatalf("got the events %+v, want one of type %s", all, api.EventShipmentCanceled)
+	}
+	if receipt := all[i].Data.Receipt; receipt.Lines[0].Quantity != 1 || receipt.Shipped[0].Quantity != 2 {
+		t.Errorf("the event has the receipt %+v, want 1 canceled and 2 shipped units", receipt)
+	}
+
+	action := fmt.Sprintf(`{"op":"cancel_shipment","id":%q,%s`, strings.TrimPrefix(order, "/v1/reservations/"), happenedAt)
+	var batch api.BatchAnswer
+	h.do("POST", "/v1/actions/batch", `{"actions":[`+action+`},`+action+`,"idempotency_key":"rest"}]}`).decode(&batch)
+	if got := batch.Results; got[0].Status != http.StatusBadRequest || got[1].Status != http.StatusOK {
+		t.Errorf("the batch returned %+v, want status 400 without a key and 200 with one", got)
+	}
+	if got := h.stockLevels("mug"); got.OnHand != 10 || got.Committed != 3 {
+		t.Errorf("the stock levels are %+v, want 10 units on hand, of which 3 are committed", got)
+	}
+}
+
+// TestRestockSKUValidation checks that restock_sku is accepted only in a return of shipped units that has a key.
+func TestRestockSKUValidation(t *testing.T) {
+	const (
+		lines = `[{"sku":"demo","quantity":1,"restock_sku":"mug"}]`
+		key   = "Idempotency-Key: k"
+	)
+	order := "/v1/reservations/" + unknownReservationID
+	for _, tc := range []struct{ path, body, header, wantErrorAt string }{
+		{"/v1/reservations", `{"lines":` + lines + `}`, key, "/lines/0/restock_sku"},
+		{order + "/confirm", `{"lines":` + lines + `}`, key, "/lines/0/restock_sku"},
+		{order + "/change", `{"lines":` + lines + `}`, key, "/lines/0/restock_sku"},
+		{order + "/ship", `{"lines":` + lines + `}`, key, "/lines/0/restock_sku"},
+		{order + "/exchange", `{"instead_of":` + lines + `}`, key, "/instead_of/0/restock_sku"},
+		{order + "/return", `{"lines":` + lines + `}`, key, "/from"},
+		{order + "/return", `{"from":"shipped","disposition":"write_off","lines":` + lines + `}`, key, "/disposition"},
+		{order + "/return", `{"from":"shipped","lines":` + lines + `}`, "Accept: */*", "Idempotency-Key"},
+	} {
+		newHarness(t).checkInvalidRequest(newRequest("POST", tc.path, tc.body, tc.header), []string{tc.wantErrorAt})
+	}
+}
+
+// TestRestockSKUNeedsPermission checks that a restricted token cannot put returned units into a SKU of others.
+func TestRestockSKUNeedsPermission(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
+	h.upgrade()
+	h.createSKU("demo:outlet", 0)
+	order := "/v1/reservations/" + h.do("POST", "/v1/reservations", reserveOneDemo, headers["own"]).wantReservation(http.StatusCreated).ID
+	h.do("POST", order+"/confirm", "", headers["own"]).wantStatus(http.StatusOK)
+	h.do("POST", order+"/ship", "", headers["own"]).wantStatus(http.StatusOK)
+	returnInto := func(sku string) *testResponse {
+		body := fmt.Sprintf(`{"from":"shipped","lines":[{"sku":"demo","quantity":1,"restock_sku":%q}]}`, sku)
+		return h.do("POST", order+"/return", body, headers["own"], "Idempotency-Key: k")
+	}
+	returnInto("mug").wantProblem(http.StatusForbidden, problems.Forbidden)
+	returnInto("demo:outlet").wantStatus(http.StatusOK)
+}
