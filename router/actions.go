@@ -18,6 +18,7 @@ func (r *reservationOps) ActAsync(ctx context.Context, a *api.Action, done func(
 		done(allocator.Result{}, err)
 		return PendingRequest{}
 	}
+	p.permits.addCartLines(lineCountOf(a), 0)
 	return r.submit(ctx, priorityHighest, p, done)
 }
 
@@ -27,8 +28,12 @@ func (r *reservationOps) Act(ctx context.Context, a *api.Action) (allocator.Resu
 	if err != nil {
 		return allocator.Result{}, err
 	}
+	p.permits.addCartLines(lineCountOf(a), 0)
 	return r.submitAndWait(ctx, priorityHighest, p)
 }
+
+// lineCountOf returns the number of lines in all lists of an action.
+func lineCountOf(a *api.Action) int { return len(a.Lines) + len(a.InsteadOf) }
 
 // actionProposal encodes an action for the shard that the reservation ID names. It returns an *Invalid for an
 // invalid action, the error of parseReservationID for a bad ID, and an *Unavailable if the action needs a newer format.
@@ -43,6 +48,10 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	}
 	if search != nil && a.Op != api.ActionChange && a.Op != api.ActionExchange {
 		return nil, invalidField(api.FieldAt("/lines", exactLinesRequiredDetail))
+	}
+	restocks, err := r.returnRestocks(a, id)
+	if err != nil {
+		return nil, err
 	}
 	var cmd allocator.Command
 	switch a.Op {
@@ -60,9 +69,11 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	case api.ActionExchange:
 		cmd, err = r.exchangeCommand(a, id, lines, search)
 	case api.ActionReturn:
-		cmd, err = r.returnCommand(a, id, lines)
+		cmd, err = r.returnCommand(a, id, lines, restocks)
 	case api.ActionShip:
 		cmd, err = r.shipCommand(a, id, lines), r.requireFormat4()
+	case api.ActionCancelShipment:
+		cmd, err = r.cancelShipmentCommand(a, id, lines), r.requireFormat(format.Version6)
 	}
 	if err == nil {
 		err = r.checkMovementTime("/happened_at", a.HappenedAt)
@@ -72,6 +83,7 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	}
 	p := newProposal(id.Shard, cmd)
 	p.search = search
+	p.restocks = restocks
 	return p, nil
 }
 
@@ -95,8 +107,7 @@ func (r *reservationOps) changeCommand(
 	}
 	if search != nil {
 		cmd.HasAlternatives = true
-		cmd.NoBackorder = search.inStockMask(lines)
-		search.isReservationChange = true
+		cmd.NoBackorder = search.attempt.noBackorder
 	}
 	if cmd.HasNewReference {
 		cmd.NewReference = *a.Reference
@@ -121,6 +132,9 @@ func (r *reservationOps) exchangeCommand(
 		return nil, invalidField(api.FieldAt("/instead_of", "cannot be combined with at_least, because the order could end up with fewer units than the buyer paid for"))
 	}
 	returned, err := mergeLines(a.InsteadOf)
+	if err := cmp.Or(err, r.checkCartSize("/instead_of", len(returned))); err != nil {
+		return nil, err
+	}
 	cmd := &allocator.Exchange{
 		Key:          r.hasher.commandKey(domainExchange, id.String(), a.IdempotencyKey),
 		KeyTime:      keyTime(a.IdempotencyKey),
@@ -131,21 +145,22 @@ func (r *reservationOps) exchangeCommand(
 			newCanonicalBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)),
 	}
 	if search != nil {
-		cmd.HasAlternatives, cmd.NoBackorder = true, search.inStockMask(lines)
-	}
-	for _, l := range returned {
-		mayUseSKU := func(line cartLine) bool { return search.lineMayUse(&line, string(l.SKU)) }
-		if search != nil && slices.ContainsFunc(search.cartLines, mayUseSKU) {
-			return nil, sameSKUExchangeError(l.SKU)
+		cmd.HasAlternatives, cmd.NoBackorder = true, search.attempt.noBackorder
+		for i := range search.lines {
+			for _, sku := range search.lines[i].candidates {
+				if containsSKU(returned, allocator.SKU(sku)) {
+					return nil, sameSKUExchangeError(allocator.SKU(sku))
+				}
+			}
 		}
 	}
-	return cmd, cmp.Or(err, checkExchangeSKUsDiffer(cmd), r.requireFormat(format.Version5))
+	return cmd, cmp.Or(checkExchangeSKUsDiffer(lines, returned), r.requireFormat(format.Version5))
 }
 
-// checkExchangeSKUsDiffer returns an *Invalid if an exchange both reserves and returns the same SKU.
-func checkExchangeSKUsDiffer(cmd *allocator.Exchange) error {
-	for _, l := range cmd.RemovedLines {
-		if slices.ContainsFunc(cmd.Lines, func(o allocator.Line) bool { return o.SKU == l.SKU }) {
+// checkExchangeSKUsDiffer returns an *Invalid if an exchange both adds and removes the same SKU. Both lists are sorted.
+func checkExchangeSKUsDiffer(added, removed []allocator.Line) error {
+	for _, l := range removed {
+		if containsSKU(added, l.SKU) {
 			return sameSKUExchangeError(l.SKU)
 		}
 	}
@@ -156,12 +171,13 @@ func sameSKUExchangeError(sku allocator.SKU) error {
 	return invalidField(api.FieldAt("/instead_of", "lists SKU "+string(sku)+", which is also in lines: list only the difference"))
 }
 
-// returnCommand builds the command that returns sold units.
+// returnCommand builds the command that returns sold units. If there are restocks, the command writes the units off
+// (see return_restock.go).
 //
 // Before format 4, a reservation cannot change its buyer, so all reservations of a buyer are on the buyer's home
 // shard. The router can then reject a wrong buyer ID from the shard number alone.
 func (r *reservationOps) returnCommand(
-	a *api.Action, id allocator.ReservationID, lines []allocator.Line,
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line, restocks []returnRestock,
 ) (*allocator.Return, error) {
 	body := newCanonicalBody(domainReturn).lines(lines)
 	if a.BuyerID != "" {
@@ -178,7 +194,7 @@ func (r *reservationOps) returnCommand(
 	}
 	cmd := &allocator.Return{
 		Key:         r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey),
-		Fingerprint: r.hasher.fingerprint(body),
+		Fingerprint: r.hasher.fingerprint(body.restocks(restocks)),
 		ID:          id,
 		Lines:       lines,
 	}
@@ -187,7 +203,8 @@ func (r *reservationOps) returnCommand(
 		cmd.KeyTime = keyTimeIfPartial(a, lines)
 		cmd.Buyer = r.hasher.buyerHash(a.BuyerID)
 		cmd.WithoutClientKey = a.IdempotencyKey == ""
-		cmd.From, cmd.WriteOff = returnSources[a.From], a.Disposition == api.DispositionWriteOff
+		cmd.From = returnSources[a.From]
+		cmd.WriteOff = a.Disposition == api.DispositionWriteOff || len(restocks) > 0
 		cmd.At = allocator.Millis(a.HappenedAt)
 	}
 	return cmd, nil
@@ -218,4 +235,19 @@ func (r *reservationOps) shipCommand(
 		cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainShip).lines(lines))
 	}
 	return cmd
+}
+
+// cancelShipmentCommand builds the command that makes shipped units unshipped again. Unlike a shipment, it is not
+// idempotent by itself without lines, because the units may have shipped again in the meantime.
+func (r *reservationOps) cancelShipmentCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line,
+) *allocator.CancelShipment {
+	return &allocator.CancelShipment{
+		Key:         r.hasher.commandKey(domainCancelShipment, id.String(), a.IdempotencyKey),
+		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainCancelShipment).lines(lines)),
+		KeyTime:     keyTime(a.IdempotencyKey),
+		ID:          id,
+		Lines:       lines,
+		At:          allocator.Millis(a.HappenedAt),
+	}
 }

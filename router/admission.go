@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"stockade/router/api"
+	"stockade/allocator"
 	"stockade/shard/shardrpc"
 )
 
@@ -24,9 +24,11 @@ const (
 type permits struct {
 	inFlight int64 // The number of operations that do not wait for units.
 	waiting  int64 // The number of reservations that may wait for units.
-	// extraCartLines counts the cart lines after the first of each reservation in inFlight. Each line can need a
+	// extraCartLines counts the cart lines after the first of each operation in inFlight. Each line can need a
 	// transfer, so a cart costs about as much as one reservation per line.
 	extraCartLines int64
+	// extraWaitingWeight is what the large carts in waiting weigh beyond one reservation each.
+	extraWaitingWeight int64
 }
 
 // onePermit is the capacity that a read, or another operation without a proposal, takes.
@@ -41,12 +43,17 @@ func (n *permits) addRequest(wait time.Duration) {
 	}
 }
 
-// addExtraCartLines counts the extra lines of a reservation. Reservations that wait for units have a separate limit.
-func (n *permits) addExtraCartLines(req *api.ReserveBatchItem) {
-	if req.WaitMS == 0 && len(req.Lines) > 1 {
-		n.extraCartLines += int64(len(req.Lines) - 1)
+// addCartLines adds the weight of a command's lines to its permit.
+func (n *permits) addCartLines(lines int, wait time.Duration) {
+	if wait > 0 {
+		n.extraWaitingWeight += int64(allocator.CartWeight(lines) - 1)
+	} else {
+		n.extraCartLines += int64(max(0, lines-1))
 	}
 }
+
+// waitingCost returns how much of the limit on waiting requests a request uses.
+func (n *permits) waitingCost() int64 { return n.waiting + n.extraWaitingWeight }
 
 // inFlightCost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the
 // limit, so that an idle router admits the largest valid batch.
@@ -60,12 +67,12 @@ func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) err
 	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
 		return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
 	}
-	if !r.waitLimiter.tryAcquire(n.waiting) {
+	if !r.waitLimiter.tryAcquire(n.waitingCost()) {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true, TooManyWaitingRequests: true}
 	}
 	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimit-r.inFlightLimit/int64(prio) {
 		r.inFlight.Add(-r.inFlightCost(n))
-		r.waitLimiter.connectedRequests.Add(-n.waiting)
+		r.waitLimiter.connectedRequests.Add(-n.waitingCost())
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	}
 	r.metrics.inFlight.Add(float64(n.inFlight))
@@ -80,7 +87,7 @@ func (r *core) releasePermits(n permits) {
 	r.inFlight.Add(-r.inFlightCost(n))
 	r.metrics.inFlight.Sub(float64(n.inFlight))
 	if n.waiting != 0 {
-		r.waitLimiter.connectedRequests.Add(-n.waiting)
+		r.waitLimiter.connectedRequests.Add(-n.waitingCost())
 		r.metrics.waiting.Sub(float64(n.waiting))
 	}
 }

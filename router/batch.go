@@ -14,8 +14,9 @@ import (
 func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem) ([]BatchOutcome, error) {
 	var needed permits
 	for i := range reqs {
-		needed.addRequest(time.Duration(reqs[i].WaitMS) * time.Millisecond)
-		needed.addExtraCartLines(&reqs[i])
+		wait := time.Duration(reqs[i].WaitMS) * time.Millisecond
+		needed.addRequest(wait)
+		needed.addCartLines(len(reqs[i].Lines), wait)
 	}
 	return r.runBatch(ctx, priorityReservation, needed, func(i int) (*proposal, error) {
 		return r.reserveProposal(&reqs[i])
@@ -26,6 +27,9 @@ func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBat
 // reservation may take effect in any order. If it returns an error, nothing was applied.
 func (r *reservationOps) ActBatch(ctx context.Context, actions []api.Action) ([]BatchOutcome, error) {
 	needed := permits{inFlight: int64(len(actions))}
+	for i := range actions {
+		needed.addCartLines(lineCountOf(&actions[i]), 0)
+	}
 	return r.runBatch(ctx, priorityHighest, needed, func(i int) (*proposal, error) {
 		return r.actionProposal(&actions[i])
 	})
@@ -54,7 +58,7 @@ func (r *reservationOps) runBatch(
 			pending.Done()
 		})
 		sent = append(sent, p)
-		r.dispatcher.Propose(&p.Proposal)
+		p.send()
 	}
 	unwatch := context.AfterFunc(ctx, func() {
 		for _, p := range sent {

@@ -16,7 +16,7 @@ import (
 
 // A bundle is a SKU with a policy and no stock. Its anchor shard stores the list of components in the SKU's
 // metadata. Shards reject a reservation of a bundle, and the router then reserves the components instead (see
-// cart_retry.go).
+// cart_search.go).
 
 // bundleMetadata is the metadata that the anchor shard stores for a bundle. It wraps the client's own metadata.
 type bundleMetadata struct {
@@ -183,7 +183,7 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		b.result.MayReturn = true
 		for _, c := range b.components {
 			sku := allocator.SKU(c.SKU)
-			b.maxBundles = min(b.maxBundles, int64(availableWithoutDoubleCounting(parts[sku].Cut))/c.Quantity)
+			b.maxBundles = min(b.maxBundles, bundlesFromComponent(parts[sku].Cut, c.Quantity))
 			part, err := r.computeAvailability(sku, allocator.Quantity(c.Quantity), parts[sku], asOf)
 			if err != nil { // The component was deleted in the meantime.
 				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}
@@ -193,6 +193,14 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		b.result.MayReturn = b.result.MayReturn && b.result.SoldOut
 	}
 	return nil
+}
+
+// bundlesFromComponent returns the number of bundles that the stock of one component allows.
+func bundlesFromComponent(cut allocator.Cut, unitsPerBundle int64) int64 {
+	if slices.ContainsFunc(cut, func(r allocator.BucketReport) bool { return r.IsAnchor && r.Policy.Untracked }) {
+		return int64(allocator.UntrackedAvailable)
+	}
+	return int64(availableWithoutDoubleCounting(cut)) / unitsPerBundle
 }
 
 // saleStatusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.

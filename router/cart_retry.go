@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -12,47 +13,44 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// tryNextCartPlan sends the next attempt for a cart with flexible lines or bundles, after the shard has rejected the
-// previous one. It returns false if resp is the final response to the request.
+// maxSupplyReadTime limits how long a cart search waits for a shard that does not respond to a read. The read also
+// takes at most half of the request's remaining time, which leaves the rest for the next attempt.
+const maxSupplyReadTime = time.Second
+
+// tryNextCartPlan continues the search for a cart with flexible lines or bundles, after the shard has rejected an
+// attempt. It returns false if resp is the final response to the request.
 func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
-	isBundle := allocator.ResultCode(resp.Result) == allocator.CodeSKUHasComponents
-	if p.search == nil && !isBundle {
+	if p.search == nil && allocator.ResultCode(resp.Result) != allocator.CodeSKUHasComponents {
 		return false
 	}
 	res, err := decodeResponse(resp)
 	rejection, rejected := errors.AsType[*Rejection](err)
-	if !rejected || res.Replayed || p.finished.Load() {
+	if !rejected || res.Replayed || p.finished.Load() || !p.startCartSearch() {
 		return false
 	}
-	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
-	if p.search == nil && !p.startCartSearch(command) {
-		return false
-	}
-	if isBundle && p.search.components[string(rejection.SKU)] == nil {
-		go p.expandBundle(string(rejection.SKU), command)
-		return true
-	}
-	isChangeOrExchange := command.Kind() != allocator.KindReserve
-	if isChangeOrExchange && p.search.sentFinalAttempt {
-		return false
-	}
-	unfilled, retry := p.search.replan(rejection)
+	c := p.search
 	switch {
-	case unfilled != nil && !p.search.waitUntil.IsZero():
-		p.waitOnAllCandidates(command, unfilled)
-	case retry || isChangeOrExchange:
-		// The final attempt repeats the cart, so that the shard stores the rejection.
-		p.search.sentFinalAttempt = !retry
-		p.proposePlannedLines(command)
+	case c.recordRejection(rejection):
+		go p.replan(resp, rejection)
+	case c.needsFinalAttempt() && !c.attempt.isFinal:
+		c.attempt.isFinal = true
+		p.proposeAttempt(c.attempt)
 	default:
 		return false
 	}
 	return true
 }
 
-// startCartSearch starts a cart search for a request with only fixed lines, after one of its SKUs has turned out to
-// be a bundle. It returns false if the command does not reserve units.
-func (p *proposal) startCartSearch(command allocator.Command) bool {
+// needsFinalAttempt reports whether the shard must store the request's rejection. See cartAttempt.isFinal.
+func (c *cartSearch) needsFinalAttempt() bool { return c.command.Kind() != allocator.KindReserve }
+
+// startCartSearch prepares the search after the first rejection. A request with only fixed lines has no search until
+// one of its SKUs turns out to be a bundle. It returns false if the command does not reserve units.
+func (p *proposal) startCartSearch() bool {
+	if p.search != nil && p.search.command != nil {
+		return true
+	}
+	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
 	var lines []allocator.Line
 	switch command := command.(type) {
 	case *allocator.Reserve:
@@ -64,77 +62,124 @@ func (p *proposal) startCartSearch(command allocator.Command) bool {
 	default:
 		return false
 	}
-	p.search = newCartSearch()
-	p.search.waitUntil = p.WaitQueueDeadline
-	for _, l := range lines {
-		line := newCartLine(api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
-		p.search.cartLines = append(p.search.cartLines, line)
+	if p.search == nil {
+		cartLines := make([]cartLine, len(lines))
+		for i, l := range lines {
+			cartLines[i] = newCartLine(api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
+		}
+		p.search = p.router.newCartSearch(cartLines)
+		p.search.attempt.lines = lines
+		p.search.waitUntil = p.WaitQueueDeadline
 	}
+	p.search.command = command
 	return true
 }
 
-// expandBundle reads the components of a bundle and sends an attempt that reserves them instead. It blocks, so it
-// runs on its own goroutine, which ends by the request's deadline.
-func (p *proposal) expandBundle(sku string, command allocator.Command) {
-	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
-	defer cancel()
-	anchorShard := allocator.AnchorShard(allocator.SKU(sku), p.router.anchorShardCount)
-	anchor, err := p.router.dispatcher.ReadBucket(ctx, anchorShard, allocator.SKU(sku), false)
-	components, _ := ComponentsAndMetadata(&anchor)
+// replan reads the supply after a rejection, and proposes the best cart that it allows. It blocks, so it runs on its
+// own goroutine, which ends before the request's deadline.
+func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
+	c := p.search
+	ctx, cancel := context.WithTimeout(context.Background(), min(maxSupplyReadTime, time.Until(p.Deadline)/2))
+	p.router.readSupply(ctx, c.lines, &c.supply)
+	cancel()
+
+	plan := planCart(c.lines, &c.supply)
+	if c.shouldWait(plan) {
+		p.waitOnAllCandidates(plan)
+		return
+	}
+	next, err := p.attemptFor(plan)
 	switch {
 	case err != nil:
-		p.fail(asUnavailable(err))
-		return
-	case len(components) == 0: // The bundle was deleted after the rejection.
-		p.fail(&Rejection{Code: allocator.CodeSKUNotFound, SKU: allocator.SKU(sku)})
-		return
-	}
-	for i := 0; i < len(components) && p.checkSKUAccess != nil; i++ {
-		if err := p.checkSKUAccess(components[i].SKU); err != nil {
-			p.fail(err)
-			return
-		}
-	}
-	p.search.components[sku] = components
-	p.proposePlannedLines(command)
-}
-
-// proposePlannedLines proposes the command with the lines that the cart search has currently planned.
-func (p *proposal) proposePlannedLines(command allocator.Command) {
-	next, err := p.buildAttempt(command)
-	if err != nil {
 		p.fail(err)
-		return
+	case c.needsFinalAttempt():
+		next.isFinal = len(plan.unfilled) > 0
+		p.proposeAttempt(next)
+	case slices.Equal(next.lines, c.attempt.lines) && c.confirmsUnfilledLine(&next, rejection):
+		c.attempt = next // The shard has just rejected the closest cart.
+		p.finish(resp)
+	default:
+		p.proposeAttempt(next)
 	}
-	p.router.dispatcher.Propose(next)
 }
 
-// buildAttempt returns a proposal for the command with the currently planned lines. It returns an *Invalid if those
-// lines are not a valid cart, and an *Unavailable if they need a newer format.
-func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, error) {
-	lines, err := p.search.commandLines()
-	switch cmd := command.(type) {
+// attemptFor converts a plan to an attempt that this request may propose. It returns the error of the access check if
+// the plan uses a bundle with a forbidden component, an *Invalid if the lines are not a valid cart, and an *Unavailable
+// if they need a newer format.
+func (p *proposal) attemptFor(plan cartPlan) (cartAttempt, error) {
+	if err := p.checkComponentAccess(plan); err != nil {
+		return cartAttempt{}, err
+	}
+	attempt, err := p.search.attemptFor(plan)
+	err = cmp.Or(err, p.router.checkCartSize("/lines", max(len(attempt.lines), len(attempt.bundles))))
+	switch cmd := p.search.command.(type) {
 	case *allocator.Reserve:
-		next := *cmd
-		next.Lines = lines
-		next.HasAlternatives = true
-		next.NoBackorder = p.search.inStockMask(lines)
-		// A purchase token is valid only for the first candidate SKU and its components.
-		isUsed := func(option candidate) bool { return option.plannedUnits > 0 }
-		next.HasPurchaseToken = next.HasPurchaseToken && !slices.ContainsFunc(p.search.cartLines[0].candidates[1:], isUsed)
-		if next.HasPurchaseToken && len(lines) > 1 {
+		if cmd.HasPurchaseToken && !attempt.usesAlternative && len(attempt.lines) > 1 {
 			err = cmp.Or(err, p.router.requireFormat(format.Version5))
 		}
-		command = &next
-	case *allocator.Change:
-		cmd.Lines = lines
-		cmd.HasAlternatives = !p.search.sentFinalAttempt
-		cmd.NoBackorder = p.search.inStockMask(lines)
 	case *allocator.Exchange:
-		cmd.Lines = lines
-		cmd.HasAlternatives = !p.search.sentFinalAttempt
-		cmd.NoBackorder = p.search.inStockMask(lines)
-		err = cmp.Or(err, checkExchangeSKUsDiffer(cmd))
+		err = cmp.Or(err, checkExchangeSKUsDiffer(attempt.lines, cmd.RemovedLines))
+	}
+	return attempt, err
+}
+
+// checkComponentAccess applies the request's access check to the components of the bundles that a plan uses.
+func (p *proposal) checkComponentAccess(plan cartPlan) error {
+	if p.checkSKUAccess == nil {
+		return nil
+	}
+	for i := range p.search.lines {
+		for n, candidate := range p.search.lines[i].candidates {
+			if plan.units[i][n] == 0 {
+				continue
+			}
+			for _, part := range p.search.supply.of(candidate).components {
+				if err := p.checkSKUAccess(part.SKU); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// proposeAttempt sends an attempt that does not wait.
+func (p *proposal) proposeAttempt(attempt cartAttempt) {
+	p.search.attempt = attempt
+	p.router.dispatcher.Propose(p.proposalFor(&attempt))
+}
+
+// proposalFor returns a proposal of the request's command with the lines of an attempt.
+func (p *proposal) proposalFor(attempt *cartAttempt) *shardrpc.Proposal {
+	noBackorder := attempt.noBackorder
+	if attempt.isFinal {
+		noBackorder = allocator.LineSet{} // The set requires HasAlternatives.
+	}
+	var command allocator.Command
+	switch first := p.search.command.(type) {
+	case *allocator.Reserve:
+		cmd := *first
+		cmd.Lines = attempt.lines
+		cmd.Bundles = attempt.bundles
+		cmd.NoBackorder = noBackorder
+		cmd.HasAlternatives = true
+		// A purchase token is valid only for the first candidate SKU and its components.
+		cmd.HasPurchaseToken = cmd.HasPurchaseToken && !attempt.usesAlternative
+		command = &cmd
+	case *allocator.Change:
+		cmd := *first
+		cmd.Lines = attempt.lines
+		cmd.Bundles = attempt.bundles
+		cmd.NoBackorder = noBackorder
+		cmd.HasAlternatives = !attempt.isFinal
+		command = &cmd
+	case *allocator.Exchange:
+		cmd := *first
+		cmd.Lines = attempt.lines
+		cmd.Bundles = attempt.bundles
+		cmd.NoBackorder = noBackorder
+		cmd.HasAlternatives = !attempt.isFinal
+		command = &cmd
 	}
 	return &shardrpc.Proposal{
 		Shard:              p.Shard,
@@ -144,5 +189,5 @@ func (p *proposal) buildAttempt(command allocator.Command) (*shardrpc.Proposal, 
 		Abandoned:          p.Abandoned,
 		Done:               p.Done,
 		Span:               p.Span,
-	}, err
+	}
 }

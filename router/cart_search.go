@@ -1,151 +1,109 @@
 package router
 
 import (
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
-// cartSearch finds the SKUs and quantities for a cart with bundles or flexible lines (any_of, at_least).
+// cartSearch finds the SKUs and quantities for a cart with bundles or flexible lines (any_of, at_least). Shards know
+// only ordinary carts, so the router proceeds as follows:
 //
-// The router sends the best cart that may still be possible as an ordinary command. Each rejection reveals an upper
-// bound for one SKU, from which the router plans the next attempt. This has two consequences:
-//   - All attempts have the request's idempotency key. If an earlier attempt succeeded, the home shard replays its
-//     result.
-//   - A SKU is skipped only after the home shard has rejected it, taking the stock of all other shards into
-//     account.
+//  1. It proposes the first candidate of each line. A success or a replay therefore takes one proposal and no read.
+//  2. After a rejection that another cart could avoid, it reads all candidates in one batch (cart_supply.go).
+//  3. It plans the best cart that this supply allows (cart_plan.go), and proposes it (cart_retry.go). After another
+//     rejection, it repeats steps 2 and 3 with a lower supply, until the request's deadline.
+//  4. If no cart is possible, it proposes the closest one, because only the home shard may reject a request. A request
+//     with wait_ms waits first (cart_wait.go).
 //
-// cart_plan.go chooses the best cart, and cart_retry.go sends the attempts. If a line cannot be filled, the request
-// can wait for all of the line's SKUs at once (see cart_wait.go).
+// All attempts have the request's idempotency key and fingerprint, so at most one of them takes units. One goroutine at
+// a time uses a cartSearch.
 type cartSearch struct {
-	cartLines   []cartLine
-	components  map[string][]api.Component // The components of each SKU that has turned out to be a bundle.
-	boundsBySKU map[string]stockBounds     // The bounds for each SKU that was rejected.
-	// The end of the wait for units. It is zero if the request may not wait, or has waited already.
+	lines         []cartLine
+	clusterFormat format.Version
+	supply        cartSupply
+	attempt       cartAttempt       // The attempt that was proposed last.
+	command       allocator.Command // The command of the first attempt. It is decoded after the first rejection.
+
+	// The end of the wait for units. It is zero if the request may not wait, or has waited until the end.
 	waitUntil time.Time
 
-	supportsInStockMask bool // The cluster's format supports lines that must not be backordered.
-	// The cart belongs to a change, so it includes units that are already reserved.
-	isReservationChange bool
-	// The last attempt of a change or exchange was sent, as a cart without alternatives.
-	sentFinalAttempt bool
+	// acceptedByName holds the quantities of the SKUs in attempts that were rejected only for naming a bundle. Before
+	// format 6, such an attempt is the only validation of a bundle's own policy.
+	acceptedByName map[allocator.SKU]allocator.Quantity
 }
 
-func newCartSearch() *cartSearch {
-	return &cartSearch{components: make(map[string][]api.Component), boundsBySKU: make(map[string]stockBounds)}
+// cartAttempt is a plan in the form that a command needs.
+type cartAttempt struct {
+	lines       []allocator.Line
+	bundles     []allocator.Line  // See allocator.Reserve.Bundles.
+	noBackorder allocator.LineSet // See allocator.Reserve.NoBackorder.
+	unfilled    []int             // See cartPlan.unfilled.
+
+	usesAlternative bool // A line takes units from a candidate other than its first.
+	namesBundles    bool // The lines contain the bundles instead of their components. See cartSearch.acceptedByName.
+	waits           bool // The attempt may stay in the wait queue.
+	// isFinal marks the last attempt of a change or exchange. It has no alternatives, so the shard stores its rejection
+	// under the idempotency key.
+	isFinal bool
 }
 
-// cartSearchFor returns the search for a cart. It returns nil if no line is flexible, and an *Invalid if a SKU
-// appears twice in any_of lists.
-func cartSearchFor(lines []api.Line) (*cartSearch, error) {
-	if !slices.ContainsFunc(lines, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 }) {
-		return nil, nil
-	}
-	c, seen := newCartSearch(), make(map[string]bool)
-	for i, l := range lines {
-		if l.Quantity == 0 {
-			continue
-		}
-		line := newCartLine(l)
-		for j := 0; l.AnyOf != nil && j < len(line.candidates); j++ {
-			sku := line.candidates[j].sku
-			if seen[sku] {
-				return nil, invalidField(api.FieldAt(fmt.Sprintf("/lines/%d/any_of", i), "repeats SKU "+sku+": combine lines that share a SKU into one line"))
+func (r *core) newCartSearch(lines []cartLine) *cartSearch {
+	return &cartSearch{lines: lines, clusterFormat: r.members.Cluster().Format}
+}
+
+// attemptFor converts a plan to an attempt. It returns an *Invalid if a quantity exceeds the maximum.
+func (c *cartSearch) attemptFor(plan cartPlan) (attempt cartAttempt, err error) {
+	attempt.unfilled = plan.unfilled
+	var chosen, expanded, bundles []api.Line
+	hasAlternatives := make(map[string]bool)
+	for i := range c.lines {
+		line := &c.lines[i]
+		for n, units := range plan.units[i] {
+			if units == 0 {
+				continue
 			}
-			seen[sku] = true
-		}
-		c.cartLines = append(c.cartLines, line)
-	}
-	slices.SortStableFunc(c.cartLines, func(a, b cartLine) int {
-		return strings.Compare(a.candidates[0].sku, b.candidates[0].sku)
-	})
-	return c, nil
-}
-
-// commandLines returns the currently planned cart, with each bundle replaced by its components. It returns an
-// *Invalid if the cart exceeds a limit.
-func (c *cartSearch) commandLines() ([]allocator.Line, error) {
-	lines := make([]api.Line, 0, len(c.cartLines))
-	for i := range c.cartLines {
-		for _, option := range c.cartLines[i].candidates {
-			for _, part := range c.components[option.sku] {
-				lines = append(lines, api.Line{SKU: part.SKU, Quantity: option.plannedUnits * part.Quantity})
+			choice := api.Line{SKU: line.candidates[n], Quantity: units}
+			chosen = append(chosen, choice)
+			attempt.usesAlternative = attempt.usesAlternative || n > 0
+			if c.supply.of(choice.SKU).isBundle() {
+				bundles = append(bundles, choice)
 			}
-			if c.components[option.sku] == nil {
-				lines = append(lines, api.Line{SKU: option.sku, Quantity: option.plannedUnits})
+			for sku, unitsPerCandidate := range c.supply.partsOf(choice.SKU) {
+				expanded = append(expanded, api.Line{SKU: sku, Quantity: units * unitsPerCandidate})
+				hasAlternatives[sku] = hasAlternatives[sku] || line.hasAlternatives()
 			}
 		}
 	}
-	merged, err := mergeLines(lines)
-	if err == nil && len(merged) > allocator.MaxLinesFormat5 {
-		err = invalidField(api.FieldAt("/lines", fmt.Sprintf("must have at most %d SKUs, including bundle components and every SKU that a split line uses", allocator.MaxLinesFormat5)))
+	attempt.bundles, err = mergeLines(bundles)
+	if err != nil {
+		return attempt, err
 	}
-	return merged, err
+	if c.clusterFormat < format.Version6 {
+		attempt.namesBundles = slices.ContainsFunc(attempt.bundles, c.mustBeProposedByName)
+		attempt.bundles = nil
+	}
+	if attempt.namesBundles {
+		expanded = chosen
+	}
+	attempt.lines, err = mergeLines(expanded)
+
+	// If a line was chosen for being in stock, a race must not backorder it while another candidate has stock.
+	for i, l := range attempt.lines {
+		mayBeInStock := int64(l.Quantity) <= c.supply.maxUnits(string(l.SKU), false)
+		if hasAlternatives[string(l.SKU)] && mayBeInStock && c.clusterFormat >= format.Version5 {
+			attempt.noBackorder.Add(i)
+		}
+	}
+	return attempt, err
 }
 
-// inStockMask sets bit i if line i of a command must not be backordered. That is the case if the SKU comes from an
-// any_of with alternatives, and no rejection has shown yet that it has too few units in stock.
-func (c *cartSearch) inStockMask(lines []allocator.Line) (bits allocator.LineSet) {
-	for i, l := range lines {
-		if !c.supportsInStockMask || c.sentFinalAttempt {
-			break
-		}
-		sku := string(l.SKU)
-		s, known := c.boundsBySKU[sku]
-		mayBeInStock := !known || int64(l.Quantity) <= s.maxInStock
-		takesSKU := func(option candidate) bool {
-			return option.plannedUnits > 0 && c.unitsOfSKUPerCandidate(option.sku, sku) > 0
-		}
-		hasAlternatives := func(line cartLine) bool {
-			return len(line.candidates) > 1 && slices.ContainsFunc(line.candidates, takesSKU)
-		}
-		if mayBeInStock && slices.ContainsFunc(c.cartLines, hasAlternatives) {
-			bits.Add(i)
-		}
-	}
-	return bits
-}
-
-// unitsOfSKUPerCandidate returns how many units of sku are needed for one unit of item. That is the component's
-// quantity if item is a bundle that contains sku, 1 if both are the same SKU, and 0 otherwise.
-func (c *cartSearch) unitsOfSKUPerCandidate(item, sku string) int64 {
-	if i := slices.IndexFunc(c.components[item], func(part api.Component) bool { return part.SKU == sku }); i >= 0 {
-		return c.components[item][i].Quantity
-	}
-	if item == sku {
-		return 1
-	}
-	return 0
-}
-
-// lineMayUse reports whether a SKU is a candidate of the line, or a component of a candidate.
-func (c *cartSearch) lineMayUse(line *cartLine, sku string) bool {
-	return slices.ContainsFunc(line.candidates, func(option candidate) bool {
-		return c.unitsOfSKUPerCandidate(option.sku, sku) > 0
-	})
-}
-
-// flexibleLines appends the any_of, split and at_least values of a cart to the encoding. It appends nothing if c is
-// nil.
-func (b canonicalBody) flexibleLines(c *cartSearch) canonicalBody {
-	if c == nil {
-		return b
-	}
-	for i := range c.cartLines {
-		line := &c.cartLines[i]
-		if line.AnyOf != nil {
-			b = b.text(strings.Join(*line.AnyOf, "\n")).number(line.Quantity)
-		}
-		if line.InParts() {
-			b = b.text(line.candidates[0].sku).flags(line.Split).number(line.AtLeast)
-		}
-	}
-	return b
+// mustBeProposedByName reports whether the shard has yet to validate a bundle's own policy, before format 6.
+func (c *cartSearch) mustBeProposedByName(bundle allocator.Line) bool {
+	return c.acceptedByName[bundle.SKU] < bundle.Quantity || c.supply.of(string(bundle.SKU)).notForSale
 }
 
 // allowsNextCandidate reports whether a line may try its other SKUs after a rejection with the given code. Limits
@@ -159,59 +117,58 @@ func allowsNextCandidate(code allocator.Code) bool {
 	return false
 }
 
-// replan plans the next attempt after a rejection. retry is false if no other cart is possible. In that case,
-// unfilled is a line that cannot be filled and has a candidate that is merely out of stock, or nil.
-func (c *cartSearch) replan(rejection *Rejection) (unfilled *cartLine, retry bool) {
-	if sku := string(rejection.SKU); c.totalPlannedUnits(sku) == 0 {
-		// A leader that uses format 4 can respond with the result of another attempt, which tried another candidate.
-		return nil, slices.ContainsFunc(c.cartLines, func(line cartLine) bool { return c.lineMayUse(&line, sku) })
+// recordRejection updates the search with the rejection of the last attempt. It reports whether another plan may avoid
+// the rejection.
+func (c *cartSearch) recordRejection(rejection *Rejection) (replan bool) {
+	if c.command.Kind() == allocator.KindChange && len(rejection.Reservation.Lines) > 0 {
+		c.supply.setHeld(rejection.Reservation.Lines)
 	}
-	if !allowsNextCandidate(rejection.Code) {
-		return nil, false
+	switch {
+	case rejection.Code == allocator.CodeSKUHasComponents:
+		return c.recordNamedBundle(rejection.SKU)
+	case !allowsNextCandidate(rejection.Code):
+		return false
+	case c.attempt.waits:
+		// The supply may have grown during the wait. Any other rejection than a lack of stock ends the wait early.
+		for sku := range c.supply.bySKU {
+			c.supply.forgetBounds(sku)
+		}
+		if rejection.Code == allocator.CodeInsufficientStock {
+			c.waitUntil = time.Time{}
+		}
+		return true
 	}
-	c.recordRejection(rejection)
-	line := c.planCart()
-	if line != nil && len(c.outOfStockCandidates(line)) > 0 {
-		return line, false
-	}
-	return nil, line == nil
+	c.supply.lowerByRejection(rejection)
+	return !c.attempt.isFinal && !c.confirmsUnfilledLine(&c.attempt, rejection)
 }
 
-// addCandidatesToRejection extends the final rejection of a flexible line to cover all its candidates. If any candidate
-// is merely out of stock, the code becomes CodeInsufficientStock, because a later request may succeed.
-func (c *cartSearch) addCandidatesToRejection(err error) {
-	rejection, rejected := errors.AsType[*Rejection](err)
-	if !rejected || !allowsNextCandidate(rejection.Code) {
-		return
+// recordNamedBundle handles the rejection of an attempt for naming a bundle. That code has a lower precedence than all
+// policy checks, so every SKU of the attempt has passed them. It returns false if the bundle cannot be expanded,
+// because it is itself a component.
+func (c *cartSearch) recordNamedBundle(bundle allocator.SKU) bool {
+	if !containsSKU(c.attempt.lines, bundle) {
+		return true // A leader that uses format 4 can respond with the result of a concurrent retry's attempt.
 	}
-	i := slices.IndexFunc(c.cartLines, func(line cartLine) bool {
-		return line.isFlexible() && c.lineMayUse(&line, string(rejection.SKU))
-	})
-	if i < 0 {
-		return
+	if c.supply.of(string(bundle)).isBundle() && !c.attempt.namesBundles {
+		return false
 	}
-	line := &c.cartLines[i]
-	var shortages []allocator.Shortage
-	for _, option := range line.candidates {
-		if s, rejected := c.candidateBounds(option); rejected {
-			shortages = append(shortages, allocator.Shortage{
-				SKU: allocator.SKU(option.sku), Requested: allocator.Quantity(line.minUnits()), Available: s.available,
-			})
+	if c.acceptedByName == nil {
+		c.acceptedByName = make(map[allocator.SKU]allocator.Quantity)
+	}
+	for _, l := range c.attempt.lines {
+		c.acceptedByName[l.SKU] = max(c.acceptedByName[l.SKU], l.Quantity)
+		if c.supply.of(string(l.SKU)).isBundle() {
+			c.supply.forgetBounds(string(l.SKU))
 		}
 	}
-	if len(line.candidates) > 1 {
-		rejection.AnyOf, rejection.LineAllowedSplit = *line.AnyOf, line.Split
+	return true
+}
+
+// confirmsUnfilledLine reports whether a rejection concerns a line that an attempt could not fill, so that the shard
+// and the planner agree that no cart is possible.
+func (c *cartSearch) confirmsUnfilledLine(attempt *cartAttempt, rejection *Rejection) bool {
+	if rejection.Code == allocator.CodeWouldBackorder || rejection.Code == allocator.CodeSKUHasComponents {
+		return false // A client never sees these codes.
 	}
-	// The shard replayed a stored rejection, so not all candidates were tried.
-	if len(shortages) < len(line.candidates) {
-		return
-	}
-	rejection.Shortages = shortages
-	if short := c.outOfStockCandidates(line); len(short) > 0 {
-		first := shortages[short[0]]
-		rejection.Code = allocator.CodeInsufficientStock
-		rejection.SKU = first.SKU
-		rejection.Requested = first.Requested
-		rejection.Available = first.Available
-	}
+	return slices.ContainsFunc(attempt.unfilled, func(i int) bool { return c.supply.lineMayUse(&c.lines[i], rejection.SKU) })
 }

@@ -1,46 +1,90 @@
 package router
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"stockade/allocator"
+	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
-// waitOnAllCandidates sends one waiting attempt for each candidate SKU of a line that is merely out of stock. All
-// attempts have the request's idempotency key, so the shard lets only one of them reserve units and replays that
-// result to the others.
-func (p *proposal) waitOnAllCandidates(command allocator.Command, line *cartLine) {
-	candidates := p.search.outOfStockCandidates(line)
+// maxLinesToWaitWithAlternatives limits the carts with any_of that may wait for units, because each candidate puts a
+// copy of the whole cart into the wait queue.
+const maxLinesToWaitWithAlternatives = allocator.MaxLinesFormat5
+
+// checkMayWait returns an *Invalid if the cart is too large to wait for units.
+func (c *cartSearch) checkMayWait() error {
+	hasAlternatives := slices.ContainsFunc(c.lines, func(line cartLine) bool { return line.hasAlternatives() })
+	if !hasAlternatives || len(c.attempt.lines) <= maxLinesToWaitWithAlternatives {
+		return nil
+	}
+	detail := fmt.Sprintf("cannot be combined with any_of in a cart of more than %d lines", maxLinesToWaitWithAlternatives)
+	return invalidField(api.FieldAt("/wait_ms", detail))
+}
+
+// shouldWait reports whether the request has time to wait, and the plan lacks only units of SKUs that are on sale.
+func (c *cartSearch) shouldWait(plan cartPlan) bool {
+	isNotForSale := func(i int) bool { return !slices.ContainsFunc(c.lines[i].candidates, c.supply.isOnSale) }
+	return len(plan.unfilled) > 0 && time.Now().Before(c.waitUntil) && !slices.ContainsFunc(plan.unfilled, isNotForSale)
+}
+
+// waitOnAllCandidates sends the waiting attempts for a plan. All attempts have the request's idempotency key, so the
+// shard lets only one of them reserve units and replays that result to the others.
+func (p *proposal) waitOnAllCandidates(plan cartPlan) {
+	attempts, err := p.waitingAttempts(plan)
+	if err != nil {
+		p.fail(err)
+		return
+	}
 	w := &candidateWaitGroup{
 		request:   p,
-		line:      line,
-		responses: make([]shardrpc.Response, len(candidates)),
-		pending:   len(candidates),
+		attempts:  attempts,
+		responses: make([]shardrpc.Response, len(attempts)),
+		pending:   len(attempts),
 	}
-	attempts := make([]*shardrpc.Proposal, len(candidates))
-	for i, candidateIndex := range candidates {
-		line.planOnlyCandidate(candidateIndex, line.minUnits())
-		next, err := p.buildAttempt(command)
-		if err != nil {
-			p.fail(err)
-			return
-		}
-		next.WaitQueueDeadline, next.Done = p.search.waitUntil, func(resp shardrpc.Response) { w.onResponse(i, resp) }
-		attempts[i] = next
+	proposals := make([]*shardrpc.Proposal, len(attempts))
+	for i := range attempts {
+		proposals[i] = p.proposalFor(&attempts[i])
+		proposals[i].WaitQueueDeadline = p.search.waitUntil
+		proposals[i].Done = func(resp shardrpc.Response) { w.onResponse(i, resp) }
 	}
-	p.search.waitUntil = time.Time{}
-	for _, next := range attempts {
+	for _, next := range proposals { // The first response may already resume the search.
 		p.router.dispatcher.Propose(next)
 	}
 }
 
+// waitingAttempts returns one attempt for each candidate that is on sale, of the first unfilled line with alternatives.
+// Other lines keep the candidates of the plan. The search plans again when the wait ends, and then finds any other
+// combination.
+func (p *proposal) waitingAttempts(plan cartPlan) (attempts []cartAttempt, err error) {
+	c := p.search
+	first := slices.IndexFunc(plan.unfilled, func(i int) bool { return c.lines[i].hasAlternatives() })
+	lineIndex := plan.unfilled[max(0, first)]
+	line := &c.lines[lineIndex]
+	for i, candidate := range line.candidates {
+		if !c.supply.isOnSale(candidate) {
+			continue
+		}
+		attempt, err := p.attemptFor(plan.withCandidate(lineIndex, i, line.minUnits()))
+		if err != nil {
+			return nil, err
+		}
+		attempt.waits = true
+		if attempt.namesBundles {
+			return []cartAttempt{attempt}, nil // The shard rejects it at once, and the search continues.
+		}
+		attempts = append(attempts, attempt)
+	}
+	return attempts, nil
+}
+
 // candidateWaitGroup collects the responses to the attempts of waitOnAllCandidates.
 type candidateWaitGroup struct {
-	request *proposal
-	line    *cartLine // The line that could not be filled.
+	request  *proposal
+	attempts []cartAttempt
 
 	mu        sync.Mutex // It guards the fields below.
 	responses []shardrpc.Response
@@ -65,7 +109,7 @@ func (w *candidateWaitGroup) onResponse(i int, resp shardrpc.Response) {
 	}
 	w.mu.Unlock()
 	if resume {
-		w.line.planOnlyCandidate(w.request.search.outOfStockCandidates(w.line)[i], w.line.minUnits())
+		w.request.search.attempt = w.attempts[i]
 		w.request.onResponse(resp)
 	}
 }

@@ -14,22 +14,24 @@ import (
 type hashDomain byte
 
 const (
-	domainRouting     hashDomain = iota + 1 // The choice of the home shard.
-	domainReserve                           // A reservation's idempotency key, scoped to its buyer.
-	domainBuyer                             // A buyer ID.
-	domainReturn                            // A return's key, scoped to its reservation.
-	domainPut                               // A PUT's key, scoped to its SKU.
-	domainRestock                           // A restock's key, scoped to its SKU.
-	domainAdjust                            // An adjustment's key, scoped to its SKU.
-	domainFingerprint                       // The fingerprint of a request body.
-	domainIDSalt                            // The cluster-specific value in reservation IDs.
-	domainShip                              // A shipment's key, scoped to its reservation.
-	domainCount                             // An inventory count's key, scoped to its SKU.
-	domainChange                            // A change's key, scoped to its reservation.
-	domainWaitlist                          // A waitlist request's body. Its key uses domainReserve.
-	domainMove                              // A move's key, scoped to its source SKU.
-	domainExchange                          // An exchange's key, scoped to its reservation.
-	domainBulkJob                           // The ID of a bulk job.
+	domainRouting        hashDomain = iota + 1 // The choice of the home shard.
+	domainReserve                              // A reservation's idempotency key, scoped to its buyer.
+	domainBuyer                                // A buyer ID.
+	domainReturn                               // A return's key, scoped to its reservation.
+	domainPut                                  // A PUT's key, scoped to its SKU.
+	domainRestock                              // A restock's key, scoped to its SKU.
+	domainAdjust                               // An adjustment's key, scoped to its SKU.
+	domainFingerprint                          // The fingerprint of a request body.
+	domainIDSalt                               // The cluster-specific value in reservation IDs.
+	domainShip                                 // A shipment's key, scoped to its reservation.
+	domainCount                                // An inventory count's key, scoped to its SKU.
+	domainChange                               // A change's key, scoped to its reservation.
+	domainWaitlist                             // A waitlist request's body. Its key uses domainReserve.
+	domainMove                                 // A move's key, scoped to its source SKU.
+	domainExchange                             // An exchange's key, scoped to its reservation.
+	domainBulkJob                              // The ID of a bulk job.
+	domainCancelShipment                       // The key of a canceled shipment, scoped to its reservation.
+	domainReturnRestock                        // The restock of a return, scoped to the return's reservation and key.
 )
 
 // hasher computes the cluster's keyed hashes with SipHash-2-4 and 128 bits of output. Without the secret, a client

@@ -18,6 +18,10 @@ import (
 // shard. A request with a key may be a retry, and only its home shard has the first result. That shard's leader
 // also rejects new requests from memory, so the router would save only one call.
 
+// maxLinesToUseLevels limits the carts that subscribe to levels. A few large carts would otherwise fill the cache, and
+// leave no room for the SKUs of a flash sale.
+const maxLinesToUseLevels = allocator.MaxLinesFormat5
+
 // Levels is the router's cache of the shards' stock levels. *levels.Table implements it, even if the pointer is
 // nil.
 type Levels interface {
@@ -40,7 +44,7 @@ var _ Levels = (*levels.Table)(nil)
 // rejectFromLevels returns a *Rejection if the cached levels prove that stock is insufficient and no other
 // rejection could apply. It returns nil to leave the decision to the shard.
 func (r *reservationOps) rejectFromLevels(cmd *allocator.Reserve) error {
-	soldOut := func(l allocator.Line) bool { return r.levels.SoldOut(l.SKU, l.Quantity) }
+	soldOut := func(l allocator.Line) bool { return r.levels.SoldOut(l.SKU, l.Quantity) && !r.isUntracked(l.SKU) }
 	limited := func(l allocator.Line) bool { return !r.policyAllowsLine(cmd.TTL, &l) }
 	if !slices.ContainsFunc(cmd.Lines, soldOut) || slices.ContainsFunc(cmd.Lines, limited) {
 		return nil
@@ -66,7 +70,7 @@ func (r *reservationOps) rejectFromLevels(cmd *allocator.Reserve) error {
 // shortagesFromLevels returns the lines that have too few units according to the cached levels.
 func (r *reservationOps) shortagesFromLevels(lines []allocator.Line) (shortages []allocator.Shortage) {
 	for _, l := range lines {
-		if units, ok := r.levels.AvailableUnits(l.SKU); ok && units < l.Quantity {
+		if units, ok := r.levels.AvailableUnits(l.SKU); ok && units < l.Quantity && !r.isUntracked(l.SKU) {
 			shortages = append(shortages, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: max(0, units)})
 		}
 	}
@@ -76,19 +80,30 @@ func (r *reservationOps) shortagesFromLevels(lines []allocator.Line) (shortages 
 // policyAllowsLine reports whether the cached policy allows a line, so that only insufficient stock could reject
 // it. A wrong clock can change the reason of a rejection, but never rejects a possible sale.
 func (r *reservationOps) policyAllowsLine(ttl allocator.Millis, l *allocator.Line) bool {
-	cut, _, ok := r.levels.Cut(l.SKU)
-	if !ok {
+	p := r.cachedPolicy(l.SKU)
+	if p == nil {
 		return false
 	}
-	anchor := int(allocator.AnchorShard(l.SKU, r.anchorShardCount))
-	if anchor >= len(cut) || !cut[anchor].HasBucket {
-		return false
-	}
-	p := &cut[anchor].Policy
 	return saleStatus(p, allocator.Millis(r.logTime().UnixMilli())) == api.SaleOn &&
 		!p.RequirePurchaseToken && !p.BuyerRequired && !p.IsBundle &&
 		(p.MaxPerReservation == 0 || l.Quantity <= p.MaxPerReservation) &&
 		(p.MaxTTL == 0 || ttl <= p.MaxTTL)
+}
+
+// isUntracked reports whether the cached policy shows that a SKU never sells out, although its levels have no units.
+func (r *reservationOps) isUntracked(sku allocator.SKU) bool {
+	p := r.cachedPolicy(sku)
+	return p != nil && p.Untracked
+}
+
+// cachedPolicy returns the policy in the cached levels of a SKU's anchor shard, or nil if there is none.
+func (r *reservationOps) cachedPolicy(sku allocator.SKU) *allocator.Policy {
+	cut, _, ok := r.levels.Cut(sku)
+	anchor := int(allocator.AnchorShard(sku, r.anchorShardCount))
+	if !ok || anchor >= len(cut) || !cut[anchor].HasBucket {
+		return nil
+	}
+	return &cut[anchor].Policy
 }
 
 // cachedLevelsWouldHelp reports whether cached levels could have helped to reject or to route a request that ended with

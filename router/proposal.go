@@ -21,6 +21,7 @@ type proposal struct {
 
 	search         *cartSearch            // search is nil unless the cart has flexible lines or bundles.
 	checkSKUAccess func(sku string) error // See WithComponentAccessCheck. If it is nil, all SKUs are allowed.
+	restocks       []returnRestock        // The second step of a return with restock_sku. It is nil for other requests.
 
 	router   *core
 	permits  permits                       // The permits are released when the request completes.
@@ -70,7 +71,7 @@ func (r *core) submit(ctx context.Context, prio priority, p *proposal, done func
 		return PendingRequest{}
 	}
 	p.prepare(ctx, r, done)
-	r.dispatcher.Propose(&p.Proposal)
+	p.send()
 	return PendingRequest{p}
 }
 
@@ -94,7 +95,7 @@ func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Res
 	p.Span = trace.FromContext(ctx)
 	p.Deadline, p.WaitQueueDeadline = proposalDeadlines(ctx, time.Now(), p.maxWait)
 	if p.search != nil {
-		// A cart search waits only after it has tried all candidates.
+		// A cart search waits only if no candidate has the units.
 		p.search.waitUntil = p.WaitQueueDeadline
 		p.WaitQueueDeadline = time.Time{}
 	}
@@ -103,11 +104,24 @@ func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Res
 	}
 }
 
-// onResponse handles a shard's response. It either sends another attempt or completes the request.
-func (p *proposal) onResponse(resp shardrpc.Response) {
-	if p.tryNextCartPlan(resp) {
+// send starts a prepared proposal. It does not block.
+func (p *proposal) send() {
+	if p.restocks != nil {
+		go p.returnAndRestock()
 		return
 	}
+	p.router.dispatcher.Propose(&p.Proposal)
+}
+
+// onResponse handles a shard's response. It either sends another attempt or completes the request.
+func (p *proposal) onResponse(resp shardrpc.Response) {
+	if !p.tryNextCartPlan(resp) {
+		p.finish(resp)
+	}
+}
+
+// finish completes the request with a shard's final response.
+func (p *proposal) finish(resp shardrpc.Response) {
 	if !p.claimCompletion() {
 		if p.UnkeyedReservation {
 			p.router.cancelAbandoned(resp)
@@ -118,8 +132,8 @@ func (p *proposal) onResponse(resp shardrpc.Response) {
 	if res.Code == allocator.CodeKeyReused {
 		p.explainKeyReuse(err)
 	}
-	if p.search != nil {
-		p.search.addCandidatesToRejection(err)
+	if rejection, rejected := errors.AsType[*Rejection](err); rejected && p.search != nil {
+		p.search.addCandidatesToRejection(rejection)
 	}
 	if p.router.cachedLevelsWouldHelp(res.Code) {
 		p.router.subscribeLevels(p.linesForLevelCache)
@@ -150,6 +164,14 @@ func (p *proposal) fail(err error) {
 func (p *proposal) complete(res allocator.Result, err error) {
 	p.router.releasePermits(p.permits)
 	p.done(res, err)
+}
+
+// proposeAdmitted sends one command of a request that already has its permits, and waits for the response.
+func (r *core) proposeAdmitted(p shardrpc.Proposal) shardrpc.Response {
+	responses := make(chan shardrpc.Response, 1)
+	p.Done = func(resp shardrpc.Response) { responses <- resp }
+	r.dispatcher.Propose(&p)
+	return <-responses
 }
 
 // propose applies a command and waits for its result.

@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -33,7 +30,7 @@ func (r *reservationOps) ReserveAsync(
 		done(allocator.Result{}, err)
 		return PendingRequest{}
 	}
-	p.permits.addExtraCartLines(req)
+	p.permits.addCartLines(len(req.Lines), p.maxWait)
 	return r.submit(ctx, priorityReservation, p, done)
 }
 
@@ -58,7 +55,12 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 		Lines:     lines,
 	}
 	if search != nil {
-		cmd.HasAlternatives, cmd.NoBackorder = true, search.inStockMask(lines)
+		cmd.HasAlternatives, cmd.NoBackorder = true, search.attempt.noBackorder
+	}
+	if search != nil && req.WaitMS > 0 {
+		if err := search.checkMayWait(); err != nil {
+			return nil, err
+		}
 	}
 	p := &proposal{
 		maxWait:        time.Duration(req.WaitMS) * time.Millisecond,
@@ -66,7 +68,8 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 		search:         search,
 	}
 	p.UnkeyedReservation = req.IdempotencyKey == ""
-	if p.UnkeyedReservation && req.BuyerID == "" { // Any shard may process the request.
+	anyShardMayProcess := p.UnkeyedReservation && req.BuyerID == ""
+	if anyShardMayProcess && len(lines) <= maxLinesToUseLevels {
 		if p.maxWait == 0 && search == nil {
 			if err := r.rejectFromLevels(&cmd); err != nil {
 				return nil, err
@@ -197,48 +200,4 @@ func ReservationDocument(ids allocator.IDSalt, r *allocator.Reservation) api.Res
 		view.StatusNow = api.Status(r.CurrentStatus.String())
 	}
 	return view
-}
-
-// parseCart converts the lines of a request to the lines of its first attempt. It also returns a cart search if any
-// line is flexible.
-func (r *core) parseCart(lines []api.Line) ([]allocator.Line, *cartSearch, error) {
-	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l api.Line) bool { return l.Quantity > 0 }) {
-		return nil, nil, invalidField(api.FieldAt("/lines", "must have at least one line with a quantity above 0"))
-	}
-	c, err := cartSearchFor(lines)
-	if err != nil {
-		return nil, nil, err
-	}
-	if c == nil {
-		merged, err := mergeLines(lines)
-		return merged, nil, err
-	}
-	if err := r.requireFormat4(); err != nil {
-		return nil, nil, err
-	}
-	c.supportsInStockMask = r.requireFormat(format.Version5) == nil
-	merged, err := c.commandLines()
-	return merged, c, err
-}
-
-// mergeLines sums up the lines of each SKU and sorts them, as commands require. It drops lines with a quantity of
-// 0, which a buyer has removed from the cart. It returns an *Invalid if a sum exceeds the maximum quantity.
-func mergeLines(lines []api.Line) ([]allocator.Line, error) {
-	merged := make([]allocator.Line, 0, len(lines))
-	for _, l := range lines {
-		if l.Quantity == 0 {
-			continue
-		}
-		at, found := slices.BinarySearchFunc(merged, l.SKU, func(m allocator.Line, sku string) int {
-			return strings.Compare(string(m.SKU), sku)
-		})
-		if !found {
-			merged = slices.Insert(merged, at, allocator.Line{SKU: allocator.SKU(l.SKU)})
-		}
-		merged[at].Quantity += allocator.Quantity(l.Quantity)
-		if merged[at].Quantity > allocator.MaxQuantity {
-			return nil, invalidField(api.FieldAt("/lines", fmt.Sprintf("must have at most %d units of SKU %s in total", allocator.MaxQuantity, l.SKU)))
-		}
-	}
-	return merged, nil
 }

@@ -1,0 +1,162 @@
+package router
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+// This file merges and validates the lines of a request.
+
+// cartLine is a line of a cart that needs planning.
+type cartLine struct {
+	api.Line
+	candidates []string // The SKUs in order of preference. A line without any_of has one.
+}
+
+func newCartLine(l api.Line) cartLine {
+	if l.AnyOf != nil {
+		return cartLine{Line: l, candidates: *l.AnyOf}
+	}
+	return cartLine{Line: l, candidates: []string{l.SKU}}
+}
+
+// hasAlternatives reports whether the line has several candidates.
+func (line *cartLine) hasAlternatives() bool { return len(line.candidates) > 1 }
+
+// isFlexible reports whether the line has alternative SKUs or accepts fewer units than it requests.
+func (line *cartLine) isFlexible() bool { return line.hasAlternatives() || line.AtLeast != 0 }
+
+// minUnits returns the smallest quantity that the line accepts.
+func (line *cartLine) minUnits() int64 { return cmp.Or(line.AtLeast, line.Quantity) }
+
+// add merges a line with the same candidates into this line.
+func (line *cartLine) add(other *cartLine) {
+	if line.AtLeast != 0 || other.AtLeast != 0 {
+		line.AtLeast = line.minUnits() + other.minUnits()
+	}
+	line.Quantity += other.Quantity
+}
+
+// parseCart converts the lines of a request to the lines of its first attempt. It also returns a cart search if any
+// line has any_of or at_least.
+func (r *core) parseCart(lines []api.Line) ([]allocator.Line, *cartSearch, error) {
+	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l api.Line) bool { return l.Quantity > 0 }) {
+		return nil, nil, invalidField(api.FieldAt("/lines", "must have at least one line with a quantity above 0"))
+	}
+	if !slices.ContainsFunc(lines, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 }) {
+		merged, err := mergeLines(lines)
+		return merged, nil, cmp.Or(err, r.checkCartSize("/lines", len(merged)))
+	}
+	cartLines, err := mergeAnyOfLines(lines)
+	if err := cmp.Or(err, r.requireFormat4()); err != nil {
+		return nil, nil, err
+	}
+	search := r.newCartSearch(cartLines)
+	search.attempt, err = search.attemptFor(planCart(cartLines, &search.supply))
+	return search.attempt.lines, search, cmp.Or(err, r.checkCartSize("/lines", len(search.attempt.lines)))
+}
+
+// checkCartSize returns an *Invalid if a merged list has too many lines for any format, and an *Unavailable if it has
+// too many for the cluster's current format.
+func (r *core) checkCartSize(field string, lines int) error {
+	switch {
+	case lines <= allocator.MaxLinesFormat5:
+		return nil
+	case lines <= allocator.MaxLines:
+		return r.requireFormat(format.Version6)
+	}
+	return invalidField(api.FieldAt(field, fmt.Sprintf(
+		"must have at most %d different SKUs, including bundle components and every SKU that a split line uses",
+		allocator.MaxLines)))
+}
+
+// mergeLines sums up the lines of each SKU and sorts them, as commands require. It drops lines with a quantity of
+// 0, which a buyer has removed from the cart. It returns an *Invalid if a sum exceeds the maximum quantity.
+func mergeLines(lines []api.Line) ([]allocator.Line, error) {
+	sorted := make([]allocator.Line, 0, len(lines))
+	for _, l := range lines {
+		if l.Quantity != 0 {
+			sorted = append(sorted, allocator.Line{SKU: allocator.SKU(l.SKU), Quantity: allocator.Quantity(l.Quantity)})
+		}
+	}
+	slices.SortFunc(sorted, func(a, b allocator.Line) int { return cmp.Compare(a.SKU, b.SKU) })
+	merged := sorted[:0]
+	for _, l := range sorted {
+		if len(merged) == 0 || merged[len(merged)-1].SKU != l.SKU {
+			merged = append(merged, allocator.Line{SKU: l.SKU})
+		}
+		sum := &merged[len(merged)-1].Quantity
+		*sum += l.Quantity
+		if *sum > allocator.MaxQuantity {
+			detail := fmt.Sprintf("must have at most %d units of SKU %s in total", allocator.MaxQuantity, l.SKU)
+			return nil, invalidField(api.FieldAt("/lines", detail))
+		}
+	}
+	return merged, nil
+}
+
+// mergeAnyOfLines sums up the lines that have the same any_of and split, and drops lines with a quantity of 0. It
+// returns an *Invalid if a SKU appears twice in the remaining any_of lists.
+//
+// The result is sorted by first candidate. Fingerprints depend on that order, so it must never change.
+func mergeAnyOfLines(lines []api.Line) ([]cartLine, error) {
+	merged := make([]cartLine, 0, len(lines))
+	indexByCandidate := make(map[string]int)
+	for i, l := range lines {
+		if l.Quantity == 0 {
+			continue
+		}
+		line := newCartLine(l)
+		if l.AnyOf == nil {
+			merged = append(merged, line)
+			continue
+		}
+		earlier, seen := indexByCandidate[line.candidates[0]]
+		if seen && merged[earlier].Split == l.Split && slices.Equal(merged[earlier].candidates, line.candidates) {
+			merged[earlier].add(&line)
+			continue
+		}
+		for _, sku := range line.candidates {
+			if _, seen := indexByCandidate[sku]; seen {
+				detail := "repeats SKU " + sku + ": lines that share a SKU must have the same any_of and split"
+				return nil, invalidField(api.FieldAt(fmt.Sprintf("/lines/%d/any_of", i), detail))
+			}
+			indexByCandidate[sku] = len(merged)
+		}
+		merged = append(merged, line)
+	}
+	slices.SortStableFunc(merged, func(a, b cartLine) int { return cmp.Compare(a.candidates[0], b.candidates[0]) })
+	return merged, nil
+}
+
+// flexibleLines appends the any_of, split and at_least values of a cart to the encoding. It appends nothing if c is
+// nil.
+func (b canonicalBody) flexibleLines(c *cartSearch) canonicalBody {
+	if c == nil {
+		return b
+	}
+	for i := range c.lines {
+		line := &c.lines[i]
+		if line.AnyOf != nil {
+			b = b.text(strings.Join(line.candidates, "\n")).number(line.Quantity)
+		}
+		if line.InParts() {
+			b = b.text(line.candidates[0]).flags(line.Split).number(line.AtLeast)
+		}
+	}
+	return b
+}
+
+// containsSKU reports whether a sorted list has a line for the SKU.
+func containsSKU(lines []allocator.Line, sku allocator.SKU) bool {
+	_, found := slices.BinarySearchFunc(lines, sku, func(l allocator.Line, sku allocator.SKU) int {
+		return cmp.Compare(l.SKU, sku)
+	})
+	return found
+}

@@ -1,0 +1,80 @@
+package router
+
+import (
+	"slices"
+
+	"stockade/allocator"
+)
+
+// addCandidatesToRejection extends the final rejection of a cart to all candidates of the flexible lines that could not
+// be filled.
+func (c *cartSearch) addCandidatesToRejection(rejection *Rejection) {
+	if !allowsNextCandidate(rejection.Code) {
+		return
+	}
+	var unfilled []*cartLine
+	for _, i := range c.attempt.unfilled {
+		if c.lines[i].isFlexible() {
+			unfilled = append(unfilled, &c.lines[i])
+		}
+	}
+	line := c.flexibleLineOf(rejection.SKU)
+	if line != nil && line.hasAlternatives() {
+		rejection.AnyOf = line.candidates
+		rejection.LineAllowedSplit = line.Split
+	}
+	lacksStock := rejection.Code == allocator.CodeInsufficientStock
+	if len(unfilled) == 0 || line == nil && !lacksStock {
+		return
+	}
+	rejection.Shortages = c.shortagesOfCandidates(unfilled, rejection.Shortages)
+	if line != nil && lacksStock {
+		closest := c.shortageOf(line, line.candidates[closestCandidate(line, &c.supply)])
+		rejection.SKU = closest.SKU
+		rejection.Requested = closest.Requested
+		rejection.Available = closest.Available
+	}
+}
+
+// flexibleLineOf returns the flexible line that the rejection of a SKU concerns, or nil. Only unfilled lines are
+// considered, unless there is none because the shard has replayed a stored rejection.
+func (c *cartSearch) flexibleLineOf(sku allocator.SKU) *cartLine {
+	mayUse := func(line cartLine) bool { return line.isFlexible() && c.supply.lineMayUse(&line, sku) }
+	for _, i := range c.attempt.unfilled {
+		if mayUse(c.lines[i]) {
+			return &c.lines[i]
+		}
+	}
+	if i := slices.IndexFunc(c.lines, mayUse); i >= 0 && len(c.attempt.unfilled) == 0 {
+		return &c.lines[i]
+	}
+	return nil
+}
+
+// shortagesOfCandidates returns a shortage for each candidate of the lines, followed by the shortages of other SKUs
+// that the shard has reported.
+func (c *cartSearch) shortagesOfCandidates(lines []*cartLine, reported []allocator.Shortage) (all []allocator.Shortage) {
+	covered := make(map[string]bool)
+	for _, line := range lines {
+		for _, candidate := range line.candidates {
+			all = append(all, c.shortageOf(line, candidate))
+			for sku := range c.supply.partsOf(candidate) {
+				covered[sku] = true
+			}
+		}
+	}
+	for _, short := range reported {
+		if !covered[string(short.SKU)] {
+			all = append(all, short)
+		}
+	}
+	return all
+}
+
+func (c *cartSearch) shortageOf(line *cartLine, candidate string) allocator.Shortage {
+	return allocator.Shortage{
+		SKU:       allocator.SKU(candidate),
+		Requested: allocator.Quantity(line.minUnits()),
+		Available: allocator.Quantity(c.supply.availableUnits(candidate)),
+	}
+}

@@ -1,0 +1,223 @@
+package router
+
+import (
+	"context"
+	"iter"
+	"math"
+	"slices"
+	"sync"
+
+	"stockade/allocator"
+	"stockade/router/api"
+	"stockade/shard/shardrpc"
+)
+
+const (
+	// unlimitedUnits is the supply of a SKU that is untracked or has not been read. It leaves room for additions.
+	unlimitedUnits = math.MaxInt64 / 2
+
+	// maxConcurrentSupplyReads limits the batches of SKUs that one request reads at the same time.
+	maxConcurrentSupplyReads = 4
+)
+
+// cartSupply holds upper bounds on the units that a cart can get. Reads and rejections only lower the bounds, so a
+// search never repeats a plan that has failed. A SKU about which nothing is known may have any number of units.
+type cartSupply struct {
+	bySKU map[string]skuSupply
+	held  map[string]int64 // The units that the reservation of a change already has. The cart can keep them.
+}
+
+// skuSupply describes the units of one SKU that a cart can get in addition to those that it holds.
+type skuSupply struct {
+	inStock    int64           // The most units without a backorder.
+	available  int64           // The most units, including backorders.
+	notForSale bool            // The SKU is unknown, paused or outside its sale window.
+	components []api.Component // The components, if the SKU is known to be a bundle.
+}
+
+// unlimitedSupply and noSupply are the supplies of a SKU that cannot sell out and of one that is not for sale.
+var (
+	unlimitedSupply = skuSupply{inStock: unlimitedUnits, available: unlimitedUnits}
+	noSupply        = skuSupply{notForSale: true}
+)
+
+func (s skuSupply) isBundle() bool { return s.components != nil }
+
+// of returns the supply of a SKU.
+func (c *cartSupply) of(sku string) skuSupply {
+	if s, known := c.bySKU[sku]; known {
+		return s
+	}
+	return unlimitedSupply
+}
+
+// maxUnits returns the most units of a SKU that the cart can have in total. It counts backordered units only if
+// backorder is true.
+func (c *cartSupply) maxUnits(sku string, backorder bool) int64 {
+	if backorder {
+		return c.held[sku] + c.of(sku).available
+	}
+	return c.held[sku] + c.of(sku).inStock
+}
+
+// partsOf yields the SKUs whose units make up one unit of a candidate, with their quantities. Those are the components
+// of a bundle, or else the candidate itself.
+func (c *cartSupply) partsOf(candidate string) iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		s := c.of(candidate)
+		if !s.isBundle() {
+			yield(candidate, 1)
+			return
+		}
+		for _, part := range s.components {
+			if !yield(part.SKU, part.Quantity) {
+				return
+			}
+		}
+	}
+}
+
+// isOnSale reports whether a candidate and its components may be for sale.
+func (c *cartSupply) isOnSale(candidate string) bool {
+	s := c.of(candidate)
+	isNotForSale := func(part api.Component) bool { return c.of(part.SKU).notForSale }
+	return !s.notForSale && !slices.ContainsFunc(s.components, isNotForSale)
+}
+
+// availableUnits returns how many units of a candidate are available, whatever the other lines take.
+func (c *cartSupply) availableUnits(candidate string) int64 {
+	if !c.isOnSale(candidate) {
+		return 0
+	}
+	units := int64(unlimitedUnits)
+	for sku, unitsPerCandidate := range c.partsOf(candidate) {
+		units = min(units, c.of(sku).available/unitsPerCandidate)
+	}
+	return units
+}
+
+// lineMayUse reports whether a SKU is a candidate of the line, or a component of a candidate.
+func (c *cartSupply) lineMayUse(line *cartLine, sku allocator.SKU) bool {
+	isSKU := func(part api.Component) bool { return part.SKU == string(sku) }
+	return slices.ContainsFunc(line.candidates, func(candidate string) bool {
+		return candidate == string(sku) || slices.ContainsFunc(c.of(candidate).components, isSKU)
+	})
+}
+
+// lower restricts the supply of a SKU to an observed one.
+func (c *cartSupply) lower(sku string, observed skuSupply) {
+	s := c.of(sku)
+	s.available = min(s.available, observed.available)
+	s.inStock = min(s.inStock, observed.inStock, s.available)
+	s.notForSale = s.notForSale || observed.notForSale
+	if observed.isBundle() {
+		s.components = observed.components
+	}
+	if c.bySKU == nil {
+		c.bySKU = make(map[string]skuSupply)
+	}
+	c.bySKU[sku] = s
+}
+
+// forgetBounds discards everything that is known about a SKU, except for its components.
+func (c *cartSupply) forgetBounds(sku string) {
+	if s, known := c.bySKU[sku]; known {
+		c.bySKU[sku] = skuSupply{inStock: unlimitedUnits, available: unlimitedUnits, components: s.components}
+	}
+}
+
+// lowerByRejection restricts the supply to what a rejection has revealed.
+func (c *cartSupply) lowerByRejection(rejection *Rejection) {
+	// The bound is always below the requested units, so that the next plan differs from the rejected one.
+	bound := func(requested, available allocator.Quantity) int64 { return int64(max(0, min(available, requested-1))) }
+	sku := string(rejection.SKU)
+	units := bound(rejection.Requested, rejection.Available)
+	switch rejection.Code {
+	case allocator.CodeWouldBackorder:
+		c.lower(sku, skuSupply{inStock: units, available: unlimitedUnits})
+	case allocator.CodeInsufficientStock:
+		c.lower(sku, skuSupply{inStock: units, available: units})
+		for _, short := range rejection.Shortages {
+			units := bound(short.Requested, short.Available)
+			c.lower(string(short.SKU), skuSupply{inStock: units, available: units})
+		}
+	default:
+		c.lower(sku, noSupply)
+	}
+}
+
+// setHeld records the units that a reservation has.
+func (c *cartSupply) setHeld(lines []allocator.Line) {
+	c.held = make(map[string]int64, len(lines))
+	for _, l := range lines {
+		c.held[string(l.SKU)] = int64(l.Quantity)
+	}
+}
+
+// readSupply reads the candidates of all lines and then the components of the bundles among them, and lowers the
+// supply accordingly. A SKU that cannot be read before ctx ends keeps its supply.
+func (r *core) readSupply(ctx context.Context, lines []cartLine, supply *cartSupply) {
+	var candidates, components []allocator.SKU
+	listed := make(map[string]bool, len(lines))
+	appendOnce := func(skus []allocator.SKU, sku string) []allocator.SKU {
+		if listed[sku] {
+			return skus
+		}
+		listed[sku] = true
+		return append(skus, allocator.SKU(sku))
+	}
+	for i := range lines {
+		for _, sku := range lines[i].candidates {
+			candidates = appendOnce(candidates, sku)
+		}
+	}
+	r.readSupplyOfSKUs(ctx, candidates, supply)
+	for _, candidate := range candidates {
+		for _, part := range supply.of(string(candidate)).components {
+			components = appendOnce(components, part.SKU)
+		}
+	}
+	r.readSupplyOfSKUs(ctx, components, supply)
+}
+
+func (r *core) readSupplyOfSKUs(ctx context.Context, skus []allocator.SKU, supply *cartSupply) {
+	batches := slices.Collect(slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest))
+	var mu sync.Mutex // It guards supply.
+	_ = InParallel(maxConcurrentSupplyReads, len(batches), func(i int) error {
+		if ctx.Err() != nil {
+			return nil
+		}
+		r.metrics.allShardReads.Inc()
+		cuts := r.dispatcher.ReadLevels(ctx, batches[i], true)
+		mu.Lock()
+		defer mu.Unlock()
+		for n, sku := range batches[i] {
+			supply.lower(string(sku), r.supplyInCut(sku, cuts[n].Cut))
+		}
+		return nil
+	})
+}
+
+// supplyInCut returns an upper bound on the supply of a SKU. The cut may be inexact or incomplete.
+func (r *core) supplyInCut(sku allocator.SKU, cut allocator.Cut) skuSupply {
+	anchor := cut.ReportOf(allocator.AnchorShard(sku, r.anchorShardCount))
+	if anchor == nil {
+		return unlimitedSupply
+	}
+	s := unlimitedSupply
+	switch {
+	case !anchor.HasBucket || !r.isOnSaleNow(&anchor.Policy):
+		s = noSupply
+	case !anchor.Policy.Untracked && cut.IsComplete(len(cut)):
+		s.available = int64(max(0, cut.AvailableOrInTransit()))
+		s.inStock = max(0, s.available-int64(anchor.NotInWarehouse))
+	}
+	s.components, _ = ComponentsAndMetadata(anchor)
+	return s
+}
+
+// isOnSaleNow reports whether a SKU with the given policy can be reserved at the current log time.
+func (r *core) isOnSaleNow(policy *allocator.Policy) bool {
+	now := allocator.Millis(r.logTime().UnixMilli())
+	return !policy.Deleted && saleStatus(policy, now) == api.SaleOn && !r.members.Cluster().Sales.Generation.Stopped()
+}

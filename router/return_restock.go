@@ -1,0 +1,158 @@
+package router
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router/api"
+	"stockade/shard/shardrpc"
+)
+
+// A return with restock_sku puts shipped units into other SKUs than those that were sold. The SKUs can belong to
+// different shards, so the router takes two steps:
+//
+//  1. It returns the units as a write-off, which leaves the stock of the sold SKUs unchanged.
+//  2. It restocks each target, with a key that is derived from the return's key.
+//
+// The second step also runs if the first was a replay, so a retry completes an interrupted return. Until then, the
+// units are missing from the stock, which can lose sales but never oversells.
+
+// maxConcurrentReturnRestocks limits the restocks that one return proposes at the same time.
+const maxConcurrentReturnRestocks = 128
+
+// returnRestock is the part of a return's second step that concerns one SKU.
+type returnRestock struct {
+	allocator.Restock
+	// isNamed is true if a line has the SKU in restock_sku. Otherwise, the SKU only gets back its own units, from lines
+	// without that field.
+	isNamed bool
+}
+
+// hasRestockSKU reports whether any line of a return names a SKU to restock.
+func hasRestockSKU(lines []api.Line) bool {
+	return slices.ContainsFunc(lines, func(l api.Line) bool { return l.RestockSKU != "" && l.Quantity > 0 })
+}
+
+// returnRestocks builds the second step of a return with restock_sku, sorted by SKU. It returns nil for any other
+// action, and an *Invalid if the restocks exceed the limits of a cart.
+func (r *reservationOps) returnRestocks(a *api.Action, id allocator.ReservationID) ([]returnRestock, error) {
+	if a.Op != api.ActionReturn || !hasRestockSKU(a.Lines) {
+		return nil, nil
+	}
+	if a.IdempotencyKey == "" || a.From != api.FromShipped || a.Disposition == api.DispositionWriteOff {
+		detail := "can have restock_sku only with an idempotency key, with from set to shipped, and without write_off"
+		return nil, invalidField(api.FieldAt("/lines", detail))
+	}
+	targets := make([]api.Line, len(a.Lines))
+	isNamed := make(map[string]bool)
+	for i, l := range a.Lines {
+		targets[i] = api.Line{SKU: cmp.Or(l.RestockSKU, l.SKU), Quantity: l.Quantity}
+		isNamed[l.RestockSKU] = true
+	}
+	merged, err := mergeLines(targets)
+	if err := cmp.Or(err, r.checkCartSize("/lines", len(merged))); err != nil {
+		return nil, err
+	}
+	restocks := make([]returnRestock, len(merged))
+	for i, l := range merged {
+		sku := string(l.SKU)
+		body := newCanonicalBody(domainReturnRestock).text(sku).number(int64(l.Quantity))
+		restocks[i].isNamed = isNamed[sku]
+		restocks[i].Restock = allocator.Restock{
+			Key:         allocator.Key(r.hasher.sum(domainReturnRestock, id.String(), a.IdempotencyKey, sku)),
+			Fingerprint: r.hasher.fingerprint(body),
+			SKU:         l.SKU,
+			Quantity:    l.Quantity,
+			Reference:   r.idSalt.Format(id),
+			At:          allocator.Millis(a.HappenedAt),
+		}
+	}
+	return restocks, nil
+}
+
+// restocks appends the targets of a return to the encoding. It appends nothing for a return without restock_sku.
+func (b canonicalBody) restocks(restocks []returnRestock) canonicalBody {
+	for i := range restocks {
+		b = b.text(string(restocks[i].SKU)).number(int64(restocks[i].Quantity))
+	}
+	return b
+}
+
+// returnAndRestock performs both steps of a return with restock_sku, and completes the request. It blocks, so it runs
+// on its own goroutine, which ends by the request's deadline. Once the return is applied, the restocks follow even if
+// the client has disconnected.
+func (p *proposal) returnAndRestock() {
+	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
+	defer cancel()
+	restocks, err := p.router.checkRestockTargets(ctx, p.restocks)
+	if err != nil {
+		p.fail(err)
+		return
+	}
+	resp := p.router.proposeAdmitted(shardrpc.Proposal{
+		Shard: p.Shard, Command: p.Command, Deadline: p.Deadline, Abandoned: p.Abandoned, Span: p.Span,
+	})
+	if _, err := decodeResponse(resp); err != nil {
+		p.finish(resp)
+		return
+	}
+	err = InParallel(maxConcurrentReturnRestocks, len(restocks), func(i int) error {
+		anchor := allocator.AnchorShard(restocks[i].SKU, p.router.anchorShardCount)
+		_, err := decodeResponse(p.router.proposeAdmitted(shardrpc.Proposal{
+			Shard: anchor, Command: encodeCommand(&restocks[i].Restock), Deadline: p.Deadline, Span: p.Span,
+		}))
+		return err
+	})
+	if unavailable, ok := errors.AsType[*Unavailable](err); ok {
+		// The return was applied, so the client must retry with the same key.
+		err = &UnknownOutcome{Shard: unavailable.Shard, Reason: unavailable.Reason}
+	}
+	if err != nil {
+		p.fail(err)
+		return
+	}
+	waitForCachedLevelsToExpire(ctx)
+	p.finish(resp)
+}
+
+// checkRestockTargets returns the restocks whose SKUs can receive units. It returns a *Rejection if restock_sku names
+// any other SKU. A sold SKU that is untracked or deleted is skipped, because a plain return discards its units too.
+func (r *core) checkRestockTargets(ctx context.Context, restocks []returnRestock) (valid []returnRestock, err error) {
+	skus := make([]allocator.SKU, len(restocks))
+	for i := range restocks {
+		skus[i] = restocks[i].SKU
+	}
+	codes := make(map[allocator.SKU]allocator.Code, len(skus))
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
+		codes[sku] = restockCode(cut.ReportOf(allocator.AnchorShard(sku, r.anchorShardCount)))
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, restock := range restocks {
+		switch code := codes[restock.SKU]; {
+		case code == allocator.CodeOK:
+			valid = append(valid, restock)
+		case restock.isNamed:
+			return nil, &Rejection{Code: code, SKU: restock.SKU}
+		}
+	}
+	return valid, nil
+}
+
+// restockCode returns the code that a restock of a SKU would get, given the report of its anchor shard.
+func restockCode(anchor *allocator.BucketReport) allocator.Code {
+	switch {
+	case !anchor.HasBucket || anchor.Policy.Deleted:
+		return allocator.CodeSKUNotFound
+	case anchor.Policy.IsBundle:
+		return allocator.CodeSKUHasComponents
+	case anchor.Policy.Untracked:
+		return allocator.CodeSKUUntracked
+	}
+	return allocator.CodeOK
+}
