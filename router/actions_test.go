@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -176,4 +177,55 @@ func TestBuyerUsage(t *testing.T) {
 	if _, err := r.ReadOrResetBuyerUsage(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
+}
+
+// TestCancelShipment checks that the retry of a canceled shipment leaves a later shipment alone.
+func TestCancelShipment(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "a", 5)
+	id := mustShipOrder(t, r, api.Line{SKU: "a", Quantity: 3})
+	cancel := api.Action{Op: api.ActionCancelShipment, IdempotencyKey: "k", HappenedAt: api.Time(c.LogTime)}
+	if _, err := c.routerWithFormat(t, format.Version5).act(t.Context(), id, cancel); !errors.As(err, new(*Unavailable)) {
+		t.Errorf("canceling a shipment in format 5 returned %v, want an *Unavailable", err)
+	}
+	for i, step := range []struct {
+		action    api.Action
+		committed int64
+	}{{cancel, 3}, {api.Action{Op: api.ActionShip, IdempotencyKey: "k"}, 0}, {cancel, 0}} {
+		if _, err := r.act(t.Context(), id, step.action); err != nil {
+			t.Fatalf("step %d returned %v, want success", i, err)
+		}
+		if s, err := r.Stock(t.Context(), "a", true); err != nil || s.TotalLevels().Committed != step.committed {
+			t.Errorf("after step %d, the levels are %+v (error %v), want %d committed", i, s.TotalLevels(), err, step.committed)
+		}
+	}
+	cancel.Lines = []api.Line{{SKU: "a", Quantity: 1}}
+	if _, err := r.act(t.Context(), id, cancel); !isRejectedWith(err, allocator.CodeKeyReused) {
+		t.Errorf("other lines with the same key returned %v, want CodeKeyReused", err)
+	}
+}
+
+// TestAdmissionWeighsActionsAndWaitingCarts checks the permits that large requests hold, and that they release them.
+func TestAdmissionWeighsActionsAndWaitingCarts(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithNewestFormat(t)
+	c.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
+	exchange := api.Action{
+		Op: api.ActionExchange, ID: r.IDSalt().Format(allocator.ReservationID{Seq: 1}),
+		Lines: numberedLines("new-", 100), InsteadOf: numberedLines("old-", 50),
+	}
+	waiting := cartRequest("k", numberedLines("sku-", 100)...)
+	waiting.WaitMS = 20_000
+	ignore := func(allocator.Result, error) {}
+	pending := []PendingRequest{r.ActAsync(t.Context(), &exchange, ignore), r.ReserveAsync(t.Context(), &waiting, ignore)}
+	for _, want := range []string{"150 4", "0 0"} {
+		if got := fmt.Sprint(r.inFlight.Load(), r.waitLimiter.connectedRequests.Load()); got != want {
+			t.Errorf("the permits in flight and for waiting are %s, want %s", got, want)
+		}
+		for _, request := range pending {
+			request.Abandon()
+		}
+	}
+	c.ApplyHeldProposals()
 }

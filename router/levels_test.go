@@ -205,3 +205,19 @@ func TestKeyedRequestsIgnoreLevels(t *testing.T) {
 		t.Errorf("a request without a key goes to shard %d (error %v), want shard %d, which has the units", got.Shard, err, anchor)
 	}
 }
+
+func TestLargeCartsDoNotSubscribeToLevels(t *testing.T) {
+	for lines, want := range map[int]int{maxLinesToUseLevels: 1, maxLinesToUseLevels + 1: 0} {
+		c := newFakeCluster(t, 2)
+		r, levels := c.routerWithNewestFormat(t), newFakeLevels(c)
+		levels.install(r)
+		cart := numberedLines("sku-", lines)
+		for _, l := range cart {
+			c.mustStock(l.SKU, 1)
+		}
+		mustReserve(t, r, cartRequest("", cart...))
+		if got := levels.subscriptionCount("sku-0"); got != want {
+			t.Errorf("a cart of %d lines subscribed %d times, want %d", lines, got, want)
+		}
+	}
+}

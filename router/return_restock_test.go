@@ -1,0 +1,109 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/shard/shardrpc"
+)
+
+// mustShipOrder reserves, confirms and ships the lines, and returns the reservation's ID.
+func mustShipOrder(t *testing.T, r *Router, lines ...api.Line) allocator.ReservationID {
+	t.Helper()
+	id := mustReserve(t, r, cartRequest("", lines...)).Reservation.ID
+	for _, op := range []api.ActionOp{api.ActionConfirm, api.ActionShip} {
+		if _, err := r.act(t.Context(), id, api.Action{Op: op}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return id
+}
+
+func shippedReturn(key string, lines ...api.Line) api.Action {
+	return api.Action{Op: api.ActionReturn, IdempotencyKey: key, From: api.FromShipped, Lines: lines}
+}
+
+// expectAvailable compares the available units of SKUs with the expected ones.
+func expectAvailable(t *testing.T, r *Router, when string, want map[string]allocator.Quantity) {
+	t.Helper()
+	for sku, units := range want {
+		if s, err := r.Stock(t.Context(), sku, true); err != nil || s.Available() != units {
+			t.Errorf("%s, %s has %d available units (error %v), want %d", when, sku, s.Available(), err, units)
+		}
+	}
+}
+
+// TestReturnWithRestockSKU returns units to another SKU and to their own, through a single call and a batch.
+func TestReturnWithRestockSKU(t *testing.T) {
+	for _, shards := range []int{1, 3} {
+		r := newFakeCluster(t, shards).routerWithFormat(t, format.Newest)
+		for sku, units := range map[string]int64{"hat:leeds": 5, "hat:york": 0, "scarf": 1} {
+			mustCreateSKU(t, r, sku, units)
+		}
+		putBundle(t, r, "set", api.Component{SKU: "scarf", Quantity: 1})
+		id := mustShipOrder(t, r, api.Line{SKU: "hat:leeds", Quantity: 5}, api.Line{SKU: "scarf", Quantity: 1})
+		hats := func(units int64, to string) api.Line { return api.Line{SKU: "hat:leeds", Quantity: units, RestockSKU: to} }
+		mixed := shippedReturn("1", hats(2, "hat:york"), hats(1, ""), api.Line{SKU: "scarf", Quantity: 1})
+		for _, step := range []struct {
+			action api.Action
+			want   string
+		}{
+			{mixed, "[{hat:leeds 2} {scarf 0}]"},
+			{mixed, "[{hat:leeds 2} {scarf 0}]"},
+			{shippedReturn("1", hats(3, "hat:york"), mixed.Lines[2]), "idempotency-key-reused "},
+			{shippedReturn("2", hats(1, "nowhere")), "sku-not-found nowhere"},
+			{shippedReturn("2", hats(1, "set")), "sku-has-components set"},
+			{shippedReturn("2", hats(3, "hat:york")), "lines-exceed-reservation hat:leeds"},
+			{shippedReturn("", hats(1, "hat:york")), "invalid request: 1 errors"},
+		} {
+			if got := linesOrRejection(r.act(t.Context(), id, step.action)); got != step.want {
+				t.Errorf("with %d shards, the return %+v got %q, want %q", shards, step.action, got, step.want)
+			}
+		}
+		expectAvailable(t, r, "after one return", map[string]allocator.Quantity{"hat:leeds": 1, "hat:york": 2, "scarf": 1})
+
+		batch := []api.Action{shippedReturn("2", hats(1, "hat:york")), shippedReturn("3", hats(1, "hat:york"))}
+		for i := range batch {
+			batch[i].ID = r.IDSalt().Format(id)
+		}
+		outcomes, err := r.ActBatch(t.Context(), batch)
+		if err != nil || outcomes[0].Err != nil || outcomes[1].Err != nil || r.inFlight.Load() != 0 {
+			t.Errorf("the batch returned %+v, %v and kept %d permits, want success", outcomes, err, r.inFlight.Load())
+		}
+		expectAvailable(t, r, "after the batch", map[string]allocator.Quantity{"hat:leeds": 1, "hat:york": 4})
+	}
+}
+
+// TestRetryCompletesInterruptedRestock checks that a failed restock is reported as an unknown outcome, and that retries
+// restock the units exactly once.
+func TestRetryCompletesInterruptedRestock(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "a", 1)
+	mustCreateSKU(t, r, "b", 0)
+	id := mustShipOrder(t, r, api.Line{SKU: "a", Quantity: 1})
+	action := shippedReturn("k", api.Line{SKU: "a", Quantity: 1, RestockSKU: "b"})
+	c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+		if allocator.CommandKind(p.Command) == allocator.KindRestock {
+			return fakeshards.Overload
+		}
+		return fakeshards.NoFault
+	})
+	_, err := r.act(t.Context(), id, action)
+	if _, unknown := errors.AsType[*UnknownOutcome](err); !unknown {
+		t.Errorf("the interrupted return returned %v, want an unknown outcome", err)
+	}
+	expectAvailable(t, r, "before the retry", map[string]allocator.Quantity{"a": 0, "b": 0})
+	c.InjectFaults(nil)
+	for i := range 2 {
+		if res, err := r.act(t.Context(), id, action); err != nil || !res.Replayed {
+			t.Errorf("retry %d returned %+v, %v, want a replay", i, res, err)
+		}
+		expectAvailable(t, r, fmt.Sprint("after retry ", i), map[string]allocator.Quantity{"a": 0, "b": 1})
+	}
+}
