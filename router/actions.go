@@ -112,12 +112,13 @@ func (r *reservationOps) changeCommand(
 	if cmd.HasNewReference {
 		cmd.NewReference = *a.Reference
 	}
-	cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.NewBuyerID).
-		flags(cmd.HasNewReference).text(cmd.NewReference).lines(lines).flexibleLines(search))
+	cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).
+		text(cmd.NewBuyerID).flags(cmd.HasNewReference).text(cmd.NewReference).lines(lines).flexibleLines(search))
 	return cmd, nil
 }
 
-const exactLinesRequiredDetail = "must list an exact sku and quantity from the reservation: any_of and at_least are allowed only for units that are being reserved"
+const exactLinesRequiredDetail = "must list an exact sku and quantity from the reservation: " +
+	"any_of and at_least are allowed only for units that are being reserved"
 
 // exchangeCommand builds the command that exchanges units of a confirmed reservation for units of other SKUs. search
 // is nil unless a line is flexible.

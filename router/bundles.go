@@ -53,6 +53,7 @@ func SettingsAsPatch(anchor *allocator.BucketReport) api.PatchSKURequest {
 	p := &anchor.Policy
 	want := api.PatchSKURequest{SafetyStock: int64(p.SafetyStock), PolicyRequest: api.PolicyRequest(PolicyDocument(p))}
 	want.Components, want.Metadata = ComponentsAndMetadata(anchor)
+	want.Tracked = new(!p.Untracked)
 	return want
 }
 
@@ -181,9 +182,10 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		b.result.InStock = math.MaxInt64
 		b.result.SoldOut = false
 		b.result.MayReturn = true
+		b.result.Tracked = new(false)
 		for _, c := range b.components {
 			sku := allocator.SKU(c.SKU)
-			b.maxBundles = min(b.maxBundles, bundlesFromComponent(parts[sku].Cut, c.Quantity))
+			b.maxBundles = min(b.maxBundles, availableSets(parts[sku].Cut, allocator.Quantity(c.Quantity)))
 			part, err := r.computeAvailability(sku, allocator.Quantity(c.Quantity), parts[sku], asOf)
 			if err != nil { // The component was deleted in the meantime.
 				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}
@@ -193,14 +195,6 @@ func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleLis
 		b.result.MayReturn = b.result.MayReturn && b.result.SoldOut
 	}
 	return nil
-}
-
-// bundlesFromComponent returns the number of bundles that the stock of one component allows.
-func bundlesFromComponent(cut allocator.Cut, unitsPerBundle int64) int64 {
-	if slices.ContainsFunc(cut, func(r allocator.BucketReport) bool { return r.IsAnchor && r.Policy.Untracked }) {
-		return int64(allocator.UntrackedAvailable)
-	}
-	return int64(availableWithoutDoubleCounting(cut)) / unitsPerBundle
 }
 
 // saleStatusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.
@@ -217,6 +211,9 @@ func limitByComponent(a, part *api.Availability) {
 	a.InStock = min(a.InStock, part.InStock, a.Available)
 	if part.InStock == 0 {
 		a.ExpectedAt = max(a.ExpectedAt, part.ExpectedAt)
+	}
+	if api.IsTracked(part.Tracked) {
+		a.Tracked = nil
 	}
 	a.SoldOut = a.SoldOut || part.SoldOut
 	a.MayReturn = a.MayReturn && (part.MayReturn || !part.SoldOut)

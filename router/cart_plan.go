@@ -47,7 +47,7 @@ func planCart(lines []cartLine, supply *cartSupply) cartPlan {
 }
 
 // closestCandidate returns the candidate with which an unfilled line is proposed. A candidate that is on sale is
-// preferred, because insufficient stock tells the client that a later request may succeed.
+// preferred, because insufficient stock shows the client that a later request may succeed.
 func closestCandidate(line *cartLine, supply *cartSupply) int {
 	if i := slices.IndexFunc(line.candidates, supply.isOnSale); i >= 0 {
 		return i

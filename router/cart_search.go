@@ -170,5 +170,6 @@ func (c *cartSearch) confirmsUnfilledLine(attempt *cartAttempt, rejection *Rejec
 	if rejection.Code == allocator.CodeWouldBackorder || rejection.Code == allocator.CodeSKUHasComponents {
 		return false // A client never sees these codes.
 	}
-	return slices.ContainsFunc(attempt.unfilled, func(i int) bool { return c.supply.lineMayUse(&c.lines[i], rejection.SKU) })
+	mayUseSKU := func(i int) bool { return c.supply.lineMayUse(&c.lines[i], rejection.SKU) }
+	return slices.ContainsFunc(attempt.unfilled, mayUseSKU)
 }
