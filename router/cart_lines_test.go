@@ -91,7 +91,8 @@ func TestCartSizeIsCountedAfterMerging(t *testing.T) {
 		_, errs["reserve"] = r.reserveProposal(&plain)
 		_, errs["any_of"] = r.reserveProposal(&flexible)
 		_, errs["instead_of"] = r.actionProposal(&api.Action{Op: api.ActionExchange, ID: id, InsteadOf: lines})
-		for _, op := range []api.ActionOp{api.ActionConfirm, api.ActionChange, api.ActionExchange, api.ActionReturn, api.ActionShip} {
+		ops := []api.ActionOp{api.ActionConfirm, api.ActionChange, api.ActionExchange, api.ActionReturn, api.ActionShip}
+		for _, op := range ops {
 			_, errs[string(op)] = r.actionProposal(&api.Action{Op: op, ID: id, Lines: lines})
 		}
 		for name, err := range errs {

@@ -96,7 +96,9 @@ func reserveWithWait(t *testing.T, c *fakeCluster, r *Router, attempts int, line
 // TestAlternativesTakeTwoProposals reserves carts in which only the last location of each line has stock. The other
 // locations are empty or unknown.
 func TestAlternativesTakeTwoProposals(t *testing.T) {
-	for _, tc := range []struct{ lines, locations, shards int }{{8, 32, 1}, {8, 32, 3}, {500, 4, 1}, {500, 4, 3}, {2000, 2, 1}} {
+	for _, tc := range []struct{ lines, locations, shards int }{
+		{8, 32, 1}, {8, 32, 3}, {500, 4, 1}, {500, 4, 3}, {2000, 2, 1},
+	} {
 		c := newFakeCluster(t, tc.shards)
 		r := c.routerWithFormat(t, format.Newest)
 		var lines []api.Line
@@ -245,7 +247,8 @@ func TestPlanIsCorrectedByRejections(t *testing.T) {
 		}
 		c.AlterBucketReport = alter
 		for i, want := range []string{"[{c 1}]", "insufficient-stock a"} {
-			if got := linesOrRejection(r.Reserve(t.Context(), cartRequest(fmt.Sprint(i), anyOf(1, "a", "b", "c")))); got != want {
+			req := cartRequest(fmt.Sprint(i), anyOf(1, "a", "b", "c"))
+			if got := linesOrRejection(r.Reserve(t.Context(), req)); got != want {
 				t.Errorf("with an %s read, buyer %d got %s, want %s", name, i, got, want)
 			}
 		}

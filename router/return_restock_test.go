@@ -47,7 +47,9 @@ func TestReturnWithRestockSKU(t *testing.T) {
 		}
 		putBundle(t, r, "set", api.Component{SKU: "scarf", Quantity: 1})
 		id := mustShipOrder(t, r, api.Line{SKU: "hat:leeds", Quantity: 5}, api.Line{SKU: "scarf", Quantity: 1})
-		hats := func(units int64, to string) api.Line { return api.Line{SKU: "hat:leeds", Quantity: units, RestockSKU: to} }
+		hats := func(units int64, to string) api.Line {
+			return api.Line{SKU: "hat:leeds", Quantity: units, RestockSKU: to}
+		}
 		mixed := shippedReturn("1", hats(2, "hat:york"), hats(1, ""), api.Line{SKU: "scarf", Quantity: 1})
 		for _, step := range []struct {
 			action api.Action
@@ -58,7 +60,7 @@ func TestReturnWithRestockSKU(t *testing.T) {
 			{shippedReturn("1", hats(3, "hat:york"), mixed.Lines[2]), "idempotency-key-reused "},
 			{shippedReturn("2", hats(1, "nowhere")), "sku-not-found nowhere"},
 			{shippedReturn("2", hats(1, "set")), "sku-has-components set"},
-			{shippedReturn("2", hats(3, "hat:york")), "lines-exceed-reservation hat:leeds"},
+			{shippedReturn("4", hats(3, "hat:york")), "lines-exceed-reservation hat:leeds"},
 			{shippedReturn("", hats(1, "hat:york")), "invalid request: 1 errors"},
 		} {
 			if got := linesOrRejection(r.act(t.Context(), id, step.action)); got != step.want {
