@@ -26,9 +26,9 @@ func (s *State) change(cmd *allocator.Change) (final bool) {
 		return false
 	}
 	plan := s.planChange(p, r, h.RecordIndex, cmd)
-	if code, lineIndex := s.validateChange(&plan); code != allocator.CodeOK {
+	if code, rejected := s.validateChange(&plan); code != allocator.CodeOK {
 		s.rejectWithReservation(code, h)
-		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
+		s.rejectChangeLine(code, &plan, rejected)
 		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
 	s.capExpiryToTTLLimits(h, &plan)
@@ -67,7 +67,7 @@ var changeRejectionByStatus = [...]allocator.Code{
 // changePlan describes how a change or an exchange will modify a reservation. It is computed and validated before
 // anything is modified.
 type changePlan struct {
-	asReserve             allocator.Reserve // The TTL and buyer after the change, as validateLine takes them.
+	asReserve             allocator.Reserve // The new TTL and buyer, and the bundles, as validateLine takes them.
 	requestedTTL          allocator.Millis  // The TTL that the command requests, or zero.
 	changesBuyer          bool              // The command gives the reservation another buyer.
 	buyerCountedElsewhere bool              // The buyer was replaced earlier, and another shard counts that buyer.
@@ -91,6 +91,7 @@ func (s *State) planChange(p *records.Page, r *records.Record, at int, cmd *allo
 	plan.asReserve.Buyer = p.BuyerOf(r)
 	plan.asReserve.TTL = max(p.Expires(at)-s.clock.now, cmd.TTL)
 	plan.asReserve.HasAlternatives = cmd.HasAlternatives
+	plan.asReserve.Bundles = cmd.Bundles
 	if s.usesRules6() {
 		plan.asReserve.TTL = cmd.TTL // The remaining time is shortened instead of validated.
 	}
@@ -169,9 +170,9 @@ func (s *persistentState) buyerCounterDelta(plan *changePlan, l *changeLine) all
 	return 0
 }
 
-// validateChange returns the rejection with the highest precedence among all lines, and the index of the first line
-// that has it. It returns allocator.CodeOK if the change is valid.
-func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.Code, lineIndex int) {
+// validateChange returns the rejection with the highest precedence among all lines and bundles, and the first of
+// them that has it. It returns allocator.CodeOK if the change is valid.
+func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.Code, rejected *changeLine) {
 	s.countUnitsInLimitGroups(&plan.asReserve.Buyer, len(plan.lines), func(i int) (*linePlan, allocator.Quantity) {
 		return &plan.lines[i].linePlan, s.buyerCounterDelta(plan, &plan.lines[i])
 	})
@@ -181,11 +182,14 @@ func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.
 			continue
 		}
 		code := s.validateChangeLine(plan, l)
-		if code != allocator.CodeOK && (firstCode == allocator.CodeOK || code < firstCode) {
-			firstCode, lineIndex = code, i
+		if outranks(code, firstCode) {
+			firstCode, rejected = code, l
 		}
 	}
-	return firstCode, lineIndex
+	if code, bundle := s.validateBundles(&plan.asReserve, plan.asReserve.Bundles); outranks(code, firstCode) {
+		return code, &changeLine{linePlan: bundle}
+	}
+	return firstCode, rejected
 }
 
 // validateChangeLine returns the rejection for one line, or allocator.CodeOK. A line that does not grow is
@@ -251,6 +255,7 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 		for i := range plan.lines {
 			s.addShortageIfShort(&plan.lines[i].linePlan)
 		}
+		s.addShortagesForUnknownBundles(plan.asReserve.Bundles)
 	}
 }
 

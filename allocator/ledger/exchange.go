@@ -27,10 +27,10 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		return true
 	}
 	plan := s.planExchange(sale, cmd)
-	if code, lineIndex := s.validateExchange(&plan); code != allocator.CodeOK {
+	if code, rejected := s.validateExchange(&plan); code != allocator.CodeOK {
 		s.setSaleResult(sale)
 		s.result.Code = code
-		s.rejectChangeLine(code, &plan, &plan.lines[lineIndex])
+		s.rejectChangeLine(code, &plan, rejected)
 		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
 	s.returnSelectedUnits(sale, false, 0)
@@ -56,6 +56,7 @@ func (s *State) selectUnitsRemovedByExchange(sale *loadedSale, requested []alloc
 func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan changePlan) {
 	plan.asReserve.Buyer = sale.buyer
 	plan.asReserve.HasAlternatives = cmd.HasAlternatives
+	plan.asReserve.Bundles = cmd.Bundles
 	plan.buyerCountedHere = s.tracksAllUnitsOfBuyer(&sale.buyer)
 	plan.buyerCountedElsewhere = sale.buyerCountedElsewhere && !plan.buyerCountedHere
 	existing := resize(&s.existingLineBuf, len(sale.lines))
@@ -89,14 +90,14 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 
 // validateExchange is like validateChange, with two more checks for a sale. The sale can become too large, because
 // its lines are never dropped. Its SKUs can also have been deleted.
-func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocator.Code, lineIndex int) {
+func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocator.Code, rejected *changeLine) {
 	for i := range plan.lines {
 		switch l := &plan.lines[i]; {
 		case l.Quantity == 0:
 		case len(plan.lines) > s.maxLines() || l.newQuantity > allocator.MaxQuantity:
-			return allocator.CodeExchangeExceedsCartLimits, i
+			return allocator.CodeExchangeExceedsCartLimits, l
 		case l.hasBucket && s.stock.at(l.bucket).policy.Deleted:
-			return allocator.CodeSKUNotFound, i
+			return allocator.CodeSKUNotFound, l
 		}
 	}
 	return s.validateChange(plan)

@@ -55,3 +55,8 @@ func pageWeightOf(cartWeights int) int {
 // countWork adds work to a counter of the logClock. The last piece of work may exceed the limit, but the counter never
 // does.
 func countWork(counter *int, work, limit int) { *counter = min(*counter+work, limit) }
+
+// CartWeight returns allocator.CartWeight for the lines of a reservation. It returns 1 if the reservation is unknown.
+func (s *persistentState) CartWeight(id allocator.ReservationID) int {
+	return s.records.CartWeight(id.Seq)
+}

@@ -78,30 +78,41 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 		l.bucket, l.hasBucket = s.stock.find(l.SKU)
 	}
 	code, lineIndex := s.validateLines(cmd, lines)
+	if bundleCode, _ := s.validateBundles(cmd, cmd.Bundles); outranks(bundleCode, code) {
+		code = bundleCode
+	}
 	prediction.Code = code
 	if code == allocator.CodeSKUHasComponents {
 		prediction.BundleSKU = lines[lineIndex].SKU.Clone()
 	}
-	if (prediction.Code == allocator.CodeOK || prediction.Code > allocator.CodeSaleNotOpen) &&
-		s.anySaleWindowEnded(lines, now) {
+	if outranks(allocator.CodeSaleNotOpen, code) && s.anySaleWindowEnded(lines, cmd.Bundles, now) {
 		prediction.Code = allocator.CodeSaleNotOpen
 	}
 	return prediction
 }
 
-// anySaleWindowEnded reports whether the sale window of any line's SKU has ended at the given time.
-func (s *persistentState) anySaleWindowEnded(lines []linePlan, now allocator.Millis) bool {
+// anySaleWindowEnded reports whether the sale window of any line or bundle has ended at the given time.
+func (s *persistentState) anySaleWindowEnded(lines []linePlan, bundles []allocator.Line, now allocator.Millis) bool {
 	for i := range lines {
 		if l := &lines[i]; l.hasBucket && s.stock.at(l.bucket).policy.HasSaleEnded(now) {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(bundles, func(bundle allocator.Line) bool {
+		bucketNo, known := s.stock.find(bundle.SKU)
+		return known && s.stock.at(bucketNo).policy.HasSaleEnded(now)
+	})
 }
 
 // Lines returns a copy of the lines of the decoded command.
-func (p *Preview) Lines() []allocator.Line {
-	lines := slices.Clone(p.decodedReserve.Lines)
+func (p *Preview) Lines() []allocator.Line { return cloneLines(p.decodedReserve.Lines) }
+
+// Bundles returns a copy of the bundles of the decoded command, or nil if it has none.
+func (p *Preview) Bundles() []allocator.Line { return cloneLines(p.decodedReserve.Bundles) }
+
+// cloneLines returns a copy of lines that shares no memory with them.
+func cloneLines(lines []allocator.Line) []allocator.Line {
+	lines = slices.Clone(lines)
 	for i := range lines {
 		lines[i].SKU = lines[i].SKU.Clone()
 	}

@@ -59,9 +59,16 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 	if offerTTL != 0 {
 		return s.joinWaitlist(cmd, offerTTL, &probe, code)
 	}
+	if len(cmd.Bundles) > 0 {
+		if bundleCode, bundle := s.validateBundles(cmd, cmd.Bundles); outranks(bundleCode, code) {
+			s.rejectReserve(bundleCode, cmd, &bundle)
+			s.addShortagesIfTransferMayHelp(bundleCode, lines, cmd.Bundles)
+			return nil
+		}
+	}
 	if code != allocator.CodeOK {
 		s.rejectReserve(code, cmd, &lines[lineIndex])
-		s.addShortagesIfTransferMayHelp(code, lines)
+		s.addShortagesIfTransferMayHelp(code, lines, cmd.Bundles)
 		return nil
 	}
 	return s.createReservation(cmd, &probe, lines)
@@ -87,7 +94,7 @@ func (s *persistentState) validateLines(
 	s.countRequestedUnitsInLimitGroups(&cmd.Buyer, lines)
 	for i := range lines {
 		code := s.validateLine(cmd, &lines[i])
-		if code != allocator.CodeOK && (firstCode == allocator.CodeOK || code < firstCode) {
+		if outranks(code, firstCode) {
 			firstCode, lineIndex = code, i
 		}
 	}
@@ -184,15 +191,16 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 	}
 }
 
-// addShortagesIfTransferMayHelp adds every line that lacks units to the result, if a transfer could resolve the
-// rejection.
-func (s *State) addShortagesIfTransferMayHelp(code allocator.Code, lines []linePlan) {
+// addShortagesIfTransferMayHelp adds every line that lacks units and every unknown bundle to the result, if a transfer
+// could resolve the rejection.
+func (s *State) addShortagesIfTransferMayHelp(code allocator.Code, lines []linePlan, bundles []allocator.Line) {
 	if code != allocator.CodeNoBucket && code != allocator.CodeInsufficientStock {
 		return
 	}
 	for i := range lines {
 		s.addShortageIfShort(&lines[i])
 	}
+	s.addShortagesForUnknownBundles(bundles)
 }
 
 // addShortageIfShort adds a line to the result's shortages if this shard has too few available units for it.

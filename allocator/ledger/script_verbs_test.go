@@ -38,13 +38,14 @@ func init() {
 
 // scriptCommands maps the verbs that apply a ledger command to the function that builds the command.
 var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command{
-	"reserve": func(sc *script, a *arguments) allocator.Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] in_stock= SKU=quantity...
+	"reserve": func(sc *script, a *arguments) allocator.Command { // key= body= keytime= ttl= buyer= ref= [token] [choice] in_stock= bundle= SKU=quantity...
 		c := &allocator.Reserve{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), KeyTime: allocator.Millis(a.number("keytime")),
 			TTL: allocator.Millis(a.number("ttl")), Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"),
 		}
 		c.HasPurchaseToken, c.HasAlternatives = a.flag("token"), a.flag("choice")
 		c.NoBackorder = lineSetOfBits(a.number("in_stock"))
+		c.Bundles = a.bundles()
 		c.Lines = a.lines()
 		return c
 	},
@@ -64,15 +65,19 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"extend": func(sc *script, a *arguments) allocator.Command {
 		return &allocator.Extend{ID: a.id(sc), TTL: allocator.Millis(a.number("ttl"))}
 	},
-	"change": func(sc *script, a *arguments) allocator.Command { // #id key= body= match= ttl= buyer= ref= left= [choice] SKU=quantity...
+	"change": func(sc *script, a *arguments) allocator.Command { // #id key= body= match= ttl= buyer= ref= left= bundle= [choice] SKU=quantity...
 		_, named := a.named["ref"]
 		c := &allocator.Change{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), ID: a.id(sc), IfMatch: uint64(a.number("match")),
 			TTL: allocator.Millis(a.number("ttl")), NewBuyer: key16(a.text("buyer")), NewBuyerID: a.text("buyer"),
 			HasNewReference: named, NewReference: a.text("ref"), HasAlternatives: a.flag("choice"), ClusterAvailable: a.left(),
 		}
+		c.Bundles = a.bundles()
 		c.Lines = a.lines()
 		return c
+	},
+	"exchange": func(sc *script, a *arguments) allocator.Command { // #id key= bundle= SKU=quantity...
+		return &allocator.Exchange{Key: key16(a.text("key")), ID: a.id(sc), Bundles: a.bundles(), Lines: a.lines()}
 	},
 	"return": func(sc *script, a *arguments) allocator.Command { // #id key= body= [late] [writeoff] from= keytime= buyer= at= SKU=quantity...
 		c := &allocator.Return{
@@ -169,6 +174,16 @@ func (a *arguments) left() allocator.ClusterAvailable {
 	sku, units, _ := strings.Cut(a.text("left"), ":")
 	n, _ := strconv.ParseInt(units, 10, 64)
 	return allocator.ClusterAvailable{SKU: allocator.SKU(sku), Units: allocator.Quantity(n)}
+}
+
+// bundles parses bundle=SKU:units.
+func (a *arguments) bundles() []allocator.Line {
+	sku, units, ok := strings.Cut(a.text("bundle"), ":")
+	if !ok {
+		return nil
+	}
+	n, _ := strconv.ParseInt(units, 10, 64)
+	return []allocator.Line{{SKU: allocator.SKU(sku), Quantity: allocator.Quantity(n)}}
 }
 
 func (a *arguments) policy() allocator.Policy {

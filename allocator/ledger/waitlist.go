@@ -148,7 +148,7 @@ func (s *State) joinWaitlist(
 	}
 	if code != allocator.CodeOK {
 		s.rejectReserve(code, cmd, line)
-		s.addShortagesIfTransferMayHelp(code, s.linePlanBuf[:1])
+		s.addShortagesIfTransferMayHelp(code, s.linePlanBuf[:1], nil)
 		return nil
 	}
 	if err := s.checkSequenceNotExhausted(); err != nil {
