@@ -78,7 +78,8 @@ func (s *State) returnUnitsAndNotifyAnchor(
 ) {
 	s.stock.returnSoldUnits(bucketNo, unshipped, shipped, writeOff)
 	b := s.stock.edit(bucketNo)
-	if s.usesRules6() && shipped > 0 && !writeOff && !b.isAnchor && !b.policy.Deleted {
+	hasStock := !b.policy.Deleted && !b.policy.Untracked
+	if s.usesRules6() && shipped > 0 && !writeOff && !b.isAnchor && hasStock {
 		b.shippedReportedToAnchor -= shipped // The message below reports these units.
 		s.stock.sendToPeer(bucketNo, allocator.AnchorShard(b.sku(), s.cfg.InUse), shipped)
 		returnedAt := max(1, s.timeOrLogTime(at))

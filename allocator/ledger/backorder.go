@@ -117,6 +117,7 @@ func (s *State) releaseBackorderedPartOfLine(
 // takeUnits moves q available units of a bucket to the account of a reservation or a sale. It returns how many of them
 // are backordered.
 func (s *State) takeUnits(bucketNo uint32, to account, q allocator.Quantity) (backordered allocator.Quantity) {
+	s.stock.createUnitsIfUntracked(bucketNo, q)
 	backordered = s.issueBackorderedPartOf(bucketNo, q)
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, to, q)
 	return backordered

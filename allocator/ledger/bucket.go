@@ -117,8 +117,11 @@ func (s *persistentState) stockLevelsOf(b *bucket) allocator.SKUStock {
 }
 
 // bookInventory returns the units that came in minus the units that went out, without the corrections of inventory
-// counts.
+// counts. It is zero for an untracked SKU.
 func (b *bucket) bookInventory() allocator.Quantity {
+	if b.policy.Untracked {
+		return 0
+	}
 	return b.initialAndRestocked + b.netAdjustments - b.countCorrection - b.unitsNotInStock - b.shipped - b.shippedElsewhereLessMovedIn
 }
 

@@ -198,6 +198,12 @@ var codeCases = []struct {
 	{allocator.CodeOK, "reserve", func(s *shardFixture) allocator.Command {
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 5}}}
 	}},
+	{allocator.CodeSKUUntracked, "restock", func(s *shardFixture) allocator.Command {
+		return &allocator.Restock{SKU: s.createSKU("a", 0, allocator.Policy{Untracked: true}), Quantity: 1}
+	}},
+	{allocator.CodeTrackingFixed, "a policy that tracks an untracked SKU", func(s *shardFixture) allocator.Command {
+		return &allocator.PutSKU{SKU: s.createSKU("a", 0, allocator.Policy{Untracked: true})}
+	}},
 	{allocator.CodeKeyReused, "reserve with another body", func(s *shardFixture) allocator.Command {
 		c := allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 		s.mustApply(&c)

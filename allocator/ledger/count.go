@@ -14,7 +14,7 @@ import "stockade/allocator"
 
 // applyInventoryCount applies an allocator.InventoryCount. It ignores a count that is older than the last one.
 func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
-	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
@@ -145,6 +145,10 @@ func (s *State) changeOnHandAllowingShortfall(bucketNo uint32, change allocator.
 func (s *State) settleAvailableUnits(bucketNo uint32) {
 	s.releaseSetAsideUnits(bucketNo)
 	b := s.stock.at(bucketNo)
+	if b.policy.Untracked {
+		s.stock.discardUntrackedUnits(bucketNo)
+		return
+	}
 	if b.policy.Deleted {
 		s.writeOffDeletedStock(bucketNo)
 	}
@@ -180,12 +184,12 @@ func (s *State) settleNonAnchorUnits(bucketNo uint32) {
 }
 
 // settleTouchedBuckets calls settleAvailableUnits for the buckets that the current command has changed. It
-// skips ordinary SKUs, which have no shortfall, backorders or waitlist and are not deleted.
+// skips ordinary SKUs, which are tracked, have no shortfall, backorders or waitlist, and are not deleted.
 func (s *State) settleTouchedBuckets() {
 	for _, bucketNo := range s.stock.touchedBuckets {
 		b := s.stock.at(bucketNo)
 		if b.policy.AnchorNeedsStock || b.policy.Deleted || b.unitsNotInStock != 0 || b.policy.BackorderLimit != 0 ||
-			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 {
+			b.hasWaitlist || b.setAsideUnits != 0 || b.backorderQueuesRef != 0 || b.policy.Untracked {
 			s.settleAvailableUnits(bucketNo)
 		}
 	}

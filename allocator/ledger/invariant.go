@@ -78,6 +78,9 @@ func (s *persistentState) checkBuckets() error {
 		if err := b.checkInvariant(); err != nil {
 			return err
 		}
+		if err := b.checkUntracked(); err != nil {
+			return err
+		}
 		if found, ok := s.stock.findIncarnation(b.sku(), b.policy.Incarnation); !ok || found != bucketNo {
 			return invariantErrorf("SKU %s is in bucket %d, but the index points to bucket %d (found: %v)",
 				b.sku(), bucketNo, found, ok)

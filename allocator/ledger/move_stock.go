@@ -92,7 +92,7 @@ func (l *allocationList) removeEmpty(bucketNo uint32) {
 
 // moveStock applies a command that moves units from one SKU to another, or that ends an allocation.
 func (s *State) moveStock(cmd *allocator.MoveStock) {
-	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
 	if !ok {
 		return
 	}
@@ -116,14 +116,13 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok bool) {
 	anchor := allocator.AnchorShard(cmd.To, s.cfg.InUse)
 	if anchor == s.cfg.Shard {
-		return s.findAnchoredNonBundleOrReject(cmd.To)
+		return s.findAnchoredStockOrReject(cmd.To)
 	}
 	bucketNo = s.findOrCreateBucketAndAdoptPolicy(cmd.To, cmd.Policy)
 	switch {
 	case s.stock.at(bucketNo).policy.Deleted:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.To)
-	case s.stock.at(bucketNo).policy.IsBundle:
-		s.rejectWithSKU(allocator.CodeSKUHasComponents, cmd.To)
+	case s.rejectIfStockless(bucketNo):
 	case s.outboxes[anchor].isFull():
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.To)
 	default:
@@ -184,7 +183,7 @@ func (s *State) endAllocation(bucketNo uint32, cmd *allocator.MoveStock) {
 	}
 	units := min(s.allocations[i].units, cmd.ClusterAvailable.Units)
 	movable := min(units, s.stock.at(bucketNo).availableInStock())
-	if cmd.Policy.Deleted {
+	if cmd.Policy.Deleted || cmd.Policy.Untracked { // An untracked SKU can only have replaced the deleted source.
 		units, movable = 0, 0
 	}
 	if movable == 0 {

@@ -163,13 +163,13 @@ func (s *persistentState) ShipmentState(sku allocator.SKU) (state allocator.Ship
 	return state
 }
 
-// Available returns the available units of a SKU in this shard.
+// Available returns the available units of a SKU in this shard, or allocator.UntrackedAvailable for an untracked SKU.
 func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
 	bucketNo, ok := s.stock.find(sku)
 	if !ok {
 		return 0
 	}
-	return s.stock.at(bucketNo).accounts[accountAvailable]
+	return s.stock.at(bucketNo).reservableUnits()
 }
 
 // LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not

@@ -120,7 +120,7 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 		return allocator.CodeSKUPaused
 	case now < b.policy.SaleStarts, b.policy.HasSaleEnded(now):
 		return allocator.CodeSaleNotOpen
-	case cmd.HasAlternatives && line.Quantity > b.accounts[accountAvailable] && !b.policy.IsBundle:
+	case cmd.HasAlternatives && line.Quantity > b.reservableUnits() && !b.policy.IsBundle:
 		return allocator.CodeInsufficientStock
 	case line.requireInStock && line.Quantity > b.availableInStock() && line.Quantity <= b.accounts[accountAvailable]:
 		return allocator.CodeWouldBackorder
@@ -130,7 +130,7 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 		return allocator.CodeTTLLimitExceeded
 	case s.exceedsBuyerLimit(line, &cmd.Buyer, b):
 		return allocator.CodeBuyerLimitExceeded
-	case line.Quantity <= b.accounts[accountAvailable]:
+	case line.Quantity <= b.reservableUnits():
 		return allocator.CodeOK
 	case b.policy.IsBundle:
 		return allocator.CodeSKUHasComponents
@@ -211,7 +211,7 @@ func (s *State) addShortageIfShort(line *linePlan) {
 		if b.policy.IsBundle {
 			return
 		}
-		available = b.accounts[accountAvailable]
+		available = b.reservableUnits()
 	}
 	if line.Quantity > available && len(s.result.Shortages) < allocator.MaxLines {
 		s.result.Shortages = append(s.result.Shortages, allocator.Shortage{

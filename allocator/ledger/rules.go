@@ -16,6 +16,7 @@ import "stockade/allocator"
 //   - A change and an exchange allow allocator.MaxLines lines (large_carts.go). The result for a large reservation is
 //     replayed from its current state (idempotency.go).
 //   - A command that takes units also validates the bundles that its lines came from (bundles.go).
+//   - A SKU can be untracked (untracked.go).
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.

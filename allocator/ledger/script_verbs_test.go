@@ -193,6 +193,7 @@ func (a *arguments) policy() allocator.Policy {
 		SaleStarts: allocator.Millis(a.number("starts")), SaleEnds: allocator.Millis(a.number("ends")), RequirePurchaseToken: a.flag("tokens"),
 		IsBundle: a.flag("bundle"), BackorderLimit: allocator.Quantity(a.number("ahead")), MaxReservationLifetime: allocator.Millis(a.number("max_hold")),
 	}
+	p.Untracked = a.flag("untracked")
 	if a.flag("reject") {
 		p.LateConfirm = allocator.LateConfirmReject
 	}

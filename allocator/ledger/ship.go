@@ -96,7 +96,7 @@ func (s *State) shipLine(sale *loadedSale, i int) {
 func (s *State) reportShippedChangeToAnchor(bucketNo uint32, at allocator.Millis) {
 	b := s.stock.at(bucketNo)
 	change := b.shipped - b.shippedReportedToAnchor
-	if b.policy.Deleted || b.shipmentReportInFlight && s.format5Since == 0 {
+	if b.policy.Deleted || b.policy.Untracked || b.shipmentReportInFlight && s.format5Since == 0 {
 		return
 	}
 	if change != 0 {

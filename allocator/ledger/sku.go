@@ -12,14 +12,23 @@ func (s *State) findAnchoredSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok 
 	return 0, false
 }
 
-// findAnchoredNonBundleOrReject is like findAnchoredSKUOrReject, but also rejects a bundle, which has no stock of its
-// own.
-func (s *State) findAnchoredNonBundleOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
-	if bucketNo, ok = s.findAnchoredSKUOrReject(sku); ok && s.stock.at(bucketNo).policy.IsBundle {
-		s.rejectWithSKU(allocator.CodeSKUHasComponents, sku)
-		return 0, false
+// findAnchoredStockOrReject is like findAnchoredSKUOrReject, but also rejects a SKU that has no stock of its own.
+func (s *State) findAnchoredStockOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
+	bucketNo, ok = s.findAnchoredSKUOrReject(sku)
+	return bucketNo, ok && !s.rejectIfStockless(bucketNo)
+}
+
+// rejectIfStockless rejects the command if a SKU is untracked or a bundle, and reports whether it did.
+func (s *State) rejectIfStockless(bucketNo uint32) bool {
+	switch b := s.stock.at(bucketNo); {
+	case b.policy.Untracked:
+		s.rejectWithSKU(allocator.CodeSKUUntracked, b.sku())
+	case b.policy.IsBundle:
+		s.rejectWithSKU(allocator.CodeSKUHasComponents, b.sku())
+	default:
+		return false
 	}
-	return bucketNo, ok
+	return true
 }
 
 func (s *State) rejectWithSKU(code allocator.Code, sku allocator.SKU) {
@@ -39,14 +48,17 @@ func (s *State) rejectRemovalBeyondAvailable(shortage allocator.Shortage) {
 // because the SKU would otherwise have two owners.
 func (s *State) putSKU(cmd *allocator.PutSKU) {
 	bucketNo, exists := s.stock.find(cmd.SKU)
+	mayCreate := cmd.HasOnHand || cmd.Policy.IsBundle || cmd.Policy.Untracked
 	switch {
-	case allocator.AnchorShard(cmd.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !cmd.HasOnHand && !cmd.Policy.IsBundle:
+	case allocator.AnchorShard(cmd.SKU, s.cfg.InUse) != s.cfg.Shard, !exists && !mayCreate:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.SKU)
 	case exists && cmd.IfNoneMatch,
 		cmd.IfMatch != 0 && (!exists || s.stock.at(bucketNo).policy.PublicVersion() != cmd.IfMatch):
 		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 	case exists && cmd.HasOnHand:
 		s.rejectWithSKU(allocator.CodeSKUExists, cmd.SKU)
+	case exists && s.stock.at(bucketNo).policy.Untracked != cmd.Policy.Untracked:
+		s.rejectWithSKU(allocator.CodeTrackingFixed, cmd.SKU)
 	// Turning a SKU into a bundle or back would lose its stock or its components.
 	case exists && s.stock.at(bucketNo).policy.IsBundle != cmd.Policy.IsBundle:
 		s.rejectWithSKU(allocator.CodeSKUHasComponents, cmd.SKU)
@@ -215,7 +227,7 @@ func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
 }
 
 func (s *State) restock(cmd *allocator.Restock) {
-	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
 	if !ok || s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Quantity) {
 		return
 	}
@@ -259,7 +271,7 @@ func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) 
 
 // adjust applies an allocator.Adjust.
 func (s *State) adjust(cmd *allocator.Adjust) {
-	bucketNo, ok := s.findAnchoredNonBundleOrReject(cmd.SKU)
+	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
 	if !ok || s.rejectIfUndoIsStale(bucketNo, cmd) || !s.applyAdjustmentOrReject(bucketNo, cmd) {
 		return
 	}

@@ -118,8 +118,8 @@ func (l SKURow) SKU() allocator.SKU { return l.sku() }
 // Policy returns the SKU's policy. The caller must not modify it.
 func (l SKURow) Policy() *allocator.Policy { return &l.policy }
 
-// Available returns the available units in this shard's bucket.
-func (l SKURow) Available() allocator.Quantity { return l.accounts[accountAvailable] }
+// Available returns the available units in this shard's bucket, or allocator.UntrackedAvailable for an untracked SKU.
+func (l SKURow) Available() allocator.Quantity { return l.reservableUnits() }
 
 // Metadata returns the SKU's metadata. The caller must not modify it.
 func (l SKURow) Metadata() []byte {

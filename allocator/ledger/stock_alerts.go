@@ -29,6 +29,8 @@ const alertQuietPeriod allocator.Millis = 60_000
 // alertLevelFor returns the alert level of a SKU with the given number of unsold units.
 func alertLevelFor(p *allocator.Policy, unsold allocator.Quantity) stockAlertLevel {
 	switch {
+	case p.Untracked:
+		return alertLevelInStock
 	case unsold == 0:
 		return alertLevelSoldOut
 	case unsold <= p.LowAt:

@@ -143,6 +143,9 @@ func (s *State) joinWaitlist(
 	if code == allocator.CodeInsufficientStock {
 		code = allocator.CodeOK
 	}
+	if line.hasBucket && s.stock.at(line.bucket).policy.Untracked {
+		code = allocator.CodeSKUUntracked
+	}
 	if code == allocator.CodeOK {
 		code = s.checkWaitlistCapacity(line.bucket)
 	}
