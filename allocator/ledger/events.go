@@ -48,9 +48,9 @@ func (s *State) emitResultAsEvent(kind allocator.EventKind) {
 	s.events = allocator.AppendReservationEvent(s.events, kind, s.encodeBuf)
 }
 
-// emitEventForPurgedSale emits the event for a return or a shipment of a sale that has no record. The event
-// contains the lines that the command returned or shipped, and the totals from s.result.
-func (s *State) emitEventForPurgedSale(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
+// emitEventWithAffectedLines emits an event that contains only the lines that the command affected, and the totals
+// from s.result. It is for a canceled shipment, and for a return or a shipment of a sale that has no record.
+func (s *State) emitEventWithAffectedLines(kind allocator.EventKind, id allocator.ReservationID, lines []allocator.Line) {
 	current := &s.result.Reservation
 	result := allocator.Result{At: s.clock.now}
 	result.Reservation = allocator.Reservation{

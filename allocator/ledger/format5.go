@@ -74,8 +74,8 @@ func (s *persistentState) UsesFormat5() bool { return s.format5Since != 0 }
 // reportsPhysicalEvent reports whether commands of a kind describe an event that has already happened in the
 // warehouse.
 func reportsPhysicalEvent(k allocator.Kind) bool {
-	return k == allocator.KindReturn || k == allocator.KindShip || k == allocator.KindRestock ||
-		k == allocator.KindAdjust || k == allocator.KindInventoryCount
+	return k == allocator.KindReturn || k == allocator.KindShip || k == allocator.KindCancelShipment ||
+		k == allocator.KindRestock || k == allocator.KindAdjust || k == allocator.KindInventoryCount
 }
 
 // keyMayHaveBeenPurged reports whether an unknown idempotency key is so old that it may have been used and purged.

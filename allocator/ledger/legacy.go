@@ -58,7 +58,7 @@ func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool
 		s.returnUnitsAndNotifyAnchor(l.bucket, l.Quantity-shipped, shipped, cmd.WriteOff, cmd.At)
 	}
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
-	s.emitEventForPurgedSale(allocator.EventReturnedAfterPurge, cmd.ID, cmd.Lines)
+	s.emitEventWithAffectedLines(allocator.EventReturnedAfterPurge, cmd.ID, cmd.Lines)
 	return true
 }
 

@@ -52,7 +52,7 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 		s.reportShippedChangeToAnchor(bucketNo, cmd.At)
 	}
 	s.result.Reservation = allocator.Reservation{ID: cmd.ID, Status: allocator.StatusConfirmed}
-	s.emitEventForPurgedSale(allocator.EventShippedAfterPurge, cmd.ID, cmd.Lines)
+	s.emitEventWithAffectedLines(allocator.EventShippedAfterPurge, cmd.ID, cmd.Lines)
 	return true
 }
 

@@ -26,7 +26,7 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 	if !sale.receiptOnly {
 		s.commandEventKind = allocator.EventReturned
 	} else if returned := s.selectedLines(sale); len(returned) > 0 {
-		s.emitEventForPurgedSale(allocator.EventReturnedAfterPurge, sale.id, returned)
+		s.emitEventWithAffectedLines(allocator.EventReturnedAfterPurge, sale.id, returned)
 	}
 	return true
 }
@@ -113,7 +113,7 @@ func (s *persistentState) unarrivedUnitsInWriteOff(sale *loadedSale, line int, w
 	return max(0, l.selectedUnshipped-arrived)
 }
 
-// selectedLines lists the units of a sale that the current command has returned or shipped.
+// selectedLines lists the units of a sale that the current command has selected.
 func (s *persistentState) selectedLines(sale *loadedSale) (lines []allocator.Line) {
 	for _, l := range sale.lines {
 		if q := l.selectedUnshipped + l.selectedShipped; q > 0 {

@@ -17,6 +17,7 @@ import "stockade/allocator"
 //     replayed from its current state (idempotency.go).
 //   - A command that takes units also validates the bundles that its lines came from (bundles.go).
 //   - A SKU can be untracked (untracked.go).
+//   - A shipment can be canceled (cancel_shipment.go).
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
 // Rules returns the version of the rules by which the shard applies commands.

@@ -36,7 +36,7 @@ type saleLine struct {
 	progress          records.LineProgress // A copy of the line's progress. See storeSaleProgress.
 	shipped           allocator.Quantity   // The part of units that was shipped.
 	selectedUnshipped allocator.Quantity   // The unshipped units that the current command ships or returns.
-	selectedShipped   allocator.Quantity   // The shipped units that the current command returns.
+	selectedShipped   allocator.Quantity   // The shipped units that the current command returns or unships.
 }
 
 // findSaleOrReject loads a confirmed reservation into s.currentSale and returns it. It also finds a sale that has

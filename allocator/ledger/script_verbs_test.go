@@ -102,6 +102,9 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"ship": func(sc *script, a *arguments) allocator.Command { // #id key= keytime= at= SKU=quantity...
 		return &allocator.Ship{Key: key16(a.text("key")), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}
 	},
+	"unship": func(sc *script, a *arguments) allocator.Command { // #id key= at= SKU=quantity...
+		return &allocator.CancelShipment{Key: key16(a.text("key")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}
+	},
 	"shipped": func(sc *script, a *arguments) allocator.Command { // SKU before= at=
 		return &allocator.ShipSoldBefore{SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
 	},
@@ -376,6 +379,7 @@ var eventNames = map[allocator.EventKind]string{
 	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedAfterPurge: "returned late",
 	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventStockCounted: "counted", allocator.EventShipped: "shipped",
 	allocator.EventShippedAfterPurge: "shipped late", allocator.EventPreorderReady: "ready", allocator.EventSKUChanged: "sku changed",
+	allocator.EventShipmentCanceled: "shipment canceled",
 }
 
 func (sc *script) events(*arguments) string {

@@ -38,7 +38,7 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 		s.result.Replayed = true
 	case !shipped:
 	case sale.receiptOnly:
-		s.emitEventForPurgedSale(allocator.EventShippedAfterPurge, sale.id, s.selectedLines(sale))
+		s.emitEventWithAffectedLines(allocator.EventShippedAfterPurge, sale.id, s.selectedLines(sale))
 	default:
 		s.commandEventKind = allocator.EventShipped
 	}
@@ -163,7 +163,7 @@ func (s *State) sendShipmentMessage(bucketNo uint32, entry outboxEntry) {
 }
 
 // onShipmentMessage records at the anchor that another shard has shipped units. A negative change means that
-// shipped units were returned.
+// shipped units were returned, or that their shipment was canceled.
 func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at allocator.Millis) {
 	s.ensureReceiptsEnabled()
 	if at != 0 {
@@ -203,7 +203,8 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 // those whose receipts were purged. It removes their sales from the sales index, so the caller must mark the units as
 // shipped.
 //
-// A pre-order counts as sold when its last unit arrives, and an exchanged line when it last grew.
+// A pre-order counts as sold when its last unit arrives, an exchanged line when it last grew, and a line whose
+// shipment was canceled at the time of that cancellation.
 func (s *State) countAndUnindexUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
 	b := s.stock.at(bucketNo)
 	units := s.stock.shippableUnits(b) - b.purgedCommitted

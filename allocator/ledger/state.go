@@ -315,6 +315,9 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.Ship:
 		op := reservationOp(allocator.KindShip, c.ID, c.Key, c.Fingerprint, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.ship(c) })
+	case *allocator.CancelShipment:
+		op := reservationOp(allocator.KindCancelShipment, c.ID, c.Key, c.Fingerprint, c.KeyTime)
+		return s.applyIdempotently(op, func() bool { return s.cancelShipment(c) })
 	case *allocator.PutSKU:
 		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Fingerprint, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool {
