@@ -24,7 +24,7 @@ func TestResultsOfLargeCartsRoundTrip(t *testing.T) {
 		lines := longestLines('a', n)
 		for name, reservation := range map[string]Reservation{
 			"backordered": {Status: StatusReserved, Lines: lines, Backordered: lines, Revision: 2},
-			"filled":      {Status: StatusConfirmed, Lines: lines, Shipped: lines, Returned: lines, PreorderFilledAt: 127},
+			"filled":      {Lines: lines, Shipped: lines, Returned: lines, PreorderFilledAt: 127},
 		} {
 			want := Result{Reservation: reservation}
 			var got Result

@@ -50,7 +50,7 @@ const (
 	MaxReturnWindow        = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
 	MaxMessagesPerTransfer = 512                                 // Messages in one TransferIn.
 	MaxShards              = 1024                                // Shards in a cluster.
-	MaxCommandLen          = 1 << 20                             // Bytes in one encoded command, which has up to three lists of lines.
+	MaxCommandLen          = 1 << 20                             // Bytes in one encoded command.
 )
 
 // CartWeight returns how many reservations a cart of the given number of lines counts as, wherever work is bounded by

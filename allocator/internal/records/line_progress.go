@@ -57,7 +57,8 @@ type ProgressList []LineProgress
 // Search returns the position of a line's entry and whether it exists. If it does not, the position is where to
 // insert it.
 func (m ProgressList) Search(recordIndex uint8, line int) (at int, ok bool) {
-	return slices.BinarySearchFunc(m, LineProgress{RecordIndex: recordIndex, LineIndex: uint16(line)}, func(a, b LineProgress) int {
+	target := LineProgress{RecordIndex: recordIndex, LineIndex: uint16(line)}
+	return slices.BinarySearchFunc(m, target, func(a, b LineProgress) int {
 		return cmp.Or(cmp.Compare(a.RecordIndex, b.RecordIndex), cmp.Compare(a.LineIndex, b.LineIndex))
 	})
 }

@@ -16,7 +16,7 @@ const largeCartsVersion = 5
 const (
 	recordLineBytes       = 4 + 4 + 4
 	recordBytes           = recordPrefixBytes + 4 + 2 + recordSuffixBytes
-	recordPrefixBytes     = 16 + 8 + 8 + 3*4 + recordLineBytes // The part before the position and the number of the lines.
+	recordPrefixBytes     = 16 + 8 + 8 + 3*4 + recordLineBytes // The part before the position and count of the lines.
 	recordSuffixBytes     = 5 + 8                              // The part after them, which ends with the expiry time.
 	receiptBytes          = 16 + 4 + 2 + 1
 	receiptKeyPartBytes   = 16 + 8 + 4 + 2 + 1 // The part of a receipt that snapshot version 4 introduced.
