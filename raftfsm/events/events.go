@@ -36,6 +36,7 @@ func (p Position) Before(o Position) bool {
 var ErrNotRetained = errors.New("the requested events are no longer retained")
 
 // chunkSize is the unit in which events are evicted. It is also the approximate size of one response to a reader.
+// An entry with more events than that gets a larger chunk.
 const chunkSize = 64 << 10
 
 // FullPageBytes is the size from which a result of Log.EntriesFrom may be followed by more events. A smaller result
@@ -45,12 +46,13 @@ const FullPageBytes = 16 << 10
 // Log is a bounded buffer of a replica's most recent events. Only one goroutine may call Add and Reset, which do
 // nothing on a nil Log. Any number of goroutines may read concurrently.
 type Log struct {
-	maxChunks int // The number of chunks to retain.
+	maxBytes int // The capacity of the chunks to retain.
 
 	mu         sync.Mutex
 	firstIndex uint64 // The events of all entries from this index on are retained.
 	nextIndex  uint64 // The index after the last applied entry.
 	chunks     []chunk
+	bytes      int // The total capacity of the chunks.
 }
 
 // chunk contains the encoded events of consecutive log entries. It is append-only, so that readers can use its
@@ -60,9 +62,13 @@ type chunk struct {
 	entries    []byte
 }
 
+// minChunks is the number of chunks that are retained regardless of their size. A reader then has some time to fetch
+// even an entry that is larger than the whole log.
+const minChunks = 2
+
 // NewLog returns the event log for a replica that has applied nothing. It retains about size bytes of events.
 func NewLog(size int) *Log {
-	return &Log{maxChunks: max(2, size/chunkSize), firstIndex: 1, nextIndex: 1}
+	return &Log{maxBytes: size, firstIndex: 1, nextIndex: 1}
 }
 
 // Add records that the entry at an index was applied, and stores a copy of its encoded events.
@@ -78,16 +84,23 @@ func (l *Log) Add(index uint64, events []byte) {
 	}
 	size := entryHeaderLen + len(events)
 	if n := len(l.chunks); n == 0 || cap(l.chunks[n-1].entries)-len(l.chunks[n-1].entries) < size {
-		if n == l.maxChunks {
-			l.firstIndex = l.chunks[1].firstIndex
-			l.chunks = slices.Delete(l.chunks, 0, 1)
-		}
-		l.chunks = append(l.chunks, chunk{index, make([]byte, 0, max(size, chunkSize))})
+		l.addChunk(index, max(size, chunkSize))
 	}
 	last := &l.chunks[len(l.chunks)-1]
 	last.entries = AppendEntry(last.entries, Position{Index: index}, events)
 	for buyer := range allocator.ErasedBuyers(events) {
 		l.eraseBuyer(buyer)
+	}
+}
+
+// addChunk appends an empty chunk, and evicts the oldest chunks that no longer fit. The caller holds mu.
+func (l *Log) addChunk(firstIndex uint64, capacity int) {
+	l.chunks = append(l.chunks, chunk{firstIndex, make([]byte, 0, capacity)})
+	l.bytes += capacity
+	for l.bytes > l.maxBytes && len(l.chunks) > minChunks {
+		l.bytes -= cap(l.chunks[0].entries)
+		l.firstIndex = l.chunks[1].firstIndex
+		l.chunks = slices.Delete(l.chunks, 0, 1)
 	}
 }
 
@@ -122,6 +135,7 @@ func (l *Log) Reset(next uint64) {
 	l.firstIndex = next
 	l.nextIndex = next
 	l.chunks = nil
+	l.bytes = 0
 }
 
 // EntriesFrom returns a page of encoded entries starting at a position, and the position after them. Pass the

@@ -159,3 +159,20 @@ func TestShortPageEndsWithNewestEvent(t *testing.T) {
 		}
 	}
 }
+
+// TestLogIsBoundedByBytes adds entries that are each larger than an ordinary chunk, as large carts produce them.
+func TestLogIsBoundedByBytes(t *testing.T) {
+	const size = 16 * chunkSize
+	log := NewLog(size)
+	large := allocator.AppendReservationEvent(nil, allocator.EventReserved, make([]byte, 3*chunkSize))
+	for index := range uint64(20) {
+		log.Add(index+1, large)
+	}
+	retained := 0
+	for _, c := range log.chunks {
+		retained += cap(c.entries)
+	}
+	if retained > size || retained < size-len(large)-entryHeaderLen {
+		t.Errorf("the log retains %d bytes, want as many entries as fit %d bytes", retained, size)
+	}
+}

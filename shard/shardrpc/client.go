@@ -48,15 +48,15 @@ type ClientConfig struct {
 //
 // All methods are safe for concurrent use.
 type Client struct {
-	cfg               ClientConfig
-	address           atomic.Pointer[string]    // address for the next connection
-	dialFailingSince  atomic.Pointer[time.Time] // see DialFailingSince
-	peer              *peernet.Peer
-	httpTransport     *http.Transport
-	lastConn          atomic.Pointer[peernet.Conn] // the connection that currentConnAndCloseStaleHTTP last returned
-	ownEndpoint       *peernet.Endpoint            // owns peer; nil if ClientConfig.Peer was set
-	proposalsInFlight atomic.Int64                 // number of proposals awaiting a response
-	lastLevelStreamID atomic.Uint64                // level streams opened so far
+	cfg                ClientConfig
+	address            atomic.Pointer[string]    // address for the next connection
+	dialFailingSince   atomic.Pointer[time.Time] // see DialFailingSince
+	peer               *peernet.Peer
+	httpTransport      *http.Transport
+	lastConn           atomic.Pointer[peernet.Conn] // the connection that currentConnAndCloseStaleHTTP last returned
+	ownEndpoint        *peernet.Endpoint            // owns peer; nil if ClientConfig.Peer was set
+	proposalSlotsInUse atomic.Int64                 // slots of the proposals that await a response
+	lastLevelStreamID  atomic.Uint64                // level streams opened so far
 }
 
 // NewClient returns a client that connects in the background.
@@ -157,10 +157,21 @@ func (c *Client) CallSalesHistory(ctx context.Context, request []byte) ([]byte, 
 
 // ReadEvents implements Node.
 func (c *Client) ReadEvents(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (a EventsResponse, err error) {
+	var incomplete []byte // The chunks of a page whose last chunk has not arrived.
 	err = callHTTPStreaming(ctx, c, "events", r, func(part eventsChunk) error {
 		a = part.EventsResponse
-		if len(part.Entries) > 0 {
-			return consume(part.Entries)
+		entries := part.Entries
+		if len(incomplete) > 0 {
+			entries = append(incomplete, entries...)
+			incomplete = nil
+		}
+		switch {
+		case len(entries) > maxEventsPageLen:
+			return errLimitExceeded
+		case part.Continued:
+			incomplete = entries
+		case len(entries) > 0:
+			return consume(entries)
 		}
 		return nil
 	})

@@ -356,7 +356,7 @@ func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 
 func TestClientLimitsPendingProposals(t *testing.T) {
 	c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
-	c.proposalsInFlight.Store(maxPendingPerClient)
+	c.proposalSlotsInUse.Store(maxPendingPerClient)
 	got := newResponseCollector(t)
 	c.Propose(got.proposal("one too many", time.Minute))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {

@@ -206,3 +206,18 @@ func sameRequest(a, b wireRequest) bool {
 	return a.noPull == b.noPull && a.timeout == b.timeout && a.waitQueueTimeout == b.waitQueueTimeout && slices.Equal(a.waitingRequests, b.waitingRequests) &&
 		bytes.Equal(a.spanID, b.spanID) && bytes.Equal(a.command, b.command)
 }
+
+// TestLongestResultFits checks MaxResultLen. A longer result would make the outcome of every retry unknown.
+func TestLongestResultFits(t *testing.T) {
+	sku := allocator.SKU(strings.Repeat("s", allocator.MaxSKULen))
+	lines := slices.Repeat([]allocator.Line{{SKU: sku, Quantity: allocator.MaxOnHand}}, allocator.MaxLines)
+	shortage := allocator.Shortage{SKU: sku, Requested: allocator.MaxOnHand, Available: allocator.MaxOnHand}
+	result := allocator.Result{
+		Reservation: allocator.Reservation{Lines: lines, Shipped: lines, Returned: lines, Backordered: lines},
+		Shortages:   slices.Repeat([]allocator.Shortage{shortage}, allocator.MaxLines),
+	}
+	const otherFieldsLen = 4096
+	if n := len(result.AppendTo(nil)) + otherFieldsLen; n > MaxResultLen {
+		t.Errorf("the longest result has %d bytes, want at most %d", n, MaxResultLen)
+	}
+}

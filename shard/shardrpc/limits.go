@@ -38,8 +38,8 @@ const (
 	// than 256 B, so 1,000 rows take at most 256 KiB.
 	MaxSKUsPerListOrLookup = 1000
 
-	// MaxSearchResults limits the reservations that one SearchRequest returns. With 32 lines each, they take up to
-	// 1 MiB.
+	// MaxSearchResults limits the reservations that one SearchRequest returns. A shard also ends its results with the
+	// reservation that exceeds the lines of that many carts of 32 lines. The results then take at most about 10 MiB.
 	MaxSearchResults = 250
 
 	// MaxSKUsPerLevelStream limits the SKUs of one level stream. A node subscribes to the SKUs that are selling
@@ -60,6 +60,15 @@ const (
 	// maxPendingPerClient limits the pending proposals of one Client, except NoPull proposals. It allows for as
 	// many as a node accepts per connection, and as many again on the network.
 	maxPendingPerClient = 2 * maxPendingPerConn
+
+	// proposalBytesPerSlot is the length of a command that counts as one more proposal towards maxPendingPerClient. The
+	// pending commands of a Client therefore take at most 32 MiB, and large carts cannot overflow the write queue of
+	// the connection, which would close it.
+	proposalBytesPerSlot = 512
+
+	// maxEventsPageLen limits a page of events from another node, in bytes. It allows for the current state of 256
+	// reservations whose results have the maximum size.
+	maxEventsPageLen = 256 * MaxResultLen
 
 	// maxDemandRate is the highest plausible demand at one shard, in units per second. It is 100,000 times the
 	// largest quantity.

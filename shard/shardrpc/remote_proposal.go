@@ -31,13 +31,16 @@ func (c *Client) Propose(p *Proposal) {
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: p.Shard})
 	case conn == nil:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonUnreachable, Shard: p.Shard, UnavailableSince: c.peer.DisconnectedSince()})
-	case c.proposalsInFlight.Load() >= maxPendingPerClient && !p.NoPull:
+	case c.proposalSlotsInUse.Load() >= maxPendingPerClient && !p.NoPull:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: p.Shard})
 	default:
-		c.proposalsInFlight.Add(1)
+		c.proposalSlotsInUse.Add(a.slots())
 		conn.Call(peernet.Header{Kind: peernet.KindPropose, Shard: uint16(p.Shard)}, a, p.Deadline, 0, a)
 	}
 }
+
+// slots returns how many proposals this one counts as towards maxPendingPerClient.
+func (rp *remoteProposal) slots() int64 { return 1 + int64(len(rp.p.Command))/proposalBytesPerSlot }
 
 // Size implements peernet.Message.
 func (rp *remoteProposal) Size() int { return rp.toWireRequest().maxSize() }
@@ -62,7 +65,7 @@ func (rp *remoteProposal) toWireRequest() wireRequest {
 
 // HandleResponse implements peernet.ResponseHandler.
 func (rp *remoteProposal) HandleResponse(body []byte, err error) {
-	rp.client.proposalsInFlight.Add(-1)
+	rp.client.proposalSlotsInUse.Add(-rp.slots())
 	now := time.Now()
 	r := Response{Outcome: Unknown, Reason: ReasonUnreachable, Shard: rp.p.Shard}
 	switch {

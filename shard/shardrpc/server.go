@@ -30,7 +30,7 @@ func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
 		return s, r.checkIdentity(s)
 	})
 	peerhttp.HandleStreaming(mux, "/events", func(ctx context.Context, r EventsRequest, send func(eventsChunk) error) error {
-		a, err := node.ReadEvents(ctx, r, func(entries []byte) error { return send(eventsChunk{Entries: entries}) })
+		a, err := node.ReadEvents(ctx, r, func(entries []byte) error { return sendEventEntries(entries, send) })
 		if err != nil {
 			return err
 		}
@@ -72,5 +72,23 @@ func (r statusRequest) checkIdentity(self Status) error {
 // no entries.
 type eventsChunk struct {
 	Entries []byte `json:"Entries"`
+	// Continued means that Entries ends at an arbitrary byte, and that the next chunk continues it. Since format 6.
+	Continued bool `json:"Continued,omitzero"`
 	EventsResponse
+}
+
+// maxEventsChunkLen is the most bytes of entries that fit one JSON document as base64. Only longer pages are split, so
+// nodes of older releases can read every page that they could read before.
+const maxEventsChunkLen = (peerhttp.MaxDocumentSize - 1024) / 4 * 3
+
+// sendEventEntries sends a page of entries in as many chunks as it needs. The events of many large carts can exceed
+// one chunk.
+func sendEventEntries(entries []byte, send func(eventsChunk) error) error {
+	for len(entries) > maxEventsChunkLen {
+		if err := send(eventsChunk{Entries: entries[:maxEventsChunkLen], Continued: true}); err != nil {
+			return err
+		}
+		entries = entries[maxEventsChunkLen:]
+	}
+	return send(eventsChunk{Entries: entries})
 }

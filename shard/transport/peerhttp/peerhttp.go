@@ -30,9 +30,9 @@ const Magic = "STKR"
 const (
 	// maxRequestSize limits the body of a request, in bytes. The largest request names 1,000 SKUs.
 	maxRequestSize = 128 << 10
-	// maxDocumentSize limits one JSON document in a response, in bytes. Only the in-transit messages in bucket
+	// MaxDocumentSize limits one JSON document in a response, in bytes. Only the in-transit messages in bucket
 	// reports can grow without a bound. All other content is smaller than 8 MiB.
-	maxDocumentSize = 16 << 20
+	MaxDocumentSize = 16 << 20
 	// maxErrorTextSize limits the text of an error response, in bytes.
 	maxErrorTextSize = 4 << 10
 	// maxHeaderSize limits the HTTP headers of a request or response, in bytes.
@@ -186,7 +186,7 @@ func CallStreaming[A any](ctx context.Context, c *http.Transport, path string, r
 	limited := &io.LimitedReader{R: response.Body}
 	documents := jsontext.NewDecoder(limited)
 	for {
-		limited.N = maxDocumentSize
+		limited.N = MaxDocumentSize
 		var a A
 		switch err := json.UnmarshalDecode(documents, &a); {
 		case errors.Is(err, io.EOF):
