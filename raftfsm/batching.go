@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/outcome"
 )
@@ -70,7 +71,7 @@ func (p *Proposer) nextEntry(progress Progress) (f *inflightEntry, expired []*It
 	if !p.leading || inFlight >= p.pending.limits.MaxInFlight {
 		return nil, nil
 	}
-	f, expired = p.pending.takeBatch(now)
+	p.fsm.Read(func(state *ledger.State) { f, expired = p.pending.takeBatch(now, state.CartWeight) })
 	if f == nil && p.isTickDue(progress, now, inFlight) {
 		f = p.pending.startEmptyEntry()
 	}

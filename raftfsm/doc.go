@@ -5,7 +5,7 @@
 //   - LogClock, which generates the timestamps of log entries, the ledger's only source of time (clock.go).
 //   - Proposer, which batches commands into an entry while earlier entries are being committed (proposer.go and
 //     batching.go). It tracks the unfinished commands (pending.go), and reports for each whether it was applied, was not
-//     applied, or has an unknown outcome (outcome.go).
+//     applied, or has an unknown outcome (outcome.go). Large carts get a limited share of each entry (large_carts.go).
 //
 // Each replica has one FSM, one LogClock and one Proposer. Package shard handles nodes, peers, storage and elections.
 //

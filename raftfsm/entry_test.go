@@ -166,6 +166,14 @@ func TestEntryFixtures(t *testing.T) {
 			{Kind: allocator.MessageReleasedUnits, SKU: "tee-black-m", Quantity: 1},
 			{Kind: allocator.MessageReturnedUnits, SKU: "tee-black-m", Quantity: 1, ReservationSeqOrTime: stamp},
 		}}).AppendTo(nil),
+		(&allocator.Reserve{
+			Key: testKey(6), Lines: cartLines(40), HasAlternatives: true, NoBackorder: allocator.NewLineSet(1, 39),
+			Bundles: []allocator.Line{{SKU: "gift-set", Quantity: 2}},
+		}).AppendTo(nil),
+		(&allocator.PutSKU{SKU: "postage", Policy: allocator.Policy{Untracked: true}}).AppendTo(nil),
+		(&allocator.PutSKU{SKU: "tee-white-m", HasOnHand: true, OnHand: -3}).AppendTo(nil),
+		(&allocator.Adjust{Key: testKey(7), SKU: "tee-black-m", Delta: -1, AllowNegative: true}).AppendTo(nil),
+		(&allocator.CancelShipment{Key: testKey(8), ID: allocator.ReservationID{Seq: 1}, At: stamp}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all

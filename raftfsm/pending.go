@@ -28,13 +28,14 @@ type pendingSet struct {
 	// mu guards the following fields. Code that holds it must not block or call Item.Done. The goroutine that
 	// removes an item from queue, or an entry from entriesInFlight, completes the affected items. Each item is
 	// therefore completed exactly once.
-	mu              sync.Mutex
-	rejectReason    outcome.Reason // The reason for rejecting items, or None while items are accepted.
-	queue           fairQueue
-	throughput      throughputEstimator
-	entriesInFlight []*inflightEntry
-	unfinishedItems int           // The number of admitted items whose Done has not returned.
-	idle            chan struct{} // Closed when no item or entry remains. It is nil if no caller waits.
+	mu                  sync.Mutex
+	rejectReason        outcome.Reason // The reason for rejecting items, or None while items are accepted.
+	queue               fairQueue
+	throughput          throughputEstimator // Counts the commands outside largeCartFlow.
+	largeCartThroughput throughputEstimator // Counts the weight of the commands in largeCartFlow.
+	entriesInFlight     []*inflightEntry
+	unfinishedItems     int           // The number of admitted items whose Done has not returned.
+	idle                chan struct{} // Closed when no item or entry remains. It is nil if no caller waits.
 
 	sweeper   *time.Timer // Runs sweep at sweepAt.
 	sweepAt   time.Time   // Zero if the timer is not armed.
@@ -54,6 +55,7 @@ func (s *pendingSet) startAccepting() {
 	defer s.mu.Unlock()
 	s.rejectReason = outcome.None
 	s.throughput = throughputEstimator{}
+	s.largeCartThroughput = throughputEstimator{}
 }
 
 // startRejecting rejects all further items with the given reason.
@@ -74,9 +76,9 @@ func (s *pendingSet) rejectAndDrain(reason outcome.Reason) []*Item {
 // admit queues an item and the items in its BatchWith. It returns the items that it rejects.
 func (s *pendingSet) admit(item *Item) (rejected []*Item) {
 	// Decode before locking, so that submitters do that work concurrently.
-	item.validateAndAssignFlow()
+	item.validateAndAssignFlow(len(item.BatchWith) > 0)
 	for _, other := range item.BatchWith {
-		other.validateAndAssignFlow()
+		other.validateAndAssignFlow(true)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,6 +124,9 @@ func (s *pendingSet) isOverloadedFor(item *Item) bool {
 	if s.queue.len() >= l.MaxQueueCommands || s.queue.bytes+len(item.Command) > l.MaxQueueBytes {
 		return true
 	}
+	if item.flow == largeCartFlow {
+		return s.isOverloadedForLargeCart(item)
+	}
 	if item.flow == urgentFlow || s.queue.len() == 0 {
 		return false
 	}
@@ -132,24 +137,26 @@ func (s *pendingSet) isOverloadedFor(item *Item) bool {
 	if s.throughput.estimateWait(ahead) > l.MaxQueueWait {
 		return true
 	}
-	if item.Deadline.IsZero() {
-		return false
-	}
 	// The item's result takes longer than its wait in the queue, because the entries in flight and the item's own
 	// entry must be committed too.
 	for _, f := range s.entriesInFlight {
 		ahead += len(f.items)
 	}
-	ahead += min(s.queue.len(), l.MaxBatchCommands)
-	wait := s.throughput.estimateWait(ahead)
-	return wait > 0 && wait > time.Until(item.Deadline)*3/4
+	ahead += min(s.queue.ordinaryLen(), l.MaxBatchCommands)
+	return item.wouldMissDeadline(s.throughput.estimateWait(ahead))
+}
+
+// wouldMissDeadline reports whether a result after the given wait is too close to the item's deadline.
+func (item *Item) wouldMissDeadline(wait time.Duration) bool {
+	return wait > 0 && !item.Deadline.IsZero() && wait > time.Until(item.Deadline)*3/4
 }
 
 // inflightEntry is a log entry from its creation until its Raft future completes.
 type inflightEntry struct {
-	items               []*Item  // Never modified.
-	maintenanceCommands [][]byte // The proposer's own commands, which precede the items.
-	startsTerm          bool     // This is the first entry of the leader's term.
+	items               []*Item         // Never modified.
+	maintenanceCommands [][]byte        // The proposer's own commands, which precede the items.
+	largeCarts          largeCartTotals // The items from largeCartFlow.
+	startsTerm          bool            // This is the first entry of the leader's term.
 	times               EntryTimes
 }
 
@@ -162,12 +169,13 @@ func (s *pendingSet) inFlightCount() int {
 
 // takeBatch starts an entry with queued items. The entry is nil if no item is ready. It also removes and returns
 // the items whose deadline has passed, which the caller must complete.
-func (s *pendingSet) takeBatch(now time.Time) (f *inflightEntry, expired []*Item) {
+func (s *pendingSet) takeBatch(now time.Time, weigh cartWeigher) (f *inflightEntry, expired []*Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	items, expired := s.queue.popBatch(&s.limits, now)
+	items, expired := s.queue.popBatch(&s.limits, now, weigh)
 	if len(items) > 0 {
 		f = s.startEntry(items)
+		f.largeCarts = s.queue.largeCartsInLastBatch
 	}
 	s.updateGauges()
 	return f, expired
@@ -199,11 +207,18 @@ func (s *pendingSet) removeInFlightEntry(f *inflightEntry, applied bool) (mustCo
 	}
 	s.entriesInFlight = slices.Delete(s.entriesInFlight, i, i+1)
 	if applied {
-		s.throughput.recordCommit(len(f.items), s.queue.len() > 0, time.Now())
+		s.recordCommit(f)
 	}
 	s.updateGauges()
 	s.signalIdle()
 	return true
+}
+
+// recordCommit updates the throughput estimates after an entry was applied. The caller holds mu.
+func (s *pendingSet) recordCommit(f *inflightEntry) {
+	now := time.Now()
+	s.throughput.recordCommit(len(f.items)-f.largeCarts.count, s.queue.ordinaryLen() > 0, now)
+	s.largeCartThroughput.recordCommit(f.largeCarts.weight, s.queue.largeCarts.items.len() > 0, now)
 }
 
 // completeEntryItems completes the items of an entry that has ended. The argument applied is nil unless the outcome is

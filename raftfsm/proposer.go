@@ -25,11 +25,14 @@ type Item struct {
 	// Submit. It must not block, because thousands of other callbacks may follow in the same loop.
 	Done func(Completion)
 	// BatchWith lists further items to put into the same log entry, if the entry has room. Commands other than
-	// reservations come first in the entry.
+	// reservations come first in the entry. The limits for large carts do not apply to these items, because other
+	// requests could take their units before a later entry.
 	BatchWith []*Item
 
-	flow         int            // The item's flow in the queue. Submit sets it.
-	rejectReason outcome.Reason // The reason why the item was not queued.
+	flow         int                     // The item's flow in the queue. Submit sets it.
+	weight       int                     // The allocator.CartWeight of the command's cart, as far as it is known.
+	reservation  allocator.ReservationID // The existing reservation that the command concerns, or zero.
+	rejectReason outcome.Reason          // The reason why the item was not queued.
 }
 
 // Completion is the outcome of an item.
@@ -145,7 +148,8 @@ type Proposer struct {
 	runDone chan struct{} // Closed when run has returned.
 	encoder EntryEncoder  // Used only by run.
 
-	// mu guards the following fields. Code that holds it must not block, but may take the lock of pending.
+	// mu guards the following fields. Code that holds it must not block, except to read the state machine and then to
+	// take the lock of pending. That read rarely waits, because none of the proposer's entries is in flight then.
 	mu        sync.Mutex
 	leading   bool
 	term      termState   // The last term in which this replica was the leader.

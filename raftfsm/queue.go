@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/allocator/ledger"
 	"stockade/raftfsm/outcome"
 )
 
@@ -22,31 +21,39 @@ const urgentFlow = -1
 var flowSeed = maphash.MakeSeed()
 
 func flowForSKU(sku allocator.SKU) int {
-	if sku == "" {
-		return urgentFlow
-	}
 	return int(maphash.String(flowSeed, string(sku)) % flowCount)
 }
 
 // fairQueue contains the items that wait for a log entry. Urgent items go first. Reserve commands are in flows that
 // are served round robin, so that high demand for one SKU does not delay other SKUs (stochastic fairness queueing,
-// McKenney 1990). Each flow is first in, first out. The lock of pendingSet guards the queue.
+// McKenney 1990). Commands on large carts have a separate flow (see large_carts.go). Each flow is first in, first out.
+// The lock of pendingSet guards the queue.
 type fairQueue struct {
 	urgent      fifo[*Item]
 	flows       []fifo[*Item] // Allocated when the first reserve command arrives.
 	activeFlows fifo[int]     // The non-empty flows, in the order in which they are served.
+	largeCarts  largeCartQueue
 	count       int
 	bytes       int // The total size of the queued commands.
+
+	largeCartsInLastBatch largeCartTotals
 }
 
 func (q *fairQueue) len() int { return q.count }
+
+// ordinaryLen returns the number of items outside largeCartFlow.
+func (q *fairQueue) ordinaryLen() int { return q.count - q.largeCarts.items.len() }
 
 // push appends an item to its flow.
 func (q *fairQueue) push(item *Item) {
 	q.count++
 	q.bytes += len(item.Command)
-	if item.flow == urgentFlow {
+	switch item.flow {
+	case urgentFlow:
 		q.urgent.push(item)
+		return
+	case largeCartFlow:
+		q.largeCarts.push(item)
 		return
 	}
 	if q.flows == nil {
@@ -60,7 +67,7 @@ func (q *fairQueue) push(item *Item) {
 }
 
 // itemsAhead returns an upper bound for the number of items that would be served before an item that is added to a
-// flow now. Those are the urgent items, and one item of every other flow per round.
+// flow now. Those are the urgent items, and one item of every other flow per round. It ignores largeCartFlow.
 func (q *fairQueue) itemsAhead(flow int) int {
 	if flow == urgentFlow || q.flows == nil {
 		return q.urgent.len()
@@ -69,17 +76,29 @@ func (q *fairQueue) itemsAhead(flow int) int {
 	if own == 0 {
 		flows++
 	}
-	return q.urgent.len() + min(q.count-q.urgent.len(), (own+1)*flows-1)
+	return q.urgent.len() + min(q.ordinaryLen()-q.urgent.len(), (own+1)*flows-1)
 }
 
 // popBatch removes the items for one entry, up to the limits but at least one if any is ready. It also removes the
 // items past their deadline that it encounters, and returns them separately.
-func (q *fairQueue) popBatch(l *Limits, now time.Time) (batch, expired []*Item) {
+func (q *fairQueue) popBatch(l *Limits, now time.Time, weigh cartWeigher) (batch, expired []*Item) {
+	skipLargeCarts := q.largeCartsInLastBatch.count > 0
+	var largeCarts largeCartTotals
 	size := 0
-	for q.count > 0 && len(batch) < l.MaxBatchCommands {
-		item := q.peek()
+	for len(batch) < l.MaxBatchCommands {
+		if len(batch) == 0 && q.ordinaryLen() == 0 {
+			skipLargeCarts = false // No other command would be delayed.
+		}
+		weightLeft := maxLargeCartWeightPerEntry - largeCarts.weight
+		item := q.peek(!skipLargeCarts && q.largeCarts.hasItemUpTo(weightLeft))
+		if item == nil {
+			break
+		}
 		if item.isExpired(now) {
-			expired = append(expired, q.pop())
+			expired = append(expired, q.pop(item.flow))
+			continue
+		}
+		if q.reweigh(item, weigh) {
 			continue
 		}
 		size += commandLengthPrefixLen + len(item.Command)
@@ -89,33 +108,56 @@ func (q *fairQueue) popBatch(l *Limits, now time.Time) (batch, expired []*Item) 
 		if batch == nil {
 			batch = make([]*Item, 0, min(q.count, l.MaxBatchCommands))
 		}
-		batch = append(batch, q.pop())
+		batch = append(batch, q.pop(item.flow))
+		if item.flow == largeCartFlow {
+			largeCarts.count++
+			largeCarts.weight += item.weight
+		}
 	}
+	q.largeCartsInLastBatch = largeCarts
 	return batch, expired
 }
 
-// peek returns the next item without removing it. The queue must not be empty.
-func (q *fairQueue) peek() *Item {
-	if q.urgent.len() > 0 {
+// peek returns the next item without removing it, or nil if there is none. It ignores largeCartFlow unless
+// withLargeCarts is set.
+func (q *fairQueue) peek(withLargeCarts bool) *Item {
+	switch {
+	case q.urgent.len() > 0:
 		return q.urgent.peek()
+	case withLargeCarts && q.largeCarts.items.len() > 0:
+		return q.largeCarts.items.peek()
+	case q.activeFlows.len() > 0:
+		return q.flows[q.activeFlows.peek()].peek()
 	}
-	return q.flows[q.activeFlows.peek()].peek()
+	return nil
 }
 
-// pop removes and returns the next item. The item's flow moves to the end of the round.
-func (q *fairQueue) pop() (item *Item) {
-	if q.urgent.len() > 0 {
+// pop removes and returns the item that peek has returned, given its flow. A flow of reserve commands moves to the end
+// of the round.
+func (q *fairQueue) pop(flow int) (item *Item) {
+	switch flow {
+	case urgentFlow:
 		item = q.urgent.pop()
-	} else {
-		flow := q.activeFlows.pop()
+	case largeCartFlow:
+		item = q.largeCarts.items.pop()
+	default:
+		q.activeFlows.pop()
 		item = q.flows[flow].pop()
 		if q.flows[flow].len() > 0 {
 			q.activeFlows.push(flow)
 		}
 	}
+	q.subtract(item)
+	return item
+}
+
+// subtract updates the totals for an item that has been removed from its flow.
+func (q *fairQueue) subtract(item *Item) {
 	q.count--
 	q.bytes -= len(item.Command)
-	return item
+	if item.flow == largeCartFlow {
+		q.largeCarts.subtract(item)
+	}
 }
 
 // removeExpired removes and returns the items that are past their deadline. It also returns the earliest deadline
@@ -124,14 +166,14 @@ func (q *fairQueue) removeExpired(now time.Time) (expired []*Item, earliest time
 	keep := func(item *Item) bool {
 		if item.isExpired(now) {
 			expired = append(expired, item)
-			q.count--
-			q.bytes -= len(item.Command)
+			q.subtract(item)
 			return false
 		}
 		earliest = earlierDeadline(earliest, item.Deadline)
 		return true
 	}
 	q.urgent.filter(keep)
+	q.largeCarts.items.filter(keep)
 	q.activeFlows.filter(func(flow int) bool {
 		q.flows[flow].filter(keep)
 		return q.flows[flow].len() > 0
@@ -143,7 +185,7 @@ func (q *fairQueue) removeExpired(now time.Time) (expired []*Item, earliest time
 func (q *fairQueue) drain() []*Item {
 	all := make([]*Item, 0, q.count)
 	for q.count > 0 {
-		all = append(all, q.pop())
+		all = append(all, q.pop(q.peek(true).flow))
 	}
 	*q = fairQueue{}
 	return all
@@ -217,19 +259,36 @@ func (f *fifo[T]) compact() {
 	f.items, f.head = f.items[:n], 0
 }
 
-// commandPreviewPool provides reusable memory for decoding commands.
-var commandPreviewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
+// commandDecoderPool provides reusable memory for decoding commands.
+var commandDecoderPool = sync.Pool{New: func() any { return new(allocator.CommandDecoder) }}
 
 // validateAndAssignFlow sets the item's flow, or marks the item as invalid if its command must not enter the log. A
 // malformed command would stop every replica that applies it. So would a VerifyStateHash with a wrong hash, and
 // therefore only the proposer itself may create that command.
-func (item *Item) validateAndAssignFlow() {
-	preview := commandPreviewPool.Get().(*ledger.Preview)
-	defer commandPreviewPool.Put(preview)
-	sku, err := preview.ValidateCommand(item.Command)
-	if err != nil || allocator.Kind(item.Command[0]) == allocator.KindVerifyStateHash {
+//
+// An item that must share an entry with others is not weighed. See Item.BatchWith.
+func (item *Item) validateAndAssignFlow(sharesEntry bool) {
+	decoder := commandDecoderPool.Get().(*allocator.CommandDecoder)
+	defer commandDecoderPool.Put(decoder)
+	command, err := decoder.Decode(item.Command)
+	if err != nil || command.Kind() == allocator.KindVerifyStateHash {
 		item.rejectReason = outcome.InvalidCommand
 		return
 	}
-	item.flow = flowForSKU(sku)
+	var lines int
+	var reservation allocator.ReservationID
+	if !sharesEntry {
+		lines, reservation = cartOf(command)
+	}
+	item.weight = allocator.CartWeight(lines)
+	item.reservation = reservation
+	reserve, isReserve := command.(*allocator.Reserve)
+	switch {
+	case item.weight > 1:
+		item.flow = largeCartFlow
+	case isReserve:
+		item.flow = flowForSKU(reserve.Lines[0].SKU)
+	default:
+		item.flow = urgentFlow
+	}
 }

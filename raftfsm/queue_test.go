@@ -29,7 +29,7 @@ func TestQueueAgainstAModel(t *testing.T) {
 		case kind < 16:
 			now = now.Add(time.Duration(random.IntN(50)) * time.Millisecond)
 			wantBatch, wantLate := model.pop(&limits, now)
-			batch, late := q.popBatch(&limits, now)
+			batch, late := q.popBatch(&limits, now, nil)
 			if !slices.Equal(batch, wantBatch) || !slices.Equal(late, wantLate) {
 				t.Fatalf("popped %d items and %d expired items, want %d and %d", len(batch), len(late), len(wantBatch), len(wantLate))
 			}
@@ -192,7 +192,7 @@ func TestItemsAheadIsAnUpperBound(t *testing.T) {
 		bound := q.itemsAhead(mine.flow)
 		q.push(mine)
 		before := 0
-		for q.pop() != mine {
+		for q.pop(q.peek(true).flow) != mine {
 			before++
 		}
 		if before > bound {
@@ -206,7 +206,7 @@ func TestQueueClearsRemovedItems(t *testing.T) {
 	for range 100 {
 		q.push(&Item{flow: 3})
 	}
-	q.popBatch(&Limits{MaxBatchCommands: 60, MaxBatchBytes: 1 << 20}, time.Now())
+	q.popBatch(&Limits{MaxBatchCommands: 60, MaxBatchBytes: 1 << 20}, time.Now(), nil)
 	q.push(&Item{flow: 3})
 	f := &q.flows[3]
 	for i, it := range f.items[:cap(f.items)] {
@@ -227,7 +227,7 @@ func TestFlows(t *testing.T) {
 	}
 	inspect := func(command []byte) (flow int, ok bool) {
 		it := Item{Command: command}
-		it.validateAndAssignFlow()
+		it.validateAndAssignFlow(false)
 		return it.flow, it.rejectReason == outcome.None
 	}
 	a, ok := inspect(reserveOf("a", "b"))

@@ -231,6 +231,7 @@ func TestSnapshotFixtures(t *testing.T) {
 // format 5 they also contain the keys of the SKU's stock operations, so that retries are replayed. Since format 6
 // they contain a rules version and a bulk job.
 func TestReceiptFixtures(t *testing.T) {
+	const largeCartLines = allocator.MaxLinesFormat5 + 1
 	sale := allocator.ReservationID{Seq: 1}
 	first, dropped := millis(testEpoch), millis(testEpoch)+allocator.DefaultRetention+1
 	restock := (&allocator.Restock{Key: testKey(1), Fingerprint: 1, SKU: testSKU, Quantity: 5, At: first - 1000}).AppendTo(nil)
@@ -246,6 +247,11 @@ func TestReceiptFixtures(t *testing.T) {
 			restock))
 		m.state.SkipPossiblyIssuedIDs() // This closes the partially filled page, so that it can be purged.
 		m.Apply(commandLog(2, 1, dropped, count, (&allocator.AppendBulkEntry{Job: testKey(3), Entry: []byte("entry")}).AppendTo(nil)))
+		var largeCart [][]byte
+		for _, line := range cartLines(largeCartLines) {
+			largeCart = append(largeCart, (&allocator.PutSKU{SKU: line.SKU, HasOnHand: true, OnHand: 1}).AppendTo(nil))
+		}
+		m.Apply(commandLog(3, 1, dropped, append(largeCart, cartCommand(4, largeCartLines))...))
 		m.requireHealthy(t)
 		return snapshotOf(t, m)
 	}
@@ -264,6 +270,11 @@ func TestReceiptFixtures(t *testing.T) {
 		}
 		if job := state.BulkJobPage(testKey(3), 0); written >= format.Version6 && (state.Rules() < allocator.Rules6 || len(job.Entries) != 1) {
 			t.Errorf("expected the rules of format 6 and a bulk job with one entry, got rules %d and %+v", state.Rules(), job)
+		}
+		if written >= format.Version6 {
+			if r := apply(cartCommand(4, largeCartLines)); !r.Replayed || len(r.Reservation.Lines) != largeCartLines {
+				t.Errorf("a retry of the large cart returned %+v, want a replay of all lines", r)
+			}
 		}
 		if written >= format.Version5 {
 			for i, again := range [][]byte{reserveCommand(0), restock, count} {

@@ -26,6 +26,7 @@ type Version uint8
 //	      Exchanges. Limit groups. MaxReservationLifetime. Creating a SKU as paused. Stopping all sales.
 //	6     The ledger's rules version, with the rules in ledger/rules.go. Bulk jobs in shard 0.
 //	      Idempotency keys and a version of the sales state in the cluster configuration.
+//	      Carts of up to 2,000 lines. Bundles in commands. Untracked SKUs. Negative stock. Canceled shipments.
 const Newest Version = 6
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
