@@ -63,6 +63,61 @@ func writeReservationEvent(to *sink.Postgres, buyer string) error {
 // ownsAllReservations implements sink.Postgres.ClusterCreatedReservation for a cluster that owns every reservation.
 func ownsAllReservations(context.Context, string) (bool, error) { return true, nil }
 
+// checkLifeOfOrder writes the events of an order with the given number of lines, and checks the totals of its lines
+// after each batch.
+func checkLifeOfOrder(t *testing.T, s *sink.Postgres, url string, size int) {
+	t.Helper()
+	id := fmt.Sprint("r", size)
+	each := func(quantity int64) (lines []api.Line) {
+		for i := 0; i < size && quantity > 0; i++ {
+			lines = append(lines, api.Line{SKU: fmt.Sprintf("sku-%04d", i), Quantity: quantity})
+		}
+		return lines
+	}
+	order := func(shipped int64) *api.Reservation {
+		return &api.Reservation{ID: id, Status: api.StatusConfirmed, Revision: 2, Lines: each(5), Shipped: each(shipped)}
+	}
+	receipt := func(units, shipped, returned int64) *api.Receipt {
+		return &api.Receipt{ID: id, Lines: each(units), Shipped: each(shipped), Returned: each(returned)}
+	}
+	lateReturn := func(returned int64) api.EventData {
+		units := &api.Reservation{ID: id, Status: api.StatusConfirmed, Lines: each(1)}
+		return api.EventData{Reservation: units, Receipt: receipt(1, 0, returned)}
+	}
+	steps := []struct {
+		kind api.EventType
+		data []api.EventData
+		want string // The quantity and the shipped and returned units of every line.
+	}{
+		{api.EventConfirmed, []api.EventData{{Reservation: order(0)}}, "5 0 0"},
+		{api.EventShipped, []api.EventData{{Reservation: order(3)}}, "5 3 0"},
+		{api.EventShipmentCanceled, []api.EventData{{Receipt: receipt(1, 2, 0)}}, "5 2 0"},
+		{api.EventReservation, []api.EventData{{Reservation: order(0)}}, "5 0 0"}, // A canceled shipment was missed.
+		{api.EventShippedLate, []api.EventData{{Receipt: receipt(4, 4, 0)}}, "5 4 0"},
+		{api.EventShipmentCanceled, []api.EventData{{Receipt: receipt(4, 0, 0)}}, "5 0 0"},
+		{api.EventReturnedLate, []api.EventData{lateReturn(1), lateReturn(2)}, "3 0 2"},
+	}
+	for i, step := range steps {
+		var events []api.Event
+		for k, data := range step.data {
+			events = append(events, api.Event{ID: fmt.Sprint(id, "-", i, "-", k), Type: step.kind, Data: data})
+		}
+		if _, err := s.Write(t.Context(), events, "c"); err != nil {
+			t.Fatal(err)
+		}
+		got := queryValue[string](t, url, `SELECT count(*) || ' × ' || string_agg(DISTINCT concat_ws(' ', quantity, shipped, returned), ', ')
+			FROM stockade_lines WHERE reservation = '`+id+`'`)
+		if want := fmt.Sprint(size, " × ", step.want); got != want {
+			t.Errorf("after step %d (%s), the lines are %q, want %q", i, step.kind, got, want)
+		}
+	}
+	got := queryValue[string](t, url, `SELECT string_agg(type || ' ' || units, ', ' ORDER BY type)
+		FROM (SELECT type, sum(quantity) AS units FROM stockade_movements WHERE reservation = '`+id+`' GROUP BY type) totals`)
+	if want := fmt.Sprintf("returned %d, sold %d", 2*size, 5*size); got != want {
+		t.Errorf("the movements are %q, want %q", got, want)
+	}
+}
+
 // TestPostgresSinkOnRealDatabases writes events to a real PostgreSQL server, including databases with unusual
 // encodings, permissions and connection poolers.
 func TestPostgresSinkOnRealDatabases(t *testing.T) {
@@ -280,6 +335,40 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		const want = "r1 a 0, r1 b 2, r1 c 2, r2 a 2, r3 a 0, r3 c 1"
 		if got := queryValue[string](t, db.urlFor("postgres", "carts"), query); got != want {
 			t.Errorf("the lines are %q, want %q", got, want)
+		}
+	})
+
+	t.Run("large orders", func(t *testing.T) {
+		db.exec(t, "postgres", `CREATE DATABASE wholesale`)
+		url := db.urlFor("postgres", "wholesale")
+		s := open(t, url)
+		for _, size := range []int{1, 33, 127, 128, 256, 2000} {
+			checkLifeOfOrder(t, s, url, size)
+		}
+	})
+
+	t.Run("a truncated event", func(t *testing.T) {
+		db.exec(t, "postgres", `CREATE DATABASE cut`)
+		s := open(t, db.urlFor("postgres", "cut"))
+		event := api.Event{Type: api.EventReserved, Truncated: true, Data: api.EventData{Reservation: &api.Reservation{ID: "r1"}}}
+		if _, err := s.Write(t.Context(), []api.Event{event}, "c"); err == nil {
+			t.Error("the sink wrote a truncated event, want an error")
+		}
+	})
+
+	t.Run("an untracked SKU", func(t *testing.T) {
+		db.exec(t, "postgres", `CREATE DATABASE postage`)
+		url := db.urlFor("postgres", "postage")
+		events := []api.Event{
+			{ID: "1", Type: api.EventSKUCreated, Data: api.EventData{SKU: &api.SKUSummary{SKU: "mug"}}},
+			{ID: "2", Type: api.EventSKUCreated, Data: api.EventData{SKU: &api.SKUSummary{SKU: "postage", Tracked: new(false)}}},
+		}
+		if _, err := open(t, url).Write(t.Context(), events, "c"); err != nil {
+			t.Fatal(err)
+		}
+		const query = `SELECT string_agg(sku, ' ') FROM stockade_skus WHERE policy @> '{"tracked": false, "low_at": 0}'`
+		if got := queryValue[string](t, url, query); got != "postage" {
+			t.Errorf("the untracked SKUs are %q, want postage", got)
 		}
 	})
 

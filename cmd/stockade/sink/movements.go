@@ -40,7 +40,7 @@ ON CONFLICT (event, type, sku) DO UPDATE SET quantity = stockade_movements.quant
 	updateShippedAndReturnedSQL = `
 UPDATE stockade_lines l SET shipped = n.shipped, returned = n.returned
 FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bigint[]) AS n (reservation, sku, shipped, returned)
-WHERE l.reservation = n.reservation AND l.sku = n.sku`
+WHERE l.reservation = n.reservation AND l.sku = n.sku AND (l.shipped, l.returned) <> (n.shipped, n.returned)`
 	selectSoldLinesSQL = `
 SELECT l.reservation, l.sku, l.quantity FROM stockade_lines l JOIN stockade_reservations r ON r.id = l.reservation
 WHERE r.status = 'confirmed' AND l.reservation = ANY($1)`
@@ -70,7 +70,7 @@ type reservationLineKey struct{ reservation, sku string }
 type movementBuilder struct {
 	netSoldUnits       map[reservationLineKey]int64 // The sold units of each line, net of returns.
 	onHand             map[string]int64
-	shippedAndReturned map[reservationLineKey]shippedAndReturnedUnits // Only reservations with shipments or returns have entries.
+	shippedAndReturned map[reservationLineKey]shippedAndReturnedUnits // The lines whose totals may have changed.
 	rows               []movement
 }
 
@@ -89,7 +89,11 @@ type movement struct {
 // newMovementBuilder loads the stored quantities of the reservations and SKUs that the events change. A new
 // confirmation needs no stored data, so a flash sale causes no reads.
 func newMovementBuilder(ctx context.Context, tx pgx.Tx, events []api.Event) (*movementBuilder, error) {
-	b := &movementBuilder{netSoldUnits: make(map[reservationLineKey]int64), onHand: make(map[string]int64), shippedAndReturned: make(map[reservationLineKey]shippedAndReturnedUnits)}
+	b := &movementBuilder{
+		netSoldUnits:       make(map[reservationLineKey]int64),
+		onHand:             make(map[string]int64),
+		shippedAndReturned: make(map[reservationLineKey]shippedAndReturnedUnits),
+	}
 	var ids, skus []string
 	for i := range events {
 		switch e := &events[i]; {
@@ -141,34 +145,40 @@ func (b *movementBuilder) addEvent(e *api.Event) {
 	case e.Type == api.EventExchanged:
 		b.addExchange(e)
 	case r != nil && r.Status == api.StatusConfirmed:
+		returned := unitsBySKU(r.Returned)
 		for _, line := range r.Lines {
-			b.addSaleAndReturns(e, line)
+			b.addSaleAndReturns(e, line, returned[line.SKU])
 		}
-		b.setShippedAndReturned(r.ID, r.Lines, r.Shipped, r.Returned)
+		b.setShippedAndReturned(e.Type, r.ID, r.Lines, r.Shipped, r.Returned)
 	}
 	if r := e.Data.Receipt; r != nil {
-		b.setShippedAndReturned(r.ID, r.Lines, r.Shipped, r.Returned)
+		b.setShippedAndReturned(e.Type, r.ID, r.Lines, r.Shipped, r.Returned)
 	}
 }
 
 // setShippedAndReturned records the shipped and returned units of each line of a reservation.
-func (b *movementBuilder) setShippedAndReturned(id string, lines, shipped, returned []api.Line) {
-	if len(shipped)+len(returned) == 0 {
+func (b *movementBuilder) setShippedAndReturned(kind api.EventType, id string, lines, shipped, returned []api.Line) {
+	// Only a canceled shipment brings the totals back to zero. A snapshot may follow such an event that was missed.
+	mayResetTotals := kind == api.EventShipmentCanceled || kind == api.EventReservation
+	if len(shipped)+len(returned) == 0 && !mayResetTotals {
 		return
 	}
+	shippedUnits := unitsBySKU(shipped)
+	returnedUnits := unitsBySKU(returned)
 	for _, line := range lines {
-		b.shippedAndReturned[reservationLineKey{id, line.SKU}] = shippedAndReturnedUnits{unitsOf(shipped, line.SKU), unitsOf(returned, line.SKU)}
+		totals := shippedAndReturnedUnits{shippedUnits[line.SKU], returnedUnits[line.SKU]}
+		b.shippedAndReturned[reservationLineKey{id, line.SKU}] = totals
 	}
 }
 
 // addSaleAndReturns adds the sale of a line of a confirmed reservation if the line is new, and any units that were
-// returned since the previous event.
-func (b *movementBuilder) addSaleAndReturns(e *api.Event, line api.Line) {
+// returned since the previous event. totalReturned is the number of the line's units that were returned so far.
+func (b *movementBuilder) addSaleAndReturns(e *api.Event, line api.Line, totalReturned int64) {
 	r := e.Data.Reservation
 	key := reservationLineKey{r.ID, line.SKU}
 	before, known := b.netSoldUnits[key]
 	if !known {
-		before = line.Quantity + unitsOf(r.Returned, line.SKU)
+		before = line.Quantity + totalReturned
 		b.addMovement(e, "sold", key, r.EndedAt, before)
 	}
 	b.addMovement(e, "returned", key, e.Timestamp, before-line.Quantity)
@@ -216,11 +226,13 @@ func (b *movementBuilder) addMovement(e *api.Event, kind string, key reservation
 	b.rows = append(b.rows, m)
 }
 
-func unitsOf(lines []api.Line, sku string) int64 {
-	if i := slices.IndexFunc(lines, func(l api.Line) bool { return l.SKU == sku }); i >= 0 {
-		return lines[i].Quantity
+// unitsBySKU indexes the quantities of lines by SKU.
+func unitsBySKU(lines []api.Line) map[string]int64 {
+	units := make(map[string]int64, len(lines))
+	for _, line := range lines {
+		units[line.SKU] = line.Quantity
 	}
-	return 0
+	return units
 }
 
 // queueMovements adds statements to the batch that insert the events' movements and update the totals of their

@@ -203,10 +203,15 @@ func (p *Postgres) Close() error {
 
 // Write implements Sink.
 func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
-	batch := new(pgx.Batch)
-	for i := 0; i < len(events) && p.charset != nil; i++ {
-		p.escapeSKUs(&events[i].Data)
+	for i := range events {
+		if events[i].Truncated { // The missing lines would be mistaken for removed lines.
+			return Result{}, fmt.Errorf("event %s is truncated, but the tables need all of its lines", events[i].ID)
+		}
+		if p.charset != nil {
+			p.escapeSKUs(&events[i].Data)
+		}
 	}
+	batch := new(pgx.Batch)
 	if err := p.queueReservationAndSKUUpdates(batch, events); err != nil {
 		return Result{}, err
 	}
@@ -227,6 +232,13 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 		return Result{}, fmt.Errorf("write to tables: %w", err)
 	}
 	return Result{Delivered: len(events)}, nil
+}
+
+// storedPolicy is the content of the policy column in stockade_skus. As in the API, only an untracked SKU has the
+// member "tracked".
+type storedPolicy struct {
+	api.Policy
+	Tracked *bool `json:"tracked,omitempty"`
 }
 
 // queueReservationAndSKUUpdates adds statements to the batch that update reservations, lines and SKUs. Each reservation
@@ -261,13 +273,9 @@ func (p *Postgres) queueReservationAndSKUUpdates(batch *pgx.Batch, events []api.
 		batch.Queue(eraseBuyersSQL, erased)
 	}
 	p.queueReservations(batch, latest)
-	for id, all := range later {
-		for _, e := range all {
-			queueExchangeOrLateReturn(batch, id, e)
-		}
-	}
+	queueExchangesAndLateReturns(batch, later)
 	for _, s := range skus {
-		policy, err := json.Marshal(&s.Policy)
+		policy, err := json.Marshal(&storedPolicy{s.Policy, s.Tracked})
 		if err != nil {
 			return err
 		}
@@ -319,14 +327,7 @@ func (p *Postgres) escapeSKUs(d *api.EventData) {
 		}
 		*sku = b.String()
 	}
-	var lists [][]api.Line
-	if r := d.Reservation; r != nil {
-		lists = append(lists, r.Lines, r.Shipped, r.Returned)
-	}
-	if r := d.Receipt; r != nil {
-		lists = append(lists, r.Lines, r.Shipped, r.Returned)
-	}
-	for _, lines := range lists {
+	for _, lines := range lineLists(d) {
 		for i := range lines {
 			escape(&lines[i].SKU)
 		}

@@ -44,8 +44,6 @@ var (
 )
 
 const (
-	// maxBatchEvents limits a write to a few megabytes.
-	maxBatchEvents = 4096
 	// minBackoff and maxBackoff bound the delay between failed attempts.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 10 * time.Second
@@ -170,19 +168,16 @@ func (w *Exporter) openWhenUnlocked(ctx context.Context) (after string, err erro
 func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	read := make(chan api.Event, maxBatchEvents)
+	buffer := newEventBuffer()
 	var readErr error // It may be read once the channel is closed.
 	go func() {
-		defer close(read)
+		defer close(buffer.events)
 		for e, err := range w.StreamEvents(ctx, after) {
+			if err == nil {
+				err = buffer.add(ctx, &e)
+			}
 			if err != nil {
 				readErr = err
-				return
-			}
-			select {
-			case read <- e:
-			case <-ctx.Done():
-				readErr = ctx.Err()
 				return
 			}
 		}
@@ -194,14 +189,14 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 	for {
 		var batch []api.Event
 		select {
-		case e, more := <-read:
+		case e, more := <-buffer.events:
 			if !more {
 				return progressed, readErr
 			}
 			if !progressed {
 				w.Log.Info("exporting events", "after", after)
 			}
-			batch, e = collectBatch(e, read)
+			batch, e = buffer.collectBatch(&e)
 			after = e.Cursor
 			isRecent = e.Type == "" || time.Since(e.Timestamp.Time()) < maxCaughtUpEventAge
 		case <-retry.C:
@@ -221,29 +216,6 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 		if !result.RetryAt.IsZero() {
 			retry.Reset(time.Until(result.RetryAt))
 		}
-		w.setCaughtUp(isRecent && result.RetryAt.IsZero() && len(read) == 0)
-	}
-}
-
-// collectBatch returns a batch of the given item and those that are ready in the channel, up to maxBatchEvents. An
-// item without a type carries only a cursor, and is left out of the batch. The second result is the last item, of
-// either kind.
-func collectBatch(last api.Event, read <-chan api.Event) (batch []api.Event, _ api.Event) {
-	for {
-		if last.Type != "" {
-			batch = append(batch, last)
-		}
-		if len(batch) == maxBatchEvents {
-			return batch, last
-		}
-		select {
-		case next, more := <-read:
-			if !more {
-				return batch, last
-			}
-			last = next
-		default:
-			return batch, last
-		}
+		w.setCaughtUp(isRecent && result.RetryAt.IsZero() && len(buffer.events) == 0)
 	}
 }

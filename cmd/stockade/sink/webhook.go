@@ -34,8 +34,10 @@ const (
 	// abandonEventsAfter is how long a queue may keep failing, while the receiver accepts other events, before its
 	// rejected events are abandoned.
 	abandonEventsAfter = 3 * 24 * time.Hour
-	// maxEventsAwaitingRetry limits the events that await a retry. Each takes about a kilobyte.
+	// maxEventsAwaitingRetry limits the events that await a retry. Most take about a kilobyte. The event of a large
+	// cart counts once for each retryWeightBytes, which limits the size of the state file.
 	maxEventsAwaitingRetry = 1000
+	retryWeightBytes       = 8 << 10
 	// maxRetryAfter limits the delay that a receiver can request with the Retry-After header.
 	maxRetryAfter = time.Hour
 	// webhookSecretPrefix is the prefix that Standard Webhooks defines for a signing secret.
@@ -61,8 +63,8 @@ type Webhook struct {
 	stateLockFile *os.File
 	backoff       backoff
 	queues        map[string]*deliveryQueue // The undelivered events, by ordering key.
-	// deliveredInThisWrite counts the accepted events, and awaitingRetry the events in queues that wait for a retry.
-	// Each Write counts both from zero.
+	// deliveredInThisWrite counts the accepted events, and awaitingRetry sums the weights of the queues that wait for
+	// a retry. Each Write counts both from zero.
 	deliveredInThisWrite, awaitingRetry atomic.Int64
 }
 
@@ -73,6 +75,14 @@ type deliveryQueue struct {
 	failingSince time.Time // The first failure since the last success, or zero.
 	retryAt      time.Time // The earliest time of the next attempt.
 	abandoned    []api.Event
+}
+
+// weight returns how much the queue counts toward maxEventsAwaitingRetry.
+func (q *deliveryQueue) weight() (sum int64) {
+	for i := range q.events {
+		sum += 1 + estimateBytes(&q.events[i])/retryWeightBytes
+	}
+	return sum
 }
 
 // Open implements Sink.
@@ -170,7 +180,7 @@ func (h *Webhook) enqueueAndListDueQueues(events []api.Event) (due []*deliveryQu
 	now := time.Now()
 	for _, queue := range h.queues {
 		if now.Before(queue.retryAt) {
-			h.awaitingRetry.Add(int64(len(queue.events)))
+			h.awaitingRetry.Add(queue.weight())
 		} else {
 			due = append(due, queue)
 		}
@@ -251,7 +261,7 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *deliveryQueue) error 
 			queue.failingSince = now
 		}
 		age := now.Sub(queue.failingSince)
-		isQueueStuck := len(queue.events) >= maxEventsAwaitingRetry && age > maxRetryDelay
+		isQueueStuck := age > maxRetryDelay && queue.weight() >= maxEventsAwaitingRetry
 		full := h.awaitingRetry.Load() >= maxEventsAwaitingRetry || isQueueStuck
 		switch {
 		case !h.backoff.receiverSeemsDown() && (age > abandonEventsAfter || (full && !failure.isOverloaded())):
@@ -267,7 +277,7 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *deliveryQueue) error 
 				pause = jitter(minRetryDelay)
 			}
 			queue.retryAt = now.Add(pause)
-			h.awaitingRetry.Add(int64(len(queue.events)))
+			h.awaitingRetry.Add(queue.weight())
 			h.Log.Warn("webhook delivery failed; retrying", "event", e.ID, "error", err, "retry_in", pause.Round(time.Millisecond).String())
 			return nil
 		}
