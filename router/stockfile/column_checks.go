@@ -110,6 +110,8 @@ func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
 			return !distinguishesRows && t.ExplicitParameters["skip"] == ""
 		case "sale_starts_at": // The heading "Start" counts only if a cell has a time of day.
 			return c.headingMatchRank == rankPattern && !c.anyCell(func(cell string) bool { return strings.Contains(cell, ":") })
+		case "tracked": // A wrong match would create SKUs that never sell out, so the heading must be exact.
+			return c.headingMatchRank < rankKnownHeading || !c.anyCell(isBoolean)
 		case "reserved":
 			return !needsDeductions || hasAvailable || !c.anyCell(isNumber)
 		case "unsellable":

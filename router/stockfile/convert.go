@@ -55,6 +55,9 @@ func (t *table) convertRows() error {
 	err := t.mergeRows()
 	for _, r := range t.Rows {
 		r.addMetadataToFieldsJSON()
+		if r.InitialOrRestockUnits == nil && r.SetsTracked(false) { // An untracked SKU needs no quantity.
+			r.InitialOrRestockUnits = new(int64(0))
+		}
 		if r.SKU != "" || r.SkipReason != "" || len(r.Errors) > 0 {
 			continue
 		}

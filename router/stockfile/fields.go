@@ -34,7 +34,7 @@ var fieldsByKind = map[fieldKind][]string{
 	},
 	kindText:                {"sku", "name", "limit_group", "late_confirm", "exported_at"},
 	kindLocationOrCondition: {"place", "condition"},
-	kindBoolean:             {"watch", "require_token", "buyer_required"},
+	kindBoolean:             {"watch", "require_token", "buyer_required", "tracked"},
 	kindTime:                {"sale_starts_at", "sale_ends_at", "expected_at", "counted_at"},
 	kindJSON:                {"components", "metadata"},
 }

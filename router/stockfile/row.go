@@ -3,6 +3,7 @@ package stockfile
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"stockade/router/api"
@@ -48,6 +49,19 @@ type Row struct {
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.
 func (r *Row) PatchJSON() []byte {
 	return []byte("{" + strings.TrimPrefix(r.PolicyFieldsJSON, ",") + "}")
+}
+
+// SetsTracked reports whether the row sets the field tracked to the given value.
+func (r *Row) SetsTracked(value bool) bool {
+	policyFields, _, _ := strings.Cut(r.PolicyFieldsJSON, `,"metadata":`) // The metadata is the last member.
+	return strings.Contains(policyFields, `,"tracked":`+strconv.FormatBool(value))
+}
+
+// OmitTrackedIfTrue removes the field tracked from the row if it has its default value.
+func (r *Row) OmitTrackedIfTrue() {
+	if r.SetsTracked(true) {
+		r.PolicyFieldsJSON = strings.Replace(r.PolicyFieldsJSON, `,"tracked":true`, "", 1)
+	}
 }
 
 // AppendJSON appends the row as a line of JSON. Read parses that line to the same row regardless of the other lines, so

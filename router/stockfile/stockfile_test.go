@@ -150,6 +150,11 @@ func TestColumnMapping(t *testing.T) {
 		{"in other words", "sku,On hand,Qty reserved for orders,Sperrbestand,Reserve price\nA,40,15,2,9\n", "", "A=23"},
 		{"that are not among the available", "sku,Unrestricted,Blocked,Reserved\nA,40,15,2\n", "columns=on_hand=Unrestricted", "A=40"},
 		{"what was delivered, or ordered", "sku,Quantity,Delivered\nA,10,8\n", "delivery=1", "the file …; columns? [{on_hand=Quantity 10} {on_hand=Delivered 8}]"},
+		{"negative stock", "SKU,Available,On hand\nLAMP-1,-2,0\nMUG-2,8,8\n", "", "LAMP-1=-2; MUG-2=8"},
+		{"untracked SKUs", "sku,qty,tracked\nPOST,,false\nMUG,8,true\nCUP,,\n", "", `POST=0,"tracked":false; MUG=8,"tracked":true; CUP=…`},
+		{"an untracked SKU in JSON", `{"sku":"POST","tracked":false}`, "", `POST=0,"tracked":false`},
+		{"a heading that resembles tracked", "sku,qty,Item tracked\nMUG,0,no\nCUP,2,no\n", "", "MUG=0; CUP=2"},
+		{"tracked without yes or no", "sku,qty,Tracked\nMUG,0,DHL\nCUP,2,UPS\n", "", "MUG=0; CUP=2"},
 		{"the words of the page", "SKU,Units,Units per buyer,Kept back,Opens\nA,9,2,1,5.1.2031 20:00\n", "time_zone=Europe/Berlin", `A=9,"max_per_buyer":2,"safety_stock":1,"sale_starts_at":"2031-01-05T19:00:00.000Z"`},
 		{"flags", "sku,on_hand,watch\nA,1,WAHR\nB,1,no\nC,1,maybe\n", "", `A=1,"watch":true; B=1,"watch":false; C! is "maybe", but must be true or false`},
 	})
