@@ -67,6 +67,27 @@ func callAPI(cmd *cobra.Command, r admin.Request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return sendAndTranslateError(cmd, client, r)
+}
+
+// callDataPort is like callAPI, but sends the request to the data port of a live node.
+func callDataPort(cmd *cobra.Command, r admin.Request) ([]byte, error) {
+	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
+	if err != nil {
+		return nil, err
+	}
+	addrs, err := fetchDataPortAddrs(cmd)
+	if err != nil {
+		return nil, err
+	}
+	client, err := admin.NewForDataPorts(loaded, addrs)
+	if err != nil {
+		return nil, err
+	}
+	return sendAndTranslateError(cmd, client, r)
+}
+
+func sendAndTranslateError(cmd *cobra.Command, client *admin.Client, r admin.Request) ([]byte, error) {
 	body, err := client.Do(cmd.Context(), r)
 	generatedKey := ""
 	if flag := cmd.Flags().Lookup("idempotency-key"); flag != nil && !flag.Changed {

@@ -70,11 +70,7 @@ func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase
 	}
 	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], formatCountWithNoun(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
-		var lines []string
-		for _, l := range r.Lines {
-			lines = append(lines, fmt.Sprintf("%d × %s", l.Quantity, l.SKU))
-		}
-		fmt.Fprintf(w, "- %s, %s: %s\n", formatTimeAgo(r.CreatedAt), r.Status, strings.TrimSpace(strings.Join(lines, ", ")+" "+r.Reference))
+		fmt.Fprintf(w, "- %s, %s: %s\n", formatTimeAgo(r.CreatedAt), r.Status, strings.TrimSpace(formatCartLines(r.Lines)+" "+r.Reference))
 	}
 	return "erase " + args[0], nil
 }

@@ -92,7 +92,8 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		return fmt.Sprintf("%d\t%d\t%d\t%s\t%s", e.Shard, e.Index, e.Term, e.Type, strings.Join(words, ", "))
 	})
 	showTable(w, "SKU\tAVAILABLE\tRESERVED\tCOMMITTED\tIN TRANSIT\tSAFETY STOCK", x.SKUs, func(s *inspect.SKU) string {
-		return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%d", s.SKU, s.Available, s.Reserved, s.Committed, s.InTransit, s.SafetyStock)
+		available := formatStock(s.Available, s.Tracked)
+		return fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%d", s.SKU, available, s.Reserved, s.Committed, s.InTransit, s.SafetyStock)
 	})
 	for _, damage := range x.Damage {
 		fmt.Fprintf(w, "\n%s\n", damage)

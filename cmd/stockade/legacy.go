@@ -4,29 +4,36 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/spf13/cobra"
+
 	"stockade/cmd/stockade/admin"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/stockfile"
 )
 
-// dropUnsupportedExportTimes removes the export times from the rows if the cluster does not use format 6 yet, because
-// older nodes reject a row that has one. The inventory counts then rely on the booked column.
-func (im *importer) dropUnsupportedExportTimes() error {
-	hasExportTime := func(row *stockfile.Row) bool { return row.ExportedAt != 0 }
-	if !im.RecordsInventoryCounts || !slices.ContainsFunc(im.File.Rows, hasExportTime) {
+// clusterUsesFormat6 reports whether the cluster accepts the request fields that format 6 has added.
+func clusterUsesFormat6(cmd *cobra.Command) (bool, error) {
+	cluster, err := fetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	return cluster.Format >= int(format.Version6), err
+}
+
+// dropUnsupportedFields removes the export times and "tracked": true from the rows if the cluster does not use format 6
+// yet, because older nodes reject a row that has one of them. The inventory counts then rely on the booked column.
+func (im *importer) dropUnsupportedFields() error {
+	hasNewField := func(row *stockfile.Row) bool {
+		return (im.RecordsInventoryCounts && row.ExportedAt != 0) || row.SetsTracked(true)
+	}
+	if !slices.ContainsFunc(im.File.Rows, hasNewField) {
 		return nil
 	}
-	var cluster api.Cluster
-	text, err := callAPI(im.cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
-	if err == nil {
-		err = decodeResponse(text, &cluster)
-	}
-	if err != nil || cluster.Format >= int(format.Version6) {
+	supported, err := clusterUsesFormat6(im.cmd)
+	if err != nil || supported {
 		return err
 	}
 	for _, row := range im.File.Rows {
 		row.ExportedAt = 0
+		row.OmitTrackedIfTrue()
 	}
 	return nil
 }

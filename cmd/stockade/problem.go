@@ -40,6 +40,7 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 		"the new ETag", "its new version",
 		"send the header Authorization: Bearer TOKEN", "set STOCKADE_TOKEN or --token",
 		"or components.", "or --components.",
+		"or components, or set tracked to false.", "or --components, or pass --tracked=false.",
 		problems.RejectedPutKeyAdvice, "", // "sku put" generates a new key for every run
 	}
 	if t.generatedIdempotencyKey != "" {
@@ -110,11 +111,13 @@ func (t errorTranslator) findFlagName(e api.FieldError, matches func(flag string
 }
 
 // retryFlags returns the flags with which a second run of the command sends the same request. These are the
-// generated idempotency key and, for an inventory count, the time of the count.
+// generated idempotency key and the time of an inventory count or stock movement, which may have been given as "now".
 func (t errorTranslator) retryFlags() string {
 	flags := "--idempotency-key " + t.generatedIdempotencyKey
-	if f := t.flags.Lookup("counted-at"); f != nil && f.Value.String() != "" {
-		flags += " --counted-at " + f.Value.String()
+	for _, name := range []string{"counted-at", "happened-at"} {
+		if f := t.flags.Lookup(name); f != nil && f.Value.String() != "" {
+			flags += " --" + name + " " + f.Value.String()
+		}
 	}
 	return flags
 }

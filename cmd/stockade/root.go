@@ -87,7 +87,7 @@ func newRootCommand() *cobra.Command {
 	)
 	root.AddCommand(
 		newDevCommand(), newNodeCommand(), newRouterCommand(),
-		newTopCommand(), newSKUCommand(), newBuyerCommand(), newTokenCommand(),
+		newTopCommand(), newSKUCommand(), newReservationCommand(), newBuyerCommand(), newTokenCommand(),
 		newHealthCommand(), newDoctorCommand(), newInspectCommand(), newSupportCommand(),
 		newClusterCommand(), newCertsCommand(), newBackupCommand(), newRestoreCommand(),
 		newEventsCommand(), newBenchCommand(),
@@ -206,6 +206,8 @@ func negativeArgumentMessage(c *cobra.Command, number string) string {
 	switch {
 	case c.Flags().Lookup("delta") != nil:
 		return fmt.Sprintf("invalid argument %[1]s: to remove units, pass --delta %[1]s", number)
+	case c.Flags().Lookup("on-hand") != nil:
+		return fmt.Sprintf("invalid argument %[1]s: to create the SKU with a shortfall, pass --on-hand %[1]s", number)
 	case c.Name() == "restock":
 		return fmt.Sprintf(`invalid argument %[1]s: must not be negative; to remove units, run "stockade sku adjust SKU --delta %[1]s --reason TEXT"`, number)
 	default:

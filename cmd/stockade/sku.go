@@ -129,22 +129,38 @@ func newSKURestockCommand() *cobra.Command {
 	return cmd
 }
 
+const allowNegativeUsage = "accept a loss that exceeds the available stock, and record the excess as a shortfall"
+
 func newSKUAdjustCommand() *cobra.Command {
 	var body api.AdjustRequest
 	var key string
 	cmd := withAPIFlags(&cobra.Command{
-		Use:     "adjust SKU --delta UNITS --reason TEXT",
-		Short:   "Adjust a SKU's stock up or down",
+		Use:   "adjust SKU --delta UNITS --reason TEXT",
+		Short: "Adjust a SKU's stock up or down",
+		Long: `Adjust a SKU's stock up or down, for example after units were found or damaged.
+
+A loss is recorded even if it exceeds the available stock. The sale then stops, and
+the excess becomes a shortfall, which incoming stock covers first. To reject such a
+loss instead, pass --allow-negative=false. A cluster whose format version is below
+6 always rejects it.`,
 		Example: "  stockade sku adjust demo --delta -3 --reason \"damaged in transit\"",
 		Args:    cobra.ExactArgs(1),
 	})
 	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add; a negative number removes units")
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that explains the adjustment")
+	allowNegative := cmd.Flags().Bool("allow-negative", true, allowNegativeUsage)
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addIdempotencyKeyFlag(cmd, &key)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Delta == 0 || body.Reason == "" {
 			return usageErrorf(cmd, "--delta and --reason are required, and --delta must not be 0")
+		}
+		body.AllowNegative = *allowNegative && body.Delta < 0
+		if body.AllowNegative && !cmd.Flags().Changed("allow-negative") {
+			body.AllowNegative, err = clusterUsesFormat6(cmd)
+			if err != nil {
+				return err
+			}
 		}
 		return fetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/adjust"),
@@ -318,8 +334,13 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase 
 	if err != nil {
 		return "", err
 	}
-	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n",
-		strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), formatThousands(s.OnHand), formatThousands(s.Committed))
+	name := strings.TrimSpace(s.SKU + " " + api.NameIn(s.Metadata))
+	if api.IsTracked(s.Tracked) {
+		fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n",
+			name, formatThousands(s.OnHand), formatThousands(s.Committed))
+	} else {
+		fmt.Fprintf(w, "SKU %s is not tracked. Its policy will be deleted permanently.\n", name)
+	}
 	query := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
 	h, err := fetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: query})
 	if err == nil && len(h.Data) > 0 {

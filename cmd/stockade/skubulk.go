@@ -42,6 +42,9 @@ Select the SKUs in one of these ways:
   - Use --prefix, --search and --filter, as for "stockade sku list".
   - Use --all.
 
+A negative --delta is rejected for a SKU that has too few available units. To
+record a shortfall for such a SKU instead, pass --allow-negative.
+
 The node completes the change even if you interrupt the command. The change is
 recorded as one entry in the audit log. To revert it, use "stockade sku undo".
 
@@ -60,11 +63,12 @@ confirmation.`,
 	pause := f.Bool("pause", false, "pause sales of the selected SKUs")
 	resume := f.Bool("resume", false, "resume sales of the selected SKUs")
 	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
+	f.BoolVar(&body.AllowNegative, "allow-negative", false, allowNegativeUsage)
 	addTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
 	dryRun := f.Bool("dry-run", false, "show the selected SKUs without changing anything")
 	yes := addYesFlag(cmd)
-	markFlagsDestructive(markDestructive(cmd), "all", "pause", "sold-before")
+	markFlagsDestructive(markDestructive(cmd), "all", "pause", "sold-before", "allow-negative")
 	addIdempotencyKeyFlag(cmd, &key)
 	policy := newPolicyFlags(cmd)
 	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
@@ -89,6 +93,9 @@ confirmation.`,
 		key = cmp.Or(key, client.NewKey())
 		if len(args) > 0 {
 			body.SKUs = args
+		}
+		if body.AllowNegative && body.Delta >= 0 {
+			return usageErrorf(cmd, "--allow-negative requires a negative --delta")
 		}
 		if body.Validate() != nil || len(header) > 0 {
 			return usageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
@@ -218,7 +225,9 @@ func showBulkResult(w io.Writer, r *api.BulkResult) {
 	}
 	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
 	for _, reason := range r.Reasons {
-		fmt.Fprintf(w, "%s, for example %s: %s\n", formatCountWithNoun(reason.Count, "SKU"), reason.SKU, replaceAPIPathsWithCommands(reason.Detail))
+		detail := replaceAPIPathsWithCommands(reason.Detail)
+		detail = strings.Replace(detail, "send delta with allow_negative", "pass --allow-negative", 1)
+		fmt.Fprintf(w, "%s, for example %s: %s\n", formatCountWithNoun(reason.Count, "SKU"), reason.SKU, detail)
 	}
 	if r.PendingShards != nil {
 		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))

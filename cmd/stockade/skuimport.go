@@ -58,6 +58,9 @@ Start with --dry-run, which shows how the file is interpreted and what would
 change. The command detects the format and the columns, and you can override each
 choice with a flag. If the file is ambiguous, the command names the flag to set.
 
+A negative quantity creates the SKU with a shortfall. The value false in a column
+named tracked creates a SKU that never sells out.
+
 An invalid row is rejected without affecting the other rows. It is safe to repeat
 an import: existing SKUs are not changed unless you pass --existing or --delivery.`,
 		Example: `  stockade sku import inventory.csv --dry-run
@@ -82,7 +85,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 			err = im.readFile(args[0])
 		}
 		if err == nil {
-			err = im.dropUnsupportedExportTimes()
+			err = im.dropUnsupportedFields()
 		}
 		if err != nil {
 			return err
@@ -276,7 +279,9 @@ func (im *importer) alreadyExistsAsImported(i int) bool {
 	if r.Problem == nil || r.Problem.Code != allocator.CodeSKUExists.String() {
 		return false
 	}
-	return r.Rules == "" && row.InitialOrRestockUnits != nil && r.Before == *row.InitialOrRestockUnits && r.Paused == im.CreatePaused
+	// A SKU that was created with negative stock has no units on hand.
+	sameStock := row.InitialOrRestockUnits != nil && r.Before == max(0, *row.InitialOrRestockUnits)
+	return sameStock && r.Rules == "" && r.Paused == im.CreatePaused
 }
 
 // postRows sends rows once, and records their results with the line numbers and column headings of the file.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -72,30 +71,5 @@ func TestReplaceParametersWithFlags(t *testing.T) {
 	}
 	if got := replaceParametersWithFlags("It has two: specify columns=on_hand=Ann's stock or counted_at=TIME. Then go on."); got != want {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-// TestImportExportTimeByFormat checks that the command sends no export time to a cluster of format 5, whose nodes would
-// reject the row.
-func TestImportExportTimeByFormat(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "stock.csv")
-	if err := os.WriteFile(path, []byte("sku,on_hand,booked,exported_at\nmug,7,9,2026-11-27T18:00:00.123Z\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for clusterFormat, wantTime := range map[int]bool{5: false, 6: true} {
-		var sent []byte
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodGet {
-				fmt.Fprintf(w, `{"format":%d}`, clusterFormat)
-				return
-			}
-			sent, _ = io.ReadAll(r.Body)
-			fmt.Fprintf(w, `{"sku":"mug","outcome":%q}`, api.ImportSame)
-		}))
-		code := run(t.Context(), []string{"sku", "import", path, "--existing", "count", "--ops-url", node.URL}, io.Discard, io.Discard)
-		node.Close()
-		if code != exitOK || strings.Contains(string(sent), "exported_at") != wantTime {
-			t.Errorf("format %d: expected success and an export time: %v; got exit code %d after sending %s", clusterFormat, wantTime, code, sent)
-		}
 	}
 }

@@ -26,21 +26,29 @@ func newSKUPutCommand() *cobra.Command {
 		SuggestFor: []string{"create", "add", "new"},
 		Short:      "Create a SKU or replace its policy",
 		Long: `Create a SKU. Pass its initial stock with --on-hand, or pass --components to create
-a bundle of other SKUs.
+a bundle of other SKUs. A negative --on-hand creates the SKU with a shortfall.
+
+With --tracked=false, the SKU has no stock and never sells out, like postage or a
+download. Its limits and sale window still apply. You cannot change this later.
 
 If the SKU already exists, the command changes nothing and lists the settings that
 --replace would reset. With --replace, it replaces the whole policy, and every
 setting that you omit returns to its default. To change individual settings, use
 "stockade sku set".`,
-		Example: "  stockade sku put demo --on-hand 1000 --max-per-buyer 2",
+		Example: `  stockade sku put demo --on-hand 1000 --max-per-buyer 2
+  stockade sku put postage --tracked=false`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 && strings.Trim(args[1], "0123456789") == "" {
 				return usageErrorf(cmd, "%s; to set the initial stock, pass --on-hand %s", wrongArgsMessage(cmd, args), args[1])
+			}
+			if len(args) == 2 && args[1] == "false" && cmd.Flags().Changed("tracked") {
+				return usageErrorf(cmd, "%s; write --tracked=false with an equals sign", wrongArgsMessage(cmd, args))
 			}
 			return cobra.ExactArgs(1)(cmd, args)
 		},
 	})
 	cmd.Flags().Int64Var(&onHand, "on-hand", 0, "initial stock of a new SKU, in `UNITS`")
+	tracked := cmd.Flags().Bool("tracked", true, "track the stock of a new SKU; with --tracked=false, it never sells out")
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole policy of an existing SKU")
 	markFlagsDestructive(cmd, "replace")
 	createOnly := cmd.Flags().Bool("create-only", false, "fail if the SKU exists")
@@ -61,6 +69,9 @@ setting that you omit returns to its default. To change individual settings, use
 		}
 		if cmd.Flags().Changed("on-hand") {
 			body["on_hand"] = json.RawMessage(strconv.FormatInt(onHand, 10))
+		}
+		if cmd.Flags().Changed("tracked") {
+			body["tracked"] = json.RawMessage(strconv.FormatBool(*tracked))
 		}
 		header["Idempotency-Key"] = client.NewKey()
 		if !replace {
@@ -148,12 +159,11 @@ func newPolicyFlags(cmd *cobra.Command) policyFlags {
 func parseComponents(cmd *cobra.Command, text string) (json.RawMessage, error) {
 	var all []api.Component
 	for part := range strings.SplitSeq(text, ",") {
-		at := strings.LastIndexByte(part, '=')
-		units, err := strconv.ParseInt(part[at+1:], 10, 64)
-		if at < 1 || err != nil {
+		sku, units, ok := parseSKUAndUnits(part)
+		if !ok {
 			return nil, usageErrorf(cmd, "invalid value %q for --components: must be a list such as lamp=1,bulb=2", text)
 		}
-		all = append(all, api.Component{SKU: part[:at], Quantity: units})
+		all = append(all, api.Component{SKU: sku, Quantity: units})
 	}
 	return json.Marshal(all)
 }

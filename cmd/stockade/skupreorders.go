@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -62,14 +61,4 @@ func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.EndedAt, formatCartLines(r.Lines), last)
 	}
-}
-
-func formatCartLines(lines []api.Line) string {
-	var all []string
-	for _, l := range lines {
-		if l.Quantity > 0 {
-			all = append(all, fmt.Sprintf("%d × %s", l.Quantity, l.SKU))
-		}
-	}
-	return strings.Join(all, ", ")
 }

@@ -7,8 +7,29 @@ import (
 	"strings"
 	"unicode"
 
+	"stockade/allocator"
 	"stockade/router/api"
 )
+
+// notTracked takes the place of the stock levels of an untracked SKU.
+const notTracked = "not tracked"
+
+// formatStock formats a stock level of a SKU, given the SKU's Tracked field.
+func formatStock(units int64, tracked *bool) string {
+	if !api.IsTracked(tracked) {
+		return notTracked
+	}
+	return strconv.FormatInt(units, 10)
+}
+
+// formatAvailable formats the available units of a SKU. A bundle of untracked SKUs is not marked as untracked, but
+// only such a bundle has their nominal availability without any stock or backorder limit.
+func formatAvailable(available, onHand int64, policy *api.Policy, tracked *bool) string {
+	if available == allocator.UntrackedAvailable && onHand == 0 && policy.BackorderLimit == 0 {
+		return notTracked
+	}
+	return formatStock(available, tracked)
+}
 
 // showSKU prints a SKU's stock levels and policy.
 func showSKU(w io.Writer, sku *api.SKU) {
@@ -17,12 +38,17 @@ func showSKU(w io.Writer, sku *api.SKU) {
 		return
 	}
 	fmt.Fprintf(w, "sku\t%s\n", sku.SKU)
-	if len(sku.Components) > 0 {
-		fmt.Fprintf(w, "available\t%d\n", sku.Available)
+	switch {
+	case len(sku.Components) > 0:
+		fmt.Fprintf(w, "available\t%s\n", formatAvailable(sku.Available, sku.OnHand, &sku.Policy, sku.Tracked))
 		for _, c := range sku.Components {
 			fmt.Fprintf(w, "  component\t%d %s\n", c.Quantity, c.SKU)
 		}
-	} else {
+	case !api.IsTracked(sku.Tracked):
+		fmt.Fprintf(w, "stock\t%s (never sells out)\n", notTracked)
+		fmt.Fprintf(w, "  reserved\t%d\n", sku.Reserved)
+		fmt.Fprintf(w, "  committed\t%d\n", sku.Committed)
+	default:
 		showStockLevels(w, sku)
 	}
 	fmt.Fprintf(w, "max per reservation\t%s\n", formatLimit(sku.MaxPerReservation))
@@ -37,7 +63,7 @@ func showSKU(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "late confirm\t%s\n", sku.LateConfirm)
 	fmt.Fprintf(w, "sale\t%s\n", formatSaleWindow(sku))
 	fmt.Fprintf(w, "version\t%d\n", sku.Version)
-	if len(sku.Buckets) > 0 && len(sku.Components) == 0 {
+	if len(sku.Buckets) > 0 && len(sku.Components) == 0 && api.IsTracked(sku.Tracked) {
 		fmt.Fprintf(w, "\nSHARD\tAVAILABLE\tRESERVED\tCOMMITTED\n")
 		for _, b := range sku.Buckets {
 			fmt.Fprintf(w, "%d\t%d\t%d\t%d\n", b.Shard, b.Available, b.Reserved, b.Committed)
@@ -57,7 +83,7 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, inTransitNote(sku.InTransit))
 	fmt.Fprintf(w, "  safety stock\t%d\n", sku.SafetyStock)
 	if sku.Short != 0 {
-		fmt.Fprintf(w, "  shortfall\t%d (missing in a count, or shipped before the restock was reported; incoming stock covers this first)\n", sku.Short)
+		fmt.Fprintf(w, "  shortfall\t%d (lost, missing in a count, or shipped before the restock was reported; incoming stock covers this first)\n", sku.Short)
 	}
 	if sku.BackorderLimit != 0 || sku.Backordered != 0 {
 		fmt.Fprintf(w, "  backordered\t%d (reserved or sold, and not yet in stock; limit %d)\n", sku.Backordered, sku.BackorderLimit)
@@ -97,7 +123,7 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 	for _, sku := range all {
 		available := "?" // The SKU was deleted a moment ago.
 		if sku.Available != nil {
-			available = strconv.FormatInt(*sku.Available, 10)
+			available = formatAvailable(*sku.Available, sku.OnHand, &sku.Policy, sku.Tracked)
 		}
 		policy := []string{"-", "-", "-"}
 		for i, at := range []api.Time{sku.SaleStartsAt, sku.SaleEndsAt} {
@@ -109,8 +135,8 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 			policy[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
 		}
 		name := strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " ")
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%s\n",
-			sku.SKU, available, sku.OnHand, sku.Version, sku.Paused, strings.Join(policy, "\t"), name)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%t\t%s\t%s\n",
+			sku.SKU, available, formatStock(sku.OnHand, sku.Tracked), sku.Version, sku.Paused, strings.Join(policy, "\t"), name)
 	}
 }
 
@@ -125,6 +151,9 @@ func showAvailability(w io.Writer, a *api.Availability) {
 		expected = ", restock expected at " + a.ExpectedAt.String()
 	}
 	fmt.Fprintf(w, "%s: %s%s, as of %s\n", a.SKU, formatSaleStatus(a), expected, a.AsOf)
+	if !api.IsTracked(a.Tracked) {
+		return
+	}
 	if len(a.Shards) > 0 {
 		fmt.Fprintf(w, "\nSHARD\tAPPLIED\tAVAILABLE\tIN TRANSIT\tWAITING\n")
 	}
@@ -146,6 +175,8 @@ func formatSaleStatus(a *api.Availability) string {
 		return "all units are reserved or sold; reserved units may become available again"
 	case a.Status == api.SaleSoldOut:
 		return "sold out"
+	case !api.IsTracked(a.Tracked):
+		return "on sale (" + notTracked + ")"
 	case a.InStock < a.Available:
 		return fmt.Sprintf("%d available (%d in stock, the rest on backorder)", a.Available, a.InStock)
 	}

@@ -125,7 +125,11 @@ func (t *topView) show(m *api.Moment) {
 		if m.SKU != nil && s.SKU == m.SKU.SKU {
 			continue // drawStock has already shown this SKU.
 		}
-		line("%-30.30s %11s available %9.1f units/s requested", s.SKU, formatThousands(s.Available), s.Rate)
+		stock := formatThousands(s.Available) + " available"
+		if !api.IsTracked(s.Tracked) {
+			stock = notTracked
+		}
+		line("%-30.30s %21s %9.1f units/s requested", s.SKU, stock, s.Rate)
 	}
 	fmt.Fprint(t.out, t.escapeSequence("H")+b.String()+t.escapeSequence("J"))
 }
@@ -160,6 +164,12 @@ func (t *topView) drawOversoldAndStranded(line func(string, ...any), busy []api.
 func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 	s := m.SKU
 	line("%s  %s", t.bold(s.SKU), m.State)
+	if !api.IsTracked(s.Tracked) {
+		line("")
+		line("%s   %s reserved   %s committed", t.bold("Not tracked"), formatThousands(s.Reserved), formatThousands(s.Committed))
+		line("")
+		return
+	}
 	parts := []struct {
 		units       int64
 		color, fill string
@@ -170,8 +180,8 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 	for _, p := range parts {
 		sum += p.units
 		end := 0
-		if s.OnHand > 0 {
-			end = int(sum * topWidth / s.OnHand)
+		if s.OnHand > 0 { // With a shortfall or backorders, the parts exceed the stock on hand.
+			end = int(min(sum, s.OnHand) * topWidth / s.OnHand)
 		}
 		bar += t.escapeSequence(p.color) + strings.Repeat(p.fill, end-at) + t.escapeSequence("0m")
 		at = end

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
@@ -54,5 +55,21 @@ func TestTop(t *testing.T) {
 	}
 	if err := (&topView{out: &out}).run(t.Context(), admin.New(node.URL, node.Client()), "other"); err == nil {
 		t.Error("run succeeded although the stream returned 404, want an error")
+	}
+}
+
+func TestTopStockBar(t *testing.T) {
+	draw := func(sku *api.SKU) (lines []string) {
+		addLine := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+		new(topView).drawStock(addLine, &api.Moment{SKU: sku})
+		return lines
+	}
+	short := draw(&api.SKU{Sums: api.Sums{OnHand: 1, Committed: 3, Short: 2}})
+	if width := utf8.RuneCountInString(short[1]); width != topWidth {
+		t.Errorf("the bar of a SKU with a shortfall has %d columns, want %d", width, topWidth)
+	}
+	untracked := strings.Join(draw(&api.SKU{Sums: api.Sums{Available: 1e9}, Tracked: new(false)}), "\n")
+	if !strings.Contains(untracked, "Not tracked") || strings.Contains(untracked, "available") {
+		t.Errorf("an untracked SKU is shown as %q, want no available units", untracked)
 	}
 }

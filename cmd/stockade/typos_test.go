@@ -37,7 +37,7 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 	for args, want := range map[string]string{
 		"buyer show ada":         "",
 		"serve":                  "",
-		"reservation":            "",
+		"orders":                 "",
 		"dev --port 9000":        "",
 		"sku get demo --force":   "",
 		"sku bulk --metadat x":   "", // the flag is hidden

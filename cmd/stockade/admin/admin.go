@@ -56,6 +56,23 @@ func NewFromSettings(s settings.Values) (*Client, error) {
 	return all, err
 }
 
+// NewForDataPorts is like NewFromSettings, but the client calls the data ports at the given HOST:PORT addresses.
+func NewForDataPorts(s settings.Values, addrs []string) (*Client, error) {
+	if len(addrs) == 0 {
+		return nil, errors.New("the cluster has no live node")
+	}
+	scheme := "http://"
+	if s.Text("certs") != "" {
+		scheme = "https://"
+	}
+	client, err := NewHTTPClient(s)
+	all := &Client{http: client}
+	for _, addr := range addrs {
+		all.baseURLs = append(all.baseURLs, scheme+addr)
+	}
+	return all, err
+}
+
 // SplitByURL returns a separate client for each base URL. These clients do not fail over.
 func (c *Client) SplitByURL() []*Client {
 	each := make([]*Client, len(c.baseURLs))

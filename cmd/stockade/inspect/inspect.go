@@ -101,6 +101,7 @@ type SKU struct {
 	Committed   int64  `json:"committed"`
 	InTransit   int64  `json:"in_transit"`
 	SafetyStock int64  `json:"safety_stock"`
+	Tracked     *bool  `json:"tracked,omitempty"` // As in the API, only an untracked SKU has this field.
 }
 
 // Read inspects the data directory, log segment, snapshot or backup at path. With listEntries, the result lists the
@@ -367,6 +368,9 @@ func (u stockBySKU) addShard(state *ledger.State, inTransit func(*allocator.Buck
 		s.Committed += int64(b.Committed)
 		s.SafetyStock += int64(b.SafetyStock)
 		s.InTransit += int64(inTransit(&b))
+		if b.Policy.Untracked {
+			s.Tracked = new(false)
+		}
 		u[s.SKU] = s
 	}
 }
