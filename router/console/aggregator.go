@@ -112,7 +112,9 @@ func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, vie
 	m.Seconds = secondsWithStock(m.Name, seconds)
 	m.Busy = listBusySKUs(seconds)
 	for i := range m.Busy {
-		m.Busy[i].GoneAt = forecastSellOutTime(secondsWithStock(m.Busy[i].SKU, seconds), m.At)
+		if api.IsTracked(m.Busy[i].Tracked) {
+			m.Busy[i].GoneAt = forecastSellOutTime(secondsWithStock(m.Busy[i].SKU, seconds), m.At)
+		}
 	}
 	var err error
 	if m.Name != "" {
@@ -251,8 +253,9 @@ func busiestSKU(seconds []clusterSecond) (sku string) {
 	demand := make(map[string]float64)
 	for i := len(seconds) - 1; i >= 0 && (i >= len(seconds)-busiestWindowSeconds || sku == ""); i-- {
 		for _, s := range seconds[i].skus {
-			// A sold-out SKU still gets requests, but ranks below the SKUs that are selling.
-			if s.Available+s.InTransit == 0 {
+			// A sold-out SKU still gets requests, but ranks below the SKUs that are selling. So does an untracked
+			// SKU, because postage would otherwise outrank every product.
+			if s.Available+s.InTransit == 0 || !api.IsTracked(s.Tracked) {
 				s.Rate = min(s.Rate, 1) / 1e6
 			}
 			demand[s.SKU] += s.Rate

@@ -264,3 +264,11 @@ func TestEmptyRecorder(t *testing.T) {
 		t.Errorf("an empty recorder returned %q, want valid JSON", text)
 	}
 }
+
+func TestUntrackedSKURanksBelowProducts(t *testing.T) {
+	postage := api.BusySKU{SKU: "postage", Rate: 100, Sums: api.Sums{Available: 1e9}, Tracked: new(false)}
+	mug := api.BusySKU{SKU: "mug", Rate: 2, Sums: api.Sums{Available: 5}}
+	if got := busiestSKU([]clusterSecond{{skus: []api.BusySKU{postage, mug}}}); got != "mug" {
+		t.Errorf("the busiest SKU is %q, want mug", got)
+	}
+}

@@ -78,6 +78,11 @@ func summarizeStock(s *router.Stock) api.BusySKU {
 		b.Oversold -= int64(s.Cut[i].NetInflow())
 	}
 	b.Oversold = max(0, b.Oversold)
+	if s.Anchor.Policy.Untracked {
+		b.Tracked = new(false)
+		b.Sums = s.Document().Sums
+		b.Oversold = 0 // An untracked SKU has no stock that its sales could exceed.
+	}
 	return b
 }
 

@@ -31,6 +31,8 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 		return "Sale starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
 		return "Sale ended"
+	case !api.IsTracked(v.Tracked):
+		return "On sale"
 	case v.Available+v.InTransit > 0:
 		if left, ok := forecastTimeToSellOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
 			m.GoneAt = at + api.Time(left.Milliseconds())

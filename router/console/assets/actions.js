@@ -2,7 +2,8 @@
 //
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
 // say the same, and one is the SKU if there is only that.
-import {Refusal, ask, attempt, count, el, field, lines, local, newKey, request, say, text, units, when} from './ui.js';
+import {Refusal, ask, attempt, count, el, field, isTracked, lines, local, newKey, request, say, text, units, when} from './ui.js';
+import {usesFormat6} from './live.js';
 import {inRuleWords} from './rules.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
@@ -29,11 +30,16 @@ async function follow(answer, done) {
 // pendingShards returns the message for shards that have not applied a change yet.
 export const pendingShards = (/** @type {number[]} */ shards) => `${shards.length === 1 ? 'Shard' : 'Shards'} ${shards.join(', ')} did not respond and will apply the change when reachable.`;
 
+const ALLOW_SHORTFALL = 'Remove the units even if too few are available';
+
+// inDialogWords replaces the API's advice for a rejected loss with the option of the Restock dialog.
+const inDialogWords = (detail) => detail.replace('send delta with allow_negative', usesFormat6() ? `select “${ALLOW_SHORTFALL}”` : 'finalize the cluster’s upgrade first');
+
 // tell says what became of a change.
 export function tell(/** @type {object} */ r, /** @type {string} */ done) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const said = [
-    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...r.reasons.map((why) => inRuleWords(why.detail)),
+    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...r.reasons.map((why) => inRuleWords(inDialogWords(why.detail))),
     r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
   say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id) : null);
@@ -44,17 +50,28 @@ export const undo = (/** @type {string} */ id) => begin('v1/bulk/undo', {id}, 'r
 
 const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, done, key);
 
-const restock = (target, key = newKey()) => ask({
-  title: `Restock ${target.name}`, send: 'Update stock', fields: [
-    field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
-    field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
-  ],
-  async done({quantity, reference}) { // the dialog has the key, so it stays until the end is known
-    const n = Number(quantity);
-    const {ended} = await change(target, {delta: n, reference}, n < 0 ? `adjusted: ${units(-n)} removed${target.one ? '' : ' from each'}` : `restocked: ${units(n)} added${target.one ? '' : ' to each'}`, key);
-    if (!await ended) throw new Error(LOST);
-  },
-});
+// restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
+// SKUs, the user must allow that explicitly.
+function restock(target) {
+  const key = newKey();
+  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one)}), ` ${ALLOW_SHORTFALL}`,
+    el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
+  const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0 && usesFormat6()); };
+  ask({
+    title: `Restock ${target.name}`, send: 'Update stock', fields: [
+      field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
+      allowShortfall,
+      field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
+    ],
+    async done({quantity, reference, shortfall}) { // the dialog has the key, so it stays until the end is known
+      const n = Number(quantity);
+      const act = {delta: n, reference};
+      if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
+      const {ended} = await change(target, act, n < 0 ? `adjusted: ${units(-n)} removed${target.one ? '' : ' from each'}` : `restocked: ${units(n)} added${target.one ? '' : ' to each'}`, key);
+      if (!await ended) throw new Error(LOST);
+    },
+  });
+}
 
 const limit = (target) => ask({
   title: `Set per-buyer limit for ${target.name}`, send: 'Save', text: 'The limit is the total number of units that one buyer can reserve and buy. It applies only to reservations that include a buyer ID.',
@@ -95,10 +112,12 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit']) 
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
-  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => el(`button.as-${name === 'Shipped' ? 'stock' : 'admin'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name])));
+  const openers = new Map(dialogs.map((name) => [name, el(`button.as-${name === 'Shipped' ? 'stock' : 'admin'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name])]));
+  const element = el('p.actions.no-print', {}, toggle, resume, ...openers.values());
   return {element, update(now, turned = false) {
     if (turned) waits = Date.now() + SETTLE;
     [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];
+    openers.get('Restock')?.toggleAttribute('hidden', !isTracked(now.one));
     text(toggle, `${paused ? 'Resume' : 'Pause'} ${now.name}`);
     text(resume, `Resume ${now.name}`);
   }};

@@ -1,5 +1,5 @@
 // After the sale: what was sold and who got nothing, on one page to print and to pass on.
-import {attempt, brief, count, csv, duration, el, field, json, keyed, local, sheetTime, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {NOT_TRACKED, attempt, brief, count, csv, duration, el, field, isTracked, json, keyed, local, sheetTime, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
 import {parts} from './stock.js';
@@ -51,10 +51,11 @@ export function after(name, query = '') {
   const pace = chart({height: 170, label: 'Units sold and requests rejected over time', format: brief, layers: flows, source});
   const [left, right] = [legend(levels.map((l) => ({...l, show: (r) => count(l.of(r))}))), legend(flows.map((l) => ({...l, show: (r) => count(l.of(r))})))];
   const steps = el('h2');
-  const there = el('div', {hidden: true}, facts,
-    el('section.figure', {}, el('h2', {}, 'Stock levels'), left.element, curve.element),
+  const stockLevels = el('section.figure', {}, el('h2', {}, 'Stock levels'), left.element, curve.element);
+  const reconciliation = el('section', {}, el('h2', {}, 'Stock reconciliation'), proof);
+  const there = el('div', {hidden: true}, facts, stockLevels,
     el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
-    el('section', {}, el('h2', {}, 'Stock reconciliation'), proof), el('section', {}, el('h2', {}, 'Changes'), list.element));
+    reconciliation, el('section', {}, el('h2', {}, 'Changes'), list.element));
   const times = el('form.search.no-print', {onsubmit(event) {
     event.preventDefault();
     const values = new FormData(times);
@@ -80,6 +81,7 @@ export function after(name, query = '') {
     }
     shown = h;
     show(h);
+    if (!isTracked(h)) return;
     const audit = await json('GET', skuPath(name, '/audit'));
     text(proof, audit.balanced ? `Every unit is accounted for, and nothing is oversold. Current stock: ${count(audit.on_hand)} on hand, ${count(audit.committed)} committed, ${count(audit.reserved)} reserved, ${count(audit.available)} available.` : `Reconciliation failed: ${audit.problems.join('; ')}`);
     proof.className = audit.balanced ? '' : 'bad';
@@ -93,15 +95,17 @@ export function after(name, query = '') {
     const answers = {};
     for (const r of h.data) for (const [code, n] of Object.entries(r.answers)) answers[code] = (answers[code] ?? 0) + n;
     there.hidden = false;
+    for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
     [times.since.value, times.until.value] = [local(h.since), local(h.until)];
     text(when, `${stamp(h.since)} to ${stamp(h.until)}${h.silent.length ? `. ${h.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
     const goes = Date.now() - 1000 * (last.at + h.step_seconds) < STILL;
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
-    text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(last.available)} ${goes ? 'available' : 'available at the end of this period'}.`);
+    if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');
+    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(last.available)} ${goes ? 'available' : 'available at the end of this period'}.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
     const rows = [['Units sold', count(sum((r) => r.sold))], [goes ? 'Reserved' : 'Reserved at end', count(last.reserved)], ['Released', count(sum((r) => r.freed))],
-      ['Returned', count(sum((r) => r.returned ?? 0))], [goes ? 'Available' : 'Available at end', count(last.available)],
+      ['Returned', count(sum((r) => r.returned ?? 0))], [goes ? 'Available' : 'Available at end', isTracked(h) ? count(last.available) : NOT_TRACKED],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
     text(steps, `Units sold and requests rejected per ${h.step_seconds === 1 ? 'second' : step}`);

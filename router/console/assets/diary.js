@@ -8,7 +8,7 @@ const done = {
   node_down: (n) => [`Node ${n.target.node} down`, true], node_up: (n) => [`Node ${n.target.node} up`],
   pause: () => ['Paused'], resume: () => ['Resumed'],
   restock: (n) => [`Restocked ${units(n.detail?.quantity ?? 0)}`],
-  adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
+  adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
   put_sku: (n) => [n.before ? `Updated policy (${changes(n)})` : 'Created'], patch_sku: (n) => [`Updated policy (${changes(n)})`], release: () => ['Released a reservation'],
   reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}`], counts_batch: (n) => [`Counted ${units(n.detail?.counts ?? 0, 'SKU')}`],
@@ -21,6 +21,8 @@ const done = {
   backup: () => ['Created a backup'], restore: () => ['Restored a backup'],
 };
 
+const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
+
 const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
 
 // many says what was done with one SKU or many by one request.
@@ -28,7 +30,7 @@ function many({detail: d}) {
   const skus = d.changed === 1 ? '' : ` ${units(d.changed, 'SKU')}`;
   if (d.rules) return `Updated policy${skus && ` for${skus}`} (${rulesInWords(d.rules)})`;
   if (d.delta > 0) return skus ? `Restocked${skus} with ${units(d.delta)} each` : `Restocked ${units(d.delta)}`;
-  if (d.delta) return skus ? `Adjusted${skus} by ${count(d.delta)} each` : `Adjusted stock by ${count(d.delta)}`;
+  if (d.delta) return (skus ? `Adjusted${skus} by ${count(d.delta)} each` : `Adjusted stock by ${count(d.delta)}`) + shortfallNote(d);
   if (d.sold_before) return `Marked${skus} as shipped`;
   return `${d.paused ? 'Paused' : 'Resumed'}${skus}`;
 }

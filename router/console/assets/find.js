@@ -10,8 +10,16 @@ const LIMITS = 12; // SKUs and buyers whose limits are shown
 async function search(who) {
   const bare = who.replace(/^#\s*/, '');
   const spellings = [...new Set([who, bare, `#${bare}`].flatMap((s) => [s, s.toLowerCase(), s.toUpperCase()]))];
-  const by = (name, value, spelling) => json('GET', `v1/reservations?${new URLSearchParams({[name]: value, ended: 1, limit: MOST, ...(spelling && {spelling})})}`)
-    .then((page) => page.data.map((r) => ({buyer_id: name === 'buyer' ? value : undefined, ...r, cut: Boolean(page.next_cursor)})));
+  const by = async (name, value, spelling) => {
+    const found = [];
+    let cursor = '';
+    do { // A page ends early if it has large orders.
+      const page = await json('GET', `v1/reservations?${new URLSearchParams({[name]: value, ended: 1, limit: MOST - found.length, ...(spelling && {spelling}), ...(cursor && {cursor})})}`);
+      found.push(...page.data);
+      cursor = page.next_cursor;
+    } while (cursor && found.length < MOST);
+    return found.map((r) => ({buyer_id: name === 'buyer' ? value : undefined, ...r, cut: Boolean(cursor)}));
+  };
   const together = async (asks) => {
     const answers = await Promise.allSettled(asks);
     const failed = answers.find((a) => a.reason && !['invalid-request', 'reservation-not-found', 'return-period-over'].includes(a.reason.code));

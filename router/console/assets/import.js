@@ -1,5 +1,5 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
-import {attempt, count, el, field, request, say, text, units, when} from './ui.js';
+import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {reading} from './reading.js';
 import {rulesInWords} from './rules.js';
 
@@ -82,11 +82,17 @@ export function importer(/** @type {() => void} */ done) {
 // SAMPLE_LABELS explain why the preview includes a new SKU when it lists only a sample.
 const SAMPLE_LABELS = {first: 'first rows', largest: 'large quantity', strangest: 'unusual SKU'};
 
+// initialStock describes the stock with which a new SKU starts.
+function initialStock({units: stock, rules}) {
+  if (!isTracked(rules)) return '–';
+  return stock < 0 ? `0 (shortfall ${count(-stock)})` : count(stock);
+}
+
 // goods shows some new SKUs, the largest changes, and what is left out.
 function goods(s) {
   const rest = s.changed - s.changes.length;
   const rows = [
-    ...s.new.map((n) => [n.sku, n.name ?? '', count(n.units), rulesInWords(n.rules), s.created > s.new.length ? `New (${SAMPLE_LABELS[n.why] ?? n.why})` : 'New']),
+    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), s.created > s.new.length ? `New (${SAMPLE_LABELS[n.why] ?? n.why})` : 'New']),
     ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), 'Updated']),
   ];
   const notes = [

@@ -24,6 +24,9 @@ export function onNews(f) { changed = f; }
 
 export const stale = () => live.heard > 0 && Date.now() - live.heard > STALE;
 
+// usesFormat6 reports whether the cluster accepts untracked SKUs and negative stock.
+export const usesFormat6 = () => live.moment?.cluster.format >= 6;
+
 // age is how long ago the SKU was counted, in milliseconds, if that is too long for figures of now; otherwise 0.
 export function age() {
   const {at, counted} = live.moment;

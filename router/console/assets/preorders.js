@@ -1,7 +1,23 @@
 // Orders that were sold ahead: which can go out, and which still wait.
-import {attempt, el, json, skuLink, stamp, text, units} from './ui.js';
+import {attempt, count, el, json, skuLink, stamp, text, units} from './ui.js';
 
-export const lines = (all) => all.filter((l) => l.quantity).flatMap((l, i) => [i ? ', ' : '', `${l.quantity} × `, el('a', {href: skuLink(l.sku)}, l.sku)]);
+const INLINE_LINES = 10; // lines of an order that are shown until the user asks for all
+
+const line = (l) => [`${count(l.quantity)} × `, el('a', {href: skuLink(l.sku)}, l.sku)];
+
+// lines returns the nodes that list the lines with units. A long list is shortened, and a button shows it in full.
+export function lines(all) {
+  const withUnits = all.filter((l) => l.quantity);
+  const first = withUnits.slice(0, INLINE_LINES).flatMap((l, i) => [i ? ', ' : '', ...line(l)]);
+  if (withUnits.length <= INLINE_LINES) return first;
+  const showAll = () => {
+    const list = el('span.all-lines', {tabIndex: 0, role: 'list', ariaLabel: 'All lines'}, ...withUnits.map((l) => el('span', {role: 'listitem'}, ...line(l))));
+    shortened.replaceWith(list);
+    list.focus();
+  };
+  const shortened = el('span', {}, ...first, ', … ', el('button', {type: 'button', onclick: showAll}, `Show all ${count(withUnits.length)} lines`));
+  return [shortened];
+}
 
 const kinds = {
   ready: {button: 'Ready to ship', column: 'Ready since', cell: (r) => [stamp(r.ready_at)], some: 'ready to ship', none: 'No pre-orders are ready to ship.'},

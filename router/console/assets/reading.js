@@ -4,7 +4,7 @@ import {RULES} from './rules.js';
 
 const FIELDS = {
   '': 'Ignore', sku: 'SKU', name: 'Name', on_hand: 'On hand', available: 'Available', stock: 'Quantity', reserved: 'Reserved or committed', unsellable: 'Unsellable',
-  place: 'Location', condition: 'Condition', ...RULES,
+  place: 'Location', condition: 'Condition', tracked: 'Tracked (yes or no)', ...RULES,
 };
 const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
 const PARTS = {

@@ -1,5 +1,5 @@
 // The rules of a SKU in the words of the page. A stock file can have the same words as its headings.
-import {count, when} from './ui.js';
+import {NOT_TRACKED, count, when} from './ui.js';
 
 export const RULES = {
   max_per_buyer: 'Max per buyer', max_per_reservation: 'Max per reservation', sale_starts_at: 'Sale starts at', sale_ends_at: 'Sale ends at', safety_stock: 'Safety stock',
@@ -11,6 +11,7 @@ export const RULES = {
 export function rulesInWords(/** @type {Record<string, unknown>} */ patch = {}) {
   return Object.entries(patch).map(([key, value]) => {
     if (key === 'metadata') return value?.name ? `Name: ${value.name}` : 'Metadata';
+    if (key === 'tracked') return value === false ? NOT_TRACKED : 'Tracked';
     const said = typeof value === 'number' ? count(value) : key.endsWith('_at') && value ? when(value) : typeof value === 'object' && value ? 'changed' : value ?? 'none';
     return `${RULES[key] ?? key.replaceAll('_', ' ')}: ${said}`;
   }).join(' · ');

@@ -1,5 +1,5 @@
 // One SKU: what is left, where its units are, its rules, and what buyers hold.
-import {ask, attempt, clock, count, duration, el, field, json, keyed, local, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
+import {ask, attempt, clock, count, duration, el, field, isTracked, json, keyed, local, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {release} from './find.js';
@@ -18,7 +18,8 @@ export function sku(name) {
   const made = components();
   const missing = el('p.empty', {}, 'Loading…');
   const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'View sale report'), ' · ', el('a', {href: onWall([name])}, 'Open wallboard')));
-  const open = el('div', {}, held(name).element, preorders(name));
+  const preordered = preorders(name);
+  const open = el('div', {}, held(name).element, preordered);
   const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), shards.element, open);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
@@ -28,7 +29,8 @@ export function sku(name) {
         return;
       }
       missing.hidden = !(there.hidden = false);
-      for (const part of [figure, shards.element, open]) part.hidden = Boolean(m.sku.components);
+      for (const part of [figure, open]) part.hidden = Boolean(m.sku.components);
+      for (const part of [shards.element, preordered]) part.hidden = Boolean(m.sku.components) || !isTracked(m.sku);
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku));
       shards.update(m);
@@ -115,7 +117,7 @@ function policy(name) {
     const limit = (n) => (n ? count(n) : 'No limit');
     const rows = [
       ['Max per reservation', limit(sku.max_per_reservation)], ['Max per buyer', limit(sku.max_per_buyer) + (sku.limit_group ? ` across limit group ${sku.limit_group}` : '')],
-      ['Default TTL', duration(1000 * sku.default_ttl_seconds)], ['Safety stock', count(sku.safety_stock)],
+      ['Default TTL', duration(1000 * sku.default_ttl_seconds)], ...(isTracked(sku) ? [['Safety stock', count(sku.safety_stock)]] : []),
       ['Late payment', sku.late_confirm === 'retake' ? 'Accepted while in stock' : 'Rejected'],
     ];
     if (sku.backorder_limit) rows.push(['Pre-order limit', count(sku.backorder_limit)]);
@@ -138,12 +140,14 @@ function rules(name, sku) {
   const number = (label, key, hint) => field(label, {name: key, type: 'number', min: 0, value: sku[key] || ''}, hint);
   const named = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '';
   const moment = (label, key) => field(label, {name: key, type: 'datetime-local', step: 1, value: sku[key] ? local(sku[key]) : ''});
+  const ifTracked = (input) => (isTracked(sku) ? input : null);
   return {
     title: `Edit policy for ${name}`, send: 'Save', text: 'Leave a field empty to remove its limit or date.',
     fields: [el('div.pairs', {}, number('Max per reservation', 'max_per_reservation'), number('Max per buyer', 'max_per_buyer'),
-      number('Default TTL (seconds)', 'default_ttl_seconds', 'Time until a reservation expires. Default: 600 (10 minutes).'), number('Safety stock', 'safety_stock', 'Units on hand that are not offered for sale.'),
-      number('Pre-order limit', 'backorder_limit', 'Units that can be sold before they are in stock.'), moment('Restock expected', 'expected_at'), moment('Sale starts at', 'sale_starts_at'), moment('Sale ends at', 'sale_ends_at'),
-      number('Low-stock threshold', 'low_at', 'Emits a low-stock event at this level.'), number('Max lifetime (seconds)', 'max_hold_seconds', 'Longest a reservation can last, with extensions.'),
+      number('Default TTL (seconds)', 'default_ttl_seconds', 'Time until a reservation expires. Default: 600 (10 minutes).'), ifTracked(number('Safety stock', 'safety_stock', 'Units on hand that are not offered for sale.')),
+      ifTracked(number('Pre-order limit', 'backorder_limit', 'Units that can be sold before they are in stock.')), ifTracked(moment('Restock expected', 'expected_at')),
+      moment('Sale starts at', 'sale_starts_at'), moment('Sale ends at', 'sale_ends_at'),
+      ifTracked(number('Low-stock threshold', 'low_at', 'Emits a low-stock event at this level.')), number('Max lifetime (seconds)', 'max_hold_seconds', 'Longest a reservation can last, with extensions.'),
       field('Product name', {name: 'name', maxLength: 200, value: named}),
       field('Limit group', {name: 'limit_group', maxLength: 48, value: sku.limit_group ?? ''}, 'SKUs in a group share one per-buyer limit.'))],
     done: async ({name: product, ...values}) => {

@@ -1,8 +1,8 @@
 // All SKUs, a page at a time: search and filters, several at once, new ones, and many from a file.
-import {REFRESH, ask, attempt, count, download, el, field, json, keyed, newKey, rate, request, skuLink, skuPath, soon, text, units, when} from './ui.js';
+import {REFRESH, ask, attempt, availableText, count, download, el, field, isTracked, json, keyed, newKey, rate, request, skuLink, skuPath, soon, text, units, when} from './ui.js';
 import {buttons, single} from './actions.js';
 import {importer} from './import.js';
-import {live} from './live.js';
+import {live, usesFormat6} from './live.js';
 import {stopButton} from './sales.js';
 import {onWall} from './wall.js';
 
@@ -112,17 +112,30 @@ export function skus() {
 }
 
 // create asks for a new SKU.
-const create = () => ask({
-  title: 'Create SKU', send: 'Create', fields: [
-    field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Product name', {name: 'name', maxLength: 200}), field('Units on hand', {name: 'on_hand', type: 'number', min: 0, max: 1e9, required: true}),
-    field('Max per buyer', {name: 'most', type: 'number', min: 1}), field('Sale starts at', {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
-  ],
-  async done({sku, name, on_hand, most, opens}) {
-    const body = {on_hand: Number(on_hand), ...(name && {metadata: {name}}), ...(most && {max_per_buyer: Number(most)}), ...(opens && {sale_starts_at: new Date(opens).toISOString()})};
-    await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body});
-    location.hash = skuLink(sku);
-  },
-});
+function create() {
+  const hint = usesFormat6() ? 'Enter a negative number if you have sold more units than you had.' : '';
+  const stock = field('Units on hand', {name: 'on_hand', type: 'number', min: usesFormat6() ? -1e9 : 0, max: 1e9, required: true}, hint);
+  const untrackedBox = el('input', {name: 'untracked', type: 'checkbox', onchange() {
+    stock.hidden = untrackedBox.checked;
+    stock.querySelector('input').disabled = untrackedBox.checked;
+  }});
+  const tracking = el('label.option', {hidden: !usesFormat6()}, untrackedBox, ' Don’t track stock',
+    el('small.note', {}, 'The SKU never sells out, like postage or a download. This can’t be changed later.'));
+  ask({
+    title: 'Create SKU', send: 'Create', fields: [
+      field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Product name', {name: 'name', maxLength: 200}), tracking, stock,
+      field('Max per buyer', {name: 'most', type: 'number', min: 1}), field('Sale starts at', {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
+    ],
+    async done({sku, name, untracked, on_hand, most, opens}) {
+      const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
+      if (name) body.metadata = {name};
+      if (most) body.max_per_buyer = Number(most);
+      if (opens) body.sale_starts_at = new Date(opens).toISOString();
+      await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body});
+      location.hash = skuLink(sku);
+    },
+  });
+}
 
 // pages reads so many SKUs of a selection, and whether there are more.
 async function pages(asked, most) {
@@ -176,8 +189,8 @@ function row(sku, known, isChosen, pick) {
     const k = known.get(sku);
     now = s;
     text(name, s.name ?? '');
-    text(sale, count(s.available ?? 0));
-    text(of, ` (${count(s.on_hand)} on hand)`);
+    text(sale, availableText(s));
+    text(of, isTracked(s) ? ` (${count(s.on_hand)} on hand${s.short ? `, shortfall ${count(s.short)}` : ''})` : '');
     text(how, state(s));
     for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
       text(cell, at ? soon(at) : '–');

@@ -1,5 +1,5 @@
 // What there is of one SKU: the number that matters, a bar of all units, and the curve.
-import {brief, count, duration, el, keyed, rate, skuLink, soon, text} from './ui.js';
+import {NOT_TRACKED, availableText, brief, count, duration, el, isTracked, keyed, rate, skuLink, soon, text, units} from './ui.js';
 import {age, live} from './live.js';
 import {chart} from './charts.js';
 
@@ -16,12 +16,19 @@ export function bar(kind = 'bar') {
   const pieces = parts.map((p) => el(`i.${p.color}`));
   const element = el(`div.stock.${kind}`, {'aria-hidden': 'true'}, ...pieces);
   return {element, update(s) {
-    parts.forEach((p, i) => { pieces[i].style.flexGrow = s.on_hand ? p.of(s) / s.on_hand : 0; });
+    parts.forEach((p, i) => { pieces[i].style.flexGrow = s.on_hand && isTracked(s) ? p.of(s) / s.on_hand : 0; });
   }};
 }
 
 // stateOf says how the sale stands. When it will be gone is a time of day, unless that is within minutes.
 const stateOf = (m) => (Date.parse(m.gone_at) - Date.parse(m.at) > 120_000 ? `Sells out around ${soon(m.gone_at)}` : m.state);
+
+// describeAvailable returns the words that follow the large number.
+function describeAvailable(sku) {
+  if (!isTracked(sku)) return 'Never sells out';
+  if (sku.components) return 'available';
+  return sku.backorder_limit ? `available including pre-orders, ${count(sku.on_hand)} on hand` : `available of ${count(sku.on_hand)} on hand`;
+}
 
 // hero is the head of a page about one SKU, with what can be done beside the number.
 export function hero(title, actions = null) {
@@ -32,30 +39,40 @@ export function hero(title, actions = null) {
   const items = parts.map((p, i) => el('li', {}, el(`i.${p.color}`), values[i], ` ${p.name}`));
   const legend = el('ul.legend.big', {}, ...items);
   const product = el('p.product');
+  const shortfall = el('p.shortfall.bad', {hidden: true});
   const element = el('section.hero', {}, el('div.title', {}, title, product),
-    el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend);
+    el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, shortfall);
   return {element, update(sku) {
     text(product, typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
-    text(number, count(sku.available));
+    text(number, availableText(sku));
+    number.classList.toggle('untracked', !isTracked(sku));
     number.style.setProperty('--length', number.textContent.length); // it must fit
-    text(unit, sku.components ? 'available' : sku.backorder_limit ? `available including pre-orders, ${count(sku.on_hand)} on hand` : `available of ${count(sku.on_hand)} on hand`);
+    text(unit, describeAvailable(sku));
     text(how, age() ? `Updated ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
-    all.element.hidden = legend.hidden = Boolean(sku.components);
+    legend.hidden = Boolean(sku.components);
+    all.element.hidden = legend.hidden || !isTracked(sku);
+    shortfall.hidden = !sku.short;
+    text(shortfall, sku.short ? `Shortfall: ${units(sku.short)}. Incoming and released stock covers the shortfall first.` : '');
     all.update(sku);
     parts.forEach((p, i) => {
       text(values[i], count(p.name === 'available' ? sku.available : p.of(sku)));
-      items[i].hidden = p.color === 'kept' && !sku.safety_stock;
+      items[i].hidden = (p.color === 'kept' && !sku.safety_stock) || (p.color === 'left' && !isTracked(sku));
     });
   }};
 }
 
 // curve is how the stock was sold over time.
 export function curve(height = 310) {
+  const tracked = () => isTracked(live.moment?.sku);
+  const unitsOf = (part, stock) => (part.color === 'left' && !tracked() ? 0 : part.of(stock));
   const c = chart({
-    height, label: 'Sell-through', format: brief, top: () => live.moment?.sku?.on_hand || null,
-    layers: parts.map((p) => ({color: p.color, of: (s) => (s.stock ? p.of(s.stock) : null)})),
+    height, label: 'Sell-through', format: brief, top: () => (tracked() && live.moment?.sku?.on_hand) || null,
+    layers: parts.map((p) => ({color: p.color, of: (s) => (s.stock ? unitsOf(p, s.stock) : null)})),
   });
-  return {...c, update(sku) { c.update(`${count(sku.committed)} committed, ${count(sku.reserved)} reserved, ${count(sku.available)} available, ${count(sku.on_hand)} on hand`); }};
+  return {...c, update(sku) {
+    const stock = isTracked(sku) ? `${count(sku.available)} available, ${count(sku.on_hand)} on hand` : 'not tracked';
+    c.update(`${count(sku.committed)} committed, ${count(sku.reserved)} reserved, ${stock}`);
+  }};
 }
 
 // list shows SKUs that sell, one a line.
@@ -67,7 +84,7 @@ export function list() {
       const [left, speed] = [el('span.count'), el('span.rate')];
       return {element: el('li', {}, el('a', {href: skuLink(s.sku)}, s.sku), b.element, left, speed), update(now) {
         b.update(now);
-        text(left, `${count(now.available)} available`);
+        text(left, isTracked(now) ? `${count(now.available)} available` : NOT_TRACKED);
         text(speed, now.gone_at ? `sells out around ${soon(now.gone_at)}` : `${rate(now.rate)} units/s requested`);
       }};
     });

@@ -1,5 +1,5 @@
 // The evening as a whole: each SKU that somebody has asked for, with what was sold and who got nothing. Live, and the morning after.
-import {count, csv, el, field, json, keyed, local, sheetTime, soon, text, units, when} from './ui.js';
+import {NOT_TRACKED, count, csv, el, field, isTracked, json, keyed, local, sheetTime, soon, text, units, when} from './ui.js';
 import {link} from './after.js';
 import {live} from './live.js';
 
@@ -8,9 +8,22 @@ const SHOWN = 100; // rows, until more are asked for
 const COLUMNS = [
   {name: 'SKU', of: (s) => s.sku}, {name: 'Units sold', heading: 'Sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', heading: 'Gone at', of: (s) => s.sold_out_at ?? '', time: true},
   {name: 'Rejected: out of stock', heading: 'Refused: it was gone', of: (s) => s.refused_gone, sum: true}, {name: 'Rejected: other', heading: 'Refused otherwise', of: (s) => s.refused_other, sum: true},
-  {name: 'Released', heading: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Available now', heading: 'Left now', of: (s) => s.available ?? 0, sum: true},
+  {name: 'Released', heading: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Available now', heading: 'Left now', of: (s) => (isTracked(s) ? s.available ?? 0 : 0), sum: true, stock: true},
   {name: 'Returned', heading: 'Returned', of: (s) => s.returned ?? 0, sum: true},
 ];
+
+// cellText returns the text of a SKU's cell in a column.
+function cellText(column, s) {
+  if (column.time) return column.of(s) ? soon(column.of(s)) : '–';
+  return column.stock && !isTracked(s) ? NOT_TRACKED : count(column.of(s));
+}
+
+// cellForExport returns the value of a SKU's cell in the CSV file.
+function cellForExport(column, s) {
+  if (column.time) return sheetTime(column.of(s));
+  return column.stock && !isTracked(s) ? '' : column.of(s);
+}
+
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
 // sales reads what became of all SKUs again and again, and gives it to show. The longer that takes, the less often. It returns what stops it.
@@ -52,7 +65,7 @@ export function totals(/** @type {string} */ query = '') {
       const [name, ...cells] = COLUMNS.map((_, i) => el(i ? 'td' : 'small.note'));
       return {element: el('tr', {}, el('td', {}, el('a', {href: link(sku, span.since, span.until)}, sku), name), ...cells), update(s) {
         text(name, s.name ?? '');
-        for (const [i, c] of COLUMNS.slice(1).entries()) text(cells[i], c.time ? (c.of(s) ? soon(c.of(s)) : '–') : count(c.of(s)));
+        for (const [i, c] of COLUMNS.slice(1).entries()) text(cells[i], cellText(c, s));
       }};
     });
     foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'Total')));
@@ -63,7 +76,7 @@ export function totals(/** @type {string} */ query = '') {
     event.preventDefault();
     location.hash = `#/totals?${new URLSearchParams([...new FormData(times)].filter(([, v]) => v).map(([k, v]) => [k, new Date(v).toISOString()]))}`;
   }}, ...[['From', 'since'], ['To', 'until']].map(([label, name]) => field(label, {name, type: 'datetime-local', value: span[name] ? local(span[name]).slice(0, 16) : ''})), el('button', {}, 'Apply'));
-  const save = () => csv('sales.csv', ['SKU', 'Name', ...COLUMNS.slice(1).map((c) => c.heading)], all.map((s) => [s.sku, s.name ?? '', ...COLUMNS.slice(1).map((c) => (c.time ? sheetTime(c.of(s)) : c.of(s)))]));
+  const save = () => csv('sales.csv', ['SKU', 'Name', ...COLUMNS.slice(1).map((c) => c.heading)], all.map((s) => [s.sku, s.name ?? '', ...COLUMNS.slice(1).map((c) => cellForExport(c, s))]));
   const close = sales(span, 5000, (page) => {
     all = page.data;
     text(lead, all.length ? inShort(all) : 'No reservation requests in this period.');

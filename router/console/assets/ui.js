@@ -50,6 +50,19 @@ export const brief = (n) => short.format(n); // 24K
 export const rate = (n) => (n > 0 && n < 9.95 ? tenth.format(n) : count(n));
 export const units = (n, one = 'unit') => `${count(n)} ${one}${n === 1 ? '' : 's'}`;
 
+const UNTRACKED_AVAILABLE = 1e9; // what the API reports as the available units of an untracked SKU
+export const NOT_TRACKED = 'Not tracked';
+
+// isTracked reports whether Stockade tracks the stock of a SKU. A bundle of untracked SKUs is not marked as
+// untracked, but only such a bundle has their nominal availability without any stock or backorder limit.
+export function isTracked(sku) {
+  const isBundleOfUntracked = sku?.available === UNTRACKED_AVAILABLE && sku.on_hand === 0 && sku.backorder_limit === 0;
+  return sku?.tracked !== false && !isBundleOfUntracked;
+}
+
+// availableText returns the available units of a SKU as text.
+export const availableText = (sku) => (isTracked(sku) ? count(sku.available ?? 0) : NOT_TRACKED);
+
 // duration says how long a time in milliseconds is.
 export function duration(ms) {
   if (ms < 10) return `${tenth.format(ms)} ms`;

@@ -1,5 +1,5 @@
 // For a screen on the wall: some SKUs, as large as they fit, and nothing to click.
-import {attempt, clock, count, el, json, keyed, newKey, say, soon, text} from './ui.js';
+import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text} from './ui.js';
 import {bar} from './stock.js';
 import {live} from './live.js';
 
@@ -25,14 +25,16 @@ export function wall(names) {
     tiles.classList.toggle('dim', old);
     status.className = old ? 'bad' : 'note';
     text(status, `${old ? 'Out of date. Last updated' : 'Updated'} ${clock(read)}${pages > 1 ? ` · page ${page + 1} of ${pages}` : ''}`);
-    tiles.style.setProperty('--length', Math.max(3, ...some.map((s) => count(s.available ?? 0).length))); // all numbers are of one size
+    tiles.style.setProperty('--length', Math.max(3, ...some.filter(isTracked).map((s) => availableText(s).length))); // all numbers are of one size
     tiles.style.setProperty('--columns', Math.min(columns, skus.length));
     tiles.style.setProperty('--rows', Math.ceil(Math.min(fit, skus.length) / columns));
     keyed(tiles, some, (s) => s.sku, ({sku}) => {
       const [name, left, state, b] = [el('h1', {title: sku}), el('b.number'), el('p'), bar()];
       return {element: el('section', {}, name, left, b.element, state), update(s) {
         text(name, typeof s.metadata?.name === 'string' ? `${sku} ${s.metadata.name}` : sku);
-        text(left, s.missing ? '–' : count(s.available));
+        text(left, s.missing ? '–' : availableText(s));
+        left.classList.toggle('untracked', !isTracked(s));
+        b.element.hidden = !isTracked(s);
         if (!s.missing) b.update(s);
         text(state, stateOf(s));
       }};
