@@ -1,0 +1,89 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
+)
+
+// TestWarehouseCommands records losses, shipments and returns in a cluster, and exports and imports its SKUs.
+func TestWarehouseCommands(t *testing.T) {
+	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
+	// expect runs a command line, and checks that its output contains a text. It ignores the alignment of columns.
+	expect := func(code int, commandLine, wantText string) string {
+		t.Helper()
+		got := runCLI(t, append(strings.Fields(commandLine), "--ops-url", "http://"+r.addrs.Ops)...)
+		output := strings.Join(strings.Fields(got.Stdout+got.Stderr), " ")
+		if got.ExitCode != code || !strings.Contains(output, wantText) {
+			t.Errorf("%s: got exit code %d and %q, want %d and %q", commandLine, got.ExitCode, output, code, wantText)
+		}
+		return got.Stdout
+	}
+
+	expect(exitOK, "sku put postage --tracked=false", "stock not tracked")
+	expect(exitOK, "sku put postage --replace --max-per-reservation 1", "stock not tracked")
+	expect(exitOK, "sku list --prefix post", "postage not tracked not tracked")
+	expect(exitOK, "sku availability postage --strong", "on sale (not tracked)")
+	expect(exitOK, "sku put express --components postage=2", "available not tracked")
+	expect(exitError, "sku restock postage 1", "sku-untracked")
+
+	expect(exitOK, "sku put owed --on-hand -3", "shortfall 3")
+	expect(exitOK, "sku put vase --on-hand 1", "on hand 1")
+	expect(exitError, "sku adjust vase --delta -2 --reason broken --allow-negative=false", "--allow-negative")
+	expect(exitOK, "sku adjust vase --delta -2 --reason broken", "shortfall 1")
+	expect(exitError, "sku bulk vase --delta -1", "pass --allow-negative")
+	expect(exitOK, "sku bulk vase --delta -1 --allow-negative", "1 of 1 SKUs changed")
+
+	oversold := testfile.Write(t, "oversold.csv", "SKU,Available,On hand\nhat:york,-2,0\nhat:leeds,8,8\n")
+	expect(exitOK, "sku import "+oversold, "2 created, with 8 units")
+	expect(exitOK, "sku get hat:york --strong", "shortfall 2")
+
+	var order api.Reservation
+	cart := api.ReserveRequest{Lines: []api.Line{{SKU: "hat:leeds", Quantity: 3}, {SKU: "postage", Quantity: 1}}}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", cart).Decode(t, &order)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0")
+	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0")
+	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york", "hat:leeds 2 2 1 0")
+	expect(exitOK, "reservation get "+order.ID, "postage 1 1 0 0")
+	expect(exitOK, "sku get hat:york --strong", "shortfall 1")
+
+	export := expect(exitOK, "sku export --prefix post", "postage")
+	expect(exitOK, "sku import --existing policy,count "+testfile.Write(t, "same.csv", export), "1 already up to date")
+	expect(exitOK, "sku import "+testfile.Write(t, "copy.csv", strings.Replace(export, "postage", "voucher", 1)), "1 created")
+	expect(exitOK, "sku get voucher --strong", "stock not tracked")
+}
+
+func TestOrderActionUsage(t *testing.T) {
+	for commandLine, want := range map[string]string{
+		"ship r-1":                           "either SKU=UNITS arguments or --all",
+		"ship r-1 lamp=1 --all":              "either SKU=UNITS arguments or --all",
+		"return r-1 lamp=0":                  "a positive number of units",
+		"return r-1 lamp":                    "such as lamp=2",
+		"return r-1 --all --restock-sku hat": "exactly one SKU=UNITS argument",
+		"cancel-shipment r-1 --all":          "--happened-at is required",
+	} {
+		r := runCLI(t, slices.Concat([]string{"reservation"}, strings.Fields(commandLine))...)
+		if r.ExitCode != exitUsage || !strings.Contains(r.Stderr, want) {
+			t.Errorf("%s: got exit code %d and %q, want a usage error with %q", commandLine, r.ExitCode, r.Stderr, want)
+		}
+	}
+}
+
+func TestLargeCartIsSummarized(t *testing.T) {
+	var lines []api.Line
+	for i := range 2000 {
+		lines = append(lines, api.Line{SKU: fmt.Sprint("s", i), Quantity: int64(min(i, 1))})
+	}
+	got := formatCartLines(lines)
+	if !strings.HasPrefix(got, "1 × s1, ") || !strings.HasSuffix(got, "1 × s10 and 1989 more lines") {
+		t.Errorf("the summary is %q, want the first 10 lines that have units, and the number of the others", got)
+	}
+}
