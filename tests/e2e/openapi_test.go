@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/apitest"
