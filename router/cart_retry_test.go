@@ -270,3 +270,20 @@ func TestRejectionListsAllUnfilledLines(t *testing.T) {
 		t.Errorf("the cart returned %#v, want the alternatives and shortages %s", err, want)
 	}
 }
+
+// TestWaitForAlternativeBundles checks that a request waits for every bundle of a line. In format 5, the shard must
+// first validate each bundle by name.
+func TestWaitForAlternativeBundles(t *testing.T) {
+	for _, version := range []format.Version{format.Version5, format.Newest} {
+		c := newFakeCluster(t, 1)
+		r := c.routerWithFormat(t, version)
+		for _, sku := range []string{"a", "b"} {
+			mustCreateSKU(t, r, sku, 0)
+			putBundle(t, r, "set-"+sku, api.Component{SKU: sku, Quantity: 2})
+		}
+		got := reserveWithWait(t, c, r, 2, []api.Line{anyOf(1, "set-a", "set-b")}, func() { mustRestock(t, r, "b", 2) })
+		if got != "[{b 2}]" {
+			t.Errorf("in format %d, the waiting request got %s, want 2 units of b", version, got)
+		}
+	}
+}
