@@ -49,10 +49,11 @@ func TestImportPlan(t *testing.T) {
 	h.do("POST", "/v1/skus/import?existing=all&columns=x", file).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 }
 
-// TestImportRejectsNegativeStock imports the negative stock that a shop platform exports after overselling.
-func TestImportRejectsNegativeStock(t *testing.T) {
+// TestImportOfNegativeStockRequiresFormat6 imports the negative stock that a shop platform exports after overselling,
+// into a cluster that has not been upgraded.
+func TestImportOfNegativeStockRequiresFormat6(t *testing.T) {
 	s := newHarness(t).importFile("dry_run=1", "Variant SKU,Variant Inventory Qty\ncup,-2\n")
-	if len(s.Reasons) != 1 || s.Reasons[0].Detail != "Column Variant Inventory Qty is -2, but the stock of a new SKU must not be negative." {
+	if len(s.Reasons) != 1 || !strings.HasPrefix(s.Reasons[0].Detail, "Column Variant Inventory Qty is -2, and negative stock requires") {
 		t.Errorf("the reasons are %+v, want one about negative stock", s.Reasons)
 	}
 }

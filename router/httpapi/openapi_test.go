@@ -445,7 +445,8 @@ func TestOpenAPIIsServed(t *testing.T) {
 // is required in the schema unless its JSON tag makes it optional.
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
-		"CartLine": api.Line{}, "ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
+		"ActionLine": api.Line{}, "CancelShipmentRequest": api.CancelShipmentRequest{},
+		"ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
 		"ExtendRequest": api.ExtendRequest{}, "ReturnRequest": api.ReturnRequest{}, "ShipRequest": api.ShipRequest{}, "ShipSKURequest": api.ShipSKURequest{}, "CountRequest": api.CountRequest{}, "MoveRequest": api.MoveRequest{}, "CountItem": api.CountItem{}, "CountsRequest": api.CountsRequest{},
 		"CountsAnswer": api.CountsAnswer{}, "CountResult": api.CountResult{}, "CountedSKU": api.CountedSKU{}, "Action": api.Action{}, "ActionsRequest": api.ActionsRequest{},
 		"Reservation": api.Reservation{}, "LateReturn": api.LateReturn{}, "Buyer": api.Buyer{}, "BatchResult": api.BatchResult{}, "BatchAnswer": api.BatchAnswer{}, "Availability": api.Availability{},

@@ -30,8 +30,8 @@ func TestBodyLimits(t *testing.T) {
 		path  string
 		limit int
 	}{
-		{"/v1/reservations", maxBodyBytes},
-		{"/v1/reservations/" + unknownReservationID + "/confirm", maxBodyBytes},
+		{"/v1/reservations", maxCartBodyBytes},
+		{"/v1/reservations/" + unknownReservationID + "/confirm", maxCartBodyBytes},
 		{"/v1/reservations/batch", maxBatchBodyBytes},
 		{"/v1/actions/batch", maxBatchBodyBytes},
 		{"/v1/skus/demo", maxBodyBytes},
@@ -105,7 +105,7 @@ func TestOverRealConnections(t *testing.T) {
 	if resp := post(io.MultiReader(strings.NewReader(reserveOneDemo))); resp.StatusCode != http.StatusCreated {
 		t.Errorf("a chunked request returned status %d, want 201", resp.StatusCode)
 	}
-	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", maxBodyBytes+1)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
+	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", maxCartBodyBytes+1)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
 		t.Errorf("an oversized body returned status %d and close %v, want 400 and true", resp.StatusCode, resp.Close)
 	}
 	resp, err := http.DefaultClient.Head(server.URL + "/v1/skus/demo/availability")

@@ -107,14 +107,15 @@ func TestPutDefaults(t *testing.T) {
 // TestPatchSKU checks that a merge patch changes only the fields that it names, and that null resets a field.
 func TestPatchSKU(t *testing.T) {
 	h := newUpgradedHarness(t)
-	// full has a non-default value for every field of PUT except on_hand and components.
+	// full has a non-default value for every field of PUT except on_hand, components and tracked, which have their
+	// own tests.
 	full := map[string]any{
 		"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
 		"limit_group": "Tees", "max_hold_seconds": 900.0, "late_confirm": "reject", "sale_starts_at": "2026-11-27T18:00:00.000Z", "sale_ends_at": "2026-11-28T18:00:00.000Z", "watch": true, "require_token": true, "buyer_required": true,
 		"metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
 	}
 	for name := range fieldNames(api.PutSKURequest{}) {
-		if _, ok := full[name]; !ok && name != "on_hand" && name != "components" { // TestBundles covers components.
+		if _, ok := full[name]; !ok && name != "on_hand" && name != "components" && name != "tracked" {
 			t.Errorf("%s is not tested", name)
 		}
 	}

@@ -40,7 +40,7 @@ func TestTrackingIsFixed(t *testing.T) {
 	}
 	h.do("PUT", "/v1/skus/new", `{"tracked":false,"on_hand":1}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"tracked":false}}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
-	if got := h.postBulk("/v1/bulk", `{"skus":["postage"],"rules":{"max_per_buyer":3}}`); got.Changed != 1 {
+	if got := h.postBulk("", `{"skus":["postage"],"rules":{"max_per_buyer":3}}`); got.Changed != 1 {
 		t.Errorf("a bulk change of the policy returned %+v, want one changed SKU", got)
 	}
 }

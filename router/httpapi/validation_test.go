@@ -70,7 +70,7 @@ func TestInvalidReserveRequests(t *testing.T) {
 		{name: "both forms", body: `{"sku":"demo","quantity":1,"lines":[` + line + `]}`, wantErrorsAt: []string{"/lines"}},
 		{name: "half of both forms", body: `{"sku":"demo","lines":[` + line + `]}`, wantErrorsAt: []string{"/lines"}},
 		{name: "no lines", body: `{"lines":[]}`, wantErrorsAt: []string{"/lines"}},
-		{name: "33 lines", body: `{"lines":[` + strings.Repeat(line+",", 32) + line + `]}`, wantErrorsAt: []string{"/lines"}},
+		{name: "10,001 lines", body: `{"lines":[` + strings.Repeat(line+",", 10_000) + line + `]}`, wantErrorsAt: []string{"/lines"}},
 		{name: "lines is an object", body: `{"lines":` + line + `}`, wantErrorsAt: []string{"/lines"}},
 		{name: "a line is a number", body: `{"lines":[7]}`, wantErrorsAt: []string{"/lines/0"}},
 		{name: "a line lacks its parts", body: `{"lines":[{}]}`, wantErrorsAt: []string{"/lines/0/quantity"}},

@@ -31,11 +31,11 @@ func TestLossBeyondAvailableStock(t *testing.T) {
 		t.Errorf("the stock levels are %+v, want %+v", got, want)
 	}
 
-	rejected := h.postBulk("/v1/bulk", `{"skus":["mug"],"delta":-2}`, "Idempotency-Key: first")
+	rejected := h.postBulk("", `{"skus":["mug"],"delta":-2}`, "Idempotency-Key: first")
 	if rejected.Refused != 1 || !strings.Contains(rejected.Reasons[0].Detail, "allow_negative") {
 		t.Errorf("the bulk change returned %+v, want a rejection that mentions allow_negative", rejected)
 	}
-	change := h.postBulk("/v1/bulk", `{"skus":["mug"],"delta":-2,"allow_negative":true}`, "Idempotency-Key: second")
+	change := h.postBulk("", `{"skus":["mug"],"delta":-2,"allow_negative":true}`, "Idempotency-Key: second")
 	if got := h.stockLevels("mug").Short; got != 5 {
 		t.Errorf("the shortfall after the bulk change is %d, want 5", got)
 	}
@@ -113,7 +113,7 @@ func TestRestockSKUValidation(t *testing.T) {
 		{order + "/exchange", `{"instead_of":` + lines + `}`, key, "/instead_of/0/restock_sku"},
 		{order + "/return", `{"lines":` + lines + `}`, key, "/from"},
 		{order + "/return", `{"from":"shipped","disposition":"write_off","lines":` + lines + `}`, key, "/disposition"},
-		{order + "/return", `{"from":"shipped","lines":` + lines + `}`, "Accept: */*", "Idempotency-Key"},
+		{order + "/return", `{"from":"shipped","lines":` + lines + `}`, "Accept: */*", "header Idempotency-Key"},
 	} {
 		newHarness(t).checkInvalidRequest(newRequest("POST", tc.path, tc.body, tc.header), []string{tc.wantErrorAt})
 	}
