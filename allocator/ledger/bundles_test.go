@@ -8,7 +8,8 @@ import (
 
 func TestPreviewValidatesBundles(t *testing.T) {
 	c := newTestShard(t)
-	c.mustApply(&allocator.PutSKU{SKU: "set", Policy: allocator.Policy{IsBundle: true, MaxPerReservation: 1, SaleEnds: 5000}})
+	policy := allocator.Policy{IsBundle: true, MaxPerReservation: 1, SaleEnds: 5000}
+	c.mustApply(&allocator.PutSKU{SKU: "set", Policy: policy})
 	for _, tc := range []struct {
 		bundle allocator.Line
 		now    allocator.Millis

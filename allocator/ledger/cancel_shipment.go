@@ -5,9 +5,9 @@ import (
 	"stockade/allocator/internal/records"
 )
 
-// Canceling a shipment makes shipped units unshipped again, for a voided label or a parcel that came back. The order
-// stays sold, so no unit becomes available. The book inventory rises at the stated time. If the last inventory count was
-// later, it has counted the units as free, and they are taken from the available units again (movements.go).
+// Canceling a shipment makes shipped units unshipped again, for a voided label or a failed delivery. The order stays
+// sold, so no unit becomes available. The book inventory rises at the stated time. If the last inventory count was
+// later, it made the units available, and they are removed from the available units again (movements.go).
 //
 // The affected lines count as sold at the time of the command, like lines that an exchange increases. Otherwise, an
 // earlier shipment cutoff, or the retry of one, would ship them again.

@@ -160,7 +160,8 @@ func TestLargeResultIsReplayedFromCurrentState(t *testing.T) {
 	expectLines(t, "shipped in the replay", replay.Reservation.Shipped, cartLines(0, 2, 1))
 	replay = c.applyExpecting(allocator.CodeQuantityLimitExceeded, rejected)
 	if !replay.Replayed || replay.SKU != "item-0000" || replay.Requested != 4 {
-		t.Errorf("replayed is %v with %d units of %s, want the original rejection", replay.Replayed, replay.Requested, replay.SKU)
+		t.Errorf("replayed is %v with %d units of %s, want the original rejection",
+			replay.Replayed, replay.Requested, replay.SKU)
 	}
 	expectLines(t, "lines in the replayed rejection", replay.Reservation.Lines, cartLines(0, n, 2))
 }
@@ -174,7 +175,8 @@ func TestLimitGroupInLargeCart(t *testing.T) {
 	c.mustApply(reserve(cartLines(0, 2, 1)))
 	c.applyExpecting(allocator.CodeBuyerLimitExceeded, reserve(cartLines(0, n, 1)))
 	id := c.mustApply(reserve(cartLines(1, n, 1))).Reservation.ID
-	c.applyExpecting(allocator.CodeBuyerLimitExceeded, &allocator.Change{Key: c.nextKey(), ID: id, Lines: cartLines(0, n, 1)})
+	oneMore := &allocator.Change{Key: c.nextKey(), ID: id, Lines: cartLines(0, n, 1)}
+	c.applyExpecting(allocator.CodeBuyerLimitExceeded, oneMore)
 	c.mustApply(&allocator.Change{Key: c.nextKey(), ID: id, Lines: cartLines(0, n-1, 1)})
 }
 

@@ -86,7 +86,8 @@ func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocato
 		s.deductFromUnfilledPreorder(sale, i, released, false)
 		*l.units -= uint32(q)
 		if s.format5Since == 0 {
-			backordered := s.releaseBackorderedPartOfLine(l.bucket, sale.backorderedUnits(i), q, allocator.Quantity(*l.units))
+			remaining := allocator.Quantity(*l.units)
+			backordered := s.releaseBackorderedPartOfLine(l.bucket, sale.backorderedUnits(i), q, remaining)
 			l.progress.Backordered = uint32(backordered)
 		}
 		s.subtractReturnFromBuyerCounter(sale, l, q)
