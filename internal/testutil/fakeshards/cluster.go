@@ -179,7 +179,9 @@ func (c *Cluster) applyWithTransfers(shard allocator.ShardID, cmd []byte) []byte
 			c.TransferAllAvailableTo(shard, short.SKU)
 		}
 		res = c.MustApply(shard, cmd)
-		needsClusterTotal := []allocator.Kind{allocator.KindInventoryCount, allocator.KindChange, allocator.KindExchange}
+		needsClusterTotal := []allocator.Kind{
+			allocator.KindInventoryCount, allocator.KindChange, allocator.KindExchange, allocator.KindAdjust,
+		}
 		if len(res.Shortages) > 0 && slices.Contains(needsClusterTotal, decoded.Kind()) {
 			// These commands are decided only once the leader states that the cluster has no more units.
 			res = c.MustApply(shard, allocator.ClusterAvailable{SKU: res.SKU, Units: res.Available}.AppendTo(slices.Clip(cmd)))
