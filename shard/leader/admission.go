@@ -55,10 +55,10 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 			a.respond(p, a.notApplied(fullReason))
 		}
 	case decision == waitqueue.DecisionAskAnchor:
-		a.enqueueIfSKUExists(p, lines, predicted)
+		a.enqueueIfSKUExists(p, waitqueue.NeedsOfCart(lines, preview.Bundles()), predicted)
 	case decision == waitqueue.DecisionShortage && a.rejectIfSoldOut(p, lines, predicted):
 	default:
-		a.enqueue(p, lines, predicted)
+		a.enqueue(p, waitqueue.NeedsOfCart(lines, preview.Bundles()), predicted)
 	}
 	return true
 }
@@ -76,7 +76,7 @@ type prediction struct {
 	outcome               ledger.Prediction
 	logTime               allocator.Millis
 	appliedCommands       uint64        // the number of commands that the state had applied
-	firstSKUWithoutBucket allocator.SKU // the first SKU that has no bucket in this shard
+	firstSKUWithoutBucket allocator.SKU // the first SKU or bundle that has no bucket in this shard
 }
 
 // predict computes the outcome of a reservation from the applied state. It also records which of the reservation's
@@ -93,14 +93,19 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 				predicted.firstSKUWithoutBucket = allocator.SKU(strings.Clone(string(sku)))
 			}
 		}
+		for _, bundle := range preview.Bundles() {
+			if predicted.firstSKUWithoutBucket == "" && !s.HasBucket(bundle.SKU) {
+				predicted.firstSKUWithoutBucket = bundle.SKU
+			}
+		}
 	})
 	return predicted
 }
 
 // enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs.
-func (a *admission) enqueue(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
+func (a *admission) enqueue(p *shardrpc.Proposal, needs []waitqueue.Need, predicted prediction) {
 	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
-		Needs:           waitqueue.NeedsFromLines(lines),
+		Needs:           needs,
 		PolicyUnchecked: predicted.firstSKUWithoutBucket != "",
 		QueuedAt:        predicted.logTime,
 	})
@@ -125,21 +130,21 @@ func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line
 		Requested: short.Quantity,
 		Available: available,
 	}
-	a.rejectOutOfStock(waitqueue.NeedsFromLines(lines), res, p.Deadline, func(r shardrpc.Response) { a.respond(p, r) })
+	a.rejectOutOfStock(waitqueue.NeedsOfCart(lines, nil), res, p.Deadline, func(r shardrpc.Response) { a.respond(p, r) })
 	return true
 }
 
 // enqueueIfSKUExists queues a reservation until this shard has a bucket for its unknown SKU. During a flood of
 // requests for nonexistent SKUs, it first asks the anchor whether the SKU exists.
-func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
+func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, needs []waitqueue.Need, predicted prediction) {
 	if !a.existence.shouldCheckBeforeQueueing(predicted.firstSKUWithoutBucket) {
-		a.enqueue(p, lines, predicted)
+		a.enqueue(p, needs, predicted)
 		return
 	}
 	a.existence.check(predicted.firstSKUWithoutBucket, p.Deadline, func(e existenceResult) {
 		switch e {
 		case skuMayExist:
-			a.enqueue(p, lines, predicted)
+			a.enqueue(p, needs, predicted)
 		case skuAbsent:
 			notFound := allocator.Result{Code: allocator.CodeSKUNotFound, At: predicted.logTime, SKU: predicted.firstSKUWithoutBucket}
 			a.respond(p, a.responseWithoutLog(notFound))

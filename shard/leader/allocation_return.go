@@ -81,7 +81,7 @@ func (r *allocationReturner) planMoveBack(
 		Policy:         allocator.Policy{Deleted: true}, // unless the source SKU is found below
 	}
 	for i := range source.Cut {
-		if b := &source.Cut[i]; b.HasBucket && b.IsAnchor && !b.Policy.IsBundle {
+		if b := &source.Cut[i]; b.HasBucket && b.IsAnchor && !b.Policy.IsBundle && !b.Policy.Untracked {
 			move.Policy = b.Policy
 		}
 	}

@@ -19,6 +19,13 @@ const (
 	// pullTimeout limits one pull. If the pull is applied after the timeout, its units still arrive, and the next
 	// read finds them.
 	pullTimeout = 500 * time.Millisecond
+
+	// After log entries are applied, the puller scans the bucket of every queue for changes, which blocks the state
+	// machine. A scan of more than maxQueuesWithoutScanPause queues is followed by a pause of scanPausePerQueue for each,
+	// up to maxScanPause. Scans therefore take a few percent of the time, however many entries are applied.
+	maxQueuesWithoutScanPause = 256
+	scanPausePerQueue         = 5 * time.Microsecond
+	maxScanPause              = 50 * time.Millisecond
 )
 
 // puller executes the actions of a shard's wait queues on one goroutine. It proposes requests whose units have
@@ -36,6 +43,7 @@ func (pl *puller) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var applied <-chan struct{}
+	var scanPause <-chan time.Time // nil unless scans are paused
 	for {
 		// Get the channel before reading the state, and keep it until it is closed. Otherwise an entry that is
 		// applied in between would be missed.
@@ -49,14 +57,22 @@ func (pl *puller) run(ctx context.Context) {
 		if pl.queues.refreshFlagAndReportEmpty() {
 			applied = nil
 		}
+		appliedUnlessPaused := applied
+		if scanPause != nil {
+			appliedUnlessPaused = nil
+		}
 		timer.Reset(durationUntilDue(next))
 		select {
 		case <-ctx.Done():
 			pl.respondNotLeaderToQueued()
 			return
-		case <-applied:
+		case <-appliedUnlessPaused:
 			applied = pl.Replica.NextApply()
-			pl.queues.onApplied()
+			if scanned := pl.queues.onApplied(); scanned > maxQueuesWithoutScanPause {
+				scanPause = time.After(min(time.Duration(scanned)*scanPausePerQueue, maxScanPause))
+			}
+		case <-scanPause:
+			scanPause = nil
 		case <-pl.queues.wake:
 		case <-timer.C:
 		}
@@ -103,7 +119,7 @@ func (pl *puller) execute(a waitqueue.Action) {
 	case waitqueue.ActionShed:
 		pl.respondToDequeued(r, pl.notApplied(shardrpc.ReasonOverloaded))
 	case waitqueue.ActionReadStock:
-		pl.refreshView(a.SKU)
+		pl.refreshView(a.SKU, !a.OnlyForLargeCarts)
 	case waitqueue.ActionPull:
 		pl.pull(a)
 	case waitqueue.ActionReportLostUnits:
@@ -239,19 +255,19 @@ func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator
 }
 
 // refreshView reports the stock of a SKU in all shards to the scheduler. If this shard has no bucket of the SKU,
-// refreshView first asks the anchor whether the SKU exists.
-func (pl *puller) refreshView(sku allocator.SKU) {
+// refreshView first asks the anchor whether the SKU exists. mayTrack allows adding the SKU to the level table.
+func (pl *puller) refreshView(sku allocator.SKU, mayTrack bool) {
 	known := false
 	pl.Replica.Read(func(s *ledger.State) { known = s.HasBucket(sku) })
 	if known {
-		pl.refreshViewOfAllShards(sku)
+		pl.refreshViewOfAllShards(sku, mayTrack)
 		return
 	}
 	pl.existence.check(sku, time.Now().Add(slowReadTimeout), func(e existenceResult) {
 		anchor := allocator.AnchorShard(sku, pl.AnchorShards())
 		switch e {
 		case skuMayExist, existenceTimedOut: // A read of all shards also works if the anchor is slow.
-			pl.refreshViewOfAllShards(sku)
+			pl.refreshViewOfAllShards(sku, mayTrack)
 		case skuAbsent:
 			anchorOnly := allocator.Cut{{Shard: anchor, ActiveShards: pl.ActiveShards()}}
 			pl.queues.update(func(s *waitqueue.Scheduler) { s.OnRead(sku, time.Now(), anchorOnly, nil, true) })
@@ -263,8 +279,8 @@ func (pl *puller) refreshView(sku allocator.SKU) {
 
 // refreshViewOfAllShards reports the stock of a SKU to the scheduler. It uses the level table if its entry is recent,
 // and otherwise a linearizable read. Both sources can justify a rejection.
-func (pl *puller) refreshViewOfAllShards(sku allocator.SKU) {
-	if pl.demand.sellsQuickly(sku) || !pl.queues.latestWaitUntil(sku).IsZero() {
+func (pl *puller) refreshViewOfAllShards(sku allocator.SKU, mayTrack bool) {
+	if mayTrack && (pl.demand.sellsQuickly(sku) || !pl.queues.latestWaitUntil(sku).IsZero()) {
 		pl.Levels.Track(sku) // The SKU sells quickly, or a request waits for stock to return.
 	}
 	if cut, asOf, ok := pl.Levels.Cut(sku); ok && time.Since(asOf) <= waitqueue.MaxViewAgeToPull {

@@ -25,19 +25,25 @@ func (f *Frontend) rejectOutOfStock(
 		shortages: make([]allocator.Shortage, len(needs)),
 		respond:   func(result allocator.Result) { respond(f.responseWithoutLog(result)) },
 	}
+	coveredLocally := f.needsCoveredLocally(needs)
 	var reads []readRequest
 	for i, need := range needs {
-		cut, asOf, ok := f.Levels.Cut(need.SKU)
-		switch {
-		case need.SKU == res.SKU:
+		if need.SKU == res.SKU {
 			cart.shortages[i] = allocator.Shortage{SKU: need.SKU, Requested: res.Requested, Available: res.Available, HasBucket: true}
-		case ok && time.Since(asOf) <= waitqueue.MaxViewAgeToPull:
-			cart.shortages[i] = lineShortage(need, cut)
-		case !f.hasEnoughLocally(need):
-			f.Levels.RecordUse(need.SKU)
-			record := func(_ time.Time, stock shardrpc.SKUReadResult) { cart.record(i, need, stock) }
-			reads = append(reads, readRequest{sku: need.SKU, done: record})
+			continue
 		}
+		if coveredLocally[i] {
+			continue
+		}
+		if cut, asOf, ok := f.Levels.Cut(need.SKU); ok && time.Since(asOf) <= waitqueue.MaxViewAgeToPull {
+			cart.shortages[i] = lineShortage(need, cut)
+			continue
+		}
+		if !waitqueue.IsLargeCart(needs) {
+			f.Levels.RecordUse(need.SKU)
+		}
+		record := func(_ time.Time, stock shardrpc.SKUReadResult) { cart.record(i, need, stock) }
+		reads = append(reads, readRequest{sku: need.SKU, done: record})
 	}
 	if len(reads) == 0 {
 		cart.finish()
@@ -52,10 +58,19 @@ func (f *Frontend) rejectOutOfStock(
 	}
 }
 
-// hasEnoughLocally reports whether this shard alone has enough stock for a line.
-func (f *Frontend) hasEnoughLocally(need waitqueue.Need) (enough bool) {
-	f.Replica.Read(func(st *ledger.State) { enough = st.Available(need.SKU) >= need.Quantity })
-	return enough
+// needsCoveredLocally reports for each need whether this shard alone has enough units.
+func (f *Frontend) needsCoveredLocally(needs []waitqueue.Need) []bool {
+	covered := make([]bool, len(needs))
+	f.Replica.Read(func(st *ledger.State) {
+		for i, need := range needs {
+			covered[i] = st.Available(need.SKU) >= need.Quantity
+			if !covered[i] { // A full report is more expensive, but also identifies a bundle.
+				bucket := st.BriefBucketReport(need.SKU)
+				covered[i] = waitqueue.UsableUnits(&bucket) >= need.Quantity
+			}
+		}
+	})
+	return covered
 }
 
 // cartRejection collects the short lines of a rejected cart.

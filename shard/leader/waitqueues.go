@@ -195,11 +195,13 @@ func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
 	})
 }
 
-// onApplied lets the scheduler find the buckets that newly applied log entries have changed.
-func (w *waitQueues) onApplied() {
+// onApplied lets the scheduler find the buckets that newly applied log entries have changed. It returns the number of
+// buckets that were examined.
+func (w *waitQueues) onApplied() (scanned int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.Replica.Read(func(s *ledger.State) { w.scheduler.OnApplied(s.LevelFingerprint) })
+	return w.scheduler.QueueCount()
 }
 
 // step returns the scheduler's next actions, and the time at which step must be called again.

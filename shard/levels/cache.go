@@ -218,4 +218,7 @@ func (v *skuView) computeSummary() {
 	})
 	v.canJustifyRejection = v.cut != nil && v.cut.CanJustifyRejection()
 	v.sellableUnits = v.cut.AvailableOrInTransit()
+	if slices.ContainsFunc(v.cut, func(r allocator.BucketReport) bool { return r.Policy.Untracked }) {
+		v.sellableUnits = allocator.UntrackedAvailable // The buckets of an untracked SKU are always empty.
+	}
 }

@@ -49,3 +49,13 @@ func drawReply(t *rapid.T) (r shardrpc.LevelsResponse) {
 	}
 	return r
 }
+
+func TestUntrackedSKUIsAlwaysAvailable(t *testing.T) {
+	report := newReport(0, 1, 0)
+	report.Policy.Untracked = true
+	view := skuView{cut: allocator.Cut{report}}
+	view.computeSummary()
+	if view.sellableUnits != allocator.UntrackedAvailable {
+		t.Errorf("the view has %d sellable units, want %d", view.sellableUnits, allocator.UntrackedAvailable)
+	}
+}

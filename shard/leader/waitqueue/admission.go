@@ -1,6 +1,8 @@
 package waitqueue
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"stockade/allocator"
@@ -67,33 +69,33 @@ func NeedsAfterShortage(command []byte, result *allocator.Result) (needs []Need,
 		needs = append(needs, Need{s.SKU, s.Requested})
 		policyUnchecked = policyUnchecked || !s.HasBucket
 	}
-	if lines := linesTakenBy(command, result); len(lines) > 0 {
-		needs = NeedsFromLines(lines)
+	if lines, bundles := linesTakenBy(command, result); len(lines)+len(bundles) > 0 {
+		needs = NeedsOfCart(lines, bundles)
 	}
 	return needs, policyUnchecked
 }
 
-// linesTakenBy returns the lines that a command takes atomically. It returns nil for other commands, which concern
-// a single SKU.
-func linesTakenBy(command []byte, result *allocator.Result) []allocator.Line {
+// linesTakenBy returns the lines that a command takes atomically, and the bundles that it checks. It returns nil for
+// other commands, which concern a single SKU.
+func linesTakenBy(command []byte, result *allocator.Result) (lines, bundles []allocator.Line) {
 	cmd, err := allocator.DecodeCommand(command)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	switch cmd := cmd.(type) {
 	case *allocator.Reserve:
-		return cmd.Lines
+		return cmd.Lines, cmd.Bundles
 	case *allocator.Exchange:
-		return cmd.Lines
+		return cmd.Lines, cmd.Bundles
 	case *allocator.Change:
-		return addedLines(cmd.Lines, result.Reservation.Lines)
+		return addedLines(cmd.Lines, result.Reservation.Lines), cmd.Bundles
 	case *allocator.Confirm:
 		if len(cmd.Lines) > 0 {
-			return cmd.Lines
+			return cmd.Lines, nil
 		}
-		return result.Reservation.Lines
+		return result.Reservation.Lines, nil
 	}
-	return nil
+	return nil, nil
 }
 
 // addedLines returns the units that a change requests beyond those that the reservation currently has.
@@ -111,11 +113,19 @@ func addedLines(requested, current []allocator.Line) (added []allocator.Line) {
 	return added
 }
 
-// NeedsFromLines converts the lines of a cart to needs.
-func NeedsFromLines(lines []allocator.Line) []Need {
-	needs := make([]Need, len(lines))
-	for i, l := range lines {
-		needs[i] = Need(l)
+// NeedsOfCart converts the lines of a cart, and the bundles that they were expanded from, to needs. The need of a
+// bundle is met as soon as this shard has the bundle's policy. bundles must be sorted by SKU.
+func NeedsOfCart(lines, bundles []allocator.Line) []Need {
+	compareSKU := func(l allocator.Line, sku allocator.SKU) int { return cmp.Compare(l.SKU, sku) }
+	needs := make([]Need, 0, len(lines)+len(bundles))
+	for _, line := range lines {
+		// A line can name a bundle that the router has not expanded yet.
+		if _, isListedBundle := slices.BinarySearchFunc(bundles, line.SKU, compareSKU); !isListedBundle {
+			needs = append(needs, Need(line))
+		}
+	}
+	for _, bundle := range bundles {
+		needs = append(needs, Need(bundle))
 	}
 	return needs
 }

@@ -51,6 +51,7 @@ func TestNeedsAfterShortage(t *testing.T) {
 		want []Need
 	}{
 		{&allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{a, b}}, []Need{Need(a), Need(b)}},
+		{&allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{b}, Bundles: []allocator.Line{a}}, []Need{Need(b), Need(a)}},
 		{&allocator.Confirm{ID: id}, []Need{Need(a), Need(b)}},
 		{&allocator.Confirm{ID: id, Lines: []allocator.Line{b}}, []Need{Need(b)}},
 		{&allocator.Adjust{Key: allocator.Key{1}, SKU: "b", Delta: -2}, []Need{Need(b)}},

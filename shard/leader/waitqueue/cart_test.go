@@ -1,7 +1,6 @@
 package waitqueue
 
 import (
-	"fmt"
 	"testing"
 
 	"stockade/allocator"
@@ -23,10 +22,7 @@ func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
 	c := newSchedulerTest(t)
 	state := &countingState{LocalState: c}
 	c.scheduler = NewScheduler(0, 3, state)
-	needs := make([]Need, lines)
-	for i := range needs {
-		needs[i] = Need{SKU: allocator.SKU(fmt.Sprint("sku-", i)), Quantity: 1}
-	}
+	needs := cartNeeds(lines)
 	id := c.enqueue(Arrival{Needs: needs, PolicyUnchecked: true, WaitUntil: c.now.Add(MaxViewAgeToReject)})
 	c.scheduler.Step(c.now)
 

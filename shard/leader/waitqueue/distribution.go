@@ -69,7 +69,8 @@ func (s *Scheduler) PlanDistribution(sku allocator.SKU, reports allocator.Cut, n
 
 // isDistributable reports whether other shards can sell units of a SKU, now or when its sale starts.
 func isDistributable(policy *allocator.Policy, now allocator.Millis) bool {
-	return !policy.Paused && !policy.HasSaleEnded(now) && !policy.Deleted && !policy.IsBundle && !policy.KeepsStockAtAnchor()
+	isForSale := !policy.Paused && !policy.HasSaleEnded(now) && !policy.Deleted
+	return isForSale && !hasNoStock(policy) && !policy.KeepsStockAtAnchor()
 }
 
 // availablePlusIncoming returns the available units of a shard plus the units in transit to it.
@@ -98,7 +99,7 @@ func SKUToDistribute(command []byte) (allocator.SKU, bool) {
 	}
 	switch c := decoded.(type) {
 	case *allocator.PutSKU:
-		return c.SKU, true
+		return c.SKU, !hasNoStock(&c.Policy)
 	case *allocator.SetPaused:
 		return c.SKU, !c.Paused
 	case *allocator.Restock:

@@ -55,13 +55,21 @@ func planWithAllFaults(r *rand.Rand) plan {
 	p.split = r.IntN(3) == 0
 	p.narrowWindows = r.IntN(2) == 0
 	p.distribute = r.IntN(4) > 0
+	if p.buyerLimit == 0 && r.IntN(2) == 0 { // The checks of the limit assume that every SKU has one.
+		p.untracked = r.Float64()
+		p.bundle = r.Float64()
+		p.largeCart = max(0, r.Float64()/2-0.25)
+	}
+	if p.pause == 0 { // The checks of a pause assume that nothing else changes a policy's version.
+		p.allowNegative = r.Float64()
+	}
 	return p
 }
 
 // TestProtocol simulates whole sales over an abstract log. The sales include retries, duplicates, long waits,
-// pulls, transfers, extensions, expiry, confirmations, cancellations, returns, restocks, adjustments, pauses and
-// per-buyer limits. The faults include lost and late messages, terms that end with commands in flight, restarts
-// from snapshots and a cluster split.
+// pulls, transfers, extensions, expiry, confirmations, cancellations, returns, restocks, adjustments, shortfalls, pauses,
+// per-buyer limits, bundles, untracked SKUs and large carts. The faults include lost and late messages, terms that end
+// with commands in flight, restarts from snapshots and a cluster split.
 //
 // Every order must get a decision, and every decision must hold. No unit may be lost or created, and no order may
 // be rejected while its units were available throughout.
@@ -120,6 +128,8 @@ type eventCounts struct {
 	topUps                                  int // transfers that an anchor made without a pull
 	lateReads                               int // reads that were completed after a partial result
 	backlogs                                int // steps after which pulls waited for their window
+	largeCarts, bundles, untrackedLines     int // served orders of these kinds
+	shortfalls                              int // adjustments that left a shortfall
 }
 
 func (t *eventCounts) counters() []*int {
@@ -129,6 +139,7 @@ func (t *eventCounts) counters() []*int {
 		&t.restocks, &t.increases, &t.decreases, &t.extensions, &t.partialConfirms, &t.returns,
 		&t.pauses, &t.paused, &t.limited, &t.reused, &t.tasksServed, &t.tasksRejected,
 		&t.splits, &t.moved, &t.lateReads, &t.backlogs, &t.topUps,
+		&t.largeCarts, &t.bundles, &t.untrackedLines, &t.shortfalls,
 	}
 }
 
@@ -188,6 +199,9 @@ func runProtocol(t testing.TB, seed uint64, p plan) (n eventCounts, err error) {
 	}
 	if err == nil {
 		err = checkReservations(sim)
+	}
+	if err == nil {
+		err = checkNoUntrackedTransfers(sim)
 	}
 	sim.counts.steps = sim.steps
 	return sim.counts, err
@@ -253,6 +267,10 @@ var shrinkSteps = []func(*plan) bool{
 	func(p *plan) bool { return shrinkValue(&p.partialConfirm, 0) },
 	func(p *plan) bool { return shrinkValue(&p.returns, 0) },
 	func(p *plan) bool { return shrinkValue(&p.buyerLimit, 0) },
+	func(p *plan) bool { return shrinkValue(&p.untracked, 0) },
+	func(p *plan) bool { return shrinkValue(&p.bundle, 0) },
+	func(p *plan) bool { return shrinkValue(&p.largeCart, 0) },
+	func(p *plan) bool { return shrinkValue(&p.allowNegative, 0) },
 	func(p *plan) bool { return disable(&p.split) },
 	func(p *plan) bool { return disable(&p.distribute) },
 }

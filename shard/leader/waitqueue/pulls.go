@@ -13,19 +13,21 @@ type pullState struct {
 	unitsRequestedByDonor map[allocator.ShardID]allocator.Quantity // the quantity of the unfinished pull from each donor
 	planningRound         int                                      // the number of calls of planPulls
 	// The anchor was asked to open the bucket after the current view arrived.
-	bucketRequested bool
-	unmetClaims     []Claim   // the units that no pull covers yet, as of the last step
-	lastGrantAt     time.Time // when a donor last granted units
-	anchorPull      anchorPull
-	incoming        incomingTransfer
+	bucketRequested   bool
+	unmetClaims       []Claim   // the units that no pull covers yet, as of the last step
+	lastGrantAt       time.Time // when a donor last granted units
+	anchorPull        anchorPull
+	incoming          incomingTransfer
+	usedLargeCartLane bool // One of the unfinished pulls may be in a lane for large carts.
 	// grants holds the recent grants of each donor. Units that were granted after the view was read are in transit,
 	// although the view does not show them.
 	grants map[allocator.ShardID][]grant
 }
 
-// anchorDeliveryWait is how long a queue waits for units that the anchor has granted before it reads all shards.
-// Those units can only arrive in this shard, and a read would add load to an overloaded cluster.
-const anchorDeliveryWait = 500 * time.Millisecond
+// grantDeliveryWait is how long a queue waits for granted units before it reads all shards, if the anchor has granted
+// them or only large carts need them. Those units can only arrive in this shard, and a read would add load to an
+// overloaded cluster.
+const grantDeliveryWait = 500 * time.Millisecond
 
 // anchorPull tracks the pulls from a SKU's anchor that a queue makes before it has a view of all shards. The anchor
 // is tried first because undistributed stock is there.
@@ -123,7 +125,7 @@ func (s *Scheduler) OnPullFinished(now time.Time, sku allocator.SKU, donor alloc
 		q.pulls.grants[donor] = append(q.pulls.grants[donor], grant{now, units})
 		q.pulls.lastGrantAt = now
 		if q.view.cut == nil {
-			s.timers.add(timer{at: now.Add(anchorDeliveryWait), queue: q})
+			s.timers.add(timer{at: now.Add(grantDeliveryWait), queue: q})
 		}
 	}
 	s.markDirty(q)
@@ -181,7 +183,7 @@ func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator
 	}
 	if expected > 0 {
 		// OnPullFinished has set a timer for this check.
-		pulls.anchorPull.gaveUp = now.Sub(pulls.lastGrantAt) >= anchorDeliveryWait
+		pulls.anchorPull.gaveUp = now.Sub(pulls.lastGrantAt) >= grantDeliveryWait
 		return !pulls.anchorPull.gaveUp
 	}
 	if len(pulls.unmetClaims) == 0 {

@@ -1,7 +1,6 @@
 package waitqueue
 
 import (
-	"slices"
 	"time"
 
 	"stockade/allocator"
@@ -24,21 +23,17 @@ const (
 
 	// responsivePeriod is how long after its last response a shard counts as slow rather than down if a pull fails.
 	responsivePeriod = 500 * time.Millisecond
-
-	// maxPullWaitToAdmit is the longest expected wait for a slot in a window with which a request is admitted.
-	maxPullWaitToAdmit = 200 * time.Millisecond
-	// maxPullWaitAfterAdmission is the expected wait beyond which admitted requests are rejected after all. That
-	// happens to a burst that arrives before the throughput is known, or when the throughput drops.
-	maxPullWaitAfterAdmission = 2 * maxPullWaitToAdmit
 )
 
 // pullWindow limits the pulls in flight to one other shard, and estimates how long a further pull would wait.
 // It starts from scratch whenever it has been idle.
 type pullWindow struct {
-	inFlight              map[allocator.SKU]time.Time // when each pull was sent
-	backlog               []backloggedPull            // oldest first
-	sent                  []sentPull                  // oldest first; includes finished pulls, except at the front
-	unservedNewQueueCount int                         // new queues for SKUs of this anchor that have not been served yet
+	inFlight map[allocator.SKU]time.Time // when each pull was sent
+	sent     []sentPull                  // oldest first; includes finished pulls, except at the front
+
+	lanes      [laneCount]lane // the pulls that wait for a slot
+	nextLane   laneID          // the lane that gets the next slot
+	lastShedAt time.Time       // when the lanes were last searched for requests to shed
 
 	maxInFlight         float64       // the limit of inFlight
 	lowestLatency       time.Duration // the lowest latency of a pull that granted units
@@ -46,12 +41,6 @@ type pullWindow struct {
 	lastResponse        time.Time
 	finishingPullFailed bool // The pull that finishes next got no response.
 	saturated           bool // A larger window would only add delay, so size/latency is the highest throughput.
-}
-
-// backloggedPull is a pull that waits for a slot in its window.
-type backloggedPull struct {
-	queue  *queue
-	action Action
 }
 
 // sentPull identifies one pull in flight.
@@ -109,7 +98,7 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 		w.saturated = w.isResponsive(now)
 	case delay > targetExtraPullDelay/2 || w.maxInFlight >= maxPullWindow:
 		w.saturated = w.isResponsive(now)
-	case len(w.backlog) > 0:
+	case w.backlogLen() > 0:
 		w.maxInFlight++ // doubles the window in one round trip
 	default:
 		w.saturated = false
@@ -123,124 +112,3 @@ func (s *Scheduler) windowFor(donor allocator.ShardID) *pullWindow {
 	}
 	return s.pullWindows[donor]
 }
-
-// sendPull emits an ActionPull, or queues the pull if its window is full.
-func (s *Scheduler) sendPull(q *queue, pull Action, now time.Time) {
-	w := s.windowFor(pull.Donor)
-	if len(w.inFlight) == 0 && len(w.backlog) == 0 {
-		*w = pullWindow{inFlight: w.inFlight, maxInFlight: s.initialWindowSize, lowestLatency: maxBaseLatency}
-	}
-	if len(w.backlog) > 0 || !w.hasRoom() {
-		w.backlog = append(w.backlog, backloggedPull{queue: q, action: pull})
-		return
-	}
-	w.start(pull.SKU, now)
-	s.emit(pull)
-}
-
-// advancePullBacklogs sends the queued pulls for which there is room, and sheds those that would wait too long.
-func (s *Scheduler) advancePullBacklogs(now time.Time) {
-	for _, w := range s.pullWindows {
-		w.unservedNewQueueCount = 0
-		for len(w.backlog) > 0 && w.hasRoom() {
-			pull := w.backlog[0]
-			w.backlog[0] = backloggedPull{}
-			w.backlog = w.backlog[1:]
-			if !s.cancelIfUnneeded(pull) {
-				w.start(pull.action.SKU, now)
-				s.emit(pull.action)
-			}
-		}
-		if w.saturated {
-			s.shedExcess(w, now)
-		}
-	}
-}
-
-// shedExcess rejects the requests whose pulls would wait longer than maxPullWaitAfterAdmission. It spares requests that
-// are exempt from shedding or in a long wait. It also spares requests that have a pull near the front of the backlog,
-// so that a cart of any size can be served.
-func (s *Scheduler) shedExcess(w *pullWindow, now time.Time) {
-	keep := max(w.sendableWithin(maxPullWaitAfterAdmission, now), 1)
-	if len(w.backlog) <= keep {
-		return
-	}
-	var newestSpared EntryID
-	for _, pull := range w.backlog[:keep] {
-		if e := pull.queue.firstWaiting(); e != nil {
-			newestSpared = max(newestSpared, e.id)
-		}
-	}
-	if newestSpared == 0 { // The front of the backlog is about to be canceled.
-		return
-	}
-	for _, pull := range w.backlog[keep:] {
-		for _, e := range pull.queue.entries {
-			spared := e.id <= newestSpared || e.ExemptFromShedding || e.isLongWaiting(now)
-			if !spared && e.isWaiting() && !e.positionIn(pull.queue).coveredLocally {
-				s.emit(Action{Kind: ActionShed, EntryID: e.id, Request: e.Request})
-				s.removeEntry(e)
-			}
-		}
-	}
-	w.backlog = slices.DeleteFunc(w.backlog, s.cancelIfUnneeded)
-}
-
-// cancelIfUnneeded cancels a queued pull if no request waits for it any longer, and reports whether it did.
-func (s *Scheduler) cancelIfUnneeded(pull backloggedPull) bool {
-	if pull.queue.firstWaiting() != nil {
-		return false
-	}
-	s.cancelPull(pull)
-	return true
-}
-
-// cancelPullBacklog cancels the queued pulls to a shard that does not respond, so that their queues try other shards.
-func (s *Scheduler) cancelPullBacklog(donor allocator.ShardID) {
-	w := s.windowFor(donor)
-	for _, pull := range w.backlog {
-		s.cancelPull(pull)
-	}
-	w.backlog = nil
-	w.saturated = false
-}
-
-func (s *Scheduler) cancelPull(pull backloggedPull) {
-	delete(pull.queue.pulls.unitsRequestedByDonor, pull.action.Donor)
-	s.markDirty(pull.queue)
-}
-
-// wouldWaitTooLongForPull reports whether a request needs a new pull that is expected to wait longer than
-// maxPullWaitToAdmit, or longer than half of the time until the request's deadline. Only the pulls of earlier requests
-// count.
-func (s *Scheduler) wouldWaitTooLongForPull(a *Arrival) bool {
-	limit := min(maxPullWaitToAdmit, a.Deadline.Sub(a.LocalArrivalTime)/2)
-	for _, need := range a.Needs {
-		anchor := allocator.AnchorShard(need.SKU, s.anchorShards)
-		// Other shards may have the units. BlockedByDownAnchor limits these requests.
-		if s.isUnresponsive(anchor, a.LocalArrivalTime) {
-			continue
-		}
-		w := s.windowFor(anchor)
-		queued := len(w.inFlight) + len(w.backlog) + w.unservedNewQueueCount - int(w.maxInFlight)
-		if len(w.inFlight) == 0 || queued <= w.sendableWithin(limit, a.LocalArrivalTime) || s.HasQueue(need.SKU) {
-			continue
-		}
-		if s.local.BriefBucketReport(need.SKU).Available < need.Quantity {
-			return true
-		}
-	}
-	return false
-}
-
-// firstWaiting returns the oldest entry that still waits for stock, or nil if there is none.
-func (q *queue) firstWaiting() *entry {
-	for _, e := range q.entries {
-		if e.isWaiting() {
-			return e
-		}
-	}
-	return nil
-}
-
-func (e *entry) isWaiting() bool { return !e.removed && !e.proposed }

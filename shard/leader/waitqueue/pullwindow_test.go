@@ -175,7 +175,7 @@ func TestBurstIsLimitedBeforeTheFirstResponse(t *testing.T) {
 	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(lines)
 	l.tick()
-	l.now = l.now.Add(maxPullWaitToAdmit)
+	l.now = l.now.Add(maxPullWaitToAdmit[smallCartLane])
 	for range 100 {
 		l.request(lines)
 	}
@@ -215,7 +215,7 @@ func TestEssentialRequestsAreNotShed(t *testing.T) {
 	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour, essential: true}
 	l.request(minPullWindow)
 	l.tick()
-	l.now = l.now.Add(maxPullWaitAfterAdmission)
+	l.now = l.now.Add(shedWaitFactor * maxPullWaitToAdmit[smallCartLane])
 	for range requests {
 		l.request(1)
 	}

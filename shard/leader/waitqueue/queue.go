@@ -10,17 +10,17 @@ import (
 
 // queue is the wait queue of one SKU.
 type queue struct {
-	scheduler           *Scheduler
-	sku                 allocator.SKU
-	creationSeq         uint64   // increases in order of creation
-	entries             []*entry // in order of arrival; may include removed entries
-	dirty               bool
-	levelFingerprint    ledger.LevelFingerprint // the last seen fingerprint of this shard's bucket
-	hasLevelFingerprint bool                    // levelFingerprint has been set.
+	scheduler        *Scheduler
+	sku              allocator.SKU
+	creationSeq      uint64   // increases in order of creation
+	entries          []*entry // in order of arrival; may include removed entries
+	dirty            bool
+	levelFingerprint ledger.LevelFingerprint // the last seen fingerprint of this shard's bucket
 
-	view  stockView
-	reads readSchedule
-	pulls pullState
+	policy policyWatch
+	view   stockView
+	reads  readSchedule
+	pulls  pullState
 }
 
 func newQueue(s *Scheduler, sku allocator.SKU, seq uint64) *queue {
@@ -38,18 +38,12 @@ func (q *queue) add(e *entry) {
 	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxFruitlessCountAfterEnqueue)
 }
 
-// markPolicyUnchecked makes all entries go through the log once more after the SKU's policy has changed, because only
-// the log checks policies.
-func (q *queue) markPolicyUnchecked() {
-	for _, e := range q.entries {
-		e.PolicyUnchecked = true
-	}
-}
-
 // serve rejects the entries that are out of stock, proposes the entries whose units are in this shard, and gets
 // units for the rest. It deletes the queue once it is empty and idle.
 func (q *queue) serve(now time.Time) {
 	local := q.scheduler.local.BriefBucketReport(q.sku)
+	local.Available = UsableUnits(&local)
+	q.watchPolicy(&local.Policy, now)
 	q.rejectUnsatisfiable(&local, now)
 	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool { return e.removed })
 	if len(q.entries) == 0 {
@@ -197,7 +191,5 @@ func (q *queue) pullOrRead(local *allocator.BucketReport, expected allocator.Qua
 			return
 		}
 	}
-	// Expected units may have been counted twice, once in the view and once as a grant. An entry that waits for
-	// them must not have to wait for longWaitReadPause.
-	q.scheduleRead(lacking || !local.HasBucket || expected > 0, now)
+	q.scheduleRead(local, expected, now)
 }

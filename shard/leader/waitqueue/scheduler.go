@@ -11,20 +11,6 @@ import (
 	"stockade/allocator/ledger"
 )
 
-const (
-	// MaxEntries limits the queued requests of one shard. Each takes a few hundred bytes, and more could not be
-	// served within a deadline.
-	MaxEntries = 16_384
-
-	// MaxLongWaitEntries limits the entries that wait for a sold-out SKU to be back in stock (wait_ms). They can
-	// stay for a long time, so half of the capacity is left for requests that only wait for a transfer.
-	MaxLongWaitEntries = MaxEntries / 2
-
-	// MaxEntriesPerDownAnchor limits the entries for SKUs of an unresponsive anchor, so that there is room for
-	// requests that can be served. A cart counts once for each such SKU.
-	MaxEntriesPerDownAnchor = MaxEntries / 8
-)
-
 // EntryID identifies an entry of a Scheduler. IDs increase in order of arrival.
 type EntryID uint64
 
@@ -64,17 +50,19 @@ type Scheduler struct {
 	anchorShards int
 	local        LocalState
 
-	queues            map[allocator.SKU]*queue
-	entries           map[EntryID]*entry
-	anyOfEntries      map[allocator.Key][]*entry // by AnyOfKey
-	longWaitCount     int                        // the number of entries with a WaitUntil
-	lastID            EntryID
-	lastQueueSeq      uint64
-	timers            timerHeap
-	skipAnchorUntil   map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
-	needCountByAnchor map[allocator.ShardID]int       // the number of needs of all entries, by their SKU's anchor
-	dirtyQueues       []*queue                        // the queues to serve in the next step
-	actions           []Action                        // the actions that the next Step returns
+	queues          map[allocator.SKU]*queue
+	entries         map[EntryID]*entry
+	anyOfEntries    map[allocator.Key][]*entry // by AnyOfKey
+	lastID          EntryID
+	lastQueueSeq    uint64
+	timers          timerHeap
+	skipAnchorUntil map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
+	dirtyQueues     []*queue                        // the queues to serve in the next step
+	actions         []Action                        // the actions that the next Step returns
+
+	occupancy          occupancy
+	largeCartOccupancy occupancy
+	needCountByAnchor  map[allocator.ShardID]int // the number of needs of all entries, by their SKU's anchor
 
 	pullWindows       []*pullWindow // by the shard that is pulled from
 	initialWindowSize float64       // minPullWindow, except in simulations
@@ -128,15 +116,18 @@ func NewScheduler(home allocator.ShardID, anchorShards int, local LocalState) *S
 // Len returns the number of queued requests.
 func (s *Scheduler) Len() int { return len(s.entries) }
 
-// HasQueue reports whether a SKU has a wait queue that is not empty.
+// QueueCount returns the number of SKUs that have a wait queue, to which the cost of OnApplied is proportional.
+func (s *Scheduler) QueueCount() int { return len(s.queues) }
+
+// HasQueue reports whether requests wait for units of a SKU.
 func (s *Scheduler) HasQueue(sku allocator.SKU) bool {
 	q := s.queues[sku]
-	return q != nil && len(q.entries) > 0
+	return q != nil && !q.policy.hasNoStock && len(q.entries) > 0
 }
 
-// QueueLen returns the number of entries in the queue of a SKU.
+// QueueLen returns the number of requests that wait for units of a SKU.
 func (s *Scheduler) QueueLen(sku allocator.SKU) (n int) {
-	if q := s.queues[sku]; q != nil {
+	if q := s.queues[sku]; q != nil && !q.policy.hasNoStock {
 		for _, e := range q.entries {
 			if !e.removed {
 				n++
@@ -196,9 +187,7 @@ func (s *Scheduler) BlockedByDownAnchor(now time.Time, needs []Need) (anchor all
 // Enqueue admits a request. It returns false if too many requests are waiting, or if the request would wait too
 // long for a pull and is not exempt from shedding.
 func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
-	longWait := !a.WaitUntil.IsZero()
-	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxLongWaitEntries
-	if full || !a.ExemptFromShedding && s.wouldWaitTooLongForPull(&a) {
+	if !s.hasRoomFor(&a) || !a.ExemptFromShedding && s.wouldWaitTooLongForPull(&a) {
 		return 0, false
 	}
 	s.lastID++
@@ -209,8 +198,7 @@ func (s *Scheduler) Enqueue(a Arrival) (EntryID, bool) {
 		s.anyOfEntries[e.AnyOfKey] = append(s.anyOfEntries[e.AnyOfKey], e)
 	}
 	s.timers.add(timer{at: e.Deadline, entryID: e.id})
-	if longWait {
-		s.longWaitCount++
+	if !e.WaitUntil.IsZero() {
 		s.timers.add(timer{at: e.WaitUntil, entryID: e.id})
 	}
 	return e.id, true
@@ -225,16 +213,20 @@ func (s *Scheduler) joinQueues(e *entry) {
 	if len(e.Needs) > maxPositionsWithoutIndex {
 		e.positionIndex = make(map[*queue]int, len(e.Needs))
 	}
+	s.countTowardsLimits(e, 1)
+	lane := laneFor(e.Needs)
 	for i, n := range e.Needs {
 		q := s.queues[n.SKU]
 		if q == nil {
 			s.lastQueueSeq++
 			q = newQueue(s, n.SKU, s.lastQueueSeq)
 			s.queues[n.SKU] = q
-			s.windowFor(allocator.AnchorShard(n.SKU, s.anchorShards)).unservedNewQueueCount++
+			s.windowFor(allocator.AnchorShard(n.SKU, s.anchorShards)).lanes[lane].unservedNewQueueCount++
 		}
 		q.add(e)
-		s.needCountByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]++
+		if lane == smallCartLane {
+			s.movePullsToSmallCartLane(q)
+		}
 		e.positions[i] = position{queue: q, need: n.Quantity}
 		if e.positionIndex != nil {
 			e.positionIndex[q] = i
@@ -296,9 +288,6 @@ func (s *Scheduler) OnAnyOfServed(key allocator.Key) {
 func (s *Scheduler) removeEntry(e *entry) {
 	e.removed = true
 	delete(s.entries, e.id)
-	if !e.WaitUntil.IsZero() {
-		s.longWaitCount--
-	}
 	if all := s.anyOfEntries[e.AnyOfKey]; len(all) > 1 {
 		s.anyOfEntries[e.AnyOfKey] = slices.DeleteFunc(all, func(o *entry) bool { return o == e })
 	} else {
@@ -307,11 +296,9 @@ func (s *Scheduler) removeEntry(e *entry) {
 	s.leaveQueues(e)
 }
 
-// leaveQueues subtracts an entry's needs from the counts per anchor, and marks its queues as dirty.
+// leaveQueues subtracts an entry from the counts that the limits apply to, and marks its queues as dirty.
 func (s *Scheduler) leaveQueues(e *entry) {
-	for _, n := range e.Needs {
-		s.needCountByAnchor[allocator.AnchorShard(n.SKU, s.anchorShards)]--
-	}
+	s.countTowardsLimits(e, -1)
 	s.markQueuesDirty(e)
 }
 
@@ -349,16 +336,10 @@ func (s *Scheduler) OnRemoteLevelChanged(sku allocator.SKU) {
 // SKU's bucket changes. The queues whose bucket has changed are served in the next step.
 func (s *Scheduler) OnApplied(fingerprint func(allocator.SKU) ledger.LevelFingerprint) {
 	for sku, q := range s.queues {
-		m := fingerprint(sku)
-		if m == q.levelFingerprint {
-			continue
+		if current := fingerprint(sku); current != q.levelFingerprint {
+			q.levelFingerprint = current
+			s.markDirty(q)
 		}
-		if q.hasLevelFingerprint && !m.SamePolicy(q.levelFingerprint) {
-			q.markPolicyUnchecked()
-		}
-		q.levelFingerprint = m
-		q.hasLevelFingerprint = true
-		s.markDirty(q)
 	}
 }
 
@@ -468,7 +449,8 @@ const (
 	// ActionTimeOut ends the entry ID, whose deadline has passed. MissingShards lists unreachable shards that may
 	// have its units. The scheduler has removed the entry.
 	ActionTimeOut
-	// ActionReadStock reads the stock of SKU in all shards. The caller must then call OnRead.
+	// ActionReadStock reads the stock of SKU in all shards. The caller must then call OnRead. With OnlyForLargeCarts,
+	// the caller must not add the SKU to the level cache.
 	ActionReadStock
 	// ActionReportLostUnits reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
 	// The scheduler bases no rejection on that read.
@@ -483,16 +465,17 @@ const (
 
 // Action is an instruction from the Scheduler to its caller. The ActionKind constants say which fields are set.
 type Action struct {
-	Kind          ActionKind
-	EntryID       EntryID
-	Request       any // the Request of the entry's Arrival
-	SKU           allocator.SKU
-	Available     allocator.Quantity
-	SKUNotFound   bool
-	MissingShards []allocator.ShardID
-	Donor         allocator.ShardID
-	Quantity      allocator.Quantity
-	OpenBucket    bool
+	Kind              ActionKind
+	EntryID           EntryID
+	Request           any // the Request of the entry's Arrival
+	SKU               allocator.SKU
+	Available         allocator.Quantity
+	SKUNotFound       bool
+	MissingShards     []allocator.ShardID
+	Donor             allocator.ShardID
+	Quantity          allocator.Quantity
+	OpenBucket        bool
+	OnlyForLargeCarts bool
 	// Claims lists the requests that an ActionPull is for, oldest first. Their units add up to Quantity.
 	Claims []Claim
 }

@@ -279,8 +279,7 @@ func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 	cart := c.enqueue(Arrival{Needs: []Need{{"a", 1}, {"b", 1}}, WaitUntil: long, Deadline: long})
 	c.expectActions(readAction("b"))
 	c.deliverView("b", 0, 0, 0)
-	c.expectActions(readAction("a"))
-	c.deliverView("a", 1, 0, 0)
+	c.expectActions() // The cart waits only for b, so a needs no read.
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 0 {
 		t.Errorf("%d units of a are claimed, want 0", claim)
 	}
@@ -335,7 +334,7 @@ func TestFirstPullGoesToAnchor(t *testing.T) {
 	c.expectActions(proposeAction(id))
 	c.scheduler.Requeue(id, nil, false) // The log entry with the transfer was lost.
 	c.expectActions()
-	c.now = c.now.Add(anchorDeliveryWait)
+	c.now = c.now.Add(grantDeliveryWait)
 	c.expectActions(readAction(sku))
 }
 

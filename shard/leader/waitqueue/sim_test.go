@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +28,7 @@ import (
 //   - simlog_test.go simulates the log, restarts, retries and duplicates.
 //   - simops_test.go simulates the requests other than reservations.
 //   - simreservation_test.go tracks the expected state of each reservation.
+//   - simcart_test.go simulates untracked SKUs, bundles and large carts.
 //   - simdistribution_test.go simulates stock distribution.
 //   - simsplit_test.go simulates a cluster split.
 
@@ -69,6 +71,11 @@ type plan struct {
 	setup             func(w *simulation) // places additional orders
 
 	distribute bool // Anchors distribute the stock of SKUs that are likely to sell.
+
+	untracked     float64 // A cart has a line of an untracked SKU.
+	bundle        float64 // A cart was expanded from a bundle, which is paused once.
+	largeCart     float64 // A cart has more than 32 lines.
+	allowNegative float64 // A negative adjustment may leave a shortfall.
 }
 
 // simulation is the state of one run.
@@ -110,6 +117,7 @@ type order struct {
 	home                *simShard
 	command             []byte
 	key                 allocator.Key
+	lines               []allocator.Line // the cart of a first attempt
 	needs               []Need
 	waitUntil           time.Time // zero without a long wait
 	arrivedAt, deadline time.Time
@@ -185,6 +193,7 @@ func newSimulation(t testing.TB, seed uint64, p plan) *simulation {
 	for i := range p.skus {
 		sim.createSKU(allocator.SKU(fmt.Sprint("sku", i)))
 	}
+	sim.createCartExtras()
 	for range p.orders {
 		sim.addRandomOrder()
 	}
@@ -273,9 +282,9 @@ func (sim *simulation) drawCart() (lines []allocator.Line) {
 
 // placeOrder schedules the arrival of an order.
 func (sim *simulation) placeOrder(o *order, lines []allocator.Line, delay time.Duration) {
-	for _, l := range lines {
-		o.needs = append(o.needs, Need{l.SKU, l.Quantity})
-	}
+	lines, bundles := sim.drawCartExtras(lines)
+	o.lines = lines
+	o.needs = NeedsOfCart(lines, bundles)
 	if o.rival != nil {
 		o.key, o.buyer = o.rival.key, o.rival.buyer
 	} else {
@@ -284,7 +293,7 @@ func (sim *simulation) placeOrder(o *order, lines []allocator.Line, delay time.D
 			o.buyer[0] = byte(sim.rand.IntN(sim.plan.buyers + 1)) // 0 means no buyer.
 		}
 	}
-	cmd := &allocator.Reserve{Key: o.key, Fingerprint: allocator.Fingerprint(o.number), Buyer: o.buyer, Lines: lines}
+	cmd := &allocator.Reserve{Key: o.key, Fingerprint: allocator.Fingerprint(o.number), Buyer: o.buyer, Lines: lines, Bundles: bundles}
 	o.command = cmd.AppendTo(nil)
 	sim.orders = append(sim.orders, o)
 	sim.openOrders++
@@ -415,8 +424,8 @@ func (sim *simulation) checkInvariants() error {
 			if !b.Balanced {
 				return sim.failure("%s is not balanced: %v", sku, b.Problems)
 			}
-			if b.ExpectedOnHand != sim.onHand[sku] {
-				return sim.failure("expected a stock of %d units of %s, but the ledgers have %d", sim.onHand[sku], sku, b.ExpectedOnHand)
+			if onHand := b.ExpectedOnHand - cut[sim.anchor(sku).shard].Shortfall(); onHand != sim.onHand[sku] {
+				return sim.failure("expected a stock of %d units of %s, but the ledgers have %d", sim.onHand[sku], sku, onHand)
 			}
 			delete(sh.touched, sku)
 			sim.returnedSamples[sku] = append(sim.returnedSamples[sku], returnedSample{sim.now, sim.returned[sku]})
@@ -432,6 +441,9 @@ func (sim *simulation) checkInvariants() error {
 // order needed a decision, or during MaxViewAgeToReject if that is longer. Units that became available during this
 // time do not count. Another unit may have been sold before, so that no view contains both.
 func (sim *simulation) continuouslyAvailable(sku allocator.SKU, o *order) allocator.Quantity {
+	if !slices.Contains(sim.skus, sku) { // The extras of a cart never run out.
+		return unlimitedUnits
+	}
 	since := o.arrivedAt
 	if o.waitUntil.After(since) {
 		since = o.waitUntil

@@ -58,13 +58,16 @@ func (sh *simShard) tick() {
 	}
 	sh.scheduler.OnApplied(sh.state.LevelFingerprint)
 	sh.scheduleStep()
+	sh.stepSender() // An expiry can send units to the anchor, or end a shortfall.
 	sh.sim.after(tickInterval, sh.label("ticks"), sh.tick)
 }
 
 // skuState summarizes one SKU's bucket in a shard.
 type skuState struct {
-	available, taken allocator.Quantity // taken counts reserved and committed units.
-	paused           bool
+	// available includes the units that were sent to other shards, because freed units may leave for the anchor at once.
+	available allocator.Quantity
+	taken     allocator.Quantity // the reserved and committed units
+	paused    bool
 }
 
 // skuStates returns the state of each SKU in this shard.
@@ -73,6 +76,9 @@ func (sh *simShard) skuStates() []skuState {
 	for i, sku := range sh.sim.skus {
 		b := sh.state.BriefBucketReport(sku)
 		all[i] = skuState{b.Available, b.Reserved + b.Committed, b.Policy.Paused}
+		for _, flow := range b.Flows {
+			all[i].available += flow.Sent
+		}
 	}
 	return all
 }
@@ -156,7 +162,7 @@ func (o *order) recordApplied(r allocator.Result) {
 	case o.task != nil:
 		acted := o.task.tookEffect
 		o.task.onApplied(r)
-		if !acted && o.task.tookEffect && b.rejected {
+		if !acted && o.task.tookEffect && b.rejected && !o.task.rejectionNotStored {
 			sim.violation = o.label("took effect after its client got a rejection")()
 		}
 		return

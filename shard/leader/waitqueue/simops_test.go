@@ -19,8 +19,20 @@ type task struct {
 	onResponse  func(r allocator.Result) // called when the client gets the result; may be nil
 	tookEffect  bool                     // set by onApplied
 	storedCode  *allocator.Code          // the code that retries with the task's key must replay
+	// The task got a rejection that the rules of format 5 do not store, so a later attempt may take effect.
+	rejectionNotStored bool
 
 	lastCommitAt time.Time // when the most recently proposed attempt is applied
+}
+
+// recordRejectedReport records that a shard has rejected an adjustment or a return. A shard starts with the rules of
+// format 3, and the first command that needs newer rules switches it to those.
+func (t *task) recordRejectedReport(sh *simShard, code allocator.Code) {
+	if sh.state.UsesFormat5() {
+		t.rejectionNotStored = true
+	} else {
+		t.storedCode = &code
+	}
 }
 
 // The keys of reservations and tasks differ in a byte that does not affect their home shard.
@@ -150,10 +162,11 @@ func (sim *simulation) stockChangeTask(sku allocator.SKU, delta allocator.Quanti
 			return
 		}
 		sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeTooFewAvailableToRemove)
-		if len(r.Shortages) == 0 {
-			t.storedCode = &r.Code
+		if r.Code != allocator.CodeOK && len(r.Shortages) == 0 {
+			t.recordRejectedReport(sim.anchor(sku), r.Code)
 		}
 		if r.Code == allocator.CodeOK {
+			t.storedCode = &r.Code
 			t.tookEffect = true
 			sim.onHand[sku] += delta
 			*count++
@@ -195,11 +208,30 @@ func (sim *simulation) adjust(sku allocator.SKU) {
 		delta, count = -delta, &sim.counts.decreases
 	}
 	delay := sim.drawAdminDelay()
-	o := sim.newTaskOrder(sim.anchor(sku), sim.stockChangeTask(sku, delta, count), func(key allocator.Key) allocator.Command {
-		return &allocator.Adjust{Key: key, Fingerprint: 1, SKU: sku, Delta: delta}
+	t := sim.stockChangeTask(sku, delta, count)
+	allowNegative := delta < 0 && sim.plan.allowNegative > 0 && sim.rand.Float64() < sim.plan.allowNegative
+	if allowNegative {
+		sim.expectLossToBeRecorded(t)
+	}
+	o := sim.newTaskOrder(sim.anchor(sku), t, func(key allocator.Key) allocator.Command {
+		return &allocator.Adjust{Key: key, Fingerprint: 1, SKU: sku, Delta: delta, AllowNegative: allowNegative}
 	})
 	o.scheduleArrival(delay)
 	o.scheduleRetries(delay)
+}
+
+// expectLossToBeRecorded makes it a violation if the task of an adjustment gets a final rejection.
+func (sim *simulation) expectLossToBeRecorded(t *task) {
+	recordChange := t.onApplied
+	t.onApplied = func(r allocator.Result) {
+		recordChange(r)
+		if r.Code != allocator.CodeOK && len(r.Shortages) == 0 {
+			sim.violation = fmt.Sprintf("task %q returned %v, want success with a shortfall", t.description, r.Code)
+		}
+		if r.Stock.Shortfall > 0 {
+			sim.counts.shortfalls++
+		}
+	}
 }
 
 // maxPauseDuration is the longest time for which a SKU stays paused in all shards.

@@ -17,7 +17,9 @@ type expectedReservation struct {
 	createdAt, expires allocator.Millis
 	initialExpires     allocator.Millis // the expiry before any extension
 	lines              []allocator.Line // the reserved or sold lines, which remain set after the reservation ends
+	soldLines          []allocator.Line // the lines that were confirmed, regardless of returns
 	sold               bool
+	soldBeforeFormat5  bool
 	canceled           bool
 	confirmRejected    bool // A late confirmation was finally rejected.
 }
@@ -26,6 +28,7 @@ type expectedReservation struct {
 func (o *order) recordReservation(r allocator.Result) {
 	v := &r.Reservation
 	o.expected = expectedReservation{createdAt: r.At, expires: v.Expires, initialExpires: v.Expires, lines: slices.Clone(v.Lines)}
+	o.checkCartExtras(o.home.sim.shards[v.ID.Shard])
 	if r.Replayed {
 		o.home.sim.violation = o.label("got a replay, want a new reservation")()
 	}
@@ -193,6 +196,7 @@ func (o *order) cancel(delay time.Duration) {
 			sim.expectResult(t.description, r, false, allocator.CodeReservationConfirmed)
 		default:
 			sim.expectResult(t.description, r, true, allocator.CodeOK)
+			b.expected.canceled = b.expected.canceled || b.reservationShard().state.UsesFormat5()
 		}
 	}
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return &allocator.Cancel{ID: b.reservation} })
@@ -203,18 +207,27 @@ func (o *order) confirm(delay time.Duration) {
 	sim, b := o.home.sim, o.firstAttempt()
 	c := &allocator.Confirm{ID: b.reservation}
 	if sim.plan.partialConfirm > 0 && sim.rand.Float64() < sim.plan.partialConfirm {
-		c.Lines = sim.drawPartialLines(b.needs)
+		c.Lines = sim.drawPartialLines(b.lines)
 	}
 	t := &task{description: "confirms"}
 	t.onApplied = func(r allocator.Result) {
 		switch status := b.expected.status(r.At); status {
 		case allocator.StatusConfirmed:
-			sim.expectResult(t.description, r, true, allocator.CodeOK)
-			t.tookEffect = true
+			want := b.expectedCodeOfRepeatedConfirm(c)
+			if b.expected.soldBeforeFormat5 && b.reservationShard().state.UsesFormat5() {
+				want = r.Code // The older rules did not record which units were sold.
+			}
+			sim.expectResult(t.description, r, want == allocator.CodeOK, want)
+			t.tookEffect = t.tookEffect || want == allocator.CodeOK
 			return
 		case allocator.StatusCanceled:
 			sim.expectResult(t.description, r, false, allocator.CodeReservationCanceled)
 		case allocator.StatusExpired:
+			if state := b.reservationShard().state; r.Code == allocator.CodeSKUPaused && state.UsesFormat5() &&
+				state.BriefBucketReport(r.SKU).Policy.Paused {
+				t.rejectionNotStored = true
+				return
+			}
 			sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeReservationExpired)
 			canReject := r.Code == allocator.CodeReservationExpired && len(r.Shortages) == 0
 			switch {
@@ -243,10 +256,32 @@ func (o *order) confirm(delay time.Duration) {
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return c })
 }
 
+// expectedCodeOfRepeatedConfirm returns the result of confirming a confirmed reservation. The rules of format 5 reject
+// the command if all units were returned, or if it names other units than were sold.
+func (o *order) expectedCodeOfRepeatedConfirm(c *allocator.Confirm) allocator.Code {
+	requested := c.Lines
+	if len(requested) == 0 {
+		requested = o.lines
+	}
+	hasUnits := slices.ContainsFunc(o.expected.lines, func(l allocator.Line) bool { return l.Quantity > 0 })
+	switch {
+	case !o.reservationShard().state.UsesFormat5():
+		return allocator.CodeOK
+	case !hasUnits:
+		return allocator.CodeReservationCanceled
+	case !slices.Equal(requested, o.expected.soldLines):
+		return allocator.CodeReservationConfirmed
+	}
+	return allocator.CodeOK
+}
+
 // recordConfirm records the confirmed lines of a reservation. No lines means the whole reservation.
 func (o *order) recordConfirm(lines []allocator.Line) {
 	o.expected.sold = true
+	o.expected.soldLines = o.lines
+	o.expected.soldBeforeFormat5 = !o.reservationShard().state.UsesFormat5()
 	if len(lines) > 0 {
+		o.expected.soldLines = lines
 		o.home.sim.counts.partialConfirms++
 		for i := range o.expected.lines {
 			l := &o.expected.lines[i]
@@ -270,8 +305,8 @@ func (sh *simShard) forbidsLateConfirm(o *order, c *allocator.Confirm) bool {
 
 // drawPartialLines draws a random part of an order's lines. If the part is empty, it returns nil, which commands
 // treat as all lines.
-func (sim *simulation) drawPartialLines(needs []Need) (lines []allocator.Line) {
-	for _, n := range needs {
+func (sim *simulation) drawPartialLines(cart []allocator.Line) (lines []allocator.Line) {
+	for _, n := range cart {
 		if q := allocator.Quantity(sim.rand.Int64N(int64(n.Quantity) + 1)); q > 0 {
 			lines = append(lines, allocator.Line{SKU: n.SKU, Quantity: q})
 		}
@@ -283,7 +318,7 @@ func (sim *simulation) drawPartialLines(needs []Need) (lines []allocator.Line) {
 // may exceed the units that were sold.
 func (o *order) returnUnits(delay time.Duration) {
 	sim, b := o.home.sim, o.firstAttempt()
-	back := sim.drawPartialLines(b.needs)
+	back := sim.drawPartialLines(b.lines)
 	t := &task{description: "returns"}
 	t.onApplied = func(r allocator.Result) {
 		switch {
@@ -292,7 +327,7 @@ func (o *order) returnUnits(delay time.Duration) {
 			return
 		case !b.expected.sold:
 			sim.expectResult(t.description, r, false, allocator.CodeReservationNotConfirmed)
-			t.storedCode = &r.Code
+			t.recordRejectedReport(b.reservationShard(), r.Code)
 			return
 		case slices.ContainsFunc(back, func(l allocator.Line) bool { return l.Quantity > unitsOf(b.expected.lines, l.SKU) }):
 			sim.expectResult(t.description, r, false, allocator.CodeLinesExceedReservation)

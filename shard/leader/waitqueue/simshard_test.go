@@ -237,7 +237,7 @@ func (sh *simShard) scheduleStep() {
 	sh.sim.after(0, sh.label("steps"), func() {
 		sh.stepScheduled = false
 		actions, next := sh.scheduler.Step(sh.sim.now)
-		if slices.ContainsFunc(sh.scheduler.pullWindows, func(sim *pullWindow) bool { return len(sim.backlog) > 0 }) {
+		if slices.ContainsFunc(sh.scheduler.pullWindows, func(w *pullWindow) bool { return w.backlogLen() > 0 }) {
 			sh.sim.counts.backlogs++
 		}
 		for _, a := range actions {
@@ -637,7 +637,7 @@ func (sh *simShard) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, o
 	asOf = sh.sim.now
 	for i := range sh.activeShards {
 		l, ok := sh.levels[allocator.ShardID(i)]
-		if !ok {
+		if !ok || !slices.Contains(sh.sim.skus, sku) {
 			return nil, asOf, false
 		}
 		cut = append(cut, l.reports[sku])

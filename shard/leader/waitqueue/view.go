@@ -131,16 +131,29 @@ func (v *stockView) canRejectEntry(e *entry, now time.Time) bool {
 }
 
 // scheduleRead starts a read of all shards if an entry lacks units of this SKU. If the pause since the last read
-// has not passed, it sets a timer instead.
-func (q *queue) scheduleRead(urgent bool, now time.Time) {
+// has not passed, it sets a timer instead. expected is the number of units that are requested or in transit.
+func (q *queue) scheduleRead(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) {
 	reads := &q.reads
-	// A cart that has its units of this SKU is waiting for a different SKU, and needs no read of this one.
-	lacksUnits := func(e *entry) bool { return !e.proposed && !e.positionIn(q).coveredLocally }
-	if reads.inProgress || !slices.ContainsFunc(q.entries, lacksUnits) {
+	needsRead := func(e *entry) bool { return !e.proposed && (e.lacksUnitsIn(q) || !local.HasBucket) }
+	if reads.inProgress || !slices.ContainsFunc(q.entries, needsRead) {
 		return
 	}
+	// Expected units may have been counted twice, once in the view and once as a grant. An entry that waits for
+	// them must not have to wait for longWaitReadPause.
+	urgent := len(q.pulls.unmetClaims) > 0 || !local.HasBucket || expected > 0
 	needsPromptResponse := func(e *entry) bool { return !e.proposed && !e.isLongWaiting(now) }
 	due := reads.startedAt.Add(q.readPause(urgent || slices.ContainsFunc(q.entries, needsPromptResponse)))
+
+	// The pulls of a large cart take many round trips. Reading each of its SKUs in each of them would take quadratic
+	// time, so such a queue first waits for the outcome of its pulls.
+	onlyLargeCarts := q.hasOnlyLargeCarts()
+	if onlyLargeCarts && len(q.pulls.unitsRequestedByDonor) > 0 { // OnPullFinished will mark the queue as dirty.
+		return
+	}
+	deliveryDue := q.pulls.lastGrantAt.Add(grantDeliveryWait)
+	if onlyLargeCarts && expected > 0 && len(q.pulls.unmetClaims) == 0 && deliveryDue.After(due) {
+		due = deliveryDue
+	}
 	if due.After(now) {
 		if reads.timerAt.IsZero() || due.Before(reads.timerAt) || !reads.timerAt.After(now) {
 			reads.timerAt = due
@@ -151,7 +164,13 @@ func (q *queue) scheduleRead(urgent bool, now time.Time) {
 	reads.inProgress = true
 	reads.startedAt = now
 	reads.levelChanged = false
-	q.scheduler.emit(Action{Kind: ActionReadStock, SKU: q.sku})
+	q.scheduler.emit(Action{Kind: ActionReadStock, SKU: q.sku, OnlyForLargeCarts: onlyLargeCarts})
+}
+
+// lacksUnitsIn reports whether an entry is waiting for units of a queue's SKU, rather than only for its other SKUs.
+func (e *entry) lacksUnitsIn(q *queue) bool {
+	p := e.positionIn(q)
+	return p.shortInCluster || e.isSatisfiable() && !p.coveredLocally
 }
 
 // readPause returns the minimum time between two reads. The pause grows with each fruitless read. It has a jitter
