@@ -70,7 +70,8 @@ func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase
 	}
 	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], formatCountWithNoun(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
-		fmt.Fprintf(w, "- %s, %s: %s\n", formatTimeAgo(r.CreatedAt), r.Status, strings.TrimSpace(formatCartLines(r.Lines)+" "+r.Reference))
+		contents := strings.TrimSpace(formatCartLines(r.Lines) + " " + r.Reference)
+		fmt.Fprintf(w, "- %s, %s: %s\n", formatTimeAgo(r.CreatedAt), r.Status, contents)
 	}
 	return "erase " + args[0], nil
 }

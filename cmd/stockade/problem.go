@@ -32,7 +32,7 @@ var headerByFlag = map[string]string{
 }
 
 // argumentByField maps API fields to the names of the corresponding arguments in usage lines.
-var argumentByField = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantity": "UNITS"}
+var argumentByField = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantity": "UNITS", "id": "ID"}
 
 // formatProblem formats an API error as one line that uses the command's flags and arguments.
 func (t errorTranslator) formatProblem(p *admin.Problem) string {

@@ -336,8 +336,8 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase 
 	}
 	name := strings.TrimSpace(s.SKU + " " + api.NameIn(s.Metadata))
 	if api.IsTracked(s.Tracked) {
-		fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n",
-			name, formatThousands(s.OnHand), formatThousands(s.Committed))
+		fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. "+
+			"Its stock and policy will be deleted permanently.\n", name, formatThousands(s.OnHand), formatThousands(s.Committed))
 	} else {
 		fmt.Fprintf(w, "SKU %s is not tracked. Its policy will be deleted permanently.\n", name)
 	}

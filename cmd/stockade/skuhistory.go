@@ -89,7 +89,8 @@ func showHistoryRows(w io.Writer, h *api.History) {
 			}
 		}
 		at := r.At.Time().Local().Format(time.DateTime)
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, r.Available, rejected, r.Returned)
+		available := formatStock(r.Available, h.Tracked)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, available, rejected, r.Returned)
 	}
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))

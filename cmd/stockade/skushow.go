@@ -83,7 +83,8 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, inTransitNote(sku.InTransit))
 	fmt.Fprintf(w, "  safety stock\t%d\n", sku.SafetyStock)
 	if sku.Short != 0 {
-		fmt.Fprintf(w, "  shortfall\t%d (lost, missing in a count, or shipped before the restock was reported; incoming stock covers this first)\n", sku.Short)
+		fmt.Fprintf(w, "  shortfall\t%d (lost, missing in a count, or shipped before the restock was reported; "+
+			"incoming stock covers this first)\n", sku.Short)
 	}
 	if sku.BackorderLimit != 0 || sku.Backordered != 0 {
 		fmt.Fprintf(w, "  backordered\t%d (reserved or sold, and not yet in stock; limit %d)\n", sku.Backordered, sku.BackorderLimit)

@@ -22,3 +22,11 @@ func TestAuditLabelsUnsoldUnits(t *testing.T) {
 		t.Errorf("the output uses the word held:\n%s", out.String())
 	}
 }
+
+func TestHistoryOfUntrackedSKU(t *testing.T) {
+	var out strings.Builder
+	showHistory(&out, &api.History{Tracked: new(false), Data: []api.HistoryRow{{Available: 1e9}}})
+	if !strings.Contains(out.String(), notTracked) {
+		t.Errorf("the history shows available units, want %q:\n%s", notTracked, out.String())
+	}
+}

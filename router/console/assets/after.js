@@ -125,7 +125,7 @@ export function after(name, query = '') {
     list.update(h.notes.filter(concernsSales));
   };
   const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.heading), 'returned'],
-    shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, r.available, r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why)), r.returned ?? 0]));
+    shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, isTracked(shown) ? r.available : '', r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why)), r.returned ?? 0]));
   const copy = el('button', {onclick: () => attempt(copy, async () => {
     history.replaceState(null, '', shown ? link(name, shown.since, shown.until) : location.hash);
     await navigator.clipboard.writeText(location.href);
