@@ -211,10 +211,13 @@ func checkSKUCommandErrors(t *testing.T) {
 		{[]string{"list", "--prefix", " space"}, "invalid-request", []string{"--prefix must be"}},
 		{[]string{"restock", "shoes", "0"}, "invalid-request", []string{"UNITS must be"}},
 		{[]string{"restock", "shoes", "1", "--idempotency-key", "a b"}, "invalid-request", []string{"--idempotency-key must be"}},
-		{[]string{"adjust", "shoes", "--delta", "-1000", "--reason", "fire"}, "below-reserved", []string{"Not enough available units of SKU shoes"}},
+		{
+			[]string{"adjust", "shoes", "--delta", "-1000", "--reason", "fire", "--allow-negative=false"}, "below-reserved",
+			[]string{"Not enough available units of SKU shoes"},
+		},
 		{[]string{"buyer", "none-such", "ann"}, "sku-not-found", []string{"SKU none-such does not exist."}},
 		{[]string{"buyer", "shoes", strings.Repeat("b", 129)}, "invalid-request", []string{"BUYER must be"}},
-		{[]string{"put", "hats"}, "sku-not-found", []string{"To create it, set --on-hand or --components."}},
+		{[]string{"put", "hats"}, "sku-not-found", []string{"To create it, set --on-hand or --components, or pass --tracked=false."}},
 		{[]string{"put", "shoes", "--on-hand", "1", "--replace"}, "sku-exists", []string{"--on-hand can be set only when", `"stockade sku restock"`}},
 		{
 			[]string{"put", "shoes", "--max-per-reservation", "1"}, "precondition-failed",
@@ -226,7 +229,7 @@ func checkSKUCommandErrors(t *testing.T) {
 		{[]string{"set", "shoes", "--max-ttl-seconds", "60"}, "invalid-request", []string{"--default-ttl-seconds must not exceed --max-ttl-seconds, which is 60"}},
 		{[]string{"set", "hats", "--watch"}, "sku-not-found", []string{"SKU hats does not exist."}},
 		{
-			[]string{"put", "hats", "--on-hand", "-1", "--max-per-buyer", "-2", "--late-confirm", "maybe"}, "invalid-request",
+			[]string{"put", "hats", "--on-hand", "-1000000001", "--max-per-buyer", "-2", "--late-confirm", "maybe"}, "invalid-request",
 			[]string{"--late-confirm must be", "; --max-per-buyer must be", "; --on-hand must be"},
 		},
 		{[]string{"put", "hats", "--on-hand", "1", "--safety-stock", "2"}, "invalid-request", []string{"--safety-stock must not exceed --on-hand"}},
