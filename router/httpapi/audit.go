@@ -206,7 +206,7 @@ func stateOfSKU(ctx context.Context, c *call) (any, error) {
 	components, metadata := router.ComponentsAndMetadata(&at)
 	var onHand int64
 	if !p.Untracked {
-		onHand = int64(at.NetInflow() - at.ShippedElsewhere)
+		onHand = int64(max(0, at.NetInflow()-at.ShippedElsewhere-at.NotInWarehouse))
 	}
 	return skuState{
 		OnHand:      onHand,
