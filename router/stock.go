@@ -175,6 +175,9 @@ func (s *Stock) TotalLevels() api.Sums {
 		sums.Committed += int64(s.Cut[i].Committed)
 		sums.SafetyStock += int64(s.Cut[i].SafetyStock)
 	}
+	if a.Policy.Untracked { // The units that shards create for reservations are not in any warehouse.
+		return api.Sums{Available: allocator.UntrackedAvailable, Reserved: sums.Reserved, Committed: sums.Committed}
+	}
 	return sums
 }
 
@@ -196,9 +199,6 @@ func (s *Stock) Document() api.SKU {
 	v.Components, v.Metadata = ComponentsAndMetadata(a)
 	if a.Policy.IsBundle {
 		v.Available = s.bundleAvailable
-	}
-	if a.Policy.Untracked { // The units that shards create for reservations are not in any warehouse.
-		v.Sums = api.Sums{Available: allocator.UntrackedAvailable, Reserved: v.Reserved, Committed: v.Committed}
 	}
 	for _, l := range a.ReceivedAllocations {
 		v.Borrowed = append(v.Borrowed, api.Borrowed{

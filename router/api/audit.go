@@ -19,7 +19,7 @@ type Audit struct {
 	AsOf Time `json:"as_of"`
 }
 
-// Sums contains the stock levels of a SKU, totaled over all shards. The levels satisfy this equation:
+// Sums contains the stock levels of a SKU, totaled over all shards. For a tracked SKU, they satisfy this equation:
 //
 //	OnHand = Available + Reserved + Committed + InTransit + SafetyStock
 //	         - max(Policy.BackorderLimit, Backordered + Short)

@@ -76,7 +76,9 @@ func TestUntrackedAvailability(t *testing.T) {
 	if want := (api.Sums{Available: allocator.UntrackedAvailable, Reserved: 7}); sku.Sums != want {
 		t.Errorf("the stock levels are %+v, want %+v", sku.Sums, want)
 	}
-	h.stockLevels("postage")
+	if got := h.stockLevels("postage"); got != sku.Sums {
+		t.Errorf("the stock reconciliation has the levels %+v, want %+v", got, sku.Sums)
+	}
 }
 
 // TestUntrackedSKUHasNoStock checks that every operation on the stock of an untracked SKU is rejected.

@@ -231,7 +231,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			policy:       router.SettingsAsPatch(s.Anchor),
 			version:      p.PublicVersion(),
 			paused:       p.Paused,
-			levels:       s.Document().Sums,
+			levels:       s.TotalLevels(),
 			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),
 		}
