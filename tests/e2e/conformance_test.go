@@ -66,6 +66,7 @@ type callOutcome struct {
 // responses, and kills a leader.
 func TestClientConformance(t *testing.T) {
 	nodes := sharedNodes(t)
+	createLargeCartSKUs(t, nodes[0])
 	for name, run := range clientRunners {
 		t.Run(name, func(t *testing.T) {
 			startAll(t, nodes)
@@ -76,6 +77,31 @@ func TestClientConformance(t *testing.T) {
 			c.checkOutcomes(outcomes)
 		})
 	}
+	if !t.Failed() { // After a failure, sharedNodes logs the nodes' output and then shuts them down.
+		shared.shutDown() // Later tests must not have to read the SKUs and events of the large carts.
+	}
+}
+
+// largeCartLines is the number of lines of "$cart" in the conformance cases.
+const largeCartLines = 2000
+
+// largeCart returns the lines of "$cart": one unit of the case's SKU, and of SKUs that all clients share. The lines
+// are sorted, as they are in responses.
+func largeCart(sku string) []api.Line {
+	lines := []api.Line{{SKU: sku, Quantity: 1}}
+	for i := 1; i < largeCartLines; i++ {
+		lines = append(lines, api.Line{SKU: fmt.Sprintf("wholesale-article-%04d", i), Quantity: 1})
+	}
+	return lines
+}
+
+// createLargeCartSKUs creates the shared SKUs of largeCart.
+func createLargeCartSKUs(t *testing.T, node *process) {
+	var rows []api.ImportSKU
+	for _, line := range largeCart("")[1:] {
+		rows = append(rows, api.ImportSKU{SKU: line.SKU, OnHand: 100})
+	}
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/import", "", rows)
 }
 
 // conformanceRun is a run of all cases with one client.
@@ -157,14 +183,21 @@ func frozenNode(t *testing.T) string {
 	return "http://" + listener.Addr().String()
 }
 
-// expandCall returns a copy of a call in which $sku and $key are replaced and the defaults are filled in.
+// expandCall returns a copy of a call in which $sku, $key and $cart are replaced and the defaults are filled in.
 func (c *conformanceRun) expandCall(call conformanceCall, sku string) (expanded conformanceCall) {
 	text, err := json.Marshal(call)
-	if err == nil {
-		expanded = conformanceCall{}
-		err = json.Unmarshal([]byte(strings.NewReplacer("$sku", sku, "$key", "key-of-"+sku).Replace(string(text))), &expanded)
-	}
 	if err != nil {
+		c.t.Fatal(err)
+	}
+	replacements := []string{"$sku", sku, "$key", "key-of-" + sku}
+	if strings.Contains(string(text), "$cart") {
+		cart, err := json.Marshal(largeCart(sku))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		replacements = append(replacements, `"$cart"`, string(cart))
+	}
+	if err := json.Unmarshal([]byte(strings.NewReplacer(replacements...).Replace(string(text))), &expanded); err != nil {
 		c.t.Fatal(err)
 	}
 	if expanded.Nodes == nil {
