@@ -378,8 +378,8 @@ export interface Event {
   /** The reservation, SKU or buyer that the event is about. */
   data?: EventData
   /**
-   * `true` if the lists of lines in `data` were cut to keep the event within 60 KiB. To receive complete events,
-   * request the stream with `full=true`.
+   * `true` if the lists of lines in `data` were cut to the first 32 SKUs, to keep the event within 60 KiB. To receive
+   * complete events, request the stream with `full=true`.
    */
   truncated?: boolean
 }
@@ -458,6 +458,8 @@ export interface History {
   notes: Note[]
   /** The IDs of nodes that did not respond. Data that only these nodes have is missing from the result. */
   silent: string[]
+  /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
+  tracked?: boolean
 }
 
 /** The activity of a SKU during one interval, and its stock levels at the end of the interval. */
@@ -662,9 +664,11 @@ export type ProblemCode =
   | 'reservation-expired'
   | 'sku-not-found'
   | 'precondition-failed'
+  | 'sku-untracked'
   | 'booked-too-high'
   | 'count-too-old'
   | 'sku-exists'
+  | 'sku-tracking-fixed'
   | 'sku-on-sale'
   | 'purchase-token-required'
   | 'buyer-required'
@@ -676,8 +680,6 @@ export type ProblemCode =
   | 'buyer-counted-elsewhere'
   | 'waitlist-full'
   | 'sku-has-components'
-  | 'sku-untracked'
-  | 'sku-tracking-fixed'
   | 'insufficient-stock'
   | 'below-reserved'
   | 'buyer-has-reservations'
@@ -772,9 +774,8 @@ export interface Reservation {
    */
   status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting'
   /**
-   * `true` if the lists of lines were cut to keep the response to a batch small. This happens only to reservations with
-   * more than 32 lines, after such reservations have taken up 4 MiB of the response. Get the reservation to read all of
-   * its lines.
+   * `true` if the lists of lines were cut to the first 32 SKUs. This happens only in the response to a batch, after
+   * that response has reached 4 MiB. Get the reservation to read all of its lines.
    */
   truncated?: boolean
 }
@@ -953,7 +954,10 @@ export interface SKU {
    * them when they are reachable again. Present only in the response to such a change.
    */
   pending_shards?: number[]
-  /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
+  /**
+   * `false` for an untracked SKU, which never sells out. Its `available` is 1,000,000,000, and its `on_hand` is 0.
+   * Absent for all other SKUs.
+   */
   tracked?: boolean
 }
 
@@ -1006,6 +1010,8 @@ export interface SKUSale {
   sold_out_at?: string
   /** The number of units that are available now. Absent if the SKU was deleted. */
   available?: number
+  /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
+  tracked?: boolean
 }
 
 /** A SKU with its policy and basic stock levels, as it appears in lists and events. */
@@ -1922,7 +1928,7 @@ export interface ChangeSkusRequest {
   paused?: boolean | undefined
   /**
    * A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}` except
-   * `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+   * `components`, `metadata` and `tracked`. A `sale_starts_at` more than a minute in the past is rejected.
    */
   rules?: Record<string, unknown> | undefined
   /** The number of units to add to each SKU, or a negative number to remove units. Requires an `Idempotency-Key`. */

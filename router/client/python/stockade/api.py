@@ -38,9 +38,11 @@ ProblemCode = Literal[
     "reservation-expired",
     "sku-not-found",
     "precondition-failed",
+    "sku-untracked",
     "booked-too-high",
     "count-too-old",
     "sku-exists",
+    "sku-tracking-fixed",
     "sku-on-sale",
     "purchase-token-required",
     "buyer-required",
@@ -52,8 +54,6 @@ ProblemCode = Literal[
     "buyer-counted-elsewhere",
     "waitlist-full",
     "sku-has-components",
-    "sku-untracked",
-    "sku-tracking-fixed",
     "insufficient-stock",
     "below-reserved",
     "buyer-has-reservations",
@@ -427,8 +427,8 @@ class Event(TypedDict):
     data: NotRequired[EventData]
     """The reservation, SKU or buyer that the event is about."""
     truncated: NotRequired[bool]
-    """`true` if the lists of lines in `data` were cut to keep the event within 60 KiB. To receive complete events,
-    request the stream with `full=true`.
+    """`true` if the lists of lines in `data` were cut to the first 32 SKUs, to keep the event within 60 KiB. To receive
+    complete events, request the stream with `full=true`.
     """
 
 
@@ -505,6 +505,8 @@ class History(TypedDict):
     """
     silent: list[str]
     """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
+    tracked: NotRequired[bool]
+    """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
 
 
 class HistoryRow(TypedDict):
@@ -752,9 +754,8 @@ class Reservation(TypedDict):
     `waiting`.
     """
     truncated: NotRequired[bool]
-    """`true` if the lists of lines were cut to keep the response to a batch small. This happens only to reservations
-    with more than 32 lines, after such reservations have taken up 4 MiB of the response. Get the reservation to read
-    all of its lines.
+    """`true` if the lists of lines were cut to the first 32 SKUs. This happens only in the response to a batch, after
+    that response has reached 4 MiB. Get the reservation to read all of its lines.
     """
 
 
@@ -920,7 +921,9 @@ class SKU(TypedDict):
     them when they are reachable again. Present only in the response to such a change.
     """
     tracked: NotRequired[bool]
-    """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
+    """`false` for an untracked SKU, which never sells out. Its `available` is 1,000,000,000, and its `on_hand` is 0.
+    Absent for all other SKUs.
+    """
 
 
 class SKUList(TypedDict):
@@ -971,6 +974,8 @@ class SKUSale(TypedDict):
     """When the SKU first had no available units in the period. Absent if it did not sell out."""
     available: NotRequired[int]
     """The number of units that are available now. Absent if the SKU was deleted."""
+    tracked: NotRequired[bool]
+    """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
 
 
 class SKUSummary(TypedDict):
@@ -1877,7 +1882,7 @@ class ChangeSkusRequest(TypedDict):
     """Set to `true` to pause the SKUs, or to `false` to resume them."""
     rules: NotRequired[dict[str, Any]]
     """A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}` except
-    `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+    `components`, `metadata` and `tracked`. A `sale_starts_at` more than a minute in the past is rejected.
     """
     delta: NotRequired[int]
     """The number of units to add to each SKU, or a negative number to remove units. Requires an `Idempotency-Key`."""
@@ -3080,7 +3085,8 @@ class Stockade(Client):
                 with status 412 and changes nothing.
             paused: Set to `true` to pause the SKUs, or to `false` to resume them.
             rules: A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}`
-                except `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+                except `components`, `metadata` and `tracked`. A `sale_starts_at` more than a minute in the past is
+                rejected.
             delta: The number of units to add to each SKU, or a negative number to remove units. Requires an
                 `Idempotency-Key`.
             sold_before: Marks all units that were sold before this time as shipped. This action cannot be undone.
@@ -4341,7 +4347,8 @@ class AsyncStockade(AsyncClient):
                 with status 412 and changes nothing.
             paused: Set to `true` to pause the SKUs, or to `false` to resume them.
             rules: A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}`
-                except `components` and `metadata`. A `sale_starts_at` more than a minute in the past is rejected.
+                except `components`, `metadata` and `tracked`. A `sale_starts_at` more than a minute in the past is
+                rejected.
             delta: The number of units to add to each SKU, or a negative number to remove units. Requires an
                 `Idempotency-Key`.
             sold_before: Marks all units that were sold before this time as shipped. This action cannot be undone.
