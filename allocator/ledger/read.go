@@ -185,11 +185,6 @@ type LevelFingerprint struct {
 	received      allocator.Quantity
 }
 
-// SamePolicy reports whether both fingerprints have the same policy version.
-func (m LevelFingerprint) SamePolicy(o LevelFingerprint) bool {
-	return m.hasBucket == o.hasBucket && m.policyVersion == o.policyVersion
-}
-
 // LevelFingerprint returns the fingerprint of a SKU's level. It is much cheaper than BriefBucketReport, so callers use
 // it to detect changes.
 func (s *persistentState) LevelFingerprint(sku allocator.SKU) LevelFingerprint {
