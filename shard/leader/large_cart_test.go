@@ -83,7 +83,7 @@ func TestLargeCartNeedsLinearWork(t *testing.T) {
 				if response.Outcome != shardrpc.Applied || result.Code != allocator.CodeOK {
 					t.Fatalf("the cart returned reason %v and code %v, want success", response.Reason, result.Code)
 				}
-				// The limit for reads has room for the scans for stock alerts.
+				// Each SKU is read at most once for the cart, and possibly once more by the scans for stock alerts.
 				pulls, skusRead := int(work.pulls.Load()), int(work.skusRead.Load())
 				if pulls > 2*test.lines || skusRead > 2*test.lines {
 					t.Errorf("%d lines took %d pulls and reads of %d SKUs, want at most two of each per line",

@@ -29,7 +29,9 @@ func (f *Frontend) rejectOutOfStock(
 	var reads []readRequest
 	for i, need := range needs {
 		if need.SKU == res.SKU {
-			cart.shortages[i] = allocator.Shortage{SKU: need.SKU, Requested: res.Requested, Available: res.Available, HasBucket: true}
+			cart.shortages[i] = allocator.Shortage{
+				SKU: need.SKU, Requested: res.Requested, Available: res.Available, HasBucket: true,
+			}
 			continue
 		}
 		if coveredLocally[i] {

@@ -66,7 +66,8 @@ func TestChangeThatTakesNoUnitsGetsThePolicyOfItsBundle(t *testing.T) {
 		c.createBundle(t, "set", 0)
 		id := home.expectCode(t, newReserve(1, "mug", 1), allocator.CodeOK).Reservation.ID
 		cart := newBundleReserve(2)
-		home.expectCode(t, &allocator.Change{Key: cart.Key, ID: id, Lines: cart.Lines, Bundles: cart.Bundles}, allocator.CodeOK)
+		change := &allocator.Change{Key: cart.Key, ID: id, Lines: cart.Lines, Bundles: cart.Bundles}
+		home.expectCode(t, change, allocator.CodeOK)
 	})
 }
 
@@ -98,7 +99,7 @@ func TestLongWaitEndsWithTheSaleOfItsBundle(t *testing.T) {
 
 func TestUntrackedSKUIsNeverShort(t *testing.T) {
 	runWithOneAndThreeShards(t, "postage", func(t *testing.T, c *simCluster, home *simShard) {
-		put := &allocator.PutSKU{Key: allocator.Key{3}, SKU: "postage", HasOnHand: true, Policy: allocator.Policy{Untracked: true}}
+		put := &allocator.PutSKU{Key: allocator.Key{3}, SKU: "postage", Policy: allocator.Policy{Untracked: true}}
 		c.anchorOf("postage").expectCode(t, put, allocator.CodeOK)
 		c.createSKU(t, "mug", 0)
 		newCart := func(n int) *allocator.Reserve {
@@ -106,7 +107,8 @@ func TestUntrackedSKUIsNeverShort(t *testing.T) {
 			cart.Lines = append(cart.Lines, allocator.Line{SKU: "postage", Quantity: 5})
 			return cart
 		}
-		if result := home.expectCode(t, newCart(1), allocator.CodeInsufficientStock); len(result.Shortages) != 1 || result.SKU != "mug" {
+		result := home.expectCode(t, newCart(1), allocator.CodeInsufficientStock)
+		if len(result.Shortages) != 1 || result.SKU != "mug" {
 			t.Errorf("the rejection lists the shortages %v, want only the mug", result.Shortages)
 		}
 

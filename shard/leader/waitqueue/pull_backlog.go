@@ -126,9 +126,14 @@ func (s *Scheduler) advancePullBacklogs(now time.Time) {
 				s.emit(pull.action)
 			}
 		}
-		if w.saturated && now.Sub(w.lastShedAt) >= shedInterval {
-			w.lastShedAt = now
+		if w.backlogLen() == 0 || now.Sub(w.lastShedAt) < shedInterval {
+			continue
+		}
+		w.lastShedAt = now
+		if w.saturated {
 			s.shedExcess(w, smallCartLane, now)
+		}
+		if w.isResponsive(now) { // Large carts do not enlarge a window until it is saturated.
 			s.shedExcess(w, largeCartLane, now)
 		}
 	}
@@ -176,7 +181,9 @@ func (l *lane) expectedLen() int { return len(l.backlog) + l.unservedNewQueueCou
 
 // cancelIfUnneeded cancels a queued pull if no request waits for it any longer, and reports whether it did.
 func (s *Scheduler) cancelIfUnneeded(pull *backloggedPull) bool {
-	if pull.queue.firstWaiting() != nil {
+	// An entry that is proposed without its units only has its policies checked, and will wait again.
+	needsPull := func(e *entry) bool { return e.isWaiting() || !e.removed && !e.positionIn(pull.queue).coveredLocally }
+	if slices.ContainsFunc(pull.queue.entries, needsPull) {
 		return false
 	}
 	s.cancelPull(pull)

@@ -14,7 +14,7 @@ func newSlowLoadTest(t *testing.T) *loadTest {
 }
 
 func TestLargeCartAndSmallRequestsShareAWindow(t *testing.T) {
-	const smallRequests, interval, maxAge = 200, 5, 250 * time.Millisecond
+	const smallRequests, interval, maxAge = 200, 5, 100 * time.Millisecond
 	l := newSlowLoadTest(t)
 	l.request(allocator.MaxLines)
 	for range smallRequests {
@@ -48,6 +48,17 @@ func TestSmallRequestsDoNotStarveALargeCart(t *testing.T) {
 	}
 }
 
+func TestBurstOfLargeCartsIsShedBeforeItTimesOut(t *testing.T) {
+	l := newSlowLoadTest(t)
+	for range 10 {
+		l.request(allocator.MaxLines / 2)
+	}
+	l.drain()
+	if l.served == 0 || l.late > 0 {
+		t.Errorf("%d carts were served and %d timed out, want some served and the rest shed", l.served, l.late)
+	}
+}
+
 func TestSmallRequestSpeedsUpThePullThatItSharesWithALargeCart(t *testing.T) {
 	l := newSlowLoadTest(t)
 	l.request(allocator.MaxLines)
@@ -59,5 +70,17 @@ func TestSmallRequestSpeedsUpThePullThatItSharesWithALargeCart(t *testing.T) {
 	}
 	if !slices.ContainsFunc(l.pending, func(p pendingPull) bool { return p.sku == last.SKU }) {
 		t.Error("the shared pull is still queued, want it sent with the next free slots")
+	}
+}
+
+func TestPolicyCheckDoesNotCancelQueuedPulls(t *testing.T) {
+	l := newSlowLoadTest(t)
+	l.request(2 * minPullWindow)
+	l.tick()
+	l.scheduler.entries[1].PolicyUnchecked = true
+	l.scheduler.OnPullFinished(l.now, l.pending[0].sku, 1, 1)
+	actions, _ := l.scheduler.Step(l.now)
+	if len(actions) < 2 || actions[0].Kind != ActionPropose || actions[1].Kind != ActionPull {
+		t.Errorf("got %s, want the proposal and the next pull", describeActions(actions))
 	}
 }

@@ -98,17 +98,28 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 		w.saturated = w.isResponsive(now)
 	case delay > targetExtraPullDelay/2 || w.maxInFlight >= maxPullWindow:
 		w.saturated = w.isResponsive(now)
-	case w.backlogLen() > 0:
+	case w.shouldGrow(granted > 0 && delay <= w.lowestLatency/2):
 		w.maxInFlight++ // doubles the window in one round trip
 	default:
 		w.saturated = false
 	}
 }
 
+// shouldGrow reports whether the waiting pulls justify a larger window. All pulls in flight share their delay, so large
+// carts enlarge the window only while a pull is nearly as fast as the fastest one.
+func (w *pullWindow) shouldGrow(wasNearlyFastest bool) bool {
+	smallCartPulls := len(w.lanes[smallCartLane].backlog)
+	if len(w.lanes[largeCartLane].backlog) == 0 {
+		return smallCartPulls > 0
+	}
+	return wasNearlyFastest || smallCartPulls >= minPullWindow
+}
+
 // windowFor returns the window of pulls to a shard.
 func (s *Scheduler) windowFor(donor allocator.ShardID) *pullWindow {
 	for len(s.pullWindows) <= int(donor) {
-		s.pullWindows = append(s.pullWindows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time), maxInFlight: s.initialWindowSize})
+		w := &pullWindow{inFlight: make(map[allocator.SKU]time.Time), maxInFlight: s.initialWindowSize}
+		s.pullWindows = append(s.pullWindows, w)
 	}
 	return s.pullWindows[donor]
 }

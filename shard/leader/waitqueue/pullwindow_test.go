@@ -116,6 +116,7 @@ func TestLoadThatFitsIsNotRejected(t *testing.T) {
 	}{
 		"burst on a fast machine":    {500, 20, 5 * time.Millisecond, 20 * time.Microsecond},
 		"burst on a slow network":    {100, 20, 140 * time.Millisecond, 20 * time.Microsecond},
+		"one cart on a slow network": {1, 2000, 140 * time.Millisecond, 20 * time.Microsecond},
 		"one cart on a slow machine": {1, 2000, 5 * time.Millisecond, 800 * time.Microsecond},
 	}
 	for name, test := range tests {
