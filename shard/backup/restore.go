@@ -234,7 +234,8 @@ func (r *restoreRun) restoreAllShards(file io.Reader) error {
 	return r.openShards(ctx, func(int) uint64 { return r.header.BackupID })
 }
 
-// loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it.
+// loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It fails if the
+// leader has changed, because the snapshot can be read only once.
 func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	sess := r.leaderSessions[shard]
 	stop := context.AfterFunc(r.ctx, func() { _ = sess.Close() })
@@ -253,6 +254,9 @@ func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	var resp response
 	if err == nil {
 		err = sess.receive(&resp)
+	}
+	if err == nil && resp.UnavailableReason != shardrpc.ReasonNone {
+		err = &shardrpc.UnavailableError{Shard: allocator.ShardID(shard), Reason: resp.UnavailableReason}
 	}
 	if err = resp.callOrResponseError(err); err != nil {
 		return fmt.Errorf("restore shard %d: %w", shard, errors.Join(context.Cause(r.ctx), err))
@@ -280,11 +284,11 @@ func (r *restoreRun) openShards(ctx context.Context, restoreID func(shard int) u
 	return nil
 }
 
-// callLeader sends a request to the leader of a shard. If the session fails, it sends the request to the current
-// leader again, which is safe because every step is idempotent.
+// callLeader sends a request to the leader of a shard. If the session fails or its node is no longer the leader, it
+// sends the request to the current leader again, which is safe because every step is idempotent.
 func (r *restoreRun) callLeader(ctx context.Context, shard int, req request) (response, error) {
 	resp, err := r.leaderSessions[shard].call(ctx, req)
-	if err != nil {
+	if err != nil || resp.UnavailableReason != shardrpc.ReasonNone {
 		_ = r.leaderSessions[shard].Close()
 		var sess *session
 		if sess, resp, err = r.service.openLeaderSession(ctx, allocator.ShardID(shard), req); err == nil {

@@ -91,8 +91,7 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 	}
 	for {
 		if !r.Group.IsLeader() {
-			reason, leader := r.CheckServing(s.cfg.Streams.Context(), false)
-			return sess.send(response{UnavailableReason: reason, Leader: leader})
+			return s.declineRestoreStep(r, sess, req)
 		}
 		var resp response
 		var err error
@@ -113,6 +112,22 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 			return err
 		}
 	}
+}
+
+// declineRestoreStep responds that req was not executed, because this node is not the leader of the shard.
+func (s *server) declineRestoreStep(r *Replica, sess *session, req request) error {
+	if req.Op == opLoadShard {
+		// The coordinator reads the response only after it has sent the whole snapshot.
+		if _, err := io.Copy(io.Discard, raftfsm.NewBlockReader(sess.in)); err != nil {
+			return err
+		}
+	}
+	reason, leader := r.CheckServing(s.cfg.Streams.Context(), false)
+	if reason == shardrpc.ReasonNone {
+		// The node was elected in the meantime, but a response without a reason would mean success.
+		reason = shardrpc.ReasonNotLeader
+	}
+	return sess.send(response{UnavailableReason: reason, Leader: leader})
 }
 
 // runRestoreStep executes one restore request on the local leader of a shard.
