@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"stockade/allocator"
@@ -133,15 +134,19 @@ type Dialer interface {
 // Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
 // and FormOrJoin in this order, and then Adopt for each new revision.
 //
-// FormOrJoin, Adopt and MarkRaftGroupsBootstrapped write to the data directory, and must not run concurrently with each
-// other. Cluster and the registered handlers are always safe for concurrent use.
+// Cluster and the registered handlers are always safe for concurrent use. Adopt, RaftGroupsBootstrapped and
+// MarkRaftGroupsBootstrapped are safe for concurrent use after FormOrJoin has returned.
 type Manager struct {
-	cfg                   Config
-	dialer                Dialer
-	log                   *slog.Logger
-	dir                   *dataDir
-	formation             *clusterFormation
-	wasFormedAtStart      bool // The cluster had formed before this start.
+	cfg              Config
+	dialer           Dialer
+	log              *slog.Logger
+	dir              *dataDir
+	formation        *clusterFormation
+	wasFormedAtStart bool // The cluster had formed before this start.
+
+	// clusterFileMu guards raftGroupsInitialized. It is also held from reading the current configuration until
+	// cluster.json is written and the change is published, so that one write cannot undo another.
+	clusterFileMu         sync.Mutex
 	raftGroupsInitialized bool // See RaftGroupsBootstrapped.
 }
 
@@ -320,6 +325,8 @@ func (m *Manager) Cluster() *Cluster {
 // before publishing it, so no data is written in a new format before the format is recorded. It returns ErrRemoved
 // if this node is not a member of c.
 func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
+	m.clusterFileMu.Lock()
+	defer m.clusterFileMu.Unlock()
 	current := m.Cluster()
 	if c.ID != current.ID || c.Revision <= current.Revision {
 		return false, nil
@@ -342,10 +349,16 @@ func (m *Manager) WasFormedAtStart() bool { return m.wasFormedAtStart }
 
 // RaftGroupsBootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get
 // its data from the other nodes, and must not write a first log entry of its own.
-func (m *Manager) RaftGroupsBootstrapped() bool { return m.raftGroupsInitialized }
+func (m *Manager) RaftGroupsBootstrapped() bool {
+	m.clusterFileMu.Lock()
+	defer m.clusterFileMu.Unlock()
+	return m.raftGroupsInitialized
+}
 
 // MarkRaftGroupsBootstrapped records durably that each replica has its first log entry.
 func (m *Manager) MarkRaftGroupsBootstrapped() error {
+	m.clusterFileMu.Lock()
+	defer m.clusterFileMu.Unlock()
 	cluster, err := m.formation.result()
 	if err != nil {
 		return err

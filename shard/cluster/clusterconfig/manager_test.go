@@ -488,3 +488,29 @@ func TestSettingsFingerprintIsStable(t *testing.T) {
 		t.Errorf("the fingerprint is %q, want %q", got, want)
 	}
 }
+
+// TestAdoptWhileMarkingBootstrapped covers a node that learns of a new revision during its first start. Neither write
+// to cluster.json may undo the other.
+func TestAdoptWhileMarkingBootstrapped(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		node := newTestNetwork(t, "n1").formCluster("n1")[0]
+		for range 50 {
+			node.raftGroupsInitialized = false
+			next := *node.Cluster()
+			next.Revision++
+			var adoptErr, markErr error
+			var writers sync.WaitGroup
+			writers.Go(func() { _, adoptErr = node.Adopt(&next) })
+			writers.Go(func() { markErr = node.MarkRaftGroupsBootstrapped() })
+			writers.Wait()
+			check(t, adoptErr)
+			check(t, markErr)
+			saved, err := node.dir.id.readCluster(node.dir.path)
+			check(t, err)
+			if saved.Revision != next.Revision || !saved.Bootstrapped {
+				t.Fatalf("the file has revision %d (bootstrapped: %v), want revision %d and bootstrapped",
+					saved.Revision, saved.Bootstrapped, next.Revision)
+			}
+		}
+	})
+}
