@@ -97,31 +97,9 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	token, err := s.Token()
 	if err != nil || token == "" {
-		return &http.Client{Transport: transport, CheckRedirect: rejectMethodChangingRedirect}, err
+		return &http.Client{Transport: transport, CheckRedirect: checkRedirect}, err
 	}
-	return &http.Client{Transport: &bearerTransport{transport, "Bearer " + token}, CheckRedirect: rejectMethodChangingRedirect}, nil
-}
-
-// rejectMethodChangingRedirect is a CheckRedirect function that rejects a redirect that changes the request method. If
-// a write became a GET, the response to that GET would look like a successful write.
-func rejectMethodChangingRedirect(next *http.Request, via []*http.Request) error {
-	if next.Method != via[0].Method {
-		return fmt.Errorf("the server redirects to %s, which would turn this write into a GET: use that address in --ops-url", next.URL.Host)
-	}
-	return nil
-}
-
-// bearerTransport is an http.RoundTripper that adds the Authorization header to each request.
-type bearerTransport struct {
-	http.RoundTripper
-	authorization string
-}
-
-// RoundTrip implements http.RoundTripper.
-func (b *bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", b.authorization)
-	return b.RoundTripper.RoundTrip(r)
+	return &http.Client{Transport: &bearerTransport{transport, "Bearer " + token}, CheckRedirect: checkRedirect}, nil
 }
 
 // Request describes one call to the admin API.

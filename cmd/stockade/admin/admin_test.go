@@ -16,7 +16,7 @@ func TestRedirectCannotTurnWriteIntoGet(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	c := Client{baseURLs: []string{s.URL}, http: &http.Client{CheckRedirect: rejectMethodChangingRedirect}}
+	c := Client{baseURLs: []string{s.URL}, http: &http.Client{CheckRedirect: checkRedirect}}
 	if _, err := c.Do(t.Context(), Request{Method: http.MethodPatch, Path: "/v1/skus/a"}); err == nil || !strings.Contains(err.Error(), "redirects to") {
 		t.Errorf("Do returned %v, want an error about the redirect", err)
 	}
