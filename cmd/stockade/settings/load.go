@@ -152,11 +152,12 @@ func envSource() source {
 	return src
 }
 
-// flagSource returns the setting flags that the user passed. cobra has already rejected unknown flags.
+// flagSource returns the setting flags that the user passed. cobra has already rejected unknown flags. A command's own
+// flag is not a setting, even if another command has a setting of the same name.
 func flagSource(flags *pflag.FlagSet) source {
 	src := source{values: make(map[string]any), describeOrigin: func(key string) string { return "flag --" + key }}
 	flags.Visit(func(f *pflag.Flag) {
-		if findSetting(f.Name) != nil || f.Name == configFileKey {
+		if _, isSetting := f.Value.(*flagValue); isSetting || f.Name == configFileKey {
 			src.values[f.Name] = f.Value.String()
 		}
 	})

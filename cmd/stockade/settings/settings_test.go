@@ -166,3 +166,21 @@ func TestUTF16TokenFile(t *testing.T) {
 		t.Errorf("Token returned %q, %v; want \"st\"", token, err)
 	}
 }
+
+// TestCommandFlagIsNotASetting covers a command's own flag that has the name of another command's setting, such as
+// --seed of "stockade bench".
+func TestCommandFlagIsNotASetting(t *testing.T) {
+	cmd := new(cobra.Command)
+	AddFlags(cmd, ForClientCommands)
+	cmd.Flags().Uint64("seed", 0, "")
+	if err := cmd.ParseFlags([]string{"--seed", "42", "--token", "secret"}); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := Load(cmd.Flags(), ForClientCommands)
+	if err != nil {
+		t.Fatalf("Load returned %v, want it to ignore --seed", err)
+	}
+	if got := loaded.Text("token"); got != "secret" {
+		t.Errorf("the token is %q, want the value of --token", got)
+	}
+}
