@@ -50,18 +50,29 @@ func (c *call) parseTimeRange(defaultLength time.Duration) (s history.RowQuery, 
 	return history.RowQuery{From: int64(from) / 1000, To: (int64(to) + 999) / 1000}, c.validationError()
 }
 
+// chooseHistoryStep returns the shortest of autoHistoryRowIntervals that divides a range of the given length into at
+// most maxAutoStepRows rows, or else the longest. Even then the response is small, because it omits intervals without
+// activity, and the history is kept for only 60 days.
+func chooseHistoryStep(seconds int64) time.Duration {
+	for _, step := range autoHistoryRowIntervals {
+		if seconds/int64(step/time.Second) <= maxAutoStepRows {
+			return step
+		}
+	}
+	return slices.Max(autoHistoryRowIntervals)
+}
+
 // getSalesHistory handles GET /v1/skus/{sku}/history.
 func getSalesHistory(c *call) error {
 	timeRange, err := c.parseTimeRange(defaultHistoryRange)
 	if err != nil {
 		return err
 	}
-	length := time.Duration(timeRange.To-timeRange.From) * time.Second
+	seconds := timeRange.To - timeRange.From // A time.Duration would overflow after 292 years.
 	timeRange.Step, _ = time.ParseDuration(c.query.Get("step") + "s")
 	if timeRange.Step == 0 {
-		at := slices.IndexFunc(autoHistoryRowIntervals, func(step time.Duration) bool { return length/step <= maxAutoStepRows })
-		timeRange.Step = autoHistoryRowIntervals[max(at, 0)]
-	} else if length/timeRange.Step > maxHistoryRows {
+		timeRange.Step = chooseHistoryStep(seconds)
+	} else if seconds/int64(timeRange.Step/time.Second) > maxHistoryRows {
 		c.addParamError("step", "is too small for this time range: the response would exceed "+strconv.Itoa(maxHistoryRows)+" rows")
 		return c.validationError()
 	}
@@ -72,7 +83,7 @@ func getSalesHistory(c *call) error {
 	current := stock.Document()
 	rowQuery := timeRange
 	rowQuery.SKU = current.SKU
-	if length/time.Second <= maxHistoryRows {
+	if seconds <= maxHistoryRows {
 		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
 	}
 	rows, unreachable := c.History.QueryTimeline(c.ctx, rowQuery, current)

@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+
+	"stockade/router/api"
+)
+
+// TestHistoryChoosesStep checks the step of a request that specifies none.
+func TestHistoryChoosesStep(t *testing.T) {
+	h := newHarness(t)
+	for until, want := range map[string]int64{
+		"2026-01-01T01:00:00Z": 1,
+		"2026-01-02T00:00:00Z": 60,
+		"2026-06-01T00:00:00Z": 3600,
+		"2027-01-01T00:00:00Z": 3600, // No step yields as few as maxAutoStepRows rows.
+		"2400-01-01T00:00:00Z": 3600, // The range does not fit in a time.Duration.
+	} {
+		response := h.do("GET", "/v1/skus/demo/history?since=2026-01-01T00:00:00Z&until="+until, "")
+		response.wantStatus(http.StatusOK)
+		var got api.History
+		if err := json.Unmarshal(response.body, &got); err != nil {
+			t.Fatal(err)
+		}
+		if got.StepSeconds != want {
+			t.Errorf("the history until %s has a step of %d seconds, want %d", until, got.StepSeconds, want)
+		}
+	}
+}
+
+// TestHistoryRejectsTooSmallStep includes a range that does not fit in a time.Duration.
+func TestHistoryRejectsTooSmallStep(t *testing.T) {
+	h := newHarness(t)
+	for _, until := range []string{"2026-01-03T00:00:00Z", "2400-01-01T00:00:00Z"} {
+		target := "/v1/skus/demo/history?step=1&since=2026-01-01T00:00:00Z&until=" + until
+		h.do("GET", target, "").wantStatus(http.StatusBadRequest)
+	}
+}
