@@ -162,11 +162,12 @@ func (r *benchmarkRun) applyDefaults() {
 	}
 	r.initialUnitsPerSKU = c.Stock
 	if r.initialUnitsPerSKU == 0 {
-		rate := c.Rate
+		reservationsPerSecond := c.Rate
 		if c.Arrivals == ClosedLoop {
-			rate = assumedClosedLoopRate
+			reservationsPerSecond = assumedClosedLoopRate * float64(c.BatchSize)
 		}
-		r.initialUnitsPerSKU = w.defaultStock(expectedRequests(rate, c.Duration, w.rateProfile) * float64(c.BatchSize) / float64(c.SKUs))
+		reservations := expectedRequests(reservationsPerSecond, c.Duration, w.rateProfile)
+		r.initialUnitsPerSKU = w.defaultStock(reservations / float64(c.SKUs))
 	}
 	r.result.Settings = Settings{
 		Workload: w.Name, Arrivals: c.Arrivals, Rate: c.Rate, Connections: c.Connections, Duration: c.Duration.Seconds(),

@@ -248,3 +248,29 @@ func TestValidateConfig(t *testing.T) {
 		t.Errorf("Validate returned %v for the default configuration, want nil", c.Validate())
 	}
 }
+
+// TestDefaultStockWithBatches checks that the sellout workload has one unit for every 100 reservations. The rate of
+// an open loop counts reservations, whereas the assumed rate of a closed loop counts requests.
+func TestDefaultStockWithBatches(t *testing.T) {
+	sellout, err := findWorkload("sellout")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, tt := range map[string]struct {
+		load      LoadConfig
+		batchSize int
+		want      int64
+	}{
+		"open loop":                {LoadConfig{Arrivals: Constant, Rate: 5000}, 1, 50},
+		"open loop with batches":   {LoadConfig{Arrivals: Constant, Rate: 5000}, 20, 50},
+		"closed loop":              {LoadConfig{Arrivals: ClosedLoop}, 1, 100},
+		"closed loop with batches": {LoadConfig{Arrivals: ClosedLoop}, 20, 2000},
+	} {
+		r := &benchmarkRun{cfg: Config{LoadConfig: tt.load, BatchSize: tt.batchSize}, workload: sellout}
+		r.cfg.Duration = time.Second
+		r.applyDefaults()
+		if r.initialUnitsPerSKU != tt.want {
+			t.Errorf("%s: the default stock is %d, want %d", name, r.initialUnitsPerSKU, tt.want)
+		}
+	}
+}
