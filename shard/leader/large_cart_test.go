@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
 
@@ -120,6 +121,40 @@ func TestLargeCartDoesNotFillTheLevelCache(t *testing.T) {
 				}
 			}, withLevels)
 		})
+	}
+}
+
+// TestTransferSharesItsLogEntryWithOneLargeCart has three large carts wait for the same SKU.
+func TestTransferSharesItsLogEntryWithOneLargeCart(t *testing.T) {
+	const carts = 3
+	var mostInOneEntry atomic.Int64
+	recordBatches := func(s *simShard, _ *Config) {
+		s.intercept = func(item *raftfsm.Item) bool {
+			if size := int64(len(item.BatchWith)); size > 0 {
+				mostInOneEntry.Store(max(mostInOneEntry.Load(), size))
+			}
+			return false
+		}
+	}
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
+		lines := c.createCart(33, 100).Lines
+		var responses []<-chan shardrpc.Response
+		for i := range lines {
+			lines[i].Quantity = 1
+		}
+		for n := range carts {
+			cart := newReserve(n, "", 0)
+			cart.Lines = lines
+			responses = append(responses, c.shards[0].propose(cart, shardrpc.DefaultTimeout, 0))
+		}
+		for _, response := range responses {
+			if result := decodeApplied(t, <-response); result.Code != allocator.CodeOK {
+				t.Errorf("a cart returned %v, want success", result.Code)
+			}
+		}
+	}, recordBatches)
+	if got := mostInOneEntry.Load(); got != 1 {
+		t.Errorf("a transfer shared its log entry with %d carts, want 1", got)
 	}
 }
 

@@ -135,12 +135,23 @@ func (pl *puller) logItemFor(id waitqueue.EntryID, r *queuedRequest) *raftfsm.It
 }
 
 // itemsServedByTransfer returns the log items of the queued requests that an encoded TransferIn can serve. The
-// caller proposes them in the same log entry as the transfer.
+// caller proposes them in the same log entry as the transfer. They include at most one large cart, so that the entry
+// is quick to apply. Further large carts are proposed separately, and wait again if they overtake the transfer.
 func (pl *puller) itemsServedByTransfer(command []byte) (served []*raftfsm.Item) {
+	hasLargeCart := false
 	for _, a := range pl.queues.onIncomingTransfer(command) {
-		if r := a.Request.(*queuedRequest); pl.keepIfCallerConnected(a.EntryID, r) {
-			served = append(served, pl.logItemFor(a.EntryID, r))
+		r := a.Request.(*queuedRequest)
+		if !pl.keepIfCallerConnected(a.EntryID, r) {
+			continue
 		}
+		item := pl.logItemFor(a.EntryID, r)
+		isLargeCart := waitqueue.IsLargeCart(r.needs)
+		if isLargeCart && hasLargeCart {
+			pl.Replica.Submit(item)
+			continue
+		}
+		hasLargeCart = hasLargeCart || isLargeCart
+		served = append(served, item)
 	}
 	return served
 }
