@@ -26,8 +26,9 @@ func (h *warehouse) restock() {
 func (h *warehouse) adjust() {
 	sku, q := h.drawSKU(), allocator.Quantity(h.rnd.IntN(6)-3)
 	if q = max(q, -h.shelf[sku]); q != 0 {
-		c := &allocator.Adjust{Key: h.nextKey(), SKU: sku, Delta: q, At: h.now}
-		h.recordEvent(&physicalEvent{simCommand: simCommand{description: fmt.Sprintf("%+d %s", q, sku), shard: h.anchor(sku), cmd: c}, shelfChange: unitsBySKU{sku: q}})
+		c := &allocator.Adjust{Key: h.nextKey(), SKU: sku, Delta: q, At: h.now, AllowNegative: q < 0 && h.rnd.IntN(2) == 0}
+		what := fmt.Sprintf("%+d %s, allows negative stock %v", q, sku, c.AllowNegative)
+		h.recordEvent(&physicalEvent{simCommand: simCommand{description: what, shard: h.anchor(sku), cmd: c}, shelfChange: unitsBySKU{sku: q}})
 	}
 }
 
@@ -69,6 +70,7 @@ func (h *warehouse) move() {
 
 func (h *warehouse) policy(sku allocator.SKU) allocator.Policy {
 	p := allocator.Policy{MaxPerBuyer: h.buyerLimits[sku], BackorderLimit: h.backorderLimits[sku], MaxTTL: 3 * day}
+	p.Untracked = sku == postage
 	if sku == "shirt" {
 		p.SafetyStock, p.MaxReservationLifetime = 2, shirtMaxHold
 	}
@@ -126,7 +128,9 @@ type simOrder struct {
 	changedSinceCheck bool       // An action has changed the order since the previous step.
 	filled            bool       // The order has received its last backordered unit.
 
-	exchanged bool
+	exchanged         bool
+	shippedWithoutKey bool
+	cancellation      *physicalEvent // The latest canceled shipment, if any.
 }
 
 func (o *simOrder) id() allocator.ReservationID { return o.ids[len(o.ids)-1] }
@@ -185,6 +189,7 @@ func (h *warehouse) drawCart() unitsBySKU {
 	if h.rnd.IntN(3) == 0 {
 		cart[h.drawSKU()] = 1
 	}
+	h.addPostageAndParts(cart)
 	return cart
 }
 
@@ -261,7 +266,7 @@ func (h *warehouse) pay() {
 		c.IfMatch = o.revision
 	}
 	if h.rnd.IntN(3) == 0 {
-		c.Lines = h.drawSubset(o.cart, warehouseSKUs...).lines()
+		c.Lines = h.drawSubset(o.cart, h.drawOrderSKUs()...).lines()
 	}
 	h.confirm(o, c)
 }
@@ -369,8 +374,8 @@ func (h *warehouse) hasUnreportedEvents(o *simOrder) bool {
 
 // shipParcel ships a part of an order.
 func (h *warehouse) shipParcel() {
-	if o := h.drawOrder(h.isRecentSale); o != nil {
-		h.shipUnits(o, h.drawSubset(o.unshipped(), "outlet", "shirt"))
+	if o := h.drawSale(anySale); o != nil {
+		h.shipUnits(o, h.drawSubset(o.unshipped(), h.drawParcelSKUs()...))
 	}
 }
 
@@ -383,6 +388,7 @@ func (h *warehouse) shipUnits(o *simOrder, box unitsBySKU) *physicalEvent {
 	c := &allocator.Ship{Key: h.nextKey(), KeyTime: h.now, ID: o.id(), Lines: box.lines(), At: h.now}
 	if whole && h.rnd.IntN(2) == 0 {
 		c = &allocator.Ship{ID: o.id(), At: h.now}
+		o.shippedWithoutKey = true
 	}
 	f := &physicalEvent{simCommand: simCommand{description: fmt.Sprintf("%s leaves: %v", o.name, box.lines()), shard: o.shard, cmd: c}, order: o, shelfChange: box.negated(), committedChange: box.negated()}
 	h.recordEvent(f)
@@ -395,7 +401,7 @@ func (h *warehouse) shipBeforeConfirm() {
 	if o == nil || h.extendOrder(o) <= h.now+minute {
 		return
 	}
-	f := h.shipUnits(o, h.drawSubset(o.cart, "outlet", "shirt"))
+	f := h.shipUnits(o, h.drawSubset(o.cart, h.drawParcelSKUs()...))
 	if f == nil {
 		return
 	}
@@ -451,7 +457,7 @@ func (h *warehouse) reportTrucks() {
 
 // returnShipped returns shipped units of an order. Some returns are written off.
 func (h *warehouse) returnShipped() {
-	o := h.drawOrder(h.isRecentSale)
+	o := h.drawSale(anySale)
 	if o == nil {
 		return
 	}
@@ -474,14 +480,14 @@ func (h *warehouse) returnShipped() {
 
 // damageSoldUnits writes off units that are sold but not shipped.
 func (h *warehouse) damageSoldUnits() {
-	o := h.drawOrder(h.isRecentSale)
+	o := h.drawSale(anySale)
 	if o == nil {
 		return
 	}
 	if sale, _ := h.shards[o.shard].ReservationOrReceipt(o.id()); len(sale.Backordered) > 0 {
 		return // Backordered units cannot be written off, even if their restock is only reported late.
 	}
-	broken := h.drawSubset(o.unshipped(), "outlet", "shirt")
+	broken := h.drawSubset(o.unshipped(), h.drawParcelSKUs()...)
 	if len(broken) == 0 {
 		return
 	}
@@ -494,11 +500,11 @@ func (h *warehouse) damageSoldUnits() {
 // cancelUnshipped cancels an unshipped part of an order. This is a request rather than a physical event, so it is
 // never reported late.
 func (h *warehouse) cancelUnshipped() {
-	o := h.drawOrder(h.isRecentSale)
+	o := h.drawSale(anySale)
 	if o == nil {
 		return
 	}
-	less := h.drawSubset(o.unshipped(), warehouseSKUs...)
+	less := h.drawSubset(o.unshipped(), h.drawOrderSKUs()...)
 	if len(less) == 0 {
 		return
 	}

@@ -56,11 +56,12 @@ func (h *warehouse) extendOrder(o *simOrder) allocator.Millis {
 
 // exchange adds, removes or replaces units of an order that has unshipped units.
 func (h *warehouse) exchange() {
-	o := h.drawOrder(func(o *simOrder) bool { return h.isRecentSale(o) && len(o.unshipped().lines()) > 0 })
+	o := h.drawSale(func(o *simOrder) bool { return len(o.unshipped().lines()) > 0 })
 	if o == nil {
 		return
 	}
-	more, less := h.drawCart(), h.drawSubset(o.unshipped(), h.drawSKU())
+	more := h.drawCart()
+	less := h.drawSubset(o.unshipped(), append([]allocator.SKU{h.drawSKU()}, h.drawParts()...)...)
 	maps.DeleteFunc(more, func(sku allocator.SKU, _ allocator.Quantity) bool { return less[sku] > 0 })
 	if len(more)+len(less) == 0 {
 		return
@@ -84,6 +85,14 @@ func (h *warehouse) exchange() {
 		grows := h.sumLimitGroup(r.SKU, more) - h.sumLimitGroup(r.SKU, less)
 		if has := h.buyerUnitsInGroup(o.buyer, r.SKU, true); len(h.shards) == 1 && !h.hasUnreportedEvents(nil) && has+grows <= r.Limit {
 			h.failf(string(r.SKU), "%s was rejected, although its buyer has only %d units of the limit of %d", o.name, has, r.Limit)
+		}
+	case allocator.CodeExchangeExceedsCartLimits:
+		skus := maps.Clone(more)
+		for _, l := range h.readReservation(o).Lines {
+			skus[l.SKU] = l.Quantity
+		}
+		if len(skus) <= allocator.MaxLines {
+			h.failf(o.name, "the exchange was rejected as too large with %d lines, want up to %d", len(skus), allocator.MaxLines)
 		}
 	case allocator.CodeInsufficientStock, allocator.CodeSKUPaused, allocator.CodeBuyerCountedElsewhere:
 	default:

@@ -13,13 +13,15 @@ package ledger_test
 //   - An order is confirmed at most once, and no buyer exceeds a limit.
 //   - A retry of an accepted command changes nothing.
 //
-// warehouse_actions_test.go contains the actions, warehouse_backorder_test.go the backorders and waitlists, and
-// warehouse_product_test.go the limit groups and exchanges.
+// warehouse_actions_test.go contains the actions, warehouse_backorder_test.go the backorders and waitlists,
+// warehouse_product_test.go the limit groups and exchanges, warehouse_shipments_test.go the canceled shipments, and
+// warehouse_catalog_test.go the untracked SKU and the large carts.
 
 import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -61,7 +63,7 @@ func (u unitsBySKU) negated() unitsBySKU {
 
 // lines converts the positive quantities to the lines of a command.
 func (u unitsBySKU) lines() (lines []allocator.Line) {
-	for _, sku := range warehouseSKUs {
+	for _, sku := range slices.Sorted(maps.Keys(u)) {
 		if u[sku] > 0 {
 			lines = append(lines, allocator.Line{SKU: sku, Quantity: u[sku]})
 		}
@@ -97,6 +99,7 @@ type warehouse struct {
 	network []packet
 	now     allocator.Millis
 	keys    uint32
+	parts   []allocator.SKU // The SKUs that make carts large.
 
 	shelf           unitsBySKU // The units that are physically in the warehouse.
 	committed       unitsBySKU // The committed units, according to the reported events.
@@ -156,9 +159,15 @@ func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 	for _, sku := range warehouseSKUs {
 		h.shelf[sku] = 10
 		c := &allocator.PutSKU{Key: h.nextKey(), SKU: sku, Policy: h.policy(sku), HasOnHand: true, OnHand: 10}
-		h.events = append(h.events, &physicalEvent{simCommand: simCommand{"the first 10 " + string(sku), h.anchor(sku), c, h.now}, shelfChange: unitsBySKU{sku: 10}})
-		h.report(h.events[len(h.events)-1])
+		if sku == "outlet" && h.rnd.IntN(4) == 0 { // The previous system had wrong books.
+			c.OnHand = -3
+		}
+		creation := simCommand{fmt.Sprintf("the first %d %s", c.OnHand, sku), h.anchor(sku), c, h.now}
+		h.events = append(h.events, &physicalEvent{simCommand: creation, shelfChange: unitsBySKU{sku: c.OnHand}})
+		h.mustReport(h.events[len(h.events)-1])
 	}
+	h.createPostage()
+	h.createParts()
 	return h
 }
 
@@ -168,7 +177,7 @@ func (h *warehouse) step() {
 		h.placeOrder, h.placeOrder, h.placeOrder, h.retryReserve, h.retryReserve, h.pay, h.pay, h.pay, h.change, h.cancel, h.extend,
 		h.shipParcel, h.shipParcel, h.shipParcel, h.shipBeforeConfirm, h.shipTruck, h.returnShipped, h.returnShipped, h.cancelUnshipped, h.damageSoldUnits,
 		h.restock, h.restock, h.adjust, h.loseUnits, h.countRandomShelf, h.move, h.changeBuyerLimit, h.pause, h.fillRecordPages, h.restart, h.changeBackorderLimit, h.joinWaitlist,
-		h.exchange, h.exchange, h.toggleLimitGroup,
+		h.exchange, h.exchange, h.toggleLimitGroup, h.receiveUndelivered, h.voidLabel, h.changePostageStock,
 		h.reportSomeEvents, h.reportSomeEvents, h.reportSomeEvents, h.retryAccepted, h.retryAccepted, h.retryAccepted, h.retryAccepted,
 	}
 	// The seed decides how busy the warehouse is.
@@ -217,6 +226,7 @@ func (h *warehouse) finish() {
 	h.checkBackorderSequence()
 	h.advanceTime(1)
 	h.checkReadyEvents()
+	h.checkParts()
 	sold := unitsBySKU{}
 	for _, o := range h.orders {
 		sold.add(o.unshipped(), 1)
@@ -263,6 +273,7 @@ func (h *warehouse) checkStockLevels() {
 		}
 		h.checkBackordersAndShortfall(sku, notInStock)
 	}
+	h.checkPostage()
 }
 
 // expectedOnHand returns the last reported count of a SKU plus the reported movements since, and the time of that
@@ -309,7 +320,7 @@ func (h *warehouse) recordEvent(f *physicalEvent) {
 
 // report sends the command for an event. A rejected report may be accepted later. For example, damaged units cannot
 // be removed while buyers have reserved all units. An adjustment from before the last count must be accepted,
-// because the count has already removed the units.
+// because the count has already removed the units. So must an adjustment that allows negative stock.
 func (h *warehouse) report(f *physicalEvent) {
 	if r := h.submit(f.description, f.shard, f.cmd); r.Code == allocator.CodeOK {
 		f.reported = true
@@ -318,8 +329,8 @@ func (h *warehouse) report(f *physicalEvent) {
 		}
 		h.committed.add(f.committedChange, 1)
 	} else if c, ok := f.cmd.(*allocator.Adjust); ok {
-		if _, since := h.expectedOnHand(c.SKU); f.at <= since {
-			h.failf(string(c.SKU), "%s: the adjustment precedes the last count and was rejected, want success", f.description)
+		if _, since := h.expectedOnHand(c.SKU); f.at <= since || c.AllowNegative {
+			h.failf(string(c.SKU), "%s: the adjustment was rejected with %v, want success", f.description, r.Code)
 		}
 	}
 }
@@ -406,6 +417,9 @@ func (h *warehouse) submit(what string, shard int, cmd allocator.Command) alloca
 	r := h.apply(shard, cmd)
 	if len(r.Shortages) > 0 {
 		for _, short := range r.Shortages {
+			if short.SKU == postage {
+				h.failf(string(postage), "%s: the untracked SKU has the shortage %+v, want none", what, short)
+			}
 			h.pullAllUnits(short.SKU, shard)
 		}
 		r = h.apply(shard, cmd)
@@ -531,5 +545,11 @@ func (h *warehouse) failf(subject, format string, args ...any) {
 	h.Helper()
 	story := slices.DeleteFunc(h.trace, func(line string) bool { return !strings.Contains(line, subject) })
 	story = story[max(0, len(story)-60):]
+	const shownAtEachEnd = 150 // A line about a large cart has tens of kilobytes.
+	for i, line := range story {
+		if len(line) > 2*shownAtEachEnd {
+			story[i] = line[:shownAtEachEnd] + " ... " + line[len(line)-shownAtEachEnd:]
+		}
+	}
 	h.Fatalf("seed %d: %s: %s\n%s", h.seed, subject, fmt.Sprintf(format, args...), strings.Join(story, "\n"))
 }
