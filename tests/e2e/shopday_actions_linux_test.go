@@ -37,6 +37,7 @@ var shopActions = []struct {
 	{1, (*modelShop).restock}, {1, (*modelShop).adjust}, {1, (*modelShop).countStock}, {1, (*modelShop).moveToOtherSKU},
 	{1, (*modelShop).pauseRandomSKU}, {1, (*modelShop).setPolicy}, {5, (*modelShop).retryRandomOperation},
 	{2, (*modelShop).createAnyOfOrder}, {2, (*modelShop).exchange},
+	{2, (*modelShop).cancelShipment}, {1, (*modelShop).returnToOtherSKU},
 }
 
 // runRandomAction runs one of the shopActions. It then restocks any shortfall, and resumes each paused SKU with a
@@ -96,7 +97,7 @@ func (s *modelShop) randomCart() (lines []api.Line) {
 			}
 		}
 	}
-	return lines
+	return s.maybeEnlarge(lines)
 }
 
 // randomPart returns a random, non-empty part of the given lines. It returns nil if there are no lines.
@@ -213,7 +214,7 @@ func (o *modelOrder) requestBuilder(op, key string, match int64, body map[string
 	return func() shopRequest {
 		return shopRequest{
 			path: "/v1/reservations/" + o.id + "/" + op, key: key, ifMatch: match, body: body,
-			batchPath: "/v1/actions/batch", itemFields: map[string]any{"op": op, "id": o.id},
+			batchPath: "/v1/actions/batch", itemFields: map[string]any{"op": strings.ReplaceAll(op, "-", "_"), "id": o.id},
 		}
 	}
 }

@@ -38,7 +38,8 @@ const (
 // TestShopDay simulates several days of small shops that share one cluster, once with one active shard and once
 // with three. Each shop performs random shop and warehouse operations while nodes are killed. It retries many of
 // them: concurrently, on another node, later, and on the following days, after the retention period. A model of
-// each shop predicts every response and the exact stock. Waitlists, backorders and bundles are not covered.
+// each shop predicts every response and the exact stock. Half of the shops also have large carts. Waitlists,
+// backorders and bundles are not covered.
 //
 // To simulate a night, the test kills all nodes and restarts them with clocks that are 12 hours ahead. Log time
 // follows the wall clocks if all nodes were down.
@@ -100,6 +101,9 @@ func newShopCluster(t *testing.T, seed uint64, activeShards int) *shopCluster {
 			rand:           rand.New(rand.NewPCG(seed, uint64(i+1))),
 			responseCounts: map[string]int{},
 		})
+	}
+	for i, lines := range shopCartSizes {
+		s.shops[i].largeCartLines = lines
 	}
 	return s
 }

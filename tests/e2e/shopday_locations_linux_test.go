@@ -25,7 +25,9 @@ func (b *shopModel) limitGroupOf(g *modelSKU) (skus []string) {
 func (s *modelShop) createAnyOfOrder() {
 	var places []string
 	for _, i := range s.rand.Perm(len(s.skus)) {
-		places = append(places, s.skus[i].sku)
+		if g := s.skus[i]; !g.untracked || s.rand.IntN(4) == 0 { // An untracked SKU makes a split unnecessary.
+			places = append(places, g.sku)
+		}
 	}
 	l := api.Line{AnyOf: &places, Quantity: 2 + s.rand.Int64N(6), Split: s.rand.IntN(3) > 0}
 	if !l.Split || s.rand.IntN(2) == 0 {
@@ -78,7 +80,7 @@ func (s *modelShop) checkAnyOfResponse(o *modelOrder, got shopResponse) {
 	}
 	if lines != nil {
 		code = s.rejectionCode(o, o.originalBuyer, lines)
-	} else if !slices.ContainsFunc(s.skus, func(g *modelSKU) bool { return !g.paused }) {
+	} else if !slices.ContainsFunc(*asked.AnyOf, func(sku string) bool { return !s.skuNamed(sku).paused }) {
 		code = "sku-paused"
 	}
 	if s.expectCode(got, code); code != "" || s.failed {

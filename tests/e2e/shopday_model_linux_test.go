@@ -25,6 +25,7 @@ type modelSKU struct {
 	maxPerBuyer    int64
 	inLimitGroup   bool // whether the SKU is in the shop's limit group
 	paused         bool
+	untracked      bool
 	datedCounts    bool           // whether counts use counted_at instead of booked
 	countOperation *shopOperation // the last inventory count
 }
@@ -78,9 +79,9 @@ type modelOrder struct {
 type orderLine struct {
 	units     int64 // reserved, or sold and not returned
 	withBuyer int64 // the part of units that has been shipped
-	shipped   int64 // cumulative
+	shipped   int64 // cumulative, without canceled shipments
 	returned  int64 // cumulative
-	soldDay   int   // the day of the sale, or of the last exchange that added units
+	soldDay   int   // the day of the sale, of the last exchange that added units, or of the last canceled shipment
 	// shippedByTime is true if a shipment with sold_before covered the line. Later shipments of the line have no
 	// effect.
 	shippedByTime bool
@@ -123,13 +124,23 @@ func (o *modelOrder) linesBy(quantity func(*orderLine) int64) (lines []api.Line)
 	return lines
 }
 
+// unitsWithBuyer returns the units that have been shipped and not returned.
+func (o *modelOrder) unitsWithBuyer() []api.Line {
+	return o.linesBy(func(l *orderLine) int64 { return l.withBuyer })
+}
+
 // shopModel is the expected state of one shop.
 type shopModel struct {
 	skus   []*modelSKU
+	parts  []*modelSKU // sorted by name, and not included in skus
 	orders []*modelOrder
 }
 
 func (b *shopModel) skuNamed(sku string) *modelSKU {
+	byName := func(g *modelSKU, sku string) int { return cmp.Compare(g.sku, sku) }
+	if i, isPart := slices.BinarySearchFunc(b.parts, sku, byName); isPart {
+		return b.parts[i]
+	}
 	return b.skus[slices.IndexFunc(b.skus, func(g *modelSKU) bool { return g.sku == sku })]
 }
 
@@ -142,6 +153,10 @@ func (b *shopModel) stockLevels(g *modelSKU) api.Sums {
 		} else {
 			s.Reserved += o.unitsOf(g.sku)
 		}
+	}
+	if g.untracked {
+		s.Available = untrackedAvailable
+		return s
 	}
 	free := g.onHand() - s.Reserved - s.Committed - s.SafetyStock
 	s.Available, s.Short = max(0, free), max(0, -free)
@@ -256,8 +271,29 @@ func linesOrAll(lines, all []api.Line) []api.Line {
 	return lines
 }
 
+// addMovement records a stock movement. An untracked SKU has none.
 func (g *modelSKU) addMovement(at time.Time, units int64) {
-	g.movements = append(g.movements, stockMovement{at, units})
+	if !g.untracked {
+		g.movements = append(g.movements, stockMovement{at, units})
+	}
+}
+
+// applyCanceledShipment records that the given lines, or all shipped units if there are no lines, are in the warehouse
+// again. It returns the error code if the cancellation must be rejected.
+func (b *shopModel) applyCanceledShipment(o *modelOrder, lines []api.Line, at time.Time, day int) string {
+	shipped := o.unitsWithBuyer()
+	if code := checkOrderHasUnits(o, shipped, lines); code != "" {
+		return code
+	}
+	for _, l := range linesOrAll(lines, shipped) {
+		line := o.lines[l.SKU]
+		line.withBuyer -= l.Quantity
+		line.shipped -= l.Quantity
+		line.soldDay = day
+		line.shippedByTime = false
+		b.skuNamed(l.SKU).addMovement(at, l.Quantity)
+	}
+	return ""
 }
 
 // applyReturn records a return of shipped or unshipped units, and of all such units if there are no lines. Units
@@ -279,7 +315,7 @@ func (b *shopModel) applyReturn(o *modelOrder, lines []api.Line, shipped, writeO
 		case shipped:
 			line.withBuyer -= l.Quantity
 			if !writeOff {
-				b.skuNamed(l.SKU).addMovement(at, l.Quantity)
+				b.skuNamed(cmp.Or(l.RestockSKU, l.SKU)).addMovement(at, l.Quantity)
 			}
 		case writeOff:
 			b.skuNamed(l.SKU).addMovement(at, -l.Quantity)
@@ -303,6 +339,9 @@ func (b *shopModel) applyShipSoldBefore(g *modelSKU, day int, at time.Time) {
 // applyAdjustment records a change of the on-hand level. It returns an error code instead if the change would
 // remove units that are not available.
 func (b *shopModel) applyAdjustment(g *modelSKU, units int64, at time.Time) string {
+	if g.untracked {
+		return "sku-untracked"
+	}
 	if -units > b.stockLevels(g).Available {
 		return "below-reserved"
 	}
@@ -312,5 +351,6 @@ func (b *shopModel) applyAdjustment(g *modelSKU, units int64, at time.Time) stri
 
 // String describes the order for failure messages.
 func (o *modelOrder) String() string {
-	return fmt.Sprintf("%s %s %s of %s, day %d, %v", o.key, o.id, o.status, o.buyer, o.endedDay, o.linesBy(func(l *orderLine) int64 { return l.units }))
+	lines := o.linesBy(func(l *orderLine) int64 { return l.units })
+	return fmt.Sprintf("%s %s %s of %s, day %d, %s", o.key, o.id, o.status, o.buyer, o.endedDay, abbreviate(lines))
 }

@@ -28,6 +28,7 @@ type modelShop struct {
 	shopModel
 	name           string
 	rand           *rand.Rand
+	largeCartLines int // 0 if the shop has no large carts
 	day            int // starts at 0
 	operations     []*shopOperation
 	recentRequests []string       // the last requests and responses, for failure messages
@@ -65,6 +66,7 @@ type shopOperation struct {
 	apply           func() string
 	storesRejection bool // whether a rejection is stored for the retention period
 	keyIsPurged     bool // whether the key is purged after the retention period
+	ignoresStock    bool // whether the operation must succeed at any stock level
 	day             int
 	storedRejection string
 	rejectedDay     int
@@ -90,7 +92,7 @@ func (s *modelShop) sendAndCheck(op *shopOperation) {
 	// The reservation was purged.
 	case o != nil && s.mayBePurged(o) && (got.code == rejectionByStatus[""] || got.code == "lines-exceed-reservation"):
 		o.status = ""
-	case s.mayBeStaleRejection(got.code):
+	case s.mayBeStaleRejection(got.code) && !op.ignoresStock:
 		op.storeRejection(got.code, s.day)
 	default:
 		code := op.apply()
@@ -143,7 +145,8 @@ func (s *modelShop) send(m shopRequest) shopResponse {
 	s.responseCounts[m.kind()+map[bool]string{true: ", again"}[got.replayed]+" "+got.code]++
 	body, _, _ := strings.Cut(string(got.body), `,"buckets"`)
 	s.logRequest("%s%s %s %q if %d %v: %d %v %s",
-		map[bool]string{true: "twice "}[twice], m.method, m.path, m.key, m.ifMatch, m.body, got.status, got.replayed, strings.TrimSpace(body))
+		map[bool]string{true: "twice "}[twice], m.method, m.path, m.key, m.ifMatch, abbreviate(m.body),
+		got.status, got.replayed, abbreviate(strings.TrimSpace(body)))
 	switch {
 	case !twice || got.code == other.code:
 	case s.mayBeStaleRejection(got.code): // The other node may have had newer stock levels.
@@ -269,6 +272,16 @@ func (s *modelShop) logRequest(format string, args ...any) {
 	const maxLogged = 25
 	s.recentRequests = append(s.recentRequests, fmt.Sprintf(format, args...))
 	s.recentRequests = s.recentRequests[max(0, len(s.recentRequests)-maxLogged):]
+}
+
+// abbreviate formats a value for a failure message. It omits the middle of a large cart.
+func abbreviate(value any) string {
+	const shownAtEachEnd = 400
+	text := fmt.Sprint(value)
+	if len(text) <= 2*shownAtEachEnd {
+		return text
+	}
+	return text[:shownAtEachEnd] + " ... " + text[len(text)-shownAtEachEnd:]
 }
 
 // fail reports a mismatch together with the recent requests. It reports only the first one, because later

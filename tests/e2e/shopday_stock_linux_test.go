@@ -23,30 +23,6 @@ func (g *modelSKU) requestBuilder(op, key string, body map[string]any) func() sh
 	}
 }
 
-// createSKUs creates the SKUs of the shop. It reports a shipment for each, which inventory counts require.
-func (s *modelShop) createSKUs() {
-	for _, word := range []string{"cup", "lamp", "mug"} {
-		g := &modelSKU{sku: s.name + "-" + word, datedCounts: s.rand.IntN(2) == 0}
-		units := 5 + s.rand.Int64N(10)
-		g.safetyStock, g.maxPerBuyer = s.rand.Int64N(3), []int64{0, 0, 3}[s.rand.IntN(3)]
-		s.skus = append(s.skus, g)
-		m := shopRequest{
-			method: http.MethodPut,
-			admin:  true,
-			path:   "/v1/skus/" + g.sku,
-			key:    s.newKey("new"),
-			body:   map[string]any{"on_hand": units, "safety_stock": g.safetyStock, "max_per_buyer": g.maxPerBuyer, "max_hold_seconds": longTTLSeconds},
-		}
-		put := &shopOperation{buildRequest: func() shopRequest { return m }, apply: func() string { g.addMovement(s.now(), units); return "" }}
-		s.operations = append(s.operations, put)
-		s.sendAndCheck(put)
-		s.sendAndCheck(&shopOperation{
-			buildRequest: g.requestBuilder("ship", "", map[string]any{"sold_before": longAgo}),
-			apply:        func() string { return "" },
-		})
-	}
-}
-
 // ship reports a shipment for a random order, which is sometimes not confirmed yet.
 func (s *modelShop) ship() {
 	o := s.randomOrder(func(o *modelOrder) bool { return o.id != "" && (o.isConfirmed() || s.rand.IntN(4) == 0) })
@@ -65,6 +41,53 @@ func (s *modelShop) ship() {
 		buildRequest: o.requestBuilder("ship", key, 0, body),
 		order:        o,
 		apply:        func() string { return s.applyShipment(o, lines, at()) },
+	})
+}
+
+// cancelShipment takes back some or all shipped units of a random order, which sometimes has none.
+func (s *modelShop) cancelShipment() {
+	o := s.randomOrder(func(o *modelOrder) bool { return len(o.unitsWithBuyer()) > 0 || o.id != "" && s.rand.IntN(16) == 0 })
+	if o == nil {
+		return
+	}
+	body, lines := map[string]any{}, s.randomPart(o.unitsWithBuyer())
+	if len(lines) > 0 && s.rand.IntN(3) > 0 {
+		body["lines"] = lines
+	} else {
+		lines = nil
+	}
+	at := s.randomOrderEventTime(o, body)()
+	body["happened_at"] = at
+	s.enqueue(&shopOperation{
+		buildRequest: o.requestBuilder("cancel-shipment", s.newKey("void"), 0, body),
+		order:        o,
+		apply:        func() string { return s.applyCanceledShipment(o, lines, at, s.day) },
+	})
+}
+
+// returnToOtherSKU reports a return of shipped units, some of which go into the stock of another SKU.
+func (s *modelShop) returnToOtherSKU() {
+	o := s.randomOrder(func(o *modelOrder) bool { return len(o.unitsWithBuyer()) > 0 })
+	if o == nil {
+		return
+	}
+	lines, target := s.randomPart(o.unitsWithBuyer()), s.randomSKU()
+	for i, l := range lines {
+		if l.SKU != target.sku && s.rand.IntN(len(lines)) < 2 {
+			lines[i].RestockSKU = target.sku
+		}
+	}
+	body := map[string]any{"lines": lines, "from": api.FromShipped}
+	at := s.randomOrderEventTime(o, body)
+	s.enqueue(&shopOperation{
+		buildRequest: o.requestBuilder("return", s.newKey("refund"), 0, body),
+		order:        o,
+		apply: func() string {
+			if target.untracked && slices.ContainsFunc(lines, func(l api.Line) bool { return l.RestockSKU != "" }) {
+				return "sku-untracked"
+			}
+			return s.applyReturn(o, lines, true, false, at())
+		},
 	})
 }
 
@@ -121,16 +144,23 @@ func (s *modelShop) restock() {
 	})
 }
 
-// adjust adjusts the stock of a random SKU up or down.
+// adjust adjusts the stock of a random SKU up or down. Half of the adjustments allow negative stock.
 func (s *modelShop) adjust() {
 	g, units := s.randomSKU(), s.rand.Int64N(4)-4
 	if s.rand.IntN(3) == 0 {
 		units = -units
 	}
-	s.enqueue(&shopOperation{
-		buildRequest: g.requestBuilder("adjust", s.newKey("correction"), map[string]any{"delta": units, "reason": "looked"}),
+	body := map[string]any{"delta": units, "reason": "looked"}
+	op := &shopOperation{
+		buildRequest: g.requestBuilder("adjust", s.newKey("correction"), body),
 		apply:        func() string { return s.applyAdjustment(g, units, s.now()) },
-	})
+	}
+	if !g.untracked && s.rand.IntN(2) == 0 {
+		body["delta"], body["allow_negative"] = 2*units, true
+		op.ignoresStock = true
+		op.apply = func() string { g.addMovement(s.now(), 2*units); return "" }
+	}
+	s.enqueue(op)
 }
 
 // moveToOtherSKU moves units between two random SKUs.
@@ -141,6 +171,9 @@ func (s *modelShop) moveToOtherSKU() {
 		return
 	}
 	s.enqueue(&shopOperation{buildRequest: from.requestBuilder("move", s.newKey("partner"), map[string]any{"to_sku": to.sku, "quantity": units}), storesRejection: true, apply: func() string {
+		if to.untracked {
+			return "sku-untracked"
+		}
 		code := s.applyAdjustment(from, -units, s.now())
 		if code == "" {
 			to.addMovement(s.now(), units)
@@ -154,6 +187,11 @@ func (s *modelShop) moveToOtherSKU() {
 func (s *modelShop) countStock() {
 	g := s.randomSKU()
 	switch {
+	case g.untracked:
+		s.sendAndCheck(&shopOperation{
+			buildRequest: s.countRequest(g, map[string]any{"counted": 1, "counted_at": s.now()}),
+			apply:        func() string { return "sku-untracked" },
+		})
 	case g.datedCounts && s.day == 0:
 	case g.datedCounts:
 		s.reportDatedCount(g)
@@ -217,7 +255,7 @@ func (s *modelShop) setPolicy() {
 	g, body := s.randomSKU(), map[string]any{}
 	safety, limit := s.rand.Int64N(4), []int64{0, 3, 6}[s.rand.IntN(3)]
 	shares := limit > 0 && s.rand.IntN(4) > 0
-	if s.rand.IntN(4) > 0 {
+	if g.untracked || s.rand.IntN(4) > 0 {
 		safety = g.safetyStock
 		body["max_per_buyer"] = limit
 		body["limit_group"] = map[bool]any{true: s.name}[shares]
@@ -248,16 +286,21 @@ func (s *modelShop) setPolicy() {
 	}
 }
 
-// restockShortfalls restocks each SKU that has a shortfall, by the missing units.
+// restockShortfalls restocks each SKU that has a shortfall, by the missing units. It first checks the shortfall.
 func (s *modelShop) restockShortfalls() {
 	for _, g := range s.skus {
 		if short := s.stockLevels(g).Short; short > 0 {
-			s.sendAndCheck(&shopOperation{
-				buildRequest: g.requestBuilder("restock", s.newKey("more"), map[string]any{"quantity": short}),
-				apply:        func() string { return s.applyAdjustment(g, short, s.now()) },
-			})
+			s.checkStock()
+			s.restockNow(g, short)
 		}
 	}
+}
+
+func (s *modelShop) restockNow(g *modelSKU, units int64) {
+	s.sendAndCheck(&shopOperation{
+		buildRequest: g.requestBuilder("restock", s.newKey("more"), map[string]any{"quantity": units}),
+		apply:        func() string { return s.applyAdjustment(g, units, s.now()) },
+	})
 }
 
 // checkStock checks the stock levels of all SKUs against the model.
@@ -265,6 +308,10 @@ func (s *modelShop) checkStock() {
 	for _, g := range s.skus {
 		if s.failed {
 			return
+		}
+		if g.untracked {
+			s.checkUntracked(g)
+			continue
 		}
 		var got api.Audit
 		want := s.stockLevels(g)
@@ -286,6 +333,7 @@ func (s *modelShop) checkStock() {
 // checkAll checks the stock levels, the orders and the buyers' counts against the model.
 func (s *modelShop) checkAll() {
 	s.checkStock()
+	s.checkParts()
 	for _, o := range s.orders {
 		if o.id == "" || o.status == "" || s.failed {
 			continue
