@@ -53,7 +53,8 @@ func (m *mismatch) String() string {
 	} else {
 		fmt.Fprintf(&text, "%s differs %s:\n", m.subject, m.phase)
 	}
-	for _, field := range m.fields {
+	const maxShownFields = 20 // A large cart has thousands.
+	for _, field := range m.fields[:min(len(m.fields), maxShownFields)] {
 		fmt.Fprintf(&text, "  %s: %q with one shard, %q with several\n", field, m.one[field], m.several[field])
 	}
 	return text.String()

@@ -20,6 +20,8 @@ const (
 	maxCallsPerStep = 4
 	// bundleSKU consists of one unit of the first SKU and two units of the second.
 	bundleSKU = "kit"
+	// largeCartsEvery says how often a script has large carts, which make it several times as slow.
+	largeCartsEvery = 5
 )
 
 // jsonObject is a request body.
@@ -44,10 +46,12 @@ var callKinds = []callKind{
 	{10, "exchange", (*callGenerator).exchange},
 	{8, "", (*callGenerator).ship},
 	{2, "", (*callGenerator).shipSoldBefore},
+	{10, "", (*callGenerator).cancelShipment},
 	{9, "", (*callGenerator).returnUnits},
+	{6, "", (*callGenerator).returnToOtherSKU},
 	{12, "count", (*callGenerator).returnBeforeCount},
 	{7, "", (*callGenerator).restock},
-	{3, "", (*callGenerator).adjust},
+	{5, "", (*callGenerator).adjust},
 	{7, "count", (*callGenerator).count},
 	{3, "move", (*callGenerator).move},
 	{6, "waitlist", (*callGenerator).joinWaitlist},
@@ -61,7 +65,8 @@ var callKinds = []callKind{
 // optionalFeatures are switched on or off for a whole script. A script with fewer features combines the remaining
 // ones more often, and is less likely to end early at a documented difference.
 var optionalFeatures = []string{
-	"alternatives", "backorder", "count", "exchange", "expiry", "limit", "login", "move", "pause", "waitlist",
+	"alternatives", "backorder", "count", "exchange", "expiry", "limit", "login", "move", "negative", "pause",
+	"untracked", "waitlist",
 }
 
 // A callGenerator creates the steps of a random script. It looks at the state of the cluster with one shard, so that
@@ -71,12 +76,17 @@ type callGenerator struct {
 	features map[string]bool
 	state    shopState    // before the current step
 	calls    []scriptCall // created so far
+	// largeCartLines is the number of lines of a large cart, or 0 if the script has none.
+	largeCartLines int
 }
 
 func newCallGenerator(seed uint64) *callGenerator {
 	g := &callGenerator{rand: rand.New(rand.NewPCG(seed, 0)), features: map[string]bool{}}
 	for _, feature := range optionalFeatures {
 		g.features[feature] = g.chance(60)
+	}
+	if seed%largeCartsEvery == 0 {
+		g.largeCartLines = oneOf(g, 33, 127, 128, 256) // TestDifferentialLargeCarts also has the largest cart.
 	}
 	return g
 }
@@ -90,6 +100,10 @@ func (g *callGenerator) catalogStep() scriptStep {
 			call := postCall("/v1/skus/"+sku+"/ship", jsonObject{"sold_before": "2000-01-01T00:00:00Z"})
 			step = append(step, g.withNumber(call))
 		}
+	}
+	if g.largeCartLines > 0 { // The parts have more stock than a script can sell.
+		call := newCall(http.MethodPut, "/v1/skus/"+firstParts(g.largeCartLines-1), jsonObject{"on_hand": 1000})
+		step = append(step, g.withNumber(call))
 	}
 	components := []api.Line{{SKU: shopSKUs[0], Quantity: 1}, {SKU: shopSKUs[1], Quantity: 2}}
 	return append(step, g.withNumber(newCall(http.MethodPut, "/v1/skus/"+bundleSKU, jsonObject{"components": components})))
@@ -128,7 +142,11 @@ func (g *callGenerator) takesEffectAtOnce(call scriptCall) bool {
 		return !strings.Contains(call.body, "ttl_seconds") && !g.features["backorder"]
 	case "confirm":
 		return call.body == ""
-	case "extend", "restock", "adjust", "move", "pause", "resume", http.MethodPut, http.MethodPatch:
+	case "adjust":
+		return !strings.Contains(call.body, "allow_negative")
+	case http.MethodPut:
+		return !strings.Contains(call.body, `"on_hand":-`)
+	case "extend", "restock", "move", "pause", "resume", http.MethodPatch:
 		return true
 	}
 	return false
@@ -189,6 +207,12 @@ func (g *callGenerator) create(sku string) scriptCall {
 	if g.uses("backorder", 60) {
 		body["backorder_limit"] = oneOf(g, 2, 4, 6)
 	}
+	if g.uses("negative", 20) {
+		body["on_hand"] = oneOf(g, -1, -3)
+	}
+	if g.uses("untracked", 25) {
+		body = jsonObject{"tracked": false}
+	}
 	if g.uses("limit", 50) {
 		body["max_per_buyer"] = oneOf(g, 2, 3, 5)
 		if g.chance(50) {
@@ -209,7 +233,16 @@ func (g *callGenerator) reserve() (scriptCall, bool) {
 	return postCall("/v1/reservations", body), true
 }
 
+// cart returns a small cart. In a script with large carts, it often adds parts.
 func (g *callGenerator) cart() []api.Line {
+	lines := g.smallCart()
+	if g.largeCartLines > 0 && g.chance(40) {
+		lines = append(lines, api.Line{SKU: firstParts(g.largeCartLines - len(lines)), Quantity: g.quantity()})
+	}
+	return lines
+}
+
+func (g *callGenerator) smallCart() []api.Line {
 	first, second := g.twoSKUs()
 	line := api.Line{SKU: first, Quantity: g.quantity()}
 	switch {
@@ -295,6 +328,26 @@ func (g *callGenerator) ship() (scriptCall, bool) {
 	return reservationCall(number, "ship", g.maybeDated(body)), ok
 }
 
+// cancelShipment takes back units of a reservation that has shipped, whether by reservation or by time.
+func (g *callGenerator) cancelShipment() (scriptCall, bool) {
+	number, ok := g.reservation("confirmed")
+	body := jsonObject{"happened_at": g.timePlaceholder()}
+	if g.chance(60) {
+		body["lines"] = g.randomPartOf(number)
+	}
+	shipped := len(skusIn(g.state.reservation(number), "shipped")) > 0
+	return reservationCall(number, "cancel-shipment", body), ok && (shipped || g.chance(10))
+}
+
+// returnToOtherSKU returns shipped units into the stock of another SKU.
+func (g *callGenerator) returnToOtherSKU() (scriptCall, bool) {
+	number, ok := g.reservation("confirmed")
+	lines := g.randomPartOf(number)
+	lines[0].RestockSKU = g.sku()
+	body := g.maybeDated(jsonObject{"lines": lines, "from": api.FromShipped})
+	return reservationCall(number, "return", body), ok && g.state.reservation(number).units("shipped", lines[0].SKU) > 0
+}
+
 func (g *callGenerator) returnUnits() (scriptCall, bool) {
 	number, ok := g.reservation("confirmed")
 	lines := g.randomPartOf(number)
@@ -339,6 +392,9 @@ func (g *callGenerator) restock() (scriptCall, bool) {
 
 func (g *callGenerator) adjust() (scriptCall, bool) {
 	body := jsonObject{"delta": oneOf(g, -2, -1, 1), "reason": "test"}
+	if g.uses("negative", 60) {
+		body["delta"], body["allow_negative"] = oneOf(g, -1, -3, -6), true
+	}
 	return postCall("/v1/skus/"+g.sku()+"/adjust", g.maybeDated(body)), true
 }
 
@@ -362,6 +418,8 @@ func (g *callGenerator) move() (scriptCall, bool) {
 func (g *callGenerator) patch() (scriptCall, bool) {
 	var body jsonObject
 	switch {
+	case g.uses("untracked", 10):
+		body = jsonObject{"tracked": g.chance(50)}
 	case g.uses("backorder", 35):
 		body = jsonObject{"backorder_limit": oneOf(g, 0, 2, 4)}
 	case g.uses("limit", 40):
@@ -436,7 +494,15 @@ func (g *callGenerator) skuOf(number int) string {
 
 // randomPartOf returns lines with some units of a reservation.
 func (g *callGenerator) randomPartOf(number int) []api.Line {
-	return []api.Line{{SKU: g.skuOf(number), Quantity: oneOf[int64](g, 1, 1, 1, 2)}}
+	lines := []api.Line{{SKU: g.skuOf(number), Quantity: oneOf[int64](g, 1, 1, 1, 2)}}
+	parts := 0
+	for g.state.reservation(number).units("lines", partName(parts+1)) > 0 {
+		parts++
+	}
+	if parts > 0 && g.chance(70) {
+		lines = append(lines, api.Line{SKU: firstParts(oneOf(g, parts, parts/2+1)), Quantity: 1})
+	}
+	return lines
 }
 
 // withRevision sometimes makes a call conditional on the revision of its reservation.

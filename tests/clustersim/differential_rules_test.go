@@ -92,7 +92,7 @@ func delayedEffects(c *comparison, m *mismatch) bool {
 	if someoneWaits || hasClaims(c.before.sku(sku)) || hasClaims(c.after.sku(sku)) {
 		delayed = append(delayed, "available", "in_transit", "reserved", "waiting", "backordered", "short")
 	}
-	if c.stepHas(isOperation("ship", "return", "move")) {
+	if c.stepHas(isOperation("ship", "cancel-shipment", "return", "move")) {
 		delayed = append(delayed, "available", "in_transit", "on_hand", "booked")
 	}
 	return m.onlyIn(delayed...)

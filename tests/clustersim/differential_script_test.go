@@ -21,6 +21,7 @@ import (
 // The number of a call determines its idempotency key, so a repeated line is a retry. <id:2> is the ID of the
 // reservation that call 2 created, and <time:2> is a moment just before the step that contains call 2. A line that
 // starts with "+" belongs to the same step as the line before it. A line that starts with "#" is a comment.
+// differential_parts_test.go explains the placeholder for large carts.
 type callScript []scriptStep
 
 // A scriptStep is a list of calls that are sent without letting the cluster settle in between. Each call is sent as

@@ -40,6 +40,7 @@ var (
 // A shopCluster is one of the two clusters that the differential test compares, as an HTTP client sees it.
 type shopCluster struct {
 	*cluster
+	parts int // the number of parts that exist
 
 	mu       sync.Mutex     // guards the following fields
 	requests int            // sent so far; the nodes take turns
@@ -88,6 +89,9 @@ func (s *shopCluster) run(step scriptStep, moment func(placeholder string) strin
 
 // send sends one call to the next node. It returns nil if the call refers to a reservation that was never created.
 func (s *shopCluster) send(call scriptCall) document {
+	if partsPlaceholder.MatchString(call.path) {
+		return s.sendForEachPart(call)
+	}
 	s.mu.Lock()
 	id, created := s.ids[call.reservation()]
 	h := s.hosts[s.requests%len(s.hosts)]
@@ -98,7 +102,7 @@ func (s *shopCluster) send(call scriptCall) document {
 	}
 
 	path := idPlaceholder.ReplaceAllLiteralString(call.path, id)
-	request := httptest.NewRequest(call.method, path, strings.NewReader(call.body))
+	request := httptest.NewRequest(call.method, path, strings.NewReader(expandParts(call.body)))
 	if call.body != "" {
 		request.Header.Set("Content-Type", "application/json")
 	}
@@ -163,9 +167,10 @@ func (s *shopCluster) readStock() shopState {
 	return state
 }
 
-// readAll reads the SKUs, their availability, the buyers' use of their limits, and the reservations.
+// readAll reads the SKUs and parts, the availability, the buyers' use of their limits, and the reservations.
 func (s *shopCluster) readAll() shopState {
 	state := s.readStock()
+	s.readParts(state)
 	for _, sku := range shopSKUs {
 		state["availability "+sku] = s.get("/v1/skus/" + sku + "/availability")
 		if state.sku(sku).number("max_per_buyer") == 0 {

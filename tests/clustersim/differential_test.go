@@ -30,7 +30,7 @@ var expectedCoverage = []struct {
 }{
 	{16, []string{"reservations", "waitlist", "confirm", "cancel", "change", "ship", "return"}},
 	{16, []string{"restock", "adjust", "count", "PUT", "PATCH"}},
-	{48, []string{"extend", "exchange", "move", "pause", "resume", "DELETE"}},
+	{48, []string{"extend", "exchange", "move", "pause", "resume", "DELETE", "cancel-shipment"}},
 }
 
 // TestDifferential sends the same random calls to a cluster with one active shard and to a cluster with several. It
