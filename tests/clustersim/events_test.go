@@ -79,6 +79,7 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 type eventReader struct {
 	sim    *simulation
 	cursor string
+	full   bool // whether the reader asks for large events in full
 
 	header          http.Header
 	status          int
@@ -86,6 +87,8 @@ type eventReader struct {
 	eventIDsByShard map[string][]string
 	reservations    map[string]api.Reservation
 	onHand          map[string]int64
+	truncated       int // the number of truncated events
+	longestLine     int
 }
 
 // follow reads events until ctx ends. It switches to a random host every few seconds, and when its host goes down.
@@ -113,7 +116,11 @@ func (e *eventReader) follow(ctx context.Context, rng *rand.Rand) {
 		e.header = http.Header{}
 		e.status = 0
 		e.partialLine = nil
-		request := httptest.NewRequestWithContext(readCtx, http.MethodGet, "http://"+h.name+"/v1/events?after="+url.QueryEscape(e.cursor), nil)
+		target := "http://" + h.name + "/v1/events?after=" + url.QueryEscape(e.cursor)
+		if e.full {
+			target += "&full=true"
+		}
+		request := httptest.NewRequestWithContext(readCtx, http.MethodGet, target, nil)
 		handler.ServeHTTP(e, request)
 		disconnect()
 		if e.status == http.StatusGone {
@@ -141,6 +148,7 @@ func (e *eventReader) Write(b []byte) (int, error) {
 			break
 		}
 		e.partialLine = rest
+		e.longestLine = max(e.longestLine, len(line))
 		var event api.Event
 		if err := json.Unmarshal(line, &event); err != nil {
 			e.sim.t.Errorf("decoding an event failed: %v; the line is %s", err, line)
@@ -153,6 +161,9 @@ func (e *eventReader) Write(b []byte) (int, error) {
 
 func (e *eventReader) applyEvent(event *api.Event) {
 	e.cursor = event.Cursor
+	if event.Truncated {
+		e.truncated++
+	}
 	if sku := event.Data.SKU; sku != nil {
 		e.onHand[sku.SKU] = sku.OnHand
 	}
