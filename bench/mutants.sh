@@ -53,7 +53,7 @@ model=(./allocator/ledger '(TestModel|TestScripts|TestPrecedence|TestReservePrec
 
 # The stock of one shard.
 plant "the last unit is sold twice" allocator/ledger/reserve.go \
-	'case line.Quantity <= b.accounts[accountAvailable]:' 'case line.Quantity <= b.accounts[accountAvailable]+1:' "${protocol[@]}"
+	'case line.Quantity <= b.reservableUnits():' 'case line.Quantity <= b.reservableUnits()+1:' "${protocol[@]}"
 plant "a retry reserves stock again" allocator/ledger/reserve.go \
 	'if seen {' 'if seen && cmd.KeyTime != 0 {' "${protocol[@]}"
 plant "a key reused with a different body replays the first response" allocator/ledger/reserve_replay.go \
@@ -107,9 +107,9 @@ plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go 
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
 	'max(soldAt, progress.CountsAsSoldAt) < s.at' 'soldAt < s.at' ./allocator/ledger 'TestDays$'
 plant "lines of one cart are not summed for a shared limit" allocator/ledger/limit_group.go \
-	'l.groupUnitsInOtherLines += all[i].Quantity' 'l.groupUnitsInOtherLines += 0' ./allocator/ledger 'TestDays$'
+	'totals[*group] = total + change' 'totals[*group] = total' ./allocator/ledger 'TestDays$'
 plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
-	'm.CountsAsSoldAt = max(s.clock.now, 1)' 'm.CountsAsSoldAt = 0' ./allocator/ledger 'TestDays$'
+	'l.detachFromShipmentCutoff(max(s.clock.now, 1))' 'l.detachFromShipmentCutoff(0)' ./allocator/ledger 'TestDays$'
 
 # Overload.
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
