@@ -28,7 +28,8 @@ func (h *warehouse) adjust() {
 	if q = max(q, -h.shelf[sku]); q != 0 {
 		c := &allocator.Adjust{Key: h.nextKey(), SKU: sku, Delta: q, At: h.now, AllowNegative: q < 0 && h.rnd.IntN(2) == 0}
 		what := fmt.Sprintf("%+d %s, allows negative stock %v", q, sku, c.AllowNegative)
-		h.recordEvent(&physicalEvent{simCommand: simCommand{description: what, shard: h.anchor(sku), cmd: c}, shelfChange: unitsBySKU{sku: q}})
+		adjustment := simCommand{description: what, shard: h.anchor(sku), cmd: c}
+		h.recordEvent(&physicalEvent{simCommand: adjustment, shelfChange: unitsBySKU{sku: q}})
 	}
 }
 

@@ -73,7 +73,7 @@ func (h *warehouse) addPostageAndParts(cart unitsBySKU) {
 	}
 }
 
-// drawParcelSKUs returns the SKUs that the next parcel may contain.
+// drawParcelSKUs returns the SKUs that the next shipment may contain.
 func (h *warehouse) drawParcelSKUs() []allocator.SKU {
 	return append([]allocator.SKU{"outlet", "shirt", postage}, h.drawParts()...)
 }
@@ -135,7 +135,8 @@ func (h *warehouse) checkParts() {
 	for _, sku := range h.parts {
 		all, onHand := h.totalStock(sku)
 		got := [...]allocator.Quantity{onHand, all.Reserved, all.Committed, all.Available}
-		want := [...]allocator.Quantity{h.shelf[sku], reserved[sku], committed[sku], h.shelf[sku] - reserved[sku] - committed[sku]}
+		available := h.shelf[sku] - reserved[sku] - committed[sku]
+		want := [...]allocator.Quantity{h.shelf[sku], reserved[sku], committed[sku], available}
 		if got != want {
 			h.failf(string(sku), "the on-hand, reserved, committed and available units are %v, want %v", got, want)
 		}

@@ -92,7 +92,7 @@ func (h *warehouse) exchange() {
 			skus[l.SKU] = l.Quantity
 		}
 		if len(skus) <= allocator.MaxLines {
-			h.failf(o.name, "the exchange was rejected as too large with %d lines, want up to %d", len(skus), allocator.MaxLines)
+			h.failf(o.name, "the exchange was rejected as too large, although the order would have %d lines", len(skus))
 		}
 	case allocator.CodeInsufficientStock, allocator.CodeSKUPaused, allocator.CodeBuyerCountedElsewhere:
 	default:

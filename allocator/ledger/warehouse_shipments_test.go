@@ -74,7 +74,7 @@ func (h *warehouse) receiveUndelivered() {
 	}
 }
 
-// voidLabel reports the shipment of a parcel that never leaves. The cancellation has the time of that shipment.
+// voidLabel reports a shipment that never leaves. The cancellation has the time of that shipment.
 func (h *warehouse) voidLabel() {
 	o := h.drawSaleToCancel(anySale)
 	if o == nil {

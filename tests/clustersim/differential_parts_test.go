@@ -85,7 +85,7 @@ func (s *shopCluster) readParts(state shopState) {
 	}
 }
 
-// largeCartScript takes a cart with ALL parts through its whole life. The exchange removes SOME of its lines' units.
+// largeCartScript takes a cart through its whole life. ALL stands for all its parts, and SOME for about half of them.
 // Only the last call is rejected.
 const largeCartScript = `
 1 PUT /v1/skus/ALL POLICY
@@ -118,7 +118,8 @@ func TestDifferentialLargeCarts(t *testing.T) {
 			if test.lines > 33 {
 				skipIfShort(t)
 			}
-			names := strings.NewReplacer("ALL", firstParts(test.lines), "SOME", firstParts(test.lines/2+1), "POLICY", test.policy)
+			all, some := firstParts(test.lines), firstParts(test.lines/2+1)
+			names := strings.NewReplacer("ALL", all, "SOME", some, "POLICY", test.policy)
 			script, err := parseScript(names.Replace(largeCartScript))
 			if err != nil {
 				t.Fatal(err)

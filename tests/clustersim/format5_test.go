@@ -88,7 +88,8 @@ func (c apiClient) prepareNewerRequests() []newerRequest {
 	c.mustCall(http.StatusOK, "POST", soldPath+"/ship", "parcel", jsonObject{"lines": wholesaleLines(1, 2)}, nil)
 	// This feature needs no newer format.
 	elsewhere := []api.Line{{SKU: wholesaleSKU(0), Quantity: 1, RestockSKU: wholesaleSKU(count)}}
-	c.mustCall(http.StatusOK, "POST", soldPath+"/return", "refund", jsonObject{"lines": elsewhere, "from": api.FromShipped}, nil)
+	refund := api.ReturnRequest{Lines: elsewhere, From: api.FromShipped}
+	c.mustCall(http.StatusOK, "POST", soldPath+"/return", "refund", refund, nil)
 
 	large := jsonObject{"lines": wholesaleLines(maxLinesInFormat5+1, 1)}
 	largeWithBundle := jsonObject{"lines": []api.Line{{SKU: "kit", Quantity: 1}, {SKU: wholesaleSKU(count), Quantity: 1}}}

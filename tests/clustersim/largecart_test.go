@@ -119,7 +119,8 @@ func (w *wholesaler) createSKUs() {
 
 func (w *wholesaler) forEachSKU(do func(sku string) error) {
 	w.t.Helper()
-	if err := router.InParallel(concurrentPartCalls, largestCart, func(i int) error { return do(wholesaleSKU(i)) }); err != nil {
+	err := router.InParallel(concurrentPartCalls, largestCart, func(i int) error { return do(wholesaleSKU(i)) })
+	if err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -130,12 +131,13 @@ func (w *wholesaler) retry(method, path, key string, body, into any) error {
 	deadline := time.Now().Add(retryTimeout)
 	for attempt := 0; ; attempt++ {
 		response, err := w.hosts[attempt%len(w.hosts)].call(strings.HasPrefix(path, "/v1/skus"), method, path, key, body)
-		transient := err != nil || response.status >= http.StatusInternalServerError || response.status == http.StatusTooManyRequests
+		status := response.status
+		transient := err != nil || status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
 		switch {
 		case transient && time.Now().Before(deadline):
 			<-time.After(100 * time.Millisecond)
-		case response.status/100 != 2:
-			return fmt.Errorf("%s %s returned %d %.500s (error %v), want success", method, path, response.status, response.body, err)
+		case status/100 != 2:
+			return fmt.Errorf("%s %s returned %d %.500s (error %v), want success", method, path, status, response.body, err)
 		case into == nil:
 			return nil
 		default:

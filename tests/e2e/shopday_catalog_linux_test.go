@@ -28,12 +28,14 @@ var shopCartSizes = []int{33, 127, 128, 256, 2000}
 // createSKUs creates the SKUs of the shop. It reports a shipment for each, which inventory counts require.
 func (s *modelShop) createSKUs() {
 	for _, word := range []string{"cup", "lamp", "mug", "postage"} {
-		g := &modelSKU{sku: s.name + "-" + word, datedCounts: s.rand.IntN(2) == 0, maxPerBuyer: []int64{0, 0, 3}[s.rand.IntN(3)]}
+		g := &modelSKU{sku: s.name + "-" + word, datedCounts: s.rand.IntN(2) == 0}
+		g.maxPerBuyer = []int64{0, 0, 3}[s.rand.IntN(3)]
 		body := map[string]any{"max_per_buyer": g.maxPerBuyer, "max_hold_seconds": longTTLSeconds}
 		units := 5 + s.rand.Int64N(10)
 		switch {
 		case word == "postage":
-			g.untracked, g.datedCounts = true, true
+			g.untracked = true
+			g.datedCounts = true // Otherwise, the events of its orders would never be dated.
 			body["tracked"] = false
 		case s.rand.IntN(6) == 0:
 			units = -units

@@ -221,11 +221,11 @@ func (o *modelOrder) confirm(lines []api.Line, day int) {
 	o.confirmedLines = o.linesBy(func(l *orderLine) int64 { return l.units })
 }
 
+// quantityOf returns the quantity of a SKU in lines that are sorted by SKU.
 func quantityOf(lines []api.Line, sku string) int64 {
-	for _, l := range lines {
-		if l.SKU == sku {
-			return l.Quantity
-		}
+	bySKU := func(l api.Line, sku string) int { return cmp.Compare(l.SKU, sku) }
+	if i, found := slices.BinarySearchFunc(lines, sku, bySKU); found {
+		return lines[i].Quantity
 	}
 	return 0
 }
