@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -32,6 +33,8 @@ const (
 	// idleConnTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
 	// server is closing.
 	idleConnTimeout = 90 * time.Second
+	// maxRedirects is the number of redirects after which a request fails. It is the same as in net/http.
+	maxRedirects = 10
 )
 
 // Config configures a [Client] or a [Stock]. Only Nodes is required.
@@ -59,6 +62,9 @@ type Config struct {
 	// leave its Timeout at 0, and configure certificates and redirects on it, because the settings in TLS do not
 	// apply to it. For the best throughput, restrict its transport to HTTP/1.1 and raise MaxIdleConnsPerHost.
 	HTTP *http.Client
+	// TruncateEvents makes [Client.Watch] and [Client.Events] yield events of at most 60 KiB. The event of a very
+	// large cart then has only its first lines, and has Truncated set. By default, events have all of their lines.
+	TruncateEvents bool
 }
 
 // Client creates and manages reservations, and reads availability and events, through the data port of a
@@ -68,6 +74,7 @@ type Client struct {
 	attemptTimeout     time.Duration
 	http               *http.Client
 	authorization      []string // The Authorization header, or nil if there is no token.
+	truncateEvents     bool
 	nodes              *nodeList
 	retryBudget        *retryBudget
 	reserveBatcher     batcher[api.ReserveBatchItem]
@@ -92,7 +99,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
-		nodes: nodes, retryBudget: newRetryBudget(time.Now()),
+		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		largeRequestSlots: make(chan struct{}, maxLargeRequestsInFlight),
 	}
@@ -123,7 +130,7 @@ func New(cfg Config) (*Client, error) {
 // newDefaultHTTPClient returns the HTTP client that is used if Config.HTTP is nil.
 func newDefaultHTTPClient(t *tls.Config) *http.Client {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	return &http.Client{CheckRedirect: blockMethodChangingRedirect, Transport: &http.Transport{
+	return &http.Client{CheckRedirect: checkRedirect, Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         dialer.DialContext,
 		TLSClientConfig:     offerOnlyHTTP1(t),
@@ -144,11 +151,14 @@ func offerOnlyHTTP1(original *tls.Config) *tls.Config {
 	return config
 }
 
-// blockMethodChangingRedirect stops a redirect that would turn a write into a GET request. The response to the GET
-// would be mistaken for the result of the write.
-func blockMethodChangingRedirect(next *http.Request, via []*http.Request) error {
+// checkRedirect enforces maxRedirects, and stops a redirect that would turn a write into a GET request. The response
+// to the GET would be mistaken for the result of the write.
+func checkRedirect(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
 		return http.ErrUseLastResponse
+	}
+	if len(via) >= maxRedirects {
+		return fmt.Errorf("stopped after %d redirects", maxRedirects)
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ var errEventTooLarge = fmt.Errorf("an event exceeds %d bytes", maxEventBytes)
 
 // Watch returns an iterator over the cluster's events. If after is empty, the stream starts now. If after is
 // [Present], it starts with a snapshot. Otherwise, it resumes after the event with that cursor. Events
-// have all of their lines, and are never truncated.
+// have all of their lines, unless [Config.TruncateEvents] is set.
 //
 // If a node fails, Watch continues on another node without losing or duplicating changes. The iterator ends
 // by yielding an empty event and an error in these cases:
@@ -64,12 +64,16 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 // stream starts with a checkpoint, and has one about every 15 seconds while it is idle.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
+		extraQuery := "&full=true"
+		if c.truncateEvents {
+			extraQuery = ""
+		}
 		initialCursor := after
 		var n *node
 		for failures := 0; ; failures++ {
 			cursorBefore := after
 			n = c.nodes.pick(time.Now(), n)
-			more, err := readEvents(ctx, c, n, &after, "&full=true", yield)
+			more, err := readEvents(ctx, c, n, &after, extraQuery, yield)
 			if rejectsFullEvents(err) {
 				more, err = readEvents(ctx, c, n, &after, "", yield)
 			}
