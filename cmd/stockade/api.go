@@ -70,15 +70,18 @@ func callAPI(cmd *cobra.Command, r admin.Request) ([]byte, error) {
 	return sendAndTranslateError(cmd, client, r)
 }
 
-// callDataPort is like callAPI, but sends the request to the data port of a live node.
-func callDataPort(cmd *cobra.Command, r admin.Request) ([]byte, error) {
+// callDataPort is like callAPI, but sends the request to one of the data ports at addrs. If addrs is empty, it uses
+// the data port of a live node.
+func callDataPort(cmd *cobra.Command, addrs []string, r admin.Request) ([]byte, error) {
 	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := fetchDataPortAddrs(cmd)
-	if err != nil {
-		return nil, err
+	if len(addrs) == 0 {
+		addrs, err = fetchDataPortAddrs(cmd)
+		if err != nil {
+			return nil, err
+		}
 	}
 	client, err := admin.NewForDataPorts(loaded, addrs)
 	if err != nil {

@@ -212,7 +212,7 @@ func checkSKUCommandErrors(t *testing.T) {
 		{[]string{"restock", "shoes", "0"}, "invalid-request", []string{"UNITS must be"}},
 		{[]string{"restock", "shoes", "1", "--idempotency-key", "a b"}, "invalid-request", []string{"--idempotency-key must be"}},
 		{
-			[]string{"adjust", "shoes", "--delta", "-1000", "--reason", "fire", "--allow-negative=false"}, "below-reserved",
+			[]string{"adjust", "shoes", "--delta", "-1000", "--reason", "fire"}, "below-reserved",
 			[]string{"Not enough available units of SKU shoes"},
 		},
 		{[]string{"buyer", "none-such", "ann"}, "sku-not-found", []string{"SKU none-such does not exist."}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
@@ -39,6 +40,10 @@ With --to, the command forwards the events to one of these destinations:
     the Standard Webhooks specification. Webhooks require --secrets and --state.
   - A file name. Each event is appended to the file as one line.
 
+Webhooks receive the event of a very large cart in a truncated form, so that no
+event exceeds 60 KiB. If the receiver accepts requests of 4 MiB, pass --full-events
+to send all lines. The other destinations always receive full events.
+
 The file in --secrets contains one secret per line: normally one, and two during a
 rotation. To generate a secret, run:
 
@@ -61,6 +66,7 @@ and another takes over if that process exits.`,
 	f.StringVar(&e.startCursor, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state (default: now, or 0 for PostgreSQL)")
 	f.StringVar(&e.secretsFile, "secrets", "", "`FILE` that contains the webhook signing secrets")
 	f.StringVar(&e.stateFile, "state", "", "`FILE` that stores the webhook's delivery progress")
+	f.BoolVar(&e.wantsFullEvents, "full-events", false, "send full events of up to 4 MiB to the webhook, instead of truncating large ones")
 	f.StringVar(&e.metricsAddr, "metrics", "", "serve /metrics on `HOST:PORT`")
 	for _, name := range []string{"to", "secrets", "state"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
@@ -76,10 +82,15 @@ const postgresTimeout = time.Minute
 type eventsCommand struct {
 	targets                                                       []string
 	destination, startCursor, secretsFile, stateFile, metricsAddr string
+	wantsFullEvents                                               bool
+}
+
+func (e *eventsCommand) isWebhook() bool {
+	return strings.HasPrefix(e.destination, "https://") || strings.HasPrefix(e.destination, "http://")
 }
 
 func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
-	isWebhook := strings.HasPrefix(e.destination, "https://") || strings.HasPrefix(e.destination, "http://")
+	isWebhook := e.isWebhook()
 	switch {
 	case isWebhook != (e.secretsFile != "") || isWebhook != (e.stateFile != ""):
 		return usageErrorf(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
@@ -150,7 +161,10 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	if err != nil {
 		return nil, err
 	}
-	if c, err = client.New(client.Config{Nodes: e.targets, TLS: tlsConfig, Token: token}); err != nil {
+	// A receiver that rejects a large event would block the later events of the same order.
+	truncate := e.isWebhook() && !e.wantsFullEvents
+	c, err = client.New(client.Config{Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate})
+	if err != nil {
 		return nil, usageErrorf(cmd, "--target: %v", err)
 	}
 	return c, nil
@@ -159,6 +173,9 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 // fetchDataPortAddrs returns the data port addresses of all live nodes, which it gets from the admin API.
 func fetchDataPortAddrs(cmd *cobra.Command) (addrs []string, err error) {
 	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	if p, ok := errors.AsType[*admin.Problem](err); ok && p.Status == http.StatusForbidden {
+		return nil, fmt.Errorf("cannot list the nodes, so pass the address of a data port with --target: %w", err)
+	}
 	var cluster api.Cluster
 	if err == nil {
 		err = decodeResponse(body, &cluster)

@@ -23,10 +23,9 @@ func TestRequestFieldsByFormat(t *testing.T) {
 		{"sku import --existing count " + counts, "exported_at", false, true},
 		{"sku import " + tracked, "tracked", false, true},
 		{"sku import " + untracked, "tracked", true, true},
-		{"sku adjust mug --reason x --delta -1", "allow_negative", false, true},
+		{"sku adjust mug --reason x --delta -1", "allow_negative", false, false},
 		{"sku adjust mug --reason x --delta -1 --allow-negative", "allow_negative", true, true},
-		{"sku adjust mug --reason x --delta -1 --allow-negative=false", "allow_negative", false, false},
-		{"sku adjust mug --reason x --delta 1", "allow_negative", false, false},
+		{"sku adjust mug --reason x --delta 1 --allow-negative", "allow_negative", false, false},
 		{"sku put mug --on-hand 1", "tracked", false, false},
 	}
 	for _, c := range cases {

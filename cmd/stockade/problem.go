@@ -39,6 +39,7 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	pairs := []string{
 		"the new ETag", "its new version",
 		"send the header Authorization: Bearer TOKEN", "set STOCKADE_TOKEN or --token",
+		"set allow_negative", "pass --allow-negative",
 		"or components.", "or --components.",
 		"or components, or set tracked to false.", "or --components, or pass --tracked=false.",
 		problems.RejectedPutKeyAdvice, "", // "sku put" generates a new key for every run

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -24,7 +25,8 @@ func newReservationCommand() *cobra.Command {
 		Long: `Show a reservation, or record its shipments and returns by hand.
 
 Shipments and returns go to the data port of a node, and need a token that may
-sell. The commands get the addresses of the data ports from the admin API.`,
+sell. The commands get the addresses of the data ports from the admin API. A
+token with a SKU prefix may not read them there, so pass --target with such a token.`,
 		Example: `  stockade reservation get "$id"
   stockade reservation ship "$id" --all`,
 	}
@@ -133,6 +135,8 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 	var key string
 	addIdempotencyKeyFlag(withAPIFlags(cmd), &key)
 	all := cmd.Flags().Bool("all", false, allUsage)
+	targets := cmd.Flags().StringSlice("target", nil,
+		"data port of a node, as `HOST:PORT` (repeatable; default: all nodes of the cluster)")
 	markFlagsDestructive(markDestructive(cmd), "all")
 	cmd.Args = cobra.MinimumNArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -143,11 +147,16 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 		if *all == (len(lines) > 0) {
 			return usageErrorf(cmd, "pass either SKU=UNITS arguments or --all")
 		}
+		for _, target := range *targets {
+			if _, _, err := net.SplitHostPort(target); err != nil || strings.Contains(target, "/") {
+				return usageErrorf(cmd, "invalid value %q for --target: must be HOST:PORT", target)
+			}
+		}
 		body, err := buildBody(lines)
 		if err != nil {
 			return err
 		}
-		response, err := callDataPort(cmd, admin.Request{
+		response, err := callDataPort(cmd, *targets, admin.Request{
 			Method: http.MethodPost, Path: reservationPath(args[0]) + "/" + cmd.Name(),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
 		})

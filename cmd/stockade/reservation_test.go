@@ -36,8 +36,8 @@ func TestWarehouseCommands(t *testing.T) {
 
 	expect(exitOK, "sku put owed --on-hand -3", "shortfall 3")
 	expect(exitOK, "sku put vase --on-hand 1", "on hand 1")
-	expect(exitError, "sku adjust vase --delta -2 --reason broken --allow-negative=false", "--allow-negative")
-	expect(exitOK, "sku adjust vase --delta -2 --reason broken", "shortfall 1")
+	expect(exitError, "sku adjust vase --delta -2 --reason broken", "pass --allow-negative")
+	expect(exitOK, "sku adjust vase --delta -2 --reason broken --allow-negative", "shortfall 1")
 	expect(exitError, "sku bulk vase --delta -1", "pass --allow-negative")
 	expect(exitOK, "sku bulk vase --delta -1 --allow-negative", "1 of 1 SKUs changed")
 
@@ -49,6 +49,9 @@ func TestWarehouseCommands(t *testing.T) {
 	cart := api.ReserveRequest{Lines: []api.Line{{SKU: "hat:leeds", Quantity: 3}, {SKU: "postage", Quantity: 1}}}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", cart).Decode(t, &order)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	expect(exitOK, "sku audit postage", "balanced: stock not tracked, 0 reserved, 1 committed")
+	expect(exitOK, "sku put ebook --on-hand 0 --backorder-limit 1000000000", "on hand 0")
+	expect(exitOK, "sku audit ebook", "balanced: 0 on hand")
 	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0")
 	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0")
 	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york", "hat:leeds 2 2 1 0")
@@ -59,12 +62,23 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku import --existing policy,count "+testfile.Write(t, "same.csv", export), "1 already up to date")
 	expect(exitOK, "sku import "+testfile.Write(t, "copy.csv", strings.Replace(export, "postage", "voucher", 1)), "1 created")
 	expect(exitOK, "sku get voucher --strong", "stock not tracked")
+
+	// A token with a SKU prefix may not read the cluster's status, which has the addresses of the data ports.
+	cart.Lines = cart.Lines[:1]
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k2", cart).Decode(t, &order)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	adminToken := " --token " + expect(exitOK, "token create owner --role admin", "")
+	sellToken := " --token " + expect(exitOK, "token create hats --role sell --sku-prefix hat:"+adminToken, "")
+	expect(exitError, "reservation ship "+order.ID+" --all"+sellToken, "pass the address of a data port with --target")
+	expect(exitOK, "reservation ship "+order.ID+" --all --target "+r.addrs.HTTP+sellToken, "hat:leeds 3 3 0 0")
+	expect(exitOK, "reservation get "+order.ID+sellToken, "hat:leeds 3 3 0 0")
 }
 
 func TestOrderActionUsage(t *testing.T) {
 	for commandLine, want := range map[string]string{
 		"ship r-1":                           "either SKU=UNITS arguments or --all",
 		"ship r-1 lamp=1 --all":              "either SKU=UNITS arguments or --all",
+		"ship r-1 --all --target 127.0.0.1":  "must be HOST:PORT",
 		"return r-1 lamp=0":                  "a positive number of units",
 		"return r-1 lamp":                    "such as lamp=2",
 		"return r-1 --all --restock-sku hat": "exactly one SKU=UNITS argument",

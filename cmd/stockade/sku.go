@@ -139,29 +139,23 @@ func newSKUAdjustCommand() *cobra.Command {
 		Short: "Adjust a SKU's stock up or down",
 		Long: `Adjust a SKU's stock up or down, for example after units were found or damaged.
 
-A loss is recorded even if it exceeds the available stock. The sale then stops, and
-the excess becomes a shortfall, which incoming stock covers first. To reject such a
-loss instead, pass --allow-negative=false. A cluster whose format version is below
-6 always rejects it.`,
-		Example: "  stockade sku adjust demo --delta -3 --reason \"damaged in transit\"",
-		Args:    cobra.ExactArgs(1),
+By default, a loss that exceeds the available stock is rejected. For units that are
+already gone, pass --allow-negative, which requires format version 6. The sale then
+stops, and the excess becomes a shortfall, which incoming stock covers first.`,
+		Example: `  stockade sku adjust demo --delta 2 --reason found
+  stockade sku adjust demo --delta -3 --reason damaged --allow-negative`,
+		Args: cobra.ExactArgs(1),
 	})
 	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add; a negative number removes units")
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that explains the adjustment")
-	allowNegative := cmd.Flags().Bool("allow-negative", true, allowNegativeUsage)
+	allowNegative := cmd.Flags().Bool("allow-negative", false, allowNegativeUsage)
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addIdempotencyKeyFlag(cmd, &key)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.Delta == 0 || body.Reason == "" {
 			return usageErrorf(cmd, "--delta and --reason are required, and --delta must not be 0")
 		}
 		body.AllowNegative = *allowNegative && body.Delta < 0
-		if body.AllowNegative && !cmd.Flags().Changed("allow-negative") {
-			body.AllowNegative, err = clusterUsesFormat6(cmd)
-			if err != nil {
-				return err
-			}
-		}
 		return fetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/adjust"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,

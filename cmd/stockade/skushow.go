@@ -218,6 +218,16 @@ func formatSaleWindow(sku *api.SKU) string {
 	return strings.Join(words, ", ")
 }
 
+// isAuditOfUntrackedSKU reports whether a reconciliation has the nominal availability of an untracked SKU. The
+// available units of a tracked SKU are always on its shards, even if they are backorders.
+func isAuditOfUntrackedSKU(audit *api.Audit) bool {
+	var onShards int64
+	for _, s := range audit.Shards {
+		onShards += s.Available
+	}
+	return audit.Available == allocator.UntrackedAvailable && onShards < audit.Available
+}
+
 func showReconciliation(w io.Writer, audit *api.Audit) {
 	fmt.Fprintf(w, "SHARD\tIN\tOUT\tUNSOLD\tCOMMITTED\tAVAILABLE\tRESERVED\tSAFETY STOCK\tWAITING\n")
 	for _, s := range audit.Shards {
@@ -230,6 +240,10 @@ func showReconciliation(w io.Writer, audit *api.Audit) {
 	}
 	if audit.SoldOut {
 		verdict += ", sold out"
+	}
+	if isAuditOfUntrackedSKU(audit) {
+		fmt.Fprintf(w, "\n%s: stock %s, %d reserved, %d committed\n", verdict, notTracked, audit.Reserved, audit.Committed)
+		return
 	}
 	fmt.Fprintf(w, "\n%s: %d on hand = %d available + %d reserved + %d committed + %d in transit + %d safety stock", verdict,
 		audit.OnHand, audit.Available, audit.Reserved, audit.Committed, audit.InTransit, audit.SafetyStock)
