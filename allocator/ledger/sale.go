@@ -170,9 +170,14 @@ func (sale *loadedSale) hasUnshippedUnits() bool {
 	return slices.ContainsFunc(sale.lines, func(l saleLine) bool { return allocator.Quantity(*l.units) > l.shipped })
 }
 
-// orderFlags returns the flags that mark the sale as a pre-order or as exchanged. See records.LineProgress.OrderFlags.
+// orderFlags returns the stored flags that mark the sale as a pre-order or as exchanged. It takes them from the first
+// line that has progress, because a line that an exchange has just added has none yet.
 func (sale *loadedSale) orderFlags() uint8 {
-	return sale.lines[0].progress.OrderFlags()
+	progress := readProgress(*sale.pageLineProgress, sale.indexInPage)
+	if !progress.hasEntries() {
+		return 0
+	}
+	return progress.rest[0].OrderFlags()
 }
 
 // setSaleResult adds the current state of a sale to the result.
