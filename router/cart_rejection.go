@@ -52,12 +52,19 @@ func (c *cartSearch) flexibleLineOf(sku allocator.SKU) *cartLine {
 }
 
 // shortagesOfCandidates returns a shortage for each candidate of the lines, followed by the shortages of other SKUs
-// that the shard has reported.
+// that the shard has reported. It lists each SKU once, and stops at allocator.MaxLines shortages.
 func (c *cartSearch) shortagesOfCandidates(lines []*cartLine, reported []allocator.Shortage) (all []allocator.Shortage) {
+	listed := make(map[allocator.SKU]bool)
+	add := func(short allocator.Shortage) {
+		if !listed[short.SKU] && len(all) < allocator.MaxLines {
+			listed[short.SKU] = true
+			all = append(all, short)
+		}
+	}
 	covered := make(map[string]bool)
 	for _, line := range lines {
 		for _, candidate := range line.candidates {
-			all = append(all, c.shortageOf(line, candidate))
+			add(c.shortageOf(line, candidate))
 			for sku := range c.supply.partsOf(candidate) {
 				covered[sku] = true
 			}
@@ -65,7 +72,7 @@ func (c *cartSearch) shortagesOfCandidates(lines []*cartLine, reported []allocat
 	}
 	for _, short := range reported {
 		if !covered[string(short.SKU)] {
-			all = append(all, short)
+			add(short)
 		}
 	}
 	return all

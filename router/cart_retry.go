@@ -44,6 +44,11 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 // needsFinalAttempt reports whether the shard must store the request's rejection. See cartAttempt.isFinal.
 func (c *cartSearch) needsFinalAttempt() bool { return c.command.Kind() != allocator.KindReserve }
 
+// dependsOnStock reports whether the stock can affect the next attempt. Otherwise, only the components of bundles can.
+func (c *cartSearch) dependsOnStock() bool {
+	return !c.waitUntil.IsZero() || slices.ContainsFunc(c.lines, func(line cartLine) bool { return line.isFlexible() })
+}
+
 // startCartSearch prepares the search after the first rejection. A request with only fixed lines has no search until
 // one of its SKUs turns out to be a bundle. It returns false if the command does not reserve units.
 func (p *proposal) startCartSearch() bool {
@@ -80,7 +85,12 @@ func (p *proposal) startCartSearch() bool {
 func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
 	c := p.search
 	ctx, cancel := context.WithTimeout(context.Background(), min(maxSupplyReadTime, time.Until(p.Deadline)/2))
-	p.router.readSupply(ctx, c.lines, &c.supply)
+	switch {
+	case c.dependsOnStock():
+		p.router.readSupply(ctx, c.lines, &c.supply)
+	case rejection.Code == allocator.CodeSKUHasComponents:
+		p.router.readBundles(ctx, c.attempt.lines, &c.supply)
+	}
 	cancel()
 
 	plan := planCart(c.lines, &c.supply)

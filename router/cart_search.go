@@ -13,7 +13,8 @@ import (
 // only ordinary carts, so the router proceeds as follows:
 //
 //  1. It proposes the first candidate of each line. A success or a replay therefore takes one proposal and no read.
-//  2. After a rejection that another cart could avoid, it reads all candidates in one batch (cart_supply.go).
+//  2. After a rejection that another cart could avoid, it reads all candidates in one batch (cart_supply.go). If
+//     no line is flexible and the request does not wait, it only looks up which components the bundles have.
 //  3. It plans the best cart that this supply allows (cart_plan.go), and proposes it (cart_retry.go). After another
 //     rejection, it repeats steps 2 and 3 with a lower supply, until the request's deadline.
 //  4. If no cart is possible, it proposes the closest one, because only the home shard may reject a request. A request

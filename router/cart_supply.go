@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"math"
@@ -18,6 +19,9 @@ const (
 
 	// maxConcurrentSupplyReads limits the batches of SKUs that one request reads at the same time.
 	maxConcurrentSupplyReads = 4
+
+	// maxAnchorReads is the most SKUs that one request reads individually from their anchor shards.
+	maxAnchorReads = 32
 )
 
 // cartSupply holds upper bounds on the units that a cart can get. Reads and rejections only lower the bounds, so a
@@ -25,6 +29,8 @@ const (
 type cartSupply struct {
 	bySKU map[string]skuSupply
 	held  map[string]int64 // The units that the reservation of a change already has. The cart can keep them.
+
+	readCounts map[allocator.SKU]int // How often a batched read of each SKU was started.
 }
 
 // skuSupply describes the units of one SKU that a cart can get in addition to those that it holds.
@@ -154,33 +160,40 @@ func (c *cartSupply) setHeld(lines []allocator.Line) {
 	}
 }
 
-// readSupply reads the candidates of all lines and then the components of the bundles among them, and lowers the
-// supply accordingly. A SKU that cannot be read before ctx ends keeps its supply.
+// readSupply reads the candidates of all lines and the components of the bundles among them, and lowers the supply
+// accordingly. A SKU that cannot be read before ctx ends keeps its supply.
 func (r *core) readSupply(ctx context.Context, lines []cartLine, supply *cartSupply) {
-	var candidates, components []allocator.SKU
 	listed := make(map[string]bool, len(lines))
-	appendOnce := func(skus []allocator.SKU, sku string) []allocator.SKU {
-		if listed[sku] {
-			return skus
+	unlistedSKUs := func() (skus []allocator.SKU) {
+		add := func(sku string) {
+			if !listed[sku] {
+				listed[sku] = true
+				skus = append(skus, allocator.SKU(sku))
+			}
 		}
-		listed[sku] = true
-		return append(skus, allocator.SKU(sku))
-	}
-	for i := range lines {
-		for _, sku := range lines[i].candidates {
-			candidates = appendOnce(candidates, sku)
+		for i := range lines {
+			for _, candidate := range lines[i].candidates {
+				add(candidate)
+				for _, part := range supply.of(candidate).components {
+					add(part.SKU)
+				}
+			}
 		}
+		return skus
 	}
-	r.readSupplyOfSKUs(ctx, candidates, supply)
-	for _, candidate := range candidates {
-		for _, part := range supply.of(string(candidate)).components {
-			components = appendOnce(components, part.SKU)
-		}
-	}
-	r.readSupplyOfSKUs(ctx, components, supply)
+	r.readSupplyOfSKUs(ctx, unlistedSKUs(), supply)
+	r.readSupplyOfSKUs(ctx, unlistedSKUs(), supply) // The components of the bundles that the first read has found.
 }
 
+// readSupplyOfSKUs reads SKUs from all shards. It starts with those that were read least often, so that repeated reads
+// reach every SKU even if each of them runs out of time. It reorders skus.
 func (r *core) readSupplyOfSKUs(ctx context.Context, skus []allocator.SKU, supply *cartSupply) {
+	if supply.readCounts == nil {
+		supply.readCounts = make(map[allocator.SKU]int, len(skus))
+	}
+	slices.SortStableFunc(skus, func(a, b allocator.SKU) int {
+		return cmp.Compare(supply.readCounts[a], supply.readCounts[b])
+	})
 	batches := slices.Collect(slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest))
 	var mu sync.Mutex // It guards supply.
 	_ = InParallel(maxConcurrentSupplyReads, len(batches), func(i int) error {
@@ -188,12 +201,38 @@ func (r *core) readSupplyOfSKUs(ctx context.Context, skus []allocator.SKU, suppl
 			return nil
 		}
 		r.metrics.allShardReads.Inc()
-		cuts := r.dispatcher.ReadLevels(ctx, batches[i], true)
+		cuts := r.dispatcher.ReadLevels(ctx, batches[i], false) // Nodes always send the metadata of a bundle.
 		mu.Lock()
 		defer mu.Unlock()
 		for n, sku := range batches[i] {
+			supply.readCounts[sku]++
 			supply.lower(string(sku), r.supplyInCut(sku, cuts[n].Cut))
 		}
+		return nil
+	})
+}
+
+// readBundles finds out which of the lines are bundles, and lowers the supply accordingly. It asks only their anchor
+// shards, so that the outage of another shard causes no delay. More than maxAnchorReads lines are read in batches from
+// all shards instead.
+func (r *core) readBundles(ctx context.Context, lines []allocator.Line, supply *cartSupply) {
+	skus := make([]allocator.SKU, len(lines))
+	for i := range lines {
+		skus[i] = lines[i].SKU
+	}
+	if len(skus) > maxAnchorReads {
+		r.readSupplyOfSKUs(ctx, skus, supply)
+		return
+	}
+	var mu sync.Mutex // It guards supply.
+	_ = InParallel(maxAnchorReads, len(skus), func(i int) error {
+		anchor, err := r.dispatcher.ReadBucket(ctx, allocator.AnchorShard(skus[i], r.anchorShardCount), skus[i], false)
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		supply.lower(string(skus[i]), r.supplyInAnchorReport(&anchor))
 		return nil
 	})
 }
@@ -204,13 +243,19 @@ func (r *core) supplyInCut(sku allocator.SKU, cut allocator.Cut) skuSupply {
 	if anchor == nil {
 		return unlimitedSupply
 	}
-	s := unlimitedSupply
-	switch {
-	case !anchor.HasBucket || !r.isOnSaleNow(&anchor.Policy):
-		s = noSupply
-	case !anchor.Policy.Untracked && cut.IsComplete(len(cut)):
+	s := r.supplyInAnchorReport(anchor)
+	if !s.notForSale && !anchor.Policy.Untracked && cut.IsComplete(len(cut)) {
 		s.available = int64(max(0, cut.AvailableOrInTransit()))
 		s.inStock = max(0, s.available-int64(anchor.NotInWarehouse))
+	}
+	return s
+}
+
+// supplyInAnchorReport returns the upper bound that follows from a SKU's settings alone.
+func (r *core) supplyInAnchorReport(anchor *allocator.BucketReport) skuSupply {
+	s := unlimitedSupply
+	if !anchor.HasBucket || !r.isOnSaleNow(&anchor.Policy) {
+		s = noSupply
 	}
 	s.components, _ = ComponentsAndMetadata(anchor)
 	return s

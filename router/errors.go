@@ -9,7 +9,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Rejection is a business decision against a request, such as insufficient stock. Nothing was changed.
+// Rejection is a business decision against a request, such as insufficient stock. Nothing was changed, unless
+// NotRestocked is set.
 type Rejection struct {
 	Code allocator.Code // Code is never CodeOK or an internal code.
 
@@ -19,7 +20,7 @@ type Rejection struct {
 	Available allocator.Quantity
 	Limit     allocator.Quantity
 
-	// Shortages lists every SKU of a cart that has too few units.
+	// Shortages lists the SKUs of a cart that have too few units, up to allocator.MaxLines.
 	Shortages []allocator.Shortage
 
 	// AnyOf lists the alternative SKUs of a line that none of them could fill.
@@ -28,6 +29,12 @@ type Rejection struct {
 
 	// DifferingFields lists the known fields in which the request differs from the first one with the same key.
 	DifferingFields []string
+
+	// IsRestockTarget is true if a return was not proposed because of its restock_sku. An earlier attempt with the same
+	// key may have been applied.
+	IsRestockTarget bool
+	// NotRestocked lists the SKUs whose restocks were rejected after a return with restock_sku was applied.
+	NotRestocked []string
 
 	// Reservation is set if the rejection concerns an existing reservation.
 	Reservation allocator.Reservation

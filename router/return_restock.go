@@ -19,7 +19,9 @@ import (
 //  2. It restocks each target, with a key that is derived from the return's key.
 //
 // The second step also runs if the first was a replay, so a retry completes an interrupted return. Until then, the
-// units are missing from the stock, which can lose sales but never oversells.
+// units are missing from the stock, which can lose sales but never oversells. The request must have
+// happened_at, because a replay does not tell when the return was applied. A restock that is dated at the retry would
+// add units that an inventory count has already found.
 
 // maxConcurrentReturnRestocks limits the restocks that one return proposes at the same time.
 const maxConcurrentReturnRestocks = 128
@@ -43,8 +45,8 @@ func (r *reservationOps) returnRestocks(a *api.Action, id allocator.ReservationI
 	if a.Op != api.ActionReturn || !hasRestockSKU(a.Lines) {
 		return nil, nil
 	}
-	if a.IdempotencyKey == "" || a.From != api.FromShipped || a.Disposition == api.DispositionWriteOff {
-		detail := "can have restock_sku only with an idempotency key, with from set to shipped, and without write_off"
+	if a.IdempotencyKey == "" || a.HappenedAt == 0 || a.From != api.FromShipped || a.Disposition == api.DispositionWriteOff {
+		detail := "can have restock_sku only with an idempotency key, happened_at and from set to shipped, and without write_off"
 		return nil, invalidField(api.FieldAt("/lines", detail))
 	}
 	targets := make([]api.Line, len(a.Lines))
@@ -100,23 +102,42 @@ func (p *proposal) returnAndRestock() {
 		p.finish(resp)
 		return
 	}
-	err = InParallel(maxConcurrentReturnRestocks, len(restocks), func(i int) error {
-		anchor := allocator.AnchorShard(restocks[i].SKU, p.router.anchorShardCount)
-		_, err := decodeResponse(p.router.proposeAdmitted(shardrpc.Proposal{
-			Shard: anchor, Command: encodeCommand(&restocks[i].Restock), Deadline: p.Deadline, Span: p.Span,
-		}))
-		return err
-	})
-	if unavailable, ok := errors.AsType[*Unavailable](err); ok {
-		// The return was applied, so the client must retry with the same key.
-		err = &UnknownOutcome{Shard: unavailable.Shard, Reason: unavailable.Reason}
-	}
-	if err != nil {
+	if err := p.proposeRestocks(restocks); err != nil {
 		p.fail(err)
 		return
 	}
 	waitForCachedLevelsToExpire(ctx)
 	p.finish(resp)
+}
+
+// proposeRestocks performs the second step. It returns an *UnknownOutcome if a retry can complete any restock, and
+// otherwise a *Rejection that lists all SKUs whose restocks were rejected.
+func (p *proposal) proposeRestocks(restocks []returnRestock) error {
+	rejections := make([]*Rejection, len(restocks))
+	err := InParallel(maxConcurrentReturnRestocks, len(restocks), func(i int) error {
+		anchor := allocator.AnchorShard(restocks[i].SKU, p.router.anchorShardCount)
+		_, err := decodeResponse(p.router.proposeAdmitted(shardrpc.Proposal{
+			Shard: anchor, Command: encodeCommand(&restocks[i].Restock), Deadline: p.Deadline, Span: p.Span,
+		}))
+		if errors.As(err, &rejections[i]) {
+			return nil
+		}
+		return err
+	})
+	if unavailable, ok := errors.AsType[*Unavailable](err); ok {
+		// The return was applied, so the client must retry with the same key.
+		return &UnknownOutcome{Shard: unavailable.Shard, Reason: unavailable.Reason}
+	}
+	first := cmp.Or(rejections...)
+	if err != nil || first == nil {
+		return err
+	}
+	for i := range restocks {
+		if rejections[i] != nil {
+			first.NotRestocked = append(first.NotRestocked, string(restocks[i].SKU))
+		}
+	}
+	return first
 }
 
 // checkRestockTargets returns the restocks whose SKUs can receive units. It returns a *Rejection if restock_sku names
@@ -138,7 +159,7 @@ func (r *core) checkRestockTargets(ctx context.Context, restocks []returnRestock
 		case code == allocator.CodeOK:
 			valid = append(valid, restock)
 		case restock.isNamed:
-			return nil, &Rejection{Code: code, SKU: restock.SKU}
+			return nil, &Rejection{Code: code, SKU: restock.SKU, IsRestockTarget: true}
 		}
 	}
 	return valid, nil

@@ -25,7 +25,8 @@ func mustShipOrder(t *testing.T, r *Router, lines ...api.Line) allocator.Reserva
 }
 
 func shippedReturn(key string, lines ...api.Line) api.Action {
-	return api.Action{Op: api.ActionReturn, IdempotencyKey: key, From: api.FromShipped, Lines: lines}
+	const returnedAt = 1
+	return api.Action{Op: api.ActionReturn, IdempotencyKey: key, From: api.FromShipped, Lines: lines, HappenedAt: returnedAt}
 }
 
 // expectAvailable compares the available units of SKUs with the expected ones.
@@ -108,4 +109,19 @@ func TestRetryCompletesInterruptedRestock(t *testing.T) {
 		}
 		expectAvailable(t, r, fmt.Sprint("after retry ", i), map[string]allocator.Quantity{"a": 0, "b": 1})
 	}
+}
+
+// TestRejectedRestockAfterReturn checks that the rejection names a target that was deleted between the steps.
+func TestRejectedRestockAfterReturn(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	c.mustStock("a", 2)
+	id := mustShipOrder(t, r, api.Line{SKU: "a", Quantity: 2})
+	action := shippedReturn("k", api.Line{SKU: "a", Quantity: 1, RestockSKU: "gone"}, api.Line{SKU: "a", Quantity: 1})
+	c.AlterBucketReport = func(report *allocator.BucketReport) { report.HasBucket = true } // The check finds the SKU.
+	_, err := r.act(t.Context(), id, action)
+	if rejection, ok := errors.AsType[*Rejection](err); !ok || fmt.Sprint(rejection.NotRestocked) != "[gone]" {
+		t.Errorf("the return got %#v, want a rejection that lists the SKU gone", err)
+	}
+	expectAvailable(t, r, "after the return", map[string]allocator.Quantity{"a": 1})
 }

@@ -103,14 +103,14 @@ func newReservationReturnCommand() *cobra.Command {
 sold, and become available again. This cannot be undone.
 
 With --restock-sku, the shipped units of one line go into the stock of another SKU,
-such as another location.`,
+such as another location. This requires --happened-at. Pass the same time in a retry.`,
 		Example: `  stockade reservation return "$id" lamp=1 --disposition write_off
-  stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york`,
+  stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york --happened-at now`,
 	}
 	f := cmd.Flags()
 	from := f.String("from", "", "whether the units had shipped, `shipped|unshipped`; required only after a partial shipment")
 	disposition := f.String("disposition", "", "what happens to the units, `resell|write_off` (default: resell)")
-	restockSKU := f.String("restock-sku", "", "`SKU` that receives the units; implies --from shipped")
+	restockSKU := f.String("restock-sku", "", "`SKU` that receives the units; implies --from shipped, requires --happened-at")
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units came back, in RFC 3339 format (default: now)")
 	return withOrderAction(cmd, "return all remaining units", func(lines []api.Line) (any, error) {
 		body.Lines = lines
@@ -121,6 +121,9 @@ such as another location.`,
 		}
 		if len(lines) != 1 {
 			return nil, usageErrorf(cmd, "--restock-sku requires exactly one SKU=UNITS argument")
+		}
+		if body.HappenedAt == 0 {
+			return nil, usageErrorf(cmd, "--restock-sku requires --happened-at")
 		}
 		body.Lines[0].RestockSKU = *restockSKU
 		body.From = cmp.Or(body.From, api.FromShipped)

@@ -54,7 +54,7 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku audit ebook", "balanced: 0 on hand")
 	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0")
 	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0")
-	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york", "hat:leeds 2 2 1 0")
+	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york --happened-at now", "hat:leeds 2 2 1 0")
 	expect(exitOK, "reservation get "+order.ID, "postage 1 1 0 0")
 	expect(exitOK, "sku get hat:york --strong", "shortfall 1")
 
@@ -81,6 +81,7 @@ func TestOrderActionUsage(t *testing.T) {
 		"ship r-1 --all --target 127.0.0.1":  "must be HOST:PORT",
 		"return r-1 lamp=0":                  "a positive number of units",
 		"return r-1 lamp":                    "such as lamp=2",
+		"return r-1 a=1 --restock-sku hat":   "requires --happened-at",
 		"return r-1 --all --restock-sku hat": "exactly one SKU=UNITS argument",
 		"cancel-shipment r-1 --all":          "--happened-at is required",
 	} {

@@ -38,13 +38,16 @@ func rejectRestockSKU(pointer string, lines []Line) []FieldError {
 // HasRestockSKU reports whether any line of the return puts its units into another SKU.
 func (r *ReturnRequest) HasRestockSKU() bool { return firstRestockSKU("", r.Lines) != "" }
 
-// Validate checks that a return with a RestockSKU is for shipped units that can be sold again.
+// Validate checks that a return with a RestockSKU has a time, and is for shipped units that can be sold again.
 func (r *ReturnRequest) Validate() (errs []FieldError) {
 	if !r.HasRestockSKU() {
 		return nil
 	}
 	if r.From != FromShipped {
 		errs = append(errs, FieldAt("/from", "must be shipped if a line has restock_sku"))
+	}
+	if r.HappenedAt == 0 {
+		errs = append(errs, FieldAt("/happened_at", "is required with restock_sku, so that a retry restocks the units as of the same time"))
 	}
 	if r.Disposition == DispositionWriteOff {
 		errs = append(errs, FieldAt("/disposition", "must not be write_off if a line has restock_sku"))

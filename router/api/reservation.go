@@ -38,7 +38,8 @@ type Line struct {
 	// same requests as AnyOf.
 	AtLeast int64 `json:"at_least,omitzero"`
 	// RestockSKU is the SKU that receives the units instead of SKU, such as another location. It is allowed only
-	// in a return with [FromShipped] and an idempotency key, and cannot be combined with [DispositionWriteOff].
+	// in a return with [FromShipped], HappenedAt and an idempotency key, and cannot be combined with
+	// [DispositionWriteOff].
 	RestockSKU string `json:"restock_sku,omitempty"`
 }
 
@@ -460,7 +461,7 @@ func (a *Action) validateAsSingleRequest() []FieldError {
 		change := ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}
 		return change.Validate()
 	case ActionReturn:
-		request := ReturnRequest{Lines: a.Lines, From: a.From, Disposition: a.Disposition}
+		request := ReturnRequest{Lines: a.Lines, From: a.From, Disposition: a.Disposition, HappenedAt: a.HappenedAt}
 		errs := request.Validate()
 		if request.HasRestockSKU() && a.IdempotencyKey == "" {
 			errs = append(errs, FieldAt("/idempotency_key", "is required with restock_sku, so that a retry can complete the return"))

@@ -218,8 +218,8 @@ func (c *Client) ReturnFrom(ctx context.Context, key, id, buyerID string, lines 
 // units, to set the time of the return, or to specify whether the units had shipped. If a partial shipment
 // makes the return ambiguous and r.From is empty, the call fails with [FromRequired].
 //
-// To put shipped units into another SKU, such as another location, set RestockSKU on their line and set r.From
-// to [api.FromShipped].
+// To put shipped units into another SKU, such as another location, set RestockSKU on their line, set r.From
+// to [api.FromShipped], and set r.HappenedAt.
 func (c *Client) ReturnAs(ctx context.Context, key, id string, r api.ReturnRequest) (*api.Reservation, error) {
 	if key == "" {
 		key = NewKey()

@@ -218,9 +218,12 @@ func skusOfLine(l *api.Line) iter.Seq[string] {
 
 // authorizeReservation calls authorizeSKU for each line of a reservation.
 func (p principal) authorizeReservation(r *allocator.Reservation) error {
-	for i := range r.Lines {
-		if err := p.authorizeSKU(string(r.Lines[i].SKU)); err != nil {
-			return err
+	// In some events, Lines has only the affected units, while the other lists describe the whole order.
+	for _, lines := range [...][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Backordered} {
+		for i := range lines {
+			if err := p.authorizeSKU(string(lines[i].SKU)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -98,10 +98,12 @@ func TestCancelShipment(t *testing.T) {
 	}
 }
 
-// TestRestockSKUValidation checks that restock_sku is accepted only in a return of shipped units that has a key.
+// TestRestockSKUValidation checks that restock_sku is accepted only in a return of shipped units that has a key
+// and a time.
 func TestRestockSKUValidation(t *testing.T) {
 	const (
 		lines = `[{"sku":"demo","quantity":1,"restock_sku":"mug"}]`
+		dated = `"happened_at":"2020-01-02T03:04:05Z","lines":` + lines
 		key   = "Idempotency-Key: k"
 	)
 	order := "/v1/reservations/" + unknownReservationID
@@ -111,9 +113,10 @@ func TestRestockSKUValidation(t *testing.T) {
 		{order + "/change", `{"lines":` + lines + `}`, key, "/lines/0/restock_sku"},
 		{order + "/ship", `{"lines":` + lines + `}`, key, "/lines/0/restock_sku"},
 		{order + "/exchange", `{"instead_of":` + lines + `}`, key, "/instead_of/0/restock_sku"},
-		{order + "/return", `{"lines":` + lines + `}`, key, "/from"},
-		{order + "/return", `{"from":"shipped","disposition":"write_off","lines":` + lines + `}`, key, "/disposition"},
-		{order + "/return", `{"from":"shipped","lines":` + lines + `}`, "Accept: */*", "header Idempotency-Key"},
+		{order + "/return", `{` + dated + `}`, key, "/from"},
+		{order + "/return", `{"from":"shipped","lines":` + lines + `}`, key, "/happened_at"},
+		{order + "/return", `{"from":"shipped","disposition":"write_off",` + dated + `}`, key, "/disposition"},
+		{order + "/return", `{"from":"shipped",` + dated + `}`, "Accept: */*", "header Idempotency-Key"},
 	} {
 		newHarness(t).checkInvalidRequest(newRequest("POST", tc.path, tc.body, tc.header), []string{tc.wantErrorAt})
 	}
@@ -128,7 +131,8 @@ func TestRestockSKUNeedsPermission(t *testing.T) {
 	h.do("POST", order+"/confirm", "", headers["own"]).wantStatus(http.StatusOK)
 	h.do("POST", order+"/ship", "", headers["own"]).wantStatus(http.StatusOK)
 	returnInto := func(sku string) *testResponse {
-		body := fmt.Sprintf(`{"from":"shipped","lines":[{"sku":"demo","quantity":1,"restock_sku":%q}]}`, sku)
+		lines := fmt.Sprintf(`[{"sku":"demo","quantity":1,"restock_sku":%q}]`, sku)
+		body := `{"from":"shipped","happened_at":"2020-01-02T03:04:05Z","lines":` + lines + `}`
 		return h.do("POST", order+"/return", body, headers["own"], "Idempotency-Key: k")
 	}
 	returnInto("mug").wantProblem(http.StatusForbidden, problems.Forbidden)

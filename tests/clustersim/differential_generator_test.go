@@ -344,7 +344,7 @@ func (g *callGenerator) returnToOtherSKU() (scriptCall, bool) {
 	number, ok := g.reservation("confirmed")
 	lines := g.randomPartOf(number)
 	lines[0].RestockSKU = g.sku()
-	body := g.maybeDated(jsonObject{"lines": lines, "from": api.FromShipped})
+	body := jsonObject{"lines": lines, "from": api.FromShipped, "happened_at": g.timePlaceholder()}
 	return reservationCall(number, "return", body), ok && g.state.reservation(number).units("shipped", lines[0].SKU) > 0
 }
 

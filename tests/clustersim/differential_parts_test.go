@@ -98,7 +98,7 @@ const largeCartScript = `
 8 POST /v1/reservations/<id:3>/ship {"lines":[{"sku":"ALL","quantity":3}]}
 9 POST /v1/reservations/<id:3>/cancel-shipment {"happened_at":"<time:9>","lines":[{"sku":"ALL","quantity":1}]}
 + 8 POST /v1/reservations/<id:3>/ship {"lines":[{"sku":"ALL","quantity":3}]}
-10 POST /v1/reservations/<id:3>/return {"from":"shipped","lines":[{"sku":"SOME","quantity":1,"restock_sku":"cap"}]}
+10 POST /v1/reservations/<id:3>/return {"from":"shipped","happened_at":"<time:10>","lines":[{"sku":"SOME","quantity":1,"restock_sku":"cap"}]}
 11 POST /v1/reservations/<id:3>/return
 + 3 POST /v1/reservations {"buyer_id":"ann","lines":[{"sku":"ALL","quantity":2}]}
 12 POST /v1/reservations {"buyer_id":"bob","lines":[{"sku":"ALL","quantity":7}]}

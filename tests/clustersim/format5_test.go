@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"stockade/raftfsm/format"
 	"stockade/router/api"
@@ -88,7 +89,7 @@ func (c apiClient) prepareNewerRequests() []newerRequest {
 	c.mustCall(http.StatusOK, "POST", soldPath+"/ship", "parcel", jsonObject{"lines": wholesaleLines(1, 2)}, nil)
 	// This feature needs no newer format.
 	elsewhere := []api.Line{{SKU: wholesaleSKU(0), Quantity: 1, RestockSKU: wholesaleSKU(count)}}
-	refund := api.ReturnRequest{Lines: elsewhere, From: api.FromShipped}
+	refund := api.ReturnRequest{Lines: elsewhere, From: api.FromShipped, HappenedAt: api.TimeOf(time.Now())}
 	c.mustCall(http.StatusOK, "POST", soldPath+"/return", "refund", refund, nil)
 
 	large := jsonObject{"lines": wholesaleLines(maxLinesInFormat5+1, 1)}

@@ -432,7 +432,7 @@ func (c *openAPIChecker) checkWarehouseEvents() {
 		returnUnits    = "POST /v1/reservations/{id}/return"
 		adjust         = "POST /v1/skus/{sku}/adjust"
 
-		returnInto = `{"from":"shipped","lines":[{"sku":"voided","quantity":1,"restock_sku":%q}]}`
+		returnInto = `{"from":"shipped","lines":[{"sku":"voided","quantity":1,"restock_sku":%q}],%s`
 	)
 	c.expect(201, "", putSKU, "voided", `{"on_hand":10}`)
 	c.expect(201, "", putSKU, "oversold", `{"on_hand":-3}`)
@@ -452,8 +452,8 @@ func (c *openAPIChecker) checkWarehouseEvents() {
 	c.expect(404, "reservation-not-found", cancelShipment, unknownReservationID, now, "Idempotency-Key: void")
 
 	c.expect(200, "", ship, order, "")
-	c.expect(409, "sku-untracked", returnUnits, order, fmt.Sprintf(returnInto, "postage"), "Idempotency-Key: refund")
-	c.expect(200, "", returnUnits, order, fmt.Sprintf(returnInto, "oversold"), "Idempotency-Key: refund")
+	c.expect(409, "sku-untracked", returnUnits, order, fmt.Sprintf(returnInto, "postage", now[1:]), "Idempotency-Key: refund")
+	c.expect(200, "", returnUnits, order, fmt.Sprintf(returnInto, "oversold", now[1:]), "Idempotency-Key: refund")
 	c.expect(409, "below-reserved", adjust, "voided", `{"delta":-11,"reason":"lost"}`)
 	c.expect(200, "", adjust, "voided", `{"delta":-11,"reason":"lost","allow_negative":true}`)
 }

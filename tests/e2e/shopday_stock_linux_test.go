@@ -78,7 +78,8 @@ func (s *modelShop) returnToOtherSKU() {
 		}
 	}
 	body := map[string]any{"lines": lines, "from": api.FromShipped}
-	at := s.randomOrderEventTime(o, body)
+	at := s.randomOrderEventTime(o, body)()
+	body["happened_at"] = at
 	s.enqueue(&shopOperation{
 		buildRequest: o.requestBuilder("return", s.newKey("refund"), 0, body),
 		order:        o,
@@ -86,7 +87,7 @@ func (s *modelShop) returnToOtherSKU() {
 			if target.untracked && slices.ContainsFunc(lines, func(l api.Line) bool { return l.RestockSKU != "" }) {
 				return "sku-untracked"
 			}
-			return s.applyReturn(o, lines, true, false, at())
+			return s.applyReturn(o, lines, true, false, at)
 		},
 	})
 }

@@ -70,8 +70,8 @@ export interface ActionLine {
   at_least?: number
   /**
    * The SKU that receives the returned units instead of `sku`, such as another location. It must exist, be tracked and
-   * not be a bundle. Allowed only in a return. Requires `from: shipped` and an idempotency key, and cannot be combined
-   * with `disposition: write_off`.
+   * not be a bundle. Allowed only in a return. Requires `from: shipped`, `happened_at` and an idempotency key, and
+   * cannot be combined with `disposition: write_off`.
    */
   restock_sku?: string
 }
@@ -833,8 +833,8 @@ export interface ReturnLine {
   quantity: number
   /**
    * The SKU that receives the returned units instead of `sku`, such as another location. It must exist, be tracked and
-   * not be a bundle. Allowed only in a return. Requires `from: shipped` and an idempotency key, and cannot be combined
-   * with `disposition: write_off`.
+   * not be a bundle. Allowed only in a return. Requires `from: shipped`, `happened_at` and an idempotency key, and
+   * cannot be combined with `disposition: write_off`.
    */
   restock_sku?: string
 }
@@ -2539,9 +2539,9 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade records
-   * the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown outcome,
-   * retry it with the same key to complete both steps.
+   * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
+   * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a temporary
+   * error or an unknown outcome, retry it with the same key and `happened_at` to complete both steps.
    *
    * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
@@ -2562,9 +2562,9 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade records
-   * the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown outcome,
-   * retry it with the same key to complete both steps.
+   * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
+   * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a temporary
+   * error or an unknown outcome, retry it with the same key and `happened_at` to complete both steps.
    *
    * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation

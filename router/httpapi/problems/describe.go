@@ -210,6 +210,13 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if r.LineAllowedSplit && r.Code == allocator.CodeInsufficientStock {
 		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + def.adviceFor(o.Op)
 	}
+	if r.IsRestockTarget {
+		p.Detail += " " + earlierReturnAdvice
+	}
+	if len(r.NotRestocked) > 0 {
+		p.Detail = "The return was recorded, but its units were not added to these SKUs: " +
+			strings.Join(r.NotRestocked, ", ") + ". " + rejectedRestockAdvice
+	}
 	addDifferingFieldsAndShortages(r, o, p)
 	return p
 }

@@ -596,9 +596,9 @@ class Stockade extends Client
      * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
      * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
      *
-     * To put shipped units into another SKU, such as another location, set `restock_sku` on their line. Stockade
-     * records the return first, and then restocks that SKU. If the request fails with a temporary error or an unknown
-     * outcome, retry it with the same key to complete both steps.
+     * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
+     * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a
+     * temporary error or an unknown outcome, retry it with the same key and `happened_at` to complete both steps.
      *
      * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
      * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
