@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -190,7 +189,7 @@ func TestEntryFixtures(t *testing.T) {
 			if !bytes.Equal(decoded[i], commands[i]) {
 				t.Errorf("command %d is %x, want %x", i, decoded[i], commands[i])
 			}
-			if _, err := new(ledger.Preview).ValidateCommand(decoded[i]); err != nil {
+			if _, err := allocator.DecodeCommand(decoded[i]); err != nil {
 				t.Errorf("command %d is invalid: %v", i, err)
 			}
 		}

@@ -1,13 +1,17 @@
 package ledger
 
-import "sync"
+import (
+	"sync"
 
-var previews = sync.Pool{New: func() any { return new(Preview) }}
+	"stockade/allocator"
+)
 
-// ValidateCommand calls Preview.ValidateCommand, for tests that only need to know whether a command is valid.
+var decoders = sync.Pool{New: func() any { return new(allocator.CommandDecoder) }}
+
+// ValidateCommand decodes a command as State.Apply does, for tests that only need to know whether it is valid.
 func ValidateCommand(b []byte) error {
-	p := previews.Get().(*Preview)
-	defer previews.Put(p)
-	_, err := p.ValidateCommand(b)
+	decoder := decoders.Get().(*allocator.CommandDecoder)
+	defer decoders.Put(decoder)
+	_, err := decoder.Decode(b)
 	return err
 }

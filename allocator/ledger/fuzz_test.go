@@ -206,17 +206,17 @@ func TestAppendLeft(t *testing.T) {
 	}
 }
 
-func TestValidateCommandAllocatesNothing(t *testing.T) {
-	var p ledger.Preview
+func TestCommandDecoderAllocatesNothing(t *testing.T) {
+	var decoder allocator.CommandDecoder
 	for _, c := range sampleCommands() {
 		wire := c.AppendTo(nil)
 		n := testing.AllocsPerRun(10, func() {
-			if _, err := p.ValidateCommand(wire); err != nil {
-				t.Errorf("validating %T returned %v, want no error", c, err)
+			if _, err := decoder.Decode(wire); err != nil {
+				t.Errorf("decoding %T returned %v, want no error", c, err)
 			}
 		})
 		if n != 0 {
-			t.Errorf("validating %T made %v allocations, want 0", c, n)
+			t.Errorf("decoding %T made %v allocations, want 0", c, n)
 		}
 	}
 }

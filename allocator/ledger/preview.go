@@ -29,19 +29,6 @@ type Prediction struct {
 	BundleSKU allocator.SKU
 }
 
-// ValidateCommand checks that b is a valid command, like allocator.DecodeCommand, but allocates nothing. An invalid
-// command in the log would stop every replica.
-//
-// For a reserve command, it returns the first SKU, which shares memory with b. For other commands, it returns an
-// empty SKU. It returns allocator.ErrMalformedCommand if b is invalid.
-func (p *Preview) ValidateCommand(b []byte) (sku allocator.SKU, err error) {
-	c, err := p.decoder.Decode(b)
-	if r, ok := c.(*allocator.Reserve); ok {
-		return r.Lines[0].SKU, nil
-	}
-	return "", err
-}
-
 // DecodeReserve decodes a reserve command for Predict, Lines and SKUQuantities. The caller must not modify cmd while it
 // uses those methods. DecodeReserve returns false for other commands and for invalid bytes.
 func (p *Preview) DecodeReserve(cmd []byte) bool {
