@@ -254,7 +254,11 @@ func (r *PutSKURequest) Validate() []FieldError {
 	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {
 		errs = append(errs, FieldAt("/limit_group", "requires max_per_buyer: set max_per_buyer on every SKU in the group, or remove limit_group"))
 	}
-	if r.OnHand != nil && r.SafetyStock > max(0, *r.OnHand) {
+	switch {
+	case r.OnHand == nil || r.SafetyStock <= max(0, *r.OnHand):
+	case *r.OnHand < 0:
+		errs = append(errs, FieldAt("/safety_stock", "cannot be combined with negative stock: create the SKU without safety stock"))
+	default:
 		errs = append(errs, FieldAt("/safety_stock", fmt.Sprintf("must not exceed on_hand, which is %d", *r.OnHand)))
 	}
 	return errs

@@ -646,7 +646,8 @@ class Stockade extends Client
      * its in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The
      * reservation's `ready_at` is the time when the last unit arrived.
      *
-     * The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+     * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
+     * shipment of each order.
      *
      * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
      *

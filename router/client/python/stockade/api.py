@@ -2442,7 +2442,8 @@ class Stockade(Client):
         its in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The
         reservation's `ready_at` is the time when the last unit arrived.
 
-        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+        The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
+        shipment of each order.
 
         **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
 
@@ -3704,7 +3705,8 @@ class AsyncStockade(AsyncClient):
         its in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The
         reservation's `ready_at` is the time when the last unit arrived.
 
-        The operation emits `sku.shipped` events, but no events for the individual reservations. It cannot be undone.
+        The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
+        shipment of each order.
 
         **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
 
