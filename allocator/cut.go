@@ -174,7 +174,7 @@ func (p pairFlow) inTransit() Quantity { return max(0, p.sent-p.received) }
 // be sold.
 func (c Cut) AvailableOrInTransit() Quantity { return c.Available() + c.InTransit() }
 
-// OnHandDelta returns all units in buckets and in transit, including those that are not in stock (see
+// OnHand returns all units in buckets and in transit, including those that are not in stock (see
 // BucketReport.NotInWarehouse). In an exact cut, this equals the sum of BucketReport.NetInflow over all shards.
 func (c Cut) OnHand() Quantity {
 	sum := c.InTransit()

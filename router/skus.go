@@ -131,7 +131,8 @@ func (r *skuOps) requireFormatOfPut(req *PutSKURequest, policy *allocator.Policy
 // returns an *Invalid if the request sets a field that such a SKU cannot have.
 func (r *skuOps) keepTracking(ctx context.Context, req *PutSKURequest, policy *allocator.Policy) error {
 	onlyCreates := req.OnHand != nil || req.IfNoneMatch
-	if req.Tracked != nil || onlyCreates || policy.IsBundle || r.requireFormat(format.Version6) != nil {
+	supportsUntracked := r.members.Cluster().Format >= format.Version6
+	if req.Tracked != nil || onlyCreates || policy.IsBundle || !supportsUntracked {
 		return nil
 	}
 	anchor, err := r.ReadAtAnchor(ctx, req.SKU)

@@ -73,9 +73,9 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 		for failures := 0; ; failures++ {
 			cursorBefore := after
 			n = c.nodes.pick(time.Now(), n)
-			more, err := readEvents(ctx, c, n, &after, extraQuery, yield)
+			more, err := c.readEvents(ctx, n, &after, extraQuery, yield)
 			if rejectsFullEvents(err) {
-				more, err = readEvents(ctx, c, n, &after, "", yield)
+				more, err = c.readEvents(ctx, n, &after, "", yield)
 			}
 			if !more {
 				return
@@ -112,8 +112,8 @@ func isFinalStreamError(err error) bool {
 
 // readEvents yields the events from one node until the stream fails, and advances the cursor in after. It appends
 // extraQuery to the query of its request. more is false if yield has returned false.
-func readEvents(
-	ctx context.Context, c *Client, n *node, after *string, extraQuery string, yield func(api.Event, error) bool,
+func (c *Client) readEvents(
+	ctx context.Context, n *node, after *string, extraQuery string, yield func(api.Event, error) bool,
 ) (more bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -137,7 +138,7 @@ func (w *wholesaler) retry(method, path, key string, body, into any) error {
 		case transient && time.Now().Before(deadline):
 			<-time.After(100 * time.Millisecond)
 		case status/100 != 2:
-			return fmt.Errorf("%s %s returned %d %.500s (error %v), want success", method, path, status, response.body, err)
+			return errors.Join(fmt.Errorf("%s %s returned %d %.500s, want success", method, path, status, response.body), err)
 		case into == nil:
 			return nil
 		default:

@@ -124,7 +124,8 @@ func (p *Page) writeRecord(w *container.SnapshotWriter, i int) {
 	w.EnsureRoom(recordBytes)
 	r := &p.Records[i]
 	le := binary.LittleEndian
-	to := append(w.Buf, r.Key[:]...)
+	to := w.Buf
+	to = append(to, r.Key[:]...)
 	to = le.AppendUint64(to, uint64(r.Fingerprint))
 	to = le.AppendUint64(to, uint64(r.Ended))
 	to = le.AppendUint32(to, r.createdOffsetMillis)
