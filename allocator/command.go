@@ -58,7 +58,7 @@ type Reserve struct {
 	Fingerprint Fingerprint // The hash of the client's whole request.
 	KeyTime     Millis      // The creation time embedded in a UUIDv7 or ULID key, or zero for other keys.
 	TTL         Millis      // Zero selects the smallest DefaultTTL of the SKUs.
-	Buyer       BuyerHash   // The hash of NewBuyerID, or zero if the request has no buyer.
+	Buyer       BuyerHash   // The hash of BuyerID, or zero if the request has no buyer.
 	BuyerID     string
 	Reference   string
 	Lines       []Line // From 1 to MaxLines lines, sorted by SKU, with each SKU at most once.

@@ -191,7 +191,7 @@ type Reconciliation struct {
 	IsCutExact bool
 	// Balanced is true if the cut is exact and all sums match.
 	Balanced bool
-	// ExpectedOnHand is the total of deposits and adjustments minus shipments. OnHandDelta is the number of units that
+	// ExpectedOnHand is the total of deposits and adjustments minus shipments. OnHand is the number of units that
 	// the reports contain. The two are equal if Balanced is true.
 	ExpectedOnHand Quantity
 	OnHand         Quantity

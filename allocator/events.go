@@ -64,7 +64,7 @@ const (
 	// EventSKUBackInStock means that a sold-out SKU has units again. Units is the number of units.
 	EventSKUBackInStock
 	// EventBuyerErased means that a buyer's identity was erased, and that consumers should erase it too. Its
-	// Reservation contains only the NewBuyerID.
+	// Reservation contains only the BuyerID.
 	EventBuyerErased
 	// EventStockMoved means that units were moved to or from another SKU, whose name is in Reference.
 	EventStockMoved

@@ -10,7 +10,7 @@ import (
 type ReservationFilter struct {
 	SKU          SKU       `json:"SKU"`
 	BuyerID      string    `json:"BuyerID"`
-	Buyer        BuyerHash `json:"Buyer"`  // The hash of NewBuyerID. It matches receipts, which store no buyer ID.
+	Buyer        BuyerHash `json:"Buyer"`  // The hash of BuyerID. It matches receipts, which store no buyer ID.
 	Key          Key       `json:"Key"`    // The idempotency key of the reserve request.
 	CreatedUntil Millis    `json:"Before"` // The latest log time of creation, inclusive.
 	AfterSeq     uint64    `json:"After"`  // Only higher sequence numbers match.
@@ -24,7 +24,7 @@ type ReservationFilter struct {
 
 	// Preorders restricts the search to pre-orders. It is used with IncludeSold. Since format 5.
 	Preorders PreorderFilter `json:"Preorders"`
-	// MatchMode applies to NewBuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
+	// MatchMode applies to BuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
 	MatchMode MatchMode `json:"Spelling,omitzero"`
 }
 

@@ -67,7 +67,7 @@ type SKUChangeResult struct {
 // use the new policy, and lists those that do not yet. It can be rejected with these codes:
 //   - CodeSKUNotFound, for a new SKU without OnHand
 //   - CodeSKUExists, for an existing SKU with OnHand
-//   - CodeBelowReserved, for a safety stock that is too high
+//   - CodeTooFewAvailableToRemove, for a safety stock that is too high
 //   - CodeTrackingFixed, for a value of Tracked that differs from the existing SKU's
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
 func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {

@@ -135,7 +135,7 @@ func (t translatedError) Error() string { return t.message }
 
 func (t translatedError) Unwrap() error { return t.err }
 
-// translateError rewrites an error of the admin API for the user of cmd. generatedIdempotencyKey is the idempotency key
+// translateError rewrites an error of the admin API for the user of cmd. generatedKey is the idempotency key
 // that the command generated, or "". The message includes that key if the request may have been applied, because a safe
 // retry needs it.
 func translateError(cmd *cobra.Command, generatedKey string, err error) error {

@@ -44,7 +44,7 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 		}
 		ambiguous := im.IsAmbiguousQuantityError(i, result)
 		if want := !strings.HasSuffix(row.SKU, "-valid") && row.SKU != "new-negative"; ambiguous != want {
-			t.Errorf("%s: IsAmbiguous returned %t, want %t", row.SKU, ambiguous, want)
+			t.Errorf("%s: IsAmbiguousResult returned %t, want %t", row.SKU, ambiguous, want)
 		}
 		got := appendJSON(nil, im.MapRemoteResult(i, result, ambiguous && strings.HasPrefix(row.SKU, "new-")))
 		if !bytes.Equal(got, want[i]) {

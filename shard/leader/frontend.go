@@ -44,7 +44,7 @@ type Cluster interface {
 	// ReadBuckets reads a SKU's bucket from every shard, and lists the shards that did not respond. With strong,
 	// each leader first confirms its leadership with a barrier, so the read is linearizable.
 	ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.SKUReadResult
-	// ReadStock reads the quantities of several SKUs from every shard.
+	// ReadReachableStock reads the quantities of several SKUs from every shard.
 	ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult
 	// SKUsExist asks an anchor shard which of the given SKUs exist.
 	SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error)

@@ -233,7 +233,7 @@ func (c *simCluster) Propose(p *shardrpc.Proposal) {
 	})
 }
 
-// ReadStock implements Cluster.
+// ReadReachableStock implements Cluster.
 func (c *simCluster) ReadReachableStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.SKUReadResult {
 	results := make([]shardrpc.SKUReadResult, len(query.SKUs))
 	var reads sync.WaitGroup

@@ -7,7 +7,7 @@ import (
 	"stockade/allocator/internal/container"
 )
 
-// ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounterCount are
+// ReadSnapshot reads the output of WriteSnapshot into an empty table. The arguments buckets and buyerCounters are
 // the numbers of those items in the state, and bound the references in each line. Errors are stored in the reader.
 func (t *Table) ReadSnapshot(from *container.SnapshotReader, buckets, buyerCounters int) {
 	r := &tableReader{SnapshotReader: from, bucketCount: buckets, buyerCounterCount: buyerCounters}

@@ -49,7 +49,7 @@ type readSchedule struct {
 }
 
 // OnRead reports the result of an ActionReadStock. cut has the stock of the responding shards as of asOf, and missing
-// lists the other shards. canJustifyRejection says whether the result may justify a rejection.
+// lists the other shards. canReject says whether the result may justify a rejection.
 func (s *Scheduler) OnRead(
 	sku allocator.SKU, asOf time.Time, cut allocator.Cut, missing []allocator.ShardID, canReject bool,
 ) {

@@ -25,7 +25,7 @@ const (
 // ErrDuplicateNode is the reason why a duplicate process is rejected, and why it eventually exits.
 var ErrDuplicateNode = errors.New("another process is running with the same node identity")
 
-// connToOtherProcess returns an open connection to node that belongs to a process other than peerProcessID, or nil if
+// connToOtherProcess returns an open connection to node that belongs to a process other than processID, or nil if
 // there is none. The caller must hold e.mu.
 func (e *Endpoint) connToOtherProcess(node string, processID uint16) *Conn {
 	if node == "" || processID == 0 {

@@ -48,7 +48,7 @@ type Endpoint struct {
 	ctx            context.Context // canceled by Close
 	cancel         context.CancelFunc
 	done           sync.WaitGroup
-	// peerProcessID is a random number that distinguishes this process from others with the same node identity. It is 0
+	// processID is a random number that distinguishes this process from others with the same node identity. It is 0
 	// if this process is not a node.
 	processID uint16
 
