@@ -105,7 +105,8 @@ sold, and become available again. This cannot be undone.
 With --restock-sku, the shipped units of one line go into the stock of another SKU,
 such as another location. This requires --happened-at. Pass the same time in a retry.`,
 		Example: `  stockade reservation return "$id" lamp=1 --disposition write_off
-  stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york --happened-at now`,
+  stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york \
+    --happened-at 2026-11-30T09:00:00+01:00`,
 	}
 	f := cmd.Flags()
 	from := f.String("from", "", "whether the units had shipped, `shipped|unshipped`; required only after a partial shipment")

@@ -35,8 +35,8 @@ export interface Action {
   /** For `return`, whether the units can be sold again. The default is `resell`. */
   disposition?: 'resell' | 'write_off'
   /**
-   * For `return` and `ship`, when the return or shipment took place. The default is now. Required for
-   * `cancel_shipment`, where it is the time since when the units are in the warehouse.
+   * For `return` and `ship`, when the return or shipment took place. The default is now. Required for `return` with
+   * `restock_sku`. Also required for `cancel_shipment`, where it is the time since when the units are in the warehouse.
    */
   happened_at?: string
 }
@@ -637,7 +637,7 @@ export interface Problem {
   errors?: FieldError[]
   /**
    * For `insufficient-stock`, every SKU in the cart that has too few units. For a line with `any_of`, all alternatives
-   * are listed.
+   * are listed. The list has at most 2,000 entries.
    */
   shortages?: Shortage[]
   /** The readiness of each shard. Present only for `GET /readyz?verbose=1`. */

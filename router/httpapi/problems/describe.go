@@ -215,7 +215,8 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	}
 	if len(r.NotRestocked) > 0 {
 		p.Detail = "The return was recorded, but its units were not added to these SKUs: " +
-			strings.Join(r.NotRestocked, ", ") + ". " + rejectedRestockAdvice
+			strings.Join(r.NotRestocked, ", ") + ". The first of them was rejected with " + r.Code.String() + ". " +
+			rejectedRestockAdvice
 	}
 	addDifferingFieldsAndShortages(r, o, p)
 	return p

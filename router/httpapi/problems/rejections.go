@@ -25,7 +25,7 @@ const (
 	skuExistsDetail           = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
 	trackingFixedAdvice       = "Omit tracked to keep the current value. To change the value, delete the SKU and create it again."
 	earlierReturnAdvice       = "If this request is a retry, an earlier attempt may have recorded the return. Read the reservation before you return the units again."
-	rejectedRestockAdvice     = "Do not repeat the return. Fix the cause, and add the units with /restock on the admin port."
+	rejectedRestockAdvice     = "Fix the cause, and retry with the same key and happened_at. Do not use a new key, and do not restock the units yourself."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 

@@ -686,7 +686,7 @@ class Problem(TypedDict):
     """
     shortages: NotRequired[list[Shortage]]
     """For `insufficient-stock`, every SKU in the cart that has too few units. For a line with `any_of`, all
-    alternatives are listed.
+    alternatives are listed. The list has at most 2,000 entries.
     """
     shards: NotRequired[list[ShardReadiness]]
     """The readiness of each shard. Present only for `GET /readyz?verbose=1`."""
