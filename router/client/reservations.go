@@ -25,7 +25,7 @@ const (
 //
 // Every error is an [*Error]. Common codes are [InsufficientStock], [BuyerLimitExceeded],
 // [QuantityLimitExceeded], [SaleNotOpen], [SKUPaused], [SKUNotFound] and [IdempotencyKeyReused].
-func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) (reservation *api.Reservation, err error) {
+func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) (held *api.Reservation, err error) {
 	if key == "" {
 		key = NewKey()
 	}
@@ -33,16 +33,16 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	defer k.cancel()
 	err = k.runWithRetries(func(k *call) (result attemptResult) {
 		if r.WaitMS > 0 { // A request that waits for units would delay its whole batch.
-			result, reservation = k.attemptWaitingReserve(&r)
+			result, held = k.attemptWaitingReserve(&r)
 		} else {
-			result, reservation = c.reserveBatcher.submit(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
+			result, held = c.reserveBatcher.submit(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
 		}
 		return result
 	})
 	if err != nil {
 		return nil, err
 	}
-	return reservation, nil
+	return held, nil
 }
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
