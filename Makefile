@@ -52,7 +52,7 @@ TEST = $(GO) test -vet=off
 
 # -short skips tests that start processes, depend on real time or run long simulations. The check target runs those.
 # Two packages are tested per processor, because a test in virtual time uses only one processor and other tests often wait.
-test: cc ## Run the short tests with the race detector (3 minutes, longer with empty caches)
+test: cc ## Run the short tests with the race detector (6 minutes, longer with empty caches)
 	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
 
 # The tests in check-waiting spend much of their time waiting for real processes. The CPU-bound steps in check-computing
