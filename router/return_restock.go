@@ -20,7 +20,7 @@ import (
 //
 // The second step also runs if the first was a replay, so a retry completes an interrupted return. Until then, the
 // units are missing from the stock, which can lose sales but never oversells. The request must have
-// happened_at, because a replay does not tell when the return was applied. A restock that is dated at the retry would
+// happened_at, because a replay does not report when the return was applied. A restock that is dated at the retry would
 // add units that an inventory count has already found.
 
 // maxConcurrentReturnRestocks limits the restocks that one return proposes at the same time.

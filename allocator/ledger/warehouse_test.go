@@ -42,7 +42,7 @@ const (
 
 // warehouseSKUs are the SKUs of the simulation. Orders for the last one are always canceled, and only serve to fill
 // pages of records so that those are purged. Mugs ship by truck, which takes all sold mugs at once. The other SKUs
-// ship in parcels.
+// ship in several shipments.
 var warehouseSKUs = []allocator.SKU{"mug", "outlet", "shirt", "stall"}
 
 // unitsBySKU contains a quantity for each SKU.

@@ -12,7 +12,7 @@ import (
 
 const (
 	// alertScanInterval is the time between two scans of alertBucketsPerScan buckets for SKUs whose alert level,
-	// judged by this shard's bucket alone, differs from the last reported one. Up to alertBatchSize of them are
+	// based on this shard's bucket alone, differs from the last reported one. Up to alertBatchSize of them are
 	// then read from all shards.
 	alertScanInterval   = 250 * time.Millisecond
 	alertBucketsPerScan = 4096
@@ -54,7 +54,7 @@ func (a *stockAlerter) run(ctx context.Context) {
 	}
 }
 
-// scanAlertLevelChanges checks the SKUs whose alert level, judged by this shard's bucket alone, differs from the last
+// scanAlertLevelChanges checks the SKUs whose alert level, based on this shard's bucket alone, differs from the last
 // reported one.
 func (a *stockAlerter) scanAlertLevelChanges(ctx context.Context) {
 	onlyShard := a.ActiveShards() == 1
