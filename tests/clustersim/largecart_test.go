@@ -162,6 +162,7 @@ func (w *wholesaler) postDuringKill(path, key string, body any) (order api.Reser
 	err := <-result
 	if err == nil {
 		w.waitUntilHealthy()
+		w.waitForLogTime()
 		err = w.retry(http.MethodPost, path, key, body, &order)
 	}
 	if err != nil {
@@ -196,7 +197,6 @@ func (w *wholesaler) sell() []api.Reservation {
 		case "confirm":
 			key = ""
 		case "cancel-shipment":
-			w.waitForLogTime()
 			body["happened_at"] = api.TimeOf(wallNow())
 		case "return":
 			body["from"] = api.FromShipped

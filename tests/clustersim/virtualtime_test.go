@@ -2,6 +2,7 @@ package clustersim
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"runtime/metrics"
 	"strings"
@@ -22,9 +23,8 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 		if left := fmt.Sprint(p); !strings.Contains(left, "blocked goroutines remain") {
 			panic(p)
 		}
-		stacks := make([]byte, 16<<20)
-		for _, stack := range strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-			if strings.Contains(stack, "synctest bubble") && !strings.Contains(stack, "raft.(*deferError).Error") {
+		for _, stack := range bubbleStacks() {
+			if !strings.Contains(stack, "raft.(*deferError).Error") {
 				t.Errorf("leaked goroutine: %s", stack)
 			}
 		}
@@ -34,11 +34,48 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 	runtime.GC()
 	stop := limitHeap(t, heapLimit)
 	defer stop()
+	if deadline, ok := t.Deadline(); ok {
+		report := time.AfterFunc(time.Until(deadline)-hangReportLead, func() { reportHang(t.Name()) })
+		defer report.Stop()
+	}
 	simtime.Test(t, func(t *testing.T) {
 		hangs := time.AfterFunc(maxVirtualTime, func() { panic(fmt.Sprintf("the simulation is still running after %v of virtual time", maxVirtualTime)) })
 		defer hangs.Stop()
 		f(t)
 	})
+}
+
+// bubbleStacks returns the stack of each goroutine that runs in virtual time.
+func bubbleStacks() (inBubble []string) {
+	all := make([]byte, 64<<20)
+	for stack := range strings.SplitSeq(string(all[:runtime.Stack(all, true)]), "\n\n") {
+		if strings.Contains(stack, "synctest bubble") {
+			inBubble = append(inBubble, stack)
+		}
+	}
+	return inBubble
+}
+
+// hangReportLead is how long before the timeout of go test a simulation that is still running is reported.
+const hangReportLead = 5 * time.Second
+
+// reportHang ends the process with the stacks that explain why a simulation has not finished. The timeout of go test
+// would bury them among thousands of others. Virtual time advances only while every goroutine is durably blocked, so
+// one that spins or waits for a mutex stops the whole simulation. The test's own goroutine shows the current step.
+func reportHang(test string) {
+	var blockers []string
+	for _, stack := range bubbleStacks() {
+		header, _, _ := strings.Cut(stack, "\n")
+		switch {
+		case strings.Contains(stack, "simtime.Test") || strings.Contains(stack, "inVirtualTime.func"):
+			fmt.Fprintf(os.Stderr, "%s\n\n", stack)
+		case !strings.Contains(header, "(durable)"):
+			blockers = append(blockers, stack)
+		}
+	}
+	fmt.Fprintf(os.Stderr, "%s\n\n", strings.Join(blockers, "\n\n"))
+	panic(fmt.Sprintf("%s is about to time out, and the last %d goroutines above keep virtual time from advancing",
+		test, len(blockers)))
 }
 
 // limitHeap panics if the heap exceeds maxBytes before stop is called. In virtual time, a leak grows quickly.
