@@ -17,6 +17,10 @@ import (
 // takes at most half of the request's remaining time, which leaves the rest for the next attempt.
 const maxSupplyReadTime = time.Second
 
+// replanBackoffStep is how much the minimum interval between two plans of a search grows with each plan. A read that
+// fails teaches the search nothing, and a leader in the same process can repeat its rejection without any delay.
+const replanBackoffStep = time.Millisecond
+
 // tryNextCartPlan continues the search for a cart with flexible lines or bundles, after the shard has rejected an
 // attempt. It returns false if resp is the final response to the request.
 func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
@@ -81,9 +85,13 @@ func (p *proposal) startCartSearch() bool {
 }
 
 // replan reads the supply after a rejection, and proposes the best cart that it allows. It blocks, so it runs on its
-// own goroutine, which ends before the request's deadline.
+// own goroutine, which ends by the request's deadline.
 func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
 	c := p.search
+	time.Sleep(min(time.Until(c.nextReplanAt), time.Until(p.Deadline)))
+	c.replans++
+	c.nextReplanAt = time.Now().Add(time.Duration(c.replans) * replanBackoffStep)
+
 	ctx, cancel := context.WithTimeout(context.Background(), min(maxSupplyReadTime, time.Until(p.Deadline)/2))
 	switch {
 	case c.dependsOnStock():

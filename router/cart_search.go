@@ -29,6 +29,9 @@ type cartSearch struct {
 	attempt       cartAttempt       // The attempt that was proposed last.
 	command       allocator.Command // The command of the first attempt. It is decoded after the first rejection.
 
+	replans      int       // The number of plans that were made after a rejection.
+	nextReplanAt time.Time // The earliest time for the next plan. See replanBackoffStep.
+
 	// The end of the wait for units. It is zero if the request may not wait, or has waited until the end.
 	waitUntil time.Time
 

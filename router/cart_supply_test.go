@@ -2,10 +2,13 @@ package router
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -62,4 +65,36 @@ func TestPlainBundleReadsOnlyItsAnchor(t *testing.T) {
 			t.Errorf("got %s after %d reads, want %s after one read", got, reads, want)
 		}
 	}
+}
+
+// TestUnreadableBundleEndsAtDeadline reserves a bundle at a home shard that knows its policy, while the anchor shard
+// with the list of components is down. The home shard rejects every attempt immediately.
+func TestUnreadableBundleEndsAtDeadline(t *testing.T) {
+	const maxAttempts = 100
+	simtime.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, 3)
+		r := c.routerWithFormat(t, format.Newest)
+		mustCreateSKU(t, r, "part", 100)
+		putBundle(t, r, "set", api.Component{SKU: "part", Quantity: 1})
+		line := api.Line{SKU: "set", Quantity: 1}
+		anchor := allocator.AnchorShard("set", len(c.Ledgers))
+		var buyer string
+		for i, home := 0, anchor; c.Leader(home) == c.Leader(anchor); i++ {
+			buyer = fmt.Sprint("buyer-", i)
+			home = mustReserve(t, r, withBuyer(buyer, cartRequest(buyer, line))).Reservation.ID.Shard
+		}
+
+		c.SetDown(c.Leader(anchor), true)
+		attempts := 0
+		c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
+			if attempts++; attempts > maxAttempts {
+				return fakeshards.Overload // This ends a search that would otherwise spin.
+			}
+			return fakeshards.NoFault
+		})
+		_, err := r.Reserve(t.Context(), withBuyer(buyer, cartRequest("again", line)))
+		if _, unavailable := errors.AsType[*Unavailable](err); !unavailable || attempts < 2 || attempts > maxAttempts {
+			t.Errorf("got the error %v after %d attempts, want an *Unavailable after 2 to %d", err, attempts, maxAttempts)
+		}
+	})
 }
