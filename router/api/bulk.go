@@ -7,7 +7,7 @@ import (
 
 // BulkRequest applies one change to many SKUs. It selects the SKUs in exactly one of three ways: with SKUs,
 // with any combination of Prefix, Search and Filter, or with All. Set exactly one of the actions Paused,
-// Rules, Delta and SoldBefore.
+// Rules, Delta, SoldBefore and Delete.
 //
 // The Idempotency-Key of the request becomes the ID of the change. The key is required with Delta. A retry with
 // the same key continues the change for the SKUs that the first attempt selected.
@@ -45,6 +45,9 @@ type BulkRequest struct {
 	AllowNegative bool `json:"allow_negative,omitzero"`
 	// SoldBefore marks all units that were sold before this time as shipped. This action cannot be undone.
 	SoldBefore Time `json:"sold_before,omitzero"`
+	// Delete deletes the SKUs, under the same conditions as DELETE /v1/skus/{sku}. Selected bundles are deleted
+	// before their components. This action cannot be undone.
+	Delete bool `json:"delete,omitzero"`
 
 	// Reference is the reason for the change or the delivery number, up to 255 bytes.
 	Reference string `json:"reference,omitempty"`
@@ -73,9 +76,9 @@ func countTrue(conditions ...bool) (n int) {
 	return n
 }
 
-// UndoRequest reverts a bulk change.
+// UndoRequest reverts a bulk change or an import.
 type UndoRequest struct {
-	// ID is the ID of the bulk change, from its response or from the audit log.
+	// ID is the ID of the bulk change or the import, from its response or from the audit log.
 	ID string `json:"id"`
 }
 
@@ -100,6 +103,13 @@ type BulkResult struct {
 	SKUs []string `json:"skus"`
 	// Reasons lists the rejections, grouped by error code.
 	Reasons []BulkReason `json:"reasons"`
+	// Rejected lists every rejected SKU with its reason, sorted by SKU. It is set only in the final result, and only
+	// if the request has the parameter list_rejected.
+	Rejected []BulkRejection `json:"rejected,omitempty"`
+	// Deleted is the number of SKUs in Changed that the undo of an import deleted, because the import had created them.
+	Deleted int `json:"deleted,omitzero"`
+	// GoesOnSale describes the units that an undo would put on sale. It is set only in the dry run of an undo.
+	GoesOnSale *GoesOnSale `json:"goes_on_sale,omitzero"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
@@ -116,4 +126,33 @@ type BulkReason struct {
 	Detail string `json:"detail"`
 	// Count is the number of SKUs in the group.
 	Count int `json:"count"`
+}
+
+// BulkRejection explains why a bulk change or an undo was rejected for one SKU.
+type BulkRejection struct {
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Code is the error code.
+	Code string `json:"code"`
+	// Detail says why the SKU was rejected, and what you can do about it.
+	Detail string `json:"detail"`
+}
+
+// GoesOnSale describes the units that buyers cannot reserve now, but can reserve immediately after an undo.
+type GoesOnSale struct {
+	// SKUs is the number of SKUs that go on sale, or that are on sale and gain available units.
+	SKUs int `json:"skus"`
+	// Units is the number of units that go on sale. It excludes bundles and untracked SKUs, which have no stock of
+	// their own.
+	Units int64 `json:"units"`
+	// Examples lists up to 10 of the SKUs, those with the most units first.
+	Examples []UnitsOnSale `json:"examples"`
+}
+
+// UnitsOnSale is the number of units of one SKU that an undo puts on sale.
+type UnitsOnSale struct {
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Units is the number of units. It is 0 for a bundle and for an untracked SKU.
+	Units int64 `json:"units"`
 }
