@@ -46,23 +46,14 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
 
 // newNodeAdminCommands returns the "stockade cluster" subcommands that show or change nodes and shard leadership.
 func newNodeAdminCommands() []*cobra.Command {
-	nodeCommand := func(use, short, long, method, action string) *cobra.Command {
-		return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
-			return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
-		})
-	}
-	handoff := &cobra.Command{Use: "handoff SHARD", Short: "Transfer leadership of a shard to another node"}
-	to := handoff.Flags().String("to", "", "`NODE` that becomes the leader; it must have a replica of the shard (default: the next such node)")
 	return []*cobra.Command{
 		newClusterStatusCommand(),
-		nodeCommand("drain", "Move shard leadership off a node before a restart", `Transfer leadership of all shards from a node to other nodes, so that clients do not
-notice when it restarts. The node keeps its replicas. It leads no shards until you
-run "stockade cluster undrain".`, http.MethodPost, "/drain"),
-		nodeCommand("undrain", "Allow a drained node to lead shards again", `Allow a drained node to lead shards again.
+		newDrainCommand(),
+		newNodeOperationCommand("undrain", "Allow a drained node to lead shards again", `Allow a drained node to lead shards again.
 
 This command also cancels "stockade cluster replace" if the replacement node has
 not joined yet.`, http.MethodPost, "/undrain"),
-		withConfirmation(nodeCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
+		withConfirmation(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
 then the node exits. You can also remove a node that is not running.
 
 The remaining nodes must be able to hold all replicas. If they cannot, and the node
@@ -70,18 +61,22 @@ has lost its disk, use "stockade cluster replace" instead.
 
 This cannot be undone. On a terminal, the command shows which replicas will move
 and asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
-		markDestructive(nodeCommand("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
+		markDestructive(newNodeOperationCommand("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
 
 After you run this command, start the replacement with the same --id and settings
 as the old node, and with an empty data directory.`, http.MethodPost, "/replace")),
-		asClusterOperation(handoff, func(shard string) admin.Request {
-			path := "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff"
-			return admin.Request{Method: http.MethodPost, Path: path, Query: map[string]string{"to": *to}}
-		}),
+		newHandoffCommand(),
 		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 			return usageErrorf(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
 		}},
 	}
+}
+
+// newNodeOperationCommand returns a command that sends a request about the node that its argument names.
+func newNodeOperationCommand(use, short, long, method, action string) *cobra.Command {
+	return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
+		return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
+	})
 }
 
 // previewNodeRemoval is the confirmationPreviewFunc of "stockade cluster remove". It shows which replicas would move.

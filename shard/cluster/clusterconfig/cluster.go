@@ -109,6 +109,9 @@ type Cluster struct {
 	// RecentChangeRequestIDs has the IDs of the latest changes that had an idempotency key, oldest first. It is used
 	// from format 6 on.
 	RecentChangeRequestIDs []string `json:"requests,omitempty"`
+	// PinnedShards lists the shards whose first host an operator has chosen, in ascending order. It is used from format
+	// 6 on.
+	PinnedShards []int `json:"pinned,omitempty"`
 }
 
 // newCluster returns the first configuration of a cluster with the given members. Every node that knows the same
@@ -166,6 +169,14 @@ func (c *Cluster) ServerIDs(shard allocator.ShardID) (names []string) {
 		names = append(names, m.ServerID())
 	}
 	return names
+}
+
+// PinnedLeader returns the node to which an operator has pinned the leadership of a shard, or "" if there is none.
+func (c *Cluster) PinnedLeader(shard int) shardrpc.NodeID {
+	if !slices.Contains(c.PinnedShards, shard) {
+		return ""
+	}
+	return shardrpc.NodeID(c.Hosts[shard][0])
 }
 
 // LedgerConfig returns the configuration of a shard's ledger, which is the same on all replicas.
