@@ -39,7 +39,9 @@ Each token has one role:
   - sell: can also create and manage reservations.
   - stock: can also record inventory counts, move stock between SKUs, and mark a
     SKU's sold units as shipped.
-  - admin: can do everything.
+  - staff: can also create, change, import and delete SKUs, help buyers, and
+    stop and resume all sales.
+  - admin: can also manage nodes, cluster settings, tokens and backups.
 
 A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
 		Example: `  stockade token create admin --role admin > admin.token
@@ -56,7 +58,7 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
 
 // withTokenFlags adds the flags for a token's role, SKU prefix, rate limit and lifetime, and the admin API flags.
 func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
-	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|admin`")
+	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|staff|admin`")
 	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
 	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "rate limit of the token on each node and router (0: no limit)")
 	cmd.Flags().Var(new(settings.DurationFlag), "valid-for", "time from now until the token expires (0: never expires)")
@@ -135,7 +137,7 @@ shell empties the file even if the command fails.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if want.Role == "" {
-			return usageErrorf(cmd, "--role is required: read, sell, stock or admin")
+			return usageErrorf(cmd, "--role is required: read, sell, stock, staff or admin")
 		}
 		return putToken(cmd, args[0], want, true, map[string]string{"If-None-Match": "*"})
 	}

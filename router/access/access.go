@@ -8,7 +8,6 @@ import (
 	"crypto/subtle"
 	"encoding/hex"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -153,13 +152,3 @@ func (t *Token) ChargeExtraQuota(n int) {
 
 // AllowsSKU reports whether the SKU has the prefix to which the token is restricted.
 func (t *Token) AllowsSKU(sku string) bool { return strings.HasPrefix(sku, t.SKUPrefix) }
-
-// rolesByPrivilege lists the roles in ascending order. Each role includes the permissions of those before it.
-var rolesByPrivilege = []clusterconfig.Role{
-	clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin,
-}
-
-// HasAtLeastRole reports whether the token has the given role or a more privileged one.
-func (t *Token) HasAtLeastRole(role clusterconfig.Role) bool {
-	return slices.Index(rolesByPrivilege, t.Role) >= slices.Index(rolesByPrivilege, role)
-}

@@ -63,7 +63,7 @@ func TestRolesAndSKUs(t *testing.T) {
 	may := map[clusterconfig.Role]string{clusterconfig.RoleRead: "read", clusterconfig.RoleSell: "read sell", clusterconfig.RoleStock: "read sell stock", clusterconfig.RoleAdmin: "read sell stock admin"}
 	for has, all := range may {
 		for need := range may {
-			if got := (&Token{Token: clusterconfig.Token{Role: has}}).HasAtLeastRole(need); got != strings.Contains(all, string(need)) {
+			if got := has.Includes(need); got != strings.Contains(all, string(need)) {
 				t.Errorf("the role %s includes %s: %v, want %v", has, need, got, !got)
 			}
 		}

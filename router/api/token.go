@@ -11,6 +11,9 @@ const (
 	RoleSell Role = "sell"
 	// RoleStock also allows inventory counts, moves between SKUs, and shipments by time.
 	RoleStock Role = "stock"
+	// RoleStaff also allows every change to SKUs, reservations and buyers, and stopping and resuming all sales. It
+	// does not allow managing nodes, cluster settings, tokens or backups.
+	RoleStaff Role = "staff"
 	// RoleAdmin allows every operation.
 	RoleAdmin Role = "admin"
 )

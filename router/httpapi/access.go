@@ -93,7 +93,7 @@ func (c *call) checkTokenPermissions() error {
 
 // requireRole returns an error if the client's token lacks the role.
 func (p principal) requireRole(role clusterconfig.Role) error {
-	if p.token == nil || p.token.HasAtLeastRole(role) {
+	if p.token == nil || p.token.Role.Includes(role) {
 		return nil
 	}
 	return forbiddenError("this operation requires the role " + string(role) + ", but token " + p.token.Name + " has the role " + string(p.token.Role))

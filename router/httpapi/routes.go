@@ -41,6 +41,10 @@ type route struct {
 	idempotent             bool // A retry is harmless even without an idempotency key.
 }
 
+// isAdministrative reports whether the route requires a role above sell. The log and the audit log record the
+// requests to such a route.
+func (r *route) isAdministrative() bool { return r.role.Includes(roleStock) }
+
 // bodyKind is the kind of request body that a route accepts.
 type bodyKind uint8
 

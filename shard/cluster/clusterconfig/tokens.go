@@ -24,11 +24,27 @@ const (
 	RoleRead  Role = "read"
 	RoleSell  Role = "sell"
 	RoleStock Role = "stock" // Available from format 4 on.
+	RoleStaff Role = "staff" // Available from format 6 on.
 	RoleAdmin Role = "admin"
 )
 
-// firstFormatWithStockRole is the first format that supports RoleStock.
-const firstFormatWithStockRole format.Version = 4
+// Roles lists the roles, from the least to the most privileged.
+var Roles = []Role{RoleRead, RoleSell, RoleStock, RoleStaff, RoleAdmin}
+
+// Includes reports whether a role has all permissions of another role.
+func (r Role) Includes(other Role) bool { return slices.Index(Roles, r) >= slices.Index(Roles, other) }
+
+// firstFormat returns the first format that supports the role. A release that does not know a token's role rejects
+// the whole configuration.
+func (r Role) firstFormat() format.Version {
+	switch r {
+	case RoleStock:
+		return format.Version4
+	case RoleStaff:
+		return format.Version6
+	}
+	return 0
+}
 
 // Token is a bearer token of the HTTP API, without its secret.
 type Token struct {
@@ -44,7 +60,7 @@ type Token struct {
 
 // valid reports whether all fields of the token are well formed.
 func (t *Token) valid() bool {
-	return validNodeID(shardrpc.NodeID(t.Name)) && slices.Contains([]Role{RoleRead, RoleSell, RoleStock, RoleAdmin}, t.Role) &&
+	return validNodeID(shardrpc.NodeID(t.Name)) && slices.Contains(Roles, t.Role) &&
 		(t.SKUPrefix == "" || allocator.ValidSKU(allocator.SKU(t.SKUPrefix))) && t.RateLimit >= 0 && len(t.Hash) == sha256.Size
 }
 
@@ -82,7 +98,7 @@ func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	switch {
 	case op == RevokeToken:
 		tokens = slices.Delete(tokens, i, i+1)
-	case t.Role == RoleStock && c.Format < firstFormatWithStockRole:
+	case c.Format < t.Role.firstFormat():
 		return nil, Reject("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
 	case t.ExpiresAtMS != 0 && c.Format < format.Version5:
 		return nil, Reject("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")
