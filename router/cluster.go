@@ -26,6 +26,7 @@ const (
 // clusterOps implements the operations on nodes, replicas and cluster-wide settings.
 type clusterOps struct {
 	*core
+	listRouters func() []api.Router // It may be nil.
 
 	// mu guards the cached status. CachedCluster holds mu while it reads, so that concurrent requests share the result.
 	mu           sync.Mutex
@@ -98,9 +99,13 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 			}
 		}
 	}
+	if r.listRouters != nil {
+		status.Routers = r.listRouters()
+	}
 	for i := range status.Shards {
 		status.Shards[i] = mergeShardReports(allocator.ShardID(i), statuses)
 		status.Shards[i].Idle = i >= r.activeShardCount()
+		status.Shards[i].PinnedLeader = string(config.PinnedLeader(i))
 	}
 	markFallbackNodes(&status)
 	status.FailureTolerance = failureTolerance(&status)

@@ -12,9 +12,13 @@ type Cluster struct {
 	ClusterID string `json:"cluster_id"`
 	// Nodes lists the nodes of the cluster.
 	Nodes []Node `json:"nodes"`
+	// Routers lists the standalone routers that are known through gossip, and the responding process if it is a
+	// router.
+	Routers []Router `json:"routers,omitempty"`
 	// Shards lists the shards of the cluster, including inactive shards.
 	Shards []Shard `json:"shards"`
-	// FailureTolerance is the number of nodes that can fail now without any shard losing its quorum.
+	// FailureTolerance is the number of nodes that can fail now without any shard losing its quorum. A node
+	// whose disk is too slow for elections counts as failed.
 	FailureTolerance int `json:"failure_tolerance"`
 	// RetentionSeconds is the retention period, in seconds. Canceled and expired reservations and their
 	// idempotency keys are kept for this long.
@@ -71,10 +75,48 @@ type Node struct {
 	// MemoryUsed is the fraction of the node's memory budget that is in use. At 1 or above, the node's shards
 	// reject new reservations.
 	MemoryUsed float64 `json:"memory_used,omitzero"`
+
+	// The following measurements are zero if the node is not responding, or if its release does not report them.
+
+	// MemoryBytes is the memory that the node's process uses.
+	MemoryBytes uint64 `json:"memory_bytes,omitzero"`
+	// DiskFreeBytes is the free space of the file system that contains the data directory.
+	DiskFreeBytes uint64 `json:"disk_free_bytes,omitzero"`
+	// DiskTotalBytes is the size of that file system.
+	DiskTotalBytes uint64 `json:"disk_total_bytes,omitzero"`
+	// FsyncMS is the typical duration of the node's most recent fsyncs, in milliseconds.
+	FsyncMS float64 `json:"fsync_ms,omitzero"`
+	// SlowDisk reports whether the node may not lead shards because its disk is much slower than those of the
+	// other nodes.
+	SlowDisk bool `json:"slow_disk,omitzero"`
+	// RoundTripMS is the network round trip within which the node reaches a majority of the nodes, in
+	// milliseconds.
+	RoundTripMS float64 `json:"round_trip_ms,omitzero"`
+	// StartedAt is the time when the node started.
+	StartedAt Time `json:"started_at,omitzero"`
 }
 
-// Fault describes data corruption, or a divergence from other replicas, that caused a node to exit. The fault
-// is reported until you delete fault.json from the node's data directory, unless Data is true.
+// Router describes the status of one standalone router.
+type Router struct {
+	// ID is the ID of the router.
+	ID string `json:"id"`
+	// HTTP is the address of the router's data port. It is empty if the router's release does not report it.
+	HTTP string `json:"http,omitempty"`
+	// Ops is the address of the router's admin port. It is empty if the router's release does not report it.
+	Ops string `json:"ops,omitempty"`
+	// Alive reports whether the router is responding. A router that fails stays in the list for some minutes. A
+	// router that shuts down is removed immediately.
+	Alive bool `json:"alive"`
+	// Version is the router's release and commit. It is empty if the router's release does not report it.
+	Version string `json:"version,omitempty"`
+	// StartedAt is the time when the router started.
+	StartedAt Time `json:"started_at,omitzero"`
+	// Seen is the time when the router was found to have failed. It is set only if Alive is false.
+	Seen Time `json:"seen,omitzero"`
+}
+
+// Fault describes data corruption, a full disk, or a divergence from other replicas, that caused a node to exit.
+// The fault is reported until you delete fault.json from the node's data directory, unless Data is true.
 type Fault struct {
 	// At is the time when the fault was detected.
 	At Time `json:"at"`
@@ -82,10 +124,12 @@ type Fault struct {
 	Shard *int `json:"shard,omitzero"`
 	// Reason is a description of the fault.
 	Reason string `json:"reason"`
-	// Data reports whether the cause is a corrupt disk, or other nodes that were started from stale disks. In
-	// that case, no stock total or state hash was wrong, and the fault is reported only until the node runs
-	// again.
+	// Data reports whether the cause is a corrupt or full disk, or other nodes that were started from stale
+	// disks. In that case, no stock total or state hash was wrong, and the fault is reported only until the node
+	// runs again.
 	Data bool `json:"data,omitzero"`
+	// DiskFull reports whether the node exited because its disk is full. Its data is intact. Data is also true.
+	DiskFull bool `json:"disk_full,omitzero"`
 }
 
 // ReturnsForRequest sets the return window, which is how long sold units can be returned.
@@ -165,6 +209,9 @@ type Shard struct {
 	Leader *string `json:"leader"`
 	// LeaderSince is the time when Leader last changed.
 	LeaderSince Time `json:"leader_since,omitzero"`
+	// PinnedLeader is the ID of the node that an operator chose as the shard's leader, if any. That node leads
+	// whenever it is healthy.
+	PinnedLeader string `json:"pinned_leader,omitempty"`
 	// Term is the current Raft term.
 	Term uint64 `json:"term"`
 	// Voters lists the IDs of the nodes that have a voting replica of the shard.
@@ -206,6 +253,9 @@ type Readiness struct {
 
 	// Shards lists the readiness of each shard.
 	Shards []ShardReadiness `json:"shards,omitempty"`
+	// Warnings describes slow disks and long round trips anywhere in the cluster. They do not affect Ready. The
+	// list is set only with strict=1.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ShardReadiness reports whether the responding node or router can use a shard.
