@@ -19,12 +19,13 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// testTokens are the clients of the tests. The first three have no valid token, and the next four have one role
+// testTokens are the clients of the tests. The first three have no valid token, and the next five have one role
 // each. The last two are administrators with a SKU prefix: that of "own" covers the SKU demo, and that of "other"
 // covers no existing SKU.
 var testTokens = []clusterconfig.Token{
 	{Name: "none"}, {Name: "wrong"}, {Name: "revoked"},
-	{Name: "reader", Role: clusterconfig.RoleRead}, {Name: "seller", Role: clusterconfig.RoleSell}, {Name: "store", Role: clusterconfig.RoleStock}, {Name: "boss", Role: clusterconfig.RoleAdmin},
+	{Name: "reader", Role: clusterconfig.RoleRead}, {Name: "seller", Role: clusterconfig.RoleSell}, {Name: "store", Role: clusterconfig.RoleStock},
+	{Name: "clerk", Role: clusterconfig.RoleStaff}, {Name: "boss", Role: clusterconfig.RoleAdmin},
 	{Name: "own", Role: clusterconfig.RoleAdmin, SKUPrefix: "de"}, {Name: "other", Role: clusterconfig.RoleAdmin, SKUPrefix: "x:"},
 }
 
@@ -71,7 +72,7 @@ var nonAPIRequests = []struct{ method, path, body string }{
 // TestAuthorizationMatrix sends every request with every token. The OpenAPI document specifies the required roles.
 // A client without permission must get status 401 or 403, and its request must change nothing.
 func TestAuthorizationMatrix(t *testing.T) {
-	roles := []string{"", "read", "sell", "stock", "admin"}
+	roles := []string{"", "read", "sell", "stock", "staff", "admin"}
 	reached := make(map[string]bool)
 	for _, row := range slices.Concat(validRequests, nonAPIRequests) {
 		route := routeOf(httptest.NewRequest(row.method, row.path, nil))
@@ -123,6 +124,42 @@ func TestAuthorizationMatrix(t *testing.T) {
 		if !reached[r.method+r.path] {
 			t.Errorf("%s %s is not tested", r.method, r.path)
 		}
+	}
+}
+
+// TestRoleOfEveryOperation lists every operation under the lowest role that may call it. Adding an operation fails
+// this test until you decide who may use it. Do not move a released operation to or from the first four lists, because
+// existing tokens would gain or lose a permission.
+func TestRoleOfEveryOperation(t *testing.T) {
+	operations := map[clusterconfig.Role]string{
+		rolePublic: "console get_problem list_pages list_problems livez openapi readyz startupz",
+		roleRead: `admission audit availabilities availability cluster cluster_operations console_stream events
+			find_reservations get_buyer get_history get_reservation get_sku get_skus list_availability list_notes
+			list_reservations list_sales list_skus metrics nodes show_removal`,
+		roleSell: `actions_batch cancel cancel_key cancel_shipment change confirm create_purchase_token exchange extend
+			join_waitlist reserve reserve_batch return ship`,
+		// The handler of change_skus requires the staff role for every action but sold_before.
+		roleStock: "change_skus count counts_batch move ship_sku",
+		roleStaff: `adjust delete_sku erase_buyer import_skus patch_sku pause put_sku release reset_buyer restock resume
+			resume_sales stop_sales undo_change`,
+		roleAdmin: `backup drain_node handoff_shard list_tokens pprof put_token remove_node replace_node restore
+			revoke_token set_returns_for split_cluster undrain_node upgrade_cluster`,
+	}
+	for _, r := range slices.Concat(allRoutes(true), allRoutes(false)) {
+		if !slices.Contains(strings.Fields(operations[r.role]), r.op) {
+			t.Errorf("%s %s (%s) requires the role %q, but is not listed under that role", r.method, r.path, r.op, r.role)
+		}
+	}
+}
+
+// TestStaffChangesAreAudited checks that the changes of a staff token are logged, including bulk changes.
+func TestStaffChangesAreAudited(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
+	h.upgrade()
+	h.do("POST", "/v1/skus/mug/pause", "", headers["clerk"]).wantStatus(http.StatusOK)
+	h.do("POST", "/v1/bulk", `{"skus":["demo"],"paused":true}`, headers["clerk"]).wantStatus(http.StatusOK)
+	if strings.Count(h.log.String(), `who="token clerk"`) != 2 {
+		t.Errorf("the log is %s, want the pause and the bulk change", h.log)
 	}
 }
 

@@ -103,6 +103,7 @@ const (
 	roleRead  = clusterconfig.RoleRead
 	roleSell  = clusterconfig.RoleSell
 	roleStock = clusterconfig.RoleStock
+	roleStaff = clusterconfig.RoleStaff
 	roleAdmin = clusterconfig.RoleAdmin
 )
 
@@ -221,29 +222,29 @@ var adminRoutes = []route{
 		handle: withBody(changeSKUsInBulk),
 	},
 	{
-		method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleAdmin,
+		method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleStaff,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange),
 	},
 	{
-		method: "POST", path: "/v1/skus/import", op: opImport, role: roleAdmin,
+		method: "POST", path: "/v1/skus/import", op: opImport, role: roleStaff,
 		queryParams: importParameters, noDefaultTimeout: true, body: bodyStockFile, handle: importSKUs,
 	},
 	{method: "GET", path: skuPath, op: "get_sku", role: roleRead, queryParams: []string{"consistency"}, handle: getSKU},
-	{method: "PUT", path: skuPath, op: opPutSKU, role: roleAdmin, readAuditState: stateOfSKU, handle: withBody(putSKU)},
+	{method: "PUT", path: skuPath, op: opPutSKU, role: roleStaff, readAuditState: stateOfSKU, handle: withBody(putSKU)},
 	{
-		method: "PATCH", path: skuPath, op: "patch_sku", role: roleAdmin,
+		method: "PATCH", path: skuPath, op: "patch_sku", role: roleStaff,
 		idempotent: true, readAuditState: stateOfSKU, handle: withBody(patchSKU),
 	},
 	{
-		method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleAdmin,
+		method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(deleteSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/restock", op: "restock", role: roleAdmin,
+		method: "POST", path: skuPath + "/restock", op: "restock", role: roleStaff,
 		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(restockSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleAdmin,
+		method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleStaff,
 		readAuditState: stateOfSKU, handle: withBody(adjustStock),
 	},
 	{
@@ -263,11 +264,11 @@ var adminRoutes = []route{
 		idempotent: true, readAuditState: stateOfSKU, handle: withBody(shipSoldUnitsOfSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/pause", op: "pause", role: roleAdmin,
+		method: "POST", path: skuPath + "/pause", op: "pause", role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(true)),
 	},
 	{
-		method: "POST", path: skuPath + "/resume", op: "resume", role: roleAdmin,
+		method: "POST", path: skuPath + "/resume", op: "resume", role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(false)),
 	},
 	{
@@ -276,11 +277,11 @@ var adminRoutes = []route{
 	},
 	{method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", role: roleRead, handle: getBuyerUsage},
 	{
-		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleAdmin,
+		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfBuyer, handle: withBody(resetBuyerUsage),
 	},
 	{
-		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleAdmin,
+		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleStaff,
 		idempotent: true, handle: withBody(eraseBuyer),
 	},
 	{
@@ -314,7 +315,7 @@ var adminRoutes = []route{
 		queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listOpenReservationsOfSKU,
 	},
 	{
-		method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleAdmin,
+		method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleStaff,
 		idempotent: true, readAuditState: stateOfReservation, handle: withBody(releaseReservation),
 	},
 
@@ -354,11 +355,11 @@ var adminRoutes = []route{
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfActiveShards, handle: withBody(activateAllShards),
 	},
 	{
-		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleAdmin,
+		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
 	},
 	{
-		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleAdmin,
+		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
 	},
 	{

@@ -3195,7 +3195,7 @@ export class Stockade {
    * - `delta` adds units to each SKU or removes units from it.
    * - `sold_before` marks earlier sales as shipped.
    *
-   * `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
+   * `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
    *
    * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs in
    * `total`. Send that number in the `expect` field of the real request, so that the request fails if the number has
@@ -3354,8 +3354,8 @@ export class Stockade {
    * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and the
    * values before and after it.
    *
-   * The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
-   * rejected requests or ordinary reservation requests.
+   * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
+   * cover rejected requests or ordinary reservation requests.
    *
    * An API token with a SKU prefix cannot use this operation.
    */

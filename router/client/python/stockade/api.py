@@ -3052,7 +3052,7 @@ class Stockade(Client):
         - `delta` adds units to each SKU or removes units from it.
         - `sold_before` marks earlier sales as shipped.
 
-        `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
+        `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
 
         To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
         in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -3238,8 +3238,8 @@ class Stockade(Client):
         Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
         the values before and after it.
 
-        The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
-        rejected requests or ordinary reservation requests.
+        The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does
+        not cover rejected requests or ordinary reservation requests.
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -4315,7 +4315,7 @@ class AsyncStockade(AsyncClient):
         - `delta` adds units to each SKU or removes units from it.
         - `sold_before` marks earlier sales as shipped.
 
-        `paused`, `rules` and `delta` require the `admin` role. Only `sold_before` is allowed with the `stock` role.
+        `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
 
         To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
         in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -4501,8 +4501,8 @@ class AsyncStockade(AsyncClient):
         Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
         the values before and after it.
 
-        The audit log covers changes that require the `stock` or `admin` role, and backup downloads. It does not cover
-        rejected requests or ordinary reservation requests.
+        The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does
+        not cover rejected requests or ordinary reservation requests.
 
         An API token with a SKU prefix cannot use this operation.
 
