@@ -30,7 +30,7 @@ type bulkAuditDetail struct {
 
 // changeSKUsInBulk handles POST /v1/bulk.
 func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
-	if err := c.requireRole(roleAdmin); err != nil && body.SoldBefore == 0 { // The stock role may only report shipments.
+	if err := c.requireRole(roleStaff); err != nil && body.SoldBefore == 0 { // The stock role may only report shipments.
 		return err
 	}
 	result, err := c.runBulkChange(body)
