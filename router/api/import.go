@@ -54,7 +54,38 @@ type ImportResult struct {
 	Paused bool `json:"paused,omitzero"`
 	// OpensAt is the time when the sale of the new SKU opens. It is set only if that time is in the future.
 	OpensAt Time `json:"opens_at,omitzero"`
+
+	// Warning describes something that you should check about a row. If a row has several warnings, this is the
+	// first one, and the summary lists all of them.
+	Warning *ImportWarning `json:"warning,omitempty"`
 }
+
+// ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
+type ImportWarning struct {
+	// Code identifies the kind of warning, such as [ImportWarningPossibleDeduction].
+	Code string `json:"code"`
+	// Column is the heading of the column that the warning is about, if there is one.
+	Column string `json:"column,omitempty"`
+	// Detail explains the warning, and what you can do about it.
+	Detail string `json:"detail"`
+}
+
+// These constants are the codes of an [ImportWarning]. Later releases may add codes.
+const (
+	// ImportWarningPossibleDeduction means that an ignored column may contain reserved or available units.
+	ImportWarningPossibleDeduction = "possible-deduction"
+	// ImportWarningPossiblyUntracked means that an ignored yes/no column may mark items that never sell out.
+	ImportWarningPossiblyUntracked = "possibly-untracked"
+	// ImportWarningUntracked means that new SKUs never sell out, because a column marks them as not tracked.
+	ImportWarningUntracked = "untracked"
+	// ImportWarningStillTracked means that a SKU is tracked although a column marks it as not tracked.
+	ImportWarningStillTracked = "still-tracked"
+	// ImportWarningAvailableEdited means that the column "available" of an export was edited, which has no effect
+	// on an existing SKU.
+	ImportWarningAvailableEdited = "available-edited"
+	// ImportWarningSimilarSKU means that a new SKU differs from an existing SKU only in case.
+	ImportWarningSimilarSKU = "similar-sku"
+)
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.
 type ImportSummary struct {
@@ -64,6 +95,11 @@ type ImportSummary struct {
 	// Plan is a fingerprint of the changes that the import makes. Pass it as the "plan" parameter to apply
 	// exactly these changes or none.
 	Plan string `json:"plan"`
+	// ID identifies the import in POST /v1/bulk/undo and in the audit log. It is empty in a dry run, if the import
+	// changed nothing, and if it cannot be undone.
+	ID string `json:"id,omitempty"`
+	// CannotUndo explains why the import cannot be undone. It is empty if the import can be undone.
+	CannotUndo string `json:"cannot_undo,omitempty"`
 	// Created is the number of SKUs that were created.
 	Created int `json:"created"`
 	// Changed is the number of existing SKUs that were updated.
@@ -77,6 +113,8 @@ type ImportSummary struct {
 
 	// Units is the total initial stock of all new SKUs.
 	Units int64 `json:"units"`
+	// Short is the total shortfall of the new SKUs that have a negative quantity in the file.
+	Short int64 `json:"short,omitzero"`
 	// OnSale is the number of new SKUs that are on sale immediately.
 	OnSale int `json:"on_sale"`
 	// Paused is the number of new SKUs that are paused.
@@ -95,6 +133,8 @@ type ImportSummary struct {
 	Changes []ImportChange `json:"changes"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.
 	Reasons []ImportReason `json:"reasons"`
+	// Warnings lists what you should check in the file, although it did not cause rows to be rejected.
+	Warnings []ImportWarning `json:"warnings,omitempty"`
 	// Ignored lists the headings of the columns that were not used.
 	Ignored []string `json:"ignored_columns"`
 	// Sheets lists the worksheets that were not read. An import reads only one worksheet.
@@ -166,6 +206,10 @@ type ImportPart struct {
 	// Asked reports whether the setting is ambiguous. If so, the affected rows are rejected until you set the
 	// parameter.
 	Asked bool `json:"asked,omitzero"`
+	// Doubtful reports whether another reading is plausible and would change the stock of new SKUs. The import
+	// uses the first option and reports a warning, so an interactive client should ask before it imports. To
+	// choose an option, append its value to the parameter, after a comma.
+	Doubtful bool `json:"doubtful,omitzero"`
 	// Options lists the values that you can choose from.
 	Options []ImportOption `json:"options,omitempty"`
 }
