@@ -58,7 +58,8 @@ type PutSKURequest struct {
 type SKUChangeResult struct {
 	api.SKUVersion
 	Created  bool
-	Replayed bool // The idempotency key was used before, and this is the stored result.
+	Replayed bool     // The idempotency key was used before, and this is the stored result.
+	At       api.Time // The log time at which the command was applied or replayed.
 
 	internalPolicyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
 }
@@ -414,7 +415,7 @@ func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.
 	res, err := r.propose(ctx, allocator.AnchorShard(allocator.SKU(sku), r.anchorShardCount), cmd)
 	return SKUChangeResult{
 		SKUVersion: api.SKUVersion{SKU: sku, Version: res.PublicVersion()},
-		Created:    res.CreatedSKU, Replayed: res.Replayed, internalPolicyVersion: res.PolicyVersion,
+		Created:    res.CreatedSKU, Replayed: res.Replayed, At: api.Time(res.At), internalPolicyVersion: res.PolicyVersion,
 	}, err
 }
 

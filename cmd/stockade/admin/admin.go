@@ -109,6 +109,9 @@ type Request struct {
 	Query  map[string]string // Parameters with empty values are omitted.
 	Header map[string]string // Headers with empty values are omitted.
 	Body   any               // An io.Reader is streamed. Any other non-nil value is sent as JSON.
+
+	// OnSuccess is optional. It is called with the header of a successful response.
+	OnSuccess func(http.Header)
 }
 
 // Do sends a request and returns the response body. If the API responds with a problem document, the error is a
@@ -166,6 +169,9 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(TLSAdvice(err), "check that the node is running and that --ops-url is correct"), err)
+	}
+	if r.OnSuccess != nil && response.StatusCode/100 == 2 {
+		r.OnSuccess(response.Header)
 	}
 	if response.StatusCode == http.StatusNoContent {
 		return noContentBody{response.Body}, nil
