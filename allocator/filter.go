@@ -3,6 +3,8 @@ package allocator
 import (
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // ReservationFilter selects reservations in a search. By default it matches only open reservations. A field with
@@ -16,8 +18,7 @@ type ReservationFilter struct {
 	AfterSeq     uint64    `json:"After"`  // Only higher sequence numbers match.
 
 	Reference string `json:"Reference"`
-	// IncludeSold also matches confirmed reservations until their return window ends. A search by Reference finds
-	// them only until their record is purged.
+	// IncludeSold also matches confirmed reservations until their return window ends.
 	IncludeSold bool `json:"Sold"`
 	// IncludeEnded also matches all ended reservations that still have a record or a receipt.
 	IncludeEnded bool `json:"Ended"`
@@ -26,14 +27,23 @@ type ReservationFilter struct {
 	Preorders PreorderFilter `json:"Preorders"`
 	// MatchMode applies to BuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
 	MatchMode MatchMode `json:"Spelling,omitzero"`
+	// NormalizedBuyer is the hash of BuyerID after AppendNormalized. It is used with a MatchMode.
+	NormalizedBuyer BuyerHash `json:"NormalizedBuyer,omitzero"`
 }
 
-// MatchMode selects how a search compares texts. The zero value requires an exact match. Receipts store no texts,
-// so they match only by the exact buyer.
+// NeedsTextHashes reports whether the filter can miss receipts from before format 6, which store only the hash of the
+// exact buyer ID.
+func (f *ReservationFilter) NeedsTextHashes() bool {
+	searchesReceipts := f.IncludeSold || f.IncludeEnded
+	return searchesReceipts && (f.Reference != "" || f.BuyerID != "" && f.MatchMode != 0)
+}
+
+// MatchMode selects how a search compares texts. The zero value requires an exact match. Receipts store only
+// hashes, so MatchAllWords treats them like MatchIgnoreCase.
 type MatchMode uint8
 
 const (
-	// MatchIgnoreCase ignores letter case and a leading #.
+	// MatchIgnoreCase ignores letter case, surrounding spaces and a leading #.
 	MatchIgnoreCase MatchMode = iota + 1
 	// MatchAllWords matches a text that contains every word of the query. It ignores letter case, separators and
 	// accents.
@@ -51,8 +61,28 @@ func (s MatchMode) Matches(text, query string) bool {
 		isMissing := func(word string) bool { return !strings.Contains(joined, word) }
 		return len(words) > 0 && !slices.ContainsFunc(words, isMissing)
 	}
-	return s == MatchIgnoreCase && text != "" &&
-		strings.EqualFold(strings.TrimPrefix(text, "#"), strings.TrimPrefix(query, "#"))
+	return s == MatchIgnoreCase && text != "" && strings.EqualFold(trimForSearch(text), trimForSearch(query))
+}
+
+// trimForSearch removes the surrounding spaces and a leading #.
+func trimForSearch(text string) string {
+	return strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), "#"))
+}
+
+// lastFoldedRune is the end of the Cyrillic letters, which follow the Latin and Greek ones. Later blocks still gain
+// case pairs, so replicas with different Unicode versions could disagree about them.
+const lastFoldedRune = 0x52f
+
+// AppendNormalized appends text to b in lower case, without surrounding spaces and a leading #. Receipts store hashes
+// of the result, so it must never change.
+func AppendNormalized(b []byte, text string) []byte {
+	for _, r := range trimForSearch(text) {
+		if r <= lastFoldedRune {
+			r = unicode.ToLower(unicode.ToUpper(r)) // Greek has two lowercase forms of sigma.
+		}
+		b = utf8.AppendRune(b, r)
+	}
+	return b
 }
 
 // accentFolder maps the common spellings of Western European letters to one form, so that Müller, Mueller and

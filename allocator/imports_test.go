@@ -27,7 +27,7 @@ var allowedImports = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "encoding/binary": true, "errors": true, "fmt": true,
 	"hash": true, "hash/crc32": true, "hash/crc64": true, "hash/fnv": true, "io": true, "iter": true,
 	"math": true, "math/bits": true, "slices": true, "sort": true, "strconv": true, "strings": true,
-	"unicode/utf8": true, "unsafe": true,
+	"unicode": true, "unicode/utf8": true, "unsafe": true, "github.com/dchest/siphash": true,
 }
 
 const rootPackage = "stockade/allocator"

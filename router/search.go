@@ -59,6 +59,9 @@ func (r *stockOps) SearchReservations(
 		Preorders:    query.Preorders,
 		MatchMode:    query.MatchMode,
 	}
+	if query.MatchMode != 0 {
+		filter.NormalizedBuyer = r.hasher.buyerHash(string(allocator.AppendNormalized(nil, query.BuyerID)))
+	}
 	if query.MinAge > 0 {
 		filter.CreatedUntil = allocator.Millis(r.logTime().Add(-query.MinAge).UnixMilli())
 	}

@@ -334,7 +334,7 @@ func BenchmarkReceipts(b *testing.B) {
 	f.s, _ = New(Config{Shards: 1, Retention: benchRetention})
 	f.begin(b, 1_700_000_000_000)
 	f.mustApply(b, (&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}).AppendTo(nil))
-	f.mustApply(b, (&allocator.EnableFormat5{}).AppendTo(nil))
+	f.mustApply(b, (&allocator.RaiseRules{To: allocator.NewestRules}).AppendTo(nil))
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}, {SKU: "c", Quantity: 1}}
 	for _, l := range lines {
 		f.mustApply(b, (&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
@@ -345,6 +345,7 @@ func BenchmarkReceipts(b *testing.B) {
 			f.begin(b, f.s.LogTime()+1)
 		}
 		c := allocator.Reserve{Buyer: allocator.BuyerHash(setKey(make([]byte, 17), n)[1:]), BuyerID: "b", Lines: lines[:1+n%3/2*2]}
+		c.Reference = "order-" + strconv.FormatUint(n, 10)
 		f.mustApply(b, setKey(c.AppendTo(nil), 2*n+1))
 		id := allocator.ReservationID{Shard: 0, Seq: f.s.records.LastSeq()}
 		f.mustApply(b, (&allocator.Confirm{ID: id}).AppendTo(nil))
@@ -357,6 +358,11 @@ func BenchmarkReceipts(b *testing.B) {
 		start := time.Now()
 		view := f.s.Freeze()
 		b.ReportMetric(float64(time.Since(start).Microseconds()), "freeze-µs")
+		start = time.Now()
+		if found := view.SearchReservations(allocator.ReservationFilter{Reference: "order-7", IncludeSold: true}, 10); len(found) != 1 {
+			b.Fatalf("the search found %d orders, want 1", len(found))
+		}
+		b.ReportMetric(time.Since(start).Seconds()*1000, "search-ms")
 		image.Reset()
 		if _, err := view.WriteTo(&image); err != nil {
 			b.Fatal(err)

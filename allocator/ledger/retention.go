@@ -1,6 +1,9 @@
 package ledger
 
-import "stockade/allocator"
+import (
+	"stockade/allocator"
+	"stockade/allocator/internal/records"
+)
 
 // setReturnWindow sets how long sold units can be returned. From the first call on, a sale leaves a receipt when
 // its record is purged.
@@ -54,7 +57,18 @@ func (s *State) purgeRecordPage(slot uint32) {
 		}
 	}
 	shipmentCutoff := func(bucket uint32) allocator.Millis { return s.stock.at(bucket).shippedIfSoldBefore }
-	s.records.PurgePage(slot, s.format5Since != 0, shipmentCutoff)
+	s.records.PurgePage(slot, s.receiptContents(), shipmentCutoff)
+}
+
+// receiptContents returns what a new receipt keeps, which is what the current snapshot version can store.
+func (s *persistentState) receiptContents() records.ReceiptContents {
+	switch {
+	case s.usesRules6():
+		return records.KeepTextHashes
+	case s.format5Since != 0:
+		return records.KeepKeys
+	}
+	return records.KeepUnits
 }
 
 // purgeReceiptPage purges a page of receipts. The units of those sales can no longer be returned.

@@ -12,6 +12,7 @@ import "stockade/allocator"
 //   - TTL limits shorten a changed reservation (change.go) and an immediate offer (waitlist.go).
 //   - A write-off releases the units that have not arrived (returns.go).
 //   - A page of records is closed after one retention period (package records).
+//   - A receipt keeps hashes of its reference and buyer ID (retention.go).
 //   - An adjustment and the initial stock can create a shortfall (sku.go).
 //   - A change and an exchange allow allocator.MaxLines lines (large_carts.go). The result for a large reservation is
 //     replayed from its current state (idempotency.go).

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"slices"
 	"strings"
 
 	"stockade/allocator"
@@ -27,10 +28,15 @@ func (s *persistentState) FindReservationByKey(f allocator.ReservationFilter) (f
 	if p := s.records.Page(h.Slot); p != nil {
 		return s.stock.appendRecordIfMatches(nil, &f, s.cfg.Shard, p, h.RecordIndex)
 	}
-	if page, at, ok := s.records.Receipts.Find(s.records.PurgedRecordSeq(h)); ok {
-		return s.stock.appendReceiptIfMatches(nil, &f, s.cfg.Shard, s.records.Receipts.Pages[page], at)
+	page, at, ok := s.records.Receipts.Find(s.records.PurgedRecordSeq(h))
+	if !ok {
+		return nil
 	}
-	return nil
+	p := s.records.Receipts.Pages[page]
+	if next, ok := records.NewReceiptMatcher(&f).Next(p, at); !ok || next != at {
+		return nil
+	}
+	return s.stock.appendReceiptIfMatches(nil, &f, s.cfg.Shard, p, at)
 }
 
 // maxLinesInSearchResult is the total number of lines above which a search ends early.
@@ -41,10 +47,12 @@ const maxLinesInSearchResult = 250 * allocator.MaxLinesFormat5
 // a match, which takes a few milliseconds per hundred thousand reservations.
 func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (found []allocator.Reservation) {
 	receiptPages := v.records.Receipts.Pages
-	// There can be millions of receipts, so they are searched only for a filter by buyer or for pre-orders.
-	if f.Buyer == (allocator.BuyerHash{}) && f.Preorders == 0 || !f.IncludeSold && !f.IncludeEnded {
+	// There can be millions of receipts, so they are searched only by buyer, by reference or for pre-orders.
+	isSelective := f.Buyer != (allocator.BuyerHash{}) || f.Reference != "" || f.Preorders != 0
+	if !isSelective || !f.IncludeSold && !f.IncludeEnded {
 		receiptPages = nil
 	}
+	matcher := records.NewReceiptMatcher(&f)
 	numCounted, numLines := 0, 0
 	hasRoom := func() bool {
 		for ; numCounted < len(found); numCounted++ {
@@ -54,8 +62,9 @@ func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (fou
 	}
 	searchReceiptsBefore := func(before uint64) {
 		for len(receiptPages) > 0 && receiptPages[0].Number < before && hasRoom() {
-			for at := 0; at < len(receiptPages[0].Receipts) && hasRoom(); at++ {
-				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, receiptPages[0], at)
+			p := receiptPages[0]
+			for at, ok := matcher.Next(p, 0); ok && hasRoom(); at, ok = matcher.Next(p, at+1) {
+				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, p, at)
 			}
 			receiptPages = receiptPages[1:]
 		}
@@ -72,6 +81,23 @@ func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (fou
 	}
 	searchReceiptsBefore(allocator.MaxSeq)
 	return found
+}
+
+// UnhashedSalesUntil returns the time of the latest sale that a search with the filter may miss, because its receipt
+// was created before format 6. It returns zero if there is no such sale.
+func (v *View) UnhashedSalesUntil(f allocator.ReservationFilter) (until allocator.Millis) {
+	if !f.NeedsTextHashes() {
+		return 0
+	}
+	for _, p := range slices.Backward(v.records.Receipts.Pages) {
+		if p.HasTextHashes || p.LastReturnWindowStart <= until {
+			continue
+		}
+		for i := range p.Receipts {
+			until = max(until, p.SoldAt(&p.Receipts[i]))
+		}
+	}
+	return until
 }
 
 // appendRecordIfMatches appends the reservation at an index of a record page to found, if it matches the filter.
@@ -103,16 +129,15 @@ func (s *stock) appendRecordIfMatches(
 	return append(found, s.reservationFromRecord(p, allocator.ReservationID{Shard: shard, Seq: p.Seq(at)}, at))
 }
 
-// appendReceiptIfMatches appends the sale at an index of a receipt page to found, if it matches the filter.
+// appendReceiptIfMatches appends the sale at an index of a receipt page to found, if it matches the filter. The
+// caller must have compared the buyer and the reference with a records.ReceiptMatcher.
 func (s *stock) appendReceiptIfMatches(
 	found []allocator.Reservation, f *allocator.ReservationFilter, shard allocator.ShardID, p *records.ReceiptPage, at int,
 ) []allocator.Reservation {
 	r := &p.Receipts[at]
 	if !f.IncludeSold && !f.IncludeEnded ||
-		f.Reference != "" ||
 		f.CreatedUntil != 0 && p.CreatedAt(r) > f.CreatedUntil ||
 		f.Key != (allocator.Key{}) && r.Key != f.Key ||
-		f.Buyer != (allocator.BuyerHash{}) && r.Buyer != f.Buyer ||
 		p.Seq(r) <= f.AfterSeq ||
 		!matchesPreorderFilter(f.Preorders, p.Progress, r.RecordIndex) {
 		return found

@@ -18,7 +18,7 @@ import (
 //   - 2: adds the time of the last restore (format 3)
 //   - 3: adds receipts, shipments, waitlists and allocations (format 4)
 //   - 4: adds movement logs and backorder queues (format 5)
-//   - 5: adds the rules version and bulk jobs (format 6)
+//   - 5: adds the rules version, bulk jobs and the text hashes of receipts (format 6)
 const (
 	snapshotMagic     = 0x314b4f5453 // "STOK1"
 	snapshotVersion   = 5

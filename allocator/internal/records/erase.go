@@ -76,6 +76,7 @@ func (t *Table) eraseFromReceipts(cmd *allocator.EraseBuyer) (erased allocator.Q
 			if p.Receipts[i].Buyer == cmd.Buyer {
 				p = t.Receipts.Edit(at)
 				p.Receipts[i].Buyer = allocator.BuyerHash{}
+				p.buyerIDHashes = p.buyerIDHashes.without(i)
 				erased++
 			}
 		}

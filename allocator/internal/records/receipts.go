@@ -68,8 +68,12 @@ type ReceiptPage struct {
 	firstLines []uint32
 	Progress   ProgressList
 	operations []OperationReceipt // Sorted by record index.
-	hasKeys    bool               // The table's key index contains keys of this page.
-	slot       uint32             // The page's slot, if hasKeys is set. It may differ between replicas.
+
+	referenceHashes, buyerIDHashes textHashes // See text_hashes.go.
+	HasTextHashes                  bool       // The page was created under the rules of format 6.
+
+	hasKeys bool   // The table's key index contains keys of this page.
+	slot    uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
 }
 
 // ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
@@ -90,6 +94,7 @@ type ReceiptTable struct {
 	count            int
 	lineCount        int
 	operationCount   int
+	textHashCount    int
 	// The number of LineProgress entries in both receipt pages and record pages.
 	LineProgressCount int
 
@@ -190,6 +195,7 @@ func (t *ReceiptTable) add(p *ReceiptPage) {
 	t.count += len(p.Receipts)
 	t.lineCount += len(p.lines)
 	t.operationCount += len(p.operations)
+	t.textHashCount += p.textHashCount()
 	t.LineProgressCount += len(p.Progress)
 }
 
@@ -249,6 +255,7 @@ func (t *ReceiptTable) remove(at int) {
 	t.count -= len(p.Receipts)
 	t.lineCount -= len(p.lines)
 	t.operationCount -= len(p.operations)
+	t.textHashCount -= p.textHashCount()
 	t.LineProgressCount -= len(p.Progress)
 	t.PurgedSalesUntil = max(t.PurgedSalesUntil, p.LastReturnWindowStart)
 }
@@ -272,17 +279,19 @@ func (t *ReceiptTable) Count() int { return t.count }
 // memoryBytes returns an estimate of the memory that the receipts use.
 func (t *ReceiptTable) memoryBytes() int64 {
 	const (
-		pageBytes      = 168 + 8
+		pageBytes      = 224 + 8
 		receiptBytes   = 56
 		lineBytes      = 8
 		operationBytes = 32
 		progressBytes  = 32
 		firstLineBytes = 4
+		textHashBytes  = 8
 	)
 	// Only pages with more lines than receipts have firstLines.
 	firstLines := min(int64(t.count), int64(t.lineCount-t.count)*RecordsPerPage)
 	return int64(len(t.Pages))*pageBytes + int64(t.count)*receiptBytes + int64(t.lineCount)*lineBytes +
-		int64(t.operationCount)*operationBytes + int64(t.LineProgressCount)*progressBytes + firstLines*firstLineBytes
+		int64(t.operationCount)*operationBytes + int64(t.LineProgressCount)*progressBytes + firstLines*firstLineBytes +
+		int64(t.textHashCount)*textHashBytes
 }
 
 // Seq returns the sequence number of a receipt's reservation.
@@ -330,13 +339,28 @@ func (p *ReceiptPage) SoldAt(r *Receipt) allocator.Millis {
 	return p.BaseTime + allocator.Millis(r.soldOffsetSeconds)*1000
 }
 
+// ReceiptContents selects what the receipts of a purged page keep. Each level includes the lower ones.
+type ReceiptContents uint8
+
+const (
+	// KeepUnits keeps the buyer and the units of each sale, as in format 4.
+	KeepUnits ReceiptContents = iota
+	// KeepKeys also keeps the idempotency keys of sales and operations, as in format 5.
+	KeepKeys
+	// KeepTextHashes also keeps hashes of the references and buyer IDs, as in format 6.
+	KeepTextHashes
+)
+
 // addReceiptsFor creates the receipts for a page of records that is being purged. It returns nil if the page needs
 // no receipts. See Table.PurgePage for the other arguments.
-func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) *ReceiptPage {
+func (t *ReceiptTable) addReceiptsFor(
+	p *Page, contents ReceiptContents, shippedBefore func(bucket uint32) allocator.Millis,
+) *ReceiptPage {
 	t.LineProgressCount -= len(p.Progress)
 	if t.ReturnWindow == 0 {
 		return nil
 	}
+	keepKeys := contents >= KeepKeys
 	var sold, lines, operations int
 	for i := range p.Count {
 		if r := &p.Records[i]; r.IsSold() {
@@ -369,6 +393,9 @@ func (t *ReceiptTable) addReceiptsFor(p *Page, keepKeys bool, shippedBefore func
 		}
 	}
 	page.indexLines()
+	if contents >= KeepTextHashes {
+		page.addTextHashes(p)
+	}
 	t.add(page)
 	return page
 }

@@ -135,6 +135,9 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	if r.Version > 3 {
 		r.readOperationReceipts(p)
 	}
+	if r.Version >= textHashesVersion {
+		r.readTextHashes(p)
+	}
 	return p
 }
 

@@ -73,6 +73,9 @@ func (t *ReceiptTable) writeTo(w *container.SnapshotWriter) {
 		if w.Version > 3 {
 			p.writeOperationReceipts(w)
 		}
+		if w.Version >= textHashesVersion {
+			p.writeTextHashes(w)
+		}
 	}
 }
 

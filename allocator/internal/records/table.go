@@ -528,13 +528,13 @@ func (t *Table) makeTopExpiryExact() {
 	}
 }
 
-// PurgePage removes a page of records, and creates receipts for it if receipts are enabled. If keepKeys is set, the
-// receipts keep their idempotency keys in the index. All other keys of the page are removed.
+// PurgePage removes a page of records, and creates receipts for it if receipts are enabled. The idempotency keys that
+// the receipts keep stay in the index. All other keys of the page are removed.
 //
 // The function shippedBefore returns the time before which all sales of a bucket count as shipped.
-func (t *Table) PurgePage(slot uint32, keepKeys bool, shippedBefore func(bucket uint32) allocator.Millis) {
+func (t *Table) PurgePage(slot uint32, contents ReceiptContents, shippedBefore func(bucket uint32) allocator.Millis) {
 	p := t.pages[slot]
-	receipts := t.Receipts.addReceiptsFor(p, keepKeys, shippedBefore)
+	receipts := t.Receipts.addReceiptsFor(p, contents, shippedBefore)
 	for i := range p.Count {
 		if receipts == nil || receipts.keyAt(uint8(i)) == nil {
 			t.byKey.Remove(container.HashKey(&p.Records[i].Key), slot*RecordsPerPage+uint32(i))

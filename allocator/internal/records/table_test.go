@@ -105,7 +105,7 @@ func TestLargeCartsSurviveSnapshotsAndPurging(t *testing.T) {
 	}
 
 	slot, _, _ := table.NextPurge()
-	table.PurgePage(slot, true, func(uint32) allocator.Millis { return 0 })
+	table.PurgePage(slot, KeepKeys, func(uint32) allocator.Millis { return 0 })
 	table.Receipts.ReplaceLines(1, testLines(1, allocator.MaxLines))
 	expectLines(t, table, RecordsPerPage, sizeOf(RecordsPerPage))
 	table = restore(t, table, largeCartsVersion)
