@@ -113,7 +113,8 @@ type Note struct {
 	Who string `json:"who"`
 	// RequestID is the Request-Id of the request.
 	RequestID string `json:"request_id"`
-	// Before contains the previous values of the fields that changed.
+	// Before contains the previous values of the fields that changed. For a request that changed many SKUs, Before
+	// and After are set only in a list for one SKU, and contain that SKU's values where they are known.
 	Before json.RawMessage `json:"before,omitempty"`
 	// After contains the new values of the fields that changed.
 	After json.RawMessage `json:"after,omitempty"`
@@ -122,6 +123,9 @@ type Note struct {
 	// Unknown reports whether the request timed out, so that the change may not have been applied. Retries with
 	// the same idempotency key that also timed out are not listed separately.
 	Unknown bool `json:"unknown,omitzero"`
+	// SKUUncertain reports whether the entry may not concern the SKU that you asked for. The request changed more
+	// than 100 SKUs, and their complete list is not available.
+	SKUUncertain bool `json:"sku_uncertain,omitzero"`
 }
 
 // Notes is one page of the audit log, newest entry first.

@@ -42,7 +42,8 @@ const (
 type Batch struct {
 	Series       []Series            `json:"rows,omitempty"`
 	AuditRecords []AuditRecord       `json:"notes,omitempty"`
-	TokenUses    map[string]TokenUse `json:"uses,omitempty"` // By token.
+	TokenUses    map[string]TokenUse `json:"uses,omitempty"`      // By token.
+	SKUListParts []SKUListPart       `json:"sku_lists,omitempty"` // Releases before format 6 ignore them.
 }
 
 // Series contains the rows of one SKU from one source.
@@ -51,7 +52,10 @@ type Series struct {
 	Rows []Row `json:"rows"`
 }
 
-func (b *Batch) isEmpty() bool { return len(b.Series)+len(b.AuditRecords)+len(b.TokenUses) == 0 }
+func (b *Batch) isEmpty() bool { return b.itemCount()+len(b.TokenUses) == 0 }
+
+// itemCount returns the number of items that can be sent in separate requests.
+func (b *Batch) itemCount() int { return len(b.Series) + len(b.SKUListParts) + len(b.AuditRecords) }
 
 // Config contains the dependencies of a Recorder.
 type Config struct {
@@ -84,6 +88,7 @@ type Recorder struct {
 	cachedCounterKey responseKey
 	cachedCounter    *int64
 	auditRecords     []AuditRecord
+	skuListParts     []SKUListPart
 	tokenUses        map[string]TokenUse
 }
 
@@ -152,15 +157,17 @@ func rowTime(at int64, series int) int64 {
 	return at
 }
 
-// AddAuditRecord queues a record for the audit log. Run sends it to all nodes within a second. A nil Recorder does
-// nothing.
-func (r *Recorder) AddAuditRecord(record AuditRecord) {
+// AddAuditRecord queues a record for the audit log. Run sends it to all nodes within a second. For a request that
+// changes many SKUs, changes lists all of them, and is sorted in place. A nil Recorder does nothing.
+func (r *Recorder) AddAuditRecord(record AuditRecord, changes ...SKUChange) {
 	if r == nil {
 		return
 	}
+	parts := splitSKUList(&record, changes)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.auditRecords = append(r.auditRecords, record)
+	r.skuListParts = append(r.skuListParts, parts...)
 }
 
 // Run polls the local shards every second and flushes the counts periodically. When stop is closed, it polls and
@@ -234,9 +241,11 @@ func (r *Recorder) takeBatch() *Batch {
 	r.mu.Lock()
 	counts := r.responseCounts
 	records := r.auditRecords
+	parts := r.skuListParts
 	uses := r.tokenUses
 	r.responseCounts = make(map[responseKey]*int64)
 	r.auditRecords = nil
+	r.skuListParts = nil
 	r.tokenUses = nil
 	r.cachedCounter = nil
 	r.mu.Unlock()
@@ -249,7 +258,7 @@ func (r *Recorder) takeBatch() *Batch {
 	for i := range series {
 		series[i].Rows = sumByStep(series[i].Rows, time.Second) // Combine all codes of a second in one row.
 	}
-	return &Batch{Series: series, AuditRecords: records, TokenUses: uses}
+	return &Batch{Series: series, AuditRecords: records, SKUListParts: parts, TokenUses: uses}
 }
 
 func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {

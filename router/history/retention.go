@@ -17,7 +17,8 @@ const (
 	historyRetention = 60 * 24 * time.Hour
 	// maxFileBytes limits the bytes in use in the file.
 	maxFileBytes = 256 << 20
-	// The audit log is guaranteed 1/auditLogSizeDivisor of the limit. The rest is guaranteed to the sales data.
+	// The audit records and their SKU lists are each guaranteed 1/auditLogSizeDivisor of the limit. The rest is
+	// guaranteed to the sales data.
 	auditLogSizeDivisor = 4
 	// The current hour keeps its rows per second, even in a full file, while they take at most
 	// 1/currentHourSizeDivisor of the limit.
@@ -52,6 +53,7 @@ func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
 	seconds := oldestHourBucket(tx, kindSecondRows)
 	minutes := oldestHourBucket(tx, kindMinuteRows)
 	records := oldestHourBucket(tx, kindAuditRecords)
+	skuLists := oldestHourBucket(tx, kindSKULists)
 	step := s.maxBytes / transactionSizeDivisor
 	switch {
 	case isHourOlderThan(seconds, secondRowsRetention, now):
@@ -60,10 +62,14 @@ func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
 		return deleteHour(minutes)
 	case isHourOlderThan(records, historyRetention, now):
 		return deleteHour(records)
+	case isHourOlderThan(skuLists, historyRetention, now):
+		return deleteHour(skuLists)
 	case bytesInUse(tx) <= s.maxBytes:
 		return nil
 	case bytesOfKind(tx, kindAuditRecords) > s.maxBytes/auditLogSizeDivisor:
-		return trimAuditRecords(records, step)
+		return trimOldest(records, step)
+	case bytesOfKind(tx, kindSKULists) > s.maxBytes/auditLogSizeDivisor:
+		return trimOldest(skuLists, step)
 	case isHourOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
 		return compactHourToMinutes(seconds, step)
 	case minutes != nil:
@@ -112,8 +118,9 @@ func deleteHour(hour []byte) cleanup {
 	return func(tx *bbolt.Tx) error { return tx.DeleteBucket(hour) }
 }
 
-// trimAuditRecords deletes the oldest records of an hour, until it has deleted size bytes or the whole hour.
-func trimAuditRecords(hour []byte, size int64) cleanup {
+// trimOldest deletes the oldest audit records or SKU lists of an hour, until it has deleted size bytes or the whole
+// hour.
+func trimOldest(hour []byte, size int64) cleanup {
 	return func(tx *bbolt.Tx) error {
 		records := tx.Bucket(hour)
 		if records == nil { // The file was corrupt, and has been replaced.

@@ -116,20 +116,36 @@ type AuditRecord struct {
 	// UnknownOutcomeAttemptKey is empty if the action is known to have taken effect. Otherwise, it has the same value
 	// for all attempts of the request, so that a reader can show them as one entry.
 	UnknownOutcomeAttemptKey string `json:"unknown,omitempty"`
+
+	// SKULookup is set only in the response to a query with a SKU, and only if the record's SKU list is available.
+	SKULookup *SKULookup `json:"sku_lookup,omitempty"`
 }
 
-// mayConcernSKU reports whether the record concerns the SKU. It also returns true for a bulk change whose record
-// does not list all SKUs.
-func (a *AuditRecord) mayConcernSKU(sku string) bool {
+// namesSKU reports whether the record itself names a SKU, and whether the request has changed further SKUs that the
+// record does not name.
+func (a *AuditRecord) namesSKU(sku string) (named, hasUnnamed bool) {
 	var detail struct {
 		To   string   `json:"to_sku"`
 		SKUs []string `json:"skus"`
 		More int      `json:"more_skus"`
 	}
 	if a.Target["sku"] == sku {
-		return true
+		return true, false
 	}
-	return json.Unmarshal(a.Detail, &detail) == nil && (detail.To == sku || detail.More > 0 || slices.Contains(detail.SKUs, sku))
+	if json.Unmarshal(a.Detail, &detail) != nil {
+		return false, false
+	}
+	return detail.To == sku || slices.Contains(detail.SKUs, sku), detail.More > 0
+}
+
+// IsUncertainFor reports whether it is unknown if the request has changed the SKU for which the record was queried.
+// That happens if no node has the record's SKU list.
+func (a *AuditRecord) IsUncertainFor(sku string) bool {
+	if sku == "" || a.SKULookup != nil {
+		return false
+	}
+	named, hasUnnamed := a.namesSKU(sku)
+	return !named && hasUnnamed
 }
 
 // AuditCursor is a position in the audit log. It consists of a time and a record ID, and sorts bytewise.

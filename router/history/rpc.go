@@ -48,7 +48,11 @@ type AuditQuery struct {
 // matchesSKU reports whether a record passes the query's SKU filter.
 func (q *AuditQuery) matchesSKU(record *AuditRecord) bool {
 	_, hasTargetSKU := record.Target["sku"]
-	return q.SKU == "" || (q.IncludeGlobal && !hasTargetSKU) || record.mayConcernSKU(q.SKU)
+	if q.SKU == "" || q.IncludeGlobal && !hasTargetSKU {
+		return true
+	}
+	named, hasUnnamed := record.namesSKU(q.SKU)
+	return named || hasUnnamed
 }
 
 // response is the result of a request. Only the field that corresponds to the query is set.
@@ -126,15 +130,31 @@ func (r *Recorder) QueryRows(ctx context.Context, query RowQuery) (rows map[stri
 // QueryAuditLog returns the matching audit records from all nodes, newest first and without duplicates. It also
 // lists the nodes that did not respond.
 func (r *Recorder) QueryAuditLog(ctx context.Context, query AuditQuery) (records []AuditRecord, unreachable []string) {
+	if query.SKU != "" {
+		return r.queryAuditLogOfSKU(ctx, query)
+	}
+	return r.queryAuditPage(ctx, query)
+}
+
+// queryAuditPage sends a query to all nodes once, and merges their records.
+func (r *Recorder) queryAuditPage(ctx context.Context, query AuditQuery) (records []AuditRecord, unreachable []string) {
 	all, unreachable := r.queryAllNodes(ctx, request{AuditLog: &query})
 	for i := range all {
 		records = append(records, all[i].AuditRecords...)
 	}
 	// Nodes of earlier releases return audit records and undo chunks together.
 	records = slices.DeleteFunc(records, func(n AuditRecord) bool { return !query.matchesUndoOrAuditID(n.ID) })
-	slices.SortFunc(records, func(a, b AuditRecord) int { return bytes.Compare(b.Cursor(), a.Cursor()) })
-	records = slices.CompactFunc(records, func(a, b AuditRecord) bool { return a.ID == b.ID && a.At == b.At })
-	return records[:min(len(records), query.Limit)], unreachable
+	slices.SortStableFunc(records, func(a, b AuditRecord) int { return bytes.Compare(b.Cursor(), a.Cursor()) })
+	var merged []AuditRecord
+	for _, record := range records {
+		last := len(merged) - 1
+		if last < 0 || merged[last].ID != record.ID || merged[last].At != record.At {
+			merged = append(merged, record)
+		} else if merged[last].SKULookup == nil {
+			merged[last].SKULookup = record.SKULookup
+		}
+	}
+	return merged[:min(len(merged), query.Limit)], unreachable
 }
 
 // EraseBuyer removes a buyer ID from the audit records on all nodes. It returns the nodes that did not respond.

@@ -11,7 +11,7 @@ import (
 )
 
 // sendBatch sends a batch of this process to the nodes that store it. It sets the source of the rows and sends them
-// to the nodes that placeResponseCounts chooses. Audit records and token uses go to all nodes.
+// to the nodes that placeResponseCounts chooses. Everything else goes to all nodes.
 func (r *Recorder) sendBatch(batch *Batch) {
 	if batch.isEmpty() {
 		return
@@ -31,7 +31,9 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	}
 	var sending sync.WaitGroup
 	sending.Go(func() {
-		sendInParts(&Batch{AuditRecords: batch.AuditRecords, TokenUses: batch.TokenUses}, nodes, slices.Collect(maps.Keys(nodes)), nil)
+		withoutRows := *batch
+		withoutRows.Series = nil
+		sendInParts(&withoutRows, nodes, slices.Collect(maps.Keys(nodes)), nil)
 	})
 	sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares)
 	sending.Wait()
@@ -47,17 +49,29 @@ func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets,
 		return
 	}
 	request := encodeMessage(request{Write: batch})
-	rows := (len(batch.Series) + 1) / 2
-	records := len(batch.AuditRecords) / 2
-	if len(request) > shardrpc.MaxSalesHistoryRequestSize && rows+records < len(batch.Series)+len(batch.AuditRecords) {
-		sendInParts(&Batch{Series: batch.Series[:rows], AuditRecords: batch.AuditRecords[:records]}, nodes, targets, spares)
-		sendInParts(&Batch{Series: batch.Series[rows:], AuditRecords: batch.AuditRecords[records:], TokenUses: batch.TokenUses}, nodes, targets, spares)
+	if len(request) > shardrpc.MaxSalesHistoryRequestSize && batch.itemCount() > 1 {
+		first, second := batch.halves()
+		sendInParts(first, nodes, targets, spares)
+		sendInParts(second, nodes, targets, spares)
 		return
 	}
 	failed := sendToNodes(request, nodes, targets)
 	if failed > 0 {
 		sendToNodes(request, nodes, spares[:min(failed, len(spares))])
 	}
+}
+
+// halves splits a batch of at least two items. SKU lists come before audit records, so that a reader does not see a
+// record before its list.
+func (b *Batch) halves() (first, second *Batch) {
+	half := b.itemCount() / 2
+	series := min(half, len(b.Series))
+	parts := min(half-series, len(b.SKUListParts))
+	records := half - series - parts
+	first = &Batch{Series: b.Series[:series], SKUListParts: b.SKUListParts[:parts], AuditRecords: b.AuditRecords[:records]}
+	second = &Batch{Series: b.Series[series:], SKUListParts: b.SKUListParts[parts:], AuditRecords: b.AuditRecords[records:]}
+	second.TokenUses = b.TokenUses
+	return first, second
 }
 
 // sendToNodes sends a request to the targets in parallel. It returns how many did not acknowledge it within

@@ -36,6 +36,7 @@ const (
 	kindSecondRows   = 's'
 	kindMinuteRows   = 'm'
 	kindAuditRecords = 'n' // The keys are audit cursors.
+	kindSKULists     = 'c' // See skuListKey.
 )
 
 // eventPositionsBucket stores, for each shard, the log index from which events remain to be counted.
@@ -178,7 +179,7 @@ func (s *Store) WriteBatch(batch *Batch, positions map[string]events.Position) e
 				return err
 			}
 		}
-		return errors.Join(putTokenUses(tx, batch.TokenUses), putPositions(tx, positions))
+		return errors.Join(putSKUListParts(tx, batch.SKUListParts), putTokenUses(tx, batch.TokenUses), putPositions(tx, positions))
 	})
 }
 
@@ -300,17 +301,12 @@ func (s *Store) ReadAuditLog(query *AuditQuery) (all []AuditRecord, err error) {
 	if len(query.Before) < len(AuditCursorAt(0)) {
 		return nil, errors.New("audit log cursor is too short")
 	}
-	err = s.view(func(tx *bbolt.Tx) error {
+	err = s.view(func(tx *bbolt.Tx) (err error) {
 		from := AuditCursorAt(query.From * 1000)
 		to := int64(binary.BigEndian.Uint64(query.Before) / 1000)
 		for _, hour := range slices.Backward(listHourBuckets(tx, []byte{kindAuditRecords}, query.From, to)) {
 			c := tx.Bucket(hour).Cursor()
-			var k, v []byte
-			if next, _ := c.Seek(query.Before); next == nil {
-				k, v = c.Last()
-			} else {
-				k, v = c.Prev()
-			}
+			k, v := seekBefore(c, query.Before)
 			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Limit; k, v = c.Prev() {
 				id := string(k[min(len(k), len(from)):]) // The ID follows the time in the key.
 				if !query.matchesUndoOrAuditID(id) {
@@ -320,14 +316,29 @@ func (s *Store) ReadAuditLog(query *AuditQuery) (all []AuditRecord, err error) {
 				if err := json.Unmarshal(v, &n); err != nil {
 					return fmt.Errorf("%w: %w", bbolterrors.ErrInvalid, err)
 				}
-				if query.matchesSKU(&n) {
-					all = append(all, n)
+				if !query.matchesSKU(&n) {
+					continue
 				}
+				if query.SKU != "" {
+					n.SKULookup, err = lookUpSKU(tx, &n, query.SKU)
+				}
+				if err != nil {
+					return err
+				}
+				all = append(all, n)
 			}
 		}
 		return nil
 	})
 	return all, err
+}
+
+// seekBefore moves a cursor to the last key that is lower than end. It returns nil if there is no such key.
+func seekBefore(c *bbolt.Cursor, end []byte) (key, value []byte) {
+	if next, _ := c.Seek(end); next == nil {
+		return c.Last()
+	}
+	return c.Prev()
 }
 
 // listHourBuckets returns the names of the buckets of the given kinds that overlap a range of Unix seconds.

@@ -19,8 +19,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// This file logs administrative requests. A request that needs the admin or stock role writes one log line after
-// its response, unless it was rejected. The route names the state to compare before and after the request, so
+// This file logs administrative requests. A request that needs the stock, staff or admin role writes one log line
+// after its response, unless it was rejected. The route names the state to compare before and after the request, so
 // handlers do not log anything themselves. A denied request is logged too, at most once per hour for each client.
 
 // requestRecord collects the data about a request that the log, the metrics, the sales history and the trace need
@@ -65,7 +65,7 @@ func (c *call) logForAudit() {
 		}
 		return
 	}
-	if c.route == nil || c.route.role != roleAdmin && c.route.role != roleStock || c.status/100 == 4 {
+	if c.route == nil || !c.route.isAdministrative() || c.status/100 == 4 {
 		return
 	}
 	before, after := differingFields(c.record.stateBefore, c.record.stateAfter)
@@ -77,24 +77,6 @@ func (c *call) logForAudit() {
 	}
 	c.logRequest("administration",
 		jsonLogAttr("before", before), jsonLogAttr("after", after), jsonLogAttr("detail", c.record.auditDetail))
-}
-
-// maxLoggedSKUs is the number of SKUs that the log and the audit log list for a request that changes many SKUs.
-const maxLoggedSKUs = 100
-
-// changedSKUs lists the SKUs that a request has changed. It is embedded in the audit detail, where history.AuditRecord
-// reads it to filter the audit log by SKU.
-type changedSKUs struct {
-	SKUs          []string `json:"skus,omitempty"`
-	UnlistedCount int      `json:"more_skus,omitzero"`
-}
-
-func (s *changedSKUs) add(sku string) {
-	if len(s.SKUs) < maxLoggedSKUs {
-		s.SKUs = append(s.SKUs, sku)
-	} else {
-		s.UnlistedCount++
-	}
 }
 
 // belongsInAuditLog reports whether the request has changed something, or may have done so because its outcome is

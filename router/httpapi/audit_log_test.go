@@ -124,7 +124,7 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 		h.do("POST", r[0], r[1], fmt.Sprint("Request-Id: ", i)).wantStatus(http.StatusOK)
 	}
 	flushAuditLog()
-	for sku, want := range map[string]string{"hat": "3210", "cup": "30", "demo": "32", "s000": "3"} {
+	for sku, want := range map[string]string{"hat": "210", "cup": "0", "demo": "2", "s000": "3", "s100": "3", "s101": ""} {
 		var page api.Notes
 		h.do("GET", "/v1/diary?sku="+sku, "").wantStatus(http.StatusOK).decode(&page)
 		got := ""

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -104,7 +103,7 @@ func getSalesHistory(c *call) error {
 		StepSeconds: int64(timeRange.Step / time.Second),
 		Tracked:     current.Tracked,
 		Data:        append([]api.HistoryRow{}, rows...),
-		Notes:       toAPIAuditEntries(entries),
+		Notes:       toAPIAuditEntries(entries, current.SKU),
 		Silent:      append([]string{}, unreachable...),
 	}
 	h.SoldOutAt = firstSoldOutAt(h.Data)
@@ -133,25 +132,26 @@ func listAuditLog(c *call) error {
 		entries = entries[:limit]
 		page.NextCursor = nextCursorOrNil(base64.RawURLEncoding.EncodeToString(entries[limit-1].Cursor()))
 	}
-	page.Data = toAPIAuditEntries(entries)
+	page.Data = toAPIAuditEntries(entries, query.SKU)
 	slices.Reverse(page.Data)
 	return c.writeJSONOrFail(&page, nil)
 }
 
 // toAPIAuditEntries converts audit log entries, which are sorted newest first, and returns them oldest first. If
-// several attempts of one request had an unknown outcome, it keeps only the first.
-func toAPIAuditEntries(entries []history.AuditRecord) []api.Note {
+// several attempts of one request had an unknown outcome, it keeps only the first. sku is the SKU for which the
+// entries were queried, if any.
+func toAPIAuditEntries(entries []history.AuditRecord, sku string) []api.Note {
 	converted, seen := make([]api.Note, 0, len(entries)), make(map[string]bool)
 	for i := range slices.Backward(entries) {
 		if request := entries[i].UnknownOutcomeAttemptKey; request == "" || !seen[request] {
 			seen[request] = true
-			converted = append(converted, toAPIAuditEntry(&entries[i]))
+			converted = append(converted, toAPIAuditEntry(&entries[i], sku))
 		}
 	}
 	return converted
 }
 
-func toAPIAuditEntry(n *history.AuditRecord) api.Note {
+func toAPIAuditEntry(n *history.AuditRecord, sku string) api.Note {
 	d := api.Note{
 		At:        api.Time(n.At),
 		Operation: n.Op,
@@ -162,6 +162,12 @@ func toAPIAuditEntry(n *history.AuditRecord) api.Note {
 		After:     n.After,
 		Detail:    n.Detail,
 		Unknown:   n.UnknownOutcomeAttemptKey != "",
+
+		SKUUncertain: n.IsUncertainFor(sku),
+	}
+	if n.SKULookup != nil {
+		d.Before = n.SKULookup.Before
+		d.After = n.SKULookup.After
 	}
 	if d.Target == nil {
 		d.Target = map[string]string{}
@@ -175,11 +181,9 @@ func (c *call) appendToAuditLog(before, after any) {
 	for i, name := range c.route.pathParams {
 		target[name] = c.pathArgs[i]
 	}
-	encode := func(document any) json.RawMessage {
-		if document == nil {
-			return nil
-		}
-		return appendJSON(nil, document)
+	var changes []history.SKUChange
+	if detail, ok := c.record.auditDetail.(skuChanger); ok {
+		changes = detail.skuChanges()
 	}
 	// If the outcome is unknown, attemptKey identifies the attempts of the same request.
 	attemptKey := ""
@@ -192,11 +196,11 @@ func (c *call) appendToAuditLog(before, after any) {
 		Op:                       c.operationName(),
 		Target:                   target,
 		Actor:                    c.clientName(),
-		Before:                   encode(before),
-		After:                    encode(after),
-		Detail:                   encode(c.record.auditDetail),
+		Before:                   jsonOrNil(before),
+		After:                    jsonOrNil(after),
+		Detail:                   jsonOrNil(c.record.auditDetail),
 		UnknownOutcomeAttemptKey: attemptKey,
-	})
+	}, changes...)
 }
 
 // recordInSalesHistory counts the response to a reserve request in the sales history. It does nothing if req is nil

@@ -1,0 +1,66 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"strconv"
+
+	"stockade/router/api"
+	"stockade/router/history"
+)
+
+// maxLoggedSKUs is the number of SKUs that a log line or an audit log entry names, for a request that changes many.
+const maxLoggedSKUs = 100
+
+// changedSKUs collects the SKUs that a request has changed. It is embedded in the audit detail, which names the first
+// SKUs. The audit log stores the complete list separately, to filter its entries by SKU.
+type changedSKUs struct {
+	SKUs          []string `json:"skus,omitempty"`
+	UnlistedCount int      `json:"more_skus,omitzero"`
+
+	changes []history.SKUChange
+}
+
+// skuChanger is an audit detail that embeds changedSKUs.
+type skuChanger interface{ skuChanges() []history.SKUChange }
+
+func (s *changedSKUs) skuChanges() []history.SKUChange { return s.changes }
+
+// add records that a SKU was changed, for a request whose detail says how.
+func (s *changedSKUs) add(sku string) { s.addWithValues(sku, nil, nil) }
+
+// addWithValues records the old and the new values of a SKU's changed fields. Each is a JSON object, or nil.
+func (s *changedSKUs) addWithValues(sku string, before, after any) {
+	s.changes = append(s.changes, history.SKUChange{SKU: sku, Before: jsonOrNil(before), After: jsonOrNil(after)})
+	if len(s.SKUs) < maxLoggedSKUs {
+		s.SKUs = append(s.SKUs, sku)
+	} else {
+		s.UnlistedCount++
+	}
+}
+
+// addImportResult records the SKU of an imported row, if the row has created or changed it.
+func (s *changedSKUs) addImportResult(row *api.ImportResult) {
+	if row.Outcome != api.ImportCreated && row.Outcome != api.ImportChanged {
+		return
+	}
+	after := make(map[string]json.RawMessage)
+	if row.Rules != "" {
+		_ = json.Unmarshal([]byte(row.Rules), &after) // The import has built this object.
+	}
+	if row.Outcome == api.ImportCreated || row.Before != row.After {
+		after["on_hand"] = strconv.AppendInt(nil, row.After, 10)
+	}
+	var before any
+	if row.Outcome == api.ImportChanged && row.Before != row.After {
+		before = map[string]int64{"on_hand": row.Before}
+	}
+	s.addWithValues(row.SKU, before, sortedJSONObject(after))
+}
+
+// jsonOrNil encodes a document. It returns nil if document is nil.
+func jsonOrNil(document any) json.RawMessage {
+	if document == nil {
+		return nil
+	}
+	return appendJSON(nil, document)
+}
