@@ -1,11 +1,11 @@
 package kubernetes
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
-	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
 // TestValuesSchema validates changes to values.yaml against the chart's schema, with the same library that Helm
@@ -19,15 +19,14 @@ func TestValuesSchema(t *testing.T) {
 		"{}": true,
 		"{nodes: 5, routers: 0, memory: 1.5Gi, storage: 100G, global: {a: b}}":                   true,
 		"settings: {STOCKADE_IN_USE: 3, STOCKADE_INSECURE: true, GOMEMLIMIT: 3GiB, no_proxy: a}": true,
+		"{imagePullSecrets: [{name: a}], nodeSelector: {a: b}, tolerations: [{key: a}]}":         true,
+		"{routerImage: a, storageClass: b, backupStorageClass: c}":                               true,
 
 		"nodez: 5": false, "nodes: 2": false, "memory: 4GB": false, "memory: 4": false, "image: {tag: a}": false,
 		"settings: {log-level: debug}": false, "settings: {STOCKADE_JOIN: [a, b]}": false,
+		"imagePullSecrets: [a]": false, "nodeSelector: {a: true}": false,
 	} {
-		values := defaultValues(t)
-		if err := yaml.Unmarshal([]byte(change), &values); err != nil {
-			t.Fatal(err)
-		}
-		if err := schema.Validate(values); valid != (err == nil) {
+		if err := schema.Validate(chartValues(t, change)); valid != (err == nil) {
 			t.Errorf("validating %s returned %v, want valid = %v", change, err, valid)
 		}
 	}
@@ -36,7 +35,7 @@ func TestValuesSchema(t *testing.T) {
 // TestNotesCreateSecrets checks that the chart's notes create every secret that the pods need, with the same
 // commands as the comments in stockade.yaml. test.sh runs these commands.
 func TestNotesCreateSecrets(t *testing.T) {
-	notes, manifests := string(executeTemplate(t, "NOTES.txt", defaultValues(t))), string(renderManifests(t, nil))
+	notes, manifests := render(t, "NOTES.txt", "{}"), render(t, "stockade.yaml", "{}")
 	for line := range strings.Lines(notes) {
 		if strings.HasPrefix(line, "  ") && !strings.Contains(manifests, "# "+line) {
 			t.Errorf("stockade.yaml lacks %s", line)
@@ -45,6 +44,51 @@ func TestNotesCreateSecrets(t *testing.T) {
 	for _, after := range strings.Split(manifests, "secretName: ")[1:] {
 		if secret, _, _ := strings.Cut(after, ","); !strings.Contains(notes, "create secret generic "+secret+" ") {
 			t.Errorf("the notes do not create the secret %s", secret)
+		}
+	}
+}
+
+// TestBindJobIsRenamed checks that an upgrade replaces the Job that binds the backup claim, because Kubernetes rejects
+// a change to an existing Job.
+func TestBindJobIsRenamed(t *testing.T) {
+	name := regexp.MustCompile(`name: stockade-bind-backups-\w+`)
+	before := name.FindString(render(t, "bind-backups.yaml", "{}"))
+	after := name.FindString(render(t, "bind-backups.yaml", "image: other"))
+	if before == after {
+		t.Errorf("the Job has %q with both images, want different names", before)
+	}
+}
+
+// TestScalingDownSparesReadyNodes lowers the number of nodes from five, and checks that the chart rejects the change
+// if it would stop a pod that is ready.
+func TestScalingDownSparesReadyNodes(t *testing.T) {
+	pod := func(ready string) object {
+		return object{"status": object{"conditions": []object{
+			{"type": "PodScheduled", "status": "True"},
+			{"type": "Ready", "status": ready},
+		}}}
+	}
+	for _, test := range []struct {
+		changes       string
+		fourth, fifth object
+		wantRemoval   string // The node that the error must tell the operator to remove, if any.
+	}{
+		{changes: "nodes: 6", fourth: pod("True"), fifth: pod("True")},
+		{changes: "nodes: 5", fourth: pod("True"), fifth: pod("True")},
+		{changes: "nodes: 4", fourth: pod("True"), fifth: pod("True"), wantRemoval: "stockade-4"},
+		{changes: "nodes: 4", fourth: pod("True"), fifth: pod("False")},
+		{changes: "nodes: 3", fourth: pod("True"), fifth: pod("False"), wantRemoval: "stockade-3"},
+		{changes: "nodes: 3", fourth: pod("False")},
+	} {
+		_, err := executeTemplate("check-nodes.yaml", chartValues(t, test.changes), map[string]object{
+			"StatefulSet/stockade": {"spec": object{"replicas": 5.0}},
+			"Pod/stockade-2":       pod("True"),
+			"Pod/stockade-3":       test.fourth,
+			"Pod/stockade-4":       test.fifth,
+		})
+		rejected := err != nil
+		if rejected != (test.wantRemoval != "") || rejected && !strings.Contains(err.Error(), "remove "+test.wantRemoval) {
+			t.Errorf("the upgrade %+v returned %v", test, err)
 		}
 	}
 }

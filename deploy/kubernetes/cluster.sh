@@ -1,10 +1,11 @@
 #!/bin/sh
-# cluster.sh DIR COMMAND… starts a Kubernetes of three machines with the image of the release in DIR, runs the command
+# cluster.sh DIR COMMAND… starts a Kubernetes of four machines with the image of the release in DIR, runs the command
 # there, and removes all that it started. The command has kubectl and helm, and reaches pods and Services by their names:
 # try "cluster.sh dist sh". Processes, networks and mounts are in namespaces, which end with it. Needs root.
 set -eu
 self=$(realpath "$0")
 programs=${XDG_CACHE_HOME:-$HOME/.cache}/stockade-kubernetes
+machines='1 2 3 4'
 
 # start NAME COMMAND… runs it in the background, with a log.
 start() {
@@ -66,7 +67,7 @@ connect() {
   ip link add lan type bridge
   ip addr add 10.9.0.1/24 dev lan
   ip link set lan up
-  for n in 1 2 3; do
+  for n in $machines; do
     ip netns add n$n
     ip link add n$n type veth peer name eth0 netns n$n
     ip link set n$n master lan up
@@ -116,19 +117,23 @@ END
   start dns coredns -conf "$dir/Corefile"
 }
 
-# add_volumes has two disks in each machine, of a class that claims get by default.
-add_volumes() {
-  cat <<END
-{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer,
-metadata: {name: disks, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}
-END
-  for volume in 1-a 1-b 2-a 2-b 3-a 3-b; do
+# print_volumes prints the manifests of two storage classes, "disks" and "archive", and of one volume of each class on
+# each machine. Neither class is the default. As in most clouds, a claim is bound only when a pod uses it.
+print_volumes() {
+  for class in disks archive; do
     cat <<END
 ---
-{apiVersion: v1, kind: PersistentVolume, metadata: {name: "n$volume"}, spec: {storageClassName: disks,
-capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], local: {path: "/var/lib/volumes/${volume#*-}"},
-nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: ["n${volume%-*}"]}]}]}}}}
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: $class}, provisioner: kubernetes.io/no-provisioner,
+volumeBindingMode: WaitForFirstConsumer, allowVolumeExpansion: true}
 END
+    for n in $machines; do
+      cat <<END
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: n$n-$class}, spec: {storageClassName: $class,
+capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], local: {path: /var/lib/volumes/$class},
+nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [n$n]}]}]}}}}
+END
+    done
   done
 }
 
@@ -139,7 +144,7 @@ machine() {
     mount --bind "$dir/n$1/$own" /$own
   done
   ln -s /run /var/run
-  mkdir -p /var/lib/kubelet /var/lib/volumes/a /var/lib/volumes/b /var/log /var/tmp /run/cni
+  mkdir -p /var/lib/kubelet /var/lib/volumes/disks /var/lib/volumes/archive /var/log /var/tmp /run/cni
   for cgroups in $(findmnt -nt cgroup,cgroup2 -o TARGET); do mkdir -p "$cgroups/$group/n$1"; done
   cat >/run/cni/pods.conflist <<END
 {"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "ptp", "ipam":
@@ -180,6 +185,8 @@ END
   start "n$1-containerd" containerd --config /run/containerd.toml
   within 30 ctr version
   for image in "$dir"/images/*; do ctr -n k8s.io images import "$image" >/dev/null; done
+  # A test can upgrade to this second name of the release's image.
+  ctr -n k8s.io images tag "$(ctr -n k8s.io images list -q | grep -m 1 /stockade:)" localhost/stockade:next >/dev/null
   start "n$1-proxy" kube-proxy --config /run/proxy.yaml
   start "n$1-kubelet" kubelet --config /run/kubelet.yaml --kubeconfig "$KUBECONFIG" --hostname-override "n$1" \
     --node-ip "10.9.0.1$1" --node-labels "topology.kubernetes.io/zone=z$1"
@@ -191,9 +198,9 @@ inside() {
   keep_kernel
   connect
   start_control
-  for n in 1 2 3; do MACHINE=$n nsenter --net=/run/netns/n$n unshare --mount "$self" & done
-  add_volumes | kubectl apply -f - >/dev/null
-  within 60 kubectl wait --for condition=Ready node/n1 node/n2 node/n3
+  for n in $machines; do MACHINE=$n nsenter --net=/run/netns/n$n unshare --mount "$self" & done
+  print_volumes | kubectl apply -f - >/dev/null
+  within 60 kubectl wait --for condition=Ready node/n1 node/n2 node/n3 node/n4
   "$@"
 }
 

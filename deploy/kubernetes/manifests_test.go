@@ -1,128 +1,135 @@
 package kubernetes
 
 import (
-	"bytes"
-	"errors"
 	"flag"
-	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-	"text/template"
 
-	"k8s.io/apimachinery/pkg/runtime/serializer"
-	"k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 )
 
 var update = flag.Bool("update", false, "generate stockade.yaml from the chart")
 
-// renderManifests returns the manifests that the chart generates with the given settings.
-func renderManifests(t *testing.T, settings map[string]any) []byte {
-	t.Helper()
-	values := defaultValues(t)
-	values["settings"] = settings
-	return executeTemplate(t, "stockade.yaml", values)
-}
-
-func defaultValues(t *testing.T) map[string]any {
-	t.Helper()
-	text, err := os.ReadFile("chart/values.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	values := make(map[string]any)
-	if err := yaml.Unmarshal(text, &values); err != nil {
-		t.Fatal(err)
-	}
-	return values
-}
-
-// executeTemplate renders one template of the chart for the namespace "stockade". The chart uses no Helm-specific
-// functions, so text/template can render it.
-func executeTemplate(t *testing.T, name string, values map[string]any) []byte {
-	t.Helper()
-	chart, err := template.ParseFiles("chart/templates/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var rendered bytes.Buffer
-	data := map[string]any{"Release": map[string]any{"Namespace": "stockade"}, "Chart": map[string]any{"AppVersion": "0.1.0"}, "Values": values}
-	if err := chart.Option("missingkey=error").Execute(&rendered, data); err != nil {
-		t.Fatal(err)
-	}
-	return rendered.Bytes()
-}
-
-// TestManifestFileIsCurrent checks that stockade.yaml matches the chart's output with default values.
+// TestManifestFileIsCurrent checks that stockade.yaml matches the chart's main template with default values. Only Helm
+// needs the other templates.
 func TestManifestFileIsCurrent(t *testing.T) {
-	rendered := renderManifests(t, nil)
+	rendered := render(t, "stockade.yaml", "{}")
 	if *update {
-		if err := os.WriteFile("stockade.yaml", rendered, 0o644); err != nil {
+		if err := os.WriteFile("stockade.yaml", []byte(rendered), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if committed, err := os.ReadFile("stockade.yaml"); err != nil || !bytes.Equal(committed, rendered) {
+	if committed, err := os.ReadFile("stockade.yaml"); err != nil || string(committed) != rendered {
 		t.Errorf("stockade.yaml does not match the chart: run go test -update in this folder (%v)", err)
 	}
 }
 
 // TestSettings checks that each setting reaches the manifests unchanged, including a large number.
 func TestSettings(t *testing.T) {
-	rendered := renderManifests(t, map[string]any{"STOCKADE_SNAPSHOT_ENTRIES": 1e6, "STOCKADE_RETENTION": "15m", "STOCKADE_INSECURE": true})
+	const changes = "settings: {STOCKADE_SNAPSHOT_ENTRIES: 1000000, STOCKADE_RETENTION: 15m, STOCKADE_INSECURE: true}"
+	rendered := render(t, "stockade.yaml", changes)
 	for _, want := range []string{`ENTRIES, value: "1000000"}`, `RETENTION, value: "15m"}`, `INSECURE, value: "true"}`} {
-		if bytes.Count(rendered, []byte(want)) != 2 {
+		if strings.Count(rendered, want) != 2 {
 			t.Errorf("nodes and routers do not have %s", want)
 		}
 	}
 }
 
-// TestManifests decodes each document strictly, so that an unknown or duplicate field is an error. It then checks
-// the objects and their pods.
-func TestManifests(t *testing.T) {
-	b := renderManifests(t, map[string]any{"STOCKADE_IN_USE": 3})
-	codecs := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict)
-	documents := yaml.NewDocumentDecoder(io.NopCloser(bytes.NewReader(b)))
-	defer documents.Close()
+// podsByKind returns the pod template of each object that has one, by the kind of the object.
+func podsByKind(objects []runtime.Object) map[string]corev1.PodSpec {
 	pods := make(map[string]corev1.PodSpec)
-	kinds := make(map[string]int)
-	buf := make([]byte, len(b)+1)
-	for {
-		n, err := documents.Read(buf)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		object, kind, err := codecs.UniversalDeserializer().Decode(buf[:n], nil, nil)
-		if err != nil {
-			t.Errorf("cannot decode a manifest: %v\n%s", err, buf[:n])
-			continue
-		}
-		kinds[kind.Kind]++
-		switch o := object.(type) {
+	for _, o := range objects {
+		switch o := o.(type) {
 		case *appsv1.StatefulSet:
-			pods["node"] = o.Spec.Template.Spec
-			if *o.Spec.Replicas != 3 {
-				t.Errorf("got %d replicas, want the 3 that --initial-cluster names", *o.Spec.Replicas)
-			}
+			pods[o.Kind] = o.Spec.Template.Spec
 		case *appsv1.Deployment:
-			pods["router"] = o.Spec.Template.Spec
+			pods[o.Kind] = o.Spec.Template.Spec
+		case *batchv1.CronJob:
+			pods[o.Kind] = o.Spec.JobTemplate.Spec.Template.Spec
+		case *batchv1.Job:
+			pods[o.Kind] = o.Spec.Template.Spec
 		}
 	}
-	for kind, want := range map[string]int{"Service": 3, "StatefulSet": 1, "Deployment": 1, "CronJob": 1, "PersistentVolumeClaim": 1, "PodDisruptionBudget": 2, "NetworkPolicy": 1} {
-		if kinds[kind] != want {
-			t.Errorf("%d of kind %s, want %d", kinds[kind], kind, want)
+	return pods
+}
+
+// TestManifests checks the chart's objects, and the pods of nodes and routers.
+func TestManifests(t *testing.T) {
+	objects := renderObjects(t, "settings: {STOCKADE_IN_USE: 3}")
+	kinds := make(map[string]int)
+	for _, o := range objects {
+		kinds[o.GetObjectKind().GroupVersionKind().Kind]++
+		if nodes, ok := o.(*appsv1.StatefulSet); ok && *nodes.Spec.Replicas != 3 {
+			t.Errorf("got %d replicas, want the 3 that --initial-cluster names", *nodes.Spec.Replicas)
 		}
 	}
-	for role, pod := range pods {
-		checkPod(t, role, pod)
+	want := map[string]int{
+		"Service": 3, "StatefulSet": 1, "Deployment": 1, "CronJob": 1, "Job": 1,
+		"PersistentVolumeClaim": 1, "PodDisruptionBudget": 2, "NetworkPolicy": 1,
 	}
+	if !maps.Equal(kinds, want) {
+		t.Errorf("the chart creates %v, want %v", kinds, want)
+	}
+	pods := podsByKind(objects)
+	checkPod(t, "node", pods["StatefulSet"])
+	checkPod(t, "router", pods["Deployment"])
+}
+
+// TestValuesReachAllPods checks the values that every pod needs in order to start, and the separate image of routers.
+func TestValuesReachAllPods(t *testing.T) {
+	const changes = `{image: "stockade:1", routerImage: "stockade:2", imagePullSecrets: [{name: registry}],
+		nodeSelector: {pool: shop}, tolerations: [{key: dedicated, operator: Exists}]}`
+	for kind, pod := range podsByKind(renderObjects(t, changes)) {
+		if len(pod.ImagePullSecrets) != 1 || pod.NodeSelector["pool"] != "shop" || len(pod.Tolerations) != 1 {
+			t.Errorf("the %s has the pull secrets %v, the selector %v and the tolerations %v, want one of each",
+				kind, pod.ImagePullSecrets, pod.NodeSelector, pod.Tolerations)
+		}
+		want := "stockade:1"
+		if kind == "Deployment" {
+			want = "stockade:2"
+		}
+		if got := pod.Containers[0].Image; got != want {
+			t.Errorf("the %s has the image %s, want %s", kind, got, want)
+		}
+	}
+}
+
+// TestStorageClasses checks the classes of the nodes' claims and of the backup claim. A claim without a class must
+// omit the field, because an empty name disables the default class.
+func TestStorageClasses(t *testing.T) {
+	for changes, want := range map[string][]string{
+		"{}":                       {"default", "default"},
+		"storageClass: fast":       {"fast", "fast"},
+		"backupStorageClass: safe": {"default", "safe"},
+		"{storageClass: fast, backupStorageClass: safe}": {"fast", "safe"},
+	} {
+		var got []string
+		for _, o := range renderObjects(t, changes) {
+			switch o := o.(type) {
+			case *appsv1.StatefulSet:
+				got = append(got, storageClassOf(&o.Spec.VolumeClaimTemplates[0]))
+			case *corev1.PersistentVolumeClaim:
+				got = append(got, storageClassOf(o))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("with %s, the claims have the classes %q, want %q", changes, got, want)
+		}
+	}
+}
+
+func storageClassOf(claim *corev1.PersistentVolumeClaim) string {
+	if claim.Spec.StorageClassName == nil {
+		return "default"
+	}
+	return *claim.Spec.StorageClassName
 }
 
 // checkPod checks the requirements for the pods of nodes and routers.

@@ -1,6 +1,6 @@
 #!/bin/sh
-# test.sh DIR installs the chart of the release in DIR, does what its notes say, and sells while all its pods are replaced.
-# It is for the Kubernetes of cluster.sh.
+# test.sh DIR installs the chart of the release in DIR. It then upgrades and scales the cluster with Helm during a sale,
+# as docs/operations/kubernetes.md describes. Run it in the Kubernetes cluster of cluster.sh.
 set -eu
 release=$(realpath "$1")
 manifests=$(realpath "$(dirname "$0")/stockade.yaml")
@@ -10,48 +10,94 @@ trap 'rm -rf "$work"' EXIT
 
 fail() {
   echo "$1" >&2
-  kubectl -n stockade get pods >&2
+  kubectl -n stockade get pods,pvc >&2
   kubectl -n stockade get events --field-selector type=Warning >&2
   kubectl -n stockade logs --prefix --tail 3 -l app=stockade >&2
   exit 1
 }
 
-# ready waits until all pods are, and new.
-ready() {
-  for set in statefulset/stockade deployment/stockade-router; do
-    kubectl -n stockade rollout status $set --timeout 3m >/dev/null || fail "$set does not get ready"
-  done
+# expect WHAT WANT GOT fails unless the last two arguments are equal.
+expect() { [ "$2" = "$3" ] || fail "$1: got '$3', want '$2'"; }
+
+# in_pod ARGUMENT… runs a Stockade command in the first node's pod.
+in_pod() { kubectl -n stockade exec stockade-0 -- /stockade "$@" --certs /certs; }
+
+# upgrade OPTION… applies values.yaml with the given overrides, and waits until the pods are ready.
+upgrade() {
+  helm upgrade stockade "$chart" -n stockade --values values.yaml --wait "$@" >/dev/null
 }
+
+# images ROLE prints the images of the pods with that role, except for pods that are shutting down.
+images() {
+  template='{{range .items}}{{if not .metadata.deletionTimestamp}}{{println (index .spec.containers 0).image}}{{end}}{{end}}'
+  kubectl -n stockade get pods -l "role=$1" -o "go-template=$template" | sort -u
+}
+
+count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; }
 
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
 tar -xf "$release/stockade-$version-linux-$(go env GOARCH).tar.gz" --strip-components 1
 PATH=$work:$PATH
+image=localhost/stockade:$version
+next_image=localhost/stockade:next
 
 chart=$release/stockade-chart-$version.tgz
 helm lint --strict --quiet "$chart"
-helm template "$chart" --set nodez=5 2>&1 | grep -q nodez || fail "Helm takes a misspelt value"
-helm install stockade "$chart" -n stockade --create-namespace --set "image=localhost/stockade:$version" >notes
-kubectl apply --dry-run=server -f "$manifests" >/dev/null 2>applied || fail "stockade.yaml is refused: $(cat applied)"
+helm template "$chart" --set nodez=5 2>&1 | grep -q nodez || fail "Helm accepts a misspelled value"
 
-# The last command of the notes makes a token.
-sed -n 's/^  //p' notes >steps
+# The manifest's comments contain the commands that create the namespace and the secrets. The last one creates a token.
+sed -n 's/^#   //p' "$manifests" >steps
 sed '$d' steps | sh -eu >/dev/null
-ready
-token=$(tail -n 1 steps | sh -eu)
+kubectl apply --dry-run=server -f "$manifests" >/dev/null 2>applied || fail "stockade.yaml is rejected: $(cat applied)"
 
-kubectl -n stockade exec stockade-0 -- /stockade sku put tee-black --on-hand 10 --certs /certs >/dev/null
+# No pod can start without the toleration, and no claim can be bound without its storage class.
+kubectl taint nodes --all dedicated=stockade:NoSchedule >/dev/null
+kubectl label nodes --all pool=stockade >/dev/null
+kubectl -n stockade create secret docker-registry registry --docker-username test --docker-password test \
+  --docker-server localhost >/dev/null
+cat >values.yaml <<END
+image: $image
+imagePullSecrets: [{name: registry}]
+nodeSelector: {pool: stockade}
+tolerations: [{key: dedicated, value: stockade, effect: NoSchedule}]
+storageClass: disks
+backupStorageClass: archive
+END
+helm install stockade "$chart" -n stockade --values values.yaml --wait >/dev/null || fail "the installation failed"
+
+token=$(tail -n 1 steps | sh -eu)
+in_pod sku put tee-black --on-hand 10 >/dev/null
 curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -H 'Content-Type: application/json' -H 'Idempotency-Key: 1' \
   -d '{"sku":"tee-black","quantity":1}' https://stockade-http.stockade/v1/reservations >/dev/null
 
-stockade bench hot --target stockade-http.stockade:443 --ops-url https://stockade-ops.stockade --certs certs/router \
-  --rate 100 --duration 60s --quiet >sale &
-kubectl -n stockade rollout restart statefulset/stockade deployment/stockade-router >/dev/null
-ready
-wait $! || fail "the units do not add up: $(cat sale)"
-cat sale
-grep -q ' reserve  accepted ' sale || fail "nothing was sold"
-! grep -E '^ +(reserve|repeat) ' sale | grep -qv ' accepted ' || fail "requests failed during the rolling restart"
+until [ -e stop-selling ]; do
+  stockade bench hot --target stockade-http.stockade:443 --ops-url https://stockade-ops.stockade --certs certs/router \
+    --rate 50 --duration 30s --quiet
+done >sale &
+sale=$!
+
+upgrade --set "routerImage=$next_image" || fail "the routers were not upgraded"
+expect "the routers' image" "$next_image" "$(images router)"
+expect "the nodes' image before their upgrade" "$image" "$(images node)"
+sed -i "s,^image: .*,image: $next_image," values.yaml
+upgrade || fail "the nodes were not upgraded"
+expect "the nodes' image" "$next_image" "$(images node)"
+
+upgrade --set nodes=4 --set routers=3 || fail "the cluster was not scaled up"
+expect "members after scaling up" 4 "$(count_members)"
+
+! upgrade 2>rejection || fail "Helm stopped a node that was still a member"
+grep 'cluster remove stockade-3' rejection | sh -eu >/dev/null || fail "the suggested command failed: $(cat rejection)"
+kubectl -n stockade wait --for condition=Ready=false pod/stockade-3 >/dev/null
+upgrade || fail "the cluster was not scaled down"
+kubectl -n stockade delete pvc data-stockade-3 >/dev/null
+expect "members after scaling down" 3 "$(count_members)"
+
+touch stop-selling
+wait $sale || fail "the units do not add up: $(cat sale)"
+grep ' reserve  accepted ' sale || fail "nothing was sold"
+! grep -E '^ +(reserve|repeat) ' sale | grep -qv ' accepted ' || fail "requests failed during the upgrades: $(cat sale)"
 
 kubectl -n stockade create job --from=cronjob/stockade-backup backup >/dev/null
-kubectl -n stockade wait --for condition=Complete job/backup --timeout 1m >/dev/null || fail "no backup was made"
+kubectl -n stockade wait --for condition=Complete job/backup --timeout 1m >/dev/null || fail "no backup was created"
 kubectl -n stockade logs job/backup

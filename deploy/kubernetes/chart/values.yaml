@@ -3,6 +3,17 @@
 # The Stockade image. Push it to your own registry, and enter its full name here.
 image: stockade:0.1.0
 
+# A different image for the routers, so that you can upgrade them before the nodes. If it is empty, they use "image".
+routerImage: ""
+
+# Secrets with the credentials for your registry, for all pods. For example:
+#   imagePullSecrets: [{name: registry}]
+imagePullSecrets: []
+
+# The workers on which all pods can run. Both values have the same form as in a pod's specification.
+nodeSelector: {}
+tolerations: []
+
 # Number of Stockade nodes, at least 3. Each one needs its own Kubernetes worker.
 # Before you lower this number, remove the nodes from the cluster as described in docs/operations/kubernetes.md.
 nodes: 3
@@ -13,6 +24,13 @@ routers: 2
 # Size of each node's volume and of the backup volume.
 # To increase it after installation, follow docs/operations/kubernetes.md.
 storage: 20Gi
+
+# Storage class of all volumes. If it is empty, Kubernetes uses its default class.
+storageClass: ""
+
+# A different storage class for the backup volume, which must not fail together with the nodes' volumes.
+# You cannot change either class after installation.
+backupStorageClass: ""
 
 # Memory request and limit of each node. See docs/operations/sizing.md.
 memory: 4Gi

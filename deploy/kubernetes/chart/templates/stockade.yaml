@@ -85,6 +85,9 @@ spec:
       automountServiceAccountToken: false # Stockade does not use the Kubernetes API
       enableServiceLinks: false # service links would add variables that Stockade mistakes for settings
       terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -145,6 +148,9 @@ spec:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
+        {{- with .Values.storageClass }}
+        storageClassName: {{ toJson . }}
+        {{- end }}
         resources: {requests: {storage: {{ .Values.storage }}}}
 ---
 apiVersion: apps/v1
@@ -160,6 +166,9 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -170,7 +179,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: stockade
-          image: {{ .Values.image }}
+          image: {{ or .Values.routerImage .Values.image }}
           args:
             - router
             - --http=0.0.0.0:8400
@@ -211,6 +220,9 @@ metadata:
   annotations: {helm.sh/resource-policy: keep} # keeps the backups after helm uninstall
 spec:
   accessModes: [ReadWriteOnce]
+  {{- with or .Values.backupStorageClass .Values.storageClass }}
+  storageClassName: {{ toJson . }}
+  {{- end }}
   resources: {requests: {storage: {{ .Values.storage }}}}
 ---
 apiVersion: batch/v1
@@ -230,6 +242,9 @@ spec:
           restartPolicy: Never
           automountServiceAccountToken: false
           enableServiceLinks: false
+          imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+          nodeSelector: {{ toJson .Values.nodeSelector }}
+          tolerations: {{ toJson .Values.tolerations }}
           securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: stockade
