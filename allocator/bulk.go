@@ -60,9 +60,9 @@ type BulkJobPage struct {
 	Evicted bool        `json:"Evicted"` // The job's entries were deleted before the end of BulkJobRetention.
 }
 
-// SealKey resolves the unknown outcome of a Restock, an Adjust or a PutSKU at the SKU's anchor. If a command with
-// the key was applied, Result.SeqPartsOrTime is the time at which that happened. Otherwise, that field is zero and the
-// key can no longer be used, so that a delayed command has no effect.
+// SealKey resolves the unknown outcome of a Restock, an Adjust, an InventoryCount or a PutSKU at the SKU's anchor. If a
+// command with the key was applied, Result.SeqPartsOrTime is the time at which that happened. Otherwise, that field is
+// zero and the key can no longer be used, so that a delayed command has no effect.
 type SealKey struct {
 	Key Key
 	SKU SKU
@@ -70,6 +70,9 @@ type SealKey struct {
 	// If keys of that age may have been purged, the result is CodeKeyExpired.
 	FirstSentAt Millis
 }
+
+// SealedKeyFingerprint is the fingerprint that a lookup reports for a key that SealKey has made unusable.
+const SealedKeyFingerprint Fingerprint = 1<<64 - 1
 
 // Kind implements Command.
 func (*SealKey) Kind() Kind { return KindSealKey }

@@ -290,7 +290,10 @@ type InventoryCount struct {
 	Reason      string   // At most MaxReferenceLen bytes.
 	// ReplayOnly only replays the result that is stored under Key. If there is no such result, the command is
 	// rejected with CodePreconditionFailed.
-	ReplayOnly       bool
+	ReplayOnly bool
+	// Undo makes the command revert an earlier count, unless it is the zero value. Counted, At and Booked are then
+	// ignored. Since format 6.
+	Undo             CountUndo
 	ClusterAvailable ClusterAvailable
 }
 

@@ -305,9 +305,13 @@ func (c *InventoryCount) codeFields(x *coder) {
 	x.text(&c.Reason, 0, MaxReferenceLen)
 	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	hasTime := c.At != 0
-	x.boolFlags(&c.ReplayOnly, &hasTime)
+	isUndo := c.IsUndo()
+	x.boolFlags(&c.ReplayOnly, &hasTime, &isUndo)
 	if hasTime {
 		codeNumber(x, &c.At, 1, MaxLogTime)
+	}
+	if isUndo {
+		c.Undo.codeFields(x)
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
 }

@@ -36,6 +36,7 @@ type BucketReport struct {
 	Updated      Millis  `json:"Updated"`
 
 	LastPauseOrResume PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
+	Counts            CountState  `json:"Counts,omitzero"`    // Only the anchor knows it. Since format 6.
 
 	// InitialAndRestocked is the total of the initial stock and all restocks. Only the anchor sets it.
 	InitialAndRestocked Quantity `json:"Deposited"`

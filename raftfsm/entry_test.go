@@ -173,6 +173,9 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.PutSKU{SKU: "tee-white-m", HasOnHand: true, OnHand: -3}).AppendTo(nil),
 		(&allocator.Adjust{Key: testKey(7), SKU: "tee-black-m", Delta: -1, AllowNegative: true}).AppendTo(nil),
 		(&allocator.CancelShipment{Key: testKey(8), ID: allocator.ReservationID{Seq: 1}, At: stamp}).AppendTo(nil),
+		(&allocator.InventoryCount{SKU: "tee-black-m", Undo: allocator.CountUndo{
+			IfChain: 9, Restore: allocator.CountState{Chain: 7, Correction: -2, TimedAt: 3, UntimedAt: 4, PreviousTimedAt: 1},
+		}}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all

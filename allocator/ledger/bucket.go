@@ -68,8 +68,10 @@ type bucket struct {
 	unitsPulledFromAnchor allocator.Quantity
 
 	// The anchor keeps these fields since format 6, so that the undo of a bulk job can detect later changes.
-	lastPauseOrResume  allocator.PauseChange
-	lastUntimedCountAt allocator.Millis // The log time of the last inventory count that did not state its time.
+	lastPauseOrResume    allocator.PauseChange
+	lastUntimedCountAt   allocator.Millis // The log time of the last inventory count that did not state its time.
+	countChain           uint64           // See allocator.CountState.Chain.
+	previousTimedCountAt allocator.Millis // The value of lastTimedCountAt before the last count.
 
 	created allocator.Millis
 	updated allocator.Millis
@@ -412,7 +414,7 @@ func (s *stock) checkAndClearTouched() error {
 // estimateMemory returns the approximate number of bytes that the buckets and their tables use.
 func (s *stock) estimateMemory() int64 {
 	const (
-		bucketSize      = 560
+		bucketSize      = 576
 		flowSize        = 40
 		sliceSize       = 24
 		movementLogSize = 32

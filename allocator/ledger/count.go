@@ -19,6 +19,11 @@ func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
 		return
 	}
 	s.ensureReceiptsEnabled()
+	if cmd.IsUndo() {
+		s.undoInventoryCount(bucketNo, cmd)
+		return
+	}
+	before := s.stock.at(bucketNo).countState()
 	at := s.recordedCountTime(bucketNo, cmd.At)
 	if cmd.At != 0 && (at < s.format5Since || at < s.clock.now-allocator.MaxInventoryCountAge) {
 		s.rejectWithSKU(allocator.CodeCountTooOld, cmd.SKU)
@@ -41,6 +46,7 @@ func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
 			s.emitSKUEvent(allocator.EventStockCounted, bucketNo, change, cmd.Reason)
 		}
 	}
+	s.extendCountChain(bucketNo, before, cmd.Key)
 	s.setStockLevelsResult(bucketNo)
 }
 

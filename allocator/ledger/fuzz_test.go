@@ -90,6 +90,7 @@ func sampleCommands() []allocator.Command {
 		&allocator.AppendBulkEntry{Index: 1<<32 - 1, Entry: []byte("entry")},
 		&allocator.SealKey{Key: allocator.Key{3}, SKU: "a", FirstSentAt: 1}, &allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8},
 		&allocator.Adjust{SKU: "a", Delta: -5, At: 9000, FirstUndoAttemptAt: 9001},
+		&allocator.InventoryCount{SKU: "a", Undo: allocator.CountUndo{IfChain: 1, Restore: allocator.CountState{Correction: -2, TimedAt: 3}}},
 		&allocator.EnableFormat5{}, &allocator.SetSalesState{Generation: 7}, &allocator.RaiseRules{To: allocator.Rules6},
 		&allocator.Confirm{ID: id, IfMatch: 1}, &allocator.Confirm{ID: id, Lines: lines, IfMatch: 1<<64 - 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "b", Units: 3}},
 		&allocator.Return{ID: id, AllowPurged: true, At: 1}, &allocator.Return{Key: allocator.Key{3}, ID: id, AllowPurged: true, From: allocator.FromShipped, WriteOff: true, At: 1 << 50},

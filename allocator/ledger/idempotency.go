@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 
 	"stockade/allocator"
@@ -149,7 +150,7 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 }
 
 // SKUOperationFingerprint returns the request fingerprint of the SKU operation that used a key. It returns 0 if there
-// is no such operation, or if the SKU was deleted.
+// is no such operation, or if the SKU was deleted. It returns allocator.SealedKeyFingerprint for a sealed key.
 func (s *persistentState) SKUOperationFingerprint(key allocator.Key) allocator.Fingerprint {
 	h, _, seen := s.records.FindByKey(&key)
 	var bucketRef uint32
@@ -165,7 +166,7 @@ func (s *persistentState) SKUOperationFingerprint(key allocator.Key) allocator.F
 	if bucketRef == 0 || s.stock.at(bucketRef-1).policy.Deleted {
 		return 0
 	}
-	return fingerprint
+	return cmp.Or(fingerprint, allocator.SealedKeyFingerprint)
 }
 
 // setResultFromCurrentState adds the current state of the operation's SKU or reservation to the result.

@@ -125,6 +125,7 @@ func (s *State) recordStockMovement(
 	s.pruneMovementLog(bucketNo)
 	if s.includedInLastCount(bucketNo, at) {
 		s.applyCountCorrection(bucketNo, -change)
+		s.preventUndoIfInPreviousCount(bucketNo, at)
 		s.emitSKUEvent(allocator.EventStockCounted, bucketNo, -change, "")
 	}
 }

@@ -143,6 +143,9 @@ func (s *persistentState) briefReportAndBucketNo(sku allocator.SKU) (report allo
 		report.BuyerLimitBackfillRunning = s.limitBackfillPending(bucketNo)
 		report.UsesFormat5Rules = s.format5Since != 0
 		report.ShortfallSinceFormat5 = s.shortfall(s.stock.at(bucketNo))
+		if s.usesRules6() {
+			report.Counts = s.stock.at(bucketNo).countState()
+		}
 	}
 	return report, bucketNo
 }

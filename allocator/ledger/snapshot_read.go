@@ -169,6 +169,8 @@ func (r snapshotReader) readBucket(b *bucket) {
 		b.policy.InternalChanges = r.U64AtMost(b.policy.Version, "internal policy changes")
 		b.lastPauseOrResume = allocator.PauseChange{Version: r.U64AtMost(b.policy.Version, "pause version"), Job: r.U64()}
 		b.lastUntimedCountAt = r.readTime("count arrival time")
+		b.countChain = r.U64()
+		b.previousTimedCountAt = r.readTime("previous count time")
 	}
 }
 

@@ -118,6 +118,7 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 		if w.Version > 4 {
 			w.Uint64s(b.policy.InternalChanges)
 			w.Uint64s(b.lastPauseOrResume.Version, b.lastPauseOrResume.Job, uint64(b.lastUntimedCountAt))
+			w.Uint64s(b.countChain, uint64(b.previousTimedCountAt))
 		}
 	}
 	w.Uint64s(uint64(v.stock.flows.Len()))

@@ -9,10 +9,11 @@ import "stockade/allocator"
 // with allocator.CodeKeyReused.
 func (s *State) reportUseOrSealKey(c *allocator.SealKey) error {
 	handle, _, seen := s.records.FindByKey(&c.Key)
+	fingerprint := s.SKUOperationFingerprint(c.Key)
 	switch {
 	case !seen && s.returnWindowExpired(c.FirstSentAt):
 		s.result.Code = allocator.CodeKeyExpired
-	case s.SKUOperationFingerprint(c.Key) == 0:
+	case fingerprint == 0 || fingerprint == allocator.SealedKeyFingerprint:
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool { return true })
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
@@ -41,4 +42,64 @@ func (s *State) rejectIfUndoIsStale(bucketNo uint32, c *allocator.Adjust) bool {
 		return false
 	}
 	return true
+}
+
+// countState returns the effect that inventory counts have had on a bucket.
+func (b *bucket) countState() allocator.CountState {
+	return allocator.CountState{
+		Chain:           b.countChain,
+		Correction:      b.countCorrection,
+		TimedAt:         b.lastTimedCountAt,
+		UntimedAt:       b.lastUntimedCountAt,
+		PreviousTimedAt: b.previousTimedCountAt,
+	}
+}
+
+// extendCountChain records that a count was accepted in the given state. A count that was ignored because of its age is
+// recorded too, because the undo of the newer count would otherwise bring back stock from before both.
+func (s *State) extendCountChain(bucketNo uint32, before allocator.CountState, key allocator.Key) {
+	if s.usesRules6() {
+		b := s.stock.edit(bucketNo)
+		b.countChain = before.ChainAfter(key)
+		b.previousTimedCountAt = before.TimedAt
+	}
+}
+
+// preventUndoIfInPreviousCount runs for a late movement that the last count already included. If the count before that
+// included the movement too, the state that an undo would restore is outdated: it would apply the movement twice.
+func (s *State) preventUndoIfInPreviousCount(bucketNo uint32, at allocator.Millis) {
+	if b := s.stock.at(bucketNo); at <= b.previousTimedCountAt {
+		chain := b.countState().ChainAfter(allocator.Key{})
+		s.stock.edit(bucketNo).countChain = chain
+	}
+}
+
+// undoInventoryCount applies an allocator.CountUndo. Like a count, it can leave a shortfall.
+func (s *State) undoInventoryCount(bucketNo uint32, cmd *allocator.InventoryCount) {
+	b := s.stock.at(bucketNo)
+	restore := cmd.Undo.Restore
+	change := restore.Correction - b.countCorrection
+	switch {
+	case b.countChain == restore.Chain: // The count was never applied, or has already been undone.
+		s.setStockLevelsResult(bucketNo)
+		return
+	case b.countChain != cmd.Undo.IfChain:
+		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
+		return
+	case change > 0 && s.rejectIfExceedsMaxOnHand(bucketNo, change),
+		s.rejectIfTransferMayAvoidShortfall(b, change, cmd.ClusterAvailable):
+		return
+	}
+	s.applyCountCorrection(bucketNo, change)
+	b = s.stock.edit(bucketNo)
+	b.countChain = restore.Chain
+	b.lastTimedCountAt = restore.TimedAt
+	b.lastUntimedCountAt = restore.UntimedAt
+	b.previousTimedCountAt = restore.PreviousTimedAt
+	s.recallPulledUnitsIfShort(bucketNo)
+	s.settleAvailableUnits(bucketNo)
+	if change != 0 {
+		s.emitSKUEvent(allocator.EventStockCounted, bucketNo, change, cmd.Reason)
+	}
+	s.setStockLevelsResult(bucketNo)
 }
