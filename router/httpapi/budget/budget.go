@@ -1,0 +1,140 @@
+// Package budget limits the memory that all request bodies of a process use together.
+//
+// A request claims an estimate of its memory before its body is read, and is rejected if the claim does not fit.
+// Claims have three sizes, so that larger requests cannot crowd out smaller ones:
+//
+//   - A small claim always fits and is not counted. It is in the order of what the request's connection uses anyway.
+//   - Medium claims share one half of the budget.
+//   - Large claims share the other half.
+//
+// A claim counts as at most one half, so the largest valid request fits if no other large request is in progress.
+package budget
+
+import (
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+const (
+	// memoryLimitDivisor is the process's memory limit divided by the budget. A node's own data may use 65% of that
+	// limit, so the budget leaves room for garbage even on a node that is full.
+	memoryLimitDivisor = 4
+
+	// maxSmallClaim covers every body that an event loop serves.
+	maxSmallClaim = 64 << 10
+	// maxMediumClaim covers a full batch of one-line reservations, and a typical cart of 2,000 lines.
+	maxMediumClaim = 4 << 20
+)
+
+// Budget is the memory for the request bodies of a process. It is safe for concurrent use.
+type Budget struct {
+	poolBytes int64 // The capacity of each pool.
+
+	mu            sync.Mutex
+	medium, large pool
+}
+
+// pool is the half of a budget that the claims of one size share.
+type pool struct {
+	usedBytes      int64
+	rejections     int64
+	lastRejectedAt time.Time
+}
+
+// New returns the budget of a process with the given memory limit in bytes.
+func New(memoryLimit int64) *Budget {
+	return &Budget{poolBytes: memoryLimit / memoryLimitDivisor / 2}
+}
+
+// NewClaim returns an empty claim. If b is nil, the claim can grow without limit.
+func (b *Budget) NewClaim() Claim { return Claim{budget: b} }
+
+// poolFor returns the pool for a claim of the given size. It returns nil for a small claim.
+func (b *Budget) poolFor(bytes int64) *pool {
+	switch {
+	case b == nil || bytes <= maxSmallClaim:
+		return nil
+	case bytes <= maxMediumClaim:
+		return &b.medium
+	}
+	return &b.large
+}
+
+// Claim is one request's part of a budget. It is not safe for concurrent use.
+type Claim struct {
+	budget *Budget
+	pool   *pool // It is nil while the claim is not counted.
+	bytes  int64 // The claim's part of pool.usedBytes.
+}
+
+// Resize sets the size of the claim, and reports whether the budget has room for it. If the budget has no room, the
+// claim is empty afterward. Resize never waits.
+func (c *Claim) Resize(bytes int64) bool {
+	target := c.budget.poolFor(bytes)
+	if target == nil && c.pool == nil {
+		return true
+	}
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+	if c.pool != nil {
+		c.pool.usedBytes -= c.bytes
+		c.pool = nil
+	}
+	if target == nil {
+		return true
+	}
+	bytes = min(bytes, c.budget.poolBytes)
+	if target.usedBytes+bytes > c.budget.poolBytes {
+		target.rejections++
+		target.lastRejectedAt = time.Now()
+		return false
+	}
+	target.usedBytes += bytes
+	c.pool, c.bytes = target, bytes
+	return true
+}
+
+// Release returns the claim's memory to the budget.
+func (c *Claim) Release() { c.Resize(0) }
+
+// IsCounted reports whether the claim uses a part of the budget.
+func (c *Claim) IsCounted() bool { return c.pool != nil }
+
+// HasBlockedOthersSince reports whether a claim that competes with this one was rejected after the given time.
+func (c *Claim) HasBlockedOthersSince(at time.Time) bool {
+	if c.pool == nil {
+		return false
+	}
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+	return c.pool.lastRejectedAt.After(at)
+}
+
+var (
+	usedDesc = prometheus.NewDesc("stockade_http_body_memory_bytes",
+		"Estimated memory of the requests in progress that count against the budget for request bodies, by request size.",
+		[]string{"size"}, nil)
+	limitDesc = prometheus.NewDesc("stockade_http_body_memory_limit_bytes",
+		"Memory budget for request bodies, by request size.",
+		[]string{"size"}, nil)
+	rejectionsDesc = prometheus.NewDesc("stockade_http_body_rejections_total",
+		"Requests that were rejected because the memory budget for request bodies was used up, by request size.",
+		[]string{"size"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (b *Budget) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeByCollect(b, out) }
+
+// Collect implements prometheus.Collector.
+func (b *Budget) Collect(out chan<- prometheus.Metric) {
+	b.mu.Lock()
+	pools := map[string]pool{"medium": b.medium, "large": b.large}
+	b.mu.Unlock()
+	for size, p := range pools {
+		out <- prometheus.MustNewConstMetric(usedDesc, prometheus.GaugeValue, float64(p.usedBytes), size)
+		out <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, float64(b.poolBytes), size)
+		out <- prometheus.MustNewConstMetric(rejectionsDesc, prometheus.CounterValue, float64(p.rejections), size)
+	}
+}

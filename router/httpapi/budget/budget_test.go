@@ -1,0 +1,34 @@
+package budget
+
+import "testing"
+
+// TestSizesDoNotCrowdEachOtherOut fills both pools of a budget, and checks which claims still fit.
+func TestSizesDoNotCrowdEachOtherOut(t *testing.T) {
+	b := New(64 << 20) // Each pool has 8 MiB.
+	claim := func(bytes int64, want bool) *Claim {
+		t.Helper()
+		c := b.NewClaim()
+		if got := c.Resize(bytes); got != want {
+			t.Fatalf("Resize(%d) returned %t, want %t", bytes, got, want)
+		}
+		return &c
+	}
+	oversized := claim(1<<30, true)
+	claim(maxMediumClaim+1, false)
+	first, second := claim(maxMediumClaim, true), claim(maxMediumClaim, true)
+	claim(maxSmallClaim+1, false)
+	claim(maxSmallClaim, true)
+
+	if first.Resize(maxMediumClaim+1) || first.IsCounted() {
+		t.Error("a claim that grew into the full pool was accepted or kept its memory, want an empty claim")
+	}
+	oversized.Release()
+	oversized.Release()
+	if !second.Resize(1 << 30) {
+		t.Error("a claim could not grow into the empty pool")
+	}
+	second.Release()
+	if b.medium.usedBytes != 0 || b.large.usedBytes != 0 {
+		t.Errorf("after all releases, the pools are %+v and %+v, want both empty", b.medium, b.large)
+	}
+}
