@@ -226,6 +226,7 @@ func (srv rpcServer) SearchReservations(ctx context.Context, req shardrpc.Search
 		resp.SoldCount = view.CountSalesBefore(req.CountSoldBefore)
 	} else {
 		resp.Reservations = view.SearchReservations(req.Filter, req.Limit)
+		resp.UnhashedSalesUntil = view.UnhashedSalesUntil(req.Filter)
 	}
 	return resp, nil
 }
