@@ -11,6 +11,7 @@ import (
 	"stockade/router/access"
 	"stockade/router/console"
 	"stockade/router/history"
+	"stockade/router/httpapi/budget"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -26,6 +27,8 @@ type Config struct {
 	AllowsPlaintext bool
 	// Access looks up API tokens. If it is nil, every client may perform every operation.
 	Access *access.Authenticator
+	// BodyBudget limits the memory of all request bodies. If it is nil, only the size of each body is limited.
+	BodyBudget *budget.Budget
 	// Traces receives the spans of traced requests. If it is nil, tracing is off.
 	Traces *trace.Exporter
 	// History records the sales history and the audit log. If it is nil, nothing is recorded.

@@ -19,6 +19,7 @@ type response struct {
 	id                 []byte // The value of the Request-Id header.
 	isHeadRequest      bool   // The method is HEAD.
 	createsReservation bool   // The request creates a reservation, so success is status 201.
+	closesConnection   bool   // The response is flushed before the handler returns, and the connection then closes.
 	out                []byte // The buffer for the body.
 
 	retryAfterSeconds int // The value of Retry-After, or 0 for the default.
@@ -109,7 +110,7 @@ func (r *response) write(status int, contentType string) {
 		r.loopResponse.Body = append(r.loopResponse.Body, r.out...)
 		return
 	}
-	if len(r.out) > maxAutoContentLength || r.isHeadRequest {
+	if len(r.out) > maxAutoContentLength || r.isHeadRequest || r.closesConnection {
 		r.setHeader("Content-Length", strconv.Itoa(len(r.out)))
 	}
 	r.w.WriteHeader(status)

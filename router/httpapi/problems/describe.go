@@ -46,6 +46,21 @@ const (
 	RejectedPutKeyAdvice = " If the request had an Idempotency-Key, use a new key."
 )
 
+// These constants keep a problem from growing with the parts of the request that it repeats.
+const (
+	maxDetailBytes   = 2000
+	maxLocationBytes = 120 // The limit applies to a JSON Pointer, and to the name of a parameter or a column.
+	maxListedErrors  = 32
+)
+
+// shorten cuts a text that has more than limit bytes, and marks the cut with an ellipsis.
+func shorten(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "…"
+}
+
 // Origin describes the request that caused an error. It determines the wording of the problem.
 type Origin struct {
 	IDSalt           allocator.IDSalt // IDSalt formats the cluster's reservation IDs.
@@ -118,7 +133,7 @@ func New(code, detail string) *api.Problem {
 		Type:      "/problems/" + def.Code,
 		Title:     def.Title,
 		Status:    def.Status,
-		Detail:    detail,
+		Detail:    shorten(detail, maxDetailBytes),
 		Code:      def.Code,
 		Retryable: def.Retryable,
 	}
@@ -133,12 +148,17 @@ func NewInternalError() *api.Problem {
 // invalidRequestProblem returns the problem for validation errors. For a batch item, it prefixes the errors'
 // pointers with itemPointer, so that they refer to the whole body.
 func invalidRequestProblem(errs []api.FieldError, itemPointer string) *api.Problem {
-	for i := range errs {
-		if p := errs[i].Pointer; p != nil && itemPointer != "" {
-			errs[i] = api.FieldAt(itemPointer+*p, errs[i].Detail)
-		}
-	}
 	detail := "The request has " + strconv.Itoa(len(errs)) + " errors. Fix the fields listed in errors and retry."
+	errs = errs[:min(len(errs), maxListedErrors)]
+	for i := range errs {
+		e := &errs[i]
+		if e.Pointer != nil {
+			e.Pointer = new(shorten(itemPointer+*e.Pointer, maxLocationBytes))
+		}
+		e.Parameter = shorten(e.Parameter, maxLocationBytes)
+		e.Column = shorten(e.Column, maxLocationBytes)
+		e.Detail = shorten(e.Detail, maxDetailBytes)
+	}
 	if len(errs) == 1 {
 		detail = FormatFieldError(errs[0])
 	}

@@ -235,7 +235,7 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: Overloaded, Status: http.StatusServiceUnavailable,
 		Title: "Server overloaded",
-		What:  "A request queue is full, so the request was rejected before it was processed.",
+		What:  "A request queue is full, or the node has no memory left for a request body of this size. The request was rejected before it was processed.",
 		Do:    "Retry with exponential backoff. If the error persists, reduce concurrency or use the batch endpoints. stockade_http_in_flight and the queue metrics show where requests are waiting.",
 	}},
 	{Explanation: api.Explanation{
@@ -247,8 +247,8 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: DeadlineExceeded, Status: http.StatusServiceUnavailable,
 		Title: "Deadline exceeded",
-		What:  "The request's timeout (X-Timeout-Ms) elapsed before the request was sent to a shard.",
-		Do:    "Use a longer timeout, or omit the header to use the default of two seconds.",
+		What:  "The request's timeout (X-Timeout-Ms) elapsed before the request was sent to a shard, or a large request body arrived too slowly.",
+		Do:    "Use a longer timeout, or omit the header to use the default of two seconds. On a slow connection, send smaller requests.",
 	}},
 	{Explanation: api.Explanation{
 		Code: ShardUnavailable, Status: http.StatusServiceUnavailable,
