@@ -30,8 +30,11 @@ import (
 	"stockade/router/client"
 )
 
-// routerSlots is the number of concurrent requests that haproxy.cfg allows for its two routers together.
-const routerSlots = 2 * 64
+// routerSlots is the number of concurrent requests that the two routers allow together after the edit fewSlots.
+const routerSlots = 2 * 4
+
+// fewSlots is an edit for startHAProxy that lets a test occupy all slots quickly.
+var fewSlots = []string{"maxconn 256", "maxconn 4"}
 
 // TestHAProxyDropsAbandonedRequests checks that a request in HAProxy's queue never reaches a router after its client
 // has disconnected, and that the wait in the queue is short. The routers are stubs, so that the test decides when
@@ -49,8 +52,8 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	release := sync.OnceFunc(func() { close(released) })
 	defer release()
 	host := clitest.RandomLoopbackPrefix() + "1"
-	front := startHAProxy(t, host, authority, routers)
-	waiting := occupySlots(t, front, routerSlots, &received)
+	front := startHAProxy(t, host, authority, routers, fewSlots...)
+	waiting := occupySlots(t, front, `{}`, &received)
 
 	// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
 	// On a busy machine the timeout can come first, so the test may need several attempts.
@@ -76,6 +79,27 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	if got := received.Load(); got != routerSlots+1 {
 		t.Errorf("the routers received %d requests, want only the %d whose clients waited", got, routerSlots+1)
 	}
+}
+
+// TestHAProxyIsolatesWaitingRequests checks that requests with wait_ms leave connections for other requests, even if
+// wait_ms is at the end of a body that exceeds HAProxy's buffer. Beyond their own limit, they are rejected.
+func TestHAProxyIsolatesWaitingRequests(t *testing.T) {
+	needHAProxy(t)
+	var received atomic.Int64
+	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if bytes.Contains(body, []byte("wait_ms")) {
+			received.Add(1)
+			<-t.Context().Done()
+		}
+		w.WriteHeader(http.StatusCreated)
+	})
+	edits := append([]string{"be_conn gt 10000", fmt.Sprint("be_conn gt ", routerSlots)}, fewSlots...)
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, edits...)
+	largeCart := `{"lines":[` + strings.Repeat(`{"sku":"a","quantity":1},`, 999) + `{"sku":"a","quantity":1}],"wait_ms":9}`
+	occupySlots(t, front, largeCart, &received)
+	expectStatus(t, sendReserve(t, front, `{}`), http.StatusCreated)
+	expectStatus(t, sendReserve(t, front, `{"wait_ms":9}`), http.StatusServiceUnavailable)
 }
 
 // TestHAProxyForwardsDisconnects checks that a router notices a disconnect through HAProxy, and therefore cancels a
@@ -244,15 +268,12 @@ func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers 
 	return routers, filepath.Join(dir, "ca.crt")
 }
 
-// blockingBody is the body of the requests that occupySlots sends.
-const blockingBody = `{"block":true}`
-
-// occupySlots sends requests that the stub routers must block and count in received. It returns their connections.
-// Each request arrives before the next one is sent, so none of them waits in HAProxy's queue.
-func occupySlots(t *testing.T, front string, slots int64, received *atomic.Int64) (conns []net.Conn) {
+// occupySlots sends routerSlots requests that the stub routers must block and count in received. It returns their
+// connections. Each request arrives before the next one is sent, so none of them waits in HAProxy's queue.
+func occupySlots(t *testing.T, front, body string, received *atomic.Int64) (conns []net.Conn) {
 	t.Helper()
-	for i := range slots {
-		conns = append(conns, sendReserve(t, front, blockingBody))
+	for i := range int64(routerSlots) {
+		conns = append(conns, sendReserve(t, front, body))
 		await.Eventually(t, "a request reaches a router", clitest.Timeout, func() error { return expectCount(received.Load(), i+1) })
 	}
 	return conns
@@ -375,7 +396,8 @@ func startHAProxy(t *testing.T, host, authority string, routers []*process, edit
 	t.Helper()
 	front = host + ":8480"
 	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
-		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401")
+		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401",
+		"maxconn 20000", "maxconn 8000") // A test machine may allow too few open files for the real limit.
 	config := addresses.Replace(testfile.Read(t, "../../deploy/haproxy/haproxy.cfg"))
 	path := testfile.Write(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {

@@ -38,27 +38,19 @@ func TestOutage(t *testing.T) {
 // never end. The routers are stubs with a fixed latency, so that their capacity does not depend on the machine.
 func testBurstAtSlowRouters(t *testing.T) {
 	const (
-		freeSlots = 8 // Blocked requests occupy the others, so that little traffic overloads the routers.
-		latency   = 400 * time.Millisecond
-		capacity  = int(freeSlots * time.Second / latency) // requests per second
-		limit     = 4 * recoveryTimeout
+		latency  = 400 * time.Millisecond
+		capacity = int(routerSlots * time.Second / latency) // requests per second
+		limit    = 4 * recoveryTimeout
 	)
-	var blocked atomic.Int64
 	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		if string(body) == blockingBody {
-			blocked.Add(1)
-			<-t.Context().Done()
-			return
-		}
+		_, _ = io.Copy(io.Discard, r.Body)
 		select {
 		case <-time.After(latency):
 			w.WriteHeader(http.StatusCreated)
 		case <-r.Context().Done():
 		}
 	})
-	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers)
-	occupySlots(t, front, routerSlots-freeSlots, &blocked)
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, fewSlots...)
 	s := newBuyerLoad(t, front, "burst", libraryTimeout)
 	s.startArrivals(4)
 	// The burst lasts as long as one attempt and the pause after it, so that the retries arrive evenly.
