@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -90,9 +92,11 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		}
 		if m.Err != nil {
 			status.Nodes[i].Seen = api.TimeOf(unreachableSince(statuses, m.Node))
+		} else {
+			copyMeasurements(&status.Nodes[i], &m.Status, len(statuses))
 		}
 		if f := faultOf(statuses, &statuses[i]); f != nil {
-			status.Nodes[i].Fault = &api.Fault{At: api.TimeOf(f.At), Reason: f.Reason, Data: f.IsStorageFault}
+			status.Nodes[i].Fault = &api.Fault{At: api.TimeOf(f.At), Reason: f.Reason, Data: f.IsStorageFault, DiskFull: f.IsDiskFull}
 			if f.Shard != nil {
 				shard := int(*f.Shard)
 				status.Nodes[i].Fault.Shard = &shard
@@ -108,7 +112,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		status.Shards[i].PinnedLeader = string(config.PinnedLeader(i))
 	}
 	markFallbackNodes(&status)
-	status.FailureTolerance = failureTolerance(&status)
+	status.FailureTolerance = diagnose.FailureTolerance(&status)
 	status.ReturnsForSeconds = config.ReturnWindowMS / 1000
 	// A shard's return window can be longer than the configured one, if its leader has raised it or not lowered it yet.
 	for shard := 0; shard < r.activeShardCount(); shard++ {
@@ -119,6 +123,31 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 	}
 	return status
 }
+
+// copyMeasurements copies the measurements of a live node's disk, memory and network into its status.
+func copyMeasurements(node *api.Node, report *shardrpc.Status, nodeCount int) {
+	node.MemoryBytes = report.MemoryBytes
+	node.DiskFreeBytes = report.DiskFreeBytes
+	node.DiskTotalBytes = report.DiskTotalBytes
+	node.FsyncMS = inMilliseconds(report.FsyncLatency)
+	node.SlowDisk = report.SlowDisk
+	node.RoundTripMS = inMilliseconds(roundTripToMajority(report.RoundTrips, nodeCount))
+	node.StartedAt = api.TimeOf(report.StartedAt)
+}
+
+// roundTripToMajority returns the round trip to the farthest of the nearest peers that form a majority with the node.
+// Unlike the longest round trip, it is high only for a distant node, and not for the nodes that it is distant from.
+// It returns 0 if too few peers respond.
+func roundTripToMajority(roundTrips map[shardrpc.NodeID]shardrpc.Nanos, nodeCount int) shardrpc.Nanos {
+	peersNeeded := nodeCount / 2
+	if peersNeeded == 0 || len(roundTrips) < peersNeeded {
+		return 0
+	}
+	return slices.Sorted(maps.Values(roundTrips))[peersNeeded-1]
+}
+
+// inMilliseconds converts a duration, and rounds it up to a microsecond so that a measured value is never 0.
+func inMilliseconds(n shardrpc.Nanos) float64 { return math.Ceil(float64(n)/1e3) / 1e3 }
 
 // faultOf returns the fault that made a node exit, as the node reports it or as it reported it to its peers. It
 // returns nil if there is none.
@@ -160,14 +189,8 @@ func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (sin
 	return since
 }
 
-// failureTolerance returns how many more nodes can fail before a shard loses its quorum.
-func failureTolerance(status *api.Cluster) int {
-	least := len(status.Nodes)
-	for i := range status.Shards {
-		least = min(least, diagnose.TolerableVoterFailures(status, &status.Shards[i]))
-	}
-	return max(least, 0)
-}
+// failureTolerance returns how many more nodes can fail before a shard stops working.
+func failureTolerance(status *api.Cluster) int { return diagnose.FailureTolerance(status) }
 
 // shardReport is one node's report on one shard.
 type shardReport struct {

@@ -199,3 +199,23 @@ func leaderOf(s *api.Shard) string {
 	}
 	return *s.Leader
 }
+
+// TestRoundTripToMajority checks that only a node that is far from a majority has a long round trip.
+func TestRoundTripToMajority(t *testing.T) {
+	type roundTrips = map[shardrpc.NodeID]shardrpc.Nanos
+	for name, c := range map[string]struct {
+		peers roundTrips
+		nodes int
+		want  shardrpc.Nanos
+	}{
+		"a single node":                {nil, 1, 0},
+		"one peer is distant":          {roundTrips{"b": 1, "c": 80}, 3, 1},
+		"the node is distant":          {roundTrips{"a": 60, "b": 80}, 3, 60},
+		"the node is in a minority":    {roundTrips{"a": 80, "b": 80, "c": 80, "d": 1}, 5, 80},
+		"too few peers have responded": {roundTrips{"a": 1}, 5, 0},
+	} {
+		if got := roundTripToMajority(c.peers, c.nodes); got != c.want {
+			t.Errorf("%s: roundTripToMajority returned %d, want %d", name, got, c.want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -269,19 +270,37 @@ func describeOperation(o api.Operation) string {
 }
 
 func newClusterStatusCommand() *cobra.Command {
-	cmd := withAPIFlags(&cobra.Command{Use: "status", Short: "Show nodes, shards and pending operations"})
+	cmd := withAPIFlags(&cobra.Command{Use: "status", Short: "Show nodes, routers, shards and pending operations"})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showCluster)
 	}
 	return cmd
 }
 
-// showCluster prints the output of "stockade cluster status": nodes, shards, pending operations and problems.
+// showCluster prints the output of "stockade cluster status": nodes, routers, shards, pending operations and
+// problems.
 func showCluster(w io.Writer, c *api.Cluster) {
 	if c.SalesStopped != nil {
 		showSalesState(w, c.SalesStopped)
 		fmt.Fprintln(w)
 	}
+	showNodeTable(w, c)
+	showRouterTable(w, c.Routers)
+	showShardTable(w, c)
+	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
+	fmt.Fprintf(w, "Format version: %d\n", c.Format)
+	if c.ReturnsForSeconds > 0 {
+		fmt.Fprintf(w, "Return window: %s\n", formatSecondsInLargestUnit(c.ReturnsForSeconds))
+	}
+	if len(c.Operations) > 0 || diagnose.OutageFinding(c) == nil {
+		showOperations(w, &api.Operations{Operations: c.Operations})
+	}
+	for _, t := range diagnose.Findings(c) {
+		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, formatSinceSentence(t.Since), t.Do, formatRemedy(t.Command, t.Nodes, t.Runbook))
+	}
+}
+
+func showNodeTable(w io.Writer, c *api.Cluster) {
 	votes, leads := make(map[string]int), make(map[string]int)
 	for _, s := range c.Shards {
 		for _, v := range s.Voters {
@@ -291,19 +310,65 @@ func showCluster(w io.Writer, c *api.Cluster) {
 			leads[*s.Leader]++
 		}
 	}
-	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tSHARDS LED\tMEMORY\tZONE\tVERSION\tADMIN ADDRESS")
+	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tSHARDS LED\tMEMORY\tDISK\tFSYNC\tZONE\tVERSION\tADMIN ADDRESS")
 	for _, n := range c.Nodes {
-		reachable := "yes"
-		if !n.Alive {
-			reachable = "NO"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f%%\t%s\t%s\t%s\n", n.ID, n.State, reachable, votes[n.ID], leads[n.ID], 100*n.MemoryUsed, n.Zone, n.Version, n.Ops)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f%%\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.State, formatReachable(n.Alive), votes[n.ID], leads[n.ID],
+			100*n.MemoryUsed, formatDiskUsage(&n), formatFsyncLatency(&n), n.Zone, n.Version, n.Ops)
 	}
+}
+
+// showRouterTable prints the standalone routers, if there are any.
+func showRouterTable(w io.Writer, routers []api.Router) {
+	if len(routers) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nROUTER\tREACHABLE\tVERSION\tADMIN ADDRESS")
+	for _, r := range routers {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, formatReachable(r.Alive), cmp.Or(r.Version, "-"), cmp.Or(r.Ops, "-"))
+	}
+}
+
+func formatReachable(alive bool) string {
+	if alive {
+		return "yes"
+	}
+	return "NO"
+}
+
+// formatDiskUsage returns the used percentage of a node's disk, or "-" if it is unknown.
+func formatDiskUsage(n *api.Node) string {
+	switch {
+	case n.Fault != nil && n.Fault.DiskFull:
+		return "FULL"
+	case n.DiskTotalBytes == 0:
+		return "-"
+	}
+	return fmt.Sprintf("%.0f%%", 100-100*float64(n.DiskFreeBytes)/float64(n.DiskTotalBytes))
+}
+
+// formatFsyncLatency returns the recent duration of a node's fsyncs, or "-" if it is unknown.
+func formatFsyncLatency(n *api.Node) string {
+	switch latency := diagnose.FsyncLatency(n); {
+	case latency == 0:
+		return "-"
+	case latency > diagnose.SlowFsync:
+		return diagnose.FormatLatency(latency) + " (SLOW)"
+	default:
+		return diagnose.FormatLatency(latency)
+	}
+}
+
+func showShardTable(w io.Writer, c *api.Cluster) {
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tVOTERS\tLAG")
 	for _, s := range c.Shards {
 		leader := "NONE"
 		if s.Leader != nil {
 			leader = *s.Leader
+		}
+		if s.PinnedLeader == leader {
+			leader += " (pinned)"
+		} else if s.PinnedLeader != "" {
+			leader += " (pinned to " + s.PinnedLeader + ")"
 		}
 		// A small lag is normal, because a follower learns that entries are committed only with the next entries.
 		lag := "-"
@@ -315,17 +380,6 @@ func showCluster(w io.Writer, c *api.Cluster) {
 			inactiveNote = " (inactive)"
 		}
 		fmt.Fprintf(w, "%d%s\t%s\t%s\t%s\n", s.Shard, inactiveNote, leader, strings.Join(s.Voters, " "), lag)
-	}
-	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
-	fmt.Fprintf(w, "Format version: %d\n", c.Format)
-	if c.ReturnsForSeconds > 0 {
-		fmt.Fprintf(w, "Return window: %s\n", formatSecondsInLargestUnit(c.ReturnsForSeconds))
-	}
-	if len(c.Operations) > 0 || diagnose.OutageFinding(c) == nil {
-		showOperations(w, &api.Operations{Operations: c.Operations})
-	}
-	for _, t := range diagnose.Findings(c) {
-		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, formatSinceSentence(t.Since), t.Do, formatRemedy(t.Command, t.Nodes, t.Runbook))
 	}
 }
 

@@ -20,8 +20,9 @@ func newDoctorCommand() *cobra.Command {
 		Long: `Diagnose problems with a running cluster and with this machine, and recommend fixes.
 The command changes nothing in the cluster.
 
-The command gets the list of nodes from --ops-url and then queries each node
-directly. Pass several URLs in case the first node is down.
+The command gets the list of nodes and standalone routers from --ops-url, and
+then queries each of them directly. Pass several URLs in case the first node is
+down. Also pass the URL of each router that was started without --join.
 
 Each line of output is one finding, with one of these levels:
 

@@ -13,6 +13,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/sleep"
+	"stockade/router/api"
 )
 
 // healthTimeout limits one health request. It is shorter than the usual timeout of a container's health check.
@@ -35,6 +36,9 @@ the process does not respond, the exit code is 1.
 During a rolling restart, check each restarted process before you restart the next
 one. Use --wait to give the process time to catch up.
 
+Slow disks and long round trips anywhere in the cluster are printed as warnings.
+They do not change the exit code, because a repair may require a restart.
+
 A process that fails this check may still be able to sell from some shards. Load
 balancers should use /readyz instead, which succeeds in that case.
 
@@ -52,18 +56,18 @@ for a liveness probe that restarts a container.`,
 		}
 		// Do not fail over, because another node's health says nothing about this node.
 		client := all.SplitByURL()[0]
-		r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"strict": "1"}}
-		switch {
-		case live:
+		r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"strict": "1", "verbose": "1"}}
+		if live {
 			r.Path, r.Query = "/livez", nil
-		case asJSON:
-			r.Query["verbose"] = "1"
 		}
 		waiting, cancel := context.WithTimeout(cmd.Context(), wait)
 		defer cancel()
 		body, err := probeHealth(cmd.Context(), client, r)
 		for err != nil && sleep.For(waiting, healthRetryInterval) {
 			body, err = probeHealth(cmd.Context(), client, r)
+		}
+		if err == nil && !live && !asJSON {
+			return printReadiness(cmd, body)
 		}
 		var p *admin.Problem
 		if errors.As(err, &p) {
@@ -76,6 +80,20 @@ for a liveness probe that restarts a container.`,
 		}
 		return err
 	})
+}
+
+// printReadiness prints the result of a successful check. Warnings go to standard error, so that scripts can compare
+// the output with "ready".
+func printReadiness(cmd *cobra.Command, body []byte) error {
+	var readiness api.Readiness
+	if err := decodeResponse(body, &readiness); err != nil {
+		return err
+	}
+	for _, warning := range readiness.Warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+warning)
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), "ready")
+	return err
 }
 
 // probeHealth sends one health request and returns the response body.

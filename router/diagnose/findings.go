@@ -23,7 +23,20 @@ const (
 	MemoryWarningRatio = 0.7
 	MinDiskFreeRatio   = 0.1                    // The fraction of a disk that must be free.
 	MaxClockSkew       = 500 * time.Millisecond // The largest acceptable difference between clocks.
-	// SlowWriteSeconds is the duration from which a WAL write is slow. It must be a histogram bucket boundary.
+	// FullDiskFreeBytes is the free space below which a disk counts as full.
+	FullDiskFreeBytes = 1_000_000
+	// SlowFsync is the typical duration of an fsync above which a disk is slow. It is also the duration from which a
+	// leader gives way to nodes with much faster disks.
+	SlowFsync = 25 * time.Millisecond
+	// MaxFsync is the longest fsync with which elections are sure to succeed and requests finish within their default
+	// timeout. A node with a slower disk cannot take over from a node that fails.
+	MaxFsync = 500 * time.Millisecond
+	// MaxRoundTrip is the longest supported round trip between nodes if one shard is active.
+	MaxRoundTrip = 20 * time.Millisecond
+	// MaxRoundTripWithSeveralShards is lower, because requests then also wait for transfers and for reads of all shards.
+	MaxRoundTripWithSeveralShards = 10 * time.Millisecond
+	// SlowWriteSeconds is the p99 duration of WAL writes above which a disk stalls too often. Only Prometheus has the
+	// history to check it. It must be a histogram bucket boundary.
 	SlowWriteSeconds  = 0.1
 	CertExpiryWarning = 14 * 24 * time.Hour // The remaining certificate lifetime that triggers a warning.
 	// CertExpiryCritical is the remaining certificate lifetime that is urgent. No process starts with an expired
@@ -42,6 +55,9 @@ const (
 	checkNameZones      = "zones"
 	checkNameInvariants = "invariants"
 	checkNameMemory     = "memory"
+	checkNameDisks      = "disks"
+	checkNameNetwork    = "network"
+	checkNameRouters    = "routers"
 )
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions
@@ -53,17 +69,41 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 		findings = append(findings, failureToleranceFindings(cluster)...)
 	}
 	findings = append(findings, divergenceFindings(cluster)...)
+	findings = append(findings, slowDiskFindings(cluster)...)
+	findings = append(findings, roundTripFindings(cluster)...)
 	for i := range cluster.Nodes {
 		findings = append(findings, nodeFindings(&cluster.Nodes[i])...)
+		findings = append(findings, diskSpaceFindings(&cluster.Nodes[i])...)
+		findings = append(findings, recoveringDiskFindings(&cluster.Nodes[i])...)
 		findings = append(findings, lagFindings(cluster, cluster.Nodes[i].ID)...)
 	}
+	findings = append(findings, failedRouterFindings(cluster)...)
 	findings = append(findings, upgradeFindings(cluster)...)
 	findings = append(findings, zoneFindings(cluster)...)
-	for i := 0; i < len(findings) && cluster.SalesStopped != nil; i++ {
-		findings[i].What = strings.Replace(findings[i].What, "Sales continue", "Sales could continue", 1)
-	}
+	correctEffectOnSales(cluster, findings)
 	SortBySeverity(findings)
 	return findings
+}
+
+// LatencyFindings returns only the findings about slow disks and long round trips.
+func LatencyFindings(cluster *api.Cluster) []api.Trouble {
+	findings := append(slowDiskFindings(cluster), roundTripFindings(cluster)...)
+	correctEffectOnSales(cluster, findings)
+	return findings
+}
+
+// correctEffectOnSales removes the claim that sales continue from all findings if another problem makes it untrue.
+func correctEffectOnSales(cluster *api.Cluster, findings []api.Trouble) {
+	isLeaderless := func(s api.Shard) bool { return s.Leader == nil }
+	salesFail := slices.ContainsFunc(ActiveShards(cluster), isLeaderless) || worstWriteDelay(cluster).total() > MaxFsync
+	for i := range findings {
+		what := &findings[i].What
+		if rest, found := strings.CutPrefix(*what, "Sales continue, but "); found && salesFail {
+			*what = strings.ToUpper(rest[:1]) + rest[1:]
+		} else if salesFail || cluster.SalesStopped != nil {
+			*what = strings.Replace(*what, "Sales continue", "Sales could continue", 1)
+		}
+	}
 }
 
 // SortBySeverity sorts findings in place: severe problems, then warnings, then notes.

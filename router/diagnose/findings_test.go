@@ -75,6 +75,39 @@ func TestFindings(t *testing.T) {
 		},
 			[]string{"warning zones Sales continue, but a failure of zone y would interrupt them: shards 0-1 would lose quorum."}},
 		"no zone": {func(cluster *api.Cluster) { cluster.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: a, c."}},
+		"a follower's disk is slow": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 300 },
+			[]string{"warning disks Sales continue, but a disk is slow: an fsync takes 300 ms on node c."}},
+		"a follower's disk is too slow to take over": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS, cluster.FailureTolerance = 1500, 0 },
+			[]string{"warning disks Sales continue, but a disk is slow: an fsync takes 1.5 s on node c."}},
+		"a leader's disk is slow": {func(cluster *api.Cluster) { cluster.Nodes[0].FsyncMS = 50 },
+			[]string{"warning disks Sales are slow: an fsync takes 50 ms on node a."}},
+		"a slow disk is needed for a quorum": {func(cluster *api.Cluster) {
+			cluster.Shards[1].Leader = cluster.Shards[0].Leader
+			down(cluster, "b")
+			cluster.Nodes[2].FsyncMS = 1500
+		}, []string{"severe disks Sales are slow and may time out: an fsync takes 1.5 s on node c.", "warning nodes Node b is down."}},
+		"slow disks during an election": {func(cluster *api.Cluster) {
+			leaderless(cluster, 0, 1)
+			cluster.Nodes[0].FsyncMS, cluster.Nodes[1].FsyncMS = 60, 70
+		}, []string{"severe shards All sales are unavailable", "warning disks Slow disks delay elections: an fsync takes 60 ms on node a and 70 ms on node b."}},
+		"a disk is fast again": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS, cluster.Nodes[2].SlowDisk = 2, true },
+			[]string{"note disks The disk of node c was slow, but an fsync now takes 2 ms."}},
+		"a disk fills": {func(cluster *api.Cluster) {
+			cluster.Nodes[0].DiskFreeBytes, cluster.Nodes[0].DiskTotalBytes = 5e8, 1e10
+		},
+			[]string{"warning disks Sales continue, but the disk of node a is almost full: 500 MB of 10.0 GB free."}},
+		"a running node's disk is full": {func(cluster *api.Cluster) { cluster.Nodes[0].DiskTotalBytes = 1e10 },
+			[]string{"warning disks Sales continue, but the disk of node a is full"}},
+		"a node exited with a full disk": {func(cluster *api.Cluster) {
+			down(cluster, "c")
+			cluster.Nodes[2].Fault = &api.Fault{Data: true, DiskFull: true}
+		}, []string{"severe disks Node c exited because its disk is full.", "warning nodes Sales continue, but node c (disk full) is down."}},
+		"a node is distant": {func(cluster *api.Cluster) { cluster.Nodes[0].RoundTripMS, cluster.Nodes[2].RoundTripMS = 1, 15 },
+			[]string{"warning network Sales continue, but the network is slow: a round trip to the other nodes takes 15 ms from node c."}},
+		"one active shard allows longer round trips": {func(cluster *api.Cluster) { cluster.Shards[1].Idle, cluster.Nodes[2].RoundTripMS = true, 15 }, nil},
+		"a router is down":                           {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1"}} }, []string{"warning routers Router r1 is down."}},
+		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true}} },
+			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b, c; an older version runs on router r1."}},
 		"the worst first": {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed, cluster.Nodes[1].MemoryUsed = 0.9, 1 },
 			[]string{"severe memory New reservations are rejected", "warning memory"}},
 	} {
@@ -102,6 +135,27 @@ func TestFindings(t *testing.T) {
 			if _, err := os.Stat("../../docs/runbooks/" + f.Runbook + ".md"); f.Runbook != "" && err != nil {
 				t.Errorf("%s: looking for the runbook returned %v, want the file to exist", name, err)
 			}
+		}
+	}
+}
+
+// TestFailureTolerance checks that a node counts only if it could take over from another.
+func TestFailureTolerance(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*api.Cluster)
+		want   int
+	}{
+		"a disk that is slow but supported": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 500 }, 1},
+		"a disk that is too slow":           {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 501 }, 0},
+		"a voter that is being rebuilt":     {func(cluster *api.Cluster) { cluster.Shards[1].Replicas[2].Rebuilding = true }, 0},
+	} {
+		var cluster api.Cluster
+		if err := json.Unmarshal([]byte(healthyCluster), &cluster); err != nil {
+			t.Fatal(err)
+		}
+		c.change(&cluster)
+		if got := FailureTolerance(&cluster); got != c.want {
+			t.Errorf("%s: FailureTolerance returned %d, want %d", name, got, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 func nodeFindings(n *api.Node) (findings []api.Trouble) {
 	affected := []string{n.ID}
 	switch {
+	case exitedWithFullDisk(n): // diskSpaceFindings reports it.
 	case n.Fault != nil && n.Fault.Data:
 		findings = append(findings, api.Trouble{
 			Check: checkNameNodes, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "stockade inspect /var/lib/stockade", Runbook: "StockadeNodeDamaged",
@@ -61,6 +63,11 @@ func upgradeFindings(cluster *api.Cluster) []api.Trouble {
 			nodesByVersion[n.Version] = append(nodesByVersion[n.Version], n.ID)
 		}
 	}
+	for _, r := range cluster.Routers {
+		if version := cmp.Or(r.Version, "an older version"); r.Alive { // Older routers do not advertise their version.
+			nodesByVersion[version] = append(nodesByVersion[version], "router "+r.ID)
+		}
+	}
 	var clauses []string
 	if len(nodesByVersion) > 1 {
 		for _, version := range slices.Sorted(maps.Keys(nodesByVersion)) {
@@ -76,7 +83,7 @@ func upgradeFindings(cluster *api.Cluster) []api.Trouble {
 	return []api.Trouble{{
 		Check: checkNameVersions, Command: "stockade version",
 		What: "Sales continue during an upgrade: " + strings.Join(clauses, "; ") + ".",
-		Do:   "Continue the rolling upgrade, one node at a time.",
+		Do:   "Continue the rolling upgrade, one process at a time.",
 	}}
 }
 

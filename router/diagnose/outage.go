@@ -14,13 +14,34 @@ const startNodeCommand = "systemctl start stockade@node"
 // TolerableVoterFailures returns how many more voters of a shard can fail before it loses its quorum. The result is
 // negative if the shard has no quorum.
 func TolerableVoterFailures(cluster *api.Cluster, s *api.Shard) int {
-	spare := -(len(s.Voters)/2 + 1)
+	spare := -quorumSize(s)
 	for i := range cluster.Nodes {
 		if cluster.Nodes[i].Alive && slices.Contains(s.Voters, cluster.Nodes[i].ID) {
 			spare++
 		}
 	}
 	return spare
+}
+
+func quorumSize(s *api.Shard) int { return len(s.Voters)/2 + 1 }
+
+// FailureTolerance returns how many more nodes can fail before a shard stops working. It does not count on a voter
+// that is being rebuilt, or whose disk is too slow for an election.
+func FailureTolerance(cluster *api.Cluster) int {
+	least := len(cluster.Nodes)
+	for i := range cluster.Shards {
+		s := &cluster.Shards[i]
+		spare := -quorumSize(s)
+		for j := range cluster.Nodes {
+			n := &cluster.Nodes[j]
+			rebuilding := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == n.ID && r.Rebuilding })
+			if n.Alive && slices.Contains(s.Voters, n.ID) && !rebuilding && FsyncLatency(n) <= MaxFsync {
+				spare++
+			}
+		}
+		least = min(least, spare)
+	}
+	return max(least, 0)
 }
 
 // ActiveShards returns the active shards, which always come first in the list.
@@ -86,21 +107,25 @@ func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, 
 		finding.Check = checkNameShards
 		finding.Nodes = leaderless[0].Voters
 		finding.Command = "journalctl -u stockade@node -n 100"
-		finding.Do = "A new leader is normally elected within two seconds. If this persists, check the node logs, and check whether fsync takes longer than 0.2 s."
+		finding.Do = describeElectionTime(cluster) + " If this persists, check the node logs."
 		return
 	}
 	finding.Check = checkNameNodes
 	finding.Nodes = down
 	finding.Command = startNodeCommand
-	if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
-		finding.Command = "journalctl -u stockade@node -n 100" // A node with damaged data would exit again after a start.
+	// A node with a full disk or damaged data would exit again after a start.
+	if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && exitedWithFullDisk(&n) }) {
+		finding.Command = "df -h"
+		finding.Runbook = "StockadeDiskFull"
+	} else if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
+		finding.Command = "journalctl -u stockade@node -n 100"
 	}
 	switch {
 	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return TolerableVoterFailures(cluster, s) < 0 }):
 		finding.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
 		return
 	case len(leaderless) > 0:
-		finding.Do = "The remaining nodes take over within two seconds if they can reach each other."
+		finding.Do = "The remaining nodes take over if they can reach each other. " + describeElectionTime(cluster)
 	case cluster.FailureTolerance == 0:
 		finding.Do = "One more node failure will interrupt sales."
 	default:
@@ -109,6 +134,17 @@ func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, 
 	if finding.Command == startNodeCommand {
 		finding.Do += " If a node is reported down but is running, check its network."
 	}
+}
+
+// describeElectionTime returns a sentence about how long an election takes with the nodes' current disks.
+func describeElectionTime(cluster *api.Cluster) string {
+	switch {
+	case len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0:
+		return "Elections can fail while an fsync takes longer than " + FormatLatency(MaxFsync) + "."
+	case len(nodesWithFsyncAbove(cluster, SlowFsync)) > 0:
+		return "An election can take 30 seconds while disks are slow."
+	}
+	return "A new leader is normally elected within two seconds."
 }
 
 // nodesBlockingElection finds a shard in which so many replicas have lost their logs that no leader can be elected
@@ -154,11 +190,20 @@ func leaderlessShards(cluster *api.Cluster) (leaderless []*api.Shard) {
 // down and no shard has a leader.
 func describeOutage(cluster *api.Cluster, down []string, leaderless []*api.Shard) string {
 	var clauses []string
-	switch last := len(down) - 1; {
-	case last == 0:
-		clauses = append(clauses, "node "+down[0]+" is down")
-	case last > 0:
-		clauses = append(clauses, "nodes "+strings.Join(down[:last], ", ")+" and "+down[last]+" are down")
+	var names []string
+	for i := range cluster.Nodes {
+		switch n := &cluster.Nodes[i]; {
+		case n.Alive:
+		case exitedWithFullDisk(n):
+			names = append(names, n.ID+" (disk full)")
+		default:
+			names = append(names, n.ID)
+		}
+	}
+	if len(names) == 1 {
+		clauses = append(clauses, "node "+names[0]+" is down")
+	} else if len(names) > 1 {
+		clauses = append(clauses, "nodes "+joinWithAnd(names)+" are down")
 	}
 	if n := len(leaderless); n > 0 && (len(down) == 0 || n < len(cluster.Shards)) {
 		ids := make([]int, n)

@@ -7,9 +7,10 @@ import (
 )
 
 // failureToleranceFindings reports that one node failure would interrupt sales although all nodes are up. It
-// ignores clusters of one or two nodes, which can never tolerate a failure.
+// ignores clusters of one or two nodes, which can never tolerate a failure. If the cause is a slow disk,
+// slowDiskFindings reports it instead.
 func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
-	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 {
+	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 || len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0 {
 		return nil
 	}
 	return []api.Trouble{{

@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"stockade/router/api"
+	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
 )
 
@@ -51,15 +53,20 @@ func probeStartup(c *call) error {
 }
 
 // probeReadiness handles GET /readyz. With verbose=1, the response lists the state of every shard.
+// With strict=1 as well, it includes warnings about slow disks and round trips.
 func probeReadiness(c *call) error {
 	verbose, strict := c.boolParam("verbose"), c.boolParam("strict")
 	if !verbose && !strict { // Operators and tools use these parameters, but load balancers do not.
 		c.Health.RecordLoadBalancerProbe()
 	}
 	state := c.Health.Ready(c.ctx, strict)
+	if verbose && strict {
+		state.Warnings = c.latencyWarnings()
+	}
 	switch {
 	case !state.Ready:
-		problem := problems.New(problems.NotReady, notReadyDetail(state.Shards))
+		sentences := append([]string{notReadyDetail(state.Shards)}, state.Warnings...)
+		problem := problems.New(problems.NotReady, strings.Join(sentences, " "))
 		if verbose {
 			problem.Shards = state.Shards
 		}
@@ -72,6 +79,19 @@ func probeReadiness(c *call) error {
 		c.writeText("ready\n")
 	}
 	return nil
+}
+
+// latencyWarnings describes the slow disks and long round trips in the cluster. They never make a process unready,
+// because they may affect all nodes at once, and because replacing a slow disk requires a restart.
+func (c *call) latencyWarnings() (warnings []string) {
+	cluster, err := c.Router.CachedCluster(c.ctx)
+	if err != nil {
+		return nil
+	}
+	for _, finding := range diagnose.LatencyFindings(&cluster) {
+		warnings = append(warnings, finding.What+" "+finding.Do)
+	}
+	return warnings
 }
 
 // notReadyDetail returns an error detail that names the first shard that is not ready, and the reason.

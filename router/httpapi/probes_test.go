@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -57,5 +59,31 @@ func TestFallbackNode(t *testing.T) {
 		other.do("GET", "/readyz", "", exclude).wantStatus(http.StatusOK)
 		other.health.ready = api.Readiness{}
 		other.do("GET", "/readyz", "", exclude).wantProblem(http.StatusServiceUnavailable, problems.NotReady)
+	}
+}
+
+// slowDiskNode is a node whose fsyncs take two seconds.
+type slowDiskNode struct{ shardrpc.Node }
+
+// Status implements shardrpc.Node.
+func (n slowDiskNode) Status(ctx context.Context) (shardrpc.Status, error) {
+	status, err := n.Node.Status(ctx)
+	status.FsyncLatency = shardrpc.Nanos(2 * time.Second)
+	return status, err
+}
+
+// TestSlowDiskIsOnlyAWarning checks that the strict check reports the slow disk of another node, and still succeeds.
+func TestSlowDiskIsOnlyAWarning(t *testing.T) {
+	h := newHarness(t)
+	dispatcher := h.shards.Dispatcher(t)
+	node, _ := dispatcher.Directory().Member("n3")
+	dispatcher.Directory().SetMember("n3", slowDiskNode{node})
+	registry := prometheus.NewRegistry()
+	h.router = router.New(router.Config{Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
+	h.data, h.admin = New(Config{Router: h.router, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Health: h.health})
+	var readiness api.Readiness
+	h.do("GET", "/readyz?strict=1&verbose=1", "").wantStatus(http.StatusOK).decode(&readiness)
+	if len(readiness.Warnings) != 1 || !strings.Contains(readiness.Warnings[0], "an fsync takes 2.0 s on node n3") {
+		t.Errorf("got the warnings %q, want one about the disk of n3", readiness.Warnings)
 	}
 }

@@ -54,22 +54,28 @@ type check struct {
 	run       func(*observations) []Finding // Finds what package diagnose cannot see. It may be nil.
 }
 
-// To add a check, write its function and add a line to one of these lists.
-var (
-	// clusterChecks examine the status of the whole cluster.
-	clusterChecks = []check{
+// clusterChecks returns the checks that examine the status of the whole cluster. To add a check, write its function
+// and add a line to this list or to one of the lists below.
+func (o *observations) clusterChecks() []check {
+	return []check{
 		{"nodes", "all nodes are running and can reach each other", checkNodes},
-		{"versions", "all nodes run the same version", nil},
+		{"sales", "", checkSalesStopped},
+		{"routers", "", checkRouters},
+		{"versions", "all nodes and routers run the same version", nil},
 		{"shards", "", checkShards},
 		{"replicas", "all reachable replicas are caught up", checkReplicas},
 		{"zones", "", nil},
 		{"memory", "all nodes have memory available for new reservations", nil},
+		{"disks", o.summarizeDisks(), nil},
+		{"network", o.summarizeRoundTrips(), nil},
 	}
-	// nodeMetricChecks examine the metrics and the readiness that each node reports about itself.
+}
+
+var (
+	// nodeMetricChecks examine the metrics and the readiness that each node or router reports about itself.
 	nodeMetricChecks = []check{
 		{"invariants", "no invariant violations", checkInvariants},
 		{"clocks", "node clocks are in sync", checkClockSkew},
-		{"disks", "all disks have enough free space and low write latency", checkDisks},
 		{"files", "open file limits are sufficient", checkOpenFiles},
 		{"certs", "no certificate expires soon", checkCertificates},
 		{"backups", "", checkBackups},
@@ -83,9 +89,10 @@ var (
 
 // These thresholds apply only to doctor. The thresholds that alerts share are in package diagnose.
 const (
-	slowFsyncThreshold    = 10 * time.Millisecond // An SSD needs less than a millisecond.
-	minOpenFileLimit      = 10_000                // Each client connection uses a file descriptor.
-	maxOpenFileUsageRatio = 0.8                   // The fraction of the open file limit that may be in use.
+	minFreeMemoryRatio    = 0.1    // The fraction of this machine's memory that must be available.
+	maxRouterMemoryRatio  = 0.9    // The fraction of its memory limit that a router may use.
+	minOpenFileLimit      = 10_000 // Each client connection uses a file descriptor.
+	maxOpenFileUsageRatio = 0.8    // The fraction of the open file limit that may be in use.
 )
 
 // runChecks runs all checks on the observations and returns their findings.
@@ -95,6 +102,7 @@ func (o *observations) runChecks() (all []Finding) {
 		f.Check = "ops-url"
 		all = append(all, f)
 	}
+	o.fillDiskSpaceFromMetrics()
 	reported := diagnose.Findings(&o.cluster)
 	run := func(checks []check, suffix string) {
 		for _, c := range checks {
@@ -112,7 +120,7 @@ func (o *observations) runChecks() (all []Finding) {
 		}
 	}
 	if len(o.nodes) > 0 {
-		run(clusterChecks, "")
+		run(o.clusterChecks(), "")
 	}
 	switch responding := o.countRespondingNodes(); responding {
 	case 0:
@@ -197,9 +205,12 @@ func checkNodes(o *observations) (found []Finding) {
 }
 
 // isStarting reports whether the node responded that it is still starting.
-func (n *nodeReport) isStarting() bool {
+func (n *nodeReport) isStarting() bool { return isStartingError(n.adminPortErr) }
+
+// isStartingError reports whether err is the response of a process that is still starting.
+func isStartingError(err error) bool {
 	var p *admin.Problem
-	return errors.As(n.adminPortErr, &p) && p.Code == problems.NotReady
+	return errors.As(err, &p) && p.Code == problems.NotReady
 }
 
 // nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down.
@@ -224,17 +235,19 @@ func checkShards(o *observations) []Finding {
 		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
 }
 
+// checkLeaderBalance reports a node that leads far more shards than another. It ignores pinned leaders, and nodes that
+// must not lead.
 func checkLeaderBalance(o *observations) []Finding {
 	leads := make(map[string]int)
 	for _, s := range o.cluster.Shards {
-		if !s.Idle {
+		if !s.Idle && s.PinnedLeader != *s.Leader {
 			leads[*s.Leader]++
 		}
 	}
 	var words []string
 	least, most := math.MaxInt, 0
 	for _, n := range o.cluster.Nodes {
-		if n.Alive && n.State != "drained" {
+		if n.Alive && n.State != "drained" && !n.SlowDisk {
 			least, most = min(least, leads[n.ID]), max(most, leads[n.ID])
 			words = append(words, fmt.Sprintf("%s leads %d", n.ID, leads[n.ID]))
 		}
@@ -321,66 +334,111 @@ func checkClockSkew(o *observations) []Finding {
 		"the clock on node %s is %.1f s ahead of the clock on node %s", ahead, offset, behind).withRemedy("StockadeClockSkew", "timedatectl", ahead, behind)}
 }
 
-// checkDisks reports nodes whose disk is almost full or whose write-ahead log has many slow writes.
-func checkDisks(o *observations) (found []Finding) {
-	for i := range o.nodes {
-		n := &o.nodes[i]
-		found = append(found, checkFreeSpace("node "+n.ID, n.metrics.sum("stockade_data_free_bytes"), n.metrics.sum("stockade_data_size_bytes"), n.ID)...)
-		for _, s := range n.metrics["stockade_log_write_seconds"].GetMetric() {
-			all := s.GetHistogram().GetSampleCount()
-			slow := all
-			for _, b := range s.GetHistogram().GetBucket() {
-				if b.GetUpperBound() == diagnose.SlowWriteSeconds {
-					slow -= b.GetCumulativeCount()
-				}
-			}
-			if slow > 10+all/100 { // A few slow writes are normal while a node starts.
-				found = append(found, newFinding(levelWarning, "Every sale waits for these writes. Check whether another process is writing to the same disk",
-					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWriteSeconds).withRemedy("StockadeSlowSync", "iostat -x 1", n.ID))
-			}
+// checkSalesStopped reports that an operator has stopped all sales.
+func checkSalesStopped(o *observations) []Finding {
+	if o.cluster.SalesStopped == nil {
+		return nil
+	}
+	f := newFinding(levelWarning, "Resume sales when the reason for the stop is resolved", "all sales are stopped")
+	f.Since = o.cluster.SalesStopped.Since
+	return []Finding{f.withRemedy("StockadeSalesStopped", "stockade cluster resume-sales")}
+}
+
+// summarizeDisks describes disks without problems. It claims nothing about a node that has not reported its disk.
+func (o *observations) summarizeDisks() string {
+	var slowest time.Duration
+	withSpace, withLatency := 0, 0
+	for i := range o.cluster.Nodes {
+		n := &o.cluster.Nodes[i]
+		if n.DiskTotalBytes > 0 {
+			withSpace++
+		}
+		if latency := diagnose.FsyncLatency(n); latency > 0 {
+			slowest = max(slowest, latency)
+			withLatency++
 		}
 	}
-	return found
-}
-
-// checkFreeSpace returns a warning if a disk is almost full. The sizes are in bytes.
-func checkFreeSpace(where string, free, size float64, nodes ...string) []Finding {
-	if free < diagnose.MinDiskFreeRatio*size {
-		return []Finding{newFinding(levelWarning, "A node exits when its disk is full. Free up space, but do not delete anything in the data directory",
-			"the disk for %s is almost full: %s of %s free", where, formatGigabytes(free), formatGigabytes(size)).withRemedy("StockadeDiskFilling", "df -h", nodes...)}
+	switch {
+	case withSpace == 0:
+		return ""
+	case withLatency == 0:
+		return "the disks have enough free space" + o.describeCoverage(withSpace)
 	}
-	return nil
+	return "the disks have enough free space, and an fsync takes at most " + diagnose.FormatLatency(slowest) +
+		o.describeCoverage(min(withSpace, withLatency))
 }
 
-// checkOpenFiles reports nodes whose open file limit is low or almost reached.
+// summarizeRoundTrips describes round trips that are within the limit. It returns "" if no node has reported any.
+func (o *observations) summarizeRoundTrips() string {
+	var longest time.Duration
+	measured := 0
+	for i := range o.cluster.Nodes {
+		if roundTrip := diagnose.RoundTrip(&o.cluster.Nodes[i]); roundTrip > 0 {
+			longest = max(longest, roundTrip)
+			measured++
+		}
+	}
+	if measured == 0 {
+		return ""
+	}
+	return "each node reaches a majority of the nodes within " + diagnose.FormatLatency(longest) + o.describeCoverage(measured)
+}
+
+// describeCoverage returns a suffix for a statement that is known to be true only for the given number of nodes.
+func (o *observations) describeCoverage(nodes int) string {
+	if nodes == len(o.nodes) {
+		return ""
+	}
+	return fmt.Sprintf(" (%d of %d nodes reported)", nodes, len(o.nodes))
+}
+
+// processReport holds what nodes and routers both report about themselves.
+type processReport struct {
+	role, id  string // role is "node" or "router".
+	readiness *api.Readiness
+	metrics   metrics
+}
+
+// processes returns the reports of all nodes and routers.
+func (o *observations) processes() (all []processReport) {
+	for i := range o.nodes {
+		n := &o.nodes[i]
+		all = append(all, processReport{"node", n.ID, &n.readiness, n.metrics})
+	}
+	for i := range o.routers {
+		r := &o.routers[i]
+		all = append(all, processReport{"router", r.ID, &r.readiness, r.metrics})
+	}
+	return all
+}
+
+// checkOpenFiles reports nodes and routers whose open file limit is low or almost reached.
 func checkOpenFiles(o *observations) (found []Finding) {
-	for i := range o.nodes {
-		m := o.nodes[i].metrics
-		open, limit := m.sum("process_open_fds"), m.sum("process_max_fds")
+	for _, p := range o.processes() {
+		open, limit := p.metrics.sum("process_open_fds"), p.metrics.sum("process_max_fds")
 		if limit > 0 && (limit < minOpenFileLimit || open > maxOpenFileUsageRatio*limit) {
-			found = append(found, newFinding(levelWarning, "Each connection uses one file descriptor. Raise the limit to 65536 (ulimit -n, or LimitNOFILE in the systemd unit) and restart the node",
-				"node %s has %.0f open files, and its limit is %.0f", o.nodes[i].ID, open, limit).withRemedy("", "systemctl edit stockade@node", o.nodes[i].ID))
+			found = append(found, newFinding(levelWarning, "Each connection uses one file descriptor. Raise the limit to 65536 (ulimit -n, or LimitNOFILE in the systemd unit) and restart the "+p.role,
+				"%s %s has %.0f open files, and its limit is %.0f", p.role, p.id, open, limit).withRemedy("", "systemctl edit stockade@"+p.role, p.id))
 		}
 	}
 	return found
 }
 
-// checkCertificates reports certificates that expire soon, and nodes that also accept connections without TLS.
+// checkCertificates reports certificates that expire soon, and processes that also accept connections without TLS.
 func checkCertificates(o *observations) (found []Finding) {
-	for i := range o.nodes {
-		n := &o.nodes[i]
-		end := n.metrics.sum("stockade_certificate_end_timestamp_seconds")
+	for _, p := range o.processes() {
+		end := p.metrics.sum("stockade_certificate_end_timestamp_seconds")
 		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < diagnose.CertExpiryWarning {
 			level := levelWarning
 			if time.Until(at) < diagnose.CertExpiryCritical {
 				level = LevelProblem
 			}
 			found = append(found, newFinding(level, "Create new certificates on the machine that has the CA key, and copy them to the nodes and routers",
-				"a certificate used by node %s is valid only until %s UTC; TLS connections fail after that time", n.ID, at.UTC().Format(time.DateTime)).withRemedy("StockadeCertificateEnds", "stockade certs create /etc/stockade/certs"))
+				"a certificate used by %s %s is valid only until %s UTC; TLS connections fail after that time", p.role, p.id, at.UTC().Format(time.DateTime)).withRemedy("StockadeCertificateEnds", "stockade certs create /etc/stockade/certs"))
 		}
-		if n.readiness.AcceptsPlain {
-			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the node without --accept-plain",
-				"node %s also accepts connections without TLS", n.ID))
+		if p.readiness.AcceptsPlain {
+			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the "+p.role+" without --accept-plain",
+				"%s %s also accepts connections without TLS", p.role, p.id))
 		}
 	}
 	return found
@@ -409,5 +467,3 @@ func checkBackups(o *observations) []Finding {
 	}
 	return []Finding{f}
 }
-
-func formatGigabytes(bytes float64) string { return fmt.Sprintf("%.1f GB", bytes/1e9) }

@@ -20,6 +20,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
+	"stockade/router/diagnose"
 )
 
 // examinationStepTimeout limits each step of the examination: finding the cluster, querying its nodes, and testing the
@@ -29,11 +30,13 @@ const examinationStepTimeout = 3 * time.Second
 // observations holds everything that doctor has collected about the cluster and the machine. The checks read it.
 type observations struct {
 	http         *http.Client
-	scheme       string  // The scheme of the first URL that responded, such as "https:".
-	adminURLErrs []error // One error for each given URL that failed.
+	adminURLs    []string // The URLs that the user gave.
+	scheme       string   // The scheme of the first URL that responded, such as "https:".
+	adminURLErrs []error  // One error for each given URL that failed.
 	// The status from the first URL that responded. It has no nodes if none did.
 	cluster api.Cluster
-	nodes   []nodeReport // One report for each node in cluster.
+	nodes   []nodeReport   // One report for each node in cluster.
+	routers []routerReport // One report for each router in cluster.
 	machine machineInfo
 }
 
@@ -61,12 +64,15 @@ func (m metrics) sum(name string) (sum float64) {
 // Examine runs all checks on the cluster at the given admin URLs and on this machine, and returns the findings. If
 // dataDir is not empty, it also checks the disk of that directory.
 func Examine(ctx context.Context, client *http.Client, urls []string, dataDir string) []Finding {
-	o := &observations{http: client}
+	o := &observations{http: client, adminURLs: urls}
 	var wg sync.WaitGroup
 	wg.Go(func() { o.machine = examineMachine(ctx, dataDir) })
-	wg.Go(func() { // Get the list of nodes from the URLs, and then query each node.
+	wg.Go(func() { // Get the list of nodes and routers from the URLs, and then query each of them.
 		o.fetchClusterStatus(ctx, urls)
-		o.queryNodes(ctx)
+		var queries sync.WaitGroup
+		queries.Go(func() { o.queryNodes(ctx) })
+		queries.Go(func() { o.queryRouters(ctx) })
+		queries.Wait()
 		o.mergeNodeViews()
 	})
 	wg.Wait()
@@ -81,7 +87,7 @@ func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 	clusters, errs := make([]api.Cluster, len(urls)), make([]error, len(urls))
 	var wg sync.WaitGroup
 	for i, base := range urls {
-		wg.Go(func() { errs[i] = o.fetch(ctx, base, "/v1/cluster", &clusters[i]) })
+		wg.Go(func() { errs[i] = fetch(ctx, o.http, base, "/v1/cluster", &clusters[i]) })
 	}
 	wg.Wait()
 	for i, base := range urls {
@@ -90,6 +96,8 @@ func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 		} else if len(o.cluster.Nodes) == 0 {
 			o.cluster = clusters[i]
 			o.scheme, _, _ = strings.Cut(base, "//")
+		} else {
+			o.mergeRouters(&clusters[i])
 		}
 	}
 }
@@ -128,8 +136,8 @@ func (o *observations) mergeNodeViews() {
 		}
 		// All views list the nodes in the same order, unless a node is joining or leaving.
 		for i := range min(len(n.clusterView.Nodes), len(o.nodes)) {
-			if o.nodes[i].ID == n.clusterView.Nodes[i].ID && n.clusterView.Nodes[i].Alive {
-				o.nodes[i].Alive, o.cluster.Nodes[i].Alive = true, true
+			if seen := n.clusterView.Nodes[i]; o.nodes[i].ID == seen.ID && seen.Alive && !o.nodes[i].Alive {
+				o.nodes[i].Node, o.cluster.Nodes[i] = seen, seen
 			}
 		}
 		for i := range min(len(n.clusterView.Shards), len(o.cluster.Shards)) {
@@ -137,7 +145,17 @@ func (o *observations) mergeNodeViews() {
 				o.cluster.Shards[i] = n.clusterView.Shards[i]
 			}
 		}
-		o.cluster.FailureTolerance = max(o.cluster.FailureTolerance, n.clusterView.FailureTolerance)
+	}
+	o.cluster.FailureTolerance = diagnose.FailureTolerance(&o.cluster)
+}
+
+// fillDiskSpaceFromMetrics completes the status of nodes whose release reports its disk space only as metrics.
+func (o *observations) fillDiskSpaceFromMetrics() {
+	for i := range o.nodes {
+		if n := &o.cluster.Nodes[i]; n.DiskTotalBytes == 0 {
+			n.DiskFreeBytes = uint64(o.nodes[i].metrics.sum("stockade_data_free_bytes"))
+			n.DiskTotalBytes = uint64(o.nodes[i].metrics.sum("stockade_data_size_bytes"))
+		}
 	}
 }
 
@@ -146,10 +164,10 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	base := o.scheme + "//" + n.Ops
 	var wg sync.WaitGroup
 	var errs [3]error
-	wg.Go(func() { errs[0] = o.fetch(ctx, base, "/v1/cluster", &n.clusterView) })
-	wg.Go(func() { errs[1] = o.fetch(ctx, base, "/readyz", &n.readiness) })
-	wg.Go(func() { errs[2] = o.fetch(ctx, base, "/metrics", &n.metrics) })
-	wg.Go(func() { n.dataPortErr = o.fetch(ctx, o.scheme+"//"+n.HTTP, "/v1/nodes", new(api.NodeList)) })
+	wg.Go(func() { errs[0] = fetch(ctx, o.http, base, "/v1/cluster", &n.clusterView) })
+	wg.Go(func() { errs[1] = fetch(ctx, o.http, base, "/readyz", &n.readiness) })
+	wg.Go(func() { errs[2] = fetch(ctx, o.http, base, "/metrics", &n.metrics) })
+	wg.Go(func() { n.dataPortErr = fetch(ctx, o.http, o.scheme+"//"+n.HTTP, "/v1/nodes", new(api.NodeList)) })
 	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
@@ -158,13 +176,13 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	}
 }
 
-// fetch gets a path from a node and decodes the response into target, as metrics or as JSON.
-func (o *observations) fetch(ctx context.Context, base, path string, target any) error {
+// fetch gets a path from a node or router and decodes the response into target, as metrics or as JSON.
+func fetch(ctx context.Context, client *http.Client, base, path string, target any) error {
 	r := admin.Request{Method: http.MethodGet, Path: path}
 	if path == "/readyz" {
 		r.Query = map[string]string{"verbose": "1"}
 	}
-	body, err := admin.New(base, o.http).Do(ctx, r)
+	body, err := admin.New(base, client).Do(ctx, r)
 	var p *admin.Problem
 	if errors.As(err, &p) && path == "/readyz" {
 		body, err = p.RawBody, nil // A "not ready" response also lists the shards.

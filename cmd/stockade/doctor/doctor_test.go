@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -103,6 +104,13 @@ func TestChecks(t *testing.T) {
 			o.nodes[node].metrics = readMetrics(t, strings.Replace(healthyMetrics, was, is, 1))
 		}
 	}
+	router := func(change func(*routerReport)) func(*observations) {
+		return func(o *observations) {
+			o.cluster.Routers = []api.Router{{ID: "r1", Alive: true, Version: "1.0.0"}}
+			o.routers = []routerReport{{Router: o.cluster.Routers[0], metrics: readMetrics(t, healthyMetrics)}}
+			change(&o.routers[0])
+		}
+	}
 	for name, tc := range map[string]struct {
 		change func(*observations)
 		// The level, the check and the start of the message of each finding that is not ok.
@@ -132,13 +140,32 @@ func TestChecks(t *testing.T) {
 			[]string{"warning replicas the replica of shard 0 on node c is not ready: it is being rebuilt"}},
 		"one leads all": {func(o *observations) { o.cluster.Shards[1].Leader = o.cluster.Shards[0].Leader },
 			[]string{"warning shards shard leadership is unbalanced: a leads 2, b leads 0, c leads 0"}},
-		"invariant":    {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b detected an invariant violation"}},
-		"clock ahead":  {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
-		"clock behind": {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock on node b is 7.0 s ahead of the clock on node c"}},
-		"disk full":    {metric(0, "free_bytes 4e+10", "free_bytes 4e+09"), []string{"warning disks the disk for node a is almost full: 4.0 GB of 100.0 GB free"}},
-		"disk slow":    {metric(0, "4990", "4900"), []string{"warning disks 100 of 5000 write-ahead log writes on node a took longer than 0.1 s"}},
-		"few files":    {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
-		"certificate":  {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
+		"invariant":             {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b detected an invariant violation"}},
+		"clock ahead":           {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
+		"clock behind":          {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock on node b is 7.0 s ahead of the clock on node c"}},
+		"disk full":             {metric(0, "free_bytes 4e+10", "free_bytes 4e+09"), []string{"warning disks Sales continue, but the disk of node a is almost full: 4.0 GB of 100.0 GB free"}},
+		"disk slow":             {func(o *observations) { o.cluster.Nodes[2].FsyncMS = 60 }, []string{"warning disks Sales continue, but a disk is slow"}},
+		"disk slow in the past": {metric(0, "4990", "4000"), nil},
+		"pinned leaders": {func(o *observations) {
+			o.cluster.Shards[1].Leader, o.cluster.Shards[1].PinnedLeader = o.cluster.Shards[0].Leader, "a"
+		}, nil},
+		"sales stopped":      {func(o *observations) { o.cluster.SalesStopped = &api.Sales{Stopped: true} }, []string{"warning sales all sales are stopped"}},
+		"healthy router":     {router(func(*routerReport) {}), nil},
+		"router unreachable": {router(func(r *routerReport) { r.adminPortErr = refused }), []string{"warning routers the admin port of router r1"}},
+		"router cut off": {router(func(r *routerReport) { r.readiness.Shards = []api.ShardReadiness{{Shard: 1}} }),
+			[]string{"problem routers requests through router r1 fail: it cannot reach the leader of shard 1"}},
+		"router memory": {router(func(r *routerReport) {
+			r.metrics = readMetrics(t, "# TYPE go_gc_gomemlimit_bytes gauge\ngo_gc_gomemlimit_bytes 1e9\n"+
+				"# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes 9.5e8\n")
+		}), []string{"warning routers router r1 is using 950 MB of its memory limit of 1.0 GB"}},
+		"router certificate": {router(func(r *routerReport) {
+			r.metrics = readMetrics(t, strings.Replace(healthyMetrics, "4e+09", "1e+09", 1))
+		}),
+			[]string{"problem certs a certificate used by router r1"}},
+		"data directory without space": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", dataDirErr: syscall.ENOSPC} },
+			[]string{"problem data-dir the disk for /data is full"}},
+		"few files":   {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
+		"certificate": {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
 		"old backup": {func(o *observations) {
 			for i, at := range []string{"1.1e+09", "1.2e+09", "0"} {
 				o.nodes[i].metrics = readMetrics(t, strings.Replace(healthyMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds "+at, 1))
@@ -160,8 +187,8 @@ func TestChecks(t *testing.T) {
 		"data directory full": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", diskBytes: 50e9, freeDiskBytes: 2e9} },
 			[]string{"warning data-dir the disk for /data is almost full"}},
 		"slow sync": {func(o *observations) {
-			o.machine = machineInfo{dataDir: "/data", diskBytes: 50e9, freeDiskBytes: 20e9, fsyncLatency: 25 * time.Millisecond}
-		}, []string{"warning data-dir /data has 20.0 GB free, and a write with fsync takes 25 ms"}},
+			o.machine = machineInfo{dataDir: "/data", diskBytes: 50e9, freeDiskBytes: 20e9, fsyncLatency: 300 * time.Millisecond}
+		}, []string{"warning data-dir /data has 20.0 GB free, and a write with fsync takes 300 ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := healthyObservations(t)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/disk"
@@ -29,6 +30,8 @@ type machineInfo struct {
 	dataDirErr                   error           // Why dataDir could not be examined, or nil.
 	recordedNodeFault            *shardrpc.Fault // The fatal error that a node recorded in dataDir, or nil.
 }
+
+var errFsyncTimeout = fmt.Errorf("a test write with fsync did not complete within %v", examinationStepTimeout)
 
 // examineMachine measures this machine's memory. If dataDir is not empty, it also measures the free space and the
 // fsync latency of that directory's disk.
@@ -60,14 +63,16 @@ func examineMachine(ctx context.Context, dataDir string) machineInfo {
 	case r := <-measured:
 		m.fsyncLatency, m.dataDirErr = r.Duration, r.error
 	case <-ctx.Done():
-		m.dataDirErr = fmt.Errorf("a test write with fsync did not complete within %v", examinationStepTimeout)
+		m.dataDirErr = errFsyncTimeout
 	}
 	return m
 }
 
 const (
-	fsyncSamples     = 25 // Enough for a median, and few enough for a slow disk.
+	fsyncSamples     = 25 // Enough for a median.
 	fsyncSampleBytes = 4096
+	// maxFsyncSamplingTime ends the measurement of a slow disk before examinationStepTimeout.
+	maxFsyncSamplingTime = 500 * time.Millisecond
 )
 
 // measureFsyncLatency returns the median time of a small write and its fsync in dir. Like the write-ahead log, it
@@ -87,14 +92,16 @@ func measureFsyncLatency(dir string) (took time.Duration, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	times := make([]time.Duration, fsyncSamples)
-	for i := range times {
+	var times []time.Duration
+	var elapsed time.Duration
+	for i := 0; i < fsyncSamples && elapsed < maxFsyncSamplingTime; i++ {
 		began := time.Now()
 		_, err := f.WriteAt(make([]byte, fsyncSampleBytes), int64(i)*fsyncSampleBytes)
 		if err := errors.Join(err, f.Sync()); err != nil {
 			return 0, err
 		}
-		times[i] = time.Since(began)
+		times = append(times, time.Since(began))
+		elapsed += times[i]
 	}
 	slices.Sort(times)
 	return times[len(times)/2], nil
@@ -138,8 +145,8 @@ func checkMachineMemory(o *observations) []Finding {
 	if m.memoryBytes == 0 {
 		return nil
 	}
-	f := newFinding(levelOK, "", "this machine has %s of %s available", formatGigabytes(float64(m.freeMemoryBytes)), formatGigabytes(float64(m.memoryBytes)))
-	if float64(m.freeMemoryBytes) < diagnose.MinDiskFreeRatio*float64(m.memoryBytes) {
+	f := newFinding(levelOK, "", "this machine has %s of %s available", diagnose.FormatSize(m.freeMemoryBytes), diagnose.FormatSize(m.memoryBytes))
+	if float64(m.freeMemoryBytes) < minFreeMemoryRatio*float64(m.memoryBytes) {
 		f.Level, f.Action = levelWarning, "The kernel kills a process when memory runs out. Stop other processes on this machine, or add memory"
 	}
 	return []Finding{f}
@@ -156,15 +163,34 @@ func checkDataDir(o *observations) []Finding {
 		f.Since = api.TimeOf(m.recordedNodeFault.At)
 		return []Finding{f}
 	}
-	if m.dataDirErr != nil {
-		return []Finding{newFinding(LevelProblem, "Run doctor as the same user as the node, and check the disk", "cannot write to %s: %v", m.dataDir, m.dataDirErr)}
+	return []Finding{examineDataDisk(m)}
+}
+
+// examineDataDisk returns the most serious finding about the disk of the data directory.
+func examineDataDisk(m *machineInfo) Finding {
+	const (
+		freeUpSpace = "A node exits when its disk is full. Free up space or enlarge the disk, but do not delete anything in the data directory"
+		findLoad    = "Check whether another program uses the disk, or whether the volume has reached its IOPS limit"
+	)
+	free, size := diagnose.FormatSize(m.freeDiskBytes), diagnose.FormatSize(m.diskBytes)
+	switch {
+	case errors.Is(m.dataDirErr, syscall.ENOSPC), m.diskBytes > 0 && m.freeDiskBytes < diagnose.FullDiskFreeBytes:
+		return newFinding(LevelProblem, freeUpSpace, "the disk for %s is full: %s of %s free", m.dataDir, free, size).
+			withRemedy("StockadeDiskFull", "df -h")
+	case errors.Is(m.dataDirErr, errFsyncTimeout):
+		return newFinding(LevelProblem, findLoad, "the disk for %s is slow: %v", m.dataDir, m.dataDirErr).
+			withRemedy("StockadeSlowSync", "iostat -x 1")
+	case m.dataDirErr != nil:
+		return newFinding(LevelProblem, "Run doctor as the same user as the node, and check the disk",
+			"cannot write to %s: %v", m.dataDir, m.dataDirErr)
+	case diagnose.IsDiskAlmostFull(m.freeDiskBytes, m.diskBytes):
+		return newFinding(levelWarning, freeUpSpace, "the disk for %s is almost full: %s of %s free", m.dataDir, free, size).
+			withRemedy("StockadeDiskFilling", "df -h")
 	}
-	if found := checkFreeSpace(m.dataDir, float64(m.freeDiskBytes), float64(m.diskBytes)); found != nil {
-		return found
+	f := newFinding(levelOK, "", "%s has %s free, and a write with fsync takes %s", m.dataDir, free, diagnose.FormatLatency(m.fsyncLatency))
+	if m.fsyncLatency > diagnose.SlowFsync {
+		f.Level, f.Action = levelWarning, findLoad
+		return f.withRemedy("StockadeSlowSync", "iostat -x 1")
 	}
-	f := newFinding(levelOK, "", "%s has %s free, and a write with fsync takes %.2g ms", m.dataDir, formatGigabytes(float64(m.freeDiskBytes)), m.fsyncLatency.Seconds()*1000)
-	if m.fsyncLatency > slowFsyncThreshold {
-		f.Level, f.Action = levelWarning, "Every sale waits for two fsyncs. Use a dedicated SSD"
-	}
-	return []Finding{f}
+	return f
 }

@@ -137,7 +137,13 @@ func (a *apiStack) readStock(ctx context.Context, sku string, strong bool) (rout
 func (a *apiStack) replaceRouter(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := router.New(router.Config{Members: a.clusterConfig, Dispatcher: a.dispatcher, Levels: a.levels, Metrics: a.routerMetrics})
+	r := router.New(router.Config{
+		Members:     a.clusterConfig,
+		Dispatcher:  a.dispatcher,
+		Levels:      a.levels,
+		Metrics:     a.routerMetrics,
+		ListRouters: a.listRouters,
+	})
 	data, ops := httpapi.New(httpapi.Config{
 		Router:            r,
 		Metrics:           a.httpMetrics,

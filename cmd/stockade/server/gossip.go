@@ -23,7 +23,7 @@ import (
 
 // gossipService connects a node or router to the cluster's gossip. A nil *gossipService means that gossip is off,
 // and the methods that a Service calls accept a nil receiver. Only the goroutine that starts and stops the service
-// may use it.
+// may use it, except for reading the view of a service that has started.
 type gossipService struct {
 	settings   settings.Values
 	listenAddr string
@@ -118,7 +118,11 @@ func (g *gossipService) start(s *Service, cluster string, meta gossip.Meta, node
 			return []any{"keys", len(g.keys.All()), "sends_with", gossip.KeyFingerprint(g.keys.All()[0])}, err
 		})
 	}
-	return members.UpdateMeta(func(f *gossip.Meta) { f.PeerAddr = fillUnspecifiedHost(f.PeerAddr, members.Addr()) })
+	return members.UpdateMeta(func(f *gossip.Meta) {
+		f.PeerAddr = fillUnspecifiedHost(f.PeerAddr, members.Addr())
+		f.DataAddr = fillUnspecifiedHost(f.DataAddr, members.Addr())
+		f.AdminAddr = fillUnspecifiedHost(f.AdminAddr, members.Addr())
+	})
 }
 
 // fillUnspecifiedHost returns addr with the host of other if the host of addr is empty or unspecified, such as
@@ -193,7 +197,14 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 		return err
 	}
 	id := cmp.Or(g.settings.Text("id"), generateRouterID())
-	if err := g.start(s, cluster, gossip.Meta{ID: id, Role: gossip.Router}, nil); err != nil {
+	meta := gossip.Meta{
+		ID:        id,
+		Role:      gossip.Router,
+		DataAddr:  s.Addresses.HTTP,
+		AdminAddr: s.Addresses.Ops,
+		Version:   s.process.version,
+	}
+	if err := g.start(s, cluster, meta, nil); err != nil {
 		return err
 	}
 	s.log.Info("discovering cluster nodes", "cluster", cluster, "router", id)

@@ -79,17 +79,19 @@ const minFaultTolerantNodes = 3
 type clusterCollector struct {
 	reachableShards func(context.Context) []bool // The result is indexed by shard.
 	readCluster     func(context.Context) (api.Cluster, error)
+	self            string // The ID of the local node. It is empty for a standalone router.
 
-	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc *prometheus.Desc
+	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc, roundTripDesc *prometheus.Desc
 }
 
 func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, error)) *clusterCollector {
 	return &clusterCollector{
-		reachableShards: h.reachableShards, readCluster: cluster,
+		reachableShards: h.reachableShards, readCluster: cluster, self: string(h.self),
 		shardReachableDesc:   prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
-		failureToleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
+		failureToleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. A node whose fsyncs take longer than 500 ms counts as failed. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
 		shardInactiveDesc:    prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
-		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
+		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully), `disk_full` (no space left; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
+		roundTripDesc:        prometheus.NewDesc("stockade_majority_round_trip_seconds", "Network round trip within which this node reaches a majority of the nodes. 0 if the node is alone or too few nodes respond.", nil, nil),
 	}
 }
 
@@ -99,6 +101,7 @@ func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.failureToleranceDesc
 	ch <- c.shardInactiveDesc
 	ch <- c.nodeFaultDesc
+	ch <- c.roundTripDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -119,8 +122,12 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 		flag(c.shardInactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
 	}
 	for _, n := range cluster.Nodes {
-		flag(c.nodeFaultDesc, n.Fault != nil && n.Fault.Data, n.ID, "data")
+		flag(c.nodeFaultDesc, n.Fault != nil && n.Fault.Data && !n.Fault.DiskFull, n.ID, "data")
+		flag(c.nodeFaultDesc, n.Fault != nil && n.Fault.DiskFull, n.ID, "disk_full")
 		flag(c.nodeFaultDesc, n.Fault != nil && !n.Fault.Data, n.ID, "invariant")
+		if n.ID == c.self {
+			ch <- prometheus.MustNewConstMetric(c.roundTripDesc, prometheus.GaugeValue, n.RoundTripMS/1000)
+		}
 	}
 	if len(cluster.Nodes) >= minFaultTolerantNodes {
 		ch <- prometheus.MustNewConstMetric(c.failureToleranceDesc, prometheus.GaugeValue, float64(cluster.FailureTolerance))

@@ -76,6 +76,9 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	if err := s.gossip.startForRouter(ctx, s); err != nil {
 		return err
 	}
+	if s.gossip == nil {
+		s.ownRouterStatus = s.describeOwnRouter()
+	}
 	cluster, nodes, err := s.discoverCluster(ctx, known)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/certs"
+	"stockade/router/api"
 	"stockade/router/console"
 	"stockade/router/history"
 	"stockade/shard"
@@ -44,6 +45,7 @@ type Service struct {
 	salesHistoryRecorder *history.Recorder             // Set by startAPI.
 	salesHistoryStore    atomic.Pointer[history.Store] // The node's sales history. Nil for a standalone router.
 	gossip               *gossipService                // Nil when gossip is off.
+	ownRouterStatus      *api.Router                   // Set only for a standalone router without gossip.
 	// closeBackend stops the components behind the HTTP servers. It completes the requests in flight, transfers
 	// leadership and closes the components. ctx limits the first two steps.
 	closeBackend func(ctx context.Context) error

@@ -1,0 +1,52 @@
+package diagnose
+
+import (
+	"fmt"
+	"net"
+	"time"
+
+	"stockade/router/api"
+)
+
+// RoundTrip returns the round trip within which a node reaches a majority of the nodes. It returns 0 if that is
+// unknown.
+func RoundTrip(n *api.Node) time.Duration {
+	return time.Duration(n.RoundTripMS * float64(time.Millisecond))
+}
+
+// roundTripFindings returns one finding that names all nodes that are too far from a majority of the nodes.
+func roundTripFindings(cluster *api.Cluster) []api.Trouble {
+	limit, condition := MaxRoundTrip, ""
+	if len(ActiveShards(cluster)) > 1 {
+		limit, condition = MaxRoundTripWithSeveralShards, " with several active shards"
+	}
+	var distant, roundTrips []string
+	for i := range cluster.Nodes {
+		n := &cluster.Nodes[i]
+		if roundTrip := RoundTrip(n); roundTrip > limit {
+			distant = append(distant, n.ID)
+			roundTrips = append(roundTrips, FormatLatency(roundTrip)+" from node "+n.ID)
+		}
+	}
+	if len(distant) == 0 {
+		return nil
+	}
+	return []api.Trouble{{
+		Check: checkNameNetwork, Nodes: distant[:1], Runbook: "StockadeSlowNetwork",
+		Command: "ping -c 5 " + hostOfAnotherNode(cluster, distant[0]),
+		What:    "Sales continue, but the network is slow: a round trip to the other nodes takes " + joinWithAnd(roundTrips) + ".",
+		Do: fmt.Sprintf("Stockade supports up to %s%s. Check the network for congestion, and run all nodes in one region.",
+			FormatLatency(limit), condition),
+	}}
+}
+
+// hostOfAnotherNode returns the host of a live node other than the given one, or a placeholder if there is none.
+func hostOfAnotherNode(cluster *api.Cluster, id string) string {
+	for i := range cluster.Nodes {
+		n := &cluster.Nodes[i]
+		if host, _, err := net.SplitHostPort(n.Peer); err == nil && n.Alive && n.ID != id {
+			return host
+		}
+	}
+	return "OTHER_NODE"
+}
