@@ -20,6 +20,14 @@ groups:
           summary: A node has corrupt or diverged data
           description: "Node {{ $labels.node }} exited because its data is corrupt or differs from the other nodes' data. The node cannot start until you repair it."
           runbook: docs/runbooks/StockadeNodeDamaged.md
+      - alert: StockadeDiskFull
+        # The other processes report a node that has exited. A node that still runs reports its own free space.
+        expr: max by (cluster, node) (stockade_node_fault{kind="disk_full"}) > 0 or max by (cluster, instance) (stockade_data_free_bytes) < 1000000
+        labels: {severity: critical}
+        annotations:
+          summary: A node's disk is full
+          description: "{{ with $labels.node }}Node {{ . }} exited because its disk is full. Its data is intact. The node cannot run until you free up space.{{ else }}The data disk of {{ $labels.instance }} is full. The node exits as soon as it needs more space.{{ end }}"
+          runbook: docs/runbooks/StockadeDiskFull.md
       - alert: StockadeStockStranded
         expr: |-
           max by (cluster, shard) (min_over_time(stockade_shard_units{state="in_transit"}[2m]) and stockade_shard_units{state="in_transit"}) > 0
@@ -118,13 +126,36 @@ groups:
           description: "Shard {{ $labels.shard }} is {{ $value | humanizeDuration }} behind in expiring reservations. Their units cannot be sold until the shard catches up."
           runbook: docs/runbooks/StockadeExpiryLag.md
       - alert: StockadeSlowSync
-        expr: histogram_quantile(0.99, sum by (le, cluster, instance) (rate(stockade_log_write_seconds_bucket[5m]))) > 0.1
+        # The second condition detects a disk that is usually fast but stalls often.
+        expr: |-
+          max by (cluster, instance) (stockade_fsync_latency_seconds) > 0.025
+          or histogram_quantile(0.99, sum by (le, cluster, instance) (rate(stockade_log_write_seconds_bucket[1m]))) > 0.1
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: Writes to a node's disk are slow
-          description: "The p99 latency of writes to the write-ahead log on {{ $labels.instance }} is {{ $value | humanizeDuration }}. Slow writes delay reservations and confirmations."
+          description: "Writes with fsync on {{ $labels.instance }} take about {{ $value | humanizeDuration }}. Sales are slow if this node leads a shard or is needed for a quorum."
           runbook: docs/runbooks/StockadeSlowSync.md
+      - alert: StockadeSlowNetwork
+        # The lower limit applies if several shards are active.
+        expr: |-
+          stockade_majority_round_trip_seconds > 0.02
+          or stockade_majority_round_trip_seconds > 0.01 and on (cluster, instance) count by (cluster, instance) (stockade_shard_idle == 0) > 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Round trips between nodes exceed the supported limit
+          description: "A round trip from {{ $labels.instance }} to a majority of the nodes takes {{ $value | humanizeDuration }}. Reservations and sold-out responses can be slow."
+          runbook: docs/runbooks/StockadeSlowNetwork.md
+      - alert: StockadeSalesStopped
+        # Only recent leaders count, because a replica that is cut off does not learn that sales have resumed.
+        expr: max by (cluster) (stockade_shard_sales_stopped and on (cluster, instance, shard) max_over_time(stockade_shard_ready[1m]) == 1) == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: All sales have been stopped for 15 minutes
+          description: "An operator stopped all sales and has not resumed them. Every new reservation is rejected."
+          runbook: docs/runbooks/StockadeSalesStopped.md
       - alert: StockadeDiskFilling
         expr: stockade_data_free_bytes / stockade_data_size_bytes < 0.1
         for: 1m

@@ -265,7 +265,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
-            exp_annotations: {"summary": "Writes to a node's disk are slow", "description": "The p99 latency of writes to the write-ahead log on n1:8401 is 991ms. Slow writes delay reservations and confirmations.", "runbook": "docs/runbooks/StockadeSlowSync.md"}
+            exp_annotations: {"summary": "Writes to a node's disk are slow", "description": "Writes with fsync on n1:8401 take about 991ms. Sales are slow if this node leads a shard or is needed for a quorum.", "runbook": "docs/runbooks/StockadeSlowSync.md"}
   - name: StockadeSlowSync is quiet
     interval: 15s
     input_series:
@@ -277,6 +277,78 @@ tests:
       - alertname: StockadeSlowSync
         eval_time: 12m
         exp_alerts: []
+  - name: A disk is slow without log writes, and recovers
+    interval: 15s
+    input_series:
+      - {series: 'stockade_fsync_latency_seconds{instance="n1"}', values: "0.06x20 0.002x20"}
+      - {series: 'stockade_fsync_latency_seconds{instance="n2"}', values: "0.02x41"}
+    alert_rule_test:
+      - {alertname: StockadeSlowSync, eval_time: 1m, exp_alerts: []}
+      - alertname: StockadeSlowSync
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {instance: n1, severity: warning}
+            exp_annotations: {"summary": "Writes to a node's disk are slow", "description": "Writes with fsync on n1 take about 60ms. Sales are slow if this node leads a shard or is needed for a quorum.", "runbook": "docs/runbooks/StockadeSlowSync.md"}
+      - {alertname: StockadeSlowSync, eval_time: 6m, exp_alerts: []}
+  - name: A round trip is too long for one active shard
+    interval: 15s
+    input_series:
+      - {series: 'stockade_majority_round_trip_seconds{instance="n1"}', values: "0.015x20 0.08x20"}
+      - {series: 'stockade_shard_idle{instance="n1",shard="0"}', values: "0x41"}
+      - {series: 'stockade_shard_idle{instance="n1",shard="1"}', values: "1x41"}
+    alert_rule_test:
+      - {alertname: StockadeSlowNetwork, eval_time: 4m, exp_alerts: []}
+      - alertname: StockadeSlowNetwork
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: n1, severity: warning}
+            exp_annotations: {"summary": "Round trips between nodes exceed the supported limit", "description": "A round trip from n1 to a majority of the nodes takes 80ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+  - name: A round trip is too long for several active shards
+    interval: 15s
+    input_series:
+      - {series: 'stockade_majority_round_trip_seconds{instance="n1"}', values: "0.015x20"}
+      - {series: 'stockade_shard_idle{instance="n1",shard="0"}', values: "0x20"}
+      - {series: 'stockade_shard_idle{instance="n1",shard="1"}', values: "0x20"}
+    alert_rule_test:
+      - alertname: StockadeSlowNetwork
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {instance: n1, severity: warning}
+            exp_annotations: {"summary": "Round trips between nodes exceed the supported limit", "description": "A round trip from n1 to a majority of the nodes takes 15ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+  - name: A disk fills suddenly, and the node exits until space is freed
+    interval: 15s
+    input_series:
+      - {series: 'stockade_data_free_bytes{instance="n2"}', values: "1000000000x7 0x7 stale"}
+      - {series: 'stockade_node_fault{instance="n1",node="n2",kind="disk_full"}', values: "0x15 1x8 0x8"}
+    alert_rule_test:
+      - {alertname: StockadeDiskFull, eval_time: 1m, exp_alerts: []}
+      - alertname: StockadeDiskFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {instance: n2, severity: critical}
+            exp_annotations: {"summary": "A node's disk is full", "description": "The data disk of n2 is full. The node exits as soon as it needs more space.", "runbook": "docs/runbooks/StockadeDiskFull.md"}
+      - alertname: StockadeDiskFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {node: n2, severity: critical}
+            exp_annotations: {"summary": "A node's disk is full", "description": "Node n2 exited because its disk is full. Its data is intact. The node cannot run until you free up space.", "runbook": "docs/runbooks/StockadeDiskFull.md"}
+      - {alertname: StockadeNodeDamaged, eval_time: 5m, exp_alerts: []}
+      - {alertname: StockadeDiskFull, eval_time: 7m, exp_alerts: []}
+  - name: Sales stay stopped across a failover, and resume while the old leader is cut off
+    interval: 15s
+    input_series:
+      - {series: 'stockade_shard_sales_stopped{instance="n1",shard="0"}', values: "1x120"}
+      - {series: 'stockade_shard_ready{instance="n1",shard="0"}', values: "1x30 0x89"}
+      - {series: 'stockade_shard_sales_stopped{instance="n2",shard="0"}', values: "1x80 0x39"}
+      - {series: 'stockade_shard_ready{instance="n2",shard="0"}', values: "0x32 1x87"}
+    alert_rule_test:
+      - {alertname: StockadeSalesStopped, eval_time: 14m, exp_alerts: []}
+      - alertname: StockadeSalesStopped
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {"summary": "All sales have been stopped for 15 minutes", "description": "An operator stopped all sales and has not resumed them. Every new reservation is rejected.", "runbook": "docs/runbooks/StockadeSalesStopped.md"}
+      - {alertname: StockadeSalesStopped, eval_time: 22m, exp_alerts: []}
   - name: StockadeDiskFilling fires
     interval: 15s
     input_series:

@@ -73,6 +73,10 @@ var alertModels = map[string]alertModel{
 		// It fires until the node exits.
 		return max(firesDuring(faultLowDisk)(p, at, instance), expectIf(p.hasFault(at, instance, faultFullDisk), mayFire))
 	}},
+	"StockadeDiskFull": {0, func(p *alertChecker, at time.Time, instance string) alertExpectation {
+		// The alert names the instance until the node exits, and the node afterward.
+		return expectIf(p.hasFault(at, instance, faultFullDisk, faultDown), mayFire)
+	}},
 	"StockadeMemoryFilling": {time.Minute, firesDuring(faultLowMemory)},
 	"StockadeNoneMayFail": {5 * time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		return expectIf(p.unavailableNodes(at) > 0, mustFire)

@@ -49,7 +49,8 @@ func TestPrometheus(t *testing.T) {
 		name string
 		do   func(*testing.T)
 	}{
-		{"a healthy sale", w.checkHealthySale}, {"a router that restarts", w.checkRouterRestartAlert}, {"a router that is cut off", w.checkRouterCutOffAlerts},
+		{"a healthy sale", w.checkHealthySale}, {"a forgotten stop of all sales", w.checkSalesStoppedAlert},
+		{"a router that restarts", w.checkRouterRestartAlert}, {"a router that is cut off", w.checkRouterCutOffAlerts},
 		{"a damaged node", w.checkDamagedNodeAlerts}, {"a shop without a token", w.checkRejectedClientAlert}, {"all nodes are killed", w.checkOutageAlerts},
 	} {
 		if !t.Run(step.name, step.do) {
@@ -157,6 +158,13 @@ func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 	if fired, err := w.query(`count_over_time(ALERTS{alertstate="firing"}[10m])`); err != nil || len(fired) > 0 {
 		t.Errorf("these alerts fired in a healthy cluster: %v (%v)", fired, err)
 	}
+}
+
+func (w *monitoredCluster) checkSalesStoppedAlert(t *testing.T) {
+	w.runAdminCommand(t, "cluster", "stop-sales")
+	w.waitForAlert(t, "StockadeSalesStopped", "")
+	w.runAdminCommand(t, "cluster", "resume-sales")
+	w.waitForValue(t, `count(ALERTS{alertname="StockadeSalesStopped"}) or vector(0)`, "0")
 }
 
 func (w *monitoredCluster) checkRouterRestartAlert(t *testing.T) {
@@ -335,9 +343,12 @@ type prometheusServer struct{ addr string }
 var shortenedTimes = []string{
 	"_interval: 5s", "_interval: 1s",
 	"for: 10s", "for: 3s", "for: 30s", "for: 4s", "for: 1m", "for: 6s", "for: 2m", "for: 6s", "for: 5m", "for: 8s",
+	"for: 15m", "for: 2s",
 	"[1m]", "[6s]", "[2m]", "[8s]", "[5m]", "[10s]", "[10m]", "[20s]", "[30m]", "[40s]", "[1h]", "[40s]", "[6h]", "[60s]",
 	"[1d:5m]", "[60s:2s]", "[1d]", "[60s]", "offset 1d", "offset 60s", " 86400", " 60", // a day
 	"behind_seconds > 60", "behind_seconds > 6", "lag_entries) > 512", "lag_entries) > 100",
+	// A busy machine delays fsyncs and round trips.
+	"latency_seconds) > 0.025", "latency_seconds) > 0.1", "trip_seconds > 0.02", "trip_seconds > 0.2", "trip_seconds > 0.01", "trip_seconds > 0.1",
 }
 
 // startPrometheus starts Prometheus with the shipped configuration, to which it applies times. It writes the given

@@ -41,7 +41,8 @@ func TestRareAlerts(t *testing.T) {
 		r.allNodes = append(r.allNodes, node)
 	}
 	r.monitoredCluster = startMonitoredCluster(t, r.allNodes[:3], fmt.Sprintf("- targets: [%q]\n  labels: {__scheme__: http}\n- targets: [%q, %q]\n",
-		sink, r.addressPrefix+"4:8401", r.addressPrefix+"5:8401"), "> 3600 and", "> 70 and", "> 100000", "> 100")
+		sink, r.addressPrefix+"4:8401", r.addressPrefix+"5:8401"), "> 3600 and", "> 70 and", "> 100000", "> 100",
+		"trip_seconds > 0.01", "trip_seconds > 0.000001") // Even loopback exceeds this limit.
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/rare", "", map[string]any{"on_hand": 1_000_000_000})
 	steps := []struct {
 		name string
@@ -53,6 +54,7 @@ func TestRareAlerts(t *testing.T) {
 			r.waitForAlert(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
 			r.waitForAlert(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
 		}},
+		{"round trips are long", func(t *testing.T) { r.waitForAlert(t, "StockadeSlowNetwork", fmt.Sprintf("instance=%q", r.nodes[0].Ops)) }},
 		{"a clock is wrong", r.checkClockSkewAlert},
 		{"a handler panics", r.checkPanicAlert},
 		{"a node is paused", r.checkFollowerBehindAlert},
@@ -63,6 +65,7 @@ func TestRareAlerts(t *testing.T) {
 			t.Run(step.name, step.do)
 		}
 	})
+	t.Run("a disk is full", r.checkDiskFullAlert)
 	t.Run("overload with slow disks", r.checkSlowDiskAlerts)
 	t.Run("a shard loses its quorum", r.checkLostShardStrandsNoStock)
 }
@@ -100,6 +103,19 @@ func (r *rareAlertsCluster) checkOldSnapshotAlert(t *testing.T) {
 	r.waitForValue(t, fmt.Sprintf("min(stockade_snapshot_timestamp_seconds{instance=%q}) > 0", on.Ops), "")
 	defer redirectFunction(t, on, os.MkdirAll, "faultHang")()
 	r.waitForAlert(t, "StockadeSnapshotOld", fmt.Sprintf("instance=%q", on.Ops))
+}
+
+// checkDiskFullAlert makes a node's writes fail for lack of space. The node must not be reported as damaged.
+func (r *rareAlertsCluster) checkDiskFullAlert(t *testing.T) {
+	p := r.nodes[2]
+	redirectFunction(t, p, syscall.Fdatasync, "faultDiskFull") // The redirection ends with the process.
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/full", "", map[string]any{"on_hand": 1})
+	p.wait(t)
+	r.waitForAlert(t, "StockadeDiskFull", `node="n3"`)
+	r.waitForValue(t, `count(ALERTS{alertname="StockadeNodeDamaged"}) or vector(0)`, "0")
+	p.start(t)
+	p.waitUntilReady(t)
+	r.waitForValue(t, `count(ALERTS{alertname="StockadeDiskFull"}) or vector(0)`, "0")
 }
 
 // checkSlowDiskAlerts makes each fsync take 200 ms during an overload. Meanwhile, more reservations expire than the

@@ -5,11 +5,12 @@ package main
 
 import (
 	"runtime"
+	"syscall"
 	"time"
 )
 
 // faults keeps the linker from discarding the functions, which nothing calls.
-var faults = []any{faultPanic, faultHang, faultSlowSync}
+var faults = []any{faultPanic, faultHang, faultSlowSync, faultDiskFull}
 
 func init() { runtime.KeepAlive(faults) }
 
@@ -24,3 +25,6 @@ func faultSlowSync(int) error {
 	<-time.After(200 * time.Millisecond)
 	return nil
 }
+
+// faultDiskFull replaces syscall.Fdatasync.
+func faultDiskFull(int) error { return syscall.ENOSPC }
