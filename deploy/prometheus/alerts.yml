@@ -128,7 +128,7 @@ groups:
       - alert: StockadeSlowSync
         # The second condition detects a disk that is usually fast but stalls often.
         expr: |-
-          max by (cluster, instance) (stockade_fsync_latency_seconds) > 0.025
+          max by (cluster, instance) (stockade_fsync_latency_seconds) > 0.03
           or histogram_quantile(0.99, sum by (le, cluster, instance) (rate(stockade_log_write_seconds_bucket[1m]))) > 0.1
         for: 2m
         labels: {severity: warning}

@@ -27,7 +27,7 @@ const (
 	FullDiskFreeBytes = 1_000_000
 	// SlowFsync is the typical duration of an fsync above which a disk is slow. It is also the duration from which a
 	// leader gives way to nodes with much faster disks.
-	SlowFsync = 25 * time.Millisecond
+	SlowFsync = 30 * time.Millisecond
 	// MaxFsync is the longest fsync with which elections are sure to succeed and requests finish within their default
 	// timeout. A node with a slower disk cannot take over from a node that fails.
 	MaxFsync = 500 * time.Millisecond

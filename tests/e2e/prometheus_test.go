@@ -348,7 +348,7 @@ var shortenedTimes = []string{
 	"[1d:5m]", "[60s:2s]", "[1d]", "[60s]", "offset 1d", "offset 60s", " 86400", " 60", // a day
 	"behind_seconds > 60", "behind_seconds > 6", "lag_entries) > 512", "lag_entries) > 100",
 	// A busy machine delays fsyncs and round trips.
-	"latency_seconds) > 0.025", "latency_seconds) > 0.1", "trip_seconds > 0.02", "trip_seconds > 0.2", "trip_seconds > 0.01", "trip_seconds > 0.1",
+	"latency_seconds) > 0.03", "latency_seconds) > 0.1", "trip_seconds > 0.02", "trip_seconds > 0.2", "trip_seconds > 0.01", "trip_seconds > 0.1",
 }
 
 // startPrometheus starts Prometheus with the shipped configuration, to which it applies times. It writes the given
