@@ -14,8 +14,8 @@ func (r *stockOps) EraseBuyer(ctx context.Context, buyerID string) (erased int64
 		return 0, err
 	}
 	// Check all shards first, so that no shard erases the buyer while another has an open reservation.
-	held, _, err := r.SearchReservations(ctx, ReservationQuery{BuyerID: buyerID, Limit: 1})
-	if err == nil && len(held) > 0 {
+	open, err := r.SearchReservations(ctx, ReservationQuery{BuyerID: buyerID, Limit: 1})
+	if err == nil && len(open.Reservations) > 0 {
 		err = &Rejection{Code: allocator.CodeBuyerHasOpenReservations}
 	}
 	if err != nil {

@@ -28,12 +28,18 @@ type ReservationQuery struct {
 	Limit        int
 }
 
-// SearchReservations returns the reservations that match a query, the oldest first, and the cursor of the next
-// page. The cursor is empty after the last page. A query by key reads only the key's home shard, and other queries
-// read all active shards.
-func (r *stockOps) SearchReservations(
-	ctx context.Context, query ReservationQuery,
-) (found []allocator.Reservation, next string, err error) {
+// SearchResult is one page of the reservations that match a query.
+type SearchResult struct {
+	Reservations []allocator.Reservation // The oldest first.
+	NextCursor   string                  // It is empty on the last page.
+	// IncompleteUntil is the time up to which sales may be missing, because receipts from before format 6 match only
+	// by the exact buyer. It is zero if no sale can be missing.
+	IncompleteUntil allocator.Millis
+}
+
+// SearchReservations returns one page of the reservations that match a query. A query by key reads only the key's home
+// shard, and other queries read all active shards.
+func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuery) (SearchResult, error) {
 	after, err := decodeSearchCursor(query.Cursor, r.shardCount)
 	if err == nil && (query.IncludeSold || query.IncludeEnded) {
 		err = r.requireFormat4()
@@ -42,11 +48,11 @@ func (r *stockOps) SearchReservations(
 		err = r.requireFormat(format.Version5)
 	}
 	if err != nil {
-		return nil, "", err
+		return SearchResult{}, err
 	}
 	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
 	if err != nil {
-		return nil, "", err
+		return SearchResult{}, err
 	}
 	defer release()
 	filter := allocator.ReservationFilter{
@@ -71,10 +77,14 @@ func (r *stockOps) SearchReservations(
 	}
 	query.Limit = min(query.Limit, shardrpc.MaxSearchResults-1)
 	// One extra result shows whether there is another page.
-	found, err = r.searchShards(ctx, r.shardsToSearch(&query), filter, after, query.Limit+1)
+	result, err := r.searchShards(ctx, r.shardsToSearch(&query), filter, after, query.Limit+1)
 	if err != nil {
-		return nil, "", asUnavailable(err)
+		return SearchResult{}, asUnavailable(err)
 	}
+	if filter.NeedsTextHashes() && r.requireFormat(format.Version6) != nil { // Older nodes do not report the time.
+		result.IncompleteUntil = allocator.Millis(r.logTime().UnixMilli()) - allocator.Millis(r.members.Cluster().RetentionMS)
+	}
+	found := result.Reservations
 	slices.SortFunc(found, func(a, b allocator.Reservation) int {
 		return cmp.Or(
 			cmp.Compare(a.Created, b.Created),
@@ -83,13 +93,13 @@ func (r *stockOps) SearchReservations(
 		)
 	})
 	if n, isFull := pageLength(found, query.Limit); isFull {
-		found = found[:n]
-		for _, reservation := range found {
+		result.Reservations = found[:n]
+		for _, reservation := range result.Reservations {
 			after[reservation.ID.Shard] = max(after[reservation.ID.Shard], reservation.ID.Seq)
 		}
-		next = encodeSearchCursor(after)
+		result.NextCursor = encodeSearchCursor(after)
 	}
-	return found, next, nil
+	return result, nil
 }
 
 // maxPageLines is the number of lines above which a page of reservations ends early. A shard ends its results by the
@@ -131,16 +141,19 @@ func (r *stockOps) shardsToSearch(query *ReservationQuery) (homes []allocator.Sh
 // number after which to start.
 func (r *stockOps) searchShards(
 	ctx context.Context, shards []allocator.ShardID, f allocator.ReservationFilter, after []uint64, limit int,
-) ([]allocator.Reservation, error) {
-	results := make([][]allocator.Reservation, len(shards))
-	err := InParallel(maxParallelShardReads, len(shards), func(i int) error {
+) (result SearchResult, err error) {
+	responses := make([]shardrpc.SearchResponse, len(shards))
+	err = InParallel(maxParallelShardReads, len(shards), func(i int) (err error) {
 		f := f
 		f.AfterSeq = after[shards[i]]
-		a, err := r.dispatcher.SearchReservations(ctx, shardrpc.SearchRequest{Shard: shards[i], Filter: f, Limit: limit})
-		results[i] = a.Reservations
+		responses[i], err = r.dispatcher.SearchReservations(ctx, shardrpc.SearchRequest{Shard: shards[i], Filter: f, Limit: limit})
 		return err
 	})
-	return slices.Concat(results...), err
+	for i := range responses {
+		result.Reservations = append(result.Reservations, responses[i].Reservations...)
+		result.IncompleteUntil = max(result.IncompleteUntil, responses[i].UnhashedSalesUntil)
+	}
+	return result, err
 }
 
 // encodeSearchCursor encodes the sequence number of the last reservation that was returned from each shard.

@@ -25,14 +25,14 @@ func TestSearchReservations(t *testing.T) {
 	seen := make(map[string]bool)
 	pages := 0
 	for ask := (ReservationQuery{SKU: "a", Limit: 4}); pages == 0 || ask.Cursor != ""; pages++ {
-		page, next, err := r.SearchReservations(t.Context(), ask)
+		page, err := r.SearchReservations(t.Context(), ask)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, held := range page {
+		for _, held := range page.Reservations {
 			seen[r.IDSalt().Format(held.ID)] = true
 		}
-		ask.Cursor = next
+		ask.Cursor = page.NextCursor
 	}
 	if len(seen) != 9 || pages != 3 {
 		t.Errorf("got %d reservations on %d pages, want 9 on 3", len(seen), pages)
@@ -48,11 +48,11 @@ func TestSearchReservations(t *testing.T) {
 		"age":              {ReservationQuery{MinAge: time.Hour}, 0},
 	} {
 		c.ask.SKU, c.ask.Limit = "a", 10
-		if page, _, err := r.SearchReservations(t.Context(), c.ask); err != nil || len(page) != c.want {
-			t.Errorf("the search by %s found %d reservations (error %v), want %d", name, len(page), err, c.want)
+		if page, err := r.SearchReservations(t.Context(), c.ask); err != nil || len(page.Reservations) != c.want {
+			t.Errorf("the search by %s found %d reservations (error %v), want %d", name, len(page.Reservations), err, c.want)
 		}
 	}
-	if _, _, err := r.SearchReservations(t.Context(), ReservationQuery{SKU: "a", Limit: 1, Cursor: "?"}); err == nil {
+	if _, err := r.SearchReservations(t.Context(), ReservationQuery{SKU: "a", Limit: 1, Cursor: "?"}); err == nil {
 		t.Error("an invalid cursor was accepted, want an error")
 	}
 }

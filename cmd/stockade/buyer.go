@@ -55,19 +55,11 @@ confirmation.`,
 // reservations.
 func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	const maxListed = 10
-	var all []api.Reservation
-	query := map[string]string{"buyer": args[0], "ended": "1"}
-	for {
-		page, err := fetchJSON[api.ReservationPage](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/reservations", Query: query})
-		if err != nil {
-			return "", err
-		}
-		all = append(all, page.Data...)
-		if page.NextCursor == nil {
-			break
-		}
-		query["cursor"] = *page.NextCursor
+	found, err := fetchReservations(cmd, map[string]string{"buyer": args[0], "ended": "1"})
+	if err != nil {
+		return "", err
 	}
+	all := found.Data
 	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], formatCountWithNoun(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
 		contents := strings.TrimSpace(formatCartLines(r.Lines) + " " + r.Reference)

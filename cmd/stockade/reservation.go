@@ -20,18 +20,19 @@ import (
 func newReservationCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "reservation",
-		Short:   "Show a reservation, or record its shipments and returns",
+		Short:   "Find a reservation, or record its shipments and returns",
 		GroupID: "use",
-		Long: `Show a reservation, or record its shipments and returns by hand.
+		Long: `Find and show a reservation, or record its shipments and returns by hand.
 
 Shipments and returns go to the data port of a node, and need a token that may
 sell. The commands get the addresses of the data ports from the admin API. A
 token with a SKU prefix may not read them there, so pass --target with such a token.`,
-		Example: `  stockade reservation get "$id"
+		Example: `  stockade reservation find --reference W-10023
+  stockade reservation get "$id"
   stockade reservation ship "$id" --all`,
 	}
 	group.AddCommand(
-		newReservationGetCommand(), newReservationShipCommand(),
+		newReservationFindCommand(), newReservationGetCommand(), newReservationShipCommand(),
 		newReservationCancelShipmentCommand(), newReservationReturnCommand(),
 	)
 	return group

@@ -47,6 +47,7 @@ func TestWarehouseCommands(t *testing.T) {
 
 	var order api.Reservation
 	cart := api.ReserveRequest{Lines: []api.Line{{SKU: "hat:leeds", Quantity: 3}, {SKU: "postage", Quantity: 1}}}
+	cart.Reference = "#W-1"
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", cart).Decode(t, &order)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 	expect(exitOK, "sku audit postage", "balanced: stock not tracked, 0 reserved, 1 committed")
@@ -55,6 +56,8 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0")
 	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0")
 	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york --happened-at now", "hat:leeds 2 2 1 0")
+	expect(exitOK, "reservation find --reference w-1", order.ID+" confirmed")
+	expect(exitOK, "reservation find --reference w-2", "No reservations found")
 	expect(exitOK, "reservation get "+order.ID, "postage 1 1 0 0")
 	expect(exitOK, "sku get hat:york --strong", "shortfall 1")
 

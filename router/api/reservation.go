@@ -590,6 +590,9 @@ type ReservationPage struct {
 	Data []Reservation `json:"data"`
 	// NextCursor is the value to pass as "cursor" to get the next page, or nil on the last page.
 	NextCursor *string `json:"next_cursor"`
+	// IncompleteUntil is the time up to which confirmed orders may be missing from a search by reference or with
+	// relaxed spelling, because they were stored before the upgrade to format 6. It is zero if none can be missing.
+	IncompleteUntil Time `json:"incomplete_until,omitzero"`
 }
 
 // ReleaseRequest cancels a buyer's reservation on behalf of an administrator.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"stockade/allocator"
@@ -134,5 +135,51 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 		if got != want {
 			t.Errorf("the audit log of %s has the request IDs %s, want %s", sku, got, want)
 		}
+	}
+}
+
+// TestAuditLogOfSKUOmitsRejectedSKUs applies and undoes a bulk change that rejects a SKU beyond the named ones.
+func TestAuditLogOfSKUOmitsRejectedSKUs(t *testing.T) {
+	h := newUpgradedHarness(t)
+	flushAuditLog := h.enableAuditLog()
+	file := "sku,on_hand\nsz-empty,0\n"
+	for i := range maxLoggedSKUs + 1 {
+		file += fmt.Sprintf("s%03d,5\n", i)
+	}
+	h.do("POST", "/v1/skus/import", file, "Request-Id: 1").wantStatus(http.StatusOK)
+	h.postBulk("", `{"prefix":"s","delta":-1}`, "Idempotency-Key: k", "Request-Id: 2")
+	h.postBulk("/undo", `{"id":"k"}`, "Request-Id: 3")
+	flushAuditLog()
+	for sku, want := range map[string]string{"s100": "3 2(1 rejected) 1 ", "sz-empty": "1 ", "demo": ""} {
+		var page api.Notes
+		h.do("GET", "/v1/diary?sku="+sku, "").wantStatus(http.StatusOK).decode(&page)
+		got := ""
+		for _, entry := range page.Data {
+			got += entry.RequestID
+			if strings.Contains(string(entry.Detail), `"refused":1`) {
+				got += "(1 rejected)"
+			}
+			got += " "
+		}
+		if got != want {
+			t.Errorf("the audit log of %s has the requests %q, want %q", sku, got, want)
+		}
+	}
+}
+
+func TestImportedRowsKeepTheirValues(t *testing.T) {
+	var changed changedSKUs
+	for _, row := range []api.ImportResult{
+		{SKU: "new", Outcome: api.ImportCreated},
+		{SKU: "counted", Outcome: api.ImportChanged, Before: 5},
+		{SKU: "limited", Outcome: api.ImportChanged, Before: 5, After: 5, Rules: `{"max_per_buyer":2}`},
+		{SKU: "same", Outcome: api.ImportSame},
+		{SKU: "rejected", Outcome: api.ImportRefused},
+	} {
+		changed.addImportResult(&row)
+	}
+	got := fmt.Sprintf("%s", changed.changes)
+	if want := `[{new  {"on_hand":0}} {counted {"on_hand":5} {"on_hand":0}} {limited  {"max_per_buyer":2}}]`; got != want {
+		t.Errorf("got the changes %s, want %s", got, want)
 	}
 }

@@ -107,14 +107,14 @@ func cancelReservation(c *call, _ *struct{}) error {
 // cancelByIdempotencyKey handles POST /v1/reservations/cancel.
 func cancelByIdempotencyKey(c *call, body *api.CancelKeyRequest) error {
 	query := router.ReservationQuery{Key: body.IdempotencyKey, BuyerID: body.BuyerID, IncludeEnded: true, Limit: 1}
-	found, _, err := c.Router.SearchReservations(c.ctx, query)
-	if err == nil && len(found) == 0 {
+	found, err := c.Router.SearchReservations(c.ctx, query)
+	if err == nil && len(found.Reservations) == 0 {
 		err = &router.Rejection{Code: allocator.CodeReservationNotFound}
 	}
 	if err != nil {
 		return err
 	}
-	return c.cancelAndRespond(&found[0])
+	return c.cancelAndRespond(&found.Reservations[0])
 }
 
 // cancelAndRespond cancels a reservation that the handler has already read, and responds with the result.

@@ -186,11 +186,11 @@ func resetBuyerUsage(c *call, _ *struct{}) error {
 // support.
 func listOpenReservationsOfSKU(c *call) error {
 	age, _ := strconv.Atoi(c.query.Get("older_than")) // It is 0 without the parameter.
-	found, cursor, err := c.Router.SearchReservations(c.ctx, router.ReservationQuery{
+	found, err := c.Router.SearchReservations(c.ctx, router.ReservationQuery{
 		SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), MinAge: time.Duration(age) * time.Second,
 		Cursor: c.query.Get("cursor"), Limit: c.pageSize(),
 	})
-	return c.writeReservationPage(found, cursor, err)
+	return c.writeReservationPage(found, err)
 }
 
 // findReservations handles GET /v1/reservations. It searches open and confirmed reservations by buyer, key or
@@ -212,8 +212,7 @@ func findReservations(c *call) error {
 		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
 		return c.validationError()
 	}
-	found, cursor, err := c.Router.SearchReservations(c.ctx, query)
-	return c.writeReservationPage(found, cursor, err)
+	return c.writeReservationPage(c.Router.SearchReservations(c.ctx, query))
 }
 
 var matchModesByName = map[string]allocator.MatchMode{"any": allocator.MatchIgnoreCase, "part": allocator.MatchAllWords}
@@ -221,8 +220,13 @@ var matchModesByName = map[string]allocator.MatchMode{"any": allocator.MatchIgno
 var preorderFiltersByName = map[string]allocator.PreorderFilter{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 
 // writeReservationPage responds with the reservations that the client's token covers, or returns err.
-func (c *call) writeReservationPage(found []allocator.Reservation, cursor string, err error) error {
-	page := api.ReservationPage{Data: []api.Reservation{}, NextCursor: nextCursorOrNil(cursor)}
+func (c *call) writeReservationPage(result router.SearchResult, err error) error {
+	page := api.ReservationPage{
+		Data:            []api.Reservation{},
+		NextCursor:      nextCursorOrNil(result.NextCursor),
+		IncompleteUntil: api.Time(result.IncompleteUntil),
+	}
+	found := result.Reservations
 	for i := range found {
 		if c.authorizeReservation(&found[i]) == nil {
 			page.Data = append(page.Data, router.ReservationDocument(c.idSalt, &found[i]))

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/router/api"
+)
+
+// maxShownValueLength is the length above which the list of changes omits a value, such as metadata.
+const maxShownValueLength = 80
+
+func newSKUChangesCommand() *cobra.Command {
+	cmd := withAPIFlags(&cobra.Command{
+		Use:        "changes SKU",
+		SuggestFor: []string{"log", "diary"},
+		Short:      "List who changed a SKU, and how",
+		Long: `List the changes to a SKU from the audit log of the last 60 days, newest first.
+The list includes imports, bulk changes and undos, unless they rejected the SKU
+or left it unchanged. For sales, use "stockade sku history".
+
+CHANGE shows the SKU's old and new values, where they are known. DETAIL describes
+the whole request, such as how many SKUs it changed and rejected. With --json,
+the command prints one line of JSON per change.`,
+		Example: "  stockade sku changes sneaker",
+		Args:    cobra.ExactArgs(1),
+	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		query := map[string]string{"sku": args[0], "limit": strconv.Itoa(listPageSize)}
+		if wantsJSON(cmd) {
+			return printAllPages[api.Note](cmd, "/v1/diary", query, nil)
+		}
+		var all api.Notes
+		err := fetchAllPages(cmd, "/v1/diary", query, func(page *api.Notes) *string {
+			all.Data = append(all.Data, page.Data...)
+			all.Silent = append(all.Silent, page.Silent...)
+			return page.NextCursor
+		})
+		if err != nil {
+			return err
+		}
+		return printDocument(cmd, &all, func(w io.Writer, all *api.Notes) { showSKUChanges(w, args[0], all) })
+	}
+	return cmd
+}
+
+// showSKUChanges prints the audit log entries of a SKU with local times.
+func showSKUChanges(w io.Writer, sku string, all *api.Notes) {
+	if len(all.Data) == 0 {
+		fmt.Fprintf(w, "No changes to %s in the last 60 days. SKU names are case-sensitive.\n", sku)
+	} else {
+		fmt.Fprintln(w, "TIME\tACTOR\tOPERATION\tCHANGE\tDETAIL")
+	}
+	for i := range all.Data {
+		entry := &all.Data[i]
+		at := entry.At.Time().Local().Format(time.DateTime)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", at, entry.Who, entry.Operation, formatSKUChange(sku, entry), formatRequestDetail(entry))
+	}
+	if silent := slices.Compact(slices.Sorted(slices.Values(all.Silent))); len(silent) > 0 {
+		fmt.Fprintf(w, "No response from %s. The list may be incomplete.\n", strings.Join(silent, ", "))
+	}
+}
+
+// formatSKUChange describes what an entry has changed for a SKU, such as "on_hand 5 → 4".
+func formatSKUChange(sku string, entry *api.Note) string {
+	source := entry.Target["sku"]
+	switch {
+	case entry.Unknown:
+		return "timed out, so the outcome is unknown"
+	case entry.SKUUncertain:
+		return "may not concern this SKU"
+	case source != "" && source != sku: // The values of a move are those of its source.
+		return "received units from " + source
+	}
+	before := formatFields(entry.Before)
+	after := formatFields(entry.After)
+	for name, value := range before {
+		if newValue, ok := after[name]; ok {
+			after[name] = value + " → " + newValue
+		} else {
+			after[name] = value + " → none"
+		}
+	}
+	delete(after, "version")
+	return joinFields(after)
+}
+
+// formatRequestDetail lists the details of an entry, without the lists of other SKUs.
+func formatRequestDetail(entry *api.Note) string {
+	fields := formatFields(entry.Detail)
+	if count, ok := fields["refused"]; ok {
+		fields["rejected"] = count
+	}
+	for _, name := range []string{"refused", "reasons", "skus", "more_skus"} {
+		delete(fields, name)
+	}
+	return joinFields(fields)
+}
+
+// formatFields returns the values of a JSON object as JSON texts. The map is empty if there is no object.
+func formatFields(object json.RawMessage) map[string]string {
+	var values map[string]json.RawMessage
+	_ = json.Unmarshal(object, &values)
+	fields := make(map[string]string, len(values))
+	for name, value := range values {
+		fields[name] = string(value)
+		if len(value) > maxShownValueLength {
+			fields[name] = "…"
+		}
+	}
+	return fields
+}
+
+// joinFields lists fields in the order of their names. It returns "-" if there are no fields.
+func joinFields(fields map[string]string) string {
+	if len(fields) == 0 {
+		return "-"
+	}
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		all = append(all, name+" "+fields[name])
+	}
+	return strings.Join(all, ", ")
+}
