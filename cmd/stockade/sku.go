@@ -46,8 +46,8 @@ standard error as a one-line problem document.`,
 			`Pause sales of a SKU. New reservations are rejected. Open reservations can still
 be confirmed, canceled and extended.`)),
 		newSKUPauseOrResumeCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
-		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(),
-		newSKUBulkCommand(), newSKUUndoCommand(),
+		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUChangesCommand(),
+		newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
 		newSKUImportCommand(), newSKUExportCommand(),
 	)
 	for _, cmd := range group.Commands() {
@@ -419,8 +419,9 @@ func newSKUListCommand() *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
 		Use:   "list",
 		Short: "List SKUs",
-		Long: `List SKUs in order of name, with their available and on-hand units across all
-shards. With --json, the command streams one line of JSON per SKU.`,
+		Long: `List SKUs in order of name, with their available units, on-hand units and
+shortfall across all shards. With --json, the command streams one line of JSON
+per SKU.`,
 	})
 	selection := addSKUSelectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

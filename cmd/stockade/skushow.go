@@ -120,7 +120,7 @@ func formatShardPropagation(e api.Effect) string {
 
 // showSKUs prints a line for each SKU.
 func showSKUs(w io.Writer, all []api.SKUSummary) {
-	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\tOPENS\tENDS\tPER BUYER\tNAME\n")
+	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\tOPENS\tENDS\tPER BUYER\tSHORTFALL\tNAME\n")
 	for _, sku := range all {
 		available := "?" // The SKU was deleted a moment ago.
 		if sku.Available != nil {
@@ -136,8 +136,8 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 			policy[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
 		}
 		name := strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " ")
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%t\t%s\t%s\n",
-			sku.SKU, available, formatStock(sku.OnHand, sku.Tracked), sku.Version, sku.Paused, strings.Join(policy, "\t"), name)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%t\t%s\t%d\t%s\n", sku.SKU, available, formatStock(sku.OnHand, sku.Tracked),
+			sku.Version, sku.Paused, strings.Join(policy, "\t"), sku.Short, name)
 	}
 }
 
@@ -252,4 +252,7 @@ func showReconciliation(w io.Writer, audit *api.Audit) {
 		fmt.Fprintf(w, " - %d backordered or short", missing)
 	}
 	fmt.Fprintln(w)
+	if audit.Short > 0 {
+		fmt.Fprintf(w, "shortfall: %s (incoming stock covers this first)\n", formatCountWithNoun(audit.Short, "unit"))
+	}
 }

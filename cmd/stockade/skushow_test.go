@@ -30,3 +30,14 @@ func TestHistoryOfUntrackedSKU(t *testing.T) {
 		t.Errorf("the history shows available units, want %q:\n%s", notTracked, out.String())
 	}
 }
+
+func TestListAndAuditShowShortfall(t *testing.T) {
+	var out strings.Builder
+	showSKUs(&out, []api.SKUSummary{{SKU: "hat", Name: "Hat", Short: 3}})
+	showReconciliation(&out, &api.Audit{Balanced: true, Sums: api.Sums{Short: 3}})
+	for _, want := range []string{"\tSHORTFALL\tNAME\n", "\t3\tHat\n", "shortfall: 3 units"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, out.String())
+		}
+	}
+}

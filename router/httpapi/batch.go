@@ -48,7 +48,8 @@ func applyActionBatch(c *call, body *api.ActionsRequest) error {
 
 // countBatchAuditDetail describes a batch of inventory counts in the log and the audit log.
 type countBatchAuditDetail struct {
-	Counts int `json:"counts"`
+	Counts   int `json:"counts"`
+	Rejected int `json:"refused,omitzero"`
 	changedSKUs
 }
 
@@ -76,7 +77,6 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 			outcome := outcomes[0]
 			outcomes = outcomes[1:]
 			err = outcome.Err
-			detail.add(items[i].SKU)
 			*result = api.CountResult{Status: http.StatusOK, Replayed: outcome.Replayed, SKU: &outcome.CountedSKU}
 		}
 		code := codeOK
@@ -84,6 +84,14 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 			p := problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: "count", BatchItemPointer: "/counts/" + strconv.Itoa(i), SafeToRetry: true})
 			*result = api.CountResult{Status: p.Status, Problem: p}
 			code = p.Code
+		}
+		switch {
+		case err == nil:
+			detail.addWithValues(items[i].SKU, nil, map[string]int64{"on_hand": result.SKU.OnHand})
+		case code == problems.UnknownOutcome:
+			detail.add(items[i].SKU)
+		default:
+			detail.Rejected++
 		}
 		c.Metrics.countBatchItems(c.route.op, code, 1)
 	}

@@ -418,6 +418,7 @@ func (n *node) SearchReservations(_ context.Context, r shardrpc.SearchRequest) (
 	if a.Reason == shardrpc.ReasonNone {
 		view := n.cluster.Ledgers[r.Shard].Freeze()
 		a.Reservations, a.SoldCount = view.SearchReservations(r.Filter, r.Limit), view.CountSalesBefore(r.CountSoldBefore)
+		a.UnhashedSalesUntil = view.UnhashedSalesUntil(r.Filter)
 	}
 	return a, nil
 }

@@ -570,7 +570,10 @@ export interface Note {
   who: string
   /** The `Request-Id` of the request. */
   request_id: string
-  /** The previous values of the fields that changed. */
+  /**
+   * The previous values of the fields that changed. For a request that changed many SKUs, `before` and `after` are
+   * present only in a list for one SKU, and contain that SKU's values where they are known.
+   */
   before?: Record<string, unknown>
   /** The new values of the fields that changed. */
   after?: Record<string, unknown>
@@ -581,6 +584,11 @@ export interface Note {
    * only one entry.
    */
   unknown?: boolean
+  /**
+   * `true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
+   * complete list is not available.
+   */
+  sku_uncertain?: boolean
 }
 
 /** One page of the audit log. */
@@ -786,6 +794,11 @@ export interface ReservationPage {
   data: Reservation[]
   /** The value to pass as `cursor` to get the next page, or `null` on the last page. */
   next_cursor: string | null
+  /**
+   * Orders that were confirmed up to this time may be missing, because they were stored before the upgrade to format 6.
+   * Search for them by `key` or by the exact `buyer`. The field is absent if no order can be missing.
+   */
+  incomplete_until?: string
 }
 
 /** One reservation in a batch. Set either `sku` and `quantity`, or `lines`. */
@@ -1217,9 +1230,9 @@ export interface FindReservationsRequest {
   /** Set to `1` to include reservations that expired or were canceled within the retention period. */
   ended?: '' | '0' | '1' | 'false' | 'true' | undefined
   /**
-   * Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12` finds `#AB12`.
-   * `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. After its
-   * retention period, a confirmed reservation is found only by the exact `buyer`.
+   * Relaxes how `buyer` and `reference` are matched. `any` ignores case, surrounding spaces and a leading `#`, so
+   * `ab12` finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
+   * punctuation. After the retention period of a confirmed reservation, `part` works like `any`.
    */
   spelling?: 'any' | 'part' | undefined
 }
@@ -2025,8 +2038,8 @@ export interface ListNotesRequest {
   /** The end of the period. The default is now. */
   until?: string | undefined
   /**
-   * Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large imports, are
-   * always included, even if this SKU is not among them.
+   * Returns only the changes to this SKU, including imports and bulk changes of any size. A request that rejected the
+   * SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this SKU.
    */
   sku?: string | undefined
   /** The maximum number of entries per page. */
@@ -2118,9 +2131,9 @@ export class Stockade {
    * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
    * `preorders`.
    *
-   * A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-   * search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
-   * `reference`, at least one retention period (15 minutes by default) after the confirmation.
+   * A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
+   * period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
+   * these fields.
    *
    * An API token with a SKU prefix cannot use this operation.
    */

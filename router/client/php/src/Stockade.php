@@ -46,13 +46,13 @@ namespace Stockade;
  * @phpstan-type ImportReading array{parts?: list<ImportPart>, columns?: list<ImportColumn>}
  * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>}
  * @phpstan-type Line array{sku: string, quantity: int}
- * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool}
+ * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, sku?: string, requested?: int, available?: int, limit?: int, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading}
  * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool}
- * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null}
+ * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null, incomplete_until?: string}
  * @phpstan-type ReserveBatchItem array{idempotency_key?: string, sku?: string, quantity?: int, at_least?: int, lines?: list<CartLine>, ttl_seconds?: int, buyer_id?: string, reference?: string, wait_ms?: int}
  * @phpstan-type ReturnLine array{sku: string, quantity: int, restock_sku?: string}
  * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
@@ -135,9 +135,9 @@ class Stockade extends Client
      * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
      * `preorders`.
      *
-     * A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-     * search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
-     * `reference`, at least one retention period (15 minutes by default) after the confirmation.
+     * A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
+     * period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
+     * these fields.
      *
      * An API token with a SKU prefix cannot use this operation.
      *
@@ -155,10 +155,10 @@ class Stockade extends Client
      * @param string|null $sku Returns only reservations that contain this SKU.
      * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
      *     canceled within the retention period.
-     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case and a
-     *     leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search, ignoring
-     *     case, accents and punctuation. After its retention period, a confirmed reservation is found only by the exact
-     *     `buyer`.
+     * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case,
+     *     surrounding spaces and a leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words
+     *     of your search, ignoring case, accents and punctuation. After the retention period of a confirmed
+     *     reservation, `part` works like `any`.
      * @return ReservationPage
      */
     public function findReservations(
@@ -1634,8 +1634,9 @@ class Stockade extends Client
      *
      * @param string|null $since The start of the period. The default is 60 days before `until`.
      * @param string|null $until The end of the period. The default is now.
-     * @param string|null $sku Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such
-     *     as large imports, are always included, even if this SKU is not among them.
+     * @param string|null $sku Returns only the changes to this SKU, including imports and bulk changes of any size. A
+     *     request that rejected the SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern
+     *     this SKU.
      * @param int|null $limit The maximum number of entries per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @return Notes

@@ -623,7 +623,9 @@ class Note(TypedDict):
     request_id: str
     """The `Request-Id` of the request."""
     before: NotRequired[dict[str, Any]]
-    """The previous values of the fields that changed."""
+    """The previous values of the fields that changed. For a request that changed many SKUs, `before` and `after` are
+    present only in a list for one SKU, and contain that SKU's values where they are known.
+    """
     after: NotRequired[dict[str, Any]]
     """The new values of the fields that changed."""
     detail: NotRequired[dict[str, Any]]
@@ -631,6 +633,10 @@ class Note(TypedDict):
     unknown: NotRequired[bool]
     """`true` if the request timed out, so its outcome is unknown. Repeated timeouts with the same idempotency key
     produce only one entry.
+    """
+    sku_uncertain: NotRequired[bool]
+    """`true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
+    complete list is not available.
     """
 
 
@@ -766,6 +772,10 @@ class ReservationPage(TypedDict):
     """The reservations, oldest first."""
     next_cursor: str | None
     """The value to pass as `cursor` to get the next page, or `null` on the last page."""
+    incomplete_until: NotRequired[str]
+    """Orders that were confirmed up to this time may be missing, because they were stored before the upgrade to format
+    6. Search for them by `key` or by the exact `buyer`. The field is absent if no order can be missing.
+    """
 
 
 class ReserveBatchItem(TypedDict):
@@ -1181,9 +1191,9 @@ class FindReservationsRequest(TypedDict):
     ended: NotRequired[Literal["", "0", "1", "false", "true"]]
     """Set to `1` to include reservations that expired or were canceled within the retention period."""
     spelling: NotRequired[Literal["any", "part"]]
-    """Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12` finds `#AB12`.
-    `part` finds values that contain all the words of your search, ignoring case, accents and punctuation. After its
-    retention period, a confirmed reservation is found only by the exact `buyer`.
+    """Relaxes how `buyer` and `reference` are matched. `any` ignores case, surrounding spaces and a leading `#`, so
+    `ab12` finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
+    punctuation. After the retention period of a confirmed reservation, `part` works like `any`.
     """
 
 
@@ -1980,8 +1990,8 @@ class ListNotesRequest(TypedDict):
     until: NotRequired[str]
     """The end of the period. The default is now."""
     sku: NotRequired[str]
-    """Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large imports, are
-    always included, even if this SKU is not among them.
+    """Returns only the changes to this SKU, including imports and bulk changes of any size. A request that rejected the
+    SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this SKU.
     """
     limit: NotRequired[int]
     """The maximum number of entries per page."""
@@ -2053,9 +2063,9 @@ class Stockade(Client):
         Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
         `preorders`.
 
-        A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-        search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
-        `reference`, at least one retention period (15 minutes by default) after the confirmation.
+        A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
+        period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
+        these fields.
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -2071,9 +2081,10 @@ class Stockade(Client):
                 still lack units. `ready` selects orders that have received all units and have not shipped.
             sku: Returns only reservations that contain this SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
-            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12`
-                finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
-                punctuation. After its retention period, a confirmed reservation is found only by the exact `buyer`.
+            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case, surrounding spaces and a
+                leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search,
+                ignoring case, accents and punctuation. After the retention period of a confirmed reservation, `part`
+                works like `any`.
         """
         return self._send("GET", "/v1/reservations", {**request}, ["data", "next_cursor"])
 
@@ -3246,8 +3257,9 @@ class Stockade(Client):
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
-            sku: Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large
-                imports, are always included, even if this SKU is not among them.
+            sku: Returns only the changes to this SKU, including imports and bulk changes of any size. A request that
+                rejected the SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this
+                SKU.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
@@ -3316,9 +3328,9 @@ class AsyncStockade(AsyncClient):
         Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
         `preorders`.
 
-        A search by `buyer` or `key` finds a confirmed reservation throughout the return window (60 days by default). A
-        search by `reference` finds open reservations. It finds a confirmed reservation only until Stockade removes the
-        `reference`, at least one retention period (15 minutes by default) after the confirmation.
+        A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
+        period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
+        these fields.
 
         An API token with a SKU prefix cannot use this operation.
 
@@ -3334,9 +3346,10 @@ class AsyncStockade(AsyncClient):
                 still lack units. `ready` selects orders that have received all units and have not shipped.
             sku: Returns only reservations that contain this SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
-            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case and a leading `#`, so `ab12`
-                finds `#AB12`. `part` finds values that contain all the words of your search, ignoring case, accents and
-                punctuation. After its retention period, a confirmed reservation is found only by the exact `buyer`.
+            spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case, surrounding spaces and a
+                leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search,
+                ignoring case, accents and punctuation. After the retention period of a confirmed reservation, `part`
+                works like `any`.
         """
         return await self._send("GET", "/v1/reservations", {**request}, ["data", "next_cursor"])
 
@@ -4509,8 +4522,9 @@ class AsyncStockade(AsyncClient):
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
-            sku: Returns only entries that affect this SKU. Entries that affect more than 100 SKUs, such as large
-                imports, are always included, even if this SKU is not among them.
+            sku: Returns only the changes to this SKU, including imports and bulk changes of any size. A request that
+                rejected the SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this
+                SKU.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
