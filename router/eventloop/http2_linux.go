@@ -25,6 +25,7 @@ func newHTTP2Server(template *http.Server, maxConns int) http2Server {
 			WriteTimeout:      template.WriteTimeout,
 			IdleTimeout:       template.IdleTimeout,
 			MaxHeaderBytes:    template.MaxHeaderBytes,
+			HTTP2:             template.HTTP2,
 			ErrorLog:          template.ErrorLog,
 		},
 		queue: newConnQueue(maxConns),

@@ -3,26 +3,16 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"io"
 	"mime"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/eventloop"
+	"stockade/router/httpapi/budget"
 	"stockade/router/httpapi/input"
-	"stockade/router/stockfile"
-)
-
-// These constants limit the size of request bodies. An exchange with two lists of 2,000 SKUs of the maximum length
-// takes about 650 KiB. A full batch of one-line reservations takes about 400 KiB.
-const (
-	maxBodyBytes      = 64 << 10
-	maxCartBodyBytes  = 1 << 20
-	maxBatchBodyBytes = 4 << 20
 )
 
 // request holds the parsed parameters, headers and body of a request, and collects their validation errors. The
@@ -42,8 +32,12 @@ type request struct {
 
 	fieldErrors []api.FieldError // The errors in headers, parameters and the body as a whole.
 	body        *bytes.Buffer
-	bodyReader  io.LimitedReader // bodyReader limits the size of the body.
-	decoder     *input.Decoder   // decoder decodes the body and collects the errors in its fields.
+	decoder     *input.Decoder // decoder decodes the body and collects the errors in its fields.
+
+	// These fields are used only with net/http.
+	bodyClaim     budget.Claim // The request's part of the memory budget.
+	hasWholeBody  bool         // The body was read to its end.
+	bodyRejection error        // The temporary reason why the body was not accepted.
 }
 
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation
@@ -65,38 +59,6 @@ func (c *call) readBody() bool {
 		c.addBodyError("is empty")
 	case c.route.body != bodyOptionalJSON:
 		c.addBodyError("is empty, but must be a JSON object")
-	}
-	return false
-}
-
-// receiveBody reads the body from net/http. It records a validation error and returns false if reading fails or the
-// body is too large. The limit also applies to chunked bodies. After an oversized body, the connection is closed.
-func (c *call) receiveBody() bool {
-	limit := int64(maxBodyBytes)
-	switch {
-	case c.route.acceptsLines:
-		limit = maxCartBodyBytes
-	case c.route.body == bodyBatch:
-		limit = maxBatchBodyBytes
-	case c.route.body == bodyStockFile:
-		limit = stockfile.MaxBytes
-	}
-	c.bodyReader = io.LimitedReader{R: c.r.Body, N: limit + 1}
-	if c.r.ContentLength > limit {
-		c.bodyReader.N = 0
-	}
-	if _, err := c.body.ReadFrom(&c.bodyReader); err != nil {
-		c.addBodyError("could not be read completely")
-		return false
-	}
-	if c.bodyReader.N > 0 {
-		return true
-	}
-	c.setHeader("Connection", "close")
-	if c.route.body == bodyStockFile {
-		c.addBodyError("exceeds the limit of " + strconv.FormatInt(limit>>20, 10) + " MiB: use stockade sku import, which sends large files in parts")
-	} else {
-		c.addBodyError("exceeds the limit of " + strconv.FormatInt(limit, 10) + " bytes")
 	}
 	return false
 }
@@ -132,8 +94,11 @@ func (q *request) isSafeToRetry() bool {
 }
 
 // validationError returns a *router.Invalid with all validation errors recorded so far. It returns nil if there are
-// none.
+// none. If the body was rejected for a temporary reason, it returns that reason instead.
 func (q *request) validationError() error {
+	if q.bodyRejection != nil {
+		return q.bodyRejection
+	}
 	if len(q.fieldErrors) == 0 && len(q.decoder.Errors) == 0 {
 		return nil
 	}

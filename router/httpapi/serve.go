@@ -48,6 +48,7 @@ func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !c.runHandlerOrResponder(c.dispatch) {
 		c.runHandlerOrResponder(c.awaitResponder())
 	}
+	discardBodyBeforeClose(w, r)
 }
 
 // ServeAsync implements eventloop.Handler. It serves a request if its route is asynchronous, and returns false
@@ -91,6 +92,7 @@ func (c *call) runHandlerOrResponder(step func() error) (finished bool) {
 // finishRequest records the request in the logs, the sales history, the metrics and the trace, and releases the
 // call.
 func (c *call) finishRequest() {
+	c.bodyClaim.Release()
 	c.logForAudit()
 	m := c.Metrics
 	status, code := c.status, c.problemCodeOrOK
@@ -234,5 +236,6 @@ func (c *call) writeError(err error) {
 	if p.Code == problems.Internal {
 		c.Log.Error("internal error in request", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
 	}
+	c.closeIfBodyIsUnread()
 	c.writeProblem(p)
 }

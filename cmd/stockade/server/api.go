@@ -84,6 +84,7 @@ func (s *Service) startAPI(b backend) error {
 		routerMetrics: router.NewMetrics(s.Metrics),
 		httpMetrics:   httpapi.NewMetrics(s.Metrics),
 	}
+	s.Metrics.MustRegister(bodyBudget())
 	a.consoleAggregator = &console.Aggregator{Nodes: a.nodeClients}
 	if b.localNode == nil {
 		a.consoleAggregator.LocalRecorder = &s.consoleRecorder
@@ -150,6 +151,7 @@ func (a *apiStack) replaceRouter(ctx context.Context) error {
 		Log:               a.log,
 		AllowsPlaintext:   a.security.certs.AllowsPlaintext(),
 		Access:            a.authenticator,
+		BodyBudget:        bodyBudget(),
 		Traces:            a.traces,
 		History:           a.salesHistoryRecorder,
 		ShuttingDown:      a.stopping,

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"stockade/router/eventloop"
+	"stockade/router/httpapi"
 )
 
 // These limits apply to both the data port and the admin port.
@@ -19,8 +20,6 @@ const (
 	// readHeaderTimeout closes connections that send their headers very slowly. Ordinary clients need one or two
 	// round trips.
 	readHeaderTimeout = 5 * time.Second
-	// readTimeout limits reading a whole request. It allows for the largest body, 4 MiB, at 1 Mbit/s.
-	readTimeout = 35 * time.Second
 	// idleTimeout is longer than the idle timeout of load balancers, which is usually one minute and is ten minutes
 	// on Google Cloud. If the server closed an idle connection first, a load balancer could send a request into the
 	// closing connection.
@@ -28,6 +27,10 @@ const (
 	// maxHeaderBytes allows for the API's own headers and those that proxies add. net/http accepts 4 KiB more than
 	// this.
 	maxHeaderBytes = 16 << 10
+	// maxHTTP2UnreadBytes and maxHTTP2FrameBytes limit what an HTTP/2 connection buffers before a handler has claimed
+	// memory for it. Both are 1 MiB by default. A client can still upload 6 MiB/s over a round trip of 20 ms.
+	maxHTTP2UnreadBytes = 128 << 10
+	maxHTTP2FrameBytes  = 16 << 10
 )
 
 // These limits differ between the data port and the admin port.
@@ -84,10 +87,14 @@ func newHTTPServerWithTimeouts(h http.Handler, writeTimeout time.Duration, log *
 	return &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: readHeaderTimeout,
-		ReadTimeout:       readTimeout,
+		ReadTimeout:       httpapi.ReadTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
+		HTTP2: &http.HTTP2Config{
+			MaxReceiveBufferPerConnection: maxHTTP2UnreadBytes,
+			MaxReadFrameSize:              maxHTTP2FrameBytes,
+		},
 		// net/http logs only errors of individual connections, so the debug level is enough.
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}

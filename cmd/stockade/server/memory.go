@@ -7,10 +7,13 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"stockade/router/httpapi/budget"
 )
 
 const (
@@ -34,6 +37,10 @@ func setMemoryLimit(log *slog.Logger) {
 		log.Warn("cannot determine the available memory; set GOMEMLIMIT", "error", err)
 	}
 }
+
+// bodyBudget returns the memory budget for request bodies. All ports of the process share it, even if the process
+// runs several nodes. The first call must come after setMemoryLimit.
+var bodyBudget = sync.OnceValue(func() *budget.Budget { return budget.New(debug.SetMemoryLimit(-1)) })
 
 // memoryMonitor tracks the memory usage of the process. It counts only the heap that was live after the last
 // garbage collection, because the heap grows to twice that size between collections.

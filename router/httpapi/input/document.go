@@ -25,6 +25,9 @@ const (
 	// maxFieldErrors limits the errors that are listed for one request or batch item. It is enough to fix a body in
 	// one attempt, and keeps the response small.
 	maxFieldErrors = 16
+	// maxDetailedBatchItems is the number of a batch's invalid items for which all errors are listed. Each further item
+	// has only its first error.
+	maxDetailedBatchItems = 16
 
 	// typicalItemBytes is the approximate size of a batch item. The decoder uses it to estimate the number of items
 	// in a body, and preallocates the list.
@@ -380,6 +383,9 @@ func (d *Decoder) readList(f *fieldSchema, v reflect.Value) {
 			continue
 		}
 		if f.constraint.isBatch { // problems.Describe adds the item's position to the pointers.
+			if len(d.BatchItemErrors) >= maxDetailedBatchItems {
+				d.Errors = d.Errors[:n+1]
+			}
 			d.BatchItemErrors[count] = &router.Invalid{Errors: slices.Clone(d.Errors[n:])}
 			d.Errors = d.Errors[:n]
 			continue

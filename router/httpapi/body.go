@@ -1,0 +1,188 @@
+package httpapi
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"stockade/router/httpapi/problems"
+	"stockade/router/stockfile"
+)
+
+// This file receives request bodies from net/http, within the limits on their size, memory and duration. An event
+// loop receives only bodies that are too small for these limits to apply.
+
+// These constants limit the size of request bodies. An exchange with two lists of 2,000 SKUs of the maximum length
+// takes about 650 KiB. A full batch of one-line reservations takes about 400 KiB.
+const (
+	maxBodyBytes      = 64 << 10
+	maxCartBodyBytes  = 1 << 20
+	maxBatchBodyBytes = 4 << 20
+)
+
+const (
+	// ReadTimeout limits reading a whole request, unless its body is a stock file or a backup. It allows for the
+	// largest other body, 4 MiB, at 1 Mbit/s.
+	ReadTimeout = 35 * time.Second
+	// slowBodyTimeout limits how long a body can hold its part of the memory budget while it makes no progress, or
+	// while other requests are rejected for lack of that memory.
+	slowBodyTimeout = 5 * time.Second
+
+	// maxBodyReadBytes limits one read, because a read of a chunked body returns only when its buffer is full.
+	maxBodyReadBytes = 32 << 10
+	// initialChunkedBodyBytes is the first buffer size for a body of unknown length.
+	initialChunkedBodyBytes = 1 << 10
+	// maxAutoDiscardBytes is the size of an unread body that net/http discards by itself.
+	maxAutoDiscardBytes = 256 << 10
+)
+
+var (
+	errBodyBudgetFull = &problems.Error{
+		Code: problems.Overloaded,
+		Detail: "this node has no memory left for another request of this size. Nothing was changed. " +
+			"Retry later, or send smaller requests",
+	}
+	errBodyTooSlow = &problems.Error{
+		Code: problems.DeadlineExceeded,
+		Detail: "the request body arrived too slowly. Nothing was changed. " +
+			"Retry on a faster connection, or send smaller requests",
+	}
+	errBodyTooLarge = errors.New("the body is too large")
+)
+
+// bodyLimit returns the size of the largest body that the route accepts.
+func (r *route) bodyLimit() int64 {
+	switch {
+	case r.acceptsLines:
+		return maxCartBodyBytes
+	case r.body == bodyBatch:
+		return maxBatchBodyBytes
+	case r.body == bodyStockFile:
+		return stockfile.MaxBytes
+	}
+	return maxBodyBytes
+}
+
+// receiveBody reads the body from net/http into c.body. If that fails, it records the reason for validationError and
+// returns false.
+func (c *call) receiveBody() bool {
+	err := c.receiveBodyWithinLimits()
+	if err == nil {
+		return true
+	}
+	limit := c.route.bodyLimit()
+	switch {
+	case errors.Is(err, errBodyBudgetFull), errors.Is(err, errBodyTooSlow):
+		c.bodyRejection = err
+	case !errors.Is(err, errBodyTooLarge):
+		c.addBodyError("could not be read completely")
+	case c.route.body == bodyStockFile:
+		c.addBodyError("exceeds the limit of " + strconv.FormatInt(limit>>20, 10) +
+			" MiB: use stockade sku import, which sends large files in parts")
+	default:
+		c.addBodyError("exceeds the limit of " + strconv.FormatInt(limit, 10) + " bytes")
+	}
+	return false
+}
+
+// receiveBodyWithinLimits implements receiveBody. It claims memory before it allocates a buffer: once for a body of
+// known length, and in growing steps for any other body.
+func (c *call) receiveBodyWithinLimits() error {
+	limit := c.route.bodyLimit()
+	size := c.r.ContentLength
+	if size > limit {
+		return errBodyTooLarge
+	}
+	if size < 0 {
+		size = initialChunkedBodyBytes
+	}
+	c.bodyClaim = c.BodyBudget.NewClaim()
+	for ; !c.hasWholeBody; size = min(2*size+1, limit) {
+		if !c.bodyClaim.Resize(c.route.body.estimateFromSize(size)) {
+			return errBodyBudgetFull
+		}
+		if err := c.receiveBodyUpTo(int(size) + 1); err != nil { // The extra byte shows whether the body continues.
+			return err
+		}
+		if int64(c.body.Len()) > limit {
+			return errBodyTooLarge
+		}
+	}
+	if !c.bodyClaim.Resize(c.route.body.estimateFromContent(c.body.Bytes())) {
+		return errBodyBudgetFull
+	}
+	return nil
+}
+
+// receiveBodyUpTo reads until c.body has the given size or the body ends.
+func (c *call) receiveBodyUpTo(size int) error {
+	c.body.Grow(size - c.body.Len())
+	for c.body.Len() < size && !c.hasWholeBody {
+		if err := c.limitNextBodyRead(); err != nil {
+			return err
+		}
+		free := c.body.AvailableBuffer()[:min(size-c.body.Len(), maxBodyReadBytes)]
+		n, err := c.r.Body.Read(free)
+		c.body.Write(free[:n])
+		switch {
+		case err == io.EOF: //nolint:errorlint // A reader returns io.EOF itself.
+			c.hasWholeBody = true
+		case errors.Is(err, os.ErrDeadlineExceeded) && c.bodyClaim.IsCounted():
+			return errBodyTooSlow
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// limitNextBodyRead sets the deadline for the next read of a body that uses the memory budget. It returns an error if
+// the body is slow and keeps other requests out. A slow body that is in nobody's way can continue.
+func (c *call) limitNextBodyRead() error {
+	if !c.bodyClaim.IsCounted() {
+		return nil
+	}
+	startedAt := c.record.startedAt
+	elapsed := time.Since(startedAt)
+	if elapsed > slowBodyTimeout && c.bodyClaim.HasBlockedOthersSince(startedAt) {
+		return errBodyTooSlow
+	}
+	timeout := elapsed + slowBodyTimeout
+	if c.route.body != bodyStockFile {
+		timeout = min(timeout, ReadTimeout)
+	}
+	_ = http.NewResponseController(c.w).SetReadDeadline(startedAt.Add(timeout)) // The read reports a broken connection.
+	return nil
+}
+
+// mayHaveLargeHTTP1Body reports whether a request's body may be too large for net/http to discard. HTTP/2 can end a
+// request early without losing the response.
+func mayHaveLargeHTTP1Body(r *http.Request) bool {
+	return r.ProtoMajor == 1 && (r.ContentLength < 0 || r.ContentLength > maxAutoDiscardBytes)
+}
+
+// closeIfBodyIsUnread makes an error response close its connection if the client may still be sending a large body.
+// A client that sees the response can then stop sending.
+func (c *call) closeIfBodyIsUnread() {
+	if c.r != nil && !c.hasWholeBody && mayHaveLargeHTTP1Body(c.r) {
+		c.closesConnection = true
+		c.setHeader("Connection", "close")
+	}
+}
+
+// discardBodyBeforeClose sends the response, and then discards the rest of the request's body if the connection is
+// about to close. Many clients send their whole body before they read. Closing the connection earlier would give them
+// a network error instead of the response.
+func discardBodyBeforeClose(w http.ResponseWriter, r *http.Request) {
+	if !mayHaveLargeHTTP1Body(r) || w.Header().Get("Connection") != "close" {
+		return
+	}
+	// After any of these errors, the connection closes anyway.
+	connection := http.NewResponseController(w)
+	_ = connection.Flush()
+	_ = connection.SetReadDeadline(time.Now().Add(ReadTimeout))
+	_, _ = io.Copy(io.Discard, r.Body)
+}

@@ -1,0 +1,209 @@
+package httpapi
+
+import (
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/router/eventloop"
+	"stockade/router/httpapi/budget"
+	"stockade/router/httpapi/problems"
+)
+
+const batchOfOne = `{"reservations":[` + reserveOneDemo + `]}`
+
+// padded returns a JSON document with spaces appended up to the given size.
+func padded(document string, size int) string {
+	return document + strings.Repeat(" ", size-len(document))
+}
+
+// limitBodyMemory gives both ports a budget that the largest body exceeds. The returned claim has used up the budget
+// for large requests.
+func (h *harness) limitBodyMemory() *budget.Claim {
+	b := budget.New(64 << 20)
+	h.data.(*portHandler).BodyBudget = b
+	h.admin.(*portHandler).BodyBudget = b
+	claim := b.NewClaim()
+	claim.Resize(1 << 30)
+	return &claim
+}
+
+// TestBodyBudget checks that large requests of every kind are rejected while the budget is used up, that smaller ones
+// are still served, and that each large request fits when it is alone.
+func TestBodyBudget(t *testing.T) {
+	var workbook bytes.Buffer
+	archive := zip.NewWriter(&workbook)
+	sheet, _ := archive.Create("sheet.xml")
+	_, _ = sheet.Write(make([]byte, 1<<20))
+	_ = archive.Close()
+
+	h := newHarness(t)
+	other := h.limitBodyMemory()
+	for _, tc := range []struct {
+		name, path, body string
+		wantAlone        int
+	}{
+		{"batch", "/v1/reservations/batch", padded(batchOfOne, maxBatchBodyBytes), http.StatusOK},
+		{"cart", "/v1/reservations", padded(reserveOneDemo, maxCartBodyBytes), http.StatusCreated},
+		{"short rows", "/v1/skus/import?dry_run=1", "sku,on_hand\nhat,1" + strings.Repeat("\n", 5000), http.StatusOK},
+		{"compressed file", "/v1/skus/import", workbook.String(), http.StatusBadRequest},
+	} {
+		for _, isChunked := range []bool{false, true} {
+			send := func() *testResponse {
+				r := newRequest("POST", tc.path, tc.body)
+				if isChunked {
+					r.ContentLength = -1
+				}
+				return h.send(r)
+			}
+			t.Logf("%s, chunked: %t", tc.name, isChunked)
+			before := h.stateFingerprint()
+			rejected := send()
+			rejected.wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+			if rejected.Header.Get("Retry-After") == "" || h.stateFingerprint() != before {
+				t.Error("the rejection has no Retry-After, or the request changed the state")
+			}
+			h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
+			h.do("POST", "/v1/reservations/batch", padded(batchOfOne, 100<<10)).wantStatus(http.StatusOK)
+
+			other.Release()
+			send().wantStatus(tc.wantAlone)
+			if !other.Resize(1 << 30) {
+				t.Fatal("the request did not release its memory")
+			}
+		}
+	}
+}
+
+// TestRejectionReachesSendingClient checks that a client gets the 503 both before it sends its body, and if it reads
+// only after it has sent the whole body.
+func TestRejectionReachesSendingClient(t *testing.T) {
+	h := newHarness(t)
+	h.limitBodyMemory()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := eventloop.New(&http.Server{Handler: h.data}, 100, nil)
+	defer server.Close()
+	go server.Serve(listener) //nolint:errcheck // It ends with the test.
+	for _, body := range []string{"", padded(batchOfOne, maxBatchBodyBytes)} {
+		conn, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_ = conn.(*net.TCPConn).SetWriteBuffer(64 << 10) // The kernel must not absorb the body.
+		const head = "POST /v1/reservations/batch HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s"
+		if _, err := fmt.Fprintf(conn, head, maxBatchBodyBytes, body); err != nil {
+			t.Fatalf("sending %d bytes failed: %v", len(body), err)
+		}
+		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		problem, err := io.ReadAll(response.Body)
+		if err != nil || !bytes.Contains(problem, []byte(problems.Overloaded)) {
+			t.Errorf("after %d bytes, the response is %s with error %v, want overloaded", len(body), problem, err)
+		}
+	}
+}
+
+// slowUpload is a request body that pauses before each read, and a response writer that applies read deadlines to it.
+type slowUpload struct {
+	*httptest.ResponseRecorder
+	body     io.Reader
+	pause    time.Duration
+	onRead   func()
+	deadline time.Time
+}
+
+func (u *slowUpload) SetReadDeadline(at time.Time) error {
+	u.deadline = at
+	return nil
+}
+
+func (u *slowUpload) Read(p []byte) (int, error) {
+	if time.Until(u.deadline) < u.pause {
+		time.Sleep(time.Until(u.deadline))
+		return 0, os.ErrDeadlineExceeded
+	}
+	time.Sleep(u.pause)
+	u.onRead()
+	return u.body.Read(p)
+}
+
+// TestSlowBodyGivesUpItsMemory checks in virtual time when a slow body is interrupted.
+func TestSlowBodyGivesUpItsMemory(t *testing.T) {
+	for _, tc := range []struct {
+		name          string
+		pause         time.Duration
+		hasCompetitor bool
+		want          error
+		wantWithin    time.Duration
+	}{
+		{"slow and alone", time.Second, false, nil, ReadTimeout},
+		{"slow and in the way", time.Second, true, errBodyTooSlow, slowBodyTimeout + time.Second},
+		{"stalled", time.Hour, false, errBodyTooSlow, slowBodyTimeout},
+		{"endless", 4 * time.Second, false, errBodyTooSlow, ReadTimeout},
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			b := budget.New(64 << 20)
+			upload := &slowUpload{body: bytes.NewReader(make([]byte, maxCartBodyBytes)), pause: tc.pause}
+			upload.onRead = func() {
+				if competitor := b.NewClaim(); tc.hasCompetitor {
+					competitor.Resize(1 << 30)
+				}
+			}
+			c := newCall(&portHandler{Config: Config{BodyBudget: b, Metrics: NewMetrics(newRegistry())}})
+			c.route = &endpoint{route: route{acceptsLines: true}}
+			c.w, c.r = upload, httptest.NewRequest("POST", "/", upload)
+			c.r.ContentLength = maxCartBodyBytes
+			c.receiveBody()
+			took := time.Since(c.record.startedAt)
+			if !errors.Is(c.bodyRejection, tc.want) || took > tc.wantWithin {
+				t.Errorf("%s: got %v after %v, want %v within %v", tc.name, c.bodyRejection, took, tc.want, tc.wantWithin)
+			}
+		})
+	}
+}
+
+// TestErrorsDoNotGrowWithTheRequest sends requests whose errors could repeat large parts of them.
+func TestErrorsDoNotGrowWithTheRequest(t *testing.T) {
+	long := strings.Repeat("x", 15_000)
+	var parameters, fields []string
+	for i := range 1000 {
+		parameters = append(parameters, fmt.Sprintf("p%d=1", i))
+		fields = append(fields, fmt.Sprintf(`"f%d":1`, i))
+	}
+	badItem := "{" + strings.Join(fields[:20], ",") + "}"
+	h := newHarness(t)
+	for _, tc := range []struct {
+		name, path, body string
+		maxBytes         int
+	}{
+		{"deep nesting", "/v1/reservations", `{"lines":` + strings.Repeat("[", 60_000), 700},
+		{"long field name", "/v1/reservations", `{"sku":"demo","quantity":1,"` + long + `":1}`, 1000},
+		{"repeated field", "/v1/reservations", `{"` + long + `":1,"` + long + `":1}`, 700},
+		{"long parameter", "/v1/reservations?" + long, reserveOneDemo, 700},
+		{"many parameters", "/v1/reservations?" + strings.Join(parameters, "&"), reserveOneDemo, 4000},
+		{"long path", "/v1/" + long, "", 2500},
+		{"long cell", "/v1/skus/import", "sku,on_hand\nhat," + long + "\n", 5000},
+		{"invalid items", "/v1/reservations/batch", `{"reservations":[` + strings.Repeat(badItem+",", 999) + "1]}", 700_000},
+	} {
+		if a := h.do("POST", tc.path, tc.body); len(a.body) > tc.maxBytes {
+			t.Errorf("%s: the response has %d bytes, want at most %d: %.300s", tc.name, len(a.body), tc.maxBytes, a.body)
+		}
+	}
+}
