@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -58,8 +59,11 @@ Start with --dry-run, which shows how the file is interpreted and what would
 change. The command detects the format and the columns, and you can override each
 choice with a flag. If the file is ambiguous, the command names the flag to set.
 
-A negative quantity creates the SKU with a shortfall. The value false in a column
-named tracked creates a SKU that never sells out.
+If an ignored column could change the stock of new SKUs, the command asks about
+it on a terminal. With --yes and in scripts, it ignores the column and warns.
+
+A negative quantity creates the SKU with a shortfall. A column such as "tracked"
+or "Never out of stock" marks the SKUs that never sell out.
 
 An invalid row is rejected without affecting the other rows. It is safe to repeat
 an import: existing SKUs are not changed unless you pass --existing or --delivery.`,
@@ -79,20 +83,19 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
 	markFlagsDestructive(cmd, "existing")
+	yes := addYesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		im, err := newImporter(cmd)
 		if err == nil {
-			err = im.readFile(args[0])
-		}
-		if err == nil {
-			err = im.dropUnsupportedFields()
+			mayAsk := !*yes && !im.dryRun && args[0] != "-" && isTerminal(cmd.InOrStdin())
+			err = im.loadFile(args[0], mayAsk)
 		}
 		if err != nil {
 			return err
 		}
 		sendErr := im.sendAllRows()
 		s := im.Summary(im.results)
-		s.DryRun = im.flagValueForParameter("dry_run") != ""
+		s.DryRun = im.dryRun
 		s.Plan = im.PlanHash(im.results)
 		if sendErr != nil && im.rowsSent == 0 {
 			return translateError(cmd, "", sendErr)
@@ -111,6 +114,7 @@ type importer struct {
 	*imports.Import
 	cmd      *cobra.Command
 	client   *admin.Client
+	dryRun   bool
 	results  []api.ImportResult // One result for each row of the file.
 	rowsSent int                // The number of rows in completed batches.
 }
@@ -127,6 +131,7 @@ func (im *importer) flagValueForParameter(name string) string {
 
 func newImporter(cmd *cobra.Command) (im *importer, err error) {
 	im = &importer{cmd: cmd}
+	im.dryRun = im.flagValueForParameter("dry_run") != ""
 	for _, flag := range importStringFlagNamesAndHelp {
 		if name, value := flag[0], im.flagValueForParameter(flag[0]); value != "" && input.CheckParameter(name, value, false) != "" {
 			return nil, usageErrorf(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.CheckParameter(name, value, false))
@@ -141,19 +146,39 @@ func newImporter(cmd *cobra.Command) (im *importer, err error) {
 	return im, err
 }
 
-func (im *importer) readFile(name string) error {
-	file := im.cmd.InOrStdin()
-	if name != "-" {
-		opened, err := os.Open(name)
-		if err != nil {
-			return err // The error already names the file.
-		}
-		defer func() { _ = opened.Close() }() // The file was only read.
-		if info, err := opened.Stat(); err == nil && info.IsDir() {
-			return fmt.Errorf("%s is a directory, not a stock file", name)
-		}
-		file = opened
+// loadFile reads the stock file with the given name. If mayAsk is set, it then asks the user about any doubts.
+func (im *importer) loadFile(name string, mayAsk bool) error {
+	if name == "-" {
+		return im.readFile(name, im.cmd.InOrStdin())
 	}
+	opened, err := os.Open(name)
+	if err != nil {
+		return err // The error already names the file.
+	}
+	defer func() { _ = opened.Close() }() // The file was only read.
+	info, err := opened.Stat()
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
+		return fmt.Errorf("%s is a directory, not a stock file", name)
+	}
+	var file io.ReadSeeker = opened
+	if mayAsk && !info.Mode().IsRegular() { // A pipe cannot be read again after an answer.
+		content, err := io.ReadAll(opened)
+		if err != nil {
+			return err
+		}
+		file = bytes.NewReader(content)
+	}
+	if err := im.readFile(name, file); err != nil || !mayAsk {
+		return err
+	}
+	return im.askAboutDoubts(name, file)
+}
+
+// readFile parses a stock file with the current flags, and adapts its rows to the cluster's format.
+func (im *importer) readFile(name string, file io.Reader) error {
 	progressBar := newProgressReader(im.cmd, file)
 	skuExists := func(sku string) bool {
 		_, err := im.client.Do(im.cmd.Context(), admin.Request{Method: http.MethodGet, Path: skuPath(sku, "")})
@@ -170,7 +195,10 @@ func (im *importer) readFile(name string) error {
 		_ = w.Flush() // The error returned below matters more than a write error.
 		return fmt.Errorf("%s %s", name, replaceParametersWithFlags(err.Error()))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return im.dropUnsupportedFields()
 }
 
 // These constants limit the rows that one import request carries. A full batch takes the cluster about a second,
@@ -242,6 +270,9 @@ func (im *importer) sendWithRetries(rows []int) error {
 	for _, name := range imports.Parameters {
 		query[name] = im.flagValueForParameter(name)
 	}
+	if im.dryRun {
+		query["dry_run"] = "true"
+	}
 	for attempt := 1; ; attempt++ {
 		// Date the count at the first attempt. Otherwise, a retry would add back units that have shipped since then.
 		if attempt == 2 && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
@@ -281,6 +312,9 @@ func (im *importer) alreadyExistsAsImported(i int) bool {
 	}
 	// A SKU that was created with negative stock has no units on hand.
 	sameStock := row.InitialOrRestockUnits != nil && r.Before == max(0, *row.InitialOrRestockUnits)
+	if row.Untracked {
+		sameStock = r.Warning == nil // A SKU that is tracked has a warning.
+	}
 	return sameStock && r.Rules == "" && r.Paused == im.CreatePaused
 }
 

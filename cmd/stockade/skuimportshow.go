@@ -67,11 +67,15 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	if s.DryRun {
 		fmt.Fprintf(w, "Dry run: nothing was changed. The import would have this result:\n")
 	}
+	created := "created, with " + formatCountWithNoun(s.Units, "unit")
+	if s.Short > 0 {
+		created += " and a shortfall of " + formatCountWithNoun(s.Short, "unit")
+	}
 	for _, line := range []struct {
 		n    int
 		what string
 	}{
-		{s.Created, "created, with " + formatCountWithNoun(s.Units, "unit")}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
+		{s.Created, created}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
 		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + formatSaleOpeningRange(s)},
 		{s.Changed, "changed"}, {s.Same, "already up to date"}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
 	} {
@@ -90,6 +94,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 		}
 		fmt.Fprintf(w, "\n%s %s: %s\n", lines, r.Lines, replaceParametersWithFlags(r.Detail))
 	}
+	showImportWarnings(w, s.Warnings)
 	fmt.Fprintln(w)
 	showFileInterpretation(w, &s.Reading, s.DryRun)
 	if len(s.Sheets) > 0 {
@@ -97,6 +102,15 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	}
 	if len(s.Similar) > 0 {
 		fmt.Fprintf(w, "These SKUs differ only by case: %s\n", strings.Join(s.Similar, ", "))
+	}
+}
+
+func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {
+	if len(warnings) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "Warning: %s\n", replaceParametersWithFlags(warning.Detail))
 	}
 }
 
@@ -113,7 +127,11 @@ func showImportSamples(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintln(w, "\nNEW SKU\tUNITS\tSAMPLE\tNAME\tPOLICY")
 	}
 	for _, n := range s.New {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", n.SKU, n.Units, strings.Replace(n.Why, "strangest", "unusual name", 1), n.Name, formatPolicyPatch(n.Rules))
+		units := strconv.FormatInt(n.Units, 10)
+		if n.Units < 0 {
+			units = fmt.Sprintf("0 (shortfall %d)", -n.Units)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", n.SKU, units, strings.Replace(n.Why, "strangest", "unusual name", 1), n.Name, formatPolicyPatch(n.Rules))
 	}
 	if len(s.Changes) > 0 {
 		fmt.Fprintln(w)
@@ -150,7 +168,7 @@ func showFileInterpretation(w io.Writer, r *api.ImportReading, verbose bool) {
 		fmt.Fprintf(w, "Ignored columns (use --columns to map them): %s\n", strings.Join(ignored, ", "))
 	}
 	for _, p := range r.Parts {
-		if verbose && !p.Asked && p.Value != "" {
+		if verbose && !p.Asked && !p.Doubtful && p.Value != "" {
 			fmt.Fprintf(w, "Read with %s: %s\n", formatParameterAsFlag(p.Parameter, p.Value), p.Reason)
 		}
 	}
@@ -158,7 +176,10 @@ func showFileInterpretation(w io.Writer, r *api.ImportReading, verbose bool) {
 		if p.Asked {
 			fmt.Fprintf(w, "Set --%s: %s\n", strings.ReplaceAll(p.Parameter, "_", "-"), p.Reason)
 		}
-		for i := 0; i < len(p.Options) && p.Asked; i++ {
+		if p.Doubtful && verbose {
+			fmt.Fprintf(w, "Check --%s: %s\n", p.Parameter, p.Reason)
+		}
+		for i := 0; i < len(p.Options) && (p.Asked || (p.Doubtful && verbose)); i++ {
 			fmt.Fprintf(w, "  %s\t%s\n", formatParameterAsFlag(p.Parameter, p.Options[i].Value), p.Options[i].Result)
 		}
 	}

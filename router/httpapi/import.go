@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"errors"
-	"io"
 	"mime"
 	"net/http"
 	"slices"
@@ -66,10 +65,6 @@ func readImportRequest(c *call) (*imports.Import, error) {
 	im.Router = c.Router
 	im.RequireFormat3SKUNames = c.decoder.RequireFormat3SKUNames
 	c.fieldErrors = append(c.fieldErrors, conflicts...)
-	c.r.Body = struct {
-		io.Reader
-		io.Closer
-	}{uploadReader{c.r.Body, http.NewResponseController(c.w)}, c.r.Body}
 	value, _ := c.singleHeader(headerContentType)
 	// Any media type is accepted, because the file format is detected from the content.
 	mediaType, params, _ := mime.ParseMediaType(value)
@@ -110,9 +105,7 @@ type importAuditDetail struct {
 func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importAuditDetail {
 	l := &importAuditDetail{Created: s.Created, Changed: s.Changed, Rejected: s.Refused, RestockReference: im.RestockReference}
 	for i := range results {
-		if o := results[i].Outcome; o == api.ImportCreated || o == api.ImportChanged {
-			l.add(results[i].SKU)
-		}
+		l.addImportResult(&results[i])
 	}
 	return l
 }

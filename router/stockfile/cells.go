@@ -1,20 +1,31 @@
 package stockfile
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 )
 
-var (
-	// trueWords and falseWords match the ways in which spreadsheets and people write yes and no.
-	trueWords  = regexp.MustCompile(`(?i)^(true|1|yes|y|wahr|ja|vrai|oui|verdadero|s[ií]|vero|waar|x|on|✓|✔|☑)$`)
-	falseWords = regexp.MustCompile(`(?i)^(false|0|no|n|falsch|nein|faux|non|falso|onwaar|nee|off|✗|✘|☐)$`)
-)
+// booleanWords maps the ways in which spreadsheets and people write yes and no to their values.
+var booleanWords = func() map[string]bool {
+	words := make(map[string]bool)
+	for _, word := range strings.Fields("true 1 yes y wahr ja vrai oui verdadero si sí vero waar x on ✓ ✔ ☑") {
+		words[word] = true
+	}
+	for _, word := range strings.Fields("false 0 no n falsch nein faux non falso onwaar nee off ✗ ✘ ☐") {
+		words[word] = false
+	}
+	return words
+}()
 
-func isBoolean(cell string) bool { return trueWords.MatchString(cell) || falseWords.MatchString(cell) }
+func isBoolean(cell string) bool {
+	_, found := booleanWords[strings.ToLower(cell)]
+	return found
+}
+
+func isTrue(cell string) bool  { return booleanWords[strings.ToLower(cell)] }
+func isFalse(cell string) bool { return isBoolean(cell) && !isTrue(cell) }
 
 // cellAt returns a cell of a row, or an empty string if the index is out of range.
 func cellAt(cells []string, index int) string {
@@ -34,9 +45,10 @@ func trimSpaceAndTextMarker(cell string) string {
 	return trimSpace(strings.TrimPrefix(cell, "'"))
 }
 
-// trimSpace removes leading and trailing spaces, including non-breaking and zero-width ones, and direction marks.
+// trimSpace removes leading and trailing spaces, including non-breaking and zero-width ones, line breaks and
+// direction marks.
 func trimSpace(s string) string {
-	return strings.Trim(s, " \t\n\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
+	return strings.Trim(s, " \t\n\r\v\f\u0085\u2028\u2029\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
 }
 
 // removeInvisible deletes soft hyphens, zero-width spaces and direction marks, and replaces all other kinds of spaces
@@ -62,6 +74,23 @@ func normalizeForMatching(text string) string {
 		}
 		return -1
 	}, norm.NFKD.String(text))
+}
+
+// headingWords returns the normalized words of a heading, separated by spaces. It also splits words such as unitPrice.
+func headingWords(heading string) string {
+	var spaced strings.Builder
+	previous := ' '
+	for _, r := range heading {
+		isSeparator := !unicode.IsLetter(r) && !unicode.IsMark(r)
+		if isSeparator || (unicode.IsUpper(r) && unicode.IsLower(previous)) {
+			spaced.WriteByte(' ')
+		}
+		if !isSeparator {
+			spaced.WriteString(normalizeForMatching(string(r)))
+		}
+		previous = r
+	}
+	return strings.Join(strings.Fields(spaced.String()), " ")
 }
 
 // abbreviate returns the text on one line. Longer text is truncated to maxBytes, and gets an ellipsis.

@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"stockade/router/api"
@@ -44,13 +45,12 @@ func (t *table) checkMappingAgainstCells() error {
 	t.unmapColumns(func(c *column) bool {
 		return c.headingMatchRank <= rankWithoutFillers && c.isQuantityWithOnlyBooleans()
 	})
-	stock := cmp.Or(t.columnFor("on_hand"), t.columnFor("stock"))
-	available := t.columnFor("available")
-	if err := t.unmapAvailableIfBoolean(available, stock); err != nil {
+	if err := t.unmapAvailableFlags(); err != nil {
 		return err
 	}
-	hasAvailable := available != nil && available.isMapped()
-	t.unmapUnneededColumns(stock, hasAvailable)
+	hasAvailable := t.columnFor("available") != nil
+	t.unmapUnneededColumns(hasAvailable)
+	t.unmapRedundantColumns(hasAvailable)
 	if err := t.checkDuplicateColumns(hasAvailable); err != nil {
 		return err
 	}
@@ -62,11 +62,38 @@ func (t *table) checkMappingAgainstCells() error {
 	return nil
 }
 
+// unmapAvailableFlags unmaps the "available" columns that contain yes/no flags. It compares them with the stock column
+// or, if there is none, with an "available" column that contains quantities.
+func (t *table) unmapAvailableFlags() error {
+	available := filter(t.columns, func(c *column) bool { return c.Field == "available" })
+	reference := t.stockColumn()
+	for _, c := range available {
+		if reference == nil && c.anyCell(isNumber) && !c.isQuantityWithOnlyBooleans() {
+			reference = c
+		}
+	}
+	for _, c := range available {
+		if err := t.unmapAvailableIfBoolean(c, reference); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stockColumn returns the column with all units in stock, or nil if there is none.
+func (t *table) stockColumn() *column { return cmp.Or(t.columnFor("on_hand"), t.columnFor("stock")) }
+
+// stockIncludesDeductions reports whether the file has a stock column that may include reserved and unsellable units. A
+// column with a heading such as "Available" does not, even if it is mapped to on_hand.
+func (t *table) stockIncludesDeductions() bool {
+	stock := t.stockColumn()
+	return stock != nil && fieldsByHeading[normalizeForMatching(stock.Heading)] != "available"
+}
+
 // unmapAvailableIfBoolean unmaps an "available" column that contains yes/no flags rather than quantities. It decides by
-// comparing it with the stock column. Either column may be nil. It returns an error if the cells allow both
-// interpretations.
+// comparing it with the stock column, which may be nil. It returns an error if the cells allow both interpretations.
 func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
-	if available == nil || stock == nil || available.headingMatchRank == rankUserMapped || t.isStockadeFormat {
+	if stock == nil || available.headingMatchRank == rankUserMapped || t.isStockadeFormat {
 		return nil
 	}
 	if !available.isQuantityWithOnlyBooleans() || stock.isQuantityWithOnlyBooleans() {
@@ -91,16 +118,18 @@ func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 		available.Field = ""
 	case !hasReserved:
 		reason := "has only 0 and 1 in the column " + quoteCell(available.Heading) + ", which could be quantities or yes/no flags"
-		return t.reportColumnsError(reason, t.columnsOption(available), api.ImportOption{Value: "available=", Result: stock.Example})
+		asFlags := api.ImportOption{Value: "available=", Result: stock.Example}
+		if stock.Field == "available" {
+			asFlags = t.columnsOption(stock)
+		}
+		return t.reportColumnsError(reason, t.columnsOption(available), asFlags)
 	}
 	return nil
 }
 
 // unmapUnneededColumns unmaps the optional columns that add no information, or that only seemed to match their field.
-// The stock column may be nil.
-func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
-	// A column with a heading such as "Available" already excludes the deductions, even if it is mapped to on_hand.
-	needsDeductions := stock != nil && fieldsByHeading[normalizeForMatching(stock.Heading)] != "available"
+func (t *table) unmapUnneededColumns(hasAvailable bool) {
+	needsDeductions := t.stockIncludesDeductions()
 	t.unmapColumns(func(c *column) bool {
 		switch c.Field {
 		case "condition":
@@ -110,8 +139,8 @@ func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
 			return !distinguishesRows && t.ExplicitParameters["skip"] == ""
 		case "sale_starts_at": // The heading "Start" counts only if a cell has a time of day.
 			return c.headingMatchRank == rankPattern && !c.anyCell(func(cell string) bool { return strings.Contains(cell, ":") })
-		case "tracked": // A wrong match would create SKUs that never sell out, so the heading must be exact.
-			return c.headingMatchRank < rankKnownHeading || !c.anyCell(isBoolean)
+		case "tracked", "untracked": // A wrong match would create SKUs that never sell out, so the heading must be exact.
+			return c.headingMatchRank < rankKnownHeading || (strings.EqualFold(c.Heading, c.Field) && !c.anyCell(isBoolean))
 		case "reserved":
 			return !needsDeductions || hasAvailable || !c.anyCell(isNumber)
 		case "unsellable":
@@ -123,14 +152,40 @@ func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
 	})
 }
 
-// checkDuplicateColumns returns an error if several columns could supply the same field. Without an "available"
-// column, the fields on_hand and stock count as the same field.
+// unmapRedundantColumns unmaps the columns that compete with another column, if the choice between them cannot change
+// the result.
+func (t *table) unmapRedundantColumns(hasAvailable bool) {
+	for _, c := range t.mappedColumns() {
+		for _, other := range t.candidatesFor(c, hasAvailable) {
+			if other == c || !c.isMapped() || !other.isMapped() || other.headingMatchRank == rankUserMapped {
+				continue
+			}
+			isFilled := func(cell string) bool { return cell != "" }
+			isEmptyAlternative := c.anyCell(isFilled) && !other.anyCell(isFilled)
+			isUnused := hasAvailable && other.Field == "stock"
+			// Equal quantities below one heading may be those of two locations, which could also be added up.
+			mayBeLocations := c.isQuantity() && (t.hasSubheadings || c.Heading == other.Heading) && c.Field != "available"
+			isCopy := slices.Equal(c.cells, other.cells) && !mayBeLocations
+			if isEmptyAlternative || isUnused || isCopy {
+				other.Field = ""
+			}
+		}
+	}
+}
+
+// candidatesFor returns the columns that could supply the field of a column. Without an "available" column, the fields
+// on_hand and stock count as the same field.
+func (t *table) candidatesFor(c *column, hasAvailable bool) []*column {
+	return filter(t.mappedColumns(), func(other *column) bool {
+		competesForOnHand := !hasAvailable && c.Field == "on_hand" && other.Field == "stock"
+		return !other.mayShareField() && (other.Field == c.Field || competesForOnHand)
+	})
+}
+
+// checkDuplicateColumns returns an error if several columns could supply the same field.
 func (t *table) checkDuplicateColumns(hasAvailable bool) error {
 	for _, c := range t.mappedColumns() {
-		candidates := filter(t.columns, func(other *column) bool {
-			competesForOnHand := !hasAvailable && c.Field == "on_hand" && other.Field == "stock"
-			return !other.mayShareField() && (other.Field == c.Field || competesForOnHand)
-		})
+		candidates := t.candidatesFor(c, hasAvailable)
 		if len(candidates) <= 1 {
 			continue
 		}
@@ -154,14 +209,24 @@ func (t *table) columnsOption(columns ...*column) api.ImportOption {
 		if field == "stock" {
 			field = "on_hand"
 		}
-		name := c.displayName()
-		if len(t.columnsNamed(c.Heading)) > 1 {
-			name = c.positionLabel()
+		mappings = append(mappings, field+"="+t.uniqueName(c))
+		example := c.Example
+		if c.caption != "" {
+			example += " (" + c.caption + ")"
 		}
-		mappings = append(mappings, field+"="+name)
-		examples = append(examples, c.Example)
+		examples = append(examples, example)
 	}
 	return api.ImportOption{Value: strings.Join(mappings, ","), Result: strings.Join(examples, " + ")}
+}
+
+// formatColumnsAdvice returns the end of a message that asks the user to add one of the options to the columns parameter.
+func (t *table) formatColumnsAdvice(options []api.ImportOption) string {
+	var complete []api.ImportOption
+	for _, option := range options {
+		value := strings.TrimPrefix(t.ExplicitParameters["columns"]+","+option.Value, ",")
+		complete = append(complete, api.ImportOption{Value: value})
+	}
+	return formatParameterAdvice("columns", complete)
 }
 
 // reportColumnsError marks the columns parameter as ambiguous, and returns an error that asks the user to set it. A

@@ -14,7 +14,7 @@ func ParseColumns(text string) (mappings [][2]string) {
 	for item := range strings.SplitSeq(text, ",") {
 		field, heading, found := strings.Cut(item, "=")
 		switch {
-		case found && fieldKinds[field] != kindNone:
+		case found && (fieldKinds[field] != kindNone || field == ignoreField):
 			mappings = append(mappings, [2]string{field, heading})
 		case mappings == nil:
 			return nil
@@ -44,11 +44,14 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 		}
 		// The caller has chosen another column for this field, or none.
 		replacesQuantity := t.isMainQuantityField(mappedField) && t.isMainQuantityField(field) && name != ""
-		if ordinal != "" && (mappedField == field || replacesQuantity) {
+		replacesTracking := isTrackingField(mappedField) && isTrackingField(field)
+		if ordinal != "" && (mappedField == field || replacesQuantity || replacesTracking) {
 			field = ""
 		}
 	}
 	switch {
+	case field == ignoreField:
+		return "", rank
 	case t.IsRestock && t.isMainQuantityField(field):
 		return "stock", rank
 	case t.IsRestock && field == "reserved":
@@ -56,6 +59,8 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 	}
 	return field, rank
 }
+
+func isTrackingField(field string) bool { return field == "tracked" || field == "untracked" }
 
 // isMainQuantityField reports whether the field competes with on_hand for the role of the row's quantity.
 func (t *table) isMainQuantityField(field string) bool {
@@ -79,10 +84,11 @@ func (t *table) mapColumns(headings, subheadings []string) {
 		c := &column{ImportColumn: api.ImportColumn{Heading: abbreviate(candidates[0], maxHeadingBytes)}, index: i}
 		for _, candidate := range candidates {
 			c.Field, c.headingMatchRank = t.fieldForColumn(candidate, c.positionLabel())
-			if c.isMapped() {
+			if c.isMapped() || c.headingMatchRank == rankUserMapped {
 				break
 			}
 		}
+		c.identifiesItem = c.Field == "name" || itemHeading.MatchString(normalizeForMatching(c.Heading))
 		t.columns[i] = c
 		bestRank[c.Field] = max(bestRank[c.Field], c.headingMatchRank)
 	}

@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,13 @@ type column struct {
 	// sampleNumber is one of the numbers in an unmapped column, preferably one with a point or a comma. It is empty if
 	// the column has no numbers.
 	sampleNumber string
+
+	caption        string        // Text above the heading that shows that a quantity column may not contain stock.
+	identifiesItem bool          // Rows with different cells in this column describe different items.
+	watched        *columnValues // The values of an unknown column, or nil if they cannot matter.
+
+	// cancelsUntrackedMark reports whether a cell overrides the tracking column. It is nil for most columns.
+	cancelsUntrackedMark func(cell string) bool
 }
 
 func (c *column) isMapped() bool        { return c.Field != "" }
@@ -40,10 +48,13 @@ func (c *column) apiField() string {
 }
 
 // mayShareField reports whether other columns can have the same field without making the file ambiguous. This is true
-// of labels, deductions, and quantities that the caller has mapped explicitly.
+// of labels, deductions, tracking marks, and quantities that the caller has mapped explicitly.
 func (c *column) mayShareField() bool {
 	kind := fieldKinds[c.Field]
-	return kind == kindLocationOrCondition || kind == kindDeduction || (kind == kindQuantity && c.headingMatchRank == rankUserMapped)
+	if kind == kindQuantity {
+		return c.headingMatchRank == rankUserMapped
+	}
+	return kind == kindLocationOrCondition || kind == kindDeduction || (isTrackingField(c.Field) && c.Heading != "tracked")
 }
 
 // anyCell reports whether match returns true for any cell that is not empty.
@@ -82,6 +93,17 @@ func (t *table) columnFor(field string) *column {
 // columnsNamed returns the columns that a name refers to. The name is a heading, or an ordinal such as "#3".
 func (t *table) columnsNamed(name string) []*column {
 	return filter(t.columns, func(c *column) bool { return refersToColumn(name, c.Heading, c.positionLabel()) })
+}
+
+// unsafeInAdvice matches headings that cannot be a part of the columns parameter in a message.
+var unsafeInAdvice = regexp.MustCompile(`=|\. | or |…$`)
+
+// uniqueName returns a name that refers to only this column in the columns parameter.
+func (t *table) uniqueName(c *column) string {
+	if len(t.columnsNamed(c.Heading)) != 1 || unsafeInAdvice.MatchString(c.Heading) {
+		return c.positionLabel()
+	}
+	return c.Heading
 }
 
 // refersToColumn reports whether a name in the columns parameter matches a column's heading or ordinal.

@@ -21,7 +21,7 @@ const (
 )
 
 // convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It
-// then skips the rows that are not sellable stock, and merges the rows of each SKU.
+// then skips the rows that are not sellable stock, checks the rows against each other, and merges those of each SKU.
 func (t *table) convertRows() error {
 	if len(t.Rows) == 0 {
 		return errorf("has no rows below the heading row")
@@ -40,7 +40,8 @@ func (t *table) convertRows() error {
 	t.resolveNotation(decimalNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
 	t.resolveNotation(dateNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field] == kindTime }))
 
-	mapped := t.mappedColumns()
+	t.readTrackingMarks()
+	mapped := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	for i, r := range t.Rows {
 		t.convertRow(r, i, mapped)
 		if encodingIsAmbiguous && !isASCII(r.SKU) {
@@ -52,7 +53,10 @@ func (t *table) convertRows() error {
 	if !t.isJSON && len(t.Rows) > 1 {
 		t.skipTotalRows()
 	}
+	t.holdBackRows()
+	t.findDoubts()
 	err := t.mergeRows()
+	t.resolveTracking()
 	for _, r := range t.Rows {
 		r.addMetadataToFieldsJSON()
 		if r.InitialOrRestockUnits == nil && r.SetsTracked(false) { // An untracked SKU needs no quantity.
@@ -73,11 +77,13 @@ func (t *table) convertRows() error {
 // cleanCells converts all stored cells to UTF-8, and removes surrounding spaces and text markers. It records which SKUs
 // had a text marker.
 func (t *table) cleanCells(skuColumn *column) {
+	// JSON and the workbooks that Stockade exports store text as it is, so an apostrophe is a part of the text.
+	hasTextMarkers := !t.isJSON && (t.separator != "" || !t.isStockadeFormat)
 	for _, c := range t.columns {
 		for i, raw := range c.cells {
 			trimmed := trimSpace(toUTF8(t.guessedEncoding, raw))
 			cleaned := trimmed
-			if !t.isJSON {
+			if hasTextMarkers {
 				cleaned = trimSpaceAndTextMarker(trimmed)
 			}
 			c.cells[i] = cleaned
@@ -105,6 +111,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "sku":
 			r.SKU = norm.NFC.String(removeInvisible(cell))
 			problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsMarkedAsText))
+		case c.isQuantity() && unlimitedQuantity.MatchString(cell) && !t.IsRestock:
+			problem = ""
+			r.markUntracked(c)
 		case problem != "": // It is reported below.
 		case fieldKinds[c.Field] == kindLocationOrCondition:
 			r.labels = append(r.labels, cell)
@@ -123,6 +132,11 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
 			_ = r.ExportedAt.UnmarshalText([]byte(cell))
+		case c.Field == "exported_available":
+			if exported, problem := t.parseInteger(cell); problem == "" {
+				number, _ = strconv.ParseInt(exported, 10, 64)
+				quantities[c.Field] = &number
+			}
 		case c.apiField() == "on_hand" || c.Field == "booked":
 			quantities[c.Field] = addOptional(quantities[c.Field], &number)
 		default:
@@ -131,6 +145,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 				r.safetyStock = number
 			}
 		}
+		r.hasInvalidQuantity = r.hasInvalidQuantity || (problem != "" && c.isQuantity())
 		switch {
 		case problem == "":
 		case c.isQuantity() && normalizeForMatching(cell) == "notstocked": // Shopify writes this instead of a quantity.
@@ -152,6 +167,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 	r.table = t
 	r.PolicyFieldsJSON = strings.Join(members, "")
 	r.setQuantities(quantities)
+	r.AvailableWasEdited = !t.isJSON && availableWasEdited(quantities)
 }
 
 // cellToJSON converts a cell that is not empty to the JSON value of its field, or describes why the cell is invalid.
@@ -170,7 +186,7 @@ func (t *table) cellToJSON(field, cell string) (value, problem string) {
 		if !isBoolean(cell) {
 			problem = "but must be true or false"
 		}
-		return strconv.FormatBool(trueWords.MatchString(cell)), problem
+		return strconv.FormatBool(isTrue(cell)), problem
 	case kind == kindTime:
 		value, problem = t.parseTime(cell, field)
 		return quoteJSON(value), problem
@@ -202,6 +218,17 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 		r.Counted = onHand
 		r.CountedFromOnHandColumn = true
 	}
+}
+
+// availableWasEdited reports whether the available units of an exported row differ from those that were exported. The
+// exports of earlier releases do not record those, so an edit shows only if more units are available than on hand.
+func availableWasEdited(quantities map[string]*int64) bool {
+	available := quantities["available"]
+	onHand := quantities["on_hand"]
+	if exported := quantities["exported_available"]; available != nil && exported != nil {
+		return *available != *exported
+	}
+	return available != nil && onHand != nil && quantities["booked"] != nil && *available > *onHand
 }
 
 // deduct subtracts the absolute value of deduction from units, down to zero at most. It returns units unchanged if

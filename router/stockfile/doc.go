@@ -6,14 +6,24 @@
 // caller can override each part with the parameter of the same name. If a file can be read in two ways, the part is
 // marked as ambiguous, and the rows that depend on it are rejected until the caller sets the parameter.
 //
+// Three rules decide what happens to a file that is unclear:
+//
+//   - A SKU is imported completely or not at all (holdback.go, merge.go).
+//   - Nothing that could change a quantity is guessed. If the file shows that the plain reading is wrong, the rows are
+//     rejected (holdback.go, captions.go, totals.go). If it only suggests so, the rows stay valid, and the file gets a
+//     Doubt, which becomes a question for a person and a warning for a script (unknown_columns.go, doubts.go).
+//   - A question is asked only if its answers give different results.
+//
 // Read works in these steps:
 //
-//  1. Decode the bytes (encoding.go), and split them into rows of cells (text.go, json.go, workbook.go).
+//  1. Decode the bytes (encoding.go), and split them into rows of cells (text.go, json.go, workbook.go,
+//     sheet.go, sheet_xml.go).
 //  2. Find the heading row (heading_row.go), and map each heading to a field (headings.go, column_mapping.go).
 //  3. Keep the cells of the mapped columns (table.go), and check the mapping against them (column_checks.go).
 //  4. Detect how numbers and dates are written (notation.go), and convert the cells (convert.go, numbers.go, dates.go,
 //     sku_cells.go).
-//  5. Skip the rows that are not sellable stock (skip.go, totals.go), and merge the rows of each SKU (merge.go).
+//  5. Skip the rows that are not sellable stock (skip.go, totals.go), and apply the rules above.
+//  6. Merge the rows of each SKU (merge.go), and find the items that never sell out (tracking.go).
 //
 // Inside the package, a result named problem is a part of an error message for the user. It continues a sentence such
 // as `is "12x", …`, and is empty if there is no error.

@@ -25,6 +25,8 @@ func (k fieldKind) isNumeric() bool {
 //   - was: the quantity on hand before the count
 //   - unsellable: damaged or blocked units
 //   - place and condition: the location and the state of the row's units
+//   - untracked: a yes/no column in which yes marks the items that never sell out
+//   - exported_available: the value of the column "available" before anyone edited an export
 var fieldsByKind = map[fieldKind][]string{
 	kindQuantity:  {"on_hand", "available", "stock", "counted", "was"},
 	kindDeduction: {"reserved", "unsellable"},
@@ -32,12 +34,15 @@ var fieldsByKind = map[fieldKind][]string{
 		"booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer",
 		"default_ttl_seconds", "max_ttl_seconds", "max_hold_seconds",
 	},
-	kindText:                {"sku", "name", "limit_group", "late_confirm", "exported_at"},
+	kindText:                {"sku", "name", "limit_group", "late_confirm", "exported_at", "exported_available"},
 	kindLocationOrCondition: {"place", "condition"},
-	kindBoolean:             {"watch", "require_token", "buyer_required", "tracked"},
+	kindBoolean:             {"watch", "require_token", "buyer_required", "tracked", "untracked"},
 	kindTime:                {"sale_starts_at", "sale_ends_at", "expected_at", "counted_at"},
 	kindJSON:                {"components", "metadata"},
 }
+
+// ignoreField is the field with which the columns parameter states that a column is irrelevant.
+const ignoreField = "ignore"
 
 // fieldKinds maps each field to its kind.
 var fieldKinds = func() map[string]fieldKind {

@@ -10,6 +10,8 @@ const (
 	maxRowsAboveHeadings = 50
 	// maxHeadingBytes is the length of the longest cell that is considered as a heading.
 	maxHeadingBytes = 100
+	// recognizedHeadingScore is what each recognized heading adds to the score of a row that has a SKU heading.
+	recognizedHeadingScore = 1000
 )
 
 // readFirstRows returns the cleaned cells of the rows that may contain the headings.
@@ -58,7 +60,7 @@ func (t *table) headingScore(cells []string) int {
 	}
 	switch {
 	case hasSKU && len(cells) > 1:
-		return len(cells) + 1000*recognized
+		return len(cells) + recognizedHeadingScore*recognized
 	case slices.ContainsFunc(cells, isNumber):
 		return min(len(cells), 2) - 1
 	}
@@ -83,6 +85,11 @@ func (t *table) readHeadings(first [][]string) error {
 	if line < len(first) && t.isSubheadingRow(first[line]) {
 		t.mapColumns(headings, first[line])
 		t.lastHeadingLine++
+		t.hasSubheadings = true
+		t.findCaptionsInHeadings()
+	}
+	if line > 1 {
+		t.findCaptions(first[line-2])
 	}
 	return nil
 }

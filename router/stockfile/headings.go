@@ -134,6 +134,10 @@ func matchHeading(heading string) (field string, rank int) {
 		return "sku", rankKnownSKUPhrase
 	case field != "":
 		return field, rankKnownHeading
+	case trackedHeading.MatchString(whole):
+		return "tracked", rankKnownHeading
+	case untrackedHeading.MatchString(whole):
+		return "untracked", rankKnownHeading
 	}
 
 	words = slices.DeleteFunc(words, func(word string) bool { return slices.Contains(fillerWords, normalizeForMatching(word)) })

@@ -11,7 +11,7 @@ import (
 )
 
 // mergeRows combines the rows of each SKU into the first one. If several rows of a SKU have a quantity, they are
-// rejected unless the rows parameter or the locations parameter says how to combine them.
+// rejected unless the rows parameter or the locations parameter says how to combine them, or all ways agree.
 func (t *table) mergeRows() error {
 	rowsBySKU := make(map[string][]*Row, len(t.Rows))
 	for _, r := range t.Rows {
@@ -21,12 +21,19 @@ func (t *table) mergeRows() error {
 	}
 	var options []api.ImportOption // The effect of each value of the rows parameter on an example SKU.
 	anyRejected := false
+	spansLocations := false // The units of some SKU are at several locations.
 	for _, first := range t.Rows {
 		rows := rowsBySKU[first.SKU]
 		if len(rows) < 2 || rows[0] != first {
 			continue
 		}
 		withQuantity := filter(rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil })
+		if len(withQuantity) > 1 && !slices.ContainsFunc(withQuantity[1:], (*Row).mayHaveUnits) {
+			withQuantity = withQuantity[:1] // The sum equals the first quantity.
+		}
+		for _, r := range withQuantity {
+			spansLocations = spansLocations || r.location != withQuantity[0].location
+		}
 		problem := t.checkMergeable(withQuantity)
 		// The example is the first SKU that is rejected, or else the first SKU with several quantities.
 		if (len(withQuantity) > 1 && options == nil) || (problem != "" && !anyRejected) {
@@ -43,7 +50,7 @@ func (t *table) mergeRows() error {
 			first.mergeFrom(r, t.ExplicitParameters["rows"] == "first")
 		}
 	}
-	if err := t.resolveRowsParameter(options, anyRejected); err != nil {
+	if err := t.resolveRowsParameter(options, anyRejected, spansLocations); err != nil {
 		return err
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
@@ -63,27 +70,21 @@ func rowsParameterOptions(rows []*Row) []api.ImportOption {
 	}
 }
 
-// resolveRowsParameter adds the rows parameter to File.Reading, if a SKU has several quantities or the file has
-// locations. It returns an error for a file with locations unless the caller has said how to treat them, because a file
-// that omits a location would understate the stock.
-func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected bool) error {
-	const allLocations = "the file includes all locations"
-	hasLocations := slices.ContainsFunc(t.Rows, func(r *Row) bool { return r.location != "" })
-	if options == nil && !hasLocations {
+// resolveRowsParameter adds the rows parameter to File.Reading, if a SKU has several quantities. If they are at
+// different locations, it returns an error unless the caller has said how to treat them, because the other SKUs of a
+// file that omits a location would have too little stock.
+func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected, spansLocations bool) error {
+	if options == nil {
 		return nil
 	}
 	detected, reason := "", "a SKU appears in more than one row"
-	if options == nil {
-		options = []api.ImportOption{{Value: "add", Result: allLocations}}
-		reason = "a SKU may have stock at locations that are not in the file"
-	}
 	if t.ExplicitParameters["locations"] != "" && !anyRejected {
-		detected, reason = "add", allLocations
+		detected, reason = "add", "the file includes all locations"
 	}
 	t.resolveAndRecordParameter("rows", detected, reason, options...)
-	if hasLocations && t.ExplicitParameters["rows"] == "" && t.ExplicitParameters["locations"] == "" {
+	if spansLocations && t.ExplicitParameters["rows"] == "" && t.ExplicitParameters["locations"] == "" {
 		return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
-			"the quantities can be added up: specify locations=all", t.columnFor("place").displayName())
+			"the quantities can be added up: specify rows=add", t.columnFor("place").displayName())
 	}
 	return nil
 }
@@ -116,6 +117,10 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
 	}
+	r.trackingMarks |= other.trackingMarks
+	r.trackingColumn = cmp.Or(r.trackingColumn, other.trackingColumn)
+	r.AvailableWasEdited = r.AvailableWasEdited || other.AvailableWasEdited
+	r.NewSKUWarnings = append(r.NewSKUWarnings, other.NewSKUWarnings...)
 	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.
 		r.Counted = addOptional(cmp.Or(r.Counted, r.previousOnHand), cmp.Or(other.Counted, other.previousOnHand))
 	}

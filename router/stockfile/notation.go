@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -74,6 +75,8 @@ func (t *table) resolveNotation(n notation, columns []*column) {
 		format, reason = n.secondFormat, onlyValidFormat
 	case n.parameter == decimalNotation.parameter && !evidence.ambiguousHasPoint:
 		format, reason = t.guessDecimalMark(columns, evidence.ambiguousHasFraction)
+	case n.parameter == decimalNotation.parameter && t.pricesShowDecimalComma(columns):
+		format, reason = n.secondFormat, "other columns have numbers with a decimal comma"
 	}
 	if format == "" {
 		reason = example + " is ambiguous, and no other cell shows the format"
@@ -87,10 +90,7 @@ func (t *table) resolveNotation(n notation, columns []*column) {
 // hasFraction says that a decimal comma would make some number fractional. The mark is empty if the file stays
 // ambiguous.
 func (t *table) guessDecimalMark(columns []*column, hasFraction bool) (mark, reason string) {
-	// A program that writes three decimals writes them in every number, so a plain 15 suggests thousands separators.
-	hasSmallIntegers := slices.ContainsFunc(columns, func(c *column) bool {
-		return c.isQuantity() && c.anyCell(integerBelowThousand.MatchString)
-	})
+	hasSmallIntegers := haveSmallIntegers(columns)
 	if t.separator == "semicolon" {
 		if !hasSmallIntegers && t.unmappedColumnsAllow("comma") {
 			return "comma", "the columns are separated by semicolons"
@@ -102,6 +102,24 @@ func (t *table) guessDecimalMark(columns []*column, hasFraction bool) (mark, rea
 		return "point", "commas appear only in numbers with four or more digits"
 	}
 	return "", ""
+}
+
+// haveSmallIntegers reports whether a quantity is written like 15. A program that writes three decimals writes them in
+// every number, so such a quantity suggests that 12,000 and 12.000 have thousands separators.
+func haveSmallIntegers(columns []*column) bool {
+	return slices.ContainsFunc(columns, func(c *column) bool {
+		return c.isQuantity() && c.anyCell(integerBelowThousand.MatchString)
+	})
+}
+
+// commaPrice matches a number with a decimal comma and two decimals.
+var commaPrice = regexp.MustCompile(`^[\d. ]+,\d\d$`)
+
+// pricesShowDecimalComma reports whether a quantity such as 1.200 has a thousands separator, because an unmapped column
+// has a number such as 24,50 and nothing suggests otherwise.
+func (t *table) pricesShowDecimalComma(columns []*column) bool {
+	hasCommaPrice := slices.ContainsFunc(t.columns, func(c *column) bool { return commaPrice.MatchString(c.sampleNumber) })
+	return hasCommaPrice && t.unmappedColumnsAllow("comma") && haveSmallIntegers(columns)
 }
 
 // unmappedColumnsAllow reports whether the sample numbers of all unmapped columns, such as prices, are valid with the

@@ -17,6 +17,9 @@ var (
 	// scientificNumber matches a number such as 1.2E+03, and captures the integer part, the fraction and the exponent.
 	// Spreadsheets shorten large numbers in this way, and may drop their last digits.
 	scientificNumber = regexp.MustCompile(`^\+?(-?\d+)(?:[.,](\d+))?[eE]([+-]?\d+)$`)
+	// accountingNegative matches a negative number that is written as (3) or 3-, and captures its digits. The German
+	// "3,-" is a whole amount of money, and does not match.
+	accountingNegative = regexp.MustCompile(`^(?:\((\d[\d., ]*)\)|(\d(?:[\d., ]*\d)?) ?-)$`)
 	// integerBelowThousand matches an integer other than zero that is too small for a thousands separator.
 	integerBelowThousand = regexp.MustCompile(`^-?0*[1-9]\d{0,2}$`)
 
@@ -35,6 +38,9 @@ func canonicalizeDecimal(text, mark string) string {
 	}
 	// NFKC converts full-width digits and all kinds of spaces to ASCII.
 	text = numberSymbolReplacer.Replace(norm.NFKC.String(strings.TrimSpace(text)))
+	if match := accountingNegative.FindStringSubmatch(text); match != nil {
+		text = "-" + match[1] + match[2]
+	}
 	if mark == "comma" {
 		text = pointCommaSwapper.Replace(text)
 	}

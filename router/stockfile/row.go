@@ -33,6 +33,16 @@ type Row struct {
 	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
 	ExportedAt api.Time
 
+	// Untracked reports that the file marks the item as one that never sells out. Unlike the policy field tracked, the
+	// mark applies only where it can: a SKU that is already tracked stays so, and uses the row's quantities.
+	Untracked bool
+
+	// AvailableWasEdited reports that the row is from an export, and that someone has changed its column "available".
+	AvailableWasEdited bool
+
+	// NewSKUWarnings contains the warnings that apply if the row creates a SKU. Rows share them.
+	NewSKUWarnings []*api.ImportWarning
+
 	table                 *table
 	cellCount             int
 	filledCellCount       int      // The number of cells that are not empty.
@@ -44,6 +54,21 @@ type Row struct {
 	metadata              string // The metadata as JSON.
 	previousOnHand        *int64 // The units on hand before the count.
 	safetyStock           int64
+
+	hasInvalidQuantity bool           // A quantity cell is neither empty nor a valid number.
+	mayContinueSKU     bool           // The row has no SKU, and nothing shows that it describes another item than the row above.
+	hasOwnDetails      bool           // The row has no SKU, but text that differs from the SKU's row, such as a lot.
+	mergedQuantities   []*mergedRange // The quantity cells that the row shares with other rows.
+
+	trackingMarks           trackingMarks
+	trackingColumn          *column // The column that marks the row as not tracked.
+	untrackedMarkIsCanceled bool    // Another cell overrides the tracking column.
+}
+
+// mayHaveUnits reports whether the row has a quantity other than 0, or one that is invalid.
+func (r *Row) mayHaveUnits() bool {
+	isNonZero := func(units *int64) bool { return units != nil && *units != 0 }
+	return r.hasInvalidQuantity || isNonZero(r.InitialOrRestockUnits) || isNonZero(r.Counted) || isNonZero(r.previousOnHand)
 }
 
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.
@@ -69,6 +94,9 @@ func (r *Row) OmitTrackedIfTrue() {
 // SKU.
 func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	b = append(b, `{"sku":`+quoteJSON(r.SKU)+r.PolicyFieldsJSON...)
+	if r.Untracked {
+		b = appendMember(b, "untracked", true)
+	}
 	if !withCounts {
 		b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
 		return append(b, "}\n"...)
@@ -97,7 +125,7 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 
 // appendMember appends a comma and a member of a JSON object.
 func appendMember(b []byte, name string, value any) []byte {
-	encoded, _ := json.Marshal(value) // The value is a number, a time or nil.
+	encoded, _ := json.Marshal(value) // The value is a number, a boolean, a time or nil.
 	return fmt.Appendf(b, ",%q:%s", name, encoded)
 }
 

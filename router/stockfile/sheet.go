@@ -3,6 +3,7 @@ package stockfile
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,7 +18,7 @@ var (
 
 // sheetRows iterates over the rows of a sheet, and records any errors in b.err. It reads the stored values, which have
 // the exact numbers, in parallel with the displayed values, which have the formatting of SKUs.
-func (b *workbook) sheetRows(sheet string, t *table) rowSource {
+func (b *workbook) sheetRows(sheet string, layout *sheetLayout, t *table) rowSource {
 	return func(yield func(*Row, []string) bool) {
 		storedRows, storedErr := b.Rows(sheet)
 		displayedRows, displayedErr := b.Rows(sheet)
@@ -26,8 +27,7 @@ func (b *workbook) sheetRows(sheet string, t *table) rowSource {
 			return
 		}
 		defer func() { b.err = errors.Join(b.err, storedRows.Error(), storedRows.Close(), displayedRows.Close()) }()
-		mergedColumns := b.cellsMergedWithRowAbove(sheet, t)
-		var rowAbove []string
+		cursor := newLayoutCursor(layout, t)
 		for line := 1; storedRows.Next() && displayedRows.Next(); line++ {
 			r := &Row{LineNumbers: []int{line}}
 			if storedRows.GetRowOpts().Hidden {
@@ -39,11 +39,9 @@ func (b *workbook) sheetRows(sheet string, t *table) rowSource {
 				displayed := cellAt(displayedCells, i)
 				cells[i] = displayed
 				switch {
-				case t.columns == nil && b.hasHiddenColumns && displayed != "":
+				case t.columns == nil && i < maxColumns && layout.hiddenColumns[i] && displayed != "":
 					// The headings are not known yet. The suffix keeps a hidden column from being recognized.
-					if !b.isColumnVisible(sheet, i) {
-						cells[i] += " (hidden)"
-					}
+					cells[i] += " (hidden)"
 				case i >= len(t.columns) || !t.columns[i].isMapped():
 				case t.columns[i].Field == "sku" && isDisplayedAsDate(displayed, stored):
 					detail := "is " + quoteCell(displayed) + ", " + problemConvertedToDate
@@ -52,13 +50,8 @@ func (b *workbook) sheetRows(sheet string, t *table) rowSource {
 					cells[i] = b.cellText(displayed, stored, fieldKinds[t.columns[i].Field])
 				}
 			}
-			for _, i := range mergedColumns[line] {
-				for len(cells) <= i {
-					cells = append(cells, "")
-				}
-				cells[i] = cellAt(rowAbove, i)
-			}
-			rowAbove = cells
+			cursor.applyMarks(r, cells)
+			cells = cursor.applyMergedRanges(r, cells)
 			b.err = errors.Join(b.err, storedErr, displayedErr)
 			if b.err != nil || !yield(r, cells) {
 				return
@@ -67,35 +60,80 @@ func (b *workbook) sheetRows(sheet string, t *table) rowSource {
 	}
 }
 
-func (b *workbook) isColumnVisible(sheet string, index int) bool {
-	name, _ := excelize.ColumnNumberToName(index + 1)
-	visible, _ := b.GetColVisible(sheet, name)
-	return visible
+// layoutCursor applies the layout of a sheet to its rows, which must come in order.
+type layoutCursor struct {
+	table        *table
+	markedCells  []markedCell  // The cells in the remaining rows.
+	mergedRanges []mergedRange // The ranges that start in the remaining rows.
+	openRanges   []openRange   // The last range of each mapped column, if it may reach the next row.
 }
 
-// cellsMergedWithRowAbove returns, for each line, the indexes of the mapped cells that repeat the value of the cell
-// above. It omits quantities, because a merged quantity must be counted only once.
-func (b *workbook) cellsMergedWithRowAbove(sheet string, t *table) map[int][]int {
-	if !b.hasMergedCells || t.columns == nil {
+// openRange is a merged range with the value of its first row.
+type openRange struct {
+	*mergedRange
+	value string
+}
+
+func newLayoutCursor(layout *sheetLayout, t *table) *layoutCursor {
+	return &layoutCursor{table: t, markedCells: layout.markedCells, mergedRanges: layout.mergedRanges}
+}
+
+// mappedColumn returns the column with an index, or nil if it is unmapped or the headings are not known yet.
+func (l *layoutCursor) mappedColumn(index int) *column {
+	if index >= len(l.table.columns) || !l.table.columns[index].isMapped() {
 		return nil
 	}
-	indexesByLine := make(map[int][]int)
-	ranges, _ := b.GetMergeCells(sheet, true) // Reading the rows reports the same error.
-	for _, merged := range ranges {
-		columnNumber, firstLine, _ := excelize.CellNameToCoordinates(merged.GetStartAxis())
-		_, lastLine, _ := excelize.CellNameToCoordinates(merged.GetEndAxis())
-		index := columnNumber - 1
-		if firstLine <= t.lastHeadingLine || index < 0 || index >= len(t.columns) {
-			continue
+	return l.table.columns[index]
+}
+
+// applyMarks replaces the formulas of a row that have no value. It labels the row if its SKU, its name or a quantity is
+// struck through.
+func (l *layoutCursor) applyMarks(r *Row, cells []string) {
+	isStruck := false
+	for ; len(l.markedCells) > 0 && int(l.markedCells[0].line) <= r.LineNumbers[0]; l.markedCells = l.markedCells[1:] {
+		cell := l.markedCells[0]
+		if cell.marks&markUncalculated != 0 && int(cell.index) < len(cells) {
+			cells[cell.index] = uncalculatedFormulaMarker
 		}
-		if c := t.columns[index]; !c.isMapped() || c.apiField() == "on_hand" {
-			continue
-		}
-		for line := firstLine + 1; line <= min(lastLine, firstLine+MaxRows); line++ {
-			indexesByLine[line] = append(indexesByLine[line], index)
+		switch c := l.mappedColumn(int(cell.index)); {
+		case c == nil:
+		case c.Field == "sku" || c.apiField() == "on_hand":
+			isStruck = isStruck || cell.marks&(markStruck|markPartlyStruck) != 0
+		case c.Field == "name":
+			isStruck = isStruck || cell.marks&markStruck != 0
 		}
 	}
-	return indexesByLine
+	if isStruck {
+		r.labels = append(r.labels, struckLabel)
+	}
+}
+
+// applyMergedRanges returns the cells of a row with the value of each merged cell that spans it. A merged quantity
+// stays in its first row, because it must be counted only once.
+func (l *layoutCursor) applyMergedRanges(r *Row, cells []string) []string {
+	line := r.LineNumbers[0]
+	for ; len(l.mergedRanges) > 0 && l.mergedRanges[0].firstLine <= line; l.mergedRanges = l.mergedRanges[1:] {
+		merged := &l.mergedRanges[0]
+		if line > l.table.lastHeadingLine && l.mappedColumn(merged.index) != nil {
+			l.openRanges = slices.DeleteFunc(l.openRanges, func(open openRange) bool { return open.index == merged.index })
+			l.openRanges = append(l.openRanges, openRange{merged, cellAt(cells, merged.index)})
+		}
+	}
+	l.openRanges = slices.DeleteFunc(l.openRanges, func(open openRange) bool { return open.lastLine < line })
+	for _, open := range l.openRanges {
+		for len(cells) <= open.index {
+			cells = append(cells, "")
+		}
+		cells[open.index] = open.value
+		if l.table.columns[open.index].apiField() != "on_hand" || open.value == "" {
+			continue
+		}
+		r.mergedQuantities = append(r.mergedQuantities, open.mergedRange)
+		if line > open.firstLine {
+			cells[open.index] = ""
+		}
+	}
+	return cells
 }
 
 // cellText chooses between the displayed and the stored value of a cell. In general, text fields use the displayed

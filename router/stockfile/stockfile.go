@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"stockade/router/api"
@@ -38,6 +39,9 @@ type File struct {
 	Reading      api.ImportReading // How the file was interpreted.
 	Rows         []*Row
 	UnreadSheets []string // The sheets of a workbook that were not imported.
+	Doubts       []Doubt
+
+	untrackedWarning *api.ImportWarning // The warning of the rows that are Untracked, if there are any.
 }
 
 // Error explains why a whole file cannot be read. Its text continues a sentence that starts with "the file".
@@ -67,6 +71,9 @@ func Read(r io.Reader, o Options) (*File, error) {
 
 // read loads the cells of a file into the table, and converts them to rows.
 func (t *table) read(r io.Reader) error {
+	if err := t.checkParameters(); err != nil {
+		return err
+	}
 	prefix, err := io.ReadAll(io.LimitReader(r, MaxBytes))
 	if err != nil {
 		return err
@@ -81,6 +88,19 @@ func (t *table) read(r io.Reader) error {
 		return err
 	}
 	return t.convertRows()
+}
+
+// checkParameters returns an error for the parameter values with which no file can be read.
+func (t *table) checkParameters() error {
+	if name := t.ExplicitParameters["encoding"]; name != "" && LookupEncoding(name) == nil {
+		return errorf("cannot be read in the unknown encoding %s", quoteCell(name))
+	}
+	if heading := t.ExplicitParameters["heading"]; heading != "" {
+		if _, err := strconv.ParseUint(heading, 10, 16); err != nil {
+			return errorf("cannot have its headings in line %s", quoteCell(heading))
+		}
+	}
+	return nil
 }
 
 // resolveAndRecordParameter adds an import parameter to File.Reading, and returns its value. A value that the caller

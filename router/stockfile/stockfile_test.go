@@ -31,7 +31,7 @@ func readWithParameters(data, parameters string) (*File, error) {
 
 // summarize parses a file and describes the result in one line. An imported row appears as SKU=units, a rejected
 // row as "SKU! error", and a skipped row as (SKU). Each ambiguous parameter follows as "name?", with its first two
-// options.
+// options, and each doubt with the values of all its options.
 func summarize(data, parameters string) string {
 	f, err := readWithParameters(data, parameters)
 	var parts []string
@@ -46,13 +46,24 @@ func summarize(data, parameters string) string {
 			parts = append(parts, r.SKU+"! "+r.Errors[0].Detail)
 		default:
 			fields, _, _ := strings.Cut(r.PolicyFieldsJSON, `,"metadata":{"name"`)
-			parts = append(parts, r.SKU+"="+formatOptional(r.InitialOrRestockUnits)+fields)
+			units := formatOptional(r.InitialOrRestockUnits)
+			if r.Untracked {
+				units = "untracked"
+			}
+			parts = append(parts, r.SKU+"="+units+fields)
 		}
 	}
 	for _, p := range f.Reading.Parts {
 		if p.Asked {
 			parts = append(parts, fmt.Sprint(p.Parameter, "? ", p.Options[:min(2, len(p.Options))]))
 		}
+	}
+	for _, doubt := range f.Doubts {
+		var values []string
+		for _, option := range doubt.Question.Options {
+			values = append(values, option.Value)
+		}
+		parts = append(parts, "doubt "+strings.Join(values, " | "))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -151,7 +162,7 @@ func TestColumnMapping(t *testing.T) {
 		{"that are not among the available", "sku,Unrestricted,Blocked,Reserved\nA,40,15,2\n", "columns=on_hand=Unrestricted", "A=40"},
 		{"what was delivered, or ordered", "sku,Quantity,Delivered\nA,10,8\n", "delivery=1", "the file …; columns? [{on_hand=Quantity 10} {on_hand=Delivered 8}]"},
 		{"negative stock", "SKU,Available,On hand\nLAMP-1,-2,0\nMUG-2,8,8\n", "", "LAMP-1=-2; MUG-2=8"},
-		{"untracked SKUs", "sku,qty,tracked\nPOST,,false\nMUG,8,true\nCUP,,\n", "", `POST=0,"tracked":false; MUG=8,"tracked":true; CUP=…`},
+		{"untracked SKUs", "sku,on_hand,tracked\nPOST,,false\nMUG,8,true\nCUP,,\n", "", `POST=0,"tracked":false; MUG=8,"tracked":true; CUP=…`},
 		{"an untracked SKU in JSON", `{"sku":"POST","tracked":false}`, "", `POST=0,"tracked":false`},
 		{"a heading that resembles tracked", "sku,qty,Item tracked\nMUG,0,no\nCUP,2,no\n", "", "MUG=0; CUP=2"},
 		{"tracked without yes or no", "sku,qty,Tracked\nMUG,0,DHL\nCUP,2,UPS\n", "", "MUG=0; CUP=2"},
@@ -166,7 +177,7 @@ func TestSkippedAndMergedRows(t *testing.T) {
 	checkExamples(t, []example{
 		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …scientific notation…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
 		{"Shopify", shopifyExport, places, "TEE-S=45; (TEE-M)"},
-		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…specify locations=all; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
+		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…specify rows=add; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
 		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …specify rows=add or rows=first; A! …; rows? [{add A has 3} {first A has 1}]"},
 		{"lots in one place", "sku,lot,qty,store\nA,L1,1,x\nA,L2,2,x\n", places, "A! …; A! …; rows? …"},
 		{"lots", lots, "", "A! …; A! …; rows? [{add A has 100} {first A has 40}]"},
@@ -467,7 +478,8 @@ func TestAnyDialect(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	for _, seed := range []string{
 		"sku,on_hand\nA,5\n", shopifyExport, "sep=|\nsku|qty\n'A|1,000\n", "{\"sku\":\"A\",\"on_hand\":5}\n{", `[{"sku":"A"},{"a":[1]}]`, "\xFF\xFEs\x00k\x00u\x00", "'sku'\t'qty'\n\"",
-		"sku,on_hand,sale_starts_at,watch,metadata\nTotal,1.2E+03,46392.4,x,{}\n", "PK\x03\x04", buildWorkbook(f, []any{"sku", "on_hand"}, []any{"A", 5}, []any{"B", 6}),
+		"sku,on_hand,sale_starts_at,watch,metadata\nTotal,1.2E+03,46392.4,x,{}\n", "PK\x03\x04",
+		",,On order\nsku,x,qty\nA,a,(3)\n,b,7\n", "sku,qty,x,y,Track stock\nA,0,0,yes,no\nB,9,4,no,\n", buildWorkbook(f, []any{"sku", "on_hand"}, []any{"A", 5}, []any{"B", 6}),
 	} {
 		f.Add([]byte(seed))
 	}

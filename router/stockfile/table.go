@@ -33,10 +33,14 @@ type table struct {
 	// isStockadeFormat is set for a file that Stockade has exported, and for JSON that uses the field names of the API.
 	isStockadeFormat bool
 
-	lastHeadingLine   int // The line number of the last heading row, or 0 if the file has no headings.
+	lastHeadingLine   int  // The line number of the last heading row, or 0 if the file has no headings.
+	hasSubheadings    bool // The file has two rows of headings.
 	columns           []*column
 	formatByParameter map[string]string // The format of each notation by parameter. It is empty if undecided.
 	timeZone          *time.Location    // It is loaded when the first cell needs it.
+
+	lastSKURowCells    []string // All cells of the last stored row that has a SKU.
+	watchedColumnCount int      // The number of watched columns that have values.
 }
 
 // rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells.
@@ -58,7 +62,10 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 	if err := t.checkMappingAndSetExamples(examples); err != nil {
 		return err
 	}
+	t.watchUnknownColumns()
+	t.findTrackingOverrides()
 	mapped := t.mappedColumns()
+	essential := filter(mapped, func(c *column) bool { return !t.hasTrackingMarks(c) })
 	skuColumn := t.columnFor("sku")
 	for r, cells := range rows {
 		if !t.isJSON {
@@ -66,7 +73,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 			differsFromHeading := func(c *column) bool {
 				return c.Heading == "" || strings.TrimSpace(cellAt(cells, c.index)) != c.Heading
 			}
-			isData := slices.ContainsFunc(mapped, hasContent) && slices.ContainsFunc(mapped, differsFromHeading)
+			isData := slices.ContainsFunc(essential, hasContent) && slices.ContainsFunc(essential, differsFromHeading)
 			if r.LineNumbers[0] <= t.lastHeadingLine || !isData {
 				continue
 			}
@@ -74,6 +81,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 				return errorf("has a second table with different headings, starting at line %d: "+
 					"save each table as a separate file", r.LineNumbers[0])
 			}
+			t.compareWithSKURow(r, cells)
 		}
 		if len(t.Rows) == MaxRows && !t.NoRowLimit {
 			return errorf("has more than %d rows: use stockade sku import, which sends large files in parts", MaxRows)
@@ -91,10 +99,18 @@ func (t *table) storeRow(r *Row, cells []string, mapped []*column) {
 			r.filledCellCount++
 			r.hasCellBeyondHeadings = i >= len(t.columns)
 		}
-		if i >= len(t.columns) || t.columns[i].isMapped() {
+		if i >= len(t.columns) {
 			continue
 		}
-		if c := t.columns[i]; len(cell) < 20 && !strings.ContainsAny(c.sampleNumber, ".,") && isNumber(cell) {
+		c := t.columns[i]
+		if c.cancelsUntrackedMark != nil && c.cancelsUntrackedMark(trimSpace(cell)) {
+			r.untrackedMarkIsCanceled = true
+		}
+		if c.isMapped() {
+			continue
+		}
+		t.watchCell(c, cell)
+		if len(cell) < 20 && !strings.ContainsAny(c.sampleNumber, ".,") && isNumber(cell) {
 			c.sampleNumber = strings.Clone(cell)
 		}
 	}

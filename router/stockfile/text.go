@@ -101,6 +101,9 @@ func (t *table) resolveSeparator(s *textScanner, text string) {
 		options = append(options, api.ImportOption{Value: candidate})
 		first := t.readFirstRows(s.previewRows(candidate, t))
 		line, score := t.findHeadingRow(first)
+		if score < recognizedHeadingScore && !splitsMostRows(first) {
+			score = 0 // The character occurs only in the text of a few cells.
+		}
 		if score <= bestScore {
 			continue
 		}
@@ -114,6 +117,13 @@ func (t *table) resolveSeparator(s *textScanner, text string) {
 	}
 	t.separator = t.resolveAndRecordParameter("separator", best, "this separator gives the most recognizable headings", options...)
 	s.separator = separatorText(t.separator)
+}
+
+// splitsMostRows reports whether at least half of the rows that are not empty have several cells.
+func splitsMostRows(rows [][]string) bool {
+	split := filter(rows, func(cells []string) bool { return len(cells) > 1 })
+	unsplit := filter(rows, func(cells []string) bool { return len(cells) == 1 && cells[0] != "" })
+	return len(split) >= len(unsplit)
 }
 
 // separatorText returns the characters that a value of the separator parameter stands for.

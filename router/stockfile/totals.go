@@ -55,13 +55,13 @@ func (t *table) skipTotalRows() {
 				{Value: "skip", Result: r.SKU + " is skipped"},
 				{Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.InitialOrRestockUnits)},
 			}
-			t.resolveAndRecordParameter("sums", "", "a row may be a total of other rows", options...)
+			t.resolveAndRecordParameter("sums", "", "a row may be a total or a count of other rows", options...)
 		}
 		switch t.ExplicitParameters["sums"] {
 		case "skip":
 			r.SkipReason = skipReasonTotal
 		case "":
-			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + formatParameterAdvice("sums", options))
+			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total or a count of other rows: " + formatParameterAdvice("sums", options))
 		}
 	}
 }
@@ -117,7 +117,7 @@ func markRunningTotals(rows []*Row) {
 		hasSpace := strings.Contains(r.SKU, " ")
 
 		equalsSum := (groupRows > 0 && units == groupUnits) || (productRows > 0 && units == totalUnits)
-		equalsRowCount := i == len(rows)-1 && productRows > 1 && units == productRows && hasSpace
+		equalsRowCount := i == len(rows)-1 && isRowCount(units, productRows)
 
 		mayBeCaption := units > 0 && (hasSpace || !strings.ContainsAny(r.SKU, "0123456789"))
 		hasNewShape := mayBeCaption && seenShapes&shape == 0
@@ -128,7 +128,7 @@ func markRunningTotals(rows []*Row) {
 		}
 
 		switch {
-		case r.looksLikeTotal, equalsSum && (hasTotalName || looksDifferent), equalsRowCount && hasNewShape:
+		case r.looksLikeTotal, equalsSum && (hasTotalName || looksDifferent), equalsRowCount && (hasNewShape || hasFewerCells):
 			r.looksLikeTotal = true
 			groupUnits = 0
 			groupRows = 0
@@ -145,6 +145,18 @@ func markRunningTotals(rows []*Row) {
 			}
 		}
 	}
+}
+
+// minRowsForInexactCount is the number of rows from which a trailer's count may include the heading row and the trailer
+// itself. Smaller numbers are too common as quantities.
+const minRowsForInexactCount = 10
+
+// isRowCount reports whether the quantity of the last row could be a count of the rows in the file.
+func isRowCount(units, productRows int64) bool {
+	if productRows < minRowsForInexactCount {
+		return productRows > 1 && units == productRows
+	}
+	return units >= productRows && units <= productRows+2
 }
 
 // characterClassShapeBit returns a single bit that identifies the shape of a SKU name, which is the combination of

@@ -1,7 +1,6 @@
 package stockfile
 
 import (
-	"bytes"
 	"io"
 	"regexp"
 	"slices"
@@ -19,24 +18,18 @@ const maxUnzippedBytes = 256 << 20
 // uncalculatedFormulaMarker is the placeholder in a cell whose formula has no stored value.
 const uncalculatedFormulaMarker = "#UNCALCULATED"
 
-var (
-	// formulaCellXML matches a formula cell whose value is missing, empty or 0. It captures the start of the tag with
-	// the cell reference, the other attributes, and the value element.
-	formulaCellXML  = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
-	hiddenColumnXML = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
-	// helpSheetName matches the name of a sheet that contains instructions or sample data.
-	helpSheetName = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sample|read ?me|help|anleitung|beispiel`)
-)
+// helpSheetName matches the name of a sheet that contains instructions or sample data.
+var helpSheetName = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sample|read ?me|help|anleitung|beispiel`)
 
 // workbook is an open .xlsx file.
 type workbook struct {
 	*excelize.File
-	uses1904Epoch bool  // Dates are stored as days since 1904 instead of 1900.
-	err           error // The errors from reading rows.
+	uses1904Epoch      bool  // Dates are stored as days since 1904 instead of 1900.
+	recalculatesOnLoad bool  // The writer has requested that all formulas are calculated when the file is opened.
+	err                error // The errors from reading rows.
 
-	// To find hidden columns and merged cells, excelize loads a whole sheet into memory. These flags avoid that cost
-	// for a workbook that has none.
-	hasHiddenColumns, hasMergedCells bool
+	sheetParts                        map[string]string // The name of the XML part of each sheet.
+	struckStyles, partlyStruckStrings map[int]bool
 }
 
 // readWorkbook loads one sheet of a workbook into the table.
@@ -85,8 +78,13 @@ func (t *table) loadBestSheet(book *workbook) error {
 			options = append(options, option)
 			continue
 		}
+		layout, err := book.readLayout(name)
+		if err != nil {
+			return errorf("cannot be read, because the sheet %s is damaged: %v", quoteCell(name), err)
+		}
 		sheet := &table{Options: t.Options}
-		err := sheet.readHeadingsAndStoreRows(book.sheetRows(name, sheet), book.sheetRows(name, sheet))
+		rows := book.sheetRows(name, layout, sheet)
+		err = sheet.readHeadingsAndStoreRows(rows, rows)
 		skus := sheet.skusWithQuantity()
 		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(len(skus))})
 
@@ -144,37 +142,17 @@ func (t *table) skusWithQuantity() map[string]bool {
 	return skus
 }
 
-// newWorkbook inspects the XML of an open file, and marks the formulas that have no calculated value.
+// newWorkbook reads the properties that apply to all sheets of an open file.
 func newWorkbook(file *excelize.File) *workbook {
 	properties, _ := file.GetWorkbookProps() // If properties are missing, the defaults apply.
 	calculation, _ := file.GetCalcProps()
-	book := &workbook{File: file, uses1904Epoch: properties.Date1904 != nil && *properties.Date1904}
-	recalculatesOnLoad := calculation.FullCalcOnLoad != nil && *calculation.FullCalcOnLoad
-	for path, content := range file.Pkg.Range {
-		xml, _ := content.([]byte)
-		book.hasMergedCells = book.hasMergedCells || bytes.Contains(xml, []byte("<mergeCell "))
-		book.hasHiddenColumns = book.hasHiddenColumns || hiddenColumnXML.Match(xml)
-		if bytes.Contains(xml, []byte("</f>")) {
-			file.Pkg.Store(path, markUncalculatedFormulas(xml, recalculatesOnLoad))
-		}
+	book := &workbook{
+		File:               file,
+		uses1904Epoch:      properties.Date1904 != nil && *properties.Date1904,
+		recalculatesOnLoad: calculation.FullCalcOnLoad != nil && *calculation.FullCalcOnLoad,
 	}
+	book.sheetParts = book.findSheetParts()
+	book.struckStyles = book.findStruckStyles()
+	book.partlyStruckStrings = book.findPartlyStruckStrings()
 	return book
-}
-
-// markUncalculatedFormulas replaces each formula that has no calculated value with uncalculatedFormulaMarker.
-// Otherwise, excelize would return an empty cell, or the 0 that some programs store when they request a recalculation
-// on load.
-func markUncalculatedFormulas(xml []byte, recalculatesOnLoad bool) []byte {
-	return formulaCellXML.ReplaceAllFunc(xml, func(cell []byte) []byte {
-		match := formulaCellXML.FindSubmatch(cell)
-		tagStart := match[1]
-		attributes := match[2]
-		valueElement := match[3]
-		isZero := bytes.Contains(valueElement, []byte("0"))
-		isEmptyString := !isZero && valueElement != nil && bytes.Contains(attributes, []byte(`t="str"`))
-		if (isZero && !recalculatesOnLoad) || isEmptyString {
-			return cell
-		}
-		return []byte(string(tagStart) + ` t="e"><v>` + uncalculatedFormulaMarker + `</v></c>`)
-	})
 }

@@ -63,6 +63,15 @@ func TestWorkbooks(t *testing.T) {
 	b := []any{"B", 6}
 	c := []any{"C", 9}
 	whole, twice := buildWorkbook(t, "Stock", head, a), buildWorkbook(t, "2026", head, a, b, "2027", head, []any{"A", 1})
+	merge := func(from, to string) func(*excelize.File) error {
+		return func(f *excelize.File) error { return f.MergeCell("Sheet1", from, to) }
+	}
+	struck := buildWorkbook(t, []any{"SKU", "On hand", "Note"}, a, b, c, []any{"D", 1, "old"}, func(f *excelize.File) error {
+		font := &excelize.Font{Strike: true}
+		style, err := f.NewStyle(&excelize.Style{Font: font})
+		return errors.Join(err, f.SetCellStyle("Sheet1", "B3", "B3", style), f.SetCellStyle("Sheet1", "C5", "C5", style),
+			f.SetCellRichText("Sheet1", "A4", []excelize.RichTextRun{{Text: "C", Font: font}}))
+	})
 	checkExamples(t, []example{
 		{"formats", buildWorkbook(t, head, []any{formattedNumber{417, "00000"}, formattedNumber{1200, "#,##0"}}, []any{formattedNumber{12, `"ART-"0000`}, formattedNumber{7, `0 "pcs"`}}, []any{4006381333931, 0.1 * 3 * 10},
 			[]any{formattedNumber{1234, "#,##0"}, formattedNumber{1.234, "0"}}), "", `00417=1200; ART-0012=7; 4006381333931=3; 1234! is "1.2340", but must be a whole number`},
@@ -87,6 +96,12 @@ func TestWorkbooks(t *testing.T) {
 		{"an example beside unknown headings", buildWorkbook(t, []any{"Indeks", "Stan"}, a, "Example", head, c), "", "the file has more than one sheet…; sheet? …"},
 		{"hidden rows", buildWorkbook(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
 		{"a hidden column", buildWorkbook(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
+		{"a quantity over two SKUs", buildWorkbook(t, head, a, []any{"B"}, c, merge("B2", "B3")), "", "A! is one merged cell…lines 2 to 3…; B! is one merged cell…; C=9"},
+		{"a quantity and its SKU over two rows", buildWorkbook(t, head, a, a, merge("A2", "A3"), merge("B2", "B3")), "", "A=5"},
+		{"struck through", struck, "", "A=5; B! …struck through…skip=struck-through; C! …struck through…; D=1"},
+		{"struck through and skipped", struck, "skip=struck-through", "A=5; (B); (C); D=1"},
+		{"a line break after a SKU", buildWorkbook(t, head, []any{"A_x000D_", 5}), "", "A=5"},
+		{"an export has no text markers", buildWorkbook(t, []any{"sku", "on_hand", "booked"}, []any{"'A", 5, 5}, []any{`="B"`, 6, 6}), "", `'A=5; ="B"=6`},
 		{"half of it", whole[:len(whole)/2], "", "the file cannot be read as a workbook…"},
 	})
 }

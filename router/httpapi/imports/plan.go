@@ -106,6 +106,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	if err != nil && (dryRun || im.updatesExisting()) {
 		return err
 	}
+	if im.Router.ClusterConfig().Format < format.Version6 {
+		im.File.KeepAllTracked()
+	}
 	im.steps = make([]step, len(im.File.Rows))
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
@@ -125,7 +128,25 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 			s.err = im.checkFormatOfNewSKU(row, s.put)
 		}
 	}
-	return router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
+	err = router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
+	if err == nil {
+		im.addWarnings(ctx)
+	}
+	return err
+}
+
+// ignoresStock reports whether the quantities and the stock policies of a row do not apply, because the row and its SKU
+// agree that the item is not tracked. current is nil for a new SKU.
+func ignoresStock(row *stockfile.Row, current *currentSKU) bool {
+	return row.Untracked && (current == nil || !api.IsTracked(current.policy.Tracked))
+}
+
+// makeUntracked sets a policy to untracked, and clears the fields that require stock.
+func makeUntracked(policy *api.PatchSKURequest) {
+	policy.Tracked = new(false)
+	policy.SafetyStock = 0
+	policy.BackorderLimit = 0
+	policy.LowAt = 0
 }
 
 // updatesExisting reports whether the import may change existing SKUs.
@@ -137,6 +158,8 @@ func (im *Import) updatesExisting() bool {
 // without stock and then restocked, so that a repeated import recognizes the restock for it too.
 func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
 	switch {
+	case ignoresStock(row, current):
+		return nil
 	case row.InitialOrRestockUnits == nil:
 		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	case *row.InitialOrRestockUnits < 0 || *row.InitialOrRestockUnits > int64(allocator.MaxQuantity):
@@ -258,12 +281,20 @@ func (im *Import) validateRow(row *stockfile.Row) error {
 
 // planCreate fills in the step that creates the SKU of a row.
 func (im *Import) planCreate(s *step, row *stockfile.Row) error {
-	if row.InitialOrRestockUnits == nil {
+	initial := *row
+	if row.Untracked {
+		initial.Untracked = false // The mark is not a field of a SKU.
+		initial.InitialOrRestockUnits = new(int64(0))
+	}
+	if initial.InitialOrRestockUnits == nil {
 		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	}
 	var want api.ImportSKU
-	if err := im.decodeRow(row, row.AppendJSON(nil, false), false, &want); err != nil {
+	if err := im.decodeRow(row, initial.AppendJSON(nil, false), false, &want); err != nil {
 		return err
+	}
+	if row.Untracked {
+		makeUntracked(&want.PatchSKURequest)
 	}
 	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.DefaultSaleStart)
 	put := api.PutSKURequest{OnHand: &want.OnHand, PatchSKURequest: want.PatchSKURequest}
@@ -321,14 +352,23 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 	s.Outcome = api.ImportSame
 	s.Before = current.levels.OnHand
 	s.After = current.levels.OnHand
+	if row.Untracked && api.IsTracked(current.policy.Tracked) {
+		s.Warning = stillTrackedWarning(row)
+	}
 	policy := current.policy
 	if !im.updatesExisting() { // The CLI uses the result to recognize a SKU that an earlier attempt has created.
 		policy.SaleStartsAt = cmp.Or(im.DefaultSaleStart, policy.SaleStartsAt)
 		s.Paused = current.paused
 	}
 	if im.UpdatesPolicies || !im.updatesExisting() {
+		if ignoresStock(row, current) {
+			policy.Tracked = nil // The row's stock policies are cleared below, so they must not be rejected.
+		}
 		err = im.decodeRow(row, row.PatchJSON(), true, &policy)
 		policy.Tracked = cmp.Or(policy.Tracked, current.policy.Tracked) // An empty cell keeps the value.
+		if ignoresStock(row, current) {
+			makeUntracked(&policy)
+		}
 		s.Rules = router.PolicyDiff(&current.policy, &policy)
 	}
 	switch {
@@ -346,7 +386,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 			return &router.Invalid{Errors: row.AddColumnNames(errs)}
 		}
 	}
-	if im.RecordsInventoryCounts {
+	if im.RecordsInventoryCounts && !ignoresStock(row, current) {
 		s.count, err = im.planCount(row, current)
 		if err != nil {
 			return err

@@ -38,6 +38,10 @@ func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU b
 		remote.Outcome = api.ImportRefused
 	}
 	remote.Outcome = cmp.Or(remote.Outcome, api.ImportCreated)
+	if remote.Warning != nil && remote.Warning.Code == api.ImportWarningStillTracked && row.Untracked {
+		remote.Warning = stillTrackedWarning(row) // The node does not know the heading of the column.
+	}
+	remote.Warning = firstWarning(row, &remote)
 	return remote
 }
 

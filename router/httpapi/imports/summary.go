@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -72,6 +70,7 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 		}
 	}
 	im.summarizeNewSKUs(s, results)
+	im.summarizeWarnings(s, results)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,
@@ -156,6 +155,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 		patterns[i] = characterClassPattern(r.SKU)
 		patternCounts[patterns[i]]++
 		s.Units += max(0, r.After)
+		s.Short += max(0, -r.After)
 		switch {
 		case r.Paused:
 			s.Paused++
@@ -215,7 +215,7 @@ func findSimilarSKUs(results []api.ImportResult) []string {
 	pairs, seen := []string{}, make(map[string]string, len(results))
 	for i := range results {
 		sku := results[i].SKU
-		folded := strings.ToLower(norm.NFKC.String(sku))
+		folded := foldCase(sku)
 		if other := seen[folded]; other != "" && other != sku && len(pairs) < maxPairs {
 			pairs = append(pairs, other+" and "+sku)
 		}

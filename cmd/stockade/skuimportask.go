@@ -1,0 +1,77 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// errImportCanceled is returned if the user does not answer a question about a stock file.
+var errImportCanceled = errors.New("canceled: nothing was imported")
+
+// askAboutDoubts asks the user about each doubt that affects the import, and reads the file again with each answer.
+// The questions go to standard error, because a program may be reading standard output.
+func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
+	answers := bufio.NewReader(im.cmd.InOrStdin())
+	for len(im.File.Doubts) > 0 {
+		parts, err := im.previewReading()
+		if err != nil {
+			return translateError(im.cmd, "", err)
+		}
+		i := slices.IndexFunc(parts, func(p api.ImportPart) bool { return p.Doubtful })
+		if i < 0 {
+			return nil
+		}
+		option, err := promptForOption(im.cmd.ErrOrStderr(), answers, &parts[i])
+		if err != nil {
+			return err
+		}
+		columns := strings.TrimPrefix(im.flagValueForParameter("columns")+","+option.Value, ",")
+		fmt.Fprintf(im.cmd.ErrOrStderr(), "To skip this question next time, pass %s.\n\n", formatParameterAsFlag("columns", columns))
+		if err := im.cmd.Flags().Set("columns", columns); err != nil {
+			return err
+		}
+		if _, err := file.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		if err := im.readFile(name, file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// previewReading returns the decisions about the file after a dry run, which shows which rows would create SKUs.
+func (im *importer) previewReading() ([]api.ImportPart, error) {
+	preview := *im
+	preview.dryRun = true
+	if err := preview.sendAllRows(); err != nil {
+		return nil, err
+	}
+	return preview.Summary(preview.results).Reading.Parts, nil
+}
+
+// promptForOption asks a question until the user enters the number of an option. An empty answer cancels.
+func promptForOption(w io.Writer, answers *bufio.Reader, question *api.ImportPart) (api.ImportOption, error) {
+	fmt.Fprintln(w, question.Reason)
+	for i, option := range question.Options {
+		fmt.Fprintf(w, "  %d. %s\n", i+1, option.Result)
+	}
+	for {
+		fmt.Fprintf(w, "Enter 1 to %d, or nothing to cancel: ", len(question.Options))
+		line, _ := answers.ReadString('\n') // The end of the input cancels too.
+		line = strings.TrimSpace(line)
+		if line == "" {
+			return api.ImportOption{}, errImportCanceled
+		}
+		if n, err := strconv.Atoi(line); err == nil && n >= 1 && n <= len(question.Options) {
+			return question.Options[n-1], nil
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+// warningCodes returns the code and the column of each warning, and "?" for each doubt.
+func warningCodes(s api.ImportSummary) string {
+	var codes []string
+	for _, warning := range s.Warnings {
+		codes = append(codes, warning.Code+":"+warning.Column)
+	}
+	for _, part := range s.Reading.Parts {
+		if part.Doubtful {
+			codes = append(codes, "?")
+		}
+	}
+	return strings.Join(codes, " ")
+}
+
+// TestImportWarnsAboutDoubts checks that the API applies the plain reading with a warning in both kinds of response,
+// and that a doubt about existing SKUs is dropped.
+func TestImportWarnsAboutDoubts(t *testing.T) {
+	const file = "SKU,Stock,Promis\nwine,12,5\nbread,-2,0\n"
+	h := newUpgradedHarness(t)
+	lines := h.do("POST", "/v1/skus/import?dry_run=1", file).wantStatus(http.StatusOK).body
+	if !strings.Contains(string(lines), `"warning":{"code":"possible-deduction","column":"Promis"`) {
+		t.Errorf("the rows are %s, want a warning about the column Promis", lines)
+	}
+	if s := h.importFile("", file); warningCodes(s) != "possible-deduction:Promis ?" || s.Units != 12 || s.Short != 2 {
+		t.Errorf("the import returned %+v, want 12 units, a shortfall of 2, a warning and a doubt", s)
+	}
+	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 2 {
+		t.Errorf("the second import returned %+v, want 2 unchanged rows without a warning", s)
+	}
+}
+
+// TestNightlyImportWithTrackingColumn repeats an import across the upgrade to format 6. No row may be rejected.
+func TestNightlyImportWithTrackingColumn(t *testing.T) {
+	const query = "existing=policy,count&booked=now"
+	const before = "sku,On hand,Runs low at,Never out of stock\nlamp,4,1,no\nebook,10,2,yes\n"
+	const after = before + "voucher,10,2,yes\n"
+	h := newUpgradedHarness(t)
+	h.members.cluster.Format = format.Version5
+	if s := h.importFile(query, before); s.Units != 14 || warningCodes(s) != "still-tracked:Never out of stock" {
+		t.Errorf("in format 5, the import returned %+v, want 14 units and a warning", s)
+	}
+	h.members.cluster.Format = format.Newest
+	s := h.importFile(query, strings.Replace(after, "ebook,10", "ebook,7", 1))
+	const want = "still-tracked:Never out of stock untracked:Never out of stock"
+	if importCounts(&s) != [5]int{1, 1, 1, 0, 0} || warningCodes(s) != want || h.stockLevels("ebook").OnHand != 7 {
+		t.Errorf("in format 6, the import returned %+v, want a count of ebook, a new SKU, and the warnings %s", s, want)
+	}
+	var voucher api.SKU
+	h.do("GET", "/v1/skus/voucher", "").decode(&voucher)
+	if api.IsTracked(voucher.Tracked) {
+		t.Errorf("the new SKU is %+v, want it untracked", voucher)
+	}
+	for _, query := range []string{query, "delivery=7"} {
+		if s := h.importFile(query, after); s.Refused != 0 {
+			t.Errorf("the next import with %s rejected rows: %+v", query, s.Reasons)
+		}
+	}
+}
+
+// TestImportOfEditedAvailable checks that an edit of the column that an import ignores causes a warning.
+func TestImportOfEditedAvailable(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
+	const headings = "sku,available,on_hand,booked,exported_available\n"
+	for row, want := range map[string]string{
+		"tea,3,10,10,8": "available-edited:available",
+		"tea,99,10,10,": "available-edited:available",
+		"tea,8,10,10,8": "", // Two units were reserved at the time of the export.
+		"tea,8,5,10,8":  "",
+		"tea,5,7,10,8":  "", // Both columns were edited, so the count applies.
+	} {
+		if s := h.importFile("existing=count&dry_run=1", headings+row); warningCodes(s) != want || s.Refused != 0 {
+			t.Errorf("the row %s returned %+v, want the warnings %q", row, s, want)
+		}
+	}
+}
+
+// TestImportOfSKUInOtherCase checks that a new SKU is compared with the existing ones.
+func TestImportOfSKUInOtherCase(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("Tee-Black", 10)
+	s := h.importFile("delivery=7", "sku,qty\ntee-BLACK,5\ncap,1\n")
+	if warningCodes(s) != "similar-sku:" || !strings.Contains(s.Warnings[0].Detail, "tee-BLACK differs from the existing SKU Tee-Black") {
+		t.Errorf("the import returned %+v, want one warning that names both SKUs", s)
+	}
+}

@@ -1,0 +1,157 @@
+package imports
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/stockfile"
+)
+
+const (
+	// maxWarningsPerCode is the number of different warnings with one code that a summary lists.
+	maxWarningsPerCode = 10
+	// maxSKUsComparedByCase is the number of existing SKUs whose names an import reads to find those that differ from a
+	// new SKU only in case. In a larger catalog, it also looks up each new name in upper and in lower case.
+	maxSKUsComparedByCase = 20_000
+)
+
+// addWarnings gives each planned step its first warning.
+func (im *Import) addWarnings(ctx context.Context) {
+	similar := im.findExistingSKUsInOtherCase(ctx)
+	for i := range im.steps {
+		row, s := im.File.Rows[i], &im.steps[i]
+		if existing := similar[foldCase(row.SKU)]; existing != "" && existing != row.SKU && s.Outcome == api.ImportCreated {
+			s.Warning = &api.ImportWarning{
+				Code:   api.ImportWarningSimilarSKU,
+				Detail: fmt.Sprintf("The new SKU %s differs from the existing SKU %s only in case, and has its own stock.", row.SKU, existing),
+			}
+		}
+		s.Warning = firstWarning(row, &s.ImportResult)
+	}
+}
+
+// warningsOfRow returns the warning of a result, followed by those of the file's warnings that apply to its outcome.
+func warningsOfRow(row *stockfile.Row, result *api.ImportResult) (warnings []*api.ImportWarning) {
+	if result.Warning != nil {
+		warnings = append(warnings, result.Warning)
+	}
+	switch result.Outcome {
+	case api.ImportCreated:
+		warnings = append(warnings, row.NewSKUWarnings...)
+	case api.ImportChanged, api.ImportSame:
+		if row.AvailableWasEdited && result.Before == result.After {
+			warnings = append(warnings, &api.ImportWarning{
+				Code:   api.ImportWarningAvailableEdited,
+				Column: "available",
+				Detail: "The columns available and on_hand disagree for SKU " + row.SKU + ", and its stock is unchanged. " +
+					"An import ignores available for an existing SKU. Enter the count in on_hand, and import it as an inventory count.",
+			})
+		}
+	}
+	return warnings
+}
+
+// firstWarning returns the warning that the result of a row reports, or nil if there is none.
+func firstWarning(row *stockfile.Row, result *api.ImportResult) *api.ImportWarning {
+	return cmp.Or(warningsOfRow(row, result)...)
+}
+
+// stillTrackedWarning returns the warning for a row that marks an existing, tracked SKU as not tracked.
+func stillTrackedWarning(row *stockfile.Row) *api.ImportWarning {
+	return &api.ImportWarning{
+		Code:   api.ImportWarningStillTracked,
+		Column: row.TrackingColumn(),
+		Detail: fmt.Sprintf("Column %q marks SKU %s as not tracked, but it exists and stays tracked. "+
+			"To change that, delete the SKU and import it again.", row.TrackingColumn(), row.SKU),
+	}
+}
+
+// summarizeWarnings adds the distinct warnings of all rows to a summary. It also adds the question of each doubt that
+// affects a new SKU, because the other doubts cannot matter.
+func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportResult) {
+	seen := make(map[api.ImportWarning]bool)
+	countByCode := make(map[string]int)
+	for i := range results {
+		for _, warning := range warningsOfRow(im.File.Rows[i], &results[i]) {
+			if seen[*warning] {
+				continue
+			}
+			seen[*warning] = true
+			countByCode[warning.Code]++
+			if countByCode[warning.Code] <= maxWarningsPerCode {
+				s.Warnings = append(s.Warnings, *warning)
+			}
+		}
+	}
+	for i := range slices.Backward(s.Warnings) { // The last warning with each code says how many are not listed.
+		warning := &s.Warnings[i]
+		if omitted := countByCode[warning.Code] - maxWarningsPerCode; omitted > 0 {
+			warning.Detail += fmt.Sprintf(" Further SKUs with this warning: %d.", omitted)
+		}
+		delete(countByCode, warning.Code)
+	}
+	s.Reading.Parts = slices.Clone(s.Reading.Parts)
+	for _, doubt := range im.File.Doubts {
+		if seen[*doubt.Warning] {
+			s.Reading.Parts = append(s.Reading.Parts, doubt.Question)
+		}
+	}
+}
+
+// errEnoughSKUsCompared stops the listing of SKUs at maxSKUsComparedByCase.
+var errEnoughSKUsCompared = errors.New("enough SKUs were compared")
+
+// findExistingSKUsInOtherCase returns the existing SKUs that resemble the new ones, by their folded names. The result
+// only supplies warnings, so a failed read is not an error and leaves it incomplete.
+func (im *Import) findExistingSKUsInOtherCase(ctx context.Context) map[string]string {
+	similar := make(map[string]string)
+	var otherSpellings []allocator.SKU
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err != nil || s.Outcome != api.ImportCreated {
+			continue
+		}
+		sku := im.File.Rows[i].SKU
+		for _, spelling := range []string{strings.ToUpper(sku), strings.ToLower(sku)} {
+			if spelling != sku && allocator.ValidSKU(allocator.SKU(spelling)) {
+				similar[foldCase(sku)] = ""
+				otherSpellings = append(otherSpellings, allocator.SKU(spelling))
+			}
+		}
+	}
+	if otherSpellings == nil {
+		return nil
+	}
+	compare := func(existing allocator.SKU) {
+		folded := foldCase(string(existing))
+		if _, isWanted := similar[folded]; isWanted {
+			similar[folded] = string(existing)
+		}
+	}
+	compared := 0
+	err := im.Router.ForEachSKUPage(ctx, router.SKUSelection{}, func(page []allocator.SKUSummary) error {
+		for i := range page {
+			compare(page[i].SKU)
+		}
+		compared += len(page)
+		if compared >= maxSKUsComparedByCase {
+			return errEnoughSKUsCompared
+		}
+		return nil
+	})
+	if errors.Is(err, errEnoughSKUsCompared) {
+		_ = im.Router.ForEachStock(ctx, otherSpellings, func(s *router.Stock) { compare(s.Anchor.SKU) })
+	}
+	return similar
+}
+
+// foldCase returns a text that is equal for names that differ only in case or Unicode form.
+func foldCase(sku string) string { return strings.ToLower(norm.NFKC.String(sku)) }

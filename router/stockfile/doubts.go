@@ -1,0 +1,192 @@
+package stockfile
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"stockade/router/api"
+)
+
+const (
+	// maxDoubtfulColumns limits the columns that one question names.
+	maxDoubtfulColumns = 8
+	// rowsPerOversoldRow is how many rows a column of reserved units must have for each row in which it exceeds the stock.
+	rowsPerOversoldRow = 10
+	// maxChance is the probability up to which a pattern in the cells is not considered a coincidence.
+	maxChance = 0.01
+)
+
+// Doubt describes ignored columns whose cells suggest that they change the stock of new SKUs. The rows are valid, and
+// the affected ones have the warning among their NewSKUWarnings.
+type Doubt struct {
+	Question api.ImportPart
+	Warning  *api.ImportWarning
+}
+
+// findDoubts compares the unknown columns with the quantities. It must run while the table still has all rows.
+func (t *table) findDoubts() {
+	var rows []int // The indexes of the valid rows that have a quantity.
+	for i, r := range t.Rows {
+		if r.SKU != "" && r.SkipReason == "" && r.Errors == nil && r.InitialOrRestockUnits != nil {
+			rows = append(rows, i)
+		}
+	}
+	watched := filter(t.columns, func(c *column) bool { return c.watched != nil && c.watched.values != nil })
+	if t.columnFor("available") == nil && t.stockIncludesDeductions() {
+		t.doubtDeductions(filter(watched, func(c *column) bool { return t.mayBeDeduction(c, rows) }), rows)
+	}
+	if t.columnFor("tracked") == nil && t.columnFor("untracked") == nil {
+		t.doubtTracking(filter(watched, func(c *column) bool { return !c.watched.exceedsFlags && c.mayMarkUntracked() }), rows)
+	}
+}
+
+// skuAt returns the SKU of a row for use in a message.
+func (t *table) skuAt(row int) string { return abbreviate(t.Rows[row].SKU, maxHeadingBytes) }
+
+// unitsAt returns the quantity of a row that has one. A shortfall counts as no units.
+func (t *table) unitsAt(row int) int64 { return max(0, *t.Rows[row].InitialOrRestockUnits) }
+
+// mayBeDeduction reports whether a column could contain the reserved or the available part of the stock. Such a column
+// rarely exceeds the stock, and is not a copy of the stock, a constant or a row number.
+func (t *table) mayBeDeduction(c *column, rows []int) bool {
+	v := c.watched
+	namesQuantity := quantityWords.MatchString(headingWords(c.Heading))
+	// A program writes all quantities alike, so decimals in only this column indicate money or a measurement.
+	quantitiesHaveDecimals := slices.ContainsFunc(t.columns, func(q *column) bool {
+		return q.isQuantity() && q.anyCell(func(cell string) bool { return strings.ContainsAny(cell, ".,") })
+	})
+	looksLikeUnits := v.exceedsFlags && (!v.hasDecimals || quantitiesHaveDecimals)
+	if v.hasWords || !c.mayCountUnits() || !(namesQuantity || looksLikeUnits) {
+		return false
+	}
+	var nonZero, aboveStock, differences int
+	isConstant := len(rows) > 2
+	isRowNumber := len(rows) > 2
+	for n, i := range rows {
+		value := v.at(i)
+		if value != 0 {
+			nonZero++
+		}
+		if value > t.unitsAt(i) {
+			aboveStock++
+		}
+		if !v.isEmpty(i) && max(0, value) != t.unitsAt(i) {
+			differences++
+		}
+		isConstant = isConstant && value == v.at(rows[0])
+		isRowNumber = isRowNumber && (n == 0 || value-v.at(rows[n-1]) == 1 || value-v.at(rows[n-1]) == int64(i-rows[n-1]))
+	}
+	return nonZero > 0 && aboveStock*rowsPerOversoldRow <= nonZero && differences > 0 && !isConstant && !isRowNumber
+}
+
+// doubtDeductions raises one doubt about all columns that could contain reserved or available units.
+func (t *table) doubtDeductions(columns []*column, rows []int) {
+	columns = columns[:min(len(columns), maxDoubtfulColumns)]
+	affected := filter(rows, func(i int) bool {
+		return t.unitsAt(i) > 0 && slices.ContainsFunc(columns, func(c *column) bool { return !c.watched.isEmpty(i) })
+	})
+	if len(affected) == 0 {
+		return
+	}
+	// The example is the first row in which the first column would subtract something.
+	example := affected[max(0, slices.IndexFunc(affected, func(i int) bool { return columns[0].watched.at(i) != 0 }))]
+	units := t.unitsAt(example)
+	outcome := func(units int64) string { return fmt.Sprintf(": %s has %d", t.skuAt(example), units) }
+	reserved := filter(t.columns, func(c *column) bool { return c.Field == "reserved" })
+
+	options := []api.ImportOption{t.ignoreOption(columns, outcome(units))}
+	for _, c := range columns {
+		value := c.watched.at(example)
+		name := quoteCell(c.Heading)
+		options = append(options, api.ImportOption{
+			Value:  t.mappingFor("reserved", append(slices.Clone(reserved), c)),
+			Result: "Subtract " + name + " as reserved units" + outcome(*deduct(&units, &value)),
+		}, api.ImportOption{
+			Value:  t.mappingFor("available", []*column{c}),
+			Result: "Use " + name + " as the available units" + outcome(value),
+		})
+	}
+	reason := "The numbers in " + listColumns(columns) + " could be the reserved or the available part of the stock."
+	t.addDoubt(api.ImportWarningPossibleDeduction, columns[0], reason, options, affected)
+}
+
+// doubtTracking raises one doubt about all yes/no columns in which one value marks only rows without stock.
+func (t *table) doubtTracking(flags []*column, rows []int) {
+	var columns []*column
+	var options []api.ImportOption
+	var affected []int
+	for _, c := range flags {
+		for value, field := range []string{"tracked", "untracked"} { // These are the fields if no or yes is the mark.
+			marked := filter(rows, func(i int) bool { return !c.watched.isEmpty(i) && c.watched.at(i) == int64(value) })
+			if len(columns) == maxDoubtfulColumns || !t.marksRowsWithoutStock(marked, rows) {
+				continue
+			}
+			columns = append(columns, c)
+			affected = append(affected, marked...)
+			options = append(options, api.ImportOption{
+				Value:  t.mappingFor(field, []*column{c}),
+				Result: quoteCell(c.Heading) + " marks untracked items: " + t.skuAt(marked[0]) + " never sells out",
+			})
+			break
+		}
+	}
+	if columns == nil {
+		return
+	}
+	options = slices.Insert(options, 0, t.ignoreOption(columns, ": "+t.skuAt(affected[0])+" is sold out"))
+	reason := "The rows that are marked in " + listColumns(columns) + " have no stock, so they could be items that never sell out."
+	t.addDoubt(api.ImportWarningPossiblyUntracked, columns[0], reason, options, affected)
+}
+
+// marksRowsWithoutStock reports whether none of the marked rows has stock, although other rows do. The marked rows must
+// be at least half of the rows without stock, or too many for a coincidence.
+func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
+	hasStock := func(i int) bool { return t.unitsAt(i) > 0 }
+	if len(marked) == 0 || slices.ContainsFunc(marked, hasStock) {
+		return false
+	}
+	withoutStock := len(rows) - len(filter(rows, hasStock))
+	chance := math.Pow(float64(withoutStock)/float64(len(rows)), float64(len(marked)))
+	return withoutStock < len(rows) && (2*len(marked) >= withoutStock || chance <= maxChance)
+}
+
+// addDoubt records a doubt, and adds its warning to the affected rows. The first option is the one that applies.
+func (t *table) addDoubt(code string, c *column, reason string, options []api.ImportOption, affected []int) {
+	advice := " The import does not use that information. To decide, " + t.formatColumnsAdvice(options) + "."
+	doubt := Doubt{
+		Question: api.ImportPart{Parameter: "columns", Value: options[0].Value, Reason: reason, Doubtful: true, Options: options},
+		Warning:  newWarning(code, c, reason+advice),
+	}
+	t.Doubts = append(t.Doubts, doubt)
+	for _, i := range affected {
+		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, doubt.Warning)
+	}
+}
+
+// ignoreOption returns the option that confirms that columns are irrelevant.
+func (t *table) ignoreOption(columns []*column, outcome string) api.ImportOption {
+	return api.ImportOption{Value: t.mappingFor(ignoreField, columns), Result: "Ignore " + listColumns(columns) + outcome}
+}
+
+// mappingFor returns the value of the columns parameter that maps the columns to a field.
+func (t *table) mappingFor(field string, columns []*column) string {
+	var mappings []string
+	for _, c := range columns {
+		mappings = append(mappings, field+"="+t.uniqueName(c))
+	}
+	return strings.Join(mappings, ",")
+}
+
+// listColumns names columns in a sentence.
+func listColumns(columns []*column) string {
+	var names []string
+	for _, c := range columns {
+		names = append(names, quoteCell(c.Heading))
+	}
+	if len(names) == 1 {
+		return "the column " + names[0]
+	}
+	return "the columns " + strings.Join(names, ", ")
+}

@@ -1,0 +1,145 @@
+package stockfile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestSKUIsCompleteOrRejected checks which rows without a SKU hold back the SKU above them.
+func TestSKUIsCompleteOrRejected(t *testing.T) {
+	const heldBack = `A! is "A", but line 3 has a quantity without a SKU…`
+	checkExamples(t, []example{
+		{"a pivot table", "SKU,Lot,Qty\nA,x,5\n,y,7\nB,x,25\n", "", heldBack + "; ! is empty…; B=25"},
+		{"two equal lots are no total", "SKU,Lot,Qty\nA,x,5\n,y,5\nB,x,25\n", "", heldBack + "; ! is empty…; B=25"},
+		{"a sum by chance", "SKU,Qty\nA,5\n,5\nB,2\n,9\n", "", heldBack + "; ! …; B! …; ! …"},
+		{"a ditto mark", "SKU,Qty\nA,5\n〃,7\nB,1\n", "", heldBack + "; 〃! …ditto mark…; B=1"},
+		{"an invalid quantity", "SKU,Qty\nA,5\n,many\n", "", heldBack + "; ! …not a number"},
+		{"all rows of the SKU", "SKU,Qty\nA,5\n,7\nA,1\n", "rows=add", heldBack + "; ! is empty…"},
+		{"the same name", "SKU,Name,Qty\nA,Jug,5\n,Jug (shelf 2),7\n", "", heldBack + "; ! is empty…"},
+		{"another product", "SKU,Name,Qty\nA,Jug,5\n,Cup,7\n,,2\n", "", "A=5; ! is empty…; ! is empty…"},
+		{"another variant", "Handle,Option1 Value,SKU,Qty\ntee,S,A,5\ntee,M,,7\n", "", "A=5; ! is empty…"},
+		{"no units", "SKU,Qty\nA,5\n,0\n", "", "A=5; ! is empty…"},
+		{"unsellable units", "SKU,Status,Qty\nA,good,5\n,damaged,7\n", "", "A=5; ()"},
+		{"unnamed subtotals", "Group,SKU,Qty\nJugs,A,5\nJugs,,5\nCups,B,1\nCups,C,2\nCups,,3\n", "", "A=5; (); B=1; C=2; ()"},
+		{"only first rows are used", "SKU,Qty\nA,5\n,7\n", "rows=first", "A=5; ! is empty…"},
+	})
+}
+
+// TestTextAboveQuantityHeading checks which text above the heading row changes the meaning of the quantity.
+func TestTextAboveQuantityHeading(t *testing.T) {
+	const (
+		table    = "\nSKU,Name,Date,Quantity\nA,Jug,,40\n"
+		heldBack = "A! is headed …specify columns=stock=Quantity; columns? …"
+	)
+	for above, want := range map[string]string{
+		",,,On order": heldBack, ",,,Zamówione": heldBack, ",,,Stock sold in 2026": heldBack, "Item,,On order,": heldBack,
+		"Item,,,Reserved": heldBack, ",,,Main warehouse": "A=40", ",,,31 May": "A=40", ",,,(pcs)": "A=40",
+		",,,In stock": "A=40", "Reorder report,,,": "A=40", "Printed by,,,Ann": "A=40", ",Details,,": "A=40",
+	} {
+		checkExamples(t, []example{{above, above + table, "", want}})
+	}
+	checkExamples(t, []example{
+		{"confirmed", ",,,On order" + table, "columns=stock=Quantity", "A=40"},
+		{"a restock", ",,,Received" + table, "delivery=1", "A=40"},
+		{"a subheading", "SKU,Quantity\n,on order\nA,40\n", "", "A! is headed…; columns? …"},
+		{"an unused column", ",,On order\nSKU,Available,Quantity\nA,4,40\n", "", "A=4"},
+	})
+}
+
+// TestTrailerRow checks that a last row with the number of rows does not become a SKU.
+func TestTrailerRow(t *testing.T) {
+	var long strings.Builder
+	for i := range minRowsForInexactCount {
+		fmt.Fprintf(&long, "S-%d,7\n", i)
+	}
+	checkExamples(t, []example{
+		{"one word", "sku,qty\nA-1,40\nB-2,25\nTRAILER,2\n", "", "A-1=40; B-2=25; TRAILER! …a count of other rows…; sums? …"},
+		{"a SKU like the others", "sku,qty\nA-1,40\nB-2,25\nC-3,2\n", "", "A-1=40; B-2=25; C-3=2"},
+		{"a count of all lines", "sku,qty\n" + long.String() + "EOF,12\n", "sums=skip", strings.Repeat("S-…=7; ", 10) + "(EOF)"},
+	})
+}
+
+// TestDoubts checks which unknown columns cause a doubt, and that each answer resolves it.
+func TestDoubts(t *testing.T) {
+	const (
+		promised = "SKU,Stock,Promis,Libre\nA,12,5,7\nB,8,0,8\n"
+		digital  = "sku,qty,Digital\nA,0,yes\nB,4,no\n"
+	)
+	checkExamples(t, []example{
+		{"parts of the stock", promised, "", "A=12; B=8; doubt ignore=Promis,ignore=Libre | reserved=Promis | available=Promis | reserved=Libre | available=Libre"},
+		{"ignored", promised, "columns=ignore=Promis,ignore=Libre", "A=12; B=8"},
+		{"subtracted", promised, "columns=reserved=Promis", "A=7; B=8"},
+		{"used", promised, "columns=available=Libre", "A=7; B=8"},
+		{"beside reserved units", "SKU,Stock,Reserved,Promis\nA,12,1,5\n", "", "A=11; doubt ignore=Promis | reserved=Reserved,reserved=Promis | …"},
+		{"oversold", "SKU,Stock,Libre\nA,2,-3\nB,8,8\n", "", "A=2; B=8; doubt …"},
+		{"above the stock", "SKU,Stock,Views\nA,12,5\nB,8,90\n", "", "A=12; B=8"},
+		{"prices, weights and IDs", "ID,SKU,Stock,unitPrice,Weight (kg),Reorder level,Kaina\n2,A,12,5,3,4,5.00\n", "", "A=12"},
+		{"a constant and a row number", "Lp,SKU,Stock,Karton\n1,A,12,6\n2,B,8,6\n3,C,9,6\n", "", "A=12; B=8; C=9"},
+		{"the available units are known", "SKU,Available,Promis\nA,12,5\n", "", "A=12"},
+		{"a restock", promised, "delivery=1", "A=12; B=8"},
+		{"a flag on the rows without stock", digital, "", "A=0; B=4; doubt ignore=Digital | untracked=Digital"},
+		{"the flag is confirmed", digital, "columns=untracked=Digital", "A=untracked; B=4"},
+		{"the opposite flag", "sku,qty,Physical\nA,0,0\nB,4,1\n", "", "A=0; B=4; doubt ignore=Physical | tracked=Physical"},
+		{"a flag on other rows too", "sku,qty,Digital\nA,0,yes\nB,4,yes\nC,4,no\n", "", "A=0; B=4; C=4"},
+		{"flags that report the stock", "sku,qty,is_in_stock,Published,Discontinued\nA,0,0,no,x\nB,4,1,yes,\n", "", "A=0; B=4"},
+	})
+}
+
+// TestTrackingMarks checks the ways in which shop systems mark the items that never sell out.
+func TestTrackingMarks(t *testing.T) {
+	for heading, cells := range map[string][2]string{
+		"is_never_out_of_stock": {"1", "0"}, "Unlimited stock": {"x", ""}, "Track quantity": {"FALSE", "TRUE"},
+		"Manage stock?": {"no", ""}, "Variant Inventory Tracker": {"", "shopify"}, "Track Inventory": {"none", "by product"},
+		"Maintain Stock": {"0", "1"}, "is_stock_item": {"0", "1"}, "Tracked": {"no", "yes"},
+	} {
+		file := fmt.Sprintf("sku,qty,%s\nA,0,%s\nB,4,%s\n", heading, cells[0], cells[1])
+		checkExamples(t, []example{{heading, file, "", "A=untracked; B=4"}})
+	}
+	const unmaintained = "sku,qty,trackInventory\nA,100,false\nB,0,false\n"
+	checkExamples(t, []example{
+		{"with a quantity", "sku,qty,Never out of stock\nA,10,1\nB,4,0\n", "", "A=untracked; B=4"},
+		{"in the quantity column", "sku,qty\nA,Unlimited\nB,4\n", "", "A=untracked; B=4"},
+		{"the default applies", "sku,qty,manage_stock,use_config_manage_stock\nA,0,0,1\nB,0,0,0\n", "", "A=0; B=untracked"},
+		{"marked as sold out", `[{"sku":"A","qty":0,"manage_stock":false,"stock_status":"outofstock"}]`, "", "A=0"},
+		{"a parent of variants", "Type,sku,qty,manage_stock\nvariable,A,,no\nsimple,B,,no\n", "", "A=-; B=untracked"},
+		{"only some rows", "sku,qty,Never out of stock\nA,4,0\nA,0,1\n", "", "A=4"},
+		{"all rows", unmaintained, "", "A=100; B=0"},
+		{"all rows, confirmed", unmaintained, "columns=tracked=trackInventory", "A=untracked; B=untracked"},
+		{"tracked shipping", "sku,qty,Tracked\nA,5,no\nB,4,yes\n", "", "A=5; B=4"},
+		{"turned off", "sku,qty,Never out of stock\nA,0,1\nB,4,0\n", "columns=tracked=", "A=0; B=4"},
+		{"backorders", "sku,qty,Backorders allowed?\nA,0,1\nB,4,0\n", "", "A=0; B=4"},
+	})
+}
+
+// TestNoNeedlessQuestions checks files in which all answers would give the same result, or the file shows the answer.
+func TestNoNeedlessQuestions(t *testing.T) {
+	checkExamples(t, []example{
+		{"one location", "SKU,Location,Qty\nA,Main,4\nB,Main,25\n", "", "A=4; B=25"},
+		{"one location for each SKU", "SKU,Location,Qty\nA,Main,4\nB,Shop,25\n", "", "A=4; B=25"},
+		{"nothing at other locations", "SKU,Location,Qty\nA,Main,4\nA,Shop,0\nA,Scrap,2\n", "", "A=4; (A)"},
+		{"equal columns", "sku,Stock,Quantity\nA,4,4\n", "", "A=4"},
+		{"an empty column", "sku,Stock,Quantity\nA,,4\n", "", "A=4"},
+		{"unused columns", "sku,Stock,Quantity,Available\nA,9,8,4\n", "", "A=4"},
+		{"flags beside available units", "sku,Available,Available quantity\nA,yes,4\nB,no,0\n", "", "A=4; B=0"},
+		{"and beside the stock", "sku,Available,Available quantity,On hand,Stock\nA,yes,4,6,7\n", "", "A=4"},
+		{"prices show the decimal mark", "SKU;Price;Qty\nA;24,50;1.200\nB;7,90;48\n", "", "A=1200; B=48"},
+		{"unless all have three decimals", "SKU;Price;Qty\nA;24,50;12.000\n", "", "A! …; decimal? …"},
+		{"one semicolon", "Book,A,Maps,14\nBook,B,\"Bread; butter\",56\nBook,C,Jam,57\n", "heading=0&columns=sku=#2,on_hand=#4", "A=14; B=56; C=57"},
+	})
+}
+
+// TestAccountingNegatives checks the negative numbers of accounting programs.
+func TestAccountingNegatives(t *testing.T) {
+	checkExamples(t, []example{
+		{"both forms", "sku\tqty\nA\t(3)\nB\t3-\nC\t(1,200.00)\nD\t3,-\nE\t3-5\n", "", "A=-3; B=-3; C=-1200; D! …not a number; E! …not a number"},
+	})
+}
+
+// TestInvalidParameters checks that Read returns an error for parameters that its caller has not validated.
+func TestInvalidParameters(t *testing.T) {
+	checkExamples(t, []example{
+		{"a negative heading row", "sku,qty\nA,5\n", "heading=-1", `the file cannot have its headings in line "-1"`},
+		{"an unknown encoding", "sku,qty\nA,5\n", "encoding=morse", `the file cannot be read in the unknown encoding "morse"`},
+	})
+}

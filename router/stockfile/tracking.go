@@ -1,0 +1,169 @@
+package stockfile
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// Shop systems mark the items that never sell out in a column such as "Track quantity" or "Never out of stock". Such a
+// mark sets Row.Untracked. A SKU that is untracked by mistake oversells without limit, so a mark counts only if nothing
+// else in the file contradicts it.
+
+// trackingMarks is the set of statements that the rows of a SKU make about its tracking.
+type trackingMarks uint8
+
+const (
+	markedTracked trackingMarks = 1 << iota
+	markedUntracked
+)
+
+const (
+	// flagPrefixPattern matches what can precede the words of a normalized yes/no heading.
+	flagPrefixPattern = `^(meta|product|variant|item)?(is|enable|use)?`
+	stockNounPattern  = `(stock|inventory|quantity|qty)(item|level)?`
+)
+
+var (
+	// trackedHeading and untrackedHeading match the normalized headings of columns in which "yes" means that an item is
+	// tracked, or that it is not.
+	trackedHeading = regexp.MustCompile(flagPrefixPattern + `((track|manage|maintain|control)` + stockNounPattern + `|` +
+		stockNounPattern + `(track(ed|ing|er)|manage(d|ment)|control(led)?)(enabled)?|isstockitem|` +
+		`(lager)?bestand(verwalten|verfolgen)|gererlestock|gestionar(inventario|stock))$`)
+	untrackedHeading = regexp.MustCompile(flagPrefixPattern + `(never(outofstock|soldout)|alwaysinstock|` +
+		`(unlimited|infinite|nottracked|untracked|donottrack|donttrack)(` + stockNounPattern + `)?|` +
+		stockNounPattern + `(is)?(unlimited|infinite)|non(stock|inventory)(item)?)$`)
+	// trackerHeading matches the heading of a column that names the system that tracks an item. An empty cell means that
+	// no system does.
+	trackerHeading = regexp.MustCompile(`^(?i)((variant )?inventory tracker|inventory_management)$`)
+
+	// notTrackedCell matches the words, other than "no", with which a tracking column marks an item.
+	notTrackedCell = regexp.MustCompile(`^(?i)(none|disabled|untracked|not[ _]tracked|(do not|don.t) track.*)$`)
+	// unlimitedQuantity matches the words that stand in the place of a quantity for an untracked item.
+	unlimitedQuantity = regexp.MustCompile(`^(?i)(unlimited|infinite|∞|untracked|not tracked)$`)
+)
+
+// trackingOverride describes cells that cancel the mark of an item as not tracked.
+type trackingOverride struct {
+	heading *regexp.Regexp // It matches the normalized heading.
+	cancels func(cell string) bool
+}
+
+var trackingOverrides = []trackingOverride{
+	// The shop's default applies instead of the item's own setting.
+	{regexp.MustCompile(`^use(config|global|default).*(managestock|track)`), isTrue},
+	// The shop does not count the item, but someone has marked it as sold out.
+	{regexp.MustCompile(`^(meta)?((is)?instock|stockstatus)$`), func(cell string) bool {
+		return isFalse(cell) || normalizeForMatching(cell) == "outofstock"
+	}},
+	// The stock of the item is that of its variants or its components.
+	{regexp.MustCompile(`^(product)?type(id)?$`), regexp.MustCompile(`^(?i)(variable|configurable|grouped|bundle)$`).MatchString},
+}
+
+// findTrackingOverrides sets cancelsUntrackedMark in the columns that can override a tracking column.
+func (t *table) findTrackingOverrides() {
+	if !slices.ContainsFunc(t.columns, t.hasTrackingMarks) {
+		return
+	}
+	for _, c := range t.columns {
+		for _, override := range trackingOverrides {
+			if override.heading.MatchString(normalizeForMatching(c.Heading)) {
+				c.cancelsUntrackedMark = override.cancels
+			}
+		}
+	}
+}
+
+// hasTrackingMarks reports whether a column contains a shop's tracking marks. The column "tracked" does not if the file
+// uses the field names of the API. It is then a policy field, which must apply exactly or reject the row.
+func (t *table) hasTrackingMarks(c *column) bool {
+	if c.Field != "tracked" {
+		return c.Field == "untracked"
+	}
+	usesAPINames := t.isJSON || slices.ContainsFunc(t.columns, func(other *column) bool { return other.Heading == "on_hand" })
+	return c.Heading != "tracked" || !usesAPINames
+}
+
+// readTrackingMarks records what the tracking columns say about each row.
+func (t *table) readTrackingMarks() {
+	for _, c := range filter(t.columns, t.hasTrackingMarks) {
+		namesTracker := trackerHeading.MatchString(c.Heading)
+		for i, r := range t.Rows {
+			cell := c.cells[i]
+			isMarked := isFalse(cell) || notTrackedCell.MatchString(cell) || (namesTracker && cell == "")
+			if c.Field == "untracked" {
+				isMarked = isTrue(cell)
+			}
+			switch {
+			case isMarked && !r.untrackedMarkIsCanceled:
+				r.markUntracked(c)
+			case cell != "":
+				r.trackingMarks |= markedTracked
+			}
+		}
+	}
+}
+
+func (r *Row) markUntracked(c *column) {
+	r.trackingMarks |= markedUntracked
+	r.trackingColumn = c
+}
+
+// resolveTracking sets Untracked in the marked rows, after they have been merged. A row whose mark is contradicted gets
+// a warning instead.
+func (t *table) resolveTracking() {
+	rows := filter(t.Rows, func(r *Row) bool { return r.SKU != "" && r.SkipReason == "" })
+	marked := filter(rows, func(r *Row) bool { return r.trackingMarks&markedUntracked != 0 })
+	if len(marked) == 0 {
+		return
+	}
+	c := marked[0].trackingColumn
+	subject := "Column " + quoteCell(c.displayName()) + " marks SKUs as not tracked"
+	confirmation := []api.ImportOption{{Value: t.mappingFor(c.Field, []*column{c})}}
+	advice := ", so they are tracked. To create them untracked, " + t.formatColumnsAdvice(confirmation)
+	t.untrackedWarning = newWarning(api.ImportWarningUntracked, c, subject+". They never sell out, and their quantities are not used.")
+	rowsDisagree := newWarning(api.ImportWarningStillTracked, c, subject+" in only some of their rows, so they are tracked.")
+	hasQuantities := newWarning(api.ImportWarningStillTracked, c, subject+", but the file gives quantities for them"+advice+".")
+
+	hasStock := func(r *Row) bool { return r.InitialOrRestockUnits != nil && *r.InitialOrRestockUnits > 0 }
+	isCertain := t.isStockadeFormat || c.headingMatchRank == rankUserMapped || c.isQuantity()
+	// A column that marks every item of a stock list has probably never been filled in.
+	isUnmaintained := len(marked) == len(rows) && slices.ContainsFunc(rows, hasStock) && (len(rows) > 1 || c.Example == "")
+	isVague := strings.EqualFold(c.Heading, "tracked") // It could also refer to the shipping method.
+	for _, r := range marked {
+		switch {
+		case r.trackingMarks&markedTracked != 0:
+			r.NewSKUWarnings = append(r.NewSKUWarnings, rowsDisagree)
+		case !isCertain && (isUnmaintained || (isVague && hasStock(r))):
+			r.NewSKUWarnings = append(r.NewSKUWarnings, hasQuantities)
+		default:
+			r.Untracked = true
+			if !t.isStockadeFormat {
+				r.NewSKUWarnings = append(r.NewSKUWarnings, t.untrackedWarning)
+			}
+		}
+	}
+}
+
+// KeepAllTracked clears Untracked in all rows, for a cluster that does not support untracked SKUs yet. The rows keep
+// their quantities, and their warning says why they are tracked.
+func (f *File) KeepAllTracked() {
+	for _, r := range f.Rows {
+		r.Untracked = false
+	}
+	if w := f.untrackedWarning; w != nil {
+		w.Code = api.ImportWarningStillTracked
+		w.Detail = "Column " + quoteCell(w.Column) + " marks SKUs as not tracked, but they are created as tracked SKUs " +
+			"with the quantities in the file. Untracked SKUs require a newer format version: finalize the upgrade with " +
+			"stockade cluster upgrade."
+	}
+}
+
+// TrackingColumn returns the name of the column that marks the row as not tracked. Untracked must be set.
+func (r *Row) TrackingColumn() string { return r.trackingColumn.displayName() }
+
+func newWarning(code string, c *column, detail string) *api.ImportWarning {
+	return &api.ImportWarning{Code: code, Column: c.displayName(), Detail: detail}
+}

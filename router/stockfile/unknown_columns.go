@@ -1,0 +1,126 @@
+package stockfile
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+const (
+	// maxWatchedColumns limits the unknown columns whose values are kept at the same time.
+	maxWatchedColumns = 64
+	// emptyValue stands for an empty cell in columnValues.
+	emptyValue = math.MinInt32
+)
+
+// The following patterns match headings in the form that headingWords returns. They do not decide what a column means.
+// They only spare the user a question about a column that is known to be about something else.
+var (
+	// unrelatedNumberHeading matches prices, measurements, identifiers, dates, settings and incoming units.
+	unrelatedNumberHeading = regexp.MustCompile(`price|cost|preis|prix|prec[io]o?|prezzo|prijs|cena|margin|discount|rabatt|` +
+		`\b(tax|vat|mwst|tva|iva|gst|fee|value|wert|eur|usd|gbp|[mr]s?rp|ek|vk|uvp|percent|points|rate)\b|` +
+		`weight|gewicht|poids|\bpeso|grams|length|width|height|depth|volume|\b(kg|g|lbs?|oz|[cm]m|ml|lange|breite|hohe)\b|` +
+		`\b(ids?|no|nr|code|ean|upc|gtin|isbn|row|line|pos|bin|shelf|aisle|rack|lot|batch|page|type|class|size|group)\b|` +
+		`number$|nummer|barcode|position|sort|rank|priority|categor|attribute|option|image|status|visib|rating|review|` +
+		`\b(date|time|year|months?|weeks?|days?|age|version|warranty|store|website|supplier|vendor|brand)\b|` +
+		`\b(min|max|mindest|melde|reorder|notif|config|increment)|` +
+		`\b(low|alert|threshold|limit|safety|par|moq|step|per|pack|case|box|action|incoming|inbound|received)\b`)
+	// unrelatedFlagHeading matches flags that report the stock status, or control how a shop shows and sells an item.
+	unrelatedFlagHeading = regexp.MustCompile(`\b(in|out of|low|en|on|has) stock|sold|avail|verfugbar|lieferbar|disponib|` +
+		`a[ck]ti[vf]|publi|visib|enabled|disabled|status|online|show|hidden|archived|deleted?|discontinued|featured|` +
+		`\b(new|sale|sellable|default|global|alert|notify)\b|order|tax|price|weight|\bid\b|review|attribute|position|image`)
+	// permanenceWords turn a flag about the stock status into one about tracking, as in "Always available".
+	permanenceWords = regexp.MustCompile(`\b(always|never|immer|toujours|siempre|sempre)\b`)
+	// quantityWords match the headings of columns that count units.
+	quantityWords = regexp.MustCompile(`\b(qty|quantit\w+|cantidad|aantal|units|anzahl)\b|menge`)
+)
+
+// columnValues contains the cells of an unknown column that has only whole numbers or yes/no words. findDoubts compares
+// them with the quantities.
+type columnValues struct {
+	values       []int32 // The value in each row of the table, with 1 for yes and 0 for no. Empty last rows are omitted.
+	hasWords     bool    // A cell is a yes/no word.
+	hasDecimals  bool    // A number is written with decimals, as in 5.00.
+	exceedsFlags bool    // A number is neither 0 nor 1.
+}
+
+// at returns the value in a row, which is 0 for an empty cell.
+func (v *columnValues) at(row int) int64 {
+	if v.isEmpty(row) {
+		return 0
+	}
+	return int64(v.values[row])
+}
+
+func (v *columnValues) isEmpty(row int) bool {
+	return row >= len(v.values) || v.values[row] == emptyValue
+}
+
+// add stores a cell that is not empty. It reports false if the cell is neither a whole number nor a yes/no word.
+func (v *columnValues) add(row int, cell string) bool {
+	value, err := strconv.ParseInt(cell, 10, 32)
+	switch {
+	case err == nil:
+	case isBoolean(cell):
+		v.hasWords = true
+		if isTrue(cell) {
+			value = 1
+		}
+	default:
+		v.hasDecimals = true
+		if value, err = strconv.ParseInt(canonicalizeDecimal(cell, "point"), 10, 32); err != nil {
+			value, err = strconv.ParseInt(canonicalizeDecimal(cell, "comma"), 10, 32)
+		}
+		if err != nil {
+			return false
+		}
+	}
+	v.exceedsFlags = v.exceedsFlags || value < 0 || value > 1
+	for len(v.values) < row {
+		v.values = append(v.values, emptyValue)
+	}
+	v.values = append(v.values, int32(value))
+	return true
+}
+
+// watchUnknownColumns starts to collect the values of the columns that have a heading but no known meaning. A restock
+// and a file in Stockade's own format state their quantities exactly, so their other columns do not matter.
+func (t *table) watchUnknownColumns() {
+	if t.IsRestock || t.isStockadeFormat || t.columnFor("booked") != nil {
+		return
+	}
+	for _, c := range t.columns {
+		field, _ := matchHeading(c.Heading)
+		isUnknown := c.Heading != "" && field == "" && c.headingMatchRank != rankUserMapped && !c.isMapped()
+		if isUnknown && (c.mayCountUnits() || c.mayMarkUntracked()) {
+			c.watched = new(columnValues)
+		}
+	}
+}
+
+// mayCountUnits reports whether the heading of an unknown column allows it to contain reserved or available units.
+func (c *column) mayCountUnits() bool {
+	return !unrelatedNumberHeading.MatchString(headingWords(c.Heading)) && !percentOrCurrency.MatchString(c.Heading)
+}
+
+// mayMarkUntracked reports whether the heading of an unknown column allows it to mark the items that never sell out.
+func (c *column) mayMarkUntracked() bool {
+	words := headingWords(c.Heading)
+	return !unrelatedFlagHeading.MatchString(words) || permanenceWords.MatchString(words)
+}
+
+// watchCell adds the cell of the next row to a watched column. It stops watching a column that has other content.
+func (t *table) watchCell(c *column, cell string) {
+	cell = trimSpaceAndTextMarker(cell)
+	if c.watched == nil || strings.Trim(cell, "-–") == "" {
+		return
+	}
+	if c.watched.values == nil {
+		t.watchedColumnCount++
+	}
+	if t.watchedColumnCount > maxWatchedColumns || !c.watched.add(len(t.Rows), cell) {
+		c.watched = nil
+		t.watchedColumnCount--
+	}
+}
