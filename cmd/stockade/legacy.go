@@ -10,11 +10,12 @@ import (
 	"stockade/router/stockfile"
 )
 
-// dropUnsupportedFields removes the export times and "tracked": true from the rows if the cluster does not use format 6
-// yet, because older nodes reject a row that has one of them. The inventory counts then rely on the booked column.
+// dropUnsupportedFields removes the export times, the marks of untracked items and "tracked": true from the rows if the
+// cluster does not use format 6 yet, because older nodes reject a row that has one of them. The inventory counts then
+// rely on the booked column.
 func (im *importer) dropUnsupportedFields() error {
 	hasNewField := func(row *stockfile.Row) bool {
-		return (im.RecordsInventoryCounts && row.ExportedAt != 0) || row.SetsTracked(true)
+		return (im.RecordsInventoryCounts && row.ExportedAt != 0) || row.Untracked || row.SetsTracked(true)
 	}
 	if !slices.ContainsFunc(im.File.Rows, hasNewField) {
 		return nil
@@ -23,6 +24,7 @@ func (im *importer) dropUnsupportedFields() error {
 	if err != nil || cluster.Format >= int(format.Version6) {
 		return err
 	}
+	im.File.KeepAllTracked()
 	for _, row := range im.File.Rows {
 		row.ExportedAt = 0
 		row.OmitTrackedIfTrue()

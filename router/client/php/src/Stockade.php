@@ -42,7 +42,7 @@ namespace Stockade;
  * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
- * @phpstan-type ImportPart array{parameter: string, value: string, reason: string, asked?: bool, options?: list<ImportOption>}
+ * @phpstan-type ImportPart array{parameter: string, value: string, reason: string, asked?: bool, doubtful?: bool, options?: list<ImportOption>}
  * @phpstan-type ImportReading array{parts?: list<ImportPart>, columns?: list<ImportColumn>}
  * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>}
  * @phpstan-type Line array{sku: string, quantity: int}
