@@ -90,6 +90,9 @@ func formatSKUChange(sku string, entry *api.Note) string {
 		}
 	}
 	delete(after, "version")
+	if undone, isUndo := formatFields(entry.Detail)["undo"]; isUndo && len(after) == 0 {
+		return "reverted the change " + undone // The detail shows the action of that change, not its opposite.
+	}
 	return joinFields(after)
 }
 

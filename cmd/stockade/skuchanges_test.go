@@ -13,7 +13,8 @@ func TestShowSKUChanges(t *testing.T) {
 		`{"before":{"on_hand":5,"version":1},"after":{"on_hand":4,"version":2}}`: "\ton_hand 5 → 4\t-\n",
 		`{"detail":{"delta":-1,"changed":120,"refused":3,"more_skus":20}}`:       "\t-\tchanged 120, delta -1, rejected 3\n",
 		`{"target":{"sku":"cup"},"before":{"on_hand":5},"after":{"on_hand":4}}`:  "\treceived units from cup\t",
-		`{"sku_uncertain":true}`: "may not concern this SKU",
+		`{"detail":{"delta":-1,"undo":"k"}}`:                                     "\treverted the change \"k\"\t",
+		`{"sku_uncertain":true}`:                                                 "may not concern this SKU",
 	} {
 		all := api.Notes{Data: make([]api.Note, 1)}
 		if err := json.Unmarshal([]byte(entry), &all.Data[0]); err != nil {
