@@ -5,12 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 )
 
 // wantsJSON reports whether the user passed --json.
@@ -28,12 +26,6 @@ func printDocument[T any](cmd *cobra.Command, document T, show func(io.Writer, T
 	aligned := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	show(aligned, document)
 	return aligned.Flush() // Flush returns the first write error.
-}
-
-// isTerminal reports whether an input or output stream is a terminal.
-func isTerminal(stream any) bool {
-	file, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(file.Fd()))
 }
 
 // promptForPhrase asks the user to type phrase, and reports whether the next line of input matches it. The prompt

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
@@ -9,40 +10,73 @@ import (
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/router/httpapi/xlsx"
 )
 
 func newSKUExportCommand() *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
 		Use:   "export [FILE]",
-		Short: "Export SKUs as a CSV file",
-		Long: `Export SKUs with their stock levels and policies as CSV, to FILE or to standard
-output. By default, the command exports all SKUs.
+		Short: "Export SKUs as an Excel workbook or a CSV file",
+		Long: `Export SKUs with their stock levels and policies, to FILE or to standard output.
+By default, the command exports all SKUs.
 
-You can edit the file in a spreadsheet and load it with "stockade sku import". For
-scripts, use "stockade sku list --json" instead.`,
+If the name of FILE ends in .xlsx, the command writes an Excel workbook. Use this
+format for spreadsheets, because it keeps SKUs such as 000417 unchanged. Otherwise,
+the command writes CSV.
+
+You can edit the file and load it with "stockade sku import". For scripts, use
+"stockade sku list --json" instead.`,
+		Example: `  stockade sku export skus.xlsx --time-zone Europe/Berlin
+  stockade sku export --prefix tee- > tees.csv`,
 		Args: cobra.MaximumNArgs(1),
 	})
 	selection := addSKUSelectionFlags(cmd)
+	zone := addTimeZoneFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 && strings.HasPrefix(strings.ToLower(filepath.Ext(args[0])), ".xls") {
-			return usageErrorf(cmd, "cannot export an Excel workbook: use a file name that ends in .csv, which spreadsheets can open")
+		file := "-"
+		if len(args) > 0 {
+			file = args[0]
 		}
-		client, err := newAdminClient(cmd)
-		if err != nil {
-			return err
+		mediaType := "text/csv"
+		if isWorkbookName(file) {
+			mediaType = xlsx.MediaType
+		} else if strings.HasPrefix(strings.ToLower(filepath.Ext(file)), ".xls") {
+			return usageErrorf(cmd, "cannot export to this kind of workbook: use a file name that ends in .xlsx or .csv")
 		}
-		response, err := client.Stream(cmd.Context(), admin.Request{
-			Method: http.MethodGet, Path: "/v1/skus", Query: selection(), Header: map[string]string{"Accept": "text/csv"},
-		})
-		if err != nil {
-			return translateError(cmd, "", err)
-		}
-		defer func() { _ = response.Close() }()
-		if len(args) > 0 && args[0] != "-" {
-			return saveFileAtomically(args[0], response, nil)
-		}
-		_, err = io.Copy(cmd.OutOrStdout(), response)
-		return err
+		query := selection()
+		query["time_zone"] = *zone
+		return download(cmd, admin.Request{Path: "/v1/skus", Query: query}, mediaType, file)
 	}
 	return cmd
+}
+
+func addTimeZoneFlag(cmd *cobra.Command) *string {
+	return cmd.Flags().String("time-zone", "", "time `ZONE` of the times in the file, such as Europe/Berlin (default: UTC)")
+}
+
+func isWorkbookName(file string) bool { return strings.EqualFold(filepath.Ext(file), ".xlsx") }
+
+// download gets a resource in the given media type, and saves it to a file. The file name "-" means standard output.
+func download(cmd *cobra.Command, r admin.Request, mediaType, file string) error {
+	client, err := newAdminClient(cmd)
+	if err != nil {
+		return err
+	}
+	receivedType := ""
+	r.Method = http.MethodGet
+	r.Header = map[string]string{"Accept": mediaType}
+	r.OnSuccess = func(h http.Header) { receivedType = h.Get("Content-Type") }
+	response, err := client.Stream(cmd.Context(), r)
+	if err != nil {
+		return translateError(cmd, "", err)
+	}
+	defer func() { _ = response.Close() }()
+	if !strings.HasPrefix(receivedType, mediaType) {
+		return fmt.Errorf("cannot export in this format, because the node responded with %q: upgrade the node", receivedType)
+	}
+	if file != "-" {
+		return saveFileAtomically(file, response, nil)
+	}
+	_, err = io.Copy(cmd.OutOrStdout(), response)
+	return err
 }

@@ -3,45 +3,281 @@ package httpapi
 import (
 	"cmp"
 	"encoding/csv"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/history"
 	"stockade/router/httpapi/imports"
+	"stockade/router/httpapi/xlsx"
 )
+
+// This file streams whole lists as files: workbooks for people, and CSV for programs. An export has no timeout.
 
 const csvType = "text/csv"
 
-// exportSKUs handles GET /v1/skus for clients that accept CSV, and streams all selected SKUs. If the export fails
-// after the response has begun, exportSKUs aborts the connection, so that the client notices that the file is
-// incomplete.
-func exportSKUs(c *call, s router.SKUSelection) error {
-	c.ctx = c.r.Context()                                  // An export has no timeout.
-	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // The parameter was validated. The default is UTC.
-	table := csv.NewWriter(downloadWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
+// exportPageSize is the number of a report's rows that an export holds in memory.
+const exportPageSize = 1000
+
+// These are the widths of columns, in characters.
+const (
+	skuWidth      = 24
+	timeWidth     = 20
+	longTextWidth = 40
+)
+
+// accepts reports whether the Accept header starts with the given media type.
+func (c *call) accepts(mediaType string) bool {
+	return strings.HasPrefix(c.r.Header.Get("Accept"), mediaType)
+}
+
+// timeZone returns the zone of the times in an export. The default is UTC.
+func (c *call) timeZone() *time.Location {
+	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // The parameter was validated.
+	return zone
+}
+
+// streamFile responds with the file that write produces. If write fails after the response has begun, streamFile
+// aborts the connection, so that the client notices that the file is incomplete.
+func (c *call) streamFile(mediaType, name string, write func(downloadWriter) error) error {
+	c.ctx = c.r.Context()
+	err := write(downloadWriter{c, http.NewResponseController(c.w), mediaType, name})
+	if err != nil && c.status != 0 {
+		c.Log.Warn("export aborted", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
+		panic(http.ErrAbortHandler)
+	}
+	return err
+}
+
+// streamWorkbook responds with a workbook that has the rows that write produces. The title names the sheet and the
+// file.
+func (c *call) streamWorkbook(title string, columns []xlsx.Column, write func(*xlsx.Writer) error) error {
+	name := strings.ReplaceAll(strings.ToLower(title), " ", "-") + ".xlsx"
+	return c.streamFile(xlsx.MediaType, name, func(out downloadWriter) error {
+		table, err := xlsx.NewWriter(out, title, columns)
+		if err != nil {
+			return err
+		}
+		if err := write(table); err != nil {
+			return err
+		}
+		return table.Close()
+	})
+}
+
+// exportSKUsAsCSV handles GET /v1/skus for clients that accept CSV.
+func exportSKUsAsCSV(c *call, s router.SKUSelection) error {
+	zone := c.timeZone()
+	return c.streamFile(csvType+"; charset=utf-8", "skus.csv", func(out downloadWriter) error {
+		table := csv.NewWriter(out)
+		if err := table.Write(imports.ExportHeadings()); err != nil {
+			return err
+		}
+		err := c.forEachExportedSKU(s, func(sku *api.SKU, exportedAt api.Time) error {
+			return table.Write(imports.ExportRow(sku, exportedAt, zone))
+		})
+		if err != nil {
+			return err
+		}
+		table.Flush()
+		return table.Error()
+	})
+}
+
+// exportSKUsAsWorkbook handles GET /v1/skus for clients that accept a workbook.
+func exportSKUsAsWorkbook(c *call, s router.SKUSelection) error {
+	zone := c.timeZone()
+	return c.streamWorkbook("SKUs", imports.ExportColumns, func(table *xlsx.Writer) error {
+		return c.forEachExportedSKU(s, func(sku *api.SKU, exportedAt api.Time) error {
+			return table.WriteRow(imports.ExportValues(sku, exportedAt, zone)...)
+		})
+	})
+}
+
+// forEachExportedSKU calls write for each selected SKU, with the time at which the SKU was read.
+func (c *call) forEachExportedSKU(s router.SKUSelection, write func(sku *api.SKU, exportedAt api.Time) error) error {
 	// Older formats may not record the times of stock movements, and a shard rejects a timed count from before it
 	// did.
 	withExportTime := c.Router.ClusterConfig().Format >= format.Version6
-	err := table.Write(imports.ExportHeadings())
-	err = cmp.Or(err, c.Router.ForEachSKUPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
-		return cmp.Or(c.Router.ForEachStock(c.ctx, router.SKUNames(rows), func(s *router.Stock) {
+	return c.Router.ForEachSKUPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
+		var writeErr error
+		err := c.Router.ForEachStock(c.ctx, router.SKUNames(rows), func(s *router.Stock) {
 			var exportedAt api.Time
 			if withExportTime {
 				exportedAt = api.TimeOf(s.AsOf)
 			}
-			_ = table.Write(imports.ExportRow(new(s.Document()), exportedAt, zone)) // table.Error reports a failure.
-		}), table.Error())
-	}))
-	if err == nil {
-		table.Flush()
-		err = table.Error()
+			writeErr = cmp.Or(writeErr, write(new(s.Document()), exportedAt))
+		})
+		return cmp.Or(err, writeErr)
+	})
+}
+
+// exportSalesReport handles GET /v1/sales for clients that accept a workbook.
+func exportSalesReport(c *call, timeRange history.RowQuery) error {
+	zone := c.timeZone()
+	columns := []xlsx.Column{
+		{Heading: "SKU", Width: skuWidth, IsText: true},
+		{Heading: "Name", Width: longTextWidth, IsText: true},
+		{Heading: "Units sold"},
+		timeColumn("Sold out at", zone),
+		{Heading: "Rejected: out of stock"},
+		{Heading: "Rejected: other"},
+		{Heading: "Released"},
+		{Heading: "Available now"},
+		{Heading: "Returned"},
 	}
-	if err != nil && c.status != 0 {
-		c.Log.Warn("SKU export aborted", "request_id", c.requestID(), "error", err)
-		panic(http.ErrAbortHandler)
+	return c.streamWorkbook("Sales", columns, func(table *xlsx.Writer) error {
+		var unreachable []string
+		for after := ""; ; {
+			page, last, err := c.readSalesPage(timeRange, after, exportPageSize)
+			if err != nil {
+				return err
+			}
+			for _, s := range page.Data {
+				var available any // A deleted SKU has no stock.
+				if s.Available != nil {
+					available = stockCell(*s.Available, s.Tracked)
+				}
+				err := table.WriteRow(s.SKU, s.Name, s.Sold, timeCell(s.SoldOutAt, zone), s.RefusedGone, s.RefusedOther,
+					s.Freed, available, s.Returned)
+				if err != nil {
+					return err
+				}
+			}
+			unreachable = append(unreachable, page.Silent...)
+			if last == "" {
+				return warnIfIncomplete(table, unreachable)
+			}
+			after = last
+		}
+	})
+}
+
+// exportSalesHistory handles GET /v1/skus/{sku}/history for clients that accept a workbook.
+func exportSalesHistory(c *call, h *api.History) error {
+	zone := c.timeZone()
+	columns := []xlsx.Column{
+		timeColumn("Time", zone),
+		{Heading: "Units reserved"},
+		{Heading: "Units sold"},
+		{Heading: "Released"},
+		{Heading: "Returned"},
+		{Heading: "Available"},
+		{Heading: "Reserved"},
+		{Heading: "Committed"},
+		{Heading: "On hand"},
+		{Heading: "Requests accepted"},
+		{Heading: "Rejected: out of stock"},
+		{Heading: "Rejected: other"},
 	}
-	return err
+	return c.streamWorkbook("Sales history", columns, func(table *xlsx.Writer) error {
+		for _, r := range h.Data {
+			err := table.WriteRow(timeCell(r.At, zone), r.Held, r.Sold, r.Freed, r.Returned,
+				stockCell(r.Available, h.Tracked), r.Reserved, r.Committed, stockCell(r.OnHand, h.Tracked),
+				r.Answers[codeOK], r.Answers[history.CodeInsufficientStock], countOtherRejections(r.Answers))
+			if err != nil {
+				return err
+			}
+		}
+		return warnIfIncomplete(table, h.Silent)
+	})
+}
+
+// exportAuditLog handles GET /v1/diary for clients that accept a workbook. It lists the newest entry first.
+func exportAuditLog(c *call, timeRange history.RowQuery) error {
+	zone := c.timeZone()
+	columns := []xlsx.Column{
+		timeColumn("Time", zone),
+		{Heading: "Operation", Width: timeWidth, IsText: true},
+		{Heading: "SKU", Width: skuWidth, IsText: true},
+		{Heading: "Other target", Width: skuWidth, IsText: true},
+		{Heading: "Actor", Width: skuWidth, IsText: true},
+		{Heading: "Before", Width: longTextWidth, IsText: true},
+		{Heading: "After", Width: longTextWidth, IsText: true},
+		{Heading: "Details", Width: longTextWidth, IsText: true},
+		{Heading: "Note", Width: skuWidth, IsText: true},
+		{Heading: "Request ID", Width: longTextWidth, IsText: true},
+	}
+	query := history.AuditQuery{
+		From:   timeRange.From,
+		Before: history.AuditCursorAt(timeRange.To * 1000),
+		SKU:    c.query.Get("sku"),
+		Limit:  exportPageSize,
+	}
+	return c.streamWorkbook("Audit log", columns, func(table *xlsx.Writer) error {
+		var unreachable []string
+		for {
+			records, silent := c.History.QueryAuditLog(c.ctx, query)
+			for _, n := range slices.Backward(toAPIAuditEntries(records, query.SKU)) {
+				err := table.WriteRow(timeCell(n.At, zone), n.Operation, n.Target["sku"], formatOtherTargets(n.Target),
+					n.Who, string(n.Before), string(n.After), string(n.Detail), describeUncertainty(&n), n.RequestID)
+				if err != nil {
+					return err
+				}
+			}
+			unreachable = append(unreachable, silent...)
+			if len(records) < query.Limit {
+				return warnIfIncomplete(table, unreachable)
+			}
+			query.Before = records[len(records)-1].Cursor()
+		}
+	})
+}
+
+// formatOtherTargets lists the targets of an audit log entry, except for its SKU, as in "buyer 17".
+func formatOtherTargets(targets map[string]string) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(targets)) {
+		if name != "sku" {
+			parts = append(parts, name+" "+targets[name])
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// describeUncertainty says what is not known about an audit log entry. It returns "" for most entries.
+func describeUncertainty(n *api.Note) string {
+	switch {
+	case n.Unknown:
+		return "Outcome unknown"
+	case n.SKUUncertain:
+		return "May not include this SKU"
+	}
+	return ""
+}
+
+// timeColumn returns a column of times. Its heading names the zone, because a cell cannot store one.
+func timeColumn(heading string, zone *time.Location) xlsx.Column {
+	return xlsx.Column{Heading: heading + " (" + zone.String() + ")", Width: timeWidth}
+}
+
+// timeCell returns the cell for a time. The cell is empty if at is zero.
+func timeCell(at api.Time, zone *time.Location) any {
+	if at == 0 {
+		return nil
+	}
+	return at.Time().In(zone)
+}
+
+// stockCell returns the cell for a stock level, which an untracked SKU does not have.
+func stockCell(units int64, tracked *bool) any {
+	if !api.IsTracked(tracked) {
+		return "Not tracked"
+	}
+	return units
+}
+
+// warnIfIncomplete ends a report with a warning if some nodes did not respond.
+func warnIfIncomplete(table *xlsx.Writer, unreachable []string) error {
+	if len(unreachable) == 0 {
+		return nil
+	}
+	nodes := strings.Join(slices.Compact(slices.Sorted(slices.Values(unreachable))), ", ")
+	return table.WriteRow("No response from " + nodes + ". This report may be incomplete.")
 }

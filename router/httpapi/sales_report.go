@@ -10,6 +10,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
+	"stockade/router/httpapi/xlsx"
 )
 
 // getSalesReport handles GET /v1/sales. It responds with the totals of each SKU that had reserve requests, sales,
@@ -23,7 +24,20 @@ func getSalesReport(c *call) error {
 	if err != nil {
 		return err
 	}
-	sales, last, unreachable := c.History.QuerySales(c.ctx, timeRange, string(after), c.pageSize())
+	if c.accepts(xlsx.MediaType) {
+		return exportSalesReport(c, timeRange)
+	}
+	page, last, err := c.readSalesPage(timeRange, string(after), c.pageSize())
+	page.NextCursor = nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(last)))
+	// The original write deadline may have passed.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	return c.writeJSONOrFail(&page, err)
+}
+
+// readSalesPage returns the part of a sales report that follows the SKU after. last is the SKU after which the next
+// page starts, or "" if there is no next page.
+func (c *call) readSalesPage(timeRange history.RowQuery, after string, limit int) (page api.SalesPage, last string, err error) {
+	sales, last, unreachable := c.History.QuerySales(c.ctx, timeRange, after, limit)
 	names := make([]allocator.SKU, len(sales))
 	for i := range sales {
 		names[i] = allocator.SKU(sales[i].SKU)
@@ -31,27 +45,24 @@ func getSalesReport(c *call) error {
 	names = slices.DeleteFunc(names, func(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) })
 	current, err := c.Router.SKUDocuments(c.ctx, names)
 	if err != nil {
-		return err
+		return page, "", err
 	}
 	bySKU := make(map[string]*api.SKU)
 	for i := range current {
 		bySKU[current[i].SKU] = &current[i]
 	}
-	page := api.SalesPage{
-		Since:      api.Time(timeRange.From * 1000),
-		Until:      api.Time(timeRange.To * 1000),
-		Data:       make([]api.SKUSale, len(sales)),
-		NextCursor: nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(last))),
-		Silent:     append([]string{}, unreachable...),
+	page = api.SalesPage{
+		Since:  api.Time(timeRange.From * 1000),
+		Until:  api.Time(timeRange.To * 1000),
+		Data:   make([]api.SKUSale, len(sales)),
+		Silent: append([]string{}, unreachable...),
 	}
 	const parallel = 4 // Each summary may query all nodes.
 	_ = router.InParallel(parallel, len(sales), func(i int) error {
 		page.Data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
 		return nil
 	})
-	// The original write deadline may have passed.
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
-	return c.writeJSONOrFail(&page, nil)
+	return page, last, nil
 }
 
 // summarizeSales adds up the sales history of one SKU, and finds when it first sold out. current is nil if the SKU
@@ -64,11 +75,7 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		s.Freed += r.Released
 		s.RefusedGone += r.Responses[history.CodeInsufficientStock]
 		s.Returned += r.Returned
-		for code, n := range r.Responses {
-			if code != codeOK && code != history.CodeInsufficientStock {
-				s.RefusedOther += n
-			}
-		}
+		s.RefusedOther += countOtherRejections(r.Responses)
 	}
 	if current == nil {
 		return s
@@ -87,6 +94,16 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		}
 	}
 	return s
+}
+
+// countOtherRejections returns the number of requests that were rejected for another reason than a lack of stock.
+func countOtherRejections(responsesByCode map[string]int64) (total int64) {
+	for code, n := range responsesByCode {
+		if code != codeOK && code != history.CodeInsufficientStock {
+			total += n
+		}
+	}
+	return total
 }
 
 // firstSoldOutAt returns the time of the first row with sales in which the SKU had stock but no available units. It

@@ -6,6 +6,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
+	"stockade/router/httpapi/xlsx"
 )
 
 // listSKUs handles GET /v1/skus.
@@ -14,8 +15,11 @@ func listSKUs(c *call) error {
 	if err := c.authorizeSKU(s.Prefix); err != nil {
 		return err
 	}
-	if strings.HasPrefix(c.r.Header.Get("Accept"), csvType) {
-		return exportSKUs(c, s)
+	if c.accepts(csvType) {
+		return exportSKUsAsCSV(c, s)
+	}
+	if c.accepts(xlsx.MediaType) {
+		return exportSKUsAsWorkbook(c, s)
 	}
 	if c.query.Has("top") && c.query.Get("search")+c.query.Get("filter") != "" {
 		c.addParamError("top", "cannot be combined with search or filter")

@@ -3,6 +3,7 @@ package imports
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"strconv"
@@ -12,26 +13,66 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"stockade/router/api"
+	"stockade/router/httpapi/xlsx"
 )
 
-// exportColumns lists the columns of an export, in order. An import can read all of them.
-var exportColumns = []string{
-	"sku", "available", "on_hand", "booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
-	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds", "name",
-	"exported_at", "tracked",
+// ExportColumns lists the columns of an export, in order. An import can read all of them.
+var ExportColumns = []xlsx.Column{
+	{Heading: "sku", Width: 24, IsText: true},
+	{Heading: "available"},
+	{Heading: "on_hand"},
+	{Heading: "booked"},
+	{Heading: "safety_stock"},
+	{Heading: "backorder_limit"},
+	{Heading: "low_at"},
+	{Heading: "max_per_reservation"},
+	{Heading: "max_per_buyer"},
+	{Heading: "default_ttl_seconds"},
+	{Heading: "max_ttl_seconds"},
+	{Heading: "late_confirm", IsText: true},
+	{Heading: "sale_starts_at", Width: 29, IsText: true},
+	{Heading: "sale_ends_at", Width: 29, IsText: true},
+	{Heading: "watch", IsText: true},
+	{Heading: "require_token", IsText: true},
+	{Heading: "buyer_required", IsText: true},
+	{Heading: "components", Width: 24, IsText: true},
+	{Heading: "metadata", Width: 40, IsText: true},
+	{Heading: "expected_at", Width: 29, IsText: true},
+	{Heading: "limit_group", IsText: true},
+	{Heading: "max_hold_seconds"},
+	{Heading: "name", Width: 40, IsText: true},
+	{Heading: "exported_at", Width: 29, IsText: true},
+	{Heading: "tracked", IsText: true},
+	{Heading: "exported_available"}, // An import detects an edit of available by comparing it with this copy.
 }
 
-// ExportHeadings returns the first row of an export. It starts with a byte order mark, so that spreadsheet
+// ExportHeadings returns the first row of a CSV export. It starts with a byte order mark, so that spreadsheet
 // applications recognize UTF-8.
 func ExportHeadings() []string {
-	row := append([]string{}, exportColumns...)
+	row := make([]string, len(ExportColumns))
+	for i, column := range ExportColumns {
+		row[i] = column.Heading
+	}
 	row[0] = "\uFEFF" + row[0]
 	return row
 }
 
-// ExportRow returns the cells of a SKU in an export. The exported_at cell is empty if exportedAt is zero.
+// ExportRow returns the cells of a SKU in a CSV export.
 func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
-	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	row := make([]string, len(ExportColumns))
+	for i, value := range ExportValues(s, exportedAt, zone) {
+		row[i] = fmt.Sprint(value)
+		switch ExportColumns[i].Heading {
+		case "sku", "limit_group", "name":
+			row[i] = protectFromSpreadsheet(row[i])
+		}
+	}
+	return row
+}
+
+// ExportValues returns a SKU's value for each of ExportColumns, as a string or an int64. The value of exported_at is
+// empty if exportedAt is zero. Times are strings, because a spreadsheet's dates have no time zone.
+func ExportValues(s *api.SKU, exportedAt api.Time, zone *time.Location) []any {
 	timestamp := func(at api.Time) string {
 		if at == 0 {
 			return ""
@@ -49,18 +90,18 @@ func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 	if !api.IsTracked(s.Tracked) {
 		inStock = 0
 	}
-	return []string{
-		protectFromSpreadsheet(s.SKU),
-		number(inStock),
-		number(s.OnHand),
-		number(s.Booked),
-		number(s.SafetyStock),
-		number(s.BackorderLimit),
-		number(s.LowAt),
-		number(s.MaxPerReservation),
-		number(s.MaxPerBuyer),
-		number(s.DefaultTTLSeconds),
-		number(s.MaxTTLSeconds),
+	return []any{
+		s.SKU,
+		inStock,
+		s.OnHand,
+		s.Booked,
+		s.SafetyStock,
+		s.BackorderLimit,
+		s.LowAt,
+		s.MaxPerReservation,
+		s.MaxPerBuyer,
+		s.DefaultTTLSeconds,
+		s.MaxTTLSeconds,
 		string(s.LateConfirm),
 		timestamp(s.SaleStartsAt),
 		timestamp(s.SaleEndsAt),
@@ -70,11 +111,12 @@ func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 		components,
 		string(s.Metadata),
 		timestamp(s.ExpectedAt),
-		protectFromSpreadsheet(s.LimitGroup),
-		number(s.MaxHoldSeconds),
-		protectFromSpreadsheet(api.NameIn(s.Metadata)),
+		s.LimitGroup,
+		s.MaxHoldSeconds,
+		api.NameIn(s.Metadata),
 		timestamp(exportedAt),
 		strconv.FormatBool(api.IsTracked(s.Tracked)),
+		inStock,
 	}
 }
 
@@ -107,7 +149,9 @@ func WriteTemplate(w io.Writer) error {
 	textStyle := style(excelize.Style{NumFmt: textFormat})
 	timeStyle := style(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm")})
 	boldStyle := style(excelize.Style{Font: &excelize.Font{Bold: true}})
-	headings := []string{"SKU", "Name", "On hand", "Units per buyer", "Units per reservation", "Kept back", "Opens", "Ends"}
+	headings := []string{
+		"SKU", "Name", "On hand", "Max per buyer", "Max per reservation", "Safety stock", "Sale starts at", "Sale ends at",
+	}
 	errs = append(errs,
 		book.SetColStyle(sheet, "A:B", textStyle),
 		book.SetColStyle(sheet, "G:H", timeStyle),

@@ -14,6 +14,7 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"stockade/router/api"
+	"stockade/router/httpapi/xlsx"
 	"stockade/router/stockfile"
 )
 
@@ -62,7 +63,8 @@ func TestExportCanBeImported(t *testing.T) {
 		}
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[api.ImportSKU]()) {
-		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !field.Anonymous && !slices.Contains(exportColumns, name) {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if !field.Anonymous && !slices.ContainsFunc(ExportColumns, func(c xlsx.Column) bool { return c.Heading == name }) {
 			t.Errorf("an export lacks %s", name)
 		}
 	}

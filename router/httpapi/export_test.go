@@ -1,0 +1,96 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/xuri/excelize/v2"
+
+	"stockade/router/api"
+	"stockade/router/history"
+	"stockade/router/httpapi/xlsx"
+)
+
+// getWorkbook returns the workbook at a path of the admin port, and the rows of its first sheet.
+func (h *harness) getWorkbook(path string) (file []byte, rows [][]string) {
+	h.t.Helper()
+	response := httptest.NewRecorder()
+	h.admin.ServeHTTP(response, newRequest("GET", path, "", "Accept: "+xlsx.MediaType))
+	file = response.Body.Bytes()
+	book, err := excelize.OpenReader(bytes.NewReader(file))
+	if err != nil || response.Header().Get(headerContentType) != xlsx.MediaType {
+		h.t.Fatalf("%s returned %.300q, want a workbook: %v", path, file, err)
+	}
+	rows, err = book.GetRows(book.GetSheetName(0))
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return file, rows
+}
+
+// TestSKUWorkbookImportsUnchanged exports SKUs whose names a spreadsheet could misread, and imports them again.
+func TestSKUWorkbookImportsUnchanged(t *testing.T) {
+	h := newHarness(t)
+	h.upgrade()
+	names := []string{"000417", "1E5", "=7*6", "a;=7*6", "-2+3", "_x000D_", "MAR-1"}
+	for _, name := range names {
+		metadata, _ := json.Marshal(map[string]string{"name": name})
+		body := fmt.Sprintf(`{"on_hand":7,"sale_starts_at":"2031-01-05T19:00:00.123Z","metadata":%s}`, metadata)
+		h.do("PUT", "/v1/skus/"+url.PathEscape(name), body).wantStatus(http.StatusCreated)
+	}
+	file, rows := h.getWorkbook("/v1/skus?time_zone=Europe/Berlin")
+	for _, name := range names {
+		if !slices.ContainsFunc(rows, func(row []string) bool { return row[0] == name && row[1] == "7" }) {
+			t.Errorf("the rows are %q, want %s with 7 units", rows, name)
+		}
+	}
+	var summary api.ImportSummary
+	h.do("POST", "/v1/skus/import?existing=policy&dry_run=1", string(file), "Accept: "+jsonType).
+		wantStatus(http.StatusOK).decode(&summary)
+	if summary.Created+summary.Changed+summary.Refused != 0 || summary.Same != len(rows)-1 {
+		t.Errorf("the import would result in %+v, want %d unchanged SKUs", summary, len(rows)-1)
+	}
+}
+
+// TestAuditLogWorkbookHasAllPages exports more entries than one query returns.
+func TestAuditLogWorkbookHasAllPages(t *testing.T) {
+	h := newHarness(t)
+	flush := h.enableAuditLog()
+	const entries = exportPageSize + 1
+	start := time.Now().Add(-time.Hour).Truncate(time.Second)
+	for i := range entries {
+		h.admin.(*portHandler).History.AddAuditRecord(history.AuditRecord{
+			ID: strconv.Itoa(i), At: start.UnixMilli() + int64(i), Op: "pause", Target: map[string]string{"sku": "000417"},
+		})
+	}
+	flush()
+	_, rows := h.getWorkbook("/v1/diary?limit=5")
+	if len(rows) != 1+entries {
+		t.Fatalf("the workbook has %d rows, want the headings and %d entries", len(rows), entries)
+	}
+	want := []string{start.UTC().Format(time.DateTime), "pause", "000417", "", "", "", "", "", "", "0"}
+	if oldest := rows[entries]; !slices.Equal(oldest, want) {
+		t.Errorf("the last row is %q, want %q", oldest, want)
+	}
+}
+
+// TestSalesWorkbooksNameTheTimeZone checks that both sales reports are available as workbooks.
+func TestSalesWorkbooksNameTheTimeZone(t *testing.T) {
+	h := newHarness(t)
+	for path, want := range map[string]string{
+		"/v1/sales":             "Sold out at (Asia/Tokyo)",
+		"/v1/skus/demo/history": "Time (Asia/Tokyo)",
+	} {
+		if _, rows := h.getWorkbook(path + "?time_zone=Asia/Tokyo"); !slices.Contains(rows[0], want) {
+			t.Errorf("the headings of %s are %q, want %q among them", path, rows[0], want)
+		}
+	}
+}
