@@ -87,7 +87,8 @@ func newRootCommand() *cobra.Command {
 	)
 	root.AddCommand(
 		newDevCommand(), newNodeCommand(), newRouterCommand(),
-		newTopCommand(), newSKUCommand(), newReservationCommand(), newBuyerCommand(), newTokenCommand(),
+		newTopCommand(), newSKUCommand(), newReservationCommand(), newBuyerCommand(), newReportCommand(),
+		newTokenCommand(),
 		newHealthCommand(), newDoctorCommand(), newInspectCommand(), newSupportCommand(),
 		newClusterCommand(), newCertsCommand(), newBackupCommand(), newRestoreCommand(),
 		newEventsCommand(), newBenchCommand(),

@@ -92,7 +92,7 @@ func TestCountFingerprintHasWrittenTime(t *testing.T) {
 // TestExportTimeDatesCounts reports a restock after the import, although the restock arrived before the export. Only a
 // count with a time includes that restock.
 func TestExportTimeDatesCounts(t *testing.T) {
-	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z,true$`)
+	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z,true\b`)
 	h, second := newCountHarness(t)
 	now := api.Time(h.shards.LogTime) // The router's own clock does not follow that of the fake shards.
 	for _, tc := range []struct {

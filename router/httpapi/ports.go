@@ -299,11 +299,12 @@ var adminRoutes = []route{
 	{method: "GET", path: skuPath + "/audit", op: "audit", role: roleRead, handle: reconcileStock},
 	{
 		method: "GET", path: skuPath + "/history", op: "get_history", role: roleRead,
-		queryParams: []string{"since", "until", "step"}, handle: getSalesHistory,
+		queryParams: []string{"since", "until", "step", "time_zone"}, handle: getSalesHistory,
 	},
 	{
 		method: "GET", path: "/v1/sales", op: "list_sales", role: roleRead,
-		queryParams: []string{"since", "until", "limit", "cursor"}, noDefaultTimeout: true, handle: getSalesReport,
+		queryParams: []string{"since", "until", "limit", "cursor", "time_zone"}, noDefaultTimeout: true,
+		handle: getSalesReport,
 	},
 	{
 		method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead,
@@ -311,7 +312,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "GET", path: "/v1/diary", op: "list_notes", role: roleRead,
-		queryParams: []string{"since", "until", "sku", "limit", "cursor"}, handle: listAuditLog,
+		queryParams: []string{"since", "until", "sku", "limit", "cursor", "time_zone"}, handle: listAuditLog,
 	},
 	{
 		method: "GET", path: skuPath + "/reservations", op: "list_reservations", role: roleRead,

@@ -1566,7 +1566,7 @@ export interface ListSkusRequest {
    * per-reservation limit). Prefix a condition with `not_` to negate it.
    */
   filter?: string | undefined
-  /** The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC. */
+  /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
   time_zone?: string | undefined
 }
 
@@ -2018,6 +2018,8 @@ export interface ListSalesRequest {
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
+  /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
+  time_zone?: string | undefined
 }
 
 export interface GetHistoryRequest {
@@ -2036,6 +2038,8 @@ export interface GetHistoryRequest {
    * chooses a length that suits the period.
    */
   step?: number | undefined
+  /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
+  time_zone?: string | undefined
 }
 
 export interface ListNotesRequest {
@@ -2052,6 +2056,8 @@ export interface ListNotesRequest {
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
+  /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
+  time_zone?: string | undefined
 }
 
 type EventType = NonNullable<Event['type']>
@@ -2764,8 +2770,9 @@ export class Stockade {
    *
    * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
    *
-   * To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again. An
-   * export ignores `limit`, `cursor`, `with` and `top`.
+   * To export all matching SKUs as a stock file, send `Accept: text/csv`. For a spreadsheet, request an Excel workbook
+   * instead, with `Accept: application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. You can edit the file
+   * and import it again. An export ignores `limit`, `cursor`, `with` and `top`.
    */
   listSkus(request?: ListSkusRequest): Promise<SKUPage>
 
@@ -3329,6 +3336,9 @@ export class Stockade {
    * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
    * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
    * `returned`.
+   *
+   * To export the whole report as an Excel workbook, send `Accept:
+   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
    */
   listSales(request?: ListSalesRequest): Promise<SalesPage>
 
@@ -3347,6 +3357,9 @@ export class Stockade {
    * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
    * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
    * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+   *
+   * To export the rows as an Excel workbook, send `Accept:
+   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
    */
   getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
   /**
@@ -3364,6 +3377,9 @@ export class Stockade {
    * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
    * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
    * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+   *
+   * To export the rows as an Excel workbook, send `Accept:
+   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
    */
   getHistory(request: GetHistoryRequest): Promise<History>
 
@@ -3377,6 +3393,9 @@ export class Stockade {
    * cover rejected requests or ordinary reservation requests.
    *
    * An API token with a SKU prefix cannot use this operation.
+   *
+   * To export all selected entries as an Excel workbook, send `Accept:
+   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
    */
   listNotes(request?: ListNotesRequest): Promise<Notes>
 

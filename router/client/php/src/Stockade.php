@@ -861,8 +861,9 @@ class Stockade extends Client
      *
      * `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested page.
      *
-     * To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again.
-     * An export ignores `limit`, `cursor`, `with` and `top`.
+     * To export all matching SKUs as a stock file, send `Accept: text/csv`. For a spreadsheet, request an Excel
+     * workbook instead, with `Accept: application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. You can edit
+     * the file and import it again. An export ignores `limit`, `cursor`, `with` and `top`.
      *
      * @param string|null $prefix Returns only SKUs whose names start with this prefix.
      * @param int|null $limit The maximum number of SKUs per page.
@@ -877,8 +878,8 @@ class Stockade extends Client
      * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
      *     `paused`, `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited`
      *     (the SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
-     * @param string|null $time_zone The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The
-     *     default is UTC.
+     * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
+     *     is UTC.
      * @return SKUPage
      */
     public function listSkus(
@@ -1572,10 +1573,15 @@ class Stockade extends Client
      * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
      * `returned`.
      *
+     * To export the whole report as an Excel workbook, send `Accept:
+     * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+     *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
      * @param int|null $limit The maximum number of SKUs per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
+     *     is UTC.
      * @return SalesPage
      */
     public function listSales(
@@ -1583,6 +1589,7 @@ class Stockade extends Client
         ?string $until = null,
         ?int $limit = null,
         ?string $cursor = null,
+        ?string $time_zone = null,
     ): array {
         return $this->send('GET', '/v1/sales', get_defined_vars(), responseFields: ['since', 'until']);
     }
@@ -1603,6 +1610,9 @@ class Stockade extends Client
      * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
      * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
      *
+     * To export the rows as an Excel workbook, send `Accept:
+     * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
+     *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
@@ -1610,6 +1620,8 @@ class Stockade extends Client
      * @param string|null $until The end of the period. The default is now.
      * @param int|null $step The length of each interval, in seconds. The period can contain at most 100,000 intervals.
      *     By default, Stockade chooses a length that suits the period.
+     * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
+     *     is UTC.
      * @return History
      */
     public function getHistory(
@@ -1617,6 +1629,7 @@ class Stockade extends Client
         ?string $since = null,
         ?string $until = null,
         ?int $step = null,
+        ?string $time_zone = null,
     ): array {
         return $this->send('GET', '/v1/skus/{sku}/history', get_defined_vars(), responseFields: ['sku', 'since']);
     }
@@ -1632,6 +1645,9 @@ class Stockade extends Client
      *
      * An API token with a SKU prefix cannot use this operation.
      *
+     * To export all selected entries as an Excel workbook, send `Accept:
+     * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+     *
      * @param string|null $since The start of the period. The default is 60 days before `until`.
      * @param string|null $until The end of the period. The default is now.
      * @param string|null $sku Returns only the changes to this SKU, including imports and bulk changes of any size. A
@@ -1639,6 +1655,8 @@ class Stockade extends Client
      *     this SKU.
      * @param int|null $limit The maximum number of entries per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
+     *     is UTC.
      * @return Notes
      */
     public function listNotes(
@@ -1647,6 +1665,7 @@ class Stockade extends Client
         ?string $sku = null,
         ?int $limit = null,
         ?string $cursor = null,
+        ?string $time_zone = null,
     ): array {
         return $this->send('GET', '/v1/diary', get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }

@@ -1538,7 +1538,7 @@ class ListSkusRequest(TypedDict):
     per-reservation limit). Prefix a condition with `not_` to negate it.
     """
     time_zone: NotRequired[str]
-    """The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC."""
+    """The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC."""
 
 
 class GetSkuOptions(TypedDict):
@@ -1968,6 +1968,8 @@ class ListSalesRequest(TypedDict):
     """The maximum number of SKUs per page."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
+    time_zone: NotRequired[str]
+    """The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC."""
 
 
 class GetHistoryOptions(TypedDict):
@@ -1979,6 +1981,8 @@ class GetHistoryOptions(TypedDict):
     """The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default, Stockade
     chooses a length that suits the period.
     """
+    time_zone: NotRequired[str]
+    """The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC."""
 
 
 class GetHistoryRequest(GetHistoryOptions):
@@ -2002,6 +2006,8 @@ class ListNotesRequest(TypedDict):
     """The maximum number of entries per page."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
+    time_zone: NotRequired[str]
+    """The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC."""
 
 
 class Stockade(Client):
@@ -2628,8 +2634,9 @@ class Stockade(Client):
         `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
         page.
 
-        To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again.
-        An export ignores `limit`, `cursor`, `with` and `top`.
+        To export all matching SKUs as a stock file, send `Accept: text/csv`. For a spreadsheet, request an Excel
+        workbook instead, with `Accept: application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. You can edit
+        the file and import it again. An export ignores `limit`, `cursor`, `with` and `top`.
 
         Args:
             prefix: Returns only SKUs whose names start with this prefix.
@@ -2644,7 +2651,7 @@ class Stockade(Client):
             filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
                 `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
                 SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
-            time_zone: The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return self._send("GET", "/v1/skus", {**request}, ["data", "next_cursor"])
 
@@ -3213,11 +3220,15 @@ class Stockade(Client):
         units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
         `sold` minus `returned`.
 
+        To export the whole report as an Excel workbook, send `Accept:
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+
         Args:
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return self._send("GET", "/v1/sales", {**request}, ["since", "until"])
 
@@ -3237,6 +3248,9 @@ class Stockade(Client):
         stock movements has no row. The stock levels are approximate, because each shard reports them separately. For
         the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
+        To export the rows as an Excel workbook, send `Accept:
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
+
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -3245,6 +3259,7 @@ class Stockade(Client):
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
                 Stockade chooses a length that suits the period.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku}, ["sku", "since"])
 
@@ -3259,6 +3274,9 @@ class Stockade(Client):
 
         An API token with a SKU prefix cannot use this operation.
 
+        To export all selected entries as an Excel workbook, send `Accept:
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
@@ -3267,6 +3285,7 @@ class Stockade(Client):
                 SKU.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return self._send("GET", "/v1/diary", {**request}, ["data", "next_cursor"])
 
@@ -3893,8 +3912,9 @@ class AsyncStockade(AsyncClient):
         `search`, `filter` and `with=total` may have to scan all SKUs. Listing by `prefix` reads only the requested
         page.
 
-        To export all matching SKUs as a stock file, send `Accept: text/csv`. You can edit the file and import it again.
-        An export ignores `limit`, `cursor`, `with` and `top`.
+        To export all matching SKUs as a stock file, send `Accept: text/csv`. For a spreadsheet, request an Excel
+        workbook instead, with `Accept: application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. You can edit
+        the file and import it again. An export ignores `limit`, `cursor`, `with` and `top`.
 
         Args:
             prefix: Returns only SKUs whose names start with this prefix.
@@ -3909,7 +3929,7 @@ class AsyncStockade(AsyncClient):
             filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
                 `sold_out`, `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
                 SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
-            time_zone: The IANA time zone of the times in a CSV export, such as `Europe/Berlin`. The default is UTC.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return await self._send("GET", "/v1/skus", {**request}, ["data", "next_cursor"])
 
@@ -4478,11 +4498,15 @@ class AsyncStockade(AsyncClient):
         units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
         `sold` minus `returned`.
 
+        To export the whole report as an Excel workbook, send `Accept:
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+
         Args:
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return await self._send("GET", "/v1/sales", {**request}, ["since", "until"])
 
@@ -4502,6 +4526,9 @@ class AsyncStockade(AsyncClient):
         stock movements has no row. The stock levels are approximate, because each shard reports them separately. For
         the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
+        To export the rows as an Excel workbook, send `Accept:
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
+
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -4510,6 +4537,7 @@ class AsyncStockade(AsyncClient):
             until: The end of the period. The default is now.
             step: The length of each interval, in seconds. The period can contain at most 100,000 intervals. By default,
                 Stockade chooses a length that suits the period.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return await self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku}, ["sku", "since"])
 
@@ -4524,6 +4552,9 @@ class AsyncStockade(AsyncClient):
 
         An API token with a SKU prefix cannot use this operation.
 
+        To export all selected entries as an Excel workbook, send `Accept:
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+
         Args:
             since: The start of the period. The default is 60 days before `until`.
             until: The end of the period. The default is now.
@@ -4532,6 +4563,7 @@ class AsyncStockade(AsyncClient):
                 SKU.
             limit: The maximum number of entries per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return await self._send("GET", "/v1/diary", {**request}, ["data", "next_cursor"])
 
