@@ -357,7 +357,7 @@ type progressReader struct {
 func newProgressReader(cmd *cobra.Command, r io.Reader) *progressReader {
 	p := &progressReader{Reader: r}
 	if isTerminal(cmd.ErrOrStderr()) {
-		p.terminal = cmd.ErrOrStderr()
+		p.terminal = unprotected(cmd.ErrOrStderr())
 	}
 	return p
 }

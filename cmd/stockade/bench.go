@@ -224,7 +224,7 @@ func (v *benchProgress) show(l bench.Progress) {
 	}
 	line += formatUnsuccessfulOutcomes(&l.Window)
 	if isTerminal(v.out) {
-		fmt.Fprintf(v.out, "\r\x1b[K%s", line)
+		fmt.Fprint(unprotected(v.out), "\r\x1b[K", escapeControls(line))
 		v.needsNewline = true
 		return
 	}

@@ -28,7 +28,7 @@ func outputWrapWidth(w io.Writer) int {
 	width, err := strconv.Atoi(os.Getenv("COLUMNS"))
 	if err != nil || width <= 0 {
 		width = defaultTextWidth
-		if file, ok := w.(*os.File); ok {
+		if file, ok := unprotected(w).(*os.File); ok {
 			if columns, _, err := term.GetSize(int(file.Fd())); err == nil && columns > 0 {
 				width = columns
 			}

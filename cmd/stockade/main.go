@@ -34,7 +34,7 @@ const (
 func main() {
 	os.Exit(runWithSignalContext(func(ctx context.Context) int {
 		defer colorable.EnableColorsStdout(nil)() // Without this call, Windows prints escape sequences as text.
-		return run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+		return run(ctx, os.Args[1:], protectIfTerminal(os.Stdout), protectIfTerminal(os.Stderr))
 	}))
 }
 
