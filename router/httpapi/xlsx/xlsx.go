@@ -14,6 +14,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/xuri/excelize/v2"
 )
@@ -165,7 +166,8 @@ func (w *Writer) writeHeadings(book *excelize.File) error {
 	}
 	errs := []error{sheet.SetPanes(&excelize.Panes{Freeze: true, YSplit: 1, TopLeftCell: "A2", ActivePane: "bottomLeft"})}
 	headings := make([]any, len(w.columns))
-	for i, column := range w.columns {
+	// The stream writer lists the columns in reverse order of these calls, and Excel expects them in ascending order.
+	for i, column := range slices.Backward(w.columns) {
 		const padding = 3 // Bold letters are wider than the digits by which widths are measured.
 		headings[i] = excelize.Cell{StyleID: w.styles.heading, Value: column.Heading}
 		errs = append(errs, sheet.SetColWidth(i+1, i+1, float64(max(column.Width, len(column.Heading)+padding))))

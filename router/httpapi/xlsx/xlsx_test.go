@@ -3,6 +3,8 @@ package xlsx
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -89,5 +91,16 @@ func TestRowsAreSentBeforeClose(t *testing.T) {
 	}
 	if err != nil || file.Len() == 0 {
 		t.Errorf("the writer has sent %d bytes with error %v, want it to stream the rows", file.Len(), err)
+	}
+}
+
+func TestColumnsAreInAscendingOrder(t *testing.T) {
+	w, err := NewWriter(io.Discard, "Table", []Column{{Heading: "A", IsText: true}, {Heading: "B"}, {Heading: "C", IsText: true}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := regexp.MustCompile(`min="\d+"`).FindAllString(string(w.sheetStart), -1)
+	if want := []string{`min="1"`, `min="2"`, `min="3"`}; !slices.Equal(got, want) {
+		t.Errorf("the columns are %v, want %v", got, want)
 	}
 }
