@@ -14,6 +14,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
+	"stockade/router/httpapi/xlsx"
 )
 
 const (
@@ -108,6 +109,9 @@ func getSalesHistory(c *call) error {
 	}
 	h.SoldOutAt = firstSoldOutAt(h.Data)
 	h.Data = history.SumByInterval(h.Data, timeRange.Step)
+	if c.accepts(xlsx.MediaType) {
+		return exportSalesHistory(c, &h)
+	}
 	return c.writeJSONOrFail(&h, nil)
 }
 
@@ -116,6 +120,9 @@ func listAuditLog(c *call) error {
 	timeRange, err := c.parseTimeRange(defaultAuditLogRange)
 	if err != nil {
 		return err
+	}
+	if c.accepts(xlsx.MediaType) {
+		return exportAuditLog(c, timeRange)
 	}
 	limit := c.pageSize()
 	query := history.AuditQuery{From: timeRange.From, Before: history.AuditCursorAt(timeRange.To * 1000), SKU: c.query.Get("sku"), Limit: limit + 1}
