@@ -10,14 +10,17 @@ import (
 
 // A caption is text above a heading that changes its meaning, such as "On order" above "Quantity".
 
+// maxCaptionWords is the length of the longest text that is more likely a caption than a title or a remark.
+const maxCaptionWords = 3
+
 // otherUnitsWords matches the words for units that are not in stock, in the form that headingWords returns.
 var otherUnitsWords = regexp.MustCompile(`\b((back|re|pre)?order(s|ed)?|sold|incoming|inbound|transit|expected|forecast\w*|` +
 	`minimum|maximum|bestell\w+|verkauft\w*|zulauf|command\w+|vend[ui]\w*|pedid\w+|ordinat\w+|besteld)\b`)
 
 // findCaptions sets the caption of each quantity column whose meaning the row above the headings changes.
 //
-// Text that stands alone above a quantity column is a caption, unless it is a date or names stock or a location. Beside
-// other text, it may be a part of a title or of a filter. It is then a caption only if it names other units.
+// Short text that stands alone above a quantity column is a caption, unless it is a date or names stock or a location.
+// Text that is longer, or has other text before it, is a caption only if it names other units. Text that is both is not.
 func (t *table) findCaptions(above []string) {
 	skuColumn := t.columnFor("sku")
 	if skuColumn == nil {
@@ -32,7 +35,8 @@ func (t *table) findCaptions(above []string) {
 		}
 		field, _ := matchHeading(text)
 		namesOtherUnits := fieldKinds[field] == kindDeduction || otherUnitsWords.MatchString(headingWords(text))
-		if namesOtherUnits || (standsAlone && !t.describesStock(text)) {
+		isShort := len(strings.Fields(text)) <= maxCaptionWords && !strings.HasSuffix(text, ":")
+		if (namesOtherUnits && (standsAlone || isShort)) || (standsAlone && isShort && !t.describesStock(text)) {
 			c.caption = abbreviate(text, maxHeadingBytes)
 		}
 	}

@@ -40,7 +40,6 @@ func (t *table) convertRows() error {
 	t.resolveNotation(decimalNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
 	t.resolveNotation(dateNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field] == kindTime }))
 
-	t.readTrackingMarks()
 	mapped := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	for i, r := range t.Rows {
 		t.convertRow(r, i, mapped)
@@ -49,6 +48,7 @@ func (t *table) convertRows() error {
 			r.Errors = []api.FieldError{t.cellError(skuColumn, detail)}
 		}
 	}
+	t.readTrackingMarks()
 	t.skipRowsByLabel()
 	if !t.isJSON && len(t.Rows) > 1 {
 		t.skipTotalRows()

@@ -14,6 +14,8 @@ const (
 	maxDoubtfulColumns = 8
 	// rowsPerOversoldRow is how many rows a column of reserved units must have for each row in which it exceeds the stock.
 	rowsPerOversoldRow = 10
+	// minRowsForPattern is the number of rows from which a column must behave like a part of the stock to cause a doubt.
+	minRowsForPattern = 20
 	// maxChance is the probability up to which a pattern in the cells is not considered a coincidence.
 	maxChance = 0.01
 )
@@ -49,22 +51,14 @@ func (t *table) skuAt(row int) string { return abbreviate(t.Rows[row].SKU, maxHe
 func (t *table) unitsAt(row int) int64 { return max(0, *t.Rows[row].InitialOrRestockUnits) }
 
 // mayBeDeduction reports whether a column could contain the reserved or the available part of the stock. Such a column
-// rarely exceeds the stock, and is not a copy of the stock, a constant or a row number.
+// rarely exceeds the stock, and is not a copy of it.
 func (t *table) mayBeDeduction(c *column, rows []int) bool {
 	v := c.watched
-	namesQuantity := quantityWords.MatchString(headingWords(c.Heading))
-	// A program writes all quantities alike, so decimals in only this column indicate money or a measurement.
-	quantitiesHaveDecimals := slices.ContainsFunc(t.columns, func(q *column) bool {
-		return q.isQuantity() && q.anyCell(func(cell string) bool { return strings.ContainsAny(cell, ".,") })
-	})
-	looksLikeUnits := v.exceedsFlags && (!v.hasDecimals || quantitiesHaveDecimals)
-	if v.hasWords || !c.mayCountUnits() || !(namesQuantity || looksLikeUnits) {
+	if v.hasWords || !c.mayCountUnits() {
 		return false
 	}
 	var nonZero, aboveStock, differences int
-	isConstant := len(rows) > 2
-	isRowNumber := len(rows) > 2
-	for n, i := range rows {
+	for _, i := range rows {
 		value := v.at(i)
 		if value != 0 {
 			nonZero++
@@ -75,10 +69,24 @@ func (t *table) mayBeDeduction(c *column, rows []int) bool {
 		if !v.isEmpty(i) && max(0, value) != t.unitsAt(i) {
 			differences++
 		}
-		isConstant = isConstant && value == v.at(rows[0])
-		isRowNumber = isRowNumber && (n == 0 || value-v.at(rows[n-1]) == 1 || value-v.at(rows[n-1]) == int64(i-rows[n-1]))
 	}
-	return nonZero > 0 && aboveStock*rowsPerOversoldRow <= nonZero && differences > 0 && !isConstant && !isRowNumber
+	if nonZero == 0 || aboveStock*rowsPerOversoldRow > nonZero || differences == 0 || v.isConstantOrRowNumber(rows) {
+		return false
+	}
+	return quantityWords.MatchString(headingWords(c.Heading)) || t.looksLikeUnits(v, rows)
+}
+
+// looksLikeUnits reports whether the values of a column resemble units, although its heading does not say so.
+func (t *table) looksLikeUnits(v *columnValues, rows []int) bool {
+	// A program writes all quantities alike, so decimals in only this column indicate money or a measurement.
+	quantitiesHaveDecimals := t.stockColumn().anyCell(func(cell string) bool { return strings.ContainsAny(cell, ".,") })
+	if !v.exceedsFlags || (v.hasDecimals && !quantitiesHaveDecimals) {
+		return false
+	}
+	// Any small number is below a large stock. Among many items, some have no reserved units, or have only such units.
+	return len(rows) < minRowsForPattern || slices.ContainsFunc(rows, func(i int) bool {
+		return v.at(i) <= 0 || v.at(i) == t.unitsAt(i)
+	})
 }
 
 // doubtDeductions raises one doubt about all columns that could contain reserved or available units.

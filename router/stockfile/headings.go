@@ -134,9 +134,9 @@ func matchHeading(heading string) (field string, rank int) {
 		return "sku", rankKnownSKUPhrase
 	case field != "":
 		return field, rankKnownHeading
-	case trackedHeading.MatchString(whole):
+	case trackedHeading.MatchString(lastNameIn(heading)):
 		return "tracked", rankKnownHeading
-	case untrackedHeading.MatchString(whole):
+	case untrackedHeading.MatchString(lastNameIn(heading)):
 		return "untracked", rankKnownHeading
 	}
 

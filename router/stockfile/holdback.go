@@ -18,8 +18,8 @@ var (
 	omittedSKU = regexp.MustCompile(`^(-?|[- ]*["'〃″„“”]+[- ]*)$`)
 	// itemHeading matches the normalized headings of columns that tell items apart, as opposed to the lots or locations
 	// of one item.
-	itemHeading = regexp.MustCompile(`^((product|item|variant|variation)?(id|name|title|description|handle|barcode)|` +
-		`ean(13)?|upc|gtin|isbn|option\d*value\d*)$`)
+	itemHeading = regexp.MustCompile(`^((product|item|variant|variation|url)?(id|name|title|descri\w+|handle|barcode)|` +
+		`item|article|produ([ck]to?|it)|beschreibung|ean(13)?|upc|gtin|isbn|option\d*value\d*)$`)
 )
 
 // holdBackRows rejects the rows whose quantity cannot be taken as it is. It must run while the table still has all rows.

@@ -63,6 +63,7 @@ type Row struct {
 	trackingMarks           trackingMarks
 	trackingColumn          *column // The column that marks the row as not tracked.
 	untrackedMarkIsCanceled bool    // Another cell overrides the tracking column.
+	isService               bool    // The type of the item says that it has no stock.
 }
 
 // mayHaveUnits reports whether the row has a quantity other than 0, or one that is invalid.

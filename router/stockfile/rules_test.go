@@ -36,6 +36,7 @@ func TestTextAboveQuantityHeading(t *testing.T) {
 		",,,On order": heldBack, ",,,Zamówione": heldBack, ",,,Stock sold in 2026": heldBack, "Item,,On order,": heldBack,
 		"Item,,,Reserved": heldBack, ",,,Main warehouse": "A=40", ",,,31 May": "A=40", ",,,(pcs)": "A=40",
 		",,,In stock": "A=40", "Reorder report,,,": "A=40", "Printed by,,,Ann": "A=40", ",Details,,": "A=40",
+		",,,Printed by:": "A=40", ",,,Acme Lamps and Shades Ltd": "A=40", "Stock,,Highlight items to reorder,": "A=40",
 	} {
 		checkExamples(t, []example{{above, above + table, "", want}})
 	}
@@ -66,6 +67,10 @@ func TestDoubts(t *testing.T) {
 		promised = "SKU,Stock,Promis,Libre\nA,12,5,7\nB,8,0,8\n"
 		digital  = "sku,qty,Digital\nA,0,yes\nB,4,no\n"
 	)
+	var plenty strings.Builder
+	for i := range minRowsForPattern {
+		fmt.Fprintf(&plenty, "S-%d,100,%d\n", i, 2+i%3)
+	}
 	checkExamples(t, []example{
 		{"parts of the stock", promised, "", "A=12; B=8; doubt ignore=Promis,ignore=Libre | reserved=Promis | available=Promis | reserved=Libre | available=Libre"},
 		{"ignored", promised, "columns=ignore=Promis,ignore=Libre", "A=12; B=8"},
@@ -76,6 +81,7 @@ func TestDoubts(t *testing.T) {
 		{"above the stock", "SKU,Stock,Views\nA,12,5\nB,8,90\n", "", "A=12; B=8"},
 		{"prices, weights and IDs", "ID,SKU,Stock,unitPrice,Weight (kg),Reorder level,Kaina\n2,A,12,5,3,4,5.00\n", "", "A=12"},
 		{"a constant and a row number", "Lp,SKU,Stock,Karton\n1,A,12,6\n2,B,8,6\n3,C,9,6\n", "", "A=12; B=8; C=9"},
+		{"small numbers in every row", "SKU,Stock,Legs\n" + plenty.String(), "", strings.Repeat("S-…=100; ", 19) + "S-19=100"},
 		{"the available units are known", "SKU,Available,Promis\nA,12,5\n", "", "A=12"},
 		{"a restock", promised, "delivery=1", "A=12; B=8"},
 		{"a flag on the rows without stock", digital, "", "A=0; B=4; doubt ignore=Digital | untracked=Digital"},
@@ -91,7 +97,8 @@ func TestTrackingMarks(t *testing.T) {
 	for heading, cells := range map[string][2]string{
 		"is_never_out_of_stock": {"1", "0"}, "Unlimited stock": {"x", ""}, "Track quantity": {"FALSE", "TRUE"},
 		"Manage stock?": {"no", ""}, "Variant Inventory Tracker": {"", "shopify"}, "Track Inventory": {"none", "by product"},
-		"Maintain Stock": {"0", "1"}, "is_stock_item": {"0", "1"}, "Tracked": {"no", "yes"},
+		"Maintain Stock": {"0", "1"}, "is_stock_item": {"0", "1"},
+		"stock_item.manage_stock": {"false", "true"}, "Product Type": {"Service", "Storable Product"}, "Tracked": {"no", "yes"},
 	} {
 		file := fmt.Sprintf("sku,qty,%s\nA,0,%s\nB,4,%s\n", heading, cells[0], cells[1])
 		checkExamples(t, []example{{heading, file, "", "A=untracked; B=4"}})
@@ -108,6 +115,7 @@ func TestTrackingMarks(t *testing.T) {
 		{"all rows, confirmed", unmaintained, "columns=tracked=trackInventory", "A=untracked; B=untracked"},
 		{"tracked shipping", "sku,qty,Tracked\nA,5,no\nB,4,yes\n", "", "A=5; B=4"},
 		{"turned off", "sku,qty,Never out of stock\nA,0,1\nB,4,0\n", "columns=tracked=", "A=0; B=4"},
+		{"a service with stock", "sku,qty,Type\nA,3,Service\n", "", "A=3"},
 		{"backorders", "sku,qty,Backorders allowed?\nA,0,1\nB,4,0\n", "", "A=0; B=4"},
 	})
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/xuri/excelize/v2"
 )
 
+// hiddenSuffix is appended to the heading of a hidden column.
+const hiddenSuffix = " (hidden)"
+
 var (
 	percentOrCurrency = regexp.MustCompile(`[%\p{Sc}]`)
 	nonDigit          = regexp.MustCompile(`\D`)
@@ -41,7 +44,7 @@ func (b *workbook) sheetRows(sheet string, layout *sheetLayout, t *table) rowSou
 				switch {
 				case t.columns == nil && i < maxColumns && layout.hiddenColumns[i] && displayed != "":
 					// The headings are not known yet. The suffix keeps a hidden column from being recognized.
-					cells[i] += " (hidden)"
+					cells[i] += hiddenSuffix
 				case i >= len(t.columns) || !t.columns[i].isMapped():
 				case t.columns[i].Field == "sku" && isDisplayedAsDate(displayed, stored):
 					detail := "is " + quoteCell(displayed) + ", " + problemConvertedToDate

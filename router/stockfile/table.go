@@ -41,6 +41,7 @@ type table struct {
 
 	lastSKURowCells    []string // All cells of the last stored row that has a SKU.
 	watchedColumnCount int      // The number of watched columns that have values.
+	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.
 }
 
 // rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells.
@@ -63,7 +64,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 		return err
 	}
 	t.watchUnknownColumns()
-	t.findTrackingOverrides()
+	t.findTrackingContext()
 	mapped := t.mappedColumns()
 	essential := filter(mapped, func(c *column) bool { return !t.hasTrackingMarks(c) })
 	skuColumn := t.columnFor("sku")
@@ -103,9 +104,7 @@ func (t *table) storeRow(r *Row, cells []string, mapped []*column) {
 			continue
 		}
 		c := t.columns[i]
-		if c.cancelsUntrackedMark != nil && c.cancelsUntrackedMark(trimSpace(cell)) {
-			r.untrackedMarkIsCanceled = true
-		}
+		t.readTrackingContext(r, c, cell)
 		if c.isMapped() {
 			continue
 		}

@@ -39,6 +39,11 @@ var (
 	// no system does.
 	trackerHeading = regexp.MustCompile(`^(?i)((variant )?inventory tracker|inventory_management)$`)
 
+	// itemTypeHeading matches the normalized heading of a column with the type of an item, and serviceType the types that
+	// accounting systems give to items without stock.
+	itemTypeHeading = regexp.MustCompile(`^(product|item|detailed)?type(id)?$`)
+	serviceType     = regexp.MustCompile(`^(?i)(service|non.?(inventory|stock)( item| part)?)$`)
+
 	// notTrackedCell matches the words, other than "no", with which a tracking column marks an item.
 	notTrackedCell = regexp.MustCompile(`^(?i)(none|disabled|untracked|not[ _]tracked|(do not|don.t) track.*)$`)
 	// unlimitedQuantity matches the words that stand in the place of a quantity for an untracked item.
@@ -59,20 +64,40 @@ var trackingOverrides = []trackingOverride{
 		return isFalse(cell) || normalizeForMatching(cell) == "outofstock"
 	}},
 	// The stock of the item is that of its variants or its components.
-	{regexp.MustCompile(`^(product)?type(id)?$`), regexp.MustCompile(`^(?i)(variable|configurable|grouped|bundle)$`).MatchString},
+	{itemTypeHeading, regexp.MustCompile(`^(?i)(variable|configurable|grouped|bundle)$`).MatchString},
 }
 
-// findTrackingOverrides sets cancelsUntrackedMark in the columns that can override a tracking column.
-func (t *table) findTrackingOverrides() {
-	if !slices.ContainsFunc(t.columns, t.hasTrackingMarks) {
-		return
-	}
+// lastNameIn returns the normalized last part of a nested heading such as stock_item.manage_stock.
+func lastNameIn(heading string) string {
+	return normalizeForMatching(heading[strings.LastIndexByte(heading, '.')+1:])
+}
+
+// findTrackingContext finds the columns that can override a tracking column. In a file without a tracking column, it
+// finds the column with the type of each item instead.
+func (t *table) findTrackingContext() {
+	isAboutTracking := func(mapping [2]string) bool { return isTrackingField(mapping[0]) }
+	hasTrackingColumn := t.columnFor("tracked") != nil || t.columnFor("untracked") != nil
+	usesItemType := !hasTrackingColumn && !slices.ContainsFunc(ParseColumns(t.ExplicitParameters["columns"]), isAboutTracking)
 	for _, c := range t.columns {
+		name := lastNameIn(c.Heading)
+		if usesItemType && itemTypeHeading.MatchString(name) && c.headingMatchRank != rankUserMapped {
+			t.itemTypeColumn = c
+		}
 		for _, override := range trackingOverrides {
-			if override.heading.MatchString(normalizeForMatching(c.Heading)) {
+			if hasTrackingColumn && override.heading.MatchString(name) {
 				c.cancelsUntrackedMark = override.cancels
 			}
 		}
+	}
+}
+
+// readTrackingContext records what the columns that findTrackingContext has found say about a row.
+func (t *table) readTrackingContext(r *Row, c *column, cell string) {
+	if c.cancelsUntrackedMark != nil && c.cancelsUntrackedMark(trimSpace(cell)) {
+		r.untrackedMarkIsCanceled = true
+	}
+	if c == t.itemTypeColumn && serviceType.MatchString(trimSpace(cell)) {
+		r.isService = true
 	}
 }
 
@@ -86,8 +111,16 @@ func (t *table) hasTrackingMarks(c *column) bool {
 	return c.Heading != "tracked" || !usesAPINames
 }
 
-// readTrackingMarks records what the tracking columns say about each row.
+// readTrackingMarks records what the tracking columns say about each row. A service without units counts as marked.
 func (t *table) readTrackingMarks() {
+	for _, r := range t.Rows {
+		switch {
+		case r.isService && r.mayHaveUnits():
+			r.trackingMarks |= markedTracked
+		case r.isService:
+			r.markUntracked(t.itemTypeColumn)
+		}
+	}
 	for _, c := range filter(t.columns, t.hasTrackingMarks) {
 		namesTracker := trackerHeading.MatchString(c.Heading)
 		for i, r := range t.Rows {

@@ -23,6 +23,7 @@ var (
 		`weight|gewicht|poids|\bpeso|grams|length|width|height|depth|volume|\b(kg|g|lbs?|oz|[cm]m|ml|lange|breite|hohe)\b|` +
 		`\b(ids?|no|nr|code|ean|upc|gtin|isbn|row|line|pos|bin|shelf|aisle|rack|lot|batch|page|type|class|size|group)\b|` +
 		`number$|nummer|barcode|position|sort|rank|priority|categor|attribute|option|image|status|visib|rating|review|` +
+		`publi|online|active|enabled|\b(meta|google|custom)|` +
 		`\b(date|time|year|months?|weeks?|days?|age|version|warranty|store|website|supplier|vendor|brand)\b|` +
 		`\b(min|max|mindest|melde|reorder|notif|config|increment)|` +
 		`\b(low|alert|threshold|limit|safety|par|moq|step|per|pack|case|box|action|incoming|inbound|received)\b`)
@@ -55,6 +56,18 @@ func (v *columnValues) at(row int) int64 {
 
 func (v *columnValues) isEmpty(row int) bool {
 	return row >= len(v.values) || v.values[row] == emptyValue
+}
+
+// isConstantOrRowNumber reports whether three or more rows all have the same value, or have consecutive values.
+func (v *columnValues) isConstantOrRowNumber(rows []int) bool {
+	isConstant := len(rows) > 2
+	isRowNumber := len(rows) > 2
+	for n := 1; n < len(rows); n++ {
+		step := v.at(rows[n]) - v.at(rows[n-1])
+		isConstant = isConstant && step == 0
+		isRowNumber = isRowNumber && (step == 1 || step == int64(rows[n]-rows[n-1]))
+	}
+	return isConstant || isRowNumber
 }
 
 // add stores a cell that is not empty. It reports false if the cell is neither a whole number nor a yes/no word.
@@ -91,8 +104,10 @@ func (t *table) watchUnknownColumns() {
 		return
 	}
 	for _, c := range t.columns {
-		field, _ := matchHeading(c.Heading)
-		isUnknown := c.Heading != "" && field == "" && c.headingMatchRank != rankUserMapped && !c.isMapped()
+		heading, isHidden := strings.CutSuffix(c.Heading, hiddenSuffix)
+		field, _ := matchHeading(heading)
+		hidesDeduction := isHidden && fieldKinds[field] == kindDeduction
+		isUnknown := heading != "" && (field == "" || hidesDeduction) && c.headingMatchRank != rankUserMapped && !c.isMapped()
 		if isUnknown && (c.mayCountUnits() || c.mayMarkUntracked()) {
 			c.watched = new(columnValues)
 		}
