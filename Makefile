@@ -42,7 +42,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -105,6 +105,10 @@ lint-go:
 	@cd bench/peers && $(GO) vet ./...
 	@cd tests/browser && $(GO) vet ./...
 
+# This target is not part of check, because it needs the network and its result changes without a change to the code.
+vulnerabilities: ## Report known vulnerabilities in the code that the program uses (downloads the database from vuln.go.dev)
+	@$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/stockade
+
 # This code is never run, so it is compiled without optimization. The tests in cmd/stockade and tests/e2e use Unix system
 # calls, and do not compile for Windows.
 systems: OTHER = -gcflags='all=-N -l'
@@ -154,7 +158,7 @@ test-packages: release ## Install the release packages in copies of this system 
 test-containers: release ## Start the nodes and routers of compose.yml with Podman and run a test sale
 	@deploy/container/test.sh dist
 
-test-kubernetes: release ## Start a Kubernetes cluster and test a rolling restart under load; the first run downloads Kubernetes (2 minutes, requires root)
+test-kubernetes: release ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
 	$(call install,containerd:containerd runc:runc iptables:iptables conntrack:conntrack ip:iproute2 curl:curl openssl:openssl /usr/lib/cni/ptp:containernetworking-plugins)
 	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
 
