@@ -31,11 +31,15 @@ const (
 	// while other requests are rejected for lack of that memory.
 	slowBodyTimeout = 5 * time.Second
 
+	// http2DiscardTimeout limits how long an HTTP/2 response waits for the end of an unread body. The protocol allows
+	// an earlier response, but some versions of curl report it as incomplete.
+	http2DiscardTimeout = time.Second
+
 	// maxBodyReadBytes limits one read, because a read of a chunked body returns only when its buffer is full.
 	maxBodyReadBytes = 32 << 10
 	// initialChunkedBodyBytes is the first buffer size for a body of unknown length.
 	initialChunkedBodyBytes = 1 << 10
-	// maxAutoDiscardBytes is the size of an unread body that net/http discards by itself.
+	// maxAutoDiscardBytes is the size of an unread body that net/http discards by itself with HTTP/1.
 	maxAutoDiscardBytes = 256 << 10
 )
 
@@ -140,7 +144,7 @@ func (c *call) receiveBodyUpTo(size int) error {
 }
 
 // limitNextBodyRead sets the deadline for the next read of a body that uses the memory budget. It returns an error if
-// the body is slow and keeps other requests out. A slow body that is in nobody's way can continue.
+// the body is slow and keeps other requests out. Otherwise, a slow body can continue.
 func (c *call) limitNextBodyRead() error {
 	if !c.bodyClaim.IsCounted() {
 		return nil
@@ -158,31 +162,34 @@ func (c *call) limitNextBodyRead() error {
 	return nil
 }
 
-// mayHaveLargeHTTP1Body reports whether a request's body may be too large for net/http to discard. HTTP/2 can end a
-// request early without losing the response.
-func mayHaveLargeHTTP1Body(r *http.Request) bool {
-	return r.ProtoMajor == 1 && (r.ContentLength < 0 || r.ContentLength > maxAutoDiscardBytes)
+// mayHaveBodyOver reports whether a request's body is larger than the given size, or has an unknown length.
+func mayHaveBodyOver(r *http.Request, bytes int64) bool {
+	return r.ContentLength < 0 || r.ContentLength > bytes
 }
 
-// closeIfBodyIsUnread makes an error response close its connection if the client may still be sending a large body.
-// A client that sees the response can then stop sending.
+// closeIfBodyIsUnread makes an error response close its HTTP/1 connection if the client may still be sending a large
+// body. A client that sees the response can then stop sending.
 func (c *call) closeIfBodyIsUnread() {
-	if c.r != nil && !c.hasWholeBody && mayHaveLargeHTTP1Body(c.r) {
+	if c.r != nil && c.r.ProtoMajor == 1 && !c.hasWholeBody && mayHaveBodyOver(c.r, maxAutoDiscardBytes) {
 		c.closesConnection = true
 		c.setHeader("Connection", "close")
 	}
 }
 
-// discardBodyBeforeClose sends the response, and then discards the rest of the request's body if the connection is
-// about to close. Many clients send their whole body before they read. Closing the connection earlier would give them
-// a network error instead of the response.
-func discardBodyBeforeClose(w http.ResponseWriter, r *http.Request) {
-	if !mayHaveLargeHTTP1Body(r) || w.Header().Get("Connection") != "close" {
+// discardUnreadBody discards the rest of a large body after the handler has finished. Otherwise, a client that is
+// still sending could get a network error instead of the response.
+func discardUnreadBody(w http.ResponseWriter, r *http.Request) {
+	var timeout time.Duration
+	switch {
+	case r.ProtoMajor == 1 && mayHaveBodyOver(r, maxAutoDiscardBytes) && w.Header().Get("Connection") == "close":
+		timeout = ReadTimeout
+		_ = http.NewResponseController(w).Flush()
+	case r.ProtoMajor == 2 && mayHaveBodyOver(r, maxBodyBytes):
+		timeout = http2DiscardTimeout
+	default:
 		return
 	}
-	// After any of these errors, the connection closes anyway.
-	connection := http.NewResponseController(w)
-	_ = connection.Flush()
-	_ = connection.SetReadDeadline(time.Now().Add(ReadTimeout))
+	// After an error, net/http closes the connection or resets the stream.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout))
 	_, _ = io.Copy(io.Discard, r.Body)
 }

@@ -120,6 +120,20 @@ func TestRejectionReachesSendingClient(t *testing.T) {
 	}
 }
 
+// TestRejectedHTTP2BodyIsDiscarded checks that an HTTP/2 stream is not reset while the client is still sending.
+func TestRejectedHTTP2BodyIsDiscarded(t *testing.T) {
+	h := newHarness(t)
+	h.limitBodyMemory()
+	body := strings.NewReader(padded(batchOfOne, maxBatchBodyBytes))
+	r := httptest.NewRequest("POST", "/v1/reservations/batch", body)
+	r.ProtoMajor = 2
+	a := h.send(r)
+	a.wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+	if body.Len() > 0 || a.Header.Get("Connection") != "" {
+		t.Errorf("%d bytes are unread and the headers are %v, want none and an open connection", body.Len(), a.Header)
+	}
+}
+
 // slowUpload is a request body that pauses before each read, and a response writer that applies read deadlines to it.
 type slowUpload struct {
 	*httptest.ResponseRecorder

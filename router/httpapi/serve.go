@@ -48,7 +48,7 @@ func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !c.runHandlerOrResponder(c.dispatch) {
 		c.runHandlerOrResponder(c.awaitResponder())
 	}
-	discardBodyBeforeClose(w, r)
+	discardUnreadBody(w, r)
 }
 
 // ServeAsync implements eventloop.Handler. It serves a request if its route is asynchronous, and returns false
