@@ -386,7 +386,7 @@ func showShardTable(w io.Writer, c *api.Cluster) {
 // formatRemedy formats the fix for a finding: the command to run, the nodes to run it on, and the runbook page.
 func formatRemedy(command string, nodes []string, runbook string) (text string) {
 	if command != "" && len(nodes) > 0 {
-		text = " Run on " + strings.Join(nodes, " and ") + ": " + command
+		text = " Run on " + diagnose.JoinWithAnd(nodes) + ": " + command
 	} else if command != "" {
 		text = " Run: " + command
 	}

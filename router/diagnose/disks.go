@@ -22,6 +22,7 @@ func diskSpaceFindings(n *api.Node) []api.Trouble {
 	case !n.Alive || !IsDiskAlmostFull(n.DiskFreeBytes, n.DiskTotalBytes):
 		return nil
 	case n.DiskFreeBytes < FullDiskFreeBytes:
+		finding.Severe = true
 		finding.What = fmt.Sprintf("Sales continue, but the disk of node %s is full: %s.", n.ID, space)
 		finding.Do = "The node exits as soon as it needs more space. " + freeUpSpace
 	default:
@@ -61,7 +62,10 @@ func nodesWithFsyncAbove(cluster *api.Cluster, limit time.Duration) (nodes []*ap
 
 // writeDelay is how long disks delay a write. A write waits for the fsync of the leader, and for those of the fastest
 // quorum of voters.
-type writeDelay struct{ leader, quorum time.Duration }
+type writeDelay struct {
+	leader, quorum time.Duration
+	slowestLeader  string // The ID of the node whose fsync takes leader.
+}
 
 func (d writeDelay) total() time.Duration { return max(d.leader, d.quorum) }
 
@@ -71,8 +75,9 @@ func worstWriteDelay(cluster *api.Cluster) (worst writeDelay) {
 		var voters []time.Duration
 		for i := range cluster.Nodes {
 			n := &cluster.Nodes[i]
-			if s.Leader != nil && *s.Leader == n.ID {
-				worst.leader = max(worst.leader, FsyncLatency(n))
+			if s.Leader != nil && *s.Leader == n.ID && FsyncLatency(n) > worst.leader {
+				worst.leader = FsyncLatency(n)
+				worst.slowestLeader = n.ID
 			}
 			if n.Alive && slices.Contains(s.Voters, n.ID) {
 				voters = append(voters, FsyncLatency(n))
@@ -98,7 +103,7 @@ func slowDiskFindings(cluster *api.Cluster) []api.Trouble {
 		finding.Nodes = append(finding.Nodes, n.ID)
 		latencies = append(latencies, FormatLatency(FsyncLatency(n))+" on node "+n.ID)
 	}
-	cause := "an fsync takes " + joinWithAnd(latencies) + "."
+	cause := "an fsync takes " + JoinWithAnd(latencies) + "."
 	delay := worstWriteDelay(cluster)
 	hasLeader := slices.ContainsFunc(ActiveShards(cluster), func(s api.Shard) bool { return s.Leader != nil })
 	switch {
@@ -115,12 +120,12 @@ func slowDiskFindings(cluster *api.Cluster) []api.Trouble {
 		finding.What = "Sales continue, but disks are slow: " + cause
 	}
 	switch {
-	case !hasLeader:
+	case !hasLeader: // The outage finding has the advice about elections.
 	case delay.quorum > SlowFsync:
 		finding.Do = "Every quorum includes a slow disk, so moving leadership does not help. "
 	case delay.leader > SlowFsync:
 		finding.Do = "A node with a much faster disk normally takes over leadership within 10 seconds. " +
-			"If that does not happen, drain the slow node. "
+			"If that does not happen, run \"stockade cluster drain " + delay.slowestLeader + "\". "
 	case cluster.FailureTolerance == 0:
 		finding.Do = "Do not restart another node, because sales could stop. "
 	}

@@ -97,7 +97,7 @@ func TestFindings(t *testing.T) {
 		},
 			[]string{"warning disks Sales continue, but the disk of node a is almost full: 500 MB of 10.0 GB free."}},
 		"a running node's disk is full": {func(cluster *api.Cluster) { cluster.Nodes[0].DiskTotalBytes = 1e10 },
-			[]string{"warning disks Sales continue, but the disk of node a is full"}},
+			[]string{"severe disks Sales continue, but the disk of node a is full"}},
 		"a node exited with a full disk": {func(cluster *api.Cluster) {
 			down(cluster, "c")
 			cluster.Nodes[2].Fault = &api.Fault{Data: true, DiskFull: true}

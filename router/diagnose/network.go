@@ -34,7 +34,7 @@ func roundTripFindings(cluster *api.Cluster) []api.Trouble {
 	return []api.Trouble{{
 		Check: checkNameNetwork, Nodes: distant[:1], Runbook: "StockadeSlowNetwork",
 		Command: "ping -c 5 " + hostOfAnotherNode(cluster, distant[0]),
-		What:    "Sales continue, but the network is slow: a round trip to the other nodes takes " + joinWithAnd(roundTrips) + ".",
+		What:    "Sales continue, but the network is slow: a round trip to the other nodes takes " + JoinWithAnd(roundTrips) + ".",
 		Do: fmt.Sprintf("Stockade supports up to %s%s. Check the network for congestion, and run all nodes in one region.",
 			FormatLatency(limit), condition),
 	}}

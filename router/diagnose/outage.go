@@ -203,7 +203,7 @@ func describeOutage(cluster *api.Cluster, down []string, leaderless []*api.Shard
 	if len(names) == 1 {
 		clauses = append(clauses, "node "+names[0]+" is down")
 	} else if len(names) > 1 {
-		clauses = append(clauses, "nodes "+joinWithAnd(names)+" are down")
+		clauses = append(clauses, "nodes "+JoinWithAnd(names)+" are down")
 	}
 	if n := len(leaderless); n > 0 && (len(down) == 0 || n < len(cluster.Shards)) {
 		ids := make([]int, n)

@@ -26,8 +26,8 @@ func FormatSize(bytes uint64) string {
 	return fmt.Sprintf("%.1f GB", float64(bytes)/1e9)
 }
 
-// joinWithAnd joins a list that is not empty, such as "a, b and c".
-func joinWithAnd(items []string) string {
+// JoinWithAnd joins a list that is not empty, such as "a, b and c".
+func JoinWithAnd(items []string) string {
 	last := len(items) - 1
 	if last == 0 {
 		return items[0]

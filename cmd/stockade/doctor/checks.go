@@ -135,7 +135,7 @@ func (o *observations) runChecks() (all []Finding) {
 }
 
 // convertTroublesForCheck converts the problems that package diagnose reported for one check to findings. If a problem
-// concerns a node that is down and did not respond, the finding includes the error from querying that node. Such a
+// concerns a node that is down for an unknown reason, the finding includes the error from querying that node. Such a
 // finding always has LevelProblem, even if other nodes have taken over.
 func (o *observations) convertTroublesForCheck(reported []api.Trouble, check string) (found []Finding) {
 	for _, t := range reported {
@@ -157,7 +157,9 @@ func (o *observations) convertTroublesForCheck(reported []api.Trouble, check str
 		for i := range o.nodes {
 			if n := &o.nodes[i]; n.adminPortErr != nil && !n.Alive && slices.Contains(t.Nodes, n.ID) {
 				f.Level = LevelProblem
-				f.Message = fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.adminPortErr)
+				if n.Fault == nil { // A fault explains why the node does not respond.
+					f.Message = fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.adminPortErr)
+				}
 			}
 		}
 		found = append(found, f.withRemedy(t.Runbook, t.Command, t.Nodes...))
