@@ -55,9 +55,11 @@ var sealableKeyDomainByKind = map[allocator.Kind]hashDomain{
 	allocator.KindRestock: domainRestock,
 	allocator.KindAdjust:  domainAdjust,
 	allocator.KindPutSKU:  domainPut,
+
+	allocator.KindInventoryCount: domainCount,
 }
 
-// SealKey settles the outcome of a Restock, an Adjust or a PutSKU that was first sent at the given
+// SealKey settles the outcome of a Restock, an Adjust, a PutSKU or a count that was first sent at the given
 // time. It returns the time at which the request was applied. If it returns zero, the request was not applied and
 // never will be. It is rejected with CodeKeyExpired if the outcome is no longer known.
 func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
@@ -82,7 +84,45 @@ func (r *skuOps) UndoMovement(
 	if err == nil && req.Delta > 0 {
 		waitForCachedLevelsToExpire(ctx)
 	}
+	if err == nil && command.AllowNegative {
+		result.Effect = r.awaitPolicyVersion(ctx, command.SKU, result.internalPolicyVersion)
+	}
 	return result, err
+}
+
+// CountUndoFor returns what reverts the count that had the given idempotency key and was applied to the state before.
+func (r *skuOps) CountUndoFor(sku, key string, before allocator.CountState) allocator.CountUndo {
+	return allocator.CountUndo{IfChain: before.ChainAfter(r.hasher.commandKey(domainCount, sku, key)), Restore: before}
+}
+
+// UndoCount reverts an inventory count, and waits until all shards know about a resulting shortfall. It is idempotent.
+// It is rejected with CodePreconditionFailed if the count is no longer the last one.
+func (r *skuOps) UndoCount(ctx context.Context, sku string, undo allocator.CountUndo) (SKUChangeResult, error) {
+	command := &allocator.InventoryCount{SKU: allocator.SKU(sku), Reason: "undone", Undo: undo}
+	result, err := r.proposeAtAnchor(ctx, sku, command)
+	if err == nil {
+		result.Effect = r.awaitPolicyVersion(ctx, command.SKU, result.internalPolicyVersion)
+		waitForCachedLevelsToExpire(ctx)
+	}
+	return result, err
+}
+
+// ComponentsByBundle returns the components of every bundle in the cluster.
+func (r *stockOps) ComponentsByBundle(ctx context.Context) (map[string][]api.Component, error) {
+	admitted, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	if err != nil {
+		return nil, err
+	}
+	bundles, err := r.listBundles(admitted)
+	release()
+	if err != nil {
+		return nil, err
+	}
+	components := make(map[string][]api.Component, len(bundles))
+	err = r.ForEachStock(ctx, bundles, func(bundle *Stock) {
+		components[string(bundle.Anchor.SKU)], _ = ComponentsAndMetadata(bundle.Anchor)
+	})
+	return components, err
 }
 
 // AwaitPolicyPropagation waits until all shards use the policy that a SKU's anchor has reported, and names those that

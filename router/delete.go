@@ -16,6 +16,25 @@ import (
 // It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeTooFewAvailableToRemove. It returns a
 // *ComponentInUse if the SKU is a component of a bundle.
 func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
+	return r.deleteSKU(ctx, sku, ifMatch, func(ctx context.Context, stock *Stock) error {
+		if err := stock.CheckDeletable(); err != nil {
+			return err
+		}
+		return r.checkNotComponent(ctx, stock.Anchor.SKU)
+	})
+}
+
+// DeleteSKUIf is DeleteSKU for a caller that deletes many SKUs, and checks the conditions itself. It deletes the SKU if
+// check returns nil for the stock that all shards have just reported. check must call Stock.CheckDeletable, and must
+// reject a component of a bundle.
+func (r *skuOps) DeleteSKUIf(ctx context.Context, sku string, check func(*Stock) error) error {
+	return r.deleteSKU(ctx, sku, 0, func(_ context.Context, stock *Stock) error { return check(stock) })
+}
+
+// deleteCheck returns an error if a SKU must not be deleted.
+type deleteCheck func(context.Context, *Stock) error
+
+func (r *skuOps) deleteSKU(ctx context.Context, sku string, ifMatch uint64, check deleteCheck) error {
 	if err := r.requireFormat4(); err != nil {
 		return err
 	}
@@ -25,7 +44,7 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 	}
 	defer release()
 	for {
-		version, err := r.prepareDelete(ctx, allocator.SKU(sku), ifMatch)
+		version, err := r.prepareDelete(ctx, allocator.SKU(sku), ifMatch, check)
 		if err != nil {
 			return err
 		}
@@ -39,7 +58,9 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 
 // prepareDelete checks on all shards that a SKU can be deleted, and returns its temporarily allocated units to
 // their sources. It returns the public version for which the check holds.
-func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch uint64) (version uint64, err error) {
+func (r *skuOps) prepareDelete(
+	ctx context.Context, sku allocator.SKU, ifMatch uint64, check deleteCheck,
+) (version uint64, err error) {
 	anchor, err := r.ReadAtAnchor(ctx, string(sku))
 	if err != nil {
 		return 0, err
@@ -56,10 +77,7 @@ func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch u
 	}
 	stock, err := stockOf(sku, cut, r.logTime())
 	if err == nil {
-		err = stock.checkDeletable()
-	}
-	if err == nil {
-		err = r.checkNotComponent(ctx, sku)
+		err = check(ctx, &stock)
 	}
 	if err == nil {
 		err = r.returnAllocations(ctx, &stock)
@@ -81,9 +99,9 @@ func (r *skuOps) readCutAfterTransfers(ctx context.Context, sku allocator.SKU) (
 	}
 }
 
-// checkDeletable returns a *Rejection if the SKU is on sale or has units that are reserved or awaiting shipment. It
+// CheckDeletable returns a *Rejection if the SKU is on sale or has units that are reserved or awaiting shipment. It
 // uses the time of the read, because the log time of an idle shard does not advance.
-func (s *Stock) checkDeletable() error {
+func (s *Stock) CheckDeletable() error {
 	now := allocator.Millis(s.AsOf.UnixMilli())
 	for i := range s.Cut {
 		b := &s.Cut[i]

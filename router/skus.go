@@ -283,35 +283,6 @@ func (r *skuOps) restockCommand(sku, key string, req *api.RestockRequest) *alloc
 	}
 }
 
-// CheckRestocked reports for each line of a goods receipt whether its SKU was already restocked with reference as
-// the idempotency key, and whether that restock had the same quantity.
-func (r *skuOps) CheckRestocked(
-	ctx context.Context, reference string, lines []allocator.Line,
-) (restocked, sameQuantity []bool, err error) {
-	restocked, sameQuantity = make([]bool, len(lines)), make([]bool, len(lines))
-	skuAt := func(i int) allocator.SKU { return lines[i].SKU }
-	err = r.queryAnchors(ctx, len(lines), skuAt, func(ctx context.Context, group anchorGroup) error {
-		keys := make([]allocator.Key, len(group.indexes))
-		expected := make([]allocator.Fingerprint, len(group.indexes))
-		for n, i := range group.indexes {
-			restock := &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference}
-			cmd := r.restockCommand(string(lines[i].SKU), reference, restock)
-			keys[n] = cmd.Key
-			expected[n] = cmd.Fingerprint
-		}
-		applied, err := r.dispatcher.ReadFingerprints(ctx, group.anchor, group.skus, keys)
-		if err != nil {
-			return err
-		}
-		for n, i := range group.indexes {
-			restocked[i] = applied[n] != 0
-			sameQuantity[i] = applied[n] == expected[n]
-		}
-		return nil
-	})
-	return restocked, sameQuantity, err
-}
-
 // maxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
 // written with a Z.
 const maxClientClockSkew = 10 * time.Minute

@@ -88,7 +88,7 @@ func showSalesState(w io.Writer, s *api.Sales) {
 	switch {
 	case s.BySKU != nil:
 		fmt.Fprintln(w, `The cluster upgrade is not finalized, so each SKU was paused individually. SKUs that you create later will be on sale.`)
-		showBulkResult(w, s.BySKU)
+		showBulkResult(w, s.BySKU, &api.BulkRequest{Paused: new(true)})
 	case s.Stopped && s.By != "unknown":
 		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s, by %s). To resume, run: stockade cluster resume-sales\n", s.Since, s.By)
 	case s.Stopped:

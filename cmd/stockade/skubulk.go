@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -34,7 +36,7 @@ func newSKUBulkCommand() *cobra.Command {
 		Use:   "bulk [NAME...]",
 		Short: "Apply one change to many SKUs",
 		Long: `Apply one change to many SKUs: pause them, resume them, adjust their stock, mark
-their sold units as shipped, or change their policy.
+their sold units as shipped, change their policy, or delete them.
 
 Select the SKUs in one of these ways:
 
@@ -45,17 +47,23 @@ Select the SKUs in one of these ways:
 A negative --delta is rejected for a SKU that has too few available units. To
 record a shortfall for such a SKU instead, pass --allow-negative.
 
+--delete has the same conditions as "stockade sku delete", so pause the SKUs
+first. It deletes the selected bundles before their components. It cannot be
+undone.
+
 The node completes the change even if you interrupt the command. The change is
 recorded as one entry in the audit log. To revert it, use "stockade sku undo".
 
-If the node fails, run the same command with the --idempotency-key that the error
-message names. Any node then continues with the SKUs that were originally selected.
+If the node fails, run the same command with the --idempotency-key that the
+error message names. Any node then continues with the SKUs that were originally
+selected.
 
 On a terminal, the command shows how many SKUs are selected and asks for
 confirmation.`,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
   stockade sku bulk --filter not_limited --max-per-buyer 2
-  stockade sku bulk --prefix TEE- --pause`,
+  stockade sku bulk --prefix TEE- --pause
+  stockade sku bulk --prefix TEE- --filter paused --delete`,
 		Args: cobra.ArbitraryArgs,
 	})
 	f, selection := cmd.Flags(), addSKUSelectionFlags(cmd)
@@ -65,10 +73,12 @@ confirmation.`,
 	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
 	f.BoolVar(&body.AllowNegative, "allow-negative", false, allowNegativeUsage)
 	addTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
+	f.BoolVar(&body.Delete, "delete", false, "delete the selected SKUs; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
 	dryRun := f.Bool("dry-run", false, "show the selected SKUs without changing anything")
 	yes := addYesFlag(cmd)
-	markFlagsDestructive(markDestructive(cmd), "all", "pause", "sold-before", "allow-negative")
+	addListRejectedFlag(cmd)
+	markFlagsDestructive(markDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
 	addIdempotencyKeyFlag(cmd, &key)
 	policy := newPolicyFlags(cmd)
 	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
@@ -98,7 +108,7 @@ confirmation.`,
 			return usageErrorf(cmd, "--allow-negative requires a negative --delta")
 		}
 		if body.Validate() != nil || len(header) > 0 {
-			return usageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
+			return usageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
 		}
 		if *dryRun || !*yes && isTerminal(cmd.InOrStdin()) {
 			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
@@ -108,7 +118,7 @@ confirmation.`,
 		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
 			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 		}
-		return runBulkJob(cmd, "/v1/bulk", &body, key, showBulkResult)
+		return runBulkJob(cmd, "/v1/bulk", &body, key, func(w io.Writer, r *api.BulkResult) { showBulkResult(w, r, &body) })
 	}
 	return cmd
 }
@@ -129,6 +139,9 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 	}
 	show := func(w io.Writer, r *api.BulkResult) {
 		fmt.Fprintf(w, "%s selected: %s%s\n", formatCountWithNoun(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
+		if body.Delete {
+			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
+		}
 	}
 	if dryRun {
 		return printDocument(cmd, &selected, show)
@@ -141,32 +154,16 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 	return nil
 }
 
-func newSKUUndoCommand() *cobra.Command {
-	cmd := withAPIFlags(&cobra.Command{
-		Use:   "undo ID",
-		Short: "Undo a bulk change",
-		Long: `Undo a bulk change that was made with "stockade sku bulk" or in the console within
-the last 60 days. You can find the ID in the output of the bulk command and in the
-audit log.
+func addListRejectedFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("list-rejected", false, "list every rejected SKU with its reason")
+}
 
-An undo does not override later activity:
-
-  - A policy change is not undone if one of the same settings was changed again.
-  - A pause or resume is not undone if the SKU was paused or resumed again.
-  - A stock change is not undone if the SKU was counted afterward.
-  - Units that buyers have reserved or bought are not removed.
-  - A SKU that was deleted and created again is not changed.
-
-You can also undo a change that was interrupted. A bulk change with --sold-before
-cannot be undone.
-
-It is safe to repeat the command. It skips SKUs that were already reverted.`,
-		Args: cobra.ExactArgs(1),
-	})
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return runBulkJob(cmd, "/v1/bulk/undo", api.UndoRequest{ID: args[0]}, "", showUndoResult)
+// listRejectedParameter returns the value of the query parameter list_rejected.
+func listRejectedParameter(cmd *cobra.Command) string {
+	if list, _ := cmd.Flags().GetBool("list-rejected"); list { // The flag exists.
+		return "1"
 	}
-	return markDestructive(cmd)
+	return ""
 }
 
 // runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
@@ -179,6 +176,7 @@ func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func
 	response, err := client.Stream(cmd.Context(), admin.Request{
 		Method: http.MethodPost,
 		Path:   path,
+		Query:  map[string]string{"list_rejected": listRejectedParameter(cmd)},
 		Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key},
 		Body:   body,
 	})
@@ -208,31 +206,42 @@ func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func
 	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
 }
 
-// showUndoResult prints the result of an undo.
-func showUndoResult(w io.Writer, r *api.BulkResult) {
-	if r.Total == 0 {
-		fmt.Fprintln(w, "The bulk change did not modify any SKU, so there is nothing to undo")
-		return
-	}
-	showBulkResult(w, r)
-}
-
 // showBulkResult prints how many SKUs a bulk change modified, and why others were rejected.
-func showBulkResult(w io.Writer, r *api.BulkResult) {
-	if r.Total == 0 {
+func showBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
+	switch {
+	case r.Total == 0:
 		fmt.Fprintln(w, "No SKUs match the selection, so nothing was changed")
-		return
+	case req.Delete:
+		fmt.Fprintf(w, "%d of %d SKUs deleted, %d rejected\n", r.Changed, r.Total, r.Refused)
+	default:
+		showBulkCounts(w, r)
 	}
-	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
-	for _, reason := range r.Reasons {
-		detail := replaceAPIPathsWithCommands(reason.Detail)
-		detail = strings.Replace(detail, "send delta with allow_negative", "pass --allow-negative", 1)
-		fmt.Fprintf(w, "%s, for example %s: %s\n", formatCountWithNoun(reason.Count, "SKU"), reason.SKU, detail)
-	}
-	if r.PendingShards != nil {
-		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))
+	showBulkProblems(w, r)
+	tooFewUnits := func(reason api.BulkReason) bool { return reason.Code == allocator.CodeTooFewAvailableToRemove.String() }
+	if req.Delta < 0 && slices.ContainsFunc(r.Reasons, tooFewUnits) {
+		fmt.Fprintln(w, "To record the missing units as a shortfall, select only the rejected SKUs and pass --allow-negative.")
 	}
 	if r.ID != "" && r.Changed > 0 {
 		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
+	}
+}
+
+func showBulkCounts(w io.Writer, r *api.BulkResult) {
+	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
+}
+
+// showBulkProblems prints why SKUs were rejected, and which shards have not applied the change yet.
+func showBulkProblems(w io.Writer, r *api.BulkResult) {
+	for _, rejected := range r.Rejected {
+		fmt.Fprintf(w, "%s: %s\n", rejected.SKU, rejected.Detail)
+	}
+	if len(r.Rejected) < r.Refused {
+		for _, reason := range r.Reasons {
+			detail := replaceAPIPathsWithCommands(reason.Detail)
+			fmt.Fprintf(w, "%s, for example %s: %s\n", formatCountWithNoun(reason.Count, "SKU"), reason.SKU, detail)
+		}
+	}
+	if r.PendingShards != nil {
+		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))
 	}
 }

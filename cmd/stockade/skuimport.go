@@ -97,7 +97,8 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		s := im.Summary(im.results)
 		s.DryRun = im.dryRun
 		s.Plan = im.PlanHash(im.results)
-		if sendErr != nil && im.rowsSent == 0 {
+		im.undo.addToSummary(s)
+		if sendErr != nil && im.rowsSent == 0 && s.ID == "" {
 			return translateError(cmd, "", sendErr)
 		}
 		if err := printDocument(cmd, s, showImportSummary); err != nil || s.Refused == 0 {
@@ -117,6 +118,7 @@ type importer struct {
 	dryRun   bool
 	results  []api.ImportResult // One result for each row of the file.
 	rowsSent int                // The number of rows in completed batches.
+	undo     importUndo
 }
 
 // flagValueForParameter returns the value of the flag that corresponds to an API parameter. It returns "" if the flag
@@ -357,6 +359,7 @@ func (im *importer) findMissingSKUs(ctx context.Context, skus []string) map[stri
 		name, _ := json.Marshal(sku) // A string can always be encoded.
 		body = fmt.Appendf(body, `{"sku":%s,"on_hand":0}`+"\n", name)
 	}
+	defer func(undo importUndo) { im.undo = undo }(im.undo) // The lookup is not a part of the import.
 	results, _ := im.postJSONLines(ctx, map[string]string{"dry_run": "1"}, body, len(skus))
 	missing := make(map[string]bool)
 	for i, result := range results {
@@ -371,6 +374,7 @@ func (im *importer) postJSONLines(ctx context.Context, query map[string]string, 
 	response, err := im.client.Stream(ctx, admin.Request{
 		Method: http.MethodPost, Path: "/v1/skus/import", Query: query,
 		Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),
+		OnSuccess: im.undo.readHeader,
 	})
 	if err != nil {
 		return nil, err

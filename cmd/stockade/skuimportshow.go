@@ -103,6 +103,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	if len(s.Similar) > 0 {
 		fmt.Fprintf(w, "These SKUs differ only by case: %s\n", strings.Join(s.Similar, ", "))
 	}
+	showImportUndo(w, s)
 }
 
 func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {

@@ -58,8 +58,8 @@ func (r *BulkRequest) Validate() (errs []FieldError) {
 	if countTrue(r.SKUs != nil, r.Prefix+strings.TrimSpace(r.Search)+r.Filter != "", r.All) != 1 {
 		errs = append(errs, FieldAt("", "must select SKUs in exactly one way: by name (skus), by a query (prefix, search, filter), or with all"))
 	}
-	if countTrue(r.Paused != nil, len(r.Rules) > len("{}"), r.Delta != 0, r.SoldBefore != 0) != 1 {
-		errs = append(errs, FieldAt("", "must have exactly one action: paused, rules, delta or sold_before"))
+	if countTrue(r.Paused != nil, len(r.Rules) > len("{}"), r.Delta != 0, r.SoldBefore != 0, r.Delete) != 1 {
+		errs = append(errs, FieldAt("", "must have exactly one action: paused, rules, delta, sold_before or delete"))
 	}
 	if r.AllowNegative && r.Delta == 0 {
 		errs = append(errs, FieldAt("/allow_negative", "requires delta"))
@@ -75,6 +75,14 @@ func countTrue(conditions ...bool) (n int) {
 	}
 	return n
 }
+
+// These response headers of an import have the values of [ImportSummary.ID] and [ImportSummary.CannotUndo].
+const (
+	// HeaderImportID is the header with the ID by which the import can be undone.
+	HeaderImportID = "Import-Id"
+	// HeaderCannotUndo is the header that explains why the import cannot be undone.
+	HeaderCannotUndo = "Cannot-Undo"
+)
 
 // UndoRequest reverts a bulk change or an import.
 type UndoRequest struct {
@@ -103,11 +111,14 @@ type BulkResult struct {
 	SKUs []string `json:"skus"`
 	// Reasons lists the rejections, grouped by error code.
 	Reasons []BulkReason `json:"reasons"`
-	// Rejected lists every rejected SKU with its reason, sorted by SKU. It is set only in the final result, and only
-	// if the request has the parameter list_rejected.
+	// Rejected lists up to 100,000 rejected SKUs with their reasons, sorted by SKU. It is set only in the final result,
+	// and only if the request has the parameter list_rejected.
 	Rejected []BulkRejection `json:"rejected,omitempty"`
 	// Deleted is the number of SKUs in Changed that the undo of an import deleted, because the import had created them.
 	Deleted int `json:"deleted,omitzero"`
+	// Shortfall is the number of reserved or sold units that would be missing after the undo of an import, because the
+	// import added them. It is set only in a dry run.
+	Shortfall int64 `json:"shortfall,omitzero"`
 	// GoesOnSale describes the units that an undo would put on sale. It is set only in the dry run of an undo.
 	GoesOnSale *GoesOnSale `json:"goes_on_sale,omitzero"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The

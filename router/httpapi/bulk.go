@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"crypto/rand"
 	"net/http"
 	"slices"
 	"strings"
@@ -23,10 +22,23 @@ type bulkAuditDetail struct {
 	ID       string `json:"id,omitempty"`   // The ID with which the change can be undone.
 	UndoneID string `json:"undo,omitempty"` // The ID of the change that this request has undone.
 	bulk.Action
-	Changed  int `json:"changed"`
-	Rejected int `json:"refused,omitzero"`
+	Changed  int              `json:"changed"`
+	Deleted  int              `json:"deleted,omitzero"`
+	Rejected int              `json:"refused,omitzero"`
+	Reasons  []api.BulkReason `json:"reasons,omitempty"`
 	changedSKUs
 }
+
+// addChange records a changed SKU, with the old and the new values of its policy fields if there are any.
+func (d *bulkAuditDetail) addChange(sku string, before, after api.MergePatch) {
+	if after == "" {
+		d.add(sku)
+	} else {
+		d.addWithValues(sku, before, after)
+	}
+}
+
+func ignoreChange(string, api.MergePatch, api.MergePatch) {}
 
 // changeSKUsInBulk handles POST /v1/bulk.
 func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
@@ -46,7 +58,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		c.addHeaderError(headerIdempotencyKey, "is required with delta, so that a retry does not apply the change twice")
 		return nil, c.validationError()
 	}
-	if body.AllowNegative && body.Delta < 0 {
+	if body.Delete || body.AllowNegative && body.Delta < 0 {
 		if err := c.Router.RequireFormat(format.Version6); err != nil {
 			return nil, err
 		}
@@ -80,26 +92,27 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	progress := c.newBulkProgress(detail)
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
-		return &progress.Result, nil
+		return progress.Finish(), nil
 	}
 	if c.token != nil {
 		c.token.ChargeExtraQuota(len(skus))
 	}
-	if body.SoldBefore == 0 {
+	if detail.CanBeUndone() {
 		progress.Result.ID, detail.ID = id, id
 	}
 	if change.IsFinished() {
 		c.setHeader(headerReplayed, "true")
-		progress.OnChange = func(string) {} // A request that names no SKU is not added to the audit log.
+		progress.OnChange = ignoreChange // A request that names no SKU is not added to the audit log.
 	}
-	return &progress.Result, change.Apply(ctx, body, skus, progress)
+	err = change.Apply(ctx, body, skus, progress)
+	return progress.Finish(), err
 }
 
 // loadOrCreateBulkChange returns the change that the request's idempotency key identifies, or a new change if there
 // is no key.
 func (c *call) loadOrCreateBulkChange(ctx context.Context) (id string, change bulk.Change, err error) {
 	if c.idempotencyKey == "" {
-		id = strings.ToLower(rand.Text()[:16])
+		id = bulk.NewID()
 		return id, bulk.New(c.Router, c.History, id), nil
 	}
 	change, err = bulk.Load(ctx, c.Router, c.History, c.idempotencyKey)
@@ -146,20 +159,29 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 	action.Reference = ""
 	action.AllowNegative = false
 	progress := c.newBulkProgress(&bulkAuditDetail{UndoneID: body.ID, Action: action})
-	if err := change.Undo(ctx, progress); err != nil {
+	if c.boolParam("dry_run") {
+		progress.OnChange = ignoreChange
+		err = change.PreviewUndo(c.ctx, progress)
+	} else {
+		err = change.Undo(ctx, progress)
+	}
+	if err != nil {
 		return err
 	}
-	return c.writeBulkResult(&progress.Result)
+	return c.writeBulkResult(progress.Finish())
 }
 
 // newBulkProgress returns a Progress that updates the request's audit log entry, and sends progress lines if the client
 // has asked for them.
 func (c *call) newBulkProgress(detail *bulkAuditDetail) *bulk.Progress {
 	c.record.auditDetail = detail
-	progress := &bulk.Progress{OnChange: detail.add}
+	progress := &bulk.Progress{OnChange: detail.addChange, ListsRejected: c.boolParam("list_rejected")}
 	progress.OnRound = func() {
-		detail.Changed, detail.Rejected = progress.Result.Changed, progress.Result.Refused
-		if c.wantsProgressStream() {
+		detail.Changed = progress.Result.Changed
+		detail.Deleted = progress.Result.Deleted
+		detail.Rejected = progress.Result.Refused
+		detail.Reasons = progress.Result.Reasons
+		if c.wantsProgressStream() && !c.boolParam("dry_run") { // A dry run can still fail after it has begun.
 			c.sendProgressLine(&progress.Result)
 		}
 	}
@@ -174,21 +196,25 @@ func (c *call) wantsProgressStream() bool {
 // sendProgressLine sends one NDJSON line immediately. A client that has disconnected or stopped reading delays the
 // bulk change by at most writeTimeout.
 func (c *call) sendProgressLine(document any) {
+	c.sendNow(ndjsonType, append(appendJSON(c.out[:0], document), '\n'))
+}
+
+// sendNow sends a part of a successful response immediately. The first call also sends the header.
+func (c *call) sendNow(contentType string, part []byte) {
 	control := http.NewResponseController(c.w)
 	if c.status == 0 {
 		c.status = http.StatusOK
 		h := c.headerWithDefaults()
-		h[headerContentType] = []string{ndjsonType}
+		h[headerContentType] = []string{contentType}
 		h["X-Accel-Buffering"] = []string{"no"}
 	}
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
-	c.w.Write(append(appendJSON(c.out[:0], document), '\n'))
+	c.w.Write(part)
 	_ = control.Flush()
 }
 
-// writeBulkResult marks the result as done, and sends it as the last progress line or as the whole response.
+// writeBulkResult sends the final result as the last progress line or as the whole response.
 func (c *call) writeBulkResult(result *api.BulkResult) error {
-	result.Done = true
 	if c.wantsProgressStream() {
 		c.sendProgressLine(result)
 		return nil

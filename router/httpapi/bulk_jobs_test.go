@@ -41,21 +41,33 @@ func (h *harness) wantMug(when string, onHand int64, paused bool, limit int64) {
 	}
 }
 
-// startStalledBulkChange starts a bulk change with jobKey, and freezes it when it sends its nth command of the
-// given kind. The returned function delivers that command and waits for the response.
-func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth int) (resume func() *testResponse) {
+// stallPoint is the nth command of a kind.
+type stallPoint struct {
+	kind allocator.Kind
+	nth  int
+}
+
+// stallAt holds back the command at a point, and closes the returned channel when that command is sent.
+func (h *harness) stallAt(point stallPoint) <-chan struct{} {
 	stalled := make(chan struct{})
 	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
-		if allocator.CommandKind(p.Command) != kind {
+		if allocator.CommandKind(p.Command) != point.kind {
 			return fakeshards.NoFault
 		}
-		nth--
-		if nth != 0 {
+		point.nth--
+		if point.nth != 0 {
 			return fakeshards.NoFault
 		}
 		close(stalled)
 		return fakeshards.HoldProposal
 	})
+	return stalled
+}
+
+// startStalledBulkChange starts a bulk change with jobKey, and freezes it when it sends its nth command of the
+// given kind. The returned function delivers that command and waits for the response.
+func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth int) (resume func() *testResponse) {
+	stalled := h.stallAt(stallPoint{kind, nth})
 	response := make(chan *testResponse)
 	go func() { response <- h.do("POST", "/v1/bulk", body, jobKey) }()
 	<-stalled
@@ -125,10 +137,6 @@ func TestUndoKeepsCountWithBooked(t *testing.T) {
 // TestStalledBulkChange freezes an attempt before each of its commands. Another request then finishes or undoes the
 // change, and the first attempt must have no further effect when it resumes.
 func TestStalledBulkChange(t *testing.T) {
-	type stallPoint struct {
-		kind allocator.Kind
-		nth  int
-	}
 	for _, action := range []struct {
 		body   string
 		kind   allocator.Kind

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -260,5 +261,76 @@ func TestStopBeforeUpgrade(t *testing.T) {
 	h.do("POST", "/v1/cluster/resume-sales", "").wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
 	if h.undoBulk(*s.BySKU); h.listSKUNames("filter=paused") != "" {
 		t.Error("some SKUs are still paused after the undo")
+	}
+}
+
+// TestBulkDelete deletes a selection in which components sort before their bundles.
+func TestBulkDelete(t *testing.T) {
+	h := newUpgradedHarness(t)
+	for _, sku := range []string{"d-a", "d-b", "d-held", "d-open"} {
+		h.createSKU(sku, 5)
+	}
+	h.do("PUT", "/v1/skus/d-set", `{"components":[{"sku":"d-a","quantity":1}]}`).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"d-b","quantity":1}]}`).wantStatus(http.StatusCreated)
+	h.holdUnits("d-held", 1)
+	h.postBulk("", `{"prefix":"d-","without":["d-open"],"paused":true}`)
+	const body = `{"prefix":"d-","delete":true}`
+	for _, attempt := range []string{"first attempt", "retry"} {
+		result := h.postBulk("?list_rejected=1", body, jobKey)
+		var rejected []string
+		for _, r := range result.Rejected {
+			rejected = append(rejected, r.SKU+":"+r.Code)
+		}
+		const want = "[d-b:sku-is-component d-held:below-reserved d-open:sku-on-sale]"
+		if result.Changed != 2 || result.ID != "" || fmt.Sprint(rejected) != want {
+			t.Errorf("the %s returned %+v, want 2 deleted SKUs, no ID, and the rejections %s", attempt, result, want)
+		}
+	}
+	if got := h.listSKUNames("prefix=d-"); got != "d-b d-held d-open" {
+		t.Errorf("the SKUs %q are left, want the rejected ones", got)
+	}
+	h.do("POST", "/v1/bulk/undo", `{"id":"job"}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	// The stock role may send sold_before.
+	h.do("POST", "/v1/bulk", `{"all":true,"delete":true,"sold_before":"2026-01-01T00:00:00Z"}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+}
+
+// TestEachRejectedSKUHasItsOwnReason also checks the retry, which reads the reasons from the stored job.
+func TestEachRejectedSKUHasItsOwnReason(t *testing.T) {
+	h, _ := newHarnessWithShirts(t)
+	for range 2 {
+		result := h.postBulk("?list_rejected=1", `{"skus":["T-1-XL","T-2-xl","T-3","gone"],"delta":-2}`, jobKey)
+		for i, want := range []string{"T-2-xl has too few available units: 2 needed, 0 available", "T-3 has too few available units: 2 needed, 1 available", "gone does not exist"} {
+			if len(result.Rejected) != 3 || !strings.Contains(result.Rejected[i].Detail, want) {
+				t.Fatalf("the rejected SKUs are %+v, want three, and %q", result.Rejected, want)
+			}
+		}
+	}
+}
+
+func TestUndoSaysWhatGoesOnSale(t *testing.T) {
+	for action, want := range map[string]string{
+		`"paused":true`: "&{3 13 [{mug 10} {cup 3} {kit 0}]}",
+		`"rules":{"sale_starts_at":"2131-01-01T00:00:00Z"}`: "&{3 13 [{mug 10} {cup 3} {kit 0}]}",
+		`"rules":{"safety_stock":4}`:                        "&{1 4 [{mug 4}]}",
+		`"delta":-2`:                                        "&{2 4 [{cup 2} {mug 2}]}",
+		`"delta":2`:                                         "&{0 0 []}",
+		`"rules":{"max_per_buyer":1}`:                       "&{0 0 []}",
+	} {
+		for _, upgraded := range []bool{false, true} {
+			h := newHarness(t)
+			h.enableAuditLog()
+			h.members.cluster.Format = format.Version5
+			if upgraded {
+				h.upgrade()
+			}
+			h.createSKU("cup", 3)
+			h.createSKU("recalled", 3)
+			h.do("POST", "/v1/skus/recalled/pause", "").wantStatus(http.StatusOK)
+			h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"demo","quantity":1}]}`).wantStatus(http.StatusCreated)
+			done := h.postBulk("", `{"skus":["cup","kit","mug","recalled"],`+action+`}`, jobKey)
+			if got := fmt.Sprint(h.previewAndUndo(done, done.Changed, 0, 0).GoesOnSale); got != want {
+				t.Errorf("the undo of %s (upgraded: %t) puts %s on sale, want %s", action, upgraded, got, want)
+			}
+		}
 	}
 }

@@ -302,7 +302,11 @@ type disconnectingRecorder struct {
 	disconnect func()
 }
 
-func (h disconnectingRecorder) Flush() { h.disconnect() }
+func (h disconnectingRecorder) Flush() {
+	if h.Header().Get(api.HeaderImportID) == "" { // An import flushes its header, but ends by itself.
+		h.disconnect()
+	}
+}
 
 // isForDataPort reports whether a request is for the data port.
 func isForDataPort(r *http.Request) bool {

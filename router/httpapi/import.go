@@ -36,8 +36,19 @@ func importSKUs(c *call) error {
 	if wanted := c.query.Get("plan"); wanted != "" && wanted != plan {
 		return imports.OutdatedPlanError(wanted, plan)
 	}
+	contentType := ndjsonType
+	if strings.Contains(c.r.Header.Get("Accept"), jsonType) {
+		contentType = jsonType
+	}
+	cannotUndo := im.CannotUndo()
+	if cannotUndo != "" {
+		c.setHeader(api.HeaderCannotUndo, cannotUndo)
+	}
+	var id string
 	if !dryRun {
-		im.Apply(c.ctx)
+		if id, err = c.applyImport(im, contentType); err != nil {
+			return err
+		}
 		results = im.Results()
 	}
 	// The original write deadline may have passed.
@@ -45,18 +56,39 @@ func importSKUs(c *call) error {
 	summary := im.Summary(results)
 	summary.DryRun = dryRun
 	summary.Plan = plan
+	summary.ID = id
+	summary.CannotUndo = cannotUndo
 	if !dryRun {
 		c.record.auditDetail = newImportAuditDetail(im, summary, results)
 	}
-	if strings.Contains(c.r.Header.Get("Accept"), jsonType) {
-		return c.writeJSONOrFail(summary, nil)
-	}
 	c.out = c.out[:0]
-	for i := range results {
-		c.out = append(appendJSON(c.out, &results[i]), '\n')
+	if contentType == jsonType {
+		c.out = append(appendJSON(c.out, summary), '\n')
+	} else {
+		for i := range results {
+			c.out = append(appendJSON(c.out, &results[i]), '\n')
+		}
 	}
-	c.write(http.StatusOK, ndjsonType)
+	if id == "" {
+		c.write(http.StatusOK, contentType)
+	} else {
+		c.w.Write(c.out) // applyImport has sent the header.
+	}
 	return nil
+}
+
+// applyImport applies a prepared import, and returns the ID by which it can be undone, or "". It sends the response
+// header with that ID before it changes any SKU, so that the client can undo the import even if this node fails.
+func (c *call) applyImport(im *imports.Import, contentType string) (id string, err error) {
+	if id, err = im.StorePlans(c.ctx); err != nil {
+		return "", err
+	}
+	if id != "" {
+		c.setHeader(api.HeaderImportID, id)
+		c.sendNow(contentType, nil)
+	}
+	im.Apply(c.ctx)
+	return id, nil
 }
 
 // readImportRequest reads the parameters and the stock file of an import request.
@@ -95,6 +127,7 @@ func readImportRequest(c *call) (*imports.Import, error) {
 
 // importAuditDetail describes an import in the log and the audit log.
 type importAuditDetail struct {
+	ID               string `json:"id,omitempty"` // The ID with which the import can be undone.
 	Created          int    `json:"created"`
 	Changed          int    `json:"changed,omitzero"`
 	Rejected         int    `json:"refused"`
@@ -103,7 +136,9 @@ type importAuditDetail struct {
 }
 
 func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importAuditDetail {
-	l := &importAuditDetail{Created: s.Created, Changed: s.Changed, Rejected: s.Refused, RestockReference: im.RestockReference}
+	l := &importAuditDetail{
+		ID: s.ID, Created: s.Created, Changed: s.Changed, Rejected: s.Refused, RestockReference: im.RestockReference,
+	}
 	for i := range results {
 		l.addImportResult(&results[i])
 	}

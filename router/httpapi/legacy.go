@@ -21,7 +21,6 @@ func (c *call) stopSalesByPausingSKUs(stop bool) error {
 	if err != nil {
 		return err
 	}
-	result.Done = true
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	return c.writeJSONOrFail(api.Sales{BySKU: result}, nil)
 }

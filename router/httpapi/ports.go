@@ -221,12 +221,13 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/bulk", op: opBulk, role: roleStock,
-		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch,
+		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run", "list_rejected"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch,
 		handle: withBody(changeSKUsInBulk),
 	},
 	{
 		method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleStaff,
-		handlerChecksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange),
+		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run", "list_rejected"}, noDefaultTimeout: true, idempotent: true,
+		handle: withBody(undoBulkChange),
 	},
 	{
 		method: "POST", path: "/v1/skus/import", op: opImport, role: roleStaff,

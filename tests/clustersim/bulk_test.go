@@ -16,6 +16,8 @@ import (
 const (
 	// bulkSKUsEnv overrides the number of SKUs in TestBulkJobSurvivesKills.
 	bulkSKUsEnv = "CLUSTERSIM_BULK_SKUS"
+	// maxImportedSKUs is the number of SKUs that the import counts, and the number that it creates.
+	maxImportedSKUs = 100
 	// killsPerRequest is how often a bulk request is interrupted before it may finish.
 	killsPerRequest = 2
 	// killWindowPerSKU is about half the virtual time that a bulk request needs for each SKU.
@@ -50,6 +52,7 @@ func TestBulkJobSurvivesKills(t *testing.T) {
 		// Both filters stop matching a SKU once the job has changed it.
 		expect := new(int64(size))
 		s.runAndUndoJobs("restock", api.BulkRequest{Filter: "sold_out", Delta: 5, Expect: expect}, skuState{onHand: 5})
+		s.importAndUndo()
 		s.runAndUndoJobs("pause", api.BulkRequest{Filter: "not_paused", Paused: new(true), Expect: expect}, skuState{paused: true})
 	})
 }
@@ -104,6 +107,23 @@ func (s *bulkShop) runAndUndoJobs(name string, req api.BulkRequest, want skuStat
 		s.t.Fatalf("the undo of %s returned %+v, want %d SKUs", name, result, s.size)
 	}
 	s.checkSKUStates("after the undo of "+name, skuState{})
+}
+
+// importAndUndo imports a count for some existing SKUs and as many new SKUs, and undoes the import across kills.
+func (s *bulkShop) importAndUndo() {
+	var rows []api.ImportSKU
+	for i := range min(s.size, maxImportedSKUs) {
+		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("sku-%05d", i), OnHand: 3})
+		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("new-%05d", i), OnHand: 3})
+	}
+	response, err := s.hosts[0].call(true, "POST", "/v1/skus/import?existing=count&booked=now", "", rows)
+	if err != nil || response.status != http.StatusOK {
+		s.t.Fatalf("the import failed: %v %+v", err, response)
+	}
+	if result := s.undo(response.importID); result.Total != len(rows) {
+		s.t.Fatalf("the undo of the import returned %+v, want %d SKUs", result, len(rows))
+	}
+	s.checkSKUStates("after the undo of the import", skuState{})
 }
 
 func (s *bulkShop) undo(id string) api.BulkResult {

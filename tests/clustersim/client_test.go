@@ -40,6 +40,7 @@ type httpResponse struct {
 	status   int
 	body     []byte
 	replayed bool
+	importID string
 }
 
 // call sends one request to the data port or the admin port of the host. It returns errConnectionRefused if no node
@@ -75,7 +76,10 @@ func (h *host) call(admin bool, method, path, key string, body any) (httpRespons
 	go func() {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, r)
-		responses <- httpResponse{w.Code, w.Body.Bytes(), w.Header().Get("Idempotent-Replayed") == "true"}
+		responses <- httpResponse{
+			status: w.Code, body: w.Body.Bytes(),
+			replayed: w.Header().Get("Idempotent-Replayed") == "true", importID: w.Header().Get("Import-Id"),
+		}
 	}()
 	select {
 	case resp := <-responses:

@@ -219,6 +219,16 @@ export interface BulkReason {
   count: number
 }
 
+/** A SKU for which a bulk change or an undo was rejected. */
+export interface BulkRejection {
+  /** The name of the SKU. */
+  sku: string
+  /** The error code. */
+  code: ProblemCode
+  /** Why the SKU was rejected, and what you can do about it. */
+  detail: string
+}
+
 /** The result or progress of a bulk change or an undo. */
 export interface BulkResult {
   /** The ID with which you can undo the change. Absent if the change cannot be undone. */
@@ -242,6 +252,23 @@ export interface BulkResult {
   skus: string[]
   /** The rejections, grouped by error code. */
   reasons: BulkReason[]
+  /**
+   * Up to 100,000 rejected SKUs, sorted by name. Present only in the final result of a request with `list_rejected`, if
+   * any SKU was rejected.
+   */
+  rejected?: BulkRejection[]
+  /**
+   * The number of SKUs in `changed` that the undo of an import deletes, because the import created them. Absent if
+   * there are none.
+   */
+  deleted?: number
+  /**
+   * The number of reserved or sold units that would be missing after the undo of an import, because the import added
+   * them. Present only in a dry run, if there are any.
+   */
+  shortfall?: number
+  /** What an undo would put on sale. Present only in the dry run of an undo. */
+  goes_on_sale?: GoesOnSale
   /**
    * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
    * them when they are reachable again. Present only in the response to such a change.
@@ -428,6 +455,19 @@ export interface FieldError {
   parameter?: string
   /** The reason why the value is invalid. */
   detail: string
+}
+
+/**
+ * The units that buyers cannot reserve now, but can reserve immediately after an undo. The numbers ignore a stop of all
+ * sales.
+ */
+export interface GoesOnSale {
+  /** The number of SKUs that go on sale, or that are on sale and gain available units. */
+  skus: number
+  /** The number of units that go on sale. It excludes bundles and untracked SKUs, which have no stock of their own. */
+  units: number
+  /** Up to 10 of the SKUs, those with the most units first. */
+  examples: UnitsOnSale[]
 }
 
 /** A quantity of one SKU in a reservation. */
@@ -1171,6 +1211,14 @@ export interface Shortage {
   requested: number
   /** The number of available units in all shards. */
   available: number
+}
+
+/** The units of one SKU that an undo puts on sale. */
+export interface UnitsOnSale {
+  /** The name of the SKU. */
+  sku: string
+  /** The number of units. It is 0 for a bundle and for an untracked SKU. */
+  units: number
 }
 
 export interface ReserveRequest {
@@ -1961,21 +2009,34 @@ export interface ChangeSkusRequest {
    * one for its own retries.
    */
   key?: string | undefined
+  /** Set to `1` to get the rejected SKUs, each with its reason, in `rejected`. */
+  list_rejected?: '' | '0' | '1' | 'false' | 'true' | undefined
   /**
    * Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
    * Requires `delta`.
    */
   allow_negative?: boolean | undefined
+  /**
+   * Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles are deleted
+   * before their components. This action cannot be undone.
+   */
+  delete?: boolean | undefined
 }
 
 export interface UndoChangeRequest {
-  /** The ID of the bulk change, from its response or from the audit log. */
+  /** The ID of the bulk change or the import, from its response or from the audit log. */
   id: string
   /**
    * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
    * one for its own retries.
    */
   key?: string | undefined
+  /**
+   * Set to `1` to see what the undo would do, including the units that it would put on sale, without changing anything.
+   */
+  dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
+  /** Set to `1` to get the rejected SKUs, each with its reason, in `rejected`. */
+  list_rejected?: '' | '0' | '1' | 'false' | 'true' | undefined
 }
 
 export interface GetBuyerRequest {
@@ -3220,8 +3281,10 @@ export class Stockade {
    * - `rules` updates the policy of each SKU.
    * - `delta` adds units to each SKU or removes units from it.
    * - `sold_before` marks earlier sales as shipped.
+   * - `delete` deletes each SKU, under the conditions of `DELETE /v1/skus/{sku}`.
    *
-   * `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
+   * `paused`, `rules`, `delta` and `delete` require the `staff` role. Only `sold_before` is allowed with the `stock`
+   * role.
    *
    * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs in
    * `total`. Send that number in the `expect` field of the real request, so that the request fails if the number has
@@ -3231,7 +3294,8 @@ export class Stockade {
    * the response. The node completes the change even if the client disconnects. The audit log records the change as one
    * entry.
    *
-   * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
+   * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
+   * undone.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id` of
    * the change. The cluster stores the selection and the progress of the change. If the node fails, or if `retryable`
@@ -3242,10 +3306,12 @@ export class Stockade {
   changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
 
   /**
-   * Undo a bulk change.
+   * Undo a bulk change or an import.
    *
-   * Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A change
-   * with `sold_before` cannot be undone.
+   * Reverts a bulk change or an import from the last 60 days. Each SKU gets back its earlier policy, pause state or
+   * stock. A change with `sold_before` or `delete` cannot be undone.
+   *
+   * An undo can put units on sale immediately. Send it with `dry_run=1` first, and check `goes_on_sale`.
    *
    * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
    *
@@ -3254,6 +3320,13 @@ export class Stockade {
    * - The bulk change added units that buyers have since reserved or bought.
    * - The bulk change added or removed units, and the SKU has been counted since.
    * - The SKU was deleted and created again.
+   *
+   * The undo of an import follows the same rules, with these differences:
+   *
+   * - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is paused
+   *   instead, and counts as rejected.
+   * - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
+   *   shortfall.
    *
    * You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
    * complete if `refused` is zero.

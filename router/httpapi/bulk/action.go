@@ -14,21 +14,54 @@ import (
 //	rules        its command requires the planned version      raising the SKU's version
 //	delta        its command has an idempotency key            sealing that key
 //	sold_before  repeating its command has no effect           nothing, as it cannot be undone
+//	delete       its command requires the planned incarnation  nothing, as it cannot be undone
+//	import       its commands have idempotency keys            sealing those keys
 type actionRunner interface {
 	// plan moves a pending step to planned or unchanged. It does not modify the SKU.
 	plan(ctx context.Context, t *skuTask) error
 	// apply moves a planned step to changed, or back to pending if the plan is outdated. If it returns a rejection,
 	// no other attempt can apply the plan either.
 	apply(ctx context.Context, t *skuTask) error
+}
+
+// actionReverter implements the transitions of an undo for one kind of change.
+type actionReverter interface {
 	// cancelPlan moves a planned step to changed if the plan was applied. Otherwise, it invalidates the plan and moves
 	// the step to pending.
 	cancelPlan(ctx context.Context, t *skuTask) error
 	// revert moves a changed step to reverted. It returns an error if that would override a later change.
 	revert(ctx context.Context, t *skuTask) error
+	// forecastRevert applies to a forecast what revert would do, and returns the rejection that revert would return.
+	forecastRevert(f *forecast, s *step) error
 }
 
-// actionRunner returns the implementation of the job's action.
-func (j *job) actionRunner() actionRunner {
+// undoableAction is a kind of change that a job both applies and undoes.
+type undoableAction interface {
+	actionRunner
+	actionReverter
+}
+
+// actionRunner returns the implementation of the job's action for one round.
+func (j *job) actionRunner(ctx context.Context, round []*skuTask) actionRunner {
+	switch a := &j.header.Action; {
+	case a.SoldBefore != 0:
+		return shipAction{j.router, a.SoldBefore}
+	case a.Delete:
+		return deleteAction{j.newDeleter(ctx, round)}
+	default:
+		return j.undoableAction()
+	}
+}
+
+// actionReverter returns the implementation of the job's undo. It may revert only the tasks of the given round.
+func (j *job) actionReverter(ctx context.Context, round []*skuTask) actionReverter {
+	if j.header.Import {
+		return importReverter{job: j, deleter: j.newDeleter(ctx, round)}
+	}
+	return j.undoableAction()
+}
+
+func (j *job) undoableAction() undoableAction {
 	switch a := &j.header.Action; {
 	case a.Paused != nil:
 		return editAction{j.router, pauseEdit{j.router, j.id, *a.Paused}}
@@ -41,8 +74,6 @@ func (j *job) actionRunner() actionRunner {
 			reference:     a.Reference,
 			undoStartedAt: j.undoStartedAt,
 		}
-	case a.SoldBefore != 0:
-		return shipAction{j.router, a.SoldBefore}
 	default:
 		return editAction{j.router, rulesEdit{j.router, j.id, a.Rules}}
 	}
@@ -66,9 +97,3 @@ func (a shipAction) apply(ctx context.Context, t *skuTask) error {
 	}
 	return err
 }
-
-func (shipAction) cancelPlan(context.Context, *skuTask) error { return errCannotBeUndone }
-
-func (shipAction) revert(context.Context, *skuTask) error { return errCannotBeUndone }
-
-var errCannotBeUndone = invalidIDError("belongs to a bulk change with sold_before, which cannot be undone")

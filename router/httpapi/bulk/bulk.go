@@ -14,23 +14,26 @@
 // applied. Canceling a plan makes its command invalid, so a node that resumes after a long stall cannot change a SKU
 // after the undo. action.go describes how each kind of change achieves this.
 //
+// An import is a job too. Package imports sends its commands, and this package stores its plans and undoes them (see
+// import.go).
+//
 // Clusters that use format 5 or older cannot store jobs. They use the code in legacy.go.
 package bulk
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
-	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
-	"stockade/router/httpapi/problems"
 )
 
 // skusPerRound is the number of SKUs that are changed concurrently. It is large enough to share log entries, and small
@@ -52,14 +55,19 @@ type Change interface {
 	UndoScope() (Action, []string, error)
 	// Undo reverts the change, and reports errors in the same way as Apply. It is safe to repeat.
 	Undo(ctx context.Context, progress *Progress) error
+	// PreviewUndo reports what Undo would do now, including the units that it would put on sale. It changes nothing.
+	PreviewUndo(ctx context.Context, progress *Progress) error
 }
 
-// Action is what a bulk change does with each SKU. Exactly one of Paused, Rules, Delta and SoldBefore is set.
+// Action is what a bulk change does with each SKU. Exactly one of Paused, Rules, Delta, SoldBefore, Delete and
+// Import is set.
 type Action struct {
 	Paused     *bool          `json:"paused,omitzero"`
 	Rules      api.MergePatch `json:"rules,omitzero"`
 	Delta      int64          `json:"delta,omitzero"`
 	SoldBefore api.Time       `json:"sold_before,omitzero"`
+	Delete     bool           `json:"delete,omitzero"`
+	Import     bool           `json:"import,omitzero"`
 	Reference  string         `json:"reference,omitempty"`
 
 	AllowNegative bool `json:"allow_negative,omitzero"` // A negative Delta may cause a shortfall.
@@ -69,9 +77,15 @@ type Action struct {
 func ActionOf(req *api.BulkRequest) Action {
 	return Action{
 		Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, SoldBefore: req.SoldBefore,
-		Reference: req.Reference, AllowNegative: req.AllowNegative,
+		Delete: req.Delete, Reference: req.Reference, AllowNegative: req.AllowNegative,
 	}
 }
+
+// CanBeUndone reports whether a change with this action can be undone.
+func (a *Action) CanBeUndone() bool { return a.SoldBefore == 0 && !a.Delete }
+
+// NewID returns a random ID for a change.
+func NewID() string { return strings.ToLower(rand.Text()[:16]) }
 
 // New returns the change for an ID that has never been used.
 func New(r *router.Router, audit *history.Recorder, id string) Change {
@@ -117,11 +131,6 @@ func applyExclusionsAndCheckCount(req *api.BulkRequest, skus []string) ([]string
 			"Nothing was changed. Review the selection and retry", len(skus), *req.Expect))
 	}
 	return skus, nil
-}
-
-// preconditionError returns an error with the code precondition-failed.
-func preconditionError(detail string) error {
-	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }
 
 // invalidIDError returns an error about the ID in an undo request.

@@ -9,7 +9,6 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 )
 
 // maxPlanAge is the age up to which a plan's idempotency key is certain to be retained. It is half of the shortest
@@ -76,7 +75,7 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 	appliedAt, err := a.router.SealKey(ctx, t.sku, a.idempotencyKey(&t.step), kind, t.step.At)
 	switch {
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurgedError("the bulk change", t.sku, inventoryCountAdvice)
+		return outcomePurgedError("this change", t.sku, inventoryCountAdvice)
 	case err != nil:
 		return err
 	case appliedAt == 0:
@@ -88,12 +87,36 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 	return nil
 }
 
-// revert gives the opposite movement the time of the original one. A count that is reported afterward then includes
-// either both movements or neither.
 func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
-	opposite := &api.AdjustRequest{Delta: -a.delta, Reason: "undone", HappenedAt: t.step.At}
-	result, err := a.router.UndoMovement(ctx, t.sku, "undo "+a.jobID, opposite, a.undoStartedAt)
-	t.sentRevert = t.sentRevert || !result.Replayed
+	opposite := &api.AdjustRequest{Delta: -a.delta}
+	err := undoMovement(ctx, a.router, t, "undo "+a.jobID, opposite, a.undoStartedAt)
+	if err == nil {
+		t.step.State = stepReverted
+	}
+	return err
+}
+
+func (a deltaAction) forecastRevert(f *forecast, s *step) error {
+	if err := f.checkNotReplacedSince(s.At); err != nil {
+		return err
+	}
+	if a.delta > f.availableInStock() {
+		return unitsUnavailableError(f.sku())
+	}
+	f.addUnits(-a.delta)
+	return nil
+}
+
+// undoMovement sends the opposite of a step's stock movement, with the time of the original one. A count that is
+// reported afterward then includes either both movements or neither.
+func undoMovement(
+	ctx context.Context, r *router.Router, t *skuTask, key string, opposite *api.AdjustRequest, undoStartedAt api.Time,
+) error {
+	opposite.Reason = "undone"
+	opposite.HappenedAt = t.step.At
+	result, err := r.UndoMovement(ctx, t.sku, key, opposite, undoStartedAt)
+	t.sentRevert = t.sentRevert || !result.Replayed && !isRejection(err)
+	t.shardAcks = result.Effect
 	switch {
 	case hasCode(err, allocator.CodePreconditionFailed):
 		return countedAfterChangeError(t.sku)
@@ -101,34 +124,8 @@ func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
 		return outcomePurgedError("an earlier undo", t.sku, inventoryCountAdvice)
 	case hasCode(err, allocator.CodeTooFewAvailableToRemove):
 		return unitsUnavailableError(t.sku)
-	case err == nil:
-		t.step.State = stepReverted
 	}
 	return err
-}
-
-// countedAfterChangeError returns the error for a SKU whose stock was replaced after a bulk change.
-func countedAfterChangeError(sku string) error {
-	return preconditionError("SKU " + sku + " was counted or re-created after the bulk change, so its stock was not " +
-		"reverted. Check its stock level, and adjust it if necessary")
-}
-
-// unitsUnavailableError returns the error for added units that are no longer available.
-func unitsUnavailableError(sku string) error {
-	return &problems.Error{
-		Code: allocator.CodeTooFewAvailableToRemove.String(),
-		Detail: "SKU " + sku + " has fewer available units than the bulk change added, so its stock was not reverted. " +
-			"Repeat the undo when the units are available, or count the SKU",
-	}
-}
-
-// outcomePurgedError returns the error for a command whose idempotency key may have been purged.
-func outcomePurgedError(request, sku, advice string) error {
-	return &problems.Error{
-		Code: allocator.CodeKeyExpired.String(),
-		Detail: "it is no longer known whether " + request + " was applied to SKU " + sku +
-			", because the return window has passed. " + advice,
-	}
 }
 
 // send restocks a SKU if delta is positive, and adjusts it otherwise.

@@ -18,7 +18,11 @@ type skuEdit interface {
 	wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error)
 	// isReverted reports whether the SKU has its previous values.
 	isReverted(sku *allocator.BucketReport, s *step) bool
-	// sendRevert sends the command that restores the previous values, unless that would override a later change.
+	// checkRevert returns an error if restoring the previous values would override a later change.
+	checkRevert(sku *allocator.BucketReport, s *step) error
+	// forecastRevert restores the previous values in a forecast.
+	forecastRevert(f *forecast, s *step) error
+	// sendRevert sends the command that restores the previous values.
 	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error)
 }
 
@@ -53,7 +57,7 @@ func (a editAction) apply(ctx context.Context, t *skuTask) error {
 
 func (a editAction) cancelPlan(ctx context.Context, t *skuTask) error {
 	return a.sendOrResolvePlan(ctx, t, stepPending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
-		return putPolicy(ctx, a.router, sku, "", "{}") // This raises only the version.
+		return putPolicy(ctx, a.router, sku, "", router.SettingsAsPatch(sku)) // This raises only the version.
 	})
 }
 
@@ -62,7 +66,7 @@ func (a editAction) cancelPlan(ctx context.Context, t *skuTask) error {
 func (a editAction) sendOrResolvePlan(ctx context.Context, t *skuTask, next stepState,
 	send func(context.Context, *allocator.BucketReport) (router.SKUChangeResult, error),
 ) error {
-	err := a.retryWithFreshSKU(ctx, t, func(sku *allocator.BucketReport) error {
+	err := retryWithFreshSKU(ctx, a.router, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Incarnation != t.step.Incarnation:
 			t.step.State = stepPending
@@ -101,30 +105,52 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *al
 }
 
 func (a editAction) revert(ctx context.Context, t *skuTask) error {
-	return a.retryWithFreshSKU(ctx, t, func(sku *allocator.BucketReport) error {
+	return retryWithFreshSKU(ctx, a.router, t, func(sku *allocator.BucketReport) error {
+		needed, err := a.needsRevert(sku, &t.step)
 		switch {
-		case sku.Policy.Incarnation != t.step.Incarnation:
-			return recreatedError(t.sku)
-		case a.edit.isReverted(sku, &t.step):
-			t.shardAcks = a.router.AwaitPolicyPropagation(ctx, sku)
-		default:
+		case err != nil:
+			return err
+		case needed:
 			t.sentRevert = true
 			result, err := a.edit.sendRevert(ctx, sku, &t.step)
 			if err != nil {
 				return err
 			}
 			t.shardAcks = result.Effect
+		default:
+			t.shardAcks = a.router.AwaitPolicyPropagation(ctx, sku)
 		}
 		t.step.State = stepReverted
 		return nil
 	})
 }
 
+func (a editAction) forecastRevert(f *forecast, s *step) error {
+	needed, err := a.needsRevert(f.stock.Anchor, s)
+	if !needed {
+		return err
+	}
+	return a.edit.forecastRevert(f, s)
+}
+
+// needsRevert reports whether an undo must restore the previous values of a SKU. It returns false and an error if the
+// undo may not do so.
+func (a editAction) needsRevert(sku *allocator.BucketReport, s *step) (bool, error) {
+	switch {
+	case sku.Policy.Incarnation != s.Incarnation:
+		return false, recreatedError(string(sku.SKU))
+	case a.edit.isReverted(sku, s):
+		return false, nil
+	}
+	err := a.edit.checkRevert(sku, s)
+	return err == nil, err
+}
+
 // retryWithFreshSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since
 // the read. Another attempt may have sealed the command's key for the same reason.
-func (a editAction) retryWithFreshSKU(ctx context.Context, t *skuTask, do func(*allocator.BucketReport) error) error {
+func retryWithFreshSKU(ctx context.Context, r *router.Router, t *skuTask, do func(*allocator.BucketReport) error) error {
 	for range maxConflictRetries {
-		sku, err := a.readSKU(ctx, t)
+		sku, err := readSKU(ctx, r, t)
 		if err == nil {
 			err = do(&sku)
 		}
@@ -132,21 +158,16 @@ func (a editAction) retryWithFreshSKU(ctx context.Context, t *skuTask, do func(*
 			return err
 		}
 	}
-	return errSKUContended
+	return contendedError(t.sku)
 }
 
 // readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored
 // plan. The read may be outdated, but it leads only to a command that requires the planned version.
-func (a editAction) readSKU(ctx context.Context, t *skuTask) (allocator.BucketReport, error) {
+func readSKU(ctx context.Context, r *router.Router, t *skuTask) (allocator.BucketReport, error) {
 	sku := t.skuAtPlanTime
 	t.skuAtPlanTime = nil
 	if sku != nil && sku.Policy.PublicVersion() == t.step.PlanVersion && sku.Policy.Incarnation == t.step.Incarnation {
 		return *sku, nil
 	}
-	return a.router.ReadAtAnchor(ctx, t.sku)
-}
-
-// recreatedError returns the error for a SKU that is not the one that a bulk change modified.
-func recreatedError(sku string) error {
-	return preconditionError("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
+	return r.ReadAtAnchor(ctx, t.sku)
 }

@@ -45,6 +45,7 @@ type jobEntry struct {
 
 // jobHeader describes the request that started a job.
 type jobHeader struct {
+	// Fingerprint is a hash of a bulk request. For an import, it is the random idempotency key of the commands.
 	Fingerprint string `json:"fingerprint"`
 	Action
 }
@@ -73,9 +74,10 @@ type step struct {
 	Before      api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
 	After       api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
 	At          api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
+	Row         importedRow      `json:"row,omitzero"`    // What an import does besides changing policy fields.
 
 	Code   string `json:"code,omitempty"`   // The error code of a rejection.
-	Detail string `json:"detail,omitempty"` // Its message, only for the first step with that code in an entry.
+	Detail string `json:"detail,omitempty"` // Its message.
 }
 
 // errEvicted is the error for a job that was evicted.

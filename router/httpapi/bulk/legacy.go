@@ -88,6 +88,9 @@ func (c *legacyChange) decidingChunksBySKU() map[string]*undoChunk {
 
 // SelectSKUs implements Change.
 func (c *legacyChange) SelectSKUs(_ context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
+	if req.Delete { // It needs format 6, so only the key of an older change leads here.
+		return nil, errKeyReused
+	}
 	skus, err := match()
 	if err != nil {
 		return nil, err
@@ -178,18 +181,79 @@ func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
 	return nil
 }
 
+// PreviewUndo implements Change.
+func (c *legacyChange) PreviewUndo(ctx context.Context, progress *Progress) error {
+	chunks := c.decidingChunksBySKU()
+	skus := slices.Sorted(maps.Keys(chunks))
+	preview := newUndoPreview(c.router, skus, progress)
+	for round := range slices.Chunk(skus, skusPerRound) {
+		err := preview.addRound(ctx, round, func(i int, f *forecast) error { return chunks[round[i]].forecastRevert(f) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forecastRevert applies to a forecast what the undo would do. f is nil if the SKU does not exist.
+func (p *undoChunk) forecastRevert(f *forecast) error {
+	switch {
+	case p.Undone:
+		return nil
+	case f == nil:
+		return errSKUNotFound
+	}
+	anchor := f.stock.Anchor
+	if err := p.checkRevert(anchor); err != nil {
+		return err
+	}
+	switch {
+	case p.Delta != 0:
+		return deltaAction{delta: p.Delta}.forecastRevert(f, &step{At: p.At})
+	case p.Paused == nil:
+		return p.forecastRules(f)
+	case anchor.Policy.Paused == *p.Paused:
+		f.setPaused(!*p.Paused)
+	}
+	return nil
+}
+
+func (p *undoChunk) forecastRules(f *forecast) error {
+	reverted, err := patchedPolicy(f.stock.Anchor, p.Before)
+	if err != nil || router.PolicyDiff(&f.policy, &reverted) == "" {
+		return err
+	}
+	if changed, err := patchedPolicy(f.stock.Anchor, p.Rules); err != nil || router.PolicyDiff(&f.policy, &changed) != "" {
+		return fieldsModifiedError(f.sku())
+	}
+	return f.setPolicy(reverted)
+}
+
+// checkRevert returns an error if a SKU was replaced after the change, or edited after a pause or resume. Format 5 does
+// not record whether such an edit was another pause or resume.
+func (p *undoChunk) checkRevert(current *allocator.BucketReport) error {
+	sku := string(current.SKU)
+	switch {
+	case api.Time(current.Created) > p.At:
+		return recreatedError(sku)
+	case p.Paused != nil && current.Policy.Paused == *p.Paused && current.Policy.PublicVersion() != p.Version:
+		return preconditionError("SKU " + sku + " was edited after this change, so the undo leaves it as it is. " +
+			"Pause or resume it yourself")
+	}
+	return nil
+}
+
 func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *legacyOutcome) error {
 	if p.Undone {
 		return nil
 	}
 	current, err := c.router.ReadAtAnchor(ctx, sku)
+	if err == nil {
+		err = p.checkRevert(&current)
+	}
 	switch {
 	case err != nil:
 		return err
-	case api.Time(current.Created) > p.At:
-		return recreatedError(sku)
-	case p.Paused != nil && current.Policy.Paused == *p.Paused && current.Policy.PublicVersion() != p.Version:
-		return preconditionError("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
 	case p.Paused != nil:
 		return c.setPaused(ctx, sku, !*p.Paused, o)
 	case p.Delta == 0:

@@ -37,10 +37,19 @@ func (e pauseEdit) isReverted(sku *allocator.BucketReport, _ *step) bool {
 	return sku.Policy.Paused != e.paused
 }
 
-func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error) {
+func (e pauseEdit) checkRevert(sku *allocator.BucketReport, s *step) error {
 	if !e.isLastPauseOrResume(sku, s) {
-		return router.SKUChangeResult{}, preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
-			"change, so it was not reverted. Pause or resume it manually")
+		return preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after this change, so the " +
+			"undo leaves it as it is. Pause or resume it yourself")
 	}
+	return nil
+}
+
+func (e pauseEdit) forecastRevert(f *forecast, _ *step) error {
+	f.setPaused(!e.paused)
+	return nil
+}
+
+func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, _ *step) (router.SKUChangeResult, error) {
 	return e.router.SetPausedByJob(ctx, sku, !e.paused, e.jobID)
 }

@@ -2,19 +2,35 @@ package bulk
 
 import (
 	"slices"
+	"strings"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 )
 
-// maxListedSKUs is the number of SKUs that a result names.
-const maxListedSKUs = 10
+const (
+	// maxListedSKUs is the number of SKUs that a result names as examples.
+	maxListedSKUs = 10
+	// maxListedRejections is the number of rejected SKUs that a result lists. A request can name as many.
+	maxListedRejections = 100_000
+)
 
 // Progress adds up the result of a bulk change or of an undo.
 type Progress struct {
-	Result   api.BulkResult
-	OnChange func(sku string) // OnChange is called for each SKU that counts as changed.
-	OnRound  func()           // OnRound is called at the start and after each round.
+	Result api.BulkResult
+	// OnChange is called for each SKU that was changed. It gets the old and the new values of the policy fields, if any.
+	OnChange func(sku string, before, after api.MergePatch)
+	OnRound  func() // OnRound is called at the start and after each round.
+
+	ListsRejected bool // The final result lists the rejected SKUs.
+	rejected      []api.BulkRejection
+}
+
+// Finish returns the final result.
+func (p *Progress) Finish() *api.BulkResult {
+	slices.SortFunc(p.rejected, func(a, b api.BulkRejection) int { return strings.Compare(a.SKU, b.SKU) })
+	p.Result.Rejected = p.rejected
+	p.Result.Done = true
+	return &p.Result
 }
 
 // Begin reports the selected SKUs.
@@ -27,26 +43,34 @@ func (p *Progress) Begin(skus []string) {
 
 // addDone counts a SKU that was changed or needed no change.
 func (p *Progress) addDone(sku string, changed bool) {
-	if !changed {
+	if changed {
+		p.addChanged(sku, "", "")
+	} else {
 		p.Result.Same++
-		return
 	}
+}
+
+// addChanged counts a SKU that was changed.
+func (p *Progress) addChanged(sku string, before, after api.MergePatch) {
 	p.Result.Changed++
-	p.OnChange(sku)
+	p.OnChange(sku, before, after)
 }
 
 // addError counts a SKU that failed with an error.
 func (p *Progress) addError(sku string, err error) {
-	problem := toProblem(err)
-	if problem.Retryable {
+	why := reasonFor(sku, err)
+	if why.retryable {
 		p.Result.Retryable++
 	}
-	p.addRejected(sku, problem.Code, problem.Detail)
+	p.addRejected(sku, why.code, why.detail)
 }
 
-// addRejected counts a rejected SKU. Only the detail of the first SKU with each code is reported.
+// addRejected counts a rejected SKU.
 func (p *Progress) addRejected(sku, code, detail string) {
 	p.Result.Refused++
+	if p.ListsRejected && len(p.rejected) < maxListedRejections {
+		p.rejected = append(p.rejected, api.BulkRejection{SKU: sku, Code: code, Detail: detail})
+	}
 	i := slices.IndexFunc(p.Result.Reasons, func(reason api.BulkReason) bool { return reason.Code == code })
 	if i < 0 {
 		i = len(p.Result.Reasons)
@@ -62,9 +86,4 @@ func (p *Progress) addPendingShards(effect api.Effect) {
 			p.Result.PendingShards = slices.Insert(p.Result.PendingShards, i, shard)
 		}
 	}
-}
-
-// toProblem returns the problem that a single request would have returned for an error.
-func toProblem(err error) *api.Problem {
-	return problems.Describe(err, problems.Origin{Op: "change_skus", SafeToRetry: true})
 }

@@ -3,7 +3,10 @@ package bulk
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"stockade/allocator"
 	"stockade/router"
@@ -33,7 +36,11 @@ func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
 // send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same
 // result.
 func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
-	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), e.rules)
+	policy, err := patchedPolicy(sku, e.rules)
+	if err != nil {
+		return router.SKUChangeResult{}, err
+	}
+	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), policy)
 }
 
 // idempotencyKey returns the idempotency key of the plan for a version of a SKU.
@@ -46,7 +53,7 @@ func (e rulesEdit) idempotencyKey(version uint64) string {
 func (e rulesEdit) wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
 	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.idempotencyKey(s.PlanVersion), allocator.KindPutSKU, s.At)
 	if hasCode(err, allocator.CodeKeyExpired) { // This must not be stored as a rejection, which an undo would skip.
-		return false, outcomePurgedError("the bulk change", string(sku.SKU), "Check the SKU's policy")
+		return false, outcomePurgedError("this change", string(sku.SKU), "Check the SKU's policy")
 	}
 	return appliedAt != 0, err
 }
@@ -55,33 +62,62 @@ func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
 	return policyHasValues(sku, s.Before)
 }
 
-func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error) {
+func (rulesEdit) checkRevert(sku *allocator.BucketReport, s *step) error {
 	if !policyHasValues(sku, s.After) {
-		return router.SKUChangeResult{}, fieldsModifiedError(string(sku.SKU))
+		return fieldsModifiedError(string(sku.SKU))
 	}
-	return putPolicy(ctx, e.router, sku, "", s.Before)
+	return nil
 }
 
-// fieldsModifiedError returns the error for policy fields that were edited after a bulk change.
-func fieldsModifiedError(sku string) error {
-	return preconditionError("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
+func (rulesEdit) forecastRevert(f *forecast, s *step) error {
+	policy, err := policyWithValues(f.stock.Anchor, s.Before)
+	if err != nil {
+		return err
+	}
+	return f.setPolicy(policy)
 }
 
-// policyHasValues reports whether a SKU's policy already has the values of a patch.
-func policyHasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
-	current := router.SettingsAsPatch(sku)
-	wanted, err := patchedPolicy(sku, patch)
-	return err == nil && router.PolicyDiff(&current, &wanted) == ""
-}
-
-// putPolicy applies a patch to a SKU that still has the reported version.
-func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
-	patch api.MergePatch,
-) (router.SKUChangeResult, error) {
-	policy, err := patchedPolicy(sku, patch)
+func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error) {
+	policy, err := policyWithValues(sku, s.Before)
 	if err != nil {
 		return router.SKUChangeResult{}, err
 	}
+	return putPolicy(ctx, e.router, sku, "", policy)
+}
+
+// policyHasValues reports whether a SKU's policy already has the values of a step.
+func policyHasValues(sku *allocator.BucketReport, values api.MergePatch) bool {
+	current := router.SettingsAsPatch(sku)
+	wanted, err := policyWithValues(sku, values)
+	return err == nil && router.PolicyDiff(&current, &wanted) == ""
+}
+
+// policyWithValues returns a SKU's policy with the values of a step, which come from router.PolicyDiff. Unlike a merge
+// patch, they replace the metadata as a whole. The error is a *router.Invalid.
+func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.PatchSKURequest, error) {
+	// Stockade has encoded all of this JSON itself, so no conversion can fail.
+	var fields map[string]json.RawMessage
+	text, _ := json.Marshal(router.SettingsAsPatch(sku))
+	_ = json.Unmarshal(text, &fields)
+	_ = json.Unmarshal([]byte(values), &fields)
+	maps.DeleteFunc(fields, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
+	text, _ = json.Marshal(fields)
+	var policy api.PatchSKURequest
+	_ = json.Unmarshal(text, &policy)
+	if policy.Metadata != nil { // Encoding has escaped some characters.
+		metadata := (*jsontext.Value)(&policy.Metadata)
+		_ = metadata.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
+	}
+	if errs := policy.Validate(); len(errs) > 0 {
+		return policy, &router.Invalid{Errors: errs}
+	}
+	return policy, nil
+}
+
+// putPolicy replaces the policy of a SKU that still has the reported version.
+func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
+	policy api.PatchSKURequest,
+) (router.SKUChangeResult, error) {
 	req := &router.PutSKURequest{SKU: string(sku.SKU), Key: key, IfMatch: sku.Policy.PublicVersion()}
 	req.PatchSKURequest = policy
 	return r.PutSKU(ctx, req)

@@ -18,6 +18,9 @@ const (
 	maxConflictRetries = 8
 	// estimatedBytesPerSKU estimates the stored size of all steps of one SKU, including those of the undo.
 	estimatedBytesPerSKU = 24
+	// maxTextBytesPerEntry limits the policy values and messages in one entry. With the other fields of a round, the
+	// entry then fits allocator.MaxBulkEntryLen even if the text cannot be compressed.
+	maxTextBytesPerEntry = 96 << 10
 )
 
 var (
@@ -28,15 +31,6 @@ var (
 	errUndone = &problems.Error{
 		Code:   allocator.CodeKeyReused.String(),
 		Detail: "the bulk change with this Idempotency-Key was undone. To apply the change again, use a new key",
-	}
-	errSKUContended = &problems.Error{
-		Code:   problems.Overloaded,
-		Detail: "other requests kept modifying the SKU. Retry the request",
-	}
-	errOutcomeUnknown = &problems.Error{
-		Code: problems.UnknownOutcome,
-		Detail: "a shard did not respond, so the SKU may or may not have been changed. " +
-			"Retry the request, with the same Idempotency-Key if it had one",
 	}
 	errSelectionTooLarge = &problems.Error{
 		Code:   problems.InvalidRequest,
@@ -50,6 +44,7 @@ type skuTask struct {
 	index      int
 	step       step       // The step that a transition reads and updates.
 	err        error      // Why the attempt gave up on the SKU. A retry may succeed.
+	rejection  error      // Why a part of the step cannot be reverted. Unlike err, it lets the step be stored.
 	shardAcks  api.Effect // Whether all shards have acknowledged the SKU's new policy.
 	sentRevert bool       // This attempt has sent the command that reverts the SKU.
 
@@ -97,14 +92,22 @@ func (s *step) isUnfinished() bool { return s.State == stepPending || s.State ==
 
 // Apply implements Change. The result includes the SKUs that earlier attempts have finished.
 func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
-	if err := j.storeSelectionAndHeader(ctx, req, skus); err != nil {
+	if j.header == nil && !selectionFits(skus) {
+		return errSelectionTooLarge
+	}
+	if err := j.storeSelectionAndHeader(ctx, &jobHeader{requestFingerprint(*req), ActionOf(req)}, skus); err != nil {
 		return err
 	}
 	if err := j.checkRequestMayContinue(req); err != nil { // A concurrent request may have started the job first.
 		return err
 	}
+	tasks := j.newTasks(func(*step) bool { return true })
+	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	if err != nil {
+		return err
+	}
 	progress.Begin(j.skus)
-	for round := range slices.Chunk(j.newTasks(func(*step) bool { return true }), skusPerRound) {
+	for _, round := range splitIntoRounds(tasks, bundles) {
 		j.applyRound(ctx, round)
 		for _, t := range round {
 			j.reportApplied(t, progress)
@@ -114,18 +117,32 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 	return nil
 }
 
-// storeSelectionAndHeader stores the selection and then the header, unless the job has already started.
-func (j *job) storeSelectionAndHeader(ctx context.Context, req *api.BulkRequest, skus []string) error {
-	if j.header != nil {
-		return nil
+// splitIntoRounds divides tasks into rounds. The given bundles have earlier rounds of their own, because a component
+// cannot be deleted while a bundle contains it.
+func splitIntoRounds(tasks []*skuTask, existingBundles bundleIndex) [][]*skuTask {
+	var bundles, others []*skuTask
+	for _, t := range tasks {
+		if existingBundles[t.sku] != nil {
+			bundles = append(bundles, t)
+		} else {
+			others = append(others, t)
+		}
 	}
+	rounds := slices.Collect(slices.Chunk(bundles, skusPerRound))
+	return slices.AppendSeq(rounds, slices.Chunk(others, skusPerRound))
+}
+
+// selectionFits reports whether shard 0 can store a job for the given SKUs.
+func selectionFits(skus []string) bool {
 	size := len(skus) * estimatedBytesPerSKU
 	for part := range slices.Chunk(skus, skusPerRound) {
 		size += len((&jobEntry{SKUs: part}).encode())
 	}
-	if size > allocator.MaxTotalBulkJobBytes {
-		return errSelectionTooLarge
-	}
+	return size <= allocator.MaxTotalBulkJobBytes
+}
+
+// storeSelectionAndHeader stores the selection and then the header, unless the job has already started.
+func (j *job) storeSelectionAndHeader(ctx context.Context, header *jobHeader, skus []string) error {
 	attempt := rand.Text()
 	return j.appendEntries(ctx, func() *jobEntry {
 		if j.header != nil {
@@ -135,13 +152,13 @@ func (j *job) storeSelectionAndHeader(ctx context.Context, req *api.BulkRequest,
 		if len(rest) > skusPerRound {
 			return &jobEntry{AttemptID: attempt, SKUs: rest[:skusPerRound]}
 		}
-		return &jobEntry{AttemptID: attempt, SKUs: rest, Header: &jobHeader{requestFingerprint(*req), ActionOf(req)}}
+		return &jobEntry{AttemptID: attempt, SKUs: rest, Header: header}
 	})
 }
 
 // applyRound plans and applies the change for the unfinished SKUs of one round.
 func (j *job) applyRound(ctx context.Context, round []*skuTask) {
-	act := j.actionRunner()
+	act := j.actionRunner(ctx, round)
 	for range maxConflictRetries {
 		if j.undoStartedAt != 0 {
 			return
@@ -160,17 +177,23 @@ func withFinalRejections(next transition) transition {
 		if !isRejection(err) {
 			return err
 		}
-		problem := toProblem(err)
-		t.step = step{SKUIndex: t.index, State: stepRejected, Code: problem.Code, Detail: problem.Detail}
+		t.reject(err)
 		return nil
 	}
+}
+
+// reject moves the task's step to rejected.
+func (t *skuTask) reject(cause error) {
+	why := reasonFor(t.sku, cause)
+	t.step = step{SKUIndex: t.index, State: stepRejected, Code: why.code, Detail: why.detail}
 }
 
 // isRejection reports whether an error says that the change is not possible for a SKU.
 func isRejection(err error) bool {
 	_, rejectedByShard := errors.AsType[*router.Rejection](err)
 	_, invalid := errors.AsType[*router.Invalid](err)
-	return rejectedByShard || invalid
+	_, isComponent := errors.AsType[*router.ComponentInUse](err)
+	return rejectedByShard || invalid || isComponent
 }
 
 // reportApplied adds the stored outcome of a SKU to the result.
@@ -179,10 +202,12 @@ func (j *job) reportApplied(t *skuTask, progress *Progress) {
 	switch s := &j.steps[t.index]; {
 	case s.State == stepRejected:
 		progress.addRejected(t.sku, s.Code, s.Detail)
+	case s.State == stepUnchanged:
+		progress.addDone(t.sku, false)
 	case !s.isUnfinished():
-		progress.addDone(t.sku, s.State != stepUnchanged)
+		progress.addChanged(t.sku, s.Before, s.After)
 	case j.undoStartedAt != 0:
-		progress.addError(t.sku, errUndone)
+		progress.addError(t.sku, undoneError(t.sku))
 	default:
 		progress.addError(t.sku, j.unfinishedError(t))
 	}
@@ -190,76 +215,12 @@ func (j *job) reportApplied(t *skuTask, progress *Progress) {
 
 // unfinishedError returns the reason why an attempt has not finished a SKU.
 func (j *job) unfinishedError(t *skuTask) error {
-	err := cmp.Or[error](t.err, j.writeErr, errSKUContended)
+	err := cmp.Or(t.err, j.writeErr, t.rejection, contendedError(t.sku))
 	mayBeApplied := j.steps[t.index].State == stepPlanned || t.sentRevert
 	if mayBeApplied && router.IsTransient(err) { // The error would claim that nothing was changed.
-		return errOutcomeUnknown
+		return outcomeUnknownError(t.sku)
 	}
 	return err
-}
-
-// UndoScope implements Change.
-func (j *job) UndoScope() (Action, []string, error) {
-	switch {
-	case j.evicted:
-		return Action{}, nil, invalidIDError("belongs to a bulk change that can no longer be undone. Its undo data was " +
-			"deleted to make room for newer bulk changes, or could not be restored from a backup")
-	case j.header == nil:
-		return Action{}, nil, invalidIDError("does not match any stored bulk change. Bulk changes are stored for up to 60 days")
-	case j.header.SoldBefore != 0:
-		return Action{}, nil, errCannotBeUndone
-	}
-	return j.header.Action, j.skus, nil
-}
-
-// Undo implements Change. It first stops the job and cancels its open plans, which makes the set of changed SKUs
-// final. The result covers those SKUs, and every SKU whose plan could not be canceled.
-func (j *job) Undo(ctx context.Context, progress *Progress) error {
-	err := j.appendEntries(ctx, func() *jobEntry {
-		if j.undoStartedAt != 0 {
-			return nil
-		}
-		return &jobEntry{StartsUndo: true}
-	})
-	if errors.Is(err, errEvicted) {
-		j.evicted = true
-		_, _, err = j.UndoScope()
-	}
-	if err != nil {
-		return err
-	}
-	act := j.actionRunner()
-	tasks := j.newTasks(func(s *step) bool { return s.State == stepPlanned || s.State == stepChanged || s.State == stepReverted })
-	for round := range slices.Chunk(tasks, skusPerRound) {
-		j.runTransition(ctx, round, stepPlanned, act.cancelPlan)
-	}
-	tasks = slices.DeleteFunc(tasks, func(t *skuTask) bool {
-		s := j.steps[t.index].State
-		return s == stepPending || s == stepRejected
-	})
-	skus := make([]string, len(tasks))
-	for i, t := range tasks {
-		skus[i] = t.sku
-	}
-	progress.Begin(skus)
-	for round := range slices.Chunk(tasks, skusPerRound) {
-		j.runTransition(ctx, round, stepChanged, act.revert)
-		for _, t := range round {
-			j.reportReverted(t, progress)
-		}
-		progress.OnRound()
-	}
-	return nil
-}
-
-// reportReverted adds the stored outcome of a SKU to the result of an undo.
-func (j *job) reportReverted(t *skuTask, progress *Progress) {
-	progress.addPendingShards(t.shardAcks)
-	if s := j.steps[t.index].State; s == stepPlanned || s == stepChanged {
-		progress.addError(t.sku, j.unfinishedError(t))
-		return
-	}
-	progress.addDone(t.sku, t.sentRevert)
 }
 
 // newTasks returns a task for each SKU whose step meets a condition.
@@ -295,22 +256,22 @@ func (j *job) runTransition(ctx context.Context, round []*skuTask, from stepStat
 }
 
 // entryWithNewSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store.
-// It skips a step if the stored step differs from the one that the task started from, because the first outcome is
-// binding.
+// The entry may not have room for all of them. It skips a step if the stored step differs from the one that the
+// task started from, because the first outcome is binding.
 func (j *job) entryWithNewSteps(tasks []*skuTask, before []step) *jobEntry {
 	var e jobEntry
-	hasDetail := make(map[string]bool)
+	textBytes := 0
 	for i, t := range tasks {
 		s := t.step
 		tooLate := s.State == stepPlanned && j.undoStartedAt != 0
 		if t.err != nil || s == before[i] || j.steps[t.index] != before[i] || tooLate {
 			continue
 		}
-		if hasDetail[s.Code] {
-			s.Detail = ""
-		}
-		hasDetail[s.Code] = true
 		e.Steps = append(e.Steps, s)
+		textBytes += len(s.Before) + len(s.After) + len(s.Detail)
+		if textBytes > maxTextBytesPerEntry {
+			break
+		}
 	}
 	if len(e.Steps) == 0 {
 		return nil

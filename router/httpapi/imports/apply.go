@@ -2,7 +2,6 @@ package imports
 
 import (
 	"context"
-	"crypto/rand"
 	"net/http"
 	"slices"
 
@@ -18,13 +17,14 @@ import (
 // small enough to leave room for sales.
 const maxParallelSKUs = 1000
 
-// Apply executes the steps that Prepare has planned, and retries them after transient errors. Results reports the
-// outcome.
+// Apply executes the steps that Prepare has planned, and retries them after transient errors. It must follow StorePlans.
+// Results reports the outcome.
 //
 // Inventory counts run first, because a rejected count must leave its row's policy unchanged. Bundles run last,
 // because their components must exist.
 func (im *Import) Apply(ctx context.Context) {
-	key := rand.Text() // With this idempotency key, a retried step takes effect only once.
+	defer im.storeOutcomes(context.WithoutCancel(ctx))
+	key := im.undo.key
 	_ = router.Retry(ctx, func() error {
 		for i := range im.steps {
 			if s := &im.steps[i]; router.IsTransient(s.err) {
@@ -84,6 +84,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 				continue
 			}
 			s.count = nil
+			s.applied.Counted = true
 			s.After = outcomes[i].OnHand
 			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.ClusterConfig().Format < format.Version6
 			if s.put != nil && shortfallRaisedVersion {
@@ -97,17 +98,22 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key string) error {
 	if s.put != nil {
 		s.put.Key = key
-		if _, err := im.Router.PutSKUWithoutWaiting(ctx, s.put); err != nil {
+		result, err := im.Router.PutSKUWithoutWaiting(ctx, s.put)
+		if err != nil {
 			return err
 		}
 		s.put = nil
+		s.applied.PutAt = result.At
+		s.applied.Unsettled = result.Replayed
 	}
 	if s.restock != nil {
-		result, err := im.Router.Restock(ctx, sku, im.RestockReference, s.restock)
+		result, err := im.Router.Restock(ctx, sku, s.delivery.Key(), s.restock)
 		if err != nil {
 			return err
 		}
 		s.restock = nil
+		s.applied.RestockedAt = result.At
+		s.applied.Unsettled = s.applied.Unsettled || result.Replayed
 		if result.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
 			s.Outcome = api.ImportSame
 			s.After = s.Before

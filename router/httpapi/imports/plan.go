@@ -17,6 +17,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi/bulk"
 	"stockade/router/httpapi/input"
 	"stockade/router/httpapi/problems"
 	"stockade/router/stockfile"
@@ -43,6 +44,7 @@ type Import struct {
 	// The book inventory that NoMovementsSinceCount supplied for each count. It is part of the plan hash.
 	assumedBookInventories []int64
 	steps                  []step // One step for each row.
+	undo                   undoRecord
 }
 
 // New creates an Import from query parameters that are individually valid. It also returns an error for each
@@ -79,16 +81,21 @@ func (im *Import) Read(file io.Reader, parameter func(name string) string, o sto
 // step holds the commands and the result for one row. Each command is set to nil once it has been applied.
 type step struct {
 	api.ImportResult
-	count   *api.CountItem        // The inventory count of an existing SKU.
-	put     *router.PutSKURequest // The request that creates the SKU or changes its policy.
-	restock *api.RestockRequest
-	err     error // The reason why the row is rejected or skipped.
+	count    *api.CountItem        // The inventory count of an existing SKU.
+	put      *router.PutSKURequest // The request that creates the SKU or changes its policy.
+	restock  *api.RestockRequest
+	delivery router.Delivery // The identity of the restock.
+	current  *currentSKU     // The SKU before the import, or nil for a new SKU.
+	applied  bulk.RowOutcome // The commands that have taken effect.
+	err      error           // The reason why the row is rejected or skipped.
 }
 
 // currentSKU is the state of an existing SKU before the import.
 type currentSKU struct {
 	policy       api.PatchSKURequest
 	version      uint64
+	incarnation  allocator.Millis
+	counts       allocator.CountState
 	paused       bool
 	levels       api.Sums
 	hasShipments bool     // A shipment of the SKU has been reported.
@@ -116,8 +123,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		if s.err != nil {
 			continue
 		}
-		if current := existing[row.SKU]; current != nil {
-			s.err = im.planUpdate(s, row, current)
+		s.current = existing[row.SKU]
+		if s.current != nil {
+			s.err = im.planUpdate(s, row, s.current)
 		} else {
 			s.err = im.planCreate(s, row)
 		}
@@ -196,12 +204,13 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	if lines == nil {
 		return nil
 	}
-	keyUsed, sameQuantity, err := im.Router.CheckRestocked(ctx, im.RestockReference, lines)
+	deliveries, err := im.Router.FindDeliveries(ctx, im.RestockReference, lines)
 	for i := 0; i < len(steps) && err == nil; i++ {
+		steps[i].delivery = deliveries[i].Delivery
 		switch s := steps[i]; {
-		case sameQuantity[i]:
+		case deliveries[i].SameQuantity:
 			s.restock = nil
-		case keyUsed[i]:
+		case deliveries[i].Restocked:
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
 				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
@@ -253,6 +262,8 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 		existing[string(s.Anchor.SKU)] = &currentSKU{
 			policy:       router.SettingsAsPatch(s.Anchor),
 			version:      p.PublicVersion(),
+			incarnation:  p.Incarnation,
+			counts:       s.Anchor.Counts,
 			paused:       p.Paused,
 			levels:       s.TotalLevels(),
 			hasShipments: s.HasShipments(),

@@ -27,7 +27,8 @@ namespace Stockade;
  * @phpstan-type Borrowed array{from: string, quantity: int, back_at: string}
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, pending_shards?: list<int>}
+ * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, goes_on_sale?: GoesOnSale, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type Component array{sku: string, quantity: int}
@@ -37,6 +38,7 @@ namespace Stockade;
  * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool}
  * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string}
+ * @phpstan-type GoesOnSale array{skus: int, units: int, examples: list<UnitsOnSale>}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
  * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool}
  * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, on_hand: int, available: int, reserved: int, committed: int}
@@ -64,6 +66,7 @@ namespace Stockade;
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
+ * @phpstan-type UnitsOnSale array{sku: string, units: int}
  */
 class Stockade extends Client
 {
@@ -1386,8 +1389,10 @@ class Stockade extends Client
      * - `rules` updates the policy of each SKU.
      * - `delta` adds units to each SKU or removes units from it.
      * - `sold_before` marks earlier sales as shipped.
+     * - `delete` deletes each SKU, under the conditions of `DELETE /v1/skus/{sku}`.
      *
-     * `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
+     * `paused`, `rules`, `delta` and `delete` require the `staff` role. Only `sold_before` is allowed with the `stock`
+     * role.
      *
      * To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
      * in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -1397,7 +1402,8 @@ class Stockade extends Client
      * in the response. The node completes the change even if the client disconnects. The audit log records the change
      * as one entry.
      *
-     * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
+     * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
+     * undone.
      *
      * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
      * of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
@@ -1430,8 +1436,12 @@ class Stockade extends Client
      * @param string|null $reference The reason for the change or the delivery number, up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
+     *     reason, in `rejected`.
      * @param bool|null $allow_negative Whether to accept a negative `delta` that exceeds the available stock of a SKU.
      *     The excess becomes a shortfall. Requires `delta`.
+     * @param bool|null $delete Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`.
+     *     Selected bundles are deleted before their components. This action cannot be undone.
      * @return BulkResult
      */
     public function changeSkus(
@@ -1449,17 +1459,21 @@ class Stockade extends Client
         ?string $sold_before = null,
         ?string $reference = null,
         ?string $key = null,
+        ?string $list_rejected = null,
         ?bool $allow_negative = null,
+        ?bool $delete = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/bulk', get_defined_vars(), responseFields: ['done', 'total']);
     }
 
     /**
-     * Undo a bulk change.
+     * Undo a bulk change or an import.
      *
-     * Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A
-     * change with `sold_before` cannot be undone.
+     * Reverts a bulk change or an import from the last 60 days. Each SKU gets back its earlier policy, pause state or
+     * stock. A change with `sold_before` or `delete` cannot be undone.
+     *
+     * An undo can put units on sale immediately. Send it with `dry_run=1` first, and check `goes_on_sale`.
      *
      * An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
      *
@@ -1469,19 +1483,32 @@ class Stockade extends Client
      * - The bulk change added or removed units, and the SKU has been counted since.
      * - The SKU was deleted and created again.
      *
+     * The undo of an import follows the same rules, with these differences:
+     *
+     * - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is
+     *   paused instead, and counts as rejected.
+     * - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
+     *   shortfall.
+     *
      * You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
      * complete if `refused` is zero.
      *
      * **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
      *
-     * @param string $id The ID of the bulk change, from its response or from the audit log.
+     * @param string $id The ID of the bulk change or the import, from its response or from the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see what the undo would do, including the
+     *     units that it would put on sale, without changing anything.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
+     *     reason, in `rejected`.
      * @return BulkResult
      */
     public function undoChange(
         string $id,
         ?string $key = null,
+        ?string $dry_run = null,
+        ?string $list_rejected = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('POST', '/v1/bulk/undo', get_defined_vars(), responseFields: ['done', 'total']);

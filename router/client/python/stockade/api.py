@@ -275,6 +275,17 @@ class BulkReason(TypedDict):
     """The number of SKUs in the group."""
 
 
+class BulkRejection(TypedDict):
+    """A SKU for which a bulk change or an undo was rejected."""
+
+    sku: str
+    """The name of the SKU."""
+    code: ProblemCode
+    """The error code."""
+    detail: str
+    """Why the SKU was rejected, and what you can do about it."""
+
+
 class BulkResult(TypedDict):
     """The result or progress of a bulk change or an undo."""
 
@@ -298,6 +309,20 @@ class BulkResult(TypedDict):
     """The names of the first 10 selected SKUs."""
     reasons: list[BulkReason]
     """The rejections, grouped by error code."""
+    rejected: NotRequired[list[BulkRejection]]
+    """Up to 100,000 rejected SKUs, sorted by name. Present only in the final result of a request with `list_rejected`,
+    if any SKU was rejected.
+    """
+    deleted: NotRequired[int]
+    """The number of SKUs in `changed` that the undo of an import deletes, because the import created them. Absent if
+    there are none.
+    """
+    shortfall: NotRequired[int]
+    """The number of reserved or sold units that would be missing after the undo of an import, because the import added
+    them. Present only in a dry run, if there are any.
+    """
+    goes_on_sale: NotRequired[GoesOnSale]
+    """What an undo would put on sale. Present only in the dry run of an undo."""
     pending_shards: NotRequired[list[int]]
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.
@@ -474,6 +499,19 @@ class FieldError(TypedDict):
     """The name of the invalid path or query parameter."""
     detail: str
     """The reason why the value is invalid."""
+
+
+class GoesOnSale(TypedDict):
+    """The units that buyers cannot reserve now, but can reserve immediately after an undo. The numbers ignore a stop of
+    all sales.
+    """
+
+    skus: int
+    """The number of SKUs that go on sale, or that are on sale and gain available units."""
+    units: int
+    """The number of units that go on sale. It excludes bundles and untracked SKUs, which have no stock of their own."""
+    examples: list[UnitsOnSale]
+    """Up to 10 of the SKUs, those with the most units first."""
 
 
 class HeldLine(TypedDict):
@@ -1126,6 +1164,15 @@ class Shortage(TypedDict):
     """The number of units requested."""
     available: int
     """The number of available units in all shards."""
+
+
+class UnitsOnSale(TypedDict):
+    """The units of one SKU that an undo puts on sale."""
+
+    sku: str
+    """The name of the SKU."""
+    units: int
+    """The number of units. It is 0 for a bundle and for an untracked SKU."""
 
 
 
@@ -1909,19 +1956,31 @@ class ChangeSkusRequest(TypedDict):
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
     generates one for its own retries.
     """
+    list_rejected: NotRequired[Literal["", "0", "1", "false", "true"]]
+    """Set to `1` to get the rejected SKUs, each with its reason, in `rejected`."""
     allow_negative: NotRequired[bool]
     """Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
     Requires `delta`.
+    """
+    delete: NotRequired[bool]
+    """Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles are deleted
+    before their components. This action cannot be undone.
     """
 
 
 class UndoChangeRequest(TypedDict):
     id: str
-    """The ID of the bulk change, from its response or from the audit log."""
+    """The ID of the bulk change or the import, from its response or from the audit log."""
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
     generates one for its own retries.
     """
+    dry_run: NotRequired[Literal["", "0", "1", "false", "true"]]
+    """Set to `1` to see what the undo would do, including the units that it would put on sale, without changing
+    anything.
+    """
+    list_rejected: NotRequired[Literal["", "0", "1", "false", "true"]]
+    """Set to `1` to get the rejected SKUs, each with its reason, in `rejected`."""
 
 
 class GetBuyerOptions(TypedDict):
@@ -3074,8 +3133,10 @@ class Stockade(Client):
         - `rules` updates the policy of each SKU.
         - `delta` adds units to each SKU or removes units from it.
         - `sold_before` marks earlier sales as shipped.
+        - `delete` deletes each SKU, under the conditions of `DELETE /v1/skus/{sku}`.
 
-        `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
+        `paused`, `rules`, `delta` and `delete` require the `staff` role. Only `sold_before` is allowed with the `stock`
+        role.
 
         To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
         in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -3085,7 +3146,8 @@ class Stockade(Client):
         in the response. The node completes the change even if the client disconnects. The audit log records the change
         as one entry.
 
-        To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
+        To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
+        undone.
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
         of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
@@ -3117,16 +3179,21 @@ class Stockade(Client):
             reference: The reason for the change or the delivery number, up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
+            list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
             allow_negative: Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess
                 becomes a shortfall. Requires `delta`.
+            delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
+                are deleted before their components. This action cannot be undone.
         """
         return self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
 
     def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
-        """Undo a bulk change.
+        """Undo a bulk change or an import.
 
-        Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A
-        change with `sold_before` cannot be undone.
+        Reverts a bulk change or an import from the last 60 days. Each SKU gets back its earlier policy, pause state or
+        stock. A change with `sold_before` or `delete` cannot be undone.
+
+        An undo can put units on sale immediately. Send it with `dry_run=1` first, and check `goes_on_sale`.
 
         An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
 
@@ -3136,15 +3203,25 @@ class Stockade(Client):
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
+        The undo of an import follows the same rules, with these differences:
+
+        - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is
+          paused instead, and counts as rejected.
+        - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
+          shortfall.
+
         You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
         complete if `refused` is zero.
 
         **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
 
         Args:
-            id: The ID of the bulk change, from its response or from the audit log.
+            id: The ID of the bulk change or the import, from its response or from the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
+            dry_run: Set to `1` to see what the undo would do, including the units that it would put on sale, without
+                changing anything.
+            list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
         """
         return self._send("POST", "/v1/bulk/undo", {**request}, ["done", "total"], keyed=True)
 
@@ -4352,8 +4429,10 @@ class AsyncStockade(AsyncClient):
         - `rules` updates the policy of each SKU.
         - `delta` adds units to each SKU or removes units from it.
         - `sold_before` marks earlier sales as shipped.
+        - `delete` deletes each SKU, under the conditions of `DELETE /v1/skus/{sku}`.
 
-        `paused`, `rules` and `delta` require the `staff` role. Only `sold_before` is allowed with the `stock` role.
+        `paused`, `rules`, `delta` and `delete` require the `staff` role. Only `sold_before` is allowed with the `stock`
+        role.
 
         To check the selection first, send the request with `dry_run=1`. The response gives the number of selected SKUs
         in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
@@ -4363,7 +4442,8 @@ class AsyncStockade(AsyncClient):
         in the response. The node completes the change even if the client disconnects. The audit log records the change
         as one entry.
 
-        To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` cannot be undone.
+        To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
+        undone.
 
         **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
         of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
@@ -4395,16 +4475,21 @@ class AsyncStockade(AsyncClient):
             reference: The reason for the change or the delivery number, up to 255 bytes.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
+            list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
             allow_negative: Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess
                 becomes a shortfall. Requires `delta`.
+            delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
+                are deleted before their components. This action cannot be undone.
         """
         return await self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
 
     async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
-        """Undo a bulk change.
+        """Undo a bulk change or an import.
 
-        Reverts a bulk change from the last 60 days. Each SKU gets back its earlier policy, pause state or stock. A
-        change with `sold_before` cannot be undone.
+        Reverts a bulk change or an import from the last 60 days. Each SKU gets back its earlier policy, pause state or
+        stock. A change with `sold_before` or `delete` cannot be undone.
+
+        An undo can put units on sale immediately. Send it with `dry_run=1` first, and check `goes_on_sale`.
 
         An undo does not overwrite later activity. It leaves a SKU unchanged in these cases:
 
@@ -4414,15 +4499,25 @@ class AsyncStockade(AsyncClient):
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
+        The undo of an import follows the same rules, with these differences:
+
+        - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is
+          paused instead, and counts as rejected.
+        - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
+          shortfall.
+
         You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
         complete if `refused` is zero.
 
         **Idempotency.** No key is needed. A retry reverts only the SKUs that have not been reverted yet.
 
         Args:
-            id: The ID of the bulk change, from its response or from the audit log.
+            id: The ID of the bulk change or the import, from its response or from the audit log.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
+            dry_run: Set to `1` to see what the undo would do, including the units that it would put on sale, without
+                changing anything.
+            list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
         """
         return await self._send("POST", "/v1/bulk/undo", {**request}, ["done", "total"], keyed=True)
 
@@ -4587,6 +4682,7 @@ __all__ = [
     "Borrowed",
     "Bucket",
     "BulkReason",
+    "BulkRejection",
     "BulkResult",
     "Buyer",
     "CartLine",
@@ -4597,6 +4693,7 @@ __all__ = [
     "Event",
     "EventData",
     "FieldError",
+    "GoesOnSale",
     "HeldLine",
     "History",
     "HistoryRow",
@@ -4624,6 +4721,7 @@ __all__ = [
     "SalesPage",
     "ShardReadiness",
     "Shortage",
+    "UnitsOnSale",
     "ReserveRequest",
     "FindReservationsRequest",
     "GetReservationRequest",

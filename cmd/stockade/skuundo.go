@@ -1,0 +1,184 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/router/api"
+)
+
+const undoPath = "/v1/bulk/undo"
+
+func newSKUUndoCommand() *cobra.Command {
+	cmd := withAPIFlags(&cobra.Command{
+		Use:   "undo ID...",
+		Short: "Undo a bulk change or an import",
+		Long: `Undo a bulk change or an import from the last 60 days. You can find the ID in
+the output of "stockade sku bulk" and "stockade sku import", and in the audit
+log. Several IDs are undone in the order in which you list them.
+
+On a terminal, the command shows what it would do and which units would go on
+sale, and asks for confirmation.
+
+An undo does not override later activity:
+
+  - A policy change is not undone if one of the same settings was changed again.
+  - A pause or resume is not undone if the SKU was paused or resumed again.
+  - A stock change is not undone if the SKU was counted afterward.
+  - Reservations and sales are never removed.
+  - A SKU that was deleted and created again is not changed.
+
+The undo of an import deletes the SKUs that the import created. A SKU that has
+reservations, sales or later stock changes is paused instead. If buyers have
+taken units that the import added to an existing SKU, those units become a
+shortfall.
+
+You can also undo a change that was interrupted. A bulk change with
+--sold-before or --delete cannot be undone.
+
+It is safe to repeat the command. It skips SKUs that were already reverted.`,
+		Example: `  stockade sku undo 7dq4fg24xg5zldms --dry-run --list-rejected
+  stockade sku undo 7dq4fg24xg5zldms`,
+		Args: cobra.MinimumNArgs(1),
+	})
+	dryRun := cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
+	yes := addYesFlag(cmd)
+	addListRejectedFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
+		if *dryRun {
+			return forEachUndoPreview(cmd, ids, func(r *api.BulkResult) error {
+				return printDocument(cmd, r, showUndoPreview)
+			})
+		}
+		if !*yes && isTerminal(cmd.InOrStdin()) {
+			if err := confirmUndo(cmd, ids); err != nil {
+				return err
+			}
+		}
+		var errs []error
+		for _, id := range ids {
+			errs = append(errs, runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult))
+		}
+		return cmp.Or(errs...)
+	}
+	return markDestructive(cmd)
+}
+
+// confirmUndo shows what the undo of some changes would do, and asks for confirmation.
+func confirmUndo(cmd *cobra.Command, ids []string) error {
+	err := forEachUndoPreview(cmd, ids, func(r *api.BulkResult) error {
+		showUndoPreview(cmd.ErrOrStderr(), r)
+		return nil
+	})
+	if err == nil && !promptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
+		return errors.New("canceled: no SKUs were changed")
+	}
+	return err
+}
+
+// forEachUndoPreview calls visit with the dry run of each undo.
+func forEachUndoPreview(cmd *cobra.Command, ids []string, visit func(*api.BulkResult) error) error {
+	for _, id := range ids {
+		text, err := callAPI(cmd, admin.Request{
+			Method: http.MethodPost,
+			Path:   undoPath,
+			Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd)},
+			Body:   api.UndoRequest{ID: id},
+		})
+		isDryRunError := func(e api.FieldError) bool { return e.Parameter == "dry_run" }
+		if p, ok := errors.AsType[*admin.Problem](err); ok && slices.ContainsFunc(p.Errors, isDryRunError) {
+			return errors.New("cannot preview the undo, because the node runs an older release; to undo without a preview, pass --yes")
+		}
+		var preview api.BulkResult
+		if err = cmp.Or(err, decodeResponse(text, &preview)); err != nil {
+			return err
+		}
+		if err := visit(&preview); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// showUndoPreview prints what an undo would do.
+func showUndoPreview(w io.Writer, r *api.BulkResult) {
+	fmt.Fprintf(w, "The undo would change %d of %d SKUs, leave %d as they are, and reject %d.\n",
+		r.Changed, r.Total, r.Same, r.Refused)
+	if r.Deleted > 0 {
+		fmt.Fprintf(w, "It would delete %s that the import created.\n", formatCountWithNoun(r.Deleted, "SKU"))
+	}
+	if r.Shortfall > 0 {
+		fmt.Fprintf(w, "It would leave a shortfall of %s, because buyers have taken imported units.\n",
+			formatCountWithNoun(r.Shortfall, "unit"))
+	}
+	showBulkProblems(w, r)
+	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
+		fmt.Fprintln(w, "Nothing would go on sale.")
+		return
+	}
+	var examples []string
+	for _, example := range r.GoesOnSale.Examples {
+		if example.Units > 0 {
+			example.SKU += fmt.Sprintf(" (%d)", example.Units)
+		}
+		examples = append(examples, example.SKU)
+	}
+	if len(examples) < r.GoesOnSale.SKUs {
+		examples = append(examples, "…")
+	}
+	fmt.Fprintf(w, "%s of %s would go on sale immediately: %s\n", formatCountWithNoun(r.GoesOnSale.Units, "unit"),
+		formatCountWithNoun(r.GoesOnSale.SKUs, "SKU"), strings.Join(examples, ", "))
+}
+
+// showUndoResult prints the result of an undo.
+func showUndoResult(w io.Writer, r *api.BulkResult) {
+	if r.Total == 0 {
+		fmt.Fprintln(w, "The change did not modify any SKU, so there is nothing to undo")
+		return
+	}
+	showBulkCounts(w, r)
+	if r.Deleted > 0 {
+		fmt.Fprintf(w, "Deleted %s that the import had created.\n", formatCountWithNoun(r.Deleted, "SKU"))
+	}
+	showBulkProblems(w, r)
+}
+
+// importUndo collects what the responses to the requests of one import say about its undo.
+type importUndo struct {
+	ids        []string // The newest ID is first, because bundles are imported last and must be deleted first.
+	cannotUndo string
+}
+
+// readHeader records the header of one response.
+func (u *importUndo) readHeader(header http.Header) {
+	if id := header.Get(api.HeaderImportID); id != "" {
+		u.ids = slices.Insert(u.ids, 0, id)
+	}
+	u.cannotUndo = cmp.Or(u.cannotUndo, header.Get(api.HeaderCannotUndo))
+}
+
+// addToSummary sets the summary's ID to the arguments for "stockade sku undo".
+func (u *importUndo) addToSummary(s *api.ImportSummary) {
+	s.ID = strings.Join(u.ids, " ")
+	s.CannotUndo = u.cannotUndo
+}
+
+// showImportUndo prints how to undo an import, or why that is not possible.
+func showImportUndo(w io.Writer, s *api.ImportSummary) {
+	switch {
+	case s.CannotUndo != "" && s.ID != "":
+		fmt.Fprintf(w, "Only a part of this import is undone by: stockade sku undo %s\n", s.ID)
+	case s.CannotUndo != "":
+		fmt.Fprintln(w, s.CannotUndo)
+	case s.ID != "":
+		fmt.Fprintf(w, "To undo this import, run: stockade sku undo %s\n", s.ID)
+	}
+}

@@ -1,0 +1,148 @@
+package bulk
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/httpapi/problems"
+)
+
+// This file words the reasons why single SKUs are rejected. Merchandisers read them in the console and in the CLI, and
+// an undo reports them both before and after it runs. They therefore name no routes or headers, and use the present
+// tense for what the undo does.
+
+// reason explains why a SKU was rejected.
+type reason struct {
+	code      string
+	detail    string
+	retryable bool
+}
+
+// reasonFor returns the reason for an error. It has the code that a request for the single SKU would have returned.
+func reasonFor(sku string, err error) reason {
+	problem := problems.Describe(err, problems.Origin{Op: "change_skus", SafeToRetry: true})
+	return reason{code: problem.Code, detail: cmp.Or(plainDetail(sku, err), problem.Detail), retryable: problem.Retryable}
+}
+
+// plainDetail returns the text for an error whose usual detail addresses programmers. It returns "" for other errors.
+func plainDetail(sku string, err error) string {
+	if _, unknown := errors.AsType[*router.UnknownOutcome](err); unknown {
+		return outcomeUnknownDetail(sku)
+	}
+	if router.IsTransient(err) {
+		return "SKU " + sku + " was not changed, because the cluster was busy or partly unavailable. Try again."
+	}
+	if invalid, ok := errors.AsType[*router.Invalid](err); ok {
+		first := problems.FormatFieldError(invalid.Errors[0])
+		return "The settings of SKU " + sku + " would be invalid: " + strings.TrimPrefix(first, "/")
+	}
+	rejection, ok := errors.AsType[*router.Rejection](err)
+	if !ok {
+		return ""
+	}
+	switch rejection.Code {
+	case allocator.CodeSKUNotFound:
+		return "SKU " + sku + " does not exist. It may have been deleted."
+	case allocator.CodeTooFewAvailableToRemove:
+		return fmt.Sprintf("SKU %s has too few available units: %d needed, %d available. Use a smaller quantity, or "+
+			"count the SKU if its stock is wrong.", sku, rejection.Requested, rejection.Available)
+	case allocator.CodeSKUUntracked:
+		return "SKU " + sku + " is untracked, so it has no stock to change."
+	case allocator.CodeSKUHasComponents:
+		return "SKU " + sku + " is a bundle and has no stock of its own. Change the stock of its components instead."
+	case allocator.CodeKeyReused:
+		return "SKU " + sku + " has already received an older change with the same ID. Start a new change."
+	}
+	return ""
+}
+
+func outcomeUnknownDetail(sku string) string {
+	return "SKU " + sku + " may or may not have been changed, because part of the cluster did not respond. Try again."
+}
+
+// outcomeUnknownError returns the error for a SKU whose command may still take effect.
+func outcomeUnknownError(sku string) error {
+	return &problems.Error{Code: problems.UnknownOutcome, Detail: strings.TrimSuffix(outcomeUnknownDetail(sku), ".")}
+}
+
+// contendedError returns the error for a SKU whose commands kept conflicting with other edits.
+func contendedError(sku string) error {
+	return &problems.Error{Code: problems.Overloaded, Detail: "others kept editing SKU " + sku + ". Try again"}
+}
+
+// undoneError returns the error for a SKU that a change had not reached when its undo started.
+func undoneError(sku string) error {
+	return codedError(allocator.CodeKeyReused, "the change was undone before it had finished with SKU "+sku)
+}
+
+// recreatedError returns the error for a SKU that is not the one that a change modified.
+func recreatedError(sku string) error {
+	return preconditionError("SKU " + sku + " was deleted and created again after this change, so the undo leaves it as it is")
+}
+
+// fieldsModifiedError returns the error for policy fields that were edited after a change.
+func fieldsModifiedError(sku string) error {
+	return preconditionError("the same settings of SKU " + sku + " were edited after this change, so the undo leaves " +
+		"them as they are")
+}
+
+// countedAfterChangeError returns the error for a SKU whose stock was replaced after a change.
+func countedAfterChangeError(sku string) error {
+	return preconditionError("SKU " + sku + " was counted or created again after this change, so the undo leaves its " +
+		"stock as it is. Check the stock, and correct it if necessary")
+}
+
+// countSupersededError returns the error for an imported count that the ledger can no longer undo.
+func countSupersededError(sku string) error {
+	return preconditionError("another count or an old stock movement of SKU " + sku + " was reported after the " +
+		"import, so the undo leaves its stock as it is. Check the stock, and correct it if necessary")
+}
+
+// unitsUnavailableError returns the error for added units that are no longer available.
+func unitsUnavailableError(sku string) error {
+	return codedError(allocator.CodeTooFewAvailableToRemove, "SKU "+sku+" has fewer available units than this change "+
+		"added, so the undo leaves its stock as it is. Repeat the undo when the units are available, or count the SKU")
+}
+
+// outcomePurgedError returns the error for a command whose idempotency key may have been purged.
+func outcomePurgedError(request, sku, advice string) error {
+	return codedError(allocator.CodeKeyExpired, "it is no longer known whether "+request+" was applied to SKU "+sku+
+		", because the return window has passed. "+advice)
+}
+
+// keptError returns the error for a SKU that an import has created, and that its undo may not delete.
+func keptError(sku, cause string) error {
+	return preconditionError("SKU " + sku + " " + cause + ", so the undo pauses it instead of deleting it. Its stock " +
+		"still includes the imported units. Check the stock before you resume the sale")
+}
+
+// resumedAfterUndoError returns the error for a SKU that an earlier undo has kept, and that is no longer paused.
+func resumedAfterUndoError(sku string) error {
+	return preconditionError("SKU " + sku + " was resumed after the first undo of this import, so it is not paused " +
+		"again or deleted")
+}
+
+// notDeletableError rewords the rejection of a delete. It returns any other error unchanged.
+func notDeletableError(sku string, err error) error {
+	switch {
+	case hasCode(err, allocator.CodeSKUOnSale):
+		return codedError(allocator.CodeSKUOnSale, "SKU "+sku+" is not paused. Pause it, and then delete it")
+	case hasCode(err, allocator.CodeTooFewAvailableToRemove):
+		return codedError(allocator.CodeTooFewAvailableToRemove, "SKU "+sku+" has units that are reserved, or sold but "+
+			"not shipped. Delete it when those reservations have ended and those orders have shipped")
+	}
+	return err
+}
+
+// preconditionError returns an error with the code precondition-failed.
+func preconditionError(detail string) error {
+	return codedError(allocator.CodePreconditionFailed, detail)
+}
+
+func codedError(code allocator.Code, detail string) error {
+	return &problems.Error{Code: code.String(), Detail: detail}
+}

@@ -1,0 +1,122 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// UndoScope implements Change.
+func (j *job) UndoScope() (Action, []string, error) {
+	switch {
+	case j.evicted:
+		return Action{}, nil, invalidIDError("belongs to a change that can no longer be undone. Its undo data was " +
+			"deleted to make room for newer changes, or could not be restored from a backup")
+	case j.header == nil:
+		return Action{}, nil, invalidIDError("does not match any stored bulk change or import. They are stored for up to 60 days")
+	case !j.header.CanBeUndone():
+		return Action{}, nil, invalidIDError("belongs to a bulk change with sold_before or delete, which cannot be undone")
+	}
+	return j.header.Action, j.skus, nil
+}
+
+// Undo implements Change. It first stops the job and cancels its open plans, which makes the set of changed SKUs
+// final. The result covers those SKUs, and every SKU whose plan could not be canceled.
+func (j *job) Undo(ctx context.Context, progress *Progress) error {
+	if err := j.storeUndoStart(ctx); err != nil {
+		return err
+	}
+	tasks := j.newTasks((*step).mayHaveChangedSKU)
+	for round := range slices.Chunk(tasks, skusPerRound) {
+		j.runTransition(ctx, round, stepPlanned, j.actionReverter(ctx, nil).cancelPlan)
+	}
+	tasks = slices.DeleteFunc(tasks, func(t *skuTask) bool { return !j.steps[t.index].mayHaveChangedSKU() })
+	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	if err != nil {
+		return err
+	}
+	progress.Begin(skusOf(tasks))
+	for _, round := range splitIntoRounds(tasks, bundles) {
+		j.runTransition(ctx, round, stepChanged, j.actionReverter(ctx, round).revert)
+		for _, t := range round {
+			j.reportReverted(t, progress)
+		}
+		progress.OnRound()
+	}
+	return nil
+}
+
+// storeUndoStart stores that the undo has started, unless an earlier undo has done so.
+func (j *job) storeUndoStart(ctx context.Context) error {
+	err := j.appendEntries(ctx, func() *jobEntry {
+		if j.undoStartedAt != 0 {
+			return nil
+		}
+		return &jobEntry{StartsUndo: true}
+	})
+	if errors.Is(err, errEvicted) {
+		j.evicted = true
+		_, _, err = j.UndoScope()
+	}
+	return err
+}
+
+func (s *step) mayHaveChangedSKU() bool {
+	return s.State == stepPlanned || s.State == stepChanged || s.State == stepReverted
+}
+
+// reportReverted adds the stored outcome of a SKU to the result of an undo.
+func (j *job) reportReverted(t *skuTask, progress *Progress) {
+	progress.addPendingShards(t.shardAcks)
+	switch s := &j.steps[t.index]; {
+	case s.State == stepPlanned || s.State == stepChanged:
+		progress.addError(t.sku, j.unfinishedError(t))
+		if t.rejection != nil && t.sentRevert { // A part of the step was reverted.
+			progress.OnChange(t.sku, "", "")
+		}
+	case !t.sentRevert:
+		progress.addDone(t.sku, false)
+	case s.Row.Creates:
+		progress.addDone(t.sku, true)
+		progress.Result.Deleted++
+	default:
+		progress.addChanged(t.sku, s.After, s.Before)
+	}
+}
+
+// PreviewUndo implements Change. It assumes that the open plans of an interrupted job were applied, unless the SKU
+// shows otherwise.
+func (j *job) PreviewUndo(ctx context.Context, progress *Progress) error {
+	tasks := j.newTasks((*step).mayHaveChangedSKU)
+	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	if err != nil {
+		return err
+	}
+	preview := newUndoPreview(j.router, skusOf(tasks), progress)
+	preview.bundles = bundles
+	reverter := j.actionReverter(ctx, nil)
+	for _, round := range splitIntoRounds(tasks, bundles) {
+		err := preview.addRound(ctx, skusOf(round), func(i int, f *forecast) error {
+			switch s := &j.steps[round[i].index]; {
+			case s.State == stepReverted, f == nil && s.Row.Creates:
+				return nil
+			case f == nil:
+				return errSKUNotFound
+			default:
+				return reverter.forecastRevert(f, s)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func skusOf(tasks []*skuTask) []string {
+	skus := make([]string, len(tasks))
+	for i, t := range tasks {
+		skus[i] = t.sku
+	}
+	return skus
+}

@@ -1,0 +1,66 @@
+package imports
+
+import (
+	"context"
+	"crypto/rand"
+
+	"stockade/router"
+	"stockade/router/httpapi/bulk"
+)
+
+// undoRecord connects an import to the bulk job that stores what is needed to undo it.
+type undoRecord struct {
+	job   *bulk.ImportJob
+	steps []*step // The steps that change a SKU, in the order of the job's plans.
+	key   string  // The idempotency key with which a retried PUT or count takes effect only once.
+}
+
+// CannotUndo returns a sentence that explains why a prepared import cannot be undone, or "" if it can.
+func (im *Import) CannotUndo() string { return im.undoJob().CannotUndo() }
+
+// StorePlans stores what is needed to undo a prepared import, and returns the ID for that. It returns "" if the import
+// changes nothing or cannot be undone. It must succeed before Apply is called.
+func (im *Import) StorePlans(ctx context.Context) (id string, err error) {
+	im.undo.key = rand.Text()
+	return im.undoJob().Start(ctx, im.undo.key, im.RestockReference)
+}
+
+// undoJob returns the job for the prepared steps. The first call creates it.
+func (im *Import) undoJob() *bulk.ImportJob {
+	if im.undo.job != nil {
+		return im.undo.job
+	}
+	var plans []bulk.RowPlan
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && (s.put != nil || s.count != nil || s.restock != nil) {
+			plans = append(plans, s.rowPlan(im.File.Rows[i].SKU))
+			im.undo.steps = append(im.undo.steps, s)
+		}
+	}
+	im.undo.job = bulk.NewImportJob(im.Router, plans)
+	return im.undo.job
+}
+
+func (s *step) rowPlan(sku string) bulk.RowPlan {
+	plan := bulk.RowPlan{SKU: sku, Put: s.put, Counts: s.count != nil}
+	if s.current != nil {
+		plan.Current = &bulk.ExistingSKU{
+			Policy: &s.current.policy, Incarnation: s.current.incarnation, Counts: s.current.counts,
+		}
+	}
+	if s.restock != nil {
+		plan.Delivered = s.restock.Quantity
+		plan.DeliveryRevision = s.delivery.Revision
+	}
+	return plan
+}
+
+// storeOutcomes stores which commands Apply has applied.
+func (im *Import) storeOutcomes(ctx context.Context) {
+	outcomes := make([]bulk.RowOutcome, len(im.undo.steps))
+	for i, s := range im.undo.steps {
+		outcomes[i] = s.applied
+		outcomes[i].Unsettled = s.applied.Unsettled || router.IsTransient(s.err)
+	}
+	im.undo.job.Finish(ctx, outcomes)
+}
