@@ -67,7 +67,7 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 		for _, id := range ids {
 			errs = append(errs, runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult))
 		}
-		return cmp.Or(errs...)
+		return errors.Join(errs...)
 	}
 	return markDestructive(cmd)
 }

@@ -9,8 +9,11 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // These constants are the parameters for the kinds of import.
@@ -221,4 +224,25 @@ func TestImportsThatCannotBeUndone(t *testing.T) {
 	if rules := h.shards.Ledgers[allocator.BulkJobShard].Rules(); rules != 0 {
 		t.Errorf("a cluster in format 5 uses the rules of format %d", rules)
 	}
+}
+
+// TestUndoOfRowWithUnknownOutcome loses every response to a restock that was applied.
+func TestUndoOfRowWithUnknownOutcome(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newUpgradedHarness(t)
+		h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+			if allocator.CommandKind(p.Command) == allocator.KindRestock {
+				return fakeshards.LostResponse
+			}
+			return fakeshards.NoFault
+		})
+		s := h.importFile(asDelivery, "sku,qty\nmug,5\n")
+		h.shards.InjectFaults(nil)
+		if s.Refused != 1 {
+			t.Errorf("the import returned %+v, want its row rejected with an unknown outcome", s)
+		}
+		h.wantMug("after the import", 15, false, 0)
+		h.previewAndUndo(api.BulkResult{ID: s.ID}, 1, 0, 0)
+		h.wantMug("after the undo", 10, false, 0)
+	})
 }

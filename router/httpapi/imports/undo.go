@@ -3,9 +3,10 @@ package imports
 import (
 	"context"
 	"crypto/rand"
+	"net/http"
 
-	"stockade/router"
 	"stockade/router/httpapi/bulk"
+	"stockade/router/httpapi/problems"
 )
 
 // undoRecord connects an import to the bulk job that stores what is needed to undo it.
@@ -60,7 +61,13 @@ func (im *Import) storeOutcomes(ctx context.Context) {
 	outcomes := make([]bulk.RowOutcome, len(im.undo.steps))
 	for i, s := range im.undo.steps {
 		outcomes[i] = s.applied
-		outcomes[i].Unsettled = s.applied.Unsettled || router.IsTransient(s.err)
+		outcomes[i].Unsettled = s.applied.Unsettled || s.err != nil && !isFinal(s.err)
 	}
 	im.undo.job.Finish(ctx, outcomes)
+}
+
+// isFinal reports whether an error proves that the command of a row was not applied, and never will be.
+func isFinal(err error) bool {
+	problem := problems.Describe(err, problems.Origin{Op: "import_skus", SafeToRetry: true})
+	return !problem.Retryable && problem.Status < http.StatusInternalServerError
 }
