@@ -33,7 +33,7 @@ const (
 
 	// http2DiscardTimeout limits how long an HTTP/2 response waits for the end of an unread body. The protocol allows
 	// an earlier response, but some versions of curl report it as incomplete.
-	http2DiscardTimeout = time.Second
+	http2DiscardTimeout = 2 * time.Second
 
 	// maxBodyReadBytes limits one read, because a read of a chunked body returns only when its buffer is full.
 	maxBodyReadBytes = 32 << 10
