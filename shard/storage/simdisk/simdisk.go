@@ -226,6 +226,13 @@ func (d *Disk) Remove(path string) error {
 	return d.real.Remove(path)
 }
 
+// NoteExternalSyncs implements wal.Files. It takes the time of that many fsyncs, but never stalls or fails.
+func (d *Disk) NoteExternalSyncs(count int) {
+	for range count {
+		<-time.After(d.syncTime())
+	}
+}
+
 // Open implements wal.Files.
 func (d *Disk) Open(path string) (wal.File, error) {
 	if d.isPoweredOff() {

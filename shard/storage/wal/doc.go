@@ -3,7 +3,7 @@
 //
 // Concurrent appends of all replicas share one write and one fsync. A single writer takes everything that is
 // waiting, writes and fsyncs it, and wakes the callers. Each replica has its own [Log], which implements Raft's
-// storage interfaces.
+// storage interfaces. The votes are in a raft-boltdb file, where concurrent writes share one transaction.
 //
 // # Format
 //
@@ -14,7 +14,7 @@
 //	  checksum  4 bytes  CRC-32C of the WAL's ID and of everything after this field
 //	  length    4 bytes  of the records
 //	  position  8 bytes  total bytes of the frames before this one
-//	  records, and zeros up to a multiple of 8 bytes
+//	  any number of records, and zeros up to a multiple of 8 bytes
 //
 //	record:
 //	  1  entry     shard 2, length of the data 4, checksum 4, index 8, term 8, type 1, data

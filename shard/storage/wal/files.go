@@ -21,6 +21,9 @@ type Files interface {
 	Open(path string) (File, error)
 	// Remove removes a file.
 	Remove(path string) error
+	// NoteExternalSyncs is called after fsyncs of the votes file, which bolt accesses directly. A simulated disk blocks
+	// for the time that they would take.
+	NoteExternalSyncs(count int)
 }
 
 // File is an open segment.
@@ -76,6 +79,9 @@ func (OS) Open(path string) (File, error) {
 
 // Remove implements Files.
 func (OS) Remove(path string) error { return os.Remove(path) }
+
+// NoteExternalSyncs implements Files. It does nothing.
+func (OS) NoteExternalSyncs(int) {}
 
 type osFile struct{ *os.File }
 

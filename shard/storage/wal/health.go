@@ -89,13 +89,14 @@ func (h *writeMonitor) beginWrite(w *writeTimer) (end func()) {
 	return func() { w.startedAt.Store(nil) }
 }
 
-// watchWrites stops the node if a single write takes longer than deadline. It runs until the WAL fails or is
-// closed.
+// watchWrites stops the node if a single write takes longer than deadline. A write of votes has that much time for
+// each of its fsyncs. watchWrites runs until the WAL fails or is closed.
 func (h *writeMonitor) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 	step := time.NewTicker(deadline / ticksPerWriteTimeout)
 	defer step.Stop()
 	var seen [2]*time.Time
 	var steps [2]int
+	fsyncs := [2]int{1, fsyncsPerVotesReplacement}
 	for {
 		select {
 		case <-step.C:
@@ -111,8 +112,9 @@ func (h *writeMonitor) watchWrites(deadline time.Duration, closed <-chan struct{
 				continue
 			}
 			steps[i]++
-			if steps[i] >= ticksPerWriteTimeout-1 {
-				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, failedWriteAdvice))
+			if steps[i] >= fsyncs[i]*ticksPerWriteTimeout-1 {
+				waited := time.Duration(fsyncs[i]) * deadline
+				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, waited, failedWriteAdvice))
 				return
 			}
 		}

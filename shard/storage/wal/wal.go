@@ -23,12 +23,13 @@ type Config struct {
 	WithholdVotesIfMissing bool
 	SegmentSize            int
 	CachedEntries          int           // number of each log's newest entries to keep in memory
-	WriteTimeout           time.Duration // The node stops if one write takes longer.
+	WriteTimeout           time.Duration // The node stops if one write takes longer per fsync.
 	Files                  Files         // defaults to OS
 	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must end the process,
 	// and must not block.
 	Fatal func(error)
-	// OnWrite is called after each write with its total duration and the duration of its fsync. It may be nil.
+	// OnWrite is called after each write with its total duration and the duration of its fsync. A write of votes counts
+	// as one write for each of its fsyncs. OnWrite may be nil.
 	OnWrite func(total, fsync time.Duration)
 }
 
@@ -38,7 +39,8 @@ type Config struct {
 // needed.
 type WAL struct {
 	writeMonitor // also holds the Config
-	votes        voteStore
+	votes        *voteStore
+	recentFsyncs recentFsyncs
 	logs         []*Log
 	closed       chan struct{}
 	closeOnce    sync.Once
@@ -80,6 +82,7 @@ type batch struct {
 	entries    []batchEntry
 	bounds     []boundsChange
 	freedBytes map[uint32]int64 // by file, the bytes that stop being live once the frame is durable
+	isProbe    bool             // The frame must be written even without records. See WAL.ProbeIfIdle.
 	done       chan struct{}    // closed once the frame is durable
 }
 
@@ -102,7 +105,7 @@ func newBatch() *batch {
 	return &batch{frame: newFrame(nil), freedBytes: make(map[uint32]int64), done: make(chan struct{})}
 }
 
-func (b *batch) isEmpty() bool { return len(b.frame) == frameHeaderLen }
+func (b *batch) isEmpty() bool { return len(b.frame) == frameHeaderLen && !b.isProbe }
 
 // maxReusedFrameSize is the capacity of the largest frame buffer that is reused. It is more than a frame needs at
 // full load.
@@ -140,7 +143,7 @@ func Open(cfg Config) (*WAL, error) {
 
 func newWAL(cfg Config) *WAL {
 	wal := &WAL{
-		writeMonitor: writeMonitor{cfg: cfg, failed: make(chan struct{})}, votes: voteStore{dir: cfg.Dir},
+		writeMonitor: writeMonitor{cfg: cfg, failed: make(chan struct{})}, votes: newVoteStore(cfg.Dir),
 		closed: make(chan struct{}), nextBatch: newBatch(),
 	}
 	wal.writer = &writer{wal: wal, wake: make(chan struct{}, 1), ended: make(chan struct{})}
@@ -313,7 +316,7 @@ func (w *writer) writeFrame(frame []byte) error {
 		return err
 	}
 	ended := time.Now()
-	wal.cfg.OnWrite(ended.Sub(began), ended.Sub(written))
+	wal.recordWrite(ended.Sub(began), ended.Sub(written))
 	w.active.usedBytes += int64(len(frame))
 	w.position += uint64(len(frame))
 	return nil
