@@ -19,8 +19,21 @@ run "stockade cluster undrain".`
 }
 
 func newHandoffCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "handoff SHARD", Short: "Transfer leadership of a shard to another node"}
-	to := cmd.Flags().String("to", "", "`NODE` that becomes the leader; it must have a replica of the shard (default: the next such node)")
+	cmd := &cobra.Command{
+		Use:   "handoff SHARD",
+		Short: "Transfer leadership of a shard to another node",
+		Long: `Transfer leadership of a shard to another node.
+
+With --to, the leader is pinned: it stays on that node when nodes join, leave or
+restart. Another node leads only while the pinned node is down, drained or has a
+slow disk. Pinning requires format version 6.
+
+Without --to, the command removes the pin, and the next replica becomes the
+leader.`,
+		Example: `  stockade cluster handoff 0 --to a --wait
+  stockade cluster handoff 0`,
+	}
+	to := cmd.Flags().String("to", "", "`NODE` to pin the leader to; it must have a replica of the shard")
 	return asClusterOperation(cmd, func(shard string) admin.Request {
 		path := "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff"
 		return admin.Request{Method: http.MethodPost, Path: path, Query: map[string]string{"to": *to}}

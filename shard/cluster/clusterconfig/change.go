@@ -25,7 +25,7 @@ const (
 	Undrain             Op = "undrain" // Reverts Drain or Replace.
 	Remove              Op = "remove"  // Starts to move a node's replicas away so that it can leave.
 	Replace             Op = "replace" // Lets an empty node take over the ID of a node that lost its data.
-	SetPreferredLeader  Op = "handoff" // Changes the preferred leader of a shard.
+	SetPreferredLeader  Op = "handoff" // Changes the preferred leader of a shard, and pins or unpins it.
 	opFinishRemoval     Op = "forget"  // Deletes a removed node that has no replicas left.
 	AdoptBackupSettings Op = "secret"  // Takes the hash secret and the active shards from a backup.
 	UpgradeFormat       Op = "upgrade" // Switches to a newer format that all nodes support.
@@ -298,7 +298,13 @@ func (c *Cluster) replanPlacement(next *Cluster) (*Cluster, error) {
 	if len(nodes) < replicas {
 		return nil, Reject("each shard requires %d replicas, but only %d nodes would remain: add a node first, or use stockade cluster replace if the node has lost its disk", replicas, len(nodes))
 	}
-	hosts, err := placement.Plan(nodes, replicas, c.Hosts)
+	next.PinnedShards = nil
+	for shard := range c.Shards {
+		if leader, isPinned := next.Member(c.PinnedLeader(shard)); isPinned && leader.State != Leaving {
+			next.PinnedShards = append(next.PinnedShards, shard)
+		}
+	}
+	hosts, err := placement.Plan(nodes, replicas, c.Hosts, next.PinnedShards...)
 	if err != nil {
 		return nil, &RejectedError{Reason: err.Error()}
 	}
@@ -322,7 +328,8 @@ func (c *Cluster) withoutMember(m Member) (*Cluster, error) {
 }
 
 // withPreferredLeader changes the preferred leader of a shard, by swapping the given node with the first of the
-// shard's hosts. If the node ID is empty, it picks the next host that is serving.
+// shard's hosts. From format 6 on, it also pins the leader. If the node ID is empty, it removes the pin and picks the
+// next host that is serving.
 func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	if shard < 0 || shard >= c.Shards {
 		return nil, &RejectedError{
@@ -335,16 +342,26 @@ func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, 
 		m, _ := c.Member(shardrpc.NodeID(h))
 		return m.State == Serving && (m.ID == to || to == "" && h != hosts[0])
 	})
+	wasPinned := c.PinnedLeader(shard) != ""
+	pins := to != "" && c.Format >= format.Version6 // An older leader of shard 0 would drop the pin.
+	if i < 0 && to == "" && wasPinned {
+		i = 0 // No other node can lead, so only the pin is removed.
+	}
 	switch {
 	case i < 0:
 		return nil, Reject("cannot transfer leadership of shard %d: the new leader must be a node that hosts a replica (%s) and is not drained",
 			shard, strings.Join(hosts, ", "))
-	case i == 0:
+	case i == 0 && pins == wasPinned:
 		return c, nil
 	}
 	hosts[0], hosts[i] = hosts[i], hosts[0]
 	next := c.nextRevision(c.Members)
 	next.Hosts = slices.Clone(c.Hosts)
 	next.Hosts[shard] = hosts
+	next.PinnedShards = slices.DeleteFunc(slices.Clone(c.PinnedShards), func(s int) bool { return s == shard })
+	if pins {
+		next.PinnedShards = append(next.PinnedShards, shard)
+		slices.Sort(next.PinnedShards)
+	}
 	return next, nil
 }

@@ -112,3 +112,48 @@ func TestRejectedChanges(t *testing.T) {
 		t.Errorf("the hosts are %v, want shard 0 without the removed node a", now.Hosts)
 	}
 }
+
+// TestPinnedLeader pins all shards to one node, which the placement would never choose by itself.
+func TestPinnedLeader(t *testing.T) {
+	cfg := twoNodeConfig()
+	cfg.Shards = 6
+	c := newCluster(cfg, []Member{newMember("a"), newMember("b"), newMember("c")})
+	apply := func(change Change) {
+		t.Helper()
+		next, err := c.ApplyChange(change)
+		check(t, err)
+		c, err = Parse(next.Encode(), "the next revision")
+		check(t, err)
+	}
+	for shard := range c.Shards {
+		apply(Change{Op: SetPreferredLeader, Shard: shard, Node: "a"})
+	}
+	for _, name := range []string{"d", "e", "f"} {
+		joining := newMember(name)
+		joining.Zone = name
+		apply(Change{Op: Join, Member: joining})
+	}
+	apply(Change{Op: Drain, Node: "a"})
+	apply(Change{Op: Remove, Node: "b"})
+	for shard, hosts := range c.Hosts {
+		if hosts[0] != "a" || c.PinnedLeader(shard) != "a" {
+			t.Errorf("shard %d has the hosts %v and is pinned to %q, want a first and pinned", shard, hosts, c.PinnedLeader(shard))
+		}
+	}
+
+	apply(Change{Op: SetPreferredLeader, Shard: 2})
+	if want := []int{0, 1, 3, 4, 5}; !slices.Equal(c.PinnedShards, want) {
+		t.Errorf("after a handoff without a node, the pinned shards are %v, want %v", c.PinnedShards, want)
+	}
+	apply(Change{Op: Remove, Node: "a"})
+	if len(c.PinnedShards) > 0 {
+		t.Errorf("after the node's removal, the pinned shards are %v, want none", c.PinnedShards)
+	}
+
+	c.Format = format.Version5
+	second := c.Hosts[0][1]
+	apply(Change{Op: SetPreferredLeader, Node: shardrpc.NodeID(second)})
+	if c.Hosts[0][0] != second || len(c.PinnedShards) > 0 {
+		t.Errorf("in format 5, the hosts are %v and the pinned shards %v, want %s first and no pin", c.Hosts[0], c.PinnedShards, second)
+	}
+}

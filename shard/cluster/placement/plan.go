@@ -23,13 +23,18 @@ type Table [][]string
 
 // Plan returns a table that gives each shard the requested number of replicas on the given nodes, with few changes
 // to the current table. Replicas on nodes that are not listed are moved. The goals are, in order of priority:
+//   - The pinned shards keep their first host.
 //   - The replicas of a shard are in different zones where possible.
 //   - The numbers of replicas on any two nodes differ by at most one.
 //   - The preferred leaders are spread as evenly as the hosts allow.
 //
 // The result is deterministic, and does not depend on the order of nodes.
-func Plan(nodes []Node, replicas int, current Table) (Table, error) {
-	p := &planner{nodes: make(map[string]Node, len(nodes)), replicasPerNode: make(map[string]int, len(nodes))}
+func Plan(nodes []Node, replicas int, current Table, pinned ...int) (Table, error) {
+	p := &planner{
+		nodes:           make(map[string]Node, len(nodes)),
+		replicasPerNode: make(map[string]int, len(nodes)),
+		pinned:          pinned,
+	}
 	for _, n := range nodes {
 		if _, duplicate := p.nodes[n.Name]; duplicate || n.Name == "" {
 			return nil, fmt.Errorf("node %q has an empty or duplicate name", n.Name)
@@ -67,7 +72,11 @@ type planner struct {
 	names           []string // The sorted node names.
 	table           Table
 	replicasPerNode map[string]int // The number of replicas on each node.
+	pinned          []int          // The shards that keep their first host.
 }
+
+// isPinned reports whether the host at position i of shard s must stay there.
+func (p *planner) isPinned(s, i int) bool { return i == 0 && slices.Contains(p.pinned, s) }
 
 // keepValidHosts initializes the table from current. It drops the hosts that no longer exist or exceed the number
 // of replicas.
@@ -105,6 +114,9 @@ func (p *planner) bestNewHost(s int) string {
 func (p *planner) spreadAcrossZones(s int) bool {
 	hosts := p.table[s]
 	for i, from := range slices.Backward(hosts) {
+		if p.isPinned(s, i) {
+			continue
+		}
 		rest := slices.Delete(slices.Clone(hosts), i, i+1)
 		p.table[s] = rest
 		to := p.bestNewHost(s) // This may be the same node.
@@ -155,7 +167,7 @@ func (p *planner) moveReplica(from, to string) bool {
 	chosen, position := -1, 0
 	for s, hosts := range p.table {
 		i := slices.Index(hosts, from)
-		if i <= position && chosen >= 0 || i < 0 || slices.Contains(hosts, to) {
+		if i <= position && chosen >= 0 || i < 0 || slices.Contains(hosts, to) || p.isPinned(s, i) {
 			continue
 		}
 		moved := slices.Clone(hosts)
@@ -211,7 +223,7 @@ func (p *planner) findLeaderMoves(from string, wanted func(string) bool) []leade
 	for queue := []string{from}; len(queue) > 0; queue = queue[1:] {
 		node := queue[0]
 		for s, hosts := range p.table {
-			if hosts[0] != node {
+			if hosts[0] != node || p.isPinned(s, 0) {
 				continue
 			}
 			for _, to := range hosts[1:] {
