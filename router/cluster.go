@@ -189,9 +189,6 @@ func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (sin
 	return since
 }
 
-// failureTolerance returns how many more nodes can fail before a shard stops working.
-func failureTolerance(status *api.Cluster) int { return diagnose.FailureTolerance(status) }
-
 // shardReport is one node's report on one shard.
 type shardReport struct {
 	node shardrpc.NodeID

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -137,15 +138,20 @@ func unreachableNodes(status *api.Cluster) (unreachable []string) {
 	return unreachable
 }
 
-// preferredLeader returns the node that should lead a shard, which is its first host that is alive and serving. It
-// returns "" if there is none.
+// preferredLeader returns the node that should lead a shard, which is its first host that is alive and serving. A
+// host with a slow disk comes last. It returns "" if there is none.
 func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) string {
+	firstSlow := ""
 	for _, h := range config.Hosts[s.Shard] {
-		if m, _ := config.Member(shardrpc.NodeID(h)); m.State == clusterconfig.Serving && isNodeAlive(status, h) {
+		if m, _ := config.Member(shardrpc.NodeID(h)); m.State != clusterconfig.Serving || !isNodeAlive(status, h) {
+			continue
+		}
+		if !slices.ContainsFunc(status.Nodes, func(n api.Node) bool { return n.ID == h && n.SlowDisk }) {
 			return h
 		}
+		firstSlow = cmp.Or(firstSlow, h)
 	}
-	return ""
+	return firstSlow
 }
 
 // CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable.
@@ -199,7 +205,7 @@ func previewRemoval(
 	for i := range status.Shards {
 		status.Shards[i].Voters = next.Hosts[i]
 	}
-	tolerance := failureTolerance(&status)
+	tolerance := diagnose.FailureTolerance(&status)
 	ops.FailureTolerance = &tolerance
 	return ops, nil
 }

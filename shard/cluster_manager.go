@@ -252,6 +252,10 @@ func (m *clusterManager) run(ctx context.Context) {
 				_ = m.adoptConfig(c) // adoptConfig reports its error as fatal.
 			}
 		}
+		if err := m.clusterConfig.Save(); err != nil {
+			m.fatal(err)
+			return
+		}
 		if err := m.reconcileReplicas(ctx); err != nil && ctx.Err() == nil {
 			m.fatal(err)
 			return
@@ -313,33 +317,35 @@ func (m *clusterManager) closeUnusedConnections() {
 		wanted[member.ServerID()] = true
 	}
 	for _, r := range m.replicas.all() {
-		servers, _ := r.group.Servers()
-		for _, s := range servers {
+		for _, s := range r.group.Servers() {
 			wanted[s.Name] = true
 		}
 	}
 	m.streams.RetainPeers(func(name string) bool { return wanted[name] })
 }
 
-// leaderConfirmsRemoval reports whether the group's leader confirms that r is no longer a member. The leader's Raft
-// configuration must be at least as new as the replica's own, because a replica that left and rejoined may have
-// entries that the group needs. This comparison has no effect while Raft reports every configuration index as 0
-// (see raftgroup.Group.Servers).
+// leaderConfirmsRemoval reports whether the group's leader confirms that r is no longer a member.
 func (m *clusterManager) leaderConfirmsRemoval(ctx context.Context, r *replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	_, ownConfigIndex := r.group.Servers()
+	self := m.clusterConfig.Self().ServerID()
 	for _, s := range m.collectStatuses(ctx) {
 		for i := range s.Shards {
-			shardStatus := &s.Shards[i]
-			isCurrent := shardStatus.Shard == r.shard && len(shardStatus.RaftServerIDs) > 0 &&
-				shardStatus.ConfigurationIndex >= ownConfigIndex
-			if isCurrent && !slices.Contains(shardStatus.RaftServerIDs, m.clusterConfig.Self().ServerID()) {
+			report := &s.Shards[i]
+			if report.Shard == r.shard && provesRemoval(report, self, r.group.Raft.CurrentTerm(), r.group.Raft.LastIndex()) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// provesRemoval reports whether a leader's report shows that server has left the group. The server's replica has the
+// given term and last log index. The report must not be older than that, because a replica that left and rejoined may
+// have entries that the group needs.
+func provesRemoval(report *shardrpc.ShardStatus, server string, term, lastIndex uint64) bool {
+	isCurrent := report.Term > term || report.CommitIndex >= lastIndex
+	return isCurrent && len(report.RaftServerIDs) > 0 && !slices.Contains(report.RaftServerIDs, server)
 }
 
 // reportZoneChange updates this node's zone in the configuration if the node was restarted with a different zone. A

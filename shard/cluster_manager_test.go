@@ -15,6 +15,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/simdisk"
 )
@@ -259,4 +260,47 @@ func TestDrainedNodeLeadsNothing(t *testing.T) {
 		must(t, c.changeCluster(clusterconfig.Undrain, "n1"))
 		c.waitForPlacement()
 	})
+}
+
+// TestUncommittedMembershipIsNotReported checks that a leader does not confirm a removal that may still be undone.
+// The removed replica would delete its data.
+func TestUncommittedMembershipIsNotReported(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, nil)
+		c.startAll()
+		defer c.stopAll()
+		leader := c.waitForLeader(0)
+		r, removed := leader.replica(0), c.otherNode(leader).replica(0)
+		for _, n := range c.nodes {
+			if n != leader {
+				defer stallDisk(n.replica(0))()
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := r.group.ChangeMembership(ctx, placement.Remove, string(removed.server())); err == nil {
+			t.Fatal("the removal was committed without a quorum")
+		}
+		if s := r.status(); !s.IsReadyLeader || len(s.RaftServerIDs) > 0 {
+			t.Errorf("the leader is ready (%v) and reports the servers %v, want it ready with none", s.IsReadyLeader, s.RaftServerIDs)
+		}
+	})
+}
+
+func TestProvesRemoval(t *testing.T) {
+	const term, lastIndex = 5, 100
+	for name, tt := range map[string]struct {
+		report shardrpc.ShardStatus
+		want   bool
+	}{
+		"removed":        {shardrpc.ShardStatus{Term: 5, CommitIndex: 100, RaftServerIDs: []string{"b"}}, true},
+		"a later leader": {shardrpc.ShardStatus{Term: 6, CommitIndex: 90, RaftServerIDs: []string{"b"}}, true},
+		"outdated":       {shardrpc.ShardStatus{Term: 4, CommitIndex: 90, RaftServerIDs: []string{"b"}}, false},
+		"still a member": {shardrpc.ShardStatus{Term: 5, CommitIndex: 100, RaftServerIDs: []string{"a", "b"}}, false},
+		"not the leader": {shardrpc.ShardStatus{Term: 5, CommitIndex: 100}, false},
+	} {
+		if got := provesRemoval(&tt.report, "a", term, lastIndex); got != tt.want {
+			t.Errorf("%s: provesRemoval is %v, want %v", name, got, tt.want)
+		}
+	}
 }

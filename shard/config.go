@@ -15,6 +15,7 @@ import (
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/raftgroup"
 	"stockade/shard/storage/wal"
 	"stockade/shard/transport/peerport"
 )
@@ -65,8 +66,8 @@ type Config struct {
 // Timing holds the timeouts of a node. They may differ between nodes, but should not differ much.
 type Timing struct {
 	// Election is Raft's heartbeat and election timeout. A follower starts an election after one to two such
-	// periods without a message from the leader. Below a few hundred milliseconds, a slow fsync looks like a dead
-	// leader.
+	// periods without a message from the leader. An election gets more time while disks are slow (see package
+	// raftgroup).
 	Election time.Duration
 	// Lease is how long a leader remains the leader without contact to a quorum. It must not exceed Election.
 	Lease time.Duration
@@ -157,7 +158,7 @@ func (c Config) raftConfig() raft.Config {
 		ElectionTimeout:    c.Timing.Election,
 		LeaderLeaseTimeout: c.Timing.Lease,
 		CommitTimeout:      c.Timing.Commit,
-		MaxAppendEntries:   maxAppendEntries,
+		MaxAppendEntries:   raftgroup.MaxAppendEntries,
 		BatchApplyCh:       true,
 		ShutdownOnRemove:   false, // A removed replica must keep responding to requests.
 		TrailingLogs:       c.Storage.Trailing,
@@ -172,7 +173,3 @@ func (c Config) raftConfig() raft.Config {
 // raftRPCTimeout is the timeout for one Raft RPC. It must cover a follower's slowest write (Timing.Write), or a slow
 // disk would look like a broken connection. Snapshots get more time, depending on their size.
 const raftRPCTimeout = 10 * time.Second
-
-// maxAppendEntries limits the number of entries in one RPC. An entry is already a batch of up to 1 MiB, so a higher
-// limit gains nothing, and the RPC must finish within raftRPCTimeout on a slow link.
-const maxAppendEntries = 16

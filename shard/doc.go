@@ -5,14 +5,14 @@
 //   - the peer port (package peerport), which carries HTTP requests (package peerhttp) and streams (package
 //     peernet)
 //   - the clients for the other nodes (peers.go, peer_monitor.go)
-//   - the write-ahead log that all replicas share (package wal)
+//   - the write-ahead log that all replicas share (package wal), and the monitor of its disk (disk_monitor.go)
 //   - the replicas (replica_set.go)
 //
 // The running node adapts to changes of the cluster configuration (cluster_manager.go) and takes part in backups
 // (package backup).
 //
 // A replica (replica.go) combines a member of a Raft group (package raftgroup), a state machine (package raftfsm)
-// and the duties of a leader (leadership.go, logtime.go). The leader's handling of stock is in package leader.
+// and the duties of a leader (leadership.go, logtime.go, placer.go). The leader's handling of stock is in package leader.
 //
 // rpc_server.go serves the requests of routers and other nodes, which package shardrpc defines.
 //

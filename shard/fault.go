@@ -3,11 +3,13 @@ package shard
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -40,8 +42,18 @@ func RestartWouldFailAgain(err error) bool {
 	return errors.As(err, &damage) || errors.Is(err, peernet.ErrDuplicateNode)
 }
 
-// saveFault records err in the data directory if it is data corruption or a failure of a state machine. It ignores
-// other errors.
+var errDiskFull = errors.New("the disk is full")
+
+// explainFullDisk marks an error that was caused by a lack of disk space. It returns other errors unchanged.
+func explainFullDisk(err error) error {
+	if errors.Is(err, errDiskFull) || !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errDiskFull, err)
+}
+
+// saveFault records err in the data directory if it is data corruption or a failure of a state machine. A full disk is
+// recorded only in memory, for the report to the other nodes. saveFault ignores other errors.
 func (n *Node) saveFault(err error) {
 	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
@@ -49,6 +61,11 @@ func (n *Node) saveFault(err error) {
 	var damage *wal.DamageError
 	switch {
 	case errors.Is(err, format.ErrUnknown), wal.IsAccessError(err): // The wrong version or user started the node.
+		return
+	case errors.Is(err, errDiskFull):
+		f.IsStorageFault = true
+		f.IsDiskFull = true
+		n.shutdown.fault.Store(&f)
 		return
 	case errors.As(err, &stateMachineErr):
 		f.Shard = &stateMachineErr.shard

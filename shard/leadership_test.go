@@ -1,9 +1,11 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -35,7 +37,8 @@ func stallDisk(r *replica) (release func()) {
 
 // TestLeaderWithAHungDisk covers a hazard of hashicorp/raft (issues 503 and 666): a leader with a hung disk never
 // steps down. Without a write timeout, the shard is still unavailable after a minute. With one, the node stops and
-// the other nodes take over.
+// the other nodes take over. The other disks take no time here, so their latency counts as unknown, and the leader does
+// not give up leadership as it would beside faster disks.
 func TestLeaderWithAHungDisk(t *testing.T) {
 	t.Run("without a deadline", func(t *testing.T) {
 		simtime.Test(t, func(t *testing.T) {
@@ -294,15 +297,28 @@ func shiftedTimes(own time.Time, offsets []time.Duration) (walls []time.Time) {
 	return walls
 }
 
-// TestFailedLeadershipTransfersBackOff gives the preferred leader a disk that is too slow to win an election. Each
-// attempt to transfer leadership pauses sales, so the attempts must become less frequent.
+// transferSpotter is a log destination that notices when a leadership transfer starts.
+type transferSpotter struct{ started atomic.Bool }
+
+func (s *transferSpotter) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("transferring leadership")) {
+		s.started.Store(true)
+	}
+	return len(line), nil
+}
+
+// TestFailedLeadershipTransfersBackOff gives the preferred leader one slow fsync during each transfer, so that it
+// cannot catch up in time. Each attempt pauses sales, so the attempts must become less frequent.
 func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		var log logBuffer
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		var transfers transferSpotter
+		c := newTestCluster(t, 3, 1, func(cfg *Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(&log, &transfers), nil))
+		})
 		c.disks["n1"] = simdisk.New(1, func() time.Duration {
-			if slow.Load() {
+			if transfers.started.Swap(false) && slow.Load() {
 				return 600 * time.Millisecond
 			}
 			return 0

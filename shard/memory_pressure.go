@@ -1,6 +1,7 @@
 package shard
 
 import (
+	runtimemetrics "runtime/metrics"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -35,4 +36,14 @@ func (m *memoryPressure) setFullPeers(full []string) {
 		return
 	}
 	m.fullPeers.Store(&full)
+}
+
+// processMemoryBytes returns the memory that Go has taken from the operating system and has not returned.
+func processMemoryBytes() uint64 {
+	samples := []runtimemetrics.Sample{
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+	}
+	runtimemetrics.Read(samples)
+	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
 }

@@ -23,7 +23,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		walWrite: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                            "stockade_log_write_seconds",
-			Help:                            "Duration of one write to the node's write-ahead log, including fsync. All shards on the node share this log.",
+			Help:                            "Duration of one write to the node's write-ahead log, including fsync. All shards on the node share this log. The count includes writes of election votes, and one empty write per second on an idle node.",
 			Buckets:                         []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
 			NativeHistogramBucketFactor:     1.1,
 			NativeHistogramMaxBucketNumber:  100,
@@ -31,7 +31,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		}),
 		walFsync: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                            "stockade_log_sync_seconds",
-			Help:                            "Duration of one fsync of the write-ahead log.",
+			Help:                            "Duration of one fsync of the write-ahead log or of the election votes. An idle node measures one fsync per second.",
 			Buckets:                         []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
 			NativeHistogramBucketFactor:     1.1,
 			NativeHistogramMaxBucketNumber:  100,

@@ -56,6 +56,9 @@ type Node struct {
 	metrics        *metrics
 	memoryPressure *memoryPressure
 	reachability   reachability
+	disks          *diskMonitor
+	roundTrips     roundTrips
+	startedAt      time.Time
 	// publishedPeers is nil until connectPeers has set up peers. Request handlers use it because they may run
 	// before then.
 	publishedPeers atomic.Pointer[Peers]
@@ -94,9 +97,12 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		tasks:    newTaskGroup(),
 		shutdown: shutdownState{fatalErr: make(chan error, 1)},
 	}
+	n.startedAt = cfg.Clock.Wall()
+	n.disks = &diskMonitor{self: cfg.NodeID, replicas: &n.replicas, log: n.log}
 	n.memoryPressure = newMemoryPressure(&n.cfg)
 	registerDiskMetrics(cfg.Metrics, cfg.DataDir)
 	if err := n.open(ctx); err != nil {
+		err = explainFullDisk(err)
 		n.saveFault(err)
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.Timing.Close)
 		defer cancel()
@@ -133,6 +139,8 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openWAL(); err != nil {
 		return err
 	}
+	n.disks.wal.Store(n.wal)
+	n.tasks.run(func(ctx context.Context) { n.disks.run(ctx, n.peers) })
 	if err := n.openReplicas(); err != nil || n.shutdown.failed.Load() {
 		return err
 	}
@@ -199,6 +207,7 @@ func (n *Node) connectPeers() {
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: n.port.Dial, Peer: n.streams.Peer(m.ServerID()),
 		})
 	})
+	n.disks.cluster = n.Cluster
 	n.openPeerEndpoint(metrics)
 	n.clusterManager.peers, n.clusterManager.streams = n.peers, n.streams
 	n.Service = backup.New(backup.Config{
@@ -232,6 +241,7 @@ func (n *Node) connectPeers() {
 	})
 	onStatuses := func(others []shardrpc.Status, someMissing bool) {
 		n.peerFaults.clearRecovered(others)
+		n.disks.recordPeers(others)
 		n.clusterManager.rollbackWindow.update(others, someMissing)
 	}
 	monitor := &peerMonitor{
@@ -242,6 +252,7 @@ func (n *Node) connectPeers() {
 		metrics:      n.metrics,
 		memory:       n.memoryPressure,
 		reachability: &n.reachability,
+		roundTrips:   &n.roundTrips,
 		onStatuses:   onStatuses,
 		log:          n.log,
 	}
@@ -329,7 +340,7 @@ func (n *Node) openReplicas() error {
 // newReplicaEnv returns the dependencies that all replicas of the node share.
 func (n *Node) newReplicaEnv() *replicaEnv {
 	return &replicaEnv{
-		cfg: n.cfg, cluster: n.Cluster, memory: n.memoryPressure, reachability: &n.reachability,
+		cfg: n.cfg, cluster: n.Cluster, memory: n.memoryPressure, reachability: &n.reachability, disks: n.disks,
 		onConfigApplied: n.clusterManager.wake,
 		groupConfig: raftgroup.Config{
 			Self:                  raft.ServerID(n.clusterConfig.Self().ServerID()),

@@ -33,6 +33,7 @@ type peerMonitor struct {
 	metrics      *metrics
 	memory       *memoryPressure
 	reachability *reachability
+	roundTrips   *roundTrips
 	// onStatuses receives the responses of each poll. someMissing is true if a peer did not respond.
 	onStatuses func(others []shardrpc.Status, someMissing bool)
 	log        *slog.Logger
@@ -91,6 +92,7 @@ func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 		return shardrpc.Status{}
 	}
 	ahead := s.WallClock.Add(roundTrip / 2).Sub(w.clock.Wall())
+	w.roundTrips.record(p.ID, roundTrip)
 	w.metrics.roundTrip.WithLabelValues(string(p.ID)).Set(roundTrip.Seconds())
 	w.metrics.clockOffset.WithLabelValues(string(p.ID)).Set(ahead.Seconds())
 	if s.ConfigRevision > w.cluster().Revision {
@@ -101,6 +103,7 @@ func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 
 // deletePeerMetrics deletes the round-trip time and clock offset of a node.
 func (w *peerMonitor) deletePeerMetrics(id shardrpc.NodeID) {
+	w.roundTrips.delete(id)
 	w.metrics.roundTrip.DeleteLabelValues(string(id))
 	w.metrics.clockOffset.DeleteLabelValues(string(id))
 }

@@ -2,7 +2,7 @@ package shard
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,15 +12,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-const (
-	// placementInterval is how often a leader compares its Raft group with the cluster configuration.
-	placementInterval = time.Second
-	// leaderTransferDelay is how long another replica must be the preferred leader before it receives leadership.
-	// It is longer than a restarted node needs to catch up. A transfer pauses sales, so each failed attempt doubles
-	// the delay for that replica, at most maxLeaderTransferDelayDoublings times.
-	leaderTransferDelay             = 5 * time.Second
-	maxLeaderTransferDelayDoublings = 4
-)
+// placementInterval is how often a leader compares its Raft group with the cluster configuration.
+const placementInterval = time.Second
 
 // placer moves a shard's Raft group to the nodes that the cluster configuration assigns to it. It runs on the
 // leader for one term. Each step is derived only from the current and the wanted members, so the next leader can
@@ -64,10 +57,19 @@ func (p *placer) run(ctx context.Context) {
 // applyNextChange performs the next membership change or leadership transfer. It reports whether the membership
 // changed.
 func (p *placer) applyNextChange(ctx context.Context) bool {
+	if !p.group.IsLeader() { // On a slow disk, the context of a term ends late, because Raft first writes the next term.
+		return false
+	}
 	want := p.wantedServers(p.replica.env.cluster())
-	have, index := p.group.Servers()
+	if successor := p.successorOfSlowLeader(ctx, want); successor != "" {
+		p.replica.lastTakeoverRequest = time.Now()
+		p.replica.log.Info("giving up leadership because the disk is slow", "replica", successor)
+		p.transferLeadership(ctx, successor, p.transferWithoutDisk)
+		return false
+	}
+	have := p.group.Servers()
 	for i, s := range have {
-		have[i].CaughtUp = !s.Voter && slices.Contains(want, s.Name) && p.isReadyToVote(ctx, s.Name)
+		have[i].CaughtUp = !s.Voter && slices.Contains(want, s.Name) && len(p.readyServers(ctx, s.Name)) > 0
 	}
 	action, server := placement.NextAction(have, want, p.self)
 	switch action {
@@ -83,7 +85,7 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 		return false
 	}
 	description := membershipChangeLogMessages[action]
-	if err := p.group.ChangeMembership(ctx, action, server, index); err != nil {
+	if err := p.group.ChangeMembership(ctx, action, server); err != nil {
 		p.replica.log.Info("cannot change Raft group membership yet", "change", description, "replica", server, "error", err)
 		return false
 	}
@@ -105,10 +107,12 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 		node := clusterconfig.NodeOf(server)
 		switch m, _ := c.Member(node); {
 		case !p.group.IsServerCaughtUp(server):
-			return 3
+			return 4
 		case m.State != clusterconfig.Serving:
-			return 2
+			return 3
 		case p.replica.env.reachability.isPartitioned(node):
+			return 2
+		case p.replica.env.disks.isSlow(node):
 			return 1
 		}
 		return 0
@@ -117,47 +121,39 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 	return servers
 }
 
-// isReadyToVote reports whether a replica has caught up and would vote. A replica that is being rebuilt does not
-// vote.
-func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
-	if !p.group.IsServerCaughtUp(server) {
-		return false
+// readyServer is a replica that has caught up and would vote, with the current state of its disk.
+type readyServer struct {
+	name string
+	disk peerDisk
+}
+
+// readyServers returns those of the given other servers that have caught up and would vote. A replica that is being
+// rebuilt does not vote.
+func (p *placer) readyServers(ctx context.Context, servers ...string) (ready []readyServer) {
+	names := make(map[shardrpc.NodeID]string)
+	for _, server := range servers {
+		if p.group.IsServerCaughtUp(server) {
+			names[clusterconfig.NodeOf(server)] = server
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	for _, status := range p.replica.env.fetchStatuses(ctx, []shardrpc.NodeID{clusterconfig.NodeOf(server)}) {
-		for _, s := range status.Shards {
-			if s.Shard == p.replica.shard {
-				return !s.Rebuilding
-			}
+	wouldVote := func(s shardrpc.ShardStatus) bool { return s.Shard == p.replica.shard && !s.Rebuilding }
+	for _, status := range p.replica.env.fetchStatuses(ctx, slices.Collect(maps.Keys(names))) {
+		if slices.ContainsFunc(status.Shards, wouldVote) {
+			ready = append(ready, readyServer{names[status.Node], diskOf(&status)})
 		}
 	}
-	return false
+	return ready
 }
 
-// maybeTransferLeadership transfers leadership to a server once the transfer delay has passed and the server is
-// ready. It first stops the proposer and waits for the proposals in flight, so that no outcome becomes unknown.
-func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
-	if p.leaderTransferWantedSince.IsZero() {
-		p.leaderTransferWantedSince = time.Now()
+// readyVoters returns the other voters that have caught up and would vote, and the number of all voters.
+func (p *placer) readyVoters(ctx context.Context) (ready []readyServer, voters int) {
+	var others []string
+	for _, s := range p.group.Servers() {
+		if s.Voter && s.Name != p.self {
+			others = append(others, s.Name)
+		}
 	}
-	delay := leaderTransferDelay << min(p.failedLeaderTransfers[to], maxLeaderTransferDelayDoublings)
-	if time.Since(p.leaderTransferWantedSince) < delay || !p.isReadyToVote(ctx, to) {
-		return
-	}
-	p.leaderTransferWantedSince = time.Now()
-	p.replica.log.Info("transferring leadership", "replica", to)
-	p.replica.proposer.StopLeading(shardrpc.ReasonNotReady)
-	err := p.group.Barrier(ctx)
-	if err == nil {
-		err = p.group.TransferLeadership(ctx, to)
-	}
-	if err == nil || ctx.Err() != nil {
-		return
-	}
-	p.failedLeaderTransfers[to]++
-	if restartErr := p.replica.proposer.StartLeading(p.term); restartErr != nil {
-		err = fmt.Errorf("%w; %w", err, restartErr)
-	}
-	p.replica.log.Info("leadership transfer failed", "replica", to, "error", err)
+	return p.readyServers(ctx, others...), len(others) + 1
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm"
@@ -37,6 +38,9 @@ type replica struct {
 	// appliedSignal fires after a batch is applied or a snapshot is restored. To miss no change, call nextSignal
 	// before reading the state.
 	appliedSignal broadcast
+	// lastTakeoverRequest is when the replica last tried to give up leadership because of a slow disk. Only the placer
+	// of the current term uses it.
+	lastTakeoverRequest time.Time
 
 	tasks           *taskGroup
 	shutdownStarted atomic.Bool
@@ -52,6 +56,7 @@ type replicaEnv struct {
 	frontendConfig leader.Config
 	memory         *memoryPressure
 	reachability   *reachability
+	disks          *diskMonitor
 	fetchStatuses  func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 	// onLeaderReady is called when a local replica becomes the ready leader of its shard.
 	onLeaderReady func(shard allocator.ShardID, term uint64)
@@ -147,6 +152,7 @@ func (r *replica) start() (err error) {
 	notifications := make(chan bool, 1)
 	r.tasks.run(func(ctx context.Context) { r.leadership.watchNotifications(ctx, notifications) })
 	if err = r.group.Start(r.fsm, notifications); err == nil {
+		r.group.AdaptElectionTimeout(r.env.disks.latency()) // The first election may precede the next sample.
 		r.proposer, err = raftfsm.NewProposer(raftfsm.ProposerConfig{
 			Raft:         r.group.Raft,
 			FSM:          r.fsm,
@@ -217,8 +223,7 @@ func (r *replica) checkLeader() (shardrpc.Reason, shardrpc.NodeID) {
 // Raft server ID instead, so that responses from a new node with the same ID are not counted for it.
 func (r *replica) Voters() (nodes []shardrpc.NodeID) {
 	cluster := r.env.cluster()
-	servers, _ := r.group.Servers()
-	for _, s := range servers {
+	for _, s := range r.group.Servers() {
 		if !s.Voter {
 			continue
 		}
@@ -252,8 +257,8 @@ func (r *replica) status() shardrpc.ShardStatus {
 		ReturnWindow:    progress.ReturnWindow,
 		PeerAcks:        r.group.PeerAcks(),
 	}
-	if servers, index := r.group.Servers(); status.IsReadyLeader && status.CommitIndex >= index {
-		status.ConfigurationIndex = index
+	// A change that failed with the leader's term is no longer pending, so leadership must be checked again.
+	if servers := r.group.CommittedServers(); status.IsReadyLeader && r.isReadyLeader() {
 		for _, s := range servers {
 			status.RaftServerIDs = append(status.RaftServerIDs, s.Name)
 		}

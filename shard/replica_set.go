@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,33 +44,48 @@ type replicaList struct {
 }
 
 // start opens the replicas that belong on this node. In a new cluster, it writes their first log entries. It starts
-// the replicas only when all of them have that entry on disk.
+// the replicas only when all of them have that entry on disk. Each step handles all replicas concurrently, so that their
+// fsyncs overlap.
 func (s *replicaSet) start(env *replicaEnv, clusterConfig *clusterconfig.Manager) error {
 	s.env, s.metrics = env, make(map[allocator.ShardID]*raftfsm.Metrics)
 	cluster := env.cluster()
+	if err := s.openAll(cluster); err != nil {
+		return err
+	}
+	if err := s.bootstrap(cluster, clusterConfig); err != nil {
+		return err
+	}
+	if err := forEachConcurrently(s.opened, (*replica).start); err != nil {
+		return err
+	}
+	s.publish()
+	return nil
+}
+
+// openAll opens the replicas that belong on this node, and adds them to s.opened. If several fail, it returns the
+// error of the first.
+func (s *replicaSet) openAll(cluster *clusterconfig.Cluster) error {
+	var shards []allocator.ShardID
 	for i, hosts := range cluster.Hosts {
 		shard := allocator.ShardID(i)
 		shouldOpen, err := s.shouldOpen(shard, hosts)
 		if err != nil {
 			return fmt.Errorf("look for a replica of shard %d: %w", shard, err)
 		}
-		if !shouldOpen {
-			continue
-		}
-		if _, err := s.openOne(shard, hosts); err != nil {
-			return err
+		if shouldOpen {
+			s.initMetrics(shard, hosts)
+			shards = append(shards, shard)
 		}
 	}
-	if err := s.bootstrap(cluster, clusterConfig); err != nil {
-		return err
+	replicas := make([]*replica, len(shards))
+	errs := make([]error, len(shards))
+	var opening sync.WaitGroup
+	for i, shard := range shards {
+		opening.Go(func() { replicas[i], errs[i] = openReplica(s.env, shard, s.metrics[shard]) })
 	}
-	for _, r := range s.opened {
-		if err := r.start(); err != nil {
-			return err
-		}
-	}
-	s.publish()
-	return nil
+	opening.Wait()
+	s.opened = slices.DeleteFunc(replicas, func(r *replica) bool { return r == nil })
+	return cmp.Or(errs...)
 }
 
 // shouldOpen reports whether the node must open a replica of a shard at startup. That is the case if the replica is
@@ -94,17 +110,12 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 	return false, s.env.groupConfig.WAL.RunAndCatchFailure(log.ResetForRebuild)
 }
 
-// openOne opens the replica of a shard and adds it to s.opened.
-func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica, error) {
+// initMetrics creates the metrics of a shard, unless they exist.
+func (s *replicaSet) initMetrics(shard allocator.ShardID, hosts []string) {
 	s.env.groupConfig.Metrics.InitAlarmCounters(shard, hosts, s.env.cfg.NodeID)
 	if s.metrics[shard] == nil {
 		s.metrics[shard] = raftfsm.NewMetrics(s.env.cfg.Metrics, shard)
 	}
-	r, err := openReplica(s.env, shard, s.metrics[shard])
-	if err == nil {
-		s.opened = append(s.opened, r)
-	}
-	return r, err
 }
 
 // bootstrap writes the first log entry of each replica of a new cluster, and then records that the node is
@@ -114,20 +125,21 @@ func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, clusterConfig *cl
 	if clusterConfig.RaftGroupsBootstrapped() {
 		return nil
 	}
-	for _, r := range s.opened {
-		if err := r.group.Bootstrap(cluster.ServerIDs(r.shard)); err != nil {
-			return err
-		}
+	bootstrap := func(r *replica) error { return r.group.Bootstrap(cluster.ServerIDs(r.shard)) }
+	if err := forEachConcurrently(s.opened, bootstrap); err != nil {
+		return err
 	}
 	return clusterConfig.MarkRaftGroupsBootstrapped()
 }
 
 // add starts an empty replica that has been assigned to this node. The shard's leader then sends it the data.
 func (s *replicaSet) add(shard allocator.ShardID, hosts []string) error {
-	r, err := s.openOne(shard, hosts)
+	s.initMetrics(shard, hosts)
+	r, err := openReplica(s.env, shard, s.metrics[shard])
 	if err != nil {
 		return err
 	}
+	s.opened = append(s.opened, r)
 	if err := r.start(); err != nil {
 		return err
 	}
@@ -284,7 +296,8 @@ func (s *replicaSet) notifyLeaderReady(shard allocator.ShardID, term uint64) {
 	}
 }
 
-// forEachConcurrently calls f for all replicas in parallel, and joins their errors.
+// forEachConcurrently calls f for all replicas in parallel, and joins their errors. It reports an error that several
+// replicas share, such as a failed write, only once.
 func forEachConcurrently(all []*replica, f func(*replica) error) error {
 	errs := make([]error, len(all))
 	var running sync.WaitGroup
@@ -292,7 +305,7 @@ func forEachConcurrently(all []*replica, f func(*replica) error) error {
 		running.Go(func() { errs[i] = f(r) })
 	}
 	running.Wait()
-	return errors.Join(errs...)
+	return errors.Join(slices.CompactFunc(errs, errors.Is)...)
 }
 
 // drainAndTransferLeadership finishes the proposals in flight and transfers leadership of all shards. Work that is

@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 
+	"github.com/shirou/gopsutil/v4/disk"
+
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/shard/cluster/clusterconfig"
@@ -181,6 +183,15 @@ func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
 		DisconnectedSince:    n.publishedPeers.Load().disconnectedSince(),
 		Fault:                clusterconfig.LoadFault(n.cfg.DataDir),
 		PeerFaults:           n.peerFaults.all(),
+		FsyncLatency:         shardrpc.Nanos(n.disks.latency()),
+		SlowDisk:             n.disks.isSlow(n.cfg.NodeID),
+		MemoryBytes:          processMemoryBytes(),
+		StartedAt:            n.startedAt,
+		RoundTrips:           n.roundTrips.shortest(),
+	}
+	if space, err := disk.Usage(n.cfg.DataDir); err == nil {
+		s.DiskFreeBytes = space.Free
+		s.DiskTotalBytes = space.Total
 	}
 	if c := n.Cluster(); c != nil {
 		s.ConfigRevision = c.Revision

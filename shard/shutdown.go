@@ -33,6 +33,7 @@ func (n *Node) Fatal() <-chan error { return n.shutdown.fatalErr }
 // goroutines, because they may be blocked by the caller.
 func (n *Node) fatal(err error) {
 	n.shutdown.fatalOnce.Do(func() {
+		err = explainFullDisk(err)
 		n.shutdown.failed.Store(true)
 		if n.shutdown.closing.Load() {
 			n.log.Error("error during shutdown: " + err.Error())

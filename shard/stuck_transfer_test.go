@@ -104,14 +104,13 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 			t.Fatal("the transfer to a node with a hung disk succeeded, want an error")
 		}
 	}
-	c.net.Isolate(string(third.ID()), true)
+	must(t, r.group.RequestTakeover(t.Context(), string(third.replica(0).server())))
 	eventually(t, "the leader loses its term", func() bool { return !r.group.IsLeader() })
 	synctest.Wait() // Let the goroutines of the term exit.
 	release()
 	eventually(t, "the target has answered", func() bool {
 		return hasSKU(target, 0, "before") && target.replica(0).group.Raft.LastIndex() >= r.group.Raft.LastIndex()
 	})
-	c.net.Isolate(string(third.ID()), false)
 
 	eventually(t, "the original leader leads again", func() bool {
 		for _, n := range c.nodes {

@@ -6,6 +6,7 @@
 //     entries are committed, applied or durable.
 //   - rebuild.go and peer_acks.go stop a replica from voting after it has lost acknowledged entries.
 //   - coldstart.go avoids reusing terms after a long time without a leader.
+//   - election.go lets elections succeed on slow disks.
 //   - commitnotice.go informs followers of the last commit without delay.
 //   - watchdog.go and followers.go detect a stuck leader and stuck followers.
 package raftgroup
@@ -42,6 +43,9 @@ type Group struct {
 	leader            leaderTracker
 	hadStateOnDisk    bool        // Open found Raft state on disk.
 	positionAtStartup ackPosition // The term and last index that Open found.
+
+	membershipMu   sync.Mutex // Guards pendingChanges.
+	pendingChanges int        // The calls of ChangeMembership whose outcome Raft has not reported yet.
 }
 
 // Open opens the stored Raft state of a shard on this node. If the state is corrupt, it fails without modifying
@@ -128,9 +132,10 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
+	votes := voteWriter{Votes: g.logStore.Votes(), logTracker: g.logTracker, elections: &filter.elections}
 	return g.cfg.WAL.RunAndCatchFailure(func() (err error) {
 		g.Raft, err = raft.NewRaft(
-			g.raftConfig(notifications), failStopFSM{fsm, g}, g.logStore, g.logStore.Votes(), g.snapshots, g.transport)
+			g.raftConfig(notifications), failStopFSM{fsm, g}, g.logStore, votes, g.snapshots, g.transport)
 		if err == nil {
 			g.logTracker.raft.Store(g.Raft)
 			g.barriers = newBarrierBatcher(g.Raft)

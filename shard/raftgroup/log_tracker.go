@@ -30,8 +30,8 @@ func newLogTracker(self raft.ServerID, log *wal.Log, s *snapshots.Store, fatal f
 
 // positionOnDisk returns the stored current term, and the last index in the log or the latest snapshot.
 func (t *logTracker) positionOnDisk() ackPosition {
-	term, _ := t.logStore.Votes().GetUint64([]byte("CurrentTerm")) // An error means that no term is stored.
-	last, _ := t.logStore.LastIndex()                              // LastIndex cannot fail.
+	term, _ := t.logStore.Votes().GetUint64([]byte(wal.KeyCurrentTerm)) // An error means that no term is stored.
+	last, _ := t.logStore.LastIndex()                                   // LastIndex cannot fail.
 	return ackPosition{term, max(last, t.snapshots.LastEntry().Index)}
 }
 
@@ -76,6 +76,28 @@ func (t *logTracker) containsEntry(index, term uint64) bool {
 	return t.logStore.GetLog(index, &l) == nil && l.Term == term
 }
 
+// extendEntries appends the log entries that follow the given ones, up to maxExtendedEntries and maxExtendedBytes.
+func (t *logTracker) extendEntries(entries []*raft.Log) []*raft.Log {
+	r := t.raft.Load()
+	if r == nil {
+		return entries
+	}
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.Data)
+	}
+	last := min(r.LastIndex(), entries[0].Index+maxExtendedEntries-1)
+	for index := entries[len(entries)-1].Index + 1; index <= last && bytes < maxExtendedBytes; index++ {
+		next := new(raft.Log)
+		if t.logStore.GetLog(index, next) != nil {
+			break
+		}
+		entries = append(entries, next)
+		bytes += len(next.Data)
+	}
+	return entries
+}
+
 // hasCaughtUp reports whether the replica has committed all entries up to commit, which is the commit index of the
 // leader of term. The entry at commit must itself be from that term.
 func (t *logTracker) hasCaughtUp(term, commit uint64) bool {
@@ -92,6 +114,9 @@ func (t *logTracker) hasCaughtUp(term, commit uint64) bool {
 
 // waitSynced waits until all log entries are on disk.
 func (t *logTracker) waitSynced() error { return t.logStore.Sync() }
+
+// waitVoteSynced waits until the term and the vote are on disk.
+func (t *logTracker) waitVoteSynced() { t.logStore.Votes().Sync() }
 
 // snapshotAndCommitIndexes returns the last index of the latest snapshot, and the highest index that is known to be
 // committed. The write-ahead log uses them to detect a deletion of committed entries.

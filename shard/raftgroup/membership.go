@@ -40,14 +40,30 @@ func (g *Group) PeerAcks() map[string]shardrpc.AckedPosition {
 // this replica was the leader at some time during the call.
 func (g *Group) Barrier(ctx context.Context) error { return g.barriers.wait(ctx) }
 
-// Servers returns the members of the group, and the log index that Raft reports for that configuration.
-// In hashicorp/raft v1.8.0, GetConfiguration does not fill in the index, so it is always 0.
-func (g *Group) Servers() (all []placement.Server, index uint64) {
-	future := g.Raft.GetConfiguration()
-	for _, s := range future.Configuration().Servers {
+// Servers returns the members of the group according to the latest configuration, which may not be committed.
+func (g *Group) Servers() (all []placement.Server) {
+	for _, s := range g.Raft.GetConfiguration().Configuration().Servers {
 		all = append(all, placement.Server{Name: string(s.ID), Voter: s.Suffrage == raft.Voter})
 	}
-	return all, future.Index()
+	return all
+}
+
+// CommittedServers is like Servers, but returns nil while a membership change is in progress. The result is meaningful
+// only on a leader that has committed an entry in its term. Raft itself cannot tell whether a configuration is
+// committed, because GetConfiguration always reports the index 0.
+func (g *Group) CommittedServers() []placement.Server {
+	g.membershipMu.Lock()
+	defer g.membershipMu.Unlock()
+	if g.pendingChanges > 0 {
+		return nil
+	}
+	return g.Servers()
+}
+
+func (g *Group) addPendingChanges(delta int) {
+	g.membershipMu.Lock()
+	defer g.membershipMu.Unlock()
+	g.pendingChanges += delta
 }
 
 // FollowerLags returns how many entries of the leader's log each follower has not acknowledged. It omits followers
@@ -74,18 +90,21 @@ func (g *Group) IsServerCaughtUp(server string) bool {
 	return time.Since(respondedAt) < responsiveWindow && matched+maxCaughtUpLag >= g.Raft.LastIndex()
 }
 
-// ChangeMembership adds, promotes or removes a server. Unless index is 0, it fails if the current Raft configuration
-// is not the one at that log index. It stops waiting when ctx ends.
-func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, server string, index uint64) error {
+// ChangeMembership adds, promotes or removes a server, and waits until the change is committed. It stops waiting when
+// ctx ends.
+func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, server string) error {
+	const anyConfiguration = 0
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
-	return awaitFuture(ctx, func() raft.Future {
+	return await(ctx, func() error {
+		g.addPendingChanges(1)
+		defer g.addPendingChanges(-1)
 		switch action {
 		case placement.AddNonvoter:
-			return g.Raft.AddNonvoter(id, address, index, raftEnqueueTimeout)
+			return g.Raft.AddNonvoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
 		case placement.Promote:
-			return g.Raft.AddVoter(id, address, index, raftEnqueueTimeout)
+			return g.Raft.AddVoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
 		default:
-			return g.Raft.RemoveServer(id, index, raftEnqueueTimeout)
+			return g.Raft.RemoveServer(id, anyConfiguration, raftEnqueueTimeout).Error()
 		}
 	})
 }
@@ -94,8 +113,7 @@ func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, s
 // nothing if this replica is not the leader or is the only voter. It stops waiting when ctx ends.
 func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	voters := 0
-	servers, _ := g.Servers()
-	for _, s := range servers {
+	for _, s := range g.Servers() {
 		if s.Voter {
 			voters++
 		}
@@ -104,21 +122,31 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 		return nil
 	}
 	if to == "" {
-		return awaitFuture(ctx, func() raft.Future { return g.Raft.LeadershipTransfer() })
+		return await(ctx, func() error { return g.Raft.LeadershipTransfer().Error() })
 	}
-	return awaitFuture(ctx, func() raft.Future {
-		return g.Raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to))
+	return await(ctx, func() error {
+		return g.Raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to)).Error()
 	})
 }
 
-// awaitFuture starts a Raft operation with begin, and waits for its result until ctx ends.
-func awaitFuture(ctx context.Context, begin func() raft.Future) error {
+// RequestTakeover makes another voter start an election at once, in which the other replicas may vote although they
+// have a leader. Unlike TransferLeadership, it does not wait for the leader's disk, so the entries in flight may be
+// lost. It does not wait for the election either, and stops waiting for the voter when ctx ends.
+func (g *Group) RequestTakeover(ctx context.Context, server string) error {
+	id, address := raft.ServerID(server), raft.ServerAddress(server)
+	return await(ctx, func() error {
+		return g.transport.TimeoutNow(id, address, new(raft.TimeoutNowRequest), new(raft.TimeoutNowResponse))
+	})
+}
+
+// await runs a Raft operation, and waits for its result until ctx ends.
+func await(ctx context.Context, operation func() error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	result := make(chan error, 1)
-	// The future completes on a timeout, at the end of the term, or when Raft shuts down.
-	go func() { result <- begin().Error() }()
+	// The operation completes on a timeout, at the end of the term, or when Raft shuts down.
+	go func() { result <- operation() }()
 	select {
 	case err := <-result:
 		return err

@@ -20,7 +20,7 @@ import (
 //   - A follower installs every snapshot that it receives, even if it has newer entries. See isRedundantSnapshot.
 //   - A replica that is being rebuilt would vote like any other. See rebuild.go.
 //   - A leader may have entries that are not on its disk yet. After losing leadership, it must not acknowledge them
-//     to the next leader before they are durable. See WaitSynced.
+//     to the next leader before they are durable. See BeforeResponse.
 //   - An entry of an unknown type or an invalid configuration causes a panic. See checkEntries.
 //
 // The workarounds are on the receiving side, so they do not depend on the sender's version.
@@ -29,6 +29,7 @@ type rpcFilter struct {
 	votes     *voteFilter
 	state     logState
 	coldStart coldStart
+	elections elections
 	peerAcks  peerAcks
 	log       *slog.Logger
 
@@ -52,9 +53,11 @@ type logState interface {
 	failIfEntryConflicts(index, term uint64) bool
 	failIfTermsDiverge(raftfsm.LogTerms) bool
 	waitSynced() error
+	waitVoteSynced()
+	extendEntries([]*raft.Log) []*raft.Log
 }
 
-// Check implements raftnet.RPCFilter. It reports whether to pass rpc on to Raft, and may modify the request. If it
+// Admit implements raftnet.RPCFilter. It reports whether to pass rpc on to Raft, and may modify the request. If it
 // returns false, the filter responds to the request itself.
 func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 	if f.votes.intercept(rpc) {
@@ -72,10 +75,15 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 			return false
 		}
 		f.coldStart.recordLeaderContact()
+		if req.Term >= f.state.currentTerm() {
+			f.elections.endSupport()
+		}
 		f.peerAcks.record(raft.ServerID(req.ID), ackPosition{req.Term, req.LeaderCommitIndex})
 		f.observeCommit(req.LeaderCommitIndex)
 		limitCommitIndex(req)
 		f.stripAppliedEntries(req)
+	case *raft.RequestVoteRequest:
+		f.elections.requestedTerm.Store(req.Term)
 	case *raft.InstallSnapshotRequest:
 		if req.Term >= f.state.currentTerm() && f.state.failIfEntryConflicts(req.LastLogIndex, req.LastLogTerm) {
 			rpc.Respond(nil, errDivergedLog)
@@ -107,10 +115,27 @@ func (f *rpcFilter) observeCommit(committed uint64) {
 	}
 }
 
-// WaitSynced implements raftnet.RPCFilter. It waits until the local log is durable, so that a response never
-// acknowledges entries that are not on disk. It is called after Raft has produced the response, because a leader
+// BeforeResponse implements raftnet.RPCFilter. It waits until the local log and term are durable, so that a response
+// never acknowledges anything that is not on disk. It is called after Raft has produced the response, because a leader
 // may append entries right up to the request that ends its term.
-func (f *rpcFilter) WaitSynced() error { return f.state.waitSynced() }
+func (f *rpcFilter) BeforeResponse(response any) error {
+	switch resp := response.(type) {
+	case *raft.RequestVoteResponse:
+		f.elections.requestedTerm.Store(0)
+		f.state.waitVoteSynced() // See voteWriter.
+		if resp.Granted {
+			f.elections.recordSupport()
+		}
+	case *raft.RequestPreVoteResponse:
+		if resp.Granted {
+			f.elections.recordSupport()
+		}
+	}
+	return f.state.waitSynced()
+}
+
+// CurrentTerm implements raftnet.RPCFilter.
+func (f *rpcFilter) CurrentTerm() uint64 { return f.state.currentTerm() }
 
 // checkEntries returns an error for entries that a correct leader never sends. Raft would panic on them.
 func checkEntries(entries []*raft.Log) error {

@@ -21,10 +21,12 @@ type fakeLogState struct {
 	contained            uint64 // The only index for which containsEntry returns true.
 }
 
-func (p fakeLogState) currentTerm() uint64  { return p.term }
-func (p fakeLogState) appliedIndex() uint64 { return p.applied }
-func (p fakeLogState) firstIndex() uint64   { return p.first }
-func (p fakeLogState) waitSynced() error    { return nil }
+func (p fakeLogState) currentTerm() uint64                           { return p.term }
+func (p fakeLogState) appliedIndex() uint64                          { return p.applied }
+func (p fakeLogState) firstIndex() uint64                            { return p.first }
+func (p fakeLogState) waitSynced() error                             { return nil }
+func (p fakeLogState) waitVoteSynced()                               {}
+func (p fakeLogState) extendEntries(entries []*raft.Log) []*raft.Log { return entries }
 func (p fakeLogState) containsEntry(index, _ uint64) bool {
 	return p.contained > 0 && index == p.contained
 }

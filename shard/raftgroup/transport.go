@@ -13,6 +13,18 @@ import (
 	"stockade/shard/transport/raftnet"
 )
 
+// A follower fsyncs once for each request, so a follower with a slow disk keeps up only with large requests. Raft limits
+// a request only by the number of its entries, and an entry has up to 1 MiB. The transport therefore adds entries to a
+// full request while they are small.
+const (
+	// MaxAppendEntries is the value for raft.Config.MaxAppendEntries. That many of the largest entries must arrive in time
+	// on a slow link.
+	MaxAppendEntries = 16
+	// maxExtendedEntries and maxExtendedBytes limit a request to which entries are added.
+	maxExtendedEntries = 4096
+	maxExtendedBytes   = 4 << 20
+)
+
 // transport wraps the Raft transport of one group. It records the acknowledgments of followers, passes incoming
 // RPCs through an rpcFilter, and requests no votes while the replica is being rebuilt.
 type transport struct {
@@ -45,10 +57,13 @@ func (t *transport) sendNotice(id raft.ServerID, notice *raft.AppendEntriesReque
 	_ = t.AppendEntries(id, raft.ServerAddress(id), notice, new(raft.AppendEntriesResponse))
 }
 
-// AppendEntries implements raft.Transport.
+// AppendEntries implements raft.Transport. It may add entries to req, from which Raft then takes the follower's progress.
 func (t *transport) AppendEntries(
 	id raft.ServerID, a raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	if len(req.Entries) >= MaxAppendEntries {
+		req.Entries = t.filter.state.extendEntries(req.Entries)
+	}
 	if err := t.checkTerm(req.Term); err != nil {
 		return err
 	}
@@ -122,12 +137,16 @@ func (t *transport) RequestVote(
 	return t.Transport.RequestVote(id, a, req, resp)
 }
 
-// RequestPreVote implements raft.WithPreVote. Like RequestVote, it fails while votes are withheld.
+// RequestPreVote implements raft.WithPreVote. Like RequestVote, it fails while votes are withheld. It also fails
+// while the replica supports another candidate.
 func (t *transport) RequestPreVote(
 	id raft.ServerID, a raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	if t.filter.votes.isWithheld() {
 		return errVotesWithheld
+	}
+	if t.filter.elections.isSupportingCandidate() {
+		return errSupportingCandidate
 	}
 	return t.Transport.RequestPreVote(id, a, req, resp)
 }

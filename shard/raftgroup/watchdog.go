@@ -73,7 +73,7 @@ func (g *Group) checkFollowers(now time.Time, stuck map[raft.ServerID]*stuckFoll
 // this, so the method inspects the error of a membership change that always fails because of its invalid index.
 func (g *Group) isTransferringLeadership(ctx context.Context) bool {
 	const invalidIndex = 1<<64 - 1
-	err := awaitFuture(ctx, func() raft.Future { return g.Raft.DemoteVoter(g.cfg.Self, invalidIndex, raftEnqueueTimeout) })
+	err := await(ctx, func() error { return g.Raft.DemoteVoter(g.cfg.Self, invalidIndex, raftEnqueueTimeout).Error() })
 	return errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 

@@ -13,7 +13,6 @@ import (
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
-	"stockade/shard/storage/simdisk"
 )
 
 const (
@@ -87,14 +86,6 @@ func (c *cluster) randomDriftPPM() int64 {
 	return c.rand.Int64N(2*maxDriftPPM+1) - maxDriftPPM
 }
 
-func (c *cluster) newDisk() *simdisk.Disk {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return simdisk.New(c.rand.Uint64(), func() time.Duration {
-		return 100*time.Microsecond + c.randomDuration(func() time.Duration { return c.maxSyncDelay })
-	})
-}
-
 // setMaxDelays sets the longest duration of a network hop and of an fsync.
 func (c *cluster) setMaxDelays(delay, sync time.Duration) {
 	c.mu.Lock()
@@ -121,6 +112,7 @@ func (c *cluster) openAll() error {
 // close stops all nodes, and waits until the network is idle.
 func (c *cluster) close() {
 	c.net.Links().UnblockAll()
+	setSyncTime(0, c.hosts...)
 	for _, h := range c.hosts {
 		h.disk.StallSyncs(false)
 		h.stop(c.t)

@@ -38,6 +38,7 @@ var allFaults = []fault{
 	{"processes are killed", killRandomNodes},
 	{"hosts lose power", losePower},
 	{"a node is stopped", stopRandomNode},
+	{"disks are slow", slowDisks},
 	{"a disk stalls", stallDisk},
 	{"fsyncs fail", failSyncs},
 	{"a disk is full", fillDisk},
@@ -137,6 +138,18 @@ func stopRandomNode(sim *simulation, rng *rand.Rand) (func() error, error) {
 	sim.logf("%s is stopped", h.name)
 	h.stop(sim.t)
 	return noHeal, nil
+}
+
+// slowDisks slows down the disks of one or more hosts, for long enough that leadership can move.
+func slowDisks(sim *simulation, rng *rand.Rand) (func() error, error) {
+	hosts := sim.randomHosts(rng)
+	for _, h := range hosts {
+		duration := time.Duration(50+rng.Int64N(700)) * time.Millisecond
+		sim.logf("fsyncs of %s take %v", h.name, duration)
+		setSyncTime(duration, h)
+	}
+	<-time.After(time.Duration(rng.Int64N(int64(6 * time.Second))))
+	return func() error { setSyncTime(0, hosts...); return nil }, nil
 }
 
 func stallDisk(sim *simulation, rng *rand.Rand) (func() error, error) {

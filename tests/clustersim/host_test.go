@@ -37,6 +37,7 @@ type host struct {
 	name         string
 	clock        *hostClock
 	newestFormat format.Version // the newest format that the host's version supports
+	slowSync     atomic.Int64   // the duration of each fsync while the disk is slow, and otherwise 0
 
 	mu            sync.Mutex // guards the following fields
 	dirGeneration int        // number of the current data directory
@@ -52,8 +53,28 @@ type host struct {
 
 func newHost(c *cluster, number int) *host {
 	h := &host{cluster: c, name: fmt.Sprintf("n%d", number+1), clock: newHostClock(c.randomDriftPPM()), newestFormat: format.Newest}
-	h.disk = c.newDisk()
+	h.disk = h.newDisk()
 	return h
+}
+
+// newDisk returns a disk without unsynced data.
+func (h *host) newDisk() *simdisk.Disk {
+	c := h.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return simdisk.New(c.rand.Uint64(), func() time.Duration {
+		if slow := time.Duration(h.slowSync.Load()); slow > 0 {
+			return slow
+		}
+		return 100*time.Microsecond + c.randomDuration(func() time.Duration { return c.maxSyncDelay })
+	})
+}
+
+// setSyncTime makes each fsync on the given hosts take the given duration. 0 restores the usual speed.
+func setSyncTime(duration time.Duration, hosts ...*host) {
+	for _, h := range hosts {
+		h.slowSync.Store(int64(duration))
+	}
 }
 
 // dir returns the current data directory of the node.
@@ -217,7 +238,7 @@ func (h *host) losePower(leftover simdisk.CrashMode) error {
 	}
 	lost, err := h.disk.ApplyPowerFailure(oldDir, h.dir(), leftover)
 	h.cluster.lostSectors.Add(int64(lost))
-	h.disk = h.cluster.newDisk()
+	h.disk = h.newDisk()
 	return err
 }
 

@@ -58,7 +58,7 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 	if err := h.kill(); err != nil {
 		sim.t.Error(err)
 	}
-	h.dirGeneration, h.disk = h.dirGeneration+1, sim.newDisk()
+	h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
 	sim.changeMember(clusterconfig.Replace, h)
 	sim.restartStoppedNodes()
 	type group struct{ servers, voters int }

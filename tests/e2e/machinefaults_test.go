@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -29,13 +30,17 @@ const (
 	machineFaultBuyers = 16
 	// maxQuorumLoss is the longest time without a quorum. Clients give up after two minutes.
 	maxQuorumLoss = 45 * time.Second
+	// slowLeaderTimeout is how soon a node with a slow disk must give up leadership. The disk then stays slow for
+	// slowDiskDuration.
+	slowLeaderTimeout = 10 * time.Second
+	slowDiskDuration  = 20 * time.Second
 
 	// chaosOnlyEnv sets a regular expression that selects faults by name.
 	chaosOnlyEnv = "CHAOS_ONLY"
 )
 
 // TestMachineFaults runs a campaign against three simulated machines and a router for CHAOS_MINUTES. It injects the
-// faults of TestChaos, cut links, full disks, disks that were replaced by old copies and low memory, and it
+// faults of TestChaos, cut links, full and slow disks, disks that were replaced by old copies and low memory, and it
 // performs operator tasks. Backups run throughout. It checks that:
 //   - the responses match the final state, as in TestChaos
 //   - each alert that Prometheus fires has a matching fault, and each fault triggers its alerts
@@ -194,6 +199,7 @@ func (l *machineFaultRun) selectedFaults() []machineFault {
 		{"a link is cut", l.cutOneLink},
 		{"a machine is silent", l.dropAllPackets},
 		{"a disk is full", l.exhaustDisk},
+		{"a leader's disk is slow", l.slowDownLeader},
 		{"memory is full", l.exhaustMemory},
 		{"SIGHUP, and all are restarted", l.rollingRestart},
 		{"a node is replaced", l.replaceNode},
@@ -310,7 +316,7 @@ func (l *machineFaultRun) exhaustDisk() {
 		l.fillDisk(a, "0")
 		select {
 		case <-a.exited:
-			l.expectLogLine(a, "no space left on device")
+			l.expectLogLine(a, "the disk is full")
 		case <-time.After(3 * time.Minute):
 			l.recordProblem("%s kept running with a full disk, want it to exit", a.id)
 		}
@@ -320,6 +326,57 @@ func (l *machineFaultRun) exhaustDisk() {
 		l.freeDisk(a)
 		startAll(l.t, []*process{a})
 	})
+}
+
+// slowDownLeader delays the fsyncs of the node that leads shard 0. The other nodes must take over all its shards in time,
+// keep them while the disk is slow, and return shard 0 afterward. The fault ends before an alert is due.
+func (l *machineFaultRun) slowDownLeader() {
+	leaders := l.readLeaders()
+	i := slices.IndexFunc(l.nodes, func(p *process) bool { return len(leaders) > 0 && p.id == leaders[0] })
+	if i < 0 {
+		l.recordProblem("the leaders are %q, want one for shard 0", leaders)
+		return
+	}
+	slow := l.nodes[i]
+	delay := []time.Duration{150 * time.Millisecond, 1500 * time.Millisecond, 5 * time.Second}[l.rand.IntN(3)]
+	checkOthersLead := func() error {
+		if leaders := l.readLeaders(); slices.Contains(leaders, slow.id) || slices.Contains(leaders, "") {
+			return fmt.Errorf("the leaders are %q, want other nodes than %s, whose fsyncs take %v", leaders, slow.id, delay)
+		}
+		return nil
+	}
+	began := time.Now()
+	restore := l.delayFsyncs(slow, delay)
+	err := await.Poll(slowLeaderTimeout, checkOthersLead)
+	if err == nil {
+		l.t.Logf("%s gave up its shards after %v of fsyncs of %v", slow.id, time.Since(began).Round(time.Second), delay)
+		<-time.After(slowDiskDuration)
+		err = checkOthersLead()
+	}
+	restore()
+	if err == nil {
+		err = await.Poll(time.Minute, func() error {
+			if leaders := l.readLeaders(); len(leaders) == 0 || leaders[0] != slow.id {
+				return fmt.Errorf("the leaders are %q, want %s to lead shard 0 again", leaders, slow.id)
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		l.recordProblem("%v", err)
+	}
+}
+
+// readLeaders returns the ID of each shard's leader. It is empty for a shard without one.
+func (l *machineFaultRun) readLeaders() (leaders []string) {
+	var status struct{ Shards []struct{ Leader string } }
+	if err := json.Unmarshal([]byte(l.runAdminCommand("cluster", "status", "--json")), &status); err != nil {
+		l.recordProblem("the cluster status cannot be decoded: %v", err)
+	}
+	for _, s := range status.Shards {
+		leaders = append(leaders, s.Leader)
+	}
+	return leaders
 }
 
 var memoryUsedMetric = regexp.MustCompile(`(?m)^stockade_memory_used_ratio(?:{.*})? (\S+)$`)

@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // machineDiskSize is the size of a machine's disk. The disk is in memory, because slow fsyncs on a busy host would
@@ -118,5 +121,20 @@ func (m *machines) freeDisk(p *process) {
 	m.t.Helper()
 	if err := os.Remove(filepath.Join(p.dataDir(), "ballast")); err != nil {
 		m.t.Error(err)
+	}
+}
+
+// delayFsyncs makes each fsync of a running process take longer, until restore is called.
+func (m *machines) delayFsyncs(p *process, delay time.Duration) (restore func()) {
+	m.t.Helper()
+	inject := fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", delay.Microseconds())
+	tracer := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject,
+		"-p", strconv.Itoa(p.cmd.Process.Pid))
+	if err := tracer.Start(); err != nil {
+		m.t.Fatal(err)
+	}
+	return func() {
+		_ = tracer.Process.Signal(os.Interrupt) // It detaches, and the process keeps running.
+		_ = tracer.Wait()                       // The signal is its exit status.
 	}
 }

@@ -54,7 +54,9 @@ func TestRareAlerts(t *testing.T) {
 			r.waitForAlert(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
 			r.waitForAlert(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
 		}},
-		{"round trips are long", func(t *testing.T) { r.waitForAlert(t, "StockadeSlowNetwork", fmt.Sprintf("instance=%q", r.nodes[0].Ops)) }},
+		{"round trips are long", func(t *testing.T) {
+			r.waitForAlert(t, "StockadeSlowNetwork", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
+		}},
 		{"a clock is wrong", r.checkClockSkewAlert},
 		{"a handler panics", r.checkPanicAlert},
 		{"a node is paused", r.checkFollowerBehindAlert},

@@ -1,6 +1,7 @@
 package clusterconfig
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -177,6 +178,30 @@ func (c *Cluster) PinnedLeader(shard int) shardrpc.NodeID {
 		return ""
 	}
 	return shardrpc.NodeID(c.Hosts[shard][0])
+}
+
+// differsOnlyInLeadership reports whether two revisions are the same, except for which nodes should lead the shards.
+func (c *Cluster) differsOnlyInLeadership(other *Cluster) bool {
+	return bytes.Equal(c.withoutLeadership().Encode(), other.withoutLeadership().Encode())
+}
+
+// withoutLeadership returns a copy of c without the fields that draining a node or choosing a leader can change.
+func (c *Cluster) withoutLeadership() *Cluster {
+	rest := *c
+	rest.Revision = 0
+	rest.RecentChangeRequestIDs = nil
+	rest.PinnedShards = nil
+	rest.Members = slices.Clone(c.Members)
+	for i, m := range rest.Members {
+		if m.State == Drained {
+			rest.Members[i].State = Serving
+		}
+	}
+	rest.Hosts = nil
+	for _, hosts := range c.Hosts {
+		rest.Hosts = append(rest.Hosts, slices.Sorted(slices.Values(hosts)))
+	}
+	return &rest
 }
 
 // LedgerConfig returns the configuration of a shard's ledger, which is the same on all replicas.

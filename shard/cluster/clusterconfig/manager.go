@@ -134,7 +134,7 @@ type Dialer interface {
 // Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
 // and FormOrJoin in this order, and then Adopt for each new revision.
 //
-// Cluster and the registered handlers are always safe for concurrent use. Adopt, RaftGroupsBootstrapped and
+// Cluster and the registered handlers are always safe for concurrent use. Adopt, Save, RaftGroupsBootstrapped and
 // MarkRaftGroupsBootstrapped are safe for concurrent use after FormOrJoin has returned.
 type Manager struct {
 	cfg              Config
@@ -144,10 +144,12 @@ type Manager struct {
 	formation        *clusterFormation
 	wasFormedAtStart bool // The cluster had formed before this start.
 
-	// clusterFileMu guards raftGroupsInitialized. It is also held from reading the current configuration until
-	// cluster.json is written and the change is published, so that one write cannot undo another.
+	adoptMu sync.Mutex // Held from reading the current configuration until the next one is published.
+
+	// clusterFileMu guards the following fields, and is held while cluster.json is written.
 	clusterFileMu         sync.Mutex
-	raftGroupsInitialized bool // See RaftGroupsBootstrapped.
+	saved                 *Cluster // The configuration in cluster.json.
+	raftGroupsInitialized bool     // See RaftGroupsBootstrapped.
 }
 
 // clusterJSON is the content of cluster.json.
@@ -168,6 +170,7 @@ func Open(cfg Config, d Dialer, log *slog.Logger) (*Manager, error) {
 	if err != nil {
 		return nil, errors.Join(err, dir.close())
 	}
+	m.saved = cluster
 	m.wasFormedAtStart = cluster != nil
 	m.formation = newClusterFormation(cfg, m.Self(), cluster)
 	return m, nil
@@ -300,6 +303,7 @@ func (m *Manager) FormOrJoin(ctx context.Context) (*Cluster, error) {
 	if err := m.dir.saveCluster(clusterJSON{*cluster, m.raftGroupsInitialized}); err != nil {
 		return nil, err
 	}
+	m.saved = cluster
 	m.log.Info("cluster membership confirmed",
 		"cluster", cluster.ID, "nodes", joinMemberNames(cluster.Members), "shards", cluster.Shards)
 	return cluster, m.saveClusterID(cluster)
@@ -324,9 +328,12 @@ func (m *Manager) Cluster() *Cluster {
 // Adopt switches to the configuration c if it is a newer revision, and reports whether it did. It saves c to disk
 // before publishing it, so no data is written in a new format before the format is recorded. It returns ErrRemoved
 // if this node is not a member of c.
+//
+// A revision that only moves leadership is published without a write, so that draining a node does not wait for the
+// node's disk. Call Save later.
 func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
-	m.clusterFileMu.Lock()
-	defer m.clusterFileMu.Unlock()
+	m.adoptMu.Lock()
+	defer m.adoptMu.Unlock()
 	current := m.Cluster()
 	if c.ID != current.ID || c.Revision <= current.Revision {
 		return false, nil
@@ -334,14 +341,32 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 	if err := c.checkFormatSupported(m.cfg.NewestFormat); err != nil {
 		return false, err
 	}
-	if err := m.dir.saveCluster(clusterJSON{*c, m.raftGroupsInitialized}); err != nil {
-		return false, err
+	if !c.differsOnlyInLeadership(current) {
+		if err := m.saveIfNewer(c); err != nil {
+			return false, err
+		}
 	}
 	m.formation.setCluster(c)
 	if !c.hasMember(m.Self()) {
 		return true, c.removedOrReplacedError(m.cfg.NodeID)
 	}
 	return true, nil
+}
+
+// Save writes the current configuration to disk, unless it is already there.
+func (m *Manager) Save() error { return m.saveIfNewer(m.Cluster()) }
+
+func (m *Manager) saveIfNewer(c *Cluster) error {
+	m.clusterFileMu.Lock()
+	defer m.clusterFileMu.Unlock()
+	if c.Revision <= m.saved.Revision {
+		return nil
+	}
+	if err := m.dir.saveCluster(clusterJSON{*c, m.raftGroupsInitialized}); err != nil {
+		return err
+	}
+	m.saved = c
+	return nil
 }
 
 // WasFormedAtStart reports whether the data directory already contained a cluster configuration when it was opened.
@@ -359,12 +384,8 @@ func (m *Manager) RaftGroupsBootstrapped() bool {
 func (m *Manager) MarkRaftGroupsBootstrapped() error {
 	m.clusterFileMu.Lock()
 	defer m.clusterFileMu.Unlock()
-	cluster, err := m.formation.result()
-	if err != nil {
-		return err
-	}
 	m.raftGroupsInitialized = true
-	return m.dir.saveCluster(clusterJSON{*cluster, m.raftGroupsInitialized})
+	return m.dir.saveCluster(clusterJSON{*m.saved, m.raftGroupsInitialized})
 }
 
 // Self returns this node as a Member.

@@ -498,6 +498,7 @@ func TestAdoptWhileMarkingBootstrapped(t *testing.T) {
 			node.raftGroupsInitialized = false
 			next := *node.Cluster()
 			next.Revision++
+			next.ReturnWindowMS++
 			var adoptErr, markErr error
 			var writers sync.WaitGroup
 			writers.Go(func() { _, adoptErr = node.Adopt(&next) })
@@ -510,6 +511,41 @@ func TestAdoptWhileMarkingBootstrapped(t *testing.T) {
 			if saved.Revision != next.Revision || !saved.Bootstrapped {
 				t.Fatalf("the file has revision %d (bootstrapped: %v), want revision %d and bootstrapped",
 					saved.Revision, saved.Bootstrapped, next.Revision)
+			}
+		}
+	})
+}
+
+// TestAdoptDefersOnlyLeadershipChanges checks that a node does not wait for its disk before it follows a drain or a
+// handoff. Every other change must be on disk first.
+func TestAdoptDefersOnlyLeadershipChanges(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		node := newTestNetwork(t, "n1", "n2").formCluster("n1", "n2")[0]
+		isSaved := func() bool {
+			file, err := node.dir.id.readCluster(node.dir.path)
+			check(t, err)
+			return file.Revision == node.Cluster().Revision
+		}
+		for _, tt := range []struct {
+			change    Change
+			wantSaved bool
+		}{
+			{Change{Op: SetPreferredLeader, Node: "n2", IdempotencyKey: "k"}, false},
+			{Change{Op: Drain, Node: "n1"}, false},
+			{Change{Op: Undrain, Node: "n1"}, false},
+			{Change{Op: StopOrResumeSales, StopSales: true}, true},
+			{Change{Op: Replace, Node: "n2"}, true},
+		} {
+			next, err := node.Cluster().ApplyChange(tt.change)
+			check(t, err)
+			_, err = node.Adopt(next)
+			check(t, err)
+			if got := isSaved(); got != tt.wantSaved || node.Cluster() != next {
+				t.Errorf("after adopting %s, saved is %v, want %v and the new revision in use", tt.change.Op, got, tt.wantSaved)
+			}
+			check(t, node.Save())
+			if !isSaved() {
+				t.Errorf("after %s and Save, the file has an older revision, want the current one", tt.change.Op)
 			}
 		}
 	})

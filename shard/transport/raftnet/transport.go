@@ -91,6 +91,8 @@ func (n *Net) serve(r peernet.Request) error {
 	switch {
 	case t == nil:
 		r.From.Reject(r.CallID, errNoReplica)
+	case t.canAcknowledgeDirectly(command):
+		r.From.Respond(r.CallID, response{term: command.(*raft.AppendEntriesRequest).Term, flags: flagSuccessOrLeadershipTransfer})
 	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, callID: r.CallID}):
 		r.From.Reject(r.CallID, errQueueFull)
 	}
@@ -116,6 +118,8 @@ type Transport struct {
 	responses  chan raft.RPCResponse // receives Raft's response to currentRPC
 	ctx        context.Context       // canceled when the transport or the endpoint is closed
 	cancel     context.CancelFunc
+
+	pendingAppends atomic.Int32 // the requests with entries that are queued or being handled
 }
 
 // incomingRequest is a Raft request from another node that waits in a shard's queue.
@@ -124,6 +128,8 @@ type incomingRequest struct {
 	from     *peernet.Conn
 	callID   uint64
 	snapshot *incomingSnapshot // nil unless the request installs a snapshot
+
+	hasEntries bool // The request counts in Transport.pendingAppends.
 }
 
 // RPCFilter intercepts the requests of other nodes before Raft handles them, and can delay Raft's responses.
@@ -131,9 +137,11 @@ type RPCFilter interface {
 	// Admit is called for each request, after Raft has finished the previous one. If it returns false, Raft does
 	// not receive the request, and Admit must arrange for the response. Admit may replace the reader of a snapshot.
 	Admit(*raft.RPC) bool
-	// WaitSynced is called after a successful response to any request but a snapshot, and before that response is
+	// BeforeResponse is called after a successful response to any request but a snapshot, and before that response is
 	// sent. If it returns an error, the request is rejected with that error instead.
-	WaitSynced() error
+	BeforeResponse(response any) error
+	// CurrentTerm returns Raft's current term. It is called concurrently with the other methods, and must not block.
+	CurrentTerm() uint64
 }
 
 // NewTransport returns a new transport for a shard, which passes incoming requests to Raft through out. The filter may
@@ -153,13 +161,39 @@ func (t *Transport) Close() error {
 	return nil
 }
 
+// canAcknowledgeDirectly reports whether a request is a heartbeat of the current term that would wait behind entries.
+//
+// Raft handles no request while it writes entries. If heartbeats waited too, slow disks would make the leader step
+// down for lack of contact. Such a heartbeat can be acknowledged without Raft, because it would change nothing: it
+// carries no commit index, and the pending entries reset the election timer. The acknowledgment proves no log
+// position, and no read depends on it.
+func (t *Transport) canAcknowledgeDirectly(command any) bool {
+	req, ok := command.(*raft.AppendEntriesRequest)
+	if !ok || !(*appendEntriesMessage)(req).isHeartbeat() || t.filter == nil {
+		return false
+	}
+	return t.pendingAppends.Load() > 0 && req.Term == t.filter.CurrentTerm()
+}
+
 // tryEnqueue queues a request. It returns false if the queue is full.
 func (t *Transport) tryEnqueue(r incomingRequest) bool {
+	if req, ok := r.command.(*raft.AppendEntriesRequest); ok && len(req.Entries) > 0 {
+		r.hasEntries = true
+		t.pendingAppends.Add(1)
+	}
 	select {
 	case t.queue <- r:
 		return true
 	default:
+		t.finish(r)
 		return false
+	}
+}
+
+// finish records that a request is no longer pending.
+func (t *Transport) finish(r incomingRequest) {
+	if r.hasEntries {
+		t.pendingAppends.Add(-1)
 	}
 }
 
@@ -171,6 +205,7 @@ func (t *Transport) Run() {
 		select {
 		case r := <-t.queue:
 			t.handle(r)
+			t.finish(r)
 		case <-t.ctx.Done():
 		}
 	}
@@ -202,7 +237,7 @@ func (t *Transport) handle(r incomingRequest) {
 	select {
 	case a := <-t.responses:
 		if t.filter != nil && a.Error == nil {
-			a.Error = t.filter.WaitSynced()
+			a.Error = t.filter.BeforeResponse(a.Response)
 		}
 		t.respond(r, a)
 	case <-t.ctx.Done():
@@ -293,7 +328,7 @@ func (*Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAd
 // SetHeartbeatHandler implements raft.Transport by doing nothing. With a handler, Raft processes
 // heartbeats on the transport's goroutine. That can raise the term while the main loop acts as
 // leader, and make logs diverge (hashicorp/raft issue 695). Without one, heartbeats go through the
-// main loop like other requests.
+// main loop like other requests, or do not reach Raft at all (see canAcknowledgeDirectly).
 func (*Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntriesPipeline implements raft.Transport. Pipelining is not supported, for the reasons given at Transport.

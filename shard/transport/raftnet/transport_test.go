@@ -145,7 +145,7 @@ func TestClosedTransport(t *testing.T) {
 	})
 }
 
-// oddIndexFilter passes only the requests whose previous index is odd. Its fifth WaitSynced call fails.
+// oddIndexFilter passes only the requests whose previous index is odd. Its fifth BeforeResponse call fails.
 type oddIndexFilter struct {
 	t     *testing.T
 	busy  atomic.Bool // Raft has a request
@@ -164,7 +164,9 @@ func (g *oddIndexFilter) Admit(rpc *raft.RPC) bool {
 	return true
 }
 
-func (g *oddIndexFilter) WaitSynced() error {
+func (*oddIndexFilter) CurrentTerm() uint64 { return 1 }
+
+func (g *oddIndexFilter) BeforeResponse(any) error {
 	if g.syncs.Add(1) == 5 {
 		return errors.New("it is the last one")
 	}
@@ -172,7 +174,7 @@ func (g *oddIndexFilter) WaitSynced() error {
 }
 
 // A request is checked only after Raft has finished the previous one. Raft must not receive a request that the
-// filter rejects, and a failure of WaitSynced must replace Raft's response with an error.
+// filter rejects, and a failure of BeforeResponse must replace Raft's response with an error.
 func TestRPCFilter(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
@@ -203,6 +205,58 @@ func TestRPCFilter(t *testing.T) {
 			all.Wait()
 			if rejected.Load() != 6 {
 				t.Errorf("%d requests were rejected, want 6", rejected.Load())
+			}
+		})
+	})
+}
+
+// termFilter passes all requests, and reports a fixed term.
+type termFilter uint64
+
+func (termFilter) Admit(*raft.RPC) bool     { return true }
+func (termFilter) BeforeResponse(any) error { return nil }
+func (f termFilter) CurrentTerm() uint64    { return uint64(f) }
+
+// While Raft writes entries, only heartbeats of its current term are acknowledged without it.
+func TestHeartbeatsDoNotWaitForWrites(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
+			const term, writeTime = 5, 3 * time.Second
+			to := b.NewTransport(1, make(chan raft.RPC), termFilter(term))
+			b.done.Go(to.Run)
+			synctest.Wait()
+			from := a.startTransport(1)
+			send := func(req raft.AppendEntriesRequest) (acknowledged bool) {
+				var resp raft.AppendEntriesResponse
+				return from.AppendEntries(to.net.cfg.Self, "", &req, &resp) == nil && resp.Success
+			}
+			var running sync.WaitGroup
+			defer running.Wait()
+			running.Go(func() { // Raft, which acknowledges nothing here.
+				for range 4 {
+					rpc := <-to.Consumer()
+					if len(rpc.Command.(*raft.AppendEntriesRequest).Entries) > 0 {
+						time.Sleep(writeTime)
+					}
+					rpc.Respond(&raft.AppendEntriesResponse{}, nil)
+				}
+			})
+			running.Go(func() { send(raft.AppendEntriesRequest{Term: term, Entries: []*raft.Log{{Index: 1, Term: term}}}) })
+			<-time.After(time.Second)
+			if !send(raft.AppendEntriesRequest{Term: term}) {
+				t.Error("a heartbeat waited for the write, want it acknowledged at once")
+			}
+			var others sync.WaitGroup
+			for _, req := range []raft.AppendEntriesRequest{{Term: term - 1}, {Term: term, PrevLogEntry: 1}} {
+				others.Go(func() {
+					if send(req) {
+						t.Errorf("the request %+v bypassed Raft, want Raft to handle it", req)
+					}
+				})
+			}
+			others.Wait()
+			if send(raft.AppendEntriesRequest{Term: term}) {
+				t.Error("a heartbeat bypassed Raft after the write, want Raft to handle it")
 			}
 		})
 	})

@@ -1,0 +1,49 @@
+package shard
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"stockade/shard/shardrpc"
+)
+
+// roundTripSamples is the number of recent round-trip times that are kept for each peer.
+const roundTripSamples = 4
+
+// roundTrips records the recent round-trip times to the peers. The zero value is ready to use.
+type roundTrips struct {
+	mu     sync.Mutex
+	byPeer map[shardrpc.NodeID][]time.Duration // Oldest first.
+}
+
+func (r *roundTrips) record(peer shardrpc.NodeID, roundTrip time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPeer == nil {
+		r.byPeer = make(map[shardrpc.NodeID][]time.Duration)
+	}
+	samples := append(r.byPeer[peer], roundTrip)
+	r.byPeer[peer] = samples[max(0, len(samples)-roundTripSamples):]
+}
+
+func (r *roundTrips) delete(peer shardrpc.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.byPeer, peer)
+}
+
+// shortest returns the shortest recent round-trip time to each peer. Longer ones include waits for a connection or a
+// busy core, which say nothing about the network. A peer is omitted until it has been measured twice, because the
+// first request has to connect.
+func (r *roundTrips) shortest() map[shardrpc.NodeID]shardrpc.Nanos {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make(map[shardrpc.NodeID]shardrpc.Nanos, len(r.byPeer))
+	for peer, samples := range r.byPeer {
+		if len(samples) > 1 {
+			all[peer] = shardrpc.Nanos(slices.Min(samples))
+		}
+	}
+	return all
+}
