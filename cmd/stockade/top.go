@@ -44,7 +44,7 @@ terminal, the command prints the display once and exits.`,
 			return err
 		}
 		out := cmd.OutOrStdout()
-		t := &topView{out: out, isTerminal: isTerminal(out)}
+		t := &topView{out: unprotected(out), isTerminal: isTerminal(out)}
 		return t.run(cmd.Context(), client, *sku)
 	})
 }
@@ -106,7 +106,14 @@ func (t *topView) mergeRecentStats(m *api.Moment) {
 func (t *topView) show(m *api.Moment) {
 	t.mergeRecentStats(m)
 	var b strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintf(&b, format+t.escapeSequence("K")+"\n", args...) }
+	line := func(format string, args ...any) {
+		for i, arg := range args {
+			if text, isPlainText := arg.(string); isPlainText && t.isTerminal {
+				args[i] = escapeControls(text)
+			}
+		}
+		fmt.Fprintf(&b, format+t.escapeSequence("K")+"\n", args...)
+	}
 	line("%s%s %s", t.bold(m.Health.What), formatSinceSentence(m.Health.Since), m.Health.Do)
 	if m.Health.Command != "" && !m.Demo {
 		line("%s", strings.TrimSpace(formatRemedy(m.Health.Command, m.Health.Nodes, m.Health.Runbook)))
@@ -186,7 +193,7 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 		bar += t.escapeSequence(p.color) + strings.Repeat(p.fill, end-at) + t.escapeSequence("0m")
 		at = end
 	}
-	line("%s", bar)
+	line("%s", styledText(bar))
 	line("%s available of %s on hand   %s reserved   %s committed",
 		t.bold(formatThousands(s.Available)), formatThousands(s.OnHand),
 		formatThousands(s.Reserved), formatThousands(s.Committed))
@@ -221,7 +228,15 @@ func (t *topView) drawRateAndLatencyCharts(line func(string, ...any)) {
 	line("p99 latency         %s %s", formatSparkline(latencies), t.bold(latency))
 }
 
-func (t *topView) bold(s string) string { return t.escapeSequence("1m") + s + t.escapeSequence("0m") }
+// styledText is text with control sequences that are meant for the terminal.
+type styledText string
+
+func (t *topView) bold(s string) styledText {
+	if t.isTerminal {
+		s = escapeControls(s)
+	}
+	return styledText(t.escapeSequence("1m") + s + t.escapeSequence("0m"))
+}
 
 // escapeSequence returns an ANSI control sequence, or "" if the output is not a terminal.
 func (t *topView) escapeSequence(sequence string) string {
