@@ -81,7 +81,9 @@ type clusterCollector struct {
 	readCluster     func(context.Context) (api.Cluster, error)
 	self            string // The ID of the local node. It is empty for a standalone router.
 
-	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc, roundTripDesc *prometheus.Desc
+	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc *prometheus.Desc
+	// These metrics describe the local node.
+	roundTripDesc, fsyncLatencyDesc, slowDiskDesc *prometheus.Desc
 }
 
 func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, error)) *clusterCollector {
@@ -92,6 +94,8 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 		shardInactiveDesc:    prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
 		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully), `disk_full` (no space left; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 		roundTripDesc:        prometheus.NewDesc("stockade_majority_round_trip_seconds", "Network round trip within which this node reaches a majority of the nodes. 0 if the node is alone or too few nodes respond.", nil, nil),
+		fsyncLatencyDesc:     prometheus.NewDesc("stockade_fsync_latency_seconds", "Typical duration of this node's most recent fsyncs, including those of votes. It stays current on an idle node, and grows while a write hangs.", nil, nil),
+		slowDiskDesc:         prometheus.NewDesc("stockade_slow_disk", "1 if this node avoids leading shards because its disk is much slower than those of the other nodes, otherwise 0.", nil, nil),
 	}
 }
 
@@ -102,6 +106,8 @@ func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.shardInactiveDesc
 	ch <- c.nodeFaultDesc
 	ch <- c.roundTripDesc
+	ch <- c.fsyncLatencyDesc
+	ch <- c.slowDiskDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -127,6 +133,8 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 		flag(c.nodeFaultDesc, n.Fault != nil && !n.Fault.Data, n.ID, "invariant")
 		if n.ID == c.self {
 			ch <- prometheus.MustNewConstMetric(c.roundTripDesc, prometheus.GaugeValue, n.RoundTripMS/1000)
+			ch <- prometheus.MustNewConstMetric(c.fsyncLatencyDesc, prometheus.GaugeValue, n.FsyncMS/1000)
+			flag(c.slowDiskDesc, n.SlowDisk)
 		}
 	}
 	if len(cluster.Nodes) >= minFaultTolerantNodes {
