@@ -33,7 +33,8 @@ func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
 			return err
 		}
 		columns := strings.TrimPrefix(im.flagValueForParameter("columns")+","+option.Value, ",")
-		fmt.Fprintf(im.cmd.ErrOrStderr(), "To skip this question next time, pass %s.\n\n", formatParameterAsFlag("columns", columns))
+		flag := formatParameterAsFlag("columns", columns)
+		fmt.Fprintf(im.cmd.ErrOrStderr(), "To skip this question next time, pass %s.\n\n", flag)
 		if err := im.cmd.Flags().Set("columns", columns); err != nil {
 			return err
 		}

@@ -14,13 +14,14 @@ import (
 const maxCaptionWords = 3
 
 // otherUnitsWords matches the words for units that are not in stock, in the form that headingWords returns.
-var otherUnitsWords = regexp.MustCompile(`\b((back|re|pre)?order(s|ed)?|sold|incoming|inbound|transit|expected|forecast\w*|` +
-	`minimum|maximum|bestell\w+|verkauft\w*|zulauf|command\w+|vend[ui]\w*|pedid\w+|ordinat\w+|besteld)\b`)
+var otherUnitsWords = regexp.MustCompile(`\b((back|re|pre)?order(s|ed)?|sold|incoming|inbound|transit|` +
+	`expected|forecast\w*|minimum|maximum|bestell\w+|verkauft\w*|zulauf|command\w+|vend[ui]\w*|pedid\w+|ordinat\w+|besteld)\b`)
 
 // findCaptions sets the caption of each quantity column whose meaning the row above the headings changes.
 //
 // Short text that stands alone above a quantity column is a caption, unless it is a date or names stock or a location.
-// Text that is longer, or has other text before it, is a caption only if it names other units. Text that is both is not.
+// Text that is only short, or only stands alone, is a caption if it names other units. Any other text is a title or a
+// remark.
 func (t *table) findCaptions(above []string) {
 	skuColumn := t.columnFor("sku")
 	if skuColumn == nil {
@@ -58,8 +59,10 @@ func (t *table) describesStock(text string) bool {
 		field, _ := t.fieldForColumn(phrase, "")
 		return fieldKinds[field] == kindQuantity || field == "place"
 	}
-	words := filter(strings.Fields(headingWords(text)), func(word string) bool { return !slices.Contains(fillerWords, word) })
-	return len(words) == 0 || strings.ContainsAny(text, "0123456789") || namesStock(text) || slices.ContainsFunc(words, namesStock)
+	isEssential := func(word string) bool { return !slices.Contains(fillerWords, word) }
+	words := filter(strings.Fields(headingWords(text)), isEssential)
+	hasDigits := strings.ContainsAny(text, "0123456789")
+	return len(words) == 0 || hasDigits || namesStock(text) || slices.ContainsFunc(words, namesStock)
 }
 
 // holdBackCaptionedQuantities rejects all rows that take their quantity from a column with a caption, unless the caller
@@ -75,7 +78,8 @@ func (t *table) holdBackCaptionedQuantities() {
 			Result: "Import " + quoteCell(c.displayName()) + " as units in stock",
 		}
 		reason := "is headed " + quoteCell(c.caption) + ", so it may not contain units in stock"
-		part := &t.Reading.Parts[slices.IndexFunc(t.Reading.Parts, func(p api.ImportPart) bool { return p.Parameter == "columns" })]
+		isColumnsPart := func(p api.ImportPart) bool { return p.Parameter == "columns" }
+		part := &t.Reading.Parts[slices.IndexFunc(t.Reading.Parts, isColumnsPart)]
 		part.Asked = true
 		part.Reason = "the column " + quoteCell(c.displayName()) + " " + reason
 		part.Options = []api.ImportOption{option}

@@ -89,6 +89,7 @@ func (t *table) cleanCells(skuColumn *column) {
 			c.cells[i] = cleaned
 			if c == skuColumn {
 				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || cleaned != trimmed
+				t.Rows[i].skuIsExportedText = t.isStockadeFormat && (cleaned != trimmed || !hasTextMarkers)
 			}
 		}
 	}
@@ -110,7 +111,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		switch {
 		case c.Field == "sku":
 			r.SKU = norm.NFC.String(removeInvisible(cell))
-			problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsMarkedAsText))
+			if !r.skuIsExportedText || !scientificNumber.MatchString(cell) {
+				problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsMarkedAsText))
+			}
 		case c.isQuantity() && unlimitedQuantity.MatchString(cell) && !t.IsRestock:
 			problem = ""
 			r.markUntracked(c)

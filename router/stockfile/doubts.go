@@ -40,7 +40,8 @@ func (t *table) findDoubts() {
 		t.doubtDeductions(filter(watched, func(c *column) bool { return t.mayBeDeduction(c, rows) }), rows)
 	}
 	if t.columnFor("tracked") == nil && t.columnFor("untracked") == nil {
-		t.doubtTracking(filter(watched, func(c *column) bool { return !c.watched.exceedsFlags && c.mayMarkUntracked() }), rows)
+		flags := filter(watched, func(c *column) bool { return !c.watched.exceedsFlags && c.mayMarkUntracked() })
+		t.doubtTracking(flags, rows)
 	}
 }
 
@@ -144,7 +145,8 @@ func (t *table) doubtTracking(flags []*column, rows []int) {
 		return
 	}
 	options = slices.Insert(options, 0, t.ignoreOption(columns, ": "+t.skuAt(affected[0])+" is sold out"))
-	reason := "The rows that are marked in " + listColumns(columns) + " have no stock, so they could be items that never sell out."
+	reason := "The rows that are marked in " + listColumns(columns) +
+		" have no stock, so they could be items that never sell out."
 	t.addDoubt(api.ImportWarningPossiblyUntracked, columns[0], reason, options, affected)
 }
 
@@ -164,8 +166,10 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 func (t *table) addDoubt(code string, c *column, reason string, options []api.ImportOption, affected []int) {
 	advice := " The import does not use that information. To decide, " + t.formatColumnsAdvice(options) + "."
 	doubt := Doubt{
-		Question: api.ImportPart{Parameter: "columns", Value: options[0].Value, Reason: reason, Doubtful: true, Options: options},
-		Warning:  newWarning(code, c, reason+advice),
+		Question: api.ImportPart{
+			Parameter: "columns", Value: options[0].Value, Reason: reason, Doubtful: true, Options: options,
+		},
+		Warning: newWarning(code, c, reason+advice),
 	}
 	t.Doubts = append(t.Doubts, doubt)
 	for _, i := range affected {

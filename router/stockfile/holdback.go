@@ -16,7 +16,7 @@ const struckLabel = "struck-through"
 var (
 	// omittedSKU matches the cells that people write instead of repeating a SKU: nothing, a dash, or a ditto mark.
 	omittedSKU = regexp.MustCompile(`^(-?|[- ]*["'〃″„“”]+[- ]*)$`)
-	// itemHeading matches the normalized headings of columns that tell items apart, as opposed to the lots or locations
+	// itemHeading matches the normalized headings of columns that distinguish items, as opposed to the lots or locations
 	// of one item.
 	itemHeading = regexp.MustCompile(`^((product|item|variant|variation|url)?(id|name|title|descri\w+|handle|barcode)|` +
 		`item|article|produ([ck]to?|it)|beschreibung|ean(13)?|upc|gtin|isbn|option\d*value\d*)$`)
@@ -67,16 +67,17 @@ func (t *table) holdBackIncompleteSKUs() {
 	}
 	// In a file that omits repeated SKUs, a row without a SKU can equal a sum by chance.
 	omitsRepeatedSKUs := slices.ContainsFunc(t.Rows, func(r *Row) bool {
-		return r.mayContinueSKU && r.SkipReason == "" && r.mayHaveUnits()
+		return r.mayContinueSKU && r.SKU == "" && r.SkipReason == "" && r.mayHaveUnits()
 	})
 	omittedLines := make(map[string]int) // The first line that may belong to each SKU.
 	var skuRow *Row
 	for i, r := range t.Rows {
-		if !r.mayContinueSKU {
+		isAccepted := r.SKU != "" && r.Errors == nil
+		if !r.mayContinueSKU || (isAccepted && (t.isStockadeFormat || r.SKU == "-")) { // Such a SKU is marked as text.
 			skuRow = r
 			continue
 		}
-		if r.SKU != "" && r.Errors == nil && !r.skuIsMarkedAsText {
+		if isAccepted {
 			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which looks like a ditto mark: enter the SKU in every row")
 		}
 		if skuRow == nil || skuRow.SKU == "" || !r.mayHaveUnits() {

@@ -134,7 +134,8 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.CountedFromOnHandColumn = r.CountedFromOnHandColumn && other.CountedFromOnHandColumn
 	r.safetyStock = cmp.Or(r.safetyStock, other.safetyStock)
 
-	if bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.PolicyFieldsJSON, other.PolicyFieldsJSON) || bothSetAndDifferent(r.metadata, other.metadata) {
+	policiesDiffer := bothSetAndDifferent(r.PolicyFieldsJSON, other.PolicyFieldsJSON)
+	if policiesDiffer || bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.metadata, other.metadata) {
 		r.addSKUCellError("is " + quoteCell(r.SKU) + ", whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row")
 	}

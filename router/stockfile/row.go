@@ -48,6 +48,7 @@ type Row struct {
 	filledCellCount       int      // The number of cells that are not empty.
 	hasCellBeyondHeadings bool     // A cell to the right of the last heading is not empty.
 	skuIsMarkedAsText     bool     // The SKU cell is marked as text, or the file has Stockade's own format.
+	skuIsExportedText     bool     // The SKU cell is text from an export, which no spreadsheet has converted.
 	looksLikeTotal        bool     // The quantity appears to be a total of other rows.
 	labels                []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
 	location              string
@@ -56,7 +57,7 @@ type Row struct {
 	safetyStock           int64
 
 	hasInvalidQuantity bool           // A quantity cell is neither empty nor a valid number.
-	mayContinueSKU     bool           // The row has no SKU, and nothing shows that it describes another item than the row above.
+	mayContinueSKU     bool           // The row has no SKU, and does not name another item than the row above.
 	hasOwnDetails      bool           // The row has no SKU, but text that differs from the SKU's row, such as a lot.
 	mergedQuantities   []*mergedRange // The quantity cells that the row shares with other rows.
 

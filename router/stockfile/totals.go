@@ -61,7 +61,8 @@ func (t *table) skipTotalRows() {
 		case "skip":
 			r.SkipReason = skipReasonTotal
 		case "":
-			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total or a count of other rows: " + formatParameterAdvice("sums", options))
+			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total or a count of other rows: " +
+				formatParameterAdvice("sums", options))
 		}
 	}
 }
@@ -117,18 +118,18 @@ func markRunningTotals(rows []*Row) {
 		hasSpace := strings.Contains(r.SKU, " ")
 
 		equalsSum := (groupRows > 0 && units == groupUnits) || (productRows > 0 && units == totalUnits)
-		equalsRowCount := i == len(rows)-1 && isRowCount(units, productRows)
 
 		mayBeCaption := units > 0 && (hasSpace || !strings.ContainsAny(r.SKU, "0123456789"))
 		hasNewShape := mayBeCaption && seenShapes&shape == 0
 		hasFewerCells := mayBeCaption && r.filledCellCount < min(fewestCells, 4)
 		looksDifferent := hasNewShape || hasFewerCells
+		isTrailer := i == len(rows)-1 && isRowCount(units, productRows) && looksDifferent
 		if groupRows == 1 { // Having the same quantity as one other row is weak evidence, so both signs are required.
 			looksDifferent = hasNewShape && hasFewerCells
 		}
 
 		switch {
-		case r.looksLikeTotal, equalsSum && (hasTotalName || looksDifferent), equalsRowCount && (hasNewShape || hasFewerCells):
+		case r.looksLikeTotal, equalsSum && (hasTotalName || looksDifferent), isTrailer:
 			r.looksLikeTotal = true
 			groupUnits = 0
 			groupRows = 0

@@ -77,7 +77,8 @@ func lastNameIn(heading string) string {
 func (t *table) findTrackingContext() {
 	isAboutTracking := func(mapping [2]string) bool { return isTrackingField(mapping[0]) }
 	hasTrackingColumn := t.columnFor("tracked") != nil || t.columnFor("untracked") != nil
-	usesItemType := !hasTrackingColumn && !slices.ContainsFunc(ParseColumns(t.ExplicitParameters["columns"]), isAboutTracking)
+	mappings := ParseColumns(t.ExplicitParameters["columns"])
+	usesItemType := !hasTrackingColumn && !slices.ContainsFunc(mappings, isAboutTracking)
 	for _, c := range t.columns {
 		name := lastNameIn(c.Heading)
 		if usesItemType && itemTypeHeading.MatchString(name) && c.headingMatchRank != rankUserMapped {
@@ -107,7 +108,8 @@ func (t *table) hasTrackingMarks(c *column) bool {
 	if c.Field != "tracked" {
 		return c.Field == "untracked"
 	}
-	usesAPINames := t.isJSON || slices.ContainsFunc(t.columns, func(other *column) bool { return other.Heading == "on_hand" })
+	hasAPIName := func(other *column) bool { return other.Heading == "on_hand" }
+	usesAPINames := t.isJSON || slices.ContainsFunc(t.columns, hasAPIName)
 	return c.Heading != "tracked" || !usesAPINames
 }
 
@@ -156,9 +158,12 @@ func (t *table) resolveTracking() {
 	subject := "Column " + quoteCell(c.displayName()) + " marks SKUs as not tracked"
 	confirmation := []api.ImportOption{{Value: t.mappingFor(c.Field, []*column{c})}}
 	advice := ", so they are tracked. To create them untracked, " + t.formatColumnsAdvice(confirmation)
-	t.untrackedWarning = newWarning(api.ImportWarningUntracked, c, subject+". They never sell out, and their quantities are not used.")
-	rowsDisagree := newWarning(api.ImportWarningStillTracked, c, subject+" in only some of their rows, so they are tracked.")
-	hasQuantities := newWarning(api.ImportWarningStillTracked, c, subject+", but the file gives quantities for them"+advice+".")
+	t.untrackedWarning = newWarning(api.ImportWarningUntracked, c,
+		subject+". They never sell out, and their quantities are not used.")
+	rowsDisagree := newWarning(api.ImportWarningStillTracked, c,
+		subject+" in only some of their rows, so they are tracked.")
+	hasQuantities := newWarning(api.ImportWarningStillTracked, c,
+		subject+", but the file gives quantities for them"+advice+".")
 
 	hasStock := func(r *Row) bool { return r.InitialOrRestockUnits != nil && *r.InitialOrRestockUnits > 0 }
 	isCertain := t.isStockadeFormat || c.headingMatchRank == rankUserMapped || c.isQuantity()

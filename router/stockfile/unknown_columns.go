@@ -18,15 +18,17 @@ const (
 // They only spare the user a question about a column that is known to be about something else.
 var (
 	// unrelatedNumberHeading matches prices, measurements, identifiers, dates, settings and incoming units.
-	unrelatedNumberHeading = regexp.MustCompile(`price|cost|preis|prix|prec[io]o?|prezzo|prijs|cena|margin|discount|rabatt|` +
-		`\b(tax|vat|mwst|tva|iva|gst|fee|value|wert|eur|usd|gbp|[mr]s?rp|ek|vk|uvp|percent|points|rate)\b|` +
-		`weight|gewicht|poids|\bpeso|grams|length|width|height|depth|volume|\b(kg|g|lbs?|oz|[cm]m|ml|lange|breite|hohe)\b|` +
-		`\b(ids?|no|nr|code|ean|upc|gtin|isbn|row|line|pos|bin|shelf|aisle|rack|lot|batch|page|type|class|size|group)\b|` +
-		`number$|nummer|barcode|position|sort|rank|priority|categor|attribute|option|image|status|visib|rating|review|` +
-		`publi|online|active|enabled|\b(meta|google|custom)|` +
-		`\b(date|time|year|months?|weeks?|days?|age|version|warranty|store|website|supplier|vendor|brand)\b|` +
-		`\b(min|max|mindest|melde|reorder|notif|config|increment)|` +
-		`\b(low|alert|threshold|limit|safety|par|moq|step|per|pack|case|box|action|incoming|inbound|received)\b`)
+	unrelatedNumberHeading = regexp.MustCompile(strings.Join([]string{
+		`price|cost|preis|prix|\bpreci?o\b|prezzo|prijs|cena|margin|discount|rabatt`,
+		`\b(tax|vat|mwst|tva|iva|gst|fee|value|wert|eur|usd|gbp|[mr]s?rp|ek|vk|uvp|percent|points|rate)\b`,
+		`weight|gewicht|poids|\bpeso|grams|length|width|height|depth|volume|\b(kg|g|lbs?|oz|[cm]m|ml|lange|breite|hohe)\b`,
+		`\b(ids?|code|ean|upc|gtin|isbn|row|line|pos|sort|bin|shelf|aisle|rack|lot|batch|page|type|class|size|group)\b`,
+		`\b(no|nr|number)$|nummer|barcode|position|rank|priority|categor|attribute|option|image|status|rating|review`,
+		`visib|publi|online|active|enabled|\b(meta|metafields?|google|custom)\b`,
+		`\b(date|time|year|months?|weeks?|days?|age|version|warranty|store|website|supplier|vendor|brand)\b`,
+		`\b(min|minim\w+|max|maxim\w+|low|alert|threshold|limit|safety|par|moq|step|per|pack|case|box|action)\b`,
+		`\b(mindest|melde|reorder|notif|config|increment|incoming|inbound|received)`,
+	}, "|"))
 	// unrelatedFlagHeading matches flags that report the stock status, or control how a shop shows and sells an item.
 	unrelatedFlagHeading = regexp.MustCompile(`\b(in|out of|low|en|on|has) stock|sold|avail|verfugbar|lieferbar|disponib|` +
 		`a[ck]ti[vf]|publi|visib|enabled|disabled|status|online|show|hidden|archived|deleted?|discontinued|featured|` +
@@ -107,8 +109,9 @@ func (t *table) watchUnknownColumns() {
 		heading, isHidden := strings.CutSuffix(c.Heading, hiddenSuffix)
 		field, _ := matchHeading(heading)
 		hidesDeduction := isHidden && fieldKinds[field] == kindDeduction
-		isUnknown := heading != "" && (field == "" || hidesDeduction) && c.headingMatchRank != rankUserMapped && !c.isMapped()
-		if isUnknown && (c.mayCountUnits() || c.mayMarkUntracked()) {
+		isUnknown := heading != "" && (field == "" || hidesDeduction)
+		isUndecided := !c.isMapped() && c.headingMatchRank != rankUserMapped
+		if isUnknown && isUndecided && (c.mayCountUnits() || c.mayMarkUntracked()) {
 			c.watched = new(columnValues)
 		}
 	}

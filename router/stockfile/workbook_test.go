@@ -101,7 +101,7 @@ func TestWorkbooks(t *testing.T) {
 		{"struck through", struck, "", "A=5; B! …struck through…skip=struck-through; C! …struck through…; D=1"},
 		{"struck through and skipped", struck, "skip=struck-through", "A=5; (B); (C); D=1"},
 		{"a line break after a SKU", buildWorkbook(t, head, []any{"A_x000D_", 5}), "", "A=5"},
-		{"an export has no text markers", buildWorkbook(t, []any{"sku", "on_hand", "booked"}, []any{"'A", 5, 5}, []any{`="B"`, 6, 6}), "", `'A=5; ="B"=6`},
+		{"an export has no text markers", buildWorkbook(t, []any{"sku", "on_hand", "booked"}, []any{"'A", 5, 5}, []any{`="B"`, 6, 6}, []any{`"`, 7, 7}, []any{"1E+05", 1, 1}), "", `'A=5; ="B"=6; "=7; 1E+05=1`},
 		{"half of it", whole[:len(whole)/2], "", "the file cannot be read as a workbook…"},
 	})
 }

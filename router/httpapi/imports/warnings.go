@@ -31,8 +31,9 @@ func (im *Import) addWarnings(ctx context.Context) {
 		row, s := im.File.Rows[i], &im.steps[i]
 		if existing := similar[foldCase(row.SKU)]; existing != "" && existing != row.SKU && s.Outcome == api.ImportCreated {
 			s.Warning = &api.ImportWarning{
-				Code:   api.ImportWarningSimilarSKU,
-				Detail: fmt.Sprintf("The new SKU %s differs from the existing SKU %s only in case, and has its own stock.", row.SKU, existing),
+				Code: api.ImportWarningSimilarSKU,
+				Detail: "The new SKU " + row.SKU + " differs from the existing SKU " + existing +
+					" only in case, and has its own stock.",
 			}
 		}
 		s.Warning = firstWarning(row, &s.ImportResult)
@@ -53,7 +54,8 @@ func warningsOfRow(row *stockfile.Row, result *api.ImportResult) (warnings []*ap
 				Code:   api.ImportWarningAvailableEdited,
 				Column: "available",
 				Detail: "The columns available and on_hand disagree for SKU " + row.SKU + ", and its stock is unchanged. " +
-					"An import ignores available for an existing SKU. Enter the count in on_hand, and import it as an inventory count.",
+					"An import ignores available for an existing SKU. " +
+					"Enter the count in on_hand, and import it as an inventory count.",
 			})
 		}
 	}
