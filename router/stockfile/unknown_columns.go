@@ -24,7 +24,7 @@ var (
 		`weight|gewicht|poids|\bpeso|grams|length|width|height|depth|volume|\b(kg|g|lbs?|oz|[cm]m|ml|lange|breite|hohe)\b`,
 		`\b(ids?|code|ean|upc|gtin|isbn|row|line|pos|sort|bin|shelf|aisle|rack|lot|batch|page|type|class|size|group)\b`,
 		`\b(no|nr|number)$|nummer|barcode|position|rank|priority|categor|attribute|option|image|status|rating|review`,
-		`visib|publi|online|active|enabled|\b(meta|metafields?|google|custom)\b`,
+		`visib|publi|online|active|enabled|\b(yes|meta|(meta)?fields?|google|custom)\b`,
 		`\b(date|time|year|months?|weeks?|days?|age|version|warranty|store|website|supplier|vendor|brand)\b`,
 		`\b(min|minim\w+|max|maxim\w+|low|alert|threshold|limit|safety|par|moq|step|per|pack|case|box|action)\b`,
 		`\b(mindest|melde|reorder|notif|config|increment|incoming|inbound|received)`,
