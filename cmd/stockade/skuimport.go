@@ -60,7 +60,7 @@ change. The command detects the format and the columns, and you can override eac
 choice with a flag. If the file is ambiguous, the command names the flag to set.
 
 If an ignored column could change the stock of new SKUs, the command asks about
-it on a terminal. With --yes and in scripts, it ignores the column and warns.
+it on a terminal. Otherwise, or with --no-prompt, it prints a warning.
 
 A negative quantity creates the SKU with a shortfall. A column such as "tracked"
 or "Never out of stock" marks the SKUs that never sell out.
@@ -83,11 +83,11 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
 	markFlagsDestructive(cmd, "existing")
-	yes := addYesFlag(cmd)
+	noPrompt := f.Bool("no-prompt", false, "warn about doubtful columns instead of asking about them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		im, err := newImporter(cmd)
 		if err == nil {
-			mayAsk := !*yes && !im.dryRun && args[0] != "-" && isTerminal(cmd.InOrStdin())
+			mayAsk := !*noPrompt && !im.dryRun && args[0] != "-" && isTerminal(cmd.InOrStdin())
 			err = im.loadFile(args[0], mayAsk)
 		}
 		if err != nil {
