@@ -61,30 +61,40 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 	h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
 	sim.changeMember(clusterconfig.Replace, h)
 	sim.restartStoppedNodes()
-	type group struct{ servers, voters int }
-	seen := group{defaultHosts, defaultHosts}
 	sim.eventually("the Raft configuration of shard 0 changes", startTimeout, func() error {
 		leader = sim.waitForLeader(0)
 		s, err := leader.status()
 		if err != nil {
 			return err
 		}
-		if now := (group{len(s.Shards[0].RaftServerIDs), len(s.Shards[0].Voters)}); now.servers > 0 && now != seen {
-			seen = now
-			changes--
-		}
-		if changes > 0 {
-			return fmt.Errorf("the configuration is still %+v", seen)
+		member, _ := leader.runningNode().Cluster().Member(shardrpc.NodeID(h.name))
+		if done := replacementSteps(&s.Shards[0], member); done < changes {
+			return fmt.Errorf("only %d steps are done", done)
 		}
 		return nil
 	})
-	sim.logf("%s, which leads a group of %+v, is killed", leader.name, seen)
+	sim.logf("%s, which leads, is killed after %d steps", leader.name, changes)
 	if err := leader.kill(); err != nil {
 		sim.t.Error(err)
 	}
 	sim.restartStoppedNodes()
 	sim.waitForPlacement()
 	sim.waitForProgress()
+}
+
+// replacementSteps returns how many changes a leader has made to replace the replica of a lost member.
+func replacementSteps(leader *shardrpc.ShardStatus, member clusterconfig.Member) int {
+	switch {
+	case member.State == clusterconfig.DataLost:
+		return 0
+	case len(leader.Voters) > defaultHosts:
+		return 2
+	case slices.Contains(leader.Voters, member.ID):
+		return 3
+	case len(leader.RaftServerIDs) > defaultHosts:
+		return 1
+	}
+	return 0
 }
 
 // rollingRestart drains, restarts and undrains each node in turn.
