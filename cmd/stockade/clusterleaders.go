@@ -12,10 +12,11 @@ import (
 // This file has the "stockade cluster" subcommands that move shard leadership.
 
 func newDrainCommand() *cobra.Command {
+	const short = "Move shard leadership off a node before a restart"
 	const long = `Transfer leadership of all shards from a node to other nodes, so that clients do not
 notice when it restarts. The node keeps its replicas. It leads no shards until you
 run "stockade cluster undrain".`
-	return newNodeOperationCommand("drain", "Move shard leadership off a node before a restart", long, http.MethodPost, "/drain")
+	return newNodeOperationCommand("drain", short, long, http.MethodPost, "/drain")
 }
 
 func newHandoffCommand() *cobra.Command {

@@ -49,7 +49,7 @@ func (g *Group) Servers() (all []placement.Server) {
 }
 
 // CommittedServers is like Servers, but returns nil while a membership change is in progress. The result is meaningful
-// only on a leader that has committed an entry in its term. Raft itself cannot tell whether a configuration is
+// only on a leader that has committed an entry in its term. Raft itself does not show whether a configuration is
 // committed, because GetConfiguration always reports the index 0.
 func (g *Group) CommittedServers() []placement.Server {
 	g.membershipMu.Lock()

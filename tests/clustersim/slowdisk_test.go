@@ -170,13 +170,15 @@ func TestSlowLeader(t *testing.T) {
 		c.setMaxDelays(defaultMaxNetworkDelay, 4*time.Millisecond)
 		c.start()
 		slow := c.hosts[0]
-		for shard := range shard.DefaultShards {
-			c.commitConfigChange(clusterconfig.Change{Op: clusterconfig.SetPreferredLeader, Shard: shard, Node: shardrpc.NodeID(slow.name)})
+		pin := clusterconfig.Change{Op: clusterconfig.SetPreferredLeader, Node: shardrpc.NodeID(slow.name)}
+		for pin.Shard = range shard.DefaultShards {
+			c.commitConfigChange(pin)
 		}
 		for _, duration := range durations {
 			c.waitForPreferredLeaders()
 			setSyncTime(duration, slow)
-			c.waitForLeaders(fmt.Sprint("others lead at ", duration), slowLeaderBound, func(_ int, h *host) bool { return h != slow })
+			isOtherHost := func(_ int, h *host) bool { return h != slow }
+			c.waitForLeaders(fmt.Sprint("others lead at ", duration), slowLeaderBound, isOtherHost)
 			c.expectNormalLatency()
 			c.expectStableLeaders(25 * time.Second)
 			setSyncTime(0, slow)

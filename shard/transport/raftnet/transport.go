@@ -92,7 +92,8 @@ func (n *Net) serve(r peernet.Request) error {
 	case t == nil:
 		r.From.Reject(r.CallID, errNoReplica)
 	case t.canAcknowledgeDirectly(command):
-		r.From.Respond(r.CallID, response{term: command.(*raft.AppendEntriesRequest).Term, flags: flagSuccessOrLeadershipTransfer})
+		term := command.(*raft.AppendEntriesRequest).Term
+		r.From.Respond(r.CallID, response{term: term, flags: flagSuccessOrLeadershipTransfer})
 	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, callID: r.CallID}):
 		r.From.Reject(r.CallID, errQueueFull)
 	}
