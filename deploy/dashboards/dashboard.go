@@ -29,8 +29,8 @@ type Kind string
 // These constants are the kinds of panels.
 const (
 	Graph      Kind = "timeseries"
-	SingleStat Kind = "stat" // the latest value as a large number
-	Table      Kind = "table"
+	SingleStat Kind = "stat"  // the latest value as a large number
+	Table      Kind = "table" // the labels of each series, without its value
 )
 
 // Unit is Grafana's name for the unit of a panel's values.
@@ -38,7 +38,8 @@ type Unit string
 
 // These constants are the units of panels.
 const (
-	Count     Unit = "short"
+	Count     Unit = "short"  // rounded, such as 122 K
+	Exact     Unit = "locale" // all digits, such as 122,215
 	PerSecond Unit = "ops"
 	Seconds   Unit = "s"
 	Bytes     Unit = "bytes"
@@ -145,24 +146,37 @@ func (l *gridLayout) addPanel(p Panel) {
 	}
 	var targets []jsonObject
 	for i, q := range p.Queries {
-		targets = append(targets, jsonObject{
+		target := jsonObject{
 			"refId": string(rune('A' + i)), "expr": restrictToCluster(q.Expr), "legendFormat": q.Legend, "datasource": selectedDatasource,
 			"instant": p.Kind != Graph, "range": p.Kind == Graph,
-		})
+		}
+		if p.Kind == Table {
+			target["format"] = "table" // Each series becomes a row, and each label a column.
+		}
+		targets = append(targets, target)
 	}
 	steps := []jsonObject{{"color": "green", "value": nil}}
 	if p.RedThreshold != nil {
 		steps = append(steps, jsonObject{"color": "red", "value": *p.RedThreshold})
 	}
-	l.panels = append(l.panels, jsonObject{
+	defaults := jsonObject{
+		"unit": string(p.Unit), "min": 0,
+		"color": jsonObject{"mode": colorMode(p)}, "thresholds": jsonObject{"mode": "absolute", "steps": steps},
+	}
+	if p.Kind == Graph && p.RedThreshold != nil {
+		defaults["custom"] = jsonObject{"thresholdsStyle": jsonObject{"mode": "line"}} // It is invisible by default.
+	}
+	panel := jsonObject{
 		"id": len(l.panels) + 1, "type": string(p.Kind), "title": p.Title, "description": p.Description,
 		"gridPos": jsonObject{"x": l.x, "y": l.y, "w": w, "h": h}, "datasource": selectedDatasource, "targets": targets,
-		"fieldConfig": jsonObject{"overrides": []jsonObject{}, "defaults": jsonObject{
-			"unit": string(p.Unit), "min": 0,
-			"color": jsonObject{"mode": colorMode(p)}, "thresholds": jsonObject{"mode": "absolute", "steps": steps},
-		}},
-		"options": panelOptions(p.Kind),
-	})
+		"fieldConfig": jsonObject{"overrides": []jsonObject{}, "defaults": defaults},
+		"options":     panelOptions(p.Kind),
+	}
+	if p.Kind == Table {
+		hidden := jsonObject{"Time": true, "Value": true}
+		panel["transformations"] = []jsonObject{{"id": "organize", "options": jsonObject{"excludeByName": hidden}}}
+	}
+	l.panels = append(l.panels, panel)
 	l.x += w
 	l.lineHeight = max(l.lineHeight, h)
 }
@@ -175,8 +189,15 @@ func colorMode(p Panel) string {
 }
 
 func panelOptions(k Kind) jsonObject {
-	if k == Graph {
-		return jsonObject{"legend": jsonObject{"displayMode": "list", "placement": "bottom"}, "tooltip": jsonObject{"mode": "multi", "sort": "desc"}}
+	switch k {
+	case Graph:
+		return jsonObject{
+			"legend":  jsonObject{"showLegend": true, "displayMode": "list", "placement": "bottom"},
+			"tooltip": jsonObject{"mode": "multi", "sort": "desc"},
+		}
+	case Table:
+		return jsonObject{"showHeader": true, "sortBy": []jsonObject{{"displayName": "instance"}}}
+	default:
+		return jsonObject{"reduceOptions": jsonObject{"calcs": []string{"lastNotNull"}}}
 	}
-	return jsonObject{"reduceOptions": jsonObject{"calcs": []string{"lastNotNull"}}}
 }

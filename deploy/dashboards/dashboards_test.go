@@ -57,3 +57,14 @@ func TestPanelsAreComplete(t *testing.T) {
 		}
 	}
 }
+
+// TestStockCountsAreExact checks that the sale dashboard does not round 122,215 units to "122 K".
+func TestStockCountsAreExact(t *testing.T) {
+	for _, r := range flashSaleDashboard().Rows {
+		for _, p := range r.Panels {
+			if p.Unit == Count {
+				t.Errorf("%q has the unit %q, want %q", p.Title, p.Unit, Exact)
+			}
+		}
+	}
+}

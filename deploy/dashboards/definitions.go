@@ -26,6 +26,13 @@ func reserveRateExpr(extraLabels string) string {
 	return `rate(stockade_http_requests_total{operation="reserve"` + extraLabels + `}[1m]) or rate(stockade_http_batch_items_total{operation="reserve_batch"` + extraLabels + `}[1m])`
 }
 
+// queryOrZero returns the query of a panel that has one series for each value of a label, but only after something has
+// happened. Until then, the panel shows a line at 0 named zeroName, so that it does not look like a failed scrape.
+func queryOrZero(expr, label, zeroName string) []Query {
+	zero := `label_replace(vector(0), "` + label + `", "` + zeroName + `", "", "")`
+	return singleQuery(expr+" or on () "+zero, "{{"+label+"}}")
+}
+
 // stockUnitsExpr returns an expression for the units of all SKUs in the given state.
 func stockUnitsExpr(state string) string {
 	return `sum(stockade_shard_units{state="` + state + `"}` + leadersOnlyFilter + `) or vector(0)`
@@ -42,26 +49,28 @@ func flashSaleDashboard() Dashboard {
 		Description: "Progress of a sale: stock levels, reservation requests and their outcomes.",
 		Rows: []Row{
 			{"Current state", []Panel{
-				{"Committed", "Units in confirmed reservations that have not been shipped yet.", SingleStat, Count, singleQuery(stockUnitsExpr("committed"), ""), nil},
-				{"Reserved", "Units in open reservations, which buyers have not confirmed yet.", SingleStat, Count, singleQuery(stockUnitsExpr("reserved"), ""), nil},
-				{"Available", "Units that buyers can reserve now.", SingleStat, Count, singleQuery(stockUnitsExpr("available"), ""), nil},
+				{"Committed", "Units in confirmed reservations that have not been shipped yet.", SingleStat, Exact, singleQuery(stockUnitsExpr("committed"), ""), nil},
+				{"Reserved", "Units in open reservations, which buyers have not confirmed yet.", SingleStat, Exact, singleQuery(stockUnitsExpr("reserved"), ""), nil},
+				{"Available", "Units that buyers can reserve now.", SingleStat, Exact, singleQuery(stockUnitsExpr("available"), ""), nil},
 				{"Sell-through", "Reserved and committed units, as a percentage of all units except safety stock.", SingleStat, Ratio,
 					singleQuery(`sum(stockade_shard_units{state=~"reserved|committed"}`+leadersOnlyFilter+`) / sum(stockade_shard_units{state!="safety_stock"}`+leadersOnlyFilter+`) or vector(0)`, ""), nil},
-				{"Invariant violations", "Failed consistency checks that caused a node to exit instead of returning incorrect results. Must be 0.", SingleStat, Count,
+				{"Invariant violations", "Failed consistency checks that caused a node to exit instead of returning incorrect results. Must be 0.", SingleStat, Exact,
 					singleQuery(`sum(stockade_invariant_violations_total)`, ""), redThreshold(1)},
-				{"In transit", "Units being transferred between shards. Normally returns to 0 within a second after the last transfer.", SingleStat, Count, singleQuery(stockUnitsExpr("in_transit"), ""), nil},
-				{"Waiting requests", "Requests that are waiting for units to be released, or for units to arrive from another shard.", SingleStat, Count,
+				{"In transit", "Units being transferred between shards. Normally returns to 0 within a second after the last transfer.", SingleStat, Exact, singleQuery(stockUnitsExpr("in_transit"), ""), nil},
+				{"Waiting requests", "Requests that are waiting for units to be released, or for units to arrive from another shard.", SingleStat, Exact,
 					singleQuery(`sum(stockade_shard_parked_requests) or vector(0)`, ""), nil},
+				{"Sales stopped", "1 while all sales are stopped, otherwise 0. To resume them, run stockade cluster resume-sales.", SingleStat, Exact,
+					singleQuery(`max(stockade_shard_sales_stopped`+leadersOnlyFilter+`)`, ""), redThreshold(1)},
 			}},
 			{"Demand", []Panel{
 				{"Reservation requests", "Reservation requests per second, including batch items, by error code. The code is ok for success.", Graph, PerSecond,
-					singleQuery(`sum by (code) (`+reserveRateExpr("")+`)`, "{{code}}"), nil},
+					queryOrZero(`sum by (code) (`+reserveRateExpr("")+`)`, "code", "no requests"), nil},
 				{"Out-of-stock rejections", "Percentage of reservation requests rejected with insufficient-stock. A value near 100% is normal after a sellout, and these rejections cost little CPU time.", Graph, Ratio,
 					singleQuery(`sum(`+reserveRateExpr(`,code="insufficient-stock"`)+`) / sum(`+reserveRateExpr("")+`) or vector(0)`, "rejected"), nil},
-				{"Units by state", "Units of all SKUs, by state. Reserved units become available again if their reservation is canceled or expires.", Graph, Count,
+				{"Units by state", "Units of all SKUs, by state. Reserved units become available again if their reservation is canceled or expires.", Graph, Exact,
 					singleQuery(`sum by (state) (stockade_shard_units`+leadersOnlyFilter+`)`, "{{state}}"), nil},
-				{"Watched SKUs", "Available units of each SKU that has watch set in its policy, for up to 50 SKUs.", Graph, Count,
-					singleQuery(`sum by (sku) (stockade_watched_units{state="available"})`, "{{sku}}"), nil},
+				{"Watched SKUs", "Available units of each SKU that has watch set in its policy, for up to 50 SKUs.", Graph, Exact,
+					queryOrZero(`sum by (sku) (stockade_watched_units{state="available"})`, "sku", "no SKU is watched"), nil},
 				{"Reservation outcomes", "Reservations that end per second, by outcome. If many expire, a shorter TTL makes their units available again sooner.", Graph, PerSecond,
 					singleQuery(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+leadersOnlyFilter+`)`, "{{how}}"), nil},
 				{"Expiry lag", "How long the most overdue reservation has been past its expiry time. Its units cannot be sold until the shard releases them.", Graph, Seconds,
@@ -83,7 +92,7 @@ func serviceDashboard() Dashboard {
 				{"Reservation latency", "Time from receiving a reservation request to finishing the response, including any wait for stock. Excludes batch requests.", Graph, Seconds,
 					quantileQueries(`sum by (le) (rate(stockade_http_request_duration_seconds_bucket{operation="reserve"}[1m]))`), redThreshold(0.5)},
 				{"Errors by status and code", "Error responses per second, by HTTP status and error code. See docs/errors.md for the codes.", Graph, PerSecond,
-					singleQuery(`sum by (status, code) (rate(stockade_http_requests_total{code!="ok",operation!="readyz"}[1m]))`, "{{status}} {{code}}"), nil},
+					queryOrZero(`label_join(sum by (status, code) (rate(stockade_http_requests_total{code!="ok",operation!="readyz"}[1m])), "error", " ", "status", "code")`, "error", "no errors"), nil},
 			}},
 			{"Saturation", []Panel{
 				{"Requests in flight", "HTTP requests that each node or router is currently serving.", Graph, Count, singleQuery(`stockade_http_in_flight`, "{{instance}}"), nil},
@@ -93,6 +102,10 @@ func serviceDashboard() Dashboard {
 					singleQuery(`max by (shard) (stockade_raft_queue_commands)`, "shard {{shard}}"), nil},
 				{"Idempotent replays", "Retried requests per second that returned the stored result for their idempotency key.", Graph, PerSecond,
 					singleQuery(`sum(rate(stockade_router_replays_total[1m]))`, "replays"), nil},
+				{"Request body memory", "Used part of each process's memory budget for request bodies. Medium and large requests have half of the budget each, and small requests do not count.", Graph, Ratio,
+					singleQuery(`stockade_http_body_memory_bytes / stockade_http_body_memory_limit_bytes`, "{{instance}} {{size}}"), redThreshold(1)},
+				{"Request body rejections", "Requests per second that were rejected with 503 because the memory budget for request bodies was used up.", Graph, PerSecond,
+					singleQuery(`sum by (size) (rate(stockade_http_body_rejections_total[1m]))`, "{{size}}"), nil},
 			}},
 		},
 	}
@@ -107,6 +120,10 @@ func shardsDashboard() Dashboard {
 				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about a second).", SingleStat, Count,
 					singleQuery(`count(max by (shard) (stockade_shard_ready) == 0) or vector(0)`, ""), redThreshold(1)},
 				{"Failure tolerance", "Number of additional node failures that every shard can tolerate. In a three-node cluster, the value is 0 while one node is down.", SingleStat, Count, singleQuery(`max(stockade_failure_tolerance)`, ""), nil},
+				{"Slow disks", "Nodes that avoid leading shards, because their disk is much slower than those of the other nodes.", SingleStat, Count,
+					singleQuery(`sum(stockade_slow_disk)`, ""), redThreshold(1)},
+				{"Full disks", "Nodes that have exited because their disk is full.", SingleStat, Count,
+					singleQuery(`count(max by (node) (stockade_node_fault{kind="disk_full"}) == 1) or vector(0)`, ""), redThreshold(1)},
 				{"Leaders per node", "Number of shards that each node leads. Leaders should be spread evenly across the nodes.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
 				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about a second.", Graph, Count,
 					singleQuery(`sum by (instance) (increase(stockade_shard_elections_won_total[5m]))`, "{{instance}}"), nil},
@@ -119,6 +136,8 @@ func shardsDashboard() Dashboard {
 					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`, "{{instance}}"), redThreshold(diagnose.SlowWriteSeconds)},
 				{"Fsync latency", "p99 latency of fsync on each node's write-ahead log. This is the part of the log write latency that is spent waiting for the disk.", Graph, Seconds,
 					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[1m])))`, "{{instance}}"), redThreshold(diagnose.SlowWriteSeconds)},
+				{"Typical fsync latency", "Recent typical duration of each node's fsyncs, including those of votes. Unlike the p99, it stays current while a node is idle or an fsync hangs.", Graph, Seconds,
+					singleQuery(`stockade_fsync_latency_seconds`, "{{instance}}"), redThreshold(diagnose.SlowFsync.Seconds())},
 				{"Commands per log entry", "Average number of commands in a Raft log entry. Under load, the leader batches more commands into each entry.", Graph, Count,
 					singleQuery(`sum by (shard) (rate(stockade_raft_batch_commands_sum[1m])) / sum by (shard) (rate(stockade_raft_batch_commands_count[1m]))`, "shard {{shard}}"), nil},
 				{"Follower lag", "Entries in the leader's log that each follower has not acknowledged.", Graph, Count,
@@ -148,13 +167,15 @@ func nodesDashboard() Dashboard {
 				{"Goroutines", "Goroutines in each process. The number grows with open connections and waiting requests.", Graph, Count, singleQuery(`go_goroutines{job="stockade"}`, "{{instance}}"), nil},
 			}},
 			{"Network and clocks", []Panel{
-				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, singleQuery(`stockade_peer_round_trip_seconds`, "{{instance}} to {{peer}}"), redThreshold(0.05)},
+				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, singleQuery(`stockade_peer_round_trip_seconds`, "{{instance}} to {{peer}}"), nil},
+				{"Round trip to a quorum", "Round-trip time within which each node reaches a majority of the nodes. Every write waits for this round trip. See docs/operations/sizing.md for the supported limits.", Graph, Seconds,
+					singleQuery(`stockade_majority_round_trip_seconds`, "{{instance}}"), redThreshold(diagnose.MaxRoundTrip.Seconds())},
 				{"Clock offset", "Difference between the wall clocks of two nodes. Clock skew cannot cause overselling, but it can shift reservation expiry and sale windows.", Graph, Seconds,
 					singleQuery(`abs(stockade_peer_clock_offset_seconds)`, "{{instance}} to {{peer}}"), redThreshold(diagnose.MaxClockSkew.Seconds())},
 				{"Unresponsive gossip members", "Number of nodes and routers that each process considers dead because they do not respond to gossip.", Graph, Count,
 					singleQuery(`sum by (instance) (stockade_gossip_members{state="dead"})`, "{{instance}}"), redThreshold(1)},
 				{"Broken peer connections", "Connections from each process to nodes that broke in the last 5 minutes.", Graph, Count,
-					singleQuery(`sum by (instance) (increase(stockade_rpc_connects_total{result="broken"}[5m]))`, "{{instance}}"), nil},
+					queryOrZero(`sum by (instance) (increase(stockade_rpc_connects_total{result="broken"}[5m]))`, "instance", "none"), nil},
 			}},
 		},
 	}

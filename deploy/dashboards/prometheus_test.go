@@ -135,20 +135,30 @@ func TestRunbookReferencesExist(t *testing.T) {
 // TestAlertThresholdsMatchDiagnose checks that the alerts use the same thresholds as "stockade doctor" and the
 // console.
 func TestAlertThresholdsMatchDiagnose(t *testing.T) {
-	limits := map[string]string{
-		"StockadeFollowerBehind":  fmt.Sprint("> ", diagnose.MaxReplicaLag),
-		"StockadeMemoryFilling":   fmt.Sprint("> ", diagnose.MemoryWarningRatio),
-		"StockadeDiskFilling":     fmt.Sprint("< ", diagnose.MinDiskFreeRatio),
-		"StockadeClockSkew":       fmt.Sprint("> ", diagnose.MaxClockSkew.Seconds()),
-		"StockadeSlowSync":        fmt.Sprint("> ", diagnose.SlowWriteSeconds),
-		"StockadeBackupOld":       fmt.Sprint("> ", diagnose.MaxBackupAge.Seconds(), " "),
-		"StockadeCertificateEnds": fmt.Sprint("< ", diagnose.CertExpiryWarning.Hours()/24, " * 86400"),
-		"StockadeExpiryLag":       fmt.Sprint("> ", diagnose.MaxExpiryLag.Seconds()),
+	limits := map[string][]string{
+		"StockadeFollowerBehind":  {fmt.Sprint("> ", diagnose.MaxReplicaLag)},
+		"StockadeMemoryFilling":   {fmt.Sprint("> ", diagnose.MemoryWarningRatio)},
+		"StockadeDiskFilling":     {fmt.Sprint("< ", diagnose.MinDiskFreeRatio)},
+		"StockadeDiskFull":        {fmt.Sprint("< ", diagnose.FullDiskFreeBytes)},
+		"StockadeClockSkew":       {fmt.Sprint("> ", diagnose.MaxClockSkew.Seconds())},
+		"StockadeBackupOld":       {fmt.Sprint("> ", diagnose.MaxBackupAge.Seconds(), " ")},
+		"StockadeCertificateEnds": {fmt.Sprint("< ", diagnose.CertExpiryWarning.Hours()/24, " * 86400")},
+		"StockadeExpiryLag":       {fmt.Sprint("> ", diagnose.MaxExpiryLag.Seconds())},
+		"StockadeSlowSync": {
+			fmt.Sprint("> ", diagnose.SlowFsync.Seconds()),
+			fmt.Sprint("> ", diagnose.SlowWriteSeconds),
+		},
+		"StockadeSlowNetwork": {
+			fmt.Sprint("> ", diagnose.MaxRoundTrip.Seconds()),
+			fmt.Sprint("> ", diagnose.MaxRoundTripWithSeveralShards.Seconds()),
+		},
 	}
 	for _, g := range readRules(t, "alerts.yml").Groups {
 		for _, r := range g.Rules {
-			if limit := limits[r.Alert]; !strings.Contains(r.Expr+" ", limit) {
-				t.Errorf("%s should have the limit %q: %s", r.Alert, limit, r.Expr)
+			for _, limit := range limits[r.Alert] {
+				if !strings.Contains(r.Expr+" ", limit) {
+					t.Errorf("%s should have the limit %q: %s", r.Alert, limit, r.Expr)
+				}
 			}
 			delete(limits, r.Alert)
 		}
