@@ -71,7 +71,7 @@ func TestScalingDownSparesReadyNodes(t *testing.T) {
 	for _, test := range []struct {
 		changes       string
 		fourth, fifth object
-		wantRemoval   string // The node that the error must tell the operator to remove, if any.
+		wantRemoval   string // The node that the error must name for removal, if any.
 	}{
 		{changes: "nodes: 6", fourth: pod("True"), fifth: pod("True")},
 		{changes: "nodes: 5", fourth: pod("True"), fifth: pod("True")},
