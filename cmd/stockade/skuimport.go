@@ -373,7 +373,8 @@ func (im *importer) findMissingSKUs(ctx context.Context, skus []string) map[stri
 func (im *importer) postJSONLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
 	response, err := im.client.Stream(ctx, admin.Request{
 		Method: http.MethodPost, Path: "/v1/skus/import", Query: query,
-		Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),
+		Header:    map[string]string{"Content-Type": "application/x-ndjson", "Accept": "application/x-ndjson"},
+		Body:      bytes.NewReader(body),
 		OnSuccess: im.undo.readHeader,
 	})
 	if err != nil {

@@ -303,9 +303,7 @@ type disconnectingRecorder struct {
 }
 
 func (h disconnectingRecorder) Flush() {
-	if h.Header().Get(api.HeaderImportID) == "" { // An import flushes its header, but ends by itself.
-		h.disconnect()
-	}
+	h.disconnect()
 }
 
 // isForDataPort reports whether a request is for the data port.

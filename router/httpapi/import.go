@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"mime"
 	"net/http"
@@ -40,10 +41,6 @@ func importSKUs(c *call) error {
 	if strings.Contains(c.r.Header.Get("Accept"), jsonType) {
 		contentType = jsonType
 	}
-	cannotUndo := im.CannotUndo()
-	if cannotUndo != "" {
-		c.setHeader(api.HeaderCannotUndo, cannotUndo)
-	}
 	var id string
 	if !dryRun {
 		if id, err = c.applyImport(im, contentType); err != nil {
@@ -57,7 +54,10 @@ func importSKUs(c *call) error {
 	summary.DryRun = dryRun
 	summary.Plan = plan
 	summary.ID = id
-	summary.CannotUndo = cannotUndo
+	summary.CannotUndo = im.CannotUndo()
+	if summary.CannotUndo != "" {
+		c.setHeader(api.HeaderCannotUndo, summary.CannotUndo)
+	}
 	if !dryRun {
 		c.record.auditDetail = newImportAuditDetail(im, summary, results)
 	}
@@ -69,7 +69,7 @@ func importSKUs(c *call) error {
 			c.out = append(appendJSON(c.out, &results[i]), '\n')
 		}
 	}
-	if id == "" {
+	if c.status == 0 {
 		c.write(http.StatusOK, contentType)
 	} else {
 		c.w.Write(c.out) // applyImport has sent the header.
@@ -77,17 +77,23 @@ func importSKUs(c *call) error {
 	return nil
 }
 
-// applyImport applies a prepared import, and returns the ID by which it can be undone, or "". It sends the response
-// header with that ID before it changes any SKU, so that the client can undo the import even if this node fails.
+// applyImport applies a prepared import, and returns the ID by which it can be undone, or "".
+//
+// A client that accepts a stream gets the header with that ID before any SKU is changed, so that it can undo the import
+// even if this node fails. Other clients do not, because they may take the status to mean that the import has finished.
 func (c *call) applyImport(im *imports.Import, contentType string) (id string, err error) {
 	if id, err = im.StorePlans(c.ctx); err != nil {
 		return "", err
 	}
 	if id != "" {
 		c.setHeader(api.HeaderImportID, id)
-		c.sendNow(contentType, nil)
 	}
-	im.Apply(c.ctx)
+	ctx := c.ctx
+	if id != "" && c.wantsProgressStream() {
+		c.sendNow(contentType, nil)
+		ctx = context.WithoutCancel(ctx) // The client may disconnect as soon as it has the status.
+	}
+	im.Apply(ctx)
 	return id, nil
 }
 
