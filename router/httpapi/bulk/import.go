@@ -133,7 +133,7 @@ func (im *ImportJob) CannotUndo() string {
 // import's PUTs and counts, and reference is that of its delivery. Start stores nothing and returns "" if the import
 // changes no SKU or cannot be undone.
 //
-// If Start returns an error, the import must not send any command.
+// If Start returns an error, the commands that the import sends cannot be undone.
 func (im *ImportJob) Start(ctx context.Context, key, reference string) (id string, err error) {
 	if len(im.tasks) == 0 || im.CannotUndo() != "" {
 		return "", nil

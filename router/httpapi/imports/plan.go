@@ -113,6 +113,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	if err != nil && (dryRun || im.updatesExisting()) {
 		return err
 	}
+	im.undo.optional = err != nil
 	if im.Router.ClusterConfig().Format < format.Version6 {
 		im.File.KeepAllTracked()
 	}

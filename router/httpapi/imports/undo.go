@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"net/http"
 
+	"stockade/router"
 	"stockade/router/httpapi/bulk"
 	"stockade/router/httpapi/problems"
 )
@@ -14,16 +15,31 @@ type undoRecord struct {
 	job   *bulk.ImportJob
 	steps []*step // The steps that change a SKU, in the order of the job's plans.
 	key   string  // The idempotency key with which a retried PUT or count takes effect only once.
+
+	// optional means that the import only creates SKUs, and that some shards were unavailable when it was prepared. It
+	// then creates the SKUs of the other shards, even if it cannot store its plans.
+	optional  bool
+	notStored bool // The import has continued without storing its plans.
 }
 
 // CannotUndo returns a sentence that explains why a prepared import cannot be undone, or "" if it can.
-func (im *Import) CannotUndo() string { return im.undoJob().CannotUndo() }
+func (im *Import) CannotUndo() string {
+	if im.undo.notStored {
+		return "This import cannot be undone, because part of the cluster was unavailable."
+	}
+	return im.undoJob().CannotUndo()
+}
 
 // StorePlans stores what is needed to undo a prepared import, and returns the ID for that. It returns "" if the import
 // changes nothing or cannot be undone. It must succeed before Apply is called.
 func (im *Import) StorePlans(ctx context.Context) (id string, err error) {
 	im.undo.key = rand.Text()
-	return im.undoJob().Start(ctx, im.undo.key, im.RestockReference)
+	id, err = im.undoJob().Start(ctx, im.undo.key, im.RestockReference)
+	if im.undo.optional && router.IsTransient(err) {
+		im.undo.notStored = true
+		return "", nil
+	}
+	return id, err
 }
 
 // undoJob returns the job for the prepared steps. The first call creates it.
