@@ -182,7 +182,7 @@ func TestUndoOfStalledImport(t *testing.T) {
 			t.Run(fmt.Sprintf("%s %q at %s", row.query, row.file, point.kind), func(t *testing.T) {
 				h := newUpgradedHarness(t)
 				h.shards.AdvanceTime(1000)
-				id, resume := h.startStalledImport(row.query, row.file, point)
+				id, resume := h.startStalledImport(row.query, row.file, h.stallAt(point))
 				h.wantCounts("undo", h.undoBulk(api.BulkResult{ID: id}), applied, 0, 0)
 				resume()
 				h.wantMug("after the import has resumed", 10, false, 0)
@@ -195,12 +195,16 @@ func TestUndoOfStalledImport(t *testing.T) {
 	}
 }
 
-// startStalledImport starts an import and freezes it at the given point. It returns the ID from the response header,
+// startStalledImport starts an import and waits until stalled is closed. It returns the ID from the response header,
 // and a function that lets the import finish.
-func (h *harness) startStalledImport(query, file string, point stallPoint) (id string, resume func()) {
-	stalled := h.stallAt(point)
+func (h *harness) startStalledImport(query, file string, stalled <-chan struct{}) (id string, resume func()) {
 	server := httptest.NewServer(h.admin)
-	response, err := server.Client().Post(server.URL+"/v1/skus/import?"+query, "text/csv", strings.NewReader(file))
+	request, err := http.NewRequest("POST", server.URL+"/v1/skus/import?"+query, strings.NewReader(file))
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	request.Header.Set("Accept", ndjsonType)
+	response, err := server.Client().Do(request)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -211,6 +215,75 @@ func (h *harness) startStalledImport(query, file string, point stallPoint) (id s
 		_ = response.Body.Close()
 		server.Close()
 	}
+}
+
+// TestRetriedCreationStaysUndone loses the response to the creation of a SKU, and delays the retry until the undo has
+// deleted that SKU.
+func TestRetriedCreationStaysUndone(t *testing.T) {
+	h := newUpgradedHarness(t)
+	stalled := make(chan struct{})
+	putFault := fakeshards.FaultSequence(fakeshards.LostResponse, fakeshards.HoldProposal)
+	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+		if allocator.CommandKind(p.Command) != allocator.KindPutSKU {
+			return fakeshards.NoFault
+		}
+		fault := putFault(p)
+		if fault == fakeshards.HoldProposal {
+			close(stalled)
+		}
+		return fault
+	})
+	id, resume := h.startStalledImport("", "sku,qty\nnew,5\n", stalled)
+	h.wantCounts("undo", h.undoBulk(api.BulkResult{ID: id}), 1, 0, 0)
+	resume()
+	h.do("GET", "/v1/skus/new", "").wantStatus(http.StatusNotFound)
+}
+
+// TestUndoClosesSaleBeforeItAddsUnits undoes a row that has lowered the stock and opened the sale too early.
+func TestUndoClosesSaleBeforeItAddsUnits(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.do("PATCH", "/v1/skus/mug", `{"sale_starts_at":"2131-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+	done := h.importForUndo("existing=policy,count&booked=now", `{"sku":"mug","on_hand":0,"sale_starts_at":"2020-01-01T00:00:00Z"}`)
+	stalled := h.stallAt(stallPoint{allocator.KindPutSKU, 1})
+	counts := make(chan [3]int)
+	go func() { counts <- h.undoBulk(done) }()
+	<-stalled
+	h.wantMug("while the sale is open", 0, false, 0)
+	h.shards.ApplyHeldProposals()
+	h.wantCounts("undo", <-counts, 1, 0, 0)
+	h.wantMug("after the undo", 10, false, 0)
+}
+
+// TestImportRespondsAfterItHasFinished protects clients that look only at the status, and then use the SKUs.
+func TestImportRespondsAfterItHasFinished(t *testing.T) {
+	h := newUpgradedHarness(t)
+	for i, accept := range []string{"*/*", jsonType} {
+		rec := httptest.NewRecorder()
+		h.admin.ServeHTTP(rec, newRequest("POST", "/v1/skus/import", fmt.Sprintf("sku,qty\nnew-%d,5\n", i), "Accept: "+accept))
+		if id := rec.Header().Get(api.HeaderImportID); rec.Flushed || id == "" {
+			t.Errorf("with Accept: %s, the header has the ID %q, and was sent early: %t", accept, id, rec.Flushed)
+		}
+	}
+}
+
+// TestImportCreatesSKUsWithoutBulkJobShard imports a row for each shard while the shard of the undo data is down.
+func TestImportCreatesSKUsWithoutBulkJobShard(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newUpgradedHarness(t)
+		down := h.shards.Leader(allocator.BulkJobShard)
+		h.shards.SetDown(down, true)
+		file, reachable := "sku,qty\n", 0
+		for i := range 20 {
+			sku := allocator.SKU(fmt.Sprint("new-", i))
+			file += string(sku) + ",5\n"
+			if h.shards.Leader(allocator.AnchorShard(sku, shardCount)) != down {
+				reachable++
+			}
+		}
+		if s := h.importFile("", file); s.Created != reachable || s.ID != "" || s.CannotUndo == "" {
+			t.Errorf("the import returned %+v, want %d created SKUs, and a reason instead of an ID", s, reachable)
+		}
+	})
 }
 
 func TestImportsThatCannotBeUndone(t *testing.T) {

@@ -96,12 +96,12 @@ func (r importReverter) sealDelivery(ctx context.Context, sku string, s *step) (
 	return appliedAt, nil
 }
 
-// revert reverts each part of a row that it may. The stock is first, because the previous policy may put the SKU on
-// sale, and must not do so with units that only the import has added.
+// revert reverts each part of a row that it may. Units are removed before the policy is restored, because the previous
+// policy may put the SKU on sale. For the opposite reason, revertCount restores the policy before it adds units.
 func (r importReverter) revert(ctx context.Context, t *skuTask) error {
 	parts := []transition{r.revertDelivery, r.revertCount, r.revertPolicy}
 	if t.step.Row.Creates {
-		parts = []transition{r.deleteOrKeep}
+		parts = []transition{r.revertCreation}
 	}
 	original := t.step
 	var rejection error
@@ -171,6 +171,12 @@ func (r importReverter) revertCount(ctx context.Context, t *skuTask) error {
 		if !needed {
 			return err
 		}
+		if addsUnits := t.step.Row.CountsBefore.Correction > sku.Counts.Correction; addsUnits {
+			// revert tries again after a rejection, because the previous safety stock may need the added units.
+			if err := r.revertPolicy(ctx, t); err != nil && reasonFor(t.sku, err).retryable {
+				return err
+			}
+		}
 		t.sentRevert = true
 		result, err := r.router.UndoCount(ctx, t.sku, r.router.CountUndoFor(t.sku, r.key(), t.step.Row.CountsBefore))
 		t.shardAcks = result.Effect
@@ -208,6 +214,26 @@ func (r importReverter) revertPolicy(ctx context.Context, t *skuTask) error {
 		t.step.Before, t.step.After = "", ""
 	}
 	return err
+}
+
+// revertCreation deletes the SKU that a row has created, if it may. Deleting a SKU releases its idempotency keys, so a
+// delayed retry of the row could create it again. revertCreation therefore seals the row's key afterward, and starts
+// over if such a retry was faster.
+func (r importReverter) revertCreation(ctx context.Context, t *skuTask) error {
+	for range maxConflictRetries {
+		if err := r.deleteOrKeep(ctx, t); err != nil {
+			return err
+		}
+		createdAt, err := r.sealCreation(ctx, t.sku, &t.step)
+		switch {
+		case hasCode(err, allocator.CodeKeyExpired): // No retry is delayed for a whole return window.
+			return nil
+		case err != nil || createdAt == 0:
+			return err
+		}
+		t.step.At = createdAt
+	}
+	return contendedError(t.sku)
 }
 
 // deleteOrKeep deletes a SKU that the import has created. It pauses the SKU first, so that no reservation can arrive
