@@ -90,10 +90,11 @@ func (g *Group) resetLogIfDirMissing() error {
 	return nil
 }
 
-// Bootstrap writes the first log entry of a new group, unless the replica already has state. The entry lists the
-// voters, and must be the same on every replica.
+// Bootstrap writes the first term and log entry of a new group, unless the replica is already beyond that. The entry
+// lists the voters, and must be the same on every replica.
 func (g *Group) Bootstrap(servers []string) error {
-	if g.hadStateOnDisk {
+	const firstTerm = 1
+	if g.positionAtStartup.index > 0 || g.positionAtStartup.term > firstTerm {
 		return nil
 	}
 	var first raft.Configuration
@@ -102,7 +103,11 @@ func (g *Group) Bootstrap(servers []string) error {
 		first.Servers = append(first.Servers, voter)
 	}
 	err := g.cfg.WAL.RunAndCatchFailure(func() error {
-		return raft.BootstrapCluster(g.raftConfig(nil), g.logStore, g.logStore.Votes(), g.snapshots, nil, first)
+		if err := g.logStore.Votes().SetUint64([]byte(wal.KeyCurrentTerm), firstTerm); err != nil {
+			return err
+		}
+		// Raft must not see the stored term. After a crash between the two writes, it would decline to write the entry.
+		return raft.BootstrapCluster(g.raftConfig(nil), g.logStore, raft.NewInmemStore(), g.snapshots, nil, first)
 	})
 	if err != nil {
 		return fmt.Errorf("bootstrap shard %d: %w", g.cfg.Shard, err)

@@ -1,0 +1,30 @@
+package raftgroup
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"stockade/shard/storage/wal"
+)
+
+// TestInterruptedBootstrap covers a crash after the first term was stored, but before the first entry. If that happens
+// on every node, the group could otherwise never elect a leader.
+func TestInterruptedBootstrap(t *testing.T) {
+	dir := t.TempDir()
+	store, err := wal.Open(wal.Config{Dir: filepath.Join(dir, "wal"), Shards: 1, SegmentSize: 64 << 10, WriteTimeout: time.Minute})
+	must(t, err)
+	defer store.Close()
+	must(t, store.Log(0).Votes().SetUint64([]byte(wal.KeyCurrentTerm), 1))
+	g, err := Open(Config{
+		Self: "a", Dir: filepath.Join(dir, "replica"), WAL: store,
+		Raft: *raft.DefaultConfig(), Metrics: NewMetrics(nil), Log: testLogger(),
+	})
+	must(t, err)
+	must(t, g.Bootstrap([]string{"a"}))
+	if last, _ := store.Log(0).LastIndex(); last != 1 {
+		t.Errorf("the log ends at index %d, want the first entry", last)
+	}
+}
