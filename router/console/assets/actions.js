@@ -1,29 +1,32 @@
 // What can be done with SKUs, and taken back. Each act is one request, which the node finishes whatever becomes of this page.
 //
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
-// say the same, and one is the SKU if there is only that.
-import {Refusal, ask, attempt, count, el, field, isTracked, lines, local, newKey, request, say, text, units, when} from './ui.js';
+// say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
+import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {usesFormat6} from './live.js';
+import {menu} from './menu.js';
 import {inRuleWords} from './rules.js';
+import {confirmUndo} from './undo.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
 
 // begin sends a change, and throws if nothing was begun. It gives what tells how far the change is, until it has ended.
-async function begin(path, body, done, key) {
-  const answer = await request('POST', path, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
+async function begin(path, body, done, key, onDone) {
+  const answer = await request('POST', `${path}?list_rejected=true`, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
     throw new Error(error instanceof Refusal ? inRuleWords(error.message) : LOST);
   });
-  return {ended: follow(answer, done)};
+  return {ended: follow(answer, done, onDone)};
 }
 
 const LOST = 'The change was interrupted and may be partly applied. Submit the same change again to finish it. No SKU will be changed twice.';
 
-async function follow(answer, done) {
+async function follow(answer, done, onDone) {
   let r;
   try {
     for await (r of lines(answer)) if (!r.done && r.total > 1) say(`Processed ${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')}. The change continues if you close this page.`);
   } catch { /* see below */ }
-  if (r?.done) tell(r, done); else say(LOST, true, r?.id ? () => undo(r.id) : null);
+  if (r?.done) onDone?.();
+  if (r?.done) tell(r, done); else say(LOST, true, r?.id ? () => undo(r.id, 'The change was interrupted and may be partly applied.') : null);
   return Boolean(r?.done) && !r.retryable;
 }
 
@@ -35,20 +38,22 @@ const ALLOW_SHORTFALL = 'Remove the units even if too few are available';
 // inDialogWords replaces the API's advice for a rejected loss with the option of the Restock dialog.
 const inDialogWords = (detail) => detail.replace('send delta with allow_negative', usesFormat6() ? `select “${ALLOW_SHORTFALL}”` : 'finalize the cluster’s upgrade first');
 
-// tell says what became of a change.
+// tell says what became of a change. A page that lists the rejected SKUs itself cancels the event 'changed'.
 export function tell(/** @type {object} */ r, /** @type {string} */ done) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
+  const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
+  const reasons = isListed ? ['See the reasons in the selection.'] : r.reasons.map((why) => inRuleWords(inDialogWords(why.detail)));
   const said = [
-    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...r.reasons.map((why) => inRuleWords(inDialogWords(why.detail))),
+    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...reasons,
     r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
-  say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id) : null);
-  dispatchEvent(new Event('changed'));
+  say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id, said[0]) : null);
 }
 
-export const undo = (/** @type {string} */ id) => begin('v1/bulk/undo', {id}, 'reverted').catch((error) => say(error.message, true));
+// undo shows what undoing a change or an import would do, and does it after a confirmation.
+export const undo = (id, description) => confirmUndo(id, description, () => begin('v1/bulk/undo', {id}, 'reverted', null, () => dispatchEvent(new CustomEvent('undone', {detail: id})))).catch((error) => say(error.message, true));
 
-const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, done, key);
+const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, done, key, target.onDone);
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.
@@ -75,8 +80,14 @@ function restock(target) {
 
 const limit = (target) => ask({
   title: `Set per-buyer limit for ${target.name}`, send: 'Save', text: 'The limit is the total number of units that one buyer can reserve and buy. It applies only to reservations that include a buyer ID.',
-  fields: [field('Max per buyer', {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''}, 'Leave empty to remove the limit.')],
-  done: ({most}) => change(target, {rules: {max_per_buyer: Number(most) || null}}, most ? `limited to ${count(Number(most))} per buyer` : 'updated: per-buyer limit removed'),
+  fields: [
+    field('Max per buyer', {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''}),
+    el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ' No limit'),
+  ],
+  done({most, none}) {
+    if (!most && !none) throw new Error('Enter a limit, or select “No limit”.');
+    return change(target, {rules: {max_per_buyer: none ? null : Number(most)}}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer`);
+  },
 });
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
@@ -98,22 +109,38 @@ const shipped = (target) => ask({
   done: () => change(target, {sold_before: new Date().toISOString()}, 'marked as shipped'),
 });
 
-const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped};
-const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped'};
+// remove deletes SKUs. Pausing them first is not offered for a filter whose results the pause would change.
+const remove = (target) => ask({
+  title: `Delete ${target.name}?`, send: `Delete ${target.name}`, danger: true,
+  text: 'This can’t be undone. A SKU is not deleted while it is on sale, has reserved or unshipped units, or is part of a bundle.',
+  fields: [el('label.option', {hidden: Boolean(target.one?.paused || target.select.filter?.includes('paused'))}, el('input', {name: 'pause', type: 'checkbox'}), ' Pause first, to delete SKUs that are on sale',
+    el('small.note', {}, 'A SKU that still can’t be deleted stays paused.'))],
+  async done({pause}) {
+    if (pause) await json('POST', 'v1/bulk', {body: {...target.select, paused: true}});
+    await change(target, {delete: true}, 'deleted');
+  },
+});
+
+const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped, Delete: remove};
+const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped', Delete: 'Delete'};
+const BUTTON_CLASSES = {Shipped: 'as-stock', Delete: 'as-staff.danger'};
 
 const SETTLE = 2000; // milliseconds for which buttons do nothing after the page has turned to another SKU by itself
 
 // buttons are Pause and Resume, and those of some dialogs. They act on the target that was shown last, which they name.
-export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit']) {
+// inMenu lists further dialogs, or the page's own buttons, for a menu.
+export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], inMenu = []) {
   let [target, paused, waits] = [null, false, 0];
   const guarded = (act) => () => (Date.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
   const pausing = (wanted) => {
-    const b = el('button.as-admin', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused' : 'resumed')).ended))});
+    const b = el('button.as-staff', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused' : 'resumed')).ended))});
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
-  const openers = new Map(dialogs.map((name) => [name, el(`button.as-${name === 'Shipped' ? 'stock' : 'admin'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name])]));
-  const element = el('p.actions.no-print', {}, toggle, resume, ...openers.values());
+  const opener = (name) => el(`button.${BUTTON_CLASSES[name] ?? 'as-staff'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name]);
+  const openers = new Map(dialogs.map((name) => [name, opener(name)]));
+  const more = inMenu.length ? menu('More actions', ...inMenu.map((item) => (typeof item === 'string' ? opener(item) : item))) : null;
+  const element = el('p.actions.no-print', {}, toggle, resume, ...openers.values(), more);
   return {element, update(now, turned = false) {
     if (turned) waits = Date.now() + SETTLE;
     [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];

@@ -1,18 +1,21 @@
 // After the sale: what was sold and who got nothing, on one page to print and to pass on.
-import {NOT_TRACKED, attempt, brief, count, csv, duration, el, field, isTracked, json, keyed, local, sheetTime, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {NOT_TRACKED, attempt, brief, count, duration, el, isTracked, json, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {withParameters} from './address.js';
 import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
+import {exportButton} from './export.js';
+import {menu} from './menu.js';
 import {parts} from './stock.js';
+import {timeRange} from './time-range.js';
 
 // reasons are what buyers were told, in their order on the way to a unit. What is not here is one of the last kind.
-// name is the label on the page. heading is the column heading in the CSV file, which must not change.
 const reasons = [
-  {name: 'reserved', heading: 'got units', color: 'sold', codes: ['ok']},
-  {name: 'rejected: out of stock', heading: 'were too late: sold out', color: 'none', codes: ['insufficient-stock']},
-  {name: 'rejected: over the purchase limit', heading: 'wanted more than their limit', color: 'rule', codes: ['buyer-limit-exceeded', 'quantity-limit-exceeded']},
-  {name: 'rejected: paused or outside the sale window', heading: 'came while it was paused or closed', color: 'held', codes: ['sku-paused', 'sale-not-open']},
-  {name: 'failed or timed out', heading: 'got no answer in time', color: 'bad', codes: ['outcome-unknown', 'shard-unavailable', 'stock-unreachable', 'memory-full', 'overloaded', 'deadline-exceeded', 'not-ready', 'client-gone', 'internal-error']},
-  {name: 'rejected: other reasons', heading: 'were refused otherwise', color: 'half', codes: null},
+  {name: 'reserved', color: 'sold', codes: ['ok']},
+  {name: 'rejected: out of stock', color: 'none', codes: ['insufficient-stock']},
+  {name: 'rejected: over the purchase limit', color: 'rule', codes: ['buyer-limit-exceeded', 'quantity-limit-exceeded']},
+  {name: 'rejected: paused or outside the sale window', color: 'held', codes: ['sku-paused', 'sale-not-open']},
+  {name: 'failed or timed out', color: 'bad', codes: ['outcome-unknown', 'shard-unavailable', 'stock-unreachable', 'memory-full', 'overloaded', 'deadline-exceeded', 'not-ready', 'client-gone', 'internal-error']},
+  {name: 'rejected: other reasons', color: 'half', codes: null},
 ];
 
 const answered = (answers, why) => Object.entries(answers).reduce((n, [code, some]) => n + (reasons.find((r) => r.codes?.includes(code) ?? true) === why ? some : 0), 0);
@@ -39,11 +42,11 @@ function filled(h) {
   return rows;
 }
 
-export function after(name, query = '') {
-  const asked = new URLSearchParams(query);
+export function after(name) {
+  const range = timeRange('Latest sale');
   const source = {seconds: [], notes: [], name};
   const [title, when, lead] = [el('h1', {}, el('a', {href: skuLink(name)}, name)), el('p.note'), el('p.lead', {role: 'status'}, 'Loading…')];
-  const facts = el('dl.facts');
+  const facts = el('dl.facts.card');
   const [funnel, lost] = [el('ul.funnel'), el('p.note')];
   const proof = el('p');
   const list = notes();
@@ -55,27 +58,23 @@ export function after(name, query = '') {
   const reconciliation = el('section', {}, el('h2', {}, 'Stock reconciliation'), proof);
   const there = el('div', {hidden: true}, facts, stockLevels,
     el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
-    reconciliation, el('section', {}, el('h2', {}, 'Changes'), list.element));
-  const times = el('form.search.no-print', {onsubmit(event) {
-    event.preventDefault();
-    const values = new FormData(times);
-    location.hash = link(name, ...['since', 'until'].map((k) => values.get(k) && new Date(values.get(k)).toISOString()));
-  }}, field('From', {name: 'since', type: 'datetime-local', step: 1}), field('To', {name: 'until', type: 'datetime-local', step: 1}), el('button', {}, 'Apply'));
+    reconciliation, el('section.sku-changes', {}, el('h2', {}, 'Changes'), list.element));
   let shown;
   const read = (since, until) => json('GET', skuPath(name, `/history?${new URLSearchParams({...(since && {since}), ...(until && {until})})}`));
   const load = async () => {
-    let h = await read(asked.get('since'), asked.get('until'));
-    if (!h.data.length && !query) { // the last sale was before this day
+    const asked = range.times();
+    let h = await read(asked.since, asked.until);
+    if (!h.data.length && range.isDefault) { // the last sale was before this day
       const long = await read(new Date(Date.now() - KEPT * DAY).toISOString());
       const end = long.data.length && Date.parse(long.data.at(-1).at) + 1000 * long.step_seconds;
       if (end) h = await read(new Date(end - DAY).toISOString(), new Date(end).toISOString());
     }
     if (!h.data.length) {
       text(lead, `No reservation requests from ${stamp(h.since)} to ${stamp(h.until)}.`);
-      if (!asked.has('until')) again = setTimeout(start, 5000);
+      if (!asked.until) again = setTimeout(start, 5000);
       return;
     }
-    if (!query) { // the whole day has some empty hours: without them its steps are finer
+    if (range.isDefault) { // the whole day has some empty hours: without them its steps are finer
       const end = Date.parse(h.data.at(-1).at) + 1000 * h.step_seconds;
       h = await read(h.data[0].at, new Date(end).toISOString());
     }
@@ -96,7 +95,7 @@ export function after(name, query = '') {
     for (const r of h.data) for (const [code, n] of Object.entries(r.answers)) answers[code] = (answers[code] ?? 0) + n;
     there.hidden = false;
     for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
-    [times.since.value, times.until.value] = [local(h.since), local(h.until)];
+    range.suggest(h);
     text(when, `${stamp(h.since)} to ${stamp(h.until)}${h.silent.length ? `. ${h.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
     const goes = Date.now() - 1000 * (last.at + h.step_seconds) < STILL;
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
@@ -124,22 +123,24 @@ export function after(name, query = '') {
     right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in total');
     list.update(h.notes.filter(concernsSales));
   };
-  const save = () => shown && csv(`${name}.csv`, ['at', 'held', 'sold', 'freed', 'available', 'reserved', 'committed', 'on_hand', ...reasons.map((r) => r.heading), 'returned'],
-    shown.data.map((r) => [sheetTime(r.at), r.held, r.sold, r.freed, isTracked(shown) ? r.available : '', r.reserved, r.committed, r.on_hand, ...reasons.map((why) => answered(r.answers, why)), r.returned ?? 0]));
+  const save = exportButton(name, skuPath(name, '/history'), () => (shown ? {since: shown.since, until: shown.until, step: shown.step_seconds} : range.times()));
   const copy = el('button', {onclick: () => attempt(copy, async () => {
-    history.replaceState(null, '', shown ? link(name, shown.since, shown.until) : location.hash);
+    history.replaceState(null, '', shown ? link(name, {since: shown.since, until: shown.until}) : location.hash);
     await navigator.clipboard.writeText(location.href);
-    text(copy, 'Copied');
-  }, () => text(copy, 'Copy the link from the address bar'))}, 'Copy link');
+    say('Link copied.');
+  }, () => say('Copy the link from the address bar.'))}, 'Copy link');
   let again;
-  const start = () => load().catch((e) => text(lead, e.message));
+  const start = () => load().catch((e) => {
+    text(lead, e.message);
+    if (e.problem?.status >= 500 && lead.isConnected) again = setTimeout(start, 5000); // for example during an election
+  });
   start();
   return {
     title: `Sale report for ${name}`, sku: name,
-    element: el('div.after', {}, el('div.headline', {}, title, el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'Export'), copy), when, lead, times, there),
+    element: el('div.after', {}, el('div.headline', {}, title, menu('More actions', el('button', {onclick: () => print()}, 'Print'), copy), save), el('div.period', {}, range.element, when), lead, there),
     update() {}, close() { clearTimeout(again); curve.close(); pace.close(); },
   };
 }
 
 // link leads to the sale of a SKU in some time.
-export const link = (sku, since, until) => `#/after/${encodeURIComponent(sku)}${since || until ? `?${new URLSearchParams({...(since && {since}), ...(until && {until})})}` : ''}`;
+export const link = (sku, range = {}) => withParameters(`#/after/${encodeURIComponent(sku)}`, range);

@@ -16,15 +16,15 @@ import {showViewer} from './who.js';
 
 const pages = [
   [/^$/, sale],
-  [/^skus$/, skus],
+  [/^skus(?:\?.*)?$/, skus],
   [/^sku\/(.+)$/, sku],
   [/^cluster$/, cluster],
-  [/^after\/([^?]+)\??(.*)$/, after],
-  [/^totals\??(.*)$/, totals],
+  [/^after\/([^?]+)/, after],
+  [/^totals(?:\?.*)?$/, totals],
   [/^docs\/([^?]+)\??(.*)$/, docs],
-  [/^diary$/, diary],
+  [/^diary(?:\?.*)?$/, diary],
   [/^find\/?(.*)$/, find],
-  [/^wall\/(.+)$/, wall],
+  [/^wall\/./, () => wall(location.hash.replace(/^#\/?wall\//, '').split('/').map(decoded))], // split first, because a SKU can contain a slash
 ];
 
 // takeToken signs in with the token of a link for the wall. It goes to no server, and not into the history.
@@ -47,6 +47,7 @@ function show(event) {
   takeToken();
   const path = location.hash.replace(/^#\/?/, '');
   const [pattern, make] = pages.find(([p]) => p.test(path)) ?? pages[0];
+  const wasInTimeRange = document.activeElement?.name === 'range';
   page?.close?.();
   page = make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
   main.replaceChildren(page.element);
@@ -55,7 +56,7 @@ function show(event) {
     const here = link.hash.replace(/^#\/?/, '') === path.replace(/^docs\/runbooks\b/, 'cluster').split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus');
     if (here) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }
-  if (event) { main.focus({preventScroll: true}); scrollTo(0, 0); }
+  if (event) { ((wasInTimeRange && main.querySelector('[name=range]')) || main).focus({preventScroll: true}); scrollTo(0, 0); }
   if (!event || page.sku !== live.sku || live.needsToken) watch(page.sku);
   news();
 }
@@ -68,14 +69,18 @@ function news() {
   const m = live.moment;
   const old = stale();
   document.body.classList.toggle('stale', old);
+  state.classList.toggle('connected', Boolean(m));
   if (!m) {
+    health.hidden = !live.needsToken && !live.refused;
+    text(state, health.hidden ? 'Connecting…' : '');
     if (live.needsToken) sentence('', {what: 'You are not signed in.', do: 'Sign in to see live data.'});
     else if (live.refused) sentence('severe', {what: live.refused, do: ''});
     return;
   }
   showStop(m.cluster.sales_stopped);
   showViewer(m.viewer);
-  health.hidden = !old && page.title === 'Cluster' && m.problems.some((p) => !p.note); // that page has them all
+  const isHealthy = !m.problems.some((p) => !p.note);
+  health.hidden = !old && (page.title === 'Cluster' ? !isHealthy : isHealthy); // the Cluster page lists all problems itself
   if (old) {
     text(state, `Last updated ${clock(live.heard)}`);
     const other = m.cluster.nodes.find((n) => n.id !== m.node && n.alive);
@@ -85,7 +90,7 @@ function news() {
   }
   text(state, m.node ? `Live from ${m.node}` : 'Live');
   health.href = '#/cluster';
-  sentence(m.health.severe ? 'severe' : m.problems.some((p) => !p.note) ? 'warning' : '', {...m.health, demo: m.demo});
+  sentence(m.health.severe ? 'severe' : isHealthy ? '' : 'warning', {...m.health, demo: m.demo});
   document.body.classList.toggle('old', age() > 0);
   page.update(m);
 }

@@ -35,13 +35,13 @@ export function chart({layers, height, label, format, incrs = whole, source = li
       cursor: {y: false, points: {show: false}, drag: {x: false, y: false}, sync: {key: source === live ? 'time' : 'after'}},
       select: {show: false},
       scales: {x: {time: true, range: () => [data.from, data.to]}, y: {range: (_, __, max) => [0, top() ?? nice(max)]}},
-      axes: [
-        {stroke: color('muted'), font, size: 26, grid: {show: false}, ticks: {show: false}, space: 100, values: times},
+      axes: [ // the times are at least a second apart
+        {stroke: color('muted'), font, size: 26, grid: {show: false}, ticks: {show: false}, space: (_, __, from, to, width) => Math.max(100, 0.99 * width / (to - from)), values: times},
         {stroke: color('muted'), font, size: 48, gap: 6, grid: {stroke: color('line'), width: 1}, ticks: {show: false}, space: 36, incrs, values: (_, all) => all.map(format)},
       ],
       // The highest sum is drawn first, and the lower ones on it.
       series: [{}, ...layers.map(series).reverse()],
-      hooks: {draw: [(u) => marks(u, marksOf(source.notes, source.name))], setCursor: [(u) => onPoint(u.cursor.idx === null || u.cursor.idx === undefined ? null : data.seconds[u.cursor.idx])]},
+      hooks: {draw: [(u) => marks(u, marksOf(source.notes, source.name, source !== live))], setCursor: [(u) => onPoint(u.cursor.idx === null || u.cursor.idx === undefined ? null : data.seconds[u.cursor.idx])]},
     }, data.columns, box);
   };
   let data = {from: 0, to: 1, seconds: [], columns: [[], ...layers.map(() => [])]};

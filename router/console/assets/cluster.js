@@ -1,6 +1,8 @@
 // The cluster: what is wrong, which node leads what, and how to move it.
 import {ask, count, el, json, keyed, say, text, trouble} from './ui.js';
+import {nodeTable, routerTable} from './cluster-members.js';
 import {stopButton} from './sales.js';
+import {hasRole} from './who.js';
 
 // doing says what is under way. Nodes that are awaited are a problem, and told as one.
 const doing = {
@@ -16,11 +18,12 @@ export function cluster() {
   const under = el('ul.under-way');
   const heads = el('tr');
   const rows = el('tbody');
+  const [members, routers] = [nodeTable(), routerTable()];
   return {
     title: 'Cluster', sku: '',
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Cluster'), stopButton()), problems, under,
-      el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Nodes and shards'}, el('table.matrix', {}, el('thead', {}, heads), rows)),
-      el('p.legend', {}, el('span', {}, el('i.leads'), 'Leader'), el('span', {}, el('i.follows'), 'Follower'), el('span', {}, el('i.behind'), 'Lagging follower (log entries behind)'))),
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Cluster'), stopButton()), problems, under, members.element,
+      el('section', {}, el('h2', {}, 'Shards'), el('div.scroll.card', {tabIndex: 0, role: 'group', ariaLabel: 'Nodes and shards'}, el('table.matrix', {}, el('thead', {}, heads), rows)),
+      el('p.legend', {}, el('span', {}, el('i.leads'), 'Leader'), el('span', {}, el('i.follows'), 'Follower'), el('span', {}, el('i.behind'), 'Lagging follower (log entries behind)'))), routers.element),
     update(m) {
       const {nodes, shards} = m.cluster;
       keyed(problems, m.problems, (p) => JSON.stringify(p), (p) => ({element: el(`li${p.severe ? '.severe' : p.note ? '.known' : ''}`, {}, ...trouble({...p, demo: m.demo}))}));
@@ -28,51 +31,43 @@ export function cluster() {
         const line = el('li');
         return {element: line, update: (o) => text(line, doing[o.kind]?.(o) ?? o.kind)};
       });
-      keyed(heads, ['node', ...shards, 'do'], (h) => h.shard ?? h, (h) => {
-        const term = el('span.note');
-        return h.term === undefined ? {element: h === 'node' ? el('th', {scope: 'col'}, 'Node') : el('td')}
-          : {element: el('th', {scope: 'col'}, `Shard ${h.shard}`, term), update: (s) => text(term, s.idle ? 'inactive' : '')};
-      });
+      members.update(nodes, m.at);
+      routers.update(m.cluster.routers ?? [], m.at);
+      keyed(heads, ['node', ...shards], (h) => h.shard ?? h, (h) => (h === 'node' ? {element: el('th', {scope: 'col'}, 'Node')} : heading(h.shard)));
       keyed(rows, nodes, (n) => n.id, (n) => row(n.id, m));
       for (const r of rows.kept.values()) r.fill(m);
     },
   };
 }
 
+// heading names a shard, and the node to which its leadership is pinned.
+function heading(number) {
+  const note = el('span.note');
+  const unpin = el('button.plain.as-admin', {ariaLabel: `Unpin shard ${number}`, onclick: () => ask({
+    title: `Unpin the leader of shard ${number}?`, text: 'Leadership moves to another node, and Stockade places this shard’s leader automatically again.', send: 'Unpin leader',
+    done: async () => {
+      await json('POST', `v1/cluster/shards/${number}/handoff`);
+      say(`The leader of shard ${number} is no longer pinned.`);
+    },
+  })}, 'Unpin');
+  return {element: el('th', {scope: 'col'}, `Shard ${number}`, note, unpin), update(s) {
+    text(note, [s.idle && 'inactive', s.pinned_leader && `pinned to ${s.pinned_leader}`].filter(Boolean).join(', '));
+    unpin.hidden = !s.pinned_leader;
+  }};
+}
+
 // row is a node, with a cell for each shard.
 function row(id) {
-  const [state, address] = [el('span.state'), el('span.note')];
-  const drain = el('button.as-admin', {onclick() {
-    const {way} = drain;
-    const out = way === 'drain';
-    ask({
-      title: out ? `Drain ${id}?` : `Undrain ${id}?`, send: out ? 'Drain node' : 'Undrain node',
-      text: out ? `Node ${id} transfers leadership of its shards to other nodes, so that you can restart it without interrupting sales.` : `Node ${id} will be able to lead shards again.`,
-      done: async () => {
-        await json('POST', `v1/cluster/nodes/${encodeURIComponent(id)}/${way}`);
-        say(out ? `Draining ${id}. Restart it when this page shows no operations in progress.` : `Node ${id} can lead shards again.`);
-      },
-    });
-  }});
-  const name = el('th', {scope: 'row'}, el('b', {}, id), state, address);
-  const last = el('td', {}, drain);
-  const element = el('tr', {}, name, last);
+  const element = el('tr', {}, el('th', {scope: 'row'}, el('b', {}, id)));
   const cells = new Map();
   return {element, fill({cluster}) {
     const n = cluster.nodes.find((node) => node.id === id);
     if (!n) return;
-    text(state, n.alive ? (n.state === 'serving' ? '' : n.state) : 'unreachable');
-    state.classList.toggle('bad', !n.alive);
-    text(address, [n.ops, n.zone, n.version].filter(Boolean).join(' · '));
-    drain.way = n.state === 'drained' ? 'undrain' : 'drain';
-    drain.hidden = !n.alive;
-    text(drain, n.state === 'drained' ? 'Undrain' : 'Drain');
-    drain.ariaLabel = `${drain.textContent} ${id}`;
     for (const shard of cluster.shards) {
       if (!cells.has(shard.shard)) {
         const made = cell(id, shard.shard);
         cells.set(shard.shard, made);
-        element.insertBefore(made.element, last);
+        element.append(made.element);
       }
       cells.get(shard.shard).update(shard, n);
     }
@@ -81,8 +76,8 @@ function row(id) {
 
 // cell is a node's replica of a shard. One that follows can be made to lead.
 function cell(node, number) {
-  const mark = el('button.as-admin', {onclick: () => ask({
-    title: `Transfer leadership of shard ${number} to ${node}?`, text: 'Requests to this shard are delayed briefly during the transfer.', send: 'Transfer leadership',
+  const mark = el('button', {onclick: () => ask({
+    title: `Transfer leadership of shard ${number} to ${node}?`, text: `Requests to this shard are delayed briefly during the transfer. Leadership is then pinned to ${node}, and stays there while the node is healthy.`, send: 'Transfer leadership',
     done: async () => {
       await json('POST', `v1/cluster/shards/${number}/handoff?to=${encodeURIComponent(node)}`);
       say(`Transferring leadership of shard ${number} to ${node}.`);
@@ -93,11 +88,11 @@ function cell(node, number) {
     const behind = replica ? shard.commit_index - replica.applied_index : 0;
     const leads = shard.leader === node;
     const kind = !shard.voters.includes(node) ? 'none' : !n.alive ? 'gone' : leads ? 'leads' : behind > 512 ? 'behind' : 'follows';
-    mark.className = `${kind} as-admin`;
+    mark.className = kind;
     mark.hidden = kind === 'none';
-    mark.disabled = leads || !n.alive;
+    mark.disabled = leads || !n.alive || !hasRole('admin');
     text(mark, kind === 'behind' ? count(behind) : '');
-    mark.title = {leads: `${node} leads shard ${number}`, follows: `Make ${node} the leader of shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} is unreachable`, none: ''}[kind];
+    mark.title = {leads: `${node} leads shard ${number}`, follows: hasRole('admin') ? `Make ${node} the leader of shard ${number}` : `${node} follows shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} is unreachable`, none: ''}[kind];
     if (mark.getAttribute('aria-label') !== mark.title) mark.setAttribute('aria-label', mark.title);
   }};
 }

@@ -1,6 +1,8 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
-import {ask, attempt, count, csv, duration, el, json, keyed, sheetTime, skuLink, stamp, text, units} from './ui.js';
+import {count, duration, el, json, keyed, skuLink, stamp, text, units} from './ui.js';
 import {undo} from './actions.js';
+import {addressParameters, saveInAddress, withParameters} from './address.js';
+import {exportButton} from './export.js';
 import {live} from './live.js';
 import {rulesInWords} from './rules.js';
 
@@ -11,8 +13,8 @@ const done = {
   adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
   put_sku: (n) => [n.before ? `Updated policy (${changes(n)})` : 'Created'], patch_sku: (n) => [`Updated policy (${changes(n)})`], release: () => ['Released a reservation'],
-  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}`], counts_batch: (n) => [`Counted ${units(n.detail?.counts ?? 0, 'SKU')}`],
-  change_skus: (n) => [many(n)], undo_change: (n) => [`Undo: ${many(n)}`],
+  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}`], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
+  change_skus: (n) => [many(n) + rejectedNote(n.detail)], undo_change: (n) => [`Undo: ${many(n)}${rejectedNote(n.detail)}`],
   stop_sales: (n) => [n.detail ? many(n) : 'Stopped all sales', true], resume_sales: () => ['Resumed all sales'],
   drain_node: (n) => [`Drained node ${n.target.node}`], undrain_node: (n) => [`Undrained node ${n.target.node}`], replace_node: (n) => [`Started replacing node ${n.target.node}`], remove_node: (n) => [`Removed node ${n.target.node}`],
   handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`Created or updated token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
@@ -23,16 +25,30 @@ const done = {
 
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 
+const rejectedNote = (detail) => (detail?.refused ? `, ${count(detail.refused)} rejected` : '');
+
 const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
 
 // many says what was done with one SKU or many by one request.
 function many({detail: d}) {
   const skus = d.changed === 1 ? '' : ` ${units(d.changed, 'SKU')}`;
+  if (d.import) return `Import of ${units(d.changed, 'SKU')}`;
+  if (d.delete) return `Deleted${skus}`;
   if (d.rules) return `Updated policy${skus && ` for${skus}`} (${rulesInWords(d.rules)})`;
   if (d.delta > 0) return skus ? `Restocked${skus} with ${units(d.delta)} each` : `Restocked ${units(d.delta)}`;
   if (d.delta) return (skus ? `Adjusted${skus} by ${count(d.delta)} each` : `Adjusted stock by ${count(d.delta)}`) + shortfallNote(d);
   if (d.sold_before) return `Marked${skus} as shipped`;
   return `${d.paused ? 'Paused' : 'Resumed'}${skus}`;
+}
+
+// ownEffect says what an entry for many SKUs did to the one SKU for which it was read.
+function ownEffect(n) {
+  if (n.sku_uncertain) return 'May not have included this SKU';
+  if (n.target.sku || !n.after || n.operation === 'change_skus') return ''; // the event says it all
+  const {on_hand: onHand, ...rules} = n.after;
+  const was = n.before?.on_hand === undefined || n.before.on_hand === onHand ? '' : `${count(n.before.on_hand)} → `;
+  const stock = onHand !== undefined && (n.operation === 'import_skus' && !n.before ? `Created with ${units(onHand)}` : `On hand: ${was}${count(onHand)}`);
+  return [stock, rulesInWords(rules)].filter(Boolean).join(' · ');
 }
 
 // skuOf is the SKU that a note is about, if that is one.
@@ -45,8 +61,8 @@ export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('
 export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
 
 // marks are those of notes that a chart of a SKU shows; without one, those of the cluster and of all. What has most to do
-// with it is first.
-export const marks = (notes, sku) => notes.filter((n) => concernsSales(n) && (!sku || (n.target.sku ? n.target.sku === sku : n.detail?.skus?.includes(sku) ?? true)))
+// with it is first. forSKU says that the server has already chosen the notes for the SKU.
+export const marks = (notes, sku, forSKU) => notes.filter((n) => concernsSales(n) && (!sku || forSKU || (n.target.sku ? n.target.sku === sku : n.detail?.skus?.includes(sku) ?? true)))
   .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && !sku ? `${skuOf(n)}: ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
   .sort((a, b) => b.bad - a.bad || b.own - a.own || b.at - a.at);
 
@@ -59,49 +75,49 @@ const id = (n) => n.at + n.request_id;
 // notes is a table of them.
 export function notes() {
   const rows = el('tbody');
-  const element = el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Audit log entries'}, el('table.diary', {}, el('thead', {}, el('tr', {}, ...['Time', 'Event', 'SKU', 'Actor'].map((t) => el('th', {scope: 'col'}, t)))), rows));
+  const element = el('div.scroll.card', {hidden: true, tabIndex: 0, role: 'group', ariaLabel: 'Audit log entries'}, el('table.diary', {}, el('thead', {}, el('tr', {}, ...['Time', 'Event', 'SKU', 'Actor'].map((t) => el('th', {scope: 'col'}, t)))), rows));
   return {element, update(all, known = all) {
     const undos = new Map(known.filter((n) => n.detail?.undo && !n.detail.refused).map((n) => [n.detail.undo, n.at]));
     element.hidden = !all.length;
     const undone = (n) => n.detail?.id && undos.get(n.detail.id);
-    keyed(rows, all, (n) => id(n) + undone(n), (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, told(n), undone(n) ? el('span.note', {}, ` (undone at ${stamp(undone(n))})`) : back(n)),
-      el('td', {}, ...named(n)), el('td', {}, !n.who || n.who === 'unknown' ? '–' : n.who))}));
+    keyed(rows, all, (n) => id(n) + undone(n), (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, undone(n) ? null : back(n), told(n), undone(n) ? el('span.note', {}, ` (undone at ${stamp(undone(n))})`) : null, el('small.note', {}, ownEffect(n))),
+      el('td', {}, ...named(n)), el('td', {}, !n.who || n.who === 'unknown' ? '' : n.who))}));
   }};
 }
 
-// onSaleWarning returns a warning if restoring the previous values of these rules can open a sale.
-const onSaleWarning = (rules) => ('sale_starts_at' in rules || 'sale_ends_at' in rules ? ' SKUs go on sale immediately if their previous start and end times allow it. To prevent this, pause them first.' : '');
-
-// back offers to undo a change of many.
-const back = (n) => (/^(change_skus|stop_sales)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-admin', {onclick: () => ask({
-  title: 'Undo this change?', text: `${told(n)} at ${stamp(n.at)}. ${n.detail.rules ? `Undo restores the previous values. It skips any SKU where these values have been changed again.${onSaleWarning(n.detail.rules)}` : n.detail.delta ? 'Undo reverses the stock change. It skips any SKU that was counted afterward or has too few units available.' : `Undo ${n.detail.paused ? 'resumes' : 'pauses'} each affected SKU, unless that SKU has been paused or resumed again.`}`, send: 'Undo change', done: () => undo(n.detail.id),
-})}, 'Undo') : null);
+// back offers to undo a change of many, or an import.
+const back = (n) => (/^(change_skus|stop_sales|import_skus)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-staff', {onclick: () => undo(n.detail.id, `${told(n)} at ${stamp(n.at)}.`)}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.
 function named(n) {
   const [first, ...others] = n.target.sku ? [n.target.sku] : n.detail?.skus ?? [];
   const rest = others.length + unnamed(n);
-  return first ? [el('a', {href: skuLink(first)}, first), rest ? ` and ${count(rest)} more` : ''] : ['–'];
+  return first ? [el('a', {href: skuLink(first)}, first), rest ? ` and ${count(rest)} more` : ''] : [];
 }
-
-// save gives the user notes as a table.
-export const save = (all) => csv('diary.csv', ['at', 'operation', 'what', 'target', 'who', 'request_id'], all.map((n) => [sheetTime(n.at), n.operation, told(n), about(n), n.who, n.request_id]));
 
 const [PAGE, SHOWN] = [1000, 200]; // notes that are read at once, and shown until more are asked for
 
 export function diary() {
   const list = notes();
   const found = el('p.note', {role: 'status'}, 'Loading…');
-  const search = el('input', {type: 'search', placeholder: 'Search SKU, event or actor', ariaLabel: 'Search the audit log', oninput() { most = SHOWN; fill(); }});
+  const search = el('input', {type: 'search', name: 'search', value: addressParameters().search ?? '', placeholder: 'Search SKU, event or actor', ariaLabel: 'Search the audit log', oninput() { most = SHOWN; saveInAddress({search: search.value.trim()}); fill(); clearTimeout(typing); typing = setTimeout(findSKU, 150); }});
   const more = el('button', {hidden: true, onclick() { most += SHOWN; fill(); }}, 'Show more');
   let [all, next, most] = [[], '', SHOWN]; // what was read, the newest first; the cursor of the next page, null after the last
-  const matching = () => all.filter((n) => `${told(n)} ${about(n)} ${n.who}`.toLowerCase().includes(search.value.trim().toLowerCase()));
+  let [ofSKU, typing] = [{sku: '', ids: new Set()}, 0]; // the entries about the SKU that was searched for, also those that don't name it
+  const searchedSKU = () => (ofSKU.sku === search.value.trim() && ofSKU.ids.size ? ofSKU.sku : '');
+  const matching = () => all.filter((n) => (searchedSKU() && ofSKU.ids.has(id(n))) || `${told(n)} ${about(n)} ${n.who}`.toLowerCase().includes(search.value.trim().toLowerCase()));
+  const findSKU = async () => {
+    const sku = search.value.trim();
+    const page = sku && await json('GET', withParameters('v1/diary', {sku, limit: PAGE})).catch(() => null); // the text need not be a valid SKU
+    if (page && sku === search.value.trim()) { ofSKU = {sku, ids: new Set(page.data.map(id))}; show(); }
+  };
   const show = () => {
     const some = matching();
     list.update(some.slice(0, most), all);
     more.hidden = some.length <= most;
-    const large = search.value.trim() ? all.filter(unnamed).length : 0;
-    text(found, large ? `${units(large, 'bulk change')} of more than 100 SKUs may also match, because large changes don’t list every SKU. Search for “SKUs” to see all bulk changes.` : some.length ? '' : next === null ? `No ${search.value.trim() ? 'matching ' : ''}entries in the last 60 days.` : 'Searching older entries…');
+    text(button, search.value.trim() && !searchedSKU() ? 'Export all' : 'Export');
+    const large = search.value.trim() && !searchedSKU() ? all.filter(unnamed).length : 0;
+    text(found, large ? `${units(large, 'bulk change')} of more than 100 SKUs may also match. To include large changes, enter a complete SKU.` : some.length ? '' : next === null ? `No ${search.value.trim() ? 'matching ' : ''}entries in the last 60 days.` : 'Searching older entries…');
   };
   // older reads on, one page after the other, for as long as it is wanted.
   let reading;
@@ -123,12 +139,14 @@ export function diary() {
       return fill();
     } catch (e) { return text(found, e.message); }
   };
-  const button = el('button', {onclick: () => attempt(button, async () => { await older(() => true); save(matching()); })}, 'Export');
+  const button = exportButton('audit-log', 'v1/diary', () => ({sku: searchedSKU()}));
   refresh();
+  findSKU();
+  addEventListener('changed', refresh);
   const again = setInterval(refresh, 5000);
   return {
     title: 'Audit log', sku: live.sku,
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Audit log'), search, button), list.element, found, more),
-    update() {}, close: () => clearInterval(again),
+    update() {}, close() { clearInterval(again); clearTimeout(typing); removeEventListener('changed', refresh); },
   };
 }

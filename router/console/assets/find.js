@@ -1,15 +1,17 @@
 // What became of an order, or of all that somebody has asked for, as a line in time: for those who answer the phone.
 import {ask, attempt, count, duration, el, field, json, request, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {orderBadge} from './badges.js';
 import {live} from './live.js';
 import {lines, preorders} from './preorders.js';
 
 const MOST = 200; // reservations of one question
 const LIMITS = 12; // SKUs and buyers whose limits are shown
 
-// search asks in all ways that there are. Of old sales only a hash of the buyer and of the key is kept, so these need their spellings.
+// search asks in all ways that there are. Of old sales only hashes are kept, so the result gets the text that matched. A key needs its spellings.
 async function search(who) {
   const bare = who.replace(/^#\s*/, '');
   const spellings = [...new Set([who, bare, `#${bare}`].flatMap((s) => [s, s.toLowerCase(), s.toUpperCase()]))];
+  let incompleteUntil;
   const by = async (name, value, spelling) => {
     const found = [];
     let cursor = '';
@@ -17,20 +19,22 @@ async function search(who) {
       const page = await json('GET', `v1/reservations?${new URLSearchParams({[name]: value, ended: 1, limit: MOST - found.length, ...(spelling && {spelling}), ...(cursor && {cursor})})}`);
       found.push(...page.data);
       cursor = page.next_cursor;
+      incompleteUntil ??= page.incomplete_until;
     } while (cursor && found.length < MOST);
-    return found.map((r) => ({buyer_id: name === 'buyer' ? value : undefined, ...r, cut: Boolean(cursor)}));
+    return found.map((r) => ({buyer_id: name === 'buyer' ? value : undefined, reference: name === 'reference' ? value : undefined, ...r, cut: Boolean(cursor)}));
   };
   const together = async (asks) => {
     const answers = await Promise.allSettled(asks);
     const failed = answers.find((a) => a.reason && !['invalid-request', 'reservation-not-found', 'return-period-over'].includes(a.reason.code));
     if (failed) throw failed.reason; // a part of the answer would look like all of it
-    return [...new Map(answers.flatMap((a) => a.value ?? []).map((r) => [r.id, r])).values()].sort((a, b) => b.created_at.localeCompare(a.created_at));
+    const byID = Map.groupBy(answers.flatMap((a) => a.value ?? []), (r) => r.id);
+    return [...byID.values()].map((same) => ({...same.at(-1), reference: same.find((r) => r.reference)?.reference})).sort((a, b) => b.created_at.localeCompare(a.created_at));
   };
   const exact = await together([
     ...(/^r-[0-9a-z]+$/i.test(bare) ? [json('GET', `v1/reservations/${bare.toLowerCase()}`).then((r) => [r])] : []),
     ...spellings.filter((s) => /^[!-~]{1,128}$/.test(s)).map((s) => by('key', s)), by('reference', who, 'any'), ...[...new Set([who, who.toLowerCase()])].map((s) => by('buyer', s, 'any')),
   ]);
-  return exact.length || bare.length < 3 ? {list: exact} : {list: await together([by('reference', bare, 'part'), by('buyer', bare, 'part')]), partly: true};
+  return exact.length || bare.length < 3 ? {list: exact, incompleteUntil} : {list: await together([by('reference', bare, 'part'), by('buyer', bare, 'part')]), partly: true, incompleteUntil};
 }
 
 export function find(/** @type {string} */ asked = '') {
@@ -45,22 +49,26 @@ export function find(/** @type {string} */ asked = '') {
     history.replaceState(null, '', `#/find/${encodeURIComponent(who)}`);
     for (const part of [stories, people]) part.replaceChildren();
     text(found, 'Searching…');
-    const {list, partly} = await search(who);
+    const {list, partly, incompleteUntil} = await search(who);
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';
-    text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.`
+    const older = incompleteUntil ? ` Orders confirmed up to ${stamp(incompleteUntil)} can be found only by reservation ID, idempotency key or exact buyer ID.` : '';
+    text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
     if (!partly) people.replaceChildren(...await buyers(list, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
   if (asked) again();
+  const preordered = preorders();
+  preordered.reveal();
   return {
     title: 'Orders', sku: live.sku,
     update(m) {
-      text(known, `You can search by order number until ${duration(1000 * m.cluster.retention_seconds)} after an order is confirmed, is canceled or expires. After that, only confirmed orders are kept, until their return window ends. Search for those by exact buyer ID or reservation ID. An order without a buyer ID can also be found by its idempotency key. Rejected requests are not listed.`);
+      const returns = m.cluster.returns_for_seconds;
+      text(known, `Confirmed orders are kept ${returns ? `for ${duration(1000 * returns)}` : 'until their return window ends'}, and canceled or expired orders for ${duration(1000 * m.cluster.retention_seconds)}. Rejected requests are not listed.`);
     },
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Orders')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preorders()),
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Orders')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preordered.element),
   };
 }
 
@@ -77,8 +85,8 @@ function story(r, again) {
     r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)], r.returned && [null, el('b', {}, 'Returned or exchanged: '), ...lines(r.returned)],
     sold && !r.shipped && r.lines.some((l) => l.quantity) && [null, 'Not marked as shipped'],
   ].filter(Boolean);
-  const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-admin', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
-  return el('section.story', {}, el('h2', {}, r.reference ?? r.id), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [r.buyer_id, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
+  const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
+  return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r)), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [r.buyer_id, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
     el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))));
 }
 
@@ -93,7 +101,7 @@ function buyers(list, again) {
       async done() { await request('DELETE', path(l.sku)); say(`Limit reset. ${buyer} can buy ${units(l.max_per_buyer, 'more unit')}.`); again(); },
     });
     const forget = () => ask({
-      title: `Erase personal data for ${buyer}?`, send: 'Erase permanently', text: 'The buyer ID is removed from all orders, and the buyer’s limits are reset. The orders are kept. This can’t be undone.',
+      title: `Erase personal data for ${buyer}?`, send: 'Erase permanently', danger: true, text: 'The buyer ID is removed from all orders, and the buyer’s limits are reset. The orders are kept. This can’t be undone.',
       async done() {
         if (all.some((r) => r.status === 'reserved')) throw new Error('This buyer has open reservations. Release them first.');
         const {silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});
@@ -102,8 +110,8 @@ function buyers(list, again) {
         again();
       },
     });
-    return el('section.story', {}, el('p.actions', {}, el('b', {}, buyer), el('button.as-admin', {onclick: forget}, 'Erase personal data')), ...limits.map((l) => el('p.actions', {}, el('a', {href: skuLink(l.sku)}, l.sku),
-      `Per-buyer limit: ${count(l.counted)} of ${count(l.max_per_buyer)} used, ${count(Math.max(0, l.max_per_buyer - l.counted))} remaining`, l.counted ? el('button.as-admin', {onclick: () => allow(l)}, 'Reset limit') : null)));
+    return el('section.story.card', {}, el('p.actions', {}, el('b', {}, buyer), el('button.as-staff.danger', {onclick: forget}, 'Erase personal data')), ...limits.map((l) => el('p.actions', {}, el('a', {href: skuLink(l.sku)}, l.sku),
+      `Per-buyer limit: ${count(l.counted)} of ${count(l.max_per_buyer)} used, ${count(Math.max(0, l.max_per_buyer - l.counted))} remaining`, l.counted ? el('button.as-staff', {onclick: () => allow(l)}, 'Reset limit') : null)));
   }));
 }
 

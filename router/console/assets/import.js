@@ -1,7 +1,10 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
 import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
+import {undo} from './actions.js';
 import {reading} from './reading.js';
 import {rulesInWords} from './rules.js';
+
+const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
 
 // importer shows the plan of an import, and does it. done is called after a change.
 export function importer(/** @type {() => void} */ done) {
@@ -18,10 +21,11 @@ export function importer(/** @type {() => void} */ done) {
   const opening = el('span.opening', {}, box('paused', 'Create as paused'), el('label', {}, 'Sale starts at ', el('input', {name: 'opens_at', type: 'datetime-local'})));
   const go = el('button.main', {type: 'button', onclick: () => attempt(go, () => act())});
   const close = el('button', {type: 'button', onclick: () => { element.hidden = true; }}, 'Close');
+  const back = el('button', {type: 'button', hidden: true, onclick: () => undo(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
-  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, el('p.fate', {}, fate), el('p.actions', {}, go, opening, close));
-  const element = el('section.result', {hidden: true}, head, found, read.element, form);
-  let [file, plan, latest] = [null, null, 0];
+  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, el('p.fate', {}, fate), el('p.actions', {}, go, opening, back, close));
+  const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
+  let [file, plan, applied, latest] = [null, null, null, 0];
 
   const send = async (more) => {
     const f = Object.fromEntries(new FormData(form));
@@ -32,11 +36,13 @@ export function importer(/** @type {() => void} */ done) {
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: counts && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
       delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
-    return (await request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers: {'Content-Type': 'application/octet-stream'}, body: file})).json();
+    const answer = await request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers: {'Content-Type': 'application/octet-stream'}, body: file});
+    return answer.json().catch((error) => { throw Object.assign(error, {importID: answer.headers.get('Import-Id')}); });
   };
   const look = async () => {
     const turn = ++latest;
     [element.hidden, go.hidden, meaning.hidden, reference.hidden] = [false, true, false, numbers.value !== 'delivery'];
+    back.hidden = true;
     counted.hidden = booked.hidden = numbers.value !== 'count';
     text(head, `Reading ${file.name}…`);
     let error;
@@ -45,12 +51,13 @@ export function importer(/** @type {() => void} */ done) {
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
     read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => /specify \w+=/.test(r.detail)));
-    found.replaceChildren(...(s ? goods(s) : [el('p.wrong.bad', {}, inWords(error.message.replace(/^(?=[a-z])/, 'The file ')))]));
+    found.replaceChildren(...(s ? goods(s) : [el('p.notice.critical', {}, inWords(error.message.replace(/^(?=[a-z])/, 'The file ')))]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
-    text(fate, lacks ? 'Enter a restock reference.' : s ? fateOf(s) : '');
-    fate.className = s?.on_sale || lacks ? 'bad' : '';
+    const doubts = read.questions.hasUnanswered();
+    text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : s ? fateOf(s) : '');
+    fate.className = s?.on_sale || lacks || doubts ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
-    go.hidden = !(s?.created + s?.changed) || lacks;
+    go.hidden = !(s?.created + s?.changed) || lacks || doubts;
     if (s) text(go, `Import ${units(s.created + s.changed, 'SKU')}`);
     text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
   };
@@ -58,20 +65,25 @@ export function importer(/** @type {() => void} */ done) {
     if (!form.reportValidity()) return; // such as half a time
     let s;
     try { s = await send({plan: plan.plan}); } catch (error) {
+      if (error.importID) { say(INTERRUPTED, true, () => undo(error.importID, INTERRUPTED)); return; }
       if (error.code !== 'precondition-failed') throw error;
       form.elements.booked.checked = false; // something came in or left, or may have
       await look();
       throw new Error(`Nothing was imported. ${inWords(error.message)}`);
     }
     read.keep();
+    read.questions.reset();
+    applied = s;
+    back.hidden = !s.id;
     found.replaceChildren(...goods(s));
     text(fate, fateOf(s));
+    fate.className = '';
     go.hidden = opening.hidden = meaning.hidden = true;
     text(head, outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']));
-    say(`${head.textContent}.`);
+    say(`${head.textContent}.`, false, s.id ? () => undo(s.id, `Imported ${file.name}.`) : null);
     done();
   };
-  return {element, plan(/** @type {File} */ chosen) {
+  return {element, undone(event) { if (!back.hidden && event.detail === applied.id) element.hidden = true; }, plan(/** @type {File} */ chosen) {
     file = chosen;
     form.reset();
     read.reset();
@@ -88,6 +100,9 @@ function initialStock({units: stock, rules}) {
   return stock < 0 ? `0 (shortfall ${count(-stock)})` : count(stock);
 }
 
+// ASKED_WARNINGS come with a question, which the page shows instead.
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked'];
+
 // goods shows some new SKUs, the largest changes, and what is left out.
 function goods(s) {
   const rest = s.changed - s.changes.length;
@@ -98,12 +113,14 @@ function goods(s) {
   const notes = [
     s.created > s.new.length && `Showing ${count(s.new.length)} of ${units(s.created, 'new SKU')} (${units(s.units)} in total).`, rest > 0 && `Not shown: ${units(rest, 'SKU')} with smaller changes.`,
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
-    s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
+    s.short && `Total shortfall of the new SKUs: ${units(s.short)}.`, s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
+  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code)).map((w) => inWords(w.detail)), s.cannot_undo].filter(Boolean);
   return [
+    warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((w) => el('li', {}, w))),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
-    s.reasons.length && el('ul.wrong', {}, ...s.reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${inWords(r.detail)}`))),
+    s.reasons.length && el(s.refused ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...s.reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${inWords(r.detail)}`))),
     notes.length && el('p.note', {}, notes.join(' ')),
   ].filter(Boolean);
 }

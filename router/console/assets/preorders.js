@@ -24,7 +24,7 @@ const kinds = {
   waiting: {button: 'Awaiting stock', column: 'Backordered', cell: (r) => lines(r.backordered), some: 'awaiting stock', none: 'No pre-orders are awaiting stock.'},
 };
 
-// preorders lists those of a SKU, or of all without one.
+// preorders lists those of a SKU, or of all without one. The section is hidden until reveal finds a pre-order.
 export function preorders(sku = '') {
   const rows = el('tbody');
   const last = el('th', {scope: 'col'});
@@ -46,6 +46,16 @@ export function preorders(sku = '') {
     const button = el('button', {onclick: () => attempt(button, () => show(name))}, kind.button);
     return button;
   });
-  return el('section.preorders', {}, el('h2', {}, 'Pre-orders'), el('p.actions', {}, ...buttons), found,
+  const element = el('section.preorders', {hidden: true}, el('h2', {}, 'Pre-orders'), el('p.actions', {}, ...buttons), found,
     el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Pre-orders'}, table), more);
+  let searched = false; // the search reads all orders, so it runs once
+  return {element, reveal() {
+    if (searched) return;
+    searched = true;
+    for (const name of Object.keys(kinds)) {
+      json('GET', `v1/reservations?${new URLSearchParams({preorders: name, limit: 1, ...(sku && {sku})})}`)
+        .then((page) => page.data.length, (error) => error.problem?.status >= 500) // in an outage there may be some
+        .then((mayExist) => { if (mayExist) element.hidden = false; });
+    }
+  }};
 }

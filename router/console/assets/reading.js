@@ -1,10 +1,11 @@
 // How a file is read, and the choice of another reading. What was chosen is kept for the next file with the same headings.
 import {el} from './ui.js';
+import {importQuestions} from './import-questions.js';
 import {RULES} from './rules.js';
 
 const FIELDS = {
   '': 'Ignore', sku: 'SKU', name: 'Name', on_hand: 'On hand', available: 'Available', stock: 'Quantity', reserved: 'Reserved or committed', unsellable: 'Unsellable',
-  place: 'Location', condition: 'Condition', tracked: 'Tracked (yes or no)', ...RULES,
+  place: 'Location', condition: 'Condition', tracked: 'Tracked (yes or no)', untracked: 'Never sells out (yes or no)', ...RULES,
 };
 const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
 const PARTS = {
@@ -29,12 +30,14 @@ export function reading(/** @type {() => void} */ changed) {
   const element = el('details.reading', {}, summary, body);
   const choose = (name, value) => { chosen[name] = value; changed(); };
   const pairs = () => chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean) ?? [];
+  const questions = importQuestions((value, previous) => choose('columns', [...pairs().filter((p) => !`,${previous},`.includes(`,${p},`)), value].join(',')));
 
   // point says what a column is for. The others keep what they are for, unless only one can be for that.
   const point = (r, at, field) => {
     const {field: before = '', heading} = r.columns[at];
     const others = r.columns.flatMap((c, i) => (i !== at && before && c.field === before ? [`${before}=#${i + 1}`] : []));
     const rest = pairs().filter((p) => !p.endsWith(`=#${at + 1}`) && !p.endsWith(`=${heading}`) && !p.startsWith(`${before}=`) && !(p.startsWith(`${field}=`) && (p === `${field}=` || !ADDED.includes(field))));
+    questions.reset(); // the mapping may contradict an answer
     choose('columns', [...rest, ...(before && !others.length ? [`${before}=`] : others), ...(field ? [`${field}=#${at + 1}`] : [])].join(','));
   };
   const control = (p) => {
@@ -46,7 +49,7 @@ export function reading(/** @type {() => void} */ changed) {
       return el('span.choices', {}, ...options.map((o, i) => el('label', {}, el('input', {name: `skip${i}`, type: 'checkbox', checked: out.includes(o.value),
         onchange: (e) => choose(name, joined(e.target.checked ? [...out, o.value] : out.filter((v) => v !== o.value)))}), ` ${o.value}: ${o.result}`)));
     }
-    const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
+    const said = (o) => (name === 'columns' && options.length === 1 && o.result) || [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
     return el('select', {name, onchange: (e) => choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value)},
       p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
@@ -60,9 +63,9 @@ export function reading(/** @type {() => void} */ changed) {
       ...Object.entries({...FIELDS, [c.field ?? '']: FIELDS[c.field ?? ''] ?? c.field}).map(([value, name]) => el('option', {value, selected: value === (c.field ?? '')}, name)))))))));
 
   return {
-    element,
+    element, questions,
     parameters: () => ({time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...Object.fromEntries(Object.entries(chosen).filter(([, v]) => v))}),
-    reset() { [chosen, form, kept, element.open] = [{}, '', false, false]; },
+    reset() { questions.reset(); [chosen, form, kept, element.open] = [{}, '', false, false]; },
 
     // recall takes what was chosen for such a file before, once, and tells whether there is something.
     recall(r) {
@@ -79,16 +82,17 @@ export function reading(/** @type {() => void} */ changed) {
     keep() { localStorage.setItem(form, JSON.stringify(chosen, KEPT)); },
 
     show(r, open) {
+      questions.show(r?.parts ?? []);
       element.hidden = !r?.parts && !r?.columns;
       if (element.hidden) return;
       const focus = element.contains(document.activeElement) && document.activeElement.name;
-      const parts = (r.parts ?? []).filter((p) => p.parameter !== 'columns' || p.options);
+      const parts = (r.parts ?? []).filter((p) => !p.doubtful && (p.parameter !== 'columns' || p.options));
       const asked = (r.parts ?? []).some((p) => p.asked);
       const taken = (r.columns ?? []).flatMap((c, i) => (c.field ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
       summary.replaceChildren(el('b', {}, asked ? 'File settings (input needed)' : kept ? 'File settings (saved from your last import)' : 'File settings'), ` ${taken.join(', ')}`);
       element.open ||= asked || open || kept;
       body.replaceChildren(...[r.columns && columns(r), el('div.parts', {}, ...parts.map(part)),
-        kept && el('button', {onclick() { localStorage.removeItem(form); [chosen, kept] = [{}, false]; changed(); }}, 'Reset saved settings')].filter(Boolean));
+        kept && el('button', {onclick() { localStorage.removeItem(form); questions.reset(); [chosen, kept] = [{}, false]; changed(); }}, 'Reset saved settings')].filter(Boolean));
       if (focus) body.querySelector(`[name=${focus}]`)?.focus();
     },
   };

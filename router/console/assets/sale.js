@@ -54,7 +54,7 @@ export function sale() {
   const calm = quiet();
   const day = el('span');
   const together = el('p.together', {}, day, ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
-  const stop = sales({}, 30_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'no reservation requests.'}`));
+  const stop = sales(() => ({}), 30_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'no reservation requests.'}`));
   const selling = el('div', {hidden: true}, top.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
@@ -117,11 +117,13 @@ function audit() {
   }};
 }
 
-// nodes shows who does the work. In a demo they can be killed.
+// nodes shows who does the work, while one of them is down. In a demo they are always shown, and can be killed.
 function nodes() {
   const rows = el('ul.nodes');
   const hint = el('p.note', {hidden: true}, 'Kill a node during the sale to see failover in the charts.');
-  return {element: el('section', {}, el('h2', {}, 'Nodes'), rows, hint), update(m) {
+  const element = el('section', {}, el('h2', {}, 'Nodes'), rows, hint);
+  return {element, update(m) {
+    element.hidden = !m.demo && m.cluster.nodes.every((n) => n.alive);
     hint.hidden = !m.demo;
     keyed(rows, m.cluster.nodes, (n) => n.id, (node) => {
       const [role, name] = [el('span.role'), el('b', {}, node.id)];

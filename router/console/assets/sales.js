@@ -34,13 +34,13 @@ function askResume() {
   ask({title: 'Resume all sales?', text: 'SKUs that were paused individually stay paused.', send: 'Resume all sales', done: () => set('resume', 'Sales resumed', version)});
 }
 
-export const stopButton = () => el('button.as-admin.stop', {onclick: () => ask({
-  title: 'Stop all sales?', text: 'New reservations are rejected for every SKU until you resume sales. Buyers can still pay for existing reservations.', send: 'Stop all sales', done: stopSales,
+export const stopButton = () => el('button.as-staff.danger.stop', {onclick: () => ask({
+  title: 'Stop all sales?', text: 'New reservations are rejected for every SKU until you resume sales. Buyers can still pay for existing reservations.', send: 'Stop all sales', danger: true, done: stopSales,
 })}, 'Stop all sales');
 
 let shownVersion; // The version of the stop that the banner shows.
 const said = el('b');
-const line = el('p.stopped', {hidden: true, role: 'alert'}, said, el('button.as-admin', {onclick: askResume}, 'Resume'));
+const line = el('p.stopped', {hidden: true, role: 'alert'}, said, el('button.as-staff', {onclick: askResume}, 'Resume'));
 document.querySelector('header').append(line);
 
 // showStop shows since when all sales are stopped, or nothing.

@@ -6,6 +6,7 @@ import {release} from './find.js';
 import {live} from './live.js';
 import {preorders} from './preorders.js';
 import {inRuleWords} from './rules.js';
+import {skuChanges} from './sku-changes.js';
 import {curve, hero, parts} from './stock.js';
 import {onWall} from './wall.js';
 
@@ -19,8 +20,9 @@ export function sku(name) {
   const missing = el('p.empty', {}, 'Loading…');
   const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'View sale report'), ' · ', el('a', {href: onWall([name])}, 'Open wallboard')));
   const preordered = preorders(name);
-  const open = el('div', {}, held(name).element, preordered);
-  const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), shards.element, open);
+  const changes = skuChanges(name);
+  const open = el('div.reservations', {}, held(name).element, preordered.element);
+  const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), changes.element, open, shards.element);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
     update(m) {
@@ -30,12 +32,14 @@ export function sku(name) {
       }
       missing.hidden = !(there.hidden = false);
       for (const part of [figure, open]) part.hidden = Boolean(m.sku.components);
-      for (const part of [shards.element, preordered]) part.hidden = Boolean(m.sku.components) || !isTracked(m.sku);
+      shards.element.hidden = Boolean(m.sku.components) || !isTracked(m.sku);
+      if (m.sku.backordered) preordered.element.hidden = false;
+      else if (m.sku.backorder_limit || m.sku.expected_at) preordered.reveal();
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku));
       shards.update(m);
     },
-    close: through.close,
+    close() { through.close(); changes.close(); },
   };
 }
 
@@ -111,7 +115,7 @@ function arc(svg, columns, {from, to}, moved) {
 function policy(name) {
   const list = el('dl.policy');
   let now;
-  const edit = el('button.as-admin', {onclick: () => ask(rules(name, now))}, 'Edit policy');
+  const edit = el('button.as-staff', {onclick: () => ask(rules(name, now))}, 'Edit policy');
   return {element: el('section', {}, el('h2', {}, 'Policy'), list, el('p.actions', {}, edit)), update(sku) {
     now = sku;
     const limit = (n) => (n ? count(n) : 'No limit');
@@ -156,6 +160,7 @@ function rules(name, sku) {
       for (const [key, value] of Object.entries(values)) body[key] = value.trim() === '' ? null : read(key, value.trim());
       await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((e) => { throw new Error(inRuleWords(e.message)); });
       say('Policy saved.');
+      dispatchEvent(new Event('changed'));
     },
   };
 }
@@ -186,7 +191,7 @@ function held(name) {
 }
 
 function row(name, r) {
-  const free = el('button.as-admin', {onclick: () => release(r, name, () => free.replaceWith('Released'))}, 'Release');
+  const free = el('button.as-staff', {onclick: () => release(r, name, () => free.replaceWith('Released'))}, 'Release');
   const left = Date.parse(r.expires_at) - Date.now();
   const here = r.lines.filter((l) => l.sku === name).reduce((n, l) => n + l.quantity, 0);
   return el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, left > 1000 ? duration(1000 * Math.round(left / 1000)) : 'now'),

@@ -1,10 +1,14 @@
 // All SKUs, a page at a time: search and filters, several at once, new ones, and many from a file.
-import {REFRESH, ask, attempt, availableText, count, download, el, field, isTracked, json, keyed, newKey, rate, request, skuLink, skuPath, soon, text, units, when} from './ui.js';
-import {buttons, single} from './actions.js';
+import {REFRESH, ask, attempt, availableText, count, el, field, isTracked, json, keyed, newKey, rate, skuLink, skuPath, soon, text, units, when} from './ui.js';
+import {addressParameters, saveInAddress} from './address.js';
+import {SALE_STATUS, badge, saleStatus} from './badges.js';
+import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {live, usesFormat6} from './live.js';
+import {menu} from './menu.js';
 import {stopButton} from './sales.js';
-import {onWall} from './wall.js';
+import {skuSelection} from './selection.js';
+import {hasRole} from './who.js';
 
 const PAGE = 100; // rows, until more are asked for
 const RECOUNT = 30_000; // milliseconds after which all pages are counted again
@@ -19,48 +23,28 @@ const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units
 
 export function skus() {
   const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
-  const chosen = new Map(); // by name, whatever is searched for meanwhile
+  const saved = addressParameters();
   let list = {rows: [], asked: null, total: null, counted: 0, more: false}; // what is shown, and for which search and filter
-  let whole = null; // the list of which all pages are chosen
   let [most, latest, read, typing] = [PAGE, 0, 0, 0];
 
-  const anew = () => { most = PAGE; whole = null; latest++; text(found, 'Searching…'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
-  const search = el('input', {type: 'search', name: 'search', placeholder: 'Search by SKU or product name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
-  const filter = el('select', {name: 'filter', ariaLabel: 'Filter SKUs', onchange() { if (filter.value === BUSY) search.value = ''; anew(); }}, ...Object.entries(FILTERS).map(([value, name]) => el('option', {value}, name)));
+  const anew = () => { most = PAGE; chosen.dropAllResults(); saveInAddress({search: search.value.trim(), filter: filter.value}); latest++; text(found, 'Searching…'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
+  const search = el('input', {type: 'search', name: 'search', value: saved.search ?? '', placeholder: 'Search by SKU or product name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
+  const filter = el('select', {name: 'filter', ariaLabel: 'Filter SKUs', onchange() { if (filter.value === BUSY) search.value = ''; anew(); }}, ...Object.entries(FILTERS).map(([value, name]) => el('option', {value, selected: value === saved.filter}, name)));
   const selection = () => Object.fromEntries(Object.entries(filter.value === BUSY ? {top: 'rate'} : {search: search.value.trim(), filter: filter.value}).filter(([, v]) => v));
   const found = el('p.note', {role: 'status'}, 'Loading…');
   const rows = el('tbody');
-  const pick = (some, on) => {
-    if (some === list.rows && !on) whole = null;
-    for (const s of some) {
-      if (whole) whole.except[on ? 'delete' : 'add'](s.sku);
-      else if (on) chosen.set(s.sku, s);
-      else chosen.delete(s.sku);
-    }
-    choice();
-  };
-  const every = el('input', {type: 'checkbox', ariaLabel: 'Select all SKUs shown', onchange: () => pick(list.rows, every.checked)});
+  const every = el('input', {type: 'checkbox', ariaLabel: 'Select all SKUs shown', onchange() { if (!every.checked) chosen.dropAllResults(); chosen.set(list.rows, every.checked); }});
   const table = el('table.names.plans', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...COLUMNS.map((t) => el('th', {scope: 'col'}, t)))), rows);
   const more = el('button', {hidden: true, onclick() { most += PAGE; refresh(); }}, 'Show more');
-  const act = buttons(['Restock', 'Limit', 'Opens', 'Ends', 'Shipped']);
-  const many = el('b');
-  const all = el('button', {onclick() { chosen.clear(); whole = {asked: list.asked, total: list.total, except: new Set()}; choice(); }});
-  const wall = el('button', {onclick() { location.hash = onWall([...chosen.keys()]); }}, 'Open wallboard');
-  const bar = el('div.chosen', {hidden: true}, many, all, act.element, wall, el('button', {onclick() { whole = null; chosen.clear(); choice(); }}, 'Clear selection'));
+  const chosen = skuSelection(() => choice(), every);
 
-  const isChosen = (s) => (whole ? !whole.except.has(s.sku) : chosen.has(s.sku));
-  // choice shows what is chosen. The buttons act on just so many: if the selection has others by then, nothing is done.
+  // choice shows what is chosen.
   const choice = () => {
-    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, () => isChosen(s), pick));
-    const n = whole ? whole.total - whole.except.size : chosen.size;
-    bar.hidden = !n;
-    every.checked = list.rows.length > 0 && list.rows.every(isChosen);
-    all.hidden = Boolean(whole) || !every.checked || !list.more || !list.total || JSON.stringify(selection()) !== JSON.stringify(list.asked);
-    wall.hidden = Boolean(whole);
-    text(all, `Select all ${count(list.total ?? 0)}`);
-    text(many, `${count(n)} selected`);
-    const select = whole ? {...whole.asked, all: !Object.keys(whole.asked).length, without: [...whole.except], expect: n} : {skus: [...chosen.keys()]};
-    act.update(n === 1 && !whole ? single([...chosen.values()][0]) : {name: units(n, 'SKU'), select});
+    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, chosen));
+    every.checked = list.rows.length > 0 && list.rows.every((s) => chosen.has(s.sku));
+    every.indeterminate = !every.checked && list.rows.some((s) => chosen.has(s.sku));
+    const hasMore = list.more && list.total && JSON.stringify(selection()) === JSON.stringify(list.asked);
+    chosen.update(list.rows, hasMore ? {query: list.asked, total: list.total} : null);
   };
   const show = () => {
     choice();
@@ -75,7 +59,7 @@ export function skus() {
     try {
       const page = await pages(asked, most);
       if (turn !== latest) return; // an earlier answer must not replace a later one
-      for (const s of page.rows) { measure(known, s); if (chosen.has(s.sku)) chosen.set(s.sku, s); }
+      for (const s of page.rows) measure(known, s);
       const same = JSON.stringify(asked) === JSON.stringify(list.asked);
       if (asked.top) page.rows = byEnd(page.rows, known, same && rows.matches(':hover, :focus-within') && list.rows);
       list = {...(same ? list : {total: null, counted: 0}), ...page, asked};
@@ -87,26 +71,29 @@ export function skus() {
       if (turn === latest) text(found, e.message);
     } finally { if (turn === latest) read = Date.now(); }
   };
-  const changed = () => { list.counted = 0; refresh(); };
+  const changed = (event) => {
+    if (event?.detail?.rejected) { chosen.selectRejected(event.detail.rejected); event.preventDefault(); }
+    list.counted = 0;
+    refresh();
+  };
   addEventListener('changed', changed);
 
   const file = el('input', {type: 'file', accept: '.csv,.tsv,.txt,.xlsx,.json,.ndjson,.jsonl', hidden: true, onchange: () => { if (file.files[0]) take(file.files[0]); file.value = ''; }});
-  const choose = el('button.as-admin', {onclick: () => file.click()}, 'Import');
+  const choose = el('button.as-staff', {onclick: () => file.click()}, 'Import');
   const imported = importer(changed);
+  addEventListener('undone', imported.undone);
   const take = (given) => attempt(choose, () => imported.plan(given));
-  const save = el('button', {onclick: () => attempt(save, async () => {
-    download('skus.csv', await (await request('GET', `v1/skus?${new URLSearchParams({...(filter.value !== BUSY && selection()), time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone})}`, {headers: {Accept: 'text/csv'}})).blob());
-  })}, 'Export');
+  const save = exportButton('skus', 'v1/skus', () => (filter.value === BUSY ? {} : selection()));
   const element = el('div.droppable', {
-    ondragover(event) { event.preventDefault(); element.classList.add('over'); },
+    ondragover(event) { event.preventDefault(); element.classList.toggle('over', hasRole('staff')); },
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
-    ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0]) take(event.dataTransfer.files[0]); },
-  }, el('div.headline', {}, el('h1', {}, 'SKUs'), el('button.as-admin', {onclick: create}, 'Create SKU'), choose, el('a', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Download template'), save, stopButton(), file),
-  imported.element, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more, bar,
-  el('p.note.aside', {}, 'To import SKUs, drop a CSV, Excel or JSON file on this page. You see a preview before anything changes.'));
+    ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0] && hasRole('staff')) take(event.dataTransfer.files[0]); },
+  }, el('div.headline', {}, el('h1', {}, 'SKUs'), stopButton(), menu('More actions', save, el('a.as-staff', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Download template')), choose, el('button.main.as-staff', {onclick: create}, 'Create SKU'), file),
+  imported.element, el('div.card', {}, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more), chosen.element,
+  el('p.note.aside.as-staff', {}, 'To import SKUs, drop a CSV, Excel or JSON file on this page. You see a preview before anything changes.'));
   refresh();
   return {
-    title: 'SKUs', sku: live.sku, element, close() { latest++; clearTimeout(typing); removeEventListener('changed', changed); },
+    title: 'SKUs', sku: live.sku, element, close() { latest++; clearTimeout(typing); removeEventListener('changed', changed); removeEventListener('undone', imported.undone); },
     update(m) { if (!m.uncounted && Date.now() - read > REFRESH * Math.ceil(most / 1000)) refresh(); },
   };
 }
@@ -160,7 +147,7 @@ function measure(known, s) {
   const [went, span] = [steps.reduce((n, [a, b]) => n + a.left - b.left, 0), steps.reduce((n, [a, b]) => n + b.at - a.at, 0)];
   k.pace = span > 1000 && went > 0 ? 60_000 * went / span : null;
   const told = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
-  k.gone = state(s) !== 'On sale' ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? now + 60_000 * s.available / k.pace : null;
+  k.gone = saleStatus(s) !== SALE_STATUS.onSale ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? now + 60_000 * s.available / k.pace : null;
   known.set(s.sku, k);
 }
 
@@ -170,28 +157,23 @@ function byEnd(rows, known, shown) {
   return shown ? shown.map((s) => rows.find((r) => r.sku === s.sku) ?? s) : rows.sort((a, b) => end(a) - end(b));
 }
 
-// state is how the sale of a SKU stands, in the order in which buyers are refused.
-function state(s) {
-  const over = (at) => Date.parse(at) <= Date.now();
-  if (s.paused || live.moment?.cluster.sales_stopped) return s.paused ? 'Paused' : 'Sales stopped';
-  return s.sale_starts_at && !over(s.sale_starts_at) ? 'Scheduled' : over(s.sale_ends_at) ? 'Ended' : s.available ? 'On sale' : 'Sold out';
-}
-
 // row is a line of the table.
-function row(sku, known, isChosen, pick) {
+function row(sku, known, chosen) {
   let now;
-  const box = el('input', {type: 'checkbox', ariaLabel: `Select ${sku}`, onchange: () => pick([now], box.checked)});
-  const [name, sale, of] = [el('small.note'), el('b'), el('span')];
-  const [how, opens, ends, limit, pace, gone] = COLUMNS.slice(2).map(() => el('td'));
-  return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku), name), el('td', {}, sale, of), how, opens, ends, limit, pace, gone), update(s) {
-    box.checked = isChosen();
+  const box = el('input', {type: 'checkbox', ariaLabel: `Select ${sku}`, onchange: () => chosen.set([now], box.checked)});
+  const [name, sale, of] = [el('small.note'), el('b'), el('small.note')];
+  const [status, reason] = [badge(), el('small.bad')];
+  const [opens, ends, limit, pace, gone] = COLUMNS.slice(3).map(() => el('td'));
+  return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku), name, reason), el('td', {}, sale, of), el('td', {}, status.element), opens, ends, limit, pace, gone), update(s) {
+    box.checked = chosen.has(sku);
+    text(reason, chosen.reasonFor(sku));
     if (s === now) return;
     const k = known.get(sku);
     now = s;
     text(name, s.name ?? '');
     text(sale, availableText(s));
-    text(of, isTracked(s) ? ` (${count(s.on_hand)} on hand${s.short ? `, shortfall ${count(s.short)}` : ''})` : '');
-    text(how, state(s));
+    text(of, isTracked(s) ? `${count(s.on_hand)} on hand${s.short ? `, shortfall ${count(s.short)}` : ''}` : '');
+    status.update(saleStatus(s));
     for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
       text(cell, at ? soon(at) : '–');
       cell.title = at ? when(at) : '';

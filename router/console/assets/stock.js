@@ -1,5 +1,6 @@
 // What there is of one SKU: the number that matters, a bar of all units, and the curve.
 import {NOT_TRACKED, availableText, brief, count, duration, el, isTracked, keyed, rate, skuLink, soon, text, units} from './ui.js';
+import {badge, saleStatus} from './badges.js';
 import {age, live} from './live.js';
 import {chart} from './charts.js';
 
@@ -39,16 +40,19 @@ export function hero(title, actions = null) {
   const items = parts.map((p, i) => el('li', {}, el(`i.${p.color}`), values[i], ` ${p.name}`));
   const legend = el('ul.legend.big', {}, ...items);
   const product = el('p.product');
+  const status = badge();
   const shortfall = el('p.shortfall.bad', {hidden: true});
-  const element = el('section.hero', {}, el('div.title', {}, title, product),
+  const element = el('section.hero', {}, el('div.title', {}, title, status.element, product),
     el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, shortfall);
   return {element, update(sku) {
     text(product, typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
+    status.update(saleStatus({...sku, available: sku.available + sku.in_transit}));
     text(number, availableText(sku));
     number.classList.toggle('untracked', !isTracked(sku));
     number.style.setProperty('--length', number.textContent.length); // it must fit
     text(unit, describeAvailable(sku));
     text(how, age() ? `Updated ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
+    how.hidden = how.textContent === status.element.textContent;
     legend.hidden = Boolean(sku.components);
     all.element.hidden = legend.hidden || !isTracked(sku);
     shortfall.hidden = !sku.short;

@@ -1,15 +1,17 @@
 // The evening as a whole: each SKU that somebody has asked for, with what was sold and who got nothing. Live, and the morning after.
-import {NOT_TRACKED, count, csv, el, field, isTracked, json, keyed, local, sheetTime, soon, text, units, when} from './ui.js';
+import {NOT_TRACKED, count, el, isTracked, json, keyed, soon, text, units} from './ui.js';
 import {link} from './after.js';
+import {exportButton} from './export.js';
 import {live} from './live.js';
+import {sortableColumns} from './sorting.js';
+import {describeRange, timeRange} from './time-range.js';
 
 const SHOWN = 100; // rows, until more are asked for
-// name is the label on the page. heading is the column heading in the CSV file, which must not change.
 const COLUMNS = [
-  {name: 'SKU', of: (s) => s.sku}, {name: 'Units sold', heading: 'Sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', heading: 'Gone at', of: (s) => s.sold_out_at ?? '', time: true},
-  {name: 'Rejected: out of stock', heading: 'Refused: it was gone', of: (s) => s.refused_gone, sum: true}, {name: 'Rejected: other', heading: 'Refused otherwise', of: (s) => s.refused_other, sum: true},
-  {name: 'Released', heading: 'Not paid', of: (s) => s.freed, sum: true}, {name: 'Available now', heading: 'Left now', of: (s) => (isTracked(s) ? s.available ?? 0 : 0), sum: true, stock: true},
-  {name: 'Returned', heading: 'Returned', of: (s) => s.returned ?? 0, sum: true},
+  {name: 'SKU', key: 'sku', of: (s) => s.sku}, {name: 'Units sold', key: 'sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', key: 'sold_out_at', of: (s) => s.sold_out_at ?? null, time: true},
+  {name: 'Rejected: out of stock', key: 'out_of_stock', of: (s) => s.refused_gone, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
+  {name: 'Released', key: 'released', of: (s) => s.freed, sum: true}, {name: 'Available now', key: 'available', of: (s) => (isTracked(s) ? s.available ?? 0 : null), sum: true, stock: true},
+  {name: 'Returned', key: 'returned', of: (s) => s.returned ?? 0, sum: true},
 ];
 
 // cellText returns the text of a SKU's cell in a column.
@@ -18,23 +20,17 @@ function cellText(column, s) {
   return column.stock && !isTracked(s) ? NOT_TRACKED : count(column.of(s));
 }
 
-// cellForExport returns the value of a SKU's cell in the CSV file.
-function cellForExport(column, s) {
-  if (column.time) return sheetTime(column.of(s));
-  return column.stock && !isTracked(s) ? '' : column.of(s);
-}
-
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
 // sales reads what became of all SKUs again and again, and gives it to show. The longer that takes, the less often. It returns what stops it.
-export function sales(/** @type {Record<string, string>} */ span, /** @type {number} */ every, /** @type {Function} */ show, /** @type {Function} */ failed = () => {}) {
+export function sales(/** @type {() => Record<string, string>} */ span, /** @type {number} */ every, /** @type {Function} */ show, /** @type {Function} */ failed = () => {}) {
   let [timer, stopped] = [0, false];
   const read = async () => {
     const began = Date.now();
     try {
       let all = null;
       for (let cursor = ''; cursor !== null && !stopped && !document.hidden;) {
-        const page = await json('GET', `v1/sales?${new URLSearchParams({...span, ...(all && {since: all.since, until: all.until, cursor}), limit: 1000})}`);
+        const page = await json('GET', `v1/sales?${new URLSearchParams({...span(), ...(all && {since: all.since, until: all.until, cursor}), limit: 1000})}`);
         all = {...page, data: [...all?.data ?? [], ...page.data]};
         cursor = page.next_cursor;
       }
@@ -49,44 +45,39 @@ export function sales(/** @type {Record<string, string>} */ span, /** @type {num
 // inShort is the sentence of all SKUs together.
 export const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out, ${units(sum(all, (s) => s.refused_gone), 'request')} rejected as out of stock.`;
 
-export function totals(/** @type {string} */ query = '') {
-  const span = Object.fromEntries(new URLSearchParams(query));
-  let [all, by, most] = [[], COLUMNS[3], SHOWN];
+export function totals() {
+  const range = timeRange('Last 24 hours');
+  let [all, most] = [[], SHOWN];
   const [lead, period] = [el('p.lead', {role: 'status'}, 'Loading…'), el('p.note')];
   const [rows, foot] = [el('tbody'), el('tr')];
-  const heads = COLUMNS.map((c) => el('th', {scope: 'col'}, el('button', {onclick() { by = c; show(true); }}, c.name)));
+  const sorting = sortableColumns(COLUMNS, COLUMNS[3], () => show(true));
   const more = el('button.no-print', {hidden: true, onclick() { most += SHOWN; show(true); }}, 'Show more');
-  const table = el('table.totals', {hidden: true}, el('thead', {}, el('tr', {}, ...heads), foot), rows);
+  const table = el('table.totals', {}, el('thead', {}, el('tr', {}, ...sorting.headings), foot), rows);
+  const card = el('div.card', {hidden: true}, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more);
   const show = (sort) => {
     const place = new Map([...rows.kept?.keys() ?? []].map((sku) => [sku, [...rows.children].indexOf(rows.kept.get(sku).element)]));
-    const order = (a, b) => (by.sum ? by.of(b) - by.of(a) || b.sold - a.sold : (by.of(a) || '~').localeCompare(by.of(b) || '~'));
+    const order = (a, b) => sorting.compare(a, b) || b.sold - a.sold;
     all.sort(sort ? order : (a, b) => (place.get(a.sku) ?? most) - (place.get(b.sku) ?? most));
     keyed(rows, all.slice(0, most), (s) => s.sku, ({sku}) => {
       const [name, ...cells] = COLUMNS.map((_, i) => el(i ? 'td' : 'small.note'));
-      return {element: el('tr', {}, el('td', {}, el('a', {href: link(sku, span.since, span.until)}, sku), name), ...cells), update(s) {
+      return {element: el('tr', {}, el('td', {}, el('a', {href: link(sku, range.parameters)}, sku), name), ...cells), update(s) {
         text(name, s.name ?? '');
         for (const [i, c] of COLUMNS.slice(1).entries()) text(cells[i], cellText(c, s));
       }};
     });
     foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'Total')));
-    for (const [i, th] of heads.entries()) th.ariaSort = COLUMNS[i] === by ? (by.sum ? 'descending' : 'ascending') : null;
-    [table.hidden, more.hidden] = [!all.length, all.length <= most];
+    [card.hidden, more.hidden] = [!all.length, all.length <= most];
   };
-  const times = el('form.search.no-print', {onsubmit(event) {
-    event.preventDefault();
-    location.hash = `#/totals?${new URLSearchParams([...new FormData(times)].filter(([, v]) => v).map(([k, v]) => [k, new Date(v).toISOString()]))}`;
-  }}, ...[['From', 'since'], ['To', 'until']].map(([label, name]) => field(label, {name, type: 'datetime-local', value: span[name] ? local(span[name]).slice(0, 16) : ''})), el('button', {}, 'Apply'));
-  const save = () => csv('sales.csv', ['SKU', 'Name', ...COLUMNS.slice(1).map((c) => c.heading)], all.map((s) => [s.sku, s.name ?? '', ...COLUMNS.slice(1).map((c) => cellForExport(c, s))]));
-  const close = sales(span, 5000, (page) => {
+  const close = sales(range.times, 5000, (page) => {
+    range.suggest(page);
     all = page.data;
     text(lead, all.length ? inShort(all) : 'No reservation requests in this period.');
-    text(period, `${span.since || span.until ? `${when(page.since)} to ${when(page.until)}` : 'Last 24 hours'}${page.silent.length ? `. ${page.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
+    text(period, `${describeRange(page)}${page.silent.length ? `. ${page.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
     show(!rows.matches(':hover, :focus-within'));
   }, (error) => text(period, error.message));
   return {
     title: 'Reports', sku: live.sku, close, update() {},
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), el('button', {onclick: () => print()}, 'Print'), el('button', {onclick: save}, 'Export')), period, lead, times,
-      el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more,
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), el('button', {onclick: () => print()}, 'Print'), exportButton('sales', 'v1/sales', range.times)), el('div.period', {}, range.element, period), lead, card,
       el('p.note.aside', {}, 'By default, the SKUs with the most out-of-stock rejections come first. A request for more units than were available also counts as out of stock. The “Rejected” columns count requests, and the other columns count units. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. Bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
   };
 }

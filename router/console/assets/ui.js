@@ -98,16 +98,6 @@ export const stamp = (at, time = clock) => (new Date(at).toDateString() === new 
 // soon is stamp to the minute.
 export const soon = (/** @type {number | string} */ at) => stamp(at, minute);
 
-// sheetTime is a time of this zone as spreadsheets take it in any language.
-export const sheetTime = (/** @type {string} */ at) => at && local(at).replace('T', ' ');
-
-// csv gives the user a table as a file. A cell that a spreadsheet would take for a formula is marked as text.
-export function csv(name, head, rows) {
-  const cell = (v) => (typeof v === 'number' ? v : `"${String(v).replace(/^(?=[=+@\t\r]|-\D)/, "'").replaceAll('"', '""')}"`);
-  const separator = tenth.format(0.5).includes(',') ? ';' : ','; // as the spreadsheets of this language want it
-  download(name, new Blob(['\ufeff', [head, ...rows].map((r) => r.map(cell).join(separator)).join('\r\n')], {type: 'text/csv'}));
-}
-
 // download gives the user a file.
 export function download(name, content) {
   const link = el('a', {href: URL.createObjectURL(content), download: name});
@@ -235,10 +225,10 @@ export async function attempt(button, work, refused = (message) => say(message, 
 export const field = (name, props, hint) => el('label.field', {}, el('span', {}, name), el('input', props), hint ? el('small.note', {}, hint) : null);
 
 // ask opens a dialog with fields. When it is sent, done gets the values by name; what it refuses shows
-// in the dialog, which then stays open.
-export function ask({title, text: why, fields = [], send, done}) {
+// in the dialog, which then stays open. danger marks an action that destroys something or affects buyers at once.
+export function ask({title, text: why, fields = [], send, danger = false, done}) {
   const wrong = el('p.bad', {role: 'alert'});
-  const button = el('button.main', {}, send);
+  const button = el(danger ? 'button.main.danger' : 'button.main', {}, send);
   const form = el('form', {onsubmit(event) {
     event.preventDefault();
     attempt(button, async () => {
@@ -246,7 +236,7 @@ export function ask({title, text: why, fields = [], send, done}) {
       dialog.close();
     }, (message) => text(wrong, message));
   }}, el('h2', {id: 'asked'}, title), why ? el('p.note', {}, why) : null, ...fields, wrong,
-  el('p.actions', {}, button, el('button', {type: 'button', onclick: () => dialog.close()}, 'Cancel')));
+  el('p.actions', {}, button, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, 'Cancel')));
   const dialog = el('dialog', {'aria-labelledby': 'asked', onclose: () => dialog.remove()}, form);
   document.body.append(dialog);
   dialog.showModal();

@@ -1,5 +1,6 @@
 // For a screen on the wall: some SKUs, as large as they fit, and nothing to click.
 import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text} from './ui.js';
+import {SALE_STATUS, saleStatus} from './badges.js';
 import {bar} from './stock.js';
 import {live} from './live.js';
 
@@ -8,7 +9,7 @@ const TURN = 10_000; // after which the next page is shown
 const OLD = 3 * EVERY;
 
 export function wall(names) {
-  const skus = names.split('/').filter(Boolean).map((n) => { try { return decodeURIComponent(n); } catch { return n; } }).slice(0, 1000);
+  const skus = names.filter(Boolean).slice(0, 1000);
   const tiles = el('div.tiles');
   const status = el('span.note', {}, 'Loading…');
   const full = el('button', {onclick: () => document.documentElement.requestFullscreen()}, 'Full screen');
@@ -63,9 +64,10 @@ export function wall(names) {
 function stateOf(s) {
   const gone = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
   if (s.missing) return 'SKU not found';
-  if (s.paused || live.moment?.cluster.sales_stopped) return 'Paused';
-  if (Date.parse(s.sale_starts_at) > Date.now()) return `Sale starts ${soon(s.sale_starts_at)}`;
-  return s.available ? `${count(s.committed)} committed, ${gone ? `sells out around ${soon(gone)}` : `${count(s.reserved)} reserved`}` : 'Sold out';
+  const status = saleStatus(s);
+  if (status === SALE_STATUS.scheduled) return `Sale starts ${soon(s.sale_starts_at)}`;
+  if (status === SALE_STATUS.ended) return `Sale ended ${soon(s.sale_ends_at)}`;
+  return status === SALE_STATUS.onSale ? `${count(s.committed)} committed, ${gone ? `sells out around ${soon(gone)}` : `${count(s.reserved)} reserved`}` : status.label;
 }
 
 // onWall leads to this page with some SKUs.

@@ -1,0 +1,51 @@
+// Status badges, and the status of a SKU's sale.
+import {live} from './live.js';
+import {el, text} from './ui.js';
+
+// badge returns a status badge. Its update method takes a label and a tone: success, info, warning, critical or neutral.
+export function badge() {
+  const element = el('span.badge');
+  return {
+    element,
+    update({label, tone}) {
+      text(element, label);
+      element.dataset.tone = tone;
+    },
+  };
+}
+
+// fixedBadge returns the element of a badge that never changes.
+export function fixedBadge(status) {
+  const created = badge();
+  created.update(status);
+  return created.element;
+}
+
+export const SALE_STATUS = {
+  paused: {label: 'Paused', tone: 'warning'},
+  stopped: {label: 'Sales stopped', tone: 'critical'},
+  scheduled: {label: 'Scheduled', tone: 'info'},
+  ended: {label: 'Ended', tone: 'neutral'},
+  soldOut: {label: 'Sold out', tone: 'critical'},
+  onSale: {label: 'On sale', tone: 'success'},
+};
+
+// saleStatus returns the entry of SALE_STATUS that applies to a SKU now.
+export function saleStatus(sku) {
+  if (sku.paused) return SALE_STATUS.paused;
+  if (live.moment?.cluster.sales_stopped) return SALE_STATUS.stopped;
+  if (Date.parse(sku.sale_starts_at) > Date.now()) return SALE_STATUS.scheduled;
+  if (Date.parse(sku.sale_ends_at) <= Date.now()) return SALE_STATUS.ended;
+  return sku.available ? SALE_STATUS.onSale : SALE_STATUS.soldOut;
+}
+
+const ORDER_STATUS = {
+  waiting: {label: 'On the waitlist', tone: 'info'},
+  reserved: {label: 'Reserved', tone: 'warning'},
+  confirmed: {label: 'Confirmed', tone: 'success'},
+  canceled: {label: 'Canceled', tone: 'neutral'},
+  expired: {label: 'Expired', tone: 'neutral'},
+};
+
+// orderBadge returns the badge for the status of a reservation.
+export const orderBadge = ({status}) => fixedBadge(ORDER_STATUS[status] ?? {label: status, tone: 'neutral'});

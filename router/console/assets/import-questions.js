@@ -1,0 +1,53 @@
+// The questions about a stock file whose reading is doubtful. The console imports nothing until all are answered.
+import {el} from './ui.js';
+
+// importQuestions returns the section with the questions. onAnswer receives the value of the chosen option, and the
+// value of the earlier answer that it replaces, if any.
+export function importQuestions(onAnswer) {
+  // The server stops asking a question once it is answered. The page keeps it, so that the user can change the answer.
+  let answered = [];
+  let unanswered = [];
+  const element = el('div.questions', {hidden: true});
+
+  function answer(question, value) {
+    const previous = question.answer;
+    question.answer = value;
+    if (!answered.includes(question)) answered.push(question);
+    onAnswer(value, previous);
+  }
+
+  function fieldset(question, index) {
+    const choices = question.options.map(({value, result}) => {
+      const checked = value === question.answer;
+      const radio = el('input', {type: 'radio', name: `question${index}`, value, checked});
+      radio.addEventListener('change', () => answer(question, value));
+      return el('label', {}, radio, el('span', {}, result));
+    });
+    const name = question.answer ? 'fieldset.notice' : 'fieldset.notice.warning';
+    return el(name, {}, el('legend', {}, question.reason), ...choices);
+  }
+
+  function render() {
+    const focusedValue = element.contains(document.activeElement) ? document.activeElement.value : null;
+    element.replaceChildren(...[...answered, ...unanswered].map(fieldset));
+    element.hidden = element.children.length === 0;
+    [...element.querySelectorAll('input')].find((radio) => radio.value === focusedValue)?.focus();
+  }
+
+  return {
+    element,
+    hasUnanswered: () => unanswered.length > 0,
+
+    // show adds the doubtful parts of a preview to the questions that are already answered.
+    show(parts) {
+      unanswered = parts.filter((part) => part.doubtful).map((part) => ({...part}));
+      render();
+    },
+
+    reset() {
+      answered = [];
+      unanswered = [];
+      render();
+    },
+  };
+}

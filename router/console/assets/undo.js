@@ -1,0 +1,66 @@
+// The dialog that shows what an undo would do, and asks for confirmation.
+import {live} from './live.js';
+import {inRuleWords} from './rules.js';
+import {ask, count, el, json, units} from './ui.js';
+
+const MAX_LISTED_EXAMPLES = 5;
+const MAX_LISTED_REJECTIONS = 100;
+
+// confirmUndo previews the undo of a bulk change or an import, and calls apply if the user confirms it. description
+// names the change.
+export async function confirmUndo(id, description, apply) {
+  const preview = await json('POST', 'v1/bulk/undo?dry_run=true&list_rejected=true', {body: {id}});
+  if (document.querySelector('dialog[open]')) return; // The user clicked twice, or has moved on.
+  ask({
+    title: 'Undo this change?',
+    text: description,
+    fields: [
+      el('p', {}, describeEffect(preview)),
+      onSaleNotice(preview.goes_on_sale),
+      shortfallNotice(preview),
+      rejectionNotice(preview),
+    ],
+    send: 'Undo change',
+    danger: preview.goes_on_sale.skus > 0 || preview.deleted > 0 || preview.shortfall > 0,
+    done: apply,
+  });
+}
+
+function describeEffect({changed, same, deleted = 0}) {
+  const sentences = [
+    deleted > 0 && `${units(deleted, 'SKU')} that the import created will be deleted.`,
+    changed > deleted && `${units(changed - deleted, 'SKU')} will be reverted.`,
+    same > 0 && `${units(same, 'SKU')} ${same === 1 ? 'needs' : 'need'} no change.`,
+  ];
+  return sentences.filter(Boolean).join(' ') || 'No SKU can be reverted.';
+}
+
+function onSaleNotice({skus, units: unitCount, examples}) {
+  if (skus === 0) return el('p.notice', {}, 'Nothing will go on sale.');
+  const subject = unitCount > 0 ? `${units(unitCount)} of ${units(skus, 'SKU')}` : units(skus, 'SKU');
+  const time = live.moment?.cluster.sales_stopped ? 'as soon as sales are resumed' : 'immediately';
+  const items = examples.slice(0, MAX_LISTED_EXAMPLES)
+    .map((example) => (example.units > 0 ? `${example.sku}: ${units(example.units)}` : example.sku));
+  return listNotice(`${subject} will go on sale ${time}.`, items, skus);
+}
+
+function shortfallNotice({shortfall}) {
+  if (!shortfall) return null;
+  return el('p.notice.warning', {}, el('b', {}, `This will leave a shortfall of ${units(shortfall)}.`),
+    ' Buyers have already reserved or bought some of the stock that the undo removes.');
+}
+
+function rejectionNotice({refused, rejected = []}) {
+  if (refused === 0) return null;
+  const items = rejected.slice(0, MAX_LISTED_REJECTIONS)
+    .map(({sku, detail}) => (detail.includes(`SKU ${sku}`) ? '' : `${sku}: `) + inRuleWords(detail));
+  return listNotice(`${units(refused, 'SKU')} can’t be reverted.`, items, refused);
+}
+
+// listNotice returns a warning that lists a line for some of total SKUs.
+function listNotice(heading, items, total) {
+  const listItems = items.map((item) => el('li', {}, item));
+  if (total > items.length) listItems.push(el('li', {}, `and ${count(total - items.length)} more`));
+  const list = el('ul', {tabIndex: 0, ariaLabel: heading}, ...listItems);
+  return el('div.notice.warning', {}, el('b', {}, heading), list);
+}
