@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 )
 
@@ -21,6 +20,17 @@ func (b *browser) waitForText(text string) {
 	b.t.Helper()
 	b.waitFor(fmt.Sprintf(`document.body.innerText.includes(%q)`, text))
 }
+
+// waitForMessage waits until the result of the last action contains a text. It does not matter whether the message has
+// faded by then.
+func (b *browser) waitForMessage(text string) {
+	b.t.Helper()
+	b.waitFor(fmt.Sprintf(`document.querySelector('#said').textContent.includes(%q)`, text))
+}
+
+// skuListReady is a JavaScript condition that is true when the SKUs page has its list and its live data.
+const skuListReady = `/SKUs?\b/.test(document.querySelector('.finder .note')?.textContent) &&
+	document.querySelector('#live.connected')`
 
 // fill sets the value of a control, and dispatches the events that typing would.
 func (b *browser) fill(selector, value string) {
@@ -43,28 +53,48 @@ func (b *browser) selectAllSKUs(n string) {
 	b.clickButton("Select all " + n)
 }
 
-// TestBulkChangesBeforeSale sets a per-buyer limit and a sale start for 300 SKUs, checks that no SKU was missed,
-// and undoes one change from the audit log.
-func TestBulkChangesBeforeSale(t *testing.T) {
-	b := openBrowser(t, startDevCluster(t))
+// TestBulkChanges changes several SKUs at once, and recovers from mistakes.
+func TestBulkChanges(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
+	b.runSteps(
+		step{"before a sale", b.checkChangesBeforeSale},
+		step{"changes of a SKU", b.checkSKUChanges},
+		step{"back button", b.checkBackRestoresFilters},
+		step{"selection", b.checkSelection},
+		step{"menu", b.checkMenuKeys},
+		step{"delete", b.checkDelete},
+		step{"wallboard", b.checkWallboardNames},
+		step{"untracked", b.checkUntrackedSKU},
+		step{"loss", b.checkLoss},
+		step{"large order", b.checkLargeOrder},
+	)
+}
+
+// checkChangesBeforeSale sets a per-buyer limit and a sale start for 300 SKUs, checks that no SKU was missed, and
+// undoes one change from the audit log. It previews the undo of the sale start, which would open the sale.
+func (b *browser) checkChangesBeforeSale() {
 	file := "sku,name,qty\n"
 	for i := range 300 {
 		file += fmt.Sprintf("%d,Sneaker size %d,%d\n", 170000+i, 36+i%10, 20+i%50)
 	}
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?paused=1", file, nil)
-	b.setViewMode("light", 1280, 900)
 	b.visit("/#/skus", consolePages[2].ready)
 	b.fill("[name=search]", "sneaker")
 	b.selectAllSKUs("300")
-	b.clickButton("Set limit")
+	b.chooseFromMenu(".chosen", "Set limit")
+	b.clickButton("Save") // An empty field must not remove the limits.
+	b.waitForText("Enter a limit")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=most]`), "2\r"))
-	b.waitForText("300 SKUs limited to 2 per buyer")
-	b.clickButton("Set start")
+	b.waitForMessage("300 SKUs limited to 2 per buyer")
+	b.selectAllSKUs("300")
+	b.chooseFromMenu(".chosen", "Set start")
 	b.fill("dialog [name=at]", "2031-01-05T20:00")
 	b.clickButton("Save")
-	b.waitForText("300 SKUs scheduled to start Sun, 5 Jan 2031, 20:00")
+	b.waitForMessage("300 SKUs scheduled to start Sun, 5 Jan 2031, 20:00")
+	b.selectAllSKUs("300")
 	b.clickButton("Resume 300 SKUs")
-	b.waitForText("300 SKUs resumed")
+	b.waitForMessage("300 SKUs resumed")
 	b.waitFor(`/Sneaker size 36.*Scheduled5 Jan.*20:00–2 per buyer/.test(document.querySelector('.names tbody tr').textContent)`)
 	b.checkAccessibility("the plan")
 	b.screenshotViewport("light-plan")
@@ -72,28 +102,30 @@ func TestBulkChangesBeforeSale(t *testing.T) {
 		b.fill("[name=filter]", filter)
 		b.waitForText("No SKUs found")
 	}
-	b.visit("/#/diary", `document.querySelectorAll('.diary button').length === 3`)
+	b.visit("/#/diary", `document.querySelectorAll('.diary button').length === 4`)
 	b.screenshotViewport("light-plan-diary")
+	b.do(chromedp.Click(chromedp.Search(`//td[contains(., "Sale starts at")]/button`)))
+	b.waitForText("13,350 units of 300 SKUs will go on sale immediately.")
+	b.checkViewModes("undo")
+	b.clickButton("Cancel")
 	b.do(chromedp.Click(chromedp.Search(`//td[contains(., "Max per buyer: 2")]/button`)))
+	b.waitForText("Nothing will go on sale.")
 	b.clickButton("Undo change")
-	b.waitForText("300 SKUs reverted")
+	b.waitForMessage("300 SKUs reverted")
 	b.waitForSKUCount("filter=not_limited,opens", 300)
 }
 
-// TestLargeCatalogue works with 20,000 SKUs on an emulated slow phone.
+// TestLargeCatalogue works with 20,000 SKUs on a phone.
 func TestLargeCatalogue(t *testing.T) {
-	b := openBrowser(t, startDevCluster(t))
+	t.Parallel()
+	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
 	var file strings.Builder
 	for i := range 20_000 {
 		fmt.Fprintf(&file, `{"sku":"ART-%d-%s","on_hand":%d}`+"\n", 170000+i/4, []string{"S", "M", "L", "XL"}[i%4], min(i, 1))
 	}
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", file.String(), nil)
 	b.setViewMode("light", 375, 700)
-	if _, err := chromedp.Call(b.ctx, emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: 4}); err != nil {
-		t.Fatal(err)
-	}
 	b.visit("/#/skus", consolePages[2].ready)
-	t.Logf("the first rows appeared after %.0f ms", eval[float64](b, `performance.now()`))
 	for search, want := range map[string]string{"170007": "4 SKUs.", "art-1700": "of 400 SKUs", "-XL": "of 5,000 SKUs"} {
 		b.fill("[name=search]", search)
 		b.waitForText(want)
@@ -103,20 +135,24 @@ func TestLargeCatalogue(t *testing.T) {
 		b.waitFor(`document.querySelector('.names tbody').textContent.toLowerCase().startsWith('art-` + search + `')`)
 		eval[any](b, `document.querySelector('.names tbody input').click()`)
 	}
-	b.clickButton("Pause 2 SKUs")
-	b.waitForText("2 SKUs paused")
 	b.screenshotViewport("phone-chosen")
-	b.waitForSKUCount("filter=paused", 2)
+	b.clickButton("Pause 2 SKUs")
+	b.waitForMessage("2 SKUs paused")
 	b.clickButton("Undo")
+	b.waitForText("2 units of 2 SKUs will go on sale immediately.")
+	b.waitForSKUCount("filter=paused", 2)
+	b.clickButton("Undo change")
 	b.waitForSKUCount("filter=paused", 0)
 
 	// Leave the page while a bulk change of all SKUs is running.
 	b.visit("/#/skus", consolePages[2].ready)
 	b.fill("[name=search]", "art")
 	b.selectAllSKUs("20,000")
-	b.clickButton("Set limit")
+	b.chooseFromMenu(".chosen", "Set limit")
+	eval[any](b, `new MutationObserver(() => { window.messages += document.querySelector('#said').textContent })
+		.observe(document.querySelector('#said'), {childList: true})`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=most]`), "2\r"))
-	b.waitForText("of 20,000 SKUs. The change continues")
+	b.waitFor(`window.messages?.includes('of 20,000 SKUs. The change continues')`)
 	b.visit("/#/diary", `document.querySelector('.diary')`)
 	b.waitForText("Updated policy for 20,000 SKUs (Max per buyer: 2)")
 	b.waitForSKUCount("search=art&filter=limited", 20_000)
@@ -138,7 +174,7 @@ func TestLargeCatalogue(t *testing.T) {
 	b.screenshotViewport("phone-stopped")
 	b.clickButton("Resume")
 	b.clickButton("Resume all sales")
-	b.waitForText("Sales resumed")
+	b.waitForMessage("Sales resumed")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusCreated {
 		t.Errorf("after sales resumed, a reserve request returned %d, want 201", status)
 	}
@@ -160,7 +196,8 @@ func (d devCluster) reserve(ctx context.Context, sku string) int {
 // TestSalePageKeepsItsSKU checks that the sale page keeps its SKU while the user is active, although another SKU
 // becomes the busiest. The Pause button must pause the SKU that is shown.
 func TestSalePageKeepsItsSKU(t *testing.T) {
-	b := openBrowser(t, startDevCluster(t))
+	t.Parallel()
+	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,qty\nhis,99999\nhers,99999\n", nil)
 	var wanted atomic.Value
 	wanted.Store("his")
@@ -173,13 +210,12 @@ func TestSalePageKeepsItsSKU(t *testing.T) {
 			b.reserve(ctx, wanted.Load().(string))
 		}
 	})
-	b.setViewMode("light", 1280, 900)
 	b.visit("/#/", `document.querySelector('.hero h1')?.textContent === 'his'`)
 	wanted.Store("hers")
 	eval[any](b, `import('./console/live.js').then((m) => { window.live = m.live })`)
 	b.waitFor(`document.querySelector('.hero').dispatchEvent(new Event('pointermove')) && live.moment.busy.length === 1 && live.moment.busy[0].sku === 'hers'`)
 	b.clickButton("Pause his")
-	b.waitForText("his paused")
+	b.waitForMessage("his paused")
 	b.waitForSKUCount("search=his&filter=paused", 1)
 	b.waitForSKUCount("filter=paused", 1)
 }

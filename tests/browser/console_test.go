@@ -10,11 +10,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,7 +28,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var update = flag.Bool("write the screenshots for the README", false, "write the pictures of the README")
+var update = flag.Bool("update", false, "write the screenshots for the README")
 
 const (
 	waitTimeout = 30 * time.Second // limits each browser action and each wait
@@ -37,14 +39,24 @@ const (
 // a missing token or an outage.
 var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|412|503) `)
 
-// viewModes are the color schemes and window sizes in which each page is checked.
+// viewModes are the color schemes and window sizes in which each page is checked. axeRules limits the accessibility
+// check to the rules whose result depends on the mode. The first mode runs all rules.
 var viewModes = []struct {
 	name, scheme  string
 	width, height int64
-}{{"light", "light", 1440, 900}, {"dark", "dark", 1440, 900}, {"contrast", "contrast", 1440, 900}, {"phone", "light", 375, 700}}
+	axeRules      []string
+}{
+	{"light", "light", 1440, 900, nil},
+	{"dark", "dark", 1440, 900, []string{"color-contrast", "link-in-text-block"}},
+	{"contrast", "contrast", 1440, 900, []string{"link-in-text-block"}}, // The system chooses the colors.
+	{"phone", "light", 375, 700, []string{"scrollable-region-focusable", "button-name", "link-name", "th-has-data-cells"}},
+}
 
-// consolePages lists the pages, each with a JavaScript condition that is true once the page has loaded its content.
-var consolePages = []struct{ name, path, ready string }{
+// page is a page of the console, with a JavaScript condition that is true once the page has loaded its content.
+type page struct{ name, path, ready string }
+
+// consolePages lists the pages that show live data.
+var consolePages = []page{
 	{"sale", "/#/", `document.querySelector('.hero .number')?.textContent && document.querySelectorAll('.figure canvas').length === 3`},
 	{"sku", "/#/sku/" + demoSKU, `document.querySelectorAll('.bucket').length === 4 && document.querySelector('.hero .number').textContent`},
 	{"skus", "/#/skus", `document.querySelectorAll('.names tbody tr').length > 2`},
@@ -53,57 +65,120 @@ var consolePages = []struct{ name, path, ready string }{
 	{"diary", "/#/diary", `document.querySelectorAll('.diary tbody tr').length > 2`},
 	{"find", "/#/find", `document.querySelector('input[name=who]')`},
 	{"totals", "/#/totals", `document.querySelector('.totals tbody tr')`},
+	{"wall", "/#/wall/" + demoSKU + "/demo", `document.querySelectorAll('.tiles .number:not(:empty)').length === 2`},
+}
+
+// manualPages lists some pages of the manual.
+var manualPages = []page{
 	{"runbook", "/#/docs/runbooks/StockadeDown", `document.querySelector('.docs pre')?.textContent.includes('--ops-url http://127.0.0.1:') && document.querySelector('.docs a[href^="#/docs/operations/recovery"]')`},
 	{"manual", "/#/docs/README", `document.querySelector('.docs a[href="#/docs/console"]')`},
 	{"help", "/#/docs/console", `document.querySelector('.docs table')`},
 	{"reference", "/#/docs/reference/README", `document.querySelector('.docs a[href^="#/docs/reference/reservations?"]')`},
-	{"wall", "/#/wall/" + demoSKU + "/demo", `document.querySelectorAll('.tiles .number:not(:empty)').length === 2`},
 }
 
-// TestConsole opens each page in each view mode during a demo sale, and then exercises the controls. If
+// program is the path of the stockade binary, which is built once for all tests.
+var program string
+
+// TestMain builds the binary.
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "stockade-browser")
+	if err != nil {
+		log.Fatal(err)
+	}
+	program = filepath.Join(dir, "stockade")
+	build := exec.Command("go", "build", "-o", program, "./cmd/stockade")
+	build.Dir = filepath.Join("..", "..")
+	code := 1
+	if out, err := build.CombinedOutput(); err != nil {
+		log.Printf("building the binary failed: %v\n%s", err, out)
+	} else {
+		code = m.Run()
+	}
+	_ = os.RemoveAll(dir) // A leftover temporary directory does not affect the result.
+	os.Exit(code)
+}
+
+// TestPagesDuringSale checks each page in each view mode during a demo sale, and then kills nodes. If
 // CONSOLE_PICTURES names a directory, screenshots are saved there.
-func TestConsole(t *testing.T) {
+//
+// This test runs alone, because the demo needs most of a small machine. The other tests run in parallel, because they
+// spend much of their time waiting for the console's next update.
+func TestPagesDuringSale(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t, "--demo"))
+	b.checkPages(consolePages)
+	b.checkNodeFailures()
+}
+
+// checkPages opens each page once, and checks it in each view mode.
+func (b *browser) checkPages(pages []page) {
+	for _, p := range pages {
+		b.visit(p.path, p.ready)
+		b.checkViewModes(p.name)
+	}
+}
+
+// checkViewModes checks the accessibility and the width of the current page in each view mode.
+func (b *browser) checkViewModes(name string) {
+	b.t.Helper()
 	for _, v := range viewModes {
 		b.setViewMode(v.scheme, v.width, v.height)
-		for _, p := range consolePages {
-			b.visit(p.path, p.ready)
-			b.screenshotPage(v.name + "-" + p.name)
-			b.checkAccessibility(v.name + " " + p.name)
-			if wide := eval[int](b, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
-				t.Errorf("%s %s is %d pixels too wide", v.name, p.name, wide)
-			}
+		eval[any](b, nextFrame)
+		b.screenshotPage(v.name + "-" + name)
+		b.checkAccessibility(v.name+" "+name, v.axeRules...)
+		if wide := eval[int](b, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
+			b.t.Errorf("%s %s is %d pixels too wide", v.name, name, wide)
 		}
 	}
 	b.setViewMode("light", 1280, 900)
-	for _, use := range []struct {
-		name string
-		do   func()
-	}{
-		{"numbers", b.checkSKUPage},
-		{"after", b.checkSaleReview},
-		{"find", b.checkOrderLookup},
-		{"pre-orders", b.checkPreorders},
-		{"keyboard", b.checkKeyboardAccess},
-		{"files", b.checkStockFiles},
-		{"imports", b.checkImportMapping},
-		{"handoff", b.checkLeadershipTransfer},
-		{"changes", b.checkSKUAndNodeChanges},
-		{"reference", b.checkReferenceLinks},
-		{"kill", b.checkNodeFailures},
-		{"token", b.checkTokenSignIn},
-		{"public manual", b.checkPublicManual},
-	} {
-		t.Run(use.name, func(t *testing.T) { b.t = t; use.do() })
+}
+
+// nextFrame is a JavaScript promise that resolves when the page has been drawn again.
+const nextFrame = `new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))`
+
+// step is a part of a test. The steps of a test share a browser and a cluster, because starting those is slow.
+type step struct {
+	name string
+	do   func()
+}
+
+// runSteps runs the steps in order, each as a subtest.
+func (b *browser) runSteps(steps ...step) {
+	t := b.t
+	for _, s := range steps {
+		t.Run(s.name, func(t *testing.T) {
+			b.t = t
+			s.do()
+		})
 	}
 	b.t = t
 }
 
-// TestIdleCluster checks the start page of a cluster without sales.
-func TestIdleCluster(t *testing.T) {
+// TestControls exercises the controls of the SKU, report and cluster pages, and the sign-in.
+func TestControls(t *testing.T) {
+	t.Parallel()
 	b := openBrowser(t, startDevCluster(t))
-	b.setViewMode("light", 1280, 900)
+	b.runSteps(
+		step{"idle", b.checkIdleCluster},
+		step{"numbers", b.checkSKUPage},
+		step{"after", b.checkSaleReview},
+		step{"find", b.checkOrderLookup},
+		step{"paid order", b.checkPaidOrderLookup},
+		step{"pre-orders", b.checkPreorders},
+		step{"keyboard", b.checkKeyboardAccess},
+		step{"nodes", b.checkNodeFigures},
+		step{"handoff", b.checkLeadershipTransfer},
+		step{"changes", b.checkSKUAndNodeChanges},
+		step{"manual", func() { b.checkPages(manualPages) }},
+		step{"reference", b.checkReferenceLinks},
+		step{"token", b.checkTokenSignIn},
+		step{"public manual", b.checkPublicManual},
+	)
+}
+
+// checkIdleCluster checks the start page of a cluster without sales.
+func (b *browser) checkIdleCluster() {
 	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'No sales activity right now'`)
+	b.waitFor(`document.querySelector('#health').hidden`) // The shop's pages do not mention a healthy cluster.
 	b.screenshotPage("light-quiet")
 	b.checkAccessibility("quiet")
 }
@@ -125,7 +200,7 @@ func (b *browser) checkSKUPage() {
 		b.t.Errorf("the API reports %+v, want 3 committed and 4 reserved units", sku)
 	}
 	// Find the reservation of the buyer ann, and release it with a reason.
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=buyer]`), "ann\r"), chromedp.Click(chromedp.CSS(`tbody button`)),
+	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=buyer]`), "ann\r"), chromedp.Click(chromedp.CSS(`.reservations tbody button`)),
 		chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a test\r"))
 	b.waitFor(`document.querySelectorAll('.legend.big b')[1].textContent === '0'`)
 }
@@ -155,10 +230,11 @@ func (b *browser) checkSaleReview() {
 // checkPreorders checks that a pre-order is listed as awaiting stock, and as ready to ship after a restock.
 func (b *browser) checkPreorders() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/game", `{"on_hand":0,"backorder_limit":3}`, nil)
+	b.visit("/#/sku/game", `document.querySelector('.hero .number')?.textContent === '3'`)
+	b.expectButtons(nil, []string{"Ready to ship", "Awaiting stock"})
 	var order struct{ ID string }
 	b.callAPI("POST", b.dataURL+"/v1/reservations", `{"sku":"game","quantity":1}`, &order)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+order.ID+"/confirm", "", nil)
-	b.visit("/#/sku/game", `document.querySelector('.preorders button')`)
 	b.clickButton("Awaiting stock")
 	b.waitFor(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order awaiting stock')`)
 	b.clickButton("Restock")
@@ -168,6 +244,7 @@ func (b *browser) checkPreorders() {
 	b.waitFor(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order ready to ship')`)
 	b.screenshotPage("light-preorders")
 	b.checkAccessibility("pre-orders")
+	b.visit("/#/find", `document.querySelector('.preorders')?.checkVisibility()`)
 }
 
 // checkKeyboardAccess checks that the navigation and the pause button work without a mouse, and that the focus is
@@ -200,7 +277,18 @@ func (b *browser) checkKeyboardAccess() {
 	b.waitFor(`document.querySelector('.how').textContent === 'On sale'`)
 }
 
-// checkLeadershipTransfer transfers the leadership of a shard on the cluster page.
+// checkNodeFigures checks that the cluster page shows the disk space, memory, fsync latency and uptime of each node.
+func (b *browser) checkNodeFigures() {
+	b.visit("/#/cluster", consolePages[3].ready)
+	for column, pattern := range map[string]string{
+		"Disk space": `iB free`, "Memory": `\d [KMG]iB`, "Fsync latency": `\d m?s$`, "Uptime": `\d (s|min)$`,
+	} {
+		cells := fmt.Sprintf(`[...document.querySelectorAll('.members [data-label=%q]')]`, column)
+		b.waitFor(fmt.Sprintf(`%s.filter((cell) => /%s/.test(cell.textContent)).length === 3`, cells, pattern))
+	}
+}
+
+// checkLeadershipTransfer transfers the leadership of a shard on the cluster page, which pins it, and unpins it.
 func (b *browser) checkLeadershipTransfer() {
 	b.visit("/#/cluster", consolePages[3].ready)
 	label := eval[string](b, `(() => { const e = document.querySelector('.follows'); const label = e.ariaLabel; e.click(); return label })()`)
@@ -210,6 +298,11 @@ func (b *browser) checkLeadershipTransfer() {
 		b.t.Fatalf("the button has the label %q, want it to name a node and a shard: %v", label, err)
 	}
 	b.waitFor(fmt.Sprintf(`document.querySelector('[aria-label="%s leads shard %s"]')`, node, shard))
+	b.waitForText("pinned to " + node)
+	b.screenshotPage("light-pinned")
+	b.clickButton("Unpin")
+	b.clickButton("Unpin leader")
+	b.waitFor(`!document.querySelector('.matrix').innerText.includes('pinned')`)
 }
 
 // checkSKUAndNodeChanges creates a SKU, restocks it, edits its policy, and views a bundle that contains it. It then
@@ -222,7 +315,7 @@ func (b *browser) checkSKUAndNodeChanges() {
 	// Lose the first response. The page must retry, and the restock must take effect once.
 	eval[any](b, `(() => { const send = fetch; window.fetch = async (path, how) => {
 		const answer = await send(path, how);
-		if (path !== 'v1/bulk') return answer;
+		if (!path.startsWith('v1/bulk')) return answer;
 		await answer.text();
 		window.lostResponse = true;
 		window.fetch = send;
@@ -248,13 +341,36 @@ func (b *browser) checkSKUAndNodeChanges() {
 	b.waitFor(`document.querySelectorAll('.matrix .leads').length === 4 && !document.querySelector('.matrix tbody tr').querySelector('.leads')`)
 	b.clickButton("Undrain")
 	b.clickButton("Undrain node")
-	b.waitFor(`![...document.querySelectorAll('.matrix button')].some((e) => e.textContent === 'Undrain')`)
+	b.waitFor(`![...document.querySelectorAll('.members button')].some((e) => e.textContent === 'Undrain')`)
 }
 
-// clickButton clicks the first button that has the given text and is not hidden.
+// displayedButtons is a JavaScript expression for the buttons that the user can click. A dialog covers all others.
+const displayedButtons = `[...(document.querySelector('dialog[open]') ?? document).querySelectorAll('button')]
+	.filter((e) => e.checkVisibility({visibilityProperty: true}) && !e.disabled && e.ariaDisabled !== 'true')`
+
+// clickButton waits for a displayed button with the given text, and clicks the first one. It does both in one step,
+// because the page can change at any time.
 func (b *browser) clickButton(text string) {
 	b.t.Helper()
-	b.do(chromedp.Click(chromedp.Search(`//button[text()="` + text + `" and not(@hidden)]`)))
+	b.waitFor(fmt.Sprintf(`%s.some((e) => e.textContent === %q && (e.focus(), e.click(), true))`, displayedButtons, text))
+}
+
+// chooseFromMenu opens the menu in the element that matches a selector, and clicks an item.
+func (b *browser) chooseFromMenu(within, item string) {
+	b.t.Helper()
+	eval[any](b, fmt.Sprintf(`document.querySelector('%s [aria-haspopup]').click()`, within))
+	b.clickButton(item)
+}
+
+// expectButtons checks that the page displays all buttons in shown, and none of those in hidden.
+func (b *browser) expectButtons(shown, hidden []string) {
+	b.t.Helper()
+	displayed := eval[[]string](b, displayedButtons+`.map((e) => e.textContent)`)
+	for _, text := range slices.Concat(shown, hidden) {
+		if got, want := slices.Contains(displayed, text), slices.Contains(shown, text); got != want {
+			b.t.Errorf("the button %q is displayed: %t, want %t; the page has %q", text, got, want, displayed)
+		}
+	}
 }
 
 // checkNodeFailures kills a node during the demo sale. The page must report the failure, sales must continue, and
@@ -264,7 +380,7 @@ func (b *browser) checkNodeFailures() {
 	b.visit("/#/", consolePages[0].ready)
 	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
 	b.do(chromedp.Click(chromedp.CSS(`.nodes button:not([hidden])`)))
-	b.waitFor(`document.querySelector('#health').className === 'health warning' && document.querySelector('.nodes .bad')?.textContent === 'unreachable'`)
+	b.waitFor(`document.querySelector('#health').matches('.warning:not([hidden])') && document.querySelector('.nodes .bad')?.textContent === 'unreachable'`)
 	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
 	b.screenshotPage("light-killed")
 	b.checkAccessibility("killed")
@@ -275,22 +391,19 @@ func (b *browser) checkNodeFailures() {
 	b.checkAccessibility("outage")
 	b.clickButton("Start n2")
 	b.clickButton("Start n3")
-	b.waitFor(`document.querySelector('#health').className === 'health ' && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
+	b.waitFor(`document.querySelector('#health').hidden && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
 }
 
 // checkTokenSignIn checks that the console asks for a token as soon as the cluster has one.
 func (b *browser) checkTokenSignIn() {
-	secret, err := exec.Command(b.program, "token", "create", "boss", "--role", "admin", "--ops-url", b.adminURL).Output()
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	secret := b.createToken("boss", "admin", "")
 	b.visit("/#/skus", `document.querySelector('#token').open`)
 	b.screenshotPage("light-token")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), "wrong\r"))
 	b.waitFor(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('The token was not accepted')`)
-	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
+	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), secret+"\r"))
 	b.waitFor(consolePages[2].ready)
-	// A wallboard link has its own read-only token. An action that needs a higher role asks for another token.
+	// A wallboard link has its own read-only token.
 	b.visit("/#/wall/demo", `document.querySelector('.tiles .number')?.textContent`)
 	b.clickButton("Create read-only link")
 	b.waitFor(`document.querySelector('main input')?.value.includes('token=')`)
@@ -298,17 +411,9 @@ func (b *browser) checkTokenSignIn() {
 	b.visit(strings.TrimPrefix(link, b.adminURL), `document.querySelector('.tiles .number')?.textContent`)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent`)
 	b.waitForText(" (read)")
-	if hint := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(hint, "requires admin") {
-		b.t.Errorf("the Pause button has the hint %s, want it to say that it requires admin", hint)
-	}
 	b.screenshotViewport("light-reads")
-	b.clickButton("Pause demo")
-	b.waitFor(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This action requires the admin role')`)
-	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
-	b.waitForText("Signed in as boss (admin)")
-	b.clickButton("Pause demo")
-	b.waitFor(`document.querySelector('.how').textContent.startsWith('Paused')`)
-	b.clickButton("Sign out")
+	b.checkRoles(secret)
+	b.do(chromedp.Click(chromedp.CSS(`.viewer button`))) // Signing out reloads the page.
 	b.do(chromedp.WaitVisible(chromedp.CSS(`#token[open]`)))
 }
 
@@ -364,29 +469,22 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 	}
 	for _, scheme := range []string{"light", "dark"} {
 		b.setViewMode(scheme, 1200, 900)
-		eval[any](b, `new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))`)
+		eval[any](b, nextFrame)
 		b.saveScreenshot(filepath.Join("..", "..", "docs", "console-"+scheme+".png"), chromedp.CaptureScreenshot())
 	}
 }
 
-// devCluster is a running "stockade dev" process, with the path of its binary and the URLs of its ports.
-type devCluster struct{ program, adminURL, dataURL string }
+// devCluster is a running "stockade dev" process, with the URLs of its ports.
+type devCluster struct{ adminURL, dataURL string }
 
-// startDevCluster builds the binary, and runs "stockade dev" until the test ends. With the flag --demo, simulated
-// buyers create traffic.
+// startDevCluster runs "stockade dev" until the test ends. With the flag --demo, simulated buyers create traffic.
 func startDevCluster(t *testing.T, flags ...string) devCluster {
 	t.Helper()
-	dir := t.TempDir()
-	program, addresses := filepath.Join(dir, "stockade"), filepath.Join(dir, "addresses")
-	build := exec.Command("go", "build", "-o", program, "./cmd/stockade")
-	build.Dir = filepath.Join("..", "..")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the binary failed: %v\n%s", err, out)
-	}
-	var log bytes.Buffer
+	addresses := filepath.Join(t.TempDir(), "addresses")
+	var output bytes.Buffer
 	cmd := exec.Command(program, append([]string{"dev", "--shards", "4", "--in-use", "4",
 		"--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--addr-file", addresses}, flags...)...)
-	cmd.Stdout, cmd.Stderr = &log, &log
+	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -396,13 +494,13 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		<-ended
 		if t.Failed() {
-			t.Logf("log of the cluster:\n%s", log.String())
+			t.Logf("log of the cluster:\n%s", output.String())
 		}
 	})
 	var addrs struct{ HTTP, Ops string }
 	for deadline := time.After(waitTimeout); ; {
 		if text, err := os.ReadFile(addresses); err == nil && json.Unmarshal(text, &addrs) == nil {
-			return devCluster{program: program, adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP}
+			return devCluster{adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP}
 		}
 		select {
 		case <-time.After(50 * time.Millisecond):
@@ -438,6 +536,7 @@ func openBrowser(t *testing.T, d devCluster) *browser {
 		t.Fatal(err)
 	}
 	b.setLocale("en-GB", "Europe/Berlin")
+	b.setViewMode("light", 1280, 900)
 	messages := chromedp.Console(ctx)
 	var reading sync.WaitGroup
 	reading.Go(func() {
@@ -489,7 +588,7 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		b.screenshotPage("failed")
+		b.screenshotPage("failed-" + strings.ReplaceAll(b.t.Name(), "/", "-"))
 		b.t.Fatal(err)
 	}
 }
@@ -512,8 +611,9 @@ func (b *browser) waitFor(expression string) {
 	ctx, cancel := context.WithTimeout(b.ctx, 2*waitTimeout)
 	defer cancel()
 	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](`!!(`+expression+`)`, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(2*waitTimeout))); err != nil {
-		b.screenshotPage("failed")
-		b.t.Fatalf("waiting failed with %v, want this to become true: %s", err, expression)
+		b.screenshotPage("failed-" + strings.ReplaceAll(b.t.Name(), "/", "-"))
+		message := eval[string](b, `document.querySelector('#said')?.textContent ?? ''`)
+		b.t.Fatalf("waiting failed with %v and the last message %q, want this to become true: %s", err, message, expression)
 	}
 }
 
@@ -536,11 +636,19 @@ func (b *browser) visit(path, ready string) {
 	b.waitFor(ready)
 }
 
-// checkAccessibility runs axe-core on the current page, and fails the test for any violation.
-func (b *browser) checkAccessibility(name string) {
+// checkAccessibility runs axe-core on the current page, and fails the test for any violation. Without rules, it runs
+// all of them.
+func (b *browser) checkAccessibility(name string, rules ...string) {
 	b.t.Helper()
-	eval[any](b, b.axeSource+";0")
-	found := eval[[]string](b, `axe.run().then((r) => r.violations.map((v) => v.id + ': ' + v.nodes.map((n) => n.html + ' ' + n.failureSummary).join('\n')))`)
+	if !eval[bool](b, `'axe' in window`) {
+		eval[any](b, b.axeSource+";0")
+	}
+	options := map[string]any{"resultTypes": []string{"violations"}} // Describing the passed checks is slow.
+	if len(rules) > 0 {
+		options["runOnly"] = rules
+	}
+	encoded, _ := json.Marshal(options) // The options are lists of strings.
+	found := eval[[]string](b, `axe.run(`+string(encoded)+`).then((r) => r.violations.map((v) => v.id + ': ' + v.nodes.map((n) => n.html + ' ' + n.failureSummary).join('\n')))`)
 	if len(found) > 0 {
 		b.t.Errorf("axe-core found accessibility violations on %s:\n%s", name, strings.Join(found, "\n"))
 	}
@@ -584,9 +692,11 @@ func (b *browser) callAPI(method, url, body string, into any) {
 	if resp.StatusCode/100 != 2 {
 		t.Fatalf("%s %s returned %s, want success", method, url, resp.Status)
 	}
-	if into != nil {
-		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
-			t.Fatal(err)
-		}
+	response, err := io.ReadAll(resp.Body) // An import is complete only when its response has ended.
+	if err == nil && into != nil {
+		err = json.Unmarshal(response, into)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -10,9 +10,23 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 
 	"github.com/chromedp/chromedp"
 )
+
+// TestImports imports stock files through the page, and undoes imports.
+func TestImports(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
+	b.runSteps(
+		step{"files", b.checkStockFiles},
+		step{"mapping", b.checkImportMapping},
+		step{"questions", b.checkImportQuestions},
+		step{"undo", b.checkImportUndo},
+		step{"exports", b.checkExports},
+	)
+}
 
 // stockFiles are realistic stock files, each with the expected stock and a text that the import must report. The
 // test replaces "W-" with a different prefix for each import method.
@@ -38,7 +52,7 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 // checkStockFiles imports each file through the API, the command line and the console. All three must produce the
 // same SKUs and report the expected text.
 func (b *browser) checkStockFiles() {
-	b.visit("/#/skus", consolePages[2].ready)
+	b.visit("/#/skus", skuListReady)
 	methods := []struct {
 		name  string
 		bring func(path, query string) string
@@ -107,7 +121,7 @@ func (b *browser) importByCLI(path, query string) string {
 	if name, value, given := strings.Cut(query, "="); given {
 		args = append(args, "--"+name, value)
 	}
-	output, _ := exec.Command(b.program, args...).CombinedOutput() // The command fails if a row is rejected.
+	output, _ := exec.Command(program, args...).CombinedOutput() // The command fails if a row is rejected.
 	return string(output)
 }
 
@@ -122,7 +136,7 @@ func (b *browser) importByConsole(path, query string) string {
 	}
 	output := eval[string](b, `document.querySelector('.result').textContent`)
 	if eval[bool](b, `!document.querySelector('.result .main').hidden`) {
-		b.do(chromedp.Click(chromedp.CSS(`.result .main`)))
+		eval[any](b, `document.querySelector('.result .main').click()`)
 		b.waitFor(`document.querySelector('.result .main').hidden`)
 	}
 	b.clickButton("Close")
@@ -197,5 +211,54 @@ func (b *browser) checkImportMapping() {
 	b.setImportOption("booked", "on")
 	b.clickButton("Import 1 SKU")
 	expectText("1 SKU updated")
-	b.clickButton("Export")
+}
+
+// checkImportQuestions imports a file with a column that may contain reserved units. The page must ask first, and let
+// the user change the answer. It must also warn about a new SKU that differs from an existing one only in case.
+func (b *browser) checkImportQuestions() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("doubt.csv", "SKU,Stock,Promis\nWINE-1,12,5\nBREAD-2,8,0\n")
+	b.waitForText("Answer the question above")
+	b.expectButtons(nil, []string{"Import 2 SKUs"})
+	b.checkViewModes("import-question")
+	for _, answer := range []struct {
+		option int
+		units  string
+	}{{0, "12"}, {1, "7"}} {
+		eval[any](b, fmt.Sprintf(`document.querySelectorAll('.questions input')[%d].click()`, answer.option))
+		b.waitFor(fmt.Sprintf(`%s && document.querySelector('.goods').innerText.includes('WINE-1\t\t%s')`, previewReady, answer.units))
+	}
+	b.clickButton("Import 2 SKUs")
+	b.waitForMessage("2 SKUs created")
+	if units, _ := b.describeSKUs("WINE-"); units != "1=7" {
+		b.t.Errorf("the import created WINE-%s, want 7 units", units)
+	}
+	b.uploadFile("case.csv", "sku,qty\nwine-1,3\n")
+	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('WINE-1')`)
+}
+
+// checkImportUndo undoes the creation of SKUs right after the import, and a restock from the audit log.
+func (b *browser) checkImportUndo() {
+	b.visit("/#/skus?search=oops", skuListReady)
+	b.uploadFile("wrong.csv", "sku,qty\nOOPS-1,5\nOOPS-2,6\nOOPS-3,7\n")
+	b.clickButton("Import 3 SKUs")
+	b.waitForMessage("3 SKUs created")
+	b.mustReserve(`{"sku":"OOPS-3","quantity":1}`)
+	b.clickButton("Undo import")
+	b.waitForText("2 SKUs that the import created will be deleted.")
+	b.waitForText("Nothing will go on sale.")
+	b.checkViewModes("undo-import")
+	b.clickButton("Undo change")
+	b.waitForRejected("OOPS-3")
+	b.waitForSKUCount("search=oops", 1)
+
+	b.callAPI("PUT", b.adminURL+"/v1/skus/crate", `{"on_hand":4}`, nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-7", "sku,qty\ncrate,10\n", nil)
+	b.visit("/#/diary?search=DN-7", `document.querySelectorAll('.diary tbody tr').length === 1`)
+	b.clickButton("Undo")
+	b.clickButton("Undo change")
+	b.waitForText("(undone at")
+	if units, _ := b.describeSKUs("crate"); units != "=4" {
+		b.t.Errorf("after the undo, the stock is crate%s, want 4", units)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 )
@@ -48,11 +49,28 @@ func (b *browser) checkOrderLookup() {
 	b.waitForText("No orders found")
 }
 
+// checkPaidOrderLookup finds a paid order after the retention period. The shortest retention period is a minute, so
+// the test removes the texts from the responses, as the end of that period does.
+func (b *browser) checkPaidOrderLookup() {
+	paid := b.mustReserve(`{"sku":"scarf","quantity":1,"reference":"W-20017","buyer_id":"Buyer.One@example.org"}`)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
+	b.visit("/#/find", `document.querySelector('input[name=who]')`)
+	eval[any](b, `{ const send = fetch; window.fetch = async (path, how) => {
+		const response = await send(path, how);
+		if (!path.startsWith('v1/reservations?')) return response;
+		const page = await response.json();
+		return Response.json({...page, data: page.data.map(({reference, buyer_id, ...order}) => order)});
+	} } 0`)
+	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=who]`), "#w-20017\r"))
+	b.waitFor(fmt.Sprintf(`/^#w-20017Confirmed1 × scarf %s/.test(document.querySelector('.story')?.textContent)`, paid))
+}
+
 // TestSalesReport simulates a sale with known results, and checks the report pages. SKU i has 1 + i%5 units, and
 // i%7 buyers request one unit each. Every tenth SKU is then restocked with 4 units, one of which is written off.
 func TestSalesReport(t *testing.T) {
-	const skus = 300
-	b := openBrowser(t, startDevCluster(t))
+	t.Parallel()
+	const skus = 140 // The report has 120 rows, and shows 100 at first.
+	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
 	file, wall := "sku,name,qty\n", ""
 	for i := range skus {
 		file += fmt.Sprintf("E-%03d,Shirt %d,%d\n", i, i, 1+i%5)
@@ -87,16 +105,18 @@ func TestSalesReport(t *testing.T) {
 		}
 	}
 	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out, %d requests rejected as out of stock.", sold, soldOut, len(want), rejected)
-	b.setViewMode("light", 1280, 900)
+	lastSale := time.Now()
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
-	eval[any](b, `new Promise((later) => setTimeout(later, 1000))`) // The sales history has a resolution of one second.
+	// The sales history has a resolution of one second, so the restock must fall into a later second than the sales.
+	b.waitFor(fmt.Sprintf(`Date.now() >= %d`, 1000*(lastSale.Unix()+1)))
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=1", everyTenthSKUFile(skus, 4), nil)
 	for i := 0; i < skus; i += 10 {
 		b.callAPI("POST", fmt.Sprintf("%s/v1/skus/E-%03d/adjust", b.adminURL, i), `{"delta":-1,"reason":"broken"}`, nil)
 	}
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	b.screenshotViewport("light-evening")
-	b.clickButton("Show more")
+	b.checkSortingAndTimeRange()
+	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	b.clickButton("Show more")
 	rows := eval[[][]string](b, `[...document.querySelectorAll('.totals tbody tr')].map((r) => [r.querySelector('a').textContent, ...[...r.cells].slice(1).map((c) => c.textContent)])`)
 	for _, r := range rows {
@@ -115,6 +135,7 @@ func TestSalesReport(t *testing.T) {
 	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {
 		t.Errorf("the wall is %d pixels too high", more)
 	}
+	eval[any](b, `{ const now = Date.now; Date.now = () => now() + 10_000 } 0`) // The wall turns its page every 10 seconds.
 	b.waitFor(`document.querySelector('.tiles h1').textContent === 'E-006 Shirt 6'`)
 
 	b.setLocale("de-DE", "Asia/Tokyo")
@@ -131,6 +152,25 @@ func TestSalesReport(t *testing.T) {
 	})`) {
 		t.Error("a row lost the focus when it moved, want it to keep the focus")
 	}
+}
+
+// checkSortingAndTimeRange sorts the report of TestSalesReport, whose last SKU is not among the rows shown at first.
+// The order must survive another time range and the Back button.
+func (b *browser) checkSortingAndTimeRange() {
+	const firstSKU = `document.querySelector('.totals tbody a')?.textContent`
+	b.clickButton("SKU")
+	b.waitFor(firstSKU + ` === 'E-001'`)
+	b.clickButton("SKU")
+	b.waitFor(firstSKU + ` === 'E-139' && document.querySelector('[aria-sort=descending]').textContent === 'SKU'`)
+	b.fill("[name=range]", "7d")
+	b.waitFor(`document.querySelector('.totals tbody a')?.hash.endsWith('?range=7d')`)
+	b.fill("[name=range]", "custom")
+	b.fill("[name=since]", "2020-01-01T00:00")
+	b.fill("[name=until]", "2020-01-02T00:00")
+	b.clickButton("Apply")
+	b.waitForText("No reservation requests in this period.")
+	eval[any](b, `history.back()`)
+	b.waitFor(firstSKU + ` === 'E-139' && document.querySelector('[name=range]').value === '7d'`)
 }
 
 // everyTenthSKUFile returns a CSV stock file with the given quantity for every tenth SKU.

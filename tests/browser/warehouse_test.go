@@ -3,23 +3,13 @@ package browser
 import (
 	"fmt"
 	"strings"
-	"testing"
 
 	"github.com/chromedp/chromedp"
 )
 
-// TestWarehouseEvents creates an untracked SKU, records a loss that leaves a shortfall, and views a large order.
-func TestWarehouseEvents(t *testing.T) {
-	b := openBrowser(t, startDevCluster(t))
-	b.setViewMode("light", 1280, 900)
-	b.checkUntrackedSKU()
-	b.checkLoss()
-	b.checkLargeOrder()
-}
-
 // checkUntrackedSKU creates the untracked SKU "postage", and checks that no page shows a number as its stock.
 func (b *browser) checkUntrackedSKU() {
-	b.visit("/#/skus", `document.querySelector('.names tbody tr') && document.body.innerText.includes('Healthy')`)
+	b.visit("/#/skus", skuListReady)
 	b.clickButton("Create SKU")
 	b.fill("dialog [name=sku]", "postage")
 	b.screenshotViewport("light-create")
@@ -33,7 +23,7 @@ func (b *browser) checkUntrackedSKU() {
 	b.callAPI("POST", b.dataURL+"/v1/reservations", `{"sku":"postage","quantity":2}`, &order)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+order.ID+"/confirm", "", nil)
 	for name, path := range map[string]string{
-		"sku": "sku/postage", "skus": "skus", "wall": "wall/postage/demo", "totals": "totals", "after": "after/postage",
+		"sku": "sku/postage", "skus": "skus?search=postage", "wall": "wall/postage/demo", "totals": "totals", "after": "after/postage",
 	} {
 		b.visit("/#/"+path, `document.body.innerText.includes('Not tracked')`)
 		b.screenshotPage("light-untracked-" + name)
