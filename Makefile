@@ -94,8 +94,15 @@ deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus,
 
 lint: lint-clients lint-go ## Run golangci-lint and the linters for the client libraries (the first run takes 2 minutes to build the linter)
 
+# These files of the console predate the lint check. All other files are checked, including new ones.
+CONSOLE_ASSETS = router/console/assets
+CONSOLE_UNLINTED = app.css $(addsuffix .js,actions after app charts cluster diary docs find import live preorders reading \
+	rules sale sales sku skus stock totals ui wall who)
+CONSOLE_LINTED = $(filter-out $(addprefix $(CONSOLE_ASSETS)/,$(CONSOLE_UNLINTED)), \
+	$(wildcard $(CONSOLE_ASSETS)/*.js $(CONSOLE_ASSETS)/*.css))
+
 lint-clients: deps
-	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client
+	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@npx --yes pyright@1.1.414 -p router/client/python
 	@phpcs --standard=PSR12 -n router/client/php
