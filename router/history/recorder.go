@@ -57,6 +57,13 @@ func (b *Batch) isEmpty() bool { return b.itemCount()+len(b.TokenUses) == 0 }
 // itemCount returns the number of items that can be sent in separate requests.
 func (b *Batch) itemCount() int { return len(b.Series) + len(b.SKUListParts) + len(b.AuditRecords) }
 
+// withoutSeries returns a copy of the batch that has everything except the series.
+func (b *Batch) withoutSeries() *Batch {
+	rest := *b
+	rest.Series = nil
+	return &rest
+}
+
 // Config contains the dependencies of a Recorder.
 type Config struct {
 	ProcessName string                                   // The name of this process.

@@ -31,9 +31,7 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	}
 	var sending sync.WaitGroup
 	sending.Go(func() {
-		withoutRows := *batch
-		withoutRows.Series = nil
-		sendInParts(&withoutRows, nodes, slices.Collect(maps.Keys(nodes)), nil)
+		sendInParts(batch.withoutSeries(), nodes, slices.Collect(maps.Keys(nodes)), nil)
 	})
 	sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares)
 	sending.Wait()

@@ -76,6 +76,22 @@ func TestSKUListOfManyRequests(t *testing.T) {
 	}
 }
 
+// TestSKUListIsStoredBesideBufferedRows sends a list in one batch with so many series that the node buffers them.
+func TestSKUListIsStoredBesideBufferedRows(t *testing.T) {
+	s := openSmallStore(t)
+	r := recorderForStores(s)
+	r.AddAuditRecord(largeChange(1), SKUChange{SKU: "hat"})
+	batch := r.takeBatch()
+	batch.Series = batchWithSKUs(largeCatalogSeriesThreshold + 1).Series
+	if err := s.receiveBatch(batch); err != nil {
+		t.Fatal(err)
+	}
+	records, _ := r.QueryAuditLog(t.Context(), queryOfSKU("hat", 9))
+	if len(records) != 1 || records[0].IsUncertainFor("hat") {
+		t.Errorf("got the records %+v, want one that has changed the SKU for certain", records)
+	}
+}
+
 // TestNodeWithoutSKUListsIsOverruled checks that a node of an earlier release, which stores only the records, does not
 // affect the result. The matching records lie behind more than a page of others.
 func TestNodeWithoutSKUListsIsOverruled(t *testing.T) {

@@ -31,7 +31,7 @@ func (s *Store) receiveBatch(batch *Batch) error {
 	if len(batch.Series) <= largeCatalogSeriesThreshold {
 		return s.WriteBatch(batch, nil)
 	}
-	err := s.WriteBatch(&Batch{AuditRecords: batch.AuditRecords, TokenUses: batch.TokenUses}, nil)
+	err := s.WriteBatch(batch.withoutSeries(), nil)
 	if full := s.bufferSeries(batch.Series); full {
 		err = errors.Join(err, s.flushBuffer())
 	}
