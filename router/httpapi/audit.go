@@ -83,10 +83,7 @@ func (c *call) logForAudit() {
 // unknown. A backup changes nothing, but is included too.
 func (c *call) belongsInAuditLog() bool {
 	mayBeApplied := c.status/100 == 2 || c.status == http.StatusGatewayTimeout
-	if l, ok := c.record.auditDetail.(*importAuditDetail); ok && len(l.SKUs) == 0 {
-		return false
-	}
-	if l, ok := c.record.auditDetail.(*bulkAuditDetail); ok && len(l.SKUs) == 0 {
+	if detail, ok := c.record.auditDetail.(skuChanger); ok && len(detail.skuChanges()) == 0 {
 		return false
 	}
 	return mayBeApplied && (c.route.method != http.MethodGet || c.route.op == opBackup) && !c.boolParam("dry_run")

@@ -167,6 +167,36 @@ func TestAuditLogOfSKUOmitsRejectedSKUs(t *testing.T) {
 	}
 }
 
+// TestAuditLogOmitsRejectedCounts sends a batch in which one count is rejected, and a batch in which all are.
+func TestAuditLogOmitsRejectedCounts(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("hat", 5)
+	h.createSKU("cup", 5)
+	const (
+		countOfHat = `{"sku":"hat","idempotency_key":"k","counted":4,"booked":5}`
+		countOfCup = `{"sku":"cup","idempotency_key":"k","counted":4,"booked":5}`
+		reusedKey  = `{"sku":"cup","idempotency_key":"k","counted":3,"booked":5}`
+	)
+	h.do("POST", "/v1/counts/batch", `{"counts":[`+countOfCup+`]}`).wantStatus(http.StatusOK)
+	flushAuditLog := h.enableAuditLog()
+	h.do("POST", "/v1/counts/batch", `{"counts":[`+reusedKey+`,`+countOfHat+`]}`).wantStatus(http.StatusOK)
+	h.do("POST", "/v1/counts/batch", `{"counts":[`+reusedKey+`]}`).wantStatus(http.StatusOK)
+	flushAuditLog()
+
+	const detail = `{"counts":2,"refused":1,"skus":["hat"]}`
+	for query, want := range map[string]string{"": detail, "?sku=hat": `{"on_hand":4}` + detail, "?sku=cup": ""} {
+		var page api.Notes
+		h.do("GET", "/v1/diary"+query, "").wantStatus(http.StatusOK).decode(&page)
+		got := ""
+		for _, entry := range page.Data {
+			got += string(entry.After) + string(entry.Detail)
+		}
+		if got != want {
+			t.Errorf("/v1/diary%s has the new values and details %q, want %q", query, got, want)
+		}
+	}
+}
+
 func TestImportedRowsKeepTheirValues(t *testing.T) {
 	var changed changedSKUs
 	for _, row := range []api.ImportResult{
