@@ -77,7 +77,10 @@ const lastFoldedRune = 0x52f
 // of the result, so it must never change.
 func AppendNormalized(b []byte, text string) []byte {
 	for _, r := range trimForSearch(text) {
-		if r <= lastFoldedRune {
+		switch {
+		case 'A' <= r && r <= 'Z': // The ledger normalizes thousands of texts in one purge, so ASCII must be fast.
+			r += 'a' - 'A'
+		case utf8.RuneSelf <= r && r <= lastFoldedRune:
 			r = unicode.ToLower(unicode.ToUpper(r)) // Greek has two lowercase forms of sigma.
 		}
 		b = utf8.AppendRune(b, r)
