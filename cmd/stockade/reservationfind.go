@@ -34,14 +34,16 @@ command prints one line of JSON per reservation.`,
 		query := map[string]string{
 			"reference": *reference, "buyer": *buyer, "spelling": "any", "ended": "1", "limit": strconv.Itoa(listPageSize),
 		}
-		if wantsJSON(cmd) {
-			return printAllPages[api.Reservation](cmd, "/v1/reservations", query, nil)
-		}
 		found, err := fetchReservations(cmd, query)
 		if err != nil {
 			return err
 		}
-		return printDocument(cmd, found, showFoundReservations)
+		err = printList(cmd, found.Data, showFoundReservations)
+		if found.IncompleteUntil != 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Orders confirmed up to %s may be missing, because they were\n"+
+				"stored before the upgrade to format 6. Search for them by the exact buyer ID.\n", found.IncompleteUntil)
+		}
+		return err
 	}
 	return cmd
 }
@@ -49,25 +51,21 @@ command prints one line of JSON per reservation.`,
 // fetchReservations runs a search, and combines all of its pages into one.
 func fetchReservations(cmd *cobra.Command, query map[string]string) (*api.ReservationPage, error) {
 	all := new(api.ReservationPage)
-	err := fetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) *string {
+	err := fetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) (*string, error) {
 		all.Data = append(all.Data, page.Data...)
 		all.IncompleteUntil = max(all.IncompleteUntil, page.IncompleteUntil)
-		return page.NextCursor
+		return page.NextCursor, nil
 	})
 	return all, err
 }
 
-func showFoundReservations(w io.Writer, found *api.ReservationPage) {
-	if len(found.Data) == 0 {
+func showFoundReservations(w io.Writer, found []api.Reservation) {
+	if len(found) == 0 {
 		fmt.Fprintln(w, "No reservations found.")
 	} else {
 		fmt.Fprintln(w, "RESERVATION\tSTATUS\tCREATED\tLINES")
 	}
-	for _, r := range found.Data {
+	for _, r := range found {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.Status, r.CreatedAt, formatCartLines(r.Lines))
-	}
-	if found.IncompleteUntil != 0 {
-		fmt.Fprintf(w, "\nOrders confirmed up to %s may be missing, because they were\n"+
-			"stored before the upgrade to format 6. Search for them by the exact buyer ID.\n", found.IncompleteUntil)
 	}
 }

@@ -35,37 +35,35 @@ the command prints one line of JSON per change.`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		query := map[string]string{"sku": args[0], "limit": strconv.Itoa(listPageSize)}
-		if wantsJSON(cmd) {
-			return printAllPages[api.Note](cmd, "/v1/diary", query, nil)
-		}
 		var all api.Notes
-		err := fetchAllPages(cmd, "/v1/diary", query, func(page *api.Notes) *string {
+		err := fetchAllPages(cmd, "/v1/diary", query, func(page *api.Notes) (*string, error) {
 			all.Data = append(all.Data, page.Data...)
 			all.Silent = append(all.Silent, page.Silent...)
-			return page.NextCursor
+			return page.NextCursor, nil
 		})
 		if err != nil {
 			return err
 		}
-		return printDocument(cmd, &all, func(w io.Writer, all *api.Notes) { showSKUChanges(w, args[0], all) })
+		err = printList(cmd, all.Data, func(w io.Writer, entries []api.Note) { showSKUChanges(w, args[0], entries) })
+		if silent := slices.Compact(slices.Sorted(slices.Values(all.Silent))); len(silent) > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "No response from %s. The list may be incomplete.\n", strings.Join(silent, ", "))
+		}
+		return err
 	}
 	return cmd
 }
 
 // showSKUChanges prints the audit log entries of a SKU with local times.
-func showSKUChanges(w io.Writer, sku string, all *api.Notes) {
-	if len(all.Data) == 0 {
+func showSKUChanges(w io.Writer, sku string, entries []api.Note) {
+	if len(entries) == 0 {
 		fmt.Fprintf(w, "No changes to %s in the last 60 days. SKU names are case-sensitive.\n", sku)
 	} else {
 		fmt.Fprintln(w, "TIME\tACTOR\tOPERATION\tCHANGE\tDETAIL")
 	}
-	for i := range all.Data {
-		entry := &all.Data[i]
+	for i := range entries {
+		entry := &entries[i]
 		at := entry.At.Time().Local().Format(time.DateTime)
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", at, entry.Who, entry.Operation, formatSKUChange(sku, entry), formatRequestDetail(entry))
-	}
-	if silent := slices.Compact(slices.Sorted(slices.Values(all.Silent))); len(silent) > 0 {
-		fmt.Fprintf(w, "No response from %s. The list may be incomplete.\n", strings.Join(silent, ", "))
 	}
 }
 

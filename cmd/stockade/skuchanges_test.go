@@ -16,12 +16,12 @@ func TestShowSKUChanges(t *testing.T) {
 		`{"detail":{"delta":-1,"undo":"k"}}`:                                     "\treverted the change \"k\"\t",
 		`{"sku_uncertain":true}`:                                                 "may not concern this SKU",
 	} {
-		all := api.Notes{Data: make([]api.Note, 1)}
-		if err := json.Unmarshal([]byte(entry), &all.Data[0]); err != nil {
+		entries := make([]api.Note, 1)
+		if err := json.Unmarshal([]byte(entry), &entries[0]); err != nil {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		showSKUChanges(&out, "hat", &all)
+		showSKUChanges(&out, "hat", entries)
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the entry %s is shown as %q, want %q in it", entry, out.String(), want)
 		}
