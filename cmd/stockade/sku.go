@@ -411,8 +411,8 @@ On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
 // listPageSize is the number of items that list commands request per page. It is the API's maximum.
 const listPageSize = 1000
 
-// listPageTimeout is the timeout for one page of a list. It is longer than the API's default, because the node reads
-// each SKU of the page from all shards.
+// listPageTimeout is the timeout for one page of a list. It is longer than the API's default, because the node may
+// read each SKU of the page from all shards, or scan millions of orders.
 const listPageTimeout = 10 * time.Second
 
 func newSKUListCommand() *cobra.Command {
@@ -435,39 +435,20 @@ per SKU.`,
 // printAllPages fetches and prints every page of a list. With --json, it prints the items of each page as soon as
 // the page arrives.
 func printAllPages[T any](cmd *cobra.Command, path string, query map[string]string, show func(io.Writer, []T)) error {
-	client, err := newAdminClient(cmd)
-	if err != nil {
-		return err
+	type listPage struct {
+		Data       []T     `json:"data"`
+		NextCursor *string `json:"next_cursor"`
 	}
-	header := map[string]string{"X-Timeout-Ms": strconv.FormatInt(listPageTimeout.Milliseconds(), 10)}
 	var all []T
-	for more := true; more; {
-		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodGet, Path: path, Query: query, Header: header})
-		if err != nil {
-			return translateError(cmd, "", err)
+	err := fetchAllPages(cmd, path, query, func(page *listPage) (*string, error) {
+		if wantsJSON(cmd) {
+			return page.NextCursor, printList(cmd, page.Data, show)
 		}
-		var page struct {
-			Data       []T    `json:"data"`
-			NextCursor string `json:"next_cursor"`
-		}
-		if err := decodeResponse(body, &page); err != nil {
-			return err
-		}
-		for _, row := range page.Data {
-			if !wantsJSON(cmd) {
-				all = append(all, row)
-			} else if err := printDocument(cmd, row, nil); err != nil {
-				return err
-			}
-		}
-		more = page.NextCursor != ""
-		if more && page.NextCursor == query["cursor"] {
-			return fmt.Errorf("the server returned the same page twice (cursor %q); report this as a bug", page.NextCursor)
-		}
-		query["cursor"] = page.NextCursor
-	}
-	if wantsJSON(cmd) {
-		return nil
+		all = append(all, page.Data...)
+		return page.NextCursor, nil
+	})
+	if err != nil || wantsJSON(cmd) {
+		return err
 	}
 	return printDocument(cmd, all, show)
 }
