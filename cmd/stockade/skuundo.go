@@ -26,7 +26,8 @@ the output of "stockade sku bulk" and "stockade sku import", and in the audit
 log. Several IDs are undone in the order in which you list them.
 
 On a terminal, the command shows what it would do and which units would go on
-sale, and asks for confirmation.
+sale, and asks for confirmation. It asks for each ID, because one undo can
+change what the next one does. --dry-run previews each ID on its own.
 
 An undo does not override later activity:
 
@@ -52,19 +53,22 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
 	yes := addYesFlag(cmd)
 	addListRejectedFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
-		if *dryRun {
-			return forEachUndoPreview(cmd, ids, func(r *api.BulkResult) error {
-				return printDocument(cmd, r, showUndoPreview)
-			})
-		}
-		if !*yes && isTerminal(cmd.InOrStdin()) {
-			if err := confirmUndo(cmd, ids); err != nil {
-				return err
-			}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ids := strings.Fields(strings.Join(args, " ")) // The summary of an import lists its IDs in one string.
+		if len(ids) == 0 {
+			return usageErrorf(cmd, "the ID must not be empty")
 		}
 		var errs []error
 		for _, id := range ids {
+			if *dryRun {
+				errs = append(errs, printUndoPreview(cmd, id))
+				continue
+			}
+			if !*yes && isTerminal(cmd.InOrStdin()) {
+				if err := confirmUndo(cmd, id); err != nil {
+					return errors.Join(append(errs, err)...)
+				}
+			}
 			errs = append(errs, runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult))
 		}
 		return errors.Join(errs...)
@@ -72,40 +76,43 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 	return markDestructive(cmd)
 }
 
-// confirmUndo shows what the undo of some changes would do, and asks for confirmation.
-func confirmUndo(cmd *cobra.Command, ids []string) error {
-	err := forEachUndoPreview(cmd, ids, func(r *api.BulkResult) error {
-		showUndoPreview(cmd.ErrOrStderr(), r)
-		return nil
-	})
-	if err == nil && !promptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
-		return errors.New("canceled: no SKUs were changed")
+// printUndoPreview prints the dry run of an undo.
+func printUndoPreview(cmd *cobra.Command, id string) error {
+	preview, err := previewUndo(cmd, id)
+	if err != nil {
+		return err
 	}
-	return err
+	return printDocument(cmd, preview, showUndoPreview)
 }
 
-// forEachUndoPreview calls visit with the dry run of each undo.
-func forEachUndoPreview(cmd *cobra.Command, ids []string, visit func(*api.BulkResult) error) error {
-	for _, id := range ids {
-		text, err := callAPI(cmd, admin.Request{
-			Method: http.MethodPost,
-			Path:   undoPath,
-			Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd)},
-			Body:   api.UndoRequest{ID: id},
-		})
-		isDryRunError := func(e api.FieldError) bool { return e.Parameter == "dry_run" }
-		if p, ok := errors.AsType[*admin.Problem](err); ok && slices.ContainsFunc(p.Errors, isDryRunError) {
-			return errors.New("cannot preview the undo, because the node runs an older release; to undo without a preview, pass --yes")
-		}
-		var preview api.BulkResult
-		if err = cmp.Or(err, decodeResponse(text, &preview)); err != nil {
-			return err
-		}
-		if err := visit(&preview); err != nil {
-			return err
-		}
+// confirmUndo shows what an undo would do, and asks for confirmation.
+func confirmUndo(cmd *cobra.Command, id string) error {
+	preview, err := previewUndo(cmd, id)
+	if err != nil {
+		return err
+	}
+	showUndoPreview(cmd.ErrOrStderr(), preview)
+	if !promptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
+		return fmt.Errorf("canceled: %s was not undone", id)
 	}
 	return nil
+}
+
+// previewUndo returns the dry run of an undo.
+func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
+	text, err := callAPI(cmd, admin.Request{
+		Method: http.MethodPost,
+		Path:   undoPath,
+		Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd)},
+		Body:   api.UndoRequest{ID: id},
+	})
+	isDryRunError := func(e api.FieldError) bool { return e.Parameter == "dry_run" }
+	if p, ok := errors.AsType[*admin.Problem](err); ok && slices.ContainsFunc(p.Errors, isDryRunError) {
+		return nil, errors.New("cannot preview the undo, because the node runs an older release; " +
+			"to undo without a preview, pass --yes")
+	}
+	var preview api.BulkResult
+	return &preview, cmp.Or(err, decodeResponse(text, &preview))
 }
 
 // showUndoPreview prints what an undo would do.
