@@ -27,9 +27,11 @@ const (
 	// ReadTimeout limits reading a whole request, unless its body is a stock file or a backup. It allows for the
 	// largest other body, 4 MiB, at 1 Mbit/s.
 	ReadTimeout = 35 * time.Second
-	// slowBodyTimeout limits how long a body can hold its part of the memory budget while it makes no progress, or
-	// while other requests are rejected for lack of that memory.
+	// slowBodyTimeout limits how long a body that uses the memory budget can pause. It also limits how far the body
+	// can fall behind slowBodyTimePerByte while other requests are rejected for lack of that memory.
 	slowBodyTimeout = 5 * time.Second
+	// slowBodyTimePerByte corresponds to 1 Mbit/s. A body that arrives at least this fast keeps its memory.
+	slowBodyTimePerByte = 8 * time.Microsecond
 
 	// http2DiscardTimeout limits how long an HTTP/2 response waits for the end of an unread body. The protocol allows
 	// an earlier response, but some versions of curl report it as incomplete.
@@ -150,15 +152,19 @@ func (c *call) limitNextBodyRead() error {
 		return nil
 	}
 	startedAt := c.record.startedAt
-	elapsed := time.Since(startedAt)
-	if elapsed > slowBodyTimeout && c.bodyClaim.HasBlockedOthersSince(startedAt) {
+	nextByteDueAt := startedAt.Add(slowBodyTimeout + time.Duration(c.body.Len())*slowBodyTimePerByte)
+	if c.bodyClaim.HasBlockedOthersSince(nextByteDueAt) {
 		return errBodyTooSlow
 	}
-	timeout := elapsed + slowBodyTimeout
+	// If a deadline cannot be set, the next read or write reports the broken connection.
+	connection := http.NewResponseController(c.w)
+	timeout := time.Since(startedAt) + slowBodyTimeout
 	if c.route.body != bodyStockFile {
 		timeout = min(timeout, ReadTimeout)
+	} else if timeout > ReadTimeout { // The upload could outlast the server's write timeout too.
+		_ = connection.SetWriteDeadline(startedAt.Add(timeout + streamIdleTimeout))
 	}
-	_ = http.NewResponseController(c.w).SetReadDeadline(startedAt.Add(timeout)) // The read reports a broken connection.
+	_ = connection.SetReadDeadline(startedAt.Add(timeout))
 	return nil
 }
 

@@ -55,7 +55,6 @@ func TestBodyBudget(t *testing.T) {
 		wantAlone        int
 	}{
 		{"batch", "/v1/reservations/batch", padded(batchOfOne, maxBatchBodyBytes), http.StatusOK},
-		{"cart", "/v1/reservations", padded(reserveOneDemo, maxCartBodyBytes), http.StatusCreated},
 		{"short rows", "/v1/skus/import?dry_run=1", "sku,on_hand\nhat,1" + strings.Repeat("\n", 5000), http.StatusOK},
 		{"compressed file", "/v1/skus/import", workbook.String(), http.StatusBadRequest},
 	} {
@@ -75,7 +74,8 @@ func TestBodyBudget(t *testing.T) {
 				t.Error("the rejection has no Retry-After, or the request changed the state")
 			}
 			h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
-			h.do("POST", "/v1/reservations/batch", padded(batchOfOne, 100<<10)).wantStatus(http.StatusOK)
+			h.do("POST", "/v1/reservations", padded(reserveOneDemo, maxCartBodyBytes)).wantStatus(http.StatusCreated)
+			h.do("POST", "/v1/reservations/batch", padded(batchOfOne, 400<<10)).wantStatus(http.StatusOK)
 
 			other.Release()
 			send().wantStatus(tc.wantAlone)
@@ -141,6 +141,13 @@ type slowUpload struct {
 	pause    time.Duration
 	onRead   func()
 	deadline time.Time
+
+	writeDeadline time.Time
+}
+
+func (u *slowUpload) SetWriteDeadline(at time.Time) error {
+	u.writeDeadline = at
+	return nil
 }
 
 func (u *slowUpload) SetReadDeadline(at time.Time) error {
@@ -158,36 +165,49 @@ func (u *slowUpload) Read(p []byte) (int, error) {
 	return u.body.Read(p)
 }
 
-// TestSlowBodyGivesUpItsMemory checks in virtual time when a slow body is interrupted.
+// TestSlowBodyGivesUpItsMemory checks in virtual time when a slow body is interrupted. A pause of 250 ms before each
+// read amounts to 1 Mbit/s.
 func TestSlowBodyGivesUpItsMemory(t *testing.T) {
+	const always = time.Hour
+	cart, stockFile := route{acceptsLines: true}, route{body: bodyStockFile}
 	for _, tc := range []struct {
-		name          string
-		pause         time.Duration
-		hasCompetitor bool
-		want          error
-		wantWithin    time.Duration
+		name         string
+		route        route
+		pause        time.Duration
+		competingFor time.Duration // How long other requests ask for the same memory.
+		want         error
+		wantWithin   time.Duration
 	}{
-		{"slow and alone", time.Second, false, nil, ReadTimeout},
-		{"slow and in the way", time.Second, true, errBodyTooSlow, slowBodyTimeout + time.Second},
-		{"stalled", time.Hour, false, errBodyTooSlow, slowBodyTimeout},
-		{"endless", 4 * time.Second, false, errBodyTooSlow, ReadTimeout},
+		{"slow and alone", cart, time.Second, 0, nil, ReadTimeout},
+		{"slow and in the way", cart, time.Second, always, errBodyTooSlow, 8 * time.Second},
+		{"slow and no longer in the way", cart, time.Second, 2 * time.Second, nil, ReadTimeout},
+		{"fast enough and in the way", stockFile, 250 * time.Millisecond, always, nil, ReadTimeout},
+		{"stalled", cart, time.Hour, 0, errBodyTooSlow, slowBodyTimeout},
+		{"endless", cart, 4 * time.Second, 0, errBodyTooSlow, ReadTimeout},
+		{"very slow stock file", stockFile, 4 * time.Second, 0, nil, time.Hour},
 	} {
 		simtime.Test(t, func(t *testing.T) {
+			const size = maxCartBodyBytes
 			b := budget.New(64 << 20)
-			upload := &slowUpload{body: bytes.NewReader(make([]byte, maxCartBodyBytes)), pause: tc.pause}
+			startedAt := time.Now()
+			upload := &slowUpload{body: bytes.NewReader(make([]byte, size)), pause: tc.pause}
+			upload.writeDeadline = startedAt.Add(90 * time.Second)
 			upload.onRead = func() {
-				if competitor := b.NewClaim(); tc.hasCompetitor {
-					competitor.Resize(1 << 30)
+				if competitor := b.NewClaim(); time.Since(startedAt) <= tc.competingFor {
+					competitor.Resize(tc.route.body.estimateFromSize(size))
 				}
 			}
 			c := newCall(&portHandler{Config: Config{BodyBudget: b, Metrics: NewMetrics(newRegistry())}})
-			c.route = &endpoint{route: route{acceptsLines: true}}
+			c.route = &endpoint{route: tc.route}
 			c.w, c.r = upload, httptest.NewRequest("POST", "/", upload)
-			c.r.ContentLength = maxCartBodyBytes
+			c.r.ContentLength = size
 			c.receiveBody()
-			took := time.Since(c.record.startedAt)
+			took := time.Since(startedAt)
 			if !errors.Is(c.bodyRejection, tc.want) || took > tc.wantWithin {
 				t.Errorf("%s: got %v after %v, want %v within %v", tc.name, c.bodyRejection, took, tc.want, tc.wantWithin)
+			}
+			if time.Now().After(upload.writeDeadline) {
+				t.Errorf("%s: the write deadline passed during the upload, want time for a response", tc.name)
 			}
 		})
 	}

@@ -24,8 +24,9 @@ const (
 
 	// maxSmallClaim covers every body that an event loop serves.
 	maxSmallClaim = 64 << 10
-	// maxMediumClaim covers a full batch of one-line reservations, and a typical cart of 2,000 lines.
-	maxMediumClaim = 4 << 20
+	// maxMediumClaim covers every cart, and a full batch of one-line reservations. These requests must not compete
+	// with a large import, which can use all of its pool for minutes.
+	maxMediumClaim = 8 << 20
 )
 
 // Budget is the memory for the request bodies of a process. It is safe for concurrent use.

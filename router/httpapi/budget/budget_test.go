@@ -4,7 +4,7 @@ import "testing"
 
 // TestSizesDoNotCrowdEachOtherOut fills both pools of a budget, and checks which claims still fit.
 func TestSizesDoNotCrowdEachOtherOut(t *testing.T) {
-	b := New(64 << 20) // Each pool has 8 MiB.
+	b := New(128 << 20) // Each pool has 16 MiB.
 	claim := func(bytes int64, want bool) *Claim {
 		t.Helper()
 		c := b.NewClaim()
