@@ -52,13 +52,21 @@ func (w *terminalWriter) Write(p []byte) (int, error) {
 func escapeControls(text string) string {
 	var b strings.Builder
 	for _, char := range text {
-		if (unicode.IsControl(char) && char != '\t' && char != '\n') || unicode.Is(unicode.Bidi_Control, char) {
+		if (unicode.IsControl(char) && char != '\t' && char != '\n') || reordersText(char) {
 			fmt.Fprintf(&b, `\u%04x`, char)
 		} else {
 			b.WriteRune(char)
 		}
 	}
 	return b.String()
+}
+
+// reordersText reports whether a character starts or ends a range with its own direction. The direction marks do not.
+// They act like one letter, and right-to-left names need them.
+func reordersText(char rune) bool {
+	const leftToRightMark, rightToLeftMark, arabicLetterMark = '\u200e', '\u200f', '\u061c'
+	isMark := char == leftToRightMark || char == rightToLeftMark || char == arabicLetterMark
+	return unicode.Is(unicode.Bidi_Control, char) && !isMark
 }
 
 // unprotected returns a writer that passes the program's own control sequences to the terminal. The caller must apply

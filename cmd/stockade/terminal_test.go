@@ -22,6 +22,14 @@ func TestControlCharactersDoNotReachTerminal(t *testing.T) {
 	}
 }
 
+// TestRightToLeftNamesAreShown checks the marks that Hebrew and Arabic names need around numbers and Latin words.
+func TestRightToLeftNamesAreShown(t *testing.T) {
+	const name = "חולצה\u200f XL\u200e قميص \u061c42"
+	if shown := escapeControls(name); shown != name {
+		t.Errorf("the terminal got %q, want %q", shown, name)
+	}
+}
+
 func TestFilesGetControlCharacters(t *testing.T) {
 	file, err := os.Create(t.TempDir() + "/output")
 	if err != nil {
