@@ -141,8 +141,10 @@ func (w *Writer) emptyWorkbook(sheetCount int) (*zip.Reader, error) {
 		return id
 	}
 	const wholeNumberFormat, textFormat = 1, 49 // These are IDs of Excel's built-in formats.
+	// A font inherits nothing from the default font, which has this family and size.
+	headingFont := excelize.Font{Bold: true, Family: "Calibri", Size: 11}
 	w.styles = styles{
-		heading: addStyle(excelize.Style{NumFmt: textFormat, Font: &excelize.Font{Bold: true}}),
+		heading: addStyle(excelize.Style{NumFmt: textFormat, Font: &headingFont}),
 		text:    addStyle(excelize.Style{NumFmt: textFormat}),
 		number:  addStyle(excelize.Style{NumFmt: wholeNumberFormat}),
 		time:    addStyle(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm:ss")}),
