@@ -142,7 +142,7 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 	var dialErrs error // The errors of the URLs that were unreachable.
 	for _, base := range c.urlsFromFirstResponsive(ctx) {
-		response, err := c.send(ctx, base, r)
+		response, err := c.sendWithRetries(ctx, base, r)
 		if !IsDialError(err) {
 			return response, err
 		}
@@ -154,15 +154,12 @@ func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
 	return nil, dialErrs
 }
 
-// send sends a request to one base URL. If IsDialError is true for the returned error, the request was not sent.
-func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadCloser, error) {
+// send sends req, which was created from r and base. If IsDialError is true for the returned error, the request was
+// not sent.
+func (c *Client) send(req *http.Request, base string, r Request) (io.ReadCloser, error) {
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	req, err := newRequest(httptrace.WithClientTrace(ctx, trace), base, r)
-	if err != nil {
-		return nil, fmt.Errorf("cannot create the request: %w", err)
-	}
-	response, err := c.http.Do(req)
+	response, err := c.http.Do(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	// net/http dials again if a reused connection breaks. In that case, the request may already have been sent.
 	if IsDialError(err) && connected.Load() {
 		return nil, fmt.Errorf("the outcome is unknown, because the connection to the admin API at %s broke", base)
