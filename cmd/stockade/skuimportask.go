@@ -48,7 +48,7 @@ func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
 	return nil
 }
 
-// previewReading returns the decisions about the file after a dry run, which shows which rows would create SKUs.
+// previewReading returns the decisions about the file after a dry run, which shows which rows would change any stock.
 func (im *importer) previewReading() ([]api.ImportPart, error) {
 	preview := *im
 	preview.dryRun = true
@@ -64,8 +64,12 @@ func promptForOption(w io.Writer, answers *bufio.Reader, question *api.ImportPar
 	for i, option := range question.Options {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, option.Result)
 	}
+	choices := "1"
+	if len(question.Options) > 1 {
+		choices += " to " + strconv.Itoa(len(question.Options))
+	}
 	for {
-		fmt.Fprintf(w, "Enter 1 to %d, or nothing to cancel: ", len(question.Options))
+		fmt.Fprintf(w, "Enter %s, or nothing to cancel: ", choices)
 		line, _ := answers.ReadString('\n') // The end of the input cancels too.
 		line = strings.TrimSpace(line)
 		if line == "" {

@@ -76,6 +76,8 @@ const (
 	ImportWarningPossibleDeduction = "possible-deduction"
 	// ImportWarningPossiblyUntracked means that an ignored yes/no column may mark items that never sell out.
 	ImportWarningPossiblyUntracked = "possibly-untracked"
+	// ImportWarningPossiblyNotStock means that text above the heading of a quantity may change its meaning.
+	ImportWarningPossiblyNotStock = "possibly-not-stock"
 	// ImportWarningUntracked means that new SKUs never sell out, because a column marks them as not tracked.
 	ImportWarningUntracked = "untracked"
 	// ImportWarningStillTracked means that a SKU is tracked although a column marks it as not tracked.
@@ -206,7 +208,7 @@ type ImportPart struct {
 	// Asked reports whether the setting is ambiguous. If so, the affected rows are rejected until you set the
 	// parameter.
 	Asked bool `json:"asked,omitzero"`
-	// Doubtful reports whether another reading is plausible and would change the stock of new SKUs. The import
+	// Doubtful reports whether another reading is plausible and would change the stock of some SKUs. The import
 	// uses the first option and reports a warning, so an interactive client should ask before it imports. To
 	// choose an option, append its value to the parameter, after a comma.
 	Doubtful bool `json:"doubtful,omitzero"`

@@ -40,6 +40,21 @@ func TestImportWarnsAboutDoubts(t *testing.T) {
 	}
 }
 
+// TestNightlyCountBelowPlaceName checks that unknown text above the quantity heading does not stop a count, and that
+// it causes a warning only if the quantity is used.
+func TestNightlyCountBelowPlaceName(t *testing.T) {
+	const file = ",Berlin\nSKU,On hand\ntea,7\n"
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
+	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 1 {
+		t.Errorf("the policy import returned %+v, want an unchanged row without a warning", s)
+	}
+	s := h.importFile("existing=count&booked=now", file)
+	if warningCodes(s) != "possibly-not-stock:On hand ?" || h.stockLevels("tea").OnHand != 7 {
+		t.Errorf("the count returned %+v, want 7 units, a warning and a doubt", s)
+	}
+}
+
 // TestNightlyImportWithTrackingColumn repeats an import across the upgrade to format 6. No row may be rejected.
 func TestNightlyImportWithTrackingColumn(t *testing.T) {
 	const query = "existing=policy,count&booked=now"

@@ -8,7 +8,8 @@ import (
 	"stockade/router/api"
 )
 
-// A caption is text above a heading that changes its meaning, such as "On order" above "Quantity".
+// A caption is text above a heading that may change its meaning. A caption such as "On order" shows that the column
+// does not contain stock, so its rows are held back. A caption such as "Berlin" or "Reorder report" only raises a doubt.
 
 // maxCaptionWords is the length of the longest text that is more likely a caption than a title or a remark.
 const maxCaptionWords = 3
@@ -17,7 +18,7 @@ const maxCaptionWords = 3
 var otherUnitsWords = regexp.MustCompile(`\b((back|re|pre)?order(s|ed)?|sold|incoming|inbound|transit|` +
 	`expected|forecast\w*|minimum|maximum|bestell\w+|verkauft\w*|zulauf|command\w+|vend[ui]\w*|pedid\w+|ordinat\w+|besteld)\b`)
 
-// findCaptions sets the caption of each quantity column whose meaning the row above the headings changes.
+// findCaptions sets the caption of each quantity column whose meaning the row above the headings may change.
 //
 // Short text that stands alone above a quantity column is a caption, unless it is a date or names stock or a location.
 // Text that is only short, or only stands alone, is a caption if it names other units. Any other text is a title or a
@@ -34,11 +35,11 @@ func (t *table) findCaptions(above []string) {
 		for i := c.index - 1; text == "" && i > skuColumn.index; i-- { // A merged cell has its text in its first column.
 			text = cellAt(above, i)
 		}
-		field, _ := matchHeading(text)
-		namesOtherUnits := fieldKinds[field] == kindDeduction || otherUnitsWords.MatchString(headingWords(text))
+		namesOtherUnits := mentionsOtherUnits(text)
 		isShort := len(strings.Fields(text)) <= maxCaptionWords && !strings.HasSuffix(text, ":")
 		if (namesOtherUnits && (standsAlone || isShort)) || (standsAlone && isShort && !t.describesStock(text)) {
 			c.caption = abbreviate(text, maxHeadingBytes)
+			c.captionIsConclusive = text == cellAt(above, c.index) && t.rulesOutStock(text)
 		}
 	}
 }
@@ -48,8 +49,27 @@ func (t *table) findCaptionsInHeadings() {
 	for _, c := range filter(t.columns, (*column).isQuantity) {
 		if otherUnitsWords.MatchString(headingWords(c.Heading)) {
 			c.caption = c.Heading
+			c.captionIsConclusive = t.rulesOutStock(c.Heading)
 		}
 	}
+}
+
+// mentionsOtherUnits reports whether a text has a word for units that are not in stock.
+func mentionsOtherUnits(text string) bool {
+	field, _ := matchHeading(text)
+	return fieldKinds[field] == kindDeduction || otherUnitsWords.MatchString(headingWords(text))
+}
+
+// rulesOutStock reports whether a caption names other units and nothing else, as "Stock on order" does. No caption
+// rules out the quantity of a restock, because ordered or incoming units may be exactly those that have arrived.
+func (t *table) rulesOutStock(caption string) bool {
+	addsMeaning := func(word string) bool {
+		isFiller := word == "on" || slices.Contains(fillerWords, word)
+		return !isFiller && fieldsByHeading[word] != "stock" && !mentionsOtherUnits(word)
+	}
+	field, _ := matchHeading(caption)
+	namesNothingElse := !slices.ContainsFunc(strings.Fields(headingWords(caption)), addsMeaning)
+	return !t.IsRestock && mentionsOtherUnits(caption) && (namesNothingElse || fieldKinds[field] == kindDeduction)
 }
 
 // describesStock reports whether text above a quantity heading leaves its meaning unchanged, as "Main warehouse",
@@ -65,30 +85,53 @@ func (t *table) describesStock(text string) bool {
 	return len(words) == 0 || hasDigits || namesStock(text) || slices.ContainsFunc(words, namesStock)
 }
 
-// holdBackCaptionedQuantities rejects all rows that take their quantity from a column with a caption, unless the caller
-// has mapped that column explicitly.
-func (t *table) holdBackCaptionedQuantities() {
-	for _, c := range t.columns {
+// captionedColumns returns the quantity columns that are in use and have a caption, unless the caller has mapped them
+// explicitly.
+func (t *table) captionedColumns() []*column {
+	return filter(t.columns, func(c *column) bool {
 		isUnused := c.Field == "stock" && t.columnFor("available") != nil
-		if c.caption == "" || !c.isQuantity() || c.headingMatchRank == rankUserMapped || isUnused {
-			continue
-		}
-		option := api.ImportOption{
-			Value:  c.Field + "=" + t.uniqueName(c),
-			Result: "Import " + quoteCell(c.displayName()) + " as units in stock",
-		}
-		reason := "is headed " + quoteCell(c.caption) + ", so it may not contain units in stock"
-		isColumnsPart := func(p api.ImportPart) bool { return p.Parameter == "columns" }
-		part := &t.Reading.Parts[slices.IndexFunc(t.Reading.Parts, isColumnsPart)]
-		part.Asked = true
-		part.Reason = "the column " + quoteCell(c.displayName()) + " " + reason
-		part.Options = []api.ImportOption{option}
-		err := t.cellError(c, reason+". If it does, "+t.formatColumnsAdvice(part.Options))
-		for i, r := range t.Rows {
-			if c.cells[i] != "" {
-				r.Errors = append(r.Errors, err)
-			}
-		}
+		return c.caption != "" && c.isQuantity() && c.headingMatchRank != rankUserMapped && !isUnused
+	})
+}
+
+// questionCaption returns why a column with a caption is unclear, and the option that confirms the column.
+func (t *table) questionCaption(c *column) (reason string, options []api.ImportOption) {
+	reason = "is headed " + quoteCell(c.caption) + ", so it may not contain units in stock"
+	return reason, []api.ImportOption{{
+		Value:  t.mappingFor(c.Field, []*column{c}),
+		Result: "Import " + quoteCell(c.displayName()) + " as units in stock",
+	}}
+}
+
+// holdBackCaptionedQuantities rejects all rows that take their quantity from a column with a conclusive caption.
+func (t *table) holdBackCaptionedQuantities() {
+	columns := filter(t.captionedColumns(), func(c *column) bool { return c.captionIsConclusive })
+	if len(columns) == 0 {
 		return
+	}
+	c := columns[0]
+	reason, options := t.questionCaption(c)
+	isColumnsPart := func(p api.ImportPart) bool { return p.Parameter == "columns" }
+	part := &t.Reading.Parts[slices.IndexFunc(t.Reading.Parts, isColumnsPart)]
+	part.Asked = true
+	part.Reason = "the column " + quoteCell(c.displayName()) + " " + reason
+	part.Options = options
+	err := t.cellError(c, reason+". If it does, "+t.formatColumnsAdvice(options))
+	for i, r := range t.Rows {
+		if c.cells[i] != "" {
+			r.Errors = append(r.Errors, err)
+		}
+	}
+}
+
+// doubtCaptionedQuantities raises a doubt about each quantity column with a caption that is not conclusive.
+func (t *table) doubtCaptionedQuantities() {
+	for _, c := range filter(t.captionedColumns(), func(c *column) bool { return !c.captionIsConclusive }) {
+		reason, options := t.questionCaption(c)
+		reason = "The column " + quoteCell(c.displayName()) + " " + reason + "."
+		advice := " The import assumes that it does. To confirm that, " + t.formatColumnsAdvice(options) + "."
+		warning := newWarning(api.ImportWarningPossiblyNotStock, c, reason+advice)
+		t.Doubts = append(t.Doubts, newDoubt(reason, options, warning))
+		t.QuantityWarnings = append(t.QuantityWarnings, warning)
 	}
 }

@@ -21,7 +21,9 @@ type column struct {
 	// the column has no numbers.
 	sampleNumber string
 
-	caption        string        // Text above the heading that shows that a quantity column may not contain stock.
+	caption             string // Text above the heading that suggests that a quantity column does not contain stock.
+	captionIsConclusive bool   // The caption leaves no doubt about that.
+
 	identifiesItem bool          // Rows with different cells in this column describe different items.
 	watched        *columnValues // The values of an unknown column, or nil if they cannot matter.
 

@@ -20,15 +20,25 @@ const (
 	maxChance = 0.01
 )
 
-// Doubt describes ignored columns whose cells suggest that they change the stock of new SKUs. The rows are valid, and
-// the affected ones have the warning among their NewSKUWarnings.
+// Doubt describes a sign that the plain reading of the quantities may be wrong. The rows are valid. The warning is
+// among the NewSKUWarnings of the affected rows, or among the QuantityWarnings of the file.
 type Doubt struct {
 	Question api.ImportPart
 	Warning  *api.ImportWarning
 }
 
-// findDoubts compares the unknown columns with the quantities. It must run while the table still has all rows.
+// newDoubt returns a doubt that the columns parameter settles. The first option is the one that applies.
+func newDoubt(reason string, options []api.ImportOption, warning *api.ImportWarning) Doubt {
+	question := api.ImportPart{
+		Parameter: "columns", Value: options[0].Value, Reason: reason, Doubtful: true, Options: options,
+	}
+	return Doubt{Question: question, Warning: warning}
+}
+
+// findDoubts checks the captions, and compares the unknown columns with the quantities. It must run while the table
+// still has all rows.
 func (t *table) findDoubts() {
+	t.doubtCaptionedQuantities()
 	var rows []int // The indexes of the valid rows that have a quantity.
 	for i, r := range t.Rows {
 		if r.SKU != "" && r.SkipReason == "" && r.Errors == nil && r.InitialOrRestockUnits != nil {
@@ -162,15 +172,10 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 	return withoutStock < len(rows) && (2*len(marked) >= withoutStock || chance <= maxChance)
 }
 
-// addDoubt records a doubt, and adds its warning to the affected rows. The first option is the one that applies.
+// addDoubt records a doubt about ignored columns, and adds its warning to the affected rows.
 func (t *table) addDoubt(code string, c *column, reason string, options []api.ImportOption, affected []int) {
 	advice := " The import does not use that information. To decide, " + t.formatColumnsAdvice(options) + "."
-	doubt := Doubt{
-		Question: api.ImportPart{
-			Parameter: "columns", Value: options[0].Value, Reason: reason, Doubtful: true, Options: options,
-		},
-		Warning: newWarning(code, c, reason+advice),
-	}
+	doubt := newDoubt(reason, options, newWarning(code, c, reason+advice))
 	t.Doubts = append(t.Doubts, doubt)
 	for _, i := range affected {
 		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, doubt.Warning)

@@ -31,9 +31,12 @@ func TestTextAboveQuantityHeading(t *testing.T) {
 	const (
 		table    = "\nSKU,Name,Date,Quantity\nA,Jug,,40\n"
 		heldBack = "A! is headed …specify columns=stock=Quantity; columns? …"
+		doubtful = "A=40; doubt stock=Quantity"
 	)
 	for above, want := range map[string]string{
-		",,,On order": heldBack, ",,,Zamówione": heldBack, ",,,Stock sold in 2026": heldBack, "Item,,On order,": heldBack,
+		",,,Berlin": doubtful, ",,,Zamówione": doubtful, "Item,,On order,": doubtful, ",Reorder report,,": doubtful,
+		",,,Reorder report": doubtful, ",,,Available to order": doubtful,
+		",,,On order": heldBack, ",,,Stock sold in 2026": heldBack,
 		"Item,,,Reserved": heldBack, ",,,Main warehouse": "A=40", ",,,31 May": "A=40", ",,,(pcs)": "A=40",
 		",,,In stock": "A=40", "Reorder report,,,": "A=40", "Printed by,,,Ann": "A=40", ",Details,,": "A=40",
 		",,,Printed by:": "A=40", ",,,Acme Lamps and Shades Ltd": "A=40", "Stock,,Highlight items to reorder,": "A=40",
@@ -42,7 +45,10 @@ func TestTextAboveQuantityHeading(t *testing.T) {
 	}
 	checkExamples(t, []example{
 		{"confirmed", ",,,On order" + table, "columns=stock=Quantity", "A=40"},
+		{"a doubt is settled", ",,,Berlin" + table, "columns=stock=Quantity", "A=40"},
 		{"a restock", ",,,Received" + table, "delivery=1", "A=40"},
+		{"the order of a restock", ",,,Order 4711" + table, "delivery=1", doubtful},
+		{"a heading on two lines", "SKU,Available\n,to order\nA,40\n", "", "A=40; doubt available=Available to order"},
 		{"a subheading", "SKU,Quantity\n,on order\nA,40\n", "", "A! is headed…; columns? …"},
 		{"an unused column", ",,On order\nSKU,Available,Quantity\nA,4,40\n", "", "A=4"},
 	})

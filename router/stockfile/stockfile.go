@@ -41,6 +41,9 @@ type File struct {
 	UnreadSheets []string // The sheets of a workbook that were not imported.
 	Doubts       []Doubt
 
+	// QuantityWarnings contains the warnings that apply to every row whose quantity is used.
+	QuantityWarnings []*api.ImportWarning
+
 	untrackedWarning *api.ImportWarning // The warning of the rows that are Untracked, if there are any.
 }
 

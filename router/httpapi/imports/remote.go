@@ -41,7 +41,7 @@ func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU b
 	if remote.Warning != nil && remote.Warning.Code == api.ImportWarningStillTracked && row.Untracked {
 		remote.Warning = stillTrackedWarning(row) // The node does not know the heading of the column.
 	}
-	remote.Warning = firstWarning(row, &remote)
+	remote.Warning = im.firstWarning(row, &remote)
 	return remote
 }
 

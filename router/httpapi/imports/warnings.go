@@ -36,14 +36,18 @@ func (im *Import) addWarnings(ctx context.Context) {
 					" only in case, and has its own stock.",
 			}
 		}
-		s.Warning = firstWarning(row, &s.ImportResult)
+		s.Warning = im.firstWarning(row, &s.ImportResult)
 	}
 }
 
 // warningsOfRow returns the warning of a result, followed by those of the file's warnings that apply to its outcome.
-func warningsOfRow(row *stockfile.Row, result *api.ImportResult) (warnings []*api.ImportWarning) {
+func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (warnings []*api.ImportWarning) {
 	if result.Warning != nil {
 		warnings = append(warnings, result.Warning)
+	}
+	changesStock := result.Outcome == api.ImportChanged && result.Before != result.After
+	if result.Outcome == api.ImportCreated || changesStock {
+		warnings = append(warnings, im.File.QuantityWarnings...)
 	}
 	switch result.Outcome {
 	case api.ImportCreated:
@@ -63,8 +67,8 @@ func warningsOfRow(row *stockfile.Row, result *api.ImportResult) (warnings []*ap
 }
 
 // firstWarning returns the warning that the result of a row reports, or nil if there is none.
-func firstWarning(row *stockfile.Row, result *api.ImportResult) *api.ImportWarning {
-	return cmp.Or(warningsOfRow(row, result)...)
+func (im *Import) firstWarning(row *stockfile.Row, result *api.ImportResult) *api.ImportWarning {
+	return cmp.Or(im.warningsOfRow(row, result)...)
 }
 
 // stillTrackedWarning returns the warning for a row that marks an existing, tracked SKU as not tracked.
@@ -78,12 +82,12 @@ func stillTrackedWarning(row *stockfile.Row) *api.ImportWarning {
 }
 
 // summarizeWarnings adds the distinct warnings of all rows to a summary. It also adds the question of each doubt that
-// affects a new SKU, because the other doubts cannot matter.
+// affects the result, because the other doubts cannot matter.
 func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportResult) {
 	seen := make(map[api.ImportWarning]bool)
 	countByCode := make(map[string]int)
 	for i := range results {
-		for _, warning := range warningsOfRow(im.File.Rows[i], &results[i]) {
+		for _, warning := range im.warningsOfRow(im.File.Rows[i], &results[i]) {
 			if seen[*warning] {
 				continue
 			}
