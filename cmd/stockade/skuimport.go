@@ -59,8 +59,8 @@ Start with --dry-run, which shows how the file is interpreted and what would
 change. The command detects the format and the columns, and you can override each
 choice with a flag. If the file is ambiguous, the command names the flag to set.
 
-If an ignored column could change the stock of new SKUs, the command asks about
-it on a terminal. Otherwise, or with --no-prompt, it prints a warning.
+If a column could change the quantities, the command asks about it on a terminal.
+With --no-prompt, --json, or redirected input or output, it only warns.
 
 A negative quantity creates the SKU with a shortfall. A column such as "tracked"
 or "Never out of stock" marks the SKUs that never sell out.
@@ -87,7 +87,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		im, err := newImporter(cmd)
 		if err == nil {
-			mayAsk := !*noPrompt && !im.dryRun && args[0] != "-" && isTerminal(cmd.InOrStdin())
+			mayAsk := !*noPrompt && !im.dryRun && args[0] != "-" && isInteractive(cmd)
 			err = im.loadFile(args[0], mayAsk)
 		}
 		if err != nil {

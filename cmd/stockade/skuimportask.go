@@ -9,14 +9,21 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"stockade/router/api"
 )
 
 // errImportCanceled is returned if the user does not answer a question about a stock file.
 var errImportCanceled = errors.New("canceled: nothing was imported")
 
+// isInteractive reports whether a person is there to answer questions. A script that was started from a terminal
+// inherits its input, so it is recognized by what it does with the output.
+func isInteractive(cmd *cobra.Command) bool {
+	return isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()) && isTerminal(cmd.ErrOrStderr()) && !wantsJSON(cmd)
+}
+
 // askAboutDoubts asks the user about each doubt that affects the import, and reads the file again with each answer.
-// The questions go to standard error, because a program may be reading standard output.
 func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
 	answers := bufio.NewReader(im.cmd.InOrStdin())
 	for len(im.File.Doubts) > 0 {
