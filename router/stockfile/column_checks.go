@@ -161,7 +161,8 @@ func (t *table) unmapRedundantColumns(hasAvailable bool) {
 				continue
 			}
 			isFilled := func(cell string) bool { return cell != "" }
-			isEmptyAlternative := c.anyCell(isFilled) && !other.anyCell(isFilled)
+			// In a restock, an empty column beside the ordered quantity can mean that nothing was delivered.
+			isEmptyAlternative := c.anyCell(isFilled) && !other.anyCell(isFilled) && (!t.IsRestock || !c.isQuantity())
 			isUnused := hasAvailable && other.Field == "stock"
 			// Equal quantities below one heading may be those of two locations, which could also be added up.
 			mayBeLocations := c.isQuantity() && (t.hasSubheadings || c.Heading == other.Heading) && c.Field != "available"

@@ -63,6 +63,7 @@ func TestTrailerRow(t *testing.T) {
 	checkExamples(t, []example{
 		{"one word", "sku,qty\nA-1,40\nB-2,25\nTRAILER,2\n", "", "A-1=40; B-2=25; TRAILER! …a count of other rows…; sums? …"},
 		{"a SKU like the others", "sku,qty\nA-1,40\nB-2,25\nC-3,2\n", "", "A-1=40; B-2=25; C-3=2"},
+		{"the first row", "sku,qty\nmug,2\nA-1,40\nB-2,25\n", "", "mug=2; A-1=40; B-2=25"},
 		{"a count of all lines", "sku,qty\n" + long.String() + "EOF,12\n", "sums=skip", strings.Repeat("S-…=7; ", 10) + "(EOF)"},
 	})
 }
@@ -120,6 +121,10 @@ func TestTrackingMarks(t *testing.T) {
 		{"all rows", unmaintained, "", "A=100; B=0"},
 		{"all rows, confirmed", unmaintained, "columns=tracked=trackInventory", "A=untracked; B=untracked"},
 		{"tracked shipping", "sku,qty,Tracked\nA,5,no\nB,4,yes\n", "", "A=5; B=4"},
+		{"no tracking of lots", "sku,qty,Inventory tracking\nA,5,None\nB,0,None\nC,4,Lot\n", "", "A=5; B=0; C=4"},
+		{"tracked shipping, sold out", "sku,qty,Tracked\nA,5,no\nB,0,no\nC,4,yes\n", "", "A=5; B=0; C=4"},
+		{"a sold-out dinner service", "sku,qty,Type\nA,3,Service\nB,0,Service\nC,4,Cup\n", "", "A=3; B=0; C=4"},
+		{"an empty column", "sku,qty,Variant Inventory Tracker\nA,0,\nB,0,\n", "", "A=0; B=0"},
 		{"turned off", "sku,qty,Never out of stock\nA,0,1\nB,4,0\n", "columns=tracked=", "A=0; B=4"},
 		{"a service with stock", "sku,qty,Type\nA,3,Service\n", "", "A=3"},
 		{"backorders", "sku,qty,Backorders allowed?\nA,0,1\nB,4,0\n", "", "A=0; B=4"},
@@ -134,6 +139,7 @@ func TestNoNeedlessQuestions(t *testing.T) {
 		{"nothing at other locations", "SKU,Location,Qty\nA,Main,4\nA,Shop,0\nA,Scrap,2\n", "", "A=4; (A)"},
 		{"equal columns", "sku,Stock,Quantity\nA,4,4\n", "", "A=4"},
 		{"an empty column", "sku,Stock,Quantity\nA,,4\n", "", "A=4"},
+		{"unless nothing was delivered", "sku,Quantity,Delivered\nA,10,\n", "delivery=1", "the file …; columns? …"},
 		{"unused columns", "sku,Stock,Quantity,Available\nA,9,8,4\n", "", "A=4"},
 		{"flags beside available units", "sku,Available,Available quantity\nA,yes,4\nB,no,0\n", "", "A=4; B=0"},
 		{"and beside the stock", "sku,Available,Available quantity,On hand,Stock\nA,yes,4,6,7\n", "", "A=4"},

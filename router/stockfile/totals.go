@@ -99,7 +99,8 @@ func isVariantOf(sku, parent string) bool {
 }
 
 // markRunningTotals sets looksLikeTotal in each row whose quantity is the sum of all earlier rows, or of the rows since
-// the last total. It also marks a last row whose quantity is the number of rows.
+// the last total. It also marks a last row whose quantity is the number of rows. In reversed rows, that is the first
+// row of the file, which must look like a phrase such as "All items".
 //
 // Quantities can add up by chance, so a row must also be named like a total or look different from the product rows.
 func markRunningTotals(rows []*Row) {
@@ -124,6 +125,9 @@ func markRunningTotals(rows []*Row) {
 		hasFewerCells := mayBeCaption && r.filledCellCount < min(fewestCells, 4)
 		looksDifferent := hasNewShape || hasFewerCells
 		isTrailer := i == len(rows)-1 && isRowCount(units, productRows) && looksDifferent
+		if r.LineNumbers[0] < rows[0].LineNumbers[0] {
+			isTrailer = isTrailer && units == productRows && hasSpace && hasNewShape
+		}
 		if groupRows == 1 { // Having the same quantity as one other row is weak evidence, so both signs are required.
 			looksDifferent = hasNewShape && hasFewerCells
 		}

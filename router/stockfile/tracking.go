@@ -113,13 +113,12 @@ func (t *table) hasTrackingMarks(c *column) bool {
 	return c.Heading != "tracked" || !usesAPINames
 }
 
-// readTrackingMarks records what the tracking columns say about each row. A service without units counts as marked.
+// readTrackingMarks records what the tracking columns say about each row. Services count as marked, unless one of them
+// has units. The type then names goods or limited places, and the others are sold out.
 func (t *table) readTrackingMarks() {
-	for _, r := range t.Rows {
-		switch {
-		case r.isService && r.mayHaveUnits():
-			r.trackingMarks |= markedTracked
-		case r.isService:
+	services := filter(t.Rows, func(r *Row) bool { return r.isService })
+	if !slices.ContainsFunc(services, (*Row).mayHaveUnits) {
+		for _, r := range services {
 			r.markUntracked(t.itemTypeColumn)
 		}
 	}
@@ -168,13 +167,17 @@ func (t *table) resolveTracking() {
 	hasStock := func(r *Row) bool { return r.InitialOrRestockUnits != nil && *r.InitialOrRestockUnits > 0 }
 	isCertain := t.isStockadeFormat || c.headingMatchRank == rankUserMapped || c.isQuantity()
 	// A column that marks every item of a stock list has probably never been filled in.
-	isUnmaintained := len(marked) == len(rows) && slices.ContainsFunc(rows, hasStock) && (len(rows) > 1 || c.Example == "")
-	isVague := strings.EqualFold(c.Heading, "tracked") // It could also refer to the shipping method.
+	marksHaveStock := slices.ContainsFunc(marked, hasStock)
+	isEmpty := c.isMapped() && !c.anyCell(func(string) bool { return true })
+	isUnmaintained := len(marked) == len(rows) && (isEmpty || (marksHaveStock && len(rows) > 1))
+	// "Tracked" could also refer to the shipping method, and "none" to the tracking of lots and serial numbers.
+	isNone := func(cell string) bool { return strings.EqualFold(cell, "none") }
+	isVague := strings.EqualFold(c.Heading, "tracked") || c.anyCell(isNone)
 	for _, r := range marked {
 		switch {
 		case r.trackingMarks&markedTracked != 0:
 			r.NewSKUWarnings = append(r.NewSKUWarnings, rowsDisagree)
-		case !isCertain && (isUnmaintained || (isVague && hasStock(r))):
+		case !isCertain && (isUnmaintained || (isVague && marksHaveStock)):
 			r.NewSKUWarnings = append(r.NewSKUWarnings, hasQuantities)
 		default:
 			r.Untracked = true
