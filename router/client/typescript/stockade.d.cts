@@ -558,7 +558,7 @@ export interface ImportPart {
   /** Whether the setting is ambiguous. If so, the affected rows are rejected until you set the parameter. */
   asked?: boolean
   /**
-   * Whether another reading is plausible and would change the stock of new SKUs. The import uses the first option and
+   * Whether another reading is plausible and would change the stock of some SKUs. The import uses the first option and
    * reports a warning, so an interactive client should ask before it imports. To choose an option, append its value to
    * the parameter, after a comma.
    */

@@ -606,9 +606,9 @@ class ImportPart(TypedDict):
     asked: NotRequired[bool]
     """Whether the setting is ambiguous. If so, the affected rows are rejected until you set the parameter."""
     doubtful: NotRequired[bool]
-    """Whether another reading is plausible and would change the stock of new SKUs. The import uses the first option and
-    reports a warning, so an interactive client should ask before it imports. To choose an option, append its value to
-    the parameter, after a comma.
+    """Whether another reading is plausible and would change the stock of some SKUs. The import uses the first option
+    and reports a warning, so an interactive client should ask before it imports. To choose an option, append its value
+    to the parameter, after a comma.
     """
     options: NotRequired[list[ImportOption]]
     """The values that you can choose from."""
