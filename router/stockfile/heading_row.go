@@ -3,6 +3,7 @@ package stockfile
 import (
 	"slices"
 	"strconv"
+	"strings"
 )
 
 const (
@@ -77,7 +78,8 @@ func (t *table) readHeadings(first [][]string) error {
 		return errorf("has no rows")
 	}
 	if line <= 0 {
-		t.mapColumns(make([]string, len(first[0])), nil)
+		firstFilled := max(0, slices.IndexFunc(first, func(cells []string) bool { return strings.Join(cells, "") != "" }))
+		t.mapColumns(make([]string, len(first[firstFilled])), nil)
 		return nil
 	}
 	headings := first[line-1]

@@ -68,6 +68,27 @@ func TestTrailerRow(t *testing.T) {
 	})
 }
 
+// TestGroupRowsWithWrongSums checks that the group rows of a report are recognized by their resemblance to each other,
+// even if the report omits some of the rows that they add up.
+func TestGroupRowsWithWrongSums(t *testing.T) {
+	const (
+		twoGroups   = "sku,qty\nGarden tools,90\nA-1,4\nA-2,3\nSmall lamps,11\nB-1,5\nB-2,6\n"
+		threeGroups = twoGroups + "Large lamps,21\nC-1,8\nC-2,13\n"
+		products    = "; A-1=4; A-2=3; …; B-1=5; B-2=6"
+	)
+	checkExamples(t, []example{
+		{"held back", threeGroups, "", "Garden tools! …may be a total…" + products + "; …; C-1=8; C-2=13; sums? …"},
+		{"skipped", threeGroups, "sums=skip", "(Garden tools)" + products + "; (Large lamps); C-1=8; C-2=13"},
+		{"one total is no pattern", twoGroups, "sums=skip", "Garden tools=90" + products},
+	})
+}
+
+// TestEmptyFirstRow checks that the columns of a sheet without headings can be mapped if it starts with an empty row.
+func TestEmptyFirstRow(t *testing.T) {
+	file := buildWorkbook(t, []any{}, []any{"A", 5}, []any{"B", 6})
+	checkExamples(t, []example{{"by position", file, "heading=0&columns=sku=#1,on_hand=#2", "A=5; B=6"}})
+}
+
 // TestDoubts checks which unknown columns cause a doubt, and that each answer resolves it.
 func TestDoubts(t *testing.T) {
 	const (

@@ -35,6 +35,7 @@ func (t *table) skipTotalRows() {
 	if imported := filter(rows, func(r *Row) bool { return r.SkipReason == "" }); len(imported) < len(rows) {
 		markRunningTotals(imported) // A total may exclude the rows that are skipped.
 	}
+	markRowsThatResembleTotals(rows)
 
 	var options []api.ImportOption
 	for _, r := range rows {
@@ -148,6 +149,30 @@ func markRunningTotals(rows []*Row) {
 			if fewestCells == 0 || r.filledCellCount < fewestCells {
 				fewestCells = r.filledCellCount
 			}
+		}
+	}
+}
+
+// markRowsThatResembleTotals sets looksLikeTotal in the rows whose names have the same shape as several group rows that
+// are totals. A report may omit some rows of a group, so that its group row is not the sum of the remaining ones.
+//
+// The shape must be that of a phrase, most rows of the file must have another shape, and at least a quarter of the rows
+// with the shape must be totals.
+func markRowsThatResembleTotals(rows []*Row) {
+	rowsByShape := make(map[uint64][]*Row)
+	for _, r := range rows {
+		if strings.Contains(r.SKU, " ") && !isSummaryName(r.SKU) {
+			shape := characterClassShapeBit(r.SKU)
+			rowsByShape[shape] = append(rowsByShape[shape], r)
+		}
+	}
+	for _, similar := range rowsByShape {
+		totals := len(filter(similar, func(r *Row) bool { return r.looksLikeTotal }))
+		if totals < 2 || 4*totals < len(similar) || 2*len(similar) >= len(rows) {
+			continue
+		}
+		for _, r := range similar {
+			r.looksLikeTotal = true
 		}
 	}
 }
