@@ -94,7 +94,7 @@ func TestHAProxyIsolatesWaitingRequests(t *testing.T) {
 		}
 		w.WriteHeader(http.StatusCreated)
 	})
-	edits := append([]string{"be_conn gt 10000", fmt.Sprint("be_conn gt ", routerSlots)}, fewSlots...)
+	edits := append([]string{"be_conn gt 7000", fmt.Sprint("be_conn gt ", routerSlots)}, fewSlots...)
 	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, edits...)
 	largeCart := `{"lines":[` + strings.Repeat(`{"sku":"a","quantity":1},`, 999) + `{"sku":"a","quantity":1}],"wait_ms":9}`
 	occupySlots(t, front, largeCart, &received)
@@ -396,8 +396,7 @@ func startHAProxy(t *testing.T, host, authority string, routers []*process, edit
 	t.Helper()
 	front = host + ":8480"
 	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
-		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401",
-		"maxconn 20000", "maxconn 8000") // A test machine may allow too few open files for the real limit.
+		"127.0.0.1:8500", routers[0].HTTP, "127.0.0.1:8600", routers[1].HTTP, "port 8501", "port 8401", "port 8601", "port 8401")
 	config := addresses.Replace(testfile.Read(t, "../../deploy/haproxy/haproxy.cfg"))
 	path := testfile.Write(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
