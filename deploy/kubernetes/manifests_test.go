@@ -101,6 +101,17 @@ func TestValuesReachAllPods(t *testing.T) {
 	}
 }
 
+// TestEmptyValuesAreOmitted checks that an upgrade keeps the fields that an operator has patched into the objects. An
+// empty list in the manifest would erase them, and the restarted pods could not be scheduled.
+func TestEmptyValuesAreOmitted(t *testing.T) {
+	rendered := render(t, "stockade.yaml", "{}")
+	for _, field := range []string{"imagePullSecrets:", "nodeSelector:", "tolerations:"} {
+		if strings.Contains(rendered, field) {
+			t.Errorf("the default manifest has the field %s", field)
+		}
+	}
+}
+
 // TestStorageClasses checks the classes of the nodes' claims and of the backup claim. A claim without a class must
 // omit the field, because an empty name disables the default class.
 func TestStorageClasses(t *testing.T) {

@@ -79,9 +79,6 @@ spec:
       automountServiceAccountToken: false # Stockade does not use the Kubernetes API
       enableServiceLinks: false # service links would add variables that Stockade mistakes for settings
       terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
-      imagePullSecrets: []
-      nodeSelector: {}
-      tolerations: []
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -156,9 +153,6 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
-      imagePullSecrets: []
-      nodeSelector: {}
-      tolerations: []
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -228,9 +222,6 @@ spec:
           restartPolicy: Never
           automountServiceAccountToken: false
           enableServiceLinks: false
-          imagePullSecrets: []
-          nodeSelector: {}
-          tolerations: []
           securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: stockade
