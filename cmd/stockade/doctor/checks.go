@@ -237,20 +237,25 @@ func checkShards(o *observations) []Finding {
 		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
 }
 
-// checkLeaderBalance reports a node that leads far more shards than another. It ignores pinned leaders, and nodes that
-// must not lead.
+// checkLeaderBalance reports a node that leads far more shards than another, unless all of them are pinned to it. It
+// ignores nodes that must not lead.
 func checkLeaderBalance(o *observations) []Finding {
 	leads := make(map[string]int)
-	for _, s := range o.cluster.Shards {
-		if !s.Idle && s.PinnedLeader != *s.Leader {
-			leads[*s.Leader]++
+	leadsUnpinned := make(map[string]bool)
+	for _, s := range diagnose.ActiveShards(&o.cluster) {
+		leads[*s.Leader]++
+		if s.PinnedLeader != *s.Leader {
+			leadsUnpinned[*s.Leader] = true
 		}
 	}
 	var words []string
 	least, most := math.MaxInt, 0
 	for _, n := range o.cluster.Nodes {
 		if n.Alive && n.State != "drained" && !n.SlowDisk {
-			least, most = min(least, leads[n.ID]), max(most, leads[n.ID])
+			least = min(least, leads[n.ID])
+			if leadsUnpinned[n.ID] {
+				most = max(most, leads[n.ID])
+			}
 			words = append(words, fmt.Sprintf("%s leads %d", n.ID, leads[n.ID]))
 		}
 	}

@@ -131,9 +131,6 @@ func (o *observations) queryNodes(ctx context.Context) {
 func (o *observations) mergeNodeViews() {
 	for j := range o.nodes {
 		n := &o.nodes[j]
-		if n.isStarting() {
-			n.Alive, o.cluster.Nodes[j].Alive = true, true
-		}
 		// All views list the nodes in the same order, unless a node is joining or leaving.
 		for i := range min(len(n.clusterView.Nodes), len(o.nodes)) {
 			if seen := n.clusterView.Nodes[i]; o.nodes[i].ID == seen.ID && seen.Alive && !o.nodes[i].Alive {
@@ -147,6 +144,12 @@ func (o *observations) mergeNodeViews() {
 		}
 	}
 	o.cluster.FailureTolerance = diagnose.FailureTolerance(&o.cluster)
+	// A node that is starting is not down, but it cannot take over from another node yet.
+	for i := range o.nodes {
+		if o.nodes[i].isStarting() {
+			o.nodes[i].Alive, o.cluster.Nodes[i].Alive = true, true
+		}
+	}
 }
 
 // fillDiskSpaceFromMetrics completes the status of nodes whose release reports its disk space only as metrics.

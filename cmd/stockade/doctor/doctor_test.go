@@ -93,6 +93,30 @@ func readMetrics(t *testing.T, text string) metrics {
 	return m
 }
 
+// leadShards replaces the shards of a healthy cluster with one shard for each given leader.
+func leadShards(o *observations, leaders ...string) {
+	o.cluster.Shards = nil
+	for i, leader := range leaders {
+		o.cluster.Shards = append(o.cluster.Shards, api.Shard{Shard: i, Leader: &leader, Voters: []string{"a", "b", "c"}})
+	}
+}
+
+// TestStartingNodeCannotTakeOver checks that doctor does not count on a node that is still loading its data. An
+// operator might otherwise restart the next node.
+func TestStartingNodeCannotTakeOver(t *testing.T) {
+	o := healthyObservations(t)
+	o.cluster.Nodes[2].Alive = false
+	o.nodes[0].clusterView.Nodes[2].Alive = false
+	o.nodes[1].clusterView.Nodes[2].Alive = false
+	starting := new(admin.Problem)
+	starting.Code = problems.NotReady
+	o.nodes[2] = nodeReport{Node: o.cluster.Nodes[2], adminPortErr: starting}
+	o.mergeNodeViews()
+	if !o.cluster.Nodes[2].Alive || o.cluster.FailureTolerance != 0 {
+		t.Errorf("the cluster is %+v, want node c to be alive and no failure to be tolerated", o.cluster)
+	}
+}
+
 // TestChecks introduces one problem at a time into a healthy cluster, and checks the findings.
 func TestChecks(t *testing.T) {
 	refused := errors.New("connection refused")
@@ -147,8 +171,17 @@ func TestChecks(t *testing.T) {
 		"disk slow":             {func(o *observations) { o.cluster.Nodes[2].FsyncMS = 60 }, []string{"warning disks Sales continue, but a disk is slow"}},
 		"disk slow in the past": {metric(0, "4990", "4000"), nil},
 		"pinned leaders": {func(o *observations) {
-			o.cluster.Shards[1].Leader, o.cluster.Shards[1].PinnedLeader = o.cluster.Shards[0].Leader, "a"
+			leadShards(o, "a", "a")
+			o.cluster.Shards[0].PinnedLeader, o.cluster.Shards[1].PinnedLeader = "a", "a"
 		}, nil},
+		"pinned leaders that are balanced": {func(o *observations) {
+			leadShards(o, "a", "a", "b", "b", "c", "c")
+			o.cluster.Shards[0].PinnedLeader, o.cluster.Shards[1].PinnedLeader = "a", "a"
+		}, nil},
+		"a pinned leader beside one that could move": {func(o *observations) {
+			leadShards(o, "a", "a", "b")
+			o.cluster.Shards[0].PinnedLeader = "a"
+		}, []string{"warning shards shard leadership is unbalanced: a leads 2, b leads 1, c leads 0"}},
 		"sales stopped":      {func(o *observations) { o.cluster.SalesStopped = &api.Sales{Stopped: true} }, []string{"warning sales all sales are stopped"}},
 		"healthy router":     {router(func(*routerReport) {}), nil},
 		"router unreachable": {router(func(r *routerReport) { r.adminPortErr = refused }), []string{"warning routers the admin port of router r1"}},

@@ -44,6 +44,10 @@ func (o *observations) mergeRouters(other *api.Cluster) {
 func (o *observations) queryRouters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, examinationStepTimeout)
 	defer cancel()
+	routersByAddr := make(map[string]int)
+	for _, r := range o.cluster.Routers {
+		routersByAddr[r.Ops]++
+	}
 	o.routers = make([]routerReport, len(o.cluster.Routers))
 	var wg sync.WaitGroup
 	for i, router := range o.cluster.Routers {
@@ -53,6 +57,8 @@ func (o *observations) queryRouters(ctx context.Context) {
 		case !r.Alive:
 		case r.Ops == "":
 			r.skipReason = "its version does not advertise its addresses"
+		case routersByAddr[r.Ops] > 1: // A response could come from either router.
+			r.skipReason = "another router also advertises the admin address " + r.Ops
 		case o.isOnUnknownMachine(r.Ops):
 			r.skipReason = "its admin port listens only on " + r.Ops
 		default:
