@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"net"
 	"slices"
 	"time"
 
@@ -21,8 +22,8 @@ func (s *Service) listRouters() []api.Router {
 	return nil
 }
 
-// routersInView returns the routers that are alive or have failed. It omits a failed router if another one now uses
-// its admin address, because a router without --id has a new ID after each restart.
+// routersInView returns the routers that are alive or have failed. It omits a failed router if another one has taken
+// its place, because a router without --id has a new ID after each restart.
 func routersInView(view *gossip.View) (routers []api.Router) {
 	alive := view.Alive(gossip.Router)
 	for i := range view.Members {
@@ -39,8 +40,7 @@ func routersInView(view *gossip.View) (routers []api.Router) {
 			StartedAt: api.TimeOf(m.Started),
 		}
 		if !router.Alive {
-			usesSameAddress := func(other gossip.Member) bool { return other.AdminAddr == m.AdminAddr }
-			if slices.ContainsFunc(alive, usesSameAddress) {
+			if slices.ContainsFunc(alive, func(other gossip.Member) bool { return haveSameAdminPort(m, &other) }) {
 				continue
 			}
 			router.Seen = api.TimeOf(m.StateSince)
@@ -48,6 +48,14 @@ func routersInView(view *gossip.View) (routers []api.Router) {
 		routers = append(routers, router)
 	}
 	return routers
+}
+
+// haveSameAdminPort reports whether two routers use the same admin address on the same machine. The address alone
+// does not identify the machine if it is a loopback address, or if an older router does not advertise it.
+func haveSameAdminPort(a, b *gossip.Member) bool {
+	hostOfA, _, _ := net.SplitHostPort(a.GossipAddr)
+	hostOfB, _, _ := net.SplitHostPort(b.GossipAddr)
+	return hostOfA == hostOfB && a.AdminAddr == b.AdminAddr
 }
 
 // describeOwnRouter returns the status of this standalone router.
