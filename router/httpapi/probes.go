@@ -59,9 +59,11 @@ func probeReadiness(c *call) error {
 	if !verbose && !strict { // Operators and tools use these parameters, but load balancers do not.
 		c.Health.RecordLoadBalancerProbe()
 	}
-	state := c.Health.Ready(c.ctx, strict)
+	var state api.Readiness
 	if verbose && strict {
-		state.Warnings = c.latencyWarnings()
+		state = c.strictReadinessWithWarnings()
+	} else {
+		state = c.Health.Ready(c.ctx, strict)
 	}
 	switch {
 	case !state.Ready:
@@ -79,6 +81,16 @@ func probeReadiness(c *call) error {
 		c.writeText("ready\n")
 	}
 	return nil
+}
+
+// strictReadinessWithWarnings gets both results concurrently. Each of them waits for an unresponsive node, and the sum
+// of the waits would come close to the timeout of "stockade health".
+func (c *call) strictReadinessWithWarnings() api.Readiness {
+	warnings := make(chan []string, 1)
+	go func() { warnings <- c.latencyWarnings() }()
+	state := c.Health.Ready(c.ctx, true)
+	state.Warnings = <-warnings
+	return state
 }
 
 // latencyWarnings describes the slow disks and long round trips in the cluster. They never make a process unready,
