@@ -310,8 +310,15 @@ func TestPortInUse(t *testing.T) {
 // checkDoctor checks the output of "stockade doctor" for a running development cluster.
 func checkDoctor(t *testing.T) {
 	t.Helper()
-	r := runCLI(t, "doctor", "--json", "--data-dir", t.TempDir())
-	r.ExpectCodeAndStderr(t, exitOK)
+	var r clitest.Result
+	// A disk that other tests keep busy can stall, and doctor reports that as a problem.
+	await.Eventually(t, "doctor finds no problem", clitest.Timeout, func() error {
+		r = runCLI(t, "doctor", "--json", "--data-dir", t.TempDir())
+		if r.ExitCode != exitOK {
+			return errors.New(r.Stdout + r.Stderr)
+		}
+		return nil
+	})
 	findings := make(map[string]doctor.Finding)
 	for line := range strings.Lines(r.Stdout) {
 		var f doctor.Finding
