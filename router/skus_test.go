@@ -323,7 +323,7 @@ func TestDeleteAfterSaleEnds(t *testing.T) {
 	b := allocator.BucketReport{HasBucket: true, IsAnchor: true, LogTime: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
 	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
 		s := Stock{SKUReadResult: shardrpc.SKUReadResult{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
-		if err := s.checkDeletable(); (err == nil) != want {
+		if err := s.CheckDeletable(); (err == nil) != want {
 			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
 		}
 	}

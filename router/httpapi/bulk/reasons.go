@@ -48,8 +48,8 @@ func plainDetail(sku string, err error) string {
 	case allocator.CodeSKUNotFound:
 		return "SKU " + sku + " does not exist. It may have been deleted."
 	case allocator.CodeTooFewAvailableToRemove:
-		return fmt.Sprintf("SKU %s has too few available units: %d needed, %d available. Use a smaller quantity, or "+
-			"count the SKU if its stock is wrong.", sku, rejection.Requested, rejection.Available)
+		return fmt.Sprintf("SKU %s has too few available units: %d needed, %d available. Use a smaller quantity. "+
+			"If the units are really gone, record them as a loss (allow_negative).", sku, rejection.Requested, rejection.Available)
 	case allocator.CodeSKUUntracked:
 		return "SKU " + sku + " is untracked, so it has no stock to change."
 	case allocator.CodeSKUHasComponents:
