@@ -281,7 +281,7 @@ func (b *browser) checkKeyboardAccess() {
 func (b *browser) checkNodeFigures() {
 	b.visit("/#/cluster", consolePages[3].ready)
 	for column, pattern := range map[string]string{
-		"Disk space": `iB free`, "Memory": `\d [KMG]iB`, "Fsync latency": `\d m?s$`, "Uptime": `\d (s|min)$`,
+		"Disk space": `iB free`, "Memory": `\d\s[KMG]iB`, "Fsync latency": `\d m?s$`, "Uptime": `\d (s|min)$`,
 	} {
 		cells := fmt.Sprintf(`[...document.querySelectorAll('.members [data-label=%q]')]`, column)
 		b.waitFor(fmt.Sprintf(`%s.filter((cell) => /%s/.test(cell.textContent)).length === 3`, cells, pattern))
@@ -484,6 +484,12 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 	var output bytes.Buffer
 	cmd := exec.Command(program, append([]string{"dev", "--shards", "4", "--in-use", "4",
 		"--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--addr-file", addresses}, flags...)...)
+	// The console warns about a disk that is almost full or slow, so the data stays in memory if there is room.
+	const memoryDir, neededBytes = "/dev/shm", 1 << 30
+	var space syscall.Statfs_t
+	if syscall.Statfs(memoryDir, &space) == nil && space.Bavail*uint64(space.Bsize) >= neededBytes {
+		cmd.Env = append(os.Environ(), "TMPDIR="+memoryDir)
+	}
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -681,6 +687,7 @@ func (b *browser) callAPI(method, url, body string, into any) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.Header.Set("X-Timeout-Ms", "30000") // On a busy machine, an election can outlast the default timeout.
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}

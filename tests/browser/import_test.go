@@ -166,7 +166,7 @@ func (b *browser) uploadFile(name, data string) {
 // checkImportMapping imports a file with unknown headings by mapping its columns manually. A restock file with the
 // same headings must then need no mapping. Finally, it imports an inventory count.
 func (b *browser) checkImportMapping() {
-	b.visit("/#/skus", consolePages[2].ready)
+	b.visit("/#/skus", skuListReady)
 	expectText := func(text string) {
 		b.t.Helper()
 		b.waitFor(`document.querySelector('.result').textContent.includes('` + text + `')`)
@@ -240,6 +240,12 @@ func (b *browser) checkImportQuestions() {
 // checkImportUndo undoes the creation of SKUs right after the import, and a restock from the audit log.
 func (b *browser) checkImportUndo() {
 	b.visit("/#/skus?search=oops", skuListReady)
+	// The node is too busy for the first preview, which the page must retry.
+	eval[any](b, `{ const send = fetch; window.fetch = async (path, how) => {
+		if (!path.startsWith('v1/skus/import')) return send(path, how);
+		window.fetch = send;
+		return Response.json({code: 'overloaded'}, {status: 503});
+	} } 0`)
 	b.uploadFile("wrong.csv", "sku,qty\nOOPS-1,5\nOOPS-2,6\nOOPS-3,7\n")
 	b.clickButton("Import 3 SKUs")
 	b.waitForMessage("3 SKUs created")

@@ -63,6 +63,17 @@ func (b *browser) checkPaidOrderLookup() {
 	} } 0`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=who]`), "#w-20017\r"))
 	b.waitFor(fmt.Sprintf(`/^#w-20017Confirmed1 × scarf %s/.test(document.querySelector('.story')?.textContent)`, paid))
+
+	// Erasing needs the exact buyer ID, so the page must not offer it for another spelling.
+	for _, buyer := range []string{"buyer.one@example.org", "Buyer.One@example.org"} {
+		b.fill("[name=who]", buyer)
+		b.clickButton("Search")
+		b.waitFor(`document.querySelector('.story') && !document.querySelector('.search [aria-disabled=true]')`)
+		offered := eval[bool](b, `document.body.innerText.includes('Erase personal data')`)
+		if want := buyer == "Buyer.One@example.org"; offered != want {
+			b.t.Errorf("the page offers to erase %s: %t, want %t", buyer, offered, want)
+		}
+	}
 }
 
 // TestSalesReport simulates a sale with known results, and checks the report pages. SKU i has 1 + i%5 units, and

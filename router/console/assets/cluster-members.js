@@ -12,7 +12,7 @@ const significantDigits = new Intl.NumberFormat(undefined, {maximumSignificantDi
 
 function bytes(amount) {
   const power = Math.min(Math.floor(Math.log2(Math.max(amount, 1)) / 10), BYTE_UNITS.length - 1);
-  return `${significantDigits.format(amount / 1024 ** power)} ${BYTE_UNITS[power]}`;
+  return `${significantDigits.format(amount / 1024 ** power)}\u00a0${BYTE_UNITS[power]}`;
 }
 
 const percent = (ratio) => `${count(100 * ratio)}%`;

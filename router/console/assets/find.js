@@ -3,8 +3,10 @@ import {ask, attempt, count, duration, el, field, json, request, say, skuLink, s
 import {orderBadge} from './badges.js';
 import {live} from './live.js';
 import {lines, preorders} from './preorders.js';
+import {retryOn} from './retry.js';
 
 const MOST = 200; // reservations of one question
+const ELECTION_LIMIT_MS = 10_000; // for how long a search waits for a shard to get a leader
 const LIMITS = 12; // SKUs and buyers whose limits are shown
 
 // search asks in all ways that there are. Of old sales only hashes are kept, so the result gets the text that matched. A key needs its spellings.
@@ -21,18 +23,19 @@ async function search(who) {
       cursor = page.next_cursor;
       incompleteUntil ??= page.incomplete_until;
     } while (cursor && found.length < MOST);
-    return found.map((r) => ({buyer_id: name === 'buyer' ? value : undefined, reference: name === 'reference' ? value : undefined, ...r, cut: Boolean(cursor)}));
+    return found.map((r) => ({buyer_id: name === 'buyer' && !spelling ? value : undefined, reference: name === 'reference' ? value : undefined, ...r, cut: Boolean(cursor)}));
   };
   const together = async (asks) => {
     const answers = await Promise.allSettled(asks);
     const failed = answers.find((a) => a.reason && !['invalid-request', 'reservation-not-found', 'return-period-over'].includes(a.reason.code));
     if (failed) throw failed.reason; // a part of the answer would look like all of it
     const byID = Map.groupBy(answers.flatMap((a) => a.value ?? []), (r) => r.id);
-    return [...byID.values()].map((same) => ({...same.at(-1), reference: same.find((r) => r.reference)?.reference})).sort((a, b) => b.created_at.localeCompare(a.created_at));
+    return [...byID.values()].map((same) => ({...same.at(-1), reference: same.find((r) => r.reference)?.reference, buyer_id: same.find((r) => r.buyer_id)?.buyer_id})).sort((a, b) => b.created_at.localeCompare(a.created_at));
   };
   const exact = await together([
     ...(/^r-[0-9a-z]+$/i.test(bare) ? [json('GET', `v1/reservations/${bare.toLowerCase()}`).then((r) => [r])] : []),
-    ...spellings.filter((s) => /^[!-~]{1,128}$/.test(s)).map((s) => by('key', s)), by('reference', who, 'any'), ...[...new Set([who, who.toLowerCase()])].map((s) => by('buyer', s, 'any')),
+    ...spellings.filter((s) => /^[!-~]{1,128}$/.test(s)).map((s) => by('key', s)), by('reference', who, 'any'), by('buyer', who, 'any'),
+    ...[...new Set([who, who.toLowerCase()])].map((s) => by('buyer', s)), // erasing and resetting need the exact buyer ID
   ]);
   return exact.length || bare.length < 3 ? {list: exact, incompleteUntil} : {list: await together([by('reference', bare, 'part'), by('buyer', bare, 'part')]), partly: true, incompleteUntil};
 }
@@ -49,7 +52,7 @@ export function find(/** @type {string} */ asked = '') {
     history.replaceState(null, '', `#/find/${encodeURIComponent(who)}`);
     for (const part of [stories, people]) part.replaceChildren();
     text(found, 'Searching…');
-    const {list, partly, incompleteUntil} = await search(who);
+    const {list, partly, incompleteUntil} = await retryOn('shard-unavailable', ELECTION_LIMIT_MS, () => search(who));
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';

@@ -2,8 +2,10 @@
 import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {undo} from './actions.js';
 import {reading} from './reading.js';
+import {retryOn} from './retry.js';
 import {rulesInWords} from './rules.js';
 
+const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
 
 // importer shows the plan of an import, and does it. done is called after a change.
@@ -25,7 +27,7 @@ export function importer(/** @type {() => void} */ done) {
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
   const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, el('p.fate', {}, fate), el('p.actions', {}, go, opening, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
-  let [file, plan, applied, latest] = [null, null, null, 0];
+  let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
 
   const send = async (more) => {
     const f = Object.fromEntries(new FormData(form));
@@ -36,7 +38,9 @@ export function importer(/** @type {() => void} */ done) {
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: counts && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
       delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
-    const answer = await request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers: {'Content-Type': 'application/octet-stream'}, body: file});
+    const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
+    const body = file;
+    const answer = await retryOn('overloaded', BUSY_LIMIT_MS, () => request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers, body}));
     return answer.json().catch((error) => { throw Object.assign(error, {importID: answer.headers.get('Import-Id')}); });
   };
   const look = async () => {
@@ -46,7 +50,10 @@ export function importer(/** @type {() => void} */ done) {
     counted.hidden = booked.hidden = numbers.value !== 'count';
     text(head, `Reading ${file.name}…`);
     let error;
-    const s = await send({dry_run: 1}).catch((e) => { error = e; });
+    await previewing; // two previews of a large file would compete for the node's memory
+    if (turn !== latest) return;
+    previewing = send({dry_run: 1}).catch((e) => { error = e; });
+    const s = await previewing;
     if (turn !== latest) return; // something else was chosen meanwhile
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;

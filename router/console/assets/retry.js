@@ -1,0 +1,16 @@
+// Retries of requests that the server has rejected for a temporary reason, without changing anything.
+
+const RETRY_INTERVAL_MS = 1000;
+
+// retryOn calls send until it no longer fails with the given error code, or until limitMs have passed.
+export async function retryOn(code, limitMs, send) {
+  const deadline = Date.now() + limitMs;
+  for (;;) {
+    try {
+      return await send();
+    } catch (error) {
+      if (error.code !== code || Date.now() >= deadline) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_INTERVAL_MS));
+  }
+}
