@@ -140,10 +140,11 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.disks.wal.Store(n.wal)
-	n.tasks.run(func(ctx context.Context) { n.disks.run(ctx, n.peers) })
 	if err := n.openReplicas(); err != nil || n.shutdown.failed.Load() {
 		return err
 	}
+	// 6. Monitor the disk. That writes to the log, which must stay unchanged if a replica turns out to be corrupt.
+	n.tasks.run(func(ctx context.Context) { n.disks.run(ctx, n.peers) })
 	return n.clearStorageFault()
 }
 

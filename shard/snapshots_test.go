@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"stockade/internal/atomicfile"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
@@ -67,14 +69,25 @@ func TestSnapshotsAreUsed(t *testing.T) {
 	})
 }
 
-// TestDamagedSnapshot checks that a node with a corrupt snapshot does not start.
+// slowRegisterer delays a node's start, as the verification of large snapshots does.
+type slowRegisterer struct{ prometheus.Registerer }
+
+func (r slowRegisterer) MustRegister(collectors ...prometheus.Collector) {
+	<-time.After(2 * time.Second)
+	r.Registerer.MustRegister(collectors...)
+}
+
+// TestDamagedSnapshot checks that a node with a corrupt snapshot does not start, and writes nothing while it takes
+// seconds to find that out.
 func TestDamagedSnapshot(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newClusterWithSnapshots(t)
 		newest := listSnapshots(t, c.config("n1"))[1]
 		corruptByte(t, filepath.Join(newest, "state.bin"), 0.5)
 		replica := filepath.Join(c.config("n1").DataDir, clusterconfig.ShardsDir, "0000")
-		assertContains(t, mustRejectCorruptNode(t, c.config("n1")), newest, "cannot read the snapshot", "move the directory "+replica+" away")
+		cfg := c.config("n1")
+		cfg.Metrics = slowRegisterer{cfg.Metrics}
+		assertContains(t, mustRejectCorruptNode(t, cfg), newest, "cannot read the snapshot", "move the directory "+replica+" away")
 	})
 }
 
