@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
@@ -44,6 +45,9 @@ func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Cha
 		return err
 	}
 	defer release()
+	if change.Op == clusterconfig.SetPreferredLeader && change.Node == "" && change.IdempotencyKey == "" {
+		change.IdempotencyKey = rand.Text() // Without a key, every retry would move the leader again.
+	}
 	for sent := false; ; {
 		status := r.readStatus(ctx)
 		if status.Shards[0].Leader != nil {

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -27,6 +28,29 @@ func TestClusterChangeIsRetried(t *testing.T) {
 		}
 		if _, unknown := errors.AsType[*UnknownOutcome](change(&fakeMembers{resultsToLose: 1e9})); !unknown {
 			t.Error("a change whose results were all lost did not return an *UnknownOutcome")
+		}
+	})
+}
+
+// keyRecorder records the idempotency key of each attempt to change the cluster.
+type keyRecorder struct {
+	fakeMembers
+	keys []string
+}
+
+func (k *keyRecorder) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+	k.keys = append(k.keys, change.IdempotencyKey)
+	return k.fakeMembers.Change(ctx, change)
+}
+
+// TestRetriedHandoffHasOneKey checks that the retries of a handoff without a node cannot move the leader again.
+func TestRetriedHandoffHasOneKey(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		members := &keyRecorder{fakeMembers: fakeMembers{resultsToLose: 1}}
+		r := newFakeCluster(t, 1).router(t, func(r *Router) { r.members = members })
+		err := r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.SetPreferredLeader})
+		if keys := members.keys; err != nil || len(keys) != 2 || keys[0] == "" || keys[0] != keys[1] {
+			t.Errorf("the attempts had the keys %q (error %v), want two attempts with one key", keys, err)
 		}
 	})
 }
