@@ -167,7 +167,7 @@ func (t *Transport) Close() error {
 // Raft handles no request while it writes entries. If heartbeats waited too, slow disks would make the leader step
 // down for lack of contact. Such a heartbeat can be acknowledged without Raft, because it would change nothing: it
 // carries no commit index, and the pending entries reset the election timer. The acknowledgment proves no log
-// position, and no read depends on it.
+// position and no durable term, and no read depends on it.
 func (t *Transport) canAcknowledgeDirectly(command any) bool {
 	req, ok := command.(*raft.AppendEntriesRequest)
 	if !ok || !(*appendEntriesMessage)(req).isHeartbeat() || t.filter == nil {
