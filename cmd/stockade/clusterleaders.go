@@ -11,12 +11,26 @@ import (
 
 // This file has the "stockade cluster" subcommands that move shard leadership.
 
+// leaderChangeTimeoutMs is the longest timeout that the API accepts. Shard 0 must commit the change. If its leader has
+// a slow disk, the node retries the change until another node has taken over, which outlasts the default timeout.
+const leaderChangeTimeoutMs = "30000"
+
+func leaderChangeRequest(path string, query map[string]string) admin.Request {
+	header := map[string]string{"X-Timeout-Ms": leaderChangeTimeoutMs}
+	return admin.Request{Method: http.MethodPost, Path: path, Query: query, Header: header}
+}
+
 func newDrainCommand() *cobra.Command {
-	const short = "Move shard leadership off a node before a restart"
-	const long = `Transfer leadership of all shards from a node to other nodes, so that clients do not
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Move shard leadership off a node before a restart",
+		Long: `Transfer leadership of all shards from a node to other nodes, so that clients do not
 notice when it restarts. The node keeps its replicas. It leads no shards until you
-run "stockade cluster undrain".`
-	return newNodeOperationCommand("drain", short, long, http.MethodPost, "/drain")
+run "stockade cluster undrain".`,
+	}
+	return asClusterOperation(cmd, func(node string) admin.Request {
+		return leaderChangeRequest("/v1/cluster/nodes/"+url.PathEscape(node)+"/drain", nil)
+	})
 }
 
 func newHandoffCommand() *cobra.Command {
@@ -37,6 +51,6 @@ leader.`,
 	to := cmd.Flags().String("to", "", "`NODE` to pin the leader to; it must have a replica of the shard")
 	return asClusterOperation(cmd, func(shard string) admin.Request {
 		path := "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff"
-		return admin.Request{Method: http.MethodPost, Path: path, Query: map[string]string{"to": *to}}
+		return leaderChangeRequest(path, map[string]string{"to": *to})
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"sync"
 	"testing"
@@ -156,6 +157,19 @@ func (c *slowDiskCluster) changeQuickly(via *host, path string) {
 	}
 }
 
+// changeWithLongTimeout sends a request to a host's admin port with the timeout that the CLI uses, and expects it to be
+// accepted.
+func (c *slowDiskCluster) changeWithLongTimeout(via *host, path string) {
+	c.t.Helper()
+	r := httptest.NewRequest(http.MethodPost, "http://"+via.name+path, nil)
+	r.Header.Set("X-Timeout-Ms", "30000")
+	w := httptest.NewRecorder()
+	via.adminHandler.ServeHTTP(w, r)
+	if w.Code != http.StatusAccepted {
+		c.t.Errorf("POST %s through %s returned %d %s, want 202", path, via.name, w.Code, w.Body)
+	}
+}
+
 func (c *slowDiskCluster) hostOtherThan(h *host) *host {
 	return c.hosts[(slices.Index(c.hosts, h)+1)%len(c.hosts)]
 }
@@ -187,12 +201,14 @@ func TestSlowLeader(t *testing.T) {
 	})
 }
 
-// TestDrainAndHandoffBesideSlowDisk sends the commands to the slow node itself, which led shard 0.
+// TestDrainAndHandoffBesideSlowDisk sends the commands to the slow node itself. It still leads shard 0 when the
+// first command arrives.
 func TestDrainAndHandoffBesideSlowDisk(t *testing.T) {
 	withSlowDiskCluster(t, func(t *testing.T, c *slowDiskCluster) {
 		c.start()
 		slow := c.leaders()[0].host
 		setSyncTime(5*time.Second, slow)
+		c.changeWithLongTimeout(slow, "/v1/cluster/shards/1/handoff")
 		<-time.After(slowLeaderBound)
 		c.changeQuickly(slow, "/v1/cluster/nodes/"+slow.name+"/drain")
 		to := c.hostOtherThan(c.leaders()[0].host)
