@@ -79,7 +79,8 @@ function figureCell(column) {
 }
 
 function confirmDrain(id, isDrained) {
-  const send = (action) => json('POST', `v1/cluster/nodes/${encodeURIComponent(id)}/${action}`);
+  const headers = {'X-Timeout-Ms': '30000'}; // A leader of shard 0 with a slow disk needs some seconds to give way.
+  const send = (action) => json('POST', `v1/cluster/nodes/${encodeURIComponent(id)}/${action}`, {headers});
   if (isDrained) {
     ask({
       title: `Undrain ${id}?`,
