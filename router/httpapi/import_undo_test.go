@@ -13,6 +13,7 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
 )
 
@@ -93,6 +94,26 @@ func TestUndoOfCreatedSKUs(t *testing.T) {
 	if got := h.listSKUNames("prefix=n-&filter=paused"); got != "n-in-kit n-restocked" {
 		t.Errorf("after the second undo, %q are paused, want n-held deleted and n-sold still on sale", got)
 	}
+}
+
+// TestUndoRestoresOnlyPermittedComponents undoes imports with a token that is restricted to the prefix "de".
+func TestUndoRestoresOnlyPermittedComponents(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
+	h.upgrade()
+	h.createSKU("desk", 5)
+	h.createSKU("x:lamp", 5)
+	importBundleOf := func(component string) (undo string) {
+		row := `{"sku":"deal","on_hand":0,"components":[{"sku":"` + component + `","quantity":1}]}`
+		response := h.do("POST", "/v1/skus/import?"+asPolicy, row, headers["boss"]).wantStatus(http.StatusOK)
+		return `{"id":"` + response.Header.Get(api.HeaderImportID) + `"}`
+	}
+	importBundleOf("x:lamp")
+	backToLamp := importBundleOf("desk")
+	backToDesk := importBundleOf("demo")
+	if got := h.postBulk("/undo", backToDesk, headers["own"]); got.Changed != 1 {
+		t.Errorf("the undo within the prefix returned %+v, want one changed SKU", got)
+	}
+	h.do("POST", "/v1/bulk/undo", backToLamp, headers["own"]).wantProblem(http.StatusForbidden, problems.Forbidden)
 }
 
 func TestUndoOfDelivery(t *testing.T) {

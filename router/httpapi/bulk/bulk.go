@@ -51,7 +51,8 @@ type Change interface {
 	// Apply starts or continues the change, for the SKUs that SelectSKUs returned. If it returns an error, it has
 	// not changed any SKU. Errors of single SKUs are reported to progress.
 	Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error
-	// UndoScope returns the action and the SKUs that Undo may change. It returns an error if there is nothing to undo.
+	// UndoScope returns the action and the SKUs that Undo may change or put back into a bundle. It returns an error if
+	// there is nothing to undo.
 	UndoScope() (Action, []string, error)
 	// Undo reverts the change, and reports errors in the same way as Apply. It is safe to repeat.
 	Undo(ctx context.Context, progress *Progress) error

@@ -2,8 +2,11 @@ package bulk
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
+
+	"stockade/router/api"
 )
 
 // UndoScope implements Change.
@@ -17,7 +20,25 @@ func (j *job) UndoScope() (Action, []string, error) {
 	case !j.header.CanBeUndone():
 		return Action{}, nil, invalidIDError("belongs to a bulk change with sold_before or delete, which cannot be undone")
 	}
-	return j.header.Action, j.skus, nil
+	return j.header.Action, slices.Concat(j.skus, j.previousComponents()), nil
+}
+
+// previousComponents returns the SKUs that an undo would put back into bundles.
+func (j *job) previousComponents() (skus []string) {
+	for i := range j.steps {
+		before := j.steps[i].Before
+		if before == "" {
+			continue
+		}
+		var policy struct {
+			Components []api.Component `json:"components"`
+		}
+		_ = json.Unmarshal([]byte(before), &policy) // Stockade has encoded the values itself.
+		for _, component := range policy.Components {
+			skus = append(skus, component.SKU)
+		}
+	}
+	return skus
 }
 
 // Undo implements Change. It first stops the job and cancels its open plans, which makes the set of changed SKUs
