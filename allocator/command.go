@@ -303,6 +303,14 @@ type InventoryCount struct {
 type DeleteSKU struct {
 	SKU     SKU
 	IfMatch uint64 // The public version that the SKU must have, or zero for any.
+	// IfStockStamp is the StockStamp that the SKU must have, or zero for any. Since format 6.
+	IfStockStamp uint64
+}
+
+// StockStamp returns a number that changes whenever a restock, an adjustment, a count or a move changes a SKU's stock.
+// The arguments are the totals of the SKU's anchor (see BucketReport). The result is never zero.
+func StockStamp(initialAndRestocked, netAdjustment Quantity) uint64 {
+	return uint64(initialAndRestocked+netAdjustment)<<1 | 1
 }
 
 // ReportStockLevel reports a SKU's cluster-wide unsold stock to its anchor. The anchor emits an event if the SKU

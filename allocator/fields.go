@@ -319,6 +319,9 @@ func (c *InventoryCount) codeFields(x *coder) {
 func (c *DeleteSKU) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	codeNumber(x, &c.IfMatch, 0, 1<<64-1)
+	if x.hasTrailingPart(c.IfStockStamp != 0) {
+		codeNumber(x, &c.IfStockStamp, 1, 1<<64-1)
+	}
 }
 
 func (c *ReportStockLevel) codeFields(x *coder) {

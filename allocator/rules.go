@@ -58,6 +58,9 @@ func (c *MoveStock) RequiredRules() RulesVersion {
 func (c *PutSKU) RequiredRules() RulesVersion { return rules6If(c.OnHand < 0 || c.Policy.Untracked) }
 
 // RequiredRules implements VersionedCommand.
+func (c *DeleteSKU) RequiredRules() RulesVersion { return rules6If(c.IfStockStamp != 0) }
+
+// RequiredRules implements VersionedCommand.
 func (c *Reserve) RequiredRules() RulesVersion {
 	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder))
 }

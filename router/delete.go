@@ -7,6 +7,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/sleep"
+	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -16,25 +17,36 @@ import (
 // It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeTooFewAvailableToRemove. It returns a
 // *ComponentInUse if the SKU is a component of a bundle.
 func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
-	return r.deleteSKU(ctx, sku, ifMatch, func(ctx context.Context, stock *Stock) error {
+	check := func(ctx context.Context, stock *Stock) error {
 		if err := stock.CheckDeletable(); err != nil {
 			return err
 		}
 		return r.checkNotComponent(ctx, stock.Anchor.SKU)
-	})
+	}
+	return r.deleteSKU(ctx, sku, deleteConditions{ifMatch: ifMatch, check: check})
 }
 
 // DeleteSKUIf is DeleteSKU for a caller that deletes many SKUs, and checks the conditions itself. It deletes the SKU if
 // check returns nil for the stock that all shards have just reported. check must call Stock.CheckDeletable, and must
-// reject a component of a bundle.
+// reject a component of a bundle. It is called again if the stock changes before the delete, which requires format 6.
 func (r *skuOps) DeleteSKUIf(ctx context.Context, sku string, check func(*Stock) error) error {
-	return r.deleteSKU(ctx, sku, 0, func(_ context.Context, stock *Stock) error { return check(stock) })
+	if err := r.requireFormat(format.Version6); err != nil {
+		return err
+	}
+	return r.deleteSKU(ctx, sku, deleteConditions{
+		check:            func(_ context.Context, stock *Stock) error { return check(stock) },
+		ifStockUnchanged: true,
+	})
 }
 
-// deleteCheck returns an error if a SKU must not be deleted.
-type deleteCheck func(context.Context, *Stock) error
+// deleteConditions says when a SKU may be deleted.
+type deleteConditions struct {
+	ifMatch          uint64                              // The required public version, or 0 for any version.
+	check            func(context.Context, *Stock) error // check returns an error if the SKU must not be deleted.
+	ifStockUnchanged bool                                // A change of the stock invalidates the result of check.
+}
 
-func (r *skuOps) deleteSKU(ctx context.Context, sku string, ifMatch uint64, check deleteCheck) error {
+func (r *skuOps) deleteSKU(ctx context.Context, sku string, conditions deleteConditions) error {
 	if err := r.requireFormat4(); err != nil {
 		return err
 	}
@@ -44,11 +56,11 @@ func (r *skuOps) deleteSKU(ctx context.Context, sku string, ifMatch uint64, chec
 	}
 	defer release()
 	for {
-		version, err := r.prepareDelete(ctx, allocator.SKU(sku), ifMatch, check)
+		command, err := r.prepareDelete(ctx, allocator.SKU(sku), conditions)
 		if err != nil {
 			return err
 		}
-		_, err = r.proposeAtAnchor(ctx, sku, &allocator.DeleteSKU{SKU: allocator.SKU(sku), IfMatch: version})
+		_, err = r.proposeAtAnchor(ctx, sku, command)
 		rejection, _ := errors.AsType[*Rejection](err)
 		if rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
 			return err
@@ -57,32 +69,36 @@ func (r *skuOps) deleteSKU(ctx context.Context, sku string, ifMatch uint64, chec
 }
 
 // prepareDelete checks on all shards that a SKU can be deleted, and returns its temporarily allocated units to
-// their sources. It returns the public version for which the check holds.
+// their sources. It returns a command that applies only to the state that was checked.
 func (r *skuOps) prepareDelete(
-	ctx context.Context, sku allocator.SKU, ifMatch uint64, check deleteCheck,
-) (version uint64, err error) {
+	ctx context.Context, sku allocator.SKU, conditions deleteConditions,
+) (*allocator.DeleteSKU, error) {
 	anchor, err := r.ReadAtAnchor(ctx, string(sku))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	if version = anchor.Policy.PublicVersion(); ifMatch != 0 && ifMatch != version {
-		return 0, &Rejection{Code: allocator.CodePreconditionFailed, SKU: sku}
+	command := &allocator.DeleteSKU{SKU: sku, IfMatch: anchor.Policy.PublicVersion()}
+	if conditions.ifMatch != 0 && conditions.ifMatch != command.IfMatch {
+		return nil, &Rejection{Code: allocator.CodePreconditionFailed, SKU: sku}
+	}
+	if conditions.ifStockUnchanged {
+		command.IfStockStamp = allocator.StockStamp(anchor.InitialAndRestocked, anchor.NetAdjustment)
 	}
 	if e := r.awaitPolicyVersion(ctx, sku, anchor.Policy.Version); len(e.PendingShards) > 0 {
-		return 0, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
+		return nil, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
 	}
 	cut, err := r.readCutAfterTransfers(ctx, sku)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	stock, err := stockOf(sku, cut, r.logTime())
 	if err == nil {
-		err = check(ctx, &stock)
+		err = conditions.check(ctx, &stock)
 	}
 	if err == nil {
 		err = r.returnAllocations(ctx, &stock)
 	}
-	return version, err
+	return command, err
 }
 
 // readCutAfterTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to

@@ -27,16 +27,18 @@ func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
 	if !ok {
 		return
 	}
-	policy := s.stock.at(bucketNo).policy
+	b := s.stock.at(bucketNo)
+	policy := b.policy
 	first, end := s.allocations.rangeForBucket(bucketNo)
 	switch {
-	case cmd.IfMatch != 0 && cmd.IfMatch != policy.PublicVersion():
+	case cmd.IfMatch != 0 && cmd.IfMatch != policy.PublicVersion(),
+		cmd.IfStockStamp != 0 && cmd.IfStockStamp != allocator.StockStamp(b.initialAndRestocked, b.netAdjustments):
 		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
 	case !policy.Paused && !policy.HasSaleEnded(s.clock.now):
 		s.rejectWithSKU(allocator.CodeSKUOnSale, cmd.SKU)
 		return
-	case first < end && s.stock.at(bucketNo).availableInStock() > 0: // Units must move back to another SKU.
+	case first < end && b.availableInStock() > 0: // Units must move back to another SKU.
 		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
 	case s.anyOutboxFull():

@@ -79,6 +79,7 @@ func sampleCommands() []allocator.Command {
 		&allocator.Return{ID: id, AllowPurged: true, WithoutClientKey: true, From: allocator.FromShipped}, &allocator.Return{ID: id, AllowPurged: true, From: allocator.FromUnshipped, WriteOff: true},
 		&allocator.Ship{ID: id}, &allocator.Ship{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, ID: id, Lines: lines},
 		&allocator.ShipSoldBefore{SKU: "a", Before: 7}, &allocator.DeleteSKU{SKU: "a"}, &allocator.DeleteSKU{SKU: "a", IfMatch: 7},
+		&allocator.DeleteSKU{SKU: "a", IfStockStamp: 11},
 		&allocator.ReportStockLevel{SKU: "a"}, &allocator.ReportStockLevel{SKU: "a", Unsold: 9}, &allocator.PutSKU{SKU: "a", Policy: allocator.Policy{BackorderLimit: 3, LowAt: 4}},
 		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessagePolicy, SKU: "a", Policy: allocator.Policy{Incarnation: 5, Deleted: true}}}},
 		&allocator.InventoryCount{SKU: "a", Booked: -3}, &allocator.InventoryCount{Key: allocator.Key{3}, KeyTime: 5, SKU: "a", Counted: 7, Booked: 9, Reason: "night", ReplayOnly: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},

@@ -96,6 +96,22 @@ func TestUndoOfCreatedSKUs(t *testing.T) {
 	}
 }
 
+// TestUndoKeepsSKUThatIsRestockedLate restocks a SKU after the undo has checked it, and before its delete is applied.
+func TestUndoKeepsSKUThatIsRestockedLate(t *testing.T) {
+	h := newUpgradedHarness(t)
+	done := h.importForUndo("", "sku,qty\nnew,5\n")
+	stalled := h.stallAt(stallPoint{allocator.KindDeleteSKU, 1})
+	counts := make(chan [3]int)
+	go func() { counts <- h.undoBulk(done) }()
+	<-stalled
+	h.do("POST", "/v1/skus/new/restock", `{"quantity":3}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
+	h.shards.ApplyHeldProposals()
+	h.wantCounts("undo", <-counts, 0, 0, 1)
+	if got := h.stockLevels("new"); got.OnHand != 8 {
+		t.Errorf("the SKU has %+v, want 8 units on hand", got)
+	}
+}
+
 // TestUndoRestoresOnlyPermittedComponents undoes imports with a token that is restricted to the prefix "de".
 func TestUndoRestoresOnlyPermittedComponents(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
