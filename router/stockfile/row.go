@@ -50,6 +50,7 @@ type Row struct {
 	skuIsMarkedAsText     bool     // The SKU cell is marked as text, or the file has Stockade's own format.
 	skuIsExportedText     bool     // The SKU cell is text from an export, which no spreadsheet has converted.
 	looksLikeTotal        bool     // The quantity appears to be a total of other rows.
+	resemblesTotals       bool     // The quantity is no total, but the row is named like several rows with totals.
 	labels                []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
 	location              string
 	metadata              string // The metadata as JSON.

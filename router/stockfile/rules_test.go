@@ -78,7 +78,9 @@ func TestGroupRowsWithWrongSums(t *testing.T) {
 	)
 	checkExamples(t, []example{
 		{"held back", threeGroups, "", "Garden tools! …may be a total…" + products + "; …; C-1=8; C-2=13; sums? …"},
-		{"skipped", threeGroups, "sums=skip", "(Garden tools)" + products + "; (Large lamps); C-1=8; C-2=13"},
+		{"never skipped", threeGroups, "sums=skip",
+			"Garden tools! …is not the sum…" + products + "; (Large lamps); C-1=8; C-2=13"},
+		{"imported", threeGroups, "sums=goods", "Garden tools=90" + products + "; Large lamps=21; C-1=8; C-2=13"},
 		{"one total is no pattern", twoGroups, "sums=skip", "Garden tools=90" + products},
 	})
 }

@@ -21,7 +21,8 @@ var (
 // skipTotalRows skips the rows that are named like a total and whose quantity is the sum of other rows.
 //
 // A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to
-// treat it. A file in Stockade's own format has no ambiguous rows.
+// treat it. A row that only resembles the totals may well be a product, so it is never skipped. A file in Stockade's own
+// format has no ambiguous rows.
 func (t *table) skipTotalRows() {
 	rows := filter(t.Rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil && r.SkipReason != skipReasonTotal })
 	if t.columnFor("place") != nil {
@@ -47,21 +48,28 @@ func (t *table) skipTotalRows() {
 			r.SkipReason = skipReasonTotal
 			continue
 		}
-		isAmbiguous := r.looksLikeTotal || (hasTotalName && r.SKU != "")
+		isAmbiguous := r.looksLikeTotal || r.resemblesTotals || (hasTotalName && r.SKU != "")
 		if !isAmbiguous || t.isStockadeFormat {
 			continue
 		}
 		if options == nil { // The first ambiguous row is the example.
+			resultOfSkip := " is skipped"
+			if r.resemblesTotals {
+				resultOfSkip = " is not imported"
+			}
 			options = []api.ImportOption{
-				{Value: "skip", Result: r.SKU + " is skipped"},
+				{Value: "skip", Result: r.SKU + resultOfSkip},
 				{Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.InitialOrRestockUnits)},
 			}
 			t.resolveAndRecordParameter("sums", "", "a row may be a total or a count of other rows", options...)
 		}
-		switch t.ExplicitParameters["sums"] {
-		case "skip":
+		switch sums := t.ExplicitParameters["sums"]; {
+		case sums == "skip" && r.resemblesTotals:
+			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which is named like the totals, but is not the sum of " +
+				"other rows: delete the row if it is a total, or import it in a separate file")
+		case sums == "skip":
 			r.SkipReason = skipReasonTotal
-		case "":
+		case sums == "":
 			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total or a count of other rows: " +
 				formatParameterAdvice("sums", options))
 		}
@@ -153,8 +161,8 @@ func markRunningTotals(rows []*Row) {
 	}
 }
 
-// markRowsThatResembleTotals sets looksLikeTotal in the rows whose names have the same shape as several group rows that
-// are totals. A report may omit some rows of a group, so that its group row is not the sum of the remaining ones.
+// markRowsThatResembleTotals sets resemblesTotals in the other rows whose names have the same shape as several group rows
+// that are totals. A report may omit some rows of a group, so that its group row is not the sum of the remaining ones.
 //
 // The shape must be that of a phrase, most rows of the file must have another shape, and at least a quarter of the rows
 // with the shape must be totals.
@@ -172,7 +180,7 @@ func markRowsThatResembleTotals(rows []*Row) {
 			continue
 		}
 		for _, r := range similar {
-			r.looksLikeTotal = true
+			r.resemblesTotals = !r.looksLikeTotal
 		}
 	}
 }
