@@ -184,6 +184,7 @@ func (c *call) newBulkProgress(detail *bulkAuditDetail) *bulk.Progress {
 		if c.wantsProgressStream() && !c.boolParam("dry_run") { // A dry run can still fail after it has begun.
 			c.sendProgressLine(&progress.Result)
 		}
+		c.clearWriteDeadline()
 	}
 	return progress
 }
@@ -213,13 +214,18 @@ func (c *call) sendNow(contentType string, part []byte) {
 	_ = control.Flush()
 }
 
+// clearWriteDeadline must precede long work, because HTTP/2 resets a stream when its write deadline passes, even if
+// nothing is being written. The next write must set a new deadline.
+func (c *call) clearWriteDeadline() {
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{})
+}
+
 // writeBulkResult sends the final result as the last progress line or as the whole response.
 func (c *call) writeBulkResult(result *api.BulkResult) error {
 	if c.wantsProgressStream() {
 		c.sendProgressLine(result)
 		return nil
 	}
-	// The original write deadline may have passed.
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	return c.writeJSONOrFail(result, nil)
 }

@@ -48,7 +48,6 @@ func importSKUs(c *call) error {
 		}
 		results = im.Results()
 	}
-	// The original write deadline may have passed.
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamIdleTimeout))
 	summary := im.Summary(results)
 	summary.DryRun = dryRun
@@ -92,7 +91,13 @@ func (c *call) applyImport(im *imports.Import, contentType string) (id string, e
 	if id != "" && c.wantsProgressStream() {
 		c.sendNow(contentType, nil)
 		ctx = context.WithoutCancel(ctx) // The client may disconnect as soon as it has the status.
+		if deadline, ok := c.ctx.Deadline(); ok {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, deadline)
+			defer cancel()
+		}
 	}
+	c.clearWriteDeadline()
 	im.Apply(ctx)
 	return id, nil
 }
