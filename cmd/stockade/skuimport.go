@@ -59,7 +59,7 @@ Start with --dry-run, which shows how the file is interpreted and what would
 change. The command detects the format and the columns, and you can override each
 choice with a flag. If the file is ambiguous, the command names the flag to set.
 
-If a column could change the quantities, the command asks about it on a terminal.
+On a terminal, the command asks about a column that could change the quantities.
 With --no-prompt, --json, or redirected input or output, it only warns.
 
 A negative quantity creates the SKU with a shortfall. A column such as "tracked"

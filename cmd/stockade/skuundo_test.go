@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -27,4 +29,27 @@ func TestUndoPreviewsEachIDOfAnImport(t *testing.T) {
 			t.Errorf("the command returned %+v, want %q", r, want)
 		}
 	}
+}
+
+// TestUndoCommands imports a file into a cluster, changes its SKUs, and takes both back.
+func TestUndoCommands(t *testing.T) {
+	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
+	// expect runs a command line, checks that its output contains a text, and returns the ID that it offers to undo.
+	expect := func(code int, commandLine, wantText string) (id string) {
+		t.Helper()
+		got := runCLI(t, append(strings.Fields(commandLine), "--ops-url", "http://"+r.addrs.Ops)...)
+		if output := got.Stdout + got.Stderr; got.ExitCode != code || !strings.Contains(output, wantText) {
+			t.Errorf("%s: got exit code %d and %q, want %d and %q", commandLine, got.ExitCode, output, code, wantText)
+		}
+		_, id, _ = strings.Cut(got.Stdout, "stockade sku undo ")
+		return id
+	}
+	file := testfile.Write(t, "wrong.csv", "SKU,Quantity\nhat-1,3\nhat-2,8\nhat-3,1\n")
+	imported := expect(exitOK, "sku import "+file, "To undo this import")
+	paused := expect(exitOK, "sku bulk hat-1 hat-2 --pause", "To undo this change")
+	expect(exitOK, "sku undo --dry-run "+paused, "11 units of 2 SKUs would go on sale immediately: hat-2 (8), hat-1 (3)")
+	expect(exitError, "sku bulk hat-2 hat-3 --delete --list-rejected", "1 of 2 SKUs deleted, 1 rejected\nhat-3: SKU hat-3 is not paused")
+	expect(exitOK, "sku undo --dry-run "+imported, "It would delete 2 SKUs that the import created.\nNothing would go on sale.")
+	expect(exitOK, "sku undo "+imported, "Deleted 2 SKUs")
+	expect(exitError, "sku get hat-1", "sku-not-found")
 }
