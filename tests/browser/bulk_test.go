@@ -104,11 +104,11 @@ func (b *browser) checkChangesBeforeSale() {
 	}
 	b.visit("/#/diary", `document.querySelectorAll('.diary button').length === 4`)
 	b.screenshotViewport("light-plan-diary")
-	b.do(chromedp.Click(chromedp.Search(`//td[contains(., "Sale starts at")]/button`)))
+	b.clickContaining(".diary button", "Sale starts at")
 	b.waitForText("13,350 units of 300 SKUs will go on sale immediately.")
 	b.checkViewModes("undo")
 	b.clickButton("Cancel")
-	b.do(chromedp.Click(chromedp.Search(`//td[contains(., "Max per buyer: 2")]/button`)))
+	b.clickContaining(".diary button", "Max per buyer: 2")
 	b.waitForText("Nothing will go on sale.")
 	b.clickButton("Undo change")
 	b.waitForMessage("300 SKUs reverted")
@@ -138,7 +138,7 @@ func TestLargeCatalogue(t *testing.T) {
 	b.screenshotViewport("phone-chosen")
 	b.clickButton("Pause 2 SKUs")
 	b.waitForMessage("2 SKUs paused")
-	b.clickButton("Undo")
+	b.click("#said button") // The message may have faded.
 	b.waitForText("2 units of 2 SKUs will go on sale immediately.")
 	b.waitForSKUCount("filter=paused", 2)
 	b.clickButton("Undo change")

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 )
@@ -34,6 +35,14 @@ const (
 	waitTimeout = 30 * time.Second // limits each browser action and each wait
 	demoSKU     = "aurora-sneaker" // the first SKU that the demo sells
 )
+
+// requestTimeoutMs replaces the API's default timeout, which an election can outlast on a busy machine.
+const requestTimeoutMs = "30000"
+
+// clusterIsHealthy is a JavaScript condition that is true if the page reports no problem. It tolerates a slow network
+// and slow disks, because a node that lacks CPU time measures both.
+const clusterIsHealthy = `(document.querySelector('#health').hidden ||
+	/network is slow|an fsync takes/.test(document.querySelector('#health').textContent))`
 
 // expectedNetworkErrors matches the failed requests that the console explains to the user, such as an invalid file,
 // a missing token or an outage.
@@ -178,7 +187,7 @@ func TestControls(t *testing.T) {
 // checkIdleCluster checks the start page of a cluster without sales.
 func (b *browser) checkIdleCluster() {
 	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'No sales activity right now'`)
-	b.waitFor(`document.querySelector('#health').hidden`) // The shop's pages do not mention a healthy cluster.
+	b.waitFor(clusterIsHealthy) // The shop's pages do not mention a healthy cluster.
 	b.screenshotPage("light-quiet")
 	b.checkAccessibility("quiet")
 }
@@ -200,8 +209,9 @@ func (b *browser) checkSKUPage() {
 		b.t.Errorf("the API reports %+v, want 3 committed and 4 reserved units", sku)
 	}
 	// Find the reservation of the buyer ann, and release it with a reason.
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=buyer]`), "ann\r"), chromedp.Click(chromedp.CSS(`.reservations tbody button`)),
-		chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a test\r"))
+	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=buyer]`), "ann\r"))
+	b.clickButton("Release")
+	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a test\r"))
 	b.waitFor(`document.querySelectorAll('.legend.big b')[1].textContent === '0'`)
 }
 
@@ -355,6 +365,20 @@ func (b *browser) clickButton(text string) {
 	b.waitFor(fmt.Sprintf(`%s.some((e) => e.textContent === %q && (e.focus(), e.click(), true))`, displayedButtons, text))
 }
 
+// click waits for an element that matches a selector, and clicks it. Unlike a click with the mouse, this cannot miss
+// if the status bar appears and moves the page.
+func (b *browser) click(selector string) {
+	b.t.Helper()
+	b.clickContaining(selector, "")
+}
+
+// clickContaining is like click, but takes the first element whose parent contains a text.
+func (b *browser) clickContaining(selector, text string) {
+	b.t.Helper()
+	b.waitFor(fmt.Sprintf(`[...document.querySelectorAll(%q)]
+		.some((e) => e.parentElement.textContent.includes(%q) && (e.click(), true))`, selector, text))
+}
+
 // chooseFromMenu opens the menu in the element that matches a selector, and clicks an item.
 func (b *browser) chooseFromMenu(within, item string) {
 	b.t.Helper()
@@ -379,7 +403,7 @@ func (b *browser) expectButtons(shown, hidden []string) {
 func (b *browser) checkNodeFailures() {
 	b.visit("/#/", consolePages[0].ready)
 	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
-	b.do(chromedp.Click(chromedp.CSS(`.nodes button:not([hidden])`)))
+	b.click(".nodes button:not([hidden])")
 	b.waitFor(`document.querySelector('#health').matches('.warning:not([hidden])') && document.querySelector('.nodes .bad')?.textContent === 'unreachable'`)
 	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
 	b.screenshotPage("light-killed")
@@ -391,7 +415,8 @@ func (b *browser) checkNodeFailures() {
 	b.checkAccessibility("outage")
 	b.clickButton("Start n2")
 	b.clickButton("Start n3")
-	b.waitFor(`document.querySelector('#health').hidden && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
+	b.waitFor(clusterIsHealthy + ` && !document.querySelector('.nodes .bad') &&
+		document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
 }
 
 // checkTokenSignIn checks that the console asks for a token as soon as the cluster has one.
@@ -422,7 +447,8 @@ func (b *browser) checkTokenSignIn() {
 func (b *browser) checkReferenceLinks() {
 	b.visit("/#/docs/reference/README", `document.querySelector('.docs table')`)
 	for _, operation := range []string{"POST /v1/reservations/{id}/confirm", "POST /v1/reservations/{id}/extend"} {
-		b.do(chromedp.Click(chromedp.Search(`//article//td/a[.="` + operation + `"]`)))
+		b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('article td > a')]
+			.some((link) => link.textContent === %q && (link.click(), true))`, operation))
 		b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('.docs :is(h2, h3)')].some((h) => h.textContent === %q && Math.abs(h.getBoundingClientRect().top) < 40)`, operation))
 	}
 	b.screenshotViewport("light-operation")
@@ -475,7 +501,10 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 }
 
 // devCluster is a running "stockade dev" process, with the URLs of its ports.
-type devCluster struct{ adminURL, dataURL string }
+type devCluster struct {
+	adminURL, dataURL string
+	isDemo            bool
+}
 
 // startDevCluster runs "stockade dev" until the test ends. With the flag --demo, simulated buyers create traffic.
 func startDevCluster(t *testing.T, flags ...string) devCluster {
@@ -506,7 +535,8 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 	var addrs struct{ HTTP, Ops string }
 	for deadline := time.After(waitTimeout); ; {
 		if text, err := os.ReadFile(addresses); err == nil && json.Unmarshal(text, &addrs) == nil {
-			return devCluster{adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP}
+			isDemo := slices.Contains(flags, "--demo")
+			return devCluster{adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP, isDemo: isDemo}
 		}
 		select {
 		case <-time.After(50 * time.Millisecond):
@@ -540,6 +570,12 @@ func openBrowser(t *testing.T, d devCluster) *browser {
 	b := &browser{devCluster: d, t: t, ctx: ctx, axeSource: readGzipFile(t, filepath.Join("testdata", "axe-core-4.14.1.min.js.gz"))}
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatal(err)
+	}
+	if !d.isDemo { // During the demo's outage, waiting requests would use up the browser's connections.
+		timeout := network.SetExtraHTTPHeadersParams{Headers: network.Headers{"X-Timeout-Ms": requestTimeoutMs}}
+		if _, err := chromedp.Call(ctx, network.SetExtraHTTPHeaders, timeout); err != nil {
+			t.Fatal(err)
+		}
 	}
 	b.setLocale("en-GB", "Europe/Berlin")
 	b.setViewMode("light", 1280, 900)
@@ -630,6 +666,8 @@ func (b *browser) setViewMode(scheme string, width, height int64) {
 	if scheme == "contrast" { // This emulates the high-contrast mode of Windows.
 		features = []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}, {Name: "forced-colors", Value: "active"}}
 	}
+	// The contrast of a message is too low while it fades in.
+	features = append(features, &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
 	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features}); err != nil {
 		b.t.Fatal(err)
 	}
@@ -649,6 +687,8 @@ func (b *browser) checkAccessibility(name string, rules ...string) {
 	if !eval[bool](b, `'axe' in window`) {
 		eval[any](b, b.axeSource+";0")
 	}
+	// On a busy machine, the check delays the live updates for so long that the page would dim itself.
+	eval[any](b, `document.querySelector('main').style.opacity = 1`)
 	options := map[string]any{"resultTypes": []string{"violations"}} // Describing the passed checks is slow.
 	if len(rules) > 0 {
 		options["runOnly"] = rules
@@ -687,7 +727,7 @@ func (b *browser) callAPI(method, url, body string, into any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Header.Set("X-Timeout-Ms", "30000") // On a busy machine, an election can outlast the default timeout.
+	r.Header.Set("X-Timeout-Ms", requestTimeoutMs)
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}

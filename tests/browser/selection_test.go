@@ -108,7 +108,7 @@ func (b *browser) checkBackRestoresFilters() {
 	b.visit("/#/skus", skuListReady)
 	b.fill("[name=filter]", "sold_out")
 	b.searchSKUs(search, 1)
-	b.do(chromedp.Click(chromedp.CSS(`.names tbody a`)))
+	b.click(".names tbody a")
 	b.waitFor(`document.querySelector('.hero .badge')?.textContent === 'Sold out'`)
 	eval[any](b, `history.back()`)
 	b.waitFor(fmt.Sprintf(`document.querySelector('[name=search]')?.value === %q &&
