@@ -23,6 +23,8 @@ func TestImports(t *testing.T) {
 		step{"files", b.checkStockFiles},
 		step{"mapping", b.checkImportMapping},
 		step{"questions", b.checkImportQuestions},
+		step{"caption", b.checkCaptionQuestion},
+		step{"next file", b.checkFileChosenDuringImport},
 		step{"undo", b.checkImportUndo},
 		step{"exports", b.checkExports},
 	)
@@ -235,6 +237,46 @@ func (b *browser) checkImportQuestions() {
 	}
 	b.uploadFile("case.csv", "sku,qty\nwine-1,3\n")
 	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('WINE-1')`)
+}
+
+// checkCaptionQuestion confirms that a column with text above its heading contains stock. The confirmation must not
+// apply to the next file, which has the same headings but another text.
+func (b *browser) checkCaptionQuestion() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("berlin.csv", ",,Berlin\nSKU,Name,Quantity\nHOSE-1,Hose,4\n")
+	b.waitForText("Answer the question above")
+	if eval[bool](b, `!!document.querySelector('.warnings')`) {
+		b.t.Error("the page repeats its question as a warning")
+	}
+	b.click(".questions input")
+	b.clickButton("Import 1 SKU")
+	b.waitForMessage("1 SKU created")
+
+	b.uploadFile("ordered.csv", ",,On order\nSKU,Name,Quantity\nHOSE-2,Hose,500\n")
+	b.expectButtons(nil, []string{"Import 1 SKU"})
+	b.setImportOption("columns", eval[string](b, `document.querySelector('[name=columns] option:enabled')?.value ?? ''`))
+	b.expectButtons([]string{"Import 1 SKU"}, nil)
+}
+
+// checkFileChosenDuringImport chooses another file while an import is running. The result of the import must not
+// replace the new preview, and its undo must name the imported file.
+func (b *browser) checkFileChosenDuringImport() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("first.csv", "sku,qty\nRAKE-1,5\n")
+	eval[any](b, `{ const send = fetch; window.fetch = (path, how) => {
+		if (!path.includes('plan=')) return send(path, how);
+		return new Promise((resolve) => { window.finishImport = () => resolve(send(path, how)) });
+	} } 0`)
+	b.clickButton("Import 1 SKU")
+	b.uploadFile("second.csv", "sku,qty\nRAKE-2,5\nRAKE-3,5\n")
+	eval[any](b, `finishImport()`)
+	b.waitForMessage("1 SKU created")
+	b.click("#said button")
+	b.waitFor(`document.querySelector('dialog[open]')`)
+	got := eval[string](b, `['.result h2', 'dialog[open] .note'].map((s) => document.querySelector(s).textContent).join(' | ')`)
+	if want := "second.csv: 2 SKUs to create | Imported first.csv."; got != want {
+		b.t.Errorf("the preview and the undo show %q, want %q", got, want)
+	}
 }
 
 // checkImportUndo undoes the creation of SKUs right after the import, and a restock from the audit log.

@@ -1,6 +1,9 @@
 // The questions about a stock file whose reading is doubtful. The console imports nothing until all are answered.
 import {el} from './ui.js';
 
+// ALTERNATIVE follows a question whose only option is a confirmation.
+const ALTERNATIVE = 'If that is wrong, choose another column under File settings, or correct the file.';
+
 // importQuestions returns the section with the questions. onAnswer receives the value of the chosen option, and the
 // value of the earlier answer that it replaces, if any.
 export function importQuestions(onAnswer) {
@@ -23,6 +26,7 @@ export function importQuestions(onAnswer) {
       radio.addEventListener('change', () => answer(question, value));
       return el('label', {}, radio, el('span', {}, result));
     });
+    if (choices.length === 1) choices.push(el('p', {}, ALTERNATIVE));
     const name = question.answer ? 'fieldset.notice' : 'fieldset.notice.warning';
     return el(name, {}, el('legend', {}, question.reason), ...choices);
   }

@@ -70,6 +70,8 @@ export function importer(/** @type {() => void} */ done) {
   };
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
+    const turn = latest;
+    const description = `Imported ${file.name}.`;
     let s;
     try { s = await send({plan: plan.plan}); } catch (error) {
       if (error.importID) { say(INTERRUPTED, true, () => undo(error.importID, INTERRUPTED)); return; }
@@ -78,6 +80,10 @@ export function importer(/** @type {() => void} */ done) {
       await look();
       throw new Error(`Nothing was imported. ${inWords(error.message)}`);
     }
+    const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
+    say(`${result}.`, false, s.id ? () => undo(s.id, description) : null);
+    done();
+    if (turn !== latest) return; // the page already shows the preview of something else
     read.keep();
     read.questions.reset();
     applied = s;
@@ -86,9 +92,7 @@ export function importer(/** @type {() => void} */ done) {
     text(fate, fateOf(s));
     fate.className = '';
     go.hidden = opening.hidden = meaning.hidden = true;
-    text(head, outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']));
-    say(`${head.textContent}.`, false, s.id ? () => undo(s.id, `Imported ${file.name}.`) : null);
-    done();
+    text(head, result);
   };
   return {element, undone(event) { if (!back.hidden && event.detail === applied.id) element.hidden = true; }, plan(/** @type {File} */ chosen) {
     file = chosen;
@@ -108,7 +112,7 @@ function initialStock({units: stock, rules}) {
 }
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked'];
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock'];
 
 // goods shows some new SKUs, the largest changes, and what is left out.
 function goods(s) {
