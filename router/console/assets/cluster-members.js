@@ -78,9 +78,11 @@ function figureCell(column) {
   };
 }
 
+// moveLeaders sends a request that moves leadership. Its timeout lets a leader of shard 0 with a slow disk give way.
+export const moveLeaders = (path) => json('POST', path, {headers: {'X-Timeout-Ms': '30000'}});
+
 function confirmDrain(id, isDrained) {
-  const headers = {'X-Timeout-Ms': '30000'}; // A leader of shard 0 with a slow disk needs some seconds to give way.
-  const send = (action) => json('POST', `v1/cluster/nodes/${encodeURIComponent(id)}/${action}`, {headers});
+  const send = (action) => moveLeaders(`v1/cluster/nodes/${encodeURIComponent(id)}/${action}`);
   if (isDrained) {
     ask({
       title: `Undrain ${id}?`,

@@ -1,6 +1,6 @@
 // The cluster: what is wrong, which node leads what, and how to move it.
-import {ask, count, el, json, keyed, say, text, trouble} from './ui.js';
-import {nodeTable, routerTable} from './cluster-members.js';
+import {ask, count, el, keyed, say, text, trouble} from './ui.js';
+import {moveLeaders, nodeTable, routerTable} from './cluster-members.js';
 import {stopButton} from './sales.js';
 import {hasRole} from './who.js';
 
@@ -46,7 +46,7 @@ function heading(number) {
   const unpin = el('button.plain.as-admin', {ariaLabel: `Unpin shard ${number}`, onclick: () => ask({
     title: `Unpin the leader of shard ${number}?`, text: 'Leadership moves to another node, and Stockade places this shard’s leader automatically again.', send: 'Unpin leader',
     done: async () => {
-      await json('POST', `v1/cluster/shards/${number}/handoff`);
+      await moveLeaders(`v1/cluster/shards/${number}/handoff`);
       say(`The leader of shard ${number} is no longer pinned.`);
     },
   })}, 'Unpin');
@@ -79,7 +79,7 @@ function cell(node, number) {
   const mark = el('button', {onclick: () => ask({
     title: `Transfer leadership of shard ${number} to ${node}?`, text: `Requests to this shard are delayed briefly during the transfer. Leadership is then pinned to ${node}, and stays there while the node is healthy.`, send: 'Transfer leadership',
     done: async () => {
-      await json('POST', `v1/cluster/shards/${number}/handoff?to=${encodeURIComponent(node)}`);
+      await moveLeaders(`v1/cluster/shards/${number}/handoff?to=${encodeURIComponent(node)}`);
       say(`Transferring leadership of shard ${number} to ${node}.`);
     },
   })});
