@@ -99,6 +99,9 @@ func (b *browser) checkSKUChanges() {
 		}
 		b.screenshotPage("light-changes-" + path[3:6])
 	}
+	// The search also finds a change that is made while the page is open.
+	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"search":"sneaker","paused":true}`, nil)
+	b.waitForText("Paused 300 SKUs")
 }
 
 // checkBackRestoresFilters opens a SKU from a filtered list, and goes back.

@@ -129,11 +129,12 @@ export function diary() {
   };
   const fill = () => { show(); return older(() => matching().length <= most).then(show, (e) => text(found, e.message)); };
   const refresh = async () => {
-    if (reading || !all.length) return fill();
+    if (reading || next === '') return fill(); // the first page is still missing
     try {
       const page = await json('GET', 'v1/diary');
       const known = new Set(all.map(id));
       const news = page.data.filter((n) => !known.has(id(n)));
+      if (news.length) findSKU();
       if (news.length === page.data.length && page.next_cursor) [all, next] = [page.data, page.next_cursor]; // there may be more between them
       else all = [...news, ...all].sort((a, b) => b.at.localeCompare(a.at));
       return fill();

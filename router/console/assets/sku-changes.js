@@ -22,7 +22,7 @@ export function skuChanges(sku) {
       viewAll.hidden = !page.next_cursor;
       text(status, describe(page));
     } catch (error) {
-      text(status, error.message);
+      if (thisRequest === latestRequest) text(status, error.message);
     }
   }
 
