@@ -270,7 +270,15 @@ func describeOperation(o api.Operation) string {
 }
 
 func newClusterStatusCommand() *cobra.Command {
-	cmd := withAPIFlags(&cobra.Command{Use: "status", Short: "Show nodes, routers, shards and pending operations"})
+	cmd := withAPIFlags(&cobra.Command{
+		Use:   "status",
+		Short: "Show nodes, routers, shards and pending operations",
+		Long: `Show nodes, routers, shards and pending operations.
+
+REPLICAS counts all shards, but ACTIVE SHARDS LED omits the inactive ones. MEMORY
+is the used share of the memory that is available for the node's data. A dash
+means that the value is unknown, for example because the node is down.`,
+	})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showCluster)
 	}
@@ -310,10 +318,10 @@ func showNodeTable(w io.Writer, c *api.Cluster) {
 			leads[*s.Leader]++
 		}
 	}
-	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tSHARDS LED\tMEMORY\tDISK\tFSYNC\tZONE\tVERSION\tADMIN ADDRESS")
+	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tACTIVE SHARDS LED\tMEMORY\tDISK USED\tFSYNC\tZONE\tVERSION\tADMIN ADDRESS")
 	for _, n := range c.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f%%\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.State, formatReachable(n.Alive), votes[n.ID], leads[n.ID],
-			100*n.MemoryUsed, formatDiskUsage(&n), formatFsyncLatency(&n), n.Zone, n.Version, n.Ops)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.State, formatReachable(n.Alive), votes[n.ID], leads[n.ID],
+			formatMemoryUsage(&n), formatDiskUsage(&n), formatFsyncLatency(&n), n.Zone, n.Version, n.Ops)
 	}
 }
 
@@ -333,6 +341,14 @@ func formatReachable(alive bool) string {
 		return "yes"
 	}
 	return "NO"
+}
+
+// formatMemoryUsage returns the used percentage of a node's memory budget, or "-" if it is unknown.
+func formatMemoryUsage(n *api.Node) string {
+	if n.MemoryUsed == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f%%", 100*n.MemoryUsed)
 }
 
 // formatDiskUsage returns the used percentage of a node's disk, or "-" if it is unknown.

@@ -34,3 +34,17 @@ func TestOperationsProgress(t *testing.T) {
 		}
 	}
 }
+
+// TestNodeTable checks that the table shows used shares, and no figures for a node that is down.
+func TestNodeTable(t *testing.T) {
+	var out strings.Builder
+	showNodeTable(&out, &api.Cluster{Nodes: []api.Node{
+		{ID: "a", Alive: true, MemoryUsed: 0.25, DiskFreeBytes: 17, DiskTotalBytes: 100},
+		{ID: "b"},
+	}})
+	for _, want := range []string{"\tMEMORY\tDISK USED\t", "\tyes\t0\t0\t25%\t83%\t", "\tNO\t0\t0\t-\t-\t"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the table is %q, want %q in it", out.String(), want)
+		}
+	}
+}
