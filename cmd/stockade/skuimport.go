@@ -315,7 +315,7 @@ func (im *importer) alreadyExistsAsImported(i int) bool {
 	// A SKU that was created with negative stock has no units on hand.
 	sameStock := row.InitialOrRestockUnits != nil && r.Before == max(0, *row.InitialOrRestockUnits)
 	if row.Untracked {
-		sameStock = r.Warning == nil // A SKU that is tracked has a warning.
+		sameStock = r.Warning == nil || r.Warning.Code != api.ImportWarningStillTracked
 	}
 	return sameStock && r.Rules == "" && r.Paused == im.CreatePaused
 }

@@ -99,6 +99,9 @@ func TestImportOfEditedAvailable(t *testing.T) {
 			t.Errorf("the row %s returned %+v, want the warnings %q", row, s, want)
 		}
 	}
+	if s := h.importFile("", headings+"tea,3,10,10,8"); warningCodes(s) != "available-edited:available" || s.Refused != 1 {
+		t.Errorf("an import that does not update existing SKUs returned %+v, want a rejection and the warning", s)
+	}
 }
 
 // TestImportOfSKUInOtherCase checks that a new SKU is compared with the existing ones.

@@ -49,21 +49,27 @@ func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (w
 	if result.Outcome == api.ImportCreated || changesStock {
 		warnings = append(warnings, im.File.QuantityWarnings...)
 	}
-	switch result.Outcome {
-	case api.ImportCreated:
+	if result.Outcome == api.ImportCreated {
 		warnings = append(warnings, row.NewSKUWarnings...)
-	case api.ImportChanged, api.ImportSame:
-		if row.AvailableWasEdited && result.Before == result.After {
-			warnings = append(warnings, &api.ImportWarning{
-				Code:   api.ImportWarningAvailableEdited,
-				Column: "available",
-				Detail: "The columns available and on_hand disagree for SKU " + row.SKU + ", and its stock is unchanged. " +
-					"An import ignores available for an existing SKU. " +
-					"Enter the count in on_hand, and import it as an inventory count.",
-			})
-		}
+	}
+	if row.AvailableWasEdited && keepsStockOfExistingSKU(result) {
+		warnings = append(warnings, &api.ImportWarning{
+			Code:   api.ImportWarningAvailableEdited,
+			Column: "available",
+			Detail: "The column available was edited for SKU " + row.SKU + ", but an import ignores it for an existing SKU. " +
+				"To change the stock, edit on_hand instead, and import the file as an inventory count.",
+		})
 	}
 	return warnings
+}
+
+// keepsStockOfExistingSKU reports whether a row leaves the stock of its SKU unchanged, either because it is accepted
+// without such a change, or because the import does not update existing SKUs.
+func keepsStockOfExistingSKU(result *api.ImportResult) bool {
+	if result.Problem != nil {
+		return result.Problem.Code == allocator.CodeSKUExists.String()
+	}
+	return (result.Outcome == api.ImportChanged || result.Outcome == api.ImportSame) && result.Before == result.After
 }
 
 // firstWarning returns the warning that the result of a row reports, or nil if there is none.
