@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"stockade/router/api"
+	"stockade/router/httpapi/audittext"
 )
 
 // maxShownValueLength is the length above which the list of changes omits a value, such as metadata.
@@ -29,7 +30,8 @@ or left it unchanged. For sales, use "stockade sku history".
 
 CHANGE shows the SKU's old and new values, where they are known. DETAIL describes
 the whole request, such as how many SKUs it changed and rejected. With --json,
-the command prints one line of JSON per change.`,
+the command prints one line of JSON per change, which includes all settings of a
+created or deleted SKU.`,
 		Example: "  stockade sku changes sneaker",
 		Args:    cobra.ExactArgs(1),
 	})
@@ -63,13 +65,15 @@ func showSKUChanges(w io.Writer, sku string, entries []api.Note) {
 	for i := range entries {
 		entry := &entries[i]
 		at := entry.At.Time().Local().Format(time.DateTime)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", at, entry.Who, entry.Operation, formatSKUChange(sku, entry), formatRequestDetail(entry))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", at, entry.Who, audittext.Operation(entry),
+			formatSKUChange(sku, entry), formatRequestDetail(entry))
 	}
 }
 
 // formatSKUChange describes what an entry has changed for a SKU, such as "on_hand 5 → 4".
 func formatSKUChange(sku string, entry *api.Note) string {
 	source := entry.Target["sku"]
+	bulkEffect := audittext.BulkEffect(entry)
 	switch {
 	case entry.Unknown:
 		return "timed out, so the outcome is unknown"
@@ -77,6 +81,12 @@ func formatSKUChange(sku string, entry *api.Note) string {
 		return "may not concern this SKU"
 	case source != "" && source != sku: // The values of a move are those of its source.
 		return "received units from " + source
+	case audittext.IsCreation(entry):
+		return "created" + formatStockOfState(entry.After)
+	case entry.Operation == "delete_sku":
+		return "deleted" + formatStockOfState(entry.Before)
+	case bulkEffect != "":
+		return bulkEffect
 	}
 	before := formatFields(entry.Before)
 	after := formatFields(entry.After)
@@ -92,6 +102,16 @@ func formatSKUChange(sku string, entry *api.Note) string {
 		return "reverted the change " + undone // The detail shows the action of that change, not its opposite.
 	}
 	return joinFields(after)
+}
+
+// formatStockOfState returns a phrase such as " with on_hand 5" for the complete state of a SKU, whose other fields
+// would make the table too wide. It returns "" if the state is missing or the SKU has no stock of its own.
+func formatStockOfState(state json.RawMessage) string {
+	fields := formatFields(state)
+	if fields["on_hand"] == "" || fields["tracked"] == "false" || fields["components"] != "" {
+		return ""
+	}
+	return " with on_hand " + fields["on_hand"]
 }
 
 // formatRequestDetail lists the details of an entry, without the lists of other SKUs.

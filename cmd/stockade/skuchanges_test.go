@@ -15,6 +15,16 @@ func TestShowSKUChanges(t *testing.T) {
 		`{"target":{"sku":"cup"},"before":{"on_hand":5},"after":{"on_hand":4}}`:  "\treceived units from cup\t",
 		`{"detail":{"delta":-1,"undo":"k"}}`:                                     "\treverted the change \"k\"\t",
 		`{"sku_uncertain":true}`:                                                 "may not concern this SKU",
+
+		`{"operation":"put_sku","after":{"on_hand":5,"paused":false}}`:       "\tCreation\tcreated with on_hand 5\t",
+		`{"operation":"put_sku","after":{"on_hand":0,"tracked":false}}`:      "\tCreation\tcreated\t",
+		`{"operation":"put_sku","before":{"low_at":1},"after":{"low_at":2}}`: "\tPolicy change\tlow_at 1 → 2\t",
+		`{"operation":"delete_sku","before":{"on_hand":5,"paused":true}}`:    "\tDeletion\tdeleted with on_hand 5\t",
+		`{"operation":"change_skus","detail":{"delta":-1}}`:                  "\tBulk adjustment\ton_hand reduced by 1\t",
+		`{"operation":"change_skus","detail":{"paused":true}}`:               "\tBulk pause\tpaused\t",
+		`{"operation":"change_skus","detail":{"paused":false}}`:              "\tBulk resume\tresumed\t",
+		`{"operation":"change_skus","detail":{"delete":true}}`:               "\tBulk deletion\tdeleted\t",
+		`{"operation":"stop_sales"}`:                                         "\tStop sales\t-\t",
 	} {
 		entries := make([]api.Note, 1)
 		if err := json.Unmarshal([]byte(entry), &entries[0]); err != nil {

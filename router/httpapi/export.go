@@ -14,6 +14,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
+	"stockade/router/httpapi/audittext"
 	"stockade/router/httpapi/imports"
 	"stockade/router/httpapi/xlsx"
 )
@@ -215,7 +216,8 @@ func exportAuditLog(c *call, timeRange history.RowQuery) error {
 		for {
 			records, silent := c.History.QueryAuditLog(c.ctx, query)
 			for _, n := range slices.Backward(toAPIAuditEntries(records, query.SKU)) {
-				err := table.WriteRow(timeCell(n.At, zone), n.Operation, n.Target["sku"], formatOtherTargets(n.Target),
+				skus := cmp.Or(n.Target["sku"], query.SKU, audittext.ChangedSKUs(&n))
+				err := table.WriteRow(timeCell(n.At, zone), audittext.Operation(&n), skus, formatOtherTargets(n.Target),
 					n.Who, string(n.Before), string(n.After), string(n.Detail), describeUncertainty(&n), n.RequestID)
 				if err != nil {
 					return err

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,9 +77,26 @@ func TestAuditLogWorkbookHasAllPages(t *testing.T) {
 	if len(rows) != 1+entries {
 		t.Fatalf("the workbook has %d rows, want the headings and %d entries", len(rows), entries)
 	}
-	want := []string{start.UTC().Format(time.DateTime), "pause", "000417", "", "", "", "", "", "", "0"}
+	want := []string{start.UTC().Format(time.DateTime), "Pause", "000417", "", "", "", "", "", "", "0"}
 	if oldest := rows[entries]; !slices.Equal(oldest, want) {
 		t.Errorf("the last row is %q, want %q", oldest, want)
+	}
+}
+
+// TestAuditLogWorkbookNamesSKUsOfBulkChange checks the SKU column of an entry that has no single target.
+func TestAuditLogWorkbookNamesSKUsOfBulkChange(t *testing.T) {
+	h := newHarness(t)
+	flush := h.enableAuditLog()
+	h.createSKU("cap", 1)
+	h.createSKU("hat", 1)
+	h.do("POST", "/v1/bulk", `{"skus":["cap","hat"],"paused":true}`).wantStatus(http.StatusOK)
+	flush()
+	for query, want := range map[string][]string{"": {"cap", "hat"}, "?sku=hat": {"hat"}} {
+		_, rows := h.getWorkbook("/v1/diary" + query)
+		i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Bulk pause" })
+		if i < 0 || !slices.Equal(slices.Sorted(strings.SplitSeq(rows[i][2], ", ")), want) {
+			t.Errorf("the rows for %q are %q, want a bulk pause of %q", query, rows, want)
+		}
 	}
 }
 
