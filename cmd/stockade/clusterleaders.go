@@ -43,8 +43,8 @@ With --to, the leader is pinned: it stays on that node when nodes join, leave or
 restart. Another node leads only while the pinned node is down, drained or has a
 slow disk. Pinning requires format version 6.
 
-Without --to, the command removes the pin, and the next replica becomes the
-leader.`,
+Without --to, the command removes the pin, and Stockade chooses the new leader:
+another node that has a replica of the shard and is not drained.`,
 		Example: `  stockade cluster handoff 0 --to a --wait
   stockade cluster handoff 0`,
 	}

@@ -31,7 +31,8 @@ Each line of output is one finding, with one of these levels:
   - problem: something needs to be fixed. The exit code is then 1.
 
 With --data-dir, the command also checks the disk of that directory. It writes a
-small temporary file there to measure fsync latency. Each sale waits for two fsyncs.`,
+small temporary file there to measure fsync latency. Each write waits for an
+fsync, which the leader and its followers perform in parallel.`,
 		Example: `  stockade doctor
   stockade doctor --ops-url http://10.0.0.1:8401 --data-dir /var/lib/stockade
   stockade doctor --json`,

@@ -311,8 +311,15 @@ A SKU can be deleted only if all of these conditions are met:
   - If you report shipments, all of its sold units have shipped.
 
 On a terminal, the command shows the SKU's stock and when it was last requested,
-and then asks for confirmation.`,
-		Args: cobra.ExactArgs(1),
+and then asks for confirmation.
+
+To delete several SKUs, use "stockade sku bulk --delete".`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return usageErrorf(cmd, `%s; to delete several SKUs, use "stockade sku bulk --delete"`, wrongArgsMessage(cmd, args))
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		_, err := callAPI(cmd, admin.Request{Method: http.MethodDelete, Path: skuPath(args[0], "")})

@@ -67,6 +67,7 @@ func TestArgumentHints(t *testing.T) {
 	expectNoRequests(t)
 	runCLI(t, "sku", "put", "mug", "5").ExpectCodeAndStderr(t, exitUsage, "pass --on-hand 5")
 	runCLI(t, "sku", "adjust", "mug", "-3").ExpectCodeAndStderr(t, exitUsage, "pass --delta -3")
+	runCLI(t, "sku", "delete", "mug", "cup").ExpectCodeAndStderr(t, exitUsage, "stockade sku bulk --delete")
 	for _, topic := range []string{"", "sku", "sku get", "sku get mug", "backup file", "help"} {
 		runCLI(t, strings.Fields("help "+topic)...).ExpectCodeAndStderr(t, exitOK)
 	}
