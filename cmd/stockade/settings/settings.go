@@ -114,7 +114,7 @@ var All = []Setting{
 		Help: "number of active shards in a new cluster. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
 	{Name: "retention", Scope: forDevAndNode, Kind: durationKind(minRetention, maxRetention),
 		Default: formatDuration(shard.DefaultConfig().Retention),
-		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept. Fixed when the cluster is created"},
+		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept, from 1m to 30d. Fixed when the cluster is created"},
 	{Name: "returns-for", Scope: forDevAndNode, Kind: durationKind(minRetention, maxReturnWindow), Default: "60d",
 		Help: "return window: how long sold units can be returned, and how long the idempotency keys of sales and stock movements are kept. To shorten the window of an existing cluster, use stockade cluster set instead"},
 	{Name: "snapshot-entries", Scope: forDevAndNode, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
