@@ -68,6 +68,8 @@ func TestBulkChanges(t *testing.T) {
 		step{"untracked", b.checkUntrackedSKU},
 		step{"loss", b.checkLoss},
 		step{"large order", b.checkLargeOrder},
+		step{"message position", b.checkMessagePosition},
+		step{"rejected rows", b.checkRejectedRowsInAuditLog},
 	)
 }
 

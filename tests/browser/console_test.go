@@ -172,6 +172,7 @@ func TestControls(t *testing.T) {
 		step{"after", b.checkSaleReview},
 		step{"find", b.checkOrderLookup},
 		step{"paid order", b.checkPaidOrderLookup},
+		step{"buyer spellings", b.checkBuyerSpellings},
 		step{"pre-orders", b.checkPreorders},
 		step{"keyboard", b.checkKeyboardAccess},
 		step{"nodes", b.checkNodeFigures},
@@ -438,6 +439,7 @@ func (b *browser) checkTokenSignIn() {
 	b.waitForText(" (read)")
 	b.screenshotViewport("light-reads")
 	b.checkRoles(secret)
+	b.checkRestrictedToken(secret)
 	b.do(chromedp.Click(chromedp.CSS(`.viewer button`))) // Signing out reloads the page.
 	b.do(chromedp.WaitVisible(chromedp.CSS(`#token[open]`)))
 }

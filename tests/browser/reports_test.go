@@ -49,11 +49,9 @@ func (b *browser) checkOrderLookup() {
 	b.waitForText("No orders found")
 }
 
-// checkPaidOrderLookup finds a paid order after the retention period. The shortest retention period is a minute, so
-// the test removes the texts from the responses, as the end of that period does.
-func (b *browser) checkPaidOrderLookup() {
-	paid := b.mustReserve(`{"sku":"scarf","quantity":1,"reference":"W-20017","buyer_id":"Buyer.One@example.org"}`)
-	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
+// openOrdersAfterRetention opens the Orders page as it is after the retention period. The shortest retention period is
+// a minute, so the page's responses lose their texts here, as they do at the end of that period.
+func (b *browser) openOrdersAfterRetention() {
 	b.visit("/#/find", `document.querySelector('input[name=who]')`)
 	eval[any](b, `{ const send = fetch; window.fetch = async (path, how) => {
 		const response = await send(path, how);
@@ -61,18 +59,70 @@ func (b *browser) checkPaidOrderLookup() {
 		const page = await response.json();
 		return Response.json({...page, data: page.data.map(({reference, buyer_id, ...order}) => order)});
 	} } 0`)
-	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=who]`), "#w-20017\r"))
-	b.waitFor(fmt.Sprintf(`/^#w-20017Confirmed1 × scarf %s/.test(document.querySelector('.story')?.textContent)`, paid))
+}
 
-	// Erasing needs the exact buyer ID, so the page must not offer it for another spelling.
-	for _, buyer := range []string{"buyer.one@example.org", "Buyer.One@example.org"} {
-		b.fill("[name=who]", buyer)
-		b.clickButton("Search")
-		b.waitFor(`document.querySelector('.story') && !document.querySelector('.search [aria-disabled=true]')`)
-		offered := eval[bool](b, `document.body.innerText.includes('Erase personal data')`)
-		if want := buyer == "Buyer.One@example.org"; offered != want {
-			b.t.Errorf("the page offers to erase %s: %t, want %t", buyer, offered, want)
+// searchOrders searches on the Orders page, and waits for the complete result, which must have an order.
+func (b *browser) searchOrders(text string) {
+	b.t.Helper()
+	b.fill("[name=who]", text)
+	b.clickButton("Search")
+	b.waitFor(`document.querySelector('.story') && !document.querySelector('.search [aria-disabled=true]')`)
+}
+
+// checkPaidOrderLookup finds a paid order by its order number after the retention period.
+func (b *browser) checkPaidOrderLookup() {
+	paid := b.mustReserve(`{"sku":"scarf","quantity":1,"reference":"W-20017","buyer_id":"Buyer.One@example.org"}`)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
+	b.openOrdersAfterRetention()
+	b.searchOrders("#w-20017")
+	b.waitFor(fmt.Sprintf(`/^#w-20017Confirmed1 × scarf %s/.test(document.querySelector('.story')?.textContent)`, paid))
+}
+
+// checkBuyerSpellings searches for buyers whose IDs differ only in letter case, after the retention period. Limits and
+// erasures must use only an ID that an order really has, and the page must say if it does not know that ID.
+func (b *browser) checkBuyerSpellings() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/glove", `{"on_hand":9,"max_per_buyer":3}`, nil)
+	for i, buyer := range []string{"Bob@example.org", "BOB@example.org"} {
+		paid := b.mustReserve(fmt.Sprintf(`{"sku":"glove","quantity":%d,"buyer_id":%q}`, i+1, buyer))
+		b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
+	}
+	expectText := func(text string, want bool) {
+		b.t.Helper()
+		if shown := eval[string](b, `document.querySelector('main').innerText`); strings.Contains(shown, text) != want {
+			b.t.Errorf("the page shows %q: %t, want %t; its text is %q", text, !want, want, shown)
 		}
+	}
+	erase := func() string {
+		b.t.Helper()
+		b.clickButton("Erase personal data")
+		b.clickButton("Erase permanently")
+		b.waitFor(`!document.querySelector('dialog[open], .search [aria-disabled=true]')`)
+		return eval[string](b, `document.querySelector('#said').textContent`)
+	}
+
+	b.openOrdersAfterRetention()
+	b.searchOrders("bob@example.org")
+	expectText("The buyer ID of 2 orders is spelled differently", true)
+	expectText("Per-buyer limit", false)
+	b.expectButtons(nil, []string{"Erase personal data", "Reset limit"})
+
+	b.searchOrders("Bob@example.org")
+	expectText("bob@example.org", false)
+	expectText("1 of 3 used", true)
+	expectText("The buyer ID of 1 order is spelled differently", true)
+	b.screenshotViewport("light-spellings")
+	if got, want := erase(), "Personal data erased for Bob@example.org."; got != want {
+		b.t.Errorf("the message after erasing is %q, want %q", got, want)
+	}
+	expectText("1 order found", true)
+
+	// A colleague erases the other buyer first.
+	b.searchOrders("BOB@example.org")
+	expectText("2 of 3 used", true)
+	expectText("spelled differently", false)
+	b.callAPI("POST", b.adminURL+"/v1/buyers/erase", `{"buyer_id":"BOB@example.org"}`, nil)
+	if got, want := erase(), "No orders were changed"; !strings.HasPrefix(got, want) {
+		b.t.Errorf("the message after erasing nothing is %q, want it to start with %q", got, want)
 	}
 }
 

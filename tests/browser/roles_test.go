@@ -9,9 +9,10 @@ import (
 )
 
 // createToken creates an API token and returns its secret. adminSecret is empty for a cluster's first token.
-func (b *browser) createToken(name, role, adminSecret string) string {
+func (b *browser) createToken(name, role, adminSecret string, flags ...string) string {
 	b.t.Helper()
-	cmd := exec.Command(program, "token", "create", name, "--role", role, "--ops-url", b.adminURL)
+	args := []string{"token", "create", name, "--role", role, "--ops-url", b.adminURL}
+	cmd := exec.Command(program, append(args, flags...)...)
 	cmd.Env = append(os.Environ(), "STOCKADE_TOKEN="+adminSecret)
 	secret, err := cmd.Output()
 	if err != nil {
@@ -57,4 +58,27 @@ func (b *browser) checkRoles(adminSecret string) {
 	b.visit("/#/sku/scarf", `document.querySelector('.hero .number')?.textContent`)
 	b.clickButton("Pause scarf")
 	b.waitFor(`/Paused.*token a-staff/.test(document.querySelector('.sku-changes tbody tr')?.textContent)`)
+}
+
+// checkRestrictedToken checks that a token with a SKU prefix gets an explanation, and no button except Sign out. The
+// manual and a wallboard of the token's SKUs still work.
+func (b *browser) checkRestrictedToken(adminSecret string) {
+	const explained = `document.querySelector('main h1')?.textContent === 'This token cannot use the console'`
+	b.visit("/#/skus?token="+b.createToken("outlet", "admin", adminSecret, "--sku-prefix", "sca"), explained)
+	b.screenshotViewport("light-restricted")
+	for _, p := range []page{
+		{"wall", "#/wall/scarf", `document.querySelector('.tiles .number')?.textContent`},
+		{"manual", "#/docs/console", `document.querySelector('.docs table')`},
+		{"cluster", "#/cluster", explained},
+	} {
+		eval[any](b, fmt.Sprintf(`location.hash = %q`, p.path))
+		b.waitFor(p.ready)
+		want := []string{"Sign out"}
+		if p.name == "wall" {
+			want = []string{"Full screen"}
+		}
+		if got := eval[[]string](b, displayedButtons+`.map((e) => e.textContent)`); !slices.Equal(got, want) {
+			b.t.Errorf("the %s page has the buttons %q, want %q", p.name, got, want)
+		}
+	}
 }

@@ -129,3 +129,36 @@ func (b *browser) checkWallboardNames() {
 		b.t.Errorf("the wallboard shows %q, want %s with 7 units and an ended sale", got, sku)
 	}
 }
+
+// checkMessagePosition checks that a message covers neither the navigation nor the bar of a selection.
+func (b *browser) checkMessagePosition() {
+	b.visit("/#/skus", skuListReady)
+	b.selectShownSKUs()
+	for _, width := range []int64{375, 1280} {
+		b.setViewMode("light", width, 900)
+		for _, scrolled := range []string{"0", "document.body.scrollHeight"} {
+			eval[any](b, `import('./console/ui.js').then(({say}) => say('A long message. '.repeat(8), true, () => {}))`)
+			eval[any](b, `scrollTo(0, `+scrolled+`)`)
+			eval[any](b, nextFrame)
+			covered := eval[[]string](b, `['nav', '.chosen'].filter((selector) => {
+				const message = document.querySelector('#said').getBoundingClientRect();
+				const other = document.querySelector(selector).getBoundingClientRect();
+				return message.top < other.bottom && other.top < message.bottom;
+			})`)
+			if len(covered) > 0 {
+				b.t.Errorf("at a width of %d and scrolled to %s, the message covers %q", width, scrolled, covered)
+			}
+		}
+	}
+	b.screenshotViewport("light-message")
+}
+
+// checkRejectedRowsInAuditLog checks that the audit log counts the rejected rows of an import.
+func (b *browser) checkRejectedRowsInAuditLog() {
+	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,qty\nbelt,4\ndemo,7\n", nil) // The SKU demo exists.
+	b.visit("/#/diary?search=belt", `document.querySelector('.diary tbody tr')`)
+	got := eval[string](b, `document.querySelector('.diary tbody tr').textContent`)
+	if want := "Imported 1 SKU, 1 rejected"; !strings.Contains(got, want) {
+		b.t.Errorf("the entry is %q, want it to contain %q", got, want)
+	}
+}

@@ -12,7 +12,8 @@ import {showStop} from './sales.js';
 import {wall} from './wall.js';
 import {totals} from './totals.js';
 import {docs} from './docs.js';
-import {showViewer} from './who.js';
+import {restricted} from './restricted.js';
+import {showUnknownViewer, showViewer} from './who.js';
 
 const pages = [
   [/^$/, sale],
@@ -38,6 +39,11 @@ function takeToken() {
 
 const main = document.getElementById('main');
 let page;
+let isPageRestricted = false; // whether the page was replaced because the token has a SKU prefix
+
+// mustRestrictPage reports whether the token cannot use the page in the address. The manual and the wallboard
+// work without the stream.
+const mustRestrictPage = () => live.isRestricted && !/^#\/?(docs|wall)\/./.test(location.hash);
 
 // decoded is a name in the address; one that was typed may have a bare %.
 const decoded = (name) => { try { return decodeURIComponent(name); } catch { return name; } };
@@ -49,7 +55,8 @@ function show(event) {
   const [pattern, make] = pages.find(([p]) => p.test(path)) ?? pages[0];
   const wasInTimeRange = document.activeElement?.name === 'range';
   page?.close?.();
-  page = make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
+  isPageRestricted = mustRestrictPage();
+  page = isPageRestricted ? restricted() : make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
   main.replaceChildren(page.element);
   document.title = `${page.title} · Stockade`;
   for (const link of document.querySelectorAll('nav a')) {
@@ -66,13 +73,19 @@ const health = document.getElementById('health');
 
 // news shows the newest moment, or that there is none.
 function news() {
-  const m = live.moment;
-  const old = stale();
+  if (isPageRestricted !== mustRestrictPage()) {
+    show();
+    return;
+  }
+  const m = live.isRestricted ? null : live.moment;
+  const old = Boolean(m) && stale();
   document.body.classList.toggle('stale', old);
   state.classList.toggle('connected', Boolean(m));
   if (!m) {
-    health.hidden = !live.needsToken && !live.refused;
-    text(state, health.hidden ? 'Connecting…' : '');
+    if (live.isRestricted) showStop(null);
+    showUnknownViewer(live);
+    health.hidden = live.isRestricted || (!live.needsToken && !live.refused);
+    text(state, health.hidden && !live.isRestricted ? 'Connecting…' : '');
     if (live.needsToken) sentence('', {what: 'You are not signed in.', do: 'Sign in to see live data.'});
     else if (live.refused) sentence('severe', {what: live.refused, do: ''});
     return;

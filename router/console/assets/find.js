@@ -1,13 +1,13 @@
 // What became of an order, or of all that somebody has asked for, as a line in time: for those who answer the phone.
-import {ask, attempt, count, duration, el, field, json, request, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {ask, attempt, duration, el, field, json, say, skuPath, stamp, text, units} from './ui.js';
 import {orderBadge} from './badges.js';
+import {buyerCards, hasUnknownSpelling} from './buyers.js';
 import {live} from './live.js';
 import {lines, preorders} from './preorders.js';
 import {retryOn} from './retry.js';
 
 const MOST = 200; // reservations of one question
 const ELECTION_LIMIT_MS = 10_000; // for how long a search waits for a shard to get a leader
-const LIMITS = 12; // SKUs and buyers whose limits are shown
 
 // search asks in all ways that there are. Of old sales only hashes are kept, so the result gets the text that matched. A key needs its spellings.
 async function search(who) {
@@ -23,14 +23,22 @@ async function search(who) {
       cursor = page.next_cursor;
       incompleteUntil ??= page.incomplete_until;
     } while (cursor && found.length < MOST);
-    return found.map((r) => ({buyer_id: name === 'buyer' && !spelling ? value : undefined, reference: name === 'reference' ? value : undefined, ...r, cut: Boolean(cursor)}));
+    const matchesBuyer = name === 'buyer';
+    const buyer = matchesBuyer && !spelling ? value : undefined; // only an exact search proves the spelling
+    const reference = name === 'reference' ? value : undefined;
+    return found.map((r) => ({buyer_id: buyer, reference, ...r, matchesBuyer, cut: Boolean(cursor)}));
   };
   const together = async (asks) => {
     const answers = await Promise.allSettled(asks);
     const failed = answers.find((a) => a.reason && !['invalid-request', 'reservation-not-found', 'return-period-over'].includes(a.reason.code));
     if (failed) throw failed.reason; // a part of the answer would look like all of it
     const byID = Map.groupBy(answers.flatMap((a) => a.value ?? []), (r) => r.id);
-    return [...byID.values()].map((same) => ({...same.at(-1), reference: same.find((r) => r.reference)?.reference, buyer_id: same.find((r) => r.buyer_id)?.buyer_id})).sort((a, b) => b.created_at.localeCompare(a.created_at));
+    return [...byID.values()].map((same) => ({
+      ...same.at(-1),
+      reference: same.find((r) => r.reference)?.reference,
+      buyer_id: same.find((r) => r.buyer_id)?.buyer_id,
+      matchesBuyer: same.some((r) => r.matchesBuyer),
+    })).sort((a, b) => b.created_at.localeCompare(a.created_at));
   };
   const exact = await together([
     ...(/^r-[0-9a-z]+$/i.test(bare) ? [json('GET', `v1/reservations/${bare.toLowerCase()}`).then((r) => [r])] : []),
@@ -59,7 +67,7 @@ export function find(/** @type {string} */ asked = '') {
     const older = incompleteUntil ? ` Orders confirmed up to ${stamp(incompleteUntil)} can be found only by reservation ID, idempotency key or exact buyer ID.` : '';
     text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
-    if (!partly) people.replaceChildren(...await buyers(list, again));
+    if (!partly) people.replaceChildren(...await buyerCards(list, who, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
   if (asked) again();
@@ -89,33 +97,9 @@ function story(r, again) {
     sold && !r.shipped && r.lines.some((l) => l.quantity) && [null, 'Not marked as shipped'],
   ].filter(Boolean);
   const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
-  return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r)), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [r.buyer_id, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
+  const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
+  return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r)), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [buyer, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
     el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))));
-}
-
-// buyers shows what is left of their limits, and what can be done for them.
-function buyers(list, again) {
-  return Promise.all([...Map.groupBy(list.filter((r) => r.buyer_id), (r) => r.buyer_id)].slice(0, LIMITS).map(async ([buyer, all]) => {
-    const path = (sku) => skuPath(sku, `/buyers/${encodeURIComponent(buyer)}`);
-    const skus = [...new Set(all.flatMap((r) => r.lines.map((l) => l.sku)))].slice(0, LIMITS);
-    const limits = (await Promise.allSettled(skus.map((sku) => json('GET', path(sku))))).map((a) => a.value).filter((l) => l?.max_per_buyer);
-    const allow = (l) => ask({
-      title: `Reset the limit for ${buyer}?`, send: 'Reset', text: `Earlier orders stop counting toward this buyer’s limit for ${l.sku}, so the buyer can buy up to ${units(l.max_per_buyer, 'more unit')}. Other buyers are not affected.`,
-      async done() { await request('DELETE', path(l.sku)); say(`Limit reset. ${buyer} can buy ${units(l.max_per_buyer, 'more unit')}.`); again(); },
-    });
-    const forget = () => ask({
-      title: `Erase personal data for ${buyer}?`, send: 'Erase permanently', danger: true, text: 'The buyer ID is removed from all orders, and the buyer’s limits are reset. The orders are kept. This can’t be undone.',
-      async done() {
-        if (all.some((r) => r.status === 'reserved')) throw new Error('This buyer has open reservations. Release them first.');
-        const {silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});
-        if (silent.length) throw new Error(`The buyer ID was removed from the orders, but it may remain in the audit log because ${silent.join(', ')} did not respond. Erase it again when all nodes are up.`);
-        say('Personal data erased.');
-        again();
-      },
-    });
-    return el('section.story.card', {}, el('p.actions', {}, el('b', {}, buyer), el('button.as-staff.danger', {onclick: forget}, 'Erase personal data')), ...limits.map((l) => el('p.actions', {}, el('a', {href: skuLink(l.sku)}, l.sku),
-      `Per-buyer limit: ${count(l.counted)} of ${count(l.max_per_buyer)} used, ${count(Math.max(0, l.max_per_buyer - l.counted))} remaining`, l.counted ? el('button.as-staff', {onclick: () => allow(l)}, 'Reset limit') : null)));
-  }));
 }
 
 // release gives the units of a reservation back, after a question.

@@ -14,6 +14,7 @@ export const live = {
   sku: '', // the one asked for; '': the one that sells most
   refused: '', // why there is no stream, if the node says so
   needsToken: false, // the stream was rejected with 401
+  isRestricted: false, // the stream was rejected because the token has a SKU prefix
 };
 
 let stream; // aborts the open stream
@@ -55,6 +56,8 @@ async function read(sku, signal) {
     } catch (error) { // it is tried again; that the data are old is said
       live.refused = error instanceof Refusal ? error.message : '';
       live.needsToken = error.problem?.status === 401;
+      if (live.needsToken) live.isRestricted = false;
+      if (error.code === 'forbidden') live.isRestricted = true; // every role may read the stream
       if (live.needsToken) { changed(); return; } // signing in or opening another page starts a new stream
     }
     changed();
@@ -78,6 +81,7 @@ function take(moment) {
   if (!live.moment) setTimeout(remember);
   live.moment = moment;
   live.needsToken = false;
+  live.isRestricted = false;
   live.name = moment.name;
   live.heard = Date.now();
   changed();

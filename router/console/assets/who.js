@@ -21,5 +21,16 @@ export function showViewer(/** @type {{name: string, role: string} | undefined} 
   if (viewer) text(name, `Signed in as ${viewer.name} (${role})`);
 }
 
+// showUnknownViewer is for the time without a stream, when only the stream could name the token. It offers to sign out of
+// a token that the server has not rejected as invalid.
+export function showUnknownViewer({needsToken, isRestricted}) {
+  signed.hidden = needsToken || !sessionStorage.getItem('token');
+  text(name, isRestricted ? 'Signed in with a restricted token' : '');
+  if (isRestricted) {
+    role = 'read';
+    document.body.dataset.role = role;
+  }
+}
+
 // hasRole reports whether the viewer has a role or a higher one.
 export const hasRole = (needed) => ROLES.indexOf(role) >= ROLES.indexOf(needed);

@@ -1,0 +1,88 @@
+// The buyers of the orders that a search has found, with their limits and the actions for them. IDs that differ in letter
+// case belong to different buyers, so everything here uses only an order's exact buyer ID.
+import {ask, count, el, json, request, say, skuLink, skuPath, units} from './ui.js';
+
+const MAX_BUYERS = 12;
+const MAX_SKUS_PER_BUYER = 12;
+
+const limitPath = (sku, buyer) => skuPath(sku, `/buyers/${encodeURIComponent(buyer)}`);
+
+// hasUnknownSpelling reports whether an order matched a search by buyer, but its exact buyer ID is unknown.
+export const hasUnknownSpelling = (order) => order.matchesBuyer && !order.buyer_id;
+
+// buyerCards returns a card for each buyer of the orders, and one for the orders whose buyer is spelled in an unknown way.
+// onChange is called after an action.
+export async function buyerCards(orders, searched, onChange) {
+  const byBuyer = Map.groupBy(orders.filter((order) => order.buyer_id), (order) => order.buyer_id);
+  const buyers = [...byBuyer].slice(0, MAX_BUYERS);
+  const cards = await Promise.all(buyers.map(([buyer, ownOrders]) => buyerCard(buyer, ownOrders, onChange)));
+  const unknown = orders.filter(hasUnknownSpelling).length;
+  return unknown > 0 ? [...cards, unknownSpellingCard(unknown, searched)] : cards;
+}
+
+function unknownSpellingCard(orderCount, searched) {
+  return el('section.story.card', {},
+    el('p', {}, el('b', {}, `The buyer ID of ${units(orderCount, 'order')} is spelled differently from “${searched}”.`)),
+    el('p', {}, 'It may differ in letter case, for example. Stockade cannot show the spelling for older orders. ',
+      'To see that buyer’s limits or erase their data, search for the exact buyer ID from your store’s records.'));
+}
+
+async function buyerCard(buyer, orders, onChange) {
+  const skus = new Set(orders.flatMap((order) => order.lines.map((line) => line.sku)));
+  const reads = [...skus].slice(0, MAX_SKUS_PER_BUYER).map((sku) => json('GET', limitPath(sku, buyer)));
+  const limits = (await Promise.allSettled(reads)).map((read) => read.value).filter((limit) => limit?.max_per_buyer);
+  const erase = el('button.as-staff.danger', {onclick: () => askErase(buyer, orders, onChange)}, 'Erase personal data');
+  return el('section.story.card', {},
+    el('p.actions', {}, el('b', {}, buyer), erase),
+    ...limits.map((limit) => limitLine(buyer, limit, onChange)));
+}
+
+function limitLine(buyer, limit, onChange) {
+  const remaining = Math.max(0, limit.max_per_buyer - limit.counted);
+  const reset = el('button.as-staff', {onclick: () => askReset(buyer, limit, onChange)}, 'Reset limit');
+  return el('p.actions', {},
+    el('a', {href: skuLink(limit.sku)}, limit.sku),
+    `Per-buyer limit: ${count(limit.counted)} of ${count(limit.max_per_buyer)} used, ${count(remaining)} remaining`,
+    limit.counted ? reset : null);
+}
+
+function askReset(buyer, limit, onChange) {
+  const allowed = units(limit.max_per_buyer, 'more unit');
+  ask({
+    title: `Reset the limit for ${buyer}?`,
+    text: `Earlier orders stop counting toward this buyer’s limit for ${limit.sku}, so the buyer can buy up to ${allowed}. ` +
+      'Other buyers are not affected.',
+    send: 'Reset',
+    async done() {
+      await request('DELETE', limitPath(limit.sku, buyer));
+      say(`Limit reset. ${buyer} can buy ${allowed}.`);
+      onChange();
+    },
+  });
+}
+
+function askErase(buyer, orders, onChange) {
+  ask({
+    title: `Erase personal data for ${buyer}?`,
+    text: 'The buyer ID is removed from all orders that have exactly this spelling, and the buyer’s limits are reset. ' +
+      'The orders are kept. This can’t be undone.',
+    send: 'Erase permanently',
+    danger: true,
+    async done() {
+      if (orders.some((order) => order.status === 'reserved')) {
+        throw new Error('This buyer has open reservations. Release them first.');
+      }
+      const {erased, silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});
+      if (silent.length > 0) {
+        throw new Error(`No order has this buyer ID now, but it may remain in the audit log because ${silent.join(', ')} ` +
+          'did not respond. Erase it again when all nodes are up.');
+      }
+      if (erased > 0) {
+        say(`Personal data erased for ${buyer}.`);
+      } else {
+        say(`No orders were changed, because none has the buyer ID “${buyer}”. It may have been erased already.`, true);
+      }
+      onChange();
+    },
+  });
+}
