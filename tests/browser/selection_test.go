@@ -130,7 +130,7 @@ func (b *browser) checkWallboardNames() {
 	}
 }
 
-// checkMessagePosition checks that a message covers neither the navigation nor the bar of a selection.
+// checkMessagePosition checks that a message is in view, and covers neither the navigation nor the bar of a selection.
 func (b *browser) checkMessagePosition() {
 	b.visit("/#/skus", skuListReady)
 	b.selectShownSKUs()
@@ -147,6 +147,10 @@ func (b *browser) checkMessagePosition() {
 			})`)
 			if len(covered) > 0 {
 				b.t.Errorf("at a width of %d and scrolled to %s, the message covers %q", width, scrolled, covered)
+			}
+			if !eval[bool](b, `{ const box = document.querySelector('#said').getBoundingClientRect();
+				box.top >= 0 && box.bottom <= innerHeight }`) {
+				b.t.Errorf("at a width of %d and scrolled to %s, the message is outside the window", width, scrolled)
 			}
 		}
 	}
