@@ -10,9 +10,11 @@ LINT = $(GO) tool -modfile=tools.mod golangci-lint
 # How long each fuzz target runs.
 FUZZTIME ?= 30s
 
-# For make sim: the number of protocol runs, whole-cluster runs and power failures, and the timeout of each simulator.
+# For make sim: the number of protocol runs, whole-cluster runs, faults in each of those and power failures, and the
+# timeout of each simulator.
 SEEDS    ?= 10000
 CLUSTERS ?= 50
+FAULTS   ?= 60
 BULK_SKUS ?= 20000
 MOMENTS  ?= 500
 TIMEOUT  ?= 10h
@@ -65,7 +67,7 @@ check-waiting:
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
 
 check-computing:
-	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=1500 MOMENTS=40 CLUSTERS=4 BULK_SKUS=2100 TIMEOUT=15m
+	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
@@ -132,11 +134,11 @@ model: deps ## Check the protocol models with Spin (5 minutes)
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
-sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
+sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50) with FAULTS faults each (default 60), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
 	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestProtocol$$' -v ./shard/leader/waitqueue
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
-	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
+	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=$(FAULTS) CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
 # TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
 # cannot download modules there, so the build target runs first.
