@@ -711,7 +711,7 @@ func (c *openAPIChecker) checkLookupsAndImports() {
 		c.secondID = held
 		c.expect(row.status, row.code, release, "plain", `{"reason":"asked us to"}`)
 	}
-	const table = "sku,on_hand,watch,max_per_buyer\nimported-1,7,true,\n,5,,\ncut-short,5\nplain,1,,\n"
+	const table = "sku,on_hand,watch,max_per_buyer\nimported-1,7,true,\nno-number,many,,\ncut-short,5\nplain,1,,\n"
 	resp := c.expect(200, "", "POST /v1/skus/import", "", table, "Content-Type: text/csv")
 	var statuses []int
 	for line := range bytes.Lines(resp.Body) {
