@@ -41,7 +41,7 @@ linters:
     - usestdlibvars
   settings:
     misspell:
-      ignore-rules: [quantite] # A French column heading in stock files.
+      ignore-rules: [quantite, inventario] # French and Spanish column headings in stock files.
     depguard:
       rules:
         planners:
@@ -169,6 +169,9 @@ linters:
       - path: ^internal/testutil/
         linters: [revive]
         text: ^argument-limit  # Shared test helpers follow the rule for tests.
+      - path: ^router/history/
+        linters: [staticcheck]
+        text: S2 is superseded  # The sales history is stored and sent in this format.
       - linters: [revive]
         text: stutters  # A name may repeat its package's name.
       - path: ^cmd/

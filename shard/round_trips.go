@@ -30,7 +30,8 @@ func (r *roundTrips) record(peer shardrpc.NodeID, roundTrip time.Duration) {
 	if r.byPeer == nil {
 		r.byPeer = make(map[shardrpc.NodeID][]time.Duration)
 	}
-	samples := append(r.byPeer[peer], roundTrip)
+	samples := r.byPeer[peer]
+	samples = append(samples, roundTrip)
 	r.byPeer[peer] = samples[max(0, len(samples)-roundTripSamples):]
 }
 

@@ -134,7 +134,7 @@ func (c *call) receiveBodyUpTo(size int) error {
 		n, err := c.r.Body.Read(free)
 		c.body.Write(free[:n])
 		switch {
-		case err == io.EOF: //nolint:errorlint // A reader returns io.EOF itself.
+		case err == io.EOF:
 			c.hasWholeBody = true
 		case errors.Is(err, os.ErrDeadlineExceeded) && c.bodyClaim.IsCounted():
 			return errBodyTooSlow

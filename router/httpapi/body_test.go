@@ -125,7 +125,7 @@ func TestRejectedHTTP2BodyIsDiscarded(t *testing.T) {
 	h := newHarness(t)
 	h.limitBodyMemory()
 	body := strings.NewReader(padded(batchOfOne, maxBatchBodyBytes))
-	r := httptest.NewRequest("POST", "/v1/reservations/batch", body)
+	r := httptest.NewRequest(http.MethodPost, "/v1/reservations/batch", body)
 	r.ProtoMajor = 2
 	a := h.send(r)
 	a.wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
@@ -199,7 +199,7 @@ func TestSlowBodyGivesUpItsMemory(t *testing.T) {
 			}
 			c := newCall(&portHandler{Config: Config{BodyBudget: b, Metrics: NewMetrics(newRegistry())}})
 			c.route = &endpoint{route: tc.route}
-			c.w, c.r = upload, httptest.NewRequest("POST", "/", upload)
+			c.w, c.r = upload, httptest.NewRequest(http.MethodPost, "/", upload)
 			c.r.ContentLength = size
 			c.receiveBody()
 			took := time.Since(startedAt)

@@ -216,7 +216,7 @@ func TestUndoOfStalledImport(t *testing.T) {
 		{asPolicy, "sku,max_per_buyer\nmug,5\n", allocator.KindPutSKU},
 	} {
 		for applied, point := range []stallPoint{{row.kind, 1}, {allocator.KindAppendBulkEntry, outcomeEntry}} {
-			t.Run(fmt.Sprintf("%s %q at %s", row.query, row.file, point.kind), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s %q at %s", row.query, row.file, point.kind.Name()), func(t *testing.T) {
 				h := newUpgradedHarness(t)
 				h.shards.AdvanceTime(1000)
 				id, resume := h.startStalledImport(row.query, row.file, h.stallAt(point))
@@ -236,7 +236,7 @@ func TestUndoOfStalledImport(t *testing.T) {
 // and a function that lets the import finish.
 func (h *harness) startStalledImport(query, file string, stalled <-chan struct{}) (id string, resume func()) {
 	server := httptest.NewServer(h.admin)
-	request, err := http.NewRequest("POST", server.URL+"/v1/skus/import?"+query, strings.NewReader(file))
+	request, err := http.NewRequest(http.MethodPost, server.URL+"/v1/skus/import?"+query, strings.NewReader(file))
 	if err != nil {
 		h.t.Fatal(err)
 	}

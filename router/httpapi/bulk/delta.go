@@ -88,8 +88,12 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 }
 
 func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
-	opposite := &api.AdjustRequest{Delta: -a.delta}
-	err := undoMovement(ctx, a.router, t, "undo "+a.jobID, opposite, a.undoStartedAt)
+	opposite := oppositeMovement{
+		key:           "undo " + a.jobID,
+		request:       api.AdjustRequest{Delta: -a.delta},
+		undoStartedAt: a.undoStartedAt,
+	}
+	err := opposite.send(ctx, a.router, t)
 	if err == nil {
 		t.step.State = stepReverted
 	}
@@ -107,14 +111,19 @@ func (a deltaAction) forecastRevert(f *forecast, s *step) error {
 	return nil
 }
 
-// undoMovement sends the opposite of a step's stock movement, with the time of the original one. A count that is
-// reported afterward then includes either both movements or neither.
-func undoMovement(
-	ctx context.Context, r *router.Router, t *skuTask, key string, opposite *api.AdjustRequest, undoStartedAt api.Time,
-) error {
-	opposite.Reason = "undone"
-	opposite.HappenedAt = t.step.At
-	result, err := r.UndoMovement(ctx, t.sku, key, opposite, undoStartedAt)
+// oppositeMovement is the adjustment that undoes a step's stock movement.
+type oppositeMovement struct {
+	key           string // The idempotency key.
+	request       api.AdjustRequest
+	undoStartedAt api.Time
+}
+
+// send applies the adjustment with the time of the original movement. A count that is reported afterward then includes
+// either both movements or neither.
+func (m *oppositeMovement) send(ctx context.Context, r *router.Router, t *skuTask) error {
+	m.request.Reason = "undone"
+	m.request.HappenedAt = t.step.At
+	result, err := r.UndoMovement(ctx, t.sku, m.key, &m.request, m.undoStartedAt)
 	t.sentRevert = t.sentRevert || !result.Replayed && !isRejection(err)
 	t.shardAcks = result.Effect
 	switch {

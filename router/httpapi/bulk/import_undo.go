@@ -154,8 +154,12 @@ func (r importReverter) revertDelivery(ctx context.Context, t *skuTask) error {
 	if t.step.Row.Delivered == 0 {
 		return nil
 	}
-	opposite := &api.AdjustRequest{Delta: -t.step.Row.Delivered, AllowNegative: true}
-	err := undoMovement(ctx, r.router, t, r.delivery(&t.step).UndoKey(), opposite, r.job.undoStartedAt)
+	opposite := oppositeMovement{
+		key:           r.delivery(&t.step).UndoKey(),
+		request:       api.AdjustRequest{Delta: -t.step.Row.Delivered, AllowNegative: true},
+		undoStartedAt: r.job.undoStartedAt,
+	}
+	err := opposite.send(ctx, r.router, t)
 	if err == nil {
 		t.step.Row.Delivered = 0
 	}

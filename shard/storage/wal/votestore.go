@@ -114,7 +114,8 @@ func (wal *WAL) writeStagedVotes() error {
 	if s.db == nil {
 		write, fsyncs = s.replaceAndOpen, fsyncsPerVotesReplacement
 	}
-	defer wal.beginWrite(&wal.voteWrite)()
+	end := wal.beginWrite(&wal.voteWrite)
+	defer end()
 	began := time.Now()
 	if err := callAndRecover(func() error { return write(values) }); err != nil {
 		return err
