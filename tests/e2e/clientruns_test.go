@@ -346,11 +346,12 @@ func eventSubjects(t *testing.T, c *client.Client, after, sku string, limit int)
 			return nil, err
 		case e.Type == "":
 			return nil, errors.New("an event has no type")
-		case e.Truncated:
-			return nil, errors.New("an event is truncated")
 		case e.Data.SKU != nil && e.Data.SKU.SKU == sku:
 			all = append(all, sku)
 		case e.Data.Reservation != nil && e.Data.Reservation.Lines[0].SKU == sku:
+			if e.Truncated { // Events of other cases may be truncated if the proxy rejects the parameter full.
+				return nil, errors.New("an event is truncated")
+			}
 			all = append(all, e.Data.Reservation.ID)
 		}
 		if len(all) == limit {
