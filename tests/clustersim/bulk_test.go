@@ -116,12 +116,17 @@ func (s *bulkShop) importAndUndo() {
 		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("sku-%05d", i), OnHand: 3})
 		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("new-%05d", i), OnHand: 3})
 	}
+	// A node that has just restarted would date the counts with time.Now, which is decades behind wallNow.
+	for wallNow().Sub(s.hosts[0].runningNode().Dispatcher().Directory().EstimatedLogTime()) > time.Hour {
+		<-time.After(10 * time.Millisecond)
+	}
 	response, err := s.hosts[0].call(true, "POST", "/v1/skus/import?existing=count&booked=now", "", rows)
 	if err != nil || response.status != http.StatusOK {
 		s.t.Fatalf("the import failed: %v %+v", err, response)
 	}
 	if result := s.undo(response.importID); result.Total != len(rows) {
-		s.t.Fatalf("the undo of the import returned %+v, want %d SKUs", result, len(rows))
+		s.t.Fatalf("the undo of the import returned %+v, want %d SKUs; the import returned %.1000s",
+			result, len(rows), response.body)
 	}
 	s.checkSKUStates("after the undo of the import", skuState{})
 }
