@@ -309,8 +309,8 @@ type DeleteSKU struct {
 
 // StockStamp returns a number that changes whenever a restock, an adjustment, a count or a move changes a SKU's stock.
 // The arguments are the totals of the SKU's anchor (see BucketReport). The result is never zero.
-func StockStamp(initialAndRestocked, netAdjustment Quantity) uint64 {
-	return uint64(initialAndRestocked+netAdjustment)<<1 | 1
+func StockStamp(initialAndRestocked, netAdjustment, notInWarehouse Quantity) uint64 {
+	return uint64(initialAndRestocked+netAdjustment-notInWarehouse)<<1 | 1
 }
 
 // ReportStockLevel reports a SKU's cluster-wide unsold stock to its anchor. The anchor emits an event if the SKU

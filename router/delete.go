@@ -82,7 +82,7 @@ func (r *skuOps) prepareDelete(
 		return nil, &Rejection{Code: allocator.CodePreconditionFailed, SKU: sku}
 	}
 	if conditions.ifStockUnchanged {
-		command.IfStockStamp = allocator.StockStamp(anchor.InitialAndRestocked, anchor.NetAdjustment)
+		command.IfStockStamp = allocator.StockStamp(anchor.InitialAndRestocked, anchor.NetAdjustment, anchor.NotInWarehouse)
 	}
 	if e := r.awaitPolicyVersion(ctx, sku, anchor.Policy.Version); len(e.PendingShards) > 0 {
 		return nil, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})

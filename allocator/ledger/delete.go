@@ -30,9 +30,10 @@ func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
 	b := s.stock.at(bucketNo)
 	policy := b.policy
 	first, end := s.allocations.rangeForBucket(bucketNo)
+	stockStamp := allocator.StockStamp(b.initialAndRestocked, b.netAdjustments, b.unitsNotInStock)
 	switch {
 	case cmd.IfMatch != 0 && cmd.IfMatch != policy.PublicVersion(),
-		cmd.IfStockStamp != 0 && cmd.IfStockStamp != allocator.StockStamp(b.initialAndRestocked, b.netAdjustments):
+		cmd.IfStockStamp != 0 && cmd.IfStockStamp != stockStamp:
 		s.rejectWithSKU(allocator.CodePreconditionFailed, cmd.SKU)
 		return
 	case !policy.Paused && !policy.HasSaleEnded(s.clock.now):

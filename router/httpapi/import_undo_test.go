@@ -112,6 +112,23 @@ func TestUndoKeepsSKUThatIsRestockedLate(t *testing.T) {
 	}
 }
 
+// TestUndoKeepsSKUWhoseShortfallIsCoveredLate restocks a SKU just before the undo deletes it. The units only reduce the
+// shortfall.
+func TestUndoKeepsSKUWhoseShortfallIsCoveredLate(t *testing.T) {
+	h := newUpgradedHarness(t)
+	done := h.importForUndo("", "sku,qty\nnew,-5\n")
+	stalled := h.stallAt(stallPoint{allocator.KindDeleteSKU, 1})
+	counts := make(chan [3]int)
+	go func() { counts <- h.undoBulk(done) }()
+	<-stalled
+	h.do("POST", "/v1/skus/new/restock", `{"quantity":3}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
+	h.shards.ApplyHeldProposals()
+	h.wantCounts("undo", <-counts, 0, 0, 1)
+	if got := h.stockLevels("new"); got.Short != 2 {
+		t.Errorf("the SKU has %+v, want a shortfall of 2", got)
+	}
+}
+
 // TestUndoRestoresOnlyPermittedComponents undoes imports with a token that is restricted to the prefix "de".
 func TestUndoRestoresOnlyPermittedComponents(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
