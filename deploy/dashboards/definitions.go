@@ -130,7 +130,7 @@ func shardsDashboard() Dashboard {
 				{"Raft term", "Current Raft term of each shard. The term increases with every election, including elections that produce no leader.", Graph, Count, singleQuery(`max by (shard) (stockade_shard_term)`, "shard {{shard}}"), nil},
 			}},
 			{"Replication", []Panel{
-				{"Commit latency", "Time from proposing a log entry until it is applied. This includes two fsyncs and a network round trip.", Graph, Seconds,
+				{"Commit latency", "Time from proposing a log entry until it is applied. This includes an fsync and a network round trip.", Graph, Seconds,
 					quantileQueries(`sum by (le) (rate(stockade_raft_commit_seconds_bucket[1m]))`), redThreshold(0.1)},
 				{"Log write latency", "p99 latency of writes to each node's write-ahead log, including fsync.", Graph, Seconds,
 					singleQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`, "{{instance}}"), redThreshold(diagnose.SlowWriteSeconds)},
