@@ -201,6 +201,7 @@ func (n *Node) connectPeers() {
 	cluster, metrics := n.Cluster(), shardrpc.NewMetrics(n.cfg.Metrics)
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{
 		Shards: cluster.Shards, Metrics: metrics, LeaderlessSince: n.replicas.leaderlessSince,
+		WallClock: n.cfg.Clock.Wall,
 	})
 	n.dispatcher = shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
 	n.peers = NewPeers(n.cfg.NodeID, directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {

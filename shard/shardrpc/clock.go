@@ -21,7 +21,7 @@ func (d *Directory) EstimatedLogTime() time.Time {
 		d.RequestRefresh()
 	}
 	if r == nil {
-		return time.Now()
+		return d.wallClock()
 	}
 	return r.logTime.Add(time.Since(r.receivedAt))
 }

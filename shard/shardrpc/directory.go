@@ -29,6 +29,8 @@ type DirectoryConfig struct {
 	// returns the zero time if the replica knows a leader, or if this process has no replica of the shard. The
 	// field may be nil.
 	LeaderlessSince func(allocator.ShardID) time.Time
+	// WallClock returns the wall-clock time of this process. If it is nil, the directory uses time.Now.
+	WallClock func() time.Time
 }
 
 // Directory tracks the nodes of the cluster, the leader of each shard, and the cluster's log time. It learns
@@ -38,6 +40,7 @@ type DirectoryConfig struct {
 // Until Close, a Directory runs one goroutine, plus one for each status request in progress. All methods are safe
 // for concurrent use.
 type Directory struct {
+	wallClock        func() time.Time
 	metrics          *Metrics
 	leaderlessSince  func(allocator.ShardID) time.Time // from DirectoryConfig; never nil
 	createdAt        time.Time
@@ -76,6 +79,7 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 	d := &Directory{
 		metrics:          cfg.Metrics.orUnregistered(),
 		leaderlessSince:  cfg.LeaderlessSince,
+		wallClock:        cfg.WallClock,
 		createdAt:        time.Now(),
 		cancel:           cancel,
 		stopped:          make(chan struct{}),
@@ -87,6 +91,9 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 	d.SetActiveShards(cfg.Shards)
 	if d.leaderlessSince == nil {
 		d.leaderlessSince = func(allocator.ShardID) time.Time { return time.Time{} }
+	}
+	if d.wallClock == nil {
+		d.wallClock = time.Now
 	}
 	go d.run(ctx)
 	return d

@@ -116,10 +116,6 @@ func (s *bulkShop) importAndUndo() {
 		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("sku-%05d", i), OnHand: 3})
 		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("new-%05d", i), OnHand: 3})
 	}
-	// A node that has just restarted would date the counts with time.Now, which is decades behind wallNow.
-	for wallNow().Sub(s.hosts[0].runningNode().Dispatcher().Directory().EstimatedLogTime()) > time.Hour {
-		<-time.After(10 * time.Millisecond)
-	}
 	response, err := s.hosts[0].call(true, "POST", "/v1/skus/import?existing=count&booked=now", "", rows)
 	if err != nil || response.status != http.StatusOK {
 		s.t.Fatalf("the import failed: %v %+v", err, response)

@@ -35,7 +35,6 @@ func TestFormat5RejectsNewerFeatures(t *testing.T) {
 		sim.waitUntilHealthy()
 		sim.restartWithFormat6(sim.hosts[:2])
 		sim.waitForFormat(format.Version5)
-		sim.waitForLogTime()
 
 		shop := apiClient{t, sim.hosts[0]}
 		requests := shop.prepareNewerRequests()

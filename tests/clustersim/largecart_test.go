@@ -162,26 +162,12 @@ func (w *wholesaler) postDuringKill(path, key string, body any) (order api.Reser
 	err := <-result
 	if err == nil {
 		w.waitUntilHealthy()
-		w.waitForLogTime()
 		err = w.retry(http.MethodPost, path, key, body, &order)
 	}
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return order
-}
-
-// waitForLogTime waits until all nodes know the log time. Until then, a node validates happened_at against time.Now,
-// which is decades behind wallNow.
-func (sim *simulation) waitForLogTime() {
-	sim.eventually("all nodes know the log time", recoveryTimeout, func() error {
-		for _, h := range sim.hosts {
-			if estimate := h.runningNode().Dispatcher().Directory().EstimatedLogTime(); wallNow().Sub(estimate) > time.Hour {
-				return fmt.Errorf("%s estimates %v", h.name, estimate)
-			}
-		}
-		return nil
-	})
 }
 
 // sell takes one order through wholesaleSteps and leaves another one open. It returns their final states.
