@@ -38,7 +38,7 @@ func TestBareGossipAddress(t *testing.T) {
 // container image. A process loads the system's CAs only once, so the test runs in a subprocess.
 func TestPublicAuthorities(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("other systems always have authorities")
+		t.Skip("only Linux can lack the certificates of public CAs")
 	}
 	if os.Getenv("SSL_CERT_FILE") != os.DevNull {
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPublicAuthorities$", "-test.v")

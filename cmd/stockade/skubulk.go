@@ -29,13 +29,7 @@ func addSKUSelectionFlags(cmd *cobra.Command) func() map[string]string {
 	}
 }
 
-func newSKUBulkCommand() *cobra.Command {
-	var body api.BulkRequest
-	var key string
-	cmd := withAPIFlags(&cobra.Command{
-		Use:   "bulk [NAME...]",
-		Short: "Apply one change to many SKUs",
-		Long: `Apply one change to many SKUs: pause them, resume them, adjust their stock, mark
+const skuBulkHelp = `Apply one change to many SKUs: pause them, resume them, adjust their stock, mark
 their sold units as shipped, change their policy, or delete them.
 
 Select the SKUs in one of these ways:
@@ -59,7 +53,15 @@ error message names. Any node then continues with the SKUs that were originally
 selected.
 
 On a terminal, the command shows how many SKUs are selected and asks for
-confirmation.`,
+confirmation.`
+
+func newSKUBulkCommand() *cobra.Command {
+	var body api.BulkRequest
+	var key string
+	cmd := withAPIFlags(&cobra.Command{
+		Use:   "bulk [NAME...]",
+		Short: "Apply one change to many SKUs",
+		Long:  skuBulkHelp,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
   stockade sku bulk --filter not_limited --max-per-buyer 2
   stockade sku bulk --prefix TEE- --pause

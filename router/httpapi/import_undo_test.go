@@ -98,34 +98,27 @@ func TestUndoOfCreatedSKUs(t *testing.T) {
 
 // TestUndoKeepsSKUThatIsRestockedLate restocks a SKU after the undo has checked it, and before its delete is applied.
 func TestUndoKeepsSKUThatIsRestockedLate(t *testing.T) {
-	h := newUpgradedHarness(t)
-	done := h.importForUndo("", "sku,qty\nnew,5\n")
-	stalled := h.stallAt(stallPoint{allocator.KindDeleteSKU, 1})
-	counts := make(chan [3]int)
-	go func() { counts <- h.undoBulk(done) }()
-	<-stalled
-	h.do("POST", "/v1/skus/new/restock", `{"quantity":3}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
-	h.shards.ApplyHeldProposals()
-	h.wantCounts("undo", <-counts, 0, 0, 1)
-	if got := h.stockLevels("new"); got.OnHand != 8 {
-		t.Errorf("the SKU has %+v, want 8 units on hand", got)
-	}
-}
-
-// TestUndoKeepsSKUWhoseShortfallIsCoveredLate restocks a SKU just before the undo deletes it. The units only reduce the
-// shortfall.
-func TestUndoKeepsSKUWhoseShortfallIsCoveredLate(t *testing.T) {
-	h := newUpgradedHarness(t)
-	done := h.importForUndo("", "sku,qty\nnew,-5\n")
-	stalled := h.stallAt(stallPoint{allocator.KindDeleteSKU, 1})
-	counts := make(chan [3]int)
-	go func() { counts <- h.undoBulk(done) }()
-	<-stalled
-	h.do("POST", "/v1/skus/new/restock", `{"quantity":3}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
-	h.shards.ApplyHeldProposals()
-	h.wantCounts("undo", <-counts, 0, 0, 1)
-	if got := h.stockLevels("new"); got.Short != 2 {
-		t.Errorf("the SKU has %+v, want a shortfall of 2", got)
+	for _, tc := range []struct {
+		name, imported        string
+		wantOnHand, wantShort int64
+	}{
+		{name: "with stock", imported: "5", wantOnHand: 8},
+		{name: "with a shortfall", imported: "-5", wantShort: 2},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			h := newUpgradedHarness(t)
+			done := h.importForUndo("", "sku,qty\nnew,"+tc.imported+"\n")
+			stalled := h.stallAt(stallPoint{allocator.KindDeleteSKU, 1})
+			counts := make(chan [3]int)
+			go func() { counts <- h.undoBulk(done) }()
+			<-stalled
+			h.do("POST", "/v1/skus/new/restock", `{"quantity":3}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
+			h.shards.ApplyHeldProposals()
+			h.wantCounts("undo", <-counts, 0, 0, 1)
+			if got := h.stockLevels("new"); got.OnHand != tc.wantOnHand || got.Short != tc.wantShort {
+				t.Errorf("the SKU has %+v, want %d on hand and a shortfall of %d", got, tc.wantOnHand, tc.wantShort)
+			}
+		})
 	}
 }
 
