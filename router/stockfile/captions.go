@@ -85,38 +85,54 @@ func (t *table) describesStock(text string) bool {
 	return len(words) == 0 || hasDigits || namesStock(text) || slices.ContainsFunc(words, namesStock)
 }
 
-// captionedColumns returns the quantity columns that are in use and have a caption, unless the caller has mapped them
-// explicitly.
+// captionedColumns returns the quantity columns that are in use and have a caption.
 func (t *table) captionedColumns() []*column {
 	return filter(t.columns, func(c *column) bool {
 		isUnused := c.Field == "stock" && t.columnFor("available") != nil
-		return c.caption != "" && c.isQuantity() && c.headingMatchRank != rankUserMapped && !isUnused
+		return c.caption != "" && c.isQuantity() && !isUnused
 	})
 }
 
-// questionCaption returns why a column with a caption is unclear, and the option that confirms the column.
-func (t *table) questionCaption(c *column) (reason string, options []api.ImportOption) {
-	reason = "is headed " + quoteCell(c.caption) + ", so it may not contain units in stock"
-	return reason, []api.ImportOption{{
-		Value:  t.mappingFor(c.Field, []*column{c}),
-		Result: "Import " + quoteCell(c.displayName()) + " as units in stock",
-	}}
+// isRuledOutByCaption reports whether a column has a conclusive caption, and the caller has not mapped it explicitly.
+func (c *column) isRuledOutByCaption() bool {
+	return c.captionIsConclusive && c.headingMatchRank != rankUserMapped
 }
 
-// holdBackCaptionedQuantities rejects all rows that take their quantity from a column with a conclusive caption.
+// describeCaption continues a sentence that starts with the name of a column.
+func (c *column) describeCaption() string {
+	return "is headed " + quoteCell(c.caption) + ", so it may not contain units in stock"
+}
+
+// questionCaption returns the question about a column with a caption. Its only option confirms the column. The reason
+// is the same before and after the confirmation, so that a client can recognize a question that it has already asked.
+func (t *table) questionCaption(c *column) api.ImportPart {
+	name := quoteCell(c.displayName())
+	confirmation := api.ImportOption{
+		Value:  t.mappingFor(c.Field, []*column{c}),
+		Result: "Import " + name + " as units in stock",
+	}
+	return api.ImportPart{
+		Parameter: "columns",
+		Value:     confirmation.Value,
+		Reason:    "The column " + name + " " + c.describeCaption() + ".",
+		Options:   []api.ImportOption{confirmation},
+	}
+}
+
+// holdBackCaptionedQuantities rejects all rows that take their quantity from a column that its caption rules out.
 func (t *table) holdBackCaptionedQuantities() {
-	columns := filter(t.captionedColumns(), func(c *column) bool { return c.captionIsConclusive })
+	columns := filter(t.captionedColumns(), (*column).isRuledOutByCaption)
 	if len(columns) == 0 {
 		return
 	}
 	c := columns[0]
-	reason, options := t.questionCaption(c)
+	question := t.questionCaption(c)
 	isColumnsPart := func(p api.ImportPart) bool { return p.Parameter == "columns" }
 	part := &t.Reading.Parts[slices.IndexFunc(t.Reading.Parts, isColumnsPart)]
 	part.Asked = true
-	part.Reason = "the column " + quoteCell(c.displayName()) + " " + reason
-	part.Options = options
-	err := t.cellError(c, reason+". If it does, "+t.formatColumnsAdvice(options))
+	part.Reason = question.Reason
+	part.Options = question.Options
+	err := t.cellError(c, c.describeCaption()+". If it does, "+t.formatColumnsAdvice(question.Options))
 	for i, r := range t.Rows {
 		if c.cells[i] != "" {
 			r.Errors = append(r.Errors, err)
@@ -125,13 +141,20 @@ func (t *table) holdBackCaptionedQuantities() {
 }
 
 // doubtCaptionedQuantities raises a doubt about each quantity column with a caption that is not conclusive.
+//
+// An explicit mapping settles the doubt, so that scripts run without a warning. The reading still reports the caption,
+// because a client that saved the mapping from an earlier file must ask about this one.
 func (t *table) doubtCaptionedQuantities() {
-	for _, c := range filter(t.captionedColumns(), func(c *column) bool { return !c.captionIsConclusive }) {
-		reason, options := t.questionCaption(c)
-		reason = "The column " + quoteCell(c.displayName()) + " " + reason + "."
-		advice := " The import assumes that it does. To confirm that, " + t.formatColumnsAdvice(options) + "."
-		warning := newWarning(api.ImportWarningPossiblyNotStock, c, reason+advice)
-		t.Doubts = append(t.Doubts, newDoubt(reason, options, warning))
-		t.QuantityWarnings = append(t.QuantityWarnings, warning)
+	for _, c := range t.captionedColumns() {
+		question := t.questionCaption(c)
+		switch {
+		case c.headingMatchRank == rankUserMapped:
+			t.Reading.Parts = append(t.Reading.Parts, question)
+		case !c.captionIsConclusive:
+			advice := " The import assumes that it does. To confirm that, " + t.formatColumnsAdvice(question.Options) + "."
+			warning := newWarning(api.ImportWarningPossiblyNotStock, c, question.Reason+advice)
+			t.Doubts = append(t.Doubts, newDoubt(question.Reason, question.Options, warning))
+			t.QuantityWarnings = append(t.QuantityWarnings, warning)
+		}
 	}
 }

@@ -239,23 +239,39 @@ func (b *browser) checkImportQuestions() {
 	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('WINE-1')`)
 }
 
-// checkCaptionQuestion confirms that a column with text above its heading contains stock. The confirmation must not
-// apply to the next file, which has the same headings but another text.
+// checkCaptionQuestion confirms that a column with text above its heading contains stock. Neither that confirmation
+// nor a saved mapping of the column may answer the question for the next file with the same headings.
 func (b *browser) checkCaptionQuestion() {
 	b.visit("/#/skus", skuListReady)
-	b.uploadFile("berlin.csv", ",,Berlin\nSKU,Name,Quantity\nHOSE-1,Hose,4\n")
-	b.waitForText("Answer the question above")
-	if eval[bool](b, `!!document.querySelector('.warnings')`) {
-		b.t.Error("the page repeats its question as a warning")
+	confirmAndImport := func() {
+		b.t.Helper()
+		b.waitForText("Answer the question above")
+		b.expectButtons(nil, []string{"Import 1 SKU"})
+		if eval[bool](b, `!!document.querySelector('.warnings')`) {
+			b.t.Error("the page repeats its question as a warning")
+		}
+		b.click(".questions input")
+		b.importOneNewSKU()
 	}
-	b.click(".questions input")
-	b.clickButton("Import 1 SKU")
-	b.waitForMessage("1 SKU created")
-
+	b.uploadFile("berlin.csv", ",,Berlin\nSKU,Name,Quantity\nHOSE-1,Hose,4\n")
+	confirmAndImport()
 	b.uploadFile("ordered.csv", ",,On order\nSKU,Name,Quantity\nHOSE-2,Hose,500\n")
-	b.expectButtons(nil, []string{"Import 1 SKU"})
-	b.setImportOption("columns", eval[string](b, `document.querySelector('[name=columns] option:enabled')?.value ?? ''`))
-	b.expectButtons([]string{"Import 1 SKU"}, nil)
+	confirmAndImport()
+	b.uploadFile("unsaved.csv", ",On order\nSKU,Qty\nHOSE-3,500\n")
+	confirmAndImport()
+
+	b.uploadFile("mapped.csv", "SKU,Name,Pile\nHOSE-4,Hose,4\n")
+	b.setImportOption("column2", "on_hand")
+	b.importOneNewSKU()
+	b.uploadFile("saved.csv", ",,On order\nSKU,Name,Pile\nHOSE-5,Hose,500\n")
+	confirmAndImport()
+}
+
+// importOneNewSKU applies a preview that creates one SKU, and waits for the result.
+func (b *browser) importOneNewSKU() {
+	b.t.Helper()
+	b.clickButton("Import 1 SKU")
+	b.waitFor(`document.querySelector('.result h2').textContent === '1 SKU created'`)
 }
 
 // checkFileChosenDuringImport chooses another file while an import is running. The result of the import must not

@@ -4,10 +4,16 @@ import {el} from './ui.js';
 // ALTERNATIVE follows a question whose only option is a confirmation.
 const ALTERNATIVE = 'If that is wrong, choose another column under File settings, or correct the file.';
 
+// isQuestion reports whether the user must answer a part of the reading. A part whose only option confirms a column is
+// about text above the column's heading. A mapping does not answer it, because it may be saved from another file.
+export function isQuestion(part) {
+  return part.doubtful || (part.parameter === 'columns' && part.options?.length === 1);
+}
+
 // importQuestions returns the section with the questions. onAnswer receives the value of the chosen option, and the
 // value of the earlier answer that it replaces, if any.
 export function importQuestions(onAnswer) {
-  // The server stops asking a question once it is answered. The page keeps it, so that the user can change the answer.
+  // The page keeps an answered question, so that the user can change the answer.
   let answered = [];
   let unanswered = [];
   const element = el('div.questions', {hidden: true});
@@ -42,9 +48,10 @@ export function importQuestions(onAnswer) {
     element,
     hasUnanswered: () => unanswered.length > 0,
 
-    // show adds the doubtful parts of a preview to the questions that are already answered.
+    // show adds the questions of a preview to those that are already answered.
     show(parts) {
-      unanswered = parts.filter((part) => part.doubtful).map((part) => ({...part}));
+      const isAnswered = (part) => !part.doubtful && answered.some((question) => question.reason === part.reason);
+      unanswered = parts.filter((part) => isQuestion(part) && !isAnswered(part)).map((part) => ({...part}));
       render();
     },
 

@@ -155,6 +155,7 @@ function inWords(detail) {
   return detail
     .replace(/more than one column that could be on_hand/, 'more than one column that could be the quantity')
     .replace(/(To use it as an inventory count), specify columns=.*?(?=\. |\.?$)/g, '$1, map the column to “On hand” below')
+    .replace(/If it does, specify columns=.*?(?=\. |\.?$)/g, 'If it does, confirm that above')
     .replace(/specify \w+=.*?(?=\. |\.?$)/g, 'select an option below')
     .replace(/Import with existing=.*$/, 'To update it, use the import options below.')
     .replace(/The import no longer matches its plan.*$/i, 'The SKUs changed after the preview. Review the new preview and import again.')

@@ -1,6 +1,6 @@
 // How a file is read, and the choice of another reading. What was chosen is kept for the next file with the same headings.
 import {el} from './ui.js';
-import {importQuestions} from './import-questions.js';
+import {importQuestions, isQuestion} from './import-questions.js';
 import {RULES} from './rules.js';
 
 const FIELDS = {
@@ -16,7 +16,6 @@ const VALUES = {add: 'Add up the rows', first: 'Use the first row', dmy: 'Day fi
 const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'rows', 'skip'];
 
 const sheetsOf = (r) => r.parts?.find((p) => p.parameter === 'sheet' && p.asked)?.options.map((o) => o.value) ?? []; // with a new one it asks again
-const asksForConfirmation = (p) => p.parameter === 'columns' && p.options?.length === 1;
 const formOf = (r) => `reading ${JSON.stringify([...r.columns.map((c) => c.heading), ...sheetsOf(r)])}`;
 const listed = (text) => [...text.matchAll(/"((?:[^"]|"")*)"|[^,]+/g)].map((m) => m[1]?.replaceAll('""', '"') ?? m[0]).filter((v) => v !== 'none');
 const joined = (values) => ['none', ...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(','); // these, and no others
@@ -26,12 +25,11 @@ export function reading(/** @type {() => void} */ changed) {
   let chosen = {};
   let form = '';
   let kept = false;
-  const confirmations = new Set(); // of columns with text above their heading, which the next file may not share
   const summary = el('summary');
   const body = el('div');
   const element = el('details.reading', {}, summary, body);
   const choose = (name, value) => { chosen[name] = value; changed(); };
-  const pairs = () => chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean) ?? [];
+  const pairs = () => [...new Set(chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean))];
   const questions = importQuestions((value, previous) => choose('columns', [...pairs().filter((p) => !`,${previous},`.includes(`,${p},`)), value].join(',')));
 
   // point says what a column is for. The others keep what they are for, unless only one can be for that.
@@ -51,7 +49,7 @@ export function reading(/** @type {() => void} */ changed) {
       return el('span.choices', {}, ...options.map((o, i) => el('label', {}, el('input', {name: `skip${i}`, type: 'checkbox', checked: out.includes(o.value),
         onchange: (e) => choose(name, joined(e.target.checked ? [...out, o.value] : out.filter((v) => v !== o.value)))}), ` ${o.value}: ${o.result}`)));
     }
-    const said = (o) => (asksForConfirmation(p) && o.result) || [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
+    const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
     return el('select', {name, onchange: (e) => choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value)},
       p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
@@ -67,7 +65,7 @@ export function reading(/** @type {() => void} */ changed) {
   return {
     element, questions,
     parameters: () => ({time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...Object.fromEntries(Object.entries(chosen).filter(([, v]) => v))}),
-    reset() { questions.reset(); confirmations.clear(); [chosen, form, kept, element.open] = [{}, '', false, false]; },
+    reset() { questions.reset(); [chosen, form, kept, element.open] = [{}, '', false, false]; },
 
     // recall takes what was chosen for such a file before, once, and tells whether there is something.
     recall(r) {
@@ -81,19 +79,15 @@ export function reading(/** @type {() => void} */ changed) {
       kept = Object.keys(chosen).length > 0;
       return kept;
     },
-    keep() {
-      const columns = pairs().filter((p) => !confirmations.has(p)).join(',') || undefined;
-      localStorage.setItem(form, JSON.stringify({...chosen, columns}, KEPT));
-    },
+    keep() { localStorage.setItem(form, JSON.stringify(chosen, KEPT)); },
 
     show(r, open) {
       questions.show(r?.parts ?? []);
-      for (const p of (r?.parts ?? []).filter(asksForConfirmation)) confirmations.add(p.options[0].value);
       element.hidden = !r?.parts && !r?.columns;
       if (element.hidden) return;
       const focus = element.contains(document.activeElement) && document.activeElement.name;
-      const parts = (r.parts ?? []).filter((p) => !p.doubtful && (p.parameter !== 'columns' || p.options));
-      const asked = (r.parts ?? []).some((p) => p.asked);
+      const parts = (r.parts ?? []).filter((p) => !isQuestion(p) && (p.parameter !== 'columns' || p.options));
+      const asked = (r.parts ?? []).some((p) => p.asked && !isQuestion(p));
       const taken = (r.columns ?? []).flatMap((c, i) => (c.field ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
       summary.replaceChildren(el('b', {}, asked ? 'File settings (input needed)' : kept ? 'File settings (saved from your last import)' : 'File settings'), ` ${taken.join(', ')}`);
       element.open ||= asked || open || kept;
