@@ -21,11 +21,17 @@ const (
 
 	// shrinkSeeds is the number of seeds that a smaller plan must pass before it counts as not failing.
 	shrinkSeeds = 40
+
+	// allFaultsTimeout is the deadline of orders in a plan with all faults. It is long enough that only an order
+	// that makes no progress misses it. In the slowest plans, a large cart sends its pulls one at a time, and half of
+	// them fail after up to simPullTimeout. Such a cart can take 8 seconds.
+	allFaultsTimeout = 20 * time.Second
 )
 
 // planWithAllFaults draws a plan that can combine all kinds of faults and requests.
 func planWithAllFaults(r *rand.Rand) plan {
 	p := planWithCancellations(r)
+	p.timeout = allFaultsTimeout
 	p.orders = 1 + r.IntN(40)
 	p.cancel = r.Float64() / 2
 	p.confirm = r.Float64()
@@ -100,8 +106,9 @@ func TestProtocol(t *testing.T) {
 		all.add(n)
 		if err != nil {
 			small, at, smallErr := shrink(t, p, seed, err)
-			t.Fatalf("repeat with: %s=%d go test -count=1 -run '^TestProtocol$' ./shard/leader/waitqueue\n"+
-				"the smallest failing plan is seed %d of %+v: %v", testseed.Env, seed, at, small, smallErr)
+			t.Errorf("the smallest failing plan is seed %d of %+v: %v", at, small, smallErr)
+			t.Fatalf("to repeat: %s=%d go test -count=1 -run '^TestProtocol$' ./shard/leader/waitqueue",
+				testseed.Env, seed)
 		}
 	}
 	t.Logf("%d seeds from %d: %+v", seeds, first, all)

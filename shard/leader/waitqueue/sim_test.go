@@ -475,13 +475,15 @@ func (sim *simulation) hasTransit() bool {
 	return false
 }
 
-// failure returns an error with a message and the end of the trace.
+// failure returns an error with the end of the trace and a message. The message comes last, so that it is visible in a
+// log that shows only its last lines.
 func (sim *simulation) failure(format string, args ...any) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, format+"\n", args...)
+	b.WriteString("the trace ends with:\n")
 	for _, l := range sim.trace[max(0, len(sim.trace)-maxTraceLines):] {
 		fmt.Fprintf(&b, "%9.3f ms  %s\n", float64(l.at.Sub(simStart).Microseconds())/1000, l.describe())
 	}
+	fmt.Fprintf(&b, format, args...)
 	return errors.New(b.String())
 }
 
