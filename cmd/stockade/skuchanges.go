@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,8 +88,8 @@ func formatSKUChange(sku string, entry *api.Note) string {
 	case bulkEffect != "":
 		return bulkEffect
 	}
-	before := formatFields(entry.Before)
-	after := formatFields(entry.After)
+	before := shortFields(entry.Before)
+	after := shortFields(entry.After)
 	for name, value := range before {
 		if newValue, ok := after[name]; ok {
 			after[name] = value + " → " + newValue
@@ -98,16 +98,16 @@ func formatSKUChange(sku string, entry *api.Note) string {
 		}
 	}
 	delete(after, "version")
-	if undone, isUndo := formatFields(entry.Detail)["undo"]; isUndo && len(after) == 0 {
+	if undone, isUndo := shortFields(entry.Detail)["undo"]; isUndo && len(after) == 0 {
 		return "reverted the change " + undone // The detail shows the action of that change, not its opposite.
 	}
-	return joinFields(after)
+	return cmp.Or(after.String(), "-")
 }
 
 // formatStockOfState returns a phrase such as " with on_hand 5" for the complete state of a SKU, whose other fields
 // would make the table too wide. It returns "" if the state is missing or the SKU has no stock of its own.
 func formatStockOfState(state json.RawMessage) string {
-	fields := formatFields(state)
+	fields := shortFields(state)
 	if fields["on_hand"] == "" || fields["tracked"] == "false" || fields["components"] != "" {
 		return ""
 	}
@@ -116,38 +116,23 @@ func formatStockOfState(state json.RawMessage) string {
 
 // formatRequestDetail lists the details of an entry, without the lists of other SKUs.
 func formatRequestDetail(entry *api.Note) string {
-	fields := formatFields(entry.Detail)
+	fields := shortFields(entry.Detail)
 	if count, ok := fields["refused"]; ok {
 		fields["rejected"] = count
 	}
 	for _, name := range []string{"refused", "reasons", "skus", "more_skus"} {
 		delete(fields, name)
 	}
-	return joinFields(fields)
+	return cmp.Or(fields.String(), "-")
 }
 
-// formatFields returns the values of a JSON object as JSON texts. The map is empty if there is no object.
-func formatFields(object json.RawMessage) map[string]string {
-	var values map[string]json.RawMessage
-	_ = json.Unmarshal(object, &values)
-	fields := make(map[string]string, len(values))
-	for name, value := range values {
-		fields[name] = string(value)
+// shortFields returns the fields of a JSON object, with an ellipsis for each value that is too long for the table.
+func shortFields(object json.RawMessage) audittext.Fields {
+	fields := audittext.ParseFields(object)
+	for name, value := range fields {
 		if len(value) > maxShownValueLength {
 			fields[name] = "…"
 		}
 	}
 	return fields
-}
-
-// joinFields lists fields in the order of their names. It returns "-" if there are no fields.
-func joinFields(fields map[string]string) string {
-	if len(fields) == 0 {
-		return "-"
-	}
-	var all []string
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		all = append(all, name+" "+fields[name])
-	}
-	return strings.Join(all, ", ")
 }

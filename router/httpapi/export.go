@@ -217,8 +217,11 @@ func exportAuditLog(c *call, timeRange history.RowQuery) error {
 			records, silent := c.History.QueryAuditLog(c.ctx, query)
 			for _, n := range slices.Backward(toAPIAuditEntries(records, query.SKU)) {
 				skus := cmp.Or(n.Target["sku"], query.SKU, audittext.ChangedSKUs(&n))
+				before := audittext.ParseFields(n.Before).String()
+				after := audittext.ParseFields(n.After).String()
+				details := audittext.ParseFields(n.Detail).String()
 				err := table.WriteRow(timeCell(n.At, zone), audittext.Operation(&n), skus, formatOtherTargets(n.Target),
-					n.Who, string(n.Before), string(n.After), string(n.Detail), describeUncertainty(&n), n.RequestID)
+					n.Who, before, after, details, describeUncertainty(&n), n.RequestID)
 				if err != nil {
 					return err
 				}

@@ -100,6 +100,20 @@ func TestAuditLogWorkbookNamesSKUsOfBulkChange(t *testing.T) {
 	}
 }
 
+// TestAuditLogWorkbookListsValues checks that the old and new values are lists for people rather than JSON objects.
+func TestAuditLogWorkbookListsValues(t *testing.T) {
+	h := newHarness(t)
+	flush := h.enableAuditLog()
+	h.createSKU("cap", 5)
+	h.do("POST", "/v1/skus/cap/adjust", `{"delta":-2,"reason":"damage"}`).wantStatus(http.StatusOK)
+	flush()
+	_, rows := h.getWorkbook("/v1/diary")
+	i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Stock adjustment" })
+	if want := []string{"on_hand 5", "on_hand 3", `delta -2, reason "damage"`}; i < 0 || !slices.Equal(rows[i][5:8], want) {
+		t.Errorf("the rows are %q, want an adjustment with the values %q", rows, want)
+	}
+}
+
 // TestSalesWorkbooksNameTheTimeZone checks that both sales reports are available as workbooks.
 func TestSalesWorkbooksNameTheTimeZone(t *testing.T) {
 	h := newHarness(t)
