@@ -1,11 +1,13 @@
 #!/bin/sh
-# cluster.sh DIR COMMAND… starts a Kubernetes of four machines with the image of the release in DIR, runs the command
-# there, and removes all that it started. The command has kubectl and helm, and reaches pods and Services by their names:
-# try "cluster.sh dist sh". Processes, networks and mounts are in namespaces, which end with it. Needs root.
+# cluster.sh DIR COMMAND… starts a Kubernetes cluster with four workers, runs the command there, and removes everything
+# that it started. The image of the release in DIR is in a private registry at $registry, whose user and password are
+# both "test". The command has kubectl and helm, and reaches pods and Services by their names: try "cluster.sh dist sh".
+# All processes, networks and mounts are in namespaces that end with the command. The script requires root.
 set -eu
 self=$(realpath "$0")
 programs=${XDG_CACHE_HOME:-$HOME/.cache}/stockade-kubernetes
 machines='1 2 3 4'
+export registry=10.9.0.1:5000
 
 # start NAME COMMAND… runs it in the background, with a log.
 start() {
@@ -25,7 +27,7 @@ within() {
   done
 }
 
-# install_programs brings Kubernetes's own, unless they are there. Newer kubelets refuse version 1 of cgroups.
+# install_programs brings Kubernetes's own, unless they are there. Newer kubelets reject version 1 of cgroups.
 install_programs() {
   PATH=$programs/bin:$PATH
   for tool in etcd coredns helm kubectl kubelet kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
@@ -36,16 +38,15 @@ install_programs() {
   done
 }
 
-# make_images puts the release's image into $dir, and the one that holds the namespaces of a pod.
-make_images() {
-  mkdir "$dir/images" "$dir/pause"
-  cp "$release"/stockade-image-* "$dir/images"
+# build_pause_image builds the image that holds the namespaces of a pod, and saves it in $dir.
+build_pause_image() {
+  mkdir "$dir/pause"
   printf 'package main\n\nimport "time"\n\nfunc main() { time.Sleep(1 << 62) }\n' >"$dir/pause/main.go"
   CGO_ENABLED=0 go build -o "$dir/pause/pause" "$dir/pause/main.go"
   printf 'FROM scratch\nCOPY pause /\nENTRYPOINT ["/pause"]\n' >"$dir/pause/Containerfile"
   image=localhost/pause:$$
   podman build --quiet -t "$image" "$dir/pause" >/dev/null
-  podman save --quiet -o "$dir/images/pause.tar" "$image"
+  podman save --quiet -o "$dir/pause.tar" "$image"
   podman rmi "$image" >/dev/null
 }
 
@@ -117,6 +118,27 @@ END
   start dns coredns -conf "$dir/Corefile"
 }
 
+# start_registry starts the private registry and pushes the release's image. The image gets a second tag, "next", to
+# which a test can upgrade.
+start_registry() {
+  # The registry accepts only bcrypt hashes. This is one of the password "test".
+  # shellcheck disable=SC2016
+  echo 'test:$2y$04$StockadeTestRegistry..j7PZmsPbJH7t4O/1yFS2Qams8qrkCbu' >"$dir/htpasswd"
+  cat >"$dir/registry.yaml" <<END
+version: 0.1
+http: {addr: "$registry"}
+storage: {filesystem: {rootdirectory: $dir/registry}}
+auth: {htpasswd: {realm: test, path: $dir/htpasswd}}
+END
+  start registry docker-registry serve "$dir/registry.yaml"
+  within 30 curl -fsS --user test:test "http://$registry/v2/"
+  version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
+  for tag in "$version" next; do
+    skopeo copy --quiet --all --dest-tls-verify=false --dest-creds test:test \
+      "oci-archive:$release/stockade-image-$version.tar" "docker://$registry/stockade:$tag"
+  done
+}
+
 # print_volumes prints the manifests of two storage classes, "disks" and "archive", and of one volume of each class on
 # each machine. Neither class is the default. As in most clouds, a claim is bound only when a pod uses it.
 print_volumes() {
@@ -159,6 +181,8 @@ version = 2
 [plugins."io.containerd.grpc.v1.cri".cni]
   bin_dir = "/usr/lib/cni"
   conf_dir = "/run/cni"
+[plugins."io.containerd.grpc.v1.cri".registry.mirrors."$registry"]
+  endpoint = ["http://$registry"]
 END
   cat >/run/kubelet.yaml <<END
 apiVersion: kubelet.config.k8s.io/v1beta1
@@ -184,9 +208,7 @@ conntrack: {maxPerCore: 0}
 END
   start "n$1-containerd" containerd --config /run/containerd.toml
   within 30 ctr version
-  for image in "$dir"/images/*; do ctr -n k8s.io images import "$image" >/dev/null; done
-  # A test can upgrade to this second name of the release's image.
-  ctr -n k8s.io images tag "$(ctr -n k8s.io images list -q | grep -m 1 /stockade:)" localhost/stockade:next >/dev/null
+  ctr -n k8s.io images import "$dir/pause.tar" >/dev/null
   start "n$1-proxy" kube-proxy --config /run/proxy.yaml
   start "n$1-kubelet" kubelet --config /run/kubelet.yaml --kubeconfig "$KUBECONFIG" --hostname-override "n$1" \
     --node-ip "10.9.0.1$1" --node-labels "topology.kubernetes.io/zone=z$1"
@@ -197,6 +219,7 @@ END
 inside() {
   keep_kernel
   connect
+  start_registry
   start_control
   for n in $machines; do MACHINE=$n nsenter --net=/run/netns/n$n unshare --mount "$self" & done
   print_volumes | kubectl apply -f - >/dev/null
@@ -231,8 +254,8 @@ else
   first=
   trap clean EXIT
   trap 'exit 1' INT TERM
-  make_images
-  export PATH dir group pause="$image" KUBECONFIG="$dir/kubeconfig"
+  build_pause_image
+  export PATH release dir group pause="$image" KUBECONFIG="$dir/kubeconfig"
   unshare --net --mount --pid --fork --kill-child --mount-proc "$self" "$@" <&0 &
   first=$!
   wait $first

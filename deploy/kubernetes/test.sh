@@ -38,8 +38,8 @@ count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; 
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
 tar -xf "$release/stockade-$version-linux-$(go env GOARCH).tar.gz" --strip-components 1
 PATH=$work:$PATH
-image=localhost/stockade:$version
-next_image=localhost/stockade:next
+image=${registry:?run this script with cluster.sh}/stockade:$version
+next_image=$registry/stockade:next
 
 chart=$release/stockade-chart-$version.tgz
 helm lint --strict --quiet "$chart"
@@ -50,11 +50,17 @@ sed -n 's/^#   //p' "$manifests" >steps
 sed '$d' steps | sh -eu >/dev/null
 kubectl apply --dry-run=server -f "$manifests" >/dev/null 2>applied || fail "stockade.yaml is rejected: $(cat applied)"
 
+# The registry is private, so a pod without the pull secret cannot start.
+kubectl -n stockade run no-secret --image "$image" >/dev/null
+kubectl -n stockade wait --for 'jsonpath={..waiting.reason}=ImagePullBackOff' pod/no-secret >/dev/null ||
+  fail "the image was pulled without the secret"
+kubectl -n stockade delete pod no-secret --wait=false >/dev/null
+
 # No pod can start without the toleration, and no claim can be bound without its storage class.
 kubectl taint nodes --all dedicated=stockade:NoSchedule >/dev/null
 kubectl label nodes --all pool=stockade >/dev/null
 kubectl -n stockade create secret docker-registry registry --docker-username test --docker-password test \
-  --docker-server localhost >/dev/null
+  --docker-server "$registry" >/dev/null
 cat >values.yaml <<END
 image: $image
 imagePullSecrets: [{name: registry}]
