@@ -168,7 +168,8 @@ test-containers: release ## Start the nodes and routers of compose.yml with Podm
 	@deploy/container/test.sh dist
 
 test-kubernetes: release ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
-	$(call install,containerd:containerd runc:runc iptables:iptables conntrack:conntrack ip:iproute2 curl:curl openssl:openssl /usr/lib/cni/ptp:containernetworking-plugins)
+	$(call install,containerd:containerd runc:runc iptables:iptables conntrack:conntrack ip:iproute2 curl:curl openssl:openssl /usr/lib/cni/ptp:containernetworking-plugins \
+	  docker-registry:docker-registry skopeo:skopeo)
 	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
 
 test-systemd: ## Test the package under systemd in a container; the first run downloads Debian (requires podman, runc and debootstrap)
