@@ -14,6 +14,8 @@ const (
 	maxDoubtfulColumns = 8
 	// rowsPerOversoldRow is how many rows a column of reserved units must have for each row in which it exceeds the stock.
 	rowsPerOversoldRow = 10
+	// rowsPerDecreasedRow is how many rows an earlier stock can have for each row in which it exceeds the stock.
+	rowsPerDecreasedRow = 20
 	// minRowsForPattern is the number of rows from which a column must behave like a part of the stock to cause a doubt.
 	minRowsForPattern = 20
 	// maxChance is the probability up to which a pattern in the cells is not considered a coincidence.
@@ -50,7 +52,7 @@ func (t *table) findDoubts() {
 		t.doubtDeductions(filter(watched, func(c *column) bool { return t.mayBeDeduction(c, rows) }), rows)
 	}
 	if t.columnFor("tracked") == nil && t.columnFor("untracked") == nil {
-		flags := filter(watched, func(c *column) bool { return !c.watched.exceedsFlags && c.mayMarkUntracked() })
+		flags := filter(watched, func(c *column) bool { return c.watched.hasOnlyFlags() && c.mayMarkUntracked() })
 		t.doubtTracking(flags, rows)
 	}
 }
@@ -65,7 +67,7 @@ func (t *table) unitsAt(row int) int64 { return max(0, *t.Rows[row].InitialOrRes
 // rarely exceeds the stock, and is not a copy of it.
 func (t *table) mayBeDeduction(c *column, rows []int) bool {
 	v := c.watched
-	if v.hasWords || !c.mayCountUnits() {
+	if !v.hasMostlyNumbers(rows) || !c.mayCountUnits() {
 		return false
 	}
 	var nonZero, aboveStock, differences int
@@ -84,7 +86,20 @@ func (t *table) mayBeDeduction(c *column, rows []int) bool {
 	if nonZero == 0 || aboveStock*rowsPerOversoldRow > nonZero || differences == 0 || v.isConstantOrRowNumber(rows) {
 		return false
 	}
+	// The stock of another day, such as an opening stock, is unchanged for most items and differs in both directions.
+	// Available units do not exceed the stock, and reserved units are seldom all of it.
+	if aboveStock*rowsPerDecreasedRow >= nonZero && t.mostlyEqualsStock(v, rows) {
+		return false
+	}
 	return quantityWords.MatchString(headingWords(c.Heading)) || t.looksLikeUnits(v, rows)
+}
+
+// mostlyEqualsStock reports whether a column equals the stock in most of the rows that have a value and several units.
+// Rows with one unit show nothing, because a single order reserves all of their stock.
+func (t *table) mostlyEqualsStock(v *columnValues, rows []int) bool {
+	compared := filter(rows, func(i int) bool { return !v.isEmpty(i) && t.unitsAt(i) > 1 })
+	equal := filter(compared, func(i int) bool { return v.at(i) == t.unitsAt(i) })
+	return 2*len(equal) > len(compared)
 }
 
 // looksLikeUnits reports whether the values of a column resemble units, although its heading does not say so.

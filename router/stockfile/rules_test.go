@@ -122,6 +122,43 @@ func TestDoubts(t *testing.T) {
 	})
 }
 
+// TestDoubtsDespiteOtherCells checks that a few cells without a whole number do not hide a part of the stock.
+func TestDoubtsDespiteOtherCells(t *testing.T) {
+	const (
+		heading  = "SKU,Stock,Libre\n"
+		rows     = "A,12,7\nB,8,8\nC,5,0\nD,9,4\n"
+		stock    = "A=12; B=8; C=5; D=9"
+		doubtful = "; doubt ignore=Libre | …"
+	)
+	checkExamples(t, []example{
+		{"goods that are sold by weight", heading + "E,2.5,1.5\nA,12,7\n", "", "E! …whole number; A=12" + doubtful},
+		{"a placeholder", heading + "E,3,n/a\n" + rows, "", "E=3; " + stock + doubtful},
+		{"a yes/no word", heading + rows + "E,3,no\n", "", stock + "; E=3" + doubtful},
+		{"many other cells", heading + rows + "E,3,XL\nF,3,S\n", "", stock + "; E=3; F=3"},
+		{"fractions in only this column", heading + rows + "E,3,1.5\n", "", stock + "; E=3"},
+		{"text among flags", "sku,qty,Digital\nA,0,yes\nB,4,no\nC,4,PDF\n", "", "A=0; B=4; C=4"},
+	})
+}
+
+// TestEarlierStockCausesNoDoubt checks that the stock of another day is not mistaken for a part of the stock.
+func TestEarlierStockCausesNoDoubt(t *testing.T) {
+	// buildFile returns 18 rows with equal numbers, followed by one row above the stock and one below it.
+	buildFile := func(rowFormat string) string {
+		file := "SKU,Stock,Earlier\n"
+		for i := range 18 {
+			file += fmt.Sprintf(rowFormat, i, 2+i%5)
+		}
+		return file + "A,3,5\nB,9,4\n"
+	}
+	stock := strings.Repeat("S-…; ", 18) + "A=3; B=9"
+	unchanged := buildFile("S-%d,%d,%[2]d\n")
+	checkExamples(t, []example{
+		{"changes in both directions", unchanged, "", stock},
+		{"never above the stock", strings.Replace(unchanged, "A,3,5", "A,3,3", 1), "", stock + "; doubt …"},
+		{"reserved single items", buildFile("S-%d-%d,1,1\n"), "", stock + "; doubt …"},
+	})
+}
+
 // TestTrackingMarks checks the ways in which shop systems mark the items that never sell out.
 func TestTrackingMarks(t *testing.T) {
 	for heading, cells := range map[string][2]string{

@@ -3,6 +3,7 @@ package stockfile
 import (
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -10,6 +11,10 @@ import (
 const (
 	// maxWatchedColumns limits the unknown columns whose values are kept at the same time.
 	maxWatchedColumns = 64
+	// maxSurplusOtherCells is how many more other cells than values a column can have before it counts as text.
+	maxSurplusOtherCells = 100
+	// numbersPerOtherCell is how many whole numbers a column of units must have for each cell with other content.
+	numbersPerOtherCell = 4
 	// emptyValue stands for an empty cell in columnValues.
 	emptyValue = math.MinInt32
 )
@@ -39,11 +44,13 @@ var (
 	quantityWords = regexp.MustCompile(`\b(qty|quantit\w+|cantidad|aantal|units|anzahl)\b|menge`)
 )
 
-// columnValues contains the cells of an unknown column that has only whole numbers or yes/no words. findDoubts compares
-// them with the quantities.
+// columnValues contains the whole numbers and yes/no words of an unknown column. findDoubts compares them with the
+// quantities.
 type columnValues struct {
 	values       []int32 // The value in each row of the table, with 1 for yes and 0 for no. Empty last rows are omitted.
-	hasWords     bool    // A cell is a yes/no word.
+	valueCount   int     // The number of cells that have a value.
+	wordCount    int     // The number of those cells that are yes/no words.
+	otherRows    []int   // The rows whose cell has other content, such as 2.5 or "n/a". Such a cell counts as empty.
 	hasDecimals  bool    // A number is written with decimals, as in 5.00.
 	exceedsFlags bool    // A number is neither 0 nor 1.
 }
@@ -72,23 +79,36 @@ func (v *columnValues) isConstantOrRowNumber(rows []int) bool {
 	return isConstant || isRowNumber
 }
 
-// add stores a cell that is not empty. It reports false if the cell is neither a whole number nor a yes/no word.
-func (v *columnValues) add(row int, cell string) bool {
+// hasOnlyFlags reports whether all cells are yes/no words, 0, 1 or empty.
+func (v *columnValues) hasOnlyFlags() bool { return !v.exceedsFlags && v.otherRows == nil }
+
+// hasMostlyNumbers reports whether few of the rows, which must be sorted, have a cell that is not a whole number.
+func (v *columnValues) hasMostlyNumbers(rows []int) bool {
+	otherRows := filter(v.otherRows, func(row int) bool {
+		_, found := slices.BinarySearch(rows, row)
+		return found
+	})
+	return (len(otherRows)+v.wordCount)*numbersPerOtherCell <= v.valueCount-v.wordCount
+}
+
+// add stores a cell that is not empty.
+func (v *columnValues) add(row int, cell string) {
 	value, err := strconv.ParseInt(cell, 10, 32)
 	switch {
 	case err == nil:
 	case isBoolean(cell):
-		v.hasWords = true
+		v.wordCount++
 		if isTrue(cell) {
 			value = 1
 		}
 	default:
-		v.hasDecimals = true
+		v.hasDecimals = v.hasDecimals || isNumber(cell)
 		if value, err = strconv.ParseInt(canonicalizeDecimal(cell, "point"), 10, 32); err != nil {
 			value, err = strconv.ParseInt(canonicalizeDecimal(cell, "comma"), 10, 32)
 		}
 		if err != nil {
-			return false
+			v.otherRows = append(v.otherRows, row)
+			return
 		}
 	}
 	v.exceedsFlags = v.exceedsFlags || value < 0 || value > 1
@@ -96,7 +116,7 @@ func (v *columnValues) add(row int, cell string) bool {
 		v.values = append(v.values, emptyValue)
 	}
 	v.values = append(v.values, int32(value))
-	return true
+	v.valueCount++
 }
 
 // watchUnknownColumns starts to collect the values of the columns that have a heading but no known meaning. A restock
@@ -128,17 +148,23 @@ func (c *column) mayMarkUntracked() bool {
 	return !unrelatedFlagHeading.MatchString(words) || permanenceWords.MatchString(words)
 }
 
-// watchCell adds the cell of the next row to a watched column. It stops watching a column that has other content.
+// watchCell adds the cell of the next row to a watched column. It stops watching a column that contains mostly text.
 func (t *table) watchCell(c *column, cell string) {
+	v := c.watched
 	cell = trimSpaceAndTextMarker(cell)
-	if c.watched == nil || strings.Trim(cell, "-–") == "" {
+	if v == nil || strings.Trim(cell, "-–") == "" {
 		return
 	}
-	if c.watched.values == nil {
+	hadValues := v.values != nil
+	v.add(len(t.Rows), cell)
+	if !hadValues && v.values != nil {
 		t.watchedColumnCount++
 	}
-	if t.watchedColumnCount > maxWatchedColumns || !c.watched.add(len(t.Rows), cell) {
-		c.watched = nil
+	if t.watchedColumnCount <= maxWatchedColumns && len(v.otherRows) <= v.valueCount+maxSurplusOtherCells {
+		return
+	}
+	c.watched = nil
+	if v.values != nil {
 		t.watchedColumnCount--
 	}
 }
