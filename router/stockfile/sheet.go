@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"errors"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -89,8 +90,8 @@ func (l *layoutCursor) mappedColumn(index int) *column {
 	return l.table.columns[index]
 }
 
-// applyMarks replaces the formulas of a row that have no value. It labels the row if its SKU, its name or a quantity is
-// struck through.
+// applyMarks replaces the formulas of a row that have no value, and the numbers that would be ambiguous as text. It
+// labels the row if its SKU, its name or a quantity is struck through.
 func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 	isStruck := false
 	for ; len(l.markedCells) > 0 && int(l.markedCells[0].line) <= r.LineNumbers[0]; l.markedCells = l.markedCells[1:] {
@@ -98,7 +99,12 @@ func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 		if cell.marks&markUncalculated != 0 && int(cell.index) < len(cells) {
 			cells[cell.index] = uncalculatedFormulaMarker
 		}
-		switch c := l.mappedColumn(int(cell.index)); {
+		c := l.mappedColumn(int(cell.index))
+		isNumeric := c != nil && fieldKinds[c.Field].isNumeric()
+		if cell.marks&markThreeDecimals != 0 && isNumeric && int(cell.index) < len(cells) {
+			cells[cell.index] = formatWithUnambiguousPoint(cells[cell.index])
+		}
+		switch {
 		case c == nil:
 		case c.Field == "sku" || c.apiField() == "on_hand":
 			isStruck = isStruck || cell.marks&(markStruck|markPartlyStruck) != 0
@@ -170,12 +176,13 @@ func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
 }
 
 // isDisplayedAsDate reports whether a cell appears to have a date format. It assumes so if the stored number is more
-// than a year of days, and the displayed text does not contain the digits of that number.
+// than a year of days, and the displayed text neither rounds that number nor contains its digits.
 func isDisplayedAsDate(displayed, stored string) bool {
 	days, _ := strconv.ParseFloat(stored, 64)
 	integer, _, _ := strings.Cut(roundStoredNumber(stored), ".")
 	isFormatted := displayed != "" && displayed != stored
-	return days > 366 && isFormatted && !scientificNumber.MatchString(displayed) &&
+	isRounded := digitsOf(displayed) == strconv.FormatFloat(math.Ceil(days), 'f', 0, 64)
+	return days > 366 && isFormatted && !isRounded && !scientificNumber.MatchString(displayed) &&
 		!strings.Contains(digitsOf(displayed), integer)
 }
 

@@ -45,9 +45,10 @@ type markedCell struct {
 type cellMarks uint8
 
 const (
-	markUncalculated cellMarks = 1 << iota // The cell has a formula without a calculated value.
-	markStruck                             // The font of the cell is struck through.
-	markPartlyStruck                       // A part of the cell's text is struck through.
+	markUncalculated  cellMarks = 1 << iota // The cell has a formula without a calculated value.
+	markStruck                              // The font of the cell is struck through.
+	markPartlyStruck                        // A part of the cell's text is struck through.
+	markThreeDecimals                       // The cell stores a number such as 1.234, which would be ambiguous as text.
 )
 
 // xmlWalker iterates over the elements of one XML part of a workbook.
@@ -255,6 +256,9 @@ func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement) (marks cel
 	}
 	if value != "" && b.struckStyles[integerAttribute(cell, "s")] {
 		marks |= markStruck
+	}
+	if _, decimals, _ := strings.Cut(value, "."); len(decimals) == 3 && (cellType == "" || cellType == "n") {
+		marks |= markThreeDecimals
 	}
 	isEmptyString := hasValue && cellType == "str"
 	// Some libraries store 0 for every formula, and request a recalculation when the file is opened.

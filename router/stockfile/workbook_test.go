@@ -87,6 +87,8 @@ func TestWorkbooks(t *testing.T) {
 		{"a later one with more", buildWorkbook(t, "Stock", head, a, "Ordered", head, b, c), "", "the file has more than one sheet…; sheet? …"},
 		{"a text with a point", buildWorkbook(t, head, []any{"A", "12.000"}, []any{formattedNumber{10.1, "0.00"}, 5}), "decimal=comma", "A=12000; 10.10=5"},
 		{"a number beside it", buildWorkbook(t, head, []any{"A", "1.000"}, []any{"B", 2.5}), "", "A! …could mean 1 or 1000…; B! …; decimal? …"},
+		{"a number with three decimals", buildWorkbook(t, head, []any{"A", 1.234}, []any{1.125, 5}), "", "A! …must be a whole number; 1.125=5"},
+		{"a rounded number is no date", buildWorkbook(t, head, []any{"A", formattedNumber{650.5, "#,##0"}}), "", `A! is "650.5", but must be a whole number`},
 		{"a SKU over two rows", buildWorkbook(t, head, a, []any{nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "A3") }), "rows=add", "A=12"},
 		{"other cells over two rows", buildWorkbook(t, []any{"SKU", "On hand", "Status", "Units per buyer"}, []any{"A", 5, nil, 2}, b, []any{"C", 9, "Damaged"}, []any{"D", 1}, func(f *excelize.File) error {
 			return errors.Join(f.MergeCell("Sheet1", "D2", "D3"), f.MergeCell("Sheet1", "C4", "C5"))
