@@ -212,7 +212,13 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 	if available := quantities["available"]; available != nil {
 		r.InitialOrRestockUnits = new(*available + r.safetyStock) // Available units do not include the safety stock.
 	} else {
-		r.InitialOrRestockUnits = deduct(cmp.Or(onHand, stock, counted, previous), quantities["reserved"])
+		units := cmp.Or(onHand, stock, counted, previous)
+		reserved := quantities["reserved"]
+		r.InitialOrRestockUnits = deduct(units, reserved)
+		if units != nil && reserved != nil {
+			subtracted := *units - *r.InitialOrRestockUnits
+			r.excessReserved = max(*reserved, -*reserved) - subtracted
+		}
 	}
 	r.previousOnHand = cmp.Or(previous, onHand)
 	r.Booked = quantities["booked"]

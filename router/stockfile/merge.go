@@ -49,6 +49,7 @@ func (t *table) mergeRows() error {
 		for _, r := range rows[1:] {
 			first.mergeFrom(r, t.ExplicitParameters["rows"] == "first")
 		}
+		first.InitialOrRestockUnits = deduct(first.InitialOrRestockUnits, &first.excessReserved)
 	}
 	if err := t.resolveRowsParameter(options, anyRejected, spansLocations); err != nil {
 		return err
@@ -60,12 +61,13 @@ func (t *table) mergeRows() error {
 // rowsParameterOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of
 // one SKU.
 func rowsParameterOptions(rows []*Row) []api.ImportOption {
-	var total int64
+	var total, excessReserved int64
 	for _, r := range rows {
 		total += *r.InitialOrRestockUnits
+		excessReserved += r.excessReserved
 	}
 	return []api.ImportOption{
-		{Value: "add", Result: fmt.Sprint(rows[0].SKU, " has ", total)},
+		{Value: "add", Result: fmt.Sprint(rows[0].SKU, " has ", *deduct(&total, &excessReserved))},
 		{Value: "first", Result: fmt.Sprint(rows[0].SKU, " has ", *rows[0].InitialOrRestockUnits)},
 	}
 }
@@ -128,6 +130,7 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 		r.ExportedAt = 0
 	}
 	r.InitialOrRestockUnits = addOptional(r.InitialOrRestockUnits, other.InitialOrRestockUnits)
+	r.excessReserved += other.excessReserved
 	r.Booked = addOptional(r.Booked, other.Booked)
 	r.previousOnHand = addOptional(r.previousOnHand, other.previousOnHand)
 	r.Errors = append(r.Errors, other.Errors...)

@@ -56,6 +56,7 @@ type Row struct {
 	metadata              string // The metadata as JSON.
 	previousOnHand        *int64 // The units on hand before the count.
 	safetyStock           int64
+	excessReserved        int64 // The reserved units beyond the row's stock. Other rows of the SKU must cover them.
 
 	hasInvalidQuantity bool           // A quantity cell is neither empty nor a valid number.
 	mayContinueSKU     bool           // The row has no SKU, and does not name another item than the row above.
@@ -71,7 +72,8 @@ type Row struct {
 // mayHaveUnits reports whether the row has a quantity other than 0, or one that is invalid.
 func (r *Row) mayHaveUnits() bool {
 	isNonZero := func(units *int64) bool { return units != nil && *units != 0 }
-	return r.hasInvalidQuantity || isNonZero(r.InitialOrRestockUnits) || isNonZero(r.Counted) || isNonZero(r.previousOnHand)
+	return r.hasInvalidQuantity || r.excessReserved != 0 ||
+		isNonZero(r.InitialOrRestockUnits) || isNonZero(r.Counted) || isNonZero(r.previousOnHand)
 }
 
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.

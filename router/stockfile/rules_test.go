@@ -26,6 +26,16 @@ func TestSKUIsCompleteOrRejected(t *testing.T) {
 	})
 }
 
+// TestReservedUnitsOfAllRowsAreSubtracted checks that units that are reserved in one row can come from another row.
+func TestReservedUnitsOfAllRowsAreSubtracted(t *testing.T) {
+	const file = "SKU,Stock,Reserved\nA,10,1\nA,2,5\nB,0,9\nB,4,0\n"
+	checkExamples(t, []example{
+		{"added up", file, "rows=add", "A=6; B=0"},
+		{"only first rows", file, "rows=first", "A=9; B=0"},
+		{"the answer matters", "SKU,Stock,Reserved\nA,10,0\nA,0,3\n", "", "A! …; A! …; rows? [{add A has 7} {first A has 10}]"},
+	})
+}
+
 // TestTextAboveQuantityHeading checks which text above the heading row changes the meaning of the quantity.
 func TestTextAboveQuantityHeading(t *testing.T) {
 	const (
