@@ -67,6 +67,7 @@ func TestBulkChanges(t *testing.T) {
 		step{"wallboard", b.checkWallboardNames},
 		step{"untracked", b.checkUntrackedSKU},
 		step{"loss", b.checkLoss},
+		step{"messages", b.checkMessageWording},
 		step{"large order", b.checkLargeOrder},
 		step{"message position", b.checkMessagePosition},
 		step{"rejected rows", b.checkRejectedRowsInAuditLog},

@@ -42,7 +42,7 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 	{"flags.csv", "sku,on_hand,watch\nW-a,1,TRUE\nW-b,1,yes\nW-c,1,WAHR\nW-d,1,0\n", "", "a=1 b=1 c=1 d=1", ""},
 	{"times.csv", "sku,on_hand,sale_starts_at\nW-a,1,2031-02-03T10:00+01:00\nW-c,1,2/3/2031 10:00\n", "", "a=1", "could mean 2 March 2031 or 3 February 2031"},
 	{"twice.csv", "sku,on_hand\nW-lamp,40\nW-lamp,5\n", "", "", "(2, 3)"},
-	{"column-twice.csv", "sku,on_hand,on_hand\nW-lamp,40,5\n", "", "", "has more than one column that could be on_hand"},
+	{"column-twice.csv", "sku,on_hand,on_hand\nW-lamp,40,5\n", "", "", "has more than one column that could be"},
 	{"total.csv", "sku,on_hand\nW-lamp,5\nW-vase,7\nTotal,12\n", "", "lamp=5 vase=7", "a total of other rows"},
 	{"real.csv", "sku,on_hand\nW-LAMP GREEN XL,1\nW-212/L0-54,2\nW-Lämpchen,3\nW-L|PINK,4\nW-SET#2,5\nW-OIL (50ml),6\n\"=\"\"W-00317\"\"\",7\n", "", "00317=7 212/L0-54=2 LAMP GREEN XL=1 L|PINK=4 Lämpchen=3 OIL (50ml)=6 SET#2=5", ""},
 	{"windows.csv", "sku,on_hand,metadata\nW-L\xE4mpchen,5,\"{\"\"name\"\":\"\"Gr\xFCn\"\"}\"\n", "", "Lämpchen=5", ""},

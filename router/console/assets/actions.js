@@ -5,15 +5,15 @@
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
-import {inRuleWords} from './rules.js';
 import {confirmUndo} from './undo.js';
+import {ALLOW_SHORTFALL, inConsoleWords} from './wording.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
 
 // begin sends a change, and throws if nothing was begun. It gives what tells how far the change is, until it has ended.
 async function begin(path, body, done, key, onDone) {
   const answer = await request('POST', `${path}?list_rejected=true`, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
-    throw new Error(error instanceof Refusal ? inRuleWords(error.message) : LOST);
+    throw new Error(error instanceof Refusal ? error.message : LOST);
   });
   return {ended: follow(answer, done, onDone)};
 }
@@ -33,16 +33,11 @@ async function follow(answer, done, onDone) {
 // pendingShards returns the message for shards that have not applied a change yet.
 export const pendingShards = (/** @type {number[]} */ shards) => `${shards.length === 1 ? 'Shard' : 'Shards'} ${shards.join(', ')} did not respond and will apply the change when reachable.`;
 
-const ALLOW_SHORTFALL = 'Remove the units even if too few are available';
-
-// inDialogWords replaces the API's advice for a rejected loss with the option of the Restock dialog.
-const inDialogWords = (detail) => detail.replace('send delta with allow_negative', usesFormat6() ? `select “${ALLOW_SHORTFALL}”` : 'finalize the cluster’s upgrade first');
-
 // tell says what became of a change. A page that lists the rejected SKUs itself cancels the event 'changed'.
 export function tell(/** @type {object} */ r, /** @type {string} */ done) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
-  const reasons = isListed ? ['See the reasons in the selection.'] : r.reasons.map((why) => inRuleWords(inDialogWords(why.detail)));
+  const reasons = isListed ? ['See the reasons in the selection.'] : r.reasons.map((why) => inConsoleWords(why.detail));
   const said = [
     r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...reasons,
     r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
@@ -59,9 +54,9 @@ const change = (target, act, done, key) => begin('v1/bulk', {...target.select, .
 // SKUs, the user must allow that explicitly.
 function restock(target) {
   const key = newKey();
-  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one)}), ` ${ALLOW_SHORTFALL}`,
+  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
-  const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0 && usesFormat6()); };
+  const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0); };
   ask({
     title: `Restock ${target.name}`, send: 'Update stock', fields: [
       field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
@@ -70,6 +65,7 @@ function restock(target) {
     ],
     async done({quantity, reference, shortfall}) { // the dialog has the key, so it stays until the end is known
       const n = Number(quantity);
+      if (n === 0) throw new Error('Enter a number other than 0.');
       const act = {delta: n, reference};
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
       const {ended} = await change(target, act, n < 0 ? `adjusted: ${units(-n)} removed${target.one ? '' : ' from each'}` : `restocked: ${units(n)} added${target.one ? '' : ' to each'}`, key);

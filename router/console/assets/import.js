@@ -4,6 +4,7 @@ import {undo} from './actions.js';
 import {reading} from './reading.js';
 import {retryOn} from './retry.js';
 import {rulesInWords} from './rules.js';
+import {inConsoleWords} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
@@ -58,7 +59,7 @@ export function importer(/** @type {() => void} */ done) {
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
     read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => /specify \w+=/.test(r.detail)));
-    found.replaceChildren(...(s ? goods(s) : [el('p.notice.critical', {}, inWords(error.message.replace(/^(?=[a-z])/, 'The file ')))]));
+    found.replaceChildren(...(s ? goods(s) : [el('p.notice.critical', {}, error.message.replace(/^(?=[a-z])/, 'The file '))]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : s ? fateOf(s) : '');
@@ -78,7 +79,7 @@ export function importer(/** @type {() => void} */ done) {
       if (error.code !== 'precondition-failed') throw error;
       form.elements.booked.checked = false; // something came in or left, or may have
       await look();
-      throw new Error(`Nothing was imported. ${inWords(error.message)}`);
+      throw new Error(`Nothing was imported. ${error.message}`);
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     say(`${result}.`, false, s.id ? () => undo(s.id, description) : null);
@@ -126,12 +127,12 @@ function goods(s) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.short && `Total shortfall of the new SKUs: ${units(s.short)}.`, s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code)).map((w) => inWords(w.detail)), s.cannot_undo].filter(Boolean);
+  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code)).map((w) => inConsoleWords(w.detail)), s.cannot_undo].filter(Boolean);
   return [
     warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((w) => el('li', {}, w))),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
-    s.reasons.length && el(s.refused ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...s.reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${inWords(r.detail)}`))),
+    s.reasons.length && el(s.refused ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...s.reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${inConsoleWords(r.detail)}`))),
     notes.length && el('p.note', {}, notes.join(' ')),
   ].filter(Boolean);
 }
@@ -148,17 +149,4 @@ function fateOf(s) {
 function outcome(s, words) {
   const parts = [s.created, s.changed, s.same, s.skipped, s.refused].map((n, i) => [n, words[i]]).filter(([n]) => n);
   return parts.length ? parts.map(([n, what], i) => `${i ? count(n) : units(n, 'SKU')} ${what}`).join(', ') : 'no SKUs to import';
-}
-
-// inWords replaces the parameters that a problem names by what can be chosen here.
-function inWords(detail) {
-  return detail
-    .replace(/more than one column that could be on_hand/, 'more than one column that could be the quantity')
-    .replace(/(To use it as an inventory count), specify columns=.*?(?=\. |\.?$)/g, '$1, map the column to “On hand” below')
-    .replace(/If it does, specify columns=.*?(?=\. |\.?$)/g, 'If it does, confirm that above')
-    .replace(/specify \w+=.*?(?=\. |\.?$)/g, 'select an option below')
-    .replace(/Import with existing=.*$/, 'To update it, use the import options below.')
-    .replace(/The import no longer matches its plan.*$/i, 'The SKUs changed after the preview. Review the new preview and import again.')
-    .replace(/after the plan was created/, 'after the preview')
-    .replace(/Call POST \/v1\/skus\/.*$/, 'Select the SKUs in the list and click “Mark as shipped”. Then enter the counts in a new export.');
 }

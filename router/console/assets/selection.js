@@ -3,9 +3,9 @@
 // A selection is either a set of named SKUs, which survives a new search, or all results of the current search. An
 // action clears the selection. The SKUs that the action could not change are then selected again, with their reasons.
 import {buttons, single} from './actions.js';
-import {inRuleWords} from './rules.js';
 import {count, el, keyed, skuLink, text, units} from './ui.js';
 import {onWall} from './wall.js';
+import {inConsoleWords} from './wording.js';
 
 const REVIEW_PAGE_SIZE = 100; // The list of selected SKUs grows by this many at a time.
 
@@ -91,7 +91,7 @@ export function skuSelection(onChange, fallbackFocus) {
     // selectRejected replaces the selection with the SKUs that a bulk change or an undo has rejected.
     selectRejected(rejected) {
       review.open();
-      replace(rejected.map(({sku, detail}) => [sku, {reason: inRuleWords(detail)}]));
+      replace(rejected.map(({sku, detail}) => [sku, {reason: inConsoleWords(detail)}]));
     },
 
     // update shows the selection. rows are the SKUs in the list, and results is {query, total} if there are more.

@@ -5,7 +5,6 @@ import {link} from './after.js';
 import {release} from './find.js';
 import {live} from './live.js';
 import {preorders} from './preorders.js';
-import {inRuleWords} from './rules.js';
 import {skuChanges} from './sku-changes.js';
 import {curve, hero, parts} from './stock.js';
 import {onWall} from './wall.js';
@@ -158,7 +157,7 @@ function rules(name, sku) {
       const body = product === named ? {} : {metadata: {name: product.trim() || null}};
       const read = (key, value) => (key === 'limit_group' ? value : key.endsWith('_at') && key !== 'low_at' ? new Date(value).toISOString() : Number(value));
       for (const [key, value] of Object.entries(values)) body[key] = value.trim() === '' ? null : read(key, value.trim());
-      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((e) => { throw new Error(inRuleWords(e.message)); });
+      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body});
       say('Policy saved.');
       dispatchEvent(new Event('changed'));
     },

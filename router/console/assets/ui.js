@@ -1,4 +1,5 @@
 // What all pages share: elements, numbers and times as text, and requests.
+import {fieldLabel, inConsoleWords} from './wording.js';
 
 // el makes an element: el('p.note', {title: 'x', onclick: f}, 'text', child).
 export function el(name, props = {}, ...children) {
@@ -157,8 +158,10 @@ async function refusal(answer) {
 
 // sentence is what a problem says: what is wrong with each field, or else its detail.
 export function sentence(problem) {
-  const fields = (problem.errors ?? []).map((e) => `${(e.pointer ?? e.parameter ?? e.header).replace(/^\//, '')} ${e.detail}.`.trim());
-  return fields.length ? fields.join(' ') : problem.detail?.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (at) => stamp(at)) ?? problem.title;
+  const fields = (problem.errors ?? []).map((e) => `${fieldLabel(e.pointer ?? e.parameter ?? e.header)} ${e.detail}.`.trim());
+  const message = fields.length ? fields.join(' ') : problem.detail;
+  if (!message) return problem.title;
+  return inConsoleWords(message).replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (at) => stamp(at));
 }
 
 // lines gives the documents of an answer that has one on each line, as they come.

@@ -1,7 +1,7 @@
 // The dialog that shows what an undo would do, and asks for confirmation.
 import {live} from './live.js';
-import {inRuleWords} from './rules.js';
 import {ask, count, el, json, units} from './ui.js';
+import {inConsoleWords} from './wording.js';
 
 const MAX_LISTED_EXAMPLES = 5;
 const MAX_LISTED_REJECTIONS = 100;
@@ -53,7 +53,7 @@ function shortfallNotice({shortfall}) {
 function rejectionNotice({refused, rejected = []}) {
   if (refused === 0) return null;
   const items = rejected.slice(0, MAX_LISTED_REJECTIONS)
-    .map(({sku, detail}) => (detail.includes(`SKU ${sku}`) ? '' : `${sku}: `) + inRuleWords(detail));
+    .map(({sku, detail}) => (detail.includes(`SKU ${sku}`) ? '' : `${sku}: `) + inConsoleWords(detail));
   return listNotice(`${units(refused, 'SKU')} can’t be reverted.`, items, refused);
 }
 
