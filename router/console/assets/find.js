@@ -98,7 +98,9 @@ function story(r, again) {
   ].filter(Boolean);
   const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
-  return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r)), el('p', {}, ...lines(r.lines), ' ', el('span.note', {}, [buyer, r.reference && r.id].filter(Boolean).join(' · ')), ' ', free),
+  const identifiers = [buyer, r.reference && r.id].filter(Boolean).join(' · ');
+  return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r), free),
+    identifiers ? el('p.note', {}, identifiers) : null, el('p', {}, ...lines(r.lines)),
     el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))));
 }
 
