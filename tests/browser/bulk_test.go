@@ -42,7 +42,8 @@ func (b *browser) fill(selector, value string) {
 // waitForSKUCount waits until the given number of SKUs match a query of GET /v1/skus.
 func (b *browser) waitForSKUCount(query string, want int) {
 	b.t.Helper()
-	b.waitFor(fmt.Sprintf(`(window.asking ??= fetch('v1/skus?limit=1&with=total&%s').then((a) => a.json()).then((p) => { window.found = ['%[1]s', p.total]; window.asking = null }), String(window.found) === '%[1]s,%d')`, query, want))
+	b.waitFor(fmt.Sprintf(`fetch('v1/skus?limit=1&with=total&%s')
+		.then((response) => response.json()).then((page) => page.total === %d)`, query, want))
 }
 
 // selectAllSKUs selects the SKUs on all pages of the list. The argument is their number, as the page formats it.
@@ -162,7 +163,8 @@ func TestLargeCatalogue(t *testing.T) {
 
 	b.visit("/#/skus", consolePages[2].ready)
 	b.clickButton("Stop all sales")
-	b.do(chromedp.Click(chromedp.CSS(`dialog[open] .main`)))
+	b.click(`dialog[open] .main`)
+	b.waitForMessage("All sales stopped") // The banner can appear before every shard has stopped.
 	b.waitForText("All sales are stopped (since")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusConflict {
 		t.Errorf("while sales are stopped, a reserve request returned %d, want 409", status)
@@ -188,6 +190,7 @@ func (d devCluster) reserve(ctx context.Context, sku string) int {
 	// The method and URL are valid.
 	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":1}`))
 	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("X-Timeout-Ms", requestTimeoutMs)
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return 0

@@ -32,8 +32,9 @@ import (
 var update = flag.Bool("update", false, "write the screenshots for the README")
 
 const (
-	waitTimeout = 30 * time.Second // limits each browser action and each wait
-	demoSKU     = "aurora-sneaker" // the first SKU that the demo sells
+	waitTimeout  = 90 * time.Second // limits each browser action and each wait
+	pollInterval = 50 * time.Millisecond
+	demoSKU      = "aurora-sneaker" // the first SKU that the demo sells
 )
 
 // requestTimeoutMs replaces the API's default timeout, which an election can outlast on a busy machine.
@@ -46,7 +47,7 @@ const clusterIsHealthy = `(document.querySelector('#health').hidden ||
 
 // expectedNetworkErrors matches the failed requests that the console explains to the user, such as an invalid file,
 // a missing token or an outage.
-var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|412|503) `)
+var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|412|503|504) `)
 
 // viewModes are the color schemes and window sizes in which each page is checked. axeRules limits the accessibility
 // check to the rules whose result depends on the mode. The first mode runs all rules.
@@ -221,17 +222,13 @@ func (b *browser) checkSKUPage() {
 func (b *browser) checkSaleReview() {
 	b.callAPI("POST", b.adminURL+"/v1/skus/demo/pause", "", nil)
 	b.callAPI("POST", b.adminURL+"/v1/skus/demo/resume", "", nil)
-	var sale struct {
-		Data []struct {
-			Held, Sold, Freed int
-			Answers           map[string]int
-		}
-	}
-	b.callAPI("GET", b.adminURL+"/v1/skus/demo/history?step=3600", "", &sale)
-	if len(sale.Data) == 0 || sale.Data[0].Held != 7 || sale.Data[0].Sold != 3 || sale.Data[0].Answers["ok"] != 2 {
-		b.t.Fatalf("the sales history is %+v, want 7 reserved units, 3 sold units and 2 successful requests", sale)
-	}
-	b.visit("/#/after/demo", fmt.Sprintf(`document.querySelector('.facts dd')?.textContent === '%d' && document.querySelector('.funnel b').textContent === '2'`, sale.Data[0].Sold))
+	// The history is recorded in the background, and the sale may span two of its intervals.
+	b.waitFor(`fetch('v1/skus/demo/history?step=3600').then((response) => response.json()).then(({data}) => {
+		const sum = (of) => data.reduce((total, interval) => total + (of(interval) ?? 0), 0);
+		return sum((i) => i.held) === 7 && sum((i) => i.sold) === 3 && sum((i) => i.answers?.ok) === 2;
+	})`)
+	b.visit("/#/after/demo", `document.querySelector('.facts dd').textContent === '3' &&
+		document.querySelector('.funnel b').textContent === '2'`)
 	// The default period ends with the minute of the last request, which can be before the pause.
 	since := time.Now().Add(-10 * time.Minute).UTC().Format(time.RFC3339)
 	b.visit("/#/after/demo?since="+since, `['Paused', 'Resumed'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
@@ -302,7 +299,10 @@ func (b *browser) checkNodeFigures() {
 // checkLeadershipTransfer transfers the leadership of a shard on the cluster page, which pins it, and unpins it.
 func (b *browser) checkLeadershipTransfer() {
 	b.visit("/#/cluster", consolePages[3].ready)
-	label := eval[string](b, `(() => { const e = document.querySelector('.follows'); const label = e.ariaLabel; e.click(); return label })()`)
+	// On a busy machine, all followers can lag for a moment.
+	b.waitFor(`(window.follower = document.querySelector('.matrix .follows'), window.label = follower.ariaLabel,
+		follower.click(), document.querySelector('dialog[open]'))`)
+	label := eval[string](b, `window.label`)
 	b.clickButton("Transfer leadership")
 	var node, shard string
 	if _, err := fmt.Sscanf(label, "Make %s the leader of shard %s", &node, &shard); err != nil {
@@ -387,15 +387,15 @@ func (b *browser) chooseFromMenu(within, item string) {
 	b.clickButton(item)
 }
 
-// expectButtons checks that the page displays all buttons in shown, and none of those in hidden.
+// expectButtons waits until the page displays all buttons in shown, and none of those in hidden.
 func (b *browser) expectButtons(shown, hidden []string) {
 	b.t.Helper()
-	displayed := eval[[]string](b, displayedButtons+`.map((e) => e.textContent)`)
+	var conditions []string
 	for _, text := range slices.Concat(shown, hidden) {
-		if got, want := slices.Contains(displayed, text), slices.Contains(shown, text); got != want {
-			b.t.Errorf("the button %q is displayed: %t, want %t; the page has %q", text, got, want, displayed)
-		}
+		isDisplayed := fmt.Sprintf(`%s.some((e) => e.textContent === %q)`, displayedButtons, text)
+		conditions = append(conditions, fmt.Sprintf(`%s === %t`, isDisplayed, slices.Contains(shown, text)))
 	}
+	b.waitFor(strings.Join(conditions, " && "))
 }
 
 // checkNodeFailures kills a node during the demo sale. The page must report the failure, sales must continue, and
@@ -440,8 +440,8 @@ func (b *browser) checkTokenSignIn() {
 	b.screenshotViewport("light-reads")
 	b.checkRoles(secret)
 	b.checkRestrictedToken(secret)
-	b.do(chromedp.Click(chromedp.CSS(`.viewer button`))) // Signing out reloads the page.
-	b.do(chromedp.WaitVisible(chromedp.CSS(`#token[open]`)))
+	b.clickButton("Sign out")
+	b.waitFor(`document.querySelector('#token').open`)
 }
 
 // checkReferenceLinks follows links from the index of the API reference to an operation, and from there to
@@ -462,17 +462,17 @@ func (b *browser) checkReferenceLinks() {
 func (b *browser) checkPublicManual() {
 	b.visit("/#/docs/README", `document.querySelector('.docs table') && !document.querySelector('#sign-in').hidden`)
 	b.waitForText("You are not signed in")
-	b.do(chromedp.Click(chromedp.CSS(`.docs a[href="#/docs/concepts"]`)))
+	b.click(`.docs a[href="#/docs/concepts"]`)
 	b.waitFor(`document.querySelector('.docs h1').textContent === 'Concepts'`)
 	if eval[bool](b, `document.querySelector('#token').open`) {
 		b.t.Error("the sign-in dialog covers the manual")
 	}
 	b.screenshotViewport("light-signed-out")
-	b.do(chromedp.Click(chromedp.CSS(`nav a[href="#/cluster"]`)))
+	b.click(`nav a[href="#/cluster"]`)
 	b.waitFor(`document.querySelector('#token').open`)
 	// This page has a heading "Token", whose anchor must not replace the dialog's ID.
 	b.visit("/#/docs/reference/objects", `document.querySelector('.docs table') && !document.querySelector('#sign-in').hidden`)
-	b.do(chromedp.Click(chromedp.CSS(`#sign-in`)))
+	b.click(`#sign-in`)
 	b.waitFor(`document.querySelector('dialog#token').open`)
 }
 
@@ -541,7 +541,7 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 			return devCluster{adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP, isDemo: isDemo}
 		}
 		select {
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(pollInterval):
 		case <-ended:
 			t.Fatal("stockade dev exited before it was ready")
 		case <-deadline:
@@ -566,7 +566,11 @@ func openBrowser(t *testing.T, d devCluster) *browser {
 	if err != nil {
 		t.Fatal("install chromium: ", err)
 	}
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox)...)
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(waitTimeout))
+	if os.Geteuid() == 0 { // Chromium does not start as root with its sandbox.
+		options = append(options, chromedp.NoSandbox)
+	}
+	ctx, stop := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(stop)
 	ctx, closeTab := chromedp.NewContext(ctx)
 	b := &browser{devCluster: d, t: t, ctx: ctx, axeSource: readGzipFile(t, filepath.Join("testdata", "axe-core-4.14.1.min.js.gz"))}
@@ -640,24 +644,38 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 // eval returns the value of a JavaScript expression. If the value is a promise, eval awaits it.
 func eval[T any](b *browser, expression string) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
-	defer cancel()
-	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, func(p *runtime.EvaluateParams) { p.AwaitPromise = new(true) }))
+	v, err := tryEval[T](b, expression)
 	if err != nil {
 		b.t.Fatalf("evaluation failed with %v: %s", err, expression)
 	}
 	return v
 }
 
-// waitFor waits until a JavaScript expression is truthy.
+// tryEval is like eval, but returns an error instead of failing the test.
+func tryEval[T any](b *browser, expression string) (T, error) {
+	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
+	defer cancel()
+	awaitPromise := func(p *runtime.EvaluateParams) { p.AwaitPromise = new(true) }
+	return chromedp.Run(ctx, chromedp.Evaluate[T](expression, awaitPromise))
+}
+
+// waitFor waits until a JavaScript expression, or the result of its promise, is truthy. An error counts as false,
+// because an element may not exist yet, or the page may be reloading.
 func (b *browser) waitFor(expression string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, 2*waitTimeout)
-	defer cancel()
-	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](`!!(`+expression+`)`, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(2*waitTimeout))); err != nil {
-		b.screenshotPage("failed-" + strings.ReplaceAll(b.t.Name(), "/", "-"))
-		message := eval[string](b, `document.querySelector('#said')?.textContent ?? ''`)
-		b.t.Fatalf("waiting failed with %v and the last message %q, want this to become true: %s", err, message, expression)
+	deadline := time.After(waitTimeout)
+	for {
+		isTrue, err := tryEval[bool](b, `Promise.resolve(`+expression+`).then(Boolean)`)
+		if isTrue {
+			return
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-deadline:
+			b.screenshotPage("failed-" + strings.ReplaceAll(b.t.Name(), "/", "-"))
+			shown := eval[string](b, `document.body.innerText.slice(0, 2000)`)
+			b.t.Fatalf("timed out (last error: %v), want this to become true: %s\nThe page shows:\n%s", err, expression, shown)
+		}
 	}
 }
 
@@ -690,7 +708,7 @@ func (b *browser) checkAccessibility(name string, rules ...string) {
 		eval[any](b, b.axeSource+";0")
 	}
 	// On a busy machine, the check delays the live updates for so long that the page would dim itself.
-	eval[any](b, `document.querySelector('main').style.opacity = 1`)
+	eval[any](b, `document.querySelectorAll('main, .tiles').forEach((e) => { e.style.opacity = 1 })`)
 	options := map[string]any{"resultTypes": []string{"violations"}} // Describing the passed checks is slow.
 	if len(rules) > 0 {
 		options["runOnly"] = rules

@@ -105,6 +105,7 @@ func (b *browser) importByAPI(path, query string) string {
 		b.t.Fatal(err)
 	}
 	r.Header.Set("Accept", "application/json")
+	r.Header.Set("X-Timeout-Ms", requestTimeoutMs)
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		b.t.Fatal(err)

@@ -191,12 +191,14 @@ func TestSalesReport(t *testing.T) {
 	b.visit("/#/after/E-020", `document.querySelector('.lead').textContent.startsWith('Sold out at') && document.querySelector('.facts dd').textContent === '1'`)
 	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, lead))
 
-	b.visit("/#/wall"+wall, `document.body.innerText.match(/Updated .* page 1 of 7/)`)
+	// The wall turns its page every 10 seconds, so the test controls the page's clock.
+	eval[any](b, fmt.Sprintf(`window.now = Date.now(); Date.now = () => window.now; location.hash = %q`, "#/wall"+wall))
+	b.waitFor(`document.body.innerText.match(/Updated .* page 1 of 7/)`)
 	b.screenshotViewport("light-wall-forty")
 	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {
 		t.Errorf("the wall is %d pixels too high", more)
 	}
-	eval[any](b, `{ const now = Date.now; Date.now = () => now() + 10_000 } 0`) // The wall turns its page every 10 seconds.
+	eval[any](b, `window.now += 10_000`)
 	b.waitFor(`document.querySelector('.tiles h1').textContent === 'E-006 Shirt 6'`)
 
 	b.setLocale("de-DE", "Asia/Tokyo")

@@ -73,12 +73,10 @@ func (b *browser) checkRestrictedToken(adminSecret string) {
 	} {
 		eval[any](b, fmt.Sprintf(`location.hash = %q`, p.path))
 		b.waitFor(p.ready)
-		want := []string{"Sign out"}
+		want := "Sign out"
 		if p.name == "wall" {
-			want = []string{"Full screen"}
+			want = "Full screen"
 		}
-		if got := eval[[]string](b, displayedButtons+`.map((e) => e.textContent)`); !slices.Equal(got, want) {
-			b.t.Errorf("the %s page has the buttons %q, want %q", p.name, got, want)
-		}
+		b.waitFor(fmt.Sprintf(`%s.map((e) => e.textContent).join() === %q`, displayedButtons, want))
 	}
 }

@@ -83,7 +83,7 @@ func (b *browser) checkDelete() {
 	b.clickButton("Delete 3 SKUs")
 	b.waitForRejected("cap-1", "cap-3")
 	b.chooseFromMenu(".chosen", "Delete")
-	b.do(chromedp.Click(chromedp.CSS(`dialog [name=pause]`)))
+	b.click(`dialog [name=pause]`)
 	b.clickButton("Delete 2 SKUs")
 	b.waitForRejected("cap-3")
 	b.waitForSKUCount("search=cap-", 1)

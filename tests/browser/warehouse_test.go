@@ -3,8 +3,6 @@ package browser
 import (
 	"fmt"
 	"strings"
-
-	"github.com/chromedp/chromedp"
 )
 
 // checkUntrackedSKU creates the untracked SKU "postage", and checks that no page shows a number as its stock.
@@ -13,7 +11,7 @@ func (b *browser) checkUntrackedSKU() {
 	b.clickButton("Create SKU")
 	b.fill("dialog [name=sku]", "postage")
 	b.screenshotViewport("light-create")
-	b.do(chromedp.Click(chromedp.CSS(`dialog [name=untracked]`)))
+	b.click(`dialog [name=untracked]`)
 	b.clickButton("Create")
 	b.waitFor(`document.querySelector('.hero .number')?.textContent === 'Not tracked'`)
 	if eval[bool](b, `/Restock|Safety stock|Stock by shard/.test(document.body.innerText)`) {
