@@ -65,6 +65,16 @@ func TestEveryRejection(t *testing.T) {
 	}
 }
 
+// TestPolicyChangesAdviseALowerSafetyStock covers the operations that can lack units only because of the safety stock.
+func TestPolicyChangesAdviseALowerSafetyStock(t *testing.T) {
+	rejection := &router.Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: "demo", Requested: 3, Available: 2}
+	for _, op := range []string{"put_sku", "patch_sku", "import_skus"} {
+		if p := Describe(rejection, Origin{Op: op}); !strings.Contains(p.Detail, lowerSafetyStockAdvice) {
+			t.Errorf("the detail for %s is %q, want it to contain %q", op, p.Detail, lowerSafetyStockAdvice)
+		}
+	}
+}
+
 // TestPurgedSaleShowsOnlyItsID checks that a problem contains only the ID of a reservation whose full record has
 // been purged.
 func TestPurgedSaleShowsOnlyItsID(t *testing.T) {

@@ -489,7 +489,9 @@ var rejectionDefinitions = []definition{
 			"adjust":      "If the units are really gone, set allow_negative to record the excess as a shortfall. Otherwise, remove fewer units, or pause the SKU and wait until its open reservations end. You can retry with the same Idempotency-Key.",
 			"change_skus": "Use a smaller quantity, or wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
 			"move":        "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
-			"put_sku":     lowerSafetyStockAdvice + RejectedPutKeyAdvice, "patch_sku": lowerSafetyStockAdvice,
+			"put_sku":     lowerSafetyStockAdvice + RejectedPutKeyAdvice,
+			"patch_sku":   lowerSafetyStockAdvice,
+			"import_skus": lowerSafetyStockAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
