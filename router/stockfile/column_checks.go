@@ -49,7 +49,8 @@ func (t *table) checkMappingAgainstCells() error {
 		return err
 	}
 	hasAvailable := t.columnFor("available") != nil
-	t.unmapUnneededColumns(hasAvailable)
+	t.clearUnusedReservedCells()
+	t.unmapUnneededColumns()
 	t.unmapRedundantColumns(hasAvailable)
 	if err := t.checkDuplicateColumns(hasAvailable); err != nil {
 		return err
@@ -58,7 +59,9 @@ func (t *table) checkMappingAgainstCells() error {
 	if t.ExplicitParameters["columns"] != "" {
 		reason = "set explicitly"
 	}
-	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{Parameter: "columns", Value: t.ExplicitParameters["columns"], Reason: reason})
+	part := api.ImportPart{Parameter: "columns", Value: t.ExplicitParameters["columns"], Reason: reason}
+	t.offerQualifiedQuantities(&part)
+	t.Reading.Parts = append(t.Reading.Parts, part)
 	return nil
 }
 
@@ -127,8 +130,25 @@ func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 	return nil
 }
 
+// clearUnusedReservedCells empties the reserved cells of the rows that state their available units. The other rows take
+// their quantity from the stock, so their reserved units must still be subtracted.
+func (t *table) clearUnusedReservedCells() {
+	available := t.columnFor("available")
+	if available == nil {
+		return
+	}
+	isDetectedReserved := func(c *column) bool { return c.Field == "reserved" && c.headingMatchRank != rankUserMapped }
+	for _, c := range filter(t.columns, isDetectedReserved) {
+		for i, cell := range available.cells {
+			if cell != "" {
+				c.cells[i] = ""
+			}
+		}
+	}
+}
+
 // unmapUnneededColumns unmaps the optional columns that add no information, or that only seemed to match their field.
-func (t *table) unmapUnneededColumns(hasAvailable bool) {
+func (t *table) unmapUnneededColumns() {
 	needsDeductions := t.stockIncludesDeductions()
 	t.unmapColumns(func(c *column) bool {
 		switch c.Field {
@@ -141,9 +161,7 @@ func (t *table) unmapUnneededColumns(hasAvailable bool) {
 			return c.headingMatchRank == rankPattern && !c.anyCell(func(cell string) bool { return strings.Contains(cell, ":") })
 		case "tracked", "untracked": // A wrong match would create SKUs that never sell out, so the heading must be exact.
 			return c.headingMatchRank < rankKnownHeading || (strings.EqualFold(c.Heading, c.Field) && !c.anyCell(isBoolean))
-		case "reserved":
-			return !needsDeductions || hasAvailable || !c.anyCell(isNumber)
-		case "unsellable":
+		case "reserved", "unsellable":
 			return !needsDeductions || !c.anyCell(isNumber)
 		case "name":
 			return c != t.columnFor("name")

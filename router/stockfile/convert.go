@@ -16,8 +16,10 @@ import (
 const (
 	// maxNameBytes is the length to which a product name is truncated.
 	maxNameBytes = 200
-	// maxNumberLength limits the characters of a whole number, so that sums cannot overflow.
+	// maxNumberLength limits the characters of a whole number, which keeps it far below maxSum.
 	maxNumberLength = 15
+	// maxSum is the magnitude at which sums stop growing, so that they cannot overflow.
+	maxSum = 1 << 61
 )
 
 // convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It
@@ -48,7 +50,9 @@ func (t *table) convertRows() error {
 			r.Errors = []api.FieldError{t.cellError(skuColumn, detail)}
 		}
 	}
-	t.readTrackingMarks()
+	if t.quantityOptions == nil { // Otherwise, the import would create only the untracked items.
+		t.readTrackingMarks()
+	}
 	t.skipRowsByLabel()
 	if !t.isJSON && len(t.Rows) > 1 {
 		t.skipTotalRows()
@@ -211,13 +215,16 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 
 	if available := quantities["available"]; available != nil {
 		r.InitialOrRestockUnits = new(*available + r.safetyStock) // Available units do not include the safety stock.
+		r.addedSafetyStock = r.safetyStock
 	} else {
 		units := cmp.Or(onHand, stock, counted, previous)
 		reserved := quantities["reserved"]
 		r.InitialOrRestockUnits = deduct(units, reserved)
-		if units != nil && reserved != nil {
-			subtracted := *units - *r.InitialOrRestockUnits
-			r.excessReserved = max(*reserved, -*reserved) - subtracted
+		if reserved != nil { // The excess is the part of the reserved units that deduct has not subtracted.
+			r.excessReserved = max(*reserved, -*reserved)
+		}
+		if units != nil {
+			r.excessReserved -= *units - *r.InitialOrRestockUnits
 		}
 	}
 	r.previousOnHand = cmp.Or(previous, onHand)
@@ -255,7 +262,7 @@ func addOptional(a, b *int64) *int64 {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
 	}
-	return new(*a + *b)
+	return new(max(-maxSum, min(*a+*b, maxSum)))
 }
 
 // addMetadataToFieldsJSON adds the row's metadata to its JSON fields. The product name is stored as a part of the

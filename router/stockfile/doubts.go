@@ -12,12 +12,6 @@ import (
 const (
 	// maxDoubtfulColumns limits the columns that one question names.
 	maxDoubtfulColumns = 8
-	// rowsPerOversoldRow is how many rows a column of reserved units must have for each row in which it exceeds the stock.
-	rowsPerOversoldRow = 10
-	// rowsPerDecreasedRow is how many rows an earlier stock can have for each row in which it exceeds the stock.
-	rowsPerDecreasedRow = 20
-	// minRowsForPattern is the number of rows from which a column must behave like a part of the stock to cause a doubt.
-	minRowsForPattern = 20
 	// maxChance is the probability up to which a pattern in the cells is not considered a coincidence.
 	maxChance = 0.01
 )
@@ -37,8 +31,8 @@ func newDoubt(reason string, options []api.ImportOption, warning *api.ImportWarn
 	return Doubt{Question: question, Warning: warning}
 }
 
-// findDoubts checks the captions, and compares the unknown columns with the quantities. It must run while the table
-// still has all rows.
+// findDoubts checks the captions and the empty available cells, and compares the unknown columns with the quantities.
+// It must run while the table still has all rows.
 func (t *table) findDoubts() {
 	t.doubtCaptionedQuantities()
 	var rows []int // The indexes of the valid rows that have a quantity.
@@ -48,8 +42,10 @@ func (t *table) findDoubts() {
 		}
 	}
 	watched := filter(t.columns, func(c *column) bool { return c.watched != nil && c.watched.values != nil })
-	if t.columnFor("available") == nil && t.stockIncludesDeductions() {
-		t.doubtDeductions(filter(watched, func(c *column) bool { return t.mayBeDeduction(c, rows) }), rows)
+	if available := t.columnFor("available"); available != nil && available.anyCell(isNumber) {
+		t.doubtEmptyAvailableCells(available, rows)
+	} else if t.stockIncludesDeductions() {
+		t.doubtDeductions(filter(watched, func(c *column) bool { return t.mayBeDeduction(c, watched, rows) }), rows)
 	}
 	if t.columnFor("tracked") == nil && t.columnFor("untracked") == nil {
 		flags := filter(watched, func(c *column) bool { return c.watched.hasOnlyFlags() && c.mayMarkUntracked() })
@@ -62,58 +58,6 @@ func (t *table) skuAt(row int) string { return abbreviate(t.Rows[row].SKU, maxHe
 
 // unitsAt returns the quantity of a row that has one. A shortfall counts as no units.
 func (t *table) unitsAt(row int) int64 { return max(0, *t.Rows[row].InitialOrRestockUnits) }
-
-// mayBeDeduction reports whether a column could contain the reserved or the available part of the stock. Such a column
-// rarely exceeds the stock, and is not a copy of it.
-func (t *table) mayBeDeduction(c *column, rows []int) bool {
-	v := c.watched
-	if !v.hasMostlyNumbers(rows) || !c.mayCountUnits() {
-		return false
-	}
-	var nonZero, aboveStock, differences int
-	for _, i := range rows {
-		value := v.at(i)
-		if value != 0 {
-			nonZero++
-		}
-		if value > t.unitsAt(i) {
-			aboveStock++
-		}
-		if !v.isEmpty(i) && max(0, value) != t.unitsAt(i) {
-			differences++
-		}
-	}
-	if nonZero == 0 || aboveStock*rowsPerOversoldRow > nonZero || differences == 0 || v.isConstantOrRowNumber(rows) {
-		return false
-	}
-	// The stock of another day, such as an opening stock, is unchanged for most items and differs in both directions.
-	// Available units do not exceed the stock, and reserved units are seldom all of it.
-	if aboveStock*rowsPerDecreasedRow >= nonZero && t.mostlyEqualsStock(v, rows) {
-		return false
-	}
-	return quantityWords.MatchString(headingWords(c.Heading)) || t.looksLikeUnits(v, rows)
-}
-
-// mostlyEqualsStock reports whether a column equals the stock in most of the rows that have a value and several units.
-// Rows with one unit show nothing, because a single order reserves all of their stock.
-func (t *table) mostlyEqualsStock(v *columnValues, rows []int) bool {
-	compared := filter(rows, func(i int) bool { return !v.isEmpty(i) && t.unitsAt(i) > 1 })
-	equal := filter(compared, func(i int) bool { return v.at(i) == t.unitsAt(i) })
-	return 2*len(equal) > len(compared)
-}
-
-// looksLikeUnits reports whether the values of a column resemble units, although its heading does not say so.
-func (t *table) looksLikeUnits(v *columnValues, rows []int) bool {
-	// A program writes all quantities alike, so decimals in only this column indicate money or a measurement.
-	quantitiesHaveDecimals := t.stockColumn().anyCell(func(cell string) bool { return strings.ContainsAny(cell, ".,") })
-	if !v.exceedsFlags || (v.hasDecimals && !quantitiesHaveDecimals) {
-		return false
-	}
-	// Any small number is below a large stock. Among many items, some have no reserved units, or have only such units.
-	return len(rows) < minRowsForPattern || slices.ContainsFunc(rows, func(i int) bool {
-		return v.at(i) <= 0 || v.at(i) == t.unitsAt(i)
-	})
-}
 
 // doubtDeductions raises one doubt about all columns that could contain reserved or available units.
 func (t *table) doubtDeductions(columns []*column, rows []int) {
@@ -144,6 +88,31 @@ func (t *table) doubtDeductions(columns []*column, rows []int) {
 	}
 	reason := "The numbers in " + listColumns(columns) + " could be the reserved or the available part of the stock."
 	t.addDoubt(api.ImportWarningPossibleDeduction, columns[0], reason, options, affected)
+}
+
+// doubtEmptyAvailableCells raises a doubt about the rows that put their stock on sale because their available cell is
+// empty. Some programs leave a cell empty instead of writing 0, so the doubt arises if the column never contains a 0.
+func (t *table) doubtEmptyAvailableCells(available *column, rows []int) {
+	stock := t.stockColumn()
+	if stock == nil || t.isJSON || t.isStockadeFormat || available.headingMatchRank == rankUserMapped {
+		return
+	}
+	affected := filter(rows, func(i int) bool { return available.cells[i] == "" && t.unitsAt(i) > 0 })
+	isZero := func(cell string) bool { return strings.Trim(cell, "0.,") == "" }
+	if len(affected) == 0 || stock.headingMatchRank == rankUserMapped || available.anyCell(isZero) {
+		return
+	}
+	sku := t.skuAt(affected[0])
+	name := quoteCell(stock.displayName())
+	options := []api.ImportOption{{
+		Value:  t.mappingFor("available", []*column{available}),
+		Result: fmt.Sprintf("Use %s in those rows: %s has %d", name, sku, t.unitsAt(affected[0])),
+	}, {
+		Value:  stock.Field + "=",
+		Result: "Do not use " + name + ": " + sku + " is not created",
+	}}
+	reason := "The empty cells in " + listColumns([]*column{available}) + " could mean that no units are available."
+	t.addDoubt(api.ImportWarningPossibleDeduction, available, reason, options, affected)
 }
 
 // doubtTracking raises one doubt about all yes/no columns in which one value marks only rows without stock.
@@ -187,7 +156,8 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 	return withoutStock < len(rows) && (2*len(marked) >= withoutStock || chance <= maxChance)
 }
 
-// addDoubt records a doubt about ignored columns, and adds its warning to the affected rows.
+// addDoubt records a doubt about information that the import does not use, and adds its warning to the
+// affected rows.
 func (t *table) addDoubt(code string, c *column, reason string, options []api.ImportOption, affected []int) {
 	advice := " The import does not use that information. To decide, " + t.formatColumnsAdvice(options) + "."
 	doubt := newDoubt(reason, options, newWarning(code, c, reason+advice))

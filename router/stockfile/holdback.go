@@ -46,17 +46,22 @@ func (t *table) compareWithSKURow(r *Row, cells []string) {
 		return
 	}
 	r.mayContinueSKU = true
+	isLabeledAsTotal := false
 	for _, c := range t.columns {
 		cell := strings.ToLower(trimSpace(cellAt(cells, c.index)))
 		above := strings.ToLower(trimSpace(cellAt(t.lastSKURowCells, c.index)))
 		switch {
 		case cell == "" || cell == above || omittedSKU.MatchString(cell):
-		case c.identifiesItem && (above == "" || !strings.HasPrefix(cell, above+" ")), isSummaryName(cell):
+		case isSummaryName(cell):
+			r.mayContinueSKU = false
+			isLabeledAsTotal = true
+		case c.identifiesItem && (above == "" || !strings.HasPrefix(cell, above+" ")):
 			r.mayContinueSKU = false
 		case above != "" && !isNumber(cell):
 			r.hasOwnDetails = true
 		}
 	}
+	r.namesOwnItem = !r.mayContinueSKU && !isLabeledAsTotal
 }
 
 // holdBackIncompleteSKUs rejects each SKU that is followed by a row with units but without a SKU, as in a pivot table.

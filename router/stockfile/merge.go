@@ -37,7 +37,7 @@ func (t *table) mergeRows() error {
 		problem := t.checkMergeable(withQuantity)
 		// The example is the first SKU that is rejected, or else the first SKU with several quantities.
 		if (len(withQuantity) > 1 && options == nil) || (problem != "" && !anyRejected) {
-			options = rowsParameterOptions(withQuantity)
+			options = rowsParameterOptions(rows, withQuantity[0])
 		}
 		if problem != "" {
 			anyRejected = true
@@ -50,6 +50,7 @@ func (t *table) mergeRows() error {
 			first.mergeFrom(r, t.ExplicitParameters["rows"] == "first")
 		}
 		first.InitialOrRestockUnits = deduct(first.InitialOrRestockUnits, &first.excessReserved)
+		first.Errors = withoutRepeatedErrors(first.Errors)
 	}
 	if err := t.resolveRowsParameter(options, anyRejected, spansLocations); err != nil {
 		return err
@@ -59,16 +60,16 @@ func (t *table) mergeRows() error {
 }
 
 // rowsParameterOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of
-// one SKU.
-func rowsParameterOptions(rows []*Row) []api.ImportOption {
-	var total, excessReserved int64
+// one SKU. first is the first of those rows that has a quantity.
+func rowsParameterOptions(rows []*Row, first *Row) []api.ImportOption {
+	var sum Row
 	for _, r := range rows {
-		total += *r.InitialOrRestockUnits
-		excessReserved += r.excessReserved
+		sum.addUnitsOf(r)
 	}
+	total := deduct(sum.InitialOrRestockUnits, &sum.excessReserved)
 	return []api.ImportOption{
-		{Value: "add", Result: fmt.Sprint(rows[0].SKU, " has ", *deduct(&total, &excessReserved))},
-		{Value: "first", Result: fmt.Sprint(rows[0].SKU, " has ", *rows[0].InitialOrRestockUnits)},
+		{Value: "add", Result: fmt.Sprint(first.SKU, " has ", *total)},
+		{Value: "first", Result: fmt.Sprint(first.SKU, " has ", *first.InitialOrRestockUnits)},
 	}
 }
 
@@ -129,8 +130,10 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	if other.ExportedAt != r.ExportedAt {
 		r.ExportedAt = 0
 	}
-	r.InitialOrRestockUnits = addOptional(r.InitialOrRestockUnits, other.InitialOrRestockUnits)
-	r.excessReserved += other.excessReserved
+	r.addUnitsOf(other)
+	if keepFirst { // Only the row with the quantity counts, and its own reserved units are already subtracted.
+		r.excessReserved = 0
+	}
 	r.Booked = addOptional(r.Booked, other.Booked)
 	r.previousOnHand = addOptional(r.previousOnHand, other.previousOnHand)
 	r.Errors = append(r.Errors, other.Errors...)
@@ -145,6 +148,28 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.CountedAt = cmp.Or(r.CountedAt, other.CountedAt)
 	r.PolicyFieldsJSON = cmp.Or(r.PolicyFieldsJSON, other.PolicyFieldsJSON)
 	r.metadata = cmp.Or(r.metadata, other.metadata)
+}
+
+// addUnitsOf adds the quantity and the excess reserved units of another row of the SKU. The sum includes the safety
+// stock only once.
+func (r *Row) addUnitsOf(other *Row) {
+	r.InitialOrRestockUnits = addOptional(r.InitialOrRestockUnits, other.InitialOrRestockUnits)
+	if repeated := min(r.addedSafetyStock, other.addedSafetyStock); repeated > 0 {
+		r.InitialOrRestockUnits = new(*r.InitialOrRestockUnits - repeated)
+	}
+	r.addedSafetyStock = max(r.addedSafetyStock, other.addedSafetyStock)
+	r.excessReserved = min(r.excessReserved+other.excessReserved, maxSum)
+}
+
+// withoutRepeatedErrors removes the errors that have the same column and text as an earlier one.
+func withoutRepeatedErrors(errs []api.FieldError) []api.FieldError {
+	seen := make(map[[2]string]bool)
+	return slices.DeleteFunc(errs, func(err api.FieldError) bool {
+		key := [2]string{err.Column, err.Detail}
+		isRepeated := seen[key]
+		seen[key] = true
+		return isRepeated
+	})
 }
 
 // bothSetAndDifferent reports whether two values are both set and differ.

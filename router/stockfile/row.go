@@ -56,10 +56,12 @@ type Row struct {
 	metadata              string // The metadata as JSON.
 	previousOnHand        *int64 // The units on hand before the count.
 	safetyStock           int64
+	addedSafetyStock      int64 // The part of InitialOrRestockUnits that was added to the available units.
 	excessReserved        int64 // The reserved units beyond the row's stock. Other rows of the SKU must cover them.
 
 	hasInvalidQuantity bool           // A quantity cell is neither empty nor a valid number.
 	mayContinueSKU     bool           // The row has no SKU, and does not name another item than the row above.
+	namesOwnItem       bool           // The row has no SKU, but a name or barcode of its own, and no word for "total".
 	hasOwnDetails      bool           // The row has no SKU, but text that differs from the SKU's row, such as a lot.
 	mergedQuantities   []*mergedRange // The quantity cells that the row shares with other rows.
 
@@ -69,11 +71,12 @@ type Row struct {
 	isService               bool    // The type of the item says that it has no stock.
 }
 
-// mayHaveUnits reports whether the row has a quantity other than 0, or one that is invalid.
+// mayHaveUnits reports whether the row has a quantity other than 0, an invalid one, or excess reserved units.
 func (r *Row) mayHaveUnits() bool {
 	isNonZero := func(units *int64) bool { return units != nil && *units != 0 }
-	return r.hasInvalidQuantity || r.excessReserved != 0 ||
-		isNonZero(r.InitialOrRestockUnits) || isNonZero(r.Counted) || isNonZero(r.previousOnHand)
+	hasUnits := r.InitialOrRestockUnits != nil && *r.InitialOrRestockUnits != r.addedSafetyStock
+	return hasUnits || r.hasInvalidQuantity || r.excessReserved != 0 ||
+		isNonZero(r.Counted) || isNonZero(r.previousOnHand)
 }
 
 // PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.
@@ -163,7 +166,11 @@ func (r *Row) MissingQuantityError() api.FieldError {
 	if i := r.table.quantityColumnIndex(); i >= 0 {
 		return r.table.cellError(r.table.columns[i], "must contain a quantity")
 	}
-	return r.MissingColumnError("on_hand", "is missing: to take the quantity from another column, specify columns=on_hand=HEADING")
+	advice := "specify columns=on_hand=HEADING"
+	if options := r.table.quantityOptions; options != nil {
+		advice = r.table.formatColumnsAdvice(options)
+	}
+	return r.MissingColumnError("on_hand", "is missing: to take the quantity from another column, "+advice)
 }
 
 // CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column

@@ -33,7 +33,118 @@ func TestReservedUnitsOfAllRowsAreSubtracted(t *testing.T) {
 		{"added up", file, "rows=add", "A=6; B=0"},
 		{"only first rows", file, "rows=first", "A=9; B=0"},
 		{"the answer matters", "SKU,Stock,Reserved\nA,10,0\nA,0,3\n", "", "A! …; A! …; rows? [{add A has 7} {first A has 10}]"},
+		{"a row without a quantity", "SKU,Stock,Reserved\nA,10,\nA,,3\n", "", "A=7"},
+		{"such a row is not the first", "SKU,Stock,Reserved\nA,10,\nA,,3\n", "rows=first", "A=10"},
+		{"such a row has no SKU", "SKU,Stock,Reserved\nA,10,\n,,3\n", "", "A! …may belong to it…; ! is empty…"},
+		{"negative stock", "SKU,Stock,Reserved\nA,-3,2\nA,10,0\n", "rows=add", "A=5"},
+		{"all locations", "SKU,Location,Stock,Reserved\nA,Main,10,0\nA,Shop,0,3\n", "locations=all", "A=7"},
+		{"a restock", file, "rows=add&delivery=1", "A=12; B=4"},
 	})
+}
+
+// TestSafetyStockIsAddedOnce checks the initial stock of a SKU whose available units are in several rows.
+func TestSafetyStockIsAddedOnce(t *testing.T) {
+	const file = "SKU,Available,Safety stock\nA,5,2\n"
+	checkExamples(t, []example{
+		{"added up", file + "A,3,2\n", "rows=add", `A=10,"safety_stock":2`},
+		{"the options", file + "A,3,2\n", "", "A! …; A! …; rows? [{add A has 10} {first A has 7}]"},
+		{"no further units", file + "A,0,2\n", "", `A=7,"safety_stock":2`},
+	})
+}
+
+// TestSumOfRowsDoesNotWrapAround checks that huge quantities cannot add up to a small one.
+func TestSumOfRowsDoesNotWrapAround(t *testing.T) {
+	file := "SKU,Stock,Reserved\nA,10,0\n" + strings.Repeat("A,0,562949953421312\n", 1<<15) // The sum is 1<<64.
+	checkExamples(t, []example{{"reserved units", file, "rows=add", "A=0"}})
+}
+
+// TestMergedRowsReportEachErrorOnce checks that an error in several rows of a SKU is not repeated.
+func TestMergedRowsReportEachErrorOnce(t *testing.T) {
+	f, err := readWithParameters("SKU,Qty\nA,1.5\nA,many\nA,1.5\n", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if errs := f.Rows[0].Errors; len(errs) != 2 {
+		t.Errorf("the errors are %+v, want one for each distinct cell", errs)
+	}
+}
+
+// TestItemWithoutSKUIsNoTotal checks that an item without a SKU is not called a total if it equals a sum by chance.
+func TestItemWithoutSKUIsNoTotal(t *testing.T) {
+	const file = "Title,SKU,Qty\nJug,A,5\nCup,B,2\nKitchen,,7\n"
+	checkExamples(t, []example{
+		{"other items lack a SKU too", file + "Vase,,4\n", "", "A=5; B=2; ! is empty…; ! is empty…"},
+		{"only totals lack a SKU", file, "", "A=5; B=2; ()"},
+		{"a labeled total", "Title,SKU,Qty\nJug,A,5\nTotal jugs,,5\nVase,,4\n", "", "A=5; (); ! is empty…"},
+	})
+}
+
+// TestEmptyAvailableCell checks the rows that take their quantity from the stock, because "Available" is empty.
+func TestEmptyAvailableCell(t *testing.T) {
+	const omitsZeros = "SKU,Stock,Available\nA,5,\nB,8,6\n"
+	checkExamples(t, []example{
+		{"reserved units", "SKU,On hand,Reserved,Available\nA,5,5,\nB,8,n/a,6\n", "", "A=0; B=6"},
+		{"an empty column", "SKU,Stock,Reserved,Available\nA,5,2,\n", "", "A=3"},
+		{"an empty and an unknown column", "SKU,Stock,Promis,Available\nA,5,2,\n", "", "A=5; doubt ignore=Promis | …"},
+		{"it could mean 0", omitsZeros, "", "A=5; B=6; doubt available=Available | stock="},
+		{"the stock is confirmed", omitsZeros, "columns=available=Available", "A=5; B=6"},
+		{"the stock is not used", omitsZeros, "columns=stock=", "A=-; B=6"},
+		{"the file writes zeros", omitsZeros + "C,2,0\n", "", "A=5; B=6; C=0"},
+		{"a row added to an export", "sku,on_hand,available,booked\nA,5,,\nB,8,6,8\n", "", "A=5; B=6"},
+	})
+}
+
+// TestEvidenceOfReservedUnits checks the signs that raise a doubt although a column often exceeds the stock, or has a
+// heading that suggests something else.
+func TestEvidenceOfReservedUnits(t *testing.T) {
+	const (
+		oversold = "\nA,12,5\nB,8,90\n"
+		parts    = "\nA,12,5\nB,8,0\n"
+	)
+	// buildFile returns a file in which a quarter of the non-zero cells exceed the stock, and a third of the rows
+	// have the given cells.
+	buildFile := func(cells string) string {
+		file := "SKU,Stock,Promis\n"
+		for i := range 24 {
+			file += fmt.Sprintf("S-%d,%s\n", i, []string{"9,2", "7,3", "8,5", "4,6", cells, cells}[i%6])
+		}
+		return file
+	}
+	stock := strings.Repeat("S-…; ", 23) + "S-23=5"
+	checkExamples(t, []example{
+		{"a third column has the rest", "SKU,Stock,Promis,Web days\nA,12,5,7\nB,8,90,0\nC,9,1,8\n", "",
+			"A=12; B=8; C=9; doubt ignore=Promis | …"},
+		{"a third column has other numbers", "SKU,Stock,Promis,Web days\nA,12,5,7\nB,8,90,3\nC,9,1,2\n", "",
+			"A=12; B=8; C=9"},
+		{"many items have none", buildFile("5,0"), "", stock + "; doubt ignore=Promis | …"},
+		{"every item has some", buildFile("5,1"), "", stock},
+		{"a known word", "SKU,Stock,Reserved by customers" + oversold, "", "A=12; B=8; doubt …"},
+		{"available with incoming units", "SKU,Stock,Available to promise" + oversold, "", "A=12; B=8; doubt …"},
+		{"a known word and a place", "SKU,Stock,Committed [Main store]" + parts, "", "A=12; B=8; doubt …"},
+		{"a known word and money", "SKU,Stock,Reserved value" + parts, "", "A=12; B=8"},
+		{"a known word and an ID", "SKU,Stock,Reserved order ID" + oversold, "", "A=12; B=8"},
+		{"a known word and flags", "SKU,Stock,Available in Spain\nA,12,1\nB,8,0\n", "", "A=12; B=8"},
+	})
+}
+
+// TestQualifiedQuantityHeading checks that a heading such as "In stock [Leeds]" is offered, but not used without asking.
+func TestQualifiedQuantityHeading(t *testing.T) {
+	const file = "SKU,Track stock,Available for sale [Leeds],In stock [Leeds],Low stock [Leeds]\nA,Y,Y,5,2\nB,N,Y,,\n"
+	checkExamples(t, []example{
+		{"offered", file, "", "A=-; B=-; columns? [{stock=In stock [Leeds] 5} {ignore=In stock [Leeds] …}]"},
+		{"confirmed", file, "columns=stock=In stock [Leeds]", "A=5; B=untracked"},
+		{"ignored", file, "columns=ignore=In stock [Leeds]", "A=-; B=untracked"},
+		{"two stores", "SKU,Available (Leeds),Available (York)\nA,5,2\n", "",
+			"A=-; columns? [{available=Available (Leeds) 5} {available=Available (York) 2}]"},
+		{"beside a plain heading", "SKU,Qty,Qty (on order)\nA,5,20\n", "", "A=5"},
+	})
+	f, err := readWithParameters(file, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if detail := f.Rows[0].MissingQuantityError().Detail; !strings.Contains(detail, "columns=stock=In stock [Leeds]") {
+		t.Errorf("the error is %q, want one that suggests the column", detail)
+	}
 }
 
 // TestTextAboveQuantityHeading checks which text above the heading row changes the meaning of the quantity.

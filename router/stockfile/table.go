@@ -39,6 +39,9 @@ type table struct {
 	formatByParameter map[string]string // The format of each notation by parameter. It is empty if undecided.
 	timeZone          *time.Location    // It is loaded when the first cell needs it.
 
+	// quantityOptions contains the columns that could supply the quantity of a file that has no recognized one.
+	quantityOptions []api.ImportOption
+
 	lastSKURowCells    []string // All cells of the last stored row that has a SKU.
 	watchedColumnCount int      // The number of watched columns that have values.
 	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.

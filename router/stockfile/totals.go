@@ -37,6 +37,7 @@ func (t *table) skipTotalRows() {
 		markRunningTotals(imported) // A total may exclude the rows that are skipped.
 	}
 	markRowsThatResembleTotals(rows)
+	unmarkItemsWithoutSKU(rows)
 
 	var options []api.ImportOption
 	for _, r := range rows {
@@ -72,6 +73,17 @@ func (t *table) skipTotalRows() {
 		case sums == "":
 			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which may be a total or a count of other rows: " +
 				formatParameterAdvice("sums", options))
+		}
+	}
+}
+
+// unmarkItemsWithoutSKU clears looksLikeTotal in the rows that name an item but have no SKU, unless all such rows are
+// totals. In a shop that has items without a SKU, some of their quantities equal a sum by chance.
+func unmarkItemsWithoutSKU(rows []*Row) {
+	items := filter(rows, func(r *Row) bool { return r.namesOwnItem && r.SKU == "" && r.SkipReason == "" })
+	if slices.ContainsFunc(items, func(r *Row) bool { return !r.looksLikeTotal }) {
+		for _, r := range items {
+			r.looksLikeTotal = false
 		}
 	}
 }

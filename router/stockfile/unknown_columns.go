@@ -22,11 +22,14 @@ const (
 // The following patterns match headings in the form that headingWords returns. They do not decide what a column means.
 // They only spare the user a question about a column that is known to be about something else.
 var (
-	// unrelatedNumberHeading matches prices, measurements, identifiers, dates, settings and incoming units.
-	unrelatedNumberHeading = regexp.MustCompile(strings.Join([]string{
+	// moneyOrMeasureHeading matches prices and measurements.
+	moneyOrMeasureHeading = regexp.MustCompile(strings.Join([]string{
 		`price|cost|preis|prix|\bpreci?o\b|prezzo|prijs|cena|margin|discount|rabatt`,
 		`\b(tax|vat|mwst|tva|iva|gst|fee|value|wert|eur|usd|gbp|[mr]s?rp|ek|vk|uvp|percent|points|rate)\b`,
 		`weight|gewicht|poids|\bpeso|grams|length|width|height|depth|volume|\b(kg|g|lbs?|oz|[cm]m|ml|lange|breite|hohe)\b`,
+	}, "|"))
+	// unrelatedNumberHeading matches identifiers, dates, settings and incoming units.
+	unrelatedNumberHeading = regexp.MustCompile(strings.Join([]string{
 		`\b(ids?|code|ean|upc|gtin|isbn|row|line|pos|sort|bin|shelf|aisle|rack|lot|batch|page|type|class|size|group)\b`,
 		`\b(no|nr|number)$|nummer|barcode|position|rank|priority|categor|attribute|option|image|status|rating|review`,
 		`visib|publi|online|active|enabled|\b(yes|meta|(meta)?fields?|google|custom)\b`,
@@ -128,8 +131,7 @@ func (t *table) watchUnknownColumns() {
 	for _, c := range t.columns {
 		heading, isHidden := strings.CutSuffix(c.Heading, hiddenSuffix)
 		field, _ := matchHeading(heading)
-		hidesDeduction := isHidden && fieldKinds[field] == kindDeduction
-		isUnknown := heading != "" && (field == "" || hidesDeduction)
+		isUnknown := heading != "" && (field == "" || (isHidden && isPartOfStock(field)))
 		isUndecided := !c.isMapped() && c.headingMatchRank != rankUserMapped
 		if isUnknown && isUndecided && (c.mayCountUnits() || c.mayMarkUntracked()) {
 			c.watched = new(columnValues)
@@ -139,7 +141,27 @@ func (t *table) watchUnknownColumns() {
 
 // mayCountUnits reports whether the heading of an unknown column allows it to contain reserved or available units.
 func (c *column) mayCountUnits() bool {
-	return !unrelatedNumberHeading.MatchString(headingWords(c.Heading)) && !percentOrCurrency.MatchString(c.Heading)
+	words := headingWords(c.Heading)
+	if moneyOrMeasureHeading.MatchString(words) || percentOrCurrency.MatchString(c.Heading) {
+		return false
+	}
+	return !unrelatedNumberHeading.MatchString(words) || c.mentionedPartOfStock() != ""
+}
+
+// isPartOfStock reports whether a field contains the available, the reserved or the unsellable units.
+func isPartOfStock(field string) bool {
+	return field == "available" || fieldKinds[field] == kindDeduction
+}
+
+// mentionedPartOfStock returns the field of the first word in the heading that names a part of the stock, as in
+// "Reserved by customers". It returns an empty string if there is no such word.
+func (c *column) mentionedPartOfStock() string {
+	for word := range strings.FieldsSeq(headingWords(c.Heading)) {
+		if field, _ := matchHeading(word); isPartOfStock(field) {
+			return field
+		}
+	}
+	return ""
 }
 
 // mayMarkUntracked reports whether the heading of an unknown column allows it to mark the items that never sell out.

@@ -98,6 +98,9 @@ func TestWorkbooks(t *testing.T) {
 		{"an example beside unknown headings", buildWorkbook(t, []any{"Indeks", "Stan"}, a, "Example", head, c), "", "the file has more than one sheet…; sheet? …"},
 		{"hidden rows", buildWorkbook(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
 		{"a hidden column", buildWorkbook(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
+		{"hidden available units", buildWorkbook(t, []any{"SKU", "Available", "Qty"}, []any{"A", 2, 5}, func(f *excelize.File) error {
+			return f.SetColVisible("Sheet1", "B", false)
+		}), "", "A=5; doubt …"},
 		{"a quantity over two SKUs", buildWorkbook(t, head, a, []any{"B"}, c, merge("B2", "B3")), "", "A! is one merged cell…lines 2 to 3…; B! is one merged cell…; C=9"},
 		{"a quantity and its SKU over two rows", buildWorkbook(t, head, a, a, merge("A2", "A3"), merge("B2", "B3")), "", "A=5"},
 		{"struck through", struck, "", "A=5; B! …struck through…skip=struck-through; C! …struck through…; D=1"},
