@@ -665,7 +665,7 @@ func (b *browser) waitFor(expression string) {
 	b.t.Helper()
 	deadline := time.After(waitTimeout)
 	for {
-		isTrue, err := tryEval[bool](b, `Promise.resolve(`+expression+`).then(Boolean)`)
+		isTrue, err := tryEval[bool](b, `Promise.resolve((`+expression+`)).then(Boolean)`)
 		if isTrue {
 			return
 		}

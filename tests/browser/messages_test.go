@@ -4,6 +4,7 @@ import "fmt"
 
 // checkMessageWording provokes errors whose text in the API names fields or requests. The console must name its own
 // labels and buttons instead. The texts come from the server, so this fails if one of them is reworded there.
+// The headings and cells of a file must stay as they are.
 func (b *browser) checkMessageWording() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/bowl", `{"on_hand":3,"sale_ends_at":"2031-01-01T00:00:00Z"}`, nil)
 	expectIn := func(selector, text string) {
@@ -39,6 +40,14 @@ func (b *browser) checkMessageWording() {
 	expectIn(".result", "Column max_per_buyer is") // A heading of the file is not translated.
 	b.setImportOption("numbers", "count")
 	expectIn(".result", "The time of the count is unknown. Enter the counts in an exported file. Otherwise, fill in")
+
+	b.uploadFile("prices.csv", "Price (EUR),on_hand\n5,3\n")
+	expectIn(".result .critical", "(found: Price (EUR), on_hand)")
+	const quoted = `The column "Free units" is headed "low_at".`
+	reworded := eval[string](b, fmt.Sprintf(`import('./console/wording.js').then((m) => m.inConsoleWords(%q))`, quoted))
+	if reworded != quoted {
+		b.t.Errorf("the console shows %q, want %q", reworded, quoted)
+	}
 
 	eval[any](b, `import('./console/actions.js').then(({undo}) => undo('unknown', ''))`)
 	b.waitForMessage("This change cannot be undone")

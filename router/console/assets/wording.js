@@ -49,7 +49,8 @@ const PHRASES = [
   ['record them as a loss (allow_negative)', `click “Restock” again and select “${ALLOW_SHORTFALL}”`],
   ['if that is intended, set it to null', 'if that is intended, select “No start time”'],
   ['Split the change, for example by prefix', 'Select fewer SKUs at a time'],
-  [/(This|The bulk change with this) Idempotency-Key .*/, 'This dialog was already used. Close it, and start again.'],
+  [/(This|The bulk change with this) Idempotency-Key .*/,
+    'This dialog has already sent a change. Close it, and check the stock before you try again.'],
   [/^id belongs to a change that /, 'This change '],
   [/^id belongs to a bulk change with .*/, '“Mark as shipped” and “Delete” cannot be undone.'],
   [/^id does not match any .*? 60 days/, 'This change cannot be undone, because Stockade has no record of it'],
@@ -87,7 +88,7 @@ const PHRASES = [
 // NAME_OR_FIELD matches a field of the API in its group. Its other alternatives match the user's own names, such as
 // SKUs and column headings, which must stay as they are.
 const NAME_OR_FIELD =
-  /"[^"]*"|\((?:found:|such as) [^)]*\)|(?:SKU|[Cc]olumn) \S+|(?:\/?rules)?\/?\b([a-z]+(?:_[a-z]+)+)\b/g;
+  /"[^"]*"|\(found: .*\)|\(such as [^)]*\)|(?:SKU|[Cc]olumn) [^"\s]\S*|(?:\/?rules)?\/?\b([a-z]+(?:_[a-z]+)+)\b/g;
 
 // inConsoleWords rewrites a message of the API for the console's users.
 export function inConsoleWords(message) {
