@@ -27,7 +27,7 @@ within() {
   done
 }
 
-# install_programs brings Kubernetes's own, unless they are there. Newer kubelets reject version 1 of cgroups.
+# install_programs installs the Kubernetes programs if they are missing. Newer kubelets reject cgroups version 1.
 install_programs() {
   PATH=$programs/bin:$PATH
   for tool in etcd coredns helm kubectl kubelet kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do

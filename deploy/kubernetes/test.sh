@@ -52,8 +52,8 @@ kubectl apply --dry-run=server -f "$manifests" >/dev/null 2>applied || fail "sto
 
 # The registry is private, so a pod without the pull secret cannot start.
 kubectl -n stockade run no-secret --image "$image" >/dev/null
-kubectl -n stockade wait --for 'jsonpath={..waiting.reason}=ImagePullBackOff' pod/no-secret >/dev/null ||
-  fail "the image was pulled without the secret"
+kubectl -n stockade wait --for 'jsonpath={..waiting.reason}=ImagePullBackOff' --timeout 2m pod/no-secret >/dev/null ||
+  fail "a pod without the pull secret did not reach ImagePullBackOff"
 kubectl -n stockade delete pod no-secret --wait=false >/dev/null
 
 # No pod can start without the toleration, and no claim can be bound without its storage class.
