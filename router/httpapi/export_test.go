@@ -114,6 +114,19 @@ func TestAuditLogWorkbookListsValues(t *testing.T) {
 	}
 }
 
+// TestAuditLogWorkbookDoesNotEscapeText checks that a product name appears as it was entered.
+func TestAuditLogWorkbookDoesNotEscapeText(t *testing.T) {
+	h := newHarness(t)
+	flush := h.enableAuditLog()
+	h.createSKU("mill", 5)
+	h.do("PATCH", "/v1/skus/mill", `{"metadata":{"name":"Salt & pepper"}}`).wantStatus(http.StatusOK)
+	flush()
+	_, rows := h.getWorkbook("/v1/diary")
+	if after := rows[1][6]; !strings.Contains(after, "Salt & pepper") {
+		t.Errorf("the new values are %q, want the name Salt & pepper", after)
+	}
+}
+
 // TestSalesWorkbooksNameTheTimeZone checks that both sales reports are available as workbooks.
 func TestSalesWorkbooksNameTheTimeZone(t *testing.T) {
 	h := newHarness(t)

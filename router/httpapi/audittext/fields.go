@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Fields holds the old values, the new values or the details of an entry by name. Each value is a JSON text.
@@ -16,7 +18,9 @@ func ParseFields(object json.RawMessage) Fields {
 	_ = json.Unmarshal(object, &values) // Many entries have no object.
 	fields := make(Fields, len(values))
 	for name, value := range values {
-		fields[name] = string(value)
+		text := jsontext.Value(value)
+		_ = text.Format() // This turns escapes such as \u0026 back into characters. An error leaves the text unchanged.
+		fields[name] = string(text)
 	}
 	return fields
 }
