@@ -22,16 +22,15 @@ const (
 	// shrinkSeeds is the number of seeds that a smaller plan must pass before it counts as not failing.
 	shrinkSeeds = 40
 
-	// allFaultsTimeout is the deadline of orders in a plan with all faults. It is long enough that only an order
-	// that makes no progress misses it. In the slowest plans, a large cart sends its pulls one at a time, and half of
-	// them fail after up to simPullTimeout. Such a cart can take 8 seconds.
-	allFaultsTimeout = 20 * time.Second
+	// serialPullsTimeout is the deadline of orders in a plan with large carts and narrow pull windows. Such a cart
+	// sends its pulls one at a time, and up to half of them fail after up to simPullTimeout. It can take 8 seconds.
+	serialPullsTimeout = 20 * time.Second
 )
 
 // planWithAllFaults draws a plan that can combine all kinds of faults and requests.
 func planWithAllFaults(r *rand.Rand) plan {
 	p := planWithCancellations(r)
-	p.timeout = allFaultsTimeout
+	p.timeout += p.maxWait // A rejection cannot begin until the long wait has ended.
 	p.orders = 1 + r.IntN(40)
 	p.cancel = r.Float64() / 2
 	p.confirm = r.Float64()
@@ -68,6 +67,9 @@ func planWithAllFaults(r *rand.Rand) plan {
 	}
 	if p.pause == 0 { // The checks of a pause assume that nothing else changes a policy's version.
 		p.allowNegative = r.Float64()
+	}
+	if p.narrowWindows && p.largeCart > 0 {
+		p.timeout = serialPullsTimeout
 	}
 	return p
 }
