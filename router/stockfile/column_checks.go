@@ -181,7 +181,7 @@ func (t *table) unmapRedundantColumns(hasAvailable bool) {
 			isFilled := func(cell string) bool { return cell != "" }
 			// In a restock, an empty column beside the ordered quantity can mean that nothing was delivered.
 			isEmptyAlternative := c.anyCell(isFilled) && !other.anyCell(isFilled) && (!t.IsRestock || !c.isQuantity())
-			isUnused := hasAvailable && other.Field == "stock"
+			isUnused := hasAvailable && other.Field == "stock" && t.agreeWhereAvailableIsEmpty(c, other)
 			// Equal quantities below one heading may be those of two locations, which could also be added up.
 			mayBeLocations := c.isQuantity() && (t.hasSubheadings || c.Heading == other.Heading) && c.Field != "available"
 			isCopy := slices.Equal(c.cells, other.cells) && !mayBeLocations
@@ -190,6 +190,17 @@ func (t *table) unmapRedundantColumns(hasAvailable bool) {
 			}
 		}
 	}
+}
+
+// agreeWhereAvailableIsEmpty reports whether two stock columns are equal in the rows that take their quantity from the
+// stock. The file must have an "available" column.
+func (t *table) agreeWhereAvailableIsEmpty(a, b *column) bool {
+	for i, cell := range t.columnFor("available").cells {
+		if cell == "" && a.cells[i] != b.cells[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // candidatesFor returns the columns that could supply the field of a column. Without an "available" column, the fields

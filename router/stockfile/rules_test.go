@@ -322,6 +322,8 @@ func TestNoNeedlessQuestions(t *testing.T) {
 		{"an empty column", "sku,Stock,Quantity\nA,,4\n", "", "A=4"},
 		{"unless nothing was delivered", "sku,Quantity,Delivered\nA,10,\n", "delivery=1", "the file …; columns? …"},
 		{"unused columns", "sku,Stock,Quantity,Available\nA,9,8,4\n", "", "A=4"},
+		{"unless a row needs them", "sku,Stock,Quantity,Available\nA,9,8,4\nB,9,2,\n", "", "the file …; columns? …"},
+		{"and they differ there", "sku,Stock,Quantity,Available\nA,9,8,0\nB,2,2,\nC,5,5,4\n", "", "A=0; B=2; C=4"},
 		{"flags beside available units", "sku,Available,Available quantity\nA,yes,4\nB,no,0\n", "", "A=4; B=0"},
 		{"and beside the stock", "sku,Available,Available quantity,On hand,Stock\nA,yes,4,6,7\n", "", "A=4"},
 		{"prices show the decimal mark", "SKU;Price;Qty\nA;24,50;1.200\nB;7,90;48\n", "", "A=1200; B=48"},
