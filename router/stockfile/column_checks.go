@@ -131,7 +131,8 @@ func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 }
 
 // clearUnusedReservedCells empties the reserved cells of the rows that state their available units. The other rows take
-// their quantity from the stock, so their reserved units must still be subtracted.
+// their quantity from the stock, so their reserved units must still be subtracted. It also empties placeholders such as
+// "n/a", which must not reject a row whose count or policy does not depend on them.
 func (t *table) clearUnusedReservedCells() {
 	available := t.columnFor("available")
 	if available == nil {
@@ -140,7 +141,8 @@ func (t *table) clearUnusedReservedCells() {
 	isDetectedReserved := func(c *column) bool { return c.Field == "reserved" && c.headingMatchRank != rankUserMapped }
 	for _, c := range filter(t.columns, isDetectedReserved) {
 		for i, cell := range available.cells {
-			if cell != "" {
+			isPlaceholder := !strings.ContainsAny(c.cells[i], "0123456789#") // The error of a formula starts with #.
+			if cell != "" || isPlaceholder {
 				c.cells[i] = ""
 			}
 		}

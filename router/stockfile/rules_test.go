@@ -85,6 +85,8 @@ func TestEmptyAvailableCell(t *testing.T) {
 	checkExamples(t, []example{
 		{"reserved units", "SKU,On hand,Reserved,Available\nA,5,5,\nB,8,n/a,6\n", "", "A=0; B=6"},
 		{"an empty column", "SKU,Stock,Reserved,Available\nA,5,2,\n", "", "A=3"},
+		{"a placeholder", "SKU,Stock,Reserved,Available\nA,5,2,\nB,4,-,\n", "", "A=3; B=4"},
+		{"unreadable reserved units", "SKU,Stock,Reserved,Available\nA,5,2,\nB,4,1.5,\nC,4,#REF!,\n", "", "A=3; B! …; C! …"},
 		{"an empty and an unknown column", "SKU,Stock,Promis,Available\nA,5,2,\n", "", "A=5; doubt ignore=Promis | …"},
 		{"it could mean 0", omitsZeros, "", "A=5; B=6; doubt available=Available | stock="},
 		{"the stock is confirmed", omitsZeros, "columns=available=Available", "A=5; B=6"},
