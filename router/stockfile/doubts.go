@@ -14,6 +14,8 @@ const (
 	maxDoubtfulColumns = 8
 	// maxChance is the probability up to which a pattern in the cells is not considered a coincidence.
 	maxChance = 0.01
+	// effectOfUnknownColumns is the sentence of a warning that says how the import treats unknown columns.
+	effectOfUnknownColumns = "The import does not use that information."
 )
 
 // Doubt describes a sign that the plain reading of the quantities may be wrong. The rows are valid. The warning is
@@ -87,7 +89,7 @@ func (t *table) doubtDeductions(columns []*column, rows []int) {
 		})
 	}
 	reason := "The numbers in " + listColumns(columns) + " could be the reserved or the available part of the stock."
-	t.addDoubt(api.ImportWarningPossibleDeduction, columns[0], reason, options, affected)
+	t.addDoubt(api.ImportWarningPossibleDeduction, columns[0], reason, effectOfUnknownColumns, options, affected)
 }
 
 // doubtEmptyAvailableCells raises a doubt about the rows that put their stock on sale because their available cell is
@@ -102,17 +104,24 @@ func (t *table) doubtEmptyAvailableCells(available *column, rows []int) {
 	if len(affected) == 0 || stock.headingMatchRank == rankUserMapped || available.anyCell(isZero) {
 		return
 	}
+	var exclusions []string // Any other quantity column would take the place of the stock column.
+	for _, c := range t.columns {
+		if c.isQuantity() && c.Field != "available" {
+			exclusions = append(exclusions, c.Field+"=")
+		}
+	}
 	sku := t.skuAt(affected[0])
 	name := quoteCell(stock.displayName())
 	options := []api.ImportOption{{
 		Value:  t.mappingFor("available", []*column{available}),
 		Result: fmt.Sprintf("Use %s in those rows: %s has %d", name, sku, t.unitsAt(affected[0])),
 	}, {
-		Value:  stock.Field + "=",
+		Value:  strings.Join(exclusions, ","),
 		Result: "Do not use " + name + ": " + sku + " is not created",
 	}}
 	reason := "The empty cells in " + listColumns([]*column{available}) + " could mean that no units are available."
-	t.addDoubt(api.ImportWarningPossibleDeduction, available, reason, options, affected)
+	effect := "The import uses " + name + " in those rows."
+	t.addDoubt(api.ImportWarningPossibleDeduction, available, reason, effect, options, affected)
 }
 
 // doubtTracking raises one doubt about all yes/no columns in which one value marks only rows without stock.
@@ -141,7 +150,7 @@ func (t *table) doubtTracking(flags []*column, rows []int) {
 	options = slices.Insert(options, 0, t.ignoreOption(columns, ": "+t.skuAt(affected[0])+" is sold out"))
 	reason := "The rows that are marked in " + listColumns(columns) +
 		" have no stock, so they could be items that never sell out."
-	t.addDoubt(api.ImportWarningPossiblyUntracked, columns[0], reason, options, affected)
+	t.addDoubt(api.ImportWarningPossiblyUntracked, columns[0], reason, effectOfUnknownColumns, options, affected)
 }
 
 // marksRowsWithoutStock reports whether none of the marked rows has stock, although other rows do. The marked rows must
@@ -156,11 +165,11 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 	return withoutStock < len(rows) && (2*len(marked) >= withoutStock || chance <= maxChance)
 }
 
-// addDoubt records a doubt about information that the import does not use, and adds its warning to the
-// affected rows.
-func (t *table) addDoubt(code string, c *column, reason string, options []api.ImportOption, affected []int) {
-	advice := " The import does not use that information. To decide, " + t.formatColumnsAdvice(options) + "."
-	doubt := newDoubt(reason, options, newWarning(code, c, reason+advice))
+// addDoubt records a doubt, and adds its warning to the affected rows. effect is a sentence that says what the import
+// does without an answer.
+func (t *table) addDoubt(code string, c *column, reason, effect string, options []api.ImportOption, affected []int) {
+	detail := reason + " " + effect + " To decide, " + t.formatColumnsAdvice(options) + "."
+	doubt := newDoubt(reason, options, newWarning(code, c, detail))
 	t.Doubts = append(t.Doubts, doubt)
 	for _, i := range affected {
 		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, doubt.Warning)

@@ -81,7 +81,10 @@ func TestItemWithoutSKUIsNoTotal(t *testing.T) {
 
 // TestEmptyAvailableCell checks the rows that take their quantity from the stock, because "Available" is empty.
 func TestEmptyAvailableCell(t *testing.T) {
-	const omitsZeros = "SKU,Stock,Available\nA,5,\nB,8,6\n"
+	const (
+		omitsZeros = "SKU,Stock,Available\nA,5,\nB,8,6\n"
+		twoStocks  = "SKU,On hand,Stock,Available\nA,5,5,\nB,8,8,6\n"
+	)
 	checkExamples(t, []example{
 		{"reserved units", "SKU,On hand,Reserved,Available\nA,5,5,\nB,8,n/a,6\n", "", "A=0; B=6"},
 		{"an empty column", "SKU,Stock,Reserved,Available\nA,5,2,\n", "", "A=3"},
@@ -91,9 +94,18 @@ func TestEmptyAvailableCell(t *testing.T) {
 		{"it could mean 0", omitsZeros, "", "A=5; B=6; doubt available=Available | stock="},
 		{"the stock is confirmed", omitsZeros, "columns=available=Available", "A=5; B=6"},
 		{"the stock is not used", omitsZeros, "columns=stock=", "A=-; B=6"},
+		{"two stock columns", twoStocks, "", "A=5; B=6; doubt available=Available | on_hand=,stock="},
+		{"neither is used", twoStocks, "columns=on_hand=,stock=", "A=-; B=6"},
 		{"the file writes zeros", omitsZeros + "C,2,0\n", "", "A=5; B=6; C=0"},
 		{"a row added to an export", "sku,on_hand,available,booked\nA,5,,\nB,8,6,8\n", "", "A=5; B=6"},
 	})
+	f, err := readWithParameters(omitsZeros, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if detail := f.Doubts[0].Warning.Detail; !strings.Contains(detail, `uses "Stock" in those rows`) {
+		t.Errorf("the warning is %q, want one that names the column that is used", detail)
+	}
 }
 
 // TestEvidenceOfReservedUnits checks the signs that raise a doubt although a column often exceeds the stock, or has a
