@@ -104,7 +104,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		if err := printDocument(cmd, s, showImportSummary); err != nil || s.Refused == 0 {
 			return err
 		}
-		return fmt.Errorf("%d of %d SKUs in %s were rejected", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
+		return fmt.Errorf("%d of %d rows in %s were rejected", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
 	}
 	return cmd
 }

@@ -26,6 +26,19 @@ func importCounts(s *api.ImportSummary) [5]int {
 	return [5]int{s.Created, s.Changed, s.Same, s.Skipped, s.Refused}
 }
 
+// TestImportOfCountNeedsQuantityColumn checks that a count does not report success if it has read no quantities.
+func TestImportOfCountNeedsQuantityColumn(t *testing.T) {
+	h := newHarness(t)
+	h.createSKU("tea", 14)
+	const file = "SKU,Max per buyer,Zork\ntea,2,99\n"
+	if s := h.importFile("existing=count&booked=now", file); s.Refused != 1 {
+		t.Errorf("the count returned %+v, want a rejected row", s)
+	}
+	if s := h.importFile("existing=policy,count&booked=now", file); s.Changed != 1 {
+		t.Errorf("the update of policies returned %+v, want a changed SKU", s)
+	}
+}
+
 // TestImportPlan checks that a dry run changes nothing, and that an import with a plan either matches that plan or
 // is rejected.
 func TestImportPlan(t *testing.T) {

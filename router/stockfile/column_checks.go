@@ -255,8 +255,13 @@ func (t *table) columnsOption(columns ...*column) api.ImportOption {
 func (t *table) formatColumnsAdvice(options []api.ImportOption) string {
 	var complete []api.ImportOption
 	for _, option := range options {
-		value := strings.TrimPrefix(t.ExplicitParameters["columns"]+","+option.Value, ",")
-		complete = append(complete, api.ImportOption{Value: value})
+		mappings := ParseColumns(t.ExplicitParameters["columns"])
+		for _, mapping := range ParseColumns(option.Value) {
+			if !slices.Contains(mappings, mapping) {
+				mappings = append(mappings, mapping)
+			}
+		}
+		complete = append(complete, api.ImportOption{Value: formatColumns(mappings)})
 	}
 	return formatParameterAdvice("columns", complete)
 }

@@ -25,6 +25,15 @@ func ParseColumns(text string) (mappings [][2]string) {
 	return mappings
 }
 
+// formatColumns is the inverse of ParseColumns.
+func formatColumns(mappings [][2]string) string {
+	var items []string
+	for _, mapping := range mappings {
+		items = append(items, mapping[0]+"="+mapping[1])
+	}
+	return strings.Join(items, ",")
+}
+
 // fieldForColumn returns the field and rank for a heading. Unlike matchHeading, it applies the columns parameter and
 // the rules for restock files. The ordinal is empty while the position of the column is not known yet.
 //

@@ -58,6 +58,15 @@ func (t *table) findDoubts() {
 // skuAt returns the SKU of a row for use in a message.
 func (t *table) skuAt(row int) string { return abbreviate(t.Rows[row].SKU, maxHeadingBytes) }
 
+// rowNameAt names a row in a message about its quantity. The SKU alone would mislead if other rows add to its stock.
+func (t *table) rowNameAt(row int) string {
+	r := t.Rows[row]
+	if slices.ContainsFunc(t.Rows, func(other *Row) bool { return other != r && other.SKU == r.SKU }) {
+		return fmt.Sprintf("line %d of %s", r.LineNumbers[0], t.skuAt(row))
+	}
+	return t.skuAt(row)
+}
+
 // unitsAt returns the quantity of a row that has one. A shortfall counts as no units.
 func (t *table) unitsAt(row int) int64 { return max(0, *t.Rows[row].InitialOrRestockUnits) }
 
@@ -73,7 +82,7 @@ func (t *table) doubtDeductions(columns []*column, rows []int) {
 	// The example is the first row in which the first column would subtract something.
 	example := affected[max(0, slices.IndexFunc(affected, func(i int) bool { return columns[0].watched.at(i) != 0 }))]
 	units := t.unitsAt(example)
-	outcome := func(units int64) string { return fmt.Sprintf(": %s has %d", t.skuAt(example), units) }
+	outcome := func(units int64) string { return fmt.Sprintf(": %s has %d", t.rowNameAt(example), units) }
 	reserved := filter(t.columns, func(c *column) bool { return c.Field == "reserved" })
 
 	options := []api.ImportOption{t.ignoreOption(columns, outcome(units))}
@@ -110,14 +119,14 @@ func (t *table) doubtEmptyAvailableCells(available *column, rows []int) {
 			exclusions = append(exclusions, c.Field+"=")
 		}
 	}
-	sku := t.skuAt(affected[0])
+	example := t.rowNameAt(affected[0])
 	name := quoteCell(stock.displayName())
 	options := []api.ImportOption{{
 		Value:  t.mappingFor("available", []*column{available}),
-		Result: fmt.Sprintf("Use %s in those rows: %s has %d", name, sku, t.unitsAt(affected[0])),
+		Result: fmt.Sprintf("Use %s in those rows: %s has %d", name, example, t.unitsAt(affected[0])),
 	}, {
 		Value:  strings.Join(exclusions, ","),
-		Result: "Do not use " + name + ": " + sku + " is not created",
+		Result: "Do not use " + name + ": " + example + " is not imported",
 	}}
 	reason := "The empty cells in " + listColumns([]*column{available}) + " could mean that no units are available."
 	effect := "The import uses " + name + " in those rows."

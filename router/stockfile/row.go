@@ -49,6 +49,7 @@ type Row struct {
 	hasCellBeyondHeadings bool     // A cell to the right of the last heading is not empty.
 	skuIsMarkedAsText     bool     // The SKU cell is marked as text, or the file has Stockade's own format.
 	skuIsExportedText     bool     // The SKU cell is text from an export, which no spreadsheet has converted.
+	skuCoversNextColumn   bool     // The SKU cell is merged over a column that has its own heading.
 	looksLikeTotal        bool     // The quantity appears to be a total of other rows.
 	resemblesTotals       bool     // The quantity is no total, but the row is named like several rows with totals.
 	labels                []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
@@ -172,6 +173,9 @@ func (r *Row) MissingQuantityError() api.FieldError {
 	}
 	return r.MissingColumnError("on_hand", "is missing: to take the quantity from another column, "+advice)
 }
+
+// LacksQuantityColumn reports whether the row is from a table without a quantity column. JSON has no fixed columns.
+func (r *Row) LacksQuantityColumn() bool { return !r.table.isJSON && r.table.quantityColumnIndex() < 0 }
 
 // CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column
 // may contain only the available units. It returns nil if the quantity can be used, or if the file has no quantity

@@ -108,6 +108,30 @@ func TestEmptyAvailableCell(t *testing.T) {
 	}
 }
 
+// TestExampleOfSKUWithSeveralRows checks that an option does not present the quantity of one row as that of its SKU.
+func TestExampleOfSKUWithSeveralRows(t *testing.T) {
+	for _, file := range []string{"SKU,Stock,Available\nA,5,\nA,8,6\n", "SKU,Stock,Promis\nA,5,2\nA,8,0\n"} {
+		f, err := readWithParameters(file, "rows=add")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if result := f.Doubts[0].Question.Options[0].Result; !strings.HasSuffix(result, ": line 2 of A has 5") {
+			t.Errorf("the first option for %q is %q, want one that names the line", file, result)
+		}
+	}
+}
+
+// TestAdviceNamesEachMappingOnce checks the advice for an option that repeats a part of the columns parameter.
+func TestAdviceNamesEachMappingOnce(t *testing.T) {
+	f, err := readWithParameters("SKU,Stock,Promis,Legati\nA,12,2,3\n", "columns=reserved=Promis")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if detail := f.Doubts[0].Warning.Detail; !strings.Contains(detail, "columns=reserved=Promis,reserved=Legati ") {
+		t.Errorf("the warning is %q, want advice that maps each column once", detail)
+	}
+}
+
 // TestEvidenceOfReservedUnits checks the signs that raise a doubt although a column often exceeds the stock, or has a
 // heading that suggests something else.
 func TestEvidenceOfReservedUnits(t *testing.T) {
@@ -244,6 +268,7 @@ func TestDoubts(t *testing.T) {
 		{"beside reserved units", "SKU,Stock,Reserved,Promis\nA,12,1,5\n", "", "A=11; doubt ignore=Promis | reserved=Reserved,reserved=Promis | …"},
 		{"oversold", "SKU,Stock,Libre\nA,2,-3\nB,8,8\n", "", "A=2; B=8; doubt …"},
 		{"above the stock", "SKU,Stock,Views\nA,12,5\nB,8,90\n", "", "A=12; B=8"},
+		{"a restock level", "SKU,Stock,restock_level_Leeds\nA,12,5\n", "", "A=12"},
 		{"prices, weights and IDs", "ID,SKU,Stock,unitPrice,Weight (kg),Reorder level,Kaina\n2,A,12,5,3,4,5.00\n", "", "A=12"},
 		{"a constant and a row number", "Lp,SKU,Stock,Karton\n1,A,12,6\n2,B,8,6\n3,C,9,6\n", "", "A=12; B=8; C=9"},
 		{"small numbers in every row", "SKU,Stock,Legs\n" + plenty.String(), "", strings.Repeat("S-…=100; ", 19) + "S-19=100"},

@@ -91,7 +91,8 @@ func (l *layoutCursor) mappedColumn(index int) *column {
 }
 
 // applyMarks replaces the formulas of a row that have no value, and the numbers that would be ambiguous as text. It
-// labels the row if its SKU, its name or a quantity is struck through.
+// labels the row if its SKU, its name or a quantity is struck through, and records whether its SKU covers another
+// column.
 func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 	isStruck := false
 	for ; len(l.markedCells) > 0 && int(l.markedCells[0].line) <= r.LineNumbers[0]; l.markedCells = l.markedCells[1:] {
@@ -103,6 +104,9 @@ func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 		isNumeric := c != nil && fieldKinds[c.Field].isNumeric()
 		if cell.marks&markThreeDecimals != 0 && isNumeric && int(cell.index) < len(cells) {
 			cells[cell.index] = formatWithUnambiguousPoint(cells[cell.index])
+		}
+		if cell.marks&markSpansColumns != 0 && c != nil && c.Field == "sku" {
+			r.skuCoversNextColumn = c.index+1 < len(l.table.columns) && l.table.columns[c.index+1].Heading != ""
 		}
 		switch {
 		case c == nil:

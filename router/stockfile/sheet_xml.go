@@ -49,6 +49,7 @@ const (
 	markStruck                              // The font of the cell is struck through.
 	markPartlyStruck                        // A part of the cell's text is struck through.
 	markThreeDecimals                       // The cell stores a number such as 1.234, which would be ambiguous as text.
+	markSpansColumns                        // The cell is merged with the cell to its right.
 )
 
 // xmlWalker iterates over the elements of one XML part of a workbook.
@@ -280,12 +281,18 @@ func (l *sheetLayout) addColumns(columns xml.StartElement) {
 	}
 }
 
-// addMergedRange records a range such as A2:A3, if it is valid and spans several rows.
+// addMergedRange records a range such as A2:A3 or A2:C2, if it is valid.
 func (l *sheetLayout) addMergedRange(reference string) {
 	start, end, _ := strings.Cut(reference, ":")
 	columnNumber, firstLine, startErr := excelize.CellNameToCoordinates(start)
-	_, lastLine, endErr := excelize.CellNameToCoordinates(end)
-	if startErr == nil && endErr == nil && lastLine > firstLine {
+	lastColumnNumber, lastLine, endErr := excelize.CellNameToCoordinates(end)
+	if startErr != nil || endErr != nil {
+		return
+	}
+	if lastLine > firstLine {
 		l.mergedRanges = append(l.mergedRanges, mergedRange{firstLine, lastLine, columnNumber - 1})
+	}
+	if lastColumnNumber > columnNumber && columnNumber < maxColumns {
+		l.markedCells = append(l.markedCells, markedCell{int32(firstLine), int16(columnNumber - 1), markSpansColumns})
 	}
 }

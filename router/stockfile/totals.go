@@ -39,6 +39,9 @@ func (t *table) skipTotalRows() {
 	markRowsThatResembleTotals(rows)
 	unmarkItemsWithoutSKU(rows)
 
+	// Reports often merge the label of a subtotal over several columns. If most rows are merged, that is only the layout.
+	mergedCellsAreLabels := 2*len(filter(rows, func(r *Row) bool { return r.skuCoversNextColumn })) < len(rows)
+
 	var options []api.ImportOption
 	for _, r := range rows {
 		if r.SkipReason != "" {
@@ -49,7 +52,8 @@ func (t *table) skipTotalRows() {
 			r.SkipReason = skipReasonTotal
 			continue
 		}
-		isAmbiguous := r.looksLikeTotal || r.resemblesTotals || (hasTotalName && r.SKU != "")
+		isLabel := r.SKU != "" && (hasTotalName || (r.skuCoversNextColumn && mergedCellsAreLabels))
+		isAmbiguous := r.looksLikeTotal || r.resemblesTotals || isLabel
 		if !isAmbiguous || t.isStockadeFormat {
 			continue
 		}

@@ -66,6 +66,8 @@ func TestWorkbooks(t *testing.T) {
 	merge := func(from, to string) func(*excelize.File) error {
 		return func(f *excelize.File) error { return f.MergeCell("Sheet1", from, to) }
 	}
+	named := []any{"SKU", "Name", "On hand"}
+	subtotal := buildWorkbook(t, named, []any{"A", "Jug", 5}, []any{"B", "Cup", 6}, []any{"Kuchyně:", nil, 12}, merge("A4", "B4"))
 	struck := buildWorkbook(t, []any{"SKU", "On hand", "Note"}, a, b, c, []any{"D", 1, "old"}, func(f *excelize.File) error {
 		font := &excelize.Font{Strike: true}
 		style, err := f.NewStyle(&excelize.Style{Font: font})
@@ -103,6 +105,9 @@ func TestWorkbooks(t *testing.T) {
 		}), "", "A=5; doubt …"},
 		{"a quantity over two SKUs", buildWorkbook(t, head, a, []any{"B"}, c, merge("B2", "B3")), "", "A! is one merged cell…lines 2 to 3…; B! is one merged cell…; C=9"},
 		{"a quantity and its SKU over two rows", buildWorkbook(t, head, a, a, merge("A2", "A3"), merge("B2", "B3")), "", "A=5"},
+		{"a label over two columns", subtotal, "", "A=5; B=6; Kuchyně:! …may be a total…; sums? …"},
+		{"such a label is skipped", subtotal, "sums=skip", "A=5; B=6; (Kuchyně:)"},
+		{"all SKUs over two columns", buildWorkbook(t, named, []any{"A", nil, 5}, merge("A2", "B2")), "", "A=5"},
 		{"struck through", struck, "", "A=5; B! …struck through…skip=struck-through; C! …struck through…; D=1"},
 		{"struck through and skipped", struck, "skip=struck-through", "A=5; (B); (C); D=1"},
 		{"a line break after a SKU", buildWorkbook(t, head, []any{"A_x000D_", 5}), "", "A=5"},

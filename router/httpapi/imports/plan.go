@@ -287,6 +287,8 @@ func (im *Import) validateRow(row *stockfile.Row) error {
 			errs = append(errs, rest.Errors...)
 		}
 		return &router.Invalid{Errors: errs}
+	case im.RecordsInventoryCounts && !im.UpdatesPolicies && row.LacksQuantityColumn():
+		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
 	}
 	return nil
 }
