@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -111,5 +112,17 @@ func TestImportOfSKUInOtherCase(t *testing.T) {
 	s := h.importFile("delivery=7", "sku,qty\ntee-BLACK,5\ncap,1\n")
 	if warningCodes(s) != "similar-sku:" || !strings.Contains(s.Warnings[0].Detail, "tee-BLACK differs from the existing SKU Tee-Black") {
 		t.Errorf("the import returned %+v, want one warning that names both SKUs", s)
+	}
+}
+
+// TestImportAsksForQuantityOnlyIfNeeded checks that an update of policies does not ask which column is the quantity.
+func TestImportAsksForQuantityOnlyIfNeeded(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
+	for sku, want := range map[string]bool{"tea": false, "new": true} {
+		s := h.importFile("existing=policy", "SKU,Max per buyer,In stock [Leeds]\n"+sku+",2,5\n")
+		if asks := slices.ContainsFunc(s.Reading.Parts, func(p api.ImportPart) bool { return p.Asked }); asks != want {
+			t.Errorf("the import of %s asks a question: %t, want %t", sku, asks, want)
+		}
 	}
 }

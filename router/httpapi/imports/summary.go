@@ -110,6 +110,10 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 		}
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
+	if s.Refused == 0 { // No row needs the missing column, so the answer cannot matter.
+		asksForColumn := func(p api.ImportPart) bool { return p.Asked && p.Parameter == "columns" }
+		s.Reading.Parts = slices.DeleteFunc(slices.Clone(s.Reading.Parts), asksForColumn)
+	}
 	return s
 }
 
