@@ -46,7 +46,7 @@ const PHRASES = [
   [/ GET \/v1\/skus\/SKU on the admin port lists them\./, ' The bundle’s page lists them.'],
 
   // Bulk changes and their undo.
-  ['record them as a loss (allow_negative)', `click “Restock” again and select “${ALLOW_SHORTFALL}”`],
+  ['record them as a loss (allow_negative)', `click “Restock”, enter the units again and select “${ALLOW_SHORTFALL}”`],
   ['if that is intended, set it to null', 'if that is intended, select “No start time”'],
   ['Split the change, for example by prefix', 'Select fewer SKUs at a time'],
   [/(This|The bulk change with this) Idempotency-Key .*/,
