@@ -21,7 +21,7 @@ func (b *browser) checkMessageWording() {
 	b.fill("dialog [name=quantity]", "-5")
 	b.click("dialog [name=shortfall]")
 	b.clickButton("Update stock")
-	expectIn(".selected-sku", "click “Restock” again and select “Remove the units even if too few are available”.")
+	expectIn(".selected-sku", "click “Restock”, enter the units again and select “Remove the units even if too few are available”.")
 
 	b.chooseFromMenu(".chosen", "Set start")
 	b.fill("dialog [name=at]", "2032-01-01T00:00")
