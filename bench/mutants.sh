@@ -107,7 +107,7 @@ plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go 
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
 	'max(soldAt, progress.CountsAsSoldAt) < s.at' 'soldAt < s.at' ./allocator/ledger 'TestDays$'
 plant "lines of one cart are not summed for a shared limit" allocator/ledger/limit_group.go \
-	'totals[*group] = total + change' 'totals[*group] = total' ./allocator/ledger 'TestDays$'
+	'totals[*group] = total + change' 'totals[*group] = total + 0*change' ./allocator/ledger 'TestDays$'
 plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
 	'l.detachFromShipmentCutoff(max(s.clock.now, 1))' 'l.detachFromShipmentCutoff(0)' ./allocator/ledger 'TestDays$'
 
