@@ -98,7 +98,8 @@ func (t *table) doubtDeductions(columns []*column, rows []int) {
 		})
 	}
 	reason := "The numbers in " + listColumns(columns) + " could be the reserved or the available part of the stock."
-	t.addDoubt(api.ImportWarningPossibleDeduction, columns[0], reason, effectOfUnknownColumns, options, affected)
+	warning := newWarning(api.ImportWarningPossibleDeduction, columns[0], reason+" "+effectOfUnknownColumns)
+	t.addDoubt(reason, options, warning, affected)
 }
 
 // doubtEmptyAvailableCells raises a doubt about the rows that put their stock on sale because their available cell is
@@ -130,7 +131,7 @@ func (t *table) doubtEmptyAvailableCells(available *column, rows []int) {
 	}}
 	reason := "The empty cells in " + listColumns([]*column{available}) + " could mean that no units are available."
 	effect := "The import uses " + name + " in those rows."
-	t.addDoubt(api.ImportWarningPossibleDeduction, available, reason, effect, options, affected)
+	t.addDoubt(reason, options, newWarning(api.ImportWarningPossibleDeduction, available, reason+" "+effect), affected)
 }
 
 // doubtTracking raises one doubt about all yes/no columns in which one value marks only rows without stock.
@@ -159,7 +160,8 @@ func (t *table) doubtTracking(flags []*column, rows []int) {
 	options = slices.Insert(options, 0, t.ignoreOption(columns, ": "+t.skuAt(affected[0])+" is sold out"))
 	reason := "The rows that are marked in " + listColumns(columns) +
 		" have no stock, so they could be items that never sell out."
-	t.addDoubt(api.ImportWarningPossiblyUntracked, columns[0], reason, effectOfUnknownColumns, options, affected)
+	warning := newWarning(api.ImportWarningPossiblyUntracked, columns[0], reason+" "+effectOfUnknownColumns)
+	t.addDoubt(reason, options, warning, affected)
 }
 
 // marksRowsWithoutStock reports whether none of the marked rows has stock, although other rows do. The marked rows must
@@ -174,14 +176,12 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 	return withoutStock < len(rows) && (2*len(marked) >= withoutStock || chance <= maxChance)
 }
 
-// addDoubt records a doubt, and adds its warning to the affected rows. effect is a sentence that says what the import
-// does without an answer.
-func (t *table) addDoubt(code string, c *column, reason, effect string, options []api.ImportOption, affected []int) {
-	detail := reason + " " + effect + " To decide, " + t.formatColumnsAdvice(options) + "."
-	doubt := newDoubt(reason, options, newWarning(code, c, detail))
-	t.Doubts = append(t.Doubts, doubt)
+// addDoubt records a doubt. It completes the warning with advice on how to answer, and adds it to the affected rows.
+func (t *table) addDoubt(reason string, options []api.ImportOption, warning *api.ImportWarning, affected []int) {
+	warning.Detail += " To decide, " + t.formatColumnsAdvice(options) + "."
+	t.Doubts = append(t.Doubts, newDoubt(reason, options, warning))
 	for _, i := range affected {
-		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, doubt.Warning)
+		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, warning)
 	}
 }
 
