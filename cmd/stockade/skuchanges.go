@@ -65,8 +65,9 @@ func showSKUChanges(w io.Writer, sku string, entries []api.Note) {
 	for i := range entries {
 		entry := &entries[i]
 		at := entry.At.Time().Local().Format(time.DateTime)
+		detail := shorten(audittext.RequestDetail(entry)).String()
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", at, entry.Who, audittext.Operation(entry),
-			formatSKUChange(sku, entry), formatRequestDetail(entry))
+			formatSKUChange(sku, entry), cmp.Or(detail, "-"))
 	}
 }
 
@@ -98,6 +99,9 @@ func formatSKUChange(sku string, entry *api.Note) string {
 		}
 	}
 	delete(after, "version")
+	if audittext.IsImportUndo(entry) {
+		return strings.TrimSuffix("import undone: "+after.String(), ": ")
+	}
 	if undone, isUndo := shortFields(entry.Detail)["undo"]; isUndo && len(after) == 0 {
 		return "reverted the change " + undone // The detail shows the action of that change, not its opposite.
 	}
@@ -114,21 +118,13 @@ func formatStockOfState(state json.RawMessage) string {
 	return " with on_hand " + fields["on_hand"]
 }
 
-// formatRequestDetail lists the details of an entry, without the lists of other SKUs.
-func formatRequestDetail(entry *api.Note) string {
-	fields := shortFields(entry.Detail)
-	if count, ok := fields["refused"]; ok {
-		fields["rejected"] = count
-	}
-	for _, name := range []string{"refused", "reasons", "skus", "more_skus"} {
-		delete(fields, name)
-	}
-	return cmp.Or(fields.String(), "-")
+// shortFields returns the shortened fields of a JSON object.
+func shortFields(object json.RawMessage) audittext.Fields {
+	return shorten(audittext.ParseFields(object))
 }
 
-// shortFields returns the fields of a JSON object, with an ellipsis for each value that is too long for the table.
-func shortFields(object json.RawMessage) audittext.Fields {
-	fields := audittext.ParseFields(object)
+// shorten replaces each value that is too long for the table with an ellipsis, and returns fields.
+func shorten(fields audittext.Fields) audittext.Fields {
 	for name, value := range fields {
 		if len(value) > maxShownValueLength {
 			fields[name] = "…"

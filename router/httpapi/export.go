@@ -219,7 +219,7 @@ func exportAuditLog(c *call, timeRange history.RowQuery) error {
 				skus := cmp.Or(n.Target["sku"], query.SKU, audittext.ChangedSKUs(&n))
 				before := audittext.ParseFields(n.Before).String()
 				after := audittext.ParseFields(n.After).String()
-				details := audittext.ParseFields(n.Detail).String()
+				details := audittext.RequestDetail(&n).String()
 				err := table.WriteRow(timeCell(n.At, zone), audittext.Operation(&n), skus, formatOtherTargets(n.Target),
 					n.Who, before, after, details, describeUncertainty(&n), n.RequestID)
 				if err != nil {

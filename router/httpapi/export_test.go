@@ -114,6 +114,24 @@ func TestAuditLogWorkbookListsValues(t *testing.T) {
 	}
 }
 
+// TestAuditLogWorkbookDescribesBulkChange checks that the details have the counts, the ID and the reference, but no
+// JSON lists.
+func TestAuditLogWorkbookDescribesBulkChange(t *testing.T) {
+	h := newUpgradedHarness(t)
+	flush := h.enableAuditLog()
+	h.createSKU("cap", 7)
+	key := strings.Repeat("k", 100) // The CLI's table omits such a long value, but the workbook must not.
+	body := `{"skus":["cap","hat"],"delta":-10,"allow_negative":true,"reference":"flood"}`
+	h.do("POST", "/v1/bulk", body, "Idempotency-Key: "+key).wantStatus(http.StatusOK)
+	flush()
+	_, rows := h.getWorkbook("/v1/diary")
+	i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Bulk adjustment" })
+	want := `changed 1, delta -10, id "` + key + `", reference "flood", rejected 1 (sku-not-found), shortfall allowed`
+	if i < 0 || rows[i][7] != want {
+		t.Errorf("the rows are %q, want a bulk adjustment with the details %q", rows, want)
+	}
+}
+
 // TestAuditLogWorkbookDoesNotEscapeText checks that a product name appears as it was entered.
 func TestAuditLogWorkbookDoesNotEscapeText(t *testing.T) {
 	h := newHarness(t)

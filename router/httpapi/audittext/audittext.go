@@ -4,6 +4,7 @@ package audittext
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"stockade/router/api"
@@ -37,6 +38,10 @@ type detail struct {
 	Delete     bool     `json:"delete"`
 	SKUs       []string `json:"skus"`
 	MoreSKUs   int      `json:"more_skus"`
+
+	AllowNegative bool             `json:"allow_negative"`
+	Import        bool             `json:"import"` // Only the undo of an import has this field.
+	Reasons       []api.BulkReason `json:"reasons"`
 }
 
 func detailOf(entry *api.Note) (d detail) {
@@ -47,6 +52,11 @@ func detailOf(entry *api.Note) (d detail) {
 // IsCreation reports whether an entry records a request that created one SKU.
 func IsCreation(entry *api.Note) bool {
 	return entry.Operation == "put_sku" && len(entry.Before) == 0
+}
+
+// IsImportUndo reports whether an entry records the undo of an import.
+func IsImportUndo(entry *api.Note) bool {
+	return detailOf(entry).Import
 }
 
 // Operation names the operation of an entry, such as "Import" or "Bulk pause".
@@ -78,10 +88,8 @@ func describeBulkAction(entry *api.Note) (name, effect string) {
 	switch d := detailOf(entry); {
 	case d.Delete:
 		return "Bulk deletion", "deleted"
-	case d.Delta > 0:
-		return "Bulk adjustment", fmt.Sprintf("on_hand increased by %d", d.Delta)
-	case d.Delta < 0:
-		return "Bulk adjustment", fmt.Sprintf("on_hand reduced by %d", -d.Delta)
+	case d.Delta != 0:
+		return "Bulk adjustment", describeAdjustment(d.Delta, d.AllowNegative)
 	case d.SoldBefore != 0:
 		return "Bulk shipment", "sold units marked as shipped"
 	case d.Paused == nil:
@@ -90,6 +98,55 @@ func describeBulkAction(entry *api.Note) (name, effect string) {
 		return "Bulk pause", "paused"
 	}
 	return "Bulk resume", "resumed"
+}
+
+// describeAdjustment says what an adjustment requested. It does not name on_hand, which changes by less than delta
+// if the adjustment causes or covers a shortfall.
+func describeAdjustment(delta int64, allowsShortfall bool) string {
+	units := fmt.Sprintf("%d units", max(delta, -delta))
+	if delta == 1 || delta == -1 {
+		units = "1 unit"
+	}
+	switch {
+	case delta > 0:
+		return units + " added"
+	case allowsShortfall:
+		return units + " removed (shortfall allowed)"
+	}
+	return units + " removed"
+}
+
+// RequestDetail returns the details of an entry, such as its counts, ID and reference. It omits the list of changed
+// SKUs, which ChangedSKUs returns, and reduces the reasons for rejections to their error codes.
+func RequestDetail(entry *api.Note) Fields {
+	d := detailOf(entry)
+	fields := ParseFields(entry.Detail)
+	if count, ok := fields["refused"]; ok {
+		fields["rejected"] = count + formatErrorCodes(d.Reasons)
+	}
+	if d.AllowNegative {
+		fields["shortfall"] = "allowed"
+	}
+	if d.Import {
+		fields["undo"] = "of import " + fields["undo"]
+	}
+	for _, name := range []string{"refused", "reasons", "allow_negative", "import", "skus", "more_skus"} {
+		delete(fields, name)
+	}
+	return fields
+}
+
+// formatErrorCodes returns a phrase such as " (insufficient-stock, sku-not-found)", or "" if there are no reasons.
+func formatErrorCodes(reasons []api.BulkReason) string {
+	if len(reasons) == 0 {
+		return ""
+	}
+	var codes []string
+	for _, reason := range reasons {
+		codes = append(codes, reason.Code)
+	}
+	slices.Sort(codes)
+	return " (" + strings.Join(slices.Compact(codes), ", ") + ")"
 }
 
 // ChangedSKUs lists the SKUs that a request for many SKUs has changed, as in "cap, hat and 20 more". It returns "" for

@@ -9,10 +9,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Fields holds the old values, the new values or the details of an entry by name. Each value is a JSON text.
+// Fields holds the old values, the new values or the details of an entry by name. Each value is ready to print.
 type Fields map[string]string
 
-// ParseFields returns the fields of a JSON object. The result is empty if there is no object.
+// ParseFields returns the fields of a JSON object as JSON texts. The result is empty if there is no object.
 func ParseFields(object json.RawMessage) Fields {
 	var values map[string]json.RawMessage
 	_ = json.Unmarshal(object, &values) // Many entries have no object.
