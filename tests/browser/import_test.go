@@ -247,6 +247,7 @@ func (b *browser) checkCaptionQuestion() {
 	confirmAndImport := func() {
 		b.t.Helper()
 		b.waitForText("Answer the question above")
+		b.waitFor(`document.querySelector('.result h2').textContent.endsWith('.csv: answer needed')`)
 		b.expectButtons(nil, []string{"Import 1 SKU"})
 		if eval[bool](b, `!!document.querySelector('.warnings')`) {
 			b.t.Error("the page repeats its question as a warning")
@@ -315,6 +316,7 @@ func (b *browser) checkImportUndo() {
 	b.checkViewModes("undo-import")
 	b.clickButton("Undo change")
 	b.waitForRejected("OOPS-3")
+	b.waitForMessage("The import was undone for 2 SKUs. 1 SKU was not changed and is now selected.")
 	b.waitForSKUCount("search=oops", 1)
 
 	b.callAPI("PUT", b.adminURL+"/v1/skus/crate", `{"on_hand":4}`, nil)
@@ -322,6 +324,7 @@ func (b *browser) checkImportUndo() {
 	b.visit("/#/diary?search=DN-7", `document.querySelectorAll('.diary tbody tr').length === 1`)
 	b.clickButton("Undo")
 	b.clickButton("Undo change")
+	b.waitForMessage("The import was undone for crate.")
 	b.waitForText("(undone at")
 	if units, _ := b.describeSKUs("crate"); units != "=4" {
 		b.t.Errorf("after the undo, the stock is crate%s, want 4", units)

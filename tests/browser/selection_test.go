@@ -49,6 +49,7 @@ func (b *browser) checkSelection() {
 	b.fill("dialog [name=quantity]", "-5")
 	b.clickButton("Update stock")
 	b.waitForRejected("<i>parka</i>", "cap-2")
+	b.waitForMessage("Removed 5 units from each of 2 SKUs. 2 SKUs were not changed and are still selected.")
 	b.waitFor(`[...document.querySelectorAll('.names tbody tr')]
 		.map((row) => row.querySelector('input').checked && row.querySelector('.bad').innerText !== '').join() === 'false,true,false'`)
 	b.checkViewModes("rejected")

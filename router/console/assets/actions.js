@@ -11,22 +11,22 @@ import {ALLOW_SHORTFALL, inConsoleWords} from './wording.js';
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
 
 // begin sends a change, and throws if nothing was begun. It gives what tells how far the change is, until it has ended.
-async function begin(path, body, done, key, onDone) {
+// onDone receives the final result.
+async function begin(path, body, key, onDone) {
   const answer = await request('POST', `${path}?list_rejected=true`, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
     throw new Error(error instanceof Refusal ? error.message : LOST);
   });
-  return {ended: follow(answer, done, onDone)};
+  return {ended: follow(answer, onDone)};
 }
 
 const LOST = 'The change was interrupted and may be partly applied. Submit the same change again to finish it. No SKU will be changed twice.';
 
-async function follow(answer, done, onDone) {
+async function follow(answer, onDone) {
   let r;
   try {
     for await (r of lines(answer)) if (!r.done && r.total > 1) say(`Processed ${count(r.changed + r.same + r.refused)} of ${units(r.total, 'SKU')}. The change continues if you close this page.`);
   } catch { /* see below */ }
-  if (r?.done) onDone?.();
-  if (r?.done) tell(r, done); else say(LOST, true, r?.id ? () => undo(r.id, 'The change was interrupted and may be partly applied.') : null);
+  if (r?.done) onDone(r); else say(LOST, true, r?.id ? () => undo(r.id, 'The change was interrupted and may be partly applied.') : null);
   return Boolean(r?.done) && !r.retryable;
 }
 
@@ -34,21 +34,38 @@ async function follow(answer, done, onDone) {
 export const pendingShards = (/** @type {number[]} */ shards) => `${shards.length === 1 ? 'Shard' : 'Shards'} ${shards.join(', ')} did not respond and will apply the change when reachable.`;
 
 // tell says what became of a change. A page that lists the rejected SKUs itself cancels the event 'changed'.
-export function tell(/** @type {object} */ r, /** @type {string} */ done) {
+// done is either the words after the changed SKUs, such as 'paused', or a function that returns the whole sentence from
+// their description and their number. wereSelected says that the user had selected the SKUs.
+export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, wereSelected = false) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
-  const reasons = isListed ? ['See the reasons in the selection.'] : r.reasons.map((why) => inConsoleWords(why.detail));
+  const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
+  const rejection = isListed ? `${was} not changed and ${is} ${wereSelected ? 'still' : 'now'} selected` : 'could not be changed';
+  const reasons = isListed ? [] : r.reasons.map((why) => inConsoleWords(why.detail));
+  const sentence = typeof done === 'function' ? done : (skus) => `${skus} ${done}.`;
   const said = [
-    r.changed && `${what(r.changed)} ${done}.`, r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} could not be changed.`, ...reasons,
+    r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
     r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
   say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id, said[0]) : null);
 }
 
-// undo shows what undoing a change or an import would do, and does it after a confirmation.
-export const undo = (id, description) => confirmUndo(id, description, () => begin('v1/bulk/undo', {id}, 'reverted', null, () => dispatchEvent(new CustomEvent('undone', {detail: id})))).catch((error) => say(error.message, true));
+// undo shows what undoing a change would do, and does it after a confirmation.
+export function undo(id, description, done = 'reverted') {
+  const apply = () => begin('v1/bulk/undo', {id}, null, (result) => {
+    dispatchEvent(new CustomEvent('undone', {detail: id}));
+    tell(result, done);
+  });
+  return confirmUndo(id, description, apply).catch((error) => say(error.message, true));
+}
 
-const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, done, key, target.onDone);
+// undoImport does the same for an import.
+export const undoImport = (id, description) => undo(id, description, (skus) => `The import was undone for ${skus}.`);
+
+const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, (result) => {
+  target.onDone?.();
+  tell(result, done, Boolean(target.onDone));
+});
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.
@@ -68,7 +85,8 @@ function restock(target) {
       if (n === 0) throw new Error('Enter a number other than 0.');
       const act = {delta: n, reference};
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
-      const {ended} = await change(target, act, n < 0 ? `adjusted: ${units(-n)} removed${target.one ? '' : ' from each'}` : `restocked: ${units(n)} added${target.one ? '' : ' to each'}`, key);
+      const action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
+      const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, key);
       if (!await ended) throw new Error(LOST);
     },
   });

@@ -1,6 +1,6 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
 import {count, duration, el, json, keyed, skuLink, stamp, text, units} from './ui.js';
-import {undo} from './actions.js';
+import {undo, undoImport} from './actions.js';
 import {addressParameters, saveInAddress, withParameters} from './address.js';
 import {exportButton} from './export.js';
 import {live} from './live.js';
@@ -86,7 +86,7 @@ export function notes() {
 }
 
 // back offers to undo a change of many, or an import.
-const back = (n) => (/^(change_skus|stop_sales|import_skus)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-staff', {onclick: () => undo(n.detail.id, `${told(n)} at ${stamp(n.at)}.`)}, 'Undo') : null);
+const back = (n) => (/^(change_skus|stop_sales|import_skus)$/.test(n.operation) && n.detail?.id ? el('button.no-print.as-staff', {onclick: () => (n.operation === 'import_skus' ? undoImport : undo)(n.detail.id, `${told(n)} at ${stamp(n.at)}.`)}, 'Undo') : null);
 
 // named is the first SKU of a note, and how many others there are.
 function named(n) {

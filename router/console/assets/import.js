@@ -1,6 +1,6 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
 import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
-import {undo} from './actions.js';
+import {undoImport} from './actions.js';
 import {reading} from './reading.js';
 import {retryOn} from './retry.js';
 import {rulesInWords} from './rules.js';
@@ -24,7 +24,7 @@ export function importer(/** @type {() => void} */ done) {
   const opening = el('span.opening', {}, box('paused', 'Create as paused'), el('label', {}, 'Sale starts at ', el('input', {name: 'opens_at', type: 'datetime-local'})));
   const go = el('button.main', {type: 'button', onclick: () => attempt(go, () => act())});
   const close = el('button', {type: 'button', onclick: () => { element.hidden = true; }}, 'Close');
-  const back = el('button', {type: 'button', hidden: true, onclick: () => undo(applied.id, `Imported ${file.name}.`)}, 'Undo import');
+  const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
   const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, el('p.fate', {}, fate), el('p.actions', {}, go, opening, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
@@ -67,7 +67,8 @@ export function importer(/** @type {() => void} */ done) {
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     go.hidden = !(s?.created + s?.changed) || lacks || doubts;
     if (s) text(go, `Import ${units(s.created + s.changed, 'SKU')}`);
-    text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
+    if (doubts) text(head, `${file.name}: answer needed`);
+    else text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
   };
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
@@ -75,14 +76,14 @@ export function importer(/** @type {() => void} */ done) {
     const description = `Imported ${file.name}.`;
     let s;
     try { s = await send({plan: plan.plan}); } catch (error) {
-      if (error.importID) { say(INTERRUPTED, true, () => undo(error.importID, INTERRUPTED)); return; }
+      if (error.importID) { say(INTERRUPTED, true, () => undoImport(error.importID, INTERRUPTED)); return; }
       if (error.code !== 'precondition-failed') throw error;
       form.elements.booked.checked = false; // something came in or left, or may have
       await look();
       throw new Error(`Nothing was imported. ${error.message}`);
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
-    say(`${result}.`, false, s.id ? () => undo(s.id, description) : null);
+    say(`${result}.`, false, s.id ? () => undoImport(s.id, description) : null);
     done();
     if (turn !== latest) return; // the page already shows the preview of something else
     read.keep();
