@@ -126,3 +126,13 @@ func TestImportAsksForQuantityOnlyIfNeeded(t *testing.T) {
 		}
 	}
 }
+
+// TestImportOfPoliciesAndCountsAsksForQuantity checks that the question remains if the import has dropped the counts.
+func TestImportOfPoliciesAndCountsAsksForQuantity(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
+	s := h.importFile("existing=policy,count&booked=now", "SKU,Max per buyer,In stock [Leeds]\ntea,2,5\n")
+	if !slices.ContainsFunc(s.Reading.Parts, func(p api.ImportPart) bool { return p.Asked }) {
+		t.Errorf("the import returned %+v, want a question about the quantity column", s)
+	}
+}

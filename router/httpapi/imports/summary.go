@@ -110,7 +110,9 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 		}
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
-	if s.Refused == 0 { // No row needs the missing column, so the answer cannot matter.
+	// If no row needs the missing column, the answer cannot matter. With existing=policy,count, the rows are accepted
+	// without their counts, so the answer does matter.
+	if s.Refused == 0 && !im.RecordsInventoryCounts {
 		asksForColumn := func(p api.ImportPart) bool { return p.Asked && p.Parameter == "columns" }
 		s.Reading.Parts = slices.DeleteFunc(slices.Clone(s.Reading.Parts), asksForColumn)
 	}
