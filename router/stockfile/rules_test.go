@@ -269,6 +269,7 @@ func TestDoubts(t *testing.T) {
 		{"oversold", "SKU,Stock,Libre\nA,2,-3\nB,8,8\n", "", "A=2; B=8; doubt …"},
 		{"above the stock", "SKU,Stock,Views\nA,12,5\nB,8,90\n", "", "A=12; B=8"},
 		{"a restock level", "SKU,Stock,restock_level_Leeds\nA,12,5\n", "", "A=12"},
+		{"returns that are not on the shelf yet", "SKU,Stock,Awaiting restock\nA,12,5\n", "", "A=12; doubt …"},
 		{"prices, weights and IDs", "ID,SKU,Stock,unitPrice,Weight (kg),Reorder level,Kaina\n2,A,12,5,3,4,5.00\n", "", "A=12"},
 		{"a constant and a row number", "Lp,SKU,Stock,Karton\n1,A,12,6\n2,B,8,6\n3,C,9,6\n", "", "A=12; B=8; C=9"},
 		{"small numbers in every row", "SKU,Stock,Legs\n" + plenty.String(), "", strings.Repeat("S-…=100; ", 19) + "S-19=100"},

@@ -35,7 +35,7 @@ var (
 		`visib|publi|online|active|enabled|\b(yes|meta|(meta)?fields?|google|custom)\b`,
 		`\b(date|time|year|months?|weeks?|days?|age|version|warranty|store|website|supplier|vendor|brand)\b`,
 		`\b(min|minim\w+|max|maxim\w+|low|alert|threshold|limit|safety|par|moq|step|per|pack|case|box|action)\b`,
-		`\b(mindest|melde|reorder|restock|notif|config|increment|incoming|inbound|received)`,
+		`\b(mindest|melde|reorder|restock (level|point)|notif|config|increment|incoming|inbound|received)`,
 	}, "|"))
 	// unrelatedFlagHeading matches flags that report the stock status, or control how a shop shows and sells an item.
 	unrelatedFlagHeading = regexp.MustCompile(`\b(in|out of|low|en|on|has) stock|sold|avail|verfugbar|lieferbar|disponib|` +
