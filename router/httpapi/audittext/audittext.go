@@ -130,7 +130,10 @@ func RequestDetail(entry *api.Note) Fields {
 	if d.Import {
 		fields["undo"] = "of import " + fields["undo"]
 	}
-	for _, name := range []string{"refused", "reasons", "allow_negative", "import", "skus", "more_skus"} {
+	if len(d.SKUs) > 0 { // A restore has the number of SKUs under the same name.
+		delete(fields, "skus")
+	}
+	for _, name := range []string{"refused", "reasons", "allow_negative", "import", "more_skus"} {
 		delete(fields, name)
 	}
 	return fields

@@ -1,0 +1,15 @@
+package audittext
+
+import (
+	"testing"
+
+	"stockade/router/api"
+)
+
+// TestRequestDetailKeepsNumberOfSKUs checks the details of a restore, in which "skus" is a number rather than a list.
+func TestRequestDetailKeepsNumberOfSKUs(t *testing.T) {
+	entry := &api.Note{Operation: "restore", Detail: []byte(`{"skus":12,"on_hand":340}`)}
+	if got, want := RequestDetail(entry).String(), "on_hand 340, skus 12"; got != want {
+		t.Errorf("RequestDetail returned %q, want %q", got, want)
+	}
+}
