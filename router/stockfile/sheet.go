@@ -105,8 +105,8 @@ func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 		if cell.marks&markThreeDecimals != 0 && isNumeric && int(cell.index) < len(cells) {
 			cells[cell.index] = formatWithUnambiguousPoint(cells[cell.index])
 		}
-		if cell.marks&markSpansColumns != 0 && c != nil && c.Field == "sku" {
-			r.skuCoversNextColumn = c.index+1 < len(l.table.columns) && l.table.columns[c.index+1].Heading != ""
+		if cell.marks&markSpansColumns != 0 && c != nil {
+			l.markCoveringSKU(r, c)
 		}
 		switch {
 		case c == nil:
@@ -118,6 +118,13 @@ func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 	}
 	if isStruck {
 		r.labels = append(r.labels, struckLabel)
+	}
+}
+
+// markCoveringSKU sets skuCoversNextColumn, given a column whose cell in the row is merged with the cell to its right.
+func (l *layoutCursor) markCoveringSKU(r *Row, c *column) {
+	if c.Field == "sku" {
+		r.skuCoversNextColumn = c.index+1 < len(l.table.columns) && l.table.columns[c.index+1].Heading != ""
 	}
 }
 
@@ -138,6 +145,9 @@ func (l *layoutCursor) applyMergedRanges(r *Row, cells []string) []string {
 			cells = append(cells, "")
 		}
 		cells[open.index] = open.value
+		if open.spansColumns {
+			l.markCoveringSKU(r, l.table.columns[open.index])
+		}
 		if l.table.columns[open.index].apiField() != "on_hand" || open.value == "" {
 			continue
 		}

@@ -32,7 +32,10 @@ type sheetLayout struct {
 }
 
 // mergedRange is a merged cell that spans several rows. Its value is in the column with the given index.
-type mergedRange struct{ firstLine, lastLine, index int }
+type mergedRange struct {
+	firstLine, lastLine, index int
+	spansColumns               bool
+}
 
 // markedCell is a cell whose value does not say everything about it.
 type markedCell struct {
@@ -289,10 +292,10 @@ func (l *sheetLayout) addMergedRange(reference string) {
 	if startErr != nil || endErr != nil {
 		return
 	}
+	spansColumns := lastColumnNumber > columnNumber
 	if lastLine > firstLine {
-		l.mergedRanges = append(l.mergedRanges, mergedRange{firstLine, lastLine, columnNumber - 1})
-	}
-	if lastColumnNumber > columnNumber && columnNumber < maxColumns {
+		l.mergedRanges = append(l.mergedRanges, mergedRange{firstLine, lastLine, columnNumber - 1, spansColumns})
+	} else if spansColumns && columnNumber < maxColumns {
 		l.markedCells = append(l.markedCells, markedCell{int32(firstLine), int16(columnNumber - 1), markSpansColumns})
 	}
 }

@@ -115,3 +115,28 @@ func TestWorkbooks(t *testing.T) {
 		{"half of it", whole[:len(whole)/2], "", "the file cannot be read as a workbook…"},
 	})
 }
+
+// TestSKUCellsMergedOverColumns checks that a merged SKU cell marks a subtotal, but not an ordinary product.
+func TestSKUCellsMergedOverColumns(t *testing.T) {
+	merge := func(from, to string) func(*excelize.File) error {
+		return func(f *excelize.File) error { return f.MergeCell("Sheet1", from, to) }
+	}
+	withLastRow := func(sku string, units int) string {
+		return buildWorkbook(t, []any{"SKU", "Name", "On hand"}, []any{"K-1", "Jug", 5}, []any{"K-2", "Cup", 6},
+			[]any{sku, nil, units}, merge("A4", "B4"))
+	}
+	checkExamples(t, []example{
+		{"a product", withLastRow("K-3", 7), "", "K-1=5; K-2=6; K-3=7"},
+		{"a product is not skipped", withLastRow("K-3", 7), "sums=skip", "K-1=5; K-2=6; K-3=7"},
+		{"the code of a group with its sum", withLastRow("K-0", 11), "sums=skip", "K-1=5; K-2=6; (K-0)"},
+		{"the subtotal of one SKU", withLastRow("K-2", 6), "sums=skip&rows=add", "K-1=5; K-2=6; (K-2)"},
+		{"a code of another kind", withLastRow("100", 7), "sums=skip", "K-1=5; K-2=6; (100)"},
+	})
+}
+
+// TestSKUCellMergedOverRowsAndColumns checks that all rows of such a cell are treated alike.
+func TestSKUCellMergedOverRowsAndColumns(t *testing.T) {
+	file := buildWorkbook(t, []any{"SKU", "Name", "On hand"}, []any{"Jug", nil, 5}, []any{nil, nil, 7}, []any{nil, nil, 1},
+		func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "B4") })
+	checkExamples(t, []example{{"sums=skip", file, "sums=skip&rows=add", "Jug=13"}})
+}
