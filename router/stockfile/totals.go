@@ -79,48 +79,6 @@ func (t *table) skipTotalRows() {
 	}
 }
 
-// findMergedLabels returns the rows whose SKU cell may be the label of a subtotal, because it is merged over several
-// columns. If at least half of the rows are merged, that is only the layout.
-//
-// A merged row is a product if its SKU is a new code of the same form as another SKU, and its quantity is not the sum
-// of the groups above or below it.
-func findMergedLabels(rows []*Row) map[*Row]bool {
-	merged := len(filter(rows, func(r *Row) bool { return r.skuCoversNextColumn }))
-	if merged == 0 || 2*merged >= len(rows) {
-		return nil
-	}
-	type form struct {
-		shape  uint64
-		length int
-	}
-	formOf := func(sku string) form { return form{characterClassShapeBit(sku), len(sku)} }
-	isProductForm := make(map[form]bool)
-	isProduct := make(map[string]bool)
-	unitsAbove := make(map[*Row]int64, merged) // The units of the unmerged rows above each merged row.
-	isGroupBoundary := map[int64]bool{0: true} // The keys are the units above each merged row and each end of the file.
-	var totalUnits int64
-	for _, r := range rows {
-		if r.skuCoversNextColumn {
-			unitsAbove[r] = totalUnits
-			isGroupBoundary[totalUnits] = true
-		} else if !r.looksLikeTotal {
-			totalUnits += *r.InitialOrRestockUnits
-			isProduct[r.SKU] = true
-			isProductForm[formOf(r.SKU)] = true
-		}
-	}
-	isGroupBoundary[totalUnits] = true
-
-	isLabel := make(map[*Row]bool, merged)
-	for r, above := range unitsAbove {
-		units := *r.InitialOrRestockUnits
-		equalsSum := units != 0 && (isGroupBoundary[above-units] || isGroupBoundary[above+units])
-		isCode := strings.ContainsAny(r.SKU, "0123456789") && !strings.Contains(r.SKU, " ")
-		isLabel[r] = equalsSum || !isCode || !isProductForm[formOf(r.SKU)] || isProduct[r.SKU]
-	}
-	return isLabel
-}
-
 // unmarkItemsWithoutSKU clears looksLikeTotal in the rows that name an item but have no SKU, unless all such rows are
 // totals. In a shop that has items without a SKU, some of their quantities equal a sum by chance.
 func unmarkItemsWithoutSKU(rows []*Row) {

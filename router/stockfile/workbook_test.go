@@ -2,7 +2,9 @@ package stockfile
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/xuri/excelize/v2"
@@ -131,6 +133,32 @@ func TestSKUCellsMergedOverColumns(t *testing.T) {
 		{"the code of a group with its sum", withLastRow("K-0", 11), "sums=skip", "K-1=5; K-2=6; (K-0)"},
 		{"the subtotal of one SKU", withLastRow("K-2", 6), "sums=skip&rows=add", "K-1=5; K-2=6; (K-2)"},
 		{"a code of another kind", withLastRow("100", 7), "sums=skip", "K-1=5; K-2=6; (100)"},
+	})
+}
+
+// TestMergedSubtotalsThatLookLikeSKUs checks that the quantity identifies a subtotal, wherever its group starts.
+func TestMergedSubtotalsThatLookLikeSKUs(t *testing.T) {
+	// build takes rows in the form SKU=UNITS. An asterisk marks a SKU cell that is merged over the name.
+	build := func(rows string) string {
+		parts := []any{[]any{"SKU", "Name", "On hand"}}
+		for i, row := range strings.Fields(rows) {
+			label, units, _ := strings.Cut(row, "=")
+			sku, isMerged := strings.CutSuffix(label, "*")
+			parts = append(parts, []any{sku, nil, units})
+			if isMerged {
+				parts = append(parts, func(f *excelize.File) error {
+					return f.MergeCell("Sheet1", fmt.Sprint("A", i+2), fmt.Sprint("B", i+2))
+				})
+			}
+		}
+		return buildWorkbook(t, parts...)
+	}
+	checkExamples(t, []example{
+		{"with a merged product", build("K-1=5 K-2=6 K-3=2 K-4*=7 K-0*=20"), "sums=skip", "K-1=5; K-2=6; K-3=2; K-4=7; (K-0)"},
+		{"after a total", build("K-1=5 K-2=6 Total=11 L-1=3 L-2=4 L-0*=7"), "sums=skip", "K-1=5; K-2=6; (Total); L-1=3; L-2=4; (L-0)"},
+		{"after a single product", build("A-1=9 K-1=5 K-2=6 K-0*=11"), "sums=skip", "A-1=9; K-1=5; K-2=6; (K-0)"},
+		{"above its group", build("K-0*=11 K-1=5 K-2=6 A-1=9"), "sums=skip", "(K-0); K-1=5; K-2=6; A-1=9"},
+		{"a product with a longer number", build("K-8=5 K-9=6 K-10*=7"), "sums=skip", "K-8=5; K-9=6; K-10=7"},
 	})
 }
 
