@@ -83,7 +83,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
 	markFlagsDestructive(cmd, "existing")
-	noPrompt := f.Bool("no-prompt", false, "warn about doubtful columns instead of asking about them")
+	noPrompt := f.Bool("no-prompt", false, "warn about doubtful columns and rows instead of asking about them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		im, err := newImporter(cmd)
 		if err == nil {

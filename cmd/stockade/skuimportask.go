@@ -39,10 +39,11 @@ func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
 		if err != nil {
 			return err
 		}
-		columns := strings.TrimPrefix(im.flagValueForParameter("columns")+","+option.Value, ",")
-		flag := formatParameterAsFlag("columns", columns)
+		parameter := parts[i].Parameter
+		value := strings.TrimPrefix(im.flagValueForParameter(parameter)+","+option.Value, ",")
+		flag := formatParameterAsFlag(parameter, value)
 		fmt.Fprintf(im.cmd.ErrOrStderr(), "To skip this question next time, pass %s.\n\n", flag)
-		if err := im.cmd.Flags().Set("columns", columns); err != nil {
+		if err := im.cmd.Flags().Set(parameter, value); err != nil {
 			return err
 		}
 		if _, err := file.Seek(0, io.SeekStart); err != nil {

@@ -76,7 +76,8 @@ const (
 	ImportWarningPossibleDeduction = "possible-deduction"
 	// ImportWarningPossiblyUntracked means that an ignored yes/no column may mark items that never sell out.
 	ImportWarningPossiblyUntracked = "possibly-untracked"
-	// ImportWarningPossiblyNotStock means that text above the heading of a quantity may change its meaning.
+	// ImportWarningPossiblyNotStock means that a quantity may not be stock, because of text above its heading or because
+	// its row may be a subtotal.
 	ImportWarningPossiblyNotStock = "possibly-not-stock"
 	// ImportWarningUntracked means that new SKUs never sell out, because a column marks them as not tracked.
 	ImportWarningUntracked = "untracked"

@@ -153,7 +153,7 @@ func (t *table) doubtCaptionedQuantities() {
 		case !c.captionIsConclusive:
 			advice := " The import assumes that it does. To confirm that, " + t.formatColumnsAdvice(question.Options) + "."
 			warning := newWarning(api.ImportWarningPossiblyNotStock, c, question.Reason+advice)
-			t.Doubts = append(t.Doubts, newDoubt(question.Reason, question.Options, warning))
+			t.Doubts = append(t.Doubts, newDoubt("columns", question.Reason, question.Options, warning))
 			t.QuantityWarnings = append(t.QuantityWarnings, warning)
 		}
 	}

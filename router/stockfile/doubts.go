@@ -25,10 +25,10 @@ type Doubt struct {
 	Warning  *api.ImportWarning
 }
 
-// newDoubt returns a doubt that the columns parameter settles. The first option is the one that applies.
-func newDoubt(reason string, options []api.ImportOption, warning *api.ImportWarning) Doubt {
+// newDoubt returns a doubt that a parameter settles. The first option is the one that applies.
+func newDoubt(parameter, reason string, options []api.ImportOption, warning *api.ImportWarning) Doubt {
 	question := api.ImportPart{
-		Parameter: "columns", Value: options[0].Value, Reason: reason, Doubtful: true, Options: options,
+		Parameter: parameter, Value: options[0].Value, Reason: reason, Doubtful: true, Options: options,
 	}
 	return Doubt{Question: question, Warning: warning}
 }
@@ -179,7 +179,7 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 // addDoubt records a doubt. It completes the warning with advice on how to answer, and adds it to the affected rows.
 func (t *table) addDoubt(reason string, options []api.ImportOption, warning *api.ImportWarning, affected []int) {
 	warning.Detail += " To decide, " + t.formatColumnsAdvice(options) + "."
-	t.Doubts = append(t.Doubts, newDoubt(reason, options, warning))
+	t.Doubts = append(t.Doubts, newDoubt("columns", reason, options, warning))
 	for _, i := range affected {
 		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, warning)
 	}

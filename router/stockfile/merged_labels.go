@@ -1,20 +1,21 @@
 package stockfile
 
 import (
-	"maps"
-	"slices"
+	"fmt"
 	"strings"
+
+	"stockade/router/api"
 )
 
-// findMergedLabels returns the rows whose SKU cell may be the label of a subtotal, because it is merged over several
-// columns. If at least half of the rows are merged, that is only the layout.
-//
-// A merged row is a product if its SKU resembles the other SKUs, and its quantity is not the sum of the rows directly
-// above or below it.
-func findMergedLabels(rows []*Row) map[*Row]bool {
+// This file handles the rows whose SKU cell is merged over several columns. Reports merge the label of a subtotal in
+// this way, but people also merge the SKU of a product with its empty name.
+
+// classifyMergedSKUCells divides the rows with such a cell by their text. A code could be a SKU of the file, and a label
+// could not. If at least half of the rows are merged, that is only the layout, and both results are empty.
+func classifyMergedSKUCells(rows []*Row) (isLabel map[*Row]bool, codes []*Row) {
 	merged := filter(rows, func(r *Row) bool { return r.skuCoversNextColumn })
-	if 2*len(merged) >= len(rows) || len(merged) == 0 {
-		return nil
+	if len(merged) == 0 || 2*len(merged) >= len(rows) {
+		return nil, nil
 	}
 	var productShapes uint64
 	isProduct := make(map[string]bool)
@@ -24,36 +25,35 @@ func findMergedLabels(rows []*Row) map[*Row]bool {
 			isProduct[r.SKU] = true
 		}
 	}
-	isLabel := make(map[*Row]bool)
+	isLabel = make(map[*Row]bool)
 	for _, r := range merged {
 		isCode := strings.ContainsAny(r.SKU, "0123456789") && !strings.Contains(r.SKU, " ")
-		isLabel[r] = !isCode || productShapes&characterClassShapeBit(r.SKU) == 0 || isProduct[r.SKU]
-	}
-
-	bottomUp := slices.Clone(rows)
-	slices.Reverse(bottomUp)
-	sumsOfRowsAbove := findMergedSums(rows, isLabel)
-	sumsOfRowsBelow := findMergedSums(bottomUp, isLabel)
-	maps.Copy(isLabel, sumsOfRowsAbove)
-	maps.Copy(isLabel, sumsOfRowsBelow)
-	return isLabel
-}
-
-// findMergedSums returns the merged rows whose quantity is the sum of one or more products directly before them.
-func findMergedSums(rows []*Row, isLabel map[*Row]bool) map[*Row]bool {
-	isSum := make(map[*Row]bool)
-	var runningTotal int64
-	earlierTotals := map[int64]bool{0: true}
-	for _, r := range rows {
-		units := *r.InitialOrRestockUnits
+		hasProductShape := productShapes&characterClassShapeBit(r.SKU) != 0
 		switch {
-		case r.looksLikeTotal || isLabel[r]:
-		case r.skuCoversNextColumn && units != 0 && earlierTotals[runningTotal-units]:
-			isSum[r] = true
-		default:
-			runningTotal += units
-			earlierTotals[runningTotal] = true
+		case !isCode || !hasProductShape || isProduct[r.SKU]:
+			isLabel[r] = true
+		case r.SkipReason == "" && !r.looksLikeTotal:
+			codes = append(codes, r)
 		}
 	}
-	return isSum
+	return isLabel, codes
+}
+
+// doubtMergedCodes raises one doubt about the merged rows that look like products. The sums parameter settles it.
+func (t *table) doubtMergedCodes(codes []*Row) {
+	example := abbreviate(codes[0].SKU, maxHeadingBytes)
+	reason := "The cell of " + example + " is merged over several columns, so its row could be a subtotal."
+	if len(codes) > 1 {
+		reason += fmt.Sprintf(" The file has %d such rows.", len(codes))
+	}
+	options := []api.ImportOption{
+		{Value: "goods", Result: fmt.Sprintf("Import such rows: %s has %d", example, *codes[0].InitialOrRestockUnits)},
+		{Value: "skip", Result: "Reject such rows: " + example + " is not imported"},
+	}
+	advice := " The import treats such rows as products. To decide, " + formatParameterAdvice("sums", options) + "."
+	warning := newWarning(api.ImportWarningPossiblyNotStock, t.columnFor("sku"), reason+advice)
+	t.Doubts = append(t.Doubts, newDoubt("sums", reason, options, warning))
+	for _, r := range codes {
+		r.NewSKUWarnings = append(r.NewSKUWarnings, warning)
+	}
 }

@@ -238,7 +238,7 @@ func TestGroupRowsWithWrongSums(t *testing.T) {
 	checkExamples(t, []example{
 		{"held back", threeGroups, "", "Garden tools! …may be a total…" + products + "; …; C-1=8; C-2=13; sums? …"},
 		{"never skipped", threeGroups, "sums=skip",
-			"Garden tools! …is not the sum…" + products + "; (Large lamps); C-1=8; C-2=13"},
+			"Garden tools! …may be a product…" + products + "; (Large lamps); C-1=8; C-2=13"},
 		{"imported", threeGroups, "sums=goods", "Garden tools=90" + products + "; Large lamps=21; C-1=8; C-2=13"},
 		{"one total is no pattern", twoGroups, "sums=skip", "Garden tools=90" + products},
 	})

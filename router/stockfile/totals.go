@@ -38,23 +38,35 @@ func (t *table) skipTotalRows() {
 	}
 	markRowsThatResembleTotals(rows)
 	unmarkItemsWithoutSKU(rows)
-	isMergedLabel := findMergedLabels(rows)
+	for _, r := range rows {
+		if r.SkipReason == "" && r.looksLikeTotal && isSummaryName(r.SKU) {
+			r.SkipReason = skipReasonTotal
+		}
+	}
+	if t.isStockadeFormat {
+		return
+	}
 
+	isMergedLabel, mergedCodes := classifyMergedSKUCells(rows)
+	isAmbiguous := func(r *Row) bool {
+		isLabel := r.SKU != "" && (isSummaryName(r.SKU) || isMergedLabel[r])
+		return r.SkipReason == "" && (r.looksLikeTotal || r.resemblesTotals || isLabel)
+	}
+	// A merged code alone is too weak a sign to reject a row.
+	if mergedCodes != nil && t.ExplicitParameters["sums"] == "" && !slices.ContainsFunc(rows, isAmbiguous) {
+		t.doubtMergedCodes(mergedCodes)
+		return
+	}
+	for _, r := range mergedCodes {
+		r.resemblesTotals = true
+	}
+	t.resolveAmbiguousRows(filter(rows, isAmbiguous))
+}
+
+// resolveAmbiguousRows applies the sums parameter to the rows that may be either totals or products.
+func (t *table) resolveAmbiguousRows(rows []*Row) {
 	var options []api.ImportOption
 	for _, r := range rows {
-		if r.SkipReason != "" {
-			continue
-		}
-		hasTotalName := isSummaryName(r.SKU)
-		if r.looksLikeTotal && hasTotalName {
-			r.SkipReason = skipReasonTotal
-			continue
-		}
-		isLabel := r.SKU != "" && (hasTotalName || isMergedLabel[r])
-		isAmbiguous := r.looksLikeTotal || r.resemblesTotals || isLabel
-		if !isAmbiguous || t.isStockadeFormat {
-			continue
-		}
 		if options == nil { // The first ambiguous row is the example.
 			resultOfSkip := " is skipped"
 			if r.resemblesTotals {
@@ -68,8 +80,8 @@ func (t *table) skipTotalRows() {
 		}
 		switch sums := t.ExplicitParameters["sums"]; {
 		case sums == "skip" && r.resemblesTotals:
-			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which is named like the totals, but is not the sum of " +
-				"other rows: delete the row if it is a total, or import it in a separate file")
+			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which resembles a total but may be a product: " +
+				"delete the row if it is a total, or import it in a separate file")
 		case sums == "skip":
 			r.SkipReason = skipReasonTotal
 		case sums == "":

@@ -118,26 +118,9 @@ func TestWorkbooks(t *testing.T) {
 	})
 }
 
-// TestSKUCellsMergedOverColumns checks that a merged SKU cell marks a subtotal, but not an ordinary product.
+// TestSKUCellsMergedOverColumns checks that such a row never goes on sale unnoticed, and is never skipped if it may be
+// a product.
 func TestSKUCellsMergedOverColumns(t *testing.T) {
-	merge := func(from, to string) func(*excelize.File) error {
-		return func(f *excelize.File) error { return f.MergeCell("Sheet1", from, to) }
-	}
-	withLastRow := func(sku string, units int) string {
-		return buildWorkbook(t, []any{"SKU", "Name", "On hand"}, []any{"K-1", "Jug", 5}, []any{"K-2", "Cup", 6},
-			[]any{sku, nil, units}, merge("A4", "B4"))
-	}
-	checkExamples(t, []example{
-		{"a product", withLastRow("K-3", 7), "", "K-1=5; K-2=6; K-3=7"},
-		{"a product is not skipped", withLastRow("K-3", 7), "sums=skip", "K-1=5; K-2=6; K-3=7"},
-		{"the code of a group with its sum", withLastRow("K-0", 11), "sums=skip", "K-1=5; K-2=6; (K-0)"},
-		{"the subtotal of one SKU", withLastRow("K-2", 6), "sums=skip&rows=add", "K-1=5; K-2=6; (K-2)"},
-		{"a code of another kind", withLastRow("100", 7), "sums=skip", "K-1=5; K-2=6; (100)"},
-	})
-}
-
-// TestMergedSubtotalsThatLookLikeSKUs checks that the quantity identifies a subtotal, wherever its group starts.
-func TestMergedSubtotalsThatLookLikeSKUs(t *testing.T) {
 	// build takes rows in the form SKU=UNITS. An asterisk marks a SKU cell that is merged over the name.
 	build := func(rows string) string {
 		parts := []any{[]any{"SKU", "Name", "On hand"}}
@@ -153,12 +136,18 @@ func TestMergedSubtotalsThatLookLikeSKUs(t *testing.T) {
 		}
 		return buildWorkbook(t, parts...)
 	}
+	product := build("K-8=5 K-9=6 K-10*=6")
+	nested := build("G-0*=18 K-1=5 K-2=6 K-0*=11 L-1=3 L-2=4 L-3=0 L-0*=7")
+	const rejected = "! …may be a product…"
 	checkExamples(t, []example{
-		{"with a merged product", build("K-1=5 K-2=6 K-3=2 K-4*=7 K-0*=20"), "sums=skip", "K-1=5; K-2=6; K-3=2; K-4=7; (K-0)"},
-		{"after a total", build("K-1=5 K-2=6 Total=11 L-1=3 L-2=4 L-0*=7"), "sums=skip", "K-1=5; K-2=6; (Total); L-1=3; L-2=4; (L-0)"},
-		{"after a single product", build("A-1=9 K-1=5 K-2=6 K-0*=11"), "sums=skip", "A-1=9; K-1=5; K-2=6; (K-0)"},
-		{"above its group", build("K-0*=11 K-1=5 K-2=6 A-1=9"), "sums=skip", "(K-0); K-1=5; K-2=6; A-1=9"},
-		{"a product with a longer number", build("K-8=5 K-9=6 K-10*=7"), "sums=skip", "K-8=5; K-9=6; K-10=7"},
+		{"a code", product, "", "K-8=5; K-9=6; K-10=6; doubt goods | skip"},
+		{"a confirmed product", product, "sums=goods", "K-8=5; K-9=6; K-10=6"},
+		{"a product is not skipped", product, "sums=skip", "K-8=5; K-9=6; K-10" + rejected},
+		{"nested subtotals", nested, "", "G-0=18; K-1=5; K-2=6; K-0=11; L-1=3; L-2=4; L-3=0; L-0=7; doubt goods | skip"},
+		{"a code beside a label", build("K-1=5 K-2=6 K-3=1 K-4*=7 Jugs*=20"), "",
+			"K-1=5; K-2=6; K-3=1; K-4! …may be a total…; Jugs! …may be a total…; sums? …"},
+		{"the subtotal of one SKU", build("K-1=5 K-2=6 K-2*=6"), "sums=skip&rows=add", "K-1=5; K-2=6; (K-2)"},
+		{"a code of another kind", build("K-1=5 K-2=6 100*=7"), "sums=skip", "K-1=5; K-2=6; (100)"},
 	})
 }
 

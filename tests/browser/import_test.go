@@ -24,6 +24,7 @@ func TestImports(t *testing.T) {
 		step{"mapping", b.checkImportMapping},
 		step{"questions", b.checkImportQuestions},
 		step{"caption", b.checkCaptionQuestion},
+		step{"subtotal", b.checkSubtotalQuestion},
 		step{"next file", b.checkFileChosenDuringImport},
 		step{"undo", b.checkImportUndo},
 		step{"exports", b.checkExports},
@@ -267,6 +268,22 @@ func (b *browser) checkCaptionQuestion() {
 	b.importOneNewSKU()
 	b.uploadFile("saved.csv", ",,On order\nSKU,Name,Pile\nHOSE-5,Hose,500\n")
 	confirmAndImport()
+}
+
+// checkSubtotalQuestion answers a question that sets another parameter than the column mapping. The workbook has two
+// products, and the row JAR-0, whose SKU cell is merged over the name.
+func (b *browser) checkSubtotalQuestion() {
+	workbook, err := os.ReadFile("testdata/merged-sku.xlsx")
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("merged-sku.xlsx", string(workbook))
+	b.waitForText("Answer the question above")
+	b.click(`.questions input[value=goods]`)
+	b.waitForText("Import 3 SKUs")
+	b.click(`.questions input[value=skip]`)
+	b.waitForText("Import 2 SKUs")
 }
 
 // importOneNewSKU applies a preview that creates one SKU, and waits for the result.

@@ -10,8 +10,8 @@ export function isQuestion(part) {
   return part.doubtful || (part.parameter === 'columns' && part.options?.length === 1);
 }
 
-// importQuestions returns the section with the questions. onAnswer receives the value of the chosen option, and the
-// value of the earlier answer that it replaces, if any.
+// importQuestions returns the section with the questions. onAnswer receives the parameter, the value of the chosen
+// option, and the value of the earlier answer that it replaces, if any.
 export function importQuestions(onAnswer) {
   // The page keeps an answered question, so that the user can change the answer.
   let answered = [];
@@ -22,7 +22,7 @@ export function importQuestions(onAnswer) {
     const previous = question.answer;
     question.answer = value;
     if (!answered.includes(question)) answered.push(question);
-    onAnswer(value, previous);
+    onAnswer(question.parameter, value, previous);
   }
 
   function fieldset(question, index) {

@@ -30,7 +30,10 @@ export function reading(/** @type {() => void} */ changed) {
   const element = el('details.reading', {}, summary, body);
   const choose = (name, value) => { chosen[name] = value; changed(); };
   const pairs = () => [...new Set(chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean))];
-  const questions = importQuestions((value, previous) => choose('columns', [...pairs().filter((p) => !`,${previous},`.includes(`,${p},`)), value].join(',')));
+  const questions = importQuestions((parameter, value, previous) => {
+    const otherMappings = parameter === 'columns' ? pairs().filter((p) => !`,${previous},`.includes(`,${p},`)) : [];
+    choose(parameter, [...otherMappings, value].join(','));
+  });
 
   // point says what a column is for. The others keep what they are for, unless only one can be for that.
   const point = (r, at, field) => {
