@@ -46,7 +46,7 @@ func TestImportAsksAboutDoubts(t *testing.T) {
 	}
 }
 
-// TestImportAsksAboutSubtotal checks that an answer can set another flag than --columns.
+// TestImportAsksAboutSubtotal checks that an answer can set a flag other than --columns.
 func TestImportAsksAboutSubtotal(t *testing.T) {
 	book := excelize.NewFile()
 	path := filepath.Join(t.TempDir(), "stock.xlsx")

@@ -211,7 +211,8 @@ type ImportPart struct {
 	Asked bool `json:"asked,omitzero"`
 	// Doubtful reports whether another reading is plausible and would change the stock of some SKUs. The import
 	// uses the first option and reports a warning, so an interactive client should ask before it imports. To
-	// choose an option, append its value to the parameter, after a comma.
+	// choose an option, set the parameter to its value. If your request already has columns, append the value after
+	// a comma.
 	Doubtful bool `json:"doubtful,omitzero"`
 	// Options lists the values that you can choose from.
 	Options []ImportOption `json:"options,omitempty"`

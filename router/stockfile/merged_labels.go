@@ -10,6 +10,9 @@ import (
 // This file handles the rows whose SKU cell is merged over several columns. Reports merge the label of a subtotal in
 // this way, but people also merge the SKU of a product with its empty name.
 
+// maxNamedMergedCodes limits the rows that one question names.
+const maxNamedMergedCodes = 10
+
 // classifyMergedSKUCells divides the rows with such a cell by their text. A code could be a SKU of the file, and a label
 // could not. If at least half of the rows are merged, that is only the layout, and both results are empty.
 func classifyMergedSKUCells(rows []*Row) (isLabel map[*Row]bool, codes []*Row) {
@@ -41,16 +44,22 @@ func classifyMergedSKUCells(rows []*Row) (isLabel map[*Row]bool, codes []*Row) {
 
 // doubtMergedCodes raises one doubt about the merged rows that look like products. The sums parameter settles it.
 func (t *table) doubtMergedCodes(codes []*Row) {
-	example := abbreviate(codes[0].SKU, maxHeadingBytes)
-	reason := "The cell of " + example + " is merged over several columns, so its row could be a subtotal."
-	if len(codes) > 1 {
-		reason += fmt.Sprintf(" The file has %d such rows.", len(codes))
+	var names []string
+	for _, r := range codes[:min(len(codes), maxNamedMergedCodes)] {
+		names = append(names, abbreviate(r.SKU, maxHeadingBytes))
 	}
+	example := names[0]
+	list := strings.Join(names, ", ")
+	if unnamed := len(codes) - len(names); unnamed > 0 {
+		list += fmt.Sprintf(" and %d more", unnamed)
+	}
+	reason := "A row whose SKU cell is merged over several columns could be a subtotal: " + list + "."
 	options := []api.ImportOption{
 		{Value: "goods", Result: fmt.Sprintf("Import such rows: %s has %d", example, *codes[0].InitialOrRestockUnits)},
 		{Value: "skip", Result: "Reject such rows: " + example + " is not imported"},
 	}
-	advice := " The import treats such rows as products. To decide, " + formatParameterAdvice("sums", options) + "."
+	advice := " The import treats such rows as products. Unmerge the cells of products and delete the subtotals, or " +
+		formatParameterAdvice("sums", options) + "."
 	warning := newWarning(api.ImportWarningPossiblyNotStock, t.columnFor("sku"), reason+advice)
 	t.Doubts = append(t.Doubts, newDoubt("sums", reason, options, warning))
 	for _, r := range codes {

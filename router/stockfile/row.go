@@ -51,7 +51,7 @@ type Row struct {
 	skuIsExportedText     bool     // The SKU cell is text from an export, which no spreadsheet has converted.
 	skuCoversNextColumn   bool     // The SKU cell is merged over a column that has its own heading.
 	looksLikeTotal        bool     // The quantity appears to be a total of other rows.
-	resemblesTotals       bool     // The quantity is no total, but the row is named or merged like one.
+	resemblesTotals       bool     // The row is named or merged like a total, but may be a product.
 	labels                []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
 	location              string
 	metadata              string // The metadata as JSON.

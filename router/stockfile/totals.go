@@ -22,7 +22,7 @@ var (
 //
 // A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to
 // treat it. A row that only resembles the totals may well be a product, so it is never skipped. A file in Stockade's own
-// format has no ambiguous rows.
+// format has no ambiguous rows. A merged SKU cell may cause only a doubt (see doubtMergedCodes).
 func (t *table) skipTotalRows() {
 	rows := filter(t.Rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil && r.SkipReason != skipReasonTotal })
 	if t.columnFor("place") != nil {
@@ -80,7 +80,7 @@ func (t *table) resolveAmbiguousRows(rows []*Row) {
 		}
 		switch sums := t.ExplicitParameters["sums"]; {
 		case sums == "skip" && r.resemblesTotals:
-			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which resembles a total but may be a product: " +
+			r.addSKUCellError("is " + quoteCell(r.SKU) + ", which is named or merged like a total, but may be a product: " +
 				"delete the row if it is a total, or import it in a separate file")
 		case sums == "skip":
 			r.SkipReason = skipReasonTotal

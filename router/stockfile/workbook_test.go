@@ -118,8 +118,8 @@ func TestWorkbooks(t *testing.T) {
 	})
 }
 
-// TestSKUCellsMergedOverColumns checks that such a row never goes on sale unnoticed, and is never skipped if it may be
-// a product.
+// TestSKUCellsMergedOverColumns checks that a row with a merged SKU cell never goes on sale unnoticed, and is never
+// skipped if it may be a product.
 func TestSKUCellsMergedOverColumns(t *testing.T) {
 	// build takes rows in the form SKU=UNITS. An asterisk marks a SKU cell that is merged over the name.
 	build := func(rows string) string {
@@ -149,6 +149,14 @@ func TestSKUCellsMergedOverColumns(t *testing.T) {
 		{"the subtotal of one SKU", build("K-1=5 K-2=6 K-2*=6"), "sums=skip&rows=add", "K-1=5; K-2=6; (K-2)"},
 		{"a code of another kind", build("K-1=5 K-2=6 100*=7"), "sums=skip", "K-1=5; K-2=6; (100)"},
 	})
+
+	f, err := Read(strings.NewReader(nested), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if reason := f.Doubts[0].Question.Reason; !strings.Contains(reason, "G-0, K-0, L-0") {
+		t.Errorf("the question is %q, want it to name all merged rows", reason)
+	}
 }
 
 // TestSKUCellMergedOverRowsAndColumns checks that all rows of such a cell are treated alike.

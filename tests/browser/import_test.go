@@ -270,7 +270,7 @@ func (b *browser) checkCaptionQuestion() {
 	confirmAndImport()
 }
 
-// checkSubtotalQuestion answers a question that sets another parameter than the column mapping. The workbook has two
+// checkSubtotalQuestion answers a question that sets a parameter other than the column mapping. The workbook has two
 // products, and the row JAR-0, whose SKU cell is merged over the name.
 func (b *browser) checkSubtotalQuestion() {
 	workbook, err := os.ReadFile("testdata/merged-sku.xlsx")
@@ -284,6 +284,11 @@ func (b *browser) checkSubtotalQuestion() {
 	b.waitForText("Import 3 SKUs")
 	b.click(`.questions input[value=skip]`)
 	b.waitForText("Import 2 SKUs")
+	b.setImportOption("sums", "goods")
+	b.waitForText("Import 3 SKUs")
+	if eval[bool](b, `!!document.querySelector('.questions input[value=skip]:checked')`) {
+		b.t.Error("the page still shows an answer that the file settings have replaced")
+	}
 }
 
 // importOneNewSKU applies a preview that creates one SKU, and waits for the result.

@@ -559,8 +559,8 @@ export interface ImportPart {
   asked?: boolean
   /**
    * Whether another reading is plausible and would change the stock of some SKUs. The import uses the first option and
-   * reports a warning, so an interactive client should ask before it imports. To choose an option, append its value to
-   * the parameter, after a comma.
+   * reports a warning, so an interactive client should ask before it imports. To choose an option, set the parameter to
+   * its value. If your request already has `columns`, append the value after a comma.
    */
   doubtful?: boolean
   /** The values that you can choose from. */

@@ -54,7 +54,11 @@ export function reading(/** @type {() => void} */ changed) {
     }
     const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
-    return el('select', {name, onchange: (e) => choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value)},
+    const onchange = (e) => {
+      if (name === 'sums') questions.reset(); // The setting replaces the answer about subtotals.
+      choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value);
+    };
+    return el('select', {name, onchange},
       p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
   };
   const part = (p) => el(p.parameter === 'skip' ? 'div.field' : 'label.field', {}, el('span', {}, PARTS[p.parameter]), control(p),

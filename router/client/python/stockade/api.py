@@ -607,8 +607,8 @@ class ImportPart(TypedDict):
     """Whether the setting is ambiguous. If so, the affected rows are rejected until you set the parameter."""
     doubtful: NotRequired[bool]
     """Whether another reading is plausible and would change the stock of some SKUs. The import uses the first option
-    and reports a warning, so an interactive client should ask before it imports. To choose an option, append its value
-    to the parameter, after a comma.
+    and reports a warning, so an interactive client should ask before it imports. To choose an option, set the parameter
+    to its value. If your request already has `columns`, append the value after a comma.
     """
     options: NotRequired[list[ImportOption]]
     """The values that you can choose from."""
