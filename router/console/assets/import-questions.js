@@ -55,6 +55,12 @@ export function importQuestions(onAnswer) {
       render();
     },
 
+    // forget removes the answers that set the given parameter.
+    forget(parameter) {
+      answered = answered.filter((question) => question.parameter !== parameter);
+      render();
+    },
+
     reset() {
       answered = [];
       unanswered = [];

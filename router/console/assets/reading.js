@@ -55,7 +55,7 @@ export function reading(/** @type {() => void} */ changed) {
     const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
     const onchange = (e) => {
-      if (name === 'sums') questions.reset(); // The setting replaces the answer about subtotals.
+      if (name !== 'columns') questions.forget(name); // The setting replaces an answer, whereas mappings add up.
       choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value);
     };
     return el('select', {name, onchange},
