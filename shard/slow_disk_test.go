@@ -54,11 +54,15 @@ func TestSlowFollowerKeepsUp(t *testing.T) {
 		defer c.stopAll()
 		eventually(t, "the first host leads", func() bool { return c.waitForLeader(0).ID() == "n1" })
 		leader := c.nodes["n1"].replica(0).group
+		follower := c.nodes["n3"].replica(0).group
+		// The election leaves the follower with several slow writes, which must not count as a backlog.
+		must(t, leader.Barrier(t.Context()))
+		eventually(t, "the follower has caught up", func() bool { return follower.Raft.LastIndex() == leader.Raft.LastIndex() })
 		for range 500 {
 			must(t, leader.Barrier(t.Context()))
 		}
 		<-time.After(3 * time.Second)
-		if got, want := c.nodes["n3"].replica(0).group.Raft.LastIndex(), leader.Raft.LastIndex(); got != want {
+		if got, want := follower.Raft.LastIndex(), leader.Raft.LastIndex(); got != want {
 			t.Errorf("the slow follower has %d entries, want %d", got, want)
 		}
 	})
