@@ -13,8 +13,9 @@ import (
 // maxNamedMergedCodes limits the rows that one question names.
 const maxNamedMergedCodes = 10
 
-// classifyMergedSKUCells divides the rows with such a cell by their text. A code could be a SKU of the file, and a label
-// could not. If at least half of the rows are merged, that is only the layout, and both results are empty.
+// classifyMergedSKUCells sorts the rows with a merged SKU cell into codes and labels. A code, such as "MUG-3", looks like
+// the other SKUs. Any other text, such as "Kitchen", is a label. If at least half of the rows have a merged SKU cell,
+// the merging is only the file's layout, and both results are empty.
 func classifyMergedSKUCells(rows []*Row) (isLabel map[*Row]bool, codes []*Row) {
 	merged := filter(rows, func(r *Row) bool { return r.skuCoversNextColumn })
 	if len(merged) == 0 || 2*len(merged) >= len(rows) {

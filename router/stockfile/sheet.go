@@ -121,7 +121,7 @@ func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 	}
 }
 
-// markCoveringSKU sets skuCoversNextColumn, given a column whose cell in the row is merged with the cell to its right.
+// markCoveringSKU records that the row's cell in column c is merged with the cell to its right, if c is the SKU column.
 func (l *layoutCursor) markCoveringSKU(r *Row, c *column) {
 	if c.Field == "sku" {
 		r.skuCoversNextColumn = c.index+1 < len(l.table.columns) && l.table.columns[c.index+1].Heading != ""

@@ -22,7 +22,7 @@ var (
 //
 // A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to
 // treat it. A row that only resembles the totals may well be a product, so it is never skipped. A file in Stockade's own
-// format has no ambiguous rows. A merged SKU cell may cause only a doubt (see doubtMergedCodes).
+// format has no ambiguous rows. For rows with a merged SKU cell, see merged_labels.go.
 func (t *table) skipTotalRows() {
 	rows := filter(t.Rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil && r.SkipReason != skipReasonTotal })
 	if t.columnFor("place") != nil {
@@ -52,7 +52,7 @@ func (t *table) skipTotalRows() {
 		isLabel := r.SKU != "" && (isSummaryName(r.SKU) || isMergedLabel[r])
 		return r.SkipReason == "" && (r.looksLikeTotal || r.resemblesTotals || isLabel)
 	}
-	// A merged code alone is too weak a sign to reject a row.
+	// A merged cell that looks like a SKU only causes a question, unless the sums parameter is set or other rows need it.
 	if mergedCodes != nil && t.ExplicitParameters["sums"] == "" && !slices.ContainsFunc(rows, isAmbiguous) {
 		t.doubtMergedCodes(mergedCodes)
 		return

@@ -55,8 +55,12 @@ export function reading(/** @type {() => void} */ changed) {
     const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];
     const onchange = (e) => {
-      if (name !== 'columns') questions.forget(name); // The setting replaces an answer, whereas mappings add up.
-      choose(name, name === 'columns' ? [...pairs(), e.target.value].join(',') : e.target.value);
+      if (name === 'columns') {
+        choose(name, [...pairs(), e.target.value].join(','));
+        return;
+      }
+      questions.forget(name); // The new value replaces any earlier answer.
+      choose(name, e.target.value);
     };
     return el('select', {name, onchange},
       p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
