@@ -98,14 +98,14 @@ func (d *Dispatcher) Propose(p *Proposal) {
 		d:                    d,
 		p:                    p,
 		deadline:             p.Deadline,
-		maybeApplied:         p.unknownReasonBeforeRedirect != ReasonNone,
+		maybeApplied:         p.maybeAppliedBeforeRedirect,
 		unknownOutcomeReason: p.unknownReasonBeforeRedirect,
 	}
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(DefaultTimeout)
 	}
 	if reason := d.admit(f, now); reason != ReasonNone {
-		d.finish(p, Response{Outcome: NotApplied, Reason: reason, Shard: p.Shard})
+		d.finish(p, f.finalResponse(Response{Outcome: NotApplied, Reason: reason, Shard: p.Shard}))
 		return
 	}
 	d.inFlightGauge.Inc()
@@ -351,37 +351,40 @@ func (f *pendingProposal) retryAfterBackoff(r Response) {
 	time.AfterFunc(pause/2+rand.N(pause/2), f.startAttempt)
 }
 
-// complete finishes the proposal with the response r, or redirects it if r has ReasonHomeShardChanged. If any
-// attempt may have been applied, a failure is reported as Unknown.
+// complete finishes the proposal with the response r, or redirects it if r has ReasonHomeShardChanged.
 func (f *pendingProposal) complete(r Response) {
 	if !f.d.removeInFlight(f) {
 		return
 	}
 	f.mu.Lock()
 	f.finished = true
-	moved := r.Outcome == NotApplied && r.Reason == ReasonHomeShardChanged
-	unknownReason := ReasonNone
-	if f.maybeApplied && r.Outcome != Applied {
-		unknownReason = f.unknownOutcomeReason
-		r.Outcome, r.Reason = Unknown, f.unknownOutcomeReason
-	}
 	f.mu.Unlock()
 	f.d.inFlightGauge.Dec()
-	if moved {
-		f.redirect(r.Shard, unknownReason)
+	if r.Outcome == NotApplied && r.Reason == ReasonHomeShardChanged {
+		f.redirect(r.Shard)
 		return
 	}
-	f.d.finish(f.p, r)
+	f.d.finish(f.p, f.finalResponse(r))
 }
 
-// redirect proposes the command again at the shard that handles it since the cluster was split. If an earlier
-// attempt may have been applied, unknownReason is the reason of that attempt.
-func (f *pendingProposal) redirect(to allocator.ShardID, unknownReason Reason) {
+// finalResponse returns the response for a proposal that ends with r. If any attempt may have been applied, a failure
+// becomes Unknown. No attempt may be in progress, because finalResponse does not lock f.mu.
+func (f *pendingProposal) finalResponse(r Response) Response {
+	if f.maybeApplied && r.Outcome != Applied {
+		r.Outcome, r.Reason = Unknown, f.unknownOutcomeReason
+	}
+	return r
+}
+
+// redirect proposes the command again at the shard that handles it since the cluster was split. No attempt may be in
+// progress, because redirect does not lock f.mu.
+func (f *pendingProposal) redirect(to allocator.ShardID) {
 	next := *f.p
 	next.RedirectedFromShard0 = f.p.Shard == 0
 	next.Shard = to
 	next.Deadline = f.deadline
-	next.unknownReasonBeforeRedirect = unknownReason
+	next.maybeAppliedBeforeRedirect = f.maybeApplied
+	next.unknownReasonBeforeRedirect = f.unknownOutcomeReason
 	f.d.Propose(&next)
 }
 

@@ -19,6 +19,7 @@ func TestRedirectAfterSplit(t *testing.T) {
 		"not applied":               {nil, overloaded, NotApplied},
 		"unknown, then not applied": {[]Response{leadershipLost}, overloaded, Unknown},
 		"unknown, then applied":     {[]Response{leadershipLost}, applied, Applied},
+		"unknown without a reason":  {[]Response{{Outcome: Unknown}}, overloaded, Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
@@ -43,4 +44,20 @@ func TestRedirectAfterSplit(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRejectedRedirectStaysUnknown checks that an earlier unknown outcome is not lost if the dispatcher itself rejects
+// the redirected proposal. Here the other shard does not exist, but an overloaded or closed dispatcher rejects it too.
+func TestRejectedRedirectStaysUnknown(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		node := &scriptedNode{responses: []Response{leadershipLost, {Outcome: NotApplied, Reason: ReasonHomeShardChanged, Shard: 1}}}
+		dir := NewDirectory(DirectoryConfig{Shards: 1})
+		defer dir.Close()
+		dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, 0), propose: node.propose})
+		got := newResponseCollector(t)
+		NewDispatcher(DispatcherConfig{Directory: dir}).Propose(got.proposal("x", time.Second))
+		if r := got.next(); r.Outcome != Unknown || r.Reason != leadershipLost.Reason {
+			t.Errorf("the proposal ended as %v (%v), want %v (%v)", r.Outcome, r.Reason, Unknown, leadershipLost.Reason)
+		}
+	})
 }
