@@ -74,6 +74,10 @@ var nonAPIRequests = []struct{ method, path, body string }{
 func TestAuthorizationMatrix(t *testing.T) {
 	roles := []string{"", "read", "sell", "stock", "staff", "admin"}
 	reached := make(map[string]bool)
+	// Requests share a cluster until one of them changes its state.
+	var h *harness
+	var headers map[string]string
+	var id, before string
 	for _, row := range slices.Concat(validRequests, nonAPIRequests) {
 		route := routeOf(httptest.NewRequest(row.method, row.path, nil))
 		reached[route.method+route.path] = true
@@ -84,10 +88,12 @@ func TestAuthorizationMatrix(t *testing.T) {
 		security, _ := loadOpenAPI().Resolve("/paths/" + openapitest.EscapePointerToken(path) + "/" + method + "/security")
 		requiredRole := roles[1+slices.IndexFunc(roles[1:], func(r string) bool { return strings.Contains(fmt.Sprint(security), "["+r+"]") })]
 		for _, token := range testTokens {
-			h, headers := newHarnessWithTokens(t)
-			h.upgrade()
-			id := h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"], "Idempotency-Key: order-1").wantReservation(http.StatusCreated).ID
-			before := h.stateFingerprint()
+			if h == nil || h.stateFingerprint() != before {
+				h, headers = newHarnessWithTokens(t)
+				h.upgrade()
+				id = h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"], "Idempotency-Key: order-1").wantReservation(http.StatusCreated).ID
+				before = h.stateFingerprint()
+			}
 			requestHeaders := []string{"X-Timeout-Ms: 1000"}
 			if header := headers[token.Name]; header != "" {
 				requestHeaders = append(requestHeaders, header)
