@@ -17,10 +17,11 @@ import (
 // the source's anchor shard meanwhile. It then makes a timed allocation, and kills the leader that must move the
 // unsold units back. Each move is sent twice.
 func TestAllocationSurvivesFailover(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	const lamp, partners = "aside-lamp", 6
 	createSKU(t, nodes[0], lamp, map[string]any{"on_hand": 60})
 	for i := range partners {
@@ -52,7 +53,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	}
 	for i := range partners {
 		if i == 2 {
-			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(lamp, sharedShardCount)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(lamp, activeShardCount)))].kill(t)
 		}
 		move(i, fmt.Sprint("aside-", i), api.MoveRequest{ToSKU: fmt.Sprint("aside-", i), Quantity: 5})
 	}
@@ -66,7 +67,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 		t.Fatalf("reserving the allocated units was rejected with %s, want success", p.Code)
 	}
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
-	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("aside-0", sharedShardCount)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("aside-0", activeShardCount)))].kill(t)
 	startAll(t, nodes)
 	check("the unsold units are back", 18, partners*6+12)
 }

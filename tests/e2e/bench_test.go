@@ -27,7 +27,8 @@ var documentedBenchCommand = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockad
 // loops. The benchmark itself verifies that the units add up. The tests in package bench check that this
 // verification detects errors.
 func TestBench(t *testing.T) {
-	t.Setenv("STOCKADE_OPS_URL", "http://"+sharedNodes(t)[0].Ops)
+	node := startCluster(t)[0]
+	t.Setenv("STOCKADE_OPS_URL", "http://"+node.Ops)
 	runs := []string{
 		"bench zipf --skus 20", "bench carts --rate 100", "bench opening --rate 200", "bench mix --rate 50 --arrivals constant",
 		"bench restock --rate 200", "bench batch --batch 20", "bench hot --client", "bench hot --keyed=false",
@@ -56,7 +57,7 @@ func TestBench(t *testing.T) {
 		}
 	}
 	var left api.AvailabilityPage
-	apitest.MustCall(t, http.StatusOK, http.MethodGet, shared.nodes[0].HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).Decode(t, &left)
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).Decode(t, &left)
 	for _, a := range left.Data {
 		if a.Available > 10_000_000 {
 			t.Errorf("%d units of %s are left, want the benchmark to remove its surplus stock", a.Available, a.SKU)
@@ -67,7 +68,7 @@ func TestBench(t *testing.T) {
 // TestBenchReports covers the output of a run: text, files and the check of objectives, also of an
 // interrupted run.
 func TestBenchReports(t *testing.T) {
-	node := sharedNodes(t)[0]
+	node := startCluster(t)[0]
 	baseArgs := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
 	html := filepath.Join(t.TempDir(), "r.html")
 	r := runCommand(t, append(baseArgs, "--duration", "300ms", "--html", html, "--json")...)

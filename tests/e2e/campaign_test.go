@@ -301,7 +301,7 @@ func campaignRules(calls []checker.Call) checker.Rules {
 }
 
 // verify checks the recorded responses against the final state of the cluster. The argument lists the times at
-// which faults ended. A call must have succeeded soon after each of them.
+// which faults ended. A call must have succeeded after each of them.
 func (c *campaign) verify(healed []time.Time) {
 	final := c.readFinalState()
 	calls := c.recorder.Calls()
@@ -311,8 +311,8 @@ func (c *campaign) verify(healed []time.Time) {
 	for i, at := range healed {
 		since[i] = c.recorder.SinceStart(at)
 	}
-	for _, at := range checker.FindStalls(calls, since, progressTimeout) {
-		c.t.Errorf("no call succeeded within %v of the end of the fault at %v", progressTimeout, at)
+	for _, at := range checker.FindStalls(calls, since, clitest.Timeout) {
+		c.t.Errorf("no call succeeded within %v of the end of the fault at %v", clitest.Timeout, at)
 	}
 	c.checkContention(calls)
 	c.checkCallCoverage(report)

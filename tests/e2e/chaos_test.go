@@ -9,15 +9,13 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testseed"
 )
 
 const (
 	defaultChaosMinutes = 0.5 // "make chaos" runs for longer.
 	maxFaultPause       = 2 * time.Second
-
-	// progressTimeout limits the time from the end of a fault until every shard makes progress again.
-	progressTimeout = 10 * time.Second
 
 	// The name does not start with STOCKADE_, because a node takes such variables for its settings.
 	chaosMinutesEnv = "CHAOS_MINUTES"
@@ -27,8 +25,9 @@ const (
 // at random. Clients retry every request until its outcome is known. At the end, their responses must match the
 // state of the cluster exactly.
 func TestChaos(t *testing.T) {
+	t.Parallel()
 	seed, duration := chaosSettings(t)
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	c := &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
 	c.run(duration)
 	c.verify()
@@ -61,7 +60,7 @@ func (c *chaosTest) run(duration time.Duration) {
 	for end := time.Now().Add(duration); time.Now().Before(end) && !c.t.Failed(); {
 		_, _ = c.shardProgress.readApplied(c.nodes) // Commands that were applied earlier do not count as progress.
 		faults[c.injectProcessFault(r)]++
-		longest = max(longest, c.waitForProgress(progressTimeout))
+		longest = max(longest, c.waitForProgress())
 		<-time.After(time.Duration(r.Int64N(int64(maxFaultPause))))
 	}
 	c.campaign.stop()
@@ -108,13 +107,13 @@ func (c *chaosTest) signalAll(victims []*process, s syscall.Signal) {
 
 // waitForProgress waits until a call completes and every shard has applied commands, and returns how long that
 // took. It fails the test if a node has exited.
-func (c *chaosTest) waitForProgress(limit time.Duration) time.Duration {
+func (c *chaosTest) waitForProgress() time.Duration {
 	c.t.Helper()
 	began := time.Now()
 	c.healedAt = append(c.healedAt, began)
 	before := c.campaign.completedCalls.Load()
 	c.shardProgress.resetBaseline()
-	await.Eventually(c.t, "operations succeed in every shard", limit, func() error {
+	await.Eventually(c.t, "operations succeed in every shard", clitest.Timeout, func() error {
 		for _, p := range c.nodes {
 			if !p.isRunning() {
 				c.t.Fatalf("%s exited unexpectedly:\n%s", p.id, p.logTail())

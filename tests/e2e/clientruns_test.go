@@ -27,9 +27,13 @@ import (
 // clientsDir is the directory of the client libraries.
 const clientsDir = "../../router/client"
 
-// clientRunners has a function for each client library that makes the given calls and returns their outcomes.
-// Except for Go, each library is installed from its package into an empty directory.
-var clientRunners = map[string]func(*testing.T, []conformanceCall) []callOutcome{
+// clientRunner makes the calls with one client library, and returns their outcomes. The samples in the library's
+// README use the given node.
+type clientRunner func(t *testing.T, node *process, calls []conformanceCall) []callOutcome
+
+// clientRunners has a runner for each client library. Except for Go, each library is installed from its package into
+// an empty directory.
+var clientRunners = map[string]clientRunner{
 	"go":         runGoClient,
 	"typescript": packagedClientRunner("npm install --no-audit --no-fund $PACKAGES/stockade-npm-*.tgz", "node run.mjs"),
 	"python":     packagedClientRunner(installPython, "python/bin/python run.py"),
@@ -50,15 +54,15 @@ var readmeSamples = map[string]struct{ word, file, run string }{
 
 // packagedClientRunner returns a runner that installs a client's package, runs the samples in its README, and
 // passes the calls to the given program.
-func packagedClientRunner(install, program string) func(*testing.T, []conformanceCall) []callOutcome {
-	return func(t *testing.T, calls []conformanceCall) (outcomes []callOutcome) {
+func packagedClientRunner(install, program string) clientRunner {
+	return func(t *testing.T, node *process, calls []conformanceCall) (outcomes []callOutcome) {
 		needClients(t)
 		f := shellDir{t: t, dir: t.TempDir(), env: []string{"PACKAGES=" + clientPackages(t), "COMPOSER_ALLOW_SUPERUSER=1"}}
 		if err := os.CopyFS(f.dir, os.DirFS(filepath.Join(clientsDir, "conformance"))); err != nil {
 			t.Fatal(err)
 		}
 		f.run(install, nil)
-		f.runReadmeSamples(filepath.Base(t.Name()))
+		f.runReadmeSamples(node, filepath.Base(t.Name()))
 		input, err := json.Marshal(calls)
 		if err != nil {
 			t.Fatal(err)
@@ -95,13 +99,12 @@ func (f *shellDir) run(command string, input []byte) []byte {
 	return out
 }
 
-// runReadmeSamples runs the sample programs in a client's README against the shared cluster, and checks their output.
-func (f *shellDir) runReadmeSamples(language string) {
+// runReadmeSamples runs the sample programs in a client's README against a node, and checks their output.
+func (f *shellDir) runReadmeSamples(node *process, language string) {
 	s, ok := readmeSamples[language]
 	if !ok {
 		return
 	}
-	node := shared.nodes[0]
 	sku := "demo-" + language
 	order := "order-of-" + language
 	apitest.MustCall(f.t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 10})
@@ -150,7 +153,7 @@ func clientPackages(t *testing.T) string {
 }
 
 // runGoClient makes the calls with the Go client.
-func runGoClient(t *testing.T, calls []conformanceCall) (outcomes []callOutcome) {
+func runGoClient(t *testing.T, _ *process, calls []conformanceCall) (outcomes []callOutcome) {
 	id := ""
 	for _, call := range calls {
 		response, err := callGoClient(t, &call, &id)
@@ -266,6 +269,7 @@ func reserveConcurrently(t *testing.T, c *client.Client, calls int, key string, 
 
 // TestPythonWatchSurvivesLongOutage fails more reconnects than a float has exponents, without the pauses between them.
 func TestPythonWatchSurvivesLongOutage(t *testing.T) {
+	t.Parallel()
 	needClients(t)
 	const failedReconnects = 1100
 	var requests atomic.Int64

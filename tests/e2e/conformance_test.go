@@ -13,10 +13,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -63,22 +63,19 @@ type callOutcome struct {
 }
 
 // TestClientConformance runs the same cases with every client. A proxy loses, duplicates and rejects requests and
-// responses, and kills a leader.
+// responses, and kills a leader. The test runs alone, because some cases have short timeouts.
 func TestClientConformance(t *testing.T) {
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	createLargeCartSKUs(t, nodes[0])
 	for name, run := range clientRunners {
 		t.Run(name, func(t *testing.T) {
 			startAll(t, nodes)
 			c := &conformanceRun{t: t, nodes: nodes, hook: captureWebhook(t, nodes[0])}
 			c.prepare(name)
-			outcomes := run(t, c.allCalls())
+			outcomes := run(t, nodes[0], c.allCalls())
 			startAll(t, nodes) // A case may have killed a node.
 			c.checkOutcomes(outcomes)
 		})
-	}
-	if !t.Failed() { // After a failure, sharedNodes logs the nodes' output and then shuts them down.
-		shared.shutDown() // Later tests must not have to read the SKUs and events of the large carts.
 	}
 }
 
@@ -217,7 +214,6 @@ func (c *conformanceRun) allCalls() (all []conformanceCall) {
 }
 
 func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
-	const leftTimeout = 5 * time.Second // Units are not available while they are in transit between shards.
 	if want := len(c.allCalls()); len(outcomes) != want {
 		c.t.Fatalf("the client reported %d outcomes, want %d", len(outcomes), want)
 	}
@@ -242,7 +238,8 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 				c.t.Errorf("%s: %s %v took %d requests, want %d", testCase.Case, call.Call, call.With, sent, call.Requests)
 			}
 		}
-		err := await.Poll(leftTimeout, func() error {
+		// Units are not available while they are in transit between shards.
+		err := await.Poll(clitest.Timeout, func() error {
 			var left api.Availability
 			apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+testCase.sku+"/availability?consistency=strong", "", nil).Decode(c.t, &left)
 			if !missing && left.Available != testCase.Left {

@@ -121,6 +121,7 @@ func checkLifeOfOrder(t *testing.T, s *sink.Postgres, url string, size int) {
 // TestPostgresSinkOnRealDatabases writes events to a real PostgreSQL server, including databases with unusual
 // encodings, permissions and connection poolers.
 func TestPostgresSinkOnRealDatabases(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}

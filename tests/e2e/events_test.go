@@ -93,10 +93,11 @@ func (p *postgres) kill() {
 // TestPostgresTablesMatchCluster sells units while the event sink, PostgreSQL and a node are killed. Afterward,
 // every row in the tables must match the cluster.
 func TestPostgresTablesMatchCluster(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	db, nodes := startPostgres(t), sharedNodes(t)
+	db, nodes := startPostgres(t), startCluster(t)
 	var targets []string
 	for _, n := range nodes {
 		targets = append(targets, n.HTTP)
@@ -252,10 +253,11 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 
 // TestEventsCommandPrintsEvents checks that "stockade events" prints events as lines of JSON.
 func TestEventsCommandPrintsEvents(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	cmd := exec.Command(currentBinary(t), "events", "--ops-url", "http://"+nodes[1].Ops, "--after", "0")
 	out, err := cmd.StdoutPipe()
 	if err == nil {

@@ -20,7 +20,6 @@ const (
 	failoverKillsEnv = "FAILOVER_KILLS"
 	// failoverRoutersEnv sets the number of standalone routers that receive the requests. By default, the nodes do.
 	failoverRoutersEnv = "FAILOVER_ROUTERS"
-	sharedShardCount   = 6                    // the default number of shards
 	openLoopInterval   = 2 * time.Millisecond // between two requests
 	failoverWindow     = 3 * time.Second      // the measured time before and after a kill
 
@@ -38,7 +37,7 @@ func TestFailover(t *testing.T) {
 	l := newOpenLoop(t, nodes, targets)
 	var killed []leaderKill
 	for i := range kills {
-		killed = append(killed, l.killLeader(i%sharedShardCount))
+		killed = append(killed, l.killLeader(i%activeShardCount))
 	}
 	sold := l.stop()
 	if got := reconcileStock(t, nodes[0].addresses, "failover"); int(got.Reserved) != len(sold) {
@@ -58,7 +57,7 @@ func TestFailover(t *testing.T) {
 // failoverCluster starts the cluster. It returns the nodes, and the processes that receive the requests.
 func failoverCluster(t *testing.T) (nodes, targets []*process) {
 	t.Helper()
-	nodes = sharedNodes(t)
+	nodes = startCluster(t)
 	for i := range int(numberFromEnv(t, failoverRoutersEnv, 0)) {
 		targets = append(targets, startRouter(t, fmt.Sprintf("r%d", i+1), "--join", nodes[0].Gossip))
 	}
@@ -194,7 +193,7 @@ func (l *openLoop) waitForLeaders() []string {
 	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
 		var view api.Cluster
 		apitest.MustCall(l.t, http.StatusOK, http.MethodGet, l.nodes[0].Ops, "/v1/cluster", "", nil).Decode(l.t, &view)
-		leaders = make([]string, sharedShardCount)
+		leaders = make([]string, activeShardCount)
 		for _, s := range view.Shards {
 			if s.Leader == nil {
 				return fmt.Errorf("shard %d has no leader", s.Shard)
@@ -220,7 +219,7 @@ func (k leaderKill) describeSlowFailover(sold []purchase) string {
 		return ""
 	}
 	text := fmt.Sprintf("the node led the shards %v;", k.ledShards)
-	for s := range sharedShardCount {
+	for s := range activeShardCount {
 		last := k.at - failoverWindow
 		var from, longest time.Duration
 		in := endedBetween(sold, last, k.at+2*failoverWindow, func(p purchase) bool { return p.shard == s })
@@ -245,7 +244,7 @@ func failoverTable(sold []purchase, kills []leaderKill) string {
 			outages = append(outages, timeUntilSuccess(sold, s, k.at).Seconds())
 		}
 		elsewhere := func(p purchase) bool { return !slices.Contains(k.ledShards, p.shard) }
-		if len(k.ledShards) < sharedShardCount {
+		if len(k.ledShards) < activeShardCount {
 			before := endedBetween(sold, k.at-failoverWindow, k.at, elsewhere)
 			after := endedBetween(sold, k.at, k.at+failoverWindow, elsewhere)
 			others = append(others, float64(len(after))/float64(len(before)))

@@ -105,10 +105,11 @@ func TestHAProxyIsolatesWaitingRequests(t *testing.T) {
 // TestHAProxyForwardsDisconnects checks that a router notices a disconnect through HAProxy, and therefore cancels a
 // reservation that has no idempotency key. A client that stays connected keeps its wait and its event stream.
 func TestHAProxyForwardsDisconnects(t *testing.T) {
+	t.Parallel()
 	needHAProxy(t)
 	const sku = "haproxy-disconnect"
 	const body = `{"sku":"` + sku + `","quantity":1,"wait_ms":30000}`
-	node := sharedNodes(t)[0]
+	node := startCluster(t)[0]
 	routers, authority := startTLSRouters(t, node)
 	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
@@ -127,7 +128,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	connected := sendReserve(t, front, body)
 	waitForWaitQueue(t, node, sku, 2)
 	_ = abandoned.Close()
-	await.Eventually(t, "a router notices the disconnect", recoveryTimeout, func() error {
+	await.Eventually(t, "a router notices the disconnect", clitest.Timeout, func() error {
 		for _, router := range routers {
 			if metricSum(t, router.Ops, `code="client-gone",operation="reserve"`) > 0 {
 				return nil
@@ -297,7 +298,7 @@ func sendReserve(t *testing.T, address, body string) net.Conn {
 // expectStatus reads a response from a connection and checks its status.
 func expectStatus(t *testing.T, conn net.Conn, want int) {
 	t.Helper()
-	_ = conn.SetReadDeadline(time.Now().Add(2 * recoveryTimeout))
+	_ = conn.SetReadDeadline(time.Now().Add(clitest.Timeout))
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		t.Fatalf("want a response with status %d, got %v", want, err)
@@ -347,10 +348,11 @@ func expectCount(got, want int64) error {
 // restarts a router gracefully, as in an upgrade. No request may fail, and waiting requests must get a response. It
 // then kills and restarts a router and a node. Clients that retry correctly must see no failure.
 func TestHAProxy(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	at := clitest.RandomLoopbackPrefix()
 	dir := filepath.Join(t.TempDir(), "certs")
 	var routers []*process

@@ -18,7 +18,8 @@ import (
 // TestInstallClientsFromGit installs each client from this repository with the commands in its README, and runs the
 // first program of that README twice. It also runs the JavaScript sample of the root README.
 func TestInstallClientsFromGit(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
 	served := serveRepository(t)
 	for _, c := range []struct{ name, dir, language, setup, file, run string }{
@@ -30,7 +31,7 @@ func TestInstallClientsFromGit(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			needClients(t)
 			f := shellDir{t: t, dir: t.TempDir(), env: served}
-			// The cluster is shared, so each client needs its own idempotency keys.
+			// The clients share the cluster, so each needs its own idempotency keys.
 			local := strings.NewReplacer("HOST", "git.invalid", "127.0.0.1:8400", nodes[0].HTTP, "demo", "demo-git", "order-", "git-"+c.name+"-")
 			save := func(program string) {
 				if err := os.WriteFile(filepath.Join(f.dir, c.file), []byte(local.Replace(program)), 0o600); err != nil {

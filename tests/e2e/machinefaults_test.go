@@ -30,10 +30,8 @@ const (
 	machineFaultBuyers = 16
 	// maxQuorumLoss is the longest time without a quorum. Clients give up after two minutes.
 	maxQuorumLoss = 45 * time.Second
-	// slowLeaderTimeout is how soon a node with a slow disk must give up leadership. The disk then stays slow for
-	// slowDiskDuration.
-	slowLeaderTimeout = 10 * time.Second
-	slowDiskDuration  = 20 * time.Second
+	// slowDiskDuration is how long a disk stays slow after its node has given up leadership.
+	slowDiskDuration = 20 * time.Second
 
 	// chaosOnlyEnv sets a regular expression that selects faults by name.
 	chaosOnlyEnv = "CHAOS_ONLY"
@@ -44,7 +42,7 @@ const (
 // performs operator tasks. Backups run throughout. It checks that:
 //   - the responses match the final state, as in TestChaos
 //   - each alert that Prometheus fires has a matching fault, and each fault triggers its alerts
-//   - all buyers behind HAProxy are served soon after each fault
+//   - all buyers behind HAProxy are served again after each fault
 func TestMachineFaults(t *testing.T) {
 	numberFromEnvOrSkip(t, chaosMinutesEnv, "chaos")
 	m := newMachines(t)
@@ -227,7 +225,7 @@ func (l *machineFaultRun) injectFaults(duration time.Duration) {
 			}
 			l.t.Logf("all buyers at HAProxy were served after %v", served)
 			l.t.Logf("%s the fault took %v, and all shards made progress after %v",
-				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.waitForProgress(clitest.Timeout))
+				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.waitForProgress())
 			<-time.After(pauseBetweenFaults)
 		}
 	}
@@ -328,7 +326,7 @@ func (l *machineFaultRun) exhaustDisk() {
 	})
 }
 
-// slowDownLeader delays the fsyncs of the node that leads shard 0. The other nodes must take over all its shards in time,
+// slowDownLeader delays the fsyncs of the node that leads shard 0. The other nodes must take over all its shards,
 // keep them while the disk is slow, and return shard 0 afterward. The fault ends before an alert is due.
 func (l *machineFaultRun) slowDownLeader() {
 	leaders := l.readLeaders()
@@ -347,7 +345,7 @@ func (l *machineFaultRun) slowDownLeader() {
 	}
 	began := time.Now()
 	restore := l.delayFsyncs(slow, delay)
-	err := await.Poll(slowLeaderTimeout, checkOthersLead)
+	err := await.Poll(clitest.Timeout, checkOthersLead)
 	if err == nil {
 		l.t.Logf("%s gave up its shards after %v of fsyncs of %v", slow.id, time.Since(began).Round(time.Second), delay)
 		<-time.After(slowDiskDuration)

@@ -46,7 +46,6 @@ func runTests(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	code = m.Run()
-	shared.shutDown()
 	return code, os.RemoveAll(dir)
 }
 

@@ -15,7 +15,8 @@ import (
 // TestMovedNodeIsFound restarts a node at new addresses. The node must rejoin the cluster without a restart of any
 // other process.
 func TestMovedNodeIsFound(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	router, moved := startRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
 	moved.kill(t)
 	old, _, _ := strings.Cut(moved.Peer, ":")

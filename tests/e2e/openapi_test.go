@@ -111,7 +111,8 @@ func (c *openAPIChecker) reserve(body string) string {
 // TestResponsesMatchOpenAPI provokes the successes and rejections of every operation in the OpenAPI document, and
 // checks the responses against that document.
 func TestResponsesMatchOpenAPI(t *testing.T) {
-	c := &openAPIChecker{t: t, node: sharedNodes(t)[0], statusCounts: make(map[string]map[int]int)}
+	t.Parallel()
+	c := &openAPIChecker{t: t, node: startCluster(t)[0], statusCounts: make(map[string]map[int]int)}
 	doc, err := openapitest.Parse(apitest.MustCall(t, http.StatusOK, http.MethodGet, c.node.Ops, "/openapi.json", "", nil).Body)
 	if err != nil {
 		t.Fatal(err)

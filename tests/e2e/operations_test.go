@@ -84,11 +84,12 @@ func operationsCommands(t *testing.T) []string {
 // selects the machine for the lines that follow, and each machine is a loopback address. Servers
 // keep running in the background, and the test stands in for systemctl.
 func TestOperations(t *testing.T) {
+	t.Parallel()
 	o := &operator{
 		t:             t,
 		root:          t.TempDir(),
 		addressPrefix: clitest.RandomLoopbackPrefix(),
-		pathEnv:       filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"),
+		env:           append(os.Environ(), "PATH="+filepath.Dir(currentBinary(t))+":"+os.Getenv("PATH")),
 		services:      make(map[string]*process),
 	}
 	for _, line := range operationsCommands(t) {
@@ -113,10 +114,10 @@ func TestOperations(t *testing.T) {
 // operator runs the commands from the operations pages.
 type operator struct {
 	t             *testing.T
-	root          string // replaces the root directory of the machines
-	addressPrefix string // replaces "10.0.0."
-	pathEnv       string
-	machine       string // the machine on which commands run
+	root          string   // replaces the root directory of the machines
+	addressPrefix string   // replaces "10.0.0."
+	env           []string // the environment of the operator's shell, which services do not inherit
+	machine       string   // the machine on which commands run
 	services      map[string]*process
 	commandsRun   int
 }
@@ -129,8 +130,7 @@ func (o *operator) runLine(line string) {
 	case strings.HasPrefix(line, "# on "):
 		o.machine = strings.TrimPrefix(line, "# on ")
 	case strings.HasPrefix(line, "export "):
-		name, v, _ := strings.Cut(strings.TrimPrefix(text, "export "), "=")
-		o.t.Setenv(name, v) // The flags of nodes and routers take precedence.
+		o.env = append(o.env, strings.TrimPrefix(text, "export "))
 	case strings.HasPrefix(line, "stockade node "), strings.HasPrefix(line, "stockade router "):
 		p := &process{id: o.machine, dir: filepath.Join(o.root, "at", o.machine), args: strings.Fields(text)[1:]}
 		p.startWithCleanup(o.t)
@@ -140,7 +140,7 @@ func (o *operator) runLine(line string) {
 	default:
 		o.commandsRun++
 		cmd := exec.Command("sh", "-c", text)
-		cmd.Env = append(os.Environ(), "PATH="+o.pathEnv)
+		cmd.Env = o.env
 		if out, err := cmd.CombinedOutput(); err != nil { // An operator would not retry either.
 			o.t.Fatalf("the command %s failed: %v: %s", line, err, out)
 		}

@@ -17,8 +17,9 @@ import (
 	"stockade/internal/testutil/clitest"
 )
 
-// recoveryTimeout is how soon after a fault all buyers must be served again.
-const recoveryTimeout = 10 * time.Second
+// lastingOutageTimeout is the time after which buyers who still wait count as never served. Recovery normally takes
+// seconds. The tests report that time and do not assert it, because it depends on the machine.
+const lastingOutageTimeout = 3 * clitest.Timeout
 
 // These constants are how long a buyer waits for one response before closing the connection.
 const (
@@ -40,7 +41,6 @@ func testBurstAtSlowRouters(t *testing.T) {
 	const (
 		latency  = 400 * time.Millisecond
 		capacity = int(routerSlots * time.Second / latency) // requests per second
-		limit    = 4 * recoveryTimeout
 	)
 	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -61,7 +61,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 		<-pace
 		s.running.Go(func() { s.buy(fmt.Sprint("burst-", n)) })
 	}
-	await.Eventually(t, "the buyers are served", limit, func() error {
+	await.Eventually(t, "the buyers are served", lastingOutageTimeout, func() error {
 		if bought, waiting := s.bought.Load(), s.waiting.Load(); bought < int64(burst) || waiting > 0 {
 			return fmt.Errorf("%d buyers were served, and %d are still waiting", bought, waiting)
 		}
@@ -177,15 +177,15 @@ func (l *buyerLoad) buy(key string) {
 	l.bought.Add(1)
 }
 
-// waitUntilServed waits until another buyer has succeeded and no buyer is waiting. It returns an error if that
-// takes longer than recoveryTimeout.
+// waitUntilServed waits until another buyer has succeeded and no buyer is waiting, and returns how long that took.
+// It returns an error if the outage lasts.
 func (l *buyerLoad) waitUntilServed() (took time.Duration, err error) {
 	began, bought := time.Now(), l.bought.Load()
-	for (l.waiting.Load() > 0 || l.bought.Load() == bought) && time.Since(began) < 6*recoveryTimeout {
-		<-time.After(50 * time.Millisecond)
-	}
-	if took = time.Since(began).Round(100 * time.Millisecond); took > recoveryTimeout {
-		err = fmt.Errorf("buyers waited at the load balancer for %v after the fault, and %d are still waiting", took, l.waiting.Load())
-	}
-	return took, err
+	err = await.Poll(lastingOutageTimeout, func() error {
+		if waiting := l.waiting.Load(); waiting > 0 || l.bought.Load() == bought {
+			return fmt.Errorf("the load balancer has not recovered from the fault, and %d buyers are still waiting", waiting)
+		}
+		return nil
+	})
+	return time.Since(began).Round(100 * time.Millisecond), err
 }

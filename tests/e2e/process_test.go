@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,50 +22,19 @@ import (
 	"stockade/router/api"
 )
 
-// shared is the cluster that tests use in turn.
-var shared sharedCluster
+// activeShardCount is the number of active shards in the cluster of startCluster. It is the default number of shards.
+const activeShardCount = 6
 
-type sharedCluster struct {
-	nodes  []*process
-	usedBy map[string]bool // the names of the tests that have used the cluster
-}
-
-// sharedNodes returns the three nodes of a cluster with six active shards. The test may stop or kill them, because
-// stopped nodes are restarted for the next test. The test must use its own names for SKUs and idempotency keys.
-func sharedNodes(t *testing.T) []*process {
+// startCluster starts three nodes that run until the test ends, and waits until they are ready. Each test has its own
+// cluster, so that tests can kill nodes and still run in parallel.
+func startCluster(t *testing.T) []*process {
 	t.Helper()
-	if shared.usedBy[t.Name()] { // With go test -count, the test's SKUs already exist.
-		shared.shutDown()
+	nodes := newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShardCount))
+	for _, p := range nodes {
+		p.startWithCleanup(t)
 	}
-	if shared.nodes == nil {
-		dir, err := os.MkdirTemp("", "shared-*")
-		if err != nil {
-			t.Fatal(err)
-		}
-		shared = sharedCluster{nodes: newNodes(dir, "--in-use", "6"), usedBy: map[string]bool{}}
-	}
-	shared.usedBy[t.Name()] = true
-	t.Cleanup(func() {
-		if t.Failed() {
-			for _, p := range shared.nodes {
-				t.Logf("end of the log of %s:\n%s", p.id, p.logTail())
-			}
-			shared.shutDown()
-		}
-	})
-	startAll(t, shared.nodes)
-	return shared.nodes
-}
-
-// shutDown kills the nodes. The next call of sharedNodes creates a new cluster.
-func (c *sharedCluster) shutDown() {
-	for _, p := range c.nodes {
-		if p.isRunning() {
-			_ = p.cmd.Process.Kill() // The process may just have exited.
-			<-p.exited
-		}
-	}
-	*c = sharedCluster{}
+	startAll(t, nodes)
+	return nodes
 }
 
 // newNodes prepares the processes of a cluster of three nodes, each with its own loopback address.
@@ -117,7 +85,10 @@ type process struct {
 // start starts the process without waiting until it is ready.
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	binary := cmp.Or(p.program, currentBinary(t))
+	binary := p.program
+	if binary == "" {
+		binary = currentBinary(t)
+	}
 	addrs := filepath.Join(p.dir, "addrs.json")
 	if err := os.Remove(addrs); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)

@@ -57,7 +57,8 @@ func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Lin
 // TestRejectionAfterSaleEnds reserves all units of a SKU and lets its sale end. Later requests must be rejected
 // with sale-not-open. They must not report insufficient stock or wait for units.
 func TestRejectionAfterSaleEnds(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	createSKU(t, nodes[0], "ending", map[string]any{"on_hand": 1})
 	held := apitest.ReserveOne(t, nodes[0].HTTP, "ending", "ending")
 	apitest.MustCall(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
@@ -83,7 +84,8 @@ func TestRejectionAfterSaleEnds(t *testing.T) {
 // TestRejectionDetails checks that a rejected cart lists every SKU with insufficient stock, and that a reused
 // idempotency key names the fields that differ.
 func TestRejectionDetails(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	lines := []api.Line{{SKU: "lack-a", Quantity: 2}, {SKU: "lack-b", Quantity: 1}, {SKU: "lack-c", Quantity: 5}, {SKU: "lack-d", Quantity: 3}}
 	for i, l := range lines {
 		createSKU(t, nodes[0], l.SKU, map[string]any{"on_hand": []int{1, 100, 4, 0}[i]})
@@ -106,7 +108,8 @@ func TestRejectionDetails(t *testing.T) {
 // TestCartChanges raises a reservation from two units to the limit of three, whichever shard has the last unit. A
 // rejected change must leave the reservation as it was. The leader of the home shard is killed meanwhile.
 func TestCartChanges(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	createSKU(t, nodes[0], "tee", map[string]any{"on_hand": 12, "max_per_buyer": 3})
 	createSKU(t, nodes[0], "cap", map[string]any{"on_hand": 3})
 	held, _ := reserveLines(t, nodes[0], "order-1", "ann", api.Line{SKU: "tee", Quantity: 2})
@@ -167,8 +170,9 @@ func TestCartChanges(t *testing.T) {
 // TestBundles reserves a bundle through all nodes until one component runs out, while a leader is killed. Each
 // request must reserve all components or none, and a retry must reserve no further units.
 func TestBundles(t *testing.T) {
+	t.Parallel()
 	const lamps, bulbs, tried = 10, 40, 14
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	createSKU(t, nodes[0], "bundle-lamp", map[string]any{"on_hand": lamps})
 	createSKU(t, nodes[0], "bundle-bulb", map[string]any{"on_hand": bulbs})
 	createSKU(t, nodes[0], "bundle", map[string]any{"components": []api.Component{{SKU: "bundle-lamp", Quantity: 1}, {SKU: "bundle-bulb", Quantity: 3}}})
@@ -224,7 +228,8 @@ func TestBundles(t *testing.T) {
 // TestBuyerLimitSetDuringSale checks that a per-buyer limit counts the units that were reserved or sold before it
 // was set.
 func TestBuyerLimitSetDuringSale(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	createSKU(t, nodes[0], "drop", map[string]any{"on_hand": 200})
 	held, _ := reserveLines(t, nodes[0], "drop-1", "reseller", api.Line{SKU: "drop", Quantity: 50})
 	sold, _ := reserveLines(t, nodes[1], "drop-2", "regular", api.Line{SKU: "drop", Quantity: 1})
@@ -260,10 +265,11 @@ func TestBuyerLimitSetDuringSale(t *testing.T) {
 // TestShipmentsAndCounts checks that shipments reduce the on-hand level but not the available units. An inventory
 // count from before the shipments is then reported late, and twice.
 func TestShipmentsAndCounts(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	createSKU(t, nodes[0], "crate", map[string]any{"on_hand": 60})
 	var sold []string
 	for i := range 12 { // The buyers are spread over all shards.
@@ -304,10 +310,11 @@ func TestShipmentsAndCounts(t *testing.T) {
 // TestWaitlistSurvivesFailover puts buyers from all shards on one waitlist, and kills the leader of the anchor
 // shard. Incoming units must go to the first entries.
 func TestWaitlistSurvivesFailover(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	createSKU(t, nodes[0], "vinyl", map[string]any{"on_hand": 0})
 	var waiting []string
 	join := func(i int) (r api.Reservation) {
@@ -319,7 +326,7 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	for i := range 10 {
 		waiting = append(waiting, join(i).ID)
 	}
-	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("vinyl", sharedShardCount)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("vinyl", activeShardCount)))].kill(t)
 	if again := join(3); again.ID != waiting[3] || again.Status != api.StatusWaiting {
 		t.Errorf("the retry returned %+v, want the same waiting entry", again)
 	}

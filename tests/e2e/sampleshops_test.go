@@ -32,7 +32,8 @@ import (
 // its own errors. Each status that a buyer sees must be true at that moment, and the final stock must match those
 // statuses. SHOP_ORDERS sets the number of orders.
 func TestSampleShops(t *testing.T) {
-	nodes := sharedNodes(t)
+	t.Parallel()
+	nodes := startCluster(t)
 	needClients(t)
 	orders, err := strconv.Atoi(cmp.Or(os.Getenv("SHOP_ORDERS"), "150"))
 	if err != nil {
@@ -175,7 +176,7 @@ func (s *shopBuyers) countUnits(what string, units int64) {
 // TestPythonAsyncCancellation cancels an asyncio call that waits for a unit, and then releases that unit. The
 // client must cancel the resulting reservation.
 func TestPythonAsyncCancellation(t *testing.T) {
-	node := sharedNodes(t)[0]
+	node := startCluster(t)[0]
 	needClients(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/given-up", "", map[string]any{"on_hand": 1})
 	(&shellDir{t: t, dir: filepath.Join(clientsDir, "python")}).run("python3 -B - "+node.HTTP, []byte(`
@@ -198,6 +199,7 @@ asyncio.run(main())`))
 // TestPostgresShop checks that the sample worker of the TypeScript client restocks a SKU from the shop's tables,
 // and writes a reservation to them. The worker reads all events from the start, so the test uses its own cluster.
 func TestPostgresShop(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}

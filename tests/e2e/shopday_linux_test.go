@@ -44,6 +44,7 @@ const (
 // To simulate a night, the test kills all nodes and restarts them with clocks that are 12 hours ahead. Log time
 // follows the wall clocks if all nodes were down.
 func TestShopDay(t *testing.T) {
+	t.Parallel()
 	if runtime.GOARCH != "amd64" {
 		t.Skip("patches the clocks of processes with machine code for amd64")
 	}

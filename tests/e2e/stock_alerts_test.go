@@ -18,10 +18,11 @@ import (
 // TestStockAlertEvents sells a SKU on all shards, and expects the events for low stock, sold out and back in stock,
 // each exactly once. The leader of the anchor shard is killed after the first event.
 func TestStockAlertEvents(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := sharedNodes(t)
+	nodes := startCluster(t)
 	const sku = "supply"
 	createSKU(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})
 	shop, err := client.New(client.Config{Nodes: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Timeout: clitest.Timeout})
@@ -70,7 +71,7 @@ func TestStockAlertEvents(t *testing.T) {
 			}
 		}
 		if i == 0 {
-			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(sku, sharedShardCount)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(sku, activeShardCount)))].kill(t)
 		} else {
 			startAll(t, nodes)
 		}

@@ -37,6 +37,7 @@ func createCertificates(t *testing.T, dir string, all []*process) {
 // TestSecurityChangesUnderLoad enables TLS in a running cluster by two rolling restarts, and switches its clients
 // to TLS and a token. It then rotates the gossip keys, the certificates and the CA. No request may fail.
 func TestSecurityChangesUnderLoad(t *testing.T) {
+	t.Parallel()
 	nodes, dir := newNodes(t.TempDir()), filepath.Join(t.TempDir(), "certs")
 	for _, p := range nodes {
 		p.startWithCleanup(t)
