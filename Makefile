@@ -38,13 +38,16 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 CC ?= cc
 
+# These compiler flags halve the compile time.
+UNOPTIMIZED = -N -l -dwarf=false
+
 # If STEP_TIMES names a file, the duration of every recipe line is appended to it. .ci/run prints the sum for each target.
 ifdef STEP_TIMES
 SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test check check-waiting check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race check check-waiting check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -52,22 +55,41 @@ help: ## List the targets
 # Tests skip go vet, because the lint target runs it.
 TEST = $(GO) test -vet=off
 
-# -short skips tests that start processes, depend on real time or run long simulations. The check target runs those.
-# Two packages are tested per processor, because a test in virtual time uses only one processor and other tests often wait.
-test: cc ## Run the short tests with the race detector (6 minutes, longer with empty caches)
-	@CGO_ENABLED=1 $(TEST) -race -short -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./...
+# Two packages are tested per core, because a test in virtual time uses only one core and other tests often wait.
+CORES = $(shell getconf _NPROCESSORS_ONLN)
+SHORT_TEST = $(TEST) -short -timeout 30m -p $$((2 * $(CORES)))
 
-# The tests in check-waiting spend much of their time waiting for real processes. The CPU-bound steps in check-computing
-# run in parallel with them, at the lowest priority. The console's tests start when either group has finished.
-check: test deps lint-clients test-packages test-containers ## Run everything that CI runs: tests, linters, models, simulators, real processes, containers and deployment files
-	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing console
+# These are the slowest of the short tests. The test target leaves them to test-race.
+SLOW_TESTS = ^(TestAutomaticUpgrade|TestGuideExamples|TestRejectionsOfManySKUsShareReads)$$
+
+# -short skips long simulations, and tests that need other programs than Go. This target sets no build flags, so that it
+# reuses the packages that "go run" has compiled.
+test: ## Test every package, and a sale on three real nodes with a failover; needs only Go
+	@$(SHORT_TEST) -skip '$(SLOW_TESTS)' ./...
+
+# Neither these packages nor their tests start goroutines, so the race detector has nothing to find in them. The
+# exception is one test of the ledger.
+SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile)(/.*)?)?$$
+
+test-race: cc ## Run the short tests with the race detector, which needs a C compiler
+	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
+	@CGO_ENABLED=1 $(TEST) -race -short -run '^TestViewsWithConcurrentApply$$' ./allocator/ledger
+
+# The steps in check-waiting spend much of their time waiting for real processes. The CPU-bound steps in check-computing
+# run in parallel with them, at a lower priority. The priority of test-race stays higher than that of the other steps,
+# because some of its tests have timeouts in real time.
+check: test deps lint-clients ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
+	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
 
 check-waiting:
-	@$(TEST) -timeout 20m ./tests/e2e
+	@$(MAKE) -j1 -o deps test-packages test-containers
+	@$(TEST) -timeout 30m -parallel $$((2 * $(CORES))) ./tests/e2e
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
+	@$(MAKE) -j1 -o deps console
 
 check-computing:
-	@nice -n 19 $(MAKE) -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
+	@nice -n 5 $(MAKE) -j1 test-race
+	@nice -n 19 $(MAKE) -j1 -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
@@ -120,7 +142,7 @@ vulnerabilities: ## Report known vulnerabilities in the code that the program us
 
 # This code is never run, so it is compiled without optimization. The tests in cmd/stockade and tests/e2e use Unix system
 # calls, and do not compile for Windows.
-systems: OTHER = -gcflags='all=-N -l'
+systems: OTHER = -gcflags='all=$(UNOPTIMIZED)'
 systems: ## Compile and vet for macOS and Windows
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(OTHER) ./...
 	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$')
@@ -154,11 +176,12 @@ soak: ## Apply a steady load for MINUTES (default 60) and monitor memory, disk, 
 console: deps ## Test the console in a browser during a demo sale (2 minutes); set PICTURES to a directory to save screenshots
 	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
 
+# The Kubernetes packages are large and hardly run, so they are compiled without optimization.
 manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
-	@cd deploy/kubernetes && $(GO) test ./...
+	@cd deploy/kubernetes && $(GO) test -gcflags='k8s.io/...=$(UNOPTIMIZED)' ./...
 
 # These targets need the release packages only for this machine's platform.
-check test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
+test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
 
 test-packages: release ## Install the release packages in copies of this system and run a test sale (requires root)
 	$(call install,rpm:rpm ip:iproute2)
