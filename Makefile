@@ -59,21 +59,22 @@ TEST = $(GO) test -vet=off
 CORES = $(shell getconf _NPROCESSORS_ONLN)
 SHORT_TEST = $(TEST) -short -timeout 30m -p $$((2 * $(CORES)))
 
-# These are the slowest of the short tests. The test target leaves them to test-race.
-SLOW_TESTS = ^(TestAutomaticUpgrade|TestGuideExamples|TestRejectionsOfManySKUsShareReads)$$
+# These are the slowest of the short tests. The test target skips them, and test-race runs them.
+SLOW_TESTS = TestAuthorizationMatrix TestAutomaticUpgrade TestBackupAndRestoreUnderFaults TestEventsSurviveFailovers \
+	TestFailoverDuringDistribution TestGuideExamples TestRejectionsOfManySKUsShareReads
 
-# -short skips long simulations, and tests that need other programs than Go. This target sets no build flags, so that it
-# reuses the packages that "go run" has compiled.
+# -short skips long simulations and most tests that start processes. This target sets no build flags, so that it reuses
+# the packages that "go run" has compiled.
 test: ## Test every package, and a sale on three real nodes with a failover; needs only Go
-	@$(SHORT_TEST) -skip '$(SLOW_TESTS)' ./...
+	@$(SHORT_TEST) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" ./...
 
-# Neither these packages nor their tests start goroutines, so the race detector has nothing to find in them. The
-# exception is one test of the ledger.
+# These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
+# and run several ledgers at once, so the ledger's tests of those two cases get the detector.
 SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile)(/.*)?)?$$
 
 test-race: cc ## Run the short tests with the race detector, which needs a C compiler
 	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
-	@CGO_ENABLED=1 $(TEST) -race -short -run '^TestViewsWithConcurrentApply$$' ./allocator/ledger
+	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
 # The steps in check-waiting spend much of their time waiting for real processes. The CPU-bound steps in check-computing
 # run in parallel with them, at a lower priority. The priority of test-race stays higher than that of the other steps,

@@ -60,7 +60,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	startAll(t, nodes)
 	check("the partners have received their units", 30, partners*6)
 
-	backAt := time.Now().Add(10 * time.Second)
+	backAt := time.Now().Add(20 * time.Second)
 	move(0, "aside-back", api.MoveRequest{ToSKU: "aside-0", Quantity: 20, BackAt: api.TimeOf(backAt)})
 	sold, p := reserveLines(t, nodes[0], "aside-sold", "ann", api.Line{SKU: "aside-0", Quantity: 18})
 	if p.Code != "" {

@@ -127,9 +127,12 @@ func (f *shellDir) runReadmeSamples(node *process, language string) {
 	}
 }
 
-// needClients skips the test unless the tools for all client languages are installed.
+// needClients skips the test under -short, and unless the tools for all client languages are installed.
 func needClients(t *testing.T) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
 	for _, tool := range []string{"npm", "python3", "php", "composer"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed: make deps installs it", tool)

@@ -348,7 +348,6 @@ func expectCount(got, want int64) error {
 // restarts a router gracefully, as in an upgrade. No request may fail, and waiting requests must get a response. It
 // then kills and restarts a router and a node. Clients that retry correctly must see no failure.
 func TestHAProxy(t *testing.T) {
-	t.Parallel()
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}

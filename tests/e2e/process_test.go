@@ -103,8 +103,9 @@ func (p *process) start(t *testing.T) {
 	command := slices.Concat(p.commandPrefix, []string{binary}, p.args, []string{"--addr-file", addrs})
 	p.cmd = exec.Command(command[0], command[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// The leftovers of a killed "stockade dev" are removed with the directory.
-	p.cmd.Env = append(os.Environ(), "TMPDIR="+p.dir)
+	// The leftovers of a killed "stockade dev" are removed with the directory. The process gets the default of GOGC,
+	// which CI raises for its other programs.
+	p.cmd.Env = append(os.Environ(), "TMPDIR="+p.dir, "GOGC=")
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -32,6 +32,9 @@ import (
 // TestPrometheusFiles validates the shipped Prometheus files, and tests the alerts against synthetic series.
 func TestPrometheusFiles(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed: make deps installs it")
 	}

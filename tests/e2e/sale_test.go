@@ -3,13 +3,11 @@ package e2e
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"slices"
+	"runtime"
 	"sync"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
@@ -20,6 +18,9 @@ import (
 // must be sold exactly once. This is the only test with real processes that also runs under -short.
 func TestSaleWithFailover(t *testing.T) {
 	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs a loopback address for each node, which only Linux provides by default")
+	}
 	const sku, onHand, buyers = "sneaker", 600, 16
 	binary, err := buildCurrentBinary()
 	if err != nil {
@@ -37,6 +38,7 @@ func TestSaleWithFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer shop.Close()
+	leader := leaderOfFirstShard(t, nodes)
 
 	// The channel has no buffer, so the buyers cannot finish the sale before the leader is killed.
 	orders := make(chan string)
@@ -48,20 +50,18 @@ func TestSaleWithFailover(t *testing.T) {
 			}
 		})
 	}
-	go func() {
+	go func() { // This goroutine ends with the last buyer.
 		running.Wait()
 		close(orders)
 	}()
 	sold := make(map[string]bool)
-	var killed *process
 	for id := range orders {
 		if sold[id] {
 			t.Errorf("two buyers got the order %s", id)
 		}
 		sold[id] = true
 		if len(sold) == onHand/3 {
-			killed = leaderOfFirstShard(t, nodes)
-			killed.kill(t)
+			leader.kill(t)
 		}
 	}
 	if len(sold) != onHand {
@@ -69,7 +69,7 @@ func TestSaleWithFailover(t *testing.T) {
 	}
 
 	startAll(t, nodes)
-	if got := reconcileStock(t, killed.addresses, sku); got.Committed != onHand || !got.SoldOut {
+	if got := reconcileStock(t, leader.addresses, sku); got.Committed != onHand || !got.SoldOut {
 		t.Errorf("the restarted node reports %+v, want %d committed units and none left", got.Sums, onHand)
 	}
 }
@@ -87,26 +87,20 @@ func buyUntilSoldOut(ctx context.Context, shop *client.Client, sku string, order
 		if _, err := shop.Confirm(ctx, reservation.ID); err != nil {
 			return err
 		}
-		select {
-		case orders <- reservation.ID:
-		case <-ctx.Done():
-			return nil // The test has already failed.
-		}
+		orders <- reservation.ID
 	}
 }
 
 // leaderOfFirstShard waits until shard 0 has a leader, and returns that node.
-func leaderOfFirstShard(t *testing.T, nodes []*process) (leader *process) {
+func leaderOfFirstShard(t *testing.T, nodes []*process) *process {
 	t.Helper()
+	index := -1
 	await.Eventually(t, "shard 0 has a leader", clitest.Timeout, func() error {
-		var cluster api.Cluster
-		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
-		id := cluster.Shards[0].Leader
-		if id == nil {
-			return fmt.Errorf("%s knows no leader", nodes[0].id)
+		index = leaderIndex(t, nodes, 0)
+		if index < 0 {
+			return errors.New("an election is in progress")
 		}
-		leader = nodes[slices.IndexFunc(nodes, func(p *process) bool { return p.id == *id })]
 		return nil
 	})
-	return leader
+	return nodes[index]
 }

@@ -197,7 +197,7 @@ asyncio.run(main())`))
 }
 
 // TestPostgresShop checks that the sample worker of the TypeScript client restocks a SKU from the shop's tables,
-// and writes a reservation to them. The worker reads all events from the start, so the test uses its own cluster.
+// and writes a reservation to them.
 func TestPostgresShop(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -32,7 +32,7 @@ const (
 	nightDuration = 12 * time.Hour // longer than the retention period
 
 	// settleTimeout limits how long messages between shards may take.
-	settleTimeout = 15 * time.Second
+	settleTimeout = clitest.Timeout
 )
 
 // TestShopDay simulates several days of small shops that share one cluster, once with one active shard and once
