@@ -199,7 +199,7 @@ type ReserveBatchRequest struct {
 // ReserveBatchItem is one reservation in a batch, with its own idempotency key.
 type ReserveBatchItem struct {
 	// IdempotencyKey is the idempotency key of this reservation. It follows the same rules as the
-	// Idempotency-Key header of a single reservation.
+	// Idempotency-Key header of a single reservation, but the server does not remove quotes from it.
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
 	ReserveRequest
 }

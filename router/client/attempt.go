@@ -83,7 +83,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 		req.Header["Content-Type"] = []string{"application/json"}
 	}
 	if r.idempotencyKey != "" {
-		req.Header["Idempotency-Key"] = []string{r.idempotencyKey}
+		req.Header["Idempotency-Key"] = []string{trimKey(r.idempotencyKey)} // Only HTTP/1.1 would trim it.
 	}
 	if r.ifMatch != 0 {
 		req.Header["If-Match"] = []string{strconv.Quote(strconv.FormatInt(r.ifMatch, 10))}

@@ -15,11 +15,11 @@ import (
 
 // requestBuilder builds the HTTP requests of a batcher.
 type requestBuilder[T any] interface {
-	// fitsInBatch reports whether an item is small enough to share a request.
+	// fitsInBatch reports whether an item is small enough to share a request, and means the same in a batch as alone.
 	fitsInBatch(item T) bool
 	// singleRequest builds the request for one item.
 	singleRequest(item T) (*request, error)
-	// batchRequest builds the request for several items.
+	// batchRequest builds the request for several items that fit in a batch. It may modify the slice.
 	batchRequest(items []T) (*request, error)
 }
 
@@ -50,17 +50,17 @@ type batchItem[T any] struct {
 	probeDelay time.Duration // The probe delay of the call. A batch uses the shortest of its items.
 }
 
-// submit makes one attempt of a call, in a batch unless the call is large.
+// submit makes one attempt of a call, in a batch if the call fits in one.
 func (b *batcher[T]) submit(k *call, value T) (attemptResult, *api.Reservation) {
 	if k.hasLargeResponse || !b.builder.fitsInBatch(value) {
-		return b.sendLarge(k, value)
+		return b.sendAlone(k, value)
 	}
 	result, reservation := b.sendQueued(k, value)
 	if result.outcome == outcomeSucceeded && reservation.Truncated {
 		// The call has taken effect, but the batch's response lacks lines. A replay returns all of them.
 		k.hasLargeResponse = true
 		k.mayHaveTakenEffect = true
-		return b.sendLarge(k, value)
+		return b.sendAlone(k, value)
 	}
 	return result, reservation
 }

@@ -50,8 +50,9 @@ func (s *callSize) fitsInBatch() bool {
 	return s.lines <= maxBatchedLines && maxJSONBytesPerCall+s.bytes <= maxBatchedBytes
 }
 
-// sendLarge makes one attempt of a large call, with a request of its own.
-func (b *batcher[T]) sendLarge(k *call, value T) (attemptResult, *api.Reservation) {
+// sendAlone makes one attempt of a call that does not fit in a batch, with a request of its own. Such a call is
+// normally large, so it counts toward maxLargeRequestsInFlight.
+func (b *batcher[T]) sendAlone(k *call, value T) (attemptResult, *api.Reservation) {
 	r, err := b.builder.singleRequest(value)
 	if err != nil {
 		return attemptResult{outcome: outcomeUnsendable, err: err}, nil

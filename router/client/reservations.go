@@ -137,6 +137,7 @@ func (c *Client) Cancel(ctx context.Context, id string) (*api.Reservation, error
 // Use it if you never received the reservation's ID. Pass the buyerID of the original request, or "" if it
 // had none.
 func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reservation, error) {
+	key, _ = parseKey(key) // The server rejects an invalid key, or finds no reservation for it.
 	req, err := newPost(reservationsPath+"/cancel", "", &api.CancelKeyRequest{IdempotencyKey: key, BuyerID: buyerID})
 	if err != nil {
 		return nil, err
@@ -369,7 +370,8 @@ func (reserveRequestBuilder) fitsInBatch(item api.ReserveBatchItem) bool {
 	var size callSize
 	size.addTexts(item.IdempotencyKey, item.SKU, item.BuyerID, item.Reference)
 	size.addLines(item.Lines)
-	return size.fitsInBatch()
+	_, isKeyEquivalent := parseKey(item.IdempotencyKey)
+	return isKeyEquivalent && size.fitsInBatch()
 }
 
 func (reserveRequestBuilder) singleRequest(item api.ReserveBatchItem) (*request, error) {
@@ -377,6 +379,9 @@ func (reserveRequestBuilder) singleRequest(item api.ReserveBatchItem) (*request,
 }
 
 func (reserveRequestBuilder) batchRequest(items []api.ReserveBatchItem) (*request, error) {
+	for i := range items {
+		items[i].IdempotencyKey, _ = parseKey(items[i].IdempotencyKey)
+	}
 	return newPost(reservationsPath+"/batch", "", &api.ReserveBatchRequest{Reservations: items})
 }
 
@@ -397,7 +402,8 @@ func (actionRequestBuilder) fitsInBatch(a api.Action) bool {
 	}
 	size.addLines(a.Lines)
 	size.addLines(a.InsteadOf)
-	return size.fitsInBatch()
+	_, isKeyEquivalent := parseKey(a.IdempotencyKey)
+	return isKeyEquivalent && size.fitsInBatch()
 }
 
 func (actionRequestBuilder) singleRequest(a api.Action) (*request, error) {
@@ -430,5 +436,8 @@ func (actionRequestBuilder) singleRequest(a api.Action) (*request, error) {
 }
 
 func (actionRequestBuilder) batchRequest(actions []api.Action) (*request, error) {
+	for i := range actions {
+		actions[i].IdempotencyKey, _ = parseKey(actions[i].IdempotencyKey)
+	}
 	return newPost(actionsBatchPath, "", &api.ActionsRequest{Actions: actions})
 }
