@@ -175,6 +175,7 @@ const (
 	outcomeNotExecuted                    // The attempt had no effect. Retry after a delay.
 	outcomeNodeUnreachable                // The request was not sent. Retry immediately on another node.
 	outcomeUnsendable                     // The request was not sent, and would fail again on the same node.
+	outcomeUnencodable                    // The request cannot be encoded, so a retry would fail on every node.
 	outcomeUnknown                        // The attempt may have taken effect. Retry with the same key.
 )
 

@@ -143,7 +143,7 @@ func (b *batcher[T]) send(batch []*batchItem[T]) {
 	if err != nil {
 		result := attemptResult{outcome: outcomeNotExecuted, err: err} // Another item in the batch may be the cause.
 		if len(batch) == 1 {
-			result.outcome = outcomeUnsendable
+			result.outcome = outcomeUnencodable
 		}
 		b.completeAll(batch, result)
 		return

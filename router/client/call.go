@@ -55,7 +55,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		switch result.outcome {
 		case outcomeSucceeded:
 			return nil
-		case outcomeRejected:
+		case outcomeRejected, outcomeUnencodable:
 			return k.newError(nil)
 		case outcomeUnsendable:
 			k.unsendableAttempts++

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"unicode/utf8"
+
 	"stockade/router/api"
 )
 
@@ -23,15 +25,18 @@ const (
 	maxJSONBytesPerCall     = 512 // The field names, numbers and times of a call.
 )
 
-// callSize is the size of a call as an item of a batch.
+// callSize is the size of a call as an item of a batch. Every string of the call must be added to it.
 type callSize struct {
 	lines int
 	bytes int // An upper bound, excluding maxJSONBytesPerCall.
+	// Invalid UTF-8 is the only content that JSON cannot encode. It would make the encoding of a whole batch fail.
+	hasInvalidUTF8 bool
 }
 
 func (s *callSize) addTexts(texts ...string) {
 	for _, text := range texts {
 		s.bytes += maxJSONBytesPerText + maxJSONBytesPerTextByte*len(text)
+		s.hasInvalidUTF8 = s.hasInvalidUTF8 || !utf8.ValidString(text)
 	}
 }
 
@@ -47,7 +52,7 @@ func (s *callSize) addLines(lines []api.Line) {
 }
 
 func (s *callSize) fitsInBatch() bool {
-	return s.lines <= maxBatchedLines && maxJSONBytesPerCall+s.bytes <= maxBatchedBytes
+	return !s.hasInvalidUTF8 && s.lines <= maxBatchedLines && maxJSONBytesPerCall+s.bytes <= maxBatchedBytes
 }
 
 // sendAlone makes one attempt of a call that does not fit in a batch, with a request of its own. Such a call is
@@ -55,7 +60,7 @@ func (s *callSize) fitsInBatch() bool {
 func (b *batcher[T]) sendAlone(k *call, value T) (attemptResult, *api.Reservation) {
 	r, err := b.builder.singleRequest(value)
 	if err != nil {
-		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
+		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
 	}
 	select {
 	case b.client.largeRequestSlots <- struct{}{}:

@@ -358,7 +358,7 @@ func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T,
 func (k *call) attemptWaitingReserve(r *api.ReserveRequest) (attemptResult, *api.Reservation) {
 	req, err := newPost(reservationsPath, k.idempotencyKey, r)
 	if err != nil {
-		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
+		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
 	}
 	req.timeout = min(time.Until(k.deadline), k.client.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, maxRequestTimeout)
 	return k.sendForReservation(req)

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"stockade/router/api"
+)
+
+// TestUnencodableCallFailsAlone makes a call that cannot be encoded while other calls are waiting for a batch. The call
+// must fail at once, with the same error as on an idle client, and the other calls must still share one request.
+func TestUnencodableCallFailsAlone(t *testing.T) {
+	type clientCall func(context.Context, *Client) (*api.Reservation, error)
+	reserve := func(key string, r api.ReserveRequest) clientCall {
+		return func(ctx context.Context, c *Client) (*api.Reservation, error) { return c.Reserve(ctx, key, r) }
+	}
+	perform := func(a api.Action) clientCall {
+		return func(ctx context.Context, c *Client) (*api.Reservation, error) { return c.performAction(ctx, a) }
+	}
+	invalid := "Zoë"[:3]
+	for name, unencodable := range map[string]clientCall{
+		"key":           reserve("k\t", reserveOneUnit),
+		"sku":           reserve("k", api.ReserveRequest{SKU: invalid}),
+		"buyer":         reserve("k", api.ReserveRequest{BuyerID: invalid}),
+		"reference":     reserve("k", api.ReserveRequest{Reference: invalid}),
+		"waiting":       reserve("k", api.ReserveRequest{Reference: invalid, WaitMS: 1}),
+		"line":          reserve("k", api.ReserveRequest{Lines: []api.Line{{SKU: invalid}}}),
+		"alternative":   reserve("k", api.ReserveRequest{Lines: []api.Line{{AnyOf: &[]string{"demo", invalid}}}}),
+		"new buyer":     perform(api.Action{Op: api.ActionChange, BuyerID: invalid}),
+		"new reference": perform(api.Action{Op: api.ActionChange, Reference: &invalid}),
+		"instead of":    perform(api.Action{Op: api.ActionExchange, InsteadOf: []api.Line{{SKU: invalid}}}),
+		"restock SKU":   perform(api.Action{Op: api.ActionReturn, Lines: []api.Line{{RestockSKU: invalid}}}),
+		"from":          perform(api.Action{Op: api.ActionReturn, From: api.ReturnFrom(invalid)}),
+		"disposition":   perform(api.Action{Op: api.ActionReturn, Disposition: api.Disposition(invalid)}),
+	} {
+		f := &fakeNodes{latency: time.Millisecond, reply: replyReserved}
+		runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1", "n3:1"}}, f, func(t *testing.T, c *Client) {
+			c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+			_, errWhenIdle := unencodable(t.Context(), c)
+			var others sync.WaitGroup
+			for range 3 { // The first calls occupy the batchers, so that the others form batches.
+				for _, valid := range []clientCall{reserve("", reserveOneUnit), perform(api.Action{Op: api.ActionCancel, ID: "r-1"})} {
+					others.Go(func() {
+						if _, err := valid(t.Context(), c); err != nil {
+							t.Errorf("%s: a valid call returned %v, want success", name, err)
+						}
+					})
+				}
+				synctest.Wait()
+			}
+			_, err := unencodable(t.Context(), c)
+			e, ok := errors.AsType[*Error](err)
+			if !ok || !errors.Is(err, ErrNothingDone) || e.Attempts != 1 || e.Took != 0 || err.Error() != errWhenIdle.Error() {
+				t.Errorf("%s: got %v, want ErrNothingDone after one attempt and no delay, as on an idle client: %v", name, err, errWhenIdle)
+			}
+			others.Wait()
+			if n := len(f.requests()); n != 4 {
+				t.Errorf("%s: the valid calls needed %d requests, want 4", name, n)
+			}
+		})
+	}
+}
