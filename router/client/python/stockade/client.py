@@ -60,6 +60,8 @@ class Attempt:
 
     def send(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str], timeout: float) -> HTTPResponse:
         """Sends the request, and returns when the response headers have arrived."""
+        if self.connection.sock and not is_reusable(self.connection.sock):
+            self.connection.close()
         if not self.connection.sock:
             self.connection.timeout = min(timeout, ATTEMPT + SLACK)
             self.connection.connect()
@@ -347,6 +349,21 @@ class AsyncClient(Client):
                 yield event
         finally:
             stream.end()
+
+
+def is_reusable(idle: socket.socket) -> bool:
+    """Reports whether an idle connection is still open and has no unread data. It leaves the socket non-blocking.
+
+    A request on a closed connection would have an unknown outcome, although no node can receive it. The check is a
+    read, because select fails for descriptors above 1023, Windows has no poll, and both would mistake TLS control
+    messages for data.
+    """
+    try:
+        idle.setblocking(False)
+        idle.recv(1)
+    except OSError as error:
+        return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+    return False
 
 
 def backoff(attempt: int) -> float:
