@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"stockade/router"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi"
 )
@@ -43,6 +44,10 @@ const (
 	// wait to be accepted. The limits leave space for connections that stay silent until they time out.
 	maxDataConns  = 16384
 	maxAdminConns = 4096
+	// maxDataHTTP2Streams lets one HTTP/2 connection carry every request that the router admits. Java's HttpClient
+	// opens only one connection, and fails a call if no stream is free. With a lower limit, requests that wait for
+	// units could take all streams, and confirmations would fail. The admin port keeps the default of net/http.
+	maxDataHTTP2Streams = router.MaxAdmittedRequests
 )
 
 // httpServer is the HTTP server of the data port or the admin port. Its goroutines run from start until stop
@@ -59,6 +64,7 @@ type httpServer struct {
 func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(startupGate)
 	server := newHTTPServerWithTimeouts(g, dataWriteTimeout, sec.log)
+	server.HTTP2.MaxConcurrentStreams = maxDataHTTP2Streams
 	const name = "http"
 	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
 	return &httpServer{
