@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/certs"
+	"stockade/internal/testutil/testfile"
 	"stockade/router"
 )
 
@@ -23,6 +25,22 @@ import (
 func TestIdleConnectionsOutlastBalancers(t *testing.T) {
 	if s := newHTTPServerWithTimeouts(nil, dataWriteTimeout, slog.New(slog.DiscardHandler)); s.IdleTimeout <= 10*time.Minute {
 		t.Errorf("idle connections are closed after %v, want more than 10 minutes", s.IdleTimeout)
+	}
+}
+
+// TestHAProxyKeepsIdleConnectionsAsLongAsServer checks that clients can rely on the same idle timeout behind the
+// supplied HAProxy configuration. HAProxy closes an idle connection when either of two timeouts has passed.
+func TestHAProxyKeepsIdleConnectionsAsLongAsServer(t *testing.T) {
+	config := testfile.Read(t, "../../../deploy/haproxy/haproxy.cfg")
+	for _, name := range []string{"timeout http-keep-alive", "timeout client"} {
+		found := regexp.MustCompile(`(?m)^\s*`+name+` (\S+)`).FindAllStringSubmatch(config, -1)
+		if len(found) != 1 {
+			t.Fatalf("haproxy.cfg sets %q %d times, want once", name, len(found))
+		}
+		value := found[0][1]
+		if timeout, err := time.ParseDuration(value); err != nil || timeout < idleTimeout {
+			t.Errorf("haproxy.cfg sets %q to %s, want at least %v", name, value, idleTimeout)
+		}
 	}
 }
 
