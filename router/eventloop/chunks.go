@@ -4,8 +4,8 @@ import "errors"
 
 var errMalformedChunks = errors.New("malformed chunked encoding")
 
-// chunkScanner finds the end of a chunked body while its bytes are forwarded. Like parseHead, it requires CR LF
-// line endings. The zero value is at the start of a body.
+// chunkScanner finds the end of a chunked body while its bytes are forwarded or decoded. Like parseHead, it requires
+// CR LF line endings. The zero value is at the start of a body.
 type chunkScanner struct {
 	state chunkState
 	size  uint64 // The size of the current chunk, or its remaining bytes.
@@ -43,12 +43,7 @@ const (
 func (c *chunkScanner) scan(b []byte) (n int, err error) {
 	for n < len(b) && c.state != chunksEnd {
 		if c.state == chunkData {
-			step := min(uint64(len(b)-n), c.size)
-			n += int(step)
-			c.size -= step
-			if c.size == 0 {
-				c.state = chunkDataCR
-			}
+			n += c.scanData(len(b) - n)
 			continue
 		}
 		if !c.scanFramingByte(b[n]) {
@@ -57,6 +52,16 @@ func (c *chunkScanner) scan(b []byte) (n int, err error) {
 		n++
 	}
 	return n, nil
+}
+
+// scanData processes the data of the current chunk. It returns how many of the available bytes belong to the chunk.
+func (c *chunkScanner) scanData(available int) int {
+	n := min(uint64(available), c.size)
+	c.size -= n
+	if c.size == 0 {
+		c.state = chunkDataCR
+	}
+	return int(n)
 }
 
 // scanFramingByte processes a byte outside the chunks' data. It returns false if the byte is invalid.
@@ -131,4 +136,43 @@ func (c *chunkScanner) scanSizeByte(char byte) bool {
 	c.framingLen++
 	c.size = c.size<<4 | uint64(value)
 	return c.framingLen <= maxChunkSizeDigits
+}
+
+// bodyStatus says whether a loop can serve a request with the input that has arrived.
+type bodyStatus uint8
+
+const (
+	bodyComplete     bodyStatus = iota
+	bodyIncomplete              // The loop waits for more input.
+	bodyNeedsNetHTTP            // The loop lends the connection, whatever input follows.
+)
+
+// decodeChunks decodes the chunked body at the start of b into buf. If the body is complete, it returns the decoded
+// body and the number of bytes that it takes in b. It does not change b, which net/http may still have to read.
+//
+// It returns bodyNeedsNetHTTP if the body is malformed, has an extension or a trailer, or is longer than buf while
+// still encoded. It uses chunkScanner, so a request ends at the same byte whether a loop serves it or lends it.
+func decodeChunks(buf, b []byte) (body []byte, n int, status bodyStatus) {
+	b = b[:min(len(b), len(buf))]
+	body = buf[:0]
+	var c chunkScanner
+	for c.state != chunksEnd {
+		switch {
+		case n == len(buf), c.state == chunkData && c.size > uint64(len(buf)-n):
+			return nil, 0, bodyNeedsNetHTTP
+		case n == len(b):
+			return nil, 0, bodyIncomplete
+		case c.state == chunkData:
+			size := c.scanData(len(b) - n)
+			body = append(body, b[n:n+size]...)
+			n += size
+		default:
+			isValid := c.scanFramingByte(b[n])
+			if !isValid || c.state == chunkExtension || c.state == trailerName {
+				return nil, 0, bodyNeedsNetHTTP
+			}
+			n++
+		}
+	}
+	return body, n, bodyComplete
 }

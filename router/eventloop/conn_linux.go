@@ -17,7 +17,8 @@ import (
 // These constants limit the memory that a connection uses for input.
 const (
 	// maxLoopBodyBytes fits a cart of 32 lines with all fields at their maximum. Larger bodies are left
-	// to net/http, so that decoding a large cart does not delay the other connections of a loop.
+	// to net/http, so that decoding a large cart does not delay the other connections of a loop. The
+	// framing of a chunked body counts toward the limit, so that a head and a body always fit in maxInputBytes.
 	maxLoopBodyBytes = 8 << 10
 	// maxInputBytes is the largest read from a connection. It also limits the pipelined requests that are buffered.
 	maxInputBytes = 32 << 10
@@ -205,12 +206,16 @@ func (c *conn) startRequest(data []byte) int {
 		c.lendToNetHTTP(data, head)
 		return len(data)
 	}
-	end := head.length + int(head.contentLength)
-	c.awaitingBody = len(data) < end
-	if c.awaitingBody {
+	body, encodedLength, status := c.loop.extractBody(data[head.length:], head)
+	c.awaitingBody = status == bodyIncomplete
+	switch status {
+	case bodyIncomplete:
 		return 0
+	case bodyNeedsNetHTTP:
+		c.lendToNetHTTP(data, head)
+		return len(data)
 	}
-	c.exchange.Request.Body = data[head.length:end]
+	c.exchange.Request.Body = body
 	c.state, c.deadline = stateHandling, time.Time{}
 	switch accepted, ok := c.callHandler(); {
 	case !ok:
@@ -219,18 +224,33 @@ func (c *conn) startRequest(data []byte) int {
 		c.lendToNetHTTP(data, head)
 		return len(data)
 	}
-	return end
+	return head.length + encodedLength
 }
 
-// canServeOnLoop reports whether a request is simple enough for a loop. It also records whether the client asked to
-// close the connection.
+// extractBody returns the body at the start of b, and the number of bytes that it takes in b. A chunked body is valid
+// only until the next call.
+func (l *loop) extractBody(b []byte, head requestHead) (body []byte, n int, status bodyStatus) {
+	switch {
+	case head.contentLength < 0:
+		return decodeChunks(l.chunkedBody[:], b)
+	case head.contentLength > maxLoopBodyBytes:
+		return nil, 0, bodyNeedsNetHTTP
+	case head.contentLength > int64(len(b)):
+		return nil, 0, bodyIncomplete
+	}
+	return b[:head.contentLength], int(head.contentLength), bodyComplete
+}
+
+// canServeOnLoop reports whether a request's head is simple enough for a loop. It also records whether the client
+// asked to close the connection.
 func (c *conn) canServeOnLoop(head requestHead) bool {
 	r := &c.exchange.Request
 	connection, count := r.Header.Lookup("Connection")
 	c.closeAfterResponse = count == 1 && equalFoldASCII(connection, "close")
 	simpleConnection := count == 0 || c.closeAfterResponse || count == 1 && equalFoldASCII(connection, "keep-alive")
+	simpleFraming := head.contentLength >= 0 || r.Method == http.MethodPost && !r.Header.Has("Trailer")
 	return simpleConnection && !head.http10 && (r.Method == http.MethodPost || r.Method == http.MethodGet) &&
-		head.contentLength >= 0 && head.contentLength <= maxLoopBodyBytes && !r.Header.Has("Expect")
+		simpleFraming && !r.Header.Has("Expect")
 }
 
 // callHandler passes the request to ServeAsync. accepted is the handler's result, and ok is false if the handler

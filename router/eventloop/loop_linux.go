@@ -30,7 +30,8 @@ type loop struct {
 	now              time.Time
 	sweepAt          time.Time
 	stopping         bool
-	sharedReadBuffer [inputBufferSize]byte // All connections of the loop share it.
+	sharedReadBuffer [inputBufferSize]byte  // All connections of the loop share it.
+	chunkedBody      [maxLoopBodyBytes]byte // The decoded body of a chunked request, while ServeAsync runs.
 	output           []byte
 	date             []byte
 	dateSecond       int64 // The Unix second for which date is valid.

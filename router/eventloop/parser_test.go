@@ -14,7 +14,12 @@ import (
 	"time"
 )
 
-const testMaxHeadBytes = 8 << 10
+const (
+	testMaxHeadBytes = 8 << 10
+	// fuzzChunkedBytes limits the chunked bodies that FuzzParse decodes. It is small, so that inputs reach the limit.
+	fuzzChunkedBytes = 128
+	chunkedHead      = "POST /async HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+)
 
 // parseNewRequest parses a head into a new Request.
 func parseNewRequest(b []byte) (*Request, requestHead, error) {
@@ -126,7 +131,7 @@ func TestParseDropsEarlierHeads(t *testing.T) {
 }
 
 // FuzzParse compares the parser with net/http: for accepted input both must read the same
-// request, and find the next one at the same byte.
+// request with the same body, and find the next one at the same byte.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"GET / HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -134,6 +139,11 @@ func FuzzParse(f *testing.F) {
 		"POST /a%2Fb;c?d=e HTTP/1.1\r\nHost: [::1]:80\r\nTransfer-Encoding: Chunked\r\n\r\n1;a=b\r\nx\r\n0a\r\n0123456789\r\n0\r\n\r\n",
 		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nTrailer: B\r\n\r\n0\r\nB: c\r\n\r\n",
 		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n0\r\n\r\n", // a trailer without a colon
+		chunkedHead + "1A\r\n" + `{"sku":"hot","quantity":1}` + "\r\n0\r\n\r\n",
+		chunkedHead + "1\r\nx\r\n005\r\n0\r\n\r\n\r\n00\r\n\r\nGET", // data that looks like the last chunk
+		chunkedHead + "1\r\nxy\r\n0\r\n\r\n",
+		chunkedHead + "1\nx\n0\n\n",
+		chunkedHead + strings.Repeat("1\r\nx\r\n", fuzzChunkedBytes/6) + "0\r\n\r\n", // slightly too long for a loop
 		"GET http://b:80/a%2Fb?c=d HTTP/1.1\r\nHost: a\r\n\r\n",
 		"OPTIONS HTTPS://[::1] HTTP/1.0\r\n\r\n",
 		"OPTIONS * HTTP/1.0\r\nConnection: keep-alive\r\n\r\n",
@@ -149,6 +159,11 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		end, whole := bodyEnd(input, head)
+		var decoded []byte
+		var isDecoded bool
+		if head.contentLength < 0 {
+			decoded, isDecoded = decodeAndCompareWithScanner(t, input[head.length:])
+		}
 		if !whole {
 			return
 		}
@@ -162,10 +177,44 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("net/http rejects %q, want it accepted as by parseHead", input[:end])
 		}
 		compareWithNetHTTP(t, r, head, seen[0])
+		if isDecoded && (!bytes.Equal(decoded, seen[0].body) || len(seen[0].Trailer) > 0) {
+			t.Errorf("net/http read the body %q and the trailers %v, want %q and no trailers",
+				seen[0].body, seen[0].Trailer, decoded)
+		}
 		if !seen[0].Close && (len(seen) != 2 || seen[1].RequestURI != "/next" || seen[1].Host != "next") {
 			t.Errorf("after %q, net/http reads %+v, want the request for /next", input[:end], seen[1:])
 		}
 	})
+}
+
+// decodeAndCompareWithScanner decodes a chunked body as a loop does, and reports whether the loop could serve it. It
+// fails the test if the body would end elsewhere in a lent request, or if the result depends on how the input arrives.
+func decodeAndCompareWithScanner(t *testing.T, input []byte) (body []byte, isComplete bool) {
+	t.Helper()
+	original := bytes.Clone(input)
+	body, n, status := decodeChunks(make([]byte, fuzzChunkedBytes), input)
+	if !bytes.Equal(input, original) {
+		t.Fatalf("decodeChunks changed its input to %q, want %q", input, original)
+	}
+	var c chunkScanner
+	scanned, err := c.scan(input)
+	hasEnded := err == nil && c.state == chunksEnd
+	if status == bodyComplete && (!hasEnded || n != scanned) {
+		t.Fatalf("scanning %q returned %d, %v in state %d, want the end after %d bytes", input, scanned, err, c.state, n)
+	}
+	if status == bodyIncomplete && (hasEnded || err != nil || len(input) >= fuzzChunkedBytes) {
+		t.Fatalf("decodeChunks waits for more input after %q, want a decision", input)
+	}
+	buf := make([]byte, fuzzChunkedBytes)
+	for length := range min(len(input), fuzzChunkedBytes+1) {
+		_, _, got := decodeChunks(buf, input[:length])
+		isBeforeEnd := status == bodyComplete && length < n
+		if got != bodyIncomplete && (got != status || isBeforeEnd) {
+			t.Fatalf("the first %d bytes of %q have the status %d, want an incomplete body or the final status %d",
+				length, input, got, status)
+		}
+	}
+	return body, status == bodyComplete
 }
 
 // bodyEnd returns the offset at which a request ends. complete is false if the input ends earlier.
@@ -200,8 +249,8 @@ func compareWithNetHTTP(t *testing.T, got *Request, h requestHead, want *seenReq
 			t.Errorf("looking up %s in %v: want %q", name, got.Header, values)
 		}
 	}
-	if want.err != nil || want.ContentLength >= 0 && int64(want.read) != want.ContentLength {
-		t.Errorf("net/http read %d bytes of the body with the error %v, want the whole body", want.read, want.err)
+	if want.err != nil || want.ContentLength >= 0 && int64(len(want.body)) != want.ContentLength {
+		t.Errorf("net/http read %d bytes of the body with the error %v, want the whole body", len(want.body), want.err)
 	}
 }
 
@@ -211,7 +260,7 @@ type referenceServer struct{ conns chan net.Conn }
 // seenRequest is a request as net/http passed it to its handler.
 type seenRequest struct {
 	*http.Request
-	read int
+	body []byte
 	err  error
 }
 
@@ -224,7 +273,7 @@ func newReferenceServer() *referenceServer {
 		Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(r.Body)
 			c, _ := r.Context().Value(key{}).(*scriptedConn)
-			c.seen = append(c.seen, &seenRequest{r, len(body), err})
+			c.seen = append(c.seen, &seenRequest{r, body, err})
 		}),
 	}
 	go server.Serve(r) //nolint:errcheck // serves until the process ends

@@ -146,6 +146,10 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 		"large":             {"POST /async" + host + "Content-Length: " + fmt.Sprint(len(large)) + "\r\n\r\n" + large + last},
 		"large, slow":       {"POST /b" + host + "Content-Length: " + fmt.Sprint(len(large)) + "\r\n\r\n", large[:10], large[10:], last},
 		"chunked":           {"POST /async" + host + "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n", "10;x=y\r\n0123456789abcdef\r\n0\r\nA: b\r\n\r\nGET /b" + host + "\r\n", last},
+		"small chunks":      {chunkedHead + "2\r\nab\r\n1\r\nc\r\n0\r\n\r\n" + chunkedHead + "0\r\n\r\n" + last},
+		"chunks as bytes":   strings.SplitAfter(chunkedHead+"2\r\nab\r\n1\r\nc\r\n0\r\n\r\n"+last, ""),
+		"chunks, declined":  {"POST /b" + host + "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n" + last},
+		"many chunks":       {chunkedHead, strings.Repeat("1\r\nx\r\n", maxInputBytes/5), "0\r\n\r\n" + last},
 		"expect":            {"POST /async" + host + "Expect: 100-continue\r\nContent-Length: 2\r\n\r\n", "ab", last},
 		"expect else":       {"POST /async" + host + "Expect: money\r\n\r\n"},
 		"ends early":        {"POST /b" + host + "Content-Length: 9\r\nConnection: close\r\n\r\n"},
@@ -168,6 +172,52 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 					strings.Count(got[0], "HTTP/1.1 "), strings.Count(got[1], "HTTP/1.1 "))
 			}
 		})
+	}
+}
+
+// pathHandler is an echoHandler that marks the responses of a loop with the header X-Loop.
+type pathHandler struct{ *echoHandler }
+
+func (h pathHandler) ServeAsync(x *Exchange) bool {
+	x.Response.AddHeader("X-Loop", "1")
+	return h.echoHandler.ServeAsync(x)
+}
+
+// TestLoopServesSmallChunkedBodies checks which chunked requests a loop serves itself, and that the next request on the
+// connection is found in every case.
+func TestLoopServesSmallChunkedBodies(t *testing.T) {
+	const (
+		chunks = "1\r\na\r\n1\r\nb\r\n0\r\n\r\n"
+		next   = "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n"
+	)
+	largest := strings.Repeat("x", maxLoopBodyBytes-len("1fff\r\n\r\n0\r\n\r\n"))
+	oneChunk := func(body string) string { return fmt.Sprintf("%s%x\r\n%s\r\n0\r\n\r\n", chunkedHead, len(body), body) }
+	s := transport{}.serve(t, newHTTPServer(pathHandler{newEchoHandler()}), 100)
+	for _, row := range []struct {
+		name, request, body string
+		onLoop              bool
+	}{
+		{"one chunk", oneChunk("ab"), "ab", true},
+		{"two chunks", chunkedHead + chunks, "ab", true},
+		{"at the limit", oneChunk(largest), largest, true},
+		{"over the limit", oneChunk(largest + "x"), largest + "x", false},
+		{"extension", chunkedHead + "2;x=y\r\nab\r\n0\r\n\r\n", "ab", false},
+		{"trailer", chunkedHead + "2\r\nab\r\n0\r\nB: c\r\n\r\n", "ab", false},
+		{"announced trailer", strings.Replace(chunkedHead, "Host:", "Trailer: B\r\nHost:", 1) + chunks, "ab", false},
+		{"GET", strings.Replace(chunkedHead, "POST", "GET", 1) + chunks, "ab", false},
+	} {
+		c := s.dial(t)
+		send(t, c, row.request+next)
+		first, second, _ := strings.Cut(readUntilClosed(t, c), "<nil>")
+		if onLoop := strings.Contains(first, "X-Loop"); onLoop != row.onLoop {
+			t.Errorf("%s: served on a loop is %t, want %t", row.name, onLoop, row.onLoop)
+		}
+		if want := fmt.Sprintf(" %d %.100q ", len(row.body), row.body); !strings.HasSuffix(first, want) {
+			t.Errorf("%s: got the response %q, want it to end with %q", row.name, first, want)
+		}
+		if !strings.Contains(second, "GET /async/close") {
+			t.Errorf("%s: the next request got %q, want the response to GET /async/close", row.name, second)
+		}
 	}
 }
 
@@ -349,11 +399,12 @@ func testTimeouts(t *testing.T, tr transport) {
 	const request = "POST /async HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n"
 	var all sync.WaitGroup
 	for sent, want := range map[string]string{
-		"":                 "",
-		request[:20]:       "",
-		request + "xy":     "HTTP/1.1 202",
-		request + "x":      "HTTP/1.1 202",
-		request + "xyPOST": "HTTP/1.1 202",
+		"":                     "",
+		request[:20]:           "",
+		request + "xy":         "HTTP/1.1 202",
+		request + "x":          "HTTP/1.1 202",
+		request + "xyPOST":     "HTTP/1.1 202",
+		chunkedHead + "2\r\nx": "HTTP/1.1 202",
 	} {
 		all.Go(func() {
 			c := s.dial(t)
