@@ -8,7 +8,7 @@ import (
 // parseKey returns the key that the server reads from an Idempotency-Key header with the given value. The server takes
 // a key in a request body literally, so a body needs this form to refer to the same key as the header.
 //
-// The result isEquivalent is false if the server might not treat the key in a body as it treats the header. That is
+// It also returns false if the server might not treat the key in a body as it treats the header. That is
 // the case if the value is invalid, or if it has parameters (RFC 9651), which only the server validates.
 func parseKey(value string) (key string, isEquivalent bool) {
 	if value == "" {
@@ -33,7 +33,7 @@ func parseKey(value string) (key string, isEquivalent bool) {
 func trimKey(value string) string { return strings.Trim(value, " ") }
 
 // cutQuotedString decodes the string (RFC 9651) whose opening quote is the first byte of text. It also returns the text
-// after the closing quote. The result ok is false if the string has no closing quote or has an invalid escape.
+// after the closing quote. It returns false if the string has no closing quote or has an invalid escape.
 func cutQuotedString(text string) (unquoted, rest string, ok bool) {
 	for i := 1; i < len(text); i++ {
 		switch {

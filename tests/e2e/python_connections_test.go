@@ -18,7 +18,8 @@ import (
 // The sockets have descriptors above 1023, which select cannot handle.
 const closedConnectionScript = `
 import http.client, os, resource, stockade
-resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+_, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
 while os.open(os.devnull, os.O_RDONLY) < 1024:
     pass
 client = stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"])
@@ -35,6 +36,7 @@ except stockade.StockadeError as error:
 
 // TestPythonReplacesClosedConnection checks that the Python client reuses an idle connection only while it is open.
 func TestPythonReplacesClosedConnection(t *testing.T) {
+	t.Parallel()
 	needClients(t)
 	for _, scheme := range []string{"http", "https"} {
 		t.Run(scheme, func(t *testing.T) {
