@@ -76,20 +76,18 @@ test-race: cc ## Run the short tests with the race detector, which needs a C com
 	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
 	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
-# The steps in check-waiting spend much of their time waiting for real processes. The CPU-bound steps in check-computing
-# run in parallel with them, at a lower priority. The priority of test-race stays higher than that of the other steps,
-# because some of its tests have timeouts in real time.
+# The steps in check-waiting run clusters in real time, so they must not compete with each other for the CPU. The
+# CPU-bound steps in check-computing run in parallel with them, at the lowest priority.
 check: test deps lint-clients ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
 
 check-waiting:
-	@$(MAKE) -j1 -o deps test-packages test-containers
+	@$(MAKE) -j1 -o deps test-race test-packages test-containers
 	@$(TEST) -timeout 30m -parallel $$((2 * $(CORES))) ./tests/e2e
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
 	@$(MAKE) -j1 -o deps console
 
 check-computing:
-	@nice -n 5 $(MAKE) -j1 test-race
 	@nice -n 19 $(MAKE) -j1 -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
