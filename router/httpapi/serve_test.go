@@ -105,7 +105,8 @@ func TestOverRealConnections(t *testing.T) {
 	if resp := post(io.MultiReader(strings.NewReader(reserveOneDemo))); resp.StatusCode != http.StatusCreated {
 		t.Errorf("a chunked request returned status %d, want 201", resp.StatusCode)
 	}
-	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", maxCartBodyBytes+1)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
+	// The body is far over the limit, because the connection stays open if the last read also finds the body's end.
+	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", 2*maxCartBodyBytes)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
 		t.Errorf("an oversized body returned status %d and close %v, want 400 and true", resp.StatusCode, resp.Close)
 	}
 	resp, err := http.DefaultClient.Head(server.URL + "/v1/skus/demo/availability")

@@ -46,8 +46,9 @@ func TestCommitNoticeCounts(t *testing.T) {
 			}
 		}
 		<-time.After(20 * time.Second)
-		if got := notices.Load(); got != 2 {
-			t.Errorf("expected one notice for each of 2 followers and none while idle, got %d", got)
+		// The slower follower needs no notice if the last entry was already committed when it was sent to that follower.
+		if got := notices.Load(); got != 1 && got != 2 {
+			t.Errorf("expected a notice for one or both followers and none while idle, got %d", got)
 		}
 		if got := leader.Raft.LastIndex(); got != lastIndex {
 			t.Errorf("expected the log to end at %d, got %d", lastIndex, got)

@@ -142,56 +142,60 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 }
 
 func TestConcurrentProposalsGetTheirOwnResponses(t *testing.T) {
-	node := &fakeNode{status: leaderStatus("n1", 1, 0)}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	got := newResponseCollector(t)
-	const senders, each = 8, 500
-	var wait sync.WaitGroup
-	for s := range senders {
-		wait.Go(func() {
-			for i := range each {
-				c.Propose(got.proposal(fmt.Sprintf("command %d of %d", i, s), 10*time.Second))
-			}
-		})
-	}
-	wait.Wait()
-	results := make(map[string]bool)
-	for range senders * each {
-		r := got.next()
-		if r.Outcome != Applied {
-			t.Fatalf("got response %+v, want Applied", r)
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0)}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		got := newResponseCollector(t)
+		const senders, each = 8, 500
+		var wait sync.WaitGroup
+		for s := range senders {
+			wait.Go(func() {
+				for i := range each {
+					c.Propose(got.proposal(fmt.Sprintf("command %d of %d", i, s), 10*time.Second))
+				}
+			})
 		}
-		results[string(r.Result)] = true
-	}
-	if len(results) != senders*each {
-		t.Errorf("got %d different results, want %d: responses were mixed up", len(results), senders*each)
-	}
+		wait.Wait()
+		results := make(map[string]bool)
+		for range senders * each {
+			r := got.next()
+			if r.Outcome != Applied {
+				t.Fatalf("got response %+v, want Applied", r)
+			}
+			results[string(r.Result)] = true
+		}
+		if len(results) != senders*each {
+			t.Errorf("got %d different results, want %d: responses were mixed up", len(results), senders*each)
+		}
+	})
 }
 
 func TestProposalArrivesAsItWasSent(t *testing.T) {
-	seen := make(chan *Proposal, 1)
-	since := time.Now().Add(-time.Minute)
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-		seen <- p
-		p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: p.Shard, UnavailableSince: since})
-	}}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	got := newResponseCollector(t)
-	p := got.proposal("x", 5*time.Second)
-	p.Shard = 17
-	p.NoPull = true
-	p.WaitingRequests = []WaitingRequest{{99, 3}, {100, 1}}
-	p.WaitQueueDeadline = p.Deadline.Add(-time.Millisecond)
-	c.Propose(p)
-	r := got.next()
-	if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || r.Leader != "n2" || r.Shard != 17 || since.Sub(r.UnavailableSince).Abs() > time.Second {
-		t.Errorf("got response %+v, want ReasonNotLeader from shard 17 with leader n2 since %v", r, since)
-	}
-	received := <-seen
-	if received.Shard != 17 || !received.NoPull || !slices.Equal(received.WaitingRequests, p.WaitingRequests) || string(received.Command) != "x" ||
-		received.WaitQueueDeadline.Sub(p.WaitQueueDeadline).Abs() > time.Second || received.Deadline.Sub(p.Deadline).Abs() > time.Second {
-		t.Errorf("the proposal arrived as %+v, want %+v", received, p)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		seen := make(chan *Proposal, 1)
+		since := time.Now().Add(-time.Minute)
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+			seen <- p
+			p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: p.Shard, UnavailableSince: since})
+		}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		got := newResponseCollector(t)
+		p := got.proposal("x", 5*time.Second)
+		p.Shard = 17
+		p.NoPull = true
+		p.WaitingRequests = []WaitingRequest{{99, 3}, {100, 1}}
+		p.WaitQueueDeadline = p.Deadline.Add(-time.Millisecond)
+		c.Propose(p)
+		r := got.next()
+		if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || r.Leader != "n2" || r.Shard != 17 || since.Sub(r.UnavailableSince).Abs() > time.Second {
+			t.Errorf("got response %+v, want ReasonNotLeader from shard 17 with leader n2 since %v", r, since)
+		}
+		received := <-seen
+		if received.Shard != 17 || !received.NoPull || !slices.Equal(received.WaitingRequests, p.WaitingRequests) || string(received.Command) != "x" ||
+			received.WaitQueueDeadline.Sub(p.WaitQueueDeadline).Abs() > time.Second || received.Deadline.Sub(p.Deadline).Abs() > time.Second {
+			t.Errorf("the proposal arrived as %+v, want %+v", received, p)
+		}
+	})
 }
 
 func TestNothingIsSentWithoutAConnection(t *testing.T) {
@@ -210,51 +214,55 @@ func TestNothingIsSentWithoutAConnection(t *testing.T) {
 }
 
 func TestProposalsOutOfBoundsAreNotSent(t *testing.T) {
-	c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
-	got := newResponseCollector(t)
-	big := got.proposal("big", time.Second)
-	big.Command = make([]byte, allocator.MaxCommandLen+1)
-	c.Propose(big)
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonInvalid {
-		t.Errorf("an oversized command got %+v, want NotApplied with ReasonInvalid", r)
-	}
-	c.Propose(got.proposal("late", 0))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonDeadline {
-		t.Errorf("an expired proposal got %+v, want NotApplied with ReasonDeadline", r)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
+		got := newResponseCollector(t)
+		big := got.proposal("big", time.Second)
+		big.Command = make([]byte, allocator.MaxCommandLen+1)
+		c.Propose(big)
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonInvalid {
+			t.Errorf("an oversized command got %+v, want NotApplied with ReasonInvalid", r)
+		}
+		c.Propose(got.proposal("late", 0))
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonDeadline {
+			t.Errorf("an expired proposal got %+v, want NotApplied with ReasonDeadline", r)
+		}
+	})
 }
 
 // TestBrokenConnectionMakesOutcomesUnknown checks that pending proposals become Unknown as soon as the connection
 // breaks, and that the client then reconnects.
 func TestBrokenConnectionMakesOutcomesUnknown(t *testing.T) {
-	arrived := make(chan *Proposal, 10)
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) { arrived <- p }}
-	w := startServer(t, node)
-	c := waitConnected(t, w.client(t, "n1"))
-	got := newResponseCollector(t)
-	for i := range 3 {
-		c.Propose(got.proposal(fmt.Sprint(i), time.Minute))
-	}
-	var held []*Proposal
-	for range 3 {
-		held = append(held, <-arrived)
-	}
-	w.breakConns(true)
-	for range 3 {
-		if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonUnreachable {
-			t.Errorf("got response %+v, want Unknown with ReasonUnreachable", r)
+	simtime.Test(t, func(t *testing.T) {
+		arrived := make(chan *Proposal, 10)
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) { arrived <- p }}
+		w := startServer(t, node)
+		c := waitConnected(t, w.client(t, "n1"))
+		got := newResponseCollector(t)
+		for i := range 3 {
+			c.Propose(got.proposal(fmt.Sprint(i), time.Minute))
 		}
-	}
-	for _, p := range held { // Responding on a broken connection must be harmless.
-		p.Done(Response{Outcome: Applied})
-	}
-	w.breakConns(false)
-	waitConnected(t, c)
-	c.Propose(got.proposal("again", time.Minute))
-	(<-arrived).Done(Response{Outcome: Applied})
-	if r := got.next(); r.Outcome != Applied {
-		t.Errorf("after reconnecting, got response %+v, want Applied", r)
-	}
+		var held []*Proposal
+		for range 3 {
+			held = append(held, <-arrived)
+		}
+		w.breakConns(true)
+		for range 3 {
+			if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonUnreachable {
+				t.Errorf("got response %+v, want Unknown with ReasonUnreachable", r)
+			}
+		}
+		for _, p := range held { // Responding on a broken connection must be harmless.
+			p.Done(Response{Outcome: Applied})
+		}
+		w.breakConns(false)
+		waitConnected(t, c)
+		c.Propose(got.proposal("again", time.Minute))
+		(<-arrived).Done(Response{Outcome: Applied})
+		if r := got.next(); r.Outcome != Applied {
+			t.Errorf("after reconnecting, got response %+v, want Applied", r)
+		}
+	})
 }
 
 // TestOutcomeOfTransportErrors checks the outcome and reason to which each transport error maps.
@@ -279,104 +287,114 @@ func TestOutcomeOfTransportErrors(t *testing.T) {
 }
 
 func TestProposalWithoutResponseEndsAtItsDeadline(t *testing.T) {
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) {}}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	got := newResponseCollector(t)
-	began := time.Now()
-	c.Propose(got.proposal("x", 50*time.Millisecond))
-	if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonDeadline {
-		t.Errorf("got response %+v, want Unknown with ReasonDeadline", r)
-	}
-	if d := time.Since(began); d < 50*time.Millisecond {
-		t.Errorf("the proposal ended after %v, want at least its timeout of 50ms", d)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) {}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		got := newResponseCollector(t)
+		began := time.Now()
+		c.Propose(got.proposal("x", 50*time.Millisecond))
+		if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonDeadline {
+			t.Errorf("got response %+v, want Unknown with ReasonDeadline", r)
+		}
+		if d := time.Since(began); d < 50*time.Millisecond {
+			t.Errorf("the proposal ended after %v, want at least its timeout of 50ms", d)
+		}
+	})
 }
 
 func TestAnotherNodeOrClusterIsNotUsed(t *testing.T) {
-	for name, status := range map[string]Status{
-		"another node":    {Node: "n2", ClusterID: testCluster},
-		"another cluster": {Node: "n1", ClusterID: "c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2"},
-	} {
-		c, refused := startServer(t, &fakeNode{status: status}).clientWithLog(t, "n1")
-		<-refused
-		if _, err := c.Status(t.Context()); err == nil {
-			t.Errorf("%s: Status succeeded, want an error", name)
+	simtime.Test(t, func(t *testing.T) {
+		for name, status := range map[string]Status{
+			"another node":    {Node: "n2", ClusterID: testCluster},
+			"another cluster": {Node: "n1", ClusterID: "c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2"},
+		} {
+			c, refused := startServer(t, &fakeNode{status: status}).clientWithLog(t, "n1")
+			<-refused
+			if _, err := c.Status(t.Context()); err == nil {
+				t.Errorf("%s: Status succeeded, want an error", name)
+			}
+			if c.currentConnAndCloseStaleHTTP() != nil {
+				t.Errorf("%s: the client is connected, want a rejected handshake", name)
+			}
 		}
-		if c.currentConnAndCloseStaleHTTP() != nil {
-			t.Errorf("%s: the client is connected, want a rejected handshake", name)
-		}
-	}
+	})
 }
 
 // TestWaitingProposalsDoNotBlockTransfers sends more waiting proposals over one connection than a server accepts.
 // The excess must be rejected immediately. A NoPull proposal, which may bring the units, must still be accepted.
 func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
-	queued := make(chan *Proposal, maxPendingPerClient)
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-		if p.NoPull {
-			p.Done(Response{Outcome: Applied})
-			return
+	simtime.Test(t, func(t *testing.T) {
+		queued := make(chan *Proposal, maxPendingPerClient)
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+			if p.NoPull {
+				p.Done(Response{Outcome: Applied})
+				return
+			}
+			queued <- p
+		}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		const surplus = 1000
+		waiting, transfer := newResponseCollector(t), newResponseCollector(t)
+		for i := range maxPendingPerConn + surplus {
+			p := waiting.proposal(fmt.Sprint(i), time.Minute)
+			p.WaitQueueDeadline = time.Now().Add(time.Minute)
+			c.Propose(p)
 		}
-		queued <- p
-	}}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	const surplus = 1000
-	waiting, transfer := newResponseCollector(t), newResponseCollector(t)
-	for i := range maxPendingPerConn + surplus {
-		p := waiting.proposal(fmt.Sprint(i), time.Minute)
-		p.WaitQueueDeadline = time.Now().Add(time.Minute)
-		c.Propose(p)
-	}
-	final := transfer.proposal("units", time.Minute)
-	final.NoPull = true
-	c.Propose(final)
-	for range surplus {
-		if r := waiting.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
-			t.Fatalf("a proposal over the limit got %+v, want NotApplied with ReasonOverloaded", r)
+		final := transfer.proposal("units", time.Minute)
+		final.NoPull = true
+		c.Propose(final)
+		for range surplus {
+			if r := waiting.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
+				t.Fatalf("a proposal over the limit got %+v, want NotApplied with ReasonOverloaded", r)
+			}
 		}
-	}
-	if r := transfer.next(); r.Outcome != Applied {
-		t.Fatalf("the transfer got %+v, want Applied", r)
-	}
-	for range maxPendingPerConn {
+		if r := transfer.next(); r.Outcome != Applied {
+			t.Fatalf("the transfer got %+v, want Applied", r)
+		}
+		for range maxPendingPerConn {
+			(<-queued).Done(Response{Outcome: Applied})
+		}
+		for range maxPendingPerConn {
+			if r := waiting.next(); r.Outcome != Applied {
+				t.Fatalf("an accepted proposal got %+v, want Applied", r)
+			}
+		}
+		again := transfer.proposal("one more", time.Minute)
+		c.Propose(again)
 		(<-queued).Done(Response{Outcome: Applied})
-	}
-	for range maxPendingPerConn {
-		if r := waiting.next(); r.Outcome != Applied {
-			t.Fatalf("an accepted proposal got %+v, want Applied", r)
+		if r := transfer.next(); r.Outcome != Applied {
+			t.Fatalf("a proposal after the overload got %+v, want Applied", r)
 		}
-	}
-	again := transfer.proposal("one more", time.Minute)
-	c.Propose(again)
-	(<-queued).Done(Response{Outcome: Applied})
-	if r := transfer.next(); r.Outcome != Applied {
-		t.Fatalf("a proposal after the overload got %+v, want Applied", r)
-	}
+	})
 }
 
 func TestClientLimitsPendingProposals(t *testing.T) {
-	c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
-	c.proposalSlotsInUse.Store(maxPendingPerClient)
-	got := newResponseCollector(t)
-	c.Propose(got.proposal("one too many", time.Minute))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
-		t.Errorf("got response %+v, want NotApplied with ReasonOverloaded", r)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
+		c.proposalSlotsInUse.Store(maxPendingPerClient)
+		got := newResponseCollector(t)
+		c.Propose(got.proposal("one too many", time.Minute))
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
+			t.Errorf("got response %+v, want NotApplied with ReasonOverloaded", r)
+		}
+	})
 }
 
 // TestUnresponsiveNodeIsDisconnected checks that the connection to a node that ignores pings is closed long before
 // the proposal's deadline.
 func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
-	hang := make(chan struct{})
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) { <-hang }}
-	w := startServer(t, node)
-	defer close(hang)
-	c := waitConnected(t, w.client(t, "n1"))
-	got := newResponseCollector(t)
-	c.Propose(got.proposal("x", time.Minute))
-	if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonUnreachable {
-		t.Errorf("got response %+v, want Unknown with ReasonUnreachable", r)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		hang := make(chan struct{})
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) { <-hang }}
+		w := startServer(t, node)
+		defer close(hang)
+		c := waitConnected(t, w.client(t, "n1"))
+		got := newResponseCollector(t)
+		c.Propose(got.proposal("x", time.Minute))
+		if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonUnreachable {
+			t.Errorf("got response %+v, want Unknown with ReasonUnreachable", r)
+		}
+	})
 }
 
 // TestReadFailsWhenNodeStopsResponding checks that a read without a deadline fails soon after its node stops
@@ -407,89 +425,97 @@ func TestReadFailsWhenNodeStopsResponding(t *testing.T) {
 
 // TestSlowNodeStaysConnected checks that a slow node keeps its connection as long as it responds to pings.
 func TestSlowNodeStaysConnected(t *testing.T) {
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-		time.AfterFunc(2*time.Second, func() { p.Done(Response{Outcome: Applied}) })
-	}}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	got := newResponseCollector(t)
-	c.Propose(got.proposal("x", time.Minute))
-	if r := got.next(); r.Outcome != Applied {
-		t.Errorf("got response %+v, want Applied", r)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+			time.AfterFunc(2*time.Second, func() { p.Done(Response{Outcome: Applied}) })
+		}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		got := newResponseCollector(t)
+		c.Propose(got.proposal("x", time.Minute))
+		if r := got.next(); r.Outcome != Applied {
+			t.Errorf("got response %+v, want Applied", r)
+		}
+	})
 }
 
 func TestClientReads(t *testing.T) {
-	node := &fakeNode{
-		status: leaderStatus("n1", 1, 0),
-		reservation: func(r ReservationRequest) (ReservationResponse, error) {
-			return ReservationResponse{Found: r.ID == fullReservation.ID, Reservation: fullReservation}, nil
-		},
-		skus: func(r ListSKUsRequest) (ListSKUsResponse, error) {
-			return ListSKUsResponse{SKUs: []allocator.SKUSummary{{SKU: allocator.SKU(r.Prefix + "1")}}}, nil
-		},
-	}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	buckets, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a", Shards: []allocator.ShardID{3}})
-	if err != nil || len(buckets) != 1 || buckets[0].Report.Shard != 3 {
-		t.Errorf("reading buckets returned %+v, %v, want one report of shard 3", buckets, err)
-	}
-	res, err := c.ReadReservation(t.Context(), ReservationRequest{ID: fullReservation.ID})
-	if err != nil || !res.Found || res.Reservation.BuyerID != "buyer" {
-		t.Errorf("reading a reservation returned %+v, %v, want fullReservation", res, err)
-	}
-	skus, err := c.ListSKUs(t.Context(), ListSKUsRequest{Prefix: "p", Limit: 10})
-	if err != nil || len(skus.SKUs) != 1 || skus.SKUs[0].SKU != "p1" {
-		t.Errorf("listing SKUs returned %+v, %v, want only p1", skus, err)
-	}
-	status, err := c.Status(t.Context())
-	if err != nil || status.Node != "n1" || len(status.Shards) != 1 {
-		t.Errorf("Status returned %+v, %v, want node n1 with one shard", status, err)
-	}
-	if samples, err := c.ReadConsoleSamples(t.Context(), 7); err != nil || string(samples) != "7" {
-		t.Errorf("reading samples returned %s, %v, want 7", samples, err)
-	}
-	request := SearchRequest{Shard: 3, Limit: 9, Filter: allocator.ReservationFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, CreatedUntil: 4, AfterSeq: 5}}
-	open, err := c.SearchReservations(t.Context(), request)
-	if err != nil || len(open.Reservations) != 1 || open.Reservations[0].BuyerID != "buyer" || node.lastSearch != request {
-		t.Errorf("the search returned %+v, %v for request %+v, want fullReservation for %+v", open, err, node.lastSearch, request)
-	}
-	node.buckets = func(BucketsRequest) ([]BucketResponse, error) { return nil, errors.New("no luck") }
-	if _, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a"}); err == nil {
-		t.Error("the read succeeded, want the node's error")
-	}
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{
+			status: leaderStatus("n1", 1, 0),
+			reservation: func(r ReservationRequest) (ReservationResponse, error) {
+				return ReservationResponse{Found: r.ID == fullReservation.ID, Reservation: fullReservation}, nil
+			},
+			skus: func(r ListSKUsRequest) (ListSKUsResponse, error) {
+				return ListSKUsResponse{SKUs: []allocator.SKUSummary{{SKU: allocator.SKU(r.Prefix + "1")}}}, nil
+			},
+		}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		buckets, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a", Shards: []allocator.ShardID{3}})
+		if err != nil || len(buckets) != 1 || buckets[0].Report.Shard != 3 {
+			t.Errorf("reading buckets returned %+v, %v, want one report of shard 3", buckets, err)
+		}
+		res, err := c.ReadReservation(t.Context(), ReservationRequest{ID: fullReservation.ID})
+		if err != nil || !res.Found || res.Reservation.BuyerID != "buyer" {
+			t.Errorf("reading a reservation returned %+v, %v, want fullReservation", res, err)
+		}
+		skus, err := c.ListSKUs(t.Context(), ListSKUsRequest{Prefix: "p", Limit: 10})
+		if err != nil || len(skus.SKUs) != 1 || skus.SKUs[0].SKU != "p1" {
+			t.Errorf("listing SKUs returned %+v, %v, want only p1", skus, err)
+		}
+		status, err := c.Status(t.Context())
+		if err != nil || status.Node != "n1" || len(status.Shards) != 1 {
+			t.Errorf("Status returned %+v, %v, want node n1 with one shard", status, err)
+		}
+		if samples, err := c.ReadConsoleSamples(t.Context(), 7); err != nil || string(samples) != "7" {
+			t.Errorf("reading samples returned %s, %v, want 7", samples, err)
+		}
+		request := SearchRequest{Shard: 3, Limit: 9, Filter: allocator.ReservationFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, CreatedUntil: 4, AfterSeq: 5}}
+		open, err := c.SearchReservations(t.Context(), request)
+		if err != nil || len(open.Reservations) != 1 || open.Reservations[0].BuyerID != "buyer" || node.lastSearch != request {
+			t.Errorf("the search returned %+v, %v for request %+v, want fullReservation for %+v", open, err, node.lastSearch, request)
+		}
+		node.buckets = func(BucketsRequest) ([]BucketResponse, error) { return nil, errors.New("no luck") }
+		if _, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a"}); err == nil {
+			t.Error("the read succeeded, want the node's error")
+		}
+	})
 }
 
 func TestClientCloseEndsPendingProposals(t *testing.T) {
-	arrived := make(chan struct{}, 1)
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) { arrived <- struct{}{} }}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	got := newResponseCollector(t)
-	c.Propose(got.proposal("x", time.Minute))
-	<-arrived
-	c.Close()
-	if r := got.next(); r.Outcome != Unknown {
-		t.Errorf("got response %+v, want Unknown", r)
-	}
-	c.Propose(got.proposal("y", time.Minute))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable {
-		t.Errorf("after Close, got response %+v, want NotApplied with ReasonUnreachable", r)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		arrived := make(chan struct{}, 1)
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) { arrived <- struct{}{} }}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		got := newResponseCollector(t)
+		c.Propose(got.proposal("x", time.Minute))
+		<-arrived
+		c.Close()
+		if r := got.next(); r.Outcome != Unknown {
+			t.Errorf("got response %+v, want Unknown", r)
+		}
+		c.Propose(got.proposal("y", time.Minute))
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable {
+			t.Errorf("after Close, got response %+v, want NotApplied with ReasonUnreachable", r)
+		}
+	})
 }
 
 // TestSetAddress checks that a client keeps a working connection, and uses the new address when it reconnects.
 func TestSetAddress(t *testing.T) {
-	node := &fakeNode{status: Status{Node: "n1", ClusterID: testCluster}}
-	servers := map[string]*testServer{"old": startServer(t, node), "new": startServer(t, node)}
-	c := NewClient(ClientConfig{Node: "n1", Cluster: testCluster, Address: "old", Dial: func(ctx context.Context, node, address string) (net.Conn, error) {
-		return servers[address].dial(ctx, node, address)
-	}})
-	t.Cleanup(c.Close)
-	waitConnected(t, c)
-	c.SetAddress("new")
-	if c.currentConnAndCloseStaleHTTP() == nil {
-		t.Error("SetAddress closed a working connection")
-	}
-	servers["old"].breakConns(true)
-	waitFor(t, "the connection to break", func() bool { return c.currentConnAndCloseStaleHTTP() == nil || servers["new"].hasConns() })
-	waitConnected(t, c)
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{status: Status{Node: "n1", ClusterID: testCluster}}
+		servers := map[string]*testServer{"old": startServer(t, node), "new": startServer(t, node)}
+		c := NewClient(ClientConfig{Node: "n1", Cluster: testCluster, Address: "old", Dial: func(ctx context.Context, node, address string) (net.Conn, error) {
+			return servers[address].dial(ctx, node, address)
+		}})
+		t.Cleanup(c.Close)
+		waitConnected(t, c)
+		c.SetAddress("new")
+		if c.currentConnAndCloseStaleHTTP() == nil {
+			t.Error("SetAddress closed a working connection")
+		}
+		servers["old"].breakConns(true)
+		waitFor(t, "the connection to break", func() bool { return c.currentConnAndCloseStaleHTTP() == nil || servers["new"].hasConns() })
+		waitConnected(t, c)
+	})
 }

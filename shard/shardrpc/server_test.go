@@ -13,6 +13,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format/formattest"
 	"stockade/shard/transport/peerhttp"
@@ -62,45 +63,47 @@ func TestDocumentFixtures(t *testing.T) {
 
 // TestReportValidation checks that a valid bucket report arrives unchanged, and that an invalid one is rejected.
 func TestReportValidation(t *testing.T) {
-	report := fullReport
-	node := &fakeNode{
-		status: leaderStatus("n1", 1, 0),
-		buckets: func(BucketsRequest) ([]BucketResponse, error) {
-			return []BucketResponse{{Shard: 3, Report: &report}}, nil
-		},
-		levels: func() (LevelStream, error) { return fixedLevelStream{&report}, nil },
-	}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	read := func() (allocator.BucketReport, error) {
-		stream, err := c.OpenLevelStream(t.Context())
-		if err != nil {
-			t.Fatal(err)
+	simtime.Test(t, func(t *testing.T) {
+		report := fullReport
+		node := &fakeNode{
+			status: leaderStatus("n1", 1, 0),
+			buckets: func(BucketsRequest) ([]BucketResponse, error) {
+				return []BucketResponse{{Shard: 3, Report: &report}}, nil
+			},
+			levels: func() (LevelStream, error) { return fixedLevelStream{&report}, nil },
 		}
-		levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{PollNumber: 1})
-		a, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "sku-1"})
-		if (levelsErr == nil) != (err == nil) {
-			t.Fatalf("the bucket read returned %v and the level poll returned %v, want both to succeed or fail", err, levelsErr)
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		read := func() (allocator.BucketReport, error) {
+			stream, err := c.OpenLevelStream(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{PollNumber: 1})
+			a, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "sku-1"})
+			if (levelsErr == nil) != (err == nil) {
+				t.Fatalf("the bucket read returned %v and the level poll returned %v, want both to succeed or fail", err, levelsErr)
+			}
+			if err != nil {
+				return allocator.BucketReport{}, err
+			}
+			if !reflect.DeepEqual(levels.Shards[0].Changed[0], *a[0].Report) {
+				t.Errorf("the level poll returned %+v, want the report %+v", levels, *a[0].Report)
+			}
+			return *a[0].Report, nil
 		}
-		if err != nil {
-			return allocator.BucketReport{}, err
+		if got, err := read(); err != nil || !reflect.DeepEqual(got, fullReport) {
+			t.Errorf("got  %+v (%v)\nwant %+v", got, err, fullReport)
 		}
-		if !reflect.DeepEqual(levels.Shards[0].Changed[0], *a[0].Report) {
-			t.Errorf("the level poll returned %+v, want the report %+v", levels, *a[0].Report)
+		for _, change := range []func(){
+			func() { report.DemandRate = -1 }, func() { report.DemandRate = 1e300 }, func() { report.TransferVector.LastReceivedSeq = []uint64{1} },
+		} {
+			report = fullReport
+			change()
+			if _, err := read(); !errors.Is(err, errInvalidReport) {
+				t.Errorf("reading %+v returned %v, want errInvalidReport", report, err)
+			}
 		}
-		return *a[0].Report, nil
-	}
-	if got, err := read(); err != nil || !reflect.DeepEqual(got, fullReport) {
-		t.Errorf("got  %+v (%v)\nwant %+v", got, err, fullReport)
-	}
-	for _, change := range []func(){
-		func() { report.DemandRate = -1 }, func() { report.DemandRate = 1e300 }, func() { report.TransferVector.LastReceivedSeq = []uint64{1} },
-	} {
-		report = fullReport
-		change()
-		if _, err := read(); !errors.Is(err, errInvalidReport) {
-			t.Errorf("reading %+v returned %v, want errInvalidReport", report, err)
-		}
-	}
+	})
 }
 
 // fixedLevelStream is a LevelStream that always returns the same report.
@@ -113,36 +116,38 @@ func (l fixedLevelStream) Poll(context.Context, LevelsRequest) (LevelsResponse, 
 // TestEventsAreStreamed checks that events arrive in chunks until they end, the consumer returns an error, or the
 // node fails.
 func TestEventsAreStreamed(t *testing.T) {
-	broken := errors.New("it broke")
-	parts := []string{"one", strings.Repeat("two", 50_000), "three"}
-	var fails error
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
-		for _, p := range parts {
-			if err := consume([]byte(p)); err != nil {
-				return EventsResponse{}, err
+	simtime.Test(t, func(t *testing.T) {
+		broken := errors.New("it broke")
+		parts := []string{"one", strings.Repeat("two", 50_000), "three"}
+		var fails error
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
+			for _, p := range parts {
+				if err := consume([]byte(p)); err != nil {
+					return EventsResponse{}, err
+				}
 			}
+			return EventsResponse{Next: r.From}, fails
+		}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		var got []string
+		read := func(refuse error) (EventsResponse, error) {
+			got = nil
+			return c.ReadEvents(t.Context(), EventsRequest{Shard: 1, From: events.EndOfLog}, func(entries []byte) error {
+				got = append(got, string(entries))
+				return refuse
+			})
 		}
-		return EventsResponse{Next: r.From}, fails
-	}}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	var got []string
-	read := func(refuse error) (EventsResponse, error) {
-		got = nil
-		return c.ReadEvents(t.Context(), EventsRequest{Shard: 1, From: events.EndOfLog}, func(entries []byte) error {
-			got = append(got, string(entries))
-			return refuse
-		})
-	}
-	if a, err := read(nil); err != nil || a.Next != events.EndOfLog || !reflect.DeepEqual(got, parts) {
-		t.Errorf("got %d chunks and %+v, %v, want all 3 chunks and the requested position", len(got), a, err)
-	}
-	if _, err := read(broken); !errors.Is(err, broken) || len(got) != 1 {
-		t.Errorf("got %d chunks and %v, want 1 chunk and the consumer's error", len(got), err)
-	}
-	fails = broken
-	if _, err := read(nil); err == nil {
-		t.Error("the read succeeded although the node failed, want an error")
-	}
+		if a, err := read(nil); err != nil || a.Next != events.EndOfLog || !reflect.DeepEqual(got, parts) {
+			t.Errorf("got %d chunks and %+v, %v, want all 3 chunks and the requested position", len(got), a, err)
+		}
+		if _, err := read(broken); !errors.Is(err, broken) || len(got) != 1 {
+			t.Errorf("got %d chunks and %v, want 1 chunk and the consumer's error", len(got), err)
+		}
+		fails = broken
+		if _, err := read(nil); err == nil {
+			t.Error("the read succeeded although the node failed, want an error")
+		}
+	})
 }
 
 // limitCheckingNode returns a node that fails the test if it receives a request that exceeds the limits.

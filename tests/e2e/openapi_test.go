@@ -94,7 +94,7 @@ func (c *openAPIChecker) send(method, target, body string, headers []string) api
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	resp, err := apitest.Send(apitest.Client, r)
+	resp, err := apitest.Send(apitest.PatientClient, r)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -596,7 +596,7 @@ func (c *openAPIChecker) fillToMaxStock(sku string) {
 	for range 32 {
 		clients.Go(func() {
 			for i := range work {
-				resp, err := apitest.Call(http.MethodPost, c.node.Ops, "/v1/skus/"+sku+"/restock", fmt.Sprintf("fill-%d", i), map[string]any{"quantity": each})
+				resp, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, c.node.Ops, "/v1/skus/"+sku+"/restock", fmt.Sprintf("fill-%d", i), map[string]any{"quantity": each})
 				if err != nil || resp.Status != http.StatusOK {
 					c.t.Errorf("a restock returned error %v and status %d, want 200: %s", err, resp.Status, resp.Body)
 				}

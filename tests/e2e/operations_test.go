@@ -83,8 +83,9 @@ func operationsCommands(t *testing.T) []string {
 // TestOperations runs the commands of the operations pages on one cluster. A line "# on NAME"
 // selects the machine for the lines that follow, and each machine is a loopback address. Servers
 // keep running in the background, and the test stands in for systemctl.
+//
+// The test runs alone, because "stockade doctor" reports a node that responds slowly as a problem.
 func TestOperations(t *testing.T) {
-	t.Parallel()
 	o := &operator{
 		t:             t,
 		root:          t.TempDir(),

@@ -102,7 +102,7 @@ func sellOne(t *testing.T, p *process) (sold, neighbor string) {
 func waitForPurge(t *testing.T, p *process, id string) {
 	t.Helper()
 	await.Eventually(t, "the reservation is purged", 3*clitest.Timeout, func() error {
-		a, err := apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
+		a, err := apitest.CallWith(apitest.PatientClient, http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		if err == nil && a.Status != http.StatusNotFound {
 			err = fmt.Errorf("%d", a.Status)
 		}

@@ -69,7 +69,8 @@ func buildCommit(commit string) (string, error) {
 	if out, err := archive.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: git archive: %w: %s", errNotInHistory, err, out)
 	}
-	build := exec.Command("sh", "-c", "tar -xf source.tar && go build -trimpath -o stockade ./cmd/stockade")
+	// The compiler has a low priority, so that it does not slow down the clusters of other tests.
+	build := exec.Command("sh", "-c", "tar -xf source.tar && nice go build -trimpath -o stockade ./cmd/stockade")
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w: %s", commit, err, out)

@@ -42,7 +42,7 @@ func callAnyNode(t *testing.T, nodes []*process, want int, method, path, key str
 // reserveLines reserves a cart. It returns the reservation, or the problem if the request is rejected.
 func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Line) (r api.Reservation, p api.Problem) {
 	t.Helper()
-	resp, err := apitest.Call(http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
+	resp, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
 	if err != nil {
 		t.Fatal(err)
 	}

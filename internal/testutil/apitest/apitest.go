@@ -38,6 +38,20 @@ var Client = &http.Client{
 	},
 }
 
+// PatientClient is for requests that a test sends only once. It gives them the longest deadline that the API allows, so
+// that the router waits for a slow disk or an election instead of returning 503 or 504.
+var PatientClient = &http.Client{Timeout: time.Minute, Transport: patientTransport{}}
+
+type patientTransport struct{}
+
+func (patientTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Header.Get("X-Timeout-Ms") == "" {
+		req = req.Clone(req.Context())
+		req.Header.Set("X-Timeout-Ms", "30000")
+	}
+	return Client.Transport.RoundTrip(req)
+}
+
 // Call sends one request to addr. The idempotency key may be empty. A body that is not nil is sent as JSON.
 func Call(method, addr, path, key string, body any) (Response, error) {
 	return CallWith(Client, method, addr, path, key, body)
@@ -77,10 +91,10 @@ func Send(client *http.Client, req *http.Request) (Response, error) {
 	return Response{Status: resp.StatusCode, Header: resp.Header, Body: body}, err
 }
 
-// MustCall is like [Call], but fails the test unless the response has the status wantStatus.
+// MustCall is like [Call], but uses [PatientClient], and fails the test unless the response has the status wantStatus.
 func MustCall(t *testing.T, wantStatus int, method, addr, path, key string, body any) Response {
 	t.Helper()
-	resp, err := Call(method, addr, path, key, body)
+	resp, err := CallWith(PatientClient, method, addr, path, key, body)
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, path, err)
 	}
