@@ -47,7 +47,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test test-race check check-waiting check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members console manifests test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -70,25 +70,30 @@ test: ## Test every package, and a sale on three real nodes with a failover; nee
 
 # These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.
-SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile)(/.*)?)?$$
+SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile|shard/leader/waitqueue)(/.*)?)?$$
 
 test-race: cc ## Run the short tests with the race detector, which needs a C compiler
 	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
 	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
-# The steps in check-waiting run clusters in real time, so they must not compete with each other for the CPU. The
-# CPU-bound steps in check-computing run in parallel with them, at the lowest priority.
-check: test deps lint-clients ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
+# The steps in check-waiting run clusters in real time, so at most two of them share the CPU. The CPU-bound steps in
+# check-computing run in parallel with them, at the lowest priority.
+check: test deps ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
 
 check-waiting:
-	@$(MAKE) -j1 -o deps test-race test-packages test-containers
+	@$(MAKE) -j2 -o deps test-race check-release
 	@$(TEST) -timeout 30m -parallel $$((2 * $(CORES))) ./tests/e2e
+	@$(MAKE) -j2 -o deps console check-commands
+
+check-release:
+	@$(MAKE) -j1 -o deps test-packages test-containers
+
+check-commands:
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
-	@$(MAKE) -j1 -o deps console
 
 check-computing:
-	@nice -n 19 $(MAKE) -j1 -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
+	@nice -n 19 $(MAKE) -j1 -o deps lint manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
