@@ -78,7 +78,7 @@ test-race: cc ## Run the short tests with the race detector, which needs a C com
 
 # The steps in check-waiting run clusters in real time, so at most two of them share the CPU. The CPU-bound steps in
 # check-computing run in parallel with them, at the lowest priority.
-check: test deps ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
+check: test deps lint-clients ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
 	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
 
 check-waiting:
@@ -93,7 +93,7 @@ check-commands:
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
 
 check-computing:
-	@nice -n 19 $(MAKE) -j1 -o deps lint manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
+	@nice -n 19 $(MAKE) -j1 -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=15m
 	@nice -n 19 $(TEST) -timeout 15m ./allocator/...
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
