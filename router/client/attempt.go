@@ -11,8 +11,10 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/go-json-experiment/json"
 
@@ -41,6 +43,23 @@ type request struct {
 	createOnly     bool          // The request must fail if the resource exists.
 }
 
+// newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
+func newPost(path, key string, document any) (*request, error) {
+	if strings.ContainsFunc(key, unicode.IsControl) {
+		return nil, fmt.Errorf("invalid idempotency key %q: it must not contain control characters", key)
+	}
+	r := &request{method: http.MethodPost, path: path, idempotencyKey: key}
+	if document == nil {
+		return r, nil
+	}
+	body, err := json.Marshal(document)
+	if err != nil {
+		return nil, fmt.Errorf("encode request: %w", err)
+	}
+	r.body = body
+	return r, nil
+}
+
 // rawResponse is the undecoded result of an HTTP request. If no response arrived, status is 0 and err is the
 // reason.
 type rawResponse struct {
@@ -48,27 +67,34 @@ type rawResponse struct {
 	body             []byte
 	retryAfter       time.Duration
 	requestID        string
+	rateLimitPolicy  string
 	err              error
 	certainlyNotSent bool // The request was certainly not sent.
 }
 
-// send sends one attempt to a node, and records whether the node responded. A cancellation by the caller does not
-// count as a failure of the node. If there is no response after probeDelay, send checks whether the node is
-// responsive.
-func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) rawResponse {
+// send sends one attempt to a node, and returns the result and the response body. It records whether the node
+// responded. A cancellation by the caller does not count as a failure of the node. If there is no response after
+// probeDelay, send checks whether the node is responsive.
+func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) (attemptResult, []byte) {
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
+	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
 	stopMonitor := c.monitorResponsiveness(n, probeDelay, abandon)
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
+	stopWatchingClose()
 	switch {
 	case response.status != 0:
 		c.nodes.recordSuccess(n)
+	case c.lifetime.Err() != nil:
+		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
 	case ctx.Err() == nil:
 		c.nodes.recordFailure(n, time.Now())
 		c.triggerDiscovery()
 	}
-	return response
+	result := response.classify(n)
+	c.batchLimits.recordRateLimit(response.rateLimitPolicy, &result)
+	return result, response.body
 }
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
@@ -106,6 +132,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 		return rawResponse{err: fmt.Errorf("read response: %w", err)}
 	}
 	response = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
+	response.rateLimitPolicy = res.Header.Get("Ratelimit-Policy")
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
 		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
 	}

@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 	"time"
-
-	"stockade/router/api"
 )
 
 // call holds the retry state of one call of a client method. Only one goroutine uses it.
@@ -16,6 +14,7 @@ type call struct {
 	deadline       time.Time
 	ctx            context.Context
 	cancel         context.CancelFunc
+	waitForUnits   time.Duration // How long the server may wait for units in each attempt.
 
 	isRead bool // The call changes nothing, so its outcome is never unknown.
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
@@ -23,7 +22,6 @@ type call struct {
 	attempts           int
 	unsendableAttempts int  // The number of consecutive attempts with outcomeUnsendable.
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
-	hasLargeResponse   bool // The response to the call did not fit into the response to a batch.
 	lastResult         attemptResult
 }
 
@@ -121,9 +119,9 @@ func (k *call) newError(cause error) error {
 	return e
 }
 
-// nextAttemptTimeout returns the timeout that the server should apply to the next attempt.
-func (k *call) nextAttemptTimeout() time.Duration {
-	return min(time.Until(k.deadline), k.client.attemptTimeout)
+// attemptTimeoutAt returns the timeout that the server should apply to an attempt that is sent at the given time.
+func (k *call) attemptTimeoutAt(now time.Time) time.Duration {
+	return min(k.deadline.Sub(now), k.client.attemptTimeout+k.waitForUnits, maxRequestTimeout)
 }
 
 // probeDelay returns how long an attempt of the call waits for a response before it checks the node.
@@ -133,17 +131,24 @@ func (k *call) probeDelay() time.Duration {
 
 // sendUnbatched makes one attempt with a request of its own, and returns the result and the response body.
 func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
-	n := k.client.nodes.pick(time.Now(), k.lastResult.node)
-	response := k.client.send(k.ctx, n, r, k.probeDelay())
-	return response.classify(n), response.body
+	l := k.client.singleLane
+	if k.waitForUnits > 0 {
+		l = k.client.waitingLane
+	}
+	a := l.admit(k, nil)
+	if a.slot == nil {
+		return a.result, nil
+	}
+	return k.sendInSlot(a.slot, r)
 }
 
-// sendForReservation makes one attempt with a request of its own, and decodes the reservation in the response.
-func (k *call) sendForReservation(r *request) (attemptResult, *api.Reservation) {
-	result, body := k.sendUnbatched(r)
-	if result.outcome != outcomeSucceeded {
-		return result, nil
+// sendInSlot is like sendUnbatched, but uses a slot that the call already has. It releases the slot.
+func (k *call) sendInSlot(s *slot, r *request) (attemptResult, []byte) {
+	defer s.release()
+	if err := k.abortReason(); err != nil { // The call may have ended while it waited for the slot.
+		return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
 	}
-	reservation := decodeResponse[api.Reservation](&result, body)
-	return result, reservation
+	now := time.Now()
+	r.timeout = k.attemptTimeoutAt(now)
+	return k.client.send(k.ctx, k.client.nodes.pick(now, k.lastResult.node), r, k.probeDelay())
 }

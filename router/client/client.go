@@ -13,8 +13,6 @@ import (
 	"unicode"
 
 	"github.com/google/uuid"
-
-	"stockade/router/api"
 )
 
 // These constants are the default timeouts of a [Config].
@@ -23,12 +21,8 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// DefaultAttemptTimeout is the default of [Config.AttemptTimeout]. It equals the server's default deadline.
 	DefaultAttemptTimeout = 2 * time.Second
-	// maxBatchSize limits the calls that share a request. maxBatchesInFlight limits the concurrent requests of each
-	// batcher. Further calls wait for the next batch.
-	maxBatchSize       = 256
-	maxBatchesInFlight = 2
-	// maxIdleConnsPerNode is enough for the requests of both batchers, of large calls, and of calls that wait for units.
-	maxIdleConnsPerNode = 64
+	// maxIdleConnsPerNode is enough for all requests in flight, except reservations that wait long for units.
+	maxIdleConnsPerNode = 2*maxBatchesInFlight + maxSinglesInFlight + waitingSlots
 	dialTimeout         = time.Second
 	// idleConnTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
 	// server is closing.
@@ -65,6 +59,8 @@ type Config struct {
 	// TruncateEvents makes [Client.Watch] and [Client.Events] yield events of at most 60 KiB. The event of a very
 	// large cart then has only its first lines, and has Truncated set. By default, events have all of their lines.
 	TruncateEvents bool
+	// DisableBatching gives each call its own request. Set it if a proxy or a tracing library must see each call.
+	DisableBatching bool
 }
 
 // Client creates and manages reservations, and reads availability and events, through the data port of a
@@ -77,9 +73,13 @@ type Client struct {
 	truncateEvents     bool
 	nodes              *nodeList
 	retryBudget        *retryBudget
-	reserveBatcher     batcher[api.ReserveBatchItem]
-	actionBatcher      batcher[api.Action]
-	largeRequestSlots  chan struct{} // It holds one value for each large call whose request is in flight.
+	disableBatching    bool
+	batchLimits        batchLimits
+
+	reserveLane *lane // It admits the reserve requests that can be batched.
+	actionLane  *lane // It admits the actions that can be batched.
+	waitingLane *lane // It admits the reserve requests that wait for units.
+	singleLane  *lane // It admits all other calls.
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -101,24 +101,16 @@ func New(cfg Config) (*Client, error) {
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
 		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
-		largeRequestSlots: make(chan struct{}, maxLargeRequestsInFlight),
+		disableBatching: cfg.DisableBatching,
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
-	c.reserveBatcher = batcher[api.ReserveBatchItem]{
-		client:      c,
-		builder:     reserveRequestBuilder{},
-		maxSize:     maxBatchSize,
-		maxInFlight: maxBatchesInFlight,
-	}
-	c.actionBatcher = batcher[api.Action]{
-		client:      c,
-		builder:     actionRequestBuilder{},
-		maxSize:     maxBatchSize,
-		maxInFlight: maxBatchesInFlight,
-	}
+	c.reserveLane = &lane{client: c, route: reserveBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
+	c.actionLane = &lane{client: c, route: actionsBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
+	c.waitingLane = &lane{client: c, freeSlots: waitingSlots, maxInFlight: maxWaitingInFlight}
+	c.singleLane = &lane{client: c, freeSlots: singleSlots, maxInFlight: maxSinglesInFlight}
 	if cfg.FixedNodes {
 		close(c.discoveryDone)
 	} else {
@@ -172,7 +164,7 @@ func (c *Config) validateAndSetDefaults() error {
 		return errors.New("invalid API token: it must be a single line without control characters")
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
-	c.AttemptTimeout = cmp.Or(c.AttemptTimeout, DefaultAttemptTimeout)
+	c.AttemptTimeout = min(cmp.Or(c.AttemptTimeout, DefaultAttemptTimeout), maxRequestTimeout)
 	if c.HTTP == nil {
 		c.HTTP = newDefaultHTTPClient(c.TLS)
 	}

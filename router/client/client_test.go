@@ -20,16 +20,16 @@ import (
 
 var reserveOneUnit = api.ReserveRequest{SKU: "demo", Quantity: 1}
 
-// TestCallsShareRequests makes 100 concurrent calls. The first call must be sent alone, and the others must form
+// TestCallsShareRequests makes concurrent calls. The first call must be sent alone, and the others must form
 // the next batches. Each call must get its own result.
 func TestCallsShareRequests(t *testing.T) {
 	for _, row := range []struct {
-		size  int
+		calls int
 		sizes []int
-	}{{100, []int{1, 99}}, {40, []int{1, 40, 40, 19}}} {
+	}{{100, []int{1, 99}}, {600, []int{1, 256, 256, 87}}} {
 		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			c.reserveBatcher.maxInFlight, c.reserveBatcher.maxSize = 1, row.size
+			allowOneBatchInFlight(c)
 			var calls sync.WaitGroup
 			begin := func(i int) {
 				calls.Go(func() {
@@ -41,7 +41,7 @@ func TestCallsShareRequests(t *testing.T) {
 			}
 			begin(0)
 			synctest.Wait()
-			for i := range 99 {
+			for i := range row.calls - 1 {
 				begin(i + 1)
 			}
 			calls.Wait()
@@ -180,7 +180,7 @@ func TestBatchItemsAreRetriedSeparately(t *testing.T) {
 		return fakeReply{status: http.StatusOK, body: a}
 	}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+		allowOneBatchInFlight(c)
 		var first sync.WaitGroup
 		first.Go(func() { // This call is sent alone, so that the others form a batch.
 			if _, err := c.Reserve(t.Context(), "first", reserveOneUnit); err != nil {
@@ -226,7 +226,7 @@ func TestFailedBatchIsRetried(t *testing.T) {
 			return replyReserved(q)
 		}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+			allowOneBatchInFlight(c)
 			items := make([]api.ReserveBatchItem, 5)
 			for i := range items {
 				items[i] = api.ReserveBatchItem{IdempotencyKey: fmt.Sprint(i), ReserveRequest: reserveOneUnit}
@@ -248,7 +248,7 @@ func TestFailedBatchIsRetried(t *testing.T) {
 func TestCallsEndWithTheirContext(t *testing.T) {
 	f := &fakeNodes{latency: time.Second, reply: replyReserved}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+		allowOneBatchInFlight(c)
 		ctx, cancel := context.WithCancel(t.Context())
 		errs := make(map[string]error)
 		var calls sync.WaitGroup
@@ -279,7 +279,7 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 func TestWaitingReserveIsNotBatched(t *testing.T) {
 	f := &fakeNodes{latency: 5 * time.Second, reply: replyReserved}
 	runInVirtualTime(t, Config{Timeout: time.Minute}, f, func(t *testing.T, c *Client) {
-		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+		allowOneBatchInFlight(c)
 		r := reserveOneUnit
 		r.WaitMS = 8000
 		var calls sync.WaitGroup
@@ -312,7 +312,7 @@ func TestActions(t *testing.T) {
 		return a
 	}}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+		allowOneBatchInFlight(c)
 		ctx, line := t.Context(), api.Line{SKU: "demo", Quantity: 1}
 		steps := []func() (*api.Reservation, error){
 			func() (*api.Reservation, error) { return c.Confirm(ctx, "r-1") },

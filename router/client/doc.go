@@ -49,7 +49,10 @@
 // The client combines concurrent calls on reservations into batch requests. Calls that start while earlier
 // requests are in flight form the next batch. An idle client therefore adds no delay, and a busy client sends
 // few requests. Each call still succeeds or fails separately. A large call, such as a cart with more than 32 lines,
-// gets a request of its own.
+// gets a request of its own. Set [Config.DisableBatching] to give every call its own request.
+//
+// The client limits its requests in flight, so a burst of calls waits in a queue. A call that times out or is
+// canceled in the queue is not sent. See docs/client-batching.md.
 //
 // # Node discovery
 //

@@ -46,6 +46,7 @@ type fakeRequest struct {
 type fakeReply struct {
 	status     int
 	retryAfter string
+	policy     string // The RateLimit-Policy header.
 	body       any
 	err        error
 }
@@ -145,6 +146,9 @@ func toHTTPResponse(a fakeReply) (*http.Response, error) {
 	if a.retryAfter != "" {
 		r.Header.Set("Retry-After", a.retryAfter)
 	}
+	if a.policy != "" {
+		r.Header.Set("RateLimit-Policy", a.policy)
+	}
 	return r, nil
 }
 
@@ -199,4 +203,9 @@ func runInVirtualTime(t *testing.T, cfg Config, f *fakeNodes, test func(t *testi
 		defer c.Close()
 		test(t, c)
 	})
+}
+
+// allowOneBatchInFlight makes the calls that follow a first call wait for its response, so that they form a batch.
+func allowOneBatchInFlight(c *Client) {
+	c.reserveLane.maxInFlight, c.actionLane.maxInFlight = 1, 1
 }

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"stockade/internal/testutil/fuzzing"
 	"stockade/router/api"
@@ -68,18 +67,27 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(http.StatusOK, "", []byte(`{"lines":[`+strings.Repeat("{},", 5000)+`{}]}`))
 	f.Fuzz(func(t *testing.T, status int, retryAfter string, body []byte) {
 		c := newFixedClient(t, &fixedTransport{status, retryAfter, body})
-		for _, size := range []int{1, 2} {
-			batch := make([]*batchItem[api.Action], size)
-			for i := range batch {
-				batch[i] = &batchItem[api.Action]{value: api.Action{Op: api.ActionCancel, ID: "r-1"}, deadline: time.Now().Add(time.Minute), completed: make(chan struct{})}
-			}
-			fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() { c.actionBatcher.send(batch) })
-			for _, it := range batch {
-				<-it.completed
-				checkAttemptResult(t, &it.result, it.reservation, status)
-				if wait := (&call{client: c, attempts: 1}).retryDelay(it.result); wait < 0 || wait < it.result.retryAfter {
-					t.Errorf("Retry-After %q gave a delay of %v, want at least the requested delay", retryAfter, wait)
-				}
+		k := c.newCall(t.Context(), "cancel", "")
+		defer k.cancel()
+		write := &actionWrite{Op: api.ActionCancel, ID: "r-1"}
+		attempts := make([]*queuedAttempt, 3)
+		for i := range attempts {
+			attempts[i] = &queuedAttempt{call: k, item: write.batchItem(), done: make(chan struct{})}
+		}
+		alone, batch := attempts[0], attempts[1:]
+		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() {
+			alone.result, alone.reservation = k.sendOwnRequest(write, nil)
+		})
+		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() {
+			c.sendBatch(actionsBatchRoute, batch, c.singleLane.admit(k, nil).slot)
+		})
+		for _, a := range batch {
+			<-a.done
+		}
+		for _, a := range attempts {
+			checkAttemptResult(t, &a.result, a.reservation, status)
+			if wait := (&call{client: c, attempts: 1}).retryDelay(a.result); wait < 0 || wait < a.result.retryAfter {
+				t.Errorf("Retry-After %q gave a delay of %v, want at least the requested delay", retryAfter, wait)
 			}
 		}
 	})

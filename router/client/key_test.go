@@ -35,7 +35,7 @@ func TestKeyMeansTheSameInHeaderAndBody(t *testing.T) {
 	} {
 		f := &fakeNodes{latency: time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+			allowOneBatchInFlight(c)
 			var calls sync.WaitGroup
 			// The first calls occupy the batchers, so that the others form batches.
 			for _, key := range []string{"other", "other", row.given} {

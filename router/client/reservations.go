@@ -31,18 +31,8 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	}
 	k := c.newCall(ctx, "reserve", key)
 	defer k.cancel()
-	err = k.runWithRetries(func(k *call) (result attemptResult) {
-		if r.WaitMS > 0 { // A request that waits for units would delay its whole batch.
-			result, held = k.attemptWaitingReserve(&r)
-		} else {
-			result, held = c.reserveBatcher.submit(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
-		}
-		return result
-	})
-	if err != nil {
-		return nil, err
-	}
-	return held, nil
+	k.waitForUnits = time.Duration(min(max(0, r.WaitMS), maxRequestTimeout.Milliseconds())) * time.Millisecond
+	return k.writeBatchable(c.reserveLane, &reserveWrite{IdempotencyKey: key, ReserveRequest: r})
 }
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
@@ -73,7 +63,6 @@ func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *reque
 func sendAndDecode[T any](k *call, req *request) (*T, error) {
 	var document *T
 	err := k.runWithRetries(func(k *call) attemptResult {
-		req.timeout = k.nextAttemptTimeout()
 		result, body := k.sendUnbatched(req)
 		if result.outcome == outcomeSucceeded {
 			document = decodeResponse[T](&result, body)
@@ -283,18 +272,11 @@ func (c *Client) CancelShipment(
 	})
 }
 
-// performAction sends an action on a reservation through the batcher, with retries.
-func (c *Client) performAction(ctx context.Context, a api.Action) (r *api.Reservation, err error) {
+// performAction sends an action on a reservation, with retries.
+func (c *Client) performAction(ctx context.Context, a api.Action) (*api.Reservation, error) {
 	k := c.newCall(ctx, string(a.Op), a.IdempotencyKey)
 	defer k.cancel()
-	err = k.runWithRetries(func(k *call) (result attemptResult) {
-		result, r = c.actionBatcher.submit(k, a)
-		return result
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	return k.writeBatchable(c.actionLane, (*actionWrite)(&a))
 }
 
 // Reservation returns the current state of a reservation. The read is strongly consistent: it reflects every
@@ -352,92 +334,4 @@ func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T,
 		return new(T), err
 	}
 	return document, nil
-}
-
-// attemptWaitingReserve makes one attempt of a reserve request that may wait for units.
-func (k *call) attemptWaitingReserve(r *api.ReserveRequest) (attemptResult, *api.Reservation) {
-	req, err := newPost(reservationsPath, k.idempotencyKey, r)
-	if err != nil {
-		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
-	}
-	req.timeout = min(time.Until(k.deadline), k.client.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, maxRequestTimeout)
-	return k.sendForReservation(req)
-}
-
-type reserveRequestBuilder struct{}
-
-func (reserveRequestBuilder) fitsInBatch(item api.ReserveBatchItem) bool {
-	var size callSize
-	size.addTexts(item.IdempotencyKey, item.SKU, item.BuyerID, item.Reference)
-	size.addLines(item.Lines)
-	_, isKeyEquivalent := parseKey(item.IdempotencyKey)
-	return isKeyEquivalent && size.fitsInBatch()
-}
-
-func (reserveRequestBuilder) singleRequest(item api.ReserveBatchItem) (*request, error) {
-	return newPost(reservationsPath, item.IdempotencyKey, &item.ReserveRequest)
-}
-
-func (reserveRequestBuilder) batchRequest(items []api.ReserveBatchItem) (*request, error) {
-	for i := range items {
-		items[i].IdempotencyKey, _ = parseKey(items[i].IdempotencyKey)
-	}
-	return newPost(reservationsPath+"/batch", "", &api.ReserveBatchRequest{Reservations: items})
-}
-
-// cancelShipmentBody is an [api.CancelShipmentRequest] that omits a zero time. The server then reports the time as
-// missing, as it does in a batch, instead of taking it for a time in 1970.
-type cancelShipmentBody struct {
-	Lines      []api.Line `json:"lines,omitempty"`
-	HappenedAt api.Time   `json:"happened_at,omitzero"`
-}
-
-type actionRequestBuilder struct{}
-
-func (actionRequestBuilder) fitsInBatch(a api.Action) bool {
-	var size callSize
-	size.addTexts(a.IdempotencyKey, a.ID, a.BuyerID, string(a.From), string(a.Disposition))
-	if a.Reference != nil {
-		size.addTexts(*a.Reference)
-	}
-	size.addLines(a.Lines)
-	size.addLines(a.InsteadOf)
-	_, isKeyEquivalent := parseKey(a.IdempotencyKey)
-	return isKeyEquivalent && size.fitsInBatch()
-}
-
-func (actionRequestBuilder) singleRequest(a api.Action) (*request, error) {
-	var document any
-	endpoint := string(a.Op)
-	switch {
-	case a.Op == api.ActionExtend:
-		document = &api.ExtendRequest{TTLSeconds: a.TTLSeconds}
-	case a.Op == api.ActionChange:
-		document = &api.ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}
-	case a.Op == api.ActionExchange:
-		document = &api.ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}
-	case a.Op == api.ActionReturn:
-		document = &api.ReturnRequest{
-			Lines: a.Lines, BuyerID: a.BuyerID, From: a.From, Disposition: a.Disposition, HappenedAt: a.HappenedAt,
-		}
-	case a.Op == api.ActionShip:
-		document = &api.ShipRequest{Lines: a.Lines, HappenedAt: a.HappenedAt}
-	case a.Op == api.ActionCancelShipment:
-		endpoint = "cancel-shipment"
-		document = &cancelShipmentBody{Lines: a.Lines, HappenedAt: a.HappenedAt}
-	case len(a.Lines) > 0:
-		document = &api.ConfirmRequest{Lines: a.Lines}
-	}
-	r, err := newPost(reservationsPath+"/"+url.PathEscape(a.ID)+"/"+endpoint, a.IdempotencyKey, document)
-	if err == nil {
-		r.ifMatch = a.Revision
-	}
-	return r, err
-}
-
-func (actionRequestBuilder) batchRequest(actions []api.Action) (*request, error) {
-	for i := range actions {
-		actions[i].IdempotencyKey, _ = parseKey(actions[i].IdempotencyKey)
-	}
-	return newPost(actionsBatchPath, "", &api.ActionsRequest{Actions: actions})
 }

@@ -39,7 +39,7 @@ func TestUnencodableCallFailsAlone(t *testing.T) {
 	} {
 		f := &fakeNodes{latency: time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1", "n3:1"}}, f, func(t *testing.T, c *Client) {
-			c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+			allowOneBatchInFlight(c)
 			_, errWhenIdle := unencodable(t.Context(), c)
 			var others sync.WaitGroup
 			for range 3 { // The first calls occupy the batchers, so that the others form batches.

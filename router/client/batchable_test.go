@@ -39,7 +39,7 @@ func TestBatchesStayWithinServerLimits(t *testing.T) {
 		{"2,000 lines", slices.Repeat([]api.Line{line}, 2000), false},
 		{"long alternatives", slices.Repeat([]api.Line{{AnyOf: &alternatives, Quantity: 1}}, 32), false},
 	} {
-		const calls = 5 * maxLargeRequestsInFlight
+		const calls = 5 * singleSlots
 		f := &fakeNodes{latency: time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 			var running sync.WaitGroup
@@ -51,8 +51,8 @@ func TestBatchesStayWithinServerLimits(t *testing.T) {
 				})
 			}
 			synctest.Wait()
-			if n := len(f.requests()); n > maxLargeRequestsInFlight {
-				t.Errorf("%s: %d requests are in flight, want at most %d", row.name, n, maxLargeRequestsInFlight)
+			if n := len(f.requests()); n > singleSlots {
+				t.Errorf("%s: %d requests are in flight, want at most %d", row.name, n, singleSlots)
 			}
 			running.Wait()
 			if batched := len(f.requests()) < calls; batched != row.batched {
@@ -82,7 +82,7 @@ func TestTruncatedBatchResultIsReplayed(t *testing.T) {
 		return reply
 	}}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.actionBatcher.maxInFlight = 1
+		allowOneBatchInFlight(c)
 		var running sync.WaitGroup
 		for _, id := range []string{"r-alone", "r-batched", "r-overloaded"} {
 			running.Go(func() {

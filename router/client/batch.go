@@ -1,0 +1,140 @@
+package client
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"stockade/router/api"
+)
+
+// This file sends a batch, and gives each of its calls the result that the call's own request would have had.
+
+const (
+	// maxBatchCalls limits the calls that share a request.
+	maxBatchCalls = 256
+	// maxBatchedLines and maxBatchedBytes limit the size of a call in a batch. A larger call gets its own request, so
+	// that it does not delay small calls, and so that a full batch stays within the server's limits.
+	maxBatchedLines = 32
+	maxBatchedBytes = 16<<10 - 2 // The server accepts 4 MiB, including the commas and the enclosing object.
+	// maxUnshortenedResponseBytes is the size of a response after which the server shortens the remaining results.
+	maxUnshortenedResponseBytes = 4 << 20
+	// maxTimeoutRatio limits the ratio between the timeouts in a batch, because all calls get the shortest timeout.
+	maxTimeoutRatio = 2
+	// headroomDivisor determines the part of a call's remaining time that a batch leaves for its response to arrive.
+	headroomDivisor = 5
+)
+
+// batchRoute is an endpoint for batches.
+type batchRoute struct {
+	path       string
+	bodyPrefix string // The JSON that precedes the first item.
+}
+
+var (
+	reserveBatchRoute = &batchRoute{path: reservationsPath + "/batch", bodyPrefix: `{"reservations":[`}
+	actionsBatchRoute = &batchRoute{path: actionsBatchPath, bodyPrefix: `{"actions":[`}
+)
+
+// timeoutRange holds the extremes of the timeouts in a batch. The zero value is empty.
+type timeoutRange struct{ shortest, longest time.Duration }
+
+// include adds a positive timeout to the range. It returns false, and adds nothing, if the range would be too wide.
+func (r *timeoutRange) include(timeout time.Duration) bool {
+	wider := timeoutRange{shortest: timeout, longest: timeout}
+	if r.longest != 0 {
+		wider = timeoutRange{shortest: min(r.shortest, timeout), longest: max(r.longest, timeout)}
+	}
+	if wider.longest/maxTimeoutRatio > wider.shortest {
+		return false
+	}
+	*r = wider
+	return true
+}
+
+// sendBatch sends the attempts in one request, releases the slot, and completes the attempts.
+func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
+	var nodeToAvoid *node
+	deadline, delay := batch[0].call.deadline, maxProbeDelay
+	for _, a := range batch {
+		if a.nodeToAvoid != nil {
+			nodeToAvoid = a.nodeToAvoid
+		}
+		if a.call.deadline.Before(deadline) {
+			deadline = a.call.deadline
+		}
+		delay = min(delay, a.call.probeDelay())
+	}
+	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
+	result, body := c.send(c.lifetime, c.nodes.pick(time.Now(), nodeToAvoid), r, delay)
+	if result.outcome == outcomeRejected {
+		c.batchLimits.recordRejection(result.problem.Status, time.Now())
+	}
+	s.release()
+	completeBatch(batch, result, body)
+}
+
+// encode returns the body of a batch.
+func (route *batchRoute) encode(batch []*queuedAttempt) []byte {
+	const bodySuffix = "]}"
+	size := len(route.bodyPrefix) + len(bodySuffix)
+	for _, a := range batch {
+		size += len(a.item) + len(",")
+	}
+	body := append(make([]byte, 0, size), route.bodyPrefix...)
+	for i, a := range batch {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = append(body, a.item...)
+	}
+	return append(body, bodySuffix...)
+}
+
+// batchTimeout returns the timeout of a batch, given the earliest deadline of its calls. If one shard is slow, the node
+// responds only at this timeout, so the results of the other shards need time to arrive before the deadline.
+func (c *Client) batchTimeout(deadline time.Time) time.Duration {
+	remaining := time.Until(deadline)
+	headroom := min(remaining/headroomDivisor, responseGracePeriod)
+	return min(remaining-headroom, c.attemptTimeout)
+}
+
+// completeBatch gives each attempt its result, from the result and the response body of the whole batch.
+func completeBatch(batch []*queuedAttempt, result attemptResult, body []byte) {
+	var response *api.BatchAnswer
+	if result.outcome == outcomeSucceeded {
+		response = decodeResponse[api.BatchAnswer](&result, body)
+	}
+	if result.outcome == outcomeSucceeded && len(response.Results) != len(batch) {
+		result.outcome = outcomeUnknown
+		result.err = fmt.Errorf("invalid batch response: got %d results for %d items", len(response.Results), len(batch))
+	}
+	for i, a := range batch {
+		a.result = result
+		switch result.outcome {
+		case outcomeSucceeded:
+			a.setItemResult(&response.Results[i], len(body) > maxUnshortenedResponseBytes)
+		case outcomeRejected:
+			a.needsOwnRequest = true
+		}
+		close(a.done)
+	}
+}
+
+// setItemResult sets the result of an attempt from its entry in the response to a batch.
+func (a *queuedAttempt) setItemResult(r *api.BatchResult, isResponseShortened bool) {
+	switch {
+	case r.Status/100 != 2 && r.Problem != nil:
+		a.result.outcome = outcomeOfErrorStatus(r.Status)
+		a.result.problem = r.Problem
+		// The error for an invalid item refers to the body of the batch. A shortened error has no marker.
+		isInvalid := r.Status == http.StatusBadRequest || len(r.Problem.Errors) > 0
+		a.needsOwnRequest = a.result.outcome == outcomeRejected && (isInvalid || isResponseShortened)
+	case r.Status/100 != 2 || !hasRequiredFields(r.Reservation):
+		a.result.outcome = outcomeUnknown
+		a.result.err = fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)
+	default:
+		a.reservation = r.Reservation
+		a.needsOwnRequest = r.Reservation.Truncated
+	}
+}

@@ -1,0 +1,184 @@
+package client
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"stockade/router/api"
+)
+
+// This file limits the requests in flight, and queues the attempts that exceed the limit. The other clients follow the
+// same rules, which docs/client-batching.md describes.
+
+// These constants are the numbers of slots, and the limits on requests in flight, for each kind of request.
+const (
+	batchSlots         = 2
+	maxBatchesInFlight = 16
+	singleSlots        = 32
+	maxSinglesInFlight = 128
+	waitingSlots       = 32
+	maxWaitingInFlight = math.MaxInt // Each reservation that waits for units needs its own connection.
+)
+
+// lateResponseDelay is the time after which a request without a response gives up its slot, so that a slow shard does
+// not hold up the calls for other shards.
+const lateResponseDelay = 100 * time.Millisecond
+
+// lane admits the requests of one kind. An attempt that finds no free slot waits in the lane's queue. If the lane has a
+// batch route, the waiting attempts leave together in one request. A lane is safe for concurrent use.
+type lane struct {
+	client      *Client
+	route       *batchRoute // It is nil if each attempt needs its own request.
+	maxInFlight int
+
+	mu        sync.Mutex
+	freeSlots int
+	inFlight  int // The number of requests in flight, including those that have given up their slots.
+	queue     []*queuedAttempt
+}
+
+// queuedAttempt is one attempt of one call in a lane.
+type queuedAttempt struct {
+	call        *call  // The lane may read only the fields that never change, because the call can end at any time.
+	item        []byte // The JSON of the call as an item of a batch. It is nil if the lane has no batch route.
+	nodeToAvoid *node
+	done        chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
+	isInBatch   bool          // It is guarded by lane.mu.
+
+	// These fields may be read after done is closed.
+	slot            *slot // It is set if the attempt left the queue alone. The call must then send its own request.
+	needsOwnRequest bool  // A batch cannot give the call the same result as its own request.
+	result          attemptResult
+	reservation     *api.Reservation
+}
+
+// admit queues an attempt of a call, and waits until the attempt is done or the call's context ends. If the returned
+// attempt has a slot, the caller must release it.
+func (l *lane) admit(k *call, item []byte) *queuedAttempt {
+	a := &queuedAttempt{call: k, item: item, nodeToAvoid: k.lastResult.node, done: make(chan struct{})}
+	l.mu.Lock()
+	l.queue = append(l.queue, a)
+	l.dispatch()
+	l.mu.Unlock()
+	select {
+	case <-a.done:
+		return a
+	case <-k.ctx.Done():
+		return l.abandon(a)
+	}
+}
+
+// abandon returns the result of an attempt whose context has ended. The attempt can stay in the queue, because
+// takeNext drops it. If the attempt is not done, a batch may still write to it, so abandon returns a new one.
+func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	select {
+	case <-a.done:
+		return a
+	default:
+	}
+	result := attemptResult{outcome: outcomeNotExecuted, err: a.call.ctx.Err()}
+	if a.isInBatch {
+		result.outcome = outcomeUnknown
+	}
+	return &queuedAttempt{result: result}
+}
+
+// dispatch gives the free slots to the queued attempts. The caller must hold l.mu.
+func (l *lane) dispatch() {
+	for len(l.queue) > 0 && l.freeSlots > 0 && l.inFlight < l.maxInFlight {
+		maxSize := 1
+		if l.route != nil {
+			maxSize = l.client.maxBatchSize()
+		}
+		if maxSize == 0 {
+			l.redirectQueue()
+			return
+		}
+		attempts := l.takeNext(maxSize)
+		switch {
+		case len(attempts) == 1:
+			attempts[0].slot = l.takeSlot()
+			close(attempts[0].done)
+		case len(attempts) > 1:
+			for _, a := range attempts {
+				a.isInBatch = true
+			}
+			go l.client.sendBatch(l.route, attempts, l.takeSlot()) // It ends with its request, which Close cancels.
+		}
+	}
+}
+
+// redirectQueue makes every queued attempt use its own request. The caller must hold l.mu.
+func (l *lane) redirectQueue() {
+	for _, a := range l.queue {
+		a.needsOwnRequest = true
+		close(a.done)
+	}
+	l.queue = nil
+}
+
+// takeNext removes the attempts of the next request from the queue: the oldest attempt, and later attempts with a
+// similar timeout. It drops the attempts of calls that have ended. The caller must hold l.mu.
+func (l *lane) takeNext(maxSize int) []*queuedAttempt {
+	now := time.Now()
+	taken := make([]*queuedAttempt, 0, min(maxSize, len(l.queue)))
+	var skipped []*queuedAttempt
+	var timeouts timeoutRange
+	visited := 0
+	for ; visited < len(l.queue) && len(taken) < maxSize; visited++ {
+		a := l.queue[visited]
+		l.queue[visited] = nil
+		timeout := a.call.attemptTimeoutAt(now)
+		switch {
+		case timeout <= 0 || a.call.ctx.Err() != nil: // The end of its context wakes the call.
+		case timeouts.include(timeout):
+			taken = append(taken, a)
+		default:
+			skipped = append(skipped, a)
+		}
+	}
+	l.queue = l.queue[visited-len(skipped):]
+	copy(l.queue, skipped)
+	return taken
+}
+
+// slot is the permission to send one request.
+type slot struct {
+	lane      *lane
+	lateTimer *time.Timer
+	isVacated bool // It is guarded by lane.mu.
+}
+
+// takeSlot occupies a free slot. The caller must hold l.mu.
+func (l *lane) takeSlot() *slot {
+	l.freeSlots--
+	l.inFlight++
+	s := &slot{lane: l}
+	s.lateTimer = time.AfterFunc(lateResponseDelay, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		s.vacate()
+	})
+	return s
+}
+
+// release records that the slot's request has ended.
+func (s *slot) release() {
+	s.lateTimer.Stop()
+	s.lane.mu.Lock()
+	defer s.lane.mu.Unlock()
+	s.lane.inFlight--
+	s.vacate()
+}
+
+// vacate lets the next request use the slot. The caller must hold lane.mu.
+func (s *slot) vacate() {
+	if !s.isVacated {
+		s.isVacated = true
+		s.lane.freeSlots++
+	}
+	s.lane.dispatch()
+}
