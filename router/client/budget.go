@@ -10,7 +10,7 @@ import (
 const (
 	retriesEarnedPerFirstAttempt = 0.5
 	retryRefillPerSecond         = 10.0
-	retryBudgetCapacity          = 1_000 // This absorbs the burst of retries during one election.
+	retryBudgetCapacity          = 20_000 // This lets each call in a burst of 5,000 retry four times during an election.
 )
 
 // retryBudget is a token bucket that limits the load from retries. Each first attempt earns a fraction of a retry,

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"testing"
@@ -90,4 +91,22 @@ func TestCallThatEndsInQueueIsNotSent(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestBurstSurvivesElection fails every request for the duration of a leader election. The retry budget must allow all
+// calls of a burst to be retried.
+func TestBurstSurvivesElection(t *testing.T) {
+	var electedAt time.Time
+	f := &fakeNodes{latency: 50 * time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		if time.Now().Before(electedAt) {
+			reply := problemReply(http.StatusServiceUnavailable, "shard-unavailable")
+			reply.retryAfter = "1"
+			return reply
+		}
+		return replyReserved(q)
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		electedAt = time.Now().Add(2 * time.Second)
+		reserveBurst(t, c, 5000, reserveOneUnit)()
+	})
 }
