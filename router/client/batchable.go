@@ -24,6 +24,10 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 	if !k.client.disableBatching {
 		item = write.batchItem()
 	}
+	if item != nil {
+		k.client.batchableCalls.Add(1)
+		defer k.client.batchableCalls.Add(-1)
+	}
 	var reservation *api.Reservation
 	err := k.runWithRetries(func(k *call) (result attemptResult) {
 		var s *slot

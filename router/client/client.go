@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -75,6 +76,7 @@ type Client struct {
 	retryBudget        *retryBudget
 	disableBatching    bool
 	batchLimits        batchLimits
+	batchableCalls     atomic.Int64 // The number of calls in progress that can join a batch.
 
 	reserveLane *lane // It admits the reserve requests that can be batched.
 	actionLane  *lane // It admits the actions that can be batched.

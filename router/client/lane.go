@@ -2,6 +2,7 @@ package client
 
 import (
 	"math"
+	"runtime"
 	"sync"
 	"time"
 
@@ -25,6 +26,9 @@ const (
 // not hold up the calls for other shards.
 const lateResponseDelay = 100 * time.Millisecond
 
+// maxGatherYields limits how often a call yields to other goroutines while their calls keep joining the queue.
+const maxGatherYields = 4
+
 // lane admits the requests of one kind. An attempt that finds no free slot waits in the lane's queue. If the lane has a
 // batch route, the waiting attempts leave together in one request. A lane is safe for concurrent use.
 type lane struct {
@@ -32,10 +36,11 @@ type lane struct {
 	route       *batchRoute // It is nil if each attempt needs its own request.
 	maxInFlight int
 
-	mu        sync.Mutex
-	freeSlots int
-	inFlight  int // The number of requests in flight, including those that have given up their slots.
-	queue     []*queuedAttempt
+	mu          sync.Mutex
+	freeSlots   int
+	inFlight    int // The number of requests in flight, including those that have given up their slots.
+	queue       []*queuedAttempt
+	isGathering bool // A goroutine is in gather, and calls dispatch afterward.
 }
 
 // queuedAttempt is one attempt of one call in a lane.
@@ -59,7 +64,10 @@ func (l *lane) admit(k *call, item []byte) *queuedAttempt {
 	a := &queuedAttempt{call: k, item: item, nodeToAvoid: k.lastResult.node, done: make(chan struct{})}
 	l.mu.Lock()
 	l.queue = append(l.queue, a)
-	l.dispatch()
+	if !l.isGathering {
+		l.gather()
+		l.dispatch()
+	}
 	l.mu.Unlock()
 	select {
 	case <-a.done:
@@ -67,6 +75,26 @@ func (l *lane) admit(k *call, item []byte) *queuedAttempt {
 	case <-k.ctx.Done():
 		return l.abandon(a)
 	}
+}
+
+// gather lets the goroutines that are ready to run join the queue before a free slot is used. The response to a batch
+// wakes many callers at once, and the first of them would otherwise take a slot for its next call alone. The caller
+// must hold l.mu, which gather releases temporarily.
+func (l *lane) gather() {
+	if l.route == nil || l.freeSlots == 0 || l.client.batchableCalls.Load() <= 1 {
+		return
+	}
+	l.isGathering = true
+	for range maxGatherYields {
+		queued := len(l.queue)
+		l.mu.Unlock()
+		runtime.Gosched()
+		l.mu.Lock()
+		if len(l.queue) <= queued {
+			break
+		}
+	}
+	l.isGathering = false
 }
 
 // abandon returns the result of an attempt whose context has ended. The attempt can stay in the queue, because
