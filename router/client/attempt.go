@@ -30,6 +30,8 @@ const (
 	// maxResponseBytes limits the size of a response body. The largest is the response to a full batch, which has
 	// up to 10 MiB for small reservations and up to 8 MiB for large ones.
 	maxResponseBytes = 32 << 20
+	// maxPreallocatedBytes limits the buffer that is allocated before a response body is read.
+	maxPreallocatedBytes = 1 << 20
 )
 
 // request is an HTTP request that can be sent to any node.
@@ -79,7 +81,7 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
 	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
-	stopMonitor := c.monitorResponsiveness(n, probeDelay, abandon)
+	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	stopWatchingClose()
@@ -101,7 +103,8 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response rawResponse) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout+responseGracePeriod)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, n.baseURL+r.path, bytes.NewReader(r.body))
+	var dial connectionTrace
+	req, err := http.NewRequestWithContext(dial.attach(ctx), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}
 	}
@@ -121,13 +124,12 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 		req.Header["Authorization"] = c.authorization
 	}
 	req.Header["X-Timeout-Ms"] = []string{strconv.FormatInt(max(1, r.timeout.Milliseconds()), 10)}
-	var dial connectionTrace
-	res, err := c.http.Do(req.WithContext(dial.attach(ctx)))
+	res, err := c.http.Do(req)
 	if err != nil {
 		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
 	}
 	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
+	body, err := readBody(res)
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("read response: %w", err)}
 	}
@@ -137,6 +139,15 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
 	}
 	return response
+}
+
+// readBody returns up to maxResponseBytes of a response's body. It uses the declared length only as a hint, because a
+// custom Config.HTTP may have replaced the body.
+func readBody(res *http.Response) ([]byte, error) {
+	expected := min(max(0, res.ContentLength), maxPreallocatedBytes)
+	body := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
+	_, err := body.ReadFrom(io.LimitReader(res.Body, maxResponseBytes))
+	return body.Bytes(), err
 }
 
 // connectionTrace records whether a request obtained a connection. Without a connection, it cannot have been sent.

@@ -103,7 +103,7 @@ func (c *Client) batchTimeout(deadline time.Time) time.Duration {
 func completeBatch(batch []*queuedAttempt, result attemptResult, body []byte) {
 	var response *api.BatchAnswer
 	if result.outcome == outcomeSucceeded {
-		response = decodeResponse[api.BatchAnswer](&result, body)
+		response = decodeResponseInto(&api.BatchAnswer{Results: make([]api.BatchResult, 0, len(batch))}, &result, body)
 	}
 	if result.outcome == outcomeSucceeded && len(response.Results) != len(batch) {
 		result.outcome = outcomeUnknown

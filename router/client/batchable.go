@@ -91,6 +91,9 @@ func (w *reserveWrite) batchItem() []byte {
 	if !isKeyEquivalent || w.WaitMS > 0 || len(w.Lines) > maxBatchedLines {
 		return nil
 	}
+	if key == w.IdempotencyKey { // The usual case needs no copy.
+		return encodeBatchItem(w)
+	}
 	return encodeBatchItem(&api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: w.ReserveRequest})
 }
 
@@ -105,6 +108,9 @@ func (a *actionWrite) batchItem() []byte {
 	key, isKeyEquivalent := parseKey(a.IdempotencyKey)
 	if !isKeyEquivalent || len(a.Lines)+len(a.InsteadOf) > maxBatchedLines {
 		return nil
+	}
+	if key == a.IdempotencyKey { // The usual case needs no copy.
+		return encodeBatchItem(a)
 	}
 	item := api.Action(*a)
 	item.IdempotencyKey = key

@@ -129,9 +129,11 @@ func (c *Client) readEvents(
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
-	stopMonitor := c.monitorResponsiveness(n, probeDelay(c.defaultCallTimeout), cancel)
+	opening, endOpening := context.WithCancel(ctx)
+	stopMonitor := c.monitorResponsiveness(opening, n, probeDelay(c.defaultCallTimeout), cancel)
 	res, err := c.http.Do(req)
 	stopMonitor()
+	endOpening()
 	if err != nil {
 		c.nodes.recordFailure(n, time.Now())
 		c.triggerDiscovery()

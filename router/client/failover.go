@@ -40,13 +40,14 @@ type responsivenessCheck struct {
 	unresponsive bool          // It may be read after done is closed.
 }
 
-// monitorResponsiveness calls abandon if the node of an attempt turns out to be unresponsive. The caller must call stop
-// when the attempt has its response, which ends the monitoring goroutine.
-func (c *Client) monitorResponsiveness(n *node, delay time.Duration, abandon context.CancelCauseFunc) (stop func()) {
+// monitorResponsiveness calls abandon if the node of an attempt turns out to be unresponsive. When the attempt has its
+// response, the caller must call stop and cancel ctx, which ends the monitoring goroutine.
+func (c *Client) monitorResponsiveness(
+	ctx context.Context, n *node, delay time.Duration, abandon context.CancelCauseFunc,
+) (stop func() bool) {
 	if !c.nodes.hasAlternative(n) {
-		return func() {}
+		return func() bool { return false }
 	}
-	ctx, cancel := context.WithCancel(context.Background())
 	since := time.Now()
 	timer := time.AfterFunc(delay, func() {
 		for {
@@ -66,10 +67,7 @@ func (c *Client) monitorResponsiveness(n *node, delay time.Duration, abandon con
 			}
 		}
 	})
-	return func() {
-		timer.Stop()
-		cancel()
-	}
+	return timer.Stop
 }
 
 // findOrStartCheck returns a check of the node that started after since, and starts one if there is none. The check

@@ -168,7 +168,11 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 			skipped = append(skipped, a)
 		}
 	}
-	l.queue = l.queue[visited-len(skipped):]
+	if visited == len(l.queue) {
+		l.queue = l.queue[:len(skipped)] // Later attempts reuse the array.
+	} else {
+		l.queue = l.queue[visited-len(skipped):]
+	}
 	copy(l.queue, skipped)
 	return taken
 }

@@ -14,7 +14,11 @@ var errMissingFields = errors.New("required fields are missing")
 // decodeResponse decodes the body of a successful attempt. If the body is not a document from Stockade, such as the
 // login page of a proxy, decodeResponse changes the result to an unknown outcome and returns nil.
 func decodeResponse[T any](result *attemptResult, body []byte) *T {
-	document := new(T)
+	return decodeResponseInto(new(T), result, body)
+}
+
+// decodeResponseInto is like decodeResponse, but decodes into the given document.
+func decodeResponseInto[T any](document *T, result *attemptResult, body []byte) *T {
 	err := json.Unmarshal(body, document)
 	if err == nil && !hasRequiredFields(document) {
 		err = errMissingFields
