@@ -72,6 +72,7 @@ type rawResponse struct {
 	rateLimitPolicy  string
 	err              error
 	certainlyNotSent bool // The request was certainly not sent.
+	wasResent        bool // The response is not for the first transmission of the request.
 }
 
 // send sends one attempt to a node, and returns the result and the response body. It records whether the node
@@ -134,6 +135,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 		return rawResponse{err: fmt.Errorf("read response: %w", err)}
 	}
 	response = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
+	response.wasResent = dial.connsObtained.Load() > 1
 	response.rateLimitPolicy = res.Header.Get("Ratelimit-Policy")
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
 		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
@@ -150,13 +152,16 @@ func readBody(res *http.Response) ([]byte, error) {
 	return body.Bytes(), err
 }
 
-// connectionTrace records whether a request obtained a connection. Without a connection, it cannot have been sent.
-type connectionTrace struct{ connRequested, connObtained atomic.Bool }
+// connectionTrace counts the connections that a request obtained. Without a connection, it cannot have been sent.
+type connectionTrace struct {
+	connRequested atomic.Bool
+	connsObtained atomic.Int32
+}
 
 func (d *connectionTrace) attach(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { d.connRequested.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { d.connObtained.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { d.connsObtained.Add(1) },
 	})
 }
 
@@ -165,7 +170,7 @@ func (d *connectionTrace) attach(ctx context.Context) context.Context {
 // connection breaks after the request was sent.
 func (d *connectionTrace) neverConnected(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
-	return !d.connObtained.Load() && (d.connRequested.Load() || ok && dial.Op == "dial")
+	return d.connsObtained.Load() == 0 && (d.connRequested.Load() || ok && dial.Op == "dial")
 }
 
 // isTLSMisconfigured reports whether the client does not trust the node's certificate, or the node does not use
@@ -188,11 +193,15 @@ type attemptResult struct {
 	requestID  string
 	// The response came from a proxy, which may have forwarded the request whatever its status says.
 	fromProxy bool
+	// The request was sent more than once. If a reused connection breaks, net/http resends a request that has an
+	// idempotency key, although the first transmission may have taken effect.
+	wasResent bool
 }
 
 // leavesCallOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
 // unknown before.
 func (result *attemptResult) leavesCallOutcomeUnknown(unknownBefore bool) bool {
+	unknownBefore = unknownBefore || result.wasResent
 	switch {
 	case result.outcome == outcomeUnknown || result.fromProxy:
 		return true
@@ -221,6 +230,7 @@ const (
 // response.
 func (response *rawResponse) classify(n *node) attemptResult {
 	result := attemptResult{node: n, err: response.err, retryAfter: response.retryAfter, requestID: response.requestID}
+	result.wasResent = response.wasResent
 	switch {
 	case response.certainlyNotSent && isTLSMisconfigured(response.err):
 		result.outcome = outcomeUnsendable
