@@ -41,12 +41,12 @@ func (g *goRunner) execute(ctx context.Context, command runnerCommand) error {
 	case "open":
 		options := command.Options
 		config := client.Config{
-			Nodes:      []string{options.Node},
-			FixedNodes: true,
-			Token:      options.Token,
-			Timeout:    time.Duration(options.TimeoutMS) * time.Millisecond,
+			Nodes:           []string{options.Node},
+			FixedNodes:      true,
+			Token:           options.Token,
+			Timeout:         time.Duration(options.TimeoutMS) * time.Millisecond,
+			DisableBatching: !options.Batch,
 		}
-		_ = json.Unmarshal(fmt.Appendf(nil, `{"DisableBatching":%t}`, !options.Batch), &config)
 		c, err := client.New(config)
 		if err != nil {
 			return err
@@ -139,5 +139,12 @@ func describeGoError(err error) *runnerError {
 	if !ok {
 		return &runnerError{Message: err.Error()}
 	}
-	return &runnerError{Message: e.Error(), Problem: e.Problem, Unknown: e.Unknown, Key: e.Key, RequestID: e.RequestID, Attempts: e.Attempts}
+	return &runnerError{
+		Message:   e.Error(),
+		Problem:   e.Problem,
+		Unknown:   e.Unknown,
+		Key:       e.Key,
+		RequestID: e.RequestID,
+		Attempts:  e.Attempts,
+	}
 }

@@ -41,6 +41,7 @@ function loadWithoutNode(userAgent) {
     setTimeout: (...given) => Number(setTimeout(...given)),
     setInterval: (...given) => Number(setInterval(...given)),
     navigator: { userAgent },
+    ...(userAgent === 'Cloudflare-Workers' && { WebSocketPair: class {} }),
     module,
   })
   return module.exports
