@@ -31,6 +31,9 @@ const probePath = '/problems/overloaded'
  * @property {string} [requestId]
  * @property {unknown} [cause]
  * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
+ * @property {boolean} [expired] Whether the attempt timed out in a queue, and was never sent.
+ * @property {boolean} [resendAlone] Whether the call needs a request of its own, because a batch could not serve it.
+ * @property {boolean} [mayHaveTakenEffect] With resendAlone, whether the batch may have executed the call.
  */
 
 /**
@@ -40,6 +43,7 @@ const probePath = '/problems/overloaded'
  * @property {number} grace The time beyond the deadline that retries can use.
  * @property {number} retries
  * @property {string} node The node of the latest attempt.
+ * @property {QueuedItem | undefined} item It is defined while the attempts of the call can join a batch.
  */
 
 /** @typedef {Partial<api.ReserveBatchItem & Pick<api.Action, 'op'>>} BatchItem The fields that the client reads. */
@@ -69,12 +73,16 @@ class Client {
   #token
   #timeout
   #probeDelay
+  #singleLane = new Lane(singleLimits)
+  #waitingLane = new Lane(waitingLimits)
+  /** @type {Batcher | undefined} */
+  #batcher
 
   /**
    * @param {string | string[]} nodes
    * @param {api.Options} options
    */
-  constructor(nodes, { token = '', timeout = 10_000 } = {}) {
+  constructor(nodes, { token = '', timeout = 10_000, batch = true } = {}) {
     if (![nodes].flat()[0]) throw new TypeError("at least one node address is required")
     const urls = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
     this.#nodes = [...new Set(urls)]
@@ -82,6 +90,7 @@ class Client {
     this.#token = token.trim()
     this.#timeout = timeout
     this.#probeDelay = Math.min(timeout / probeDelayDivisor, maxProbeDelay)
+    if (batch && !hasRequestScopedIO) this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body))
   }
 
   /**
@@ -90,16 +99,33 @@ class Client {
    * @type {<T>(method: string, path: string, request: object, responseFields?: string[] | null) => Promise<T>}
    */
   async send(method, path, request, responseFields = []) {
-    const composed = compose(method, path, request)
-    const call = this.#startCall(composed.wait)
-    for (let unknown = false; ; ) {
-      const answer = await this.#attempt(call, method, composed, responseFields)
-      if ('body' in answer) return /** @type {never} */ (answer.body)
-      unknown = leavesUnknown(method, answer, unknown)
-      if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) {
-        throw failure(answer, { unknown, key: composed.headers.get('Idempotency-Key') ?? undefined })
-      }
+    const item = this.#batcher && method === 'POST' ? encodeItem(path, request) : undefined
+    let composed = item ? undefined : compose(method, path, request)
+    const call = this.#startCall(composed?.wait ?? 0, item)
+    const sendAlone = () => {
+      composed ??= compose(method, path, item ? decodeItem(item) : request)
+      return this.#attempt(call, method, composed, responseFields)
     }
+    let unknown = false
+    /** @type {Answer | undefined} */
+    let failed
+    for (;;) {
+      const answer = await this.#attemptInTurn(call, sendAlone)
+      if ('body' in answer) return /** @type {never} */ (answer.body)
+      if (answer.resendAlone) {
+        if (answer.mayHaveTakenEffect) unknown = true
+        call.item = undefined
+        continue
+      }
+      if (answer.expired) {
+        failed ??= answer // The error of an earlier attempt says more about the cause.
+        break
+      }
+      failed = answer
+      unknown = leavesUnknown(method, answer, unknown)
+      if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) break
+    }
+    throw failure(failed, { unknown, key: item?.key ?? composed?.headers.get('Idempotency-Key') ?? undefined })
   }
 
   /**
@@ -125,7 +151,8 @@ class Client {
       const sent = pending
       pending = []
       const request = compose('POST', path, { [itemsField]: sent.map(({ item }) => item) })
-      const answer = await this.#attempt(call, 'POST', request, ['results'])
+      const answer = await this.#attemptInTurn(call, () => this.#attempt(call, 'POST', request, ['results']))
+      if (answer.expired && call.retries > 0) break // The items keep the errors of the previous attempt.
       const results = resultsOf(answer, sent.length)
       for (const [position, { item, index }] of sent.entries()) {
         const { status = 0, replayed = false, problem, [resultField]: value } = results[position] ?? {}
@@ -140,14 +167,42 @@ class Client {
         outcomes[index] = { error: failure(failed, { unknown, key }), key, replayed: false }
         if (!isRejection(failed)) pending.push({ item, index })
       }
-      if (pending.length > 0 && !(await this.#prepareRetry(call, answer))) break
+      if (pending.length > 0 && (answer.expired || !(await this.#prepareRetry(call, answer)))) break
     }
     return outcomes
   }
 
-  /** @type {(wait: number) => Call} */
-  #startCall(wait) {
-    return { end: Date.now() + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#current }
+  /** @type {(wait: number, item?: QueuedItem) => Call} */
+  #startCall(wait, item) {
+    return { end: Date.now() + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#current, item }
+  }
+
+  /**
+   * Makes one attempt of a call when its lane has a free slot, either in a batch or with sendAlone.
+   *
+   * @type {(call: Call, sendAlone: () => Promise<Answer>) => Promise<Answer>}
+   */
+  async #attemptInTurn(call, sendAlone) {
+    if (hasRequestScopedIO) return sendAlone()
+    const result = await this.#laneOf(call).enqueue(call)
+    if (!('release' in result)) return result
+    try {
+      return await sendAlone()
+    } finally {
+      result.release()
+    }
+  }
+
+  /** @type {(call: Call) => Lane} */
+  #laneOf({ item, wait }) {
+    if (item && this.#batcher) return this.#batcher.lanes[item.kind]
+    return wait > 0 ? this.#waitingLane : this.#singleLane
+  }
+
+  /** @type {PostBatch} */
+  #postBatch(call, url, body) {
+    const headers = new Headers({ 'Content-Type': 'application/json' })
+    return this.#attempt(call, 'POST', { url, headers, body, wait: 0 }, ['results'])
   }
 
   /**
@@ -160,7 +215,7 @@ class Client {
    */
   #attempt(call, method, { url, headers, body }, responseFields) {
     call.node = this.#current
-    const time = Math.max(1, Math.min(call.end + call.grace - Date.now(), attemptTime + call.wait, 30_000))
+    const time = attemptTimeout(call, Date.now())
     const limit = Math.min(time, call.end - Date.now()) + slack
     headers.set('X-Timeout-Ms', `${time}`)
     return this.#exchange(call.node, url, limit, { method, headers, ...(body && { body }) }, responseFields)
@@ -189,6 +244,7 @@ class Client {
     try {
       const answer = await this.#fetch(node, url, { ...init, signal: attempt.signal })
       const { status, headers } = answer
+      this.#batcher?.observeRateLimit(answer)
       const text = await answer.text()
       if (status === 204 && !responseFields?.length) return { status, body: undefined }
       const body = answer.ok && responseFields && parseDocument(text, responseFields)
@@ -357,6 +413,389 @@ class Client {
     }
   }
 }
+
+// Lanes limit the number of concurrent requests, and therefore of connections. See docs/client-batching.md.
+
+/**
+ * @typedef {object} LaneLimits
+ * @property {number} slots
+ * @property {number} maxInFlight The limit includes the slow requests that have given up their slots.
+ */
+
+/** @type {LaneLimits} */
+const batchLimits = { slots: 2, maxInFlight: 16 }
+/** @type {LaneLimits} */
+const singleLimits = { slots: 32, maxInFlight: 128 }
+/** @type {LaneLimits} Each request that waits for stock needs its own connection. */
+const waitingLimits = { slots: 32, maxInFlight: Infinity }
+
+/** The time after which a request without a response gives up its slot, in milliseconds. */
+const slotTime = 100
+/** The time between the checks of a queue for free slots and expired calls, in milliseconds. */
+const queueCheckInterval = 25
+/** A batch gets the shortest timeout of its calls, so their timeouts may differ only by this factor. */
+const maxTimeoutRatio = 2
+
+/**
+ * Edge runtimes end all I/O of a web request when that request ends. A call must therefore not depend on the I/O of
+ * another call there.
+ */
+const hasRequestScopedIO = 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis
+
+/**
+ * @typedef {object} Turn The permission to send one request.
+ * @property {() => void} release Must be called when the request has ended.
+ */
+
+/**
+ * @typedef {object} Ticket One attempt of a call in a queue.
+ * @property {Call} call
+ * @property {(result: Turn | Answer) => void} resolve
+ */
+
+/**
+ * @typedef {object} BatchSender
+ * @property {() => number} maxSize
+ * @property {(tickets: Ticket[]) => Promise<void>} send Resolves every ticket, and never fails.
+ */
+
+/** Queues the attempts of one kind of call until a request slot is free. */
+class Lane {
+  #limits
+  #batchSender
+  /** @type {Ticket[]} */
+  #queue = []
+  /** @type {Set<{ started: number }>} The requests that occupy a slot, oldest first. */
+  #slots = new Set()
+  #inFlight = 0
+  #dispatchScheduled = false
+  /** @type {ReturnType<typeof setInterval> | undefined} The timer runs only while calls wait for a slot. */
+  #timer
+
+  /**
+   * @param {LaneLimits} limits
+   * @param {BatchSender} [batchSender] Without it, each call gets its own request.
+   */
+  constructor(limits, batchSender) {
+    this.#limits = limits
+    this.#batchSender = batchSender
+  }
+
+  /**
+   * Queues an attempt. Returns its answer if the attempt was part of a batch or expired. Otherwise, the caller gets a
+   * turn and sends the request itself, so that tracing libraries and frameworks see the caller's asynchronous context.
+   *
+   * @type {(call: Call) => Promise<Turn | Answer>}
+   */
+  enqueue(call) {
+    return new Promise((resolve) => {
+      this.#queue.push({ call, resolve })
+      this.#scheduleDispatch()
+    })
+  }
+
+  /** Defers the dispatch by a microtask, so that calls that start together can share a batch. */
+  async #scheduleDispatch() {
+    if (this.#dispatchScheduled) return
+    this.#dispatchScheduled = true
+    await undefined // Unlike queueMicrotask, this also works under the fake timers of a test framework.
+    this.#dispatchScheduled = false
+    this.#dispatch()
+  }
+
+  #dispatch() {
+    while (this.#queue.length > 0 && this.#hasFreeSlot()) {
+      const tickets = this.#takeTickets()
+      if (tickets.length > 1) this.#batchSender?.send(tickets).finally(this.#occupySlot())
+      else tickets[0]?.resolve({ release: this.#occupySlot() })
+    }
+    if (this.#queue.length > 0) {
+      this.#timer ??= setInterval(() => this.#checkQueue(), queueCheckInterval)
+    } else {
+      clearInterval(this.#timer)
+      this.#timer = undefined
+    }
+  }
+
+  #checkQueue() {
+    const now = Date.now()
+    this.#queue = this.#queue.filter((ticket) => !this.#expire(ticket, now))
+    this.#dispatch()
+  }
+
+  #hasFreeSlot() {
+    const now = performance.now()
+    for (const slot of this.#slots) {
+      if (now - slot.started < slotTime) break
+      this.#slots.delete(slot)
+    }
+    return this.#slots.size < this.#limits.slots && this.#inFlight < this.#limits.maxInFlight
+  }
+
+  /** Counts a new request, and returns the function to call when the request has ended. */
+  #occupySlot() {
+    const slot = { started: performance.now() }
+    this.#slots.add(slot)
+    this.#inFlight++
+    return () => {
+      this.#slots.delete(slot)
+      this.#inFlight--
+      if (this.#queue.length > 0) this.#scheduleDispatch()
+    }
+  }
+
+  /** Removes the tickets for the next request from the queue. The list is empty if all tickets had expired. */
+  #takeTickets() {
+    const maxSize = this.#batchSender?.maxSize() ?? 1
+    const now = Date.now()
+    const taken = []
+    const skipped = []
+    let shortest = Infinity
+    let longest = 0
+    let visited = 0
+    for (const ticket of this.#queue) {
+      if (taken.length === maxSize) break
+      visited++
+      if (this.#expire(ticket, now)) continue
+      const timeout = attemptTimeout(ticket.call, now)
+      if (timeout > shortest * maxTimeoutRatio || longest > timeout * maxTimeoutRatio) {
+        skipped.push(ticket)
+        continue
+      }
+      shortest = Math.min(shortest, timeout)
+      longest = Math.max(longest, timeout)
+      taken.push(ticket)
+    }
+    this.#queue.splice(0, visited)
+    if (skipped.length > 0) this.#queue = skipped.concat(this.#queue)
+    return taken
+  }
+
+  /**
+   * Ends an attempt whose deadline has passed while it waited for a slot, and reports whether it did so. An attempt
+   * that finds a free slot is sent, however short its timeout is.
+   *
+   * @type {(ticket: Ticket, now: number) => boolean}
+   */
+  #expire({ call, resolve }, now) {
+    const expired = this.#timer !== undefined && now >= call.end + call.grace
+    if (!expired) return false
+    const cause = new Error('the call timed out in the queue of the client, because earlier requests have not finished')
+    resolve({ status: 0, node: call.node, cause, expired })
+    return true
+  }
+}
+
+// Automatic batching combines the attempts of concurrent calls into batch requests. See docs/client-batching.md.
+
+const maxBatchSize = 256
+const maxItemLines = 32
+const maxItemBytes = 16 * 1024
+/** A batch may use this part of the requests per second that the token permits. */
+const quotaShare = 1 / 4
+/** The statuses with which a gateway may block the batch routes, and the time without batches after such a response. */
+const blockedStatuses = [403, 404, 405]
+const blockedTime = 60_000
+/** Nodes shorten the errors in a response of 4 MiB without marking them. A character has up to three bytes. */
+const maxCompleteResponseLength = (4 * 1024 * 1024) / 3
+/** Items have no Retry-After header. Nodes send this number of seconds to a single request. */
+const itemRetryAfter = 1
+
+/**
+ * @typedef {object} QueuedItem A call in the form that a batch needs.
+ * @property {'reservations' | 'actions'} kind
+ * @property {string} json The item of the batch.
+ * @property {string} fieldsJSON The fields of the call other than its headers, for a request of its own.
+ * @property {string} key
+ * @property {string | undefined} ifMatch
+ */
+
+/**
+ * The operations that can be batched, by their path. An action in a batch accepts more fields than its own route does,
+ * so a call with any other field gets its own request.
+ *
+ * @type {Record<string, { op?: string, fields: string[] }>}
+ */
+const batchableOperations = {
+  '/v1/reservations': {
+    fields: ['sku', 'quantity', 'at_least', 'lines', 'ttl_seconds', 'buyer_id', 'reference', 'wait_ms'],
+  },
+  '/v1/reservations/{id}/confirm': { op: 'confirm', fields: ['id', 'lines'] },
+  '/v1/reservations/{id}/cancel': { op: 'cancel', fields: ['id'] },
+  '/v1/reservations/{id}/extend': { op: 'extend', fields: ['id', 'ttl_seconds'] },
+  '/v1/reservations/{id}/change': { op: 'change', fields: ['id', 'lines', 'buyer_id', 'reference', 'ttl_seconds'] },
+  '/v1/reservations/{id}/exchange': { op: 'exchange', fields: ['id', 'lines', 'instead_of'] },
+  '/v1/reservations/{id}/return': {
+    op: 'return',
+    fields: ['id', 'lines', 'buyer_id', 'from', 'disposition', 'happened_at'],
+  },
+  '/v1/reservations/{id}/ship': { op: 'ship', fields: ['id', 'lines', 'happened_at'] },
+  '/v1/reservations/{id}/cancel-shipment': { op: 'cancel_shipment', fields: ['id', 'lines', 'happened_at'] },
+}
+
+/** These actions accept If-Match, which is the field revision in a batch. */
+const conditionalActions = ['confirm', 'change']
+
+// These values mean the same in a batch as in a header or path. For example, nodes remove quotes only from a header.
+const plainKey = /^[!#-~][!-~]{0,127}$/
+const plainID = /^[\w-]+$/
+const plainRevision = /^"[1-9]\d{0,14}"$/
+
+/** @type {(value: unknown, pattern: RegExp) => value is string} */
+function matches(value, pattern) {
+  return typeof value === 'string' && pattern.test(value)
+}
+
+/**
+ * Encodes a POST request as an item of a batch. Returns undefined if the call needs a request of its own.
+ *
+ * @type {(path: string, request: object) => QueuedItem | undefined}
+ */
+const encodeItem = (path, request) => {
+  const operation = batchableOperations[path]
+  if (!operation) return undefined
+  const { op } = operation
+  const { key, if_match: ifMatch, ...fields } = /** @type {Record<string, unknown>} */ (request)
+  if (!matches(key, plainKey) || !hasBatchableFields(fields, operation.fields)) return undefined
+  if (op && !matches(fields.id, plainID)) return undefined
+
+  let prefix = op ? `"op":"${op}",` : ''
+  if (!op || !keylessActions.includes(op)) prefix += `"idempotency_key":${JSON.stringify(key)},`
+  if (ifMatch !== undefined) {
+    if (!op || !conditionalActions.includes(op) || !matches(ifMatch, plainRevision)) return undefined
+    prefix += `"revision":${ifMatch.slice(1, -1)},`
+  }
+  const fieldsJSON = JSON.stringify(fields)
+  if (!isBatchableJSON(fieldsJSON)) return undefined
+  return { kind: op ? 'actions' : 'reservations', json: `{${prefix}${fieldsJSON.slice(1)}`, fieldsJSON, key, ifMatch }
+}
+
+/**
+ * Returns the request from which an item was encoded, even if the caller has changed the original since.
+ *
+ * @type {(item: QueuedItem) => object}
+ */
+const decodeItem = ({ fieldsJSON, key, ifMatch }) => ({ ...JSON.parse(fieldsJSON), key, if_match: ifMatch })
+
+/** @type {(fields: Record<string, unknown>, allowed: string[]) => boolean} */
+const hasBatchableFields = (fields, allowed) => {
+  for (const name in fields) {
+    if (fields[name] !== undefined && !allowed.includes(name)) return false
+  }
+  return !fields.wait_ms && countLines(fields.lines) + countLines(fields.instead_of) <= maxItemLines
+}
+
+/** @type {(lines: unknown) => number} */
+const countLines = (lines) => (Array.isArray(lines) ? lines.length : 0)
+
+/** @type {(json: string) => boolean} */
+const isBatchableJSON = (json) => {
+  if (json === '{}') return false
+  if (json.includes('\\ud')) return false // A lone surrogate would make the whole batch invalid.
+  return json.length <= maxItemBytes / 3 || new TextEncoder().encode(json).length <= maxItemBytes
+}
+
+/** @typedef {(call: Call, path: string, body: string) => Promise<Answer>} PostBatch Makes one attempt of a batch. */
+
+/** Sends the queued attempts of a client in batches, and gives each attempt its own answer. */
+class Batcher {
+  #post
+  /** The size is 1 until a response has shown whether the token has a rate limit. */
+  #maxSize = 1
+  #blockedUntil = 0
+  lanes = { reservations: this.#newLane('reservations'), actions: this.#newLane('actions') }
+
+  /** @param {PostBatch} post */
+  constructor(post) {
+    this.#post = post
+  }
+
+  /**
+   * Adapts the size of batches to the rate limit that a response reports.
+   *
+   * @type {(response: Response) => void}
+   */
+  observeRateLimit(response) {
+    const limit = response.headers.get('RateLimit-Policy')?.match(/"requests";q=(\d+)/)?.[1]
+    if (limit) {
+      this.#maxSize = Math.max(1, Math.min(Math.floor(Number(limit) * quotaShare), maxBatchSize))
+    } else if (followsRateLimitCheck(response)) {
+      this.#maxSize = maxBatchSize
+    }
+  }
+
+  /** @type {(kind: QueuedItem['kind']) => Lane} */
+  #newLane(kind) {
+    return new Lane(batchLimits, { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) })
+  }
+
+  /** @type {(kind: QueuedItem['kind'], tickets: Ticket[]) => Promise<void>} */
+  async #send(kind, tickets) {
+    const calls = tickets.map(({ call }) => call)
+    // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
+    const answers = await this.#attempt(kind, calls).catch(() => calls.map(() => resendAlone(false)))
+    for (const [index, answer] of answers.entries()) tickets[index]?.resolve(answer)
+  }
+
+  /** @type {(kind: QueuedItem['kind'], calls: Call[]) => Promise<Answer[]>} */
+  async #attempt(kind, calls) {
+    if (performance.now() < this.#blockedUntil) return calls.map(() => resendAlone(false))
+    const shared = sharedCall(calls)
+    const items = calls.map(({ item }) => item?.json).join(',')
+    const answer = await this.#post(shared, `/v1/${kind}/batch`, `{"${kind}":[${items}]}`)
+    for (const call of calls) call.node = shared.node
+    if (blockedStatuses.includes(answer.status)) this.#blockedUntil = performance.now() + blockedTime
+    if (isRejection(answer)) return calls.map(() => resendAlone(!problemOf(answer))) // A proxy may have forwarded it.
+    if (answer.status < 200 || answer.status >= 300) return calls.map(() => answer)
+    const results = resultsOf(answer, calls.length)
+    return calls.map((_, index) => itemAnswer(results[index] ?? {}, answer))
+  }
+}
+
+/**
+ * Reports whether a response comes from a node that has recognized the token, and would therefore show its rate limit.
+ *
+ * @type {(response: Response) => boolean}
+ */
+const followsRateLimitCheck = ({ ok, status, headers }) =>
+  ok || (status !== 401 && isRejection({ status }) && headers.get('Content-Type') === 'application/problem+json')
+
+/**
+ * Returns the state for an attempt that meets the deadlines of all calls.
+ *
+ * @type {(calls: Call[]) => Call}
+ */
+const sharedCall = (calls) => {
+  const end = Math.min(...calls.map((call) => call.end))
+  const endOfGrace = Math.min(...calls.map((call) => call.end + call.grace))
+  return { end, wait: 0, grace: endOfGrace - end, retries: 0, node: '', item: undefined }
+}
+
+/**
+ * Converts a result in a batch to the answer that a request of its own would have received.
+ *
+ * @type {(result: BatchResult, batch: Answer) => Answer}
+ */
+const itemAnswer = ({ status = 0, reservation, problem }, batch) => {
+  const { requestId, text = '' } = batch
+  if ((status === 200 || status === 201) && hasFields(reservation, reservationFields)) {
+    return Object(reservation).truncated ? resendAlone(true) : { status, body: reservation }
+  }
+  if (status < 400 || !isProblem(problem, status)) {
+    // The text of the response stays out of the error, because it can contain the reservations of other buyers.
+    return { status: batch.status, text: 'the batch response has no valid result for this call', requestId }
+  }
+  const retryAfter = status === 429 || status === 503 ? itemRetryAfter : 0
+  const answer = { status, text: JSON.stringify(problem), requestId, retryAfter }
+  // These errors describe the item's place in the batch, or they may be incomplete.
+  const differsAlone = status === 400 || problem.errors || text.length >= maxCompleteResponseLength
+  return isRejection(answer) && differsAlone ? resendAlone(false) : answer
+}
+
+const reservationFields = ['id', 'status']
+
+/** @type {(mayHaveTakenEffect: boolean) => Answer} */
+const resendAlone = (mayHaveTakenEffect) => ({ status: 0, resendAlone: true, mayHaveTakenEffect })
 
 class Stockade extends Client {
   /** @param {api.ReserveRequest} request */
@@ -615,6 +1054,13 @@ const resultsOf = (answer, count) => {
   return Array.isArray(results) && results.length === count ? results : []
 }
 
+/**
+ * Returns the time that a node gets for an attempt that starts now.
+ *
+ * @type {(call: Call, now: number) => number}
+ */
+const attemptTimeout = ({ end, grace, wait }, now) => Math.max(1, Math.min(end + grace - now, attemptTime + wait, 30_000))
+
 /** The statuses with which a node asks for a retry of a request that it did not execute. */
 const retryLaterStatuses = [408, 429, 503]
 
@@ -627,8 +1073,8 @@ const isRejection = ({ status }) => status >= 300 && status < 500 && !retryLater
  * @type {(method: string, answer: Answer, unknownBefore: boolean) => boolean}
  */
 const leavesUnknown = (method, answer, unknownBefore) => {
-  if (method === 'GET' || unsent(answer.cause)) return unknownBefore
-  if (!failure(answer).problem) return true // A proxy may have forwarded the request despite its error.
+  if (method === 'GET' || answer.expired || unsent(answer.cause)) return unknownBefore
+  if (!problemOf(answer)) return true // A proxy may have forwarded the request despite its error.
   if (retryLaterStatuses.includes(answer.status)) return unknownBefore
   if (!isRejection(answer)) return true
   // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
@@ -695,16 +1141,26 @@ const parseDocument = (text, fields) => {
 const hasFields = (value, fields) =>
   typeof value === 'object' && value !== null && fields.every((field) => field in value)
 
+/** @type {(value: unknown, status: number) => value is api.Problem} */
+function isProblem(value, status) {
+  const document = Object(value)
+  return document.status === status && typeof document.code === 'string' && typeof document.detail === 'string'
+}
+
+/**
+ * Returns the problem document of a response, or undefined if the body is empty or comes from a proxy.
+ *
+ * @type {(answer: Answer) => api.Problem | undefined}
+ */
+const problemOf = ({ status, text }) => {
+  const document = text && parseDocument(text, [])
+  return isProblem(document, status) ? document : undefined
+}
+
 /** @type {(answer: Answer, fields?: { unknown?: boolean, key?: string }) => api.StockadeError} */
-const failure = ({ status, text = '', node, cause, requestId }, fields = {}) => {
-  /** @type {api.Problem | undefined} */
-  let problem
-  try {
-    const said = JSON.parse(text)
-    if (said.status === status && typeof said.code === 'string' && typeof said.detail === 'string') problem = said
-  } catch {
-    // The body is empty or comes from a proxy.
-  }
+const failure = (answer, fields = {}) => {
+  const { status, text = '', node, cause, requestId } = answer
+  const problem = problemOf(answer)
   const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `unexpected response with HTTP status ${status}: ${text.slice(0, 200)}` : `no response from ${node}: ${why(cause)}`
   const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
   return Object.assign(new StockadeError(reason + again, { cause }), { code: problem?.code, problem, requestId, ...fields })

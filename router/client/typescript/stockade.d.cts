@@ -2148,10 +2148,15 @@ export interface Options {
   /** The API token to send as a bearer token. */
   token?: string | undefined
   /**
-   * The time limit of a call in milliseconds, including retries. The default is 10,000.
+   * The time limit of a call in milliseconds, including retries and time in the queue. The default is 10,000.
    * If a request has `wait_ms`, that time is added.
    */
   timeout?: number | undefined
+  /**
+   * Whether to combine concurrent reservations and actions into batch requests. The default is true.
+   * Set it to false if a proxy or a tracing library must see each call as its own request.
+   */
+  batch?: boolean | undefined
 }
 
 /**

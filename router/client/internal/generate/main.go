@@ -1,6 +1,6 @@
 // Command generate writes the methods and types of the TypeScript, Python and PHP clients from the OpenAPI document.
-// Each generated file has a template beside it, with the suffix ".tmpl". Run the command with
-// "go generate ./router/client".
+// Each generated file has a template beside it, with the suffix ".tmpl". A template can include the other templates in
+// its directory. Run the command with "go generate ./router/client".
 package main
 
 import (
@@ -54,8 +54,8 @@ func renderFiles(specPath, clientsDir string) (map[string][]byte, error) {
 	files := make(map[string][]byte)
 	for name, syntax := range syntaxByGeneratedFile {
 		path := filepath.Join(clientsDir, name)
-		templatePath := path + ".tmpl"
-		tmpl, err := template.New(filepath.Base(templatePath)).Funcs(templateFuncs(api, syntax)).ParseFiles(templatePath)
+		tmpl := template.New(filepath.Base(path) + ".tmpl").Funcs(templateFuncs(api, syntax))
+		tmpl, err := tmpl.ParseFS(os.DirFS(filepath.Dir(path)), "*.tmpl")
 		if err != nil {
 			return nil, err
 		}
