@@ -57,10 +57,17 @@ class StockadeError extends Error {
 
 class UnresponsiveError extends Error {}
 
+/** The keys of one millisecond share their prefix, which is slow to format. */
+let keyPrefix = { time: Number.NaN, text: '' }
+
 /** @type {typeof api.newKey} */
 const newKey = () => {
-  const time = Date.now().toString(16).padStart(12, '0')
-  return `${time.slice(0, 8)}-${time.slice(8)}-7${crypto.randomUUID().slice(15)}`
+  const time = Date.now()
+  if (time !== keyPrefix.time) {
+    const digits = time.toString(16).padStart(12, '0')
+    keyPrefix = { time, text: `${digits.slice(0, 8)}-${digits.slice(8)}-7` }
+  }
+  return keyPrefix.text + crypto.randomUUID().slice(15)
 }
 
 /** Sends requests, and retries them according to the API's retry rules. */
@@ -432,7 +439,7 @@ const waitingLimits = { slots: 32, maxInFlight: Infinity }
 /** The time after which a request without a response gives up its slot, in milliseconds. */
 const slotTime = 100
 /** The time between the checks of a queue for free slots and expired calls, in milliseconds. */
-const queueCheckInterval = 25
+const queueCheckInterval = 20
 /** A batch gets the shortest timeout of its calls, so their timeouts may differ only by this factor. */
 const maxTimeoutRatio = 2
 
@@ -471,6 +478,9 @@ class Lane {
   #dispatchScheduled = false
   /** @type {ReturnType<typeof setInterval> | undefined} The timer runs only while calls wait for a slot. */
   #timer
+  /** The clock that measures the age of slots, and the real time of its latest update. */
+  #clock = 0
+  #clockUpdated = performance.now()
 
   /**
    * @param {LaneLimits} limits
@@ -490,7 +500,7 @@ class Lane {
   enqueue(call) {
     return new Promise((resolve) => {
       this.#queue.push({ call, resolve })
-      this.#scheduleDispatch()
+      if (!this.#timer) this.#scheduleDispatch() // Otherwise, the call waits for a slot behind the other calls.
     })
   }
 
@@ -503,7 +513,17 @@ class Lane {
     this.#dispatch()
   }
 
+  /**
+   * Passes a free slot to the waiting calls. Node.js frees the connection of a request only at the end of the current
+   * turn of the event loop, and would open another one before then.
+   */
+  #dispatchAfterRequest() {
+    if (this.#inFlight > 0 && globalThis.setImmediate) globalThis.setImmediate(() => this.#dispatch())
+    else this.#scheduleDispatch()
+  }
+
   #dispatch() {
+    if (!this.#timer) this.#advanceClock()
     while (this.#queue.length > 0 && this.#hasFreeSlot()) {
       const tickets = this.#takeTickets()
       if (tickets.length > 1) this.#batchSender?.send(tickets).finally(this.#occupySlot())
@@ -518,15 +538,28 @@ class Lane {
   }
 
   #checkQueue() {
+    this.#advanceClock()
     const now = Date.now()
     this.#queue = this.#queue.filter((ticket) => !this.#expire(ticket, now))
     this.#dispatch()
   }
 
-  #hasFreeSlot() {
+  /**
+   * Advances the clock of the slots. A late check of the queue shows that the process is short of CPU time, so the
+   * later a check is, the less it counts. Otherwise, an overloaded process would mistake its own delay for that of a
+   * slow shard, and would open more connections than it can serve.
+   */
+  #advanceClock() {
     const now = performance.now()
+    const elapsed = now - this.#clockUpdated
+    const lateness = Math.max(1, elapsed / queueCheckInterval)
+    this.#clock += this.#timer ? queueCheckInterval / lateness : elapsed
+    this.#clockUpdated = now
+  }
+
+  #hasFreeSlot() {
     for (const slot of this.#slots) {
-      if (now - slot.started < slotTime) break
+      if (this.#clock - slot.started < slotTime) break
       this.#slots.delete(slot)
     }
     return this.#slots.size < this.#limits.slots && this.#inFlight < this.#limits.maxInFlight
@@ -534,13 +567,13 @@ class Lane {
 
   /** Counts a new request, and returns the function to call when the request has ended. */
   #occupySlot() {
-    const slot = { started: performance.now() }
+    const slot = { started: this.#clock }
     this.#slots.add(slot)
     this.#inFlight++
     return () => {
       this.#slots.delete(slot)
       this.#inFlight--
-      if (this.#queue.length > 0) this.#scheduleDispatch()
+      if (this.#queue.length > 0) this.#dispatchAfterRequest()
     }
   }
 
@@ -655,8 +688,10 @@ const encodeItem = (path, request) => {
   const operation = batchableOperations[path]
   if (!operation) return undefined
   const { op } = operation
-  const { key, if_match: ifMatch, ...fields } = /** @type {Record<string, unknown>} */ (request)
-  if (!matches(key, plainKey) || !hasBatchableFields(fields, operation.fields)) return undefined
+  const given = /** @type {Record<string, unknown>} */ (request)
+  const { key, if_match: ifMatch } = given
+  const fields = batchableFields(given, operation.fields)
+  if (!fields || !matches(key, plainKey)) return undefined
   if (op && !matches(fields.id, plainID)) return undefined
 
   let prefix = op ? `"op":"${op}",` : ''
@@ -677,12 +712,22 @@ const encodeItem = (path, request) => {
  */
 const decodeItem = ({ fieldsJSON, key, ifMatch }) => ({ ...JSON.parse(fieldsJSON), key, if_match: ifMatch })
 
-/** @type {(fields: Record<string, unknown>, allowed: string[]) => boolean} */
-const hasBatchableFields = (fields, allowed) => {
-  for (const name in fields) {
-    if (fields[name] !== undefined && !allowed.includes(name)) return false
+/**
+ * Returns the fields of a request other than its headers, or undefined if they do not belong in a batch.
+ *
+ * @type {(request: Record<string, unknown>, allowed: string[]) => Record<string, unknown> | undefined}
+ */
+const batchableFields = (request, allowed) => {
+  /** @type {Record<string, unknown>} */
+  const fields = {}
+  for (const name of Object.keys(request)) {
+    const value = request[name]
+    if (value === undefined || name === 'key' || name === 'if_match') continue
+    if (!allowed.includes(name)) return undefined
+    fields[name] = value
   }
-  return !fields.wait_ms && countLines(fields.lines) + countLines(fields.instead_of) <= maxItemLines
+  const lines = countLines(fields.lines) + countLines(fields.instead_of)
+  return fields.wait_ms || lines > maxItemLines ? undefined : fields
 }
 
 /** @type {(lines: unknown) => number} */
@@ -1032,10 +1077,23 @@ class Stockade extends Client {
 /** @typedef {[first: string | object, rest?: object]} Given A request object, or an ID or SKU followed by the other fields. */
 
 /** @type {(name: string, given: Given) => object} */
-const about = (name, [first, rest]) => (typeof first === 'object' ? first : { ...rest, [name]: first })
+const about = (name, [first, rest]) => (typeof first === 'object' ? first : withField(rest, name, first))
 
 /** @type {(request: { key?: string }) => object} */
-const keyed = (request) => ({ ...request, key: request?.key ?? newKey() })
+const keyed = (request) => withField(request, 'key', request?.key ?? newKey())
+
+/**
+ * Returns a copy of a request with one more field. The spread syntax is several times slower for this on Node.js 20.
+ *
+ * @type {(request: object | undefined, name: string, value: string) => object}
+ */
+const withField = (request, name, value) => {
+  /** @type {Record<string, unknown>} */
+  const copy = {}
+  Object.assign(copy, request)
+  copy[name] = value
+  return copy
+}
 
 /** These actions are idempotent, and accept no key. */
 const keylessActions = ['confirm', 'cancel', 'extend']
