@@ -110,7 +110,7 @@ class Client {
     let composed = item ? undefined : compose(method, path, request)
     const call = this.#startCall(composed?.wait ?? 0, item)
     const sendAlone = () => {
-      composed ??= compose(method, path, item ? decodeItem(item) : request)
+      composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
       return this.#attempt(call, method, composed, responseFields)
     }
     let unknown = false
@@ -249,7 +249,7 @@ class Client {
     const timer = setTimeout(() => attempt.abort(new DOMException('the attempt timed out', 'TimeoutError')), Math.max(1, limit))
     const stopMonitor = this.#monitor(node, attempt)
     try {
-      const answer = await this.#fetch(node, url, { ...init, signal: attempt.signal })
+      const answer = await this.#fetch(node, url, { signal: attempt.signal, ...init })
       const { status, headers } = answer
       this.#batcher?.observeRateLimit(answer)
       const text = await answer.text()
@@ -269,9 +269,9 @@ class Client {
 
   /** @type {(node: string, url: string, init: RequestInit) => Promise<Response>} */
   #fetch(node, url, init) {
-    const headers = new Headers(init.headers)
+    const headers = init.headers instanceof Headers ? init.headers : new Headers()
     if (this.#token) headers.set('Authorization', `Bearer ${this.#token}`)
-    return fetch(node + url, { ...init, ...http1Options(), headers, redirect: 'manual', cache: 'no-store' })
+    return fetch(node + url, { redirect: 'manual', cache: 'no-store', ...init, ...http1Options(), headers })
   }
 
   /**
@@ -447,7 +447,8 @@ const maxTimeoutRatio = 2
  * Edge runtimes end all I/O of a web request when that request ends. A call must therefore not depend on the I/O of
  * another call there.
  */
-const hasRequestScopedIO = 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis
+const hasRequestScopedIO =
+  globalThis.navigator?.userAgent === 'Cloudflare-Workers' || 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis
 
 /**
  * @typedef {object} Turn The permission to send one request.
@@ -708,9 +709,14 @@ const encodeItem = (path, request) => {
 /**
  * Returns the request from which an item was encoded, even if the caller has changed the original since.
  *
- * @type {(item: QueuedItem) => object}
+ * @type {(item: QueuedItem) => Record<string, string>}
  */
-const decodeItem = ({ fieldsJSON, key, ifMatch }) => ({ ...JSON.parse(fieldsJSON), key, if_match: ifMatch })
+const decodeItem = ({ fieldsJSON, key, ifMatch }) => {
+  const request = JSON.parse(fieldsJSON)
+  request.key = key
+  if (ifMatch) request.if_match = ifMatch
+  return request
+}
 
 /**
  * Returns the fields of a request other than its headers, or undefined if they do not belong in a batch.
@@ -1142,15 +1148,24 @@ const leavesUnknown = (method, answer, unknownBefore) => {
 const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_match: 'If-None-Match' }
 
 /**
- * Distributes the fields of a request over the path, the headers, and the query or body.
+ * Builds the HTTP request of a call.
  *
  * @param {string} method
  * @param {string} path
  * @param {object} request
  */
 function compose(method, path, request) {
-  /** @type {Record<string, string>} */
-  const rest = JSON.parse(JSON.stringify({ ...request })) // This drops undefined fields.
+  return distributeFields(method, path, JSON.parse(JSON.stringify({ ...request }))) // This drops undefined fields.
+}
+
+/**
+ * Distributes the fields of a request over the path, the headers, and the query or body.
+ *
+ * @param {string} method
+ * @param {string} path
+ * @param {Record<string, string>} rest The fields, which this function modifies.
+ */
+function distributeFields(method, path, rest) {
   /** @param {string} name */
   const take = (name) => {
     const value = rest[name] ?? ''
