@@ -5,14 +5,16 @@ All clients follow the same rule, which docs/client-failover.md describes.
 
 from __future__ import annotations
 
-import contextvars
 import queue
 import threading
 import time
-from concurrent.futures import FIRST_COMPLETED, Future, wait
+from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import Any, Callable, NamedTuple, TypeVar
+from typing import Callable, NamedTuple, TypeVar
+
+from .timers import timers
+from .workers import run_in_thread
 
 # The probe delay is the timeout divided by PROBE_DELAY_DIVISOR, and at most MAX_PROBE_DELAY. Times are in seconds.
 PROBE_DELAY_DIVISOR = 5
@@ -58,25 +60,18 @@ class Failover:
         """Returns the result of an attempt. If the node is unresponsive, calls abort and raises UnresponsiveError."""
         if self._node_count == 1:
             return attempt()
-        result: Future[T] = Future()
-        # Blocking calls such as connect cannot be interrupted, so the attempt needs a thread of its own.
-        run_in_thread(attempt, result)
-        since = time.monotonic()
-        delay = self._probe_delay
-        while not wait([result], delay).done:
-            first_to_respond = self._check_since(node, since)
-            either: list[Future[Any]] = [result, first_to_respond]
-            wait(either, return_when=FIRST_COMPLETED)
-            if not result.done() and first_to_respond.result() != node:
-                if self.current == node:
-                    self.current = first_to_respond.result()
-                abort()
-                raise UnresponsiveError("the node is unresponsive")
-            since = time.monotonic()
-            delay = RECHECK_INTERVAL
-        return result.result()
+        watch = Watch(self, node, abort)
+        try:
+            watch.start(self._probe_delay)
+            return attempt()
+        except Exception:
+            if watch.has_aborted:
+                raise UnresponsiveError("the node is unresponsive") from None
+            raise
+        finally:
+            watch.stop()
 
-    def _check_since(self, node: int, since: float) -> Future[int]:
+    def check_since(self, node: int, since: float) -> Future[int]:
         """Returns the result of a check that started after the given time, and starts one if there is none."""
         check = self._checks.get(node)
         if check is None or check.started <= since:
@@ -112,16 +107,39 @@ class Failover:
         return node
 
 
-def run_in_thread(function: Callable[[], T], result: Future[T]) -> None:
-    """Runs a function in a daemon thread, and stores its outcome in result. The function must have a time limit."""
+class Watch:
+    """Checks the node of one attempt while its response is late, and aborts the attempt if the node is unresponsive."""
 
-    def run() -> None:
-        try:
-            result.set_result(function())
-        except BaseException as error:
-            result.set_exception(error)
+    def __init__(self, failover: Failover, node: int, abort: Callable[[], None]) -> None:
+        self.has_aborted = False
+        self._failover = failover
+        self._node = node
+        self._abort = abort
+        self._since = 0.0
+        self._is_stopped = False
+        self._lock = threading.Lock()  # It keeps a late abort from hitting the next request on the connection.
 
-    try:
-        threading.Thread(target=contextvars.copy_context().run, args=(run,), name="stockade", daemon=True).start()
-    except RuntimeError:  # No thread can start, for example because the interpreter is shutting down.
-        run()
+    def start(self, delay: float) -> None:
+        """Schedules the next check."""
+        self._since = time.monotonic()
+        timers.get().set(self._check, delay)
+
+    def stop(self) -> None:
+        with self._lock:
+            self._is_stopped = True
+        timers.get().cancel(self._check)
+
+    def _check(self) -> None:
+        self._failover.check_since(self._node, self._since).add_done_callback(self._decide)
+
+    def _decide(self, first_to_respond: Future[int]) -> None:
+        with self._lock:
+            if self._is_stopped:
+                return
+            if first_to_respond.result() == self._node:
+                self.start(RECHECK_INTERVAL)
+                return
+            if self._failover.current == self._node:
+                self._failover.current = first_to_respond.result()
+            self.has_aborted = True
+            self._abort()

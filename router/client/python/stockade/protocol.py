@@ -86,6 +86,7 @@ class Answer(NamedTuple):
     node: str = ""  # The node that did not respond.
     unsent: bool = False  # Whether the connection could not be established.
     request_id: Optional[str] = None
+    rate_limit: Optional[int] = None  # The requests per second that the token may send, if the response states a limit.
 
     def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
         reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"

@@ -1,0 +1,70 @@
+"""Passes one attempt of a call from the caller to the thread that sends it, and the outcome back."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import threading
+from contextlib import suppress
+from typing import Any, Optional, Sequence
+
+from .protocol import Answer, Request
+
+ATTEMPT = 2.0  # The deadline of one attempt, in seconds.
+SLACK = 0.5  # The extra time for a response to arrive.
+MIN_LIMIT = 0.001  # A node accepts time limits in this range, in seconds.
+MAX_LIMIT = 30.0
+
+
+class Attempt:
+    """One attempt of a call. Times are in seconds."""
+
+    # The sender sets the outcome. If it sets nothing, the call has run out of time in the queue.
+    answer: Optional[Answer] = None  # The response, or the reason why there is none.
+    reservation: Any = None  # The result of the attempt, if it succeeded in a batch.
+    error: Optional[BaseException] = None  # An unexpected exception, which the caller must raise.
+    node = 0
+    was_batched = False
+    must_resend_alone = False  # Whether only a request of its own can give the call its result.
+
+    is_queued = False  # The lane clears this under its lock, when it sends or drops the attempt.
+    future: Optional[asyncio.Future[None]] = None  # A task waits for this future.
+
+    def __init__(self, request: Request, item: Optional[bytes], end: float, grace: float) -> None:
+        self.request = request
+        self.item = item  # The request as an item of a batch, if it can be batched.
+        self.end = end  # The deadline of the call.
+        self.expiry = end + grace  # The attempt is not sent after this time.
+        self.context = contextvars.copy_context()  # Tracing libraries read it when the attempt is sent alone.
+        self._finished = threading.Lock()  # It is locked until the attempt has finished.
+        self._finished.acquire()
+
+    def limit(self, now: float) -> float:
+        """Returns the time that a node gets for the attempt."""
+        return max(MIN_LIMIT, min(self.expiry - now, ATTEMPT + self.request.wait, MAX_LIMIT))
+
+    def timeout(self, now: float) -> float:
+        """Returns the time for which the client waits for the response."""
+        return max(MIN_LIMIT, min(self.limit(now), self.end - now) + SLACK)
+
+    def wait(self, timeout: float = -1) -> bool:
+        """Waits until the attempt has finished, and reports whether it has. Only one wait can succeed."""
+        return self._finished.acquire(True, timeout)
+
+    @staticmethod
+    def finish_all(attempts: Sequence[Attempt]) -> None:
+        """Wakes the callers of the attempts. It wakes each event loop only once, because that takes a system call."""
+        futures_by_loop: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+        for attempt in attempts:
+            attempt._finished.release()
+            if attempt.future is not None:
+                futures_by_loop.setdefault(attempt.future.get_loop(), []).append(attempt.future)
+        for loop, futures in futures_by_loop.items():
+            with suppress(RuntimeError):  # The loop is closed, so nothing waits for the futures.
+                loop.call_soon_threadsafe(resolve_futures, futures)
+
+
+def resolve_futures(futures: Sequence[asyncio.Future[None]]) -> None:
+    for future in futures:
+        if not future.cancelled():
+            future.set_result(None)

@@ -1,0 +1,127 @@
+"""Turns single requests into the items of a batch, and a batch response into their outcomes. It does no I/O."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any, Mapping, NamedTuple, Optional, Sequence
+
+from .attempt import Attempt
+from .batch import KEYLESS_ACTIONS, results_of
+from .protocol import Answer, Request, has_fields
+
+MAX_ITEM_LINES = 32
+MAX_ITEM_BYTES = 16 << 10
+MAX_UNTRUNCATED_BYTES = 4 << 20  # A node shortens the errors in a larger response, without marking them.
+RESERVE_PATH = "/v1/reservations"
+RESERVATION_FIELDS = ("id", "status")
+
+# These values mean the same in a header or path as in JSON, and need no escapes.
+PLAIN_KEY = re.compile(r"[!#-\[\]-~]{1,255}")
+PLAIN_ID = re.compile(r"[A-Za-z0-9_-]+")
+PLAIN_REVISION = re.compile(r'"([1-9][0-9]{0,8})"')
+
+
+class Operation(NamedTuple):
+    """An operation that a batch can express."""
+
+    action: Optional[str]  # It is None for a reservation.
+    arguments: frozenset[str]  # A call with another argument is sent alone, because a batch might interpret it differently.
+
+
+def operation(action: Optional[str], *arguments: str) -> Operation:
+    return Operation(action, frozenset(("key", *arguments)))
+
+
+OPERATIONS = {
+    RESERVE_PATH: operation(None, "sku", "quantity", "at_least", "lines", "ttl_seconds", "buyer_id", "reference", "wait_ms"),
+    "/v1/reservations/{id}/confirm": operation("confirm", "id", "lines", "if_match"),
+    "/v1/reservations/{id}/cancel": operation("cancel", "id"),
+    "/v1/reservations/{id}/extend": operation("extend", "id", "ttl_seconds"),
+    "/v1/reservations/{id}/change": operation("change", "id", "lines", "buyer_id", "reference", "ttl_seconds", "if_match"),
+    "/v1/reservations/{id}/exchange": operation("exchange", "id", "lines", "instead_of"),
+    "/v1/reservations/{id}/return": operation("return", "id", "lines", "buyer_id", "from_", "disposition", "happened_at"),
+    "/v1/reservations/{id}/ship": operation("ship", "id", "lines", "happened_at"),
+    "/v1/reservations/{id}/cancel-shipment": operation("cancel_shipment", "id", "lines", "happened_at"),
+}
+
+
+def item_of(path: str, given: Mapping[str, Any], request: Request) -> Optional[bytes]:
+    """Returns a request as the JSON of a batch item. Returns None if the call needs a request of its own."""
+    found = OPERATIONS.get(path)
+    body = request.body
+    if not found or not body or request.wait or not found.arguments.issuperset(given):
+        return None
+    key = request.headers["Idempotency-Key"]
+    if len(body) > MAX_ITEM_BYTES or count_lines(given) > MAX_ITEM_LINES or not PLAIN_KEY.fullmatch(key):
+        return None
+    # Python encodes a lone surrogate, NaN and infinity, but a node rejects the whole batch for them.
+    if (b"\\ud" in body or b"NaN" in body or b"Infinity" in body) and not is_strict_json(body):
+        return None
+    head = action_fields(found.action, given, key) if found.action else f'"idempotency_key":"{key}"'
+    if head is None:
+        return None
+    return b"{%b}" % head.encode() if body == b"{}" else b"{%b,%b" % (head.encode(), body[1:])
+
+
+def action_fields(action: str, given: Mapping[str, Any], key: str) -> Optional[str]:
+    """Returns the JSON fields that replace the path and headers of an action, or None if there is no exact form."""
+    reservation_id = str(given["id"])
+    if not PLAIN_ID.fullmatch(reservation_id):
+        return None
+    # All actions share one schema in a batch, where an empty value can pass for an omitted one.
+    if not all(value or name == "key" for name, value in given.items()):
+        return None
+    fields = f'"op":"{action}","id":"{reservation_id}"'
+    if action not in KEYLESS_ACTIONS:
+        fields += f',"idempotency_key":"{key}"'
+    if "if_match" in given:
+        revision = PLAIN_REVISION.fullmatch(str(given["if_match"]))
+        if not revision:
+            return None
+        fields += f',"revision":{revision[1]}'
+    return fields
+
+
+def count_lines(given: Mapping[str, Any]) -> int:
+    try:
+        return len(given.get("lines") or ()) + len(given.get("instead_of") or ())
+    except TypeError:  # The node rejects such a value.
+        return 0
+
+
+def is_strict_json(text: bytes) -> bool:
+    try:
+        json.dumps(json.loads(text), ensure_ascii=False, allow_nan=False).encode()
+    except ValueError:
+        return False
+    return True
+
+
+def batch_request(items_field: str, attempts: Sequence[Attempt]) -> Request:
+    """Returns the request for a batch of reservations or actions."""
+    items = b",".join([attempt.item for attempt in attempts if attempt.item])
+    return Request("POST", f"/v1/{items_field}/batch", {}, b'{"%b":[%b]}' % (items_field.encode(), items), 0)
+
+
+def split_answer(answer: Answer, attempts: Sequence[Attempt]) -> None:
+    """Sets the outcome of each attempt from the response to their batch."""
+    for attempt, result in zip(attempts, results_of(answer, len(attempts))):
+        attempt.was_batched = True
+        attempt.answer = answer  # Without a result of its own, the attempt shares the failure of the whole request.
+        status = result.get("status")
+        reservation: Any = result.get("reservation")
+        problem = result.get("problem")
+        if status in (200, 201) and has_fields(reservation, RESERVATION_FIELDS):
+            if reservation.get("truncated"):
+                attempt.must_resend_alone = True
+            else:
+                attempt.reservation = reservation
+        elif isinstance(status, int) and status >= 400 and has_fields(problem, ("status", "code")):
+            attempt.answer = Answer(status, json.dumps(problem).encode(), request_id=answer.request_id)
+            # The field errors of an item point into the batch, and name fields where a single request has headers.
+            is_invalid = status == 400 or has_fields(problem, ("errors",))
+            may_be_truncated = len(answer.text) >= MAX_UNTRUNCATED_BYTES
+            attempt.must_resend_alone = attempt.answer.is_rejection() and (is_invalid or may_be_truncated)
+        else:
+            attempt.must_resend_alone = answer.is_rejection()
