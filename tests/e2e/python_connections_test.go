@@ -48,12 +48,7 @@ func TestPythonReplacesClosedConnection(t *testing.T) {
 				}
 				fmt.Fprint(w, `{"id":"r-1","status":"canceled"}`)
 			}))
-			var connections atomic.Int64
-			node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-				if state == http.StateNew {
-					connections.Add(1)
-				}
-			}
+			connections := countNewConnections(node)
 			authority := filepath.Join(t.TempDir(), "ca.crt")
 			if scheme == "https" {
 				node.StartTLS()
@@ -77,5 +72,94 @@ func TestPythonReplacesClosedConnection(t *testing.T) {
 				t.Errorf("the client opened %d connections, want 2", got)
 			}
 		})
+	}
+}
+
+// countNewConnections returns the number of connections that a server accepts. The server must not have started yet.
+func countNewConnections(node *httptest.Server) *atomic.Int64 {
+	var connections atomic.Int64
+	node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	return &connections
+}
+
+// runPythonWithStubNode runs a script against a node that accepts every action. It returns the script's output and the
+// number of connections that the script opened.
+func runPythonWithStubNode(t *testing.T, script string) (output string, connections int64) {
+	t.Helper()
+	needClients(t)
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"id":"r-1","status":"canceled"}`)
+	}))
+	opened := countNewConnections(node)
+	node.Start()
+	defer node.Close()
+	f := shellDir{t: t, dir: filepath.Join(clientsDir, "python"), env: []string{"NODE=" + node.URL}}
+	output = string(f.run("python3 -B -", []byte(script)))
+	return output, opened.Load()
+}
+
+// TestPythonThreadsShareConnections makes one call in each of several threads, one after the other.
+func TestPythonThreadsShareConnections(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, threading, stockade
+client = stockade.Stockade(os.environ["NODE"])
+for _ in range(10):
+    thread = threading.Thread(target=client.cancel, args=("r-1",))
+    thread.start()
+    thread.join()
+`
+	if _, connections := runPythonWithStubNode(t, script); connections != 1 {
+		t.Errorf("the client opened %d connections, want 1", connections)
+	}
+}
+
+// TestPythonReusesAndStopsThreads checks that a client starts no thread for each attempt, and that an idle client has no
+// threads. The client has two addresses, so that it must watch its attempts for an unresponsive node.
+func TestPythonReusesAndStopsThreads(t *testing.T) {
+	t.Parallel()
+	const script = `
+import asyncio, os, threading, stockade
+CALLS = 100
+started = []
+start = threading.Thread.start
+def record_and_start(thread):
+    start(thread)
+    started.append(thread)
+threading.Thread.start = record_and_start
+
+nodes = [os.environ["NODE"], os.environ["NODE"] + "/second"]
+client = stockade.Stockade(nodes)
+async_client = stockade.AsyncStockade(nodes)
+for _ in range(CALLS):
+    client.cancel("r-1")
+    asyncio.run(async_client.cancel("r-1"))
+for thread in started:
+    thread.join()
+asyncio.run(async_client.cancel("r-1"))
+print("few" if len(started) < CALLS else len(started), end="")
+`
+	if got, _ := runPythonWithStubNode(t, script); got != "few" {
+		t.Errorf("the clients started %s threads, want far fewer than their calls", got)
+	}
+}
+
+// TestPythonWorksWithoutThreads checks that a call succeeds when no thread can start, as during interpreter shutdown.
+func TestPythonWorksWithoutThreads(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, threading, stockade
+def fail(thread):
+    raise RuntimeError("can't create new thread at interpreter shutdown")
+threading.Thread.start = fail
+client = stockade.Stockade(os.environ["NODE"], os.environ["NODE"] + "/second")
+print(client.cancel("r-1")["status"], end="")
+`
+	if got, _ := runPythonWithStubNode(t, script); got != "canceled" {
+		t.Errorf("the call returned the status %q, want %q", got, "canceled")
 	}
 }

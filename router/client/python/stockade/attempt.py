@@ -43,10 +43,6 @@ class Attempt:
         """Returns the time that a node gets for the attempt."""
         return max(MIN_LIMIT, min(self.expiry - now, ATTEMPT + self.request.wait, MAX_LIMIT))
 
-    def timeout(self, now: float) -> float:
-        """Returns the time for which the client waits for the response."""
-        return max(MIN_LIMIT, min(self.limit(now), self.end - now) + SLACK)
-
     def wait(self, timeout: float = -1) -> bool:
         """Waits until the attempt has finished, and reports whether it has. Only one wait can succeed."""
         return self._finished.acquire(True, timeout)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import math
 import time
 from functools import partial
+from operator import attrgetter
 from typing import Optional
 
-from .attempt import Attempt
+from .attempt import MIN_LIMIT, SLACK, Attempt
 from .combine import RESERVE_PATH, batch_request, split_answer
 from .lane import Capacity, Lane
 from .protocol import Answer, Request
@@ -69,13 +70,13 @@ class Dispatcher:
     def _exchange(self, request: Request, attempts: list[Attempt]) -> Answer:
         """Sends a request to the current node, with the shortest time limit of its attempts."""
         node = self._transport.failover.current
-        most_urgent = attempts[0]
         for attempt in attempts:
             attempt.node = node
-            if attempt.expiry < most_urgent.expiry:
-                most_urgent = attempt
         now = time.monotonic()
-        answer = self._transport.exchange(node, request, most_urgent.limit(now), most_urgent.timeout(now))
+        limit = min(attempts, key=attrgetter("expiry")).limit(now)
+        remaining = min([attempt.end for attempt in attempts]) - now
+        timeout = max(MIN_LIMIT, min(limit, remaining) + SLACK)
+        answer = self._transport.exchange(node, request, limit, timeout)
         self._adapt_batch_size(answer)
         return answer
 
