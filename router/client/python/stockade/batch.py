@@ -6,7 +6,8 @@ import json
 from dataclasses import dataclass
 from typing import Any, Generic, Mapping, Optional, Sequence, TypeVar
 
-from .protocol import Answer, Request, StockadeError, compose, has_fields, new_key, parse_document
+from .keys import new_key
+from .protocol import Answer, Request, StockadeError, compose, has_fields, parse_document
 
 KEYLESS_ACTIONS = ("confirm", "cancel", "extend")  # These actions are idempotent, and accept no key.
 

@@ -19,8 +19,9 @@ from .batch import Batch
 from .call import HOLDS, BatchCall, Call, Hold, SingleCall, backoff
 from .combine import item_of
 from .dispatch import Dispatcher
+from .keys import new_key
 from .process import PerProcess
-from .protocol import Answer, StockadeError, compose, new_key, parse_document
+from .protocol import Answer, StockadeError, compose, parse_document
 from .transport import NETWORK_ERRORS, Exchange, Transport
 
 if TYPE_CHECKING:

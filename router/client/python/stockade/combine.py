@@ -8,7 +8,7 @@ from typing import Any, Mapping, NamedTuple, Optional, Sequence
 
 from .attempt import Attempt
 from .batch import KEYLESS_ACTIONS, results_of
-from .protocol import Answer, Request, has_fields
+from .protocol import PLAIN_SEGMENT, Answer, Request, has_fields
 
 MAX_ITEM_LINES = 32
 MAX_ITEM_BYTES = 16 << 10
@@ -16,9 +16,8 @@ MAX_UNTRUNCATED_BYTES = 4 << 20  # A node shortens the errors in a larger respon
 RESERVE_PATH = "/v1/reservations"
 RESERVATION_FIELDS = ("id", "status")
 
-# These values mean the same in a header or path as in JSON, and need no escapes.
+# These values mean the same in a header as in JSON, and need no escapes.
 PLAIN_KEY = re.compile(r"[!#-\[\]-~]{1,255}")
-PLAIN_ID = re.compile(r"[A-Za-z0-9_-]+")
 PLAIN_REVISION = re.compile(r'"([1-9][0-9]{0,8})"')
 
 
@@ -67,7 +66,7 @@ def item_of(path: str, given: Mapping[str, Any], request: Request) -> Optional[b
 def action_fields(action: str, given: Mapping[str, Any], key: str) -> Optional[str]:
     """Returns the JSON fields that replace the path and headers of an action, or None if there is no exact form."""
     reservation_id = str(given["id"])
-    if not PLAIN_ID.fullmatch(reservation_id):
+    if not PLAIN_SEGMENT.fullmatch(reservation_id):
         return None
     # All actions share one schema in a batch, where an empty value can pass for an omitted one.
     if not all(value or name == "key" for name, value in given.items()):

@@ -5,15 +5,17 @@ from __future__ import annotations
 import base64
 import json
 import re
-import time
-import uuid
+from functools import cache
 from typing import TYPE_CHECKING, Any, Mapping, NamedTuple, Optional, Sequence
 from urllib.parse import quote, urlencode
+
+from .keys import new_key
 
 if TYPE_CHECKING:
     from .api import Problem
 
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
+PLAIN_SEGMENT = re.compile(r"[A-Za-z0-9_-]+")  # Such a path segment needs no encoding.
 RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
 
 
@@ -36,16 +38,6 @@ class StockadeError(Exception):
         """The Request-Id of the last response. Use it to find the request in the node's log."""
 
 
-def new_key() -> str:
-    """Returns a new idempotency key, which is a UUIDv7.
-
-    Store the key before you send the request, so that you can retry after a crash. By default, Stockade retains
-    the key of a sale or stock movement for 60 days, and of a canceled or expired reservation for 15 minutes.
-    """
-    now = f"{time.time_ns() // 1_000_000:012x}"
-    return f"{now[:8]}-{now[8:]}-7{str(uuid.uuid4())[15:]}"
-
-
 class Request(NamedTuple):
     method: str
     url: str
@@ -59,11 +51,19 @@ def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = Fals
     rest = {name.rstrip("_"): value for name, value in given.items()}
     if keyed:
         rest["key"] = rest.get("key") or new_key()
-    url = re.sub(r"{(\w+)}", lambda name: segment(name[1], rest.pop(name[1], None)), path)
+    url = path
+    for name in path_parameters(path):
+        url = url.replace(f"{{{name}}}", segment(name, rest.pop(name, None)))
     if method == "GET":
         return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
     headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
-    return Request(method, url, headers, json.dumps(rest).encode(), rest.get("wait_ms", 0) / 1000)
+    body = json.dumps(rest).encode() if rest else b"{}"
+    return Request(method, url, headers, body, rest.get("wait_ms", 0) / 1000)
+
+
+@cache
+def path_parameters(path: str) -> Sequence[str]:
+    return re.findall(r"{(\w+)}", path)
 
 
 def segment(name: str, given: object) -> str:
@@ -71,6 +71,8 @@ def segment(name: str, given: object) -> str:
     if given is None:
         raise TypeError(f"{name} is required")
     value = str(given)
+    if PLAIN_SEGMENT.fullmatch(value):
+        return value
     if name == "sku" and not re.fullmatch(r"(?!\.+$)[A-Za-z0-9_.:-]+", value):
         return "~" + base64.urlsafe_b64encode(value.encode()).decode()
     if not value.strip("."):
@@ -127,4 +129,9 @@ def parse_document(text: bytes, fields: Sequence[str]) -> Any:
 
 def has_fields(value: object, fields: Sequence[str]) -> bool:
     """Reports whether a decoded JSON value is an object that has the given fields."""
-    return isinstance(value, dict) and all(field in value for field in fields)
+    if not isinstance(value, dict):
+        return False
+    for field in fields:  # This loop is several times as fast as all(), and runs for each item of a batch.
+        if field not in value:
+            return False
+    return True
