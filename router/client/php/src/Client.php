@@ -23,7 +23,6 @@ abstract class Client
     private const FAILOVER_GRACE = 0.4;
     /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
     private const SILENCE = 45;
-    private const UNRESPONSIVE = 'the node is unresponsive';
     /** The statuses with which a node asks for a retry of a request that it did not execute. */
     private const RETRY_LATER_STATUSES = [408, 429, 503];
     /** These actions are idempotent, and accept no key. */
@@ -34,8 +33,11 @@ abstract class Client
     private array $nodes;
     /** The index of the node for the next attempt. */
     private int $current = 0;
-    private \CurlHandle $curl;
-    /** Runs the monitored attempts, and keeps their connections open. */
+    /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
+    private array $sockets = [];
+    /** Sends the requests that a SocketTransport declines. */
+    private ?\CurlHandle $curl = null;
+    /** Runs the monitored cURL attempts, and keeps their connections open. */
     private ?\CurlMultiHandle $transfers = null;
 
     /**
@@ -53,7 +55,16 @@ abstract class Client
         private float $timeout = 10,
     ) {
         $this->nodes = array_values(array_unique(array_map(fn ($node) => rtrim($node, '/'), (array) $nodes)));
-        $this->curl = curl_init();
+        if (!class_exists(SocketTransport::class)) { // The application has no autoloader for this package.
+            spl_autoload_register(self::loadClass(...));
+        }
+    }
+
+    private static function loadClass(string $class): void
+    {
+        if (preg_match('/^Stockade\\\\(\w+)$/D', $class, $name) && is_file(__DIR__ . "/$name[1].php")) {
+            require_once __DIR__ . "/$name[1].php";
+        }
     }
 
     /**
@@ -254,11 +265,21 @@ abstract class Client
         $call['node'] = $this->current;
         $remaining = $call['end'] - microtime(true);
         $limit = max(0.001, min($remaining + $call['grace'], self::ATTEMPT + $call['wait'], 30));
-        return $this->roundTrip($url, max(0.001, min($limit, $remaining) + self::SLACK), [
-            CURLOPT_CUSTOMREQUEST => $method,
-            CURLOPT_POSTFIELDS => $body,
-            CURLOPT_HTTPHEADER => [...$headers, 'X-Timeout-Ms: ' . (int) ($limit * 1000)],
-        ]);
+        $headers[] = 'X-Timeout-Ms: ' . (int) ($limit * 1000);
+        $deadline = microtime(true) + max(0.001, min($limit, $remaining) + self::SLACK);
+        try {
+            return $this->roundTrip($method, [$url, $headers, $body], $deadline);
+        } catch (TransportError $error) {
+            $this->current = $error->replacement ?? $this->current;
+            return [
+                'status' => 0,
+                'text' => $this->unanswered($call['node'], $error->getMessage()),
+                'body' => null,
+                'retryAfter' => 0,
+                'unsent' => $error->unsent,
+                'unresponsive' => $error->replacement !== null,
+            ];
+        }
     }
 
     /**
@@ -393,57 +414,100 @@ abstract class Client
     }
 
     /**
-     * Sends a request to one node. The status is 0 if there is no response.
+     * Sends a request to the current node. Throws a TransportError if no complete response arrives.
      *
-     * @param array<int, mixed> $options
+     * @param array{string, list<string>, string} $request
      * @return Answer
      */
-    private function roundTrip(string $url, float $timeout, array $options): array
+    private function roundTrip(string $method, array $request, float $deadline): array
     {
-        [$retryAfter, $id] = [0, null];
         $node = $this->current;
-        curl_setopt_array($this->curl, $options + $this->options($node, $url) + [
+        $started = microtime(true);
+        $this->sockets[$node] ??= new SocketTransport($this->nodes[$node], $this->ca);
+        $response = $this->sockets[$node]->send($method, $request, $deadline, $this->monitor());
+        if ($response !== null) {
+            return self::answer($response->status, $response->headers, $response->body);
+        }
+        $monitor = $this->monitor();
+        $monitor->countWait(min(microtime(true) - $started, $monitor->probeDelay));
+        return $this->roundTripWithCurl($method, $request, $deadline, $monitor);
+    }
+
+    /**
+     * @param array<string, string> $headers The headers of the response, with their names in lower case.
+     * @return Answer
+     */
+    private static function answer(int $status, array $headers, string $text): array
+    {
+        return [
+            'status' => $status,
+            'text' => $text,
+            'body' => json_decode($text, true),
+            'id' => $headers['request-id'] ?? null,
+            'retryAfter' => (int) ($headers['retry-after'] ?? 0),
+            'unsent' => false,
+        ];
+    }
+
+    /**
+     * @param array{string, list<string>, string} $request
+     * @return Answer
+     */
+    private function roundTripWithCurl(string $method, array $request, float $deadline, NodeMonitor $monitor): array
+    {
+        [$url, $headers, $body] = $request;
+        $received = [];
+        $this->curl ??= curl_init();
+        curl_setopt_array($this->curl, $this->options($this->current, $url) + [
+            CURLOPT_CUSTOMREQUEST => $method,
+            CURLOPT_POSTFIELDS => $body,
+            CURLOPT_HTTPHEADER => $headers,
             CURLOPT_RETURNTRANSFER => true,
-            CURLOPT_TIMEOUT_MS => (int) ceil($timeout * 1000),
-            CURLOPT_HEADERFUNCTION => function (\CurlHandle $curl, string $line) use (&$retryAfter, &$id): int {
-                $id = preg_match('/^request-id: *(\S+)/i', $line, $found) ? $found[1] : $id;
-                sscanf(strtolower($line), 'retry-after: %d', $retryAfter);
+            CURLOPT_TIMEOUT_MS => max(1, (int) ceil(($deadline - microtime(true)) * 1000)),
+            CURLOPT_HEADERFUNCTION => static function (\CurlHandle $curl, string $line) use (&$received): int {
+                if (preg_match('/^([\w-]+): *(\S+)/', $line, $found)) {
+                    $received[strtolower($found[1])] = $found[2];
+                }
                 return strlen($line);
             },
         ]);
-        $failure = $this->execute();
-        if ($failure !== null) {
-            $unsent = curl_getinfo($this->curl, CURLINFO_PRETRANSFER_TIME) == 0;
-            $text = $this->unanswered($node, $failure);
-            $unresponsive = $failure === self::UNRESPONSIVE;
-            return compact('text', 'unsent', 'unresponsive') + ['status' => 0, 'body' => null, 'retryAfter' => 0];
-        }
+        $this->execute($this->curl, $monitor);
         $status = curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
-        $text = (string) curl_multi_getcontent($this->curl);
-        $body = json_decode($text, true);
-        return compact('status', 'text', 'body', 'id') + ['retryAfter' => (int) $retryAfter, 'unsent' => false];
+        return self::answer($status, $received, (string) curl_multi_getcontent($this->curl));
     }
 
-    /** Runs the prepared request. Returns null if a complete response arrived, and the reason otherwise. */
-    private function execute(): ?string
+    /** Runs a prepared cURL request. Throws a TransportError if no complete response arrives. */
+    private function execute(\CurlHandle $curl, NodeMonitor $monitor): void
     {
         if (count($this->nodes) === 1) {
-            return curl_exec($this->curl) === false ? curl_error($this->curl) : null;
+            if (curl_exec($curl) === false) {
+                throw self::curlError($curl);
+            }
+            return;
         }
         $this->transfers ??= curl_multi_init();
-        curl_multi_add_handle($this->transfers, $this->curl);
-        $monitor = $this->monitor($this->transfers);
+        curl_multi_add_handle($this->transfers, $curl);
+        $monitor->join($this->transfers);
         try {
-            while (($result = self::advance($this->transfers, $this->curl)) === null) {
-                if (!$this->waitOrLeave($monitor)) {
-                    return self::UNRESPONSIVE;
+            while (($result = self::advance($this->transfers, $curl)) === null) {
+                $replacement = self::waitForTransfers($this->transfers, $monitor);
+                if ($replacement !== null) {
+                    throw self::curlError($curl, $replacement);
                 }
             }
-            return $result === CURLE_OK ? null : curl_error($this->curl);
+            if ($result !== CURLE_OK) {
+                throw self::curlError($curl);
+            }
         } finally {
             $monitor->stop();
-            curl_multi_remove_handle($this->transfers, $this->curl);
+            curl_multi_remove_handle($this->transfers, $curl);
         }
+    }
+
+    private static function curlError(\CurlHandle $curl, ?int $replacement = null): TransportError
+    {
+        $reason = $replacement === null ? curl_error($curl) : NodeMonitor::UNRESPONSIVE;
+        return new TransportError($reason, curl_getinfo($curl, CURLINFO_PRETRANSFER_TIME) == 0, $replacement);
     }
 
     /** Advances all transfers. Returns the cURL result code of the attempt if it has ended, and null otherwise. */
@@ -459,17 +523,21 @@ abstract class Client
     }
 
     /** Returns a monitor for an attempt at the current node. */
-    private function monitor(\CurlMultiHandle $transfers): NodeMonitor
+    private function monitor(): NodeMonitor
     {
-        return new NodeMonitor($transfers, $this->nodes, $this->current, $this->timeout, $this->connectionOptions());
+        return new NodeMonitor($this->nodes, $this->current, $this->timeout, $this->connectionOptions());
     }
 
-    /** Waits briefly for a monitored attempt. If its node is unresponsive, switches nodes and returns false. */
-    private function waitOrLeave(NodeMonitor $monitor): bool
+    /** Waits briefly for a monitored cURL attempt. Returns the node to switch to if its node is unresponsive. */
+    private static function waitForTransfers(\CurlMultiHandle $transfers, NodeMonitor $monitor): ?int
     {
-        $replacement = $monitor->wait();
-        $this->current = $replacement ?? $this->current;
-        return $replacement === null;
+        $replacement = $monitor->check();
+        if ($replacement === null) {
+            $started = microtime(true);
+            curl_multi_select($transfers, $monitor->timeToNextCheck());
+            $monitor->countWait(microtime(true) - $started);
+        }
+        return $replacement;
     }
 
     /** Moves on from a node that failed to the next one, unless the client has already left that node. */
@@ -541,7 +609,8 @@ abstract class Client
         ]);
         $transfer = curl_multi_init();
         curl_multi_add_handle($transfer, $curl);
-        $monitor = count($this->nodes) > 1 ? $this->monitor($transfer) : null;
+        $monitor = count($this->nodes) > 1 ? $this->monitor() : null;
+        $monitor?->join($transfer);
         do {
             $running = self::advance($transfer, $curl) === null;
             $status = curl_getinfo($curl, CURLINFO_RESPONSE_CODE);
@@ -558,8 +627,9 @@ abstract class Client
             if ($status !== 0 || !$running || $monitor === null) {
                 $monitor?->stop();
                 curl_multi_select($transfer);
-            } elseif (!$this->waitOrLeave($monitor)) {
-                yield new StockadeError($this->unanswered($node, self::UNRESPONSIVE));
+            } elseif (($replacement = self::waitForTransfers($transfer, $monitor)) !== null) {
+                $this->current = $replacement;
+                yield new StockadeError($this->unanswered($node, NodeMonitor::UNRESPONSIVE));
                 return;
             }
         } while ($running);

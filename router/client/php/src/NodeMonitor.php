@@ -7,13 +7,14 @@ namespace Stockade;
 /**
  * Detects that the node of an attempt accepts connections but does not respond.
  *
- * All clients follow the same rule, which docs/client-failover.md describes. The client calls wait between its calls
- * of curl_multi_exec until the response arrives, and then calls stop.
+ * All clients follow the same rule, which docs/client-failover.md describes. Until the response arrives, a transport
+ * calls check, waits for at most timeToNextCheck, and reports that wait to countWait. It then calls stop.
  *
  * @internal
  */
 final class NodeMonitor
 {
+    public const UNRESPONSIVE = 'the node is unresponsive';
     /** The probe delay is the timeout divided by PROBE_DELAY_DIVISOR, and at most MAX_PROBE_DELAY seconds. */
     private const PROBE_DELAY_DIVISOR = 5;
     private const MAX_PROBE_DELAY = 0.25;
@@ -26,7 +27,7 @@ final class NodeMonitor
     /** Both ports serve this small static page without a token. */
     private const PROBE_PATH = '/problems/overloaded';
 
-    private float $probeDelay;
+    public readonly float $probeDelay;
     /**
      * The time since the current check started, which is negative until it starts. Only time spent waiting counts.
      * Otherwise, a process that lacks CPU time would make things worse with the TLS handshakes of needless probes.
@@ -34,16 +35,18 @@ final class NodeMonitor
     private float $elapsed;
     /** @var array<int, \CurlHandle> The probes of the current check, by node. */
     private array $probes = [];
+    /** Runs the probes. */
+    private ?\CurlMultiHandle $transfers = null;
+    /** Whether the transfers belong to a cURL attempt, which then advances them. */
+    private bool $hasJoined = false;
 
     /**
-     * @param \CurlMultiHandle $transfers Runs the attempt. The probes join it, so that a retry reuses their connections.
      * @param list<string> $nodes The addresses of the nodes, without a trailing slash.
      * @param int $node The index of the attempt's node.
      * @param float $timeout The timeout of the call, in seconds.
      * @param array<int, mixed> $connectionOptions The cURL options that every connection needs.
      */
     public function __construct(
-        private \CurlMultiHandle $transfers,
         private array $nodes,
         private int $node,
         float $timeout,
@@ -53,28 +56,40 @@ final class NodeMonitor
         $this->elapsed = -$this->probeDelay;
     }
 
+    /** Makes the probes join the transfers of a cURL attempt, so that a retry reuses their connections. */
+    public function join(\CurlMultiHandle $transfers): void
+    {
+        $this->transfers = $transfers;
+        $this->hasJoined = true;
+    }
+
+    /** Returns how long the transport can wait for the response before it must call check, in seconds. */
+    public function timeToNextCheck(): float
+    {
+        return count($this->nodes) === 1 ? INF : max(self::POLL_INTERVAL, -$this->elapsed);
+    }
+
+    public function countWait(float $seconds): void
+    {
+        $this->elapsed += $seconds;
+    }
+
     /**
-     * Advances the check, and waits briefly for activity on the connections.
+     * Probes the attempt's node when a check is due, and after the probe delay also the other nodes.
      *
      * Returns the node to switch to if the attempt's node is unresponsive, and null otherwise.
      */
-    public function wait(): ?int
+    public function check(): ?int
     {
-        $replacement = $this->elapsed >= 0 ? $this->check() : null;
-        if ($replacement === null) {
-            $started = microtime(true);
-            curl_multi_select($this->transfers, max(self::POLL_INTERVAL, -$this->elapsed));
-            $this->elapsed += microtime(true) - $started;
+        if ($this->elapsed < 0 || count($this->nodes) === 1) {
+            return null;
         }
-        return $replacement;
-    }
-
-    /** Probes the attempt's node, and after the probe delay also the other nodes. Returns the replacement, if any. */
-    private function check(): ?int
-    {
         $targets = $this->elapsed < $this->probeDelay ? [$this->node] : array_keys($this->nodes);
         foreach (array_diff($targets, array_keys($this->probes)) as $target) {
             $this->probe($target);
+        }
+        if (!$this->hasJoined) {
+            curl_multi_exec($this->transfers, $running);
         }
         if (self::hasResponded($this->probes[$this->node]) || $this->elapsed >= self::CHECK_TIMEOUT) {
             $this->stop();
@@ -96,6 +111,7 @@ final class NodeMonitor
         $probe = curl_init();
         $url = $this->nodes[$node] . self::PROBE_PATH;
         curl_setopt_array($probe, [CURLOPT_URL => $url, CURLOPT_NOBODY => true] + $this->connectionOptions);
+        $this->transfers ??= curl_multi_init();
         curl_multi_add_handle($this->transfers, $probe);
         $this->probes[$node] = $probe;
     }

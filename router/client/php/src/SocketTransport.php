@@ -1,0 +1,223 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Stockade;
+
+/**
+ * Sends requests to one node over persistent sockets, because the connections of cURL end with the web request.
+ *
+ * The transport handles only direct connections. It declines a request that needs anything else, such as a proxy, and
+ * a request for which it cannot set up a verified connection. The client then sends that request with cURL.
+ *
+ * @internal
+ */
+final class SocketTransport
+{
+    /** Matches the addresses that need none of cURL's URL handling, such as passwords or international names. */
+    private const PLAIN_ADDRESS = '~^(?:(https?)://)?([\w.-]+|\[[0-9a-f:]+\])(?::(\d{1,5}))?((?:/[\w-][\w.-]*)*)$~iD';
+    /** A TLS record has at most this many bytes, so a read leaves no decrypted data that stream_select would miss. */
+    private const BLOCK_BYTES = 16384;
+
+    private string $host;
+    /** The host and the port to connect to. It is null once the transport declines all requests. */
+    private ?string $address = null;
+    private string $hostHeader;
+    private string $basePath;
+    private bool $isSecure;
+    private ?TlsSettings $tls = null;
+
+    public function __construct(string $node, private readonly ?string $ca)
+    {
+        // Hosting providers can disable these functions.
+        $hasFunctions = function_exists('stream_socket_client') && function_exists('stream_select')
+            && function_exists('stream_socket_enable_crypto') && function_exists('getmypid');
+        if (!$hasFunctions || !preg_match(self::PLAIN_ADDRESS, $node, $parts)) {
+            return;
+        }
+        [, $scheme, $host, $port, $this->basePath] = $parts;
+        $this->isSecure = strtolower($scheme) === 'https';
+        $defaultPort = $this->isSecure ? '443' : '80';
+        $port = $port === '' ? $defaultPort : $port;
+        $this->host = strtolower(trim($host, '[]'));
+        $this->hostHeader = $port === $defaultPort ? $host : "$host:$port";
+        if ((int) $port <= 65535 && (!$this->isSecure || extension_loaded('openssl'))) {
+            $this->address = "$host:$port";
+        }
+    }
+
+    /**
+     * Sends a request and returns its response. Returns null if the transport declines the request, which is then
+     * unsent. Throws a TransportError if no complete response arrives.
+     *
+     * @param array{string, list<string>, string} $request The path with the query, the header lines, and the body.
+     * @param float $deadline The end of the attempt, in the seconds of microtime.
+     */
+    public function send(string $method, array $request, float $deadline, NodeMonitor $monitor): ?ResponseParser
+    {
+        if ($this->address === null || $this->mayNeedProxy()) {
+            return null;
+        }
+        $message = $this->format($method, ...$request);
+        if ($message === null) {
+            return null;
+        }
+        $socket = null;
+        $response = new ResponseParser();
+        $isSent = false;
+        // Socket functions report failures as warnings, which the application's handler might turn into exceptions.
+        set_error_handler(static fn (): bool => true);
+        try {
+            $socket = $this->borrowSocket($monitor->probeDelay);
+            if ($socket === null || ($socket->isNew && !$this->secure($socket->stream, $deadline, $monitor))) {
+                $this->address = null;
+                return null;
+            }
+            $isSent = self::write($socket->stream, $message, $response, $deadline, $monitor);
+            while (!$response->isComplete) {
+                self::await($socket->stream, $deadline, $monitor);
+                self::read($socket->stream, $response);
+            }
+            return $response;
+        } finally {
+            $socket?->release($isSent && $response->allowsReuse());
+            restore_error_handler();
+            $monitor->stop();
+        }
+    }
+
+    /** Reports whether cURL might use a proxy. Only the plain forms of no_proxy are recognized as exceptions. */
+    private function mayNeedProxy(): bool
+    {
+        $proxy = $this->isSecure
+            ? getenv('https_proxy', true) . getenv('HTTPS_PROXY', true)
+            : getenv('http_proxy', true);
+        if ($proxy . getenv('all_proxy', true) . getenv('ALL_PROXY', true) === '') {
+            return false;
+        }
+        $exceptions = strtolower(getenv('no_proxy', true) ?: getenv('NO_PROXY', true) ?: '');
+        $isName = inet_pton($this->host) === false;
+        foreach (explode(',', $exceptions) as $exception) {
+            $exception = ltrim(trim($exception), '.');
+            if ($exception === $this->host || ($isName && str_ends_with($this->host, ".$exception"))) {
+                return false;
+            }
+        }
+        return $exceptions !== '*';
+    }
+
+    /**
+     * Returns the bytes of a request. Returns null if a header has a line break, because the server could then see two
+     * requests, and send a second response.
+     *
+     * @param list<string> $headers As in cURL, a header without a value is omitted.
+     */
+    private function format(string $method, string $path, array $headers, string $body): ?string
+    {
+        $message = "$method $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\nAccept: */*\r\n";
+        foreach ($headers as $header) {
+            if (str_contains($header, "\n") || str_contains($header, "\r")) {
+                return null;
+            }
+            if (strlen(rtrim($header)) > strpos($header, ':') + 1) {
+                $message .= "$header\r\n";
+            }
+        }
+        return $message . 'Content-Length: ' . strlen($body) . "\r\n\r\n$body";
+    }
+
+    /** Connecting blocks, so it gets only the time until the monitor would start to check the node. */
+    private function borrowSocket(float $connectTimeout): ?PersistentSocket
+    {
+        $settings = 'plain';
+        if ($this->isSecure) {
+            $this->tls ??= new TlsSettings($this->host, $this->ca);
+            $settings = $this->tls->fingerprint;
+        }
+        return $settings === null ? null : PersistentSocket::borrow($this->address, $settings, $connectTimeout);
+    }
+
+    /**
+     * Performs the TLS handshake of a new socket, if the address needs one. Returns false if the handshake fails.
+     *
+     * @param resource $stream
+     */
+    private function secure(mixed $stream, float $deadline, NodeMonitor $monitor): bool
+    {
+        if ($this->tls === null) {
+            return true;
+        }
+        $this->tls->configure($stream);
+        try {
+            while (($isVerified = $this->tls->advanceHandshake($stream)) === null) {
+                self::await($stream, $deadline, $monitor);
+            }
+            return $isVerified;
+        } catch (TransportError $error) {
+            throw new TransportError($error->getMessage(), unsent: true, replacement: $error->replacement);
+        }
+    }
+
+    /**
+     * Sends a request. Returns false if the server responds before it has read the whole request.
+     *
+     * @param resource $stream
+     */
+    private static function write(
+        mixed $stream,
+        string $message,
+        ResponseParser $response,
+        float $deadline,
+        NodeMonitor $monitor,
+    ): bool {
+        for ($offset = 0; $offset < strlen($message); $offset += $written) {
+            $written = (int) fwrite($stream, substr($message, $offset, self::BLOCK_BYTES));
+            if ($written === 0) {
+                self::await($stream, $deadline, $monitor, orWritable: true);
+                self::read($stream, $response);
+                if ($response->isComplete) {
+                    return false;
+                }
+            }
+        }
+        return true;
+    }
+
+    /**
+     * Passes the available bytes to the parser, without waiting.
+     *
+     * @param resource $stream
+     */
+    private static function read(mixed $stream, ResponseParser $response): void
+    {
+        $bytes = (string) fread($stream, self::BLOCK_BYTES);
+        if ($bytes !== '') {
+            $response->feed($bytes);
+        } elseif (feof($stream)) {
+            $response->finish();
+        }
+    }
+
+    /**
+     * Waits until the socket is readable, or the monitor is due. Throws a TransportError if the attempt must end.
+     *
+     * @param resource $stream
+     */
+    private static function await(mixed $stream, float $deadline, NodeMonitor $monitor, bool $orWritable = false): void
+    {
+        $remaining = $deadline - microtime(true);
+        if ($remaining <= 0) {
+            throw new TransportError('the attempt timed out');
+        }
+        $replacement = $monitor->check();
+        if ($replacement !== null) {
+            throw new TransportError(NodeMonitor::UNRESPONSIVE, replacement: $replacement);
+        }
+        $readable = [$stream];
+        $writable = $orWritable ? [$stream] : null;
+        $microseconds = (int) ceil(min($remaining, $monitor->timeToNextCheck()) * 1e6);
+        $started = microtime(true);
+        stream_select($readable, $writable, $none, intdiv($microseconds, 1_000_000), $microseconds % 1_000_000);
+        $monitor->countWait(microtime(true) - $started);
+    }
+}
