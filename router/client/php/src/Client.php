@@ -76,8 +76,8 @@ abstract class Client
     final public static function newKey(): string
     {
         $hex = sprintf('%012x7%s', (int) (microtime(true) * 1000), bin2hex(random_bytes(10)));
-        $hex[16] = '89ab'[random_int(0, 3)];
-        return preg_replace('/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/', '$1-$2-$3-$4-$5', $hex);
+        $hex[16] = '89ab'[hexdec($hex[16]) & 3];
+        return substr($hex, 0, 8) . '-' . implode('-', str_split(substr($hex, 8, 12), 4)) . '-' . substr($hex, 20, 12);
     }
 
     /**
@@ -375,7 +375,13 @@ abstract class Client
      */
     private function compose(string $method, string $path, array $given, array $changes = []): array
     {
-        $rest = array_filter($given, fn ($value) => $value !== null) + $changes;
+        $rest = [];
+        foreach ($given as $name => $value) { // Most fields are null, and array_filter would make a call for each.
+            if ($value !== null) {
+                $rest[$name] = $value;
+            }
+        }
+        $rest += $changes;
         $url = preg_replace_callback('/{(\w+)}/', function (array $name) use (&$rest): string {
             $value = self::segment($name[1], $rest[$name[1]]);
             unset($rest[$name[1]]);

@@ -14,9 +14,12 @@ final class ResponseParser
     /** The size limit of the header section, and of a line in a chunked body. */
     private const MAX_HEADER_BYTES = 300 * 1024;
 
+    /** Matches the lines of the headers that the parser and the client use. */
+    private const USED_HEADERS = '/^(connection|content-length|transfer-encoding|request-id|retry-after):(.*)/im';
+
     /** The status is 0 until the header section is complete. */
     public int $status = 0;
-    /** @var array<string, string> The headers, with their names in lower case. */
+    /** @var array<string, string> The used headers, with their names in lower case. */
     public array $headers = [];
     public string $body = '';
     public bool $isComplete = false;
@@ -72,14 +75,14 @@ final class ResponseParser
             return false;
         }
         $this->buffer = $parts[1];
-        $lines = explode("\n", $parts[0]);
-        if (!preg_match('~^HTTP/1\.([01]) ([1-9]\d\d)\b~', array_shift($lines), $statusLine)) {
+        if (!preg_match('~^HTTP/1\.([01]) ([1-9]\d\d)\b~', $parts[0], $statusLine)) {
             throw new TransportError('the response is not HTTP/1.1');
         }
         $headers = [];
-        foreach ($lines as $line) {
-            $name = strtolower((string) strstr($line, ':', true));
-            $value = trim(substr($line, strlen($name) + 1));
+        preg_match_all(self::USED_HEADERS, $parts[0], $lines, PREG_SET_ORDER);
+        foreach ($lines as [, $name, $value]) {
+            $name = strtolower($name);
+            $value = trim($value);
             $headers[$name] = isset($headers[$name]) ? "$headers[$name], $value" : $value;
         }
         $this->status = (int) $statusLine[2];
