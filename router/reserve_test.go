@@ -290,7 +290,7 @@ func TestExpiredRequestsAreNotSent(t *testing.T) {
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonDeadline || !u.RejectedByRouter {
 		t.Errorf("Reserve after the deadline returned %v, want a local deadline error", err)
 	}
-	if _, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
+	if _, err := collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
 		t.Errorf("ReserveBatch after the deadline returned %v, want an *Unavailable", err)
 	}
 	if n := c.AppliedCommandCount(); n != 0 {
@@ -378,7 +378,7 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		c.InjectFaults(nil)
 		c.ApplyHeldProposals()
 		wait.Wait()
-		if _, err := r.ReserveBatch(t.Context(), batch); err != nil {
+		if _, err := collectOutcomes(t.Context(), r.ReserveBatch, batch); err != nil {
 			t.Errorf("an idle router rejected a batch with more lines than permits: %v", err)
 		}
 		if n := r.inFlight.Load(); n != 0 {

@@ -18,32 +18,45 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 			c.decoder.BatchItemErrors[i] = err
 		}
 	}
-	outcomes, err := submitValidItems(c, items, c.Router.ReserveBatch)
-	if err != nil {
-		return err
-	}
-	originOf := func(i int) problems.Origin {
+	response := c.newBatchResponse(len(items), http.StatusCreated)
+	response.originOf = func(i int) problems.Origin {
 		pointer := "/reservations/" + strconv.Itoa(i)
 		return problems.Origin{IDSalt: c.idSalt, Op: opReserve, BatchItemPointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
 	}
-	reserveRequestOf := func(i int) *api.ReserveRequest { return &items[i].ReserveRequest }
-	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, originOf, reserveRequestOf)
+	response.reserveItems = items
+	return respondToBatch(response, items, c.Router.ReserveBatch)
 }
 
 // applyActionBatch handles POST /v1/actions/batch.
 func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	items := body.Actions
 	c.rejectUnauthorizedActions(items)
-	outcomes, err := submitValidItems(c, items, c.Router.ActBatch)
-	if err != nil {
-		return err
-	}
-	originOf := func(i int) problems.Origin {
+	response := c.newBatchResponse(len(items), http.StatusOK)
+	response.originOf = func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
 		return problems.Origin{IDSalt: c.idSalt, Op: string(a.Op), BatchItemPointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
 	}
-	return c.writeBatchResults(http.StatusOK, len(items), outcomes, originOf, func(int) *api.ReserveRequest { return nil })
+	return respondToBatch(response, items, c.Router.ActBatch)
+}
+
+// respondToBatch runs the valid items of a batch of reservations or actions, and writes the response.
+func respondToBatch[I any](
+	response *batchResponse, items []I, run func(context.Context, []I, router.OutcomeReceiver) error,
+) error {
+	c := response.call
+	for i, err := range c.decoder.BatchItemErrors {
+		if err != nil {
+			response.receive(i, router.BatchOutcome{Err: err})
+		}
+	}
+	err := submitValidItems(c, items, func(valid []I, indexes []int) error {
+		return run(c.ctx, valid, func(i int, outcome router.BatchOutcome) { response.receive(indexes[i], outcome) })
+	})
+	if err == nil {
+		response.write()
+	}
+	return err
 }
 
 // countBatchAuditDetail describes a batch of inventory counts in the log and the audit log.
@@ -66,7 +79,11 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 			c.decoder.BatchItemErrors[i] = err
 		}
 	}
-	outcomes, err := submitValidItems(c, items, c.Router.RecordCounts)
+	var outcomes []router.CountOutcome
+	err := submitValidItems(c, items, func(valid []router.CountItem, _ []int) (err error) {
+		outcomes, err = c.Router.RecordCounts(c.ctx, valid)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -98,73 +115,34 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 	return c.writeJSONOrFail(&response, nil)
 }
 
-// submitValidItems calls submit with the items of a batch that the decoder or the authorization has not rejected.
-// An invalid item must not fail the others, because a client may combine the requests of several users in one
-// batch.
+// submitValidItems calls submit with the items of a batch that the decoder or the authorization has not rejected, and
+// with their indexes in the batch. An invalid item must not fail the others, because a client may combine the requests
+// of several users in one batch.
 //
 // It also charges the items to the token's rate limit.
-func submitValidItems[I, O any](c *call, items []I, submit func(context.Context, []I) ([]O, error)) ([]O, error) {
+func submitValidItems[I any](c *call, items []I, submit func(valid []I, indexes []int) error) error {
 	if c.token != nil {
 		c.token.ChargeExtraQuota(len(items) - 1)
 	}
-	if len(c.decoder.BatchItemErrors) > 0 {
-		valid := make([]I, 0, len(items))
-		for i := range items {
-			if c.decoder.BatchItemErrors[i] == nil {
-				valid = append(valid, items[i])
-			}
+	indexes := make([]int, 0, len(items))
+	for i := range items {
+		if c.decoder.BatchItemErrors[i] == nil {
+			indexes = append(indexes, i)
 		}
-		items = valid
 	}
-	if len(items) == 0 {
-		return nil, nil
+	if len(indexes) == 0 {
+		return nil
 	}
-	outcomes, err := submit(c.ctx, items)
+	valid := items
+	if len(indexes) < len(items) {
+		valid = make([]I, len(indexes))
+		for i, index := range indexes {
+			valid[i] = items[index]
+		}
+	}
+	err := submit(valid, indexes)
 	if err != nil { // The whole batch was rejected.
-		c.Metrics.countBatchItems(c.route.op, problems.Describe(err, problems.Origin{}).Code, len(items))
+		c.Metrics.countBatchItems(c.route.op, problems.Describe(err, problems.Origin{}).Code, len(valid))
 	}
-	return outcomes, err
-}
-
-// writeBatchResults responds to a batch of n items with one result per item, in the order of the request. A result is
-// either a reservation with successStatus or a problem. outcomes contains only the outcomes of the valid items.
-func (c *call) writeBatchResults(successStatus, n int, outcomes []router.BatchOutcome,
-	originOf func(i int) problems.Origin, reserveRequestOf func(i int) *api.ReserveRequest,
-) error {
-	succeeded := 0
-	var internalErr error
-	c.out = append(c.out[:0], `{"results":[`...)
-	for i := range n {
-		if i > 0 {
-			c.out = append(c.out, ',')
-		}
-		err := c.decoder.BatchItemErrors[i]
-		if err == nil {
-			outcome := &outcomes[0]
-			outcomes = outcomes[1:]
-			err = outcome.Err
-			if err == nil {
-				succeeded++
-				if !outcome.Replayed {
-					c.recordInSalesHistory(reserveRequestOf(i), codeOK, outcome)
-				}
-				c.out = appendBatchSuccess(c.out, successStatus, c.idSalt, &outcome.Result)
-				continue
-			}
-		}
-		p := problems.Describe(err, originOf(i))
-		c.recordInSalesHistory(reserveRequestOf(i), p.Code, &router.BatchOutcome{Err: err})
-		if p.Code == problems.Internal {
-			internalErr = err
-		}
-		c.Metrics.countBatchItems(c.route.op, p.Code, 1)
-		c.out = appendBatchFailure(c.out, p)
-	}
-	c.Metrics.countBatchItems(c.route.op, codeOK, succeeded)
-	if internalErr != nil { // Log only one error, because a batch can have a thousand items.
-		c.Log.Error("internal error in batch item", "operation", c.operationName(), "request_id", c.requestID(), "error", internalErr)
-	}
-	c.out = append(c.out, `]}`...)
-	c.write(http.StatusOK, jsonType)
-	return nil
+	return err
 }

@@ -126,31 +126,3 @@ func appendJSON(b []byte, v any) []byte {
 	}
 	return append(b, text...)
 }
-
-// appendBatchSuccess appends the result of a batch item that succeeded. b is the response so far. If it is already
-// large, a large reservation is truncated.
-func appendBatchSuccess(b []byte, status int, ids allocator.IDSalt, res *allocator.Result) []byte {
-	b = strconv.AppendInt(append(b, `{"status":`...), int64(status), 10)
-	if res.Replayed {
-		b = append(b, `,"replayed":true`...)
-	}
-	b = append(b, `,"reservation":`...)
-	if len(b) > maxUntruncatedBatchBytes && len(res.Reservation.Lines) > maxTruncatedLines {
-		truncated := truncateReservation(res.Reservation)
-		b = appendTruncatedMarker(appendReservation(b, ids, &truncated))
-	} else {
-		b = appendReservation(b, ids, &res.Reservation)
-	}
-	return append(b, '}')
-}
-
-// appendBatchFailure appends the result of a batch item that failed. b is the response so far. If it is already
-// large, the problem's lists are truncated.
-func appendBatchFailure(b []byte, p *api.Problem) []byte {
-	if len(b) > maxUntruncatedBatchBytes {
-		truncateProblem(p)
-	}
-	b = strconv.AppendInt(append(b, `{"status":`...), int64(p.Status), 10)
-	b = appendProblem(append(b, `,"problem":`...), p)
-	return append(b, '}')
-}

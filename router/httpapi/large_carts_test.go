@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm/events"
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -118,22 +118,37 @@ func TestTruncatedEventsFitReleasedClients(t *testing.T) {
 	}
 }
 
-// TestLargeBatchResponseIsTruncated checks that a reservation is cut only once the response is large, and that its
-// lists still describe the remaining lines and the state of the order.
+// TestLargeBatchResponseIsTruncated checks that a batch keeps no large outcome, that a reservation is cut only once the
+// response is large, and that its lists still describe the remaining lines and the state of the order.
 func TestLargeBatchResponseIsTruncated(t *testing.T) {
-	result := &allocator.Result{Reservation: largestReservation()}
-	appendAfter := func(length int) *api.Reservation {
-		text := appendBatchSuccess(bytes.Repeat([]byte(" "), length), http.StatusOK, testIDCodec, result)
+	const items = 100
+	c := &call{portHandler: &portHandler{idSalt: testIDCodec}}
+	response := c.newBatchResponse(items, http.StatusOK)
+	outcome := router.BatchOutcome{Result: allocator.Result{Reservation: largestReservation()}}
+	for i := range items {
+		response.receive(items-1-i, outcome)
+	}
+	keptBytes := 0
+	for i, entry := range response.entries {
+		keptBytes += len(entry.encoded)
+		if entry.outcome.Reservation.Lines != nil {
+			t.Fatalf("the batch keeps the outcome of item %d, want only its encoded result", i)
+		}
+	}
+	if keptBytes > 2*maxUntruncatedBatchBytes {
+		t.Errorf("the batch keeps %d bytes, want at most %d", keptBytes, 2*maxUntruncatedBatchBytes)
+	}
+	reservationOf := func(item int) *api.Reservation {
 		var decoded api.BatchResult
-		if err := json.Unmarshal(text[length:], &decoded); err != nil {
+		if err := json.Unmarshal(response.entries[item].encoded, &decoded); err != nil {
 			t.Fatal(err)
 		}
 		return decoded.Reservation
 	}
-	if got := appendAfter(0); got.Truncated || len(got.Lines) != allocator.MaxLines {
-		t.Errorf("the first reservation has %d lines, want all of them", len(got.Lines))
+	if got := reservationOf(items - 1); got.Truncated || len(got.Lines) != allocator.MaxLines {
+		t.Errorf("the reservation that arrived first has %d lines, want all of them", len(got.Lines))
 	}
-	got := appendAfter(maxUntruncatedBatchBytes)
+	got := reservationOf(0)
 	lengths := [4]int{len(got.Lines), len(got.Shipped), len(got.Returned), len(got.Backordered)}
 	if want := [4]int{32, 32, 31, 1}; !got.Truncated || lengths != want {
 		t.Errorf("a later reservation has lists of %v lines and truncated is %t, want %v and true", lengths, got.Truncated, want)

@@ -122,14 +122,16 @@ func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
 	if err := c.authorizeReservation(reservation); err != nil {
 		return err
 	}
-	outcomes, err := c.Router.ActBatch(c.ctx, []api.Action{{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)}})
+	var outcome router.BatchOutcome
+	cancel := api.Action{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)}
+	err := c.Router.ActBatch(c.ctx, []api.Action{cancel}, func(_ int, received router.BatchOutcome) { outcome = received })
 	if err == nil {
-		err = outcomes[0].Err
+		err = outcome.Err
 	}
 	if err != nil {
 		return err
 	}
-	c.writeReservation(http.StatusOK, &outcomes[0].Result)
+	c.writeReservation(http.StatusOK, &outcome.Result)
 	return nil
 }
 

@@ -18,7 +18,7 @@ const (
 	// events. With the longest cursor, the event then stays within 60 KiB. Released clients stall at 64 KiB.
 	maxUntruncatedEventBytes = 50 << 10
 
-	// maxUntruncatedBatchBytes is the size of a batch response after which further large reservations are truncated. A
+	// maxUntruncatedBatchBytes is the total size of a batch's large results after which further ones are truncated. A
 	// small request can confirm 1,000 carts of 2,000 lines, so the size of the request does not limit the response.
 	maxUntruncatedBatchBytes = 4 << 20
 )
