@@ -80,7 +80,7 @@ func TestBatchOutcomesKeepOrder(t *testing.T) {
 		reqs = append(reqs, req)
 	}
 	var cancels []api.Action
-	made, _ := collectOutcomes(t.Context(), r.ReserveBatch, reqs)
+	made, _ := collectOutcomes(t.Context(), r.ReserveBatchAsync, reqs)
 	for i, o := range made {
 		var invalid *Invalid
 		switch i % 5 {
@@ -99,7 +99,7 @@ func TestBatchOutcomesKeepOrder(t *testing.T) {
 			cancels = append(cancels, api.Action{Op: api.ActionCancel, ID: r.IDSalt().Format(o.Reservation.ID)})
 		}
 	}
-	ended, _ := collectOutcomes(t.Context(), r.ActBatch, cancels)
+	ended, _ := collectOutcomes(t.Context(), r.ActBatchAsync, cancels)
 	for i, o := range ended {
 		if o.Err != nil || r.IDSalt().Format(o.Reservation.ID) != cancels[i].ID || o.Reservation.Status != allocator.StatusCanceled {
 			t.Errorf("cancel %d returned %+v, want reservation %s canceled", i, o, cancels[i].ID)
@@ -132,7 +132,7 @@ func TestBatchEndsWithItsContext(t *testing.T) {
 				ctx, cancel := release(t.Context())
 				defer cancel()
 				began := time.Now()
-				out, _ := collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{singleRequest("a", 1, "done"), singleRequest("a", 1, "open")})
+				out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "done"), singleRequest("a", 1, "open")})
 				var unknown *UnknownOutcome
 				if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
 					t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)

@@ -2,76 +2,83 @@ package router
 
 import (
 	"context"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/allocator"
 	"stockade/router/api"
 )
 
-// OutcomeReceiver receives the outcome of the batch item with the given index as soon as that item has ended, so that
-// it need not keep large outcomes until the batch ends. It is called once per item, on any goroutine and concurrently
-// for different items. It must not block.
-type OutcomeReceiver func(index int, outcome BatchOutcome)
+// BatchReceiver receives the outcomes of a batch. Its methods are called on any goroutine, possibly before the batch's
+// operation returns, and must not block.
+type BatchReceiver interface {
+	// Receive is called once per item as soon as that item has ended, so that the receiver need not keep large outcomes
+	// until the batch ends. Calls for different items can be concurrent.
+	Receive(index int, outcome BatchOutcome)
+	// Finish is called once, after all items have ended. If err is not nil, the whole batch was rejected, nothing was
+	// applied, and Receive was not called.
+	Finish(err error)
+}
 
-// ReserveBatch creates independent reservations. It blocks until all requests have ended, including those that wait
-// for units. If it returns an error, nothing was applied.
-func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem, receive OutcomeReceiver) error {
+// ReserveBatchAsync creates independent reservations. If ctx is canceled later, the caller must abandon the request.
+func (r *reservationOps) ReserveBatchAsync(ctx context.Context, reqs []api.ReserveBatchItem, receiver BatchReceiver) PendingRequest {
 	var needed permits
 	for i := range reqs {
 		wait := time.Duration(reqs[i].WaitMS) * time.Millisecond
 		needed.addRequest(wait)
 		needed.addCartLines(len(reqs[i].Lines), wait)
 	}
-	return r.runBatch(ctx, priorityReservation, needed, receive, func(i int) (*proposal, error) {
+	return r.submitBatch(ctx, priorityReservation, needed, receiver, func(i int) (*proposal, error) {
 		return r.reserveProposal(&reqs[i])
 	})
 }
 
-// ActBatch applies independent actions, and blocks until all have ended. Actions on the same reservation may take
-// effect in any order. If it returns an error, nothing was applied.
-func (r *reservationOps) ActBatch(ctx context.Context, actions []api.Action, receive OutcomeReceiver) error {
+// ActBatchAsync applies independent actions. Actions on the same reservation may take effect in any order. If ctx is
+// canceled later, the caller must abandon the request.
+func (r *reservationOps) ActBatchAsync(ctx context.Context, actions []api.Action, receiver BatchReceiver) PendingRequest {
 	needed := permits{inFlight: int64(len(actions))}
 	for i := range actions {
 		needed.addCartLines(lineCountOf(&actions[i]), 0)
 	}
-	return r.runBatch(ctx, priorityHighest, needed, receive, func(i int) (*proposal, error) {
+	return r.submitBatch(ctx, priorityHighest, needed, receiver, func(i int) (*proposal, error) {
 		return r.actionProposal(&actions[i])
 	})
 }
 
-// runBatch admits a batch, sends its proposals concurrently and waits for all outcomes. The batch has one item for
-// each in-flight or waiting permit in needed.
-func (r *reservationOps) runBatch(
-	ctx context.Context, prio priority, needed permits, receive OutcomeReceiver, item func(int) (*proposal, error),
-) error {
+// submitBatch admits a batch and sends its proposals. The batch has one item for each in-flight or waiting permit in
+// needed.
+func (r *reservationOps) submitBatch(
+	ctx context.Context, prio priority, needed permits, receiver BatchReceiver, item func(int) (*proposal, error),
+) PendingRequest {
 	if err := r.acquirePermits(ctx, prio, needed); err != nil {
-		return err
+		receiver.Finish(err)
+		return PendingRequest{}
 	}
-	defer r.releasePermits(needed)
-	count := int(needed.inFlight + needed.waiting)
-	sent := make([]*proposal, 0, count)
-	var pending sync.WaitGroup
-	for i := range count {
+	count := needed.inFlight + needed.waiting
+	var unfinished atomic.Int64
+	unfinished.Store(count + 1) // The loop below also counts, so that the batch cannot finish while it runs.
+	finishOne := func() {
+		if unfinished.Add(-1) == 0 {
+			r.releasePermits(needed)
+			receiver.Finish(nil)
+		}
+	}
+	var last *proposal
+	for i := range int(count) {
 		p, err := item(i)
 		if err != nil {
-			receive(i, BatchOutcome{Err: err})
+			receiver.Receive(i, BatchOutcome{Err: err})
+			finishOne()
 			continue
 		}
-		pending.Add(1)
 		p.prepare(ctx, r.core, func(res allocator.Result, err error) {
-			receive(i, BatchOutcome{res, err})
-			pending.Done()
+			receiver.Receive(i, BatchOutcome{res, err})
+			finishOne()
 		})
-		sent = append(sent, p)
+		p.previousInBatch = last
+		last = p
 		p.send()
 	}
-	unwatch := context.AfterFunc(ctx, func() {
-		for _, p := range sent {
-			PendingRequest{p}.AbandonIfCanceled(ctx)
-		}
-	})
-	defer unwatch()
-	pending.Wait()
-	return nil
+	finishOne()
+	return PendingRequest{last}
 }

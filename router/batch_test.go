@@ -2,14 +2,26 @@ package router
 
 import "context"
 
-// collectOutcomes runs a batch, and returns its outcomes in the order of its items.
+// outcomeCollector is a BatchReceiver that keeps all outcomes.
+type outcomeCollector struct {
+	outcomes []BatchOutcome
+	finished chan error
+}
+
+func (c *outcomeCollector) Receive(index int, outcome BatchOutcome) { c.outcomes[index] = outcome }
+func (c *outcomeCollector) Finish(err error)                        { c.finished <- err }
+
+// collectOutcomes runs a batch, and returns its outcomes in the order of its items. It abandons the batch if ctx is
+// canceled.
 func collectOutcomes[I any](
-	ctx context.Context, runBatch func(context.Context, []I, OutcomeReceiver) error, items []I,
+	ctx context.Context, submit func(context.Context, []I, BatchReceiver) PendingRequest, items []I,
 ) ([]BatchOutcome, error) {
-	outcomes := make([]BatchOutcome, len(items))
-	err := runBatch(ctx, items, func(i int, outcome BatchOutcome) { outcomes[i] = outcome })
-	if err != nil {
+	collector := &outcomeCollector{outcomes: make([]BatchOutcome, len(items)), finished: make(chan error, 1)}
+	pending := submit(ctx, items, collector)
+	stop := context.AfterFunc(ctx, func() { pending.AbandonIfCanceled(ctx) })
+	defer stop()
+	if err := <-collector.finished; err != nil {
 		return nil, err
 	}
-	return outcomes, nil
+	return collector.outcomes, nil
 }

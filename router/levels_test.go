@@ -47,7 +47,7 @@ func TestRejectFromLevels(t *testing.T) {
 		}
 	}
 	before := c.AppliedCommandCount()
-	out, _ := collectOutcomes(t.Context(), r.ReserveBatch, []api.ReserveBatchItem{singleRequest("a", 4, ""), singleRequest("a", 1, "")})
+	out, _ := collectOutcomes(t.Context(), r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 4, ""), singleRequest("a", 1, "")})
 	if !isRejectedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.AppliedCommandCount() != before+1 {
 		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.AppliedCommandCount()-before)
 	}
@@ -115,7 +115,7 @@ func TestLevelSubscriptions(t *testing.T) {
 	if levels.subscriptionCount("a") != 2 {
 		t.Errorf("after a rejection from levels, there are %d subscriptions, want 2", levels.subscriptionCount("a"))
 	}
-	_, _ = collectOutcomes(t.Context(), r.ReserveBatch, []api.ReserveBatchItem{singleRequest("b", 2, "")})
+	_, _ = collectOutcomes(t.Context(), r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("b", 2, "")})
 	if levels.subscriptionCount("b") != 1 {
 		t.Errorf("a rejection by a shard led to %d subscriptions, want 1", levels.subscriptionCount("b"))
 	}

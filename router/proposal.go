@@ -27,18 +27,22 @@ type proposal struct {
 	permits  permits                       // The permits are released when the request completes.
 	done     func(allocator.Result, error) // The goroutine that sets finished calls done.
 	finished atomic.Bool                   // The request has its result, or its client has disconnected.
+
+	previousInBatch *proposal // The proposals of a batch form a list, so that one handle can abandon all of them.
 }
 
-// PendingRequest is a handle for a request that awaits its shard's response. The zero value is a request that has
-// already ended.
+// PendingRequest is a handle for a request or a batch that awaits responses from shards. The zero value is a request
+// that has already ended.
 type PendingRequest struct{ proposal *proposal }
 
 // Abandon ends the request immediately with an unknown outcome, because its client has disconnected. No further
 // attempt is sent, because the client may learn the outcome through another router. Abandon does nothing if the
 // request has ended.
 func (pending PendingRequest) Abandon() {
-	if p := pending.proposal; p != nil && p.finished.CompareAndSwap(false, true) {
-		p.complete(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
+	for p := pending.proposal; p != nil; p = p.previousInBatch {
+		if p.finished.CompareAndSwap(false, true) {
+			p.complete(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
+		}
 	}
 }
 

@@ -290,8 +290,8 @@ func TestExpiredRequestsAreNotSent(t *testing.T) {
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonDeadline || !u.RejectedByRouter {
 		t.Errorf("Reserve after the deadline returned %v, want a local deadline error", err)
 	}
-	if _, err := collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
-		t.Errorf("ReserveBatch after the deadline returned %v, want an *Unavailable", err)
+	if _, err := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
+		t.Errorf("ReserveBatchAsync after the deadline returned %v, want an *Unavailable", err)
 	}
 	if n := c.AppliedCommandCount(); n != 0 {
 		t.Errorf("%d commands were sent, want 0", n)
@@ -378,7 +378,7 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		c.InjectFaults(nil)
 		c.ApplyHeldProposals()
 		wait.Wait()
-		if _, err := collectOutcomes(t.Context(), r.ReserveBatch, batch); err != nil {
+		if _, err := collectOutcomes(t.Context(), r.ReserveBatchAsync, batch); err != nil {
 			t.Errorf("an idle router rejected a batch with more lines than permits: %v", err)
 		}
 		if n := r.inFlight.Load(); n != 0 {

@@ -74,7 +74,7 @@ func TestReturnWithRestockSKU(t *testing.T) {
 		for i := range batch {
 			batch[i].ID = r.IDSalt().Format(id)
 		}
-		outcomes, err := collectOutcomes(t.Context(), r.ActBatch, batch)
+		outcomes, err := collectOutcomes(t.Context(), r.ActBatchAsync, batch)
 		if err != nil || outcomes[0].Err != nil || outcomes[1].Err != nil || r.inFlight.Load() != 0 {
 			t.Errorf("the batch returned %+v, %v and kept %d permits, want success", outcomes, err, r.inFlight.Load())
 		}

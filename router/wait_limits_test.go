@@ -60,7 +60,7 @@ func TestWaitAndDeadline(t *testing.T) {
 				if batch {
 					// Items of a batch have separate waits.
 					var out []BatchOutcome
-					out, err = collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{waitingRequest(MaxWait, "other"), waitingRequest(row.wait, "k")})
+					out, err = collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{waitingRequest(MaxWait, "other"), waitingRequest(row.wait, "k")})
 					err = errors.Join(err, out[1].Err)
 				} else {
 					_, err = r.Reserve(ctx, waitingRequest(row.wait, "k"))
@@ -136,7 +136,7 @@ func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.TooManyWaitingRequests || !u.RejectedByRouter {
 			t.Errorf("a waiting request above the limit returned %v, want a local *Unavailable with Waiting", err)
 		}
-		_, err := collectOutcomes(t.Context(), r.ReserveBatch, []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
+		_, err := collectOutcomes(t.Context(), r.ReserveBatchAsync, []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
 		u = nil
 		if !errors.As(err, &u) || !u.TooManyWaitingRequests {
 			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
@@ -181,7 +181,7 @@ func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 		startWaitingRequests(ctx, t, c, r) // Without keys, this only installs the fault.
 		ended = make(chan error, 1)
 		go func() {
-			out, err := collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{waitingRequest(MaxWait, key)})
+			out, err := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{waitingRequest(MaxWait, key)})
 			ended <- errors.Join(err, out[0].Err)
 		}()
 		waitForDispatch()
@@ -253,7 +253,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		got := make(chan []BatchOutcome, 1)
 		go func() {
-			out, _ := collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{singleRequest("a", 1, "now"), waitingRequest(MaxWait, "later")})
+			out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "now"), waitingRequest(MaxWait, "later")})
 			got <- out
 		}()
 		waitForDispatch()
@@ -278,7 +278,7 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		got := make(chan []BatchOutcome, 1)
 		go func() {
-			out, _ := collectOutcomes(ctx, r.ReserveBatch, []api.ReserveBatchItem{singleRequest("a", 1, "k")})
+			out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "k")})
 			got <- out
 		}()
 		<-time.After(300 * time.Millisecond)

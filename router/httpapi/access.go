@@ -261,9 +261,6 @@ const maxParallelReservationReads = 32
 
 // rejectUnauthorizedActions marks each action that the token does not permit as a rejected item of the batch.
 func (c *call) rejectUnauthorizedActions(items []api.Action) {
-	if !c.isRestrictedToPrefix() {
-		return
-	}
 	denials := make([]error, len(items))
 	_ = router.InParallel(maxParallelReservationReads, len(items), func(i int) error {
 		if c.decoder.BatchItemErrors[i] == nil {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 
@@ -18,45 +17,59 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 			c.decoder.BatchItemErrors[i] = err
 		}
 	}
-	response := c.newBatchResponse(len(items), http.StatusCreated)
+	valid, indexes := admitValidItems(c, items)
+	response := c.newBatchResponse(len(items), indexes, http.StatusCreated)
+	response.reserveItems = items
 	response.originOf = func(i int) problems.Origin {
 		pointer := "/reservations/" + strconv.Itoa(i)
 		return problems.Origin{IDSalt: c.idSalt, Op: opReserve, BatchItemPointer: pointer, SafeToRetry: items[i].IdempotencyKey != ""}
 	}
-	response.reserveItems = items
-	return respondToBatch(response, items, c.Router.ReserveBatch)
+	if len(valid) == 0 {
+		return response.write()
+	}
+	c.inFlight = c.Router.ReserveBatchAsync(c.ctx, valid, response)
+	return errResponsePending
 }
 
 // applyActionBatch handles POST /v1/actions/batch.
 func applyActionBatch(c *call, body *api.ActionsRequest) error {
-	items := body.Actions
+	if c.isRestrictedToPrefix() {
+		go c.authorizeAndSubmitActions(body.Actions) // The authorization blocks, which an event loop must not do.
+	} else {
+		c.inFlight = c.submitActions(body.Actions, nil)
+	}
+	return errResponsePending
+}
+
+// authorizeAndSubmitActions performs the actions of a batch that the token permits. It blocks until they have ended.
+func (c *call) authorizeAndSubmitActions(items []api.Action) {
 	c.rejectUnauthorizedActions(items)
-	response := c.newBatchResponse(len(items), http.StatusOK)
+	clientDisconnected := c.head.Context.Done() // The call can be reused as soon as the actions have been submitted.
+	finished := make(chan struct{})
+	pending := c.submitActions(items, finished)
+	select {
+	case <-finished:
+	case <-clientDisconnected:
+		pending.Abandon()
+	}
+}
+
+// submitActions starts the valid actions of a batch. When they have ended, it schedules the response, and closes
+// finished unless that is nil.
+func (c *call) submitActions(items []api.Action, finished chan struct{}) router.PendingRequest {
+	valid, indexes := admitValidItems(c, items)
+	response := c.newBatchResponse(len(items), indexes, http.StatusOK)
+	response.finished = finished
 	response.originOf = func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
 		return problems.Origin{IDSalt: c.idSalt, Op: string(a.Op), BatchItemPointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
 	}
-	return respondToBatch(response, items, c.Router.ActBatch)
-}
-
-// respondToBatch runs the valid items of a batch of reservations or actions, and writes the response.
-func respondToBatch[I any](
-	response *batchResponse, items []I, run func(context.Context, []I, router.OutcomeReceiver) error,
-) error {
-	c := response.call
-	for i, err := range c.decoder.BatchItemErrors {
-		if err != nil {
-			response.receive(i, router.BatchOutcome{Err: err})
-		}
+	if len(valid) == 0 {
+		response.Finish(nil)
+		return router.PendingRequest{}
 	}
-	err := submitValidItems(c, items, func(valid []I, indexes []int) error {
-		return run(c.ctx, valid, func(i int, outcome router.BatchOutcome) { response.receive(indexes[i], outcome) })
-	})
-	if err == nil {
-		response.write()
-	}
-	return err
+	return c.Router.ActBatchAsync(c.ctx, valid, response)
 }
 
 // countBatchAuditDetail describes a batch of inventory counts in the log and the audit log.
@@ -80,12 +93,12 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		}
 	}
 	var outcomes []router.CountOutcome
-	err := submitValidItems(c, items, func(valid []router.CountItem, _ []int) (err error) {
+	if valid, _ := admitValidItems(c, items); len(valid) > 0 {
+		var err error
 		outcomes, err = c.Router.RecordCounts(c.ctx, valid)
-		return err
-	})
-	if err != nil {
-		return err
+		if err != nil {
+			return c.rejectBatch(err, len(valid))
+		}
 	}
 	response := api.CountsAnswer{Results: make([]api.CountResult, len(items))}
 	for i := range items {
@@ -115,34 +128,32 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 	return c.writeJSONOrFail(&response, nil)
 }
 
-// submitValidItems calls submit with the items of a batch that the decoder or the authorization has not rejected, and
-// with their indexes in the batch. An invalid item must not fail the others, because a client may combine the requests
-// of several users in one batch.
+// admitValidItems returns the items of a batch that the decoder or the authorization has not rejected, and their indexes
+// in the batch. An invalid item must not fail the others, because a client may combine the requests of several users
+// in one batch.
 //
-// It also charges the items to the token's rate limit.
-func submitValidItems[I any](c *call, items []I, submit func(valid []I, indexes []int) error) error {
+// It also charges all items to the token's rate limit.
+func admitValidItems[I any](c *call, items []I) (valid []I, indexes []int) {
 	if c.token != nil {
 		c.token.ChargeExtraQuota(len(items) - 1)
 	}
-	indexes := make([]int, 0, len(items))
+	indexes = make([]int, 0, len(items))
 	for i := range items {
 		if c.decoder.BatchItemErrors[i] == nil {
 			indexes = append(indexes, i)
 		}
 	}
-	if len(indexes) == 0 {
-		return nil
+	if len(indexes) == len(items) {
+		return items, indexes
 	}
-	valid := items
-	if len(indexes) < len(items) {
-		valid = make([]I, len(indexes))
-		for i, index := range indexes {
-			valid[i] = items[index]
-		}
+	for _, index := range indexes {
+		valid = append(valid, items[index])
 	}
-	err := submit(valid, indexes)
-	if err != nil { // The whole batch was rejected.
-		c.Metrics.countBatchItems(c.route.op, problems.Describe(err, problems.Origin{}).Code, len(valid))
-	}
+	return valid, indexes
+}
+
+// rejectBatch counts the submitted items of a batch that was rejected as a whole, and returns err.
+func (c *call) rejectBatch(err error, items int) error {
+	c.Metrics.countBatchItems(c.route.op, problems.Describe(err, problems.Origin{}).Code, items)
 	return err
 }

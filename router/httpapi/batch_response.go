@@ -12,7 +12,7 @@ import (
 )
 
 // batchResponse collects the outcomes of a batch of reservations or actions, and writes one result per item in the
-// order of the request.
+// order of the request. It implements router.BatchReceiver.
 //
 // A large outcome is encoded when it arrives, and truncated if the response is already large, so that a batch never
 // holds many large reservations. The other outcomes are encoded at the end, because they arrive on goroutines that
@@ -23,6 +23,8 @@ type batchResponse struct {
 	originOf      func(index int) problems.Origin
 	reserveItems  []api.ReserveBatchItem // It is nil for a batch of actions.
 	entries       []batchEntry
+	indexes       []int         // The index in entries of each item that was submitted to the router.
+	finished      chan struct{} // If it is not nil, it is closed when all items have ended.
 
 	mu          sync.Mutex // It guards the following fields while outcomes arrive.
 	largeBytes  int        // The total size of the encoded large outcomes.
@@ -36,12 +38,32 @@ type batchEntry struct {
 	encoded []byte
 }
 
-func (c *call) newBatchResponse(items, successStatus int) *batchResponse {
-	return &batchResponse{call: c, successStatus: successStatus, entries: make([]batchEntry, items)}
+// newBatchResponse returns the response to a batch of the given size, in which the items with the given indexes are
+// valid.
+func (c *call) newBatchResponse(size int, indexes []int, successStatus int) *batchResponse {
+	r := &batchResponse{call: c, successStatus: successStatus, entries: make([]batchEntry, size), indexes: indexes}
+	for i, err := range c.decoder.BatchItemErrors {
+		r.entries[i].outcome.Err = err
+	}
+	return r
 }
 
-// receive records the outcome of an item. It is a router.OutcomeReceiver.
-func (r *batchResponse) receive(index int, outcome router.BatchOutcome) {
+// Finish implements router.BatchReceiver.
+func (r *batchResponse) Finish(err error) {
+	if r.finished != nil {
+		close(r.finished)
+	}
+	r.call.scheduleResponder(func() error {
+		if err != nil {
+			return r.call.rejectBatch(err, len(r.indexes))
+		}
+		return r.write()
+	})
+}
+
+// Receive implements router.BatchReceiver.
+func (r *batchResponse) Receive(submittedIndex int, outcome router.BatchOutcome) {
+	index := r.indexes[submittedIndex]
 	entry := &r.entries[index]
 	entry.outcome = outcome
 	if !canBeTruncated(&entry.outcome) {
@@ -67,7 +89,7 @@ func canBeTruncated(outcome *router.BatchOutcome) bool {
 }
 
 // write sends the response. All items must have their outcomes.
-func (r *batchResponse) write() {
+func (r *batchResponse) write() error {
 	c := r.call
 	c.out = append(c.out[:0], `{"results":[`...)
 	for i := range r.entries {
@@ -86,6 +108,7 @@ func (r *batchResponse) write() {
 		c.Log.Error("internal error in batch item", "operation", c.operationName(), "request_id", c.requestID(), "error", r.internalErr)
 	}
 	c.write(http.StatusOK, jsonType)
+	return nil
 }
 
 // appendResult appends the result of an item, which is either a reservation or a problem. It also counts the item in

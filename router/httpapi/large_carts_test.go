@@ -12,6 +12,7 @@ import (
 	"stockade/raftfsm/events"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi/input"
 	"stockade/router/httpapi/problems"
 )
 
@@ -123,10 +124,12 @@ func TestTruncatedEventsFitReleasedClients(t *testing.T) {
 func TestLargeBatchResponseIsTruncated(t *testing.T) {
 	const items = 100
 	c := &call{portHandler: &portHandler{idSalt: testIDCodec}}
-	response := c.newBatchResponse(items, http.StatusOK)
+	c.decoder = new(input.Decoder)
+	_, indexes := admitValidItems(c, make([]api.Action, items))
+	response := c.newBatchResponse(items, indexes, http.StatusOK)
 	outcome := router.BatchOutcome{Result: allocator.Result{Reservation: largestReservation()}}
 	for i := range items {
-		response.receive(items-1-i, outcome)
+		response.Receive(items-1-i, outcome)
 	}
 	keptBytes := 0
 	for i, entry := range response.entries {

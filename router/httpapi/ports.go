@@ -127,7 +127,8 @@ var dataRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell,
-		handlerChecksSKUPrefix: true, noDefaultTimeout: true, body: bodyBatch, handle: withBody(reserveBatch),
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true, body: bodyBatch,
+		handle: withBody(reserveBatch),
 	},
 	{
 		method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: roleSell,
@@ -182,7 +183,7 @@ var dataRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell,
-		handlerChecksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch),
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyBatch, handle: withBody(applyActionBatch),
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,

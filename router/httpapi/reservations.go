@@ -122,16 +122,11 @@ func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
 	if err := c.authorizeReservation(reservation); err != nil {
 		return err
 	}
-	var outcome router.BatchOutcome
-	cancel := api.Action{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)}
-	err := c.Router.ActBatch(c.ctx, []api.Action{cancel}, func(_ int, received router.BatchOutcome) { outcome = received })
-	if err == nil {
-		err = outcome.Err
-	}
+	result, err := c.Router.Act(c.ctx, &api.Action{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)})
 	if err != nil {
 		return err
 	}
-	c.writeReservation(http.StatusOK, &outcome.Result)
+	c.writeReservation(http.StatusOK, &result)
 	return nil
 }
 
