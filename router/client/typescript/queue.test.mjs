@@ -1,0 +1,86 @@
+// Tests the queues of the client in virtual time, with a stub for fetch. To run the tests: node queue.test.mjs
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setImmediate as settle } from 'node:timers/promises'
+import { Stockade } from './stockade.cjs'
+
+/**
+ * @typedef {object} HeldRequest
+ * @property {string} url
+ * @property {string | null} timeout The value of X-Timeout-Ms.
+ * @property {(body: object, status?: number) => void} respond
+ */
+
+const reservation = { id: 'r-1', status: 'canceled' }
+
+/** Replaces the clocks, the periodic timers and fetch. No attempt times out, and the test responds to each request. */
+class Runtime {
+  /** @type {HeldRequest[]} */
+  requests = []
+  #now = 0
+  /** @type {Set<() => void>} */
+  intervals = new Set()
+
+  /** @param {import('node:test').TestContext} context */
+  constructor({ mock }) {
+    mock.method(Date, 'now', () => this.#now)
+    mock.method(performance, 'now', () => this.#now)
+    mock.method(globalThis, 'setTimeout', () => undefined)
+    mock.method(globalThis, 'setInterval', (/** @type {() => void} */ callback) => {
+      this.intervals.add(callback)
+      return callback
+    })
+    mock.method(globalThis, 'clearInterval', (/** @type {() => void} */ callback) => this.intervals.delete(callback))
+    mock.method(globalThis, 'fetch', this.#hold.bind(this))
+  }
+
+  /** @type {(url: string, init: RequestInit) => Promise<Response>} */
+  #hold(url, init) {
+    return new Promise((resolve) => {
+      const timeout = new Headers(init.headers).get('X-Timeout-Ms')
+      this.requests.push({ url, timeout, respond: (body, status = 200) => resolve(Response.json(body, { status })) })
+    })
+  }
+
+  /**
+   * Lets time pass in one turn of the event loop, so that each periodic timer fires only once.
+   *
+   * @type {(milliseconds: number) => Promise<void>}
+   */
+  async turn(milliseconds) {
+    this.#now += milliseconds
+    for (const callback of [...this.intervals]) callback()
+    await settle()
+  }
+
+  /**
+   * Starts two calls of a new client in one batch.
+   *
+   * @type {(timeout: number) => Promise<{ batch: HeldRequest, calls: Promise<unknown>[] }>}
+   */
+  async startBatch(timeout) {
+    const client = new Stockade('stockade.invalid', { timeout })
+    const first = client.cancel('r-1') // A client sends no batch before its first response.
+    await settle()
+    this.requests.pop()?.respond(reservation)
+    await first
+    const calls = [client.cancel('r-1'), client.cancel('r-1')]
+    await settle()
+    const batch = this.requests.pop()
+    assert.ok(batch, 'the client sent no request')
+    assert.match(batch.url, /batch$/)
+    return { batch, calls }
+  }
+}
+
+test('slots expire while the process waits, but not while it lacks CPU time', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  for (let count = 0; count < 4; count++) void client.cancel('r-1')
+  await settle()
+  for (let count = 0; count < 5; count++) await runtime.turn(200)
+  assert.equal(runtime.requests.length, 2, 'the number of requests after five late turns')
+  for (let count = 0; count < 5; count++) await runtime.turn(20)
+  assert.equal(runtime.requests.length, 4, 'the number of requests after five punctual turns')
+  assert.equal(runtime.intervals.size, 0, 'the number of timers after the queue has emptied')
+})
