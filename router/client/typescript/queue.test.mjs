@@ -84,3 +84,8 @@ test('slots expire while the process waits, but not while it lacks CPU time', as
   assert.equal(runtime.requests.length, 4, 'the number of requests after five punctual turns')
   assert.equal(runtime.intervals.size, 0, 'the number of timers after the queue has emptied')
 })
+
+test('a batch of calls without a time limit gets the usual attempt timeout', async (context) => {
+  const { batch } = await new Runtime(context).startBatch(Infinity)
+  assert.equal(batch.timeout, '2000')
+})

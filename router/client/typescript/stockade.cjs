@@ -819,7 +819,8 @@ const followsRateLimitCheck = ({ ok, status, headers }) =>
 const sharedCall = (calls) => {
   const end = Math.min(...calls.map((call) => call.end))
   const endOfGrace = Math.min(...calls.map((call) => call.end + call.grace))
-  return { end, wait: 0, grace: endOfGrace - end, retries: 0, node: '', item: undefined }
+  const grace = end === Infinity ? 0 : endOfGrace - end
+  return { end, wait: 0, grace, retries: 0, node: '', item: undefined }
 }
 
 /**
