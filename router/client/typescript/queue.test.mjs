@@ -89,3 +89,17 @@ test('a batch of calls without a time limit gets the usual attempt timeout', asy
   const { batch } = await new Runtime(context).startBatch(Infinity)
   assert.equal(batch.timeout, '2000')
 })
+
+test('a call is not resent alone after its deadline', async (context) => {
+  const runtime = new Runtime(context)
+  const { batch, calls } = await runtime.startBatch(1_000)
+  await runtime.turn(1_000)
+  context.mock.method(globalThis, 'fetch', () => Promise.resolve(Response.json(reservation)))
+  const invalid = { status: 400, problem: { status: 400, code: 'invalid-request', detail: 'a test' } }
+  const truncated = { status: 200, reservation: { ...reservation, truncated: true } }
+  batch.respond({ results: [invalid, truncated] })
+  await Promise.all([
+    assert.rejects(async () => calls[0], { message: /timed out/, unknown: false }),
+    assert.rejects(async () => calls[1], { message: /timed out/, unknown: true }),
+  ])
+})

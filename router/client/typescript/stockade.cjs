@@ -31,7 +31,7 @@ const probePath = '/problems/overloaded'
  * @property {string} [requestId]
  * @property {unknown} [cause]
  * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
- * @property {boolean} [expired] Whether the attempt timed out in a queue, and was never sent.
+ * @property {boolean} [expired] Whether the attempt was never sent, because the call had timed out.
  * @property {boolean} [resendAlone] Whether the call needs a request of its own, because a batch could not serve it.
  * @property {boolean} [mayHaveTakenEffect] With resendAlone, whether the batch may have executed the call.
  */
@@ -122,7 +122,9 @@ class Client {
       if (answer.resendAlone) {
         if (answer.mayHaveTakenEffect) unknown = true
         call.item = undefined
-        continue
+        if (!isOverdue(call, Date.now())) continue
+        failed ??= expiredAnswer(call, 'before it could be resent outside its batch')
+        break
       }
       if (answer.expired) {
         failed ??= answer // The error of an earlier attempt says more about the cause.
@@ -612,10 +614,8 @@ class Lane {
    * @type {(ticket: Ticket, now: number) => boolean}
    */
   #expire({ call, resolve }, now) {
-    const expired = this.#timer !== undefined && now >= call.end + call.grace
-    if (!expired) return false
-    const cause = new Error('the call timed out in the queue of the client, because earlier requests have not finished')
-    resolve({ status: 0, node: call.node, cause, expired })
+    if (this.#timer === undefined || !isOverdue(call, now)) return false
+    resolve(expiredAnswer(call, 'in the queue of the client, because earlier requests have not finished'))
     return true
   }
 }
@@ -1125,6 +1125,12 @@ const resultsOf = (answer, count) => {
  * @type {(call: Call, now: number) => number}
  */
 const attemptTimeout = ({ end, grace, wait }, now) => Math.max(1, Math.min(end + grace - now, attemptTime + wait, 30_000))
+
+/** @type {(call: Call, now: number) => boolean} */
+const isOverdue = ({ end, grace }, now) => now >= end + grace
+
+/** @type {(call: Call, when: string) => Answer} */
+const expiredAnswer = ({ node }, when) => ({ status: 0, node, cause: new Error(`the call timed out ${when}`), expired: true })
 
 /** The statuses with which a node asks for a retry of a request that it did not execute. */
 const retryLaterStatuses = [408, 429, 503]
