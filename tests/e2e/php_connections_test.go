@@ -369,6 +369,14 @@ func TestPHPUsesProxyFromEnvironment(t *testing.T) {
 	node.expectConnections(t, 1)
 }
 
+// TestPHPNeedsNoAutoloader loads the client by hand, beside an autoloader that fails for the classes of other packages.
+func TestPHPNeedsNoAutoloader(t *testing.T) {
+	t.Parallel()
+	expectPHPOutput(t, startPHPNode(t, "https", nil), `
+spl_autoload_register(fn (string $class) => require "classes/$class.php");
+echo cancel('a');`, "a")
+}
+
 func TestPHPFallsBackToCurl(t *testing.T) {
 	t.Parallel()
 	node := startPHPNode(t, "https", nil)

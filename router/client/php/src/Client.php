@@ -28,6 +28,10 @@ abstract class Client
     /** These actions are idempotent, and accept no key. */
     private const KEYLESS_ACTIONS = ['confirm', 'cancel', 'extend'];
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
+    /** The constructor loads these classes, so that an application without an autoloader need not know them. */
+    private const INTERNAL_CLASSES = [
+        'NodeMonitor', 'PersistentSocket', 'ResponseParser', 'SocketTransport', 'TlsSettings', 'TransportError',
+    ];
 
     /** @var list<string> */
     private array $nodes;
@@ -55,15 +59,10 @@ abstract class Client
         private float $timeout = 10,
     ) {
         $this->nodes = array_values(array_unique(array_map(fn ($node) => rtrim($node, '/'), (array) $nodes)));
-        if (!class_exists(SocketTransport::class)) { // The application has no autoloader for this package.
-            spl_autoload_register(self::loadClass(...));
-        }
-    }
-
-    private static function loadClass(string $class): void
-    {
-        if (preg_match('/^Stockade\\\\(\w+)$/D', $class, $name) && is_file(__DIR__ . "/$name[1].php")) {
-            require_once __DIR__ . "/$name[1].php";
+        foreach (self::INTERNAL_CLASSES as $name) {
+            if (!class_exists(__NAMESPACE__ . "\\$name", autoload: false)) {
+                require __DIR__ . "/$name.php";
+            }
         }
     }
 
