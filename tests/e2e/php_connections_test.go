@@ -95,15 +95,19 @@ func startPHPNode(t *testing.T, scheme string, intercept func(w http.ResponseWri
 // is localhost, which is not among its alternative names.
 func newLoopbackCertificate(t *testing.T) (certificate tls.Certificate, path string) {
 	t.Helper()
+	return newSelfSignedCertificate(t, &x509.Certificate{
+		Subject:     pkix.Name{CommonName: "localhost"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	})
+}
+
+func newSelfSignedCertificate(t *testing.T, template *x509.Certificate) (certificate tls.Certificate, path string) {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: "localhost"},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotAfter:    time.Now().Add(24 * time.Hour),
-	}
+	template.NotAfter = time.Now().Add(24 * time.Hour)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -338,6 +342,15 @@ echo cancel('system-ca', new Stockade\Stockade(getenv('NODE'), timeout: 0.1));`,
 		t.Fatal(err)
 	}
 	worker.expectOutput(`echo cancel('replaced-ca', client(timeout: 0.1));`, "failed")
+}
+
+// TestPHPRejectsBroadWildcard checks that a wildcard needs at least two more labels, as it does in cURL.
+func TestPHPRejectsBroadWildcard(t *testing.T) {
+	t.Parallel()
+	node := startPHPNode(t, "https", nil)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "localhost"}, DNSNames: []string{"*"}}
+	node.TLS.Certificates[0], node.authority = newSelfSignedCertificate(t, template)
+	expectPHPOutput(t, node, `echo cancel('a', client(str_replace('127.0.0.1', 'localhost', getenv('NODE')), 1));`, "failed")
 }
 
 // TestPHPLeavesNodeThatFreezesInHandshake gives the client a first node that accepts connections and never reads.

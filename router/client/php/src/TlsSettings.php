@@ -84,7 +84,9 @@ final class TlsSettings
         $address = inet_pton($this->host);
         if ($address === false) {
             $wildcard = '*' . strstr($this->host, '.');
-            return in_array("dns:$this->host", $names, true) || in_array("dns:$wildcard", $names, true);
+            $allowsWildcard = substr_count(rtrim($wildcard, '.'), '.') >= 2; // cURL rejects *.internal, for example.
+            return in_array("dns:$this->host", $names, true)
+                || ($allowsWildcard && in_array("dns:$wildcard", $names, true));
         }
         foreach ($names as $name) {
             if (str_starts_with($name, 'ip address:') && inet_pton(trim(explode(':', $name, 2)[1])) === $address) {
