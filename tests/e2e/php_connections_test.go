@@ -344,6 +344,30 @@ echo cancel('system-ca', new Stockade\Stockade(getenv('NODE'), timeout: 0.1));`,
 	worker.expectOutput(`echo cancel('replaced-ca', client(timeout: 0.1));`, "failed")
 }
 
+// TestPHPTrustsSameAuthoritiesAsCurl puts the node's CA where only PHP's streams may look for it. A password in the
+// address makes the client use cURL.
+func TestPHPTrustsSameAuthoritiesAsCurl(t *testing.T) {
+	t.Parallel()
+	node := startPHPNode(t, "https", nil)
+	_, otherAuthority := newSelfSignedCertificate(t, &x509.Certificate{Subject: pkix.Name{CommonName: "other"}})
+	const script = `
+copy(getenv('NODE_CA'), openssl_x509_parse(file_get_contents(getenv('NODE_CA')))['hash'] . '.0');
+$curlAddress = str_replace('//', '//user:password@', getenv('NODE'));
+$isTrusted = cancel('a', client(timeout: 1)) === 'a';
+echo $isTrusted && cancel('a', client($curlAddress, 10)) !== 'a' ? 'only the socket trusts the node' : 'ok';`
+	cases := map[string][]string{
+		"openssl.capath": {"CA=" + otherAuthority, "OPTIONS=-d openssl.capath=."},
+		"SSL_CERT_FILE":  {"CA=", "SSL_CERT_FILE=" + node.authority},
+		"SSL_CERT_DIR":   {"CA=", "SSL_CERT_DIR=."},
+	}
+	for name, env := range cases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			expectPHPOutput(t, node, script, "ok", append(env, "NODE_CA="+node.authority)...)
+		})
+	}
+}
+
 // TestPHPRejectsBroadWildcard checks that a wildcard needs at least two more labels, as it does in cURL.
 func TestPHPRejectsBroadWildcard(t *testing.T) {
 	t.Parallel()

@@ -11,7 +11,7 @@ namespace Stockade;
  */
 final class TlsSettings
 {
-    /** Identifies the trusted CAs. It is null if the CA file is unreadable. */
+    /** Identifies the trusted CAs. It is null if the CA file is unreadable, or if cURL might trust other CAs. */
     public readonly ?string $fingerprint;
     private readonly ?string $caFile;
 
@@ -65,8 +65,12 @@ final class TlsSettings
     /** Hashes the contents of the CA file, because a path can refer to different files over time. */
     private function readFingerprint(): ?string
     {
+        // PHP's streams trust the CAs in openssl.capath, SSL_CERT_FILE and SSL_CERT_DIR, which cURL can ignore.
+        if (ini_get('openssl.capath')) {
+            return null;
+        }
         if ($this->caFile === null) {
-            return hash('xxh128', getenv('SSL_CERT_FILE', true) . "\0" . getenv('SSL_CERT_DIR', true));
+            return getenv('SSL_CERT_FILE', true) || getenv('SSL_CERT_DIR', true) ? null : 'system';
         }
         return $this->caFile === '' ? null : (hash_file('xxh128', $this->caFile) ?: null);
     }
