@@ -406,6 +406,16 @@ func TestPHPUsesProxyFromEnvironment(t *testing.T) {
 	node.expectConnections(t, 1)
 }
 
+// TestPHPUsesProxyForAbsoluteName asks the transport directly, because no resolver in a test knows such a name.
+func TestPHPUsesProxyForAbsoluteName(t *testing.T) {
+	t.Parallel()
+	node := startPHPNode(t, "http", nil)
+	expectPHPOutput(t, node, `
+client();
+$transport = new Stockade\SocketTransport('http://stockade.invalid.', null);
+var_export((new ReflectionMethod($transport, 'mayNeedProxy'))->invoke($transport));`, "true", "http_proxy="+node.URL)
+}
+
 // TestPHPNeedsNoAutoloader loads the client by hand, beside an autoloader that fails for the classes of other packages.
 func TestPHPNeedsNoAutoloader(t *testing.T) {
 	t.Parallel()

@@ -99,7 +99,8 @@ final class SocketTransport
         $isName = inet_pton($this->host) === false;
         foreach (explode(',', $exceptions) as $exception) {
             $exception = ltrim(trim($exception), '.');
-            if ($exception === $this->host || ($isName && str_ends_with($this->host, ".$exception"))) {
+            $isInDomain = $isName && $exception !== '' && str_ends_with($this->host, ".$exception");
+            if ($exception === $this->host || $isInDomain) {
                 return false;
             }
         }
