@@ -31,9 +31,10 @@ import (
 // phpPrelude starts every script. It loads the client without an autoloader, and treats every warning as an error, even
 // a suppressed one. The function cancel returns the ID in the response, or describes the error.
 const phpPrelude = `<?php
-require getenv('SOURCE') . '/Client.php';
-require getenv('SOURCE') . '/Stockade.php';
-require getenv('SOURCE') . '/StockadeError.php';
+$source = $_SERVER['SOURCE'] ?? getenv('SOURCE'); // One test disables getenv.
+require "$source/Client.php";
+require "$source/Stockade.php";
+require "$source/StockadeError.php";
 set_error_handler(fn (int $level, string $message) => throw new ErrorException($message));
 
 function client(?string $node = null, float $timeout = 60): Stockade\Stockade {
@@ -427,7 +428,10 @@ echo cancel('a');`, "a")
 func TestPHPFallsBackToCurl(t *testing.T) {
 	t.Parallel()
 	node := startPHPNode(t, "https", nil)
-	expectPHPOutput(t, node, `echo cancel('a');`, "a", "OPTIONS=-d disable_functions=stream_socket_client")
+	for _, function := range []string{"stream_socket_client", "stream_set_chunk_size", "getenv", "ini_get", "inet_pton"} {
+		script := fmt.Sprintf(`echo cancel('a', new Stockade\Stockade('%s', timeout: 60, ca: $_SERVER['CA']));`, node.URL)
+		expectPHPOutput(t, node, script, "a", "OPTIONS=-d disable_functions="+function)
+	}
 	expectPHPOutput(t, node, `echo cancel('a', client(str_replace('//', '//user:password@', getenv('NODE'))));`, "a")
 	// stream_select cannot handle file descriptors above 1023.
 	expectPHPOutput(t, node, `

@@ -18,6 +18,11 @@ final class SocketTransport
     private const PLAIN_ADDRESS = '~^(?:(https?)://)?([\w.-]+|\[[0-9a-f:]+\])(?::(\d{1,5}))?((?:/[\w-][\w.-]*)*)$~iD';
     /** A TLS record has at most this many bytes, so a read leaves no decrypted data that stream_select would miss. */
     private const BLOCK_BYTES = 16384;
+    /** Hosting providers can disable these functions, which a request with cURL does not need. */
+    private const REQUIRED_FUNCTIONS = [
+        'getenv', 'getmypid', 'inet_pton', 'ini_get', 'stream_context_create', 'stream_select', 'stream_set_blocking',
+        'stream_set_chunk_size', 'stream_socket_client', 'stream_socket_enable_crypto',
+    ];
 
     private string $host;
     /** The host and the port to connect to. It is null once the transport declines all requests. */
@@ -29,9 +34,7 @@ final class SocketTransport
 
     public function __construct(string $node, private readonly ?string $ca)
     {
-        // Hosting providers can disable these functions.
-        $hasFunctions = function_exists('stream_socket_client') && function_exists('stream_select')
-            && function_exists('stream_socket_enable_crypto') && function_exists('getmypid');
+        $hasFunctions = array_filter(self::REQUIRED_FUNCTIONS, function_exists(...)) === self::REQUIRED_FUNCTIONS;
         if (!$hasFunctions || !preg_match(self::PLAIN_ADDRESS, $node, $parts)) {
             return;
         }
