@@ -163,3 +163,21 @@ print(client.cancel("r-1")["status"], end="")
 		t.Errorf("the call returned the status %q, want %q", got, "canceled")
 	}
 }
+
+// TestPythonWorksInFinalizer makes a call while the interpreter destroys its modules, when no other thread can run.
+func TestPythonWorksInFinalizer(t *testing.T) {
+	t.Parallel()
+	const script = `
+import faulthandler, os, socket, stockade
+faulthandler.dump_traceback_later(60, exit=True)
+socket.getaddrinfo("127.0.0.1", 0)  # It imports a codec, which a finalizer cannot do.
+class Cart:
+    client = stockade.Stockade(os.environ["NODE"])
+    def __del__(self, write=os.write):
+        write(1, self.client.cancel("r-1")["status"].encode())
+cart = Cart()
+`
+	if got, _ := runPythonWithStubNode(t, script); got != "canceled" {
+		t.Errorf("the call returned the status %q, want %q", got, "canceled")
+	}
+}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextvars
+import sys
 import threading
 from concurrent.futures import Future
 from typing import Callable, Optional, TypeVar
@@ -49,6 +50,8 @@ class Worker:
 
 def start_job(job: Callable[[], None]) -> bool:
     """Runs a job in a daemon thread. Returns False if no thread can start, for example during interpreter shutdown."""
+    if sys.is_finalizing():  # Daemon threads no longer run, and starting one can block forever.
+        return False
     try:
         idle_workers.get().pop().assign(job)
         return True
