@@ -181,3 +181,23 @@ cart = Cart()
 		t.Errorf("the call returned the status %q, want %q", got, "canceled")
 	}
 }
+
+// TestPythonTaskFailsWithoutThreads checks that an asyncio call ends when no thread can start to send it.
+func TestPythonTaskFailsWithoutThreads(t *testing.T) {
+	t.Parallel()
+	const script = `
+import asyncio, faulthandler, os, threading, stockade
+faulthandler.dump_traceback_later(60, exit=True)
+def fail(thread):
+    raise RuntimeError("can't create new thread at interpreter shutdown")
+threading.Thread.start = fail
+try:
+    asyncio.run(stockade.AsyncStockade(os.environ["NODE"], timeout=0.1).cancel("r-1"))
+except stockade.StockadeError as error:
+    print(type(error.__cause__).__name__, error.unknown, end="")
+`
+	const want = "RuntimeError False"
+	if got, _ := runPythonWithStubNode(t, script); got != want {
+		t.Errorf("the cause and the unknown attribute of the error are %q, want %q", got, want)
+	}
+}

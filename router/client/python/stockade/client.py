@@ -208,6 +208,9 @@ class AsyncClient(Client):
             attempt.future = asyncio.get_running_loop().create_future()
             lane = self._dispatcher.get().lane_for(attempt)
             lane.enqueue(attempt)
+            if lane.is_stalled() and lane.withdraw(attempt):  # Sending the request here would block the event loop.
+                attempt.answer = Answer(0, cause=RuntimeError("no thread can start"), node="Stockade", unsent=True)
+                attempt.future.set_result(None)
             try:
                 await attempt.future
             except asyncio.CancelledError:

@@ -79,6 +79,10 @@ class Lane:
         self._start_sender()
         self._schedule_check()
 
+    def is_stalled(self) -> bool:
+        """Reports whether no thread could start, and no running sender will send the queued attempts."""
+        return self._lacks_sender and not self._in_flight
+
     def withdraw(self, attempt: Attempt) -> bool:
         """Keeps an attempt from being sent. Returns False if it has already left the queue."""
         with self._lock:
