@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
@@ -73,6 +74,50 @@ func TestPythonReplacesClosedConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestPythonDropsBrokenConnections has a node forget its connections without closing them, as a load balancer does in a
+// failover. The next call must not spend its retries on one idle connection after the other.
+func TestPythonDropsBrokenConnections(t *testing.T) {
+	t.Parallel()
+	const idleConnections = 4
+	const script = `
+from concurrent.futures import ThreadPoolExecutor
+import os, stockade
+client = stockade.Stockade(os.environ["NODE"], timeout=60, batch=False)
+with ThreadPoolExecutor(4) as pool:
+    list(pool.map(client.cancel, ["r-early"] * 4))
+client.cancel("r-late")
+`
+	var earlyConnections sync.Map
+	var earlyRequests, brokenRequests atomic.Int64
+	allArrived := make(chan struct{})
+	runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "r-early") {
+			earlyConnections.Store(r.RemoteAddr, true)
+			if earlyRequests.Add(1) == idleConnections {
+				close(allArrived)
+			}
+			<-allArrived
+		} else if _, isEarly := earlyConnections.Load(r.RemoteAddr); isEarly {
+			brokenRequests.Add(1)
+			panic(http.ErrAbortHandler)
+		}
+		fmt.Fprint(w, `{"id":"r-1","status":"canceled"}`)
+	})
+	if got := brokenRequests.Load(); got != 1 {
+		t.Errorf("the client sent %d requests on broken connections, want 1", got)
+	}
+}
+
+// runPython runs a script against a node with the given handler, and returns the script's output.
+func runPython(t *testing.T, script string, handler http.HandlerFunc) string {
+	t.Helper()
+	needClients(t)
+	node := httptest.NewServer(handler)
+	defer node.Close()
+	f := shellDir{t: t, dir: filepath.Join(clientsDir, "python"), env: []string{"NODE=" + node.URL}}
+	return string(f.run("python3 -B -", []byte(script)))
 }
 
 // countNewConnections returns the number of connections that a server accepts. The server must not have started yet.

@@ -108,6 +108,8 @@ class Transport:
         try:
             answer = self.failover.monitor(at, round_trip, exchange.abort)
         except NETWORK_ERRORS as cause:
+            # After a failover of a load balancer, all connections are broken but look open. Each would cost a retry.
+            close_all(idle)
             return Answer(0, cause=cause, node=self.nodes[at].geturl(), unsent=not exchange.sent)
         if len(idle) < MAX_IDLE_CONNECTIONS:
             idle.append(exchange.connection)
@@ -132,6 +134,12 @@ class Transport:
         if node.scheme == "https":
             return HTTPSConnection(node.hostname or "", node.port, context=self._tls)
         return HTTPConnection(node.hostname or "", node.port)
+
+
+def close_all(idle: list[HTTPConnection]) -> None:
+    with suppress(IndexError):  # Another thread has taken the last connection.
+        while idle:
+            idle.pop().close()
 
 
 def read_answer(response: HTTPResponse) -> Answer:
