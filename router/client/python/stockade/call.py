@@ -32,9 +32,10 @@ class Call(ABC):
     _grace = 0.0  # The time beyond the deadline that retries can use.
     _retries = 0
 
-    def __init__(self, failover: Failover, timeout: float) -> None:
+    def __init__(self, failover: Failover, timeout: float, wait: float) -> None:
+        self.waits_for_stock = wait > 0
         self._failover = failover
-        self._end = time.monotonic() + timeout
+        self._end = time.monotonic() + timeout + wait
 
     @abstractmethod
     def next_attempt(self) -> Attempt:
@@ -82,7 +83,7 @@ class SingleCall(Call):
 
     def __init__(self, failover: Failover, timeout: float, request: Request, response_fields: Optional[Sequence[str]]) -> None:
         """The response must be an object with response_fields, or have no content if that is None."""
-        super().__init__(failover, timeout + request.wait)
+        super().__init__(failover, timeout, request.wait)
         self._request = request
         self._response_fields = response_fields
 
@@ -145,7 +146,7 @@ class BatchCall(Call):
     """A call of a batch method, which retries only the items that need it."""
 
     def __init__(self, failover: Failover, timeout: float, batch: Batch) -> None:
-        super().__init__(failover, timeout + batch.wait)
+        super().__init__(failover, timeout, batch.wait)
         self._batch = batch
         self.is_over = not batch.pending
 

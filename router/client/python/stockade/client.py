@@ -8,6 +8,7 @@ import hashlib
 import hmac
 import json
 import os
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
@@ -221,9 +222,14 @@ class AsyncClient(Client):
 
     def _abandon(self, call: Call, in_flight: Optional[Attempt]) -> None:
         """Releases the reservations of a canceled call that have generated keys, because its caller cannot find them."""
-        if call.has_generated_holds() and (in_flight or call.generated_holds()):
-            with suppress(RuntimeError):  # The interpreter is shutting down. The reservations then expire normally.
-                self._release_threads.get().submit(self._release, call, in_flight)
+        if not call.has_generated_holds() or not (in_flight or call.generated_holds()):
+            return
+        release = partial(self._release, call, in_flight)
+        with suppress(RuntimeError):  # The interpreter is shutting down. The reservations then expire normally.
+            if call.waits_for_stock:  # In the pool, the call could block the release of the units that it waits for.
+                threading.Thread(target=release, name="stockade", daemon=False).start()
+            else:
+                self._release_threads.get().submit(release)
 
     def _release(self, call: Call, in_flight: Optional[Attempt]) -> None:
         if in_flight:

@@ -1,0 +1,62 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// cancelingScript defines start_and_cancel, which cancels a reserve call that has reached the node. The function blocks
+// the event loop until then, so that the call cannot see its response.
+const cancelingScript = `
+import asyncio, http.client, os, stockade
+client = stockade.AsyncStockade(os.environ["NODE"], threads=1, timeout=60)
+def signal_node(path):
+    connection = http.client.HTTPConnection(os.environ["NODE"].removeprefix("http://"))
+    connection.request("GET", path)
+    connection.getresponse()
+async def start_and_cancel(**fields):
+    task = asyncio.create_task(client.reserve(sku="demo", quantity=1, **fields))
+    await asyncio.sleep(0)
+    signal_node("/wait-for-arrival")
+    task.cancel()
+    await asyncio.wait([task])
+`
+
+// TestPythonReleasesWhileCanceledCallWaits checks that a canceled call that still waits for stock does not delay the
+// release of another canceled call, whose units it may be waiting for.
+func TestPythonReleasesWhileCanceledCallWaits(t *testing.T) {
+	t.Parallel()
+	const script = cancelingScript + `
+async def main():
+    await start_and_cancel(wait_ms=20000)
+    await start_and_cancel()
+asyncio.run(main())
+`
+	arrivals := make(chan struct{}, 100)
+	released := make(chan struct{})
+	release := sync.OnceFunc(func() { close(released) })
+	runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // A failed read makes the client retry.
+		switch r.URL.Path {
+		case "/wait-for-arrival":
+			<-arrivals
+		case "/v1/reservations/cancel":
+			release()
+		default:
+			arrivals <- struct{}{}
+		}
+		if strings.Contains(string(body), "wait_ms") {
+			select {
+			case <-released:
+			case <-r.Context().Done():
+				t.Error("the waiting request timed out, want the release of the other call first")
+				release()
+			}
+		}
+		fmt.Fprint(w, `{"id":"r-1","status":"reserved"}`)
+	})
+}
