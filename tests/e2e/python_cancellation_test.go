@@ -60,3 +60,44 @@ asyncio.run(main())
 		fmt.Fprint(w, `{"id":"r-1","status":"reserved"}`)
 	})
 }
+
+// TestPythonStopsReleasingInOutage checks that the releases of canceled calls do not each wait for their own timeout
+// while Stockade is unavailable, because the interpreter cannot exit before they have ended.
+func TestPythonStopsReleasingInOutage(t *testing.T) {
+	t.Parallel()
+	const script = cancelingScript + `
+async def main():
+    for _ in range(10):
+        await start_and_cancel()
+    signal_node("/all-canceled")
+asyncio.run(main())
+`
+	arrivals := make(chan struct{}, 100)
+	allCanceled := make(chan struct{})
+	var releases sync.Map // A retry has the same body.
+	runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/wait-for-arrival":
+			<-arrivals
+		case "/all-canceled":
+			close(allCanceled)
+		case "/v1/reservations/cancel":
+			body, _ := io.ReadAll(r.Body) // A failed read makes the client retry.
+			releases.Store(string(body), true)
+			<-allCanceled
+			w.Header().Set("Retry-After", "3600") // The release has no time for a retry.
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			arrivals <- struct{}{}
+			fmt.Fprint(w, `{"id":"r-1","status":"reserved"}`)
+		}
+	})
+	// The first release started before the other calls were canceled, so a second one is justified.
+	count := 0
+	for range releases.Range {
+		count++
+	}
+	if count < 1 || count > 2 {
+		t.Errorf("the client tried %d releases, want 1 or 2", count)
+	}
+}

@@ -7,6 +7,7 @@ import base64
 import hashlib
 import hmac
 import json
+import math
 import os
 import threading
 import time
@@ -190,6 +191,7 @@ class AsyncClient(Client):
         self._stream_threads = PerProcess(new_pool)
         # The interpreter waits for a pool before it exits, so a release outlives its event loop.
         self._release_threads = PerProcess(new_pool)
+        self._failed_release_started_at = -math.inf  # It refers to the latest release that found Stockade unavailable.
 
     async def _send(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool = False) -> Any:
         return await self._run_async(self._single_call(method, path, given, response_fields, keyed))
@@ -224,14 +226,16 @@ class AsyncClient(Client):
         """Releases the reservations of a canceled call that have generated keys, because its caller cannot find them."""
         if not call.has_generated_holds() or not (in_flight or call.generated_holds()):
             return
-        release = partial(self._release, call, in_flight)
+        release = partial(self._release, call, in_flight, time.monotonic())
         with suppress(RuntimeError):  # The interpreter is shutting down. The reservations then expire normally.
             if call.waits_for_stock:  # In the pool, the call could block the release of the units that it waits for.
                 threading.Thread(target=release, name="stockade", daemon=False).start()
             else:
                 self._release_threads.get().submit(release)
 
-    def _release(self, call: Call, in_flight: Optional[Attempt]) -> None:
+    def _release(self, call: Call, in_flight: Optional[Attempt], canceled_at: float) -> None:
+        if canceled_at < self._failed_release_started_at:
+            return  # This release has waited through an outage. Thousands of timeouts in a row would block the exit.
         if in_flight:
             in_flight.wait()
             call.record(in_flight)
@@ -239,7 +243,9 @@ class AsyncClient(Client):
         while not call.is_over and call.is_unknown():
             self._run_attempt(call)
         for hold in call.generated_holds():
+            started_at = time.monotonic()
             if not self._cancel_hold(hold):
+                self._failed_release_started_at = started_at
                 return  # Each further reservation would block the thread for another timeout.
 
     def _cancel_hold(self, hold: Hold) -> bool:
