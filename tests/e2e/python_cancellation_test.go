@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -99,5 +100,36 @@ asyncio.run(main())
 	}
 	if count < 1 || count > 2 {
 		t.Errorf("the client tried %d releases, want 1 or 2", count)
+	}
+}
+
+// TestPythonRetriesCanceledConfirm checks that a confirm survives the cancellation of its task once it has been sent. Web
+// frameworks cancel a task when the buyer disconnects, who may already have paid.
+func TestPythonRetriesCanceledConfirm(t *testing.T) {
+	t.Parallel()
+	const script = cancelingScript + `
+async def main():
+    task = asyncio.create_task(client.confirm("r-1"))
+    await asyncio.sleep(0)
+    signal_node("/wait-for-arrival")
+    task.cancel()
+    await asyncio.wait([task])
+asyncio.run(main())
+`
+	var attempts atomic.Int32
+	arrived := make(chan struct{})
+	runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/wait-for-arrival":
+			<-arrived
+		case attempts.Add(1) == 1:
+			close(arrived)
+			w.WriteHeader(http.StatusBadGateway)
+		default:
+			fmt.Fprint(w, `{"id":"r-1","status":"confirmed"}`)
+		}
+	})
+	if got := attempts.Load(); got < 2 {
+		t.Errorf("the node received %d attempts, want a retry after the first one failed", got)
 	}
 }

@@ -27,6 +27,7 @@ class Hold(NamedTuple):
 class Call(ABC):
     """The retry state of one call. Times are in seconds."""
 
+    has_started = False  # Whether an attempt of an asyncio call has left the queue.
     is_over = False
     pause = 0.0  # The time to wait before the next attempt.
     _grace = 0.0  # The time beyond the deadline that retries can use.

@@ -189,8 +189,8 @@ class AsyncClient(Client):
         self._dispatcher = PerProcess(partial(Dispatcher, self._transport, threads))
         new_pool = partial(ThreadPoolExecutor, threads or DEFAULT_POOL_THREADS, "stockade")
         self._stream_threads = PerProcess(new_pool)
-        # The interpreter waits for a pool before it exits, so a release outlives its event loop.
-        self._release_threads = PerProcess(new_pool)
+        # The interpreter waits for a pool before it exits, so a canceled call outlives its event loop.
+        self._canceled_call_threads = PerProcess(new_pool)
         self._failed_release_started_at = -math.inf  # It refers to the latest release that found Stockade unavailable.
 
     async def _send(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool = False) -> Any:
@@ -219,28 +219,31 @@ class AsyncClient(Client):
             except asyncio.CancelledError:
                 self._abandon(call, None if lane.withdraw(attempt) else attempt)
                 raise
+            call.has_started = True
             call.record(attempt)
         return call.result()
 
     def _abandon(self, call: Call, in_flight: Optional[Attempt]) -> None:
-        """Releases the reservations of a canceled call that have generated keys, because its caller cannot find them."""
-        if not call.has_generated_holds() or not (in_flight or call.generated_holds()):
+        """Finishes a canceled call in the background, unless the call has never left the queue."""
+        if not in_flight and not call.has_started:
             return
-        release = partial(self._release, call, in_flight, time.monotonic())
+        finish = partial(self._finish_canceled, call, in_flight, time.monotonic())
         with suppress(RuntimeError):  # The interpreter is shutting down. The reservations then expire normally.
             if call.waits_for_stock:  # In the pool, the call could block the release of the units that it waits for.
-                threading.Thread(target=release, name="stockade", daemon=False).start()
+                threading.Thread(target=finish, name="stockade", daemon=False).start()
             else:
-                self._release_threads.get().submit(release)
+                self._canceled_call_threads.get().submit(finish)
 
-    def _release(self, call: Call, in_flight: Optional[Attempt], canceled_at: float) -> None:
-        if canceled_at < self._failed_release_started_at:
+    def _finish_canceled(self, call: Call, in_flight: Optional[Attempt], canceled_at: float) -> None:
+        """Continues a canceled call. It then releases the reservations with generated keys, which nobody could find."""
+        needs_release = call.has_generated_holds()
+        if needs_release and canceled_at < self._failed_release_started_at:
             return  # This release has waited through an outage. Thousands of timeouts in a row would block the exit.
         if in_flight:
             in_flight.wait()
             call.record(in_flight)
-        # A lost request could arrive after the cancellation, so the call must first learn its outcome.
-        while not call.is_over and call.is_unknown():
+        # A release must first learn the outcome, because a lost request could arrive after it.
+        while not call.is_over and (call.is_unknown() or not needs_release):
             self._run_attempt(call)
         for hold in call.generated_holds():
             started_at = time.monotonic()
