@@ -15,7 +15,7 @@ func TestDialErrorAfterConnection(t *testing.T) {
 	if !d.neverConnected(dialErr) {
 		t.Error("expected a request without a connection to count as unsent")
 	}
-	d.connObtained.Store(true)
+	d.connsObtained.Add(1)
 	if d.neverConnected(dialErr) {
 		t.Error("expected a request that had a connection to count as possibly sent")
 	}
