@@ -94,6 +94,8 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	case ctx.Err() == nil:
 		c.nodes.recordFailure(n, time.Now())
 		c.triggerDiscovery()
+	case !errors.Is(response.err, ctx.Err()): // If the context has a cause, net/http reports only the cause.
+		response.err = fmt.Errorf("%w: %w", ctx.Err(), response.err)
 	}
 	result := response.classify(n)
 	c.batchLimits.recordRateLimit(response.rateLimitPolicy, &result)
