@@ -48,8 +48,9 @@ func (l *batchLimits) recordRateLimit(policy string, result *attemptResult) {
 	switch {
 	case result.outcome == outcomeSucceeded:
 		l.maxCalls.Store(maxBatchCalls)
-	case result.problem != nil && !result.fromProxy && result.problem.Status != http.StatusUnauthorized:
-		// A node can fail a request before it reads the token, so an error does not remove a known limit.
+	case result.outcome == outcomeRejected && !result.fromProxy && result.problem.Status != http.StatusUnauthorized:
+		// A node can reject a request before it reads the token, so a rejection does not remove a known limit. A
+		// temporary error shows nothing, because it can come from a node that is still starting.
 		l.maxCalls.CompareAndSwap(0, maxBatchCalls)
 	}
 }

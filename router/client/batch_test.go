@@ -219,6 +219,24 @@ func TestBatchSizeFollowsRateLimit(t *testing.T) {
 	}
 }
 
+// TestStartingNodeShowsNoRateLimit checks that the 503 of a node that has not read the token allows no full batch.
+func TestStartingNodeShowsNoRateLimit(t *testing.T) {
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		if q.sequence == 0 {
+			return problemReply(http.StatusServiceUnavailable, "not-ready")
+		}
+		reply := replyReserved(q)
+		reply.policy = `"requests";q=4;w=1`
+		return reply
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		checkAllSucceeded(t, reserveTogether(t, c, nil, "a", "b", "c"))
+		if n := len(f.batches()); n != 0 {
+			t.Errorf("got %d batches, want none for a limit of 4 requests per second", n)
+		}
+	})
+}
+
 // TestSoldOutCallsAreBatched checks that a rejection also shows that the token has no rate limit.
 func TestSoldOutCallsAreBatched(t *testing.T) {
 	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
