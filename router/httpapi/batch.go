@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 	"strconv"
+	"time"
 
 	"stockade/router"
 	"stockade/router/api"
@@ -43,7 +44,7 @@ func applyActionBatch(c *call, body *api.ActionsRequest) error {
 
 // authorizeAndSubmitActions performs the actions of a batch that the token permits. It blocks until they have ended.
 func (c *call) authorizeAndSubmitActions(items []api.Action) {
-	c.rejectUnauthorizedActions(items)
+	c.authorizeActionsInHalfTime(items)
 	clientDisconnected := c.head.Context.Done() // The call can be reused as soon as the actions have been submitted.
 	finished := make(chan struct{})
 	pending := c.submitActions(items, finished)
@@ -52,6 +53,16 @@ func (c *call) authorizeAndSubmitActions(items []api.Action) {
 	case <-clientDisconnected:
 		pending.Abandon()
 	}
+}
+
+// authorizeActionsInHalfTime calls rejectUnauthorizedActions with half of the request's remaining time. A read from a
+// slow shard would otherwise leave no time for the actions on the other shards.
+func (c *call) authorizeActionsInHalfTime(items []api.Action) {
+	requestCtx := c.ctx
+	deadline, _ := requestCtx.Deadline() // The route has a default timeout.
+	c.ctx = deadlineOnlyContext{requestCtx, deadline.Add(-time.Until(deadline) / 2)}
+	c.rejectUnauthorizedActions(items)
+	c.ctx = requestCtx
 }
 
 // submitActions starts the valid actions of a batch. When they have ended, it schedules the response, and closes
