@@ -30,7 +30,7 @@ BENCHPKG ?= ./allocator/...
 # How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long it lasts. Set BEFORE
 # to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
 ROUNDS  ?= 5
-SECONDS ?= $(if $(filter hot,$(PART)),2,3)
+SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot,$(PART)),2,3))
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)
@@ -129,11 +129,15 @@ CONSOLE_UNLINTED = app.css $(addsuffix .js,actions after app charts cluster diar
 CONSOLE_LINTED = $(filter-out $(addprefix $(CONSOLE_ASSETS)/,$(CONSOLE_UNLINTED)), \
 	$(wildcard $(CONSOLE_ASSETS)/*.js $(CONSOLE_ASSETS)/*.css))
 
+DRIVERS = bench/peers/drivers
+
 lint-clients: deps
-	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client $(CONSOLE_LINTED)
+	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
+	@bench/peers/install.sh ioredis && router/client/typescript/worker/node_modules/.bin/tsc -p $(DRIVERS)/node
 	@npx --yes pyright@1.1.414 -p router/client/python
-	@phpcs --standard=PSR12 -n router/client/php
+	@npx --yes pyright@1.1.414 -p $(DRIVERS)/python
+	@phpcs --standard=PSR12 -n router/client/php $(DRIVERS)/php
 
 lint-go:
 	@$(LINT) run ./...
@@ -223,8 +227,15 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
-bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/performance.md (40 minutes); PART=hot runs one part
-	@$(if $(filter catalogue sellout carts million,$(PART)),true,bench/peers/install.sh $(if $(filter hot latency socket memory,$(PART)),redis valkey))
+# PART_PEERS lists the peers that PART needs. If it is empty, install.sh installs all peers.
+PART_PEERS = $(if $(filter hot latency socket memory,$(PART)),redis valkey) \
+	$(if $(filter clients%,$(PART)),redis) \
+	$(if $(filter clients clients/node%,$(PART)),ioredis) \
+	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
+	$(if $(filter clients clients/php%,$(PART)),phpredis)
+
+bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/performance.md (1 hour); PART=clients, PART=clients/node or PART=hot runs one part
+	@$(if $(filter catalogue sellout carts million,$(PART)),true,bench/peers/install.sh $(PART_PEERS))
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
 
 bench-tls: ROUNDS = 3

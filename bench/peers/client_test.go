@@ -66,7 +66,7 @@ func (t *loadResult) add(run loadResult) {
 // p50 returns the median latency of a request.
 func (t loadResult) p50() time.Duration { return percentile(t.latencies, 50) }
 
-func percentile(sorted []time.Duration, percent float64) time.Duration {
+func percentile[T any](sorted []T, percent float64) T {
 	return sorted[int(float64(len(sorted))*percent/100)]
 }
 

@@ -13,20 +13,22 @@ import (
 // hotUnits is more stock than any benchmark reserves.
 const hotUnits = 1_000_000_000
 
-// compareHotSKU compares every build with Redis and Valkey, with and without TLS.
+// compareHotSKU compares every build with Redis and Valkey, with and without TLS. Each cluster is measured
+// through a follower and through its leader.
 func (b *benchmark) compareHotSKU() {
 	clusters := b.clusterPairs()
 	peers := map[transport][]*system{withTLS: b.peerSystems(withTLS), withoutTLS: b.peerSystems(withoutTLS)}
-	systems := slices.Concat(clusters.systems(), peers[withTLS], peers[withoutTLS])
-	stop := b.startAll(systems...)
+	stop := b.startAll(slices.Concat(clusters.systems(), peers[withTLS], peers[withoutTLS])...)
 	defer stop()
+	leaders := clusters.viaLeaders()
+	systems := slices.Concat(clusters.systems(), leaders.systems(), peers[withTLS], peers[withoutTLS])
 	b.warmUpAll(systems...)
 	targets := map[transport][]target{withTLS: {atLeast(2.2), atLeast(2)}, withoutTLS: {atLeast(2.1), atLeast(2.1)}}
 	for i, n := range connectionCounts {
 		results := b.measureThroughputs(n, systems)
 		for _, transportKind := range transports {
 			faster := max(results[peers[transportKind][0]].rate(), results[peers[transportKind][1]].rate())
-			for _, pair := range clusters {
+			for _, pair := range slices.Concat(clusters, leaders) {
 				ours := pair[transportKind]
 				b.record(targets[transportKind][i], results[ours].rate()/faster,
 					"%s ÷ the faster of Redis and Valkey %s, %d connections", ours.name, transportKind, n)
@@ -97,6 +99,18 @@ func (b *benchmark) clusterPairs() clusterPairs {
 	return pairs
 }
 
+// viaLeaders returns views of the running clusters that send their requests to the leaders.
+func (pairs clusterPairs) viaLeaders() clusterPairs {
+	var views clusterPairs
+	for _, pair := range pairs {
+		views = append(views, map[transport]*system{
+			withTLS:    pair[withTLS].viaLeader(),
+			withoutTLS: pair[withoutTLS].viaLeader(),
+		})
+	}
+	return views
+}
+
 func (pairs clusterPairs) systems() []*system {
 	var systems []*system
 	for _, pair := range pairs {
@@ -131,11 +145,11 @@ func (b *benchmark) measureThroughputs(connections int, systems []*system) map[*
 		result := &throughput{}
 		results[s] = result
 		loads = append(loads, func(d time.Duration) float64 {
-			receiverBefore := b.cpuTime(s.processes[0])
+			receiverBefore := b.cpuTime(s.processes[s.receiver])
 			totalBefore := b.cpuTime(s.processes...)
 			run, err := c.saturate(d)
 			b.must(err)
-			result.receiverCPU += b.cpuTime(s.processes[0]) - receiverBefore
+			result.receiverCPU += b.cpuTime(s.processes[s.receiver]) - receiverBefore
 			result.totalCPU += b.cpuTime(s.processes...) - totalBefore
 			result.reservations += run.accepted
 			result.elapsed += run.duration

@@ -105,6 +105,15 @@ redis.call('SET', 'order:' .. ARGV[1], 1)
 redis.call('ZADD', 'holds', now + 600000, ARGV[1])
 return 1`)
 
+// confirmScript sells the unit that reserveScript reserved for an order, and returns 1. It returns -1 if the order has
+// no unit, and 0 if the order is already confirmed.
+var confirmScript = redis.NewScript(`
+if redis.call('ZREM', 'holds', ARGV[1]) == 0 then
+  return redis.call('EXISTS', 'order:' .. ARGV[1]) - 1
+end
+redis.call('INCR', 'sold')
+return 1`)
+
 // Reserve implements Peer. A retry of an order that already has its unit also waits for the replicas, because the
 // first attempt may have been killed before its own WAIT.
 func (p *redisLua) Reserve(ctx context.Context, order string) (Outcome, error) {

@@ -21,13 +21,16 @@ const (
 // transports lists the production setup first.
 var transports = []transport{withTLS, withoutTLS}
 
-// system is a set of servers that reserves units of one hot SKU. Its first process receives the requests.
+// system is a set of servers that reserves units of one hot SKU.
 type system struct {
 	*Servers
-	name    string
-	launch  func(context.Context) error // starts the servers, and sets addr and reserve
-	addr    string
-	request requestTemplate
+	name     string
+	launch   func(context.Context) error // starts the servers, and sets addr and reserve
+	addr     string
+	request  requestTemplate
+	receiver int    // The index of the process that listens on addr.
+	leader   int    // The index of the Stockade node that leads the active shard.
+	token    string // Stockade's API token.
 }
 
 func (b *benchmark) newSystem(name string, transportKind transport) *system {
@@ -83,10 +86,14 @@ func (b *benchmark) warmUpAll(systems ...*system) {
 	}
 }
 
+// viaFollower ends the name of a Stockade cluster whose requests go to a follower.
+const viaFollower = " via a follower"
+
 // stockadeSystem returns a three-node cluster. With TLS, it is the production setup: the nodes also use TLS among
-// themselves, and every request has a bearer token.
+// themselves, and every request has a bearer token. The requests go to the first node, which is a follower.
 func (b *benchmark) stockadeSystem(binary build, transportKind transport) *system {
 	s := b.newSystem(binary.label+"Stockade", transportKind)
+	s.name += viaFollower
 	s.launch = func(ctx context.Context) error {
 		if err := s.startNodes(ctx, binary.program, 3); err != nil {
 			return err
@@ -101,9 +108,36 @@ func (b *benchmark) stockadeSystem(binary build, transportKind transport) *syste
 				return err
 			}
 		}
-		return s.await(ctx, s.checkLeadersStable)
+		if err := s.await(ctx, s.checkLeadersStable); err != nil {
+			return err
+		}
+		return s.await(ctx, s.findLeader)
 	}
 	return s
+}
+
+// findLeader is a check for await. It succeeds once a node other than the receiver leads the active shard.
+func (s *system) findLeader(ctx context.Context) error {
+	var status struct{ Shards []struct{ Leader string } }
+	if err := s.getAdmin(ctx, "/v1/cluster", &status); err != nil {
+		return err
+	}
+	for i := range s.StockadeAddrs {
+		if i != s.receiver && len(status.Shards) > 0 && status.Shards[0].Leader == nodeName(i) {
+			s.leader = i
+			return nil
+		}
+	}
+	return fmt.Errorf("node %s must be a follower of the first shard, but the leaders are %v", nodeName(s.receiver), status.Shards)
+}
+
+// viaLeader returns a view of a running Stockade cluster that sends its requests to the leader.
+func (s *system) viaLeader() *system {
+	view := *s
+	view.name = strings.TrimSuffix(s.name, viaFollower) + " via the leader"
+	view.receiver = s.leader
+	view.addr = s.StockadeAddrs[s.leader]
+	return &view
 }
 
 // useToken creates an API token and adds it to the system's request. It checks that the node requires a token.
@@ -116,7 +150,8 @@ func (s *system) useToken(ctx context.Context, program string) error {
 	if err != nil {
 		return fmt.Errorf("create a token: %w: %s", err, &stderr)
 	}
-	s.request = reserveRequest.withHeader("Authorization: Bearer " + strings.TrimSpace(string(token)))
+	s.token = strings.TrimSpace(string(token))
+	s.request = reserveRequest.withHeader("Authorization: Bearer " + s.token)
 
 	anonymous, err := reserveRequest.connect(1, s.clientTLS(), s.addr)
 	if err != nil {
@@ -133,24 +168,25 @@ func (s *system) useToken(ctx context.Context, program string) error {
 
 // peerSystems returns Redis and Valkey, each with two replicas.
 func (b *benchmark) peerSystems(transportKind transport) []*system {
-	var systems []*system
-	for _, name := range []string{"Redis", "Valkey"} {
-		s := b.newSystem(name, transportKind)
-		s.launch = func(ctx context.Context) error {
-			if err := s.startRedisCompatible(ctx, strings.ToLower(name), true); err != nil {
-				return err
-			}
-			s.addr = s.RedisAddr
-			s.request = redisScriptTemplate(1, true)
-			peer, err := openRedisLua(ctx, s.Servers)
-			if err != nil {
-				return err
-			}
-			return peer.ResetStock(ctx, hotUnits)
+	return []*system{b.peerSystem("Redis", transportKind), b.peerSystem("Valkey", transportKind)}
+}
+
+// peerSystem returns Redis or Valkey with two replicas.
+func (b *benchmark) peerSystem(name string, transportKind transport) *system {
+	s := b.newSystem(name, transportKind)
+	s.launch = func(ctx context.Context) error {
+		if err := s.startRedisCompatible(ctx, strings.ToLower(name), true); err != nil {
+			return err
 		}
-		systems = append(systems, s)
+		s.addr = s.RedisAddr
+		s.request = redisScriptTemplate(1, true)
+		peer, err := openRedisLua(ctx, s.Servers)
+		if err != nil {
+			return err
+		}
+		return peer.ResetStock(ctx, hotUnits)
 	}
-	return systems
+	return s
 }
 
 // socketSystem returns a server that only reads and writes its sockets.

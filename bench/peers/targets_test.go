@@ -56,13 +56,14 @@ func TestTargets(t *testing.T) {
 		{"batches", (*benchmark).compareBatches},
 		{"overload", (*benchmark).measureOverload},
 	} {
-		t.Run(part.name, func(t *testing.T) {
+		b.subtest(part.name, func(b *benchmark) {
 			for round := range rounds {
-				t.Logf("round %d of %d", round+1, rounds)
-				part.measure(&benchmark{t, b.resultTable, b.programDir, b.builds, b.certs})
+				b.Logf("round %d of %d", round+1, rounds)
+				part.measure(b)
 			}
 		})
 	}
+	b.subtest("clients", (*benchmark).compareClients)
 	t.Run("databases", func(t *testing.T) {
 		(&benchmark{T: t, resultTable: b.resultTable}).measurePeerRates(connectionCounts[:1], "pg-skip-locked", "pg-skip-locked-standby", "etcd-txn-three")
 	})
@@ -83,6 +84,11 @@ type benchmark struct {
 	programDir string  // The directory of the built programs.
 	builds     []build // The build of this source tree comes first.
 	certs      *certificates
+}
+
+// subtest runs f as a subtest that records its results in the same table.
+func (b *benchmark) subtest(name string, f func(*benchmark)) {
+	b.Run(name, func(t *testing.T) { f(&benchmark{t, b.resultTable, b.programDir, b.builds, b.certs}) })
 }
 
 func (b *benchmark) printResults() {

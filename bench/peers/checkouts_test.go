@@ -1,0 +1,186 @@
+package peers
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// callerCounts lists the numbers of concurrent callers with which the client libraries are measured.
+var callerCounts = []int{1, 64, 512}
+
+// clientTargets has the target of each language, relative to its Redis library, for more than one caller.
+var clientTargets = map[string]target{
+	"go":      atLeast(2),
+	"node":    atLeast(1.5),
+	"asyncio": atLeast(3),
+	"threads": atLeast(2),
+	"php":     atLeast(1),
+}
+
+// warmUpDuration is long enough for Node.js to compile the hot code.
+const warmUpDuration = time.Second
+
+// compareClients compares checkouts through Stockade's client libraries and through the Redis libraries. It records
+// the ratios, and prints the other figures as a table of its own.
+func (b *benchmark) compareClients() {
+	b.output("go", "build", "-o", b.goDriver(), "./drivers/go")
+	var versions []string
+	var table strings.Builder
+	for _, l := range languages {
+		b.subtest(l.id, func(b *benchmark) {
+			versions = append(versions, l.versions(b))
+			servers, stop := b.startCheckoutServers()
+			defer stop()
+			for _, callers := range callerCounts {
+				b.subtest(fmt.Sprint("callers=", callers), func(b *benchmark) {
+					ours, peers := b.measureClients(l, callers, servers)
+					b.recordClientRatios(l, callers, ours, peers)
+					for _, c := range append([]*contender{ours}, peers...) {
+						fmt.Fprintf(&table, "| %s | %d | %s | %s | %s | %s | %d |\n",
+							l.name, callers, c.name, c.rates, c.p99s, c.memory, c.failures)
+					}
+				})
+			}
+		})
+	}
+	fmt.Printf("\n%s\n\n", strings.Join(slices.Compact(versions), "; "))
+	fmt.Println("| language | callers | client | checkouts/s | p99 latency, ms | client memory, MiB | failures |")
+	fmt.Println("|---|---|---|---|---|---|---|")
+	fmt.Println(table.String())
+}
+
+// checkoutServers are the servers of one language's measurements.
+type checkoutServers struct {
+	settings     driverSettings // The addresses and credentials.
+	stockadeSold func() (int, error)
+	redisSold    func() (int, error)
+}
+
+// startCheckoutServers starts Stockade and Redis with TLS.
+func (b *benchmark) startCheckoutServers() (servers checkoutServers, stop func()) {
+	ours, peer := b.stockadeSystem(b.builds[0], withTLS), b.peerSystem("Redis", withTLS)
+	stop = b.startAll(ours, peer)
+	db := openRedis(peer.Servers).db
+	b.Cleanup(func() { db.Close() })
+	b.must(confirmScript.Load(b.Context(), db).Err())
+	b.must(db.Set(b.Context(), "sold", 0, 0).Err())
+
+	primary := netip.MustParseAddrPort(peer.addr)
+	servers.settings = driverSettings{
+		CA:            b.certs.file(0, "ca.crt"),
+		Token:         ours.token,
+		SKU:           "demo",
+		RedisHost:     primary.Addr().String(),
+		RedisPort:     int(primary.Port()),
+		ReserveScript: reserveScript.Hash(),
+		ConfirmScript: confirmScript.Hash(),
+	}
+	for _, addr := range ours.StockadeAddrs { // The first node is a follower.
+		servers.settings.Nodes = append(servers.settings.Nodes, "https://"+addr)
+	}
+	servers.stockadeSold = func() (int, error) {
+		var stock struct{ Committed int }
+		err := ours.getAdmin(b.Context(), "/v1/skus/demo?consistency=strong", &stock)
+		return stock.Committed, err
+	}
+	servers.redisSold = func() (int, error) { return db.Get(b.Context(), "sold").Int() }
+	return servers, stop
+}
+
+// contender is one configuration of a client library, with its results in each round.
+type contender struct {
+	*driver
+	name string
+	mode driverMode
+	sold func() (int, error) // It returns the units that the server has sold to all contenders.
+
+	rates, p99s, memory samples
+	failures            int // It includes the turns that are not measured.
+}
+
+// measureClients interleaves Stockade's client and the configurations of the Redis library.
+func (b *benchmark) measureClients(l language, callers int, servers checkoutServers) (ours *contender, peers []*contender) {
+	start := func(name string, config redisConfig, sold func() (int, error)) *contender {
+		settings := servers.settings
+		settings.Mode, settings.Connections, settings.Callers = config.mode, config.connections, callers
+		c := &contender{driver: l.start(b, settings), name: name, mode: config.mode, sold: sold}
+		b.runVerifiedTurn(c, 0) // A slow start must not shorten the warm-up.
+		b.runVerifiedTurn(c, warmUpDuration)
+		return c
+	}
+	ours = start("Stockade", redisConfig{mode: stockadeMode}, servers.stockadeSold)
+	for _, config := range l.redisConfigs(callers) {
+		peers = append(peers, start(fmt.Sprintf("%s: %s", l.redisLibrary, config), config, servers.redisSold))
+	}
+	all := append([]*contender{ours}, peers...)
+	for range rounds {
+		for _, i := range rand.Perm(len(all)) {
+			b.measureTurn(all[i])
+		}
+	}
+	return ours, peers
+}
+
+// measureTurn adds one round to a contender's results.
+func (b *benchmark) measureTurn(c *contender) {
+	b.runVerifiedTurn(c, 0) // This reopens connections that were closed during the turns of the other contenders.
+	turn := b.runVerifiedTurn(c, measurementDuration)
+	if len(turn.Latencies) == 0 {
+		b.Fatalf("%s: every checkout failed", c.name)
+	}
+	memory, err := c.memoryMiB()
+	b.must(err)
+	slices.Sort(turn.Latencies)
+	c.rates = append(c.rates, float64(len(turn.Latencies))/turn.Seconds)
+	c.p99s = append(c.p99s, 1000*percentile(turn.Latencies, 99))
+	c.memory = append(c.memory, memory)
+}
+
+// runVerifiedTurn runs a turn, and fails the test unless the server sold one unit per acknowledged checkout.
+func (b *benchmark) runVerifiedTurn(c *contender, duration time.Duration) driverTurn {
+	before, err := c.sold()
+	b.must(err)
+	turn, err := c.runTurn(duration)
+	if err != nil {
+		b.Fatalf("%s: %v", c.name, err)
+	}
+	after, err := c.sold()
+	b.must(err)
+	if len(turn.Errors) > 0 {
+		c.failures += len(turn.Errors)
+		b.Logf("%s: %d checkouts failed, the first with: %.400s", c.name, len(turn.Errors), turn.Errors[0])
+	}
+	if after-before != len(turn.Latencies) {
+		b.Errorf("%s: %d units were sold, but %d checkouts were acknowledged", c.name, after-before, len(turn.Latencies))
+	}
+	return turn
+}
+
+// recordClientRatios compares Stockade in each round with hand-batched Redis, and with the ordinary configuration
+// that has the highest median rate.
+func (b *benchmark) recordClientRatios(l language, callers int, ours *contender, peers []*contender) {
+	record := func(goal target, peer *contender, peerName string) {
+		for round, rate := range ours.rates {
+			b.record(goal, rate/peer.rates[round], "%s: Stockade ÷ %s, callers: %d", l.name, peerName, callers)
+		}
+	}
+	var ordinary []*contender
+	for _, peer := range peers {
+		if peer.mode == batchedMode {
+			record(noTarget, peer, "hand-batched "+l.redisLibrary)
+		} else {
+			ordinary = append(ordinary, peer)
+		}
+	}
+	best := slices.MaxFunc(ordinary, func(x, y *contender) int { return cmp.Compare(x.rates.median(), y.rates.median()) })
+	goal := noTarget
+	if callers > 1 {
+		goal = clientTargets[l.id]
+	}
+	record(goal, best, l.redisLibrary)
+}
