@@ -22,8 +22,8 @@ var clientTargets = map[string]target{
 	"php":     atLeast(1),
 }
 
-// warmUpDuration is long enough for Node.js to compile the hot code.
-const warmUpDuration = time.Second
+// clientWarmUp is how long each contender runs before it is measured.
+const clientWarmUp = time.Second
 
 // compareClients compares checkouts through Stockade's client libraries and through the Redis libraries. It records
 // the ratios, and prints the other figures as a table of its own.
@@ -110,7 +110,7 @@ func (b *benchmark) measureClients(l language, callers int, servers checkoutServ
 		settings.Mode, settings.Connections, settings.Callers = config.mode, config.connections, callers
 		c := &contender{driver: l.start(b, settings), name: name, mode: config.mode, sold: sold}
 		b.runVerifiedTurn(c, 0) // A slow start must not shorten the warm-up.
-		b.runVerifiedTurn(c, warmUpDuration)
+		b.runVerifiedTurn(c, clientWarmUp+l.compileTime)
 		return c
 	}
 	ours = start("Stockade", redisConfig{mode: stockadeMode}, servers.stockadeSold)
@@ -120,6 +120,9 @@ func (b *benchmark) measureClients(l language, callers int, servers checkoutServ
 	all := append([]*contender{ours}, peers...)
 	for range rounds {
 		for _, i := range rand.Perm(len(all)) {
+			if l.closesIdleConnections {
+				b.runVerifiedTurn(all[i], 0) // Reopen the connections that were closed during the other turns.
+			}
 			b.measureTurn(all[i])
 		}
 	}
@@ -128,7 +131,6 @@ func (b *benchmark) measureClients(l language, callers int, servers checkoutServ
 
 // measureTurn adds one round to a contender's results.
 func (b *benchmark) measureTurn(c *contender) {
-	b.runVerifiedTurn(c, 0) // This reopens connections that were closed during the turns of the other contenders.
 	turn := b.runVerifiedTurn(c, measurementDuration)
 	if len(turn.Latencies) == 0 {
 		b.Fatalf("%s: every checkout failed", c.name)

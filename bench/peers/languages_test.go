@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -19,10 +20,12 @@ type language struct {
 	name         string
 	redisLibrary string
 	// ordinary returns the configurations of the Redis library that can be the fastest for concurrent callers.
-	ordinary func(callers int) []redisConfig
-	canBatch bool // Whether callers share a process, so that an application can batch their calls.
-	start    func(*benchmark, driverSettings) *driver
-	versions func(*benchmark) string
+	ordinary              func(callers int) []redisConfig
+	canBatch              bool          // Whether callers share a process, so that an application can batch their calls.
+	compileTime           time.Duration // It extends the warm-up, for a just-in-time compiler.
+	closesIdleConnections bool          // Whether the runtime closes an HTTP connection after a few idle seconds.
+	start                 func(*benchmark, driverSettings) *driver
+	versions              func(*benchmark) string
 }
 
 // redisConfig is a way to use a Redis library.
@@ -62,6 +65,7 @@ var languages = []language{
 	},
 	{
 		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true,
+		compileTime: time.Second, closesIdleConnections: true,
 		ordinary: func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
 		start: func(b *benchmark, s driverSettings) *driver {
 			return b.startDriver(s, "node", "drivers/node/driver.mjs")
