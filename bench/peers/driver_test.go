@@ -50,8 +50,8 @@ type driver struct {
 	input   io.Writer
 	output  *os.File
 	results *json.Decoder
-	// libraryPID is the process that runs the client library, or the parent of such processes.
-	libraryPID int
+	// clientPID is the process that runs the client library, or the parent of such processes.
+	clientPID int
 }
 
 // stallTimeout is how long a driver may take to finish the checkouts that are in progress at the end of a turn.
@@ -88,7 +88,7 @@ func (b *benchmark) startDriver(settings driverSettings, program string, args ..
 		_ = cmd.Wait() // The end of the test's context has killed the driver.
 		output.Close()
 	})
-	return &driver{input: input, output: output, results: json.NewDecoder(output), libraryPID: cmd.Process.Pid}
+	return &driver{input: input, output: output, results: json.NewDecoder(output), clientPID: cmd.Process.Pid}
 }
 
 // runTurn keeps all callers busy for the duration. Each caller makes at least one checkout.
@@ -109,7 +109,7 @@ func (d *driver) runTurn(duration time.Duration) (turn driverTurn, err error) {
 // that several of the processes share counts once.
 func (d *driver) memoryMiB() (float64, error) {
 	kibibytes := 0
-	for _, pid := range append(childProcesses(d.libraryPID), d.libraryPID) {
+	for _, pid := range append(childProcesses(d.clientPID), d.clientPID) {
 		usage, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 		if err != nil {
 			return 0, err

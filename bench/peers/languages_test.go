@@ -161,6 +161,6 @@ func (b *benchmark) startPHPDriver(settings driverSettings) *driver {
 	page, err := filepath.Abs(page)
 	b.must(err)
 	d := b.startDriver(settings, b.goDriver(), "-fpm", socket, "-page", page)
-	d.libraryPID = cmd.Process.Pid
+	d.clientPID = cmd.Process.Pid
 	return d
 }
