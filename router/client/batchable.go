@@ -52,21 +52,16 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 	return reservation, nil
 }
 
-// sendOwnRequest makes one attempt of a write without a batch. If s is nil, it waits for a slot.
+// sendOwnRequest makes one attempt of a write without a batch. It releases the slot s, which can be nil.
 func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, reservation *api.Reservation) {
-	var body []byte
-	r, err := write.ownRequest()
-	switch {
-	case err != nil:
-		result = attemptResult{outcome: outcomeUnencodable, err: err}
-		if s != nil {
-			s.release()
-		}
-	case s != nil:
-		result, body = k.sendInSlot(s, r)
-	default:
-		result, body = k.sendUnbatched(r)
+	if s != nil {
+		defer s.release()
 	}
+	r, err := write.ownRequest()
+	if err != nil {
+		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
+	}
+	result, body := k.sendUnbatched(r)
 	if result.outcome == outcomeSucceeded {
 		reservation = decodeResponse[api.Reservation](&result, body)
 	}

@@ -131,21 +131,7 @@ func (k *call) probeDelay() time.Duration {
 
 // sendUnbatched makes one attempt with a request of its own, and returns the result and the response body.
 func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
-	l := k.client.singleLane
-	if k.waitForUnits > 0 {
-		l = k.client.waitingLane
-	}
-	a := l.admit(k, nil)
-	if a.slot == nil {
-		return a.result, nil
-	}
-	return k.sendInSlot(a.slot, r)
-}
-
-// sendInSlot is like sendUnbatched, but uses a slot that the call already has. It releases the slot.
-func (k *call) sendInSlot(s *slot, r *request) (attemptResult, []byte) {
-	defer s.release()
-	if err := k.abortReason(); err != nil { // The call may have ended while it waited for the slot.
+	if err := k.abortReason(); err != nil { // The call may have ended while it waited for a slot.
 		return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
 	}
 	now := time.Now()

@@ -22,8 +22,8 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// DefaultAttemptTimeout is the default of [Config.AttemptTimeout]. It equals the server's default deadline.
 	DefaultAttemptTimeout = 2 * time.Second
-	// maxIdleConnsPerNode is enough for all requests in flight, except reservations that wait long for units.
-	maxIdleConnsPerNode = 2*maxBatchesInFlight + maxSinglesInFlight + waitingSlots
+	// maxIdleConnsPerNode is enough for all batches in flight, and for a few hundred concurrent calls of other kinds.
+	maxIdleConnsPerNode = 256
 	dialTimeout         = time.Second
 	// idleConnTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
 	// server is closing.
@@ -80,8 +80,6 @@ type Client struct {
 
 	reserveLane *lane // It admits the reserve requests that can be batched.
 	actionLane  *lane // It admits the actions that can be batched.
-	waitingLane *lane // It admits the reserve requests that wait for units.
-	singleLane  *lane // It admits all other calls.
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -111,8 +109,6 @@ func New(cfg Config) (*Client, error) {
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	c.reserveLane = &lane{client: c, route: reserveBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
 	c.actionLane = &lane{client: c, route: actionsBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
-	c.waitingLane = &lane{client: c, freeSlots: waitingSlots, maxInFlight: maxWaitingInFlight}
-	c.singleLane = &lane{client: c, freeSlots: singleSlots, maxInFlight: maxSinglesInFlight}
 	if cfg.FixedNodes {
 		close(c.discoveryDone)
 	} else {

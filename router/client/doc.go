@@ -51,7 +51,7 @@
 // few requests. Each call still succeeds or fails separately. A large call, such as a cart with more than 32 lines,
 // gets a request of its own. Set [Config.DisableBatching] to give every call its own request.
 //
-// The client limits its requests in flight, so a burst of calls waits in a queue. A call that times out or is
+// The client limits its batches in flight, so a burst of calls waits in a queue. A call that times out or is
 // canceled in the queue is not sent. See docs/client-batching.md.
 //
 // # Node discovery

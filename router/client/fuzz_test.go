@@ -79,7 +79,7 @@ func FuzzAnswer(f *testing.F) {
 			alone.result, alone.reservation = k.sendOwnRequest(write, nil)
 		})
 		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() {
-			c.sendBatch(actionsBatchRoute, batch, c.singleLane.admit(k, nil).slot)
+			c.sendBatch(actionsBatchRoute, batch, c.actionLane.admit(k, nil).slot)
 		})
 		for _, a := range batch {
 			<-a.done

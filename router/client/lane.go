@@ -1,7 +1,6 @@
 package client
 
 import (
-	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -9,17 +8,13 @@ import (
 	"stockade/router/api"
 )
 
-// This file limits the requests in flight, and queues the attempts that exceed the limit. The other clients follow the
-// same rules, which docs/client-batching.md describes.
+// This file limits the batchable requests in flight, and queues the attempts that exceed the limit. The other clients
+// follow the same rules, which docs/client-batching.md describes.
 
-// These constants are the numbers of slots, and the limits on requests in flight, for each kind of request.
+// These constants are the number of slots of a lane, and its limit on requests in flight.
 const (
 	batchSlots         = 2
 	maxBatchesInFlight = 16
-	singleSlots        = 32
-	maxSinglesInFlight = 128
-	waitingSlots       = 32
-	maxWaitingInFlight = math.MaxInt // Each reservation that waits for units needs its own connection.
 )
 
 // lateResponseDelay is the time after which a request without a response gives up its slot, so that a slow shard does
@@ -29,11 +24,11 @@ const lateResponseDelay = 100 * time.Millisecond
 // maxGatherYields limits how often a call yields to other goroutines while their calls keep joining the queue.
 const maxGatherYields = 4
 
-// lane admits the requests of one kind. An attempt that finds no free slot waits in the lane's queue. If the lane has a
-// batch route, the waiting attempts leave together in one request. A lane is safe for concurrent use.
+// lane admits the requests for one batch route. An attempt that finds no free slot waits in the lane's queue, and the
+// waiting attempts leave together in one request. A lane is safe for concurrent use.
 type lane struct {
 	client      *Client
-	route       *batchRoute // It is nil if each attempt needs its own request.
+	route       *batchRoute
 	maxInFlight int
 
 	mu          sync.Mutex
@@ -46,7 +41,7 @@ type lane struct {
 // queuedAttempt is one attempt of one call in a lane.
 type queuedAttempt struct {
 	call        *call  // The lane may read only the fields that never change, because the call can end at any time.
-	item        []byte // The JSON of the call as an item of a batch. It is nil if the lane has no batch route.
+	item        []byte // The JSON of the call as an item of a batch.
 	nodeToAvoid *node
 	done        chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
 	isInBatch   bool          // It is guarded by lane.mu.
@@ -81,7 +76,7 @@ func (l *lane) admit(k *call, item []byte) *queuedAttempt {
 // wakes many callers at once, and the first of them would otherwise take a slot for its next call alone. The caller
 // must hold l.mu, which gather releases temporarily.
 func (l *lane) gather() {
-	if l.route == nil || l.freeSlots == 0 || l.client.batchableCalls.Load() <= 1 {
+	if l.freeSlots == 0 || l.client.batchableCalls.Load() <= 1 {
 		return
 	}
 	l.isGathering = true
@@ -117,10 +112,7 @@ func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 // dispatch gives the free slots to the queued attempts. The caller must hold l.mu.
 func (l *lane) dispatch() {
 	for len(l.queue) > 0 && l.freeSlots > 0 && l.inFlight < l.maxInFlight {
-		maxSize := 1
-		if l.route != nil {
-			maxSize = l.client.maxBatchSize()
-		}
+		maxSize := l.client.maxBatchSize()
 		if maxSize == 0 {
 			l.redirectQueue()
 			return

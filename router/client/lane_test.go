@@ -32,64 +32,71 @@ func reserveBurst(t *testing.T, c *Client, calls int, r api.ReserveRequest) (wai
 // still be sent at once.
 func TestLateRequestsFreeTheirSlots(t *testing.T) {
 	const calls, latency = 200, 1500 * time.Millisecond
-	for _, row := range []struct {
-		name            string
-		request         api.ReserveRequest
-		slots, inFlight int
-	}{
-		{"batchable", reserveOneUnit, batchSlots, maxBatchesInFlight},
-		{"large", api.ReserveRequest{Lines: cartOf(33)}, singleSlots, maxSinglesInFlight},
-		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, waitingSlots, calls},
-	} {
-		f := &fakeNodes{latency: latency, reply: replyReserved}
-		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			checkRequestsAfter := func(delay time.Duration, want int) {
-				time.Sleep(delay)
-				synctest.Wait()
-				if n := len(f.requests()); n != want {
-					t.Errorf("%s: got %d requests after a further %v, want %d", row.name, n, delay, want)
-				}
+	f := &fakeNodes{latency: latency, reply: replyReserved}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		checkRequestsAfter := func(delay time.Duration, want int) {
+			time.Sleep(delay)
+			synctest.Wait()
+			if n := len(f.requests()); n != want {
+				t.Errorf("got %d requests after a further %v, want %d", n, delay, want)
 			}
-			wait := reserveBurst(t, c, calls, row.request)
-			checkRequestsAfter(lateResponseDelay-1, row.slots)
-			checkRequestsAfter(1, 2*row.slots)
-			checkRequestsAfter(time.Second, row.inFlight)
-			began := time.Now()
-			if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) != latency {
-				t.Errorf("%s: Confirm returned %v after %v, want success after %v", row.name, err, time.Since(began), latency)
+		}
+		wait := reserveBurst(t, c, calls, reserveOneUnit)
+		checkRequestsAfter(lateResponseDelay-1, batchSlots)
+		checkRequestsAfter(1, 2*batchSlots)
+		checkRequestsAfter(time.Second, maxBatchesInFlight)
+		began := time.Now()
+		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) != latency {
+			t.Errorf("Confirm returned %v after %v, want success after %v", err, time.Since(began), latency)
+		}
+		wait()
+	})
+}
+
+// TestUnbatchableCallsDoNotQueue checks that all calls of a burst are sent at once if no batch can carry them. A queue
+// would use up their time.
+func TestUnbatchableCallsDoNotQueue(t *testing.T) {
+	const calls = 500
+	for name, request := range map[string]api.ReserveRequest{
+		"large":   {Lines: cartOf(33)},
+		"waiting": {SKU: "demo", Quantity: 1, WaitMS: 5000},
+	} {
+		f := &fakeNodes{latency: time.Second, reply: replyReserved}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			wait := reserveBurst(t, c, calls, request)
+			if n := len(f.requests()); n != calls {
+				t.Errorf("%s: got %d requests before the first response, want %d", name, n, calls)
 			}
 			wait()
 		})
 	}
 }
 
-// TestCallThatEndsInQueueIsNotSent ends a queued call in each possible way, with and without batching.
+// TestCallThatEndsInQueueIsNotSent ends a queued call in each possible way.
 func TestCallThatEndsInQueueIsNotSent(t *testing.T) {
 	const patience = 10 * time.Millisecond
-	for _, disableBatching := range []bool{false, true} {
-		for _, cause := range []error{context.Canceled, context.DeadlineExceeded, ErrClosed} {
-			f := &fakeNodes{latency: 5 * patience, reply: replyReserved}
-			runInVirtualTime(t, Config{DisableBatching: disableBatching}, f, func(t *testing.T, c *Client) {
-				var others sync.WaitGroup
-				for range singleSlots {
-					others.Go(func() { _, _ = c.Reserve(t.Context(), "", reserveOneUnit) }) // They only occupy the slots.
-				}
-				synctest.Wait()
-				ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-				defer cancel()
-				if end := map[error]func(){context.Canceled: cancel, ErrClosed: c.Close}[cause]; end != nil {
-					time.AfterFunc(patience, end)
-				}
-				_, err := c.Reserve(ctx, "queued", reserveOneUnit)
-				if !errors.Is(err, ErrNothingDone) || !errors.Is(err, cause) {
-					t.Errorf("DisableBatching %t: got %v, want ErrNothingDone and %v", disableBatching, err, cause)
-				}
-				others.Wait()
-				if slices.ContainsFunc(f.requests(), func(q *fakeRequest) bool { return slices.Contains(q.keys, "queued") }) {
-					t.Errorf("DisableBatching %t: the call was sent after %v, want it to be dropped", disableBatching, cause)
-				}
-			})
-		}
+	for _, cause := range []error{context.Canceled, context.DeadlineExceeded, ErrClosed} {
+		f := &fakeNodes{latency: 5 * patience, reply: replyReserved}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			var others sync.WaitGroup
+			for range batchSlots {
+				others.Go(func() { _, _ = c.Reserve(t.Context(), "", reserveOneUnit) }) // They only occupy the slots.
+			}
+			synctest.Wait()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+			defer cancel()
+			if end := map[error]func(){context.Canceled: cancel, ErrClosed: c.Close}[cause]; end != nil {
+				time.AfterFunc(patience, end)
+			}
+			_, err := c.Reserve(ctx, "queued", reserveOneUnit)
+			if !errors.Is(err, ErrNothingDone) || !errors.Is(err, cause) {
+				t.Errorf("got %v, want ErrNothingDone and %v", err, cause)
+			}
+			others.Wait()
+			if slices.ContainsFunc(f.requests(), func(q *fakeRequest) bool { return slices.Contains(q.keys, "queued") }) {
+				t.Errorf("the call was sent after %v, want it to be dropped", cause)
+			}
+		})
 	}
 }
 

@@ -31,6 +31,13 @@ type batchingScenario struct {
 	name    string
 	run     func(*batchingRound)
 	clients []string // The clients that have the feature under test, or nil for all.
+	// The scenario needs a queue in the client. The Go client has one only for the calls that it batches.
+	needsQueue bool
+}
+
+func (s batchingScenario) appliesTo(client string, batch bool) bool {
+	hasQueue := batch || client != "go"
+	return (s.clients == nil || slices.Contains(s.clients, client)) && (hasQueue || !s.needsQueue)
 }
 
 var batchingScenarios = []batchingScenario{
@@ -59,13 +66,13 @@ var batchingScenarios = []batchingScenario{
 	{name: "slow shard", run: checkSlowShard},
 	{name: "waiting calls", run: checkWaitingCalls},
 	{name: "rate limit", run: checkRateLimit},
-	{name: "burst", run: checkBurst},
+	{name: "burst", run: checkBurst, needsQueue: true},
 
 	{name: "timeout in flight", run: checkTimeoutInFlight},
-	{name: "timeout in queue", run: checkTimeoutInQueue},
+	{name: "timeout in queue", run: checkTimeoutInQueue, needsQueue: true},
 	{name: "different deadlines", run: checkDifferentDeadlines, clients: []string{"go"}},
 	{name: "cancel in flight", run: checkCancelInFlight, clients: []string{"go", "asyncio"}},
-	{name: "cancel in queue", run: checkCancelInQueue, clients: []string{"go", "asyncio"}},
+	{name: "cancel in queue", run: checkCancelInQueue, clients: []string{"go", "asyncio"}, needsQueue: true},
 	{name: "cancel between retries", run: checkCancelBetweenRetries, clients: []string{"asyncio"}},
 
 	{name: "fork", run: checkSecondContext("start in fork"), clients: []string{"python", "asyncio"}},
@@ -86,7 +93,7 @@ func TestClientBatching(t *testing.T) {
 				t.Run(name+"/"+mode, func(t *testing.T) {
 					run := batchingRun{cluster: cluster, runner: startRunner(t), language: name, batch: batch}
 					for _, scenario := range batchingScenarios {
-						if scenario.clients == nil || slices.Contains(scenario.clients, name) {
+						if scenario.appliesTo(name, batch) {
 							t.Run(scenario.name, func(t *testing.T) { run.repeatUntilConclusive(t, scenario) })
 						}
 					}

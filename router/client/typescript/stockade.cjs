@@ -428,18 +428,17 @@ class Client {
 /**
  * @typedef {object} LaneLimits
  * @property {number} slots
+ * @property {number} slotTime The time after which a request without a response gives up its slot, in milliseconds.
  * @property {number} maxInFlight The limit includes the slow requests that have given up their slots.
  */
 
 /** @type {LaneLimits} */
-const batchLimits = { slots: 2, maxInFlight: 16 }
+const batchLimits = { slots: 2, slotTime: 100, maxInFlight: 16 }
 /** @type {LaneLimits} */
-const singleLimits = { slots: 32, maxInFlight: 128 }
+const singleLimits = { slots: 32, slotTime: 15, maxInFlight: 128 }
 /** @type {LaneLimits} Each request that waits for stock needs its own connection. */
-const waitingLimits = { slots: 32, maxInFlight: Infinity }
+const waitingLimits = { slots: 32, slotTime: 15, maxInFlight: Infinity }
 
-/** The time after which a request without a response gives up its slot, in milliseconds. */
-const slotTime = 100
 /** The time between the checks of a queue for free slots and expired calls, in milliseconds. */
 const queueCheckInterval = 20
 /** A batch gets the shortest timeout of its calls, so their timeouts may differ only by this factor. */
@@ -562,7 +561,7 @@ class Lane {
 
   #hasFreeSlot() {
     for (const slot of this.#slots) {
-      if (this.#clock - slot.started < slotTime) break
+      if (this.#clock - slot.started < this.#limits.slotTime) break
       this.#slots.delete(slot)
     }
     return this.#slots.size < this.#limits.slots && this.#inFlight < this.#limits.maxInFlight

@@ -14,9 +14,9 @@ from .lane import Capacity, Lane
 from .protocol import Answer, Request
 from .transport import Transport
 
-BATCH_CAPACITY = Capacity(slots=2, max_in_flight=16)
-SINGLE_CAPACITY = Capacity(slots=32, max_in_flight=128)
-WAITING_CAPACITY = Capacity(slots=32, max_in_flight=math.inf)
+BATCH_CAPACITY = Capacity(slots=2, slot_time=0.1, max_in_flight=16)
+SINGLE_CAPACITY = Capacity(slots=32, slot_time=0.015, max_in_flight=128)
+WAITING_CAPACITY = Capacity(slots=32, slot_time=0.015, max_in_flight=math.inf)
 MAX_BATCH_SIZE = 256
 RATE_LIMIT_DIVISOR = 4  # A batch has at most the token's limit per second, divided by this number.
 BLOCKED_STATUSES = (403, 404, 405)  # A gateway that blocks the batch routes returns one of these.
@@ -35,7 +35,7 @@ class Dispatcher:
         self._blocked_until = -math.inf
 
         def limited(capacity: Capacity) -> Capacity:
-            return Capacity(capacity.slots, min(capacity.max_in_flight, max_in_flight or math.inf))
+            return capacity._replace(max_in_flight=min(capacity.max_in_flight, max_in_flight or math.inf))
 
         self._reservations = Lane(limited(BATCH_CAPACITY), partial(self._send_batch, "reservations"), lambda: self._batch_size)
         self._actions = Lane(limited(BATCH_CAPACITY), partial(self._send_batch, "actions"), lambda: self._batch_size)

@@ -12,7 +12,6 @@ from .attempt import Attempt
 from .timers import timers
 from .workers import start_job
 
-SLOT_TIME = 0.1  # A request gives up its slot after this many seconds without a response.
 QUEUE_CHECK_INTERVAL = 0.02  # The time between the searches for expired attempts, in seconds.
 SENDER_CHECK_INTERVAL = 0.25  # A waiting thread checks this often whether it must send a request itself.
 MAX_LIMIT_RATIO = 2  # The time limits of the attempts in a batch differ by at most this factor.
@@ -20,6 +19,7 @@ MAX_LIMIT_RATIO = 2  # The time limits of the attempts in a batch differ by at m
 
 class Capacity(NamedTuple):
     slots: int
+    slot_time: float  # A request gives up its slot after this many seconds without a response.
     max_in_flight: float  # This includes the requests that have given up their slots.
 
 
@@ -178,7 +178,7 @@ class Lane:
         """Sends the request of a flight, and frees its slot."""
         give_up_slot = partial(self._give_up_slot, flight)
         try:
-            self._timers.set(give_up_slot, SLOT_TIME)
+            self._timers.set(give_up_slot, self._capacity.slot_time)
             self._send(flight.attempts)
         finally:
             self._in_slots.discard(flight)
