@@ -15,6 +15,8 @@ type batchable interface {
 	batchItem() []byte
 	// ownRequest returns the request that contains only this write.
 	ownRequest() (*request, error)
+	// lineCount returns the number of lines in all lists of the write.
+	lineCount() int
 }
 
 // writeBatchable sends a write with retries, and returns the reservation in the response. An attempt joins a batch
@@ -61,6 +63,15 @@ func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, r
 	if err != nil {
 		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
 	}
+	isLarge := write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
+	if isLarge && k.waitForUnits == 0 {
+		select {
+		case k.client.largeRequestSlots <- struct{}{}:
+			defer func() { <-k.client.largeRequestSlots }()
+		case <-k.ctx.Done():
+			return attemptResult{outcome: outcomeNotExecuted, err: k.ctx.Err()}, nil
+		}
+	}
 	result, body := k.sendUnbatched(r)
 	if result.outcome == outcomeSucceeded {
 		reservation = decodeResponse[api.Reservation](&result, body)
@@ -80,10 +91,12 @@ func encodeBatchItem(document any) []byte {
 // reserveWrite is a reserve request with its idempotency key.
 type reserveWrite api.ReserveBatchItem
 
+func (w *reserveWrite) lineCount() int { return len(w.Lines) }
+
 func (w *reserveWrite) batchItem() []byte {
 	key, isKeyEquivalent := parseKey(w.IdempotencyKey)
 	// A request that waits for units would delay its whole batch.
-	if !isKeyEquivalent || w.WaitMS > 0 || len(w.Lines) > maxBatchedLines {
+	if !isKeyEquivalent || w.WaitMS > 0 || w.lineCount() > maxBatchedLines {
 		return nil
 	}
 	if key == w.IdempotencyKey { // The usual case needs no copy.
@@ -99,9 +112,11 @@ func (w *reserveWrite) ownRequest() (*request, error) {
 // actionWrite is an action on a reservation.
 type actionWrite api.Action
 
+func (a *actionWrite) lineCount() int { return len(a.Lines) + len(a.InsteadOf) }
+
 func (a *actionWrite) batchItem() []byte {
 	key, isKeyEquivalent := parseKey(a.IdempotencyKey)
-	if !isKeyEquivalent || len(a.Lines)+len(a.InsteadOf) > maxBatchedLines {
+	if !isKeyEquivalent || a.lineCount() > maxBatchedLines {
 		return nil
 	}
 	if key == a.IdempotencyKey { // The usual case needs no copy.

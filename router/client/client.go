@@ -24,7 +24,9 @@ const (
 	DefaultAttemptTimeout = 2 * time.Second
 	// maxIdleConnsPerNode is enough for all batches in flight, and for a few hundred concurrent calls of other kinds.
 	maxIdleConnsPerNode = 256
-	dialTimeout         = time.Second
+	// maxLargeRequestsInFlight limits the concurrent requests of calls that are too large for a batch.
+	maxLargeRequestsInFlight = 8
+	dialTimeout              = time.Second
 	// idleConnTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
 	// server is closing.
 	idleConnTimeout = 90 * time.Second
@@ -81,6 +83,8 @@ type Client struct {
 	reserveLane *lane // It admits the reserve requests that can be batched.
 	actionLane  *lane // It admits the actions that can be batched.
 
+	largeRequestSlots chan struct{} // It holds one value for each large call whose request is in flight.
+
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
 	nodeFailed    chan struct{} // Signals that a node could not be reached.
@@ -102,6 +106,8 @@ func New(cfg Config) (*Client, error) {
 		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,
+
+		largeRequestSlots: make(chan struct{}, maxLargeRequestsInFlight),
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}

@@ -53,19 +53,24 @@ func TestLateRequestsFreeTheirSlots(t *testing.T) {
 	})
 }
 
-// TestUnbatchableCallsDoNotQueue checks that all calls of a burst are sent at once if no batch can carry them. A queue
-// would use up their time.
-func TestUnbatchableCallsDoNotQueue(t *testing.T) {
+// TestUnbatchedCallsInFlight counts the requests of a burst that no batch can carry. Large calls take turns, because
+// they are expensive for a node. Calls that wait for units are sent at once, because a queue would use up their time.
+func TestUnbatchedCallsInFlight(t *testing.T) {
 	const calls = 500
-	for name, request := range map[string]api.ReserveRequest{
-		"large":   {Lines: cartOf(33)},
-		"waiting": {SKU: "demo", Quantity: 1, WaitMS: 5000},
+	for _, row := range []struct {
+		name     string
+		request  api.ReserveRequest
+		inFlight int
+	}{
+		{"large", api.ReserveRequest{Lines: cartOf(33)}, maxLargeRequestsInFlight},
+		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, calls},
+		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, calls},
 	} {
-		f := &fakeNodes{latency: time.Second, reply: replyReserved}
+		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			wait := reserveBurst(t, c, calls, request)
-			if n := len(f.requests()); n != calls {
-				t.Errorf("%s: got %d requests before the first response, want %d", name, n, calls)
+			wait := reserveBurst(t, c, calls, row.request)
+			if n := len(f.requests()); n != row.inFlight {
+				t.Errorf("%s: got %d requests before the first response, want %d", row.name, n, row.inFlight)
 			}
 			wait()
 		})
