@@ -22,6 +22,7 @@ from .call import HOLDS, BatchCall, Call, Hold, SingleCall, backoff
 from .combine import item_of
 from .dispatch import Dispatcher
 from .keys import new_key
+from .legacy import Connections as Connections
 from .process import PerProcess
 from .protocol import Answer, StockadeError, compose, parse_document
 from .transport import NETWORK_ERRORS, Exchange, Transport
