@@ -9,7 +9,7 @@ import (
 )
 
 // checkSecondContext returns a scenario that uses a busy client from a forked process or from another event loop. The
-// command tells the runner which. A fork must not reuse the parent's queue, connections or random bytes.
+// command selects one of the two. A fork must not reuse the parent's queue, connections or random bytes.
 func checkSecondContext(command string) func(*batchingRound) {
 	return func(r *batchingRound) {
 		c := r.open(clientOptions{})

@@ -147,7 +147,7 @@ func runPythonWithStubNode(t *testing.T, script string) (output string, connecti
 	return output, opened.Load()
 }
 
-// TestPythonThreadsShareConnections makes one call in each of several threads, one after the other.
+// TestPythonThreadsShareConnections makes one call in each of several threads, sequentially.
 func TestPythonThreadsShareConnections(t *testing.T) {
 	t.Parallel()
 	const script = `

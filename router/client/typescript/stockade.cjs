@@ -494,7 +494,7 @@ class Lane {
   }
 
   /**
-   * Queues an attempt. Returns its answer if the attempt was part of a batch or expired. Otherwise, the caller gets a
+   * Queues an attempt. Returns its result if the attempt was part of a batch or expired. Otherwise, the caller gets a
    * turn and sends the request itself, so that tracing libraries and frameworks see the caller's asynchronous context.
    *
    * @type {(call: Call) => Promise<Turn | Answer>}
@@ -747,7 +747,7 @@ const isBatchableJSON = (json) => {
 
 /** @typedef {(call: Call, path: string, body: string) => Promise<Answer>} PostBatch Makes one attempt of a batch. */
 
-/** Sends the queued attempts of a client in batches, and gives each attempt its own answer. */
+/** Sends the queued attempts of a client in batches, and gives each attempt its own result. */
 class Batcher {
   #post
   /** The size is 1 until a response has shown whether the token has a rate limit. */
@@ -823,7 +823,7 @@ const sharedCall = (calls) => {
 }
 
 /**
- * Converts a result in a batch to the answer that a request of its own would have received.
+ * Converts a result in a batch to the response that a request of its own would have received.
  *
  * @type {(result: BatchResult, batch: Answer) => Answer}
  */

@@ -121,7 +121,7 @@ class SingleCall(Call):
         return self._document is not None
 
     def _prepare_resend(self, answer: Optional[Answer]) -> None:
-        """Takes the call out of batching. The answer describes the batch, so it cannot settle earlier attempts."""
+        """Takes the call out of batching. The response describes the batch, so it cannot settle earlier attempts."""
         self.item = None
         self.pause = 0
         if answer and answer.leaves_unknown(self._request.method, False):

@@ -236,7 +236,7 @@ class AsyncClient(Client):
                 self._canceled_call_threads.get().submit(finish)
 
     def _finish_canceled(self, call: Call, in_flight: Optional[Attempt], canceled_at: float) -> None:
-        """Continues a canceled call. It then releases the reservations with generated keys, which nobody could find."""
+        """Continues a canceled call. It then releases reservations with generated keys, which the caller cannot find."""
         needs_release = call.has_generated_holds()
         if needs_release and canceled_at < self._failed_release_started_at:
             return  # This release has waited through an outage. Thousands of timeouts in a row would block the exit.
