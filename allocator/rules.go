@@ -10,8 +10,10 @@ type RulesVersion uint8
 const (
 	// Rules6 is the rules version of format 6. The file ledger/rules.go lists its changes.
 	Rules6 RulesVersion = 6
+	// Rules7 is the rules version of format 7. The same file lists its changes.
+	Rules7 RulesVersion = 7
 	// NewestRules is the highest version that this release can apply.
-	NewestRules = Rules6
+	NewestRules = Rules7
 )
 
 // RaiseRules raises the rules version of a shard. It has no effect if the shard already uses that version or a higher
@@ -90,6 +92,13 @@ func (*CancelShipment) RequiredRules() RulesVersion { return Rules6 }
 // isFormat6Cart reports whether format 5 cannot express a cart.
 func isFormat6Cart(lines, bundles []Line, noBackorder LineSet) bool {
 	return len(lines) > MaxLinesFormat5 || len(bundles) > 0 || len(noBackorder.rest) > 0
+}
+
+func rules7If(required bool) RulesVersion {
+	if required {
+		return Rules7
+	}
+	return 0
 }
 
 func rules6If(required bool) RulesVersion {

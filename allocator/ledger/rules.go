@@ -21,11 +21,17 @@ import "stockade/allocator"
 //   - A shipment can be canceled (cancel_shipment.go).
 //   - The ledger stores bulk jobs, and the data that guards their undo (bulkjobs.go, undo.go).
 
+// The rules of format 7 differ from those of format 6 as follows:
+//
+
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
 
 // usesRules6 reports whether the rules of format 6 are in effect. Every rule that differs from format 5 must check it.
 func (s *persistentState) usesRules6() bool { return s.rules >= allocator.Rules6 }
+
+// usesRules7 reports whether the rules of format 7 are in effect. Every rule that differs from format 6 must check it.
+func (s *persistentState) usesRules7() bool { return s.rules >= allocator.Rules7 }
 
 // raiseRulesFor raises the rules version to the one that a command requires. Each version includes the earlier ones.
 func (s *State) raiseRulesFor(c allocator.Command) {

@@ -27,7 +27,8 @@ type Version uint8
 //	6     The ledger's rules version, with the rules in ledger/rules.go. Bulk jobs in shard 0.
 //	      Idempotency keys and a version of the sales state in the cluster configuration.
 //	      Carts of up to 2,000 lines. Bundles in commands. Untracked SKUs. Negative stock. Canceled shipments.
-const Newest Version = 6
+//	7     The ledger rules that ledger/rules.go lists for this format.
+const Newest Version = 7
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.
@@ -39,6 +40,7 @@ const (
 	Version4 Version = 4
 	Version5 Version = 5
 	Version6 Version = 6
+	Version7 Version = 7
 )
 
 // ErrUnknown means that data is intact, but that this release does not know its format.
