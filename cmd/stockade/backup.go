@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -38,10 +37,13 @@ new cluster, use "stockade restore".
 
 PLACE, or the value of --to, is one of these destinations:
 
-  - A file. The file appears only when the backup is complete.
+  - A file.
   - A directory. The command creates a file whose name contains the time and the
     cluster ID.
   - "-" for standard output.
+
+The command verifies the backup's checksums and its end during the download. Only
+then does the file appear, and only then are older backups deleted.
 
 With --every, the command takes backups on a schedule until you stop it. With
 --keep, it deletes this cluster's oldest backups from the directory. It leaves
@@ -186,18 +188,18 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 	if b.destination == "-" {
 		// This failure is not a downloadError, because another node cannot continue a partly written stream.
 		if _, err := io.Copy(cmd.OutOrStdout(), progressBar); err != nil {
-			return savedBackup{}, fmt.Errorf("the backup is incomplete and cannot be restored: %w", err)
+			return savedBackup{}, errors.New("the backup is incomplete and cannot be restored: " + err.Error())
 		}
 		return savedBackup{}, nil
 	}
 	path := b.destination
 	if b.destinationIsDir {
-		path = filepath.Join(b.destination, backupFileName(time.Now(), download.clusterID))
+		path = filepath.Join(b.destination, backupFileName(time.Now(), download.backup.ClusterID))
 	}
 	if err := saveFileAtomically(path, progressBar, nil); err != nil {
-		return savedBackup{}, cmp.Or(download.readErr, fmt.Errorf("the backup was not saved: %w", err))
+		return savedBackup{}, fmt.Errorf("the backup was not saved: %w", err)
 	}
-	return savedBackup{path, progressBar.bytesRead, download.clusterID}, nil
+	return savedBackup{path, progressBar.bytesRead, download.backup.ClusterID}, nil
 }
 
 func newBackupVerifyCommand() *cobra.Command {

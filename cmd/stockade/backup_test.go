@@ -91,6 +91,28 @@ func TestBackupKeepDeletesOnlyOwnBackups(t *testing.T) {
 	}
 }
 
+// TestDamagedBackupDoesNotCount checks responses that end normally although the backup is damaged, as they do behind an
+// HTTP/1.0 proxy. The command must keep the older backup, and must try the next node.
+func TestDamagedBackupDoesNotCount(t *testing.T) {
+	const older = "stockade-20200101T000000Z-01234567.backup"
+	whole := emptyBackup(t, "0123456789abcdef")
+	corrupt := bytes.Clone(whole)
+	corrupt[len(corrupt)-1] ^= 1
+	for name, damaged := range map[string][]byte{"truncated": whole[:len(whole)-1], "corrupt": corrupt} {
+		t.Run(name, func(t *testing.T) {
+			dir := filepath.Dir(testfile.Write(t, older, string(whole)))
+			node := serveBackup(t, damaged, false)
+			r := runCLI(t, "backup", "--to", dir, "--keep", "1", "--ops-url", node)
+			r.ExpectCodeAndStderr(t, exitError, node+" sent an incomplete backup")
+			if left := fileNamesIn(t, dir); !slices.Equal(left, []string{older}) || r.Stdout != "" {
+				t.Errorf("backup printed %q and left the files %q, want no output and only the older backup", r.Stdout, left)
+			}
+			runCLI(t, "backup", "--to", "-", "--ops-url", node).ExpectCodeAndStderr(t, exitError, "incomplete and cannot be restored")
+			runCLI(t, "backup", "--to", dir, "--ops-url", node+","+serveBackup(t, whole, false)).ExpectCodeAndStderr(t, exitOK)
+		})
+	}
+}
+
 // TestScheduledBackupRereadsToken checks that each scheduled backup reads the token file again, because a schedule
 // can outlive a token.
 func TestScheduledBackupRereadsToken(t *testing.T) {

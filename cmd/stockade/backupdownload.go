@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -18,11 +17,10 @@ import (
 // need half a minute to agree on a consistent cut.
 const backupIdleTimeout = 2 * time.Minute
 
-// backupDownload is a backup that is being streamed from a node. Its Reader yields the whole backup.
+// backupDownload is a backup that is being streamed from a node. Read yields the whole backup.
 type backupDownload struct {
-	io.Reader
-	clusterID string
-	readErr   error // The *downloadError that ended the stream early, or nil.
+	backup       *raftfsm.BackupStream
+	transportErr error // The error that broke the response, or nil.
 
 	nodeClient *admin.Client
 	ctx        context.Context
@@ -51,16 +49,31 @@ func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownlo
 		return nil, &downloadError{err}
 	}
 	d.body = body
-	var headerBytes bytes.Buffer
-	header, err := raftfsm.NewBackupReader(io.TeeReader(idleTimeoutReader{d}, &headerBytes))
-	// A backup in a newer format is accepted, because the download only copies it.
-	if header == nil || errors.Is(err, raftfsm.ErrBackupDamaged) {
-		d.close()
-		return nil, cmp.Or(d.readErr, error(&downloadError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}))
+	d.backup, err = raftfsm.NewBackupStream(idleTimeoutReader{d})
+	if err == nil {
+		return d, nil
 	}
-	d.clusterID = header.Header.ClusterID
-	d.Reader = io.MultiReader(&headerBytes, idleTimeoutReader{d})
-	return d, nil
+	d.close()
+	if d.transportErr != nil {
+		return nil, d.incompleteError(err)
+	}
+	return nil, &downloadError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}
+}
+
+// Read implements io.Reader. It returns io.EOF only after it has verified all checksums and the end of the backup,
+// because a proxy can make a truncated response look complete. All other errors are of type *downloadError.
+func (d *backupDownload) Read(p []byte) (int, error) {
+	n, err := d.backup.Read(p)
+	if err == nil || err == io.EOF { // An error that only wraps io.EOF is a failure.
+		return n, err
+	}
+	return n, d.incompleteError(err)
+}
+
+// incompleteError describes why the backup could not be read. It prefers a transport error to err, which is then only
+// a consequence.
+func (d *backupDownload) incompleteError(err error) error {
+	return &downloadError{fmt.Errorf("%s sent an incomplete backup: %w", d.nodeClient, cmp.Or(d.transportErr, err))}
 }
 
 func (d *backupDownload) close() {
@@ -70,7 +83,7 @@ func (d *backupDownload) close() {
 }
 
 // idleTimeoutReader reads the response body of a download. It enforces backupIdleTimeout and records a failure in
-// readErr.
+// transportErr.
 type idleTimeoutReader struct{ *backupDownload }
 
 // Read implements io.Reader.
@@ -80,7 +93,7 @@ func (r idleTimeoutReader) Read(p []byte) (int, error) {
 	// Time that the caller spends between reads does not count as idle time of the node.
 	r.idleTimer.Stop()
 	if err != nil && !errors.Is(err, io.EOF) {
-		r.readErr = &downloadError{fmt.Errorf("%s sent an incomplete backup: %w", r.nodeClient, cmp.Or(context.Cause(r.ctx), err))}
+		r.transportErr = cmp.Or(context.Cause(r.ctx), err)
 	}
 	return n, err
 }
