@@ -74,9 +74,30 @@ func download(cmd *cobra.Command, r admin.Request, mediaType, file string) error
 	if !strings.HasPrefix(receivedType, mediaType) {
 		return fmt.Errorf("cannot export in this format, because the node responded with %q: upgrade the node", receivedType)
 	}
+	content := &exportReader{body: response}
 	if file != "-" {
-		return saveFileAtomically(file, response, nil)
+		return saveFileAtomically(file, content, nil)
 	}
-	_, err = io.Copy(cmd.OutOrStdout(), response)
+	_, err = io.Copy(cmd.OutOrStdout(), content)
 	return err
+}
+
+// exportReader reads the response body of an export, and reports an error if the export is incomplete.
+type exportReader struct {
+	body    io.Reader
+	hasData bool
+}
+
+// Read implements io.Reader.
+func (r *exportReader) Read(p []byte) (int, error) {
+	n, err := r.body.Read(p)
+	r.hasData = r.hasData || n > 0
+	// Every export has headings. Behind an HTTP/1.0 proxy, a response that breaks before its first byte ends normally.
+	if err == io.EOF && !r.hasData {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("the export is incomplete, because the response ended early (%w): run the command again", err)
+	}
+	return n, err
 }

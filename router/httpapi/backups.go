@@ -32,7 +32,7 @@ func createBackup(c *call) error {
 	if err := c.Router.CheckQuorums(c.ctx); err != nil {
 		return err
 	}
-	err := c.Backups.Backup(c.ctx, downloadWriter{c, http.NewResponseController(c.w), backupMediaType, "stockade.backup"})
+	err := c.Backups.Backup(c.ctx, c.newDownloadWriter(backupMediaType, "stockade.backup"))
 	if err != nil && c.status != 0 {
 		c.Log.Warn("backup aborted", "request_id", c.requestID(), "error", err)
 		panic(http.ErrAbortHandler)
@@ -56,31 +56,6 @@ func restoreBackup(c *call) error {
 	}
 	_ = connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout)) // The original write deadline may have passed.
 	return c.writeJSONOrFail(&restored, err)
-}
-
-// downloadWriter streams a file as the response body. It sends the headers with the first bytes, and extends the
-// write deadline with every write.
-type downloadWriter struct {
-	c          *call
-	connection *http.ResponseController
-	mediaType  string
-	fileName   string
-}
-
-// Write implements io.Writer.
-func (w downloadWriter) Write(p []byte) (int, error) {
-	if w.c.status == 0 {
-		w.c.status = http.StatusOK
-		h := w.c.headerWithDefaults()
-		h[headerContentType] = []string{w.mediaType}
-		h["Content-Disposition"] = []string{`attachment; filename="` + w.fileName + `"`}
-		w.c.w.WriteHeader(http.StatusOK)
-	}
-	err := w.connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout))
-	if err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return 0, err
-	}
-	return w.c.w.Write(p)
 }
 
 // uploadReader reads a large request body, and extends the read deadline with every read.

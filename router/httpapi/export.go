@@ -3,8 +3,8 @@ package httpapi
 import (
 	"cmp"
 	"encoding/csv"
+	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -44,23 +44,11 @@ func (c *call) timeZone() *time.Location {
 	return zone
 }
 
-// streamFile responds with the file that write produces. If write fails after the response has begun, streamFile
-// aborts the connection, so that the client notices that the file is incomplete.
-func (c *call) streamFile(mediaType, name string, write func(downloadWriter) error) error {
-	c.ctx = c.r.Context()
-	err := write(downloadWriter{c, http.NewResponseController(c.w), mediaType, name})
-	if err != nil && c.status != 0 {
-		c.Log.Warn("export aborted", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
-		panic(http.ErrAbortHandler)
-	}
-	return err
-}
-
 // streamWorkbook responds with a workbook that has the rows that write produces. The title names the sheet and the
 // file.
 func (c *call) streamWorkbook(title string, columns []xlsx.Column, write func(*xlsx.Writer) error) error {
 	name := strings.ReplaceAll(strings.ToLower(title), " ", "-") + ".xlsx"
-	return c.streamFile(xlsx.MediaType, name, func(out downloadWriter) error {
+	return c.streamFile(xlsx.MediaType, name, func(out io.Writer) error {
 		table, err := xlsx.NewWriter(out, title, columns)
 		if err != nil {
 			return err
@@ -75,7 +63,7 @@ func (c *call) streamWorkbook(title string, columns []xlsx.Column, write func(*x
 // exportSKUsAsCSV handles GET /v1/skus for clients that accept CSV.
 func exportSKUsAsCSV(c *call, s router.SKUSelection) error {
 	zone := c.timeZone()
-	return c.streamFile(csvType+"; charset=utf-8", "skus.csv", func(out downloadWriter) error {
+	return c.streamFile(csvType+"; charset=utf-8", "skus.csv", func(out io.Writer) error {
 		table := csv.NewWriter(out)
 		if err := table.Write(imports.ExportHeadings()); err != nil {
 			return err
