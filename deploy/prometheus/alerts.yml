@@ -188,11 +188,11 @@ groups:
           description: "{{ $labels.instance }} has not written a snapshot of shard {{ $labels.shard }} for {{ $value | humanizeDuration }}. The shard's log keeps growing, which slows down the next restart."
           runbook: docs/runbooks/StockadeSnapshotOld.md
       - alert: StockadeBackupOld
-        # Ignores clusters that are less than a day old. A backup still counts while the node that served it is down.
-        expr: time() - max by (cluster) (max_over_time(stockade_backup_timestamp_seconds[1d])) > 86400 and on (cluster) group by (cluster) (max_over_time(stockade_backup_timestamp_seconds[1d] offset 1d))
+        # Ignores clusters that are less than three hours old. A backup still counts while the node that served it is down.
+        expr: time() - max by (cluster) (max_over_time(stockade_backup_timestamp_seconds[1d])) > 10800 and on (cluster) group by (cluster) (max_over_time(stockade_backup_timestamp_seconds[1d] offset 3h))
         labels: {severity: warning}
         annotations:
-          summary: No backup has been created for a day
+          summary: No backup has been created for three hours
           description: "{{ if gt $value 1e9 }}This cluster has never been backed up.{{ else }}The last backup was created {{ $value | humanizeDuration }} ago.{{ end }} Changes that are not in a backup cannot be recovered if all disks are lost."
           runbook: docs/runbooks/StockadeBackupOld.md
       - alert: StockadeEventsBehind

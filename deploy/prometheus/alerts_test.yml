@@ -431,18 +431,18 @@ tests:
       - {series: "stockade_backup_timestamp_seconds{instance=\"n1\",cluster=\"old\"}", values: "60x100"}
       - {series: "stockade_backup_timestamp_seconds{instance=\"n2\",cluster=\"old\"}", values: "0x100"}
       - {series: "stockade_backup_timestamp_seconds{instance=\"n1\",cluster=\"never\"}", values: "0x100"}
-      - {series: "stockade_backup_timestamp_seconds{instance=\"n1\",cluster=\"new\"}", values: "_x20 0x100"}
-      - {series: "stockade_backup_timestamp_seconds{instance=\"n1\",cluster=\"lost its node an hour ago\"}", values: "80000x95 stale"}
+      - {series: "stockade_backup_timestamp_seconds{instance=\"n1\",cluster=\"new\"}", values: "_x6 0x100"}
+      - {series: "stockade_backup_timestamp_seconds{instance=\"n1\",cluster=\"lost its node an hour ago\"}", values: "9000x11 stale"}
       - {series: "stockade_backup_timestamp_seconds{instance=\"n2\",cluster=\"lost its node an hour ago\"}", values: "0x100"}
     alert_rule_test:
-      - {alertname: StockadeBackupOld, eval_time: 23h, exp_alerts: []}
+      - {alertname: StockadeBackupOld, eval_time: 3h, exp_alerts: []}
       - alertname: StockadeBackupOld
-        eval_time: 25h
+        eval_time: 4h
         exp_alerts:
           - exp_labels: {"cluster": "old", "severity": "warning"}
-            exp_annotations: {"summary": "No backup has been created for a day", "description": "The last backup was created 1d 0h 59m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
+            exp_annotations: {"summary": "No backup has been created for three hours", "description": "The last backup was created 3h 59m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
           - exp_labels: {"cluster": "never", "severity": "warning"}
-            exp_annotations: {"summary": "No backup has been created for a day", "description": "The last backup was created 1d 1h 0m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
+            exp_annotations: {"summary": "No backup has been created for three hours", "description": "The last backup was created 4h 0m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
   - name: StockadeEventsBehind fires
     interval: 15s
     input_series:

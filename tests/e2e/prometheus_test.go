@@ -350,6 +350,7 @@ var shortenedTimes = []string{
 	"for: 15m", "for: 2s",
 	"[1m]", "[6s]", "[2m]", "[8s]", "[5m]", "[10s]", "[10m]", "[20s]", "[30m]", "[40s]", "[1h]", "[40s]", "[6h]", "[60s]",
 	"[1d:5m]", "[60s:2s]", "[1d]", "[60s]", "offset 1d", "offset 60s", " 86400", " 60", // a day
+	"offset 3h", "offset 60s", "> 10800", "> 60", // three hours
 	"behind_seconds > 60", "behind_seconds > 6", "lag_entries) > 512", "lag_entries) > 100",
 	// A busy machine delays fsyncs and round trips.
 	"latency_seconds) > 0.03", "latency_seconds) > 0.1", "trip_seconds > 0.02", "trip_seconds > 0.2", "trip_seconds > 0.01", "trip_seconds > 0.1",
