@@ -210,6 +210,14 @@ groups:
           summary: A TLS certificate is expiring or has expired
           description: "A certificate used by {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}. After that, new TLS connections will fail.{{ else }}has expired. New TLS connections fail.{{ end }}"
           runbook: docs/runbooks/StockadeCertificateEnds.md
+      - alert: StockadeTokenExpires
+        # Every process reports every token. The latest time counts, because a process may not know of a renewal yet.
+        expr: max by (cluster, token) (stockade_token_expiry_timestamp_seconds) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: An API token is expiring or has expired
+          description: "The API token {{ $labels.token }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}. After that, its requests will return 401.{{ else }}has expired. Its requests return 401.{{ end }}"
+          runbook: docs/runbooks/StockadeTokenExpires.md
       - alert: StockadeClockSkew
         expr: abs(stockade_peer_clock_offset_seconds) > 0.5
         for: 2m

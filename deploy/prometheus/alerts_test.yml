@@ -473,6 +473,25 @@ tests:
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "severity": "warning"}
             exp_annotations: {"summary": "A TLS certificate is expiring or has expired", "description": "A certificate used by n1:8401 expires in 13d 23h 50m 0s. After that, new TLS connections will fail.", "runbook": "docs/runbooks/StockadeCertificateEnds.md"}
+  - name: StockadeTokenExpires
+    interval: 1m
+    input_series:
+      - {series: "stockade_token_expiry_timestamp_seconds{instance=\"n1\",cluster=\"c\",token=\"shop\"}", values: "1210200x20 600x10"}
+      - {series: "stockade_token_expiry_timestamp_seconds{instance=\"n2\",cluster=\"c\",token=\"shop\"}", values: "1210200x20 600x10"}
+      - {series: "stockade_token_expiry_timestamp_seconds{instance=\"n1\",cluster=\"c\",token=\"renewed\"}", values: "600x30"}
+      - {series: "stockade_token_expiry_timestamp_seconds{instance=\"n2\",cluster=\"c\",token=\"renewed\"}", values: "9000000x30"}
+    alert_rule_test:
+      - {alertname: StockadeTokenExpires, eval_time: 9m, exp_alerts: []}
+      - alertname: StockadeTokenExpires
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {"cluster": "c", "token": "shop", "severity": "warning"}
+            exp_annotations: {"summary": "An API token is expiring or has expired", "description": "The API token shop expires in 13d 23h 50m 0s. After that, its requests will return 401.", "runbook": "docs/runbooks/StockadeTokenExpires.md"}
+      - alertname: StockadeTokenExpires
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {"cluster": "c", "token": "shop", "severity": "warning"}
+            exp_annotations: {"summary": "An API token is expiring or has expired", "description": "The API token shop has expired. Its requests return 401.", "runbook": "docs/runbooks/StockadeTokenExpires.md"}
   - name: StockadeClockSkew fires
     interval: 15s
     input_series:

@@ -42,6 +42,8 @@ const (
 	// CertExpiryCritical is the remaining certificate lifetime that is urgent. No process starts with an expired
 	// certificate.
 	CertExpiryCritical = 2 * 24 * time.Hour
+	// TokenExpiryWarning is the remaining lifetime of an API token that triggers a warning.
+	TokenExpiryWarning = 14 * 24 * time.Hour
 	MaxBackupAge       = 3 * time.Hour   // The age at which the latest backup counts as outdated.
 	MaxExpiryLag       = 5 * time.Second // How late reservations may be expired.
 )

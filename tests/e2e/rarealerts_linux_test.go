@@ -54,6 +54,10 @@ func TestRareAlerts(t *testing.T) {
 			r.waitForAlert(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
 			r.waitForAlert(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
 		}},
+		{"an API token expires", func(t *testing.T) {
+			r.runAdminCommand(t, "token", "create", "expiring", "--role", "sell", "--valid-for", "10m")
+			r.waitForAlert(t, "StockadeTokenExpires", `token="expiring"`)
+		}},
 		{"round trips are long", func(t *testing.T) {
 			r.waitForAlert(t, "StockadeSlowNetwork", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
 		}},

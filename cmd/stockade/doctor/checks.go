@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -78,6 +79,7 @@ var (
 		{"clocks", "node clocks are in sync", checkClockSkew},
 		{"files", "open file limits are sufficient", checkOpenFiles},
 		{"certs", "no certificate expires soon", checkCertificates},
+		{"tokens", "", checkTokens},
 		{"backups", "", checkBackups},
 	}
 	// machineChecks examine the machine that the command runs on.
@@ -318,12 +320,7 @@ func checkClockSkew(o *observations) []Finding {
 	var ahead, behind string
 	for i := range o.nodes {
 		for _, s := range o.nodes[i].metrics["stockade_peer_clock_offset_seconds"].GetMetric() {
-			peer := ""
-			for _, label := range s.GetLabel() {
-				if label.GetName() == "peer" {
-					peer = label.GetValue()
-				}
-			}
+			peer := labelValue(s, "peer")
 			switch skew := s.GetGauge().GetValue(); {
 			case skew > offset:
 				offset = skew
@@ -447,6 +444,32 @@ func checkCertificates(o *observations) (found []Finding) {
 			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the "+p.role+" without --accept-plain",
 				"%s %s also accepts connections without TLS", p.role, p.id))
 		}
+	}
+	return found
+}
+
+// checkTokens reports API tokens that expire soon or have expired. It uses the latest expiry time that any node
+// reports, because a node may not have learned of a renewal yet.
+func checkTokens(o *observations) (found []Finding) {
+	expiries := make(map[string]float64)
+	for i := range o.nodes {
+		for _, s := range o.nodes[i].metrics["stockade_token_expiry_timestamp_seconds"].GetMetric() {
+			name := labelValue(s, "token")
+			expiries[name] = max(expiries[name], s.GetGauge().GetValue())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(expiries)) {
+		expiry := time.Unix(int64(expiries[name]), 0)
+		remaining := time.Until(expiry)
+		if remaining >= diagnose.TokenExpiryWarning {
+			continue
+		}
+		message := "the API token %s expires at %s UTC, and its requests will then return 401"
+		if remaining <= 0 {
+			message = "the API token %s expired at %s UTC, and its requests return 401"
+		}
+		f := newFinding(levelWarning, "Renew the token, or revoke it if it is no longer needed", message, name, expiry.UTC().Format(time.DateTime))
+		found = append(found, f.withRemedy("StockadeTokenExpires", "stockade token change "+name+" --valid-for 90d"))
 	}
 	return found
 }

@@ -61,6 +61,16 @@ func (m metrics) sum(name string) (sum float64) {
 	return sum
 }
 
+// labelValue returns the value of a series' label. It returns "" if the series has no such label.
+func labelValue(series *dto.Metric, name string) string {
+	for _, label := range series.GetLabel() {
+		if label.GetName() == name {
+			return label.GetValue()
+		}
+	}
+	return ""
+}
+
 // Examine runs all checks on the cluster at the given admin URLs and on this machine, and returns the findings. If
 // dataDir is not empty, it also checks the disk of that directory.
 func Examine(ctx context.Context, client *http.Client, urls []string, dataDir string) []Finding {

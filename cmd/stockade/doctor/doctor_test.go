@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -135,6 +136,14 @@ func TestChecks(t *testing.T) {
 			change(&o.routers[0])
 		}
 	}
+	tokenExpiresIn := func(perNode ...time.Duration) func(*observations) {
+		return func(o *observations) {
+			const series = "# TYPE stockade_token_expiry_timestamp_seconds gauge\nstockade_token_expiry_timestamp_seconds{token=\"shop\"} %d\n"
+			for i, remaining := range perNode {
+				o.nodes[i].metrics = readMetrics(t, healthyMetrics+fmt.Sprintf(series, time.Now().Add(remaining).Unix()))
+			}
+		}
+	}
 	for name, tc := range map[string]struct {
 		change func(*observations)
 		// The level, the check and the start of the message of each finding that is not ok.
@@ -199,6 +208,9 @@ func TestChecks(t *testing.T) {
 			[]string{"problem data-dir the disk for /data is full"}},
 		"few files":   {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
 		"certificate": {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
+		"token expires soon": {tokenExpiresIn(time.Hour), []string{"warning tokens the API token shop expires at "}},
+		"token has expired": {tokenExpiresIn(-time.Hour), []string{"warning tokens the API token shop expired at "}},
+		"token renewed, but one node lags": {tokenExpiresIn(time.Hour, 90*24*time.Hour), nil},
 		"old backup": {func(o *observations) {
 			for i, at := range []string{"1.1e+09", "1.2e+09", "0"} {
 				o.nodes[i].metrics = readMetrics(t, strings.Replace(healthyMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds "+at, 1))

@@ -91,6 +91,7 @@ func (s *Service) startAPI(b backend) error {
 	}
 	// With TLS only, a client that has a cluster certificate needs no token, and can create the first one.
 	a.authenticator = access.New(b.clusterConfig.Cluster, s.security.certs != nil && !s.security.certs.AllowsPlaintext())
+	s.Metrics.MustRegister(a.authenticator)
 	s.salesHistoryRecorder = history.NewRecorder(history.Config{
 		ProcessName: cmp.Or(string(b.self), s.Addresses.HTTP), ShardCount: shards, Nodes: a.salesHistoryNodes, Zones: a.zones,
 		LocalNode: b.localNode, Store: s.salesHistoryStore.Load(), Log: s.log,
