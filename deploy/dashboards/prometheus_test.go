@@ -143,7 +143,7 @@ func TestAlertThresholdsMatchDiagnose(t *testing.T) {
 		"StockadeClockSkew":       {fmt.Sprint("> ", diagnose.MaxClockSkew.Seconds())},
 		"StockadeBackupOld":       {fmt.Sprint("> ", diagnose.MaxBackupAge.Seconds(), " ")},
 		"StockadeCertificateEnds": {fmt.Sprint("< ", diagnose.CertExpiryWarning.Hours()/24, " * 86400")},
-		"StockadeTokenExpires": {fmt.Sprint("< ", diagnose.TokenExpiryWarning.Hours()/24, " * 86400")},
+		"StockadeTokenExpires":    {fmt.Sprint("< ", diagnose.TokenExpiryWarning.Hours()/24, " * 86400")},
 		"StockadeExpiryLag":       {fmt.Sprint("> ", diagnose.MaxExpiryLag.Seconds())},
 		"StockadeSlowSync": {
 			fmt.Sprint("> ", diagnose.SlowFsync.Seconds()),

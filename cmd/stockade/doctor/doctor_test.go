@@ -3,8 +3,8 @@ package doctor
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -206,10 +206,10 @@ func TestChecks(t *testing.T) {
 			[]string{"problem certs a certificate used by router r1"}},
 		"data directory without space": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", dataDirErr: syscall.ENOSPC} },
 			[]string{"problem data-dir the disk for /data is full"}},
-		"few files":   {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
-		"certificate": {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
-		"token expires soon": {tokenExpiresIn(time.Hour), []string{"warning tokens the API token shop expires at "}},
-		"token has expired": {tokenExpiresIn(-time.Hour), []string{"warning tokens the API token shop expired at "}},
+		"few files":                        {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
+		"certificate":                      {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
+		"token expires soon":               {tokenExpiresIn(time.Hour), []string{"warning tokens the API token shop expires at "}},
+		"token has expired":                {tokenExpiresIn(-time.Hour), []string{"warning tokens the API token shop expired at "}},
 		"token renewed, but one node lags": {tokenExpiresIn(time.Hour, 90*24*time.Hour), nil},
 		"old backup": {func(o *observations) {
 			for i, at := range []string{"1.1e+09", "1.2e+09", "0"} {
