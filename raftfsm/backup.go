@@ -55,6 +55,7 @@ type BackupHeader struct {
 	InitialActiveShards int               `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
 	AllShardsActivated  bool              `json:"split,omitempty"`  // The cluster was split, so all shards are active.
 	Shards              []ShardBackupInfo `json:"shards"`
+	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. See VerifyBackup.
 }
 
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.
@@ -171,6 +172,8 @@ type BackupTotals struct {
 // VerifyBackup reads a whole backup and verifies its checksums, the invariants of each shard, and that no transfer
 // between two shards has lost or duplicated units. It keeps only one shard in memory at a time. If visit is not
 // nil, it is called with the state of each shard.
+//
+// The returned header also has SalesStopped set if only the shards record the stop, as in backups of older releases.
 func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, totals BackupTotals, err error) {
 	b, err := NewBackupReader(r)
 	if err != nil {
@@ -184,6 +187,7 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 		return h, totals, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, stale)
 	}
 	sums := newTransferChecksums(vectors)
+	var newestSales allocator.SalesGeneration
 	for i := range vectors {
 		header, state, err := ReadCompressedSnapshot(b.NextShard())
 		if err != nil {
@@ -197,6 +201,7 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 		}
 		sums.addShard(allocator.ShardID(i), state)
 		totals.add(state)
+		newestSales = max(newestSales, state.SalesGeneration())
 		if visit != nil {
 			visit(state)
 		}
@@ -204,6 +209,7 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 	if err := b.Close(); err != nil {
 		return h, totals, err
 	}
+	b.Header.SalesStopped = b.Header.SalesStopped || newestSales.Stopped()
 	return b.Header, totals, sums.verify()
 }
 

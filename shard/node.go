@@ -221,6 +221,7 @@ func (n *Node) connectPeers() {
 		Streams:       n.streams,
 		Cluster:       n.Cluster,
 		ChangeCluster: n.clusterManager.changeAsLeader,
+		RequestChange: n.clusterManager.Change,
 		AdoptCluster:  n.clusterManager.adoptConfig,
 		Replica:       n.replicas.replicaForBackup,
 		Metrics:       n.cfg.Metrics,

@@ -104,6 +104,50 @@ func TestInterruptedRestore(t *testing.T) {
 	})
 }
 
+// TestRestoreKeepsSalesStopped restores the backup of a stopped cluster through a node that does not lead shard 0. No
+// shard may sell until an operator resumes sales.
+func TestRestoreKeepsSalesStopped(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const shards = 2
+		old := newTestCluster(t, 1, shards, nil)
+		old.startAll()
+		var skus []string
+		for s := range allocator.ShardID(shards) {
+			skus = append(skus, skuAnchoredOn(s, shards, "sku"))
+			old.createSKU(old.waitForLeader(s), s, skus[s])
+		}
+		_, err := old.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.StopOrResumeSales, StopSales: true})
+		must(t, err)
+		var saved bytes.Buffer
+		must(t, old.waitForLeader(0).Backup(t.Context(), &saved))
+		old.stopAll()
+
+		c := newTestCluster(t, 3, shards, nil)
+		c.startAll()
+		defer c.stopAll()
+		coordinator := c.nodes["n1"]
+		if coordinator == c.waitForLeader(0) {
+			coordinator = c.nodes["n2"]
+		}
+		wantCode := func(when string, want allocator.Code) {
+			t.Helper()
+			for s, sku := range skus {
+				shard := allocator.ShardID(s)
+				reserve := &allocator.Reserve{Key: allocator.Key{1, byte(want)}, Lines: []allocator.Line{{SKU: allocator.SKU(sku), Quantity: 1}}}
+				if got := c.apply(c.waitForLeader(shard), shard, reserve.AppendTo(nil)).Code; got != want {
+					t.Errorf("%s: Reserve on shard %d returned %v, want %v", when, s, got, want)
+				}
+			}
+		}
+		_, err = coordinator.Restore(t.Context(), &saved)
+		must(t, err)
+		wantCode("after the restore", allocator.CodeSKUPaused)
+		_, err = coordinator.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.StopOrResumeSales})
+		must(t, err)
+		wantCode("after resuming sales", allocator.CodeOK)
+	})
+}
+
 // pullUnknownSKU asks shard 0 repeatedly to transfer a SKU that does not exist, as another shard would.
 func (c *testCluster) pullUnknownSKU(times int, sku allocator.SKU) {
 	c.t.Helper()

@@ -292,9 +292,9 @@ Changes made after the backup was taken are lost, and the command prints that ti
 Reservations whose TTL has passed in the meantime expire immediately. Backups do
 not contain API tokens, so you must create those again.
 
-Sales resume as soon as the restore completes, even if they were stopped when the
-backup was taken. To prevent that, first run "stockade cluster stop-sales" on the
-new cluster.
+Sales stay stopped if they were stopped when the backup was taken, or if you first
+run "stockade cluster stop-sales" on the new cluster. Otherwise, the cluster sells
+as soon as the restore completes.
 
 If a restore fails partway, the cluster sells nothing until you repeat the restore
 successfully.`,

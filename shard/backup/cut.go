@@ -51,6 +51,7 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 		InitialActiveShards: cluster.ConfiguredAnchorShards,
 		AllShardsActivated:  cut.anySawAllShardsActivated(),
 		Shards:              cut.states(),
+		SalesStopped:        cluster.Sales.Generation.Stopped(),
 	})
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)

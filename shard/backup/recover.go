@@ -312,6 +312,7 @@ func (r *Recovery) WriteBackup(w io.Writer, version string) error {
 		HashSecret:          secret[:],
 		InitialActiveShards: r.Cluster.ConfiguredAnchorShards,
 		AllShardsActivated:  r.Cluster.AllShardsActivated,
+		SalesStopped:        r.Cluster.Sales.Generation.Stopped(),
 	}
 	for _, s := range r.Shards {
 		s.fsm.Read(func(state *ledger.State) {

@@ -12,6 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -19,6 +20,7 @@ import (
 //   - The coordinator verifies the whole backup, and closes all shards.
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
 //     idempotency keys and IDs would no longer match.
+//   - If sales were stopped in the backup, the configuration stops them too. A restore never resumes sales.
 //   - Each shard loads its state through its own Raft log (raftfsm.ShardRestore).
 //   - All nodes adopt the new configuration, and only then are the shards opened.
 //
@@ -55,7 +57,7 @@ func (e *IncompleteRestoreError) Unwrap() error { return e.Err }
 type RestoreResult struct {
 	raftfsm.BackupHeader
 	raftfsm.BackupTotals
-	FinishedAt time.Time // When sales resumed. Writes made after Taken are lost.
+	FinishedAt time.Time // When the shards were opened. Writes made after TakenAt are lost.
 }
 
 // Restore loads a backup into the cluster. The cluster must be empty, and all its nodes must be running.
@@ -209,8 +211,7 @@ func (r *restoreRun) restoreAllShards(file io.Reader) error {
 			return err
 		}
 	}
-	setSecret := request{Op: opSetHashSecret, Secret: r.header.HashSecret, AnchorShards: r.header.AnchorShards(), AllShardsActivated: r.header.AllShardsActivated}
-	changed, err := r.callLeader(r.ctx, 0, setSecret)
+	config, err := r.applyBackupSettings()
 	if err != nil {
 		return err
 	}
@@ -226,12 +227,37 @@ func (r *restoreRun) restoreAllShards(file io.Reader) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
 	for id, sess := range r.nodeSessions {
-		resp, err := sess.call(ctx, request{Op: opAdoptCluster, Cluster: changed.Cluster})
+		resp, err := sess.call(ctx, request{Op: opAdoptCluster, Cluster: config})
 		if err = resp.callOrResponseError(err); err != nil {
 			return fmt.Errorf("node %s could not apply the backup's hash secret: %w", id, err)
 		}
 	}
 	return r.openShards(ctx, func(int) uint64 { return r.header.BackupID })
+}
+
+// applyBackupSettings changes the cluster configuration to match the backup. It returns the new configuration, encoded.
+func (r *restoreRun) applyBackupSettings() ([]byte, error) {
+	changed, err := r.callLeader(r.ctx, 0, request{
+		Op:                 opSetHashSecret,
+		Secret:             r.header.HashSecret,
+		AnchorShards:       r.header.AnchorShards(),
+		AllShardsActivated: r.header.AllShardsActivated,
+	})
+	if err != nil || !r.header.SalesStopped {
+		return changed.Cluster, err
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, leaderWaitTimeout)
+	defer cancel()
+	now := r.service.cfg.Clock.Wall().UTC().Truncate(time.Millisecond)
+	stopped, err := r.service.cfg.RequestChange(ctx, clusterconfig.Change{
+		Op:        clusterconfig.StopOrResumeSales,
+		StopSales: true,
+		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: "restore"},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("stop all sales: %w", err)
+	}
+	return stopped.Encode(), nil
 }
 
 // loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It fails if the
