@@ -64,7 +64,7 @@ func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownlo
 // because a proxy can make a truncated response look complete. All other errors are of type *downloadError.
 func (d *backupDownload) Read(p []byte) (int, error) {
 	n, err := d.backup.Read(p)
-	if err == nil || err == io.EOF { // An error that only wraps io.EOF is a failure.
+	if err == nil || errors.Is(err, io.EOF) {
 		return n, err
 	}
 	return n, d.incompleteError(err)

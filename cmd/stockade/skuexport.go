@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -93,10 +94,10 @@ func (r *exportReader) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
 	r.hasData = r.hasData || n > 0
 	// Every export has headings. Behind an HTTP/1.0 proxy, a response that breaks before its first byte ends normally.
-	if err == io.EOF && !r.hasData {
+	if errors.Is(err, io.EOF) && !r.hasData {
 		err = io.ErrUnexpectedEOF
 	}
-	if err != nil && err != io.EOF {
+	if err != nil && !errors.Is(err, io.EOF) {
 		err = fmt.Errorf("the export is incomplete, because the response ended early (%w): run the command again", err)
 	}
 	return n, err
