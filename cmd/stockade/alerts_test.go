@@ -28,6 +28,9 @@ func checkAlerts(t *testing.T, nodes []*server.Service) {
 			if strings.HasPrefix(s[1], "stockade_sink_") {
 				continue // "stockade events" exports these. TestMetricsPage covers them.
 			}
+			if s[1] == "stockade_token_expiry_timestamp_seconds" {
+				continue // This gauge has series only for tokens that expire, and the cluster has no tokens.
+			}
 			await.Eventually(t, r.Alert+r.Record+" finds "+s[0], clitest.Timeout, func() error {
 				for _, p := range nodes {
 					page := apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Addresses.Ops, "/metrics", "", nil)

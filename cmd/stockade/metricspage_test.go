@@ -33,8 +33,6 @@ const (
 // theirs.
 func TestMetricsPage(t *testing.T) {
 	nodes := startMetricsCluster(t, 16)
-	// Only a token that expires has a series.
-	runCLI(t, "token", "create", "shop", "--role", "sell", "--valid-for", "90d", "--ops-url", "http://"+nodes[0].Addresses.Ops).ExpectCodeAndStderr(t, exitOK)
 	registry := nodes[0].Metrics
 	kinds := gatherMetricTypes(t, registry)
 	var rows []string
