@@ -37,6 +37,14 @@ func (b *browser) checkExports() {
 			b.t.Errorf("%s contains a SKU that does not match the search", export.file)
 		}
 	}
+
+	// Behind an HTTP/1.0 proxy, a truncated response ends normally.
+	eval[any](b, `{
+		const original = Response.prototype.blob;
+		Response.prototype.blob = async function () { return (await original.call(this)).slice(0, -1) };
+	} 0`)
+	b.clickButton("Export")
+	b.waitForMessage("The export was not saved")
 }
 
 // savedWorkbookXML returns the XML of all parts of the workbook in window.savedBlob.
