@@ -17,7 +17,7 @@ import (
 type SetSalesRequest struct {
 	Stop      bool
 	By        string // The caller, as the audit log names it.
-	Key       string // The idempotency key, or empty.
+	Key       string // The idempotency key, or empty. A stop without IfVersion ignores it.
 	IfVersion uint64 // The version that the sales state must have, or 0 for any version.
 }
 
@@ -37,6 +37,9 @@ func (r *clusterOps) SetSales(ctx context.Context, req SetSalesRequest) (s api.S
 		Sales:          clusterconfig.SalesState{Since: r.logTime().UTC().Truncate(time.Millisecond), ChangedBy: req.By},
 		IdempotencyKey: req.Key,
 		IfSalesVersion: req.IfVersion,
+	}
+	if req.Stop && req.IfVersion == 0 {
+		change.IdempotencyKey = "" // An emergency script with a fixed key must stop sales every time.
 	}
 	if err := r.ChangeCluster(ctx, change); err != nil {
 		return s, err

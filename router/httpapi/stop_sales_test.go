@@ -39,4 +39,23 @@ func TestDelayedResume(t *testing.T) {
 	}
 }
 
+// TestStopWithUsedKey checks that a used key prevents a stop only if the request has a version.
+func TestStopWithUsedKey(t *testing.T) {
+	h := newUpgradedHarness(t)
+	var resumed api.Sales
+	for i := range 2 {
+		var stopped api.Sales
+		h.do("POST", stopSalesPath, "", "Idempotency-Key: fixed").wantStatus(http.StatusOK).decode(&stopped)
+		if !stopped.Stopped {
+			t.Errorf("stop %d returned %+v, want stopped sales", i+1, stopped)
+		}
+		h.do("POST", resumeSalesPath, "").wantStatus(http.StatusOK).decode(&resumed)
+	}
+
+	conditional := []string{"Idempotency-Key: once", ifMatchVersion(resumed.Version)}
+	h.do("POST", stopSalesPath, "", conditional...).wantStatus(http.StatusOK)
+	h.do("POST", resumeSalesPath, "").wantStatus(http.StatusOK)
+	h.do("POST", stopSalesPath, "", conditional...).wantProblem(http.StatusConflict, problems.ClusterChangeRejected)
+}
+
 func ifMatchVersion(version uint64) string { return fmt.Sprintf(`If-Match: "%d"`, version) }
