@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"stockade/allocator"
@@ -55,28 +54,38 @@ func (r *skuOps) deleteSKU(ctx context.Context, sku string, conditions deleteCon
 		return err
 	}
 	defer release()
-	for {
-		command, err := r.prepareDelete(ctx, allocator.SKU(sku), conditions)
+	anchor, err := r.ReadAtAnchor(ctx, sku)
+	if err != nil {
+		return err
+	}
+	// The dispatcher resends a command whose outcome is unknown, and the first copy may have deleted the SKU. The request
+	// has therefore succeeded as soon as this incarnation is gone, and must not delete a later one.
+	for incarnation := anchor.Policy.Incarnation; anchor.Policy.Incarnation == incarnation; {
+		command, err := r.prepareDelete(ctx, &anchor, conditions)
 		if err != nil {
 			return err
 		}
 		_, err = r.proposeAtAnchor(ctx, sku, command)
-		rejection, _ := errors.AsType[*Rejection](err)
-		if rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
-			return err
+		if isRejectedWith(err, allocator.CodePreconditionFailed) {
+			anchor, err = r.ReadAtAnchor(ctx, sku)
+			if err == nil {
+				continue
+			}
 		}
+		if isRejectedWith(err, allocator.CodeSKUNotFound) {
+			return nil
+		}
+		return err
 	}
+	return nil
 }
 
 // prepareDelete checks on all shards that a SKU can be deleted, and returns its temporarily allocated units to
 // their sources. It returns a command that applies only to the state that was checked.
 func (r *skuOps) prepareDelete(
-	ctx context.Context, sku allocator.SKU, conditions deleteConditions,
+	ctx context.Context, anchor *allocator.BucketReport, conditions deleteConditions,
 ) (*allocator.DeleteSKU, error) {
-	anchor, err := r.ReadAtAnchor(ctx, string(sku))
-	if err != nil {
-		return nil, err
-	}
+	sku := anchor.SKU
 	command := &allocator.DeleteSKU{SKU: sku, IfMatch: anchor.Policy.PublicVersion()}
 	if conditions.ifMatch != 0 && conditions.ifMatch != command.IfMatch {
 		return nil, &Rejection{Code: allocator.CodePreconditionFailed, SKU: sku}

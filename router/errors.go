@@ -1,6 +1,7 @@
 package router
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -42,6 +43,12 @@ type Rejection struct {
 
 // Error names the code. Package router/httpapi/problems has the texts that users see for this package's errors.
 func (e *Rejection) Error() string { return "rejected: " + e.Code.String() }
+
+// isRejectedWith reports whether err is a *Rejection with the given code.
+func isRejectedWith(err error, code allocator.Code) bool {
+	rejection, rejected := errors.AsType[*Rejection](err)
+	return rejected && rejection.Code == code
+}
 
 // Unavailable means that nothing was applied, because a shard was unreachable or a queue was full. A retry may
 // succeed.

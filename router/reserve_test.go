@@ -18,12 +18,6 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// isRejectedWith reports whether err is a rejection with the given code.
-func isRejectedWith(err error, code allocator.Code) bool {
-	var r *Rejection
-	return errors.As(err, &r) && r.Code == code
-}
-
 func TestReserve(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
