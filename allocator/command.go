@@ -175,6 +175,8 @@ type Return struct {
 	// At is the time of the return, or zero for now. This field and the At fields of Ship, ShipSoldBefore, Restock and
 	// Adjust exist since format 5.
 	At Millis
+
+	ReplayOnly bool // See InventoryCount.ReplayOnly. Since format 7.
 }
 
 // ReturnSource selects the units to return from a partially shipped reservation.
@@ -254,6 +256,13 @@ type Restock struct {
 	Reference   string
 	At          Millis // The time at which the units arrived, or zero for now.
 	KeyTime     Millis // See Reserve.KeyTime. Since format 6.
+
+	// FollowsReturn marks the restock of units that a Return has written off. The key of that return survives the
+	// deletion of the SKU, so Key does too. Since format 7.
+	FollowsReturn bool
+	// MayDiscard makes the command succeed without effect if the SKU does not exist or has no stock of its own. It
+	// requires FollowsReturn.
+	MayDiscard bool
 }
 
 // Adjust changes a SKU's stock by Delta. It is applied at the SKU's anchor. A negative Delta can remove only

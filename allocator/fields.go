@@ -197,11 +197,13 @@ func (c *Return) codeFields(x *coder) {
 	}
 	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 	x.bytes(c.Buyer[:])
-	if x.hasTrailingPart(c.WithoutClientKey || c.From != FromEither || c.WriteOff || c.At != 0) {
-		has := x.presenceBits(c.WithoutClientKey, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0)
+	if x.hasTrailingPart(c.WithoutClientKey || c.From != FromEither || c.WriteOff || c.At != 0 || c.ReplayOnly) {
+		has := x.presenceBits(c.WithoutClientKey, c.From == FromUnshipped, c.From == FromShipped, c.WriteOff, c.At != 0,
+			c.ReplayOnly)
 		c.WithoutClientKey = has&1 != 0
 		c.From = ReturnSource(has >> 1 & 3)
 		c.WriteOff = has&8 != 0
+		c.ReplayOnly = has&32 != 0
 		x.check(has != 0 && c.From <= FromShipped, "unknown flag")
 		codeOptionalNumber(x, has&16, &c.At, MaxLogTime)
 	}
@@ -267,10 +269,14 @@ func (c *Restock) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.text(&c.Reference, 0, MaxReferenceLen)
-	if x.hasTrailingPart(c.At|c.KeyTime != 0) {
+	if x.hasTrailingPart(c.At|c.KeyTime != 0 || c.FollowsReturn) {
 		codeNumber(x, &c.At, 0, MaxLogTime)
+		c.FollowsReturn = x.hasZeroPrefixedPart(c.FollowsReturn)
+		if c.FollowsReturn {
+			x.boolFlags(&c.MayDiscard)
+		}
 		x.trailingTime(&c.KeyTime)
-		x.check(c.At|c.KeyTime != 0, "empty part")
+		x.check(c.At|c.KeyTime != 0 || c.FollowsReturn, "empty part")
 	}
 }
 
@@ -510,9 +516,9 @@ func (x *coder) clusterAvailable(l *ClusterAvailable) {
 	}
 }
 
-// hasZeroPrefixedPart reports whether an optional part follows, in a command that can end with a ClusterAvailable. That
-// field must stay last, because leaders append it to the encoded command. A zero byte marks the optional part. The
-// marker is unambiguous, because a ClusterAvailable starts with the length of a SKU, which is never zero.
+// hasZeroPrefixedPart reports whether an optional part follows, in a command that can end with another optional part. A
+// ClusterAvailable, for example, must stay last, because leaders append it to the encoded command. A zero byte marks the
+// optional part. The marker is unambiguous, because neither a ClusterAvailable nor a trailing time starts with zero.
 func (x *coder) hasZeroPrefixedPart(present bool) bool {
 	switch {
 	case x.encoding && present:

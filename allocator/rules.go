@@ -46,7 +46,9 @@ type VersionedCommand interface {
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *Restock) RequiredRules() RulesVersion { return rules6If(c.KeyTime != 0) }
+func (c *Restock) RequiredRules() RulesVersion {
+	return max(rules6If(c.KeyTime != 0), rules7If(c.FollowsReturn))
+}
 
 // RequiredRules implements VersionedCommand.
 func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.hasFormat6Fields()) }
@@ -81,7 +83,9 @@ func (c *Exchange) RequiredRules() RulesVersion {
 func (c *Confirm) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }
 
 // RequiredRules implements VersionedCommand.
-func (c *Return) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }
+func (c *Return) RequiredRules() RulesVersion {
+	return max(rules6If(len(c.Lines) > MaxLinesFormat5), rules7If(c.ReplayOnly))
+}
 
 // RequiredRules implements VersionedCommand.
 func (c *Ship) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }

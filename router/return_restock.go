@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -59,6 +60,7 @@ func (r *reservationOps) returnRestocks(a *api.Action, id allocator.ReservationI
 	if err := cmp.Or(err, r.checkCartSize("/lines", len(merged))); err != nil {
 		return nil, err
 	}
+	usesFormat7 := r.members.Cluster().Format >= format.Version7
 	restocks := make([]returnRestock, len(merged))
 	for i, l := range merged {
 		sku := string(l.SKU)
@@ -71,6 +73,10 @@ func (r *reservationOps) returnRestocks(a *api.Action, id allocator.ReservationI
 			Quantity:    l.Quantity,
 			Reference:   r.idSalt.Format(id),
 			At:          allocator.Millis(a.HappenedAt),
+		}
+		if usesFormat7 {
+			restocks[i].FollowsReturn = true
+			restocks[i].MayDiscard = !isNamed[sku] // A plain return discards such units too.
 		}
 	}
 	return restocks, nil
@@ -90,15 +96,23 @@ func (b canonicalBody) restocks(restocks []returnRestock) canonicalBody {
 func (p *proposal) returnAndRestock() {
 	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
 	defer cancel()
-	restocks, err := p.router.checkRestockTargets(ctx, p.restocks)
-	if err != nil {
-		p.fail(err)
+	command := p.Command
+	restocks, targetErr := p.router.checkRestockTargets(ctx, p.restocks)
+	if _, rejected := errors.AsType[*Rejection](targetErr); rejected && p.restocks[0].FollowsReturn {
+		// A retry of an applied return is replayed even if a target is now invalid.
+		command, restocks = replayOnlyReturn(command), p.restocks
+	} else if targetErr != nil {
+		p.fail(targetErr)
 		return
 	}
 	resp := p.router.proposeAdmitted(shardrpc.Proposal{
-		Shard: p.Shard, Command: p.Command, Deadline: p.Deadline, Abandoned: p.Abandoned, Span: p.Span,
+		Shard: p.Shard, Command: command, Deadline: p.Deadline, Abandoned: p.Abandoned, Span: p.Span,
 	})
-	if _, err := decodeResponse(resp); err != nil {
+	switch _, err := decodeResponse(resp); {
+	case targetErr != nil && isRejectedWith(err, allocator.CodePreconditionFailed):
+		p.fail(targetErr)
+		return
+	case err != nil:
 		p.finish(resp)
 		return
 	}
@@ -108,6 +122,13 @@ func (p *proposal) returnAndRestock() {
 	}
 	waitForCachedLevelsToExpire(ctx)
 	p.finish(resp)
+}
+
+// replayOnlyReturn returns a copy of an encoded Return that has ReplayOnly set.
+func replayOnlyReturn(encoded []byte) []byte {
+	command, _ := allocator.DecodeCommand(encoded) // This router encoded the command, so it is valid.
+	command.(*allocator.Return).ReplayOnly = true
+	return encodeCommand(command)
 }
 
 // proposeRestocks performs the second step. It returns an *UnknownOutcome if a retry can complete any restock, and
@@ -140,8 +161,9 @@ func (p *proposal) proposeRestocks(restocks []returnRestock) error {
 	return first
 }
 
-// checkRestockTargets returns the restocks whose SKUs can receive units. It returns a *Rejection if restock_sku names
-// any other SKU. A sold SKU that is untracked or deleted is skipped, because a plain return discards its units too.
+// checkRestockTargets returns the restocks to propose. It returns a *Rejection if restock_sku names a SKU that cannot
+// receive units. Before format 7, it omits a sold SKU that is untracked or deleted, because the shard would reject the
+// restock instead of discarding the units.
 func (r *core) checkRestockTargets(ctx context.Context, restocks []returnRestock) (valid []returnRestock, err error) {
 	skus := make([]allocator.SKU, len(restocks))
 	for i := range restocks {
@@ -156,7 +178,7 @@ func (r *core) checkRestockTargets(ctx context.Context, restocks []returnRestock
 	}
 	for _, restock := range restocks {
 		switch code := codes[restock.SKU]; {
-		case code == allocator.CodeOK:
+		case code == allocator.CodeOK, restock.MayDiscard:
 			valid = append(valid, restock)
 		case restock.isNamed:
 			return nil, &Rejection{Code: code, SKU: restock.SKU, IsRestockTarget: true}

@@ -125,3 +125,48 @@ func TestRejectedRestockAfterReturn(t *testing.T) {
 	}
 	expectAvailable(t, r, "after the return", map[string]allocator.Quantity{"a": 1})
 }
+
+// TestRetriedReturnAfterSKUWasReplaced retries a return after each step of replacing the SKUs that it concerns. One of
+// the sold SKUs is already deleted at the first attempt.
+func TestRetriedReturnAfterSKUWasReplaced(t *testing.T) {
+	const pastRetentionPeriod = 3_600_000
+	for _, delay := range []allocator.Millis{0, pastRetentionPeriod} {
+		c := newFakeCluster(t, 3)
+		r := c.routerWithFormat(t, format.Newest)
+		for sku, units := range map[string]int64{"vase": 1, "vase:used": 0, "bowl": 1, "cup": 1} {
+			mustCreateSKU(t, r, sku, units)
+		}
+		lines := []api.Line{{SKU: "vase", Quantity: 1}, {SKU: "bowl", Quantity: 1}, {SKU: "cup", Quantity: 1}}
+		id := mustShipOrder(t, r, lines...)
+		lines[0].RestockSKU = "vase:used"
+		action := shippedReturn("k", lines...)
+		mustDelete(t, r, "cup")
+		if _, err := r.act(t.Context(), id, action); err != nil {
+			t.Fatal(err)
+		}
+		c.AdvanceTime(delay)
+		expectReplay := func(when string) {
+			if res, err := r.act(t.Context(), id, action); err != nil || !res.Replayed {
+				t.Errorf("after %d ms and %s, the retry returned %v, want a replay", delay, when, err)
+			}
+		}
+
+		mustDelete(t, r, "vase:used")
+		mustDelete(t, r, "bowl")
+		expectReplay("the deletion")
+		empty := map[string]allocator.Quantity{"vase:used": 0, "bowl": 0, "cup": 0}
+		for sku := range empty {
+			mustCreateSKU(t, r, sku, 0)
+		}
+		expectReplay("the creation")
+		expectAvailable(t, r, fmt.Sprintf("after a retry %d ms later", delay), empty)
+	}
+}
+
+func mustDelete(t *testing.T, r *Router, sku string) {
+	t.Helper()
+	mustPause(t, r, sku)
+	if err := r.DeleteSKU(t.Context(), sku, 0); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -29,6 +29,7 @@ type idempotentOp struct {
 	sku         allocator.SKU    // Empty if the command changes a reservation.
 	replayOnly  bool             // Replay a stored result, but reject the command if the key is new.
 
+	keyOutlivesSKU     bool                    // The deletion of the SKU does not release the key.
 	returnsStockLevels bool                    // The result contains the SKU's stock levels.
 	reservationID      allocator.ReservationID // Zero if the command changes a SKU.
 }
@@ -88,7 +89,7 @@ func (s *State) finalizeUnlessTransferMayHelp(clusterAvailable allocator.Cluster
 }
 
 // replayIfKeyKnown reports whether the key was used before. If so, it sets the result to a replay, or to a
-// rejection if the request differs. A key that was used for a deleted SKU is released and counts as new.
+// rejection if the request differs. A key that was released counts as new.
 func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 	if op.key == (allocator.Key{}) {
 		return false
@@ -101,8 +102,7 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 		return s.replayFromOperationReceipt(op, h)
 	}
 	p, r := s.records.At(h)
-	bucketRef := r.FirstLine.Bucket
-	if r.Kind != allocator.KindReserve && bucketRef != 0 && s.stock.at(bucketRef-1).policy.Deleted {
+	if r.Kind != allocator.KindReserve && s.isKeyReleased(op, r.FirstLine.Bucket) {
 		s.records.FreeKeyForReuse(h)
 		return false
 	}
@@ -118,6 +118,12 @@ func (s *State) replayIfKeyKnown(op *idempotentOp) bool {
 		s.replaysStoredResult = true
 	}
 	return true
+}
+
+// isKeyReleased reports whether the key of an operation may be used again, because the SKU for which it was used has
+// been deleted. bucketRef is the bucket of that SKU plus one, or zero if there is none.
+func (s *State) isKeyReleased(op *idempotentOp, bucketRef uint32) bool {
+	return !op.keyOutlivesSKU && bucketRef != 0 && s.stock.at(bucketRef-1).policy.Deleted
 }
 
 // replayWithCurrentReservation sets the result to s.storedResult, together with the current state of the reservation
@@ -137,7 +143,7 @@ func (s *State) replayFromOperationReceipt(op *idempotentOp, h records.Handle) b
 	receipt := s.records.OperationReceiptAt(h)
 	switch {
 	case receipt == nil: // The key belongs to a sale.
-	case receipt.BucketPlusOne != 0 && s.stock.at(receipt.BucketPlusOne-1).policy.Deleted:
+	case s.isKeyReleased(op, receipt.BucketPlusOne):
 		s.records.DeleteOperationReceipt(h)
 		return false
 	case receipt.Kind == op.kind && receipt.Fingerprint == op.fingerprint:

@@ -228,6 +228,10 @@ func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
 
 func (s *State) restock(cmd *allocator.Restock) {
 	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
+	if !ok && cmd.MayDiscard {
+		s.resetResult() // The success uses up the key, so that a retry cannot restock a later SKU of the same name.
+		return
+	}
 	if !ok || s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Quantity) {
 		return
 	}

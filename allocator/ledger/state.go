@@ -311,6 +311,7 @@ func (s *State) dispatch(c allocator.Command) error {
 		return s.applyIdempotently(op, func() bool { return s.exchange(c) })
 	case *allocator.Return:
 		op := reservationOp(allocator.KindReturn, c.ID, c.Key, c.Fingerprint, c.KeyTime)
+		op.replayOnly = c.ReplayOnly
 		return s.applyIdempotently(op, func() bool { return s.applyReturn(c) })
 	case *allocator.Ship:
 		op := reservationOp(allocator.KindShip, c.ID, c.Key, c.Fingerprint, c.KeyTime)
@@ -326,6 +327,7 @@ func (s *State) dispatch(c allocator.Command) error {
 		})
 	case *allocator.Restock:
 		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
+		op.keyOutlivesSKU = c.FollowsReturn
 		return s.applyIdempotently(op, func() bool {
 			s.restock(c)
 			return s.finalizeUnlessTransferMayHelp(allocator.ClusterAvailable{})
