@@ -75,6 +75,9 @@ type Reserve struct {
 	// Bundles lists the bundles that the lines were expanded from, sorted by SKU, with the total quantity of each. The
 	// ledger validates their policies when it takes the units, but never reserves or queues a bundle. Since format 6.
 	Bundles []Line
+	// RejectOnly means that the router proposes these lines only to obtain their rejection. If they are acceptable, the
+	// command changes nothing and returns CodeWouldSucceed. Since format 7.
+	RejectOnly bool
 	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry
 	// gets no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
 	EligibleAt Millis
@@ -135,6 +138,7 @@ type Change struct {
 	HasAlternatives  bool
 	NoBackorder      LineSet // See Reserve.NoBackorder.
 	Bundles          []Line  // See Reserve.Bundles.
+	RejectOnly       bool    // See Reserve.RejectOnly.
 	ClusterAvailable ClusterAvailable
 }
 
@@ -150,6 +154,7 @@ type Exchange struct {
 	HasAlternatives  bool    // See Change.HasAlternatives.
 	NoBackorder      LineSet // See Reserve.NoBackorder.
 	Bundles          []Line  // See Reserve.Bundles.
+	RejectOnly       bool    // See Reserve.RejectOnly.
 	ClusterAvailable ClusterAvailable
 }
 

@@ -69,6 +69,14 @@ const (
 )
 
 func (c *Reserve) codeFields(x *coder) {
+	c.codeFieldsSharedWithWaitlist(x)
+	if x.hasTrailingPart(c.RejectOnly) {
+		x.boolFlags(&c.RejectOnly)
+		x.check(c.RejectOnly, "empty part")
+	}
+}
+
+func (c *Reserve) codeFieldsSharedWithWaitlist(x *coder) {
 	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
 	x.check(c.Key != Key{}, "missing idempotency key")
 	has := x.presenceBits(c.KeyTime != 0, c.TTL != 0, c.Buyer != BuyerHash{}, c.BuyerID != "", c.Reference != "",
@@ -98,7 +106,7 @@ func (c *Reserve) codeFields(x *coder) {
 }
 
 func (c *JoinWaitlist) codeFields(x *coder) {
-	(*Reserve)(c).codeFields(x)
+	(*Reserve)(c).codeFieldsSharedWithWaitlist(x)
 	x.check(len(c.Lines) == 1 && c.TTL != 0 && c.Buyer != BuyerHash{}, "incomplete")
 	x.check(!c.HasAlternatives && c.NoBackorder.IsZero() && len(c.Bundles) == 0, "alternatives or bundles on a waitlist")
 	x.trailingTime(&c.EligibleAt)
@@ -131,6 +139,7 @@ const (
 	changeFlagReference
 	changeFlagAlternatives // This flag has no payload.
 	changeFlagNoBackorder
+	changeFlagRejectOnly // This flag has no payload.
 )
 
 func (c *Change) codeFields(x *coder) {
@@ -138,7 +147,7 @@ func (c *Change) codeFields(x *coder) {
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.reservationID(&c.ID)
 	has := x.presenceBits(c.KeyTime != 0, c.IfMatch != 0, c.TTL != 0, c.NewBuyer != BuyerHash{},
-		c.HasNewReference, c.HasAlternatives, !c.NoBackorder.IsZero())
+		c.HasNewReference, c.HasAlternatives, !c.NoBackorder.IsZero(), c.RejectOnly)
 	codeOptionalNumber(x, has&changeFlagKeyTime, &c.KeyTime, MaxLogTime)
 	codeOptionalNumber(x, has&changeFlagIfMatch, &c.IfMatch, 1<<64-1)
 	codeOptionalNumber(x, has&changeFlagTTL, &c.TTL, MaxTTL)
@@ -151,6 +160,7 @@ func (c *Change) codeFields(x *coder) {
 		x.text(&c.NewReference, 0, MaxReferenceLen)
 	}
 	c.HasAlternatives = has&changeFlagAlternatives != 0
+	c.RejectOnly = has&changeFlagRejectOnly != 0
 	x.optionalLineSet(has&changeFlagNoBackorder, &c.NoBackorder)
 	x.lines(&c.Lines)
 	x.bundles(&c.Bundles)
@@ -162,7 +172,7 @@ func (c *Exchange) codeFields(x *coder) {
 	x.check(c.Key != Key{}, "missing idempotency key")
 	x.reservationID(&c.ID)
 	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
-	x.boolFlags(&c.HasAlternatives)
+	x.boolFlags(&c.HasAlternatives, &c.RejectOnly)
 	x.lineSet(&c.NoBackorder)
 	x.linesUsing(&x.removedLineBuf, &c.RemovedLines)
 	x.lines(&c.Lines)

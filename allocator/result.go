@@ -91,6 +91,9 @@ const (
 	// CodeInsufficientStock means that this shard has too few available units. The result has Shortages unless the
 	// command contained a ClusterAvailable for the SKU.
 	CodeInsufficientStock
+	// CodeWouldSucceed means that a command with RejectOnly has no other rejection. The router then plans the cart
+	// again. It is internal.
+	CodeWouldSucceed
 	// CodeTooFewAvailableToRemove means that an adjustment, a move, an inventory count or a higher safety stock needs
 	// more units than are available in this shard. If the result has Shortages, a retry after a transfer may succeed.
 	CodeTooFewAvailableToRemove
@@ -136,6 +139,7 @@ var codeNames = [codeCount]string{
 	CodeSKUPaused:                 "sku-paused",
 	CodeSaleNotOpen:               "sale-not-open",
 	CodeWouldBackorder:            "not-there",
+	CodeWouldSucceed:              "would-succeed",
 	CodeQuantityLimitExceeded:     "quantity-limit-exceeded",
 	CodeTTLLimitExceeded:          "ttl-limit-exceeded",
 	CodeBuyerLimitExceeded:        "buyer-limit-exceeded",
@@ -160,7 +164,7 @@ var codeByByte = [codeCount]Code{
 	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasOpenReservations, CodeSKUHasComponents,
 	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerCountedElsewhere,
 	CodeReservationBackordered, CodeWouldBackorder, CodeReservationShipped, CodeExchangeExceedsCartLimits,
-	CodeSKUUntracked, CodeTrackingFixed,
+	CodeSKUUntracked, CodeTrackingFixed, CodeWouldSucceed,
 }
 
 // byteByCode is the inverse of codeByByte.

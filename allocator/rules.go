@@ -66,17 +66,18 @@ func (c *DeleteSKU) RequiredRules() RulesVersion { return rules6If(c.IfStockStam
 
 // RequiredRules implements VersionedCommand.
 func (c *Reserve) RequiredRules() RulesVersion {
-	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder))
+	return max(rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder)), rules7If(c.RejectOnly))
 }
 
 // RequiredRules implements VersionedCommand.
 func (c *Change) RequiredRules() RulesVersion {
-	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder))
+	return max(rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder)), rules7If(c.RejectOnly))
 }
 
 // RequiredRules implements VersionedCommand.
 func (c *Exchange) RequiredRules() RulesVersion {
-	return rules6If(isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder) || len(c.RemovedLines) > MaxLinesFormat5)
+	isFormat6 := isFormat6Cart(c.Lines, c.Bundles, c.NoBackorder) || len(c.RemovedLines) > MaxLinesFormat5
+	return max(rules6If(isFormat6), rules7If(c.RejectOnly))
 }
 
 // RequiredRules implements VersionedCommand.

@@ -33,6 +33,9 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 		return false
 	}
 	c := p.search
+	c.supply.shardTime = max(c.supply.shardTime, res.At)
+	// A shard whose sales are stopped never gets to the checks that follow the pause.
+	c.supply.salesStopped = res.Code <= allocator.CodeSKUPaused && p.router.members.Cluster().Sales.Generation.Stopped()
 	switch {
 	case c.recordRejection(rejection):
 		go p.replan(resp, rejection)
@@ -49,8 +52,10 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 func (c *cartSearch) needsFinalAttempt() bool { return c.command.Kind() != allocator.KindReserve }
 
 // dependsOnStock reports whether the stock can affect the next attempt. Otherwise, only the components of bundles can.
-func (c *cartSearch) dependsOnStock() bool {
-	return !c.waitUntil.IsZero() || slices.ContainsFunc(c.lines, func(line cartLine) bool { return line.isFlexible() })
+func (c *cartSearch) dependsOnStock() bool { return !c.waitUntil.IsZero() || c.hasFlexibleLine() }
+
+func (c *cartSearch) hasFlexibleLine() bool {
+	return slices.ContainsFunc(c.lines, func(line cartLine) bool { return line.isFlexible() })
 }
 
 // startCartSearch prepares the search after the first rejection. A request with only fixed lines has no search until
@@ -107,6 +112,7 @@ func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
 		return
 	}
 	next, err := p.attemptFor(plan)
+	next.rejectOnly = c.mustNotSucceed(plan)
 	switch {
 	case err != nil:
 		p.fail(err)
@@ -180,6 +186,7 @@ func (p *proposal) proposalFor(attempt *cartAttempt) *shardrpc.Proposal {
 		cmd.Lines = attempt.lines
 		cmd.Bundles = attempt.bundles
 		cmd.NoBackorder = noBackorder
+		cmd.RejectOnly = attempt.rejectOnly
 		cmd.HasAlternatives = true
 		// A purchase token is valid only for the first candidate SKU and its components.
 		cmd.HasPurchaseToken = cmd.HasPurchaseToken && !attempt.usesAlternative
@@ -189,6 +196,7 @@ func (p *proposal) proposalFor(attempt *cartAttempt) *shardrpc.Proposal {
 		cmd.Lines = attempt.lines
 		cmd.Bundles = attempt.bundles
 		cmd.NoBackorder = noBackorder
+		cmd.RejectOnly = attempt.rejectOnly
 		cmd.HasAlternatives = !attempt.isFinal
 		command = &cmd
 	case *allocator.Exchange:
@@ -196,6 +204,7 @@ func (p *proposal) proposalFor(attempt *cartAttempt) *shardrpc.Proposal {
 		cmd.Lines = attempt.lines
 		cmd.Bundles = attempt.bundles
 		cmd.NoBackorder = noBackorder
+		cmd.RejectOnly = attempt.rejectOnly
 		cmd.HasAlternatives = !attempt.isFinal
 		command = &cmd
 	}

@@ -18,7 +18,8 @@ import (
 //  3. It plans the best cart that this supply allows (cart_plan.go), and proposes it (cart_retry.go). After another
 //     rejection, it repeats steps 2 and 3 with a lower supply, until the request's deadline.
 //  4. If no cart is possible, it proposes the closest one, because only the home shard may reject a request. A request
-//     with wait_ms waits first (cart_wait.go).
+//     with wait_ms waits first (cart_wait.go). If the shard would accept that cart, the supply is outdated, and the
+//     search starts again at step 2 (cart_restart.go).
 //
 // All attempts have the request's idempotency key and fingerprint, so at most one of them takes units. One goroutine at
 // a time uses a cartSearch.
@@ -31,6 +32,7 @@ type cartSearch struct {
 
 	replans      int       // The number of plans that were made after a rejection.
 	nextReplanAt time.Time // The earliest time for the next plan. See replanBackoffStep.
+	hasRestarted bool      // The search has discarded an outdated supply at least once.
 
 	// The end of the wait for units. It is zero if the request may not wait, or has waited until the end.
 	waitUntil time.Time
@@ -50,6 +52,7 @@ type cartAttempt struct {
 	usesAlternative bool // A line takes units from a candidate other than its first.
 	namesBundles    bool // The lines contain the bundles instead of their components. See cartSearch.acceptedByName.
 	waits           bool // The attempt may stay in the wait queue.
+	rejectOnly      bool // See allocator.Reserve.RejectOnly.
 	// isFinal marks the last attempt of a change or exchange. It has no alternatives, so the shard stores its rejection
 	// under the idempotency key.
 	isFinal bool
@@ -128,15 +131,17 @@ func (c *cartSearch) recordRejection(rejection *Rejection) (replan bool) {
 		c.supply.setHeld(rejection.Reservation.Lines)
 	}
 	switch {
+	case c.provesSupplyOutdated(rejection):
+		c.supply.forgetAllBounds()
+		c.hasRestarted = true
+		return true
 	case rejection.Code == allocator.CodeSKUHasComponents:
 		return c.recordNamedBundle(rejection.SKU)
 	case !allowsNextCandidate(rejection.Code):
 		return false
 	case c.attempt.waits:
 		// The supply may have grown during the wait. Any other rejection than a lack of stock ends the wait early.
-		for sku := range c.supply.bySKU {
-			c.supply.forgetBounds(sku)
-		}
+		c.supply.forgetAllBounds()
 		if rejection.Code == allocator.CodeInsufficientStock {
 			c.waitUntil = time.Time{}
 		}
@@ -171,7 +176,8 @@ func (c *cartSearch) recordNamedBundle(bundle allocator.SKU) bool {
 // confirmsUnfilledLine reports whether a rejection concerns a line that an attempt could not fill, so that the shard
 // and the planner agree that no cart is possible.
 func (c *cartSearch) confirmsUnfilledLine(attempt *cartAttempt, rejection *Rejection) bool {
-	if rejection.Code == allocator.CodeWouldBackorder || rejection.Code == allocator.CodeSKUHasComponents {
+	switch rejection.Code {
+	case allocator.CodeWouldBackorder, allocator.CodeSKUHasComponents, allocator.CodeWouldSucceed:
 		return false // A client never sees these codes.
 	}
 	mayUseSKU := func(i int) bool { return c.supply.lineMayUse(&c.lines[i], rejection.SKU) }

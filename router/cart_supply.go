@@ -31,6 +31,11 @@ type cartSupply struct {
 	held  map[string]int64 // The units that the reservation of a change already has. The cart can keep them.
 
 	readCounts map[allocator.SKU]int // How often a batched read of each SKU was started.
+
+	// shardTime and salesStopped describe the home shard at its last rejection. They decide which SKUs are on sale,
+	// because the router can learn before or after that shard that sales have opened.
+	shardTime    allocator.Millis
+	salesStopped bool
 }
 
 // skuSupply describes the units of one SKU that a cart can get in addition to those that it holds.
@@ -132,6 +137,13 @@ func (c *cartSupply) forgetBounds(sku string) {
 	}
 }
 
+// forgetAllBounds calls forgetBounds for every SKU.
+func (c *cartSupply) forgetAllBounds() {
+	for sku := range c.bySKU {
+		c.forgetBounds(sku)
+	}
+}
+
 // lowerByRejection restricts the supply to what a rejection has revealed.
 func (c *cartSupply) lowerByRejection(rejection *Rejection) {
 	// The bound is always below the requested units, so that the next plan differs from the rejected one.
@@ -206,7 +218,7 @@ func (r *core) readSupplyOfSKUs(ctx context.Context, skus []allocator.SKU, suppl
 		defer mu.Unlock()
 		for n, sku := range batches[i] {
 			supply.readCounts[sku]++
-			supply.lower(string(sku), r.supplyInCut(sku, cuts[n].Cut))
+			supply.lower(string(sku), supply.inCut(cuts[n].Cut, allocator.AnchorShard(sku, r.anchorShardCount)))
 		}
 		return nil
 	})
@@ -232,18 +244,18 @@ func (r *core) readBundles(ctx context.Context, lines []allocator.Line, supply *
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		supply.lower(string(skus[i]), r.supplyInAnchorReport(&anchor))
+		supply.lower(string(skus[i]), supply.inAnchorReport(&anchor))
 		return nil
 	})
 }
 
-// supplyInCut returns an upper bound on the supply of a SKU. The cut may be inexact or incomplete.
-func (r *core) supplyInCut(sku allocator.SKU, cut allocator.Cut) skuSupply {
-	anchor := cut.ReportOf(allocator.AnchorShard(sku, r.anchorShardCount))
+// inCut returns an upper bound on the supply of a SKU. The cut may be inexact or incomplete.
+func (c *cartSupply) inCut(cut allocator.Cut, anchorShard allocator.ShardID) skuSupply {
+	anchor := cut.ReportOf(anchorShard)
 	if anchor == nil {
 		return unlimitedSupply
 	}
-	s := r.supplyInAnchorReport(anchor)
+	s := c.inAnchorReport(anchor)
 	if !s.notForSale && !anchor.Policy.Untracked && cut.IsComplete(len(cut)) {
 		s.available = int64(max(0, cut.AvailableOrInTransit()))
 		s.inStock = max(0, s.available-int64(anchor.NotInWarehouse))
@@ -251,18 +263,17 @@ func (r *core) supplyInCut(sku allocator.SKU, cut allocator.Cut) skuSupply {
 	return s
 }
 
-// supplyInAnchorReport returns the upper bound that follows from a SKU's settings alone.
-func (r *core) supplyInAnchorReport(anchor *allocator.BucketReport) skuSupply {
+// inAnchorReport returns the upper bound that follows from a SKU's settings alone.
+func (c *cartSupply) inAnchorReport(anchor *allocator.BucketReport) skuSupply {
 	s := unlimitedSupply
-	if !anchor.HasBucket || !r.isOnSaleNow(&anchor.Policy) {
+	if !anchor.HasBucket || !c.allowsSale(&anchor.Policy) {
 		s = noSupply
 	}
 	s.components, _ = ComponentsAndMetadata(anchor)
 	return s
 }
 
-// isOnSaleNow reports whether a SKU with the given policy can be reserved at the current log time.
-func (r *core) isOnSaleNow(policy *allocator.Policy) bool {
-	now := allocator.Millis(r.logTime().UnixMilli())
-	return !policy.Deleted && saleStatus(policy, now) == api.SaleOn && !r.members.Cluster().Sales.Generation.Stopped()
+// allowsSale reports whether the home shard would have sold a SKU with the given policy at its last rejection.
+func (c *cartSupply) allowsSale(policy *allocator.Policy) bool {
+	return !policy.Deleted && saleStatus(policy, c.shardTime) == api.SaleOn && !c.salesStopped
 }

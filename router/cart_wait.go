@@ -27,8 +27,7 @@ func (c *cartSearch) checkMayWait() error {
 
 // shouldWait reports whether the request has time to wait, and the plan lacks only units of SKUs that are on sale.
 func (c *cartSearch) shouldWait(plan cartPlan) bool {
-	isNotForSale := func(i int) bool { return !slices.ContainsFunc(c.lines[i].candidates, c.supply.isOnSale) }
-	return len(plan.unfilled) > 0 && time.Now().Before(c.waitUntil) && !slices.ContainsFunc(plan.unfilled, isNotForSale)
+	return len(plan.unfilled) > 0 && time.Now().Before(c.waitUntil) && !c.anyLineNotForSale(plan.unfilled)
 }
 
 // waitOnAllCandidates sends the waiting attempts for a plan. All attempts have the request's idempotency key, so the

@@ -31,6 +31,9 @@ func (s *State) change(cmd *allocator.Change) (final bool) {
 		s.rejectChangeLine(code, &plan, rejected)
 		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
+	if s.rejectIfRejectOnly(cmd.RejectOnly) {
+		return false
+	}
 	s.capExpiryToTTLLimits(h, &plan)
 	s.writeLines(h, s.releaseAndReserveChangedLines(&plan, cmd.ID.Seq))
 	s.writeBuyerAndReference(h, cmd, &plan)

@@ -338,6 +338,11 @@ var codeCases = []struct {
 		p.BackorderLimit = 1
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)}
 	}},
+	{allocator.CodeWouldSucceed, "reserve only to obtain a rejection", func(s *shardFixture) allocator.Command {
+		s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
+		lines := []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}
+		return &allocator.Reserve{Key: s.nextKey(), Lines: lines, RejectOnly: true}
+	}},
 	{allocator.CodeReservationBackordered, "ship all of a pre-order", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.BackorderLimit = 1

@@ -71,7 +71,19 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 		s.addShortagesIfTransferMayHelp(code, lines, cmd.Bundles)
 		return nil
 	}
+	if s.rejectIfRejectOnly(cmd.RejectOnly) {
+		return nil
+	}
 	return s.createReservation(cmd, &probe, lines)
+}
+
+// rejectIfRejectOnly rejects a valid command that has RejectOnly set, and reports whether it did. The rejection must not
+// be stored under the idempotency key, because the router's next attempt has the same key.
+func (s *State) rejectIfRejectOnly(rejectOnly bool) bool {
+	if rejectOnly {
+		s.result.Code = allocator.CodeWouldSucceed
+	}
+	return rejectOnly
 }
 
 // setNewReservationResult sets the result to a new reservation with the lines and texts of the command.

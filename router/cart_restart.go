@@ -1,0 +1,39 @@
+package router
+
+import (
+	"slices"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+)
+
+// The closest cart has only the minimum of each unfilled line, and may pass over preferred SKUs. A sale can open or
+// units can arrive while that cart is on its way, and the buyer would then get less than is available. The shard is
+// therefore told not to accept the cart. If the cart has become acceptable, the search restarts with a new supply.
+
+// mustNotSucceed reports whether a plan is proposed only to obtain its rejection.
+//
+// After a restart, that requires a line without any SKU on sale. Reads can overlook units and the planner is greedy, so
+// the search could otherwise find the same acceptable cart until the request's deadline.
+func (c *cartSearch) mustNotSucceed(plan cartPlan) bool {
+	if len(plan.unfilled) == 0 || !c.hasFlexibleLine() || c.clusterFormat < format.Version7 {
+		return false
+	}
+	return !c.hasRestarted || c.anyLineNotForSale(plan.unfilled)
+}
+
+// provesSupplyOutdated reports whether the rejection of the last attempt contradicts the supply that it was planned with.
+func (c *cartSearch) provesSupplyOutdated(rejection *Rejection) bool {
+	if rejection.Code == allocator.CodeWouldSucceed {
+		return true
+	}
+	// The shard checks the stock only if every SKU is on sale. Other candidates may have gone on sale at the same time.
+	expectedNotForSale := c.attempt.rejectOnly && c.anyLineNotForSale(c.attempt.unfilled)
+	return rejection.Code == allocator.CodeInsufficientStock && expectedNotForSale && !c.hasRestarted
+}
+
+// anyLineNotForSale reports whether any of the lines with the given indexes has no candidate that is on sale.
+func (c *cartSearch) anyLineNotForSale(indexes []int) bool {
+	isNotForSale := func(i int) bool { return !slices.ContainsFunc(c.lines[i].candidates, c.supply.isOnSale) }
+	return slices.ContainsFunc(indexes, isNotForSale)
+}

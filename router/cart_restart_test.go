@@ -1,0 +1,97 @@
+package router
+
+import (
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/shard/shardrpc"
+)
+
+// beforeSecondProposal calls event once, after the first attempt of the next request. event runs with c.Mu held.
+func (c *fakeCluster) beforeSecondProposal(event func()) {
+	proposals := 0
+	c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
+		proposals++
+		if proposals == 2 {
+			event()
+		}
+		return fakeshards.NoFault
+	})
+}
+
+func upToFive(skus ...string) api.Line {
+	line := anyOf(5, skus...)
+	line.AtLeast = 1
+	return line
+}
+
+// TestSaleOpensDuringCartSearch opens the sale of all candidates between two attempts of a request, with a router whose
+// clock is behind, exact or ahead.
+func TestSaleOpensDuringCartSearch(t *testing.T) {
+	const untilOpening = 1000
+	for _, tc := range []struct {
+		line api.Line
+		want string
+	}{
+		{upToFive("many"), "[{many 5}]"},
+		{upToFive("few"), "[{few 3}]"},
+		{upToFive("many", "few"), "[{many 5}]"},
+		{upToFive("many", "none"), "[{many 5}]"},
+		{anyOf(1, "many", "few"), "[{many 1}]"},
+	} {
+		for _, skew := range []allocator.Millis{-2 * untilOpening, 0, 2 * untilOpening} {
+			c := newFakeCluster(t, 1)
+			r := c.routerWithFormat(t, format.Newest)
+			opening := c.LogTime + untilOpening
+			for sku, units := range map[string]int64{"many": 100, "few": 3, "none": 0} {
+				mustCreateSKU(t, r, sku, units, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(opening) })
+			}
+			routerTime := time.UnixMilli(int64(c.LogTime + skew))
+			r.logTime = func() time.Time { return routerTime }
+			c.beforeSecondProposal(func() { c.LogTime = opening })
+			if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", tc.line))); got != tc.want {
+				t.Errorf("with a skew of %d ms, the line of %v got %s, want %s", skew, *tc.line.AnyOf, got, tc.want)
+			}
+		}
+	}
+}
+
+// TestCartSearchBeforeRouterLearnsOfResume checks that a router that considers sales stopped finds all available units.
+func TestCartSearchBeforeRouterLearnsOfResume(t *testing.T) {
+	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "few", 3)
+	r.members.Cluster().Sales.Generation++
+	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", upToFive("few")))); got != "[{few 3}]" {
+		t.Errorf("the cart got %s, want all 3 units", got)
+	}
+}
+
+// TestRestockDuringCartSearch restocks a sold-out SKU before the last attempt of a change.
+func TestRestockDuringCartSearch(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "pen", 1)
+	mustCreateSKU(t, r, "ink", 0)
+	id := mustReserve(t, r, singleRequest("pen", 1, "")).Reservation.ID
+	c.beforeSecondProposal(func() { c.MustApply(0, allocator.Restock{SKU: "ink", Quantity: 100}.AppendTo(nil)) })
+	lines := []api.Line{upToFive("ink"), {SKU: "pen", Quantity: 1}}
+	got := linesOrRejection(r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: "k", Lines: lines}))
+	if want := "[{ink 5} {pen 1}]"; got != want {
+		t.Errorf("the change got %s, want %s", got, want)
+	}
+}
+
+// TestCartSearchEndsIfReadsOverlookUnits checks that a search accepts the closest cart instead of restarting forever.
+func TestCartSearchEndsIfReadsOverlookUnits(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "few", 3)
+	c.AlterBucketReport = func(report *allocator.BucketReport) { report.Available = 0 }
+	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", upToFive("few")))); got != "[{few 1}]" {
+		t.Errorf("the cart got %s, want its minimum", got)
+	}
+}
