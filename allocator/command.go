@@ -221,8 +221,11 @@ type CancelShipment struct {
 // ShipSoldBefore marks as shipped all units of a SKU that this shard sold before the time Before.
 type ShipSoldBefore struct {
 	SKU    SKU
-	Before Millis
+	Before Millis // A time in the future means now.
 	At     Millis // The time of the shipment, or zero for now.
+	// Key identifies the client's idempotency key together with Before, or is zero. The shard stores it only if Before
+	// is in the future, because a retry cannot ship more otherwise. Since format 7.
+	Key Key
 }
 
 // PutSKU creates a SKU or replaces its policy. It is applied at the SKU's anchor, and ignores Policy.Version.

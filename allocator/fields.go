@@ -239,6 +239,10 @@ func (c *CancelShipment) codeFields(x *coder) {
 func (c *ShipSoldBefore) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	codeNumber(x, &c.Before, 0, MaxLogTime)
+	if x.hasZeroPrefixedPart(c.Key != Key{}) {
+		x.bytes(c.Key[:])
+		x.check(c.Key != Key{}, "empty part")
+	}
 	x.trailingTime(&c.At)
 }
 

@@ -92,7 +92,7 @@ func KeyAndBuyerOf(cmd []byte) (key Key, buyer BuyerHash, ok bool) {
 }
 
 // IdempotencyKeyOf returns a pointer to the key inside an encoded command, without validating the command. It
-// returns nil if the kind of command has no key, and also for JoinWaitlist and SealKey.
+// returns nil if the kind of command has no key, and also for JoinWaitlist, SealKey and ShipSoldBefore.
 func IdempotencyKeyOf(cmd []byte) *Key {
 	if len(cmd) <= len(Key{}) || !Kind(cmd[0]).hasIdempotencyKey() {
 		return nil

@@ -92,6 +92,9 @@ func (c *Return) RequiredRules() RulesVersion {
 func (c *Ship) RequiredRules() RulesVersion { return rules6If(len(c.Lines) > MaxLinesFormat5) }
 
 // RequiredRules implements VersionedCommand.
+func (c *ShipSoldBefore) RequiredRules() RulesVersion { return rules7If(c.Key != Key{}) }
+
+// RequiredRules implements VersionedCommand.
 func (*CancelShipment) RequiredRules() RulesVersion { return Rules6 }
 
 // isFormat6Cart reports whether format 5 cannot express a cart.

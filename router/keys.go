@@ -32,6 +32,7 @@ const (
 	domainBulkJob                              // The ID of a bulk job.
 	domainCancelShipment                       // The key of a canceled shipment, scoped to its reservation.
 	domainReturnRestock                        // The restock of a return, scoped to the return's reservation and key.
+	domainShipSold                             // The key of a shipment by time, scoped to its SKU and cutoff.
 )
 
 // hasher computes the cluster's keyed hashes with SipHash-2-4 and 128 bits of output. Without the secret, a client

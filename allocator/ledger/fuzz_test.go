@@ -104,6 +104,8 @@ func sampleCommands() []allocator.Command {
 		&allocator.Restock{SKU: "a", Quantity: 1, FollowsReturn: true},
 		&allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9, FollowsReturn: true, MayDiscard: true},
 		&allocator.Return{ID: id, AllowPurged: true, ReplayOnly: true},
+		&allocator.ShipSoldBefore{SKU: "a", Before: 7, Key: allocator.Key{3}},
+		&allocator.ShipSoldBefore{SKU: "a", Before: 7, At: 8, Key: allocator.Key{3}},
 		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, RejectOnly: true},
 		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasPurchaseToken: true, Bundles: lines[:1], RejectOnly: true},
 		&allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, RejectOnly: true},

@@ -361,7 +361,11 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.ReportStockLevel:
 		s.updateStockAlertLevel(c)
 	case *allocator.ShipSoldBefore:
-		s.shipUnitsSoldBefore(c)
+		op := idempotentOp{kind: allocator.KindShipSoldBefore, key: c.Key, sku: c.SKU, keyOutlivesSKU: true}
+		return s.applyIdempotently(op, func() bool {
+			s.shipUnitsSoldBefore(c)
+			return c.Before > s.clock.now // Even a shard without a bucket needs the key, because it may sell the SKU later.
+		})
 	case *allocator.TransferOut:
 		s.transferOut(c)
 	case *allocator.TransferIn:
