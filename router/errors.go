@@ -31,9 +31,9 @@ type Rejection struct {
 	// DifferingFields lists the known fields in which the request differs from the first one with the same key.
 	DifferingFields []string
 
-	// IsRestockTarget is true if a return was not proposed because of its restock_sku. An earlier attempt with the same
-	// key may have been applied.
-	IsRestockTarget bool
+	// ReturnMayBeRecorded is true if a return was not proposed because of its restock_sku, so that an earlier attempt with
+	// the same key may have been applied. That happens only before format 7.
+	ReturnMayBeRecorded bool
 	// NotRestocked lists the SKUs whose restocks were rejected after a return with restock_sku was applied.
 	NotRestocked []string
 

@@ -181,7 +181,7 @@ func (r *core) checkRestockTargets(ctx context.Context, restocks []returnRestock
 		case code == allocator.CodeOK, restock.MayDiscard:
 			valid = append(valid, restock)
 		case restock.isNamed:
-			return nil, &Rejection{Code: code, SKU: restock.SKU, IsRestockTarget: true}
+			return nil, &Rejection{Code: code, SKU: restock.SKU, ReturnMayBeRecorded: !restock.FollowsReturn}
 		}
 	}
 	return valid, nil

@@ -230,7 +230,7 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if r.LineAllowedSplit && r.Code == allocator.CodeInsufficientStock {
 		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + def.adviceFor(o.Op)
 	}
-	if r.IsRestockTarget {
+	if r.ReturnMayBeRecorded {
 		p.Detail += " " + earlierReturnAdvice
 	}
 	if len(r.NotRestocked) > 0 {
