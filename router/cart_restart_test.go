@@ -70,18 +70,27 @@ func TestCartSearchBeforeRouterLearnsOfResume(t *testing.T) {
 	}
 }
 
-// TestRestockDuringCartSearch restocks a sold-out SKU before the last attempt of a change.
+// TestRestockDuringCartSearch restocks a sold-out SKU before the last attempt of a change or an exchange.
 func TestRestockDuringCartSearch(t *testing.T) {
-	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
-	mustCreateSKU(t, r, "pen", 1)
-	mustCreateSKU(t, r, "ink", 0)
-	id := mustReserve(t, r, singleRequest("pen", 1, "")).Reservation.ID
-	c.beforeSecondProposal(func() { c.MustApply(0, allocator.Restock{SKU: "ink", Quantity: 100}.AppendTo(nil)) })
-	lines := []api.Line{upToFive("ink"), {SKU: "pen", Quantity: 1}}
-	got := linesOrRejection(r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: "k", Lines: lines}))
-	if want := "[{ink 5} {pen 1}]"; got != want {
-		t.Errorf("the change got %s, want %s", got, want)
+	for op, lines := range map[api.ActionOp][]api.Line{
+		api.ActionChange:   {upToFive("ink"), {SKU: "pen", Quantity: 1}},
+		api.ActionExchange: {upToFive("ink")},
+	} {
+		c := newFakeCluster(t, 1)
+		r := c.routerWithFormat(t, format.Newest)
+		mustCreateSKU(t, r, "pen", 1)
+		mustCreateSKU(t, r, "ink", 0)
+		id := mustReserve(t, r, singleRequest("pen", 1, "")).Reservation.ID
+		if op == api.ActionExchange {
+			if _, err := r.Confirm(t.Context(), id); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.beforeSecondProposal(func() { c.MustApply(0, allocator.Restock{SKU: "ink", Quantity: 100}.AppendTo(nil)) })
+		got := linesOrRejection(r.act(t.Context(), id, api.Action{Op: op, IdempotencyKey: "k", Lines: lines}))
+		if want := "[{ink 5} {pen 1}]"; got != want {
+			t.Errorf("the %s got %s, want %s", op, got, want)
+		}
 	}
 }
 

@@ -1,10 +1,15 @@
 package router
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strconv"
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
@@ -13,17 +18,48 @@ import (
 // nothing else meanwhile.
 const maxShipSoldInFlight = 64
 
+// ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. A time in the future
+// means now, so its retry is idempotent only with a key. The key may be empty. ShipSold can be rejected with
+// CodeSKUNotFound.
+func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKURequest) (SKUChangeResult, error) {
+	if err := cmp.Or(r.requireFormat4(), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
+		return SKUChangeResult{}, err
+	}
+	anchor, err := r.ReadAtAnchor(ctx, sku)
+	if err != nil {
+		return SKUChangeResult{}, err
+	}
+	cmd := &allocator.ShipSoldBefore{
+		SKU: anchor.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
+	}
+	if key != "" && r.members.Cluster().Format >= format.Version7 {
+		// Earlier releases ignored the key, so clients may send the same key with every cutoff.
+		cmd.Key = r.hasher.sum(domainShipSold, sku, key, strconv.FormatInt(int64(cmd.Before), 10))
+	}
+	replayed := make([]bool, r.shardCount)
+	err = InParallel(r.shardCount, r.shardCount, func(shard int) error {
+		res, err := r.proposeShipSold(ctx, allocator.ShardID(shard), cmd)
+		replayed[shard] = res.Replayed
+		return err
+	})
+	return SKUChangeResult{
+		SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()},
+		Replayed:   !slices.Contains(replayed, false),
+	}, err
+}
+
 // proposeShipSold proposes a command to a shard as soon as fewer than maxShipSoldInFlight are pending there. It waits
 // no longer than the request's timeout.
-func (r *skuOps) proposeShipSold(ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSoldBefore) error {
+func (r *skuOps) proposeShipSold(
+	ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSoldBefore,
+) (allocator.Result, error) {
 	waiting, cancel := withDeadlineTimer(ctx)
 	defer cancel()
 	select {
 	case r.shipSoldSlots[shard] <- struct{}{}:
 		defer func() { <-r.shipSoldSlots[shard] }()
 	case <-waiting.Done():
-		return shardUnavailable(shard, shardrpc.ReasonDeadline, time.Time{})
+		return allocator.Result{}, shardUnavailable(shard, shardrpc.ReasonDeadline, time.Time{})
 	}
-	_, err := r.propose(ctx, shard, cmd)
-	return err
+	return r.propose(ctx, shard, cmd)
 }

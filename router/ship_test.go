@@ -29,7 +29,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 		var requests sync.WaitGroup
 		for i := range skus {
 			requests.Go(func() {
-				if _, err := r.ShipSold(t.Context(), fmt.Sprint("sku-", i), &api.ShipSKURequest{SoldBefore: 1}); err != nil {
+				if _, err := r.ShipSold(t.Context(), fmt.Sprint("sku-", i), "", &api.ShipSKURequest{SoldBefore: 1}); err != nil {
 					t.Errorf("SKU %d: got %v, want success", i, err)
 				}
 			})
@@ -42,4 +42,47 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 		c.ApplyHeldProposals()
 		requests.Wait()
 	})
+}
+
+// TestRetryWithFutureCutoff sells units on all shards between the attempts, also on shards that had no bucket at first.
+func TestRetryWithFutureCutoff(t *testing.T) {
+	const sales, day = 12, 24 * 3_600_000
+	c := newFakeCluster(t, 3)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "mug", 100)
+	tomorrow := api.Time(c.LogTime + day)
+	for i, step := range []struct {
+		key      string
+		cutoff   api.Time
+		replayed bool
+	}{
+		{"k", tomorrow, false},
+		{"k", tomorrow, true},
+		{"k", tomorrow + 1, false},
+		{"other", tomorrow, false},
+		{"", tomorrow, false},
+		{"", tomorrow, false},
+	} {
+		for n := range sales {
+			id := mustReserve(t, r, singleRequest("mug", 1, fmt.Sprint(i, "-", n))).Reservation.ID
+			if _, err := r.Confirm(t.Context(), id); err != nil {
+				t.Fatal(err)
+			}
+			if i == 0 {
+				break // One sale leaves a shard without a bucket.
+			}
+		}
+		c.AdvanceTime(1)
+		res, err := r.ShipSold(t.Context(), "mug", step.key, &api.ShipSKURequest{SoldBefore: step.cutoff})
+		if err != nil || res.Replayed != step.replayed {
+			t.Fatalf("step %d returned %+v, %v, want success with Replayed=%t", i, res, err, step.replayed)
+		}
+		var want int64
+		if step.replayed {
+			want = sales
+		}
+		if stock, err := r.Stock(t.Context(), "mug", true); err != nil || stock.TotalLevels().Committed != want {
+			t.Errorf("after step %d, the stock is %+v (error %v), want %d unshipped units", i, stock.TotalLevels(), err, want)
+		}
+	}
 }

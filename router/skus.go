@@ -349,24 +349,6 @@ func (r *skuOps) adjustCommand(sku, key string, req *api.AdjustRequest) *allocat
 	}
 }
 
-// ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. It is
-// idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (SKUChangeResult, error) {
-	if err := cmp.Or(r.requireFormat4(), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
-		return SKUChangeResult{}, err
-	}
-	anchor, err := r.ReadAtAnchor(ctx, sku)
-	if err == nil {
-		err = InParallel(r.shardCount, r.shardCount, func(i int) error {
-			cmd := &allocator.ShipSoldBefore{
-				SKU: anchor.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
-			}
-			return r.proposeShipSold(ctx, allocator.ShardID(i), cmd)
-		})
-	}
-	return SKUChangeResult{SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()}}, err
-}
-
 // SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
 // that have not yet. It is idempotent. It can be rejected with CodeSKUNotFound.
 func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUChangeResult, error) {

@@ -33,6 +33,9 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		s.rejectChangeLine(code, &plan, rejected)
 		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable) && !cmd.HasAlternatives && code != allocator.CodeSKUHasComponents
 	}
+	if s.rejectIfRejectOnly(cmd.RejectOnly) {
+		return false
+	}
 	s.returnSelectedUnits(sale, false, 0)
 	sale = s.sellAdditionalUnits(s.rewriteSaleLines(sale, plan.lines), &plan)
 	s.setSaleResult(sale)

@@ -105,8 +105,8 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"unship": func(sc *script, a *arguments) allocator.Command { // #id key= at= SKU=quantity...
 		return &allocator.CancelShipment{Key: key16(a.text("key")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}
 	},
-	"shipped": func(sc *script, a *arguments) allocator.Command { // SKU before= at=
-		return &allocator.ShipSoldBefore{SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
+	"shipped": func(sc *script, a *arguments) allocator.Command { // SKU key= before= at=
+		return &allocator.ShipSoldBefore{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
 	},
 	"counted": func(sc *script, a *arguments) allocator.Command { // SKU key= n= at= or booked=
 		return &allocator.InventoryCount{

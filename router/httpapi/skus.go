@@ -97,7 +97,7 @@ func recordInventoryCount(c *call, body *api.CountRequest) error {
 // shipSoldUnitsOfSKU handles POST /v1/skus/{sku}/ship.
 func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	c.record.auditDetail = body
-	return c.readBackAndWriteSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], body))
+	return c.readBackAndWriteSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
 // pauseHandler returns the handler of POST /v1/skus/{sku}/pause or, if paused is false, of /resume.

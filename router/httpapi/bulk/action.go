@@ -91,7 +91,7 @@ func (shipAction) plan(_ context.Context, t *skuTask) error {
 }
 
 func (a shipAction) apply(ctx context.Context, t *skuTask) error {
-	_, err := a.router.ShipSold(ctx, t.sku, &api.ShipSKURequest{SoldBefore: a.soldBefore})
+	_, err := a.router.ShipSold(ctx, t.sku, "", &api.ShipSKURequest{SoldBefore: a.soldBefore})
 	if err == nil {
 		t.step.State = stepChanged
 	}

@@ -142,7 +142,7 @@ func (c *legacyChange) applyToSKU(ctx context.Context, sku string, req *api.Bulk
 		o.needsUndoData = true
 		return err
 	case req.SoldBefore != 0:
-		_, err := c.router.ShipSold(ctx, sku, &api.ShipSKURequest{SoldBefore: req.SoldBefore})
+		_, err := c.router.ShipSold(ctx, sku, "", &api.ShipSKURequest{SoldBefore: req.SoldBefore})
 		o.changed = true
 		return err
 	}
