@@ -73,6 +73,8 @@ type bucket struct {
 	countChain           uint64           // See allocator.CountState.Chain.
 	previousTimedCountAt allocator.Millis // The value of lastTimedCountAt before the last count.
 
+	lastFutureCount futureCount // Anchor only, since format 7.
+
 	created allocator.Millis
 	updated allocator.Millis
 
@@ -414,7 +416,7 @@ func (s *stock) checkAndClearTouched() error {
 // estimateMemory returns the approximate number of bytes that the buckets and their tables use.
 func (s *stock) estimateMemory() int64 {
 	const (
-		bucketSize      = 576
+		bucketSize      = 592
 		flowSize        = 40
 		sliceSize       = 24
 		movementLogSize = 32

@@ -37,6 +37,7 @@ func (s *State) applyInventoryCount(cmd *allocator.InventoryCount) {
 		s.applyCountCorrection(bucketNo, change)
 		if cmd.At != 0 {
 			s.stock.edit(bucketNo).lastTimedCountAt = at
+			s.rememberIfFutureCount(bucketNo, futureCount{statedAt: cmd.At, recordedAt: at})
 		} else if s.usesRules6() {
 			s.stock.edit(bucketNo).lastUntimedCountAt = s.clock.now
 		}

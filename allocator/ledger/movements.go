@@ -217,6 +217,9 @@ func (s *persistentState) recordedMovementTime(bucketNo uint32, at allocator.Mil
 
 // recordedCountTime returns the time at which a count of a bucket is recorded.
 func (s *persistentState) recordedCountTime(bucketNo uint32, at allocator.Millis) allocator.Millis {
+	if earlier := s.stock.at(bucketNo).lastFutureCount; at != 0 && at == earlier.statedAt {
+		return earlier.recordedAt
+	}
 	if !s.isOrderedByLogPosition(at) {
 		return s.timeOrLogTime(at)
 	}

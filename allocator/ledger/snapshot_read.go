@@ -190,7 +190,12 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.policy.LowAt = r.readQuantity()
 	b.alertQuietUntil = allocator.Millis(r.U64())
 	b.reportedAlertLevel = stockAlertLevel(r.U8())
-	b.clientReportsShipments = r.Bits(1) != 0
+	flags := r.Bits(2)
+	b.clientReportsShipments = flags&1 != 0
+	if flags&2 != 0 {
+		b.lastFutureCount = futureCount{statedAt: r.readTime("stated count time"), recordedAt: r.readTime("count time")}
+		r.Check(b.lastFutureCount.statedAt != 0, "bad bucket")
+	}
 	validQuantities := min(b.policy.BackorderLimit, b.unitsPulledFromAnchor, b.policy.LowAt) >= 0
 	r.Check(validQuantities && b.reportedAlertLevel < numAlertLevels, "bad bucket")
 }

@@ -103,7 +103,11 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 				uint64(b.alertQuietUntil),
 			)
 			w.Buf = append(w.Buf, byte(b.reportedAlertLevel))
-			w.Bits(b.clientReportsShipments)
+			hasFutureCount := b.lastFutureCount != futureCount{}
+			w.Bits(b.clientReportsShipments, hasFutureCount)
+			if hasFutureCount {
+				w.Uint64s(uint64(b.lastFutureCount.statedAt), uint64(b.lastFutureCount.recordedAt))
+			}
 		}
 		if w.Version > 3 {
 			w.EnsureRoom(bucketV4FieldBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxLimitGroupLen)
