@@ -23,6 +23,10 @@ import "stockade/allocator"
 
 // The rules of format 7 differ from those of format 6 as follows:
 //
+//   - A shipment by time can have an idempotency key (ship.go).
+//   - The key of a return's restock survives the deletion of its SKU (idempotency.go).
+//   - A command that takes units can be proposed only to obtain its rejection (reserve.go).
+//   - A repeated count that is dated in the future keeps the time of its first arrival (future_count.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }

@@ -154,11 +154,11 @@ func (api *spec) parseOperation(method, path string, text []byte) (operation, er
 }
 
 // argumentRank orders the arguments of a method: required fields, optional fields, and then the idempotency key. Added
-// fields come last, so that the arguments of released clients keep their positions.
+// fields come last in their listed order, so that the arguments of released clients keep their positions.
 func (o *operationObject) argumentRank(f field) int {
 	switch {
 	case slices.Contains(o.AddedFields, f.Name):
-		return 3
+		return 3 + slices.Index(o.AddedFields, f.Name)
 	case f.Required:
 		return 0
 	case f.Name == "key":
