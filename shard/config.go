@@ -49,7 +49,8 @@ type Config struct {
 	HandleSalesHistoryRequest func(ctx context.Context, request []byte) ([]byte, error)
 
 	// MemoryUsedRatio returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
-	// replica on this node reject new reservations. If MemoryUsedRatio is nil, there is no limit.
+	// replica on this node reject new reservations. See also CatalogFullRatio. If MemoryUsedRatio is nil, there is no
+	// limit.
 	MemoryUsedRatio func() float64
 
 	// GossipsAddress is true if the other nodes learn this node's address through gossip (Node.SetPeerAddress).

@@ -60,12 +60,12 @@ func (w *peerMonitor) run(ctx context.Context) {
 			if s.Node != "" {
 				statuses = append(statuses, s)
 			}
-			if s.MemoryBudgetFraction >= 1 {
+			if s.MemoryBudgetFraction >= memoryFullRatio {
 				fullNodes = append(fullNodes, string(p.ID))
 			}
 			connected[p.ID] = s.ConnectedPeers
 		}
-		w.memory.setFullPeers(fullNodes)
+		w.memory.recordPeers(statuses)
 		w.reachability.update(connected)
 		w.onStatuses(statuses, len(statuses) < len(others))
 		previous = others

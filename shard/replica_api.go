@@ -69,17 +69,23 @@ func (r *replica) Response(c raftfsm.Completion) shardrpc.Response {
 // firstFormatWithMemoryFull is the first format in which nodes understand ReasonMemoryFull.
 const firstFormatWithMemoryFull format.Version = 4
 
-// CapacityRejection implements leader.Replica. It returns the reason to reject new reservations if a node with a
-// replica of the shard has reached its memory limit, and otherwise ReasonNone. It takes no lock while no node is
-// full.
-func (r *replica) CapacityRejection() shardrpc.Reason {
+// CapacityRejection implements leader.Replica.
+func (r *replica) CapacityRejection() shardrpc.Reason { return r.memoryRejection(memoryFullRatio) }
+
+// CatalogRejection implements leader.Replica.
+func (r *replica) CatalogRejection() shardrpc.Reason { return r.memoryRejection(CatalogFullRatio) }
+
+// memoryRejection returns the reason for a rejection if a node with a replica of the shard uses at least the given
+// fraction of its memory, and otherwise ReasonNone. It takes no lock while no node is nearly full.
+func (r *replica) memoryRejection(ratio float64) shardrpc.Reason {
 	memory := r.env.memory
-	localFull, fullPeers := memory.localUsedRatio() >= 1, memory.fullPeers.Load()
-	if !localFull && fullPeers == nil {
+	localFull := memory.localUsedRatio() >= ratio
+	peerRatios := *memory.nearlyFullPeers.Load()
+	if !localFull && len(peerRatios) == 0 {
 		return shardrpc.ReasonNone
 	}
 	cluster := r.env.cluster()
-	isFull := func(host string) bool { return slices.Contains(*fullPeers, host) }
+	isFull := func(host string) bool { return peerRatios[host] >= ratio }
 	switch {
 	case !localFull && !slices.ContainsFunc(cluster.Hosts[r.shard], isFull):
 		return shardrpc.ReasonNone

@@ -88,7 +88,7 @@ func (d *distributor) run(ctx context.Context) {
 
 // distributeBatch distributes the SKUs that are due, and waits until their transfers have been applied.
 func (d *distributor) distributeBatch(ctx context.Context) {
-	if d.Replica.CapacityRejection() != shardrpc.ReasonNone {
+	if d.Replica.CatalogRejection() != shardrpc.ReasonNone {
 		return
 	}
 	limit := min(maxTransfersPerBatch/max(1, d.ActiveShards()-1), shardrpc.MaxSKUsPerBucketsRequest)

@@ -31,6 +31,9 @@ type Replica interface {
 	// CapacityRejection returns the reason to reject new reservations if the shard has no memory for them, and
 	// ReasonNone otherwise.
 	CapacityRejection() shardrpc.Reason
+	// CatalogRejection is like CapacityRejection for commands that grow the catalog. It returns a reason earlier,
+	// because the memory of a SKU is never freed by waiting.
+	CatalogRejection() shardrpc.Reason
 	// Read calls read with the applied state.
 	Read(read func(*ledger.State))
 	// NextApply returns a channel that is closed when the next log entry has been applied.
@@ -142,6 +145,9 @@ func (f *Frontend) Propose(p *shardrpc.Proposal) {
 		}
 	} else if len(p.WaitingRequests) > 0 {
 		f.handlePull(term, p)
+		return
+	} else if reason := f.checkCatalogGrowth(p.Command); reason != shardrpc.ReasonNone {
+		p.Done(f.notApplied(reason))
 		return
 	}
 	item := newLogItem(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) {

@@ -131,6 +131,9 @@ func (s *simShard) CapacityRejection() shardrpc.Reason {
 	return shardrpc.ReasonNone
 }
 
+// CatalogRejection implements Replica.
+func (s *simShard) CatalogRejection() shardrpc.Reason { return s.CapacityRejection() }
+
 // Submit implements Replica.
 func (s *simShard) Submit(it *raftfsm.Item) {
 	if s.intercept != nil && s.intercept(it) {

@@ -14,6 +14,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"stockade/router/httpapi/budget"
+	"stockade/shard"
 )
 
 const (
@@ -24,8 +25,9 @@ const (
 	resumeBelowMemoryUsage = 0.95
 
 	memorySampleInterval = time.Second
-	// gcIntervalWhileMemoryFull is how often a garbage collection is forced while memory is full. Purged reservations
-	// count as live until the next collection, and a node that rejects requests allocates too little to trigger one.
+	// gcIntervalWhileMemoryFull is how often a garbage collection is forced while memory is nearly full. Purged
+	// reservations and finished requests count as live until the next collection, and a node that rejects requests
+	// allocates too little to trigger one.
 	gcIntervalWhileMemoryFull = 10 * time.Second
 )
 
@@ -46,23 +48,37 @@ var bodyBudget = sync.OnceValue(func() *budget.Budget { return budget.New(debug.
 // garbage collection, because the heap grows to twice that size between collections.
 type memoryMonitor struct {
 	usageFloatBits atomic.Uint64 // The result of Usage, as math.Float64bits.
+	data           float64       // The estimated part of the live heap that does not belong to requests.
 }
 
-// Usage returns the live heap as a fraction of its allowed size. Once memory is full, the result stays at or above
-// 1 until the usage drops below resumeBelowMemoryUsage.
+// Usage returns the live heap as a fraction of its allowed size. The memory of requests raises the result only up to
+// shard.CatalogFullRatio, so it can delay new SKUs but never stops sales. Once memory is full, the result stays at or
+// above 1 until the usage drops below resumeBelowMemoryUsage.
 func (m *memoryMonitor) Usage() float64 { return math.Float64frombits(m.usageFloatBits.Load()) }
 
-// run samples the memory usage until ctx is canceled.
-func (m *memoryMonitor) run(ctx context.Context) {
+// run samples the memory usage after each garbage collection, until ctx is canceled.
+func (m *memoryMonitor) run(ctx context.Context, requests *budget.Budget) {
 	tick := time.NewTicker(memorySampleInterval)
 	defer tick.Stop()
-	var collected time.Time
+	allowedBytes := maxLiveHeapRatio * float64(debug.SetMemoryLimit(-1))
+	var (
+		sampledCollections uint64
+		sampledAt          time.Time
+		previousPeakBytes  int64
+	)
 	for {
-		if m.Usage() >= 1 && time.Since(collected) >= gcIntervalWhileMemoryFull {
+		if m.Usage() >= shard.CatalogFullRatio && time.Since(sampledAt) >= gcIntervalWhileMemoryFull {
 			runtime.GC()
-			collected = time.Now()
 		}
-		m.record(liveHeapUsage())
+		if liveBytes, collections := readLiveHeap(); collections != sampledCollections {
+			peakBytes := requests.TakePeakBytes()
+			claimedBytes := max(peakBytes, previousPeakBytes) // The collection may have begun before the previous sample.
+			m.record(float64(liveBytes)/allowedBytes, float64(claimedBytes)/allowedBytes)
+			sampledCollections = collections
+			sampledAt = time.Now()
+			previousPeakBytes = peakBytes
+		}
+		requests.SetSpareBytes(int64((1 - m.data) * allowedBytes))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -71,19 +87,23 @@ func (m *memoryMonitor) run(ctx context.Context) {
 	}
 }
 
-// record stores a sample of the memory usage. It applies hysteresis, so that a node does not flap between full and
-// not full.
-func (m *memoryMonitor) record(used float64) {
+// record stores a sample of the live heap and of the memory that requests had claimed, both as fractions of the allowed
+// size. It applies hysteresis, so that a node does not flap between full and not full.
+func (m *memoryMonitor) record(live, claimed float64) {
+	// A request may use less than it claims, so the sample gives only a range for the data. The estimate changes as
+	// little as that range requires. A large claim therefore does not make a full node accept reservations.
+	m.data = min(max(m.data, live-claimed), live)
+	used := max(m.data, min(live, shard.CatalogFullRatio))
 	if m.Usage() >= 1 && used >= resumeBelowMemoryUsage {
 		used = max(used, 1)
 	}
 	m.usageFloatBits.Store(math.Float64bits(used))
 }
 
-// liveHeapUsage returns the live heap as a fraction of its allowed size, which is maxLiveHeapRatio of the memory
-// limit.
-func liveHeapUsage() float64 {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // As of the last garbage collection.
-	metrics.Read(live)
-	return float64(live[0].Value.Uint64()) / (maxLiveHeapRatio * float64(debug.SetMemoryLimit(-1)))
+// readLiveHeap returns the size of the heap that was live after the last garbage collection, and the number of
+// completed collections.
+func readLiveHeap() (bytes, collections uint64) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64(), samples[1].Value.Uint64()
 }

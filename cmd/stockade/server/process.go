@@ -63,7 +63,7 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 		return err
 	}
 	setMemoryLimit(p.Log)
-	go p.memory.run(ctx)
+	go p.memory.run(ctx, bodyBudget())
 	err := p.startAndRunUntilDone(ctx, start, whenReady)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		_ = p.stop() // The first error matters more.

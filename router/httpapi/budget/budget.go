@@ -7,10 +7,12 @@
 //   - Medium claims share one half of the budget.
 //   - Large claims share the other half.
 //
-// A claim counts as at most one half, so the largest valid request fits if no other large request is in progress.
+// An estimate counts as at most one half, so it always fits if no other large request is in progress. A request that
+// turns out to need more than that borrows the memory that the process's data does not use, or is rejected.
 package budget
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -29,17 +31,25 @@ const (
 	maxMediumClaim = 8 << 20
 )
 
+// These are the errors of Claim.Grow.
+var (
+	ErrInUse    = errors.New("other requests are using the memory")
+	ErrTooLarge = errors.New("the request needs more memory than the process has left")
+)
+
 // Budget is the memory for the request bodies of a process. It is safe for concurrent use.
 type Budget struct {
 	poolBytes int64 // The capacity of each pool.
 
 	mu            sync.Mutex
 	medium, large pool
+	spareBytes    int64 // See SetSpareBytes.
+	peakBytes     int64 // See TakePeakBytes.
 }
 
 // pool is the half of a budget that the claims of one size share.
 type pool struct {
-	usedBytes      int64
+	usedBytes      int64 // It exceeds the capacity while a claim borrows memory.
 	rejections     int64
 	lastRejectedAt time.Time
 }
@@ -47,6 +57,22 @@ type pool struct {
 // New returns the budget of a process with the given memory limit in bytes.
 func New(memoryLimit int64) *Budget {
 	return &Budget{poolBytes: memoryLimit / memoryLimitDivisor / 2}
+}
+
+// SetSpareBytes sets the memory that the process's data may use but currently does not. One claim can borrow it.
+func (b *Budget) SetSpareBytes(bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.spareBytes = max(0, bytes)
+}
+
+// TakePeakBytes returns the highest sum of all claims since the previous call.
+func (b *Budget) TakePeakBytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	peak := b.peakBytes
+	b.peakBytes = b.medium.usedBytes + b.large.usedBytes
+	return peak
 }
 
 // NewClaim returns an empty claim. If b is nil, the claim can grow without limit.
@@ -70,7 +96,7 @@ type Claim struct {
 	bytes  int64 // The claim's part of pool.usedBytes.
 }
 
-// Resize sets the size of the claim, and reports whether the budget has room for it. If the budget has no room, the
+// Resize sets the claim to an estimate, and reports whether the budget has room for it. If the budget has no room, the
 // claim is empty afterward. Resize never waits.
 func (c *Claim) Resize(bytes int64) bool {
 	target := c.budget.poolFor(bytes)
@@ -79,6 +105,31 @@ func (c *Claim) Resize(bytes int64) bool {
 	}
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
+	return c.moveTo(target, min(bytes, c.budget.poolBytes))
+}
+
+// Grow raises the claim to the memory that the request is known to need, unless the claim is already as large. It
+// returns ErrInUse or ErrTooLarge if that memory is not available.
+func (c *Claim) Grow(bytes int64) error {
+	target := c.budget.poolFor(bytes)
+	if target == nil || (c.pool != nil && bytes <= c.bytes) {
+		return nil
+	}
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+	switch {
+	case bytes > c.budget.poolBytes+c.budget.spareBytes:
+		return ErrTooLarge
+	case !c.moveTo(target, bytes):
+		return ErrInUse
+	}
+	return nil
+}
+
+// moveTo empties the claim, and then takes bytes from the target pool, which may be nil. It returns false if other
+// claims leave no room. Only a claim that is alone in its pool can exceed the capacity. The caller holds the lock.
+func (c *Claim) moveTo(target *pool, bytes int64) bool {
+	b := c.budget
 	if c.pool != nil {
 		c.pool.usedBytes -= c.bytes
 		c.pool = nil
@@ -86,14 +137,14 @@ func (c *Claim) Resize(bytes int64) bool {
 	if target == nil {
 		return true
 	}
-	bytes = min(bytes, c.budget.poolBytes)
-	if target.usedBytes+bytes > c.budget.poolBytes {
+	if target.usedBytes > 0 && target.usedBytes+bytes > b.poolBytes {
 		target.rejections++
 		target.lastRejectedAt = time.Now()
 		return false
 	}
 	target.usedBytes += bytes
 	c.pool, c.bytes = target, bytes
+	b.peakBytes = max(b.peakBytes, b.medium.usedBytes+b.large.usedBytes)
 	return true
 }
 

@@ -1,6 +1,9 @@
 package budget
 
-import "testing"
+import (
+	"errors"
+	"testing"
+)
 
 // TestSizesDoNotCrowdEachOtherOut fills both pools of a budget, and checks which claims still fit.
 func TestSizesDoNotCrowdEachOtherOut(t *testing.T) {
@@ -30,5 +33,26 @@ func TestSizesDoNotCrowdEachOtherOut(t *testing.T) {
 	second.Release()
 	if b.medium.usedBytes != 0 || b.large.usedBytes != 0 {
 		t.Errorf("after all releases, the pools are %+v and %+v, want both empty", b.medium, b.large)
+	}
+}
+
+// TestClaimGrowsOnlyIntoSpareMemory checks that a claim exceeds its pool only if it is alone and the data leaves room.
+func TestClaimGrowsOnlyIntoSpareMemory(t *testing.T) {
+	const pool = 16 << 20
+	b := New(8 * pool)
+	b.SetSpareBytes(pool)
+	first, second := b.NewClaim(), b.NewClaim()
+	if err := first.Grow(2 * pool); err != nil {
+		t.Errorf("growing into the spare memory returned %v, want success", err)
+	}
+	if err := first.Grow(2*pool + 1); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("growing beyond the spare memory returned %v, want %v", err, ErrTooLarge)
+	}
+	if err := second.Grow(pool); !errors.Is(err, ErrInUse) {
+		t.Errorf("growing a second claim returned %v, want %v", err, ErrInUse)
+	}
+	first.Release()
+	if peak, next := b.TakePeakBytes(), b.TakePeakBytes(); peak != 2*pool || next != 0 {
+		t.Errorf("the peaks are %d and %d, want %d and 0", peak, next, 2*pool)
 	}
 }

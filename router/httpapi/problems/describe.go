@@ -341,7 +341,7 @@ func unavailableProblem(u *router.Unavailable) *api.Problem {
 	case u.Reason == shardrpc.ReasonOverloaded:
 		code, detail = Overloaded, "Too many requests are queued for shard "+strconv.Itoa(shard)
 	case u.Reason == shardrpc.ReasonMemoryFull:
-		code, detail = MemoryFull, "The nodes of shard "+strconv.Itoa(shard)+" have no memory left for new reservations"
+		code, detail = MemoryFull, "The nodes of shard "+strconv.Itoa(shard)+" have too little memory left to store more data"
 	case u.Reason == shardrpc.ReasonStockUnreachable:
 		code, detail = StockUnreachable, where+" may have the remaining units, but is unreachable"+SinceSuffix(u.Since)
 	}
