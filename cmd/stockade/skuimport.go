@@ -43,7 +43,7 @@ var importStringFlagNamesAndHelp = [][2]string{
 	{"time_zone", "time `ZONE` for times that do not specify one, such as Europe/Berlin"},
 	{"rows", "how to handle several rows for one SKU, `add|first`: add their units, or use the first row"},
 	{"locations", "pass `all` to state that the file lists every location of its SKUs; the locations are then added up"},
-	{"skip", "additional locations and conditions to exclude from stock, as `NAME,...`; start the list with none to clear the default exclusions"},
+	{"skip", "additional locations, conditions and statuses to exclude from stock, as `NAME,...`; keep:NAME confirms a status such as draft; start the list with none to clear the default exclusions"},
 	{"sums", "how to handle rows that look like totals, `skip|goods`: skip them, or import them as SKUs"},
 }
 
@@ -188,7 +188,8 @@ func (im *importer) readFile(name string, file io.Reader) error {
 		return err == nil
 	}
 	language := cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LANG"))
-	err := im.Read(progressBar, im.flagValueForParameter, stockfile.Options{NoRowLimit: true, Language: language, SKUExists: skuExists})
+	options := stockfile.Options{NoRowLimit: true, Language: language, SKUExists: skuExists, FindUntracked: im.findUntrackedSKUs}
+	err := im.Read(progressBar, im.flagValueForParameter, options)
 	progressBar.clear()
 	if _, isFileError := errors.AsType[stockfile.Error](err); isFileError {
 		w := tabwriter.NewWriter(im.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)

@@ -79,6 +79,9 @@ const (
 	// ImportWarningPossiblyNotStock means that a quantity may not be stock, because of text above its heading or because
 	// its row may be a subtotal.
 	ImportWarningPossiblyNotStock = "possibly-not-stock"
+	// ImportWarningPossiblyNotForSale means that units go on sale although the file marks their rows, for example as
+	// drafts or as expired.
+	ImportWarningPossiblyNotForSale = "possibly-not-for-sale"
 	// ImportWarningUntracked means that new SKUs never sell out, because a column marks them as not tracked.
 	ImportWarningUntracked = "untracked"
 	// ImportWarningStillTracked means that a SKU is tracked although a column marks it as not tracked.

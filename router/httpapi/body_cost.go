@@ -3,7 +3,11 @@ package httpapi
 import (
 	"archive/zip"
 	"bytes"
+	"errors"
 
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/budget"
 	"stockade/router/httpapi/input"
 	"stockade/router/stockfile"
 )
@@ -72,4 +76,21 @@ func unzippedSize(body []byte) (size int64, isArchive bool) {
 		size += int64(min(file.UncompressedSize64, maxFileBytes))
 	}
 	return size, true
+}
+
+// claimMemory grows the request's claim to the memory that the request has turned out to need. It returns the error for
+// the client if that memory is not available.
+func (c *call) claimMemory(bytes int64) error {
+	if !c.bodyClaim.IsCounted() {
+		c.bodyClaim = c.BodyBudget.NewClaim() // A request without a body has no claim yet.
+	}
+	err := c.bodyClaim.Grow(bytes)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, budget.ErrTooLarge) && c.route.body == bodyStockFile:
+		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("", "needs more memory than this node has left: "+
+			"split the file, or use stockade sku import, which sends large files in parts")}}
+	}
+	return errBodyBudgetFull
 }

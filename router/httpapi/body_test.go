@@ -86,6 +86,17 @@ func TestBodyBudget(t *testing.T) {
 	}
 }
 
+// TestImportBeyondMemoryIsRejected checks that a preview is rejected if it does not fit even when it is alone.
+func TestImportBeyondMemoryIsRejected(t *testing.T) {
+	h := newHarness(t)
+	h.limitBodyMemory().Release()
+	response := h.do("POST", "/v1/skus/import?dry_run=1", "sku,on_hand\n"+strings.Repeat("hat,0\n", 10_000))
+	response.wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	if !bytes.Contains(response.body, []byte("split the file")) {
+		t.Errorf("the response is %s, want advice to split the file", response.body)
+	}
+}
+
 // TestRejectionReachesSendingClient checks that a client gets the 503 both before it sends its body, and if it reads
 // only after it has sent the whole body.
 func TestRejectionReachesSendingClient(t *testing.T) {

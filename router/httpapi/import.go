@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"stockade/allocator"
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/imports"
 	"stockade/router/httpapi/problems"
@@ -124,9 +126,14 @@ func readImportRequest(c *call) (*imports.Import, error) {
 			_, err := c.Router.ReadAtAnchor(c.ctx, sku)
 			return err == nil
 		},
+		FindUntracked: c.findUntrackedSKUs,
+		ClaimMemory:   c.claimMemory,
 	})
 	if err == nil {
 		return im, nil
+	}
+	if _, isFileError := errors.AsType[stockfile.Error](err); !isFileError {
+		return nil, err
 	}
 	detail := err.Error()
 	if errors.Is(err, stockfile.ErrOneLine) && mediaType == "application/x-www-form-urlencoded" {
@@ -134,6 +141,25 @@ func readImportRequest(c *call) (*imports.Import, error) {
 	}
 	c.addBodyError(detail)
 	return nil, &problems.StockFileError{Cause: c.validationError(), Reading: &im.File.Reading}
+}
+
+// findUntrackedSKUs returns those of the given SKUs that exist and are untracked. A failed read leaves the result
+// incomplete, so that the import treats the remaining SKUs as tracked.
+func (c *call) findUntrackedSKUs(skus []string) (untracked []string) {
+	var names []allocator.SKU
+	for _, sku := range skus {
+		if allocator.ValidSKU(allocator.SKU(sku)) {
+			names = append(names, allocator.SKU(sku))
+		}
+	}
+	_ = router.Retry(c.ctx, func() error {
+		return c.Router.ForEachStock(c.ctx, names, func(s *router.Stock) {
+			if s.Anchor.Policy.Untracked {
+				untracked = append(untracked, string(s.Anchor.SKU))
+			}
+		})
+	})
+	return untracked
 }
 
 // importAuditDetail describes an import in the log and the audit log.

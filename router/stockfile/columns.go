@@ -10,12 +10,12 @@ import (
 	"stockade/router/api"
 )
 
-// column is a column of the file. A column whose Field is empty is unmapped, and its cells are not stored.
+// column is a column of the file. A column whose Field is empty is unmapped.
 type column struct {
 	api.ImportColumn
 	index            int      // The position of the column in a row, from 0.
 	headingMatchRank int      // How well the heading matches Field. It is one of the rank constants.
-	cells            []string // The cell of each row in table.Rows.
+	cells            []string // The cell of each row in table.Rows, if the column is stored.
 
 	// sampleNumber is one of the numbers in an unmapped column, preferably one with a point or a comma. It is empty if
 	// the column has no numbers.
@@ -23,6 +23,9 @@ type column struct {
 
 	caption             string // Text above the heading that suggests that a quantity column does not contain stock.
 	captionIsConclusive bool   // The caption leaves no doubt about that.
+
+	givesContext    bool // The cells are stored even if the column is unmapped, because they qualify other cells.
+	mayWithdrawItem bool // The cells could say that an item is not for sale.
 
 	identifiesItem bool          // Rows with different cells in this column describe different items.
 	watched        *columnValues // The values of an unknown column, or nil if they cannot matter.
@@ -32,6 +35,7 @@ type column struct {
 }
 
 func (c *column) isMapped() bool        { return c.Field != "" }
+func (c *column) isStored() bool        { return c.isMapped() || c.givesContext }
 func (c *column) isQuantity() bool      { return fieldKinds[c.Field] == kindQuantity }
 func (c *column) hasSampleNumber() bool { return c.sampleNumber != "" }
 
@@ -57,6 +61,14 @@ func (c *column) mayShareField() bool {
 		return c.headingMatchRank == rankUserMapped
 	}
 	return kind == kindLocationOrCondition || kind == kindDeduction || (isTrackingField(c.Field) && c.Heading != "tracked")
+}
+
+// cellOrEmpty returns the cell of a row in a stored column. It returns an empty string if c is nil.
+func (c *column) cellOrEmpty(row int) string {
+	if c == nil {
+		return ""
+	}
+	return c.cells[row]
 }
 
 // anyCell reports whether match returns true for any cell that is not empty.

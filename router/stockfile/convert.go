@@ -34,6 +34,7 @@ func (t *table) convertRows() error {
 		t.isStockadeFormat = true
 	}
 	t.cleanCells(skuColumn)
+	t.inheritProductCells()
 	t.checkRowWidths()
 	if err := t.checkMappingAgainstCells(); err != nil {
 		return err
@@ -44,7 +45,11 @@ func (t *table) convertRows() error {
 
 	mapped := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	for i, r := range t.Rows {
+		earlierErrors := len(r.Errors)
 		t.convertRow(r, i, mapped)
+		if err := t.UseMemory(memoryPerError * (len(r.Errors) - earlierErrors)); err != nil {
+			return err
+		}
 		if encodingIsAmbiguous && !isASCII(r.SKU) {
 			detail := "is " + quoteCell(r.SKU) + ", but would read differently in another encoding: specify encoding=NAME"
 			r.Errors = []api.FieldError{t.cellError(skuColumn, detail)}
@@ -53,6 +58,7 @@ func (t *table) convertRows() error {
 	if t.quantityOptions == nil { // Otherwise, the import would create only the untracked items.
 		t.readTrackingMarks()
 	}
+	t.labelWithdrawnRows()
 	t.skipRowsByLabel()
 	if !t.isJSON && len(t.Rows) > 1 {
 		t.skipTotalRows()
@@ -151,6 +157,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			if c.Field == "safety_stock" {
 				r.safetyStock = number
 			}
+		}
+		if c.isQuantity() && number > 0 {
+			r.trackingMarks |= markedLimited
 		}
 		r.hasInvalidQuantity = r.hasInvalidQuantity || (problem != "" && c.isQuantity())
 		switch {

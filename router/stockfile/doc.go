@@ -11,8 +11,12 @@
 //   - A SKU is imported completely or not at all (holdback.go, merge.go).
 //   - Nothing that could change a quantity is guessed. If the file shows that the plain reading is wrong, the rows are
 //     rejected (holdback.go, captions.go, totals.go). If it only suggests so, the rows stay valid, and the file gets a
-//     Doubt, which becomes a question for a person and a warning for a script (unknown_columns.go, doubts.go).
+//     Doubt, which becomes a question for a person and a warning for a script (unknown_columns.go, withdrawn.go,
+//     doubts.go).
 //   - A question is asked only if its answers give different results.
+//
+// The heuristics are frozen. Add or widen a rule only for a real file that Read misreads without an error, a question
+// or a warning, and add a test with the same layout. A file that is rejected with a clear message needs no new rule.
 //
 // Read works in these steps:
 //
@@ -20,8 +24,8 @@
 //     sheet.go, sheet_xml.go).
 //  2. Find the heading row (heading_row.go), and map each heading to a field (headings.go, column_mapping.go).
 //  3. Keep the cells of the mapped columns (table.go), and check the mapping against them (column_checks.go).
-//  4. Detect how numbers and dates are written (notation.go), and convert the cells (convert.go, numbers.go, dates.go,
-//     sku_cells.go).
+//  4. Fill in the cells that variants inherit (variants.go). Detect how numbers and dates are written (notation.go),
+//     and convert the cells (convert.go, numbers.go, dates.go, sku_cells.go).
 //  5. Skip the rows that are not sellable stock (skip.go, totals.go), and apply the rules above.
 //  6. Merge the rows of each SKU (merge.go), and find the items that never sell out (tracking.go).
 //

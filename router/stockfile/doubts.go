@@ -19,7 +19,7 @@ const (
 )
 
 // Doubt describes a sign that the plain reading of the quantities may be wrong. The rows are valid. The warning is
-// among the NewSKUWarnings of the affected rows, or among the QuantityWarnings of the file.
+// among the warnings of the affected rows, or among the QuantityWarnings of the file.
 type Doubt struct {
 	Question api.ImportPart
 	Warning  *api.ImportWarning
@@ -33,10 +33,11 @@ func newDoubt(parameter, reason string, options []api.ImportOption, warning *api
 	return Doubt{Question: question, Warning: warning}
 }
 
-// findDoubts checks the captions and the empty available cells, and compares the unknown columns with the quantities.
-// It must run while the table still has all rows.
+// findDoubts checks the captions, the statuses and the empty available cells, and compares the unknown columns with the
+// quantities. It must run while the table still has all rows.
 func (t *table) findDoubts() {
 	t.doubtCaptionedQuantities()
+	t.doubtWithdrawnRows()
 	var rows []int // The indexes of the valid rows that have a quantity.
 	for i, r := range t.Rows {
 		if r.SKU != "" && r.SkipReason == "" && r.Errors == nil && r.InitialOrRestockUnits != nil {

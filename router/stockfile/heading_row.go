@@ -15,15 +15,17 @@ const (
 	recognizedHeadingScore = 1000
 )
 
-// readFirstRows returns the cleaned cells of the rows that may contain the headings.
+// readFirstRows returns the cleaned cells of the rows that may contain the headings. It stops early if memory runs out.
 func (t *table) readFirstRows(rows rowSource) (first [][]string) {
 	explicitLine, _ := strconv.Atoi(t.ExplicitParameters["heading"])
 	for _, cells := range rows {
+		bytes := memoryPerCell * len(cells)
 		for i := range cells {
 			cells[i] = trimSpaceAndTextMarker(toUTF8(t.guessedEncoding, cells[i]))
+			bytes += len(cells[i])
 		}
 		first = append(first, cells[:min(len(cells), maxColumns)])
-		if len(first) > max(maxRowsAboveHeadings, explicitLine)+1 {
+		if t.UseMemory(bytes) != nil || len(first) > max(maxRowsAboveHeadings, explicitLine)+1 {
 			break
 		}
 	}

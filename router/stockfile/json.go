@@ -13,14 +13,19 @@ import (
 	"stockade/router/api"
 )
 
-// maxJSONDepth limits how deeply nested objects are searched for SKUs and fields.
-const maxJSONDepth = 6
+const (
+	// maxJSONDepth limits how deeply nested objects are searched for SKUs and fields.
+	maxJSONDepth = 6
+	// maxJSONPrefixBytes limits the name of a nested object, which the name of each of its members repeats.
+	maxJSONPrefixBytes = 256
+)
 
 // jsonRecord is a JSON object that becomes one row. Invalid input yields a record with an empty object and an error.
 type jsonRecord struct {
-	line   int
-	object string
-	errors []api.FieldError
+	line    int
+	object  string
+	errors  []api.FieldError
+	product *jsonProduct // The object of which the record is a variant, or nil.
 }
 
 // jsonMember is a member of an object. Its value is JSON text.
@@ -45,7 +50,11 @@ func (t *table) readJSON(text string) error {
 	var names []string
 	columnIndexes := make(map[string]int) // The keys are the names in lower case.
 	for _, record := range records {
-		for _, member := range appendFlattened(nil, "", record.object, 0) {
+		members := appendFlattened(nil, "", record.object, 0)
+		if record.product != nil {
+			members = append(members, record.product.members...)
+		}
+		for _, member := range members {
 			key := strings.ToLower(member.name)
 			if _, seen := columnIndexes[key]; !seen && len(names) < maxColumns/2 {
 				columnIndexes[key] = len(names)
@@ -156,10 +165,14 @@ func (t *table) findRecords(value string, depth int) []jsonRecord {
 			skuRank = max(skuRank, rank)
 		case depth < maxJSONDepth && fieldKinds[name] != kindJSON && !t.exceedsRowLimit(nested):
 			inChild := t.findRecords(child, depth+1)
-			nested = append(nested, inChild...)
-			if name == "variants" {
+			if name == "variants" && inChild != nil {
 				variants = inChild
+				product := t.newJSONProduct(value)
+				for i := range variants {
+					variants[i].product = product
+				}
 			}
+			nested = append(nested, inChild...)
 		}
 	}
 	if skuRank > rankPattern {
@@ -188,6 +201,9 @@ func (t *table) jsonRows(records []jsonRecord, columnIndexes map[string]int) row
 					pointer := jsontext.Pointer("").AppendToken(member.name)
 					r.Errors = append(r.Errors, api.FieldAt(string(pointer), "is not a known field: remove it"))
 				}
+			}
+			if record.product != nil {
+				record.product.passOn(t, r, cells, columnIndexes)
 			}
 			if !yield(r, cells) {
 				return
@@ -251,7 +267,8 @@ func appendFlattened(members []jsonMember, prefix, object string, depth int) []j
 		if len(members) >= maxColumns {
 			break
 		}
-		if value[0] == '{' && fieldKinds[name] != kindJSON && depth < maxJSONDepth {
+		mayDescend := depth < maxJSONDepth && len(prefix)+len(name) <= maxJSONPrefixBytes
+		if value[0] == '{' && fieldKinds[name] != kindJSON && mayDescend {
 			members = appendFlattened(members, prefix+name+".", value, depth+1)
 		} else {
 			members = append(members, jsonMember{prefix + name, value})

@@ -124,6 +124,7 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.trackingColumn = cmp.Or(r.trackingColumn, other.trackingColumn)
 	r.AvailableWasEdited = r.AvailableWasEdited || other.AvailableWasEdited
 	r.NewSKUWarnings = append(r.NewSKUWarnings, other.NewSKUWarnings...)
+	r.NotForSaleWarning = cmp.Or(r.NotForSaleWarning, other.NotForSaleWarning)
 	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.
 		r.Counted = addOptional(cmp.Or(r.Counted, r.previousOnHand), cmp.Or(other.Counted, other.previousOnHand))
 	}

@@ -43,6 +43,10 @@ type Row struct {
 	// NewSKUWarnings contains the warnings that apply if the row creates a SKU. Rows share them.
 	NewSKUWarnings []*api.ImportWarning
 
+	// NotForSaleWarning is set if the file says that the item is not for sale. It applies if the row creates a SKU or
+	// adds to its stock.
+	NotForSaleWarning *api.ImportWarning
+
 	table                 *table
 	cellCount             int
 	filledCellCount       int      // The number of cells that are not empty.
@@ -66,6 +70,10 @@ type Row struct {
 	hasOwnDetails      bool           // The row has no SKU, but text that differs from the SKU's row, such as a lot.
 	mergedQuantities   []*mergedRange // The quantity cells that the row shares with other rows.
 
+	withdrawals []withdrawal // The cells that say that the item is not for sale.
+	parent      *Row         // The product of which the row is a variant, if that product is an item of its own in the file.
+
+	inheritsTracking        bool // A tracking cell was filled in from the row's product.
 	trackingMarks           trackingMarks
 	trackingColumn          *column // The column that marks the row as not tracked.
 	untrackedMarkIsCanceled bool    // Another cell overrides the tracking column.

@@ -333,7 +333,7 @@ func TestTrackingMarks(t *testing.T) {
 	}
 	const unmaintained = "sku,qty,trackInventory\nA,100,false\nB,0,false\n"
 	checkExamples(t, []example{
-		{"with a quantity", "sku,qty,Never out of stock\nA,10,1\nB,4,0\n", "", "A=untracked; B=4"},
+		{"with a quantity", "sku,qty,Never out of stock\nA,10,1\nB,4,0\n", "", "A=10; B=4"},
 		{"in the quantity column", "sku,qty\nA,Unlimited\nB,4\n", "", "A=untracked; B=4"},
 		{"the default applies", "sku,qty,manage_stock,use_config_manage_stock\nA,0,0,1\nB,0,0,0\n", "", "A=0; B=untracked"},
 		{"marked as sold out", `[{"sku":"A","qty":0,"manage_stock":false,"stock_status":"outofstock"}]`, "", "A=0"},

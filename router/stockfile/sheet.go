@@ -69,7 +69,7 @@ type layoutCursor struct {
 	table        *table
 	markedCells  []markedCell  // The cells in the remaining rows.
 	mergedRanges []mergedRange // The ranges that start in the remaining rows.
-	openRanges   []openRange   // The last range of each mapped column, if it may reach the next row.
+	openRanges   []openRange   // The last range of each stored column, if it may reach the next row.
 }
 
 // openRange is a merged range with the value of its first row.
@@ -82,9 +82,9 @@ func newLayoutCursor(layout *sheetLayout, t *table) *layoutCursor {
 	return &layoutCursor{table: t, markedCells: layout.markedCells, mergedRanges: layout.mergedRanges}
 }
 
-// mappedColumn returns the column with an index, or nil if it is unmapped or the headings are not known yet.
-func (l *layoutCursor) mappedColumn(index int) *column {
-	if index >= len(l.table.columns) || !l.table.columns[index].isMapped() {
+// storedColumn returns the column with an index, or nil if it is not stored or the headings are not known yet.
+func (l *layoutCursor) storedColumn(index int) *column {
+	if index >= len(l.table.columns) || !l.table.columns[index].isStored() {
 		return nil
 	}
 	return l.table.columns[index]
@@ -100,7 +100,7 @@ func (l *layoutCursor) applyMarks(r *Row, cells []string) {
 		if cell.marks&markUncalculated != 0 && int(cell.index) < len(cells) {
 			cells[cell.index] = uncalculatedFormulaMarker
 		}
-		c := l.mappedColumn(int(cell.index))
+		c := l.storedColumn(int(cell.index))
 		isNumeric := c != nil && fieldKinds[c.Field].isNumeric()
 		if cell.marks&markThreeDecimals != 0 && isNumeric && int(cell.index) < len(cells) {
 			cells[cell.index] = formatWithUnambiguousPoint(cells[cell.index])
@@ -134,7 +134,7 @@ func (l *layoutCursor) applyMergedRanges(r *Row, cells []string) []string {
 	line := r.LineNumbers[0]
 	for ; len(l.mergedRanges) > 0 && l.mergedRanges[0].firstLine <= line; l.mergedRanges = l.mergedRanges[1:] {
 		merged := &l.mergedRanges[0]
-		if line > l.table.lastHeadingLine && l.mappedColumn(merged.index) != nil {
+		if line > l.table.lastHeadingLine && l.storedColumn(merged.index) != nil {
 			l.openRanges = slices.DeleteFunc(l.openRanges, func(open openRange) bool { return open.index == merged.index })
 			l.openRanges = append(l.openRanges, openRange{merged, cellAt(cells, merged.index)})
 		}

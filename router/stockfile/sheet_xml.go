@@ -29,6 +29,7 @@ type sheetLayout struct {
 	hiddenColumns [maxColumns]bool
 	mergedRanges  []mergedRange // They are sorted by their first line.
 	markedCells   []markedCell  // They are sorted by line.
+	rowMemory     rowMeter
 }
 
 // mergedRange is a merged cell that spans several rows. Its value is in the column with the given index.
@@ -191,18 +192,22 @@ func (b *workbook) findStruckStyles() map[int]bool {
 	return struckStyles
 }
 
-// findPartlyStruckStrings returns the indexes of the shared strings that contain struck-through text.
-func (b *workbook) findPartlyStruckStrings() map[int]bool {
-	struck := make(map[int]bool)
-	index := -1
-	for element := range b.walkPart("xl/sharedStrings.xml").descendants { // excelize reports any error in this part.
-		if element.Name.Local == "si" {
-			index++
-		} else if isStrikethrough(element) {
-			struck[index] = true
+// readSharedStrings records the size of each shared string, and whether it contains struck-through text.
+func (b *workbook) readSharedStrings() {
+	b.partlyStruckStrings = make(map[int]bool)
+	w := b.walkPart("xl/sharedStrings.xml") // excelize reports any error in this part.
+	for item := range w.descendants {
+		if item.Name.Local != "si" {
+			continue
 		}
+		start := w.decoder.InputOffset()
+		for element := range w.descendants {
+			if isStrikethrough(element) {
+				b.partlyStruckStrings[len(b.sharedStringBytes)] = true
+			}
+		}
+		b.sharedStringBytes = append(b.sharedStringBytes, int(w.decoder.InputOffset()-start))
 	}
-	return struck
 }
 
 // readLayout reads the layout of a sheet. It returns an error if the XML is malformed or truncated, which excelize
@@ -219,12 +224,13 @@ func (b *workbook) readLayout(sheet string) (*sheetLayout, error) {
 		case "row": // Rows and cells may omit their position.
 			line = cmp.Or(integerAttribute(element, "r"), line+1)
 			columnNumber = 0
+			layout.rowMemory.current = 0
 		case "c":
 			columnNumber++
 			if number, _, err := excelize.CellNameToCoordinates(attribute(element, "r")); err == nil {
 				columnNumber = number
 			}
-			if marks := b.readCellMarks(w, element); marks != 0 && columnNumber <= maxColumns {
+			if marks := b.readCellMarks(w, element, &layout.rowMemory); marks != 0 && columnNumber <= maxColumns {
 				layout.markedCells = append(layout.markedCells, markedCell{int32(line), int16(columnNumber - 1), marks})
 			}
 		case "mergeCell":
@@ -239,11 +245,13 @@ func (b *workbook) readLayout(sheet string) (*sheetLayout, error) {
 	return layout, w.err
 }
 
-// readCellMarks consumes a cell and returns its marks.
-func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement) (marks cellMarks) {
+// readCellMarks consumes a cell and returns its marks. It adds the cell to the memory of its row.
+func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement, rowMemory *rowMeter) (marks cellMarks) {
 	var hasFormula, hasValue bool
 	var value string
+	start := w.decoder.InputOffset()
 	for element := range w.descendants {
+		rowMemory.add(memoryPerXMLElement)
 		switch {
 		case element.Name.Local == "f":
 			hasFormula = true
@@ -255,9 +263,15 @@ func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement) (marks cel
 		}
 	}
 	cellType := attribute(cell, "t")
-	if index, err := strconv.Atoi(value); cellType == "s" && err == nil && b.partlyStruckStrings[index] {
-		marks |= markPartlyStruck
+	textBytes := int(w.decoder.InputOffset() - start)
+	index, _ := strconv.Atoi(value) // excelize also reads an invalid index as 0.
+	if cellType == "s" && value != "" && index >= 0 && index < len(b.sharedStringBytes) {
+		textBytes = b.sharedStringBytes[index]
+		if b.partlyStruckStrings[index] {
+			marks |= markPartlyStruck
+		}
 	}
+	rowMemory.add(b.memoryOfSheetCell(textBytes))
 	if value != "" && b.struckStyles[integerAttribute(cell, "s")] {
 		marks |= markStruck
 	}

@@ -37,20 +37,22 @@ func isUnsellable(label string) bool {
 }
 
 // skipRowsByLabel skips the rows that have an unsellable location or condition, are below an unsellable section title,
-// are hidden in a workbook, or have a label that the skip parameter lists. It adds that parameter to File.Reading.
+// are hidden in a workbook, or have a label that the skip parameter lists. It adds that parameter to File.Reading. A
+// withdrawn row is skipped only on request, and the value "none" turns off the default rules for all rows.
 func (t *table) skipRowsByLabel() {
 	if !t.isJSON {
 		t.labelUnsellableSections()
 	}
-	requested, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.ExplicitParameters["skip"]))).Read()
+	requested := t.skipParameterValues()
 	var labels []string // The distinct labels, in the order of the file.
 	units := make(map[string]int64)
 	skipReasons := make(map[string]string)
 	for _, r := range t.Rows {
-		for _, label := range r.labels {
+		for i, label := range r.labelsAndWithdrawals() {
 			if _, seen := skipReasons[label]; !seen {
 				labels = append(labels, label)
-				skipReasons[label] = skipReasonForLabel(label, requested)
+				hasDefaultRules := i < len(r.labels) && !slices.Contains(requested, "none")
+				skipReasons[label] = skipReasonForLabel(label, requested, hasDefaultRules)
 			}
 			if r.InitialOrRestockUnits != nil {
 				units[label] += *r.InitialOrRestockUnits
@@ -73,6 +75,26 @@ func (t *table) skipRowsByLabel() {
 	t.Reading.Parts = append(t.Reading.Parts, part)
 }
 
+// skipParameterValues returns the values of the skip parameter in lower case.
+func (t *table) skipParameterValues() []string {
+	values, _ := csv.NewReader(strings.NewReader(strings.ToLower(t.ExplicitParameters["skip"]))).Read()
+	for i := range values {
+		values[i] = trimSpace(values[i])
+	}
+	return values
+}
+
+// labelsAndWithdrawals returns the row's labels, followed by the other labels with which it is withdrawn.
+func (r *Row) labelsAndWithdrawals() []string {
+	labels := slices.Clip(r.labels)
+	for _, w := range r.withdrawals {
+		if !slices.Contains(labels, w.label) {
+			labels = append(labels, w.label)
+		}
+	}
+	return labels
+}
+
 // labelUnsellableSections adds a section title such as "Damaged" to the labels of all rows up to the next title. A
 // title is a row with a single cell and no quantity.
 func (t *table) labelUnsellableSections() {
@@ -91,11 +113,11 @@ func (t *table) labelUnsellableSections() {
 }
 
 // skipReasonForLabel returns why rows with the label are skipped, or an empty string if they are imported. requested
-// contains the values of the skip parameter in lower case. The value "none" turns off the default rules.
-func skipReasonForLabel(label string, requested []string) string {
+// contains the values of the skip parameter in lower case.
+func skipReasonForLabel(label string, requested []string, hasDefaultRules bool) string {
 	isTotal := slices.Contains(totalWords, normalizeForMatching(label))
-	byDefault := (label == hiddenLabel || isTotal || isUnsellable(label)) && !slices.Contains(requested, "none")
-	byRequest := slices.ContainsFunc(requested, func(value string) bool { return trimSpace(value) == strings.ToLower(label) })
+	byDefault := hasDefaultRules && (label == hiddenLabel || isTotal || isUnsellable(label))
+	byRequest := slices.Contains(requested, strings.ToLower(label))
 	switch {
 	case !byDefault && !byRequest:
 		return ""

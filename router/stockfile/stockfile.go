@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -32,6 +33,13 @@ type Options struct {
 	SKUExists          func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
 	IsRestock          bool                  // The quantities are units received, rather than stock levels.
 	NoRowLimit         bool                  // The file may have more than MaxRows rows.
+
+	// FindUntracked returns those of the given SKUs that exist and are untracked. It may be nil.
+	FindUntracked func(skus []string) []string
+
+	// ClaimMemory is called with the total memory that the import needs, each time that it grows. An error ends the
+	// reading. ClaimMemory may be nil.
+	ClaimMemory func(totalBytes int64) error
 }
 
 // File is a parsed stock file.
@@ -45,6 +53,7 @@ type File struct {
 	QuantityWarnings []*api.ImportWarning
 
 	untrackedWarning *api.ImportWarning // The warning of the rows that are Untracked, if there are any.
+	memory           *memoryMeter
 }
 
 // Error explains why a whole file cannot be read. Its text continues a sentence that starts with "the file".
@@ -58,11 +67,13 @@ func errorf(format string, args ...any) error { return Error(fmt.Sprintf(format,
 // ErrOneLine is returned for a text file that has only one line.
 const ErrOneLine = Error("has only one line, but needs a heading row (such as sku,on_hand) followed by one row per SKU")
 
-// Read parses a stock file in any supported format. An error is either an Error or an error from r. With an error, the
-// returned File has no rows, but its Reading contains everything that was detected so far.
+// Read parses a stock file in any supported format. An error is an Error, or comes from r or Options.ClaimMemory. With
+// an error, the returned File has no rows, but its Reading contains everything that was detected so far.
 func Read(r io.Reader, o Options) (*File, error) {
 	t := &table{Options: o}
+	t.memory = &memoryMeter{claim: o.ClaimMemory}
 	err := t.read(r)
+	err = cmp.Or(t.memory.err, err) // Any other error may only follow from the rows that were not read.
 	for _, c := range t.columns {
 		t.Reading.Columns = append(t.Reading.Columns, c.ImportColumn)
 	}
@@ -81,9 +92,12 @@ func (t *table) read(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+	if err := t.UseMemory(memoryPerFileByte * len(prefix)); err != nil {
+		return err
+	}
 	whole := io.MultiReader(bytes.NewReader(prefix), r)
 	if bytes.HasPrefix(prefix, []byte(zipSignature)) {
-		err = t.readWorkbook(whole)
+		err = t.readWorkbook(whole, prefix)
 	} else {
 		err = t.readText(t.decodingReader(whole, prefix))
 	}

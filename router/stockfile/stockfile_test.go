@@ -26,6 +26,7 @@ func readWithParameters(data, parameters string) (*File, error) {
 	}
 	o.Charset, o.Language, o.IsRestock = o.ExplicitParameters["charset"], o.ExplicitParameters["language"], o.ExplicitParameters["delivery"] != ""
 	o.SKUExists = func(sku string) bool { return sku == o.ExplicitParameters["exists"] }
+	o.FindUntracked = func(skus []string) []string { return filter(skus, o.SKUExists) }
 	return Read(strings.NewReader(data), o)
 }
 

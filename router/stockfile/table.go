@@ -17,7 +17,7 @@ const (
 	maxMappedColumns = 64
 )
 
-// table holds the state of one call to Read. It stores only the cells of mapped columns, so its memory does not depend
+// table holds the state of one call to Read. It stores only the cells that it needs, so its memory does not depend
 // on the width of the file.
 type table struct {
 	Options
@@ -45,6 +45,7 @@ type table struct {
 	lastSKURowCells    []string // All cells of the last stored row that has a SKU.
 	watchedColumnCount int      // The number of watched columns that have values.
 	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.
+	variantColumns     variantColumns
 }
 
 // rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells.
@@ -68,8 +69,10 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 	}
 	t.watchUnknownColumns()
 	t.findTrackingContext()
-	mapped := t.mappedColumns()
-	essential := filter(mapped, func(c *column) bool { return !t.hasTrackingMarks(c) })
+	t.findStatusColumns()
+	t.findVariantColumns()
+	stored := filter(t.columns, (*column).isStored)
+	essential := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	skuColumn := t.columnFor("sku")
 	for r, cells := range rows {
 		if !t.isJSON {
@@ -90,13 +93,16 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 		if len(t.Rows) == MaxRows && !t.NoRowLimit {
 			return errorf("has more than %d rows: use stockade sku import, which sends large files in parts", MaxRows)
 		}
-		t.storeRow(r, cells, mapped)
+		if err := t.storeRow(r, cells, stored); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// storeRow appends a row to the table. It copies the cells that it keeps, so that the read buffer can be freed.
-func (t *table) storeRow(r *Row, cells []string, mapped []*column) {
+// storeRow appends a row to the table. It copies the cells that it keeps, so that the read buffer can be freed. It
+// returns an error if there is no memory for the row.
+func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 	r.cellCount = len(cells)
 	for i, cell := range cells {
 		if strings.TrimSpace(cell) != "" {
@@ -116,10 +122,14 @@ func (t *table) storeRow(r *Row, cells []string, mapped []*column) {
 			c.sampleNumber = strings.Clone(cell)
 		}
 	}
-	for _, c := range mapped {
-		c.cells = append(c.cells, strings.Clone(cellAt(cells, c.index)))
+	bytes := memoryPerRow + memoryPerError*len(r.Errors)
+	for _, c := range stored {
+		cell := cellAt(cells, c.index)
+		c.cells = append(c.cells, strings.Clone(cell))
+		bytes += memoryOfCell(cell)
 	}
 	t.Rows = append(t.Rows, r)
+	return t.UseMemory(bytes)
 }
 
 // checkRowWidths rejects the rows of a text file that have more or fewer cells than there are headings. It tolerates

@@ -18,6 +18,8 @@ type trackingMarks uint8
 const (
 	markedTracked trackingMarks = 1 << iota
 	markedUntracked
+	markedLimited // The row has a quantity above 0, or states that the item is tracked.
+	markedLimitedByParent
 )
 
 const (
@@ -126,19 +128,30 @@ func (t *table) readTrackingMarks() {
 		namesTracker := trackerHeading.MatchString(c.Heading)
 		for i, r := range t.Rows {
 			cell := c.cells[i]
-			isMarked := isFalse(cell) || notTrackedCell.MatchString(cell) || (namesTracker && cell == "")
+			isMarked := meansNotTracked(cell) || (namesTracker && cell == "")
 			if c.Field == "untracked" {
 				isMarked = isTrue(cell)
 			}
 			switch {
+			case isMarked && r.inheritsTracking && r.InitialOrRestockUnits != nil: // The variant's own quantity applies.
 			case isMarked && !r.untrackedMarkIsCanceled:
 				r.markUntracked(c)
-			case cell != "":
+			case isMarked && cell != "":
 				r.trackingMarks |= markedTracked
+			case cell != "":
+				r.trackingMarks |= markedTracked | markedLimited
 			}
 		}
 	}
+	for _, r := range t.Rows {
+		if r.parent != nil && r.parent.trackingMarks&markedLimited != 0 {
+			r.trackingMarks |= markedLimitedByParent
+		}
+	}
 }
+
+// meansNotTracked reports whether a cell of the field tracked marks its item as not tracked.
+func meansNotTracked(cell string) bool { return isFalse(cell) || notTrackedCell.MatchString(cell) }
 
 func (r *Row) markUntracked(c *column) {
 	r.trackingMarks |= markedUntracked
@@ -146,7 +159,7 @@ func (r *Row) markUntracked(c *column) {
 }
 
 // resolveTracking sets Untracked in the marked rows, after they have been merged. A row whose mark is contradicted gets
-// a warning instead.
+// a warning instead, unless its SKU is already untracked. A recurring import would otherwise reject that row.
 func (t *table) resolveTracking() {
 	rows := filter(t.Rows, func(r *Row) bool { return r.SKU != "" && r.SkipReason == "" })
 	marked := filter(rows, func(r *Row) bool { return r.trackingMarks&markedUntracked != 0 })
@@ -163,9 +176,10 @@ func (t *table) resolveTracking() {
 		subject+" in only some of their rows, so they are tracked.")
 	hasQuantities := newWarning(api.ImportWarningStillTracked, c,
 		subject+", but the file gives quantities for them"+advice+".")
+	hasLimitedParent := newWarning(api.ImportWarningStillTracked, c,
+		subject+", but the stock of their parent product is limited"+advice+".")
 
 	hasStock := func(r *Row) bool { return r.InitialOrRestockUnits != nil && *r.InitialOrRestockUnits > 0 }
-	isCertain := t.isStockadeFormat || c.headingMatchRank == rankUserMapped || c.isQuantity()
 	// A column that marks every item of a stock list has probably never been filled in.
 	marksHaveStock := slices.ContainsFunc(marked, hasStock)
 	isEmpty := c.isMapped() && !c.anyCell(func(string) bool { return true })
@@ -173,19 +187,56 @@ func (t *table) resolveTracking() {
 	// "Tracked" could also refer to the shipping method, and "none" to the tracking of lots and serial numbers.
 	isNone := func(cell string) bool { return strings.EqualFold(cell, "none") }
 	isVague := strings.EqualFold(c.Heading, "tracked") || c.anyCell(isNone)
-	for _, r := range marked {
+	contradictionOf := func(r *Row) *api.ImportWarning {
 		switch {
 		case r.trackingMarks&markedTracked != 0:
-			r.NewSKUWarnings = append(r.NewSKUWarnings, rowsDisagree)
-		case !isCertain && (isUnmaintained || (isVague && marksHaveStock)):
-			r.NewSKUWarnings = append(r.NewSKUWarnings, hasQuantities)
-		default:
+			return rowsDisagree
+		case t.isOwnTrackingColumn(r.trackingColumn), r.trackingColumn.headingMatchRank == rankUserMapped,
+			r.trackingColumn.isQuantity():
+			return nil
+		case r.trackingMarks&markedLimited != 0, isUnmaintained, isVague && marksHaveStock:
+			return hasQuantities
+		case r.trackingMarks&markedLimitedByParent != 0:
+			return hasLimitedParent
+		}
+		return nil
+	}
+	isAlreadyUntracked := t.findUntracked(filter(marked, func(r *Row) bool { return contradictionOf(r) != nil }))
+	for _, r := range marked {
+		warning := contradictionOf(r)
+		if warning == nil || isAlreadyUntracked[r.SKU] {
 			r.Untracked = true
-			if !t.isStockadeFormat {
+			if !t.isOwnTrackingColumn(r.trackingColumn) {
 				r.NewSKUWarnings = append(r.NewSKUWarnings, t.untrackedWarning)
 			}
+			continue
+		}
+		r.NewSKUWarnings = append(r.NewSKUWarnings, warning)
+		if warning == hasLimitedParent && r.InitialOrRestockUnits == nil { // The units belong to the parent.
+			r.InitialOrRestockUnits = new(int64(0))
 		}
 	}
+}
+
+// isOwnTrackingColumn reports whether Stockade has written a column, as the CLI does to send the marks that it follows.
+func (t *table) isOwnTrackingColumn(c *column) bool {
+	return t.isStockadeFormat && c.Heading == c.Field
+}
+
+// findUntracked returns the set of the rows' SKUs that exist and are untracked.
+func (t *table) findUntracked(rows []*Row) map[string]bool {
+	if t.FindUntracked == nil || len(rows) == 0 {
+		return nil
+	}
+	var skus []string
+	for _, r := range rows {
+		skus = append(skus, r.SKU)
+	}
+	untracked := make(map[string]bool)
+	for _, sku := range t.FindUntracked(skus) {
+		untracked[sku] = true
+	}
+	return untracked
 }
 
 // KeepAllTracked clears Untracked in all rows, for a cluster that does not support untracked SKUs yet. The rows keep

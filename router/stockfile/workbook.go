@@ -30,10 +30,16 @@ type workbook struct {
 
 	sheetParts                        map[string]string // The name of the XML part of each sheet.
 	struckStyles, partlyStruckStrings map[int]bool
+	sharedStringBytes                 []int // The size of the XML of each shared string.
+	displayGrowth                     displayGrowth
 }
 
-// readWorkbook loads one sheet of a workbook into the table.
-func (t *table) readWorkbook(in io.Reader) error {
+// readWorkbook loads one sheet of a workbook into the table. prefix is the start of the input, which is all of it in a
+// request.
+func (t *table) readWorkbook(in io.Reader, prefix []byte) error {
+	if err := t.claimMemoryForParts(prefix); err != nil {
+		return err
+	}
 	limit := int64(maxUnzippedBytes)
 	if t.NoRowLimit {
 		limit *= 64
@@ -82,7 +88,10 @@ func (t *table) loadBestSheet(book *workbook) error {
 		if err != nil {
 			return errorf("cannot be read, because the sheet %s is damaged: %v", quoteCell(name), err)
 		}
-		sheet := &table{Options: t.Options}
+		if err := t.UseMemory(layout.rowMemory.largest); err != nil {
+			return err
+		}
+		sheet := &table{Options: t.Options, File: File{memory: t.memory}}
 		rows := book.sheetRows(name, layout, sheet)
 		err = sheet.readHeadingsAndStoreRows(rows, rows)
 		skus := sheet.skusWithQuantity()
@@ -153,6 +162,7 @@ func newWorkbook(file *excelize.File) *workbook {
 	}
 	book.sheetParts = book.findSheetParts()
 	book.struckStyles = book.findStruckStyles()
-	book.partlyStruckStrings = book.findPartlyStruckStrings()
+	book.displayGrowth = book.findDisplayGrowth()
+	book.readSharedStrings()
 	return book
 }

@@ -1,0 +1,118 @@
+package stockfile
+
+import (
+	"archive/zip"
+	"bytes"
+	"io"
+	"strings"
+)
+
+// The size of a file says little about the memory of its import. A workbook is compressed and stores a repeated text
+// only once, and a short cell can cause a long error. Read therefore claims memory for what it actually keeps. The
+// costs include the plan and the response that an import builds from the rows.
+const (
+	memoryPerFileByte   = 4 // The request, and the copies that decoding makes.
+	memoryPerRow        = 768
+	memoryPerCell       = 32  // Any stored cell, including an empty one.
+	memoryPerValue      = 192 // A stored cell that is not empty.
+	memoryPerCellByte   = 4
+	memoryPerError      = 768
+	memoryPerXMLByte    = 2
+	memoryPerXMLElement = 128 // An element that excelize decodes into a struct.
+)
+
+// memoryMeter adds up the memory of an import, and claims it from the caller of Read.
+type memoryMeter struct {
+	claim func(totalBytes int64) error // It is nil if the memory is unlimited.
+	bytes int64
+	err   error // The first error of claim.
+}
+
+// UseMemory adds to the memory that the import of the file needs. It returns the error of Options.ClaimMemory. After
+// one error, all further calls fail too.
+func (f *File) UseMemory(bytes int) error {
+	m := f.memory
+	m.bytes += int64(bytes)
+	if m.claim != nil && m.err == nil {
+		m.err = m.claim(m.bytes)
+	}
+	return m.err
+}
+
+// memoryOfCell returns the memory for a stored cell.
+func memoryOfCell(cell string) int {
+	if cell == "" {
+		return memoryPerCell
+	}
+	return memoryPerCell + memoryPerValue + memoryPerCellByte*len(cell)
+}
+
+// claimMemoryForParts claims the memory that excelize needs to open a workbook. It keeps all parts uncompressed, and
+// decodes them as a whole, except for the sheets. excelize reports any damage to the archive.
+func (t *table) claimMemoryForParts(data []byte) error {
+	archive, _ := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	if archive == nil || t.memory.claim == nil {
+		return nil
+	}
+	for _, part := range archive.File {
+		if part.UncompressedSize64 > maxUnzippedBytes {
+			break // excelize rejects the workbook before it reads this part.
+		}
+		if err := t.UseMemory(memoryPerXMLByte * int(part.UncompressedSize64)); err != nil {
+			return err
+		}
+		if strings.HasPrefix(part.Name, "xl/worksheets/") {
+			continue
+		}
+		if err := t.UseMemory(memoryPerXMLElement * countElements(part)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countElements returns the number of XML elements in the readable portion of a workbook's part.
+func countElements(part *zip.File) int {
+	in, err := part.Open()
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = in.Close() }()
+	content, _ := io.ReadAll(in)
+	return bytes.Count(content, []byte("<")) - bytes.Count(content, []byte("</"))
+}
+
+// rowMeter finds the memory that excelize needs for the largest row of a sheet. It builds a whole row at once, with a
+// copy of the shared string in each cell.
+type rowMeter struct {
+	current, largest int
+}
+
+// add adds to the memory of the current row.
+func (m *rowMeter) add(bytes int) {
+	m.current += bytes
+	m.largest = max(m.largest, m.current)
+}
+
+// displayGrowth is the most that the number formats of a workbook add to the text of a cell.
+type displayGrowth struct {
+	copies       int // The number of times that a format repeats the text.
+	literalBytes int
+}
+
+// findDisplayGrowth examines the number formats of the workbook.
+func (b *workbook) findDisplayGrowth() displayGrowth {
+	growth := displayGrowth{copies: 1}
+	for element := range b.walkPart("xl/styles.xml").descendants {
+		code := attribute(element, "formatCode")
+		growth.copies = max(growth.copies, strings.Count(code, "@"))
+		growth.literalBytes = max(growth.literalBytes, len(code))
+	}
+	return growth
+}
+
+// memoryOfSheetCell returns the memory for the stored and the displayed value of a cell with a text of the given size.
+func (b *workbook) memoryOfSheetCell(textBytes int) int {
+	displayedBytes := textBytes*b.displayGrowth.copies + b.displayGrowth.literalBytes
+	return memoryPerXMLElement + textBytes + displayedBytes
+}
