@@ -60,16 +60,16 @@ func TestNightlyCountBelowPlaceName(t *testing.T) {
 func TestNightlyImportWithTrackingColumn(t *testing.T) {
 	const query = "existing=policy,count&booked=now"
 	const before = "sku,On hand,Runs low at,Never out of stock\nlamp,4,1,no\nebook,10,2,yes\n"
-	const after = before + "voucher,10,2,yes\n"
+	const after = before + "voucher,0,2,yes\n"
 	h := newUpgradedHarness(t)
 	h.members.cluster.Format = format.Version5
 	if s := h.importFile(query, before); s.Units != 14 || warningCodes(s) != "still-tracked:Never out of stock" {
 		t.Errorf("in format 5, the import returned %+v, want 14 units and a warning", s)
 	}
 	h.members.cluster.Format = format.Newest
-	s := h.importFile(query, strings.Replace(after, "ebook,10", "ebook,7", 1))
+	s := h.importFile(query, strings.Replace(after, "ebook,10", "ebook,0", 1))
 	const want = "still-tracked:Never out of stock untracked:Never out of stock"
-	if importCounts(&s) != [5]int{1, 1, 1, 0, 0} || warningCodes(s) != want || h.stockLevels("ebook").OnHand != 7 {
+	if importCounts(&s) != [5]int{1, 1, 1, 0, 0} || warningCodes(s) != want || h.stockLevels("ebook").OnHand != 0 {
 		t.Errorf("in format 6, the import returned %+v, want a count of ebook, a new SKU, and the warnings %s", s, want)
 	}
 	var voucher api.SKU
@@ -134,5 +134,29 @@ func TestImportOfPoliciesAndCountsAsksForQuantity(t *testing.T) {
 	s := h.importFile("existing=policy,count&booked=now", "SKU,Max per buyer,In stock [Leeds]\ntea,2,5\n")
 	if !slices.ContainsFunc(s.Reading.Parts, func(p api.ImportPart) bool { return p.Asked }) {
 		t.Errorf("the import returned %+v, want a question about the quantity column", s)
+	}
+}
+
+// TestNightlyImportOfUntrackedSKUWithQuantity checks that a quantity keeps a new SKU tracked, but does not reject the
+// row of a SKU that is already untracked.
+func TestNightlyImportOfUntrackedSKUWithQuantity(t *testing.T) {
+	const file = "SKU,On hand,Manage stock\nebook,9,no\nlamp,4,no\ntea,7,yes\n"
+	h := newUpgradedHarness(t)
+	h.do("PUT", "/v1/skus/ebook", `{"tracked":false}`).wantStatus(http.StatusCreated)
+	s := h.importFile("existing=count&booked=now", file)
+	if warningCodes(s) != "still-tracked:Manage stock" || s.Refused != 0 || h.stockLevels("lamp").OnHand != 4 {
+		t.Errorf("the import returned %+v, want 4 lamps, a warning and no rejected row", s)
+	}
+}
+
+// TestImportWarnsAboutWithdrawnItems checks that a withdrawn row causes a warning only if it adds stock.
+func TestImportWarnsAboutWithdrawnItems(t *testing.T) {
+	const warning = "possibly-not-for-sale:Expired ?"
+	h := newUpgradedHarness(t)
+	for _, step := range []struct{ units, want string }{{"5", warning}, {"5", ""}, {"3", ""}, {"8", warning}} {
+		s := h.importFile("existing=count&booked=now", "SKU,On hand,Expired\njam,"+step.units+",yes\n")
+		if warningCodes(s) != step.want || s.Refused != 0 {
+			t.Errorf("the count of %s units returned %+v, want the warnings %q", step.units, s, step.want)
+		}
 	}
 }

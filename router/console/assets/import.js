@@ -114,7 +114,7 @@ function initialStock({units: stock, rules}) {
 }
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock'];
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale'];
 
 // goods shows some new SKUs, the largest changes, and what is left out.
 function goods(s) {

@@ -32,7 +32,8 @@ export function reading(/** @type {() => void} */ changed) {
   const pairs = () => [...new Set(chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean))];
   const questions = importQuestions((parameter, value, previous) => {
     const otherMappings = parameter === 'columns' ? pairs().filter((p) => !`,${previous},`.includes(`,${p},`)) : [];
-    choose(parameter, [...otherMappings, value].join(','));
+    const otherSkips = parameter === 'skip' && chosen.skip ? [chosen.skip.replace(previous ?? '', '').replace(/,$/, '')] : [];
+    choose(parameter, [...otherMappings, ...otherSkips, value].filter(Boolean).join(','));
   });
 
   // point says what a column is for. The others keep what they are for, unless only one can be for that.

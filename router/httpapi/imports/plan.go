@@ -258,7 +258,11 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 		}
 	}
 	existing := make(map[string]*currentSKU)
+	var memoryErr error
 	err := im.Router.ForEachStock(ctx, names, func(s *router.Stock) {
+		if memoryErr = im.File.UseMemory(len(s.Anchor.Metadata)); memoryErr != nil {
+			return
+		}
 		p := &s.Anchor.Policy
 		existing[string(s.Anchor.SKU)] = &currentSKU{
 			policy:       router.SettingsAsPatch(s.Anchor),
@@ -271,7 +275,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			asOf:         api.TimeOf(s.AsOf),
 		}
 	})
-	return existing, err
+	return existing, cmp.Or(err, memoryErr)
 }
 
 // validateRow returns an error if a row is skipped or invalid regardless of the state of its SKU.

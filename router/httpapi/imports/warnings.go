@@ -52,6 +52,9 @@ func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (w
 	if result.Outcome == api.ImportCreated {
 		warnings = append(warnings, row.NewSKUWarnings...)
 	}
+	if row.NotForSaleWarning != nil && (result.Outcome == api.ImportCreated || changesStock && result.After > result.Before) {
+		warnings = append(warnings, row.NotForSaleWarning)
+	}
 	if row.AvailableWasEdited && keepsStockOfExistingSKU(result) {
 		warnings = append(warnings, &api.ImportWarning{
 			Code:   api.ImportWarningAvailableEdited,
