@@ -63,6 +63,7 @@ func (r *reservationOps) submitBatch(
 			receiver.Finish(nil)
 		}
 	}
+	var searches batchSearches
 	var last *proposal
 	for i := range int(count) {
 		p, err := item(i)
@@ -71,6 +72,7 @@ func (r *reservationOps) submitBatch(
 			finishOne()
 			continue
 		}
+		p.batchSearches = &searches
 		p.prepare(ctx, r.core, func(res allocator.Result, err error) {
 			receiver.Receive(i, BatchOutcome{res, err})
 			finishOne()

@@ -92,6 +92,9 @@ func (p *proposal) startCartSearch() bool {
 // replan reads the supply after a rejection, and proposes the best cart that it allows. It blocks, so it runs on its
 // own goroutine, which ends by the request's deadline.
 func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
+	if !p.beginSearchTurn() {
+		return
+	}
 	c := p.search
 	time.Sleep(min(time.Until(c.nextReplanAt), time.Until(p.Deadline)))
 	c.replans++

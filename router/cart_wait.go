@@ -50,6 +50,7 @@ func (p *proposal) waitOnAllCandidates(plan cartPlan) {
 		proposals[i].WaitQueueDeadline = p.search.waitUntil
 		proposals[i].Done = func(resp shardrpc.Response) { w.onResponse(i, resp) }
 	}
+	p.endSearchTurn()
 	for _, next := range proposals { // The first response may already resume the search.
 		p.router.dispatcher.Propose(next)
 	}

@@ -23,6 +23,9 @@ type proposal struct {
 	checkSKUAccess func(sku string) error // See WithComponentAccessCheck. If it is nil, all SKUs are allowed.
 	restocks       []returnRestock        // The second step of a return with restock_sku. It is nil for other requests.
 
+	batchSearches *batchSearches // It is nil unless the request is an item of a batch.
+	searchSlots   atomic.Int64   // The request's slots in batchSearches.
+
 	router   *core
 	permits  permits                       // The permits are released when the request completes.
 	done     func(allocator.Result, error) // The goroutine that sets finished calls done.
@@ -145,6 +148,7 @@ func (p *proposal) finish(resp shardrpc.Response) {
 	if res.Replayed {
 		p.router.metrics.replays.Inc()
 	}
+	p.search = nil // A batch keeps its proposals until its last item has ended.
 	p.complete(res, err)
 }
 
@@ -159,6 +163,7 @@ func (p *proposal) claimCompletion() bool {
 
 // fail completes the request with an error that did not come from the shard's response.
 func (p *proposal) fail(err error) {
+	p.search = nil
 	if p.claimCompletion() {
 		p.complete(allocator.Result{}, err)
 	}
@@ -166,6 +171,7 @@ func (p *proposal) fail(err error) {
 
 // complete releases the request's permits and passes the result to its callback.
 func (p *proposal) complete(res allocator.Result, err error) {
+	p.endSearchTurn()
 	p.router.releasePermits(p.permits)
 	p.done(res, err)
 }

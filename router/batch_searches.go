@@ -1,0 +1,86 @@
+package router
+
+import (
+	"sync"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router/api"
+	"stockade/shard/shardrpc"
+)
+
+// maxSearchedCandidates limits the SKUs for which the items of one batch plan carts at the same time. Each SKU may be a
+// bundle, so a batch then never expands to more lines than it could list itself.
+const maxSearchedCandidates = api.MaxBatchLines / allocator.MaxCandidates
+
+// batchSearches makes the cart searches of one batch take turns, which bounds their memory. The zero value is ready to
+// use.
+type batchSearches struct {
+	init sync.Once
+	// turn has an element while a search takes its slots. Searches could otherwise block each other with partial sets.
+	turn  chan struct{}
+	slots chan struct{} // It has one element for each candidate of the active searches.
+}
+
+// acquire takes n slots. It returns false, and takes none, if they are not free by the deadline.
+func (b *batchSearches) acquire(n int, deadline time.Time) bool {
+	timeout := time.NewTimer(time.Until(deadline))
+	defer timeout.Stop()
+	b.init.Do(func() {
+		b.turn = make(chan struct{}, 1)
+		b.slots = make(chan struct{}, maxSearchedCandidates)
+	})
+	select {
+	case b.turn <- struct{}{}:
+		defer func() { <-b.turn }()
+	case <-timeout.C:
+		return false
+	}
+	for taken := range n {
+		select {
+		case b.slots <- struct{}{}:
+		case <-timeout.C:
+			b.release(taken)
+			return false
+		}
+	}
+	return true
+}
+
+// release frees n slots.
+func (b *batchSearches) release(n int) {
+	for range n {
+		<-b.slots
+	}
+}
+
+// beginSearchTurn waits until an item of a batch may plan its cart. It returns false if the request has ended instead.
+// The wait takes at most half of the remaining time, which leaves the rest for the search.
+func (p *proposal) beginSearchTurn() bool {
+	if p.batchSearches == nil || p.searchSlots.Load() > 0 {
+		return true
+	}
+	candidates := 0
+	for i := range p.search.lines {
+		candidates += len(p.search.lines[i].candidates)
+	}
+	slots := min(candidates, maxSearchedCandidates)
+	if !p.batchSearches.acquire(slots, time.Now().Add(time.Until(p.Deadline)/2)) {
+		p.fail(&Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true})
+		return false
+	}
+	p.searchSlots.Store(int64(slots))
+	if p.finished.Load() { // The client has disconnected during the wait.
+		p.endSearchTurn()
+		p.claimCompletion()
+		return false
+	}
+	return true
+}
+
+// endSearchTurn frees the slots of a request that has ended or starts to wait for units. It may be called repeatedly.
+func (p *proposal) endSearchTurn() {
+	if slots := p.searchSlots.Swap(0); slots > 0 {
+		p.batchSearches.release(int(slots))
+	}
+}
