@@ -64,6 +64,8 @@ func (r *skuOps) PreviewCounts(ctx context.Context, items []*api.CountItem) ([]i
 		for n, i := range group.indexes {
 			counts[n] = allocator.CountedStock{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)}
 		}
+		ctx, cancel := withDeadlineTimer(ctx)
+		defer cancel()
 		onHand, err := r.dispatcher.PreviewCounts(ctx, group.anchor, group.skus, counts)
 		if err != nil {
 			return err
@@ -83,18 +85,18 @@ type anchorGroup struct {
 	indexes []int // the index of each SKU in the caller's list
 }
 
-// queryAnchors groups n SKUs by anchor shard and calls query for each group. It requires format 5.
+// queryAnchors groups n SKUs by anchor shard and calls query for each group. It requires format 5. query must limit the
+// time of each read, because one timeout for all of them would limit the number of SKUs.
 func (r *skuOps) queryAnchors(
 	ctx context.Context, n int, skuAt func(int) allocator.SKU, query func(context.Context, anchorGroup) error,
 ) error {
 	if err := r.requireFormat(format.Version5); err != nil {
 		return err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
-	if err != nil {
+	if err := r.acquirePermits(ctx, priorityHighest, onePermit); err != nil {
 		return err
 	}
-	defer release()
+	defer r.releasePermits(onePermit)
 	indexesByAnchor := make(map[allocator.ShardID][]int)
 	for i := range n {
 		anchor := allocator.AnchorShard(skuAt(i), r.anchorShardCount)

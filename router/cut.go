@@ -77,11 +77,16 @@ func (r *core) requireAllShards(cut shardrpc.SKUReadResult) error {
 	if len(cut.MissingShards) == 0 {
 		return nil
 	}
-	reason, since := r.dispatcher.Directory().Outage(cut.MissingShards[0])
+	return r.outageError(cut.MissingShards[0])
+}
+
+// outageError returns the *Unavailable for a shard that has not responded to a read.
+func (r *core) outageError(shard allocator.ShardID) error {
+	reason, since := r.dispatcher.Directory().Outage(shard)
 	if reason == shardrpc.ReasonNone {
 		reason = shardrpc.ReasonDeadline
 	}
-	return shardUnavailable(cut.MissingShards[0], reason, since)
+	return shardUnavailable(shard, reason, since)
 }
 
 // asUnavailable converts a *shardrpc.UnavailableError to an *Unavailable. It returns other errors unchanged.

@@ -45,15 +45,11 @@ type deleteConditions struct {
 	ifStockUnchanged bool                                // A change of the stock invalidates the result of check.
 }
 
+// deleteSKU waits for several commits in a row. If ctx has no deadline, each of those steps has its own timeout.
 func (r *skuOps) deleteSKU(ctx context.Context, sku string, conditions deleteConditions) error {
 	if err := r.requireFormat4(); err != nil {
 		return err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
-	if err != nil {
-		return err
-	}
-	defer release()
 	anchor, err := r.ReadAtAnchor(ctx, sku)
 	if err != nil {
 		return err
@@ -113,6 +109,11 @@ func (r *skuOps) prepareDelete(
 // readCutAfterTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to
 // an allocation that must be returned, and would be lost.
 func (r *skuOps) readCutAfterTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.SKUReadResult, error) {
+	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	if err != nil {
+		return shardrpc.SKUReadResult{}, err
+	}
+	defer release()
 	for {
 		cut, err := r.readExactCut(ctx, sku, true)
 		if err != nil || cut.InTransit() == 0 {

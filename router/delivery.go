@@ -86,5 +86,7 @@ func (r *skuOps) readFingerprints(
 	for i, sku := range group.skus {
 		keys[i] = r.hasher.commandKey(domain, string(sku), key)
 	}
+	ctx, cancel := withDeadlineTimer(ctx)
+	defer cancel()
 	return r.dispatcher.ReadFingerprints(ctx, group.anchor, group.skus, keys)
 }

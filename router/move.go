@@ -22,7 +22,7 @@ func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest
 	if err := r.requireFormat4(); err != nil {
 		return SKUChangeResult{}, err
 	}
-	target, targetErr := r.ReadAtAnchor(ctx, req.ToSKU)
+	target, targetErr := r.readFullReportAtAnchor(ctx, allocator.SKU(req.ToSKU))
 	if _, rejected := errors.AsType[*Rejection](targetErr); targetErr != nil && !rejected {
 		return SKUChangeResult{}, targetErr
 	}

@@ -10,32 +10,26 @@ import (
 	"stockade/internal/sleep"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/shard/shardrpc"
 )
 
 // skuOps implements the operations that change SKUs, their policies and their stock.
 type skuOps struct {
 	*core
-	policyReads     *cutBatcher     // It batches the reads of awaitPolicyVersion.
-	anchorReadSlots []chan struct{} // A semaphore per anchor shard, for ReadAtAnchor.
+	policyReads *cutBatcher   // It batches the reads of awaitPolicyVersion.
+	anchorReads []*cutBatcher // A batcher per anchor shard, for ReadAtAnchor.
 
 	shipSoldSlots []chan struct{} // A semaphore per shard, for proposeShipSold.
 }
 
-// maxConcurrentAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and
-// the connections that nodes keep open. When thousands of SKUs change at once, more reads would leave leaders no time
-// for their followers.
-const maxConcurrentAnchorReads = 16
-
 func newSKUOps(r *core) skuOps {
 	s := skuOps{
-		core:            r,
-		policyReads:     &cutBatcher{fetch: r.readPolicyVersions},
-		anchorReadSlots: make([]chan struct{}, r.anchorShardCount),
-		shipSoldSlots:   make([]chan struct{}, r.shardCount),
+		core:          r,
+		policyReads:   &cutBatcher{fetch: r.readPolicyVersions},
+		anchorReads:   make([]*cutBatcher, r.anchorShardCount),
+		shipSoldSlots: make([]chan struct{}, r.shardCount),
 	}
-	for i := range s.anchorReadSlots {
-		s.anchorReadSlots[i] = make(chan struct{}, maxConcurrentAnchorReads)
+	for i := range s.anchorReads {
+		s.anchorReads[i] = r.newAnchorReadBatcher(allocator.ShardID(i))
 	}
 	for i := range s.shipSoldSlots {
 		s.shipSoldSlots[i] = make(chan struct{}, maxShipSoldInFlight)
@@ -233,29 +227,6 @@ func (r *skuOps) PatchSKU(
 			return res, err
 		}
 	}
-}
-
-// ReadAtAnchor reads a SKU linearizably from its anchor shard, which has the current policy and receives all new
-// stock. It can be rejected with CodeSKUNotFound.
-func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
-	if err != nil {
-		return b, err
-	}
-	defer release()
-	name := allocator.SKU(sku)
-	anchor := allocator.AnchorShard(name, r.anchorShardCount)
-	select {
-	case r.anchorReadSlots[anchor] <- struct{}{}:
-		defer func() { <-r.anchorReadSlots[anchor] }()
-	case <-ctx.Done():
-		return b, shardUnavailable(anchor, shardrpc.ReasonDeadline, time.Time{})
-	}
-	b, err = r.dispatcher.ReadBucket(ctx, anchor, name, true)
-	if err == nil && !b.HasBucket {
-		err = &Rejection{Code: allocator.CodeSKUNotFound, SKU: name}
-	}
-	return b, asUnavailable(err)
 }
 
 // Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound,

@@ -233,9 +233,31 @@ func (d *Dispatcher) ReadReservation(ctx context.Context, r ReservationRequest) 
 // error is an *UnavailableError.
 func (d *Dispatcher) ReadBucket(
 	ctx context.Context, shard allocator.ShardID, sku allocator.SKU, strong bool,
-) (report allocator.BucketReport, err error) {
-	err = d.readFromLeader(ctx, shard, func(n Node) (Reason, NodeID, error) {
-		responses, err := n.ReadBuckets(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
+) (allocator.BucketReport, error) {
+	reports, err := d.readShardReports(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
+	if err != nil {
+		return allocator.BucketReport{}, err
+	}
+	return reports[0], nil
+}
+
+// ReadBucketsOfShard is like a linearizable ReadBucket for up to MaxSKUsPerBucketsRequest SKUs, which share one Raft
+// barrier. The reports include the metadata, and may omit the same fields as those of ReadLevels. A node before format 4
+// reports only the first SKU.
+func (d *Dispatcher) ReadBucketsOfShard(
+	ctx context.Context, shard allocator.ShardID, skus []allocator.SKU,
+) ([]allocator.BucketReport, error) {
+	return d.readShardReports(ctx, BucketsRequest{
+		SKU: skus[0], ExtraSKUs: skus[1:], Shards: []allocator.ShardID{shard}, Strong: true, WithMetadata: true,
+	})
+}
+
+// readShardReports sends a request for one shard to its leader, and returns the reports in the order of the SKUs.
+func (d *Dispatcher) readShardReports(
+	ctx context.Context, request BucketsRequest,
+) (reports []allocator.BucketReport, err error) {
+	err = d.readFromLeader(ctx, request.Shards[0], func(n Node) (Reason, NodeID, error) {
+		responses, err := n.ReadBuckets(ctx, request)
 		if err != nil {
 			return ReasonNone, "", err
 		}
@@ -245,10 +267,10 @@ func (d *Dispatcher) ReadBucket(
 		if a := responses[0]; a.Reason != ReasonNone {
 			return a.Reason, a.Leader, nil
 		}
-		report = *responses[0].Report
+		reports = append([]allocator.BucketReport{*responses[0].Report}, responses[0].ExtraSKUReports...)
 		return ReasonNone, "", nil
 	})
-	return report, err
+	return reports, err
 }
 
 // ListSKUs lists the SKUs of one anchor shard, and retries until ctx ends. The error is an *UnavailableError.

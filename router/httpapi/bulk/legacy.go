@@ -284,10 +284,9 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 	do func(string, *legacyOutcome) error,
 ) []legacyOutcome {
 	outcomes := make([]legacyOutcome, len(skus))
-	_ = router.InParallel(skusPerRound, len(skus), func(i int) error {
-		outcomes[i].err = router.Retry(ctx, func() error { return do(skus[i], &outcomes[i]) })
-		return nil
-	})
+	for i, err := range router.RetryEach(ctx, len(skus), func(i int) error { return do(skus[i], &outcomes[i]) }) {
+		outcomes[i].err = err
+	}
 	for i, o := range outcomes {
 		progress.addPendingShards(o.shardAcks)
 		if o.err != nil {

@@ -248,10 +248,9 @@ func (j *job) runTransition(ctx context.Context, round []*skuTask, from stepStat
 			before = append(before, t.step)
 		}
 	}
-	_ = router.InParallel(skusPerRound, len(due), func(i int) error {
-		due[i].err = router.Retry(ctx, func() error { return next(ctx, due[i]) })
-		return nil
-	})
+	for i, err := range router.RetryEach(ctx, len(due), func(i int) error { return next(ctx, due[i]) }) {
+		due[i].err = err
+	}
 	_ = j.appendEntries(ctx, func() *jobEntry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.
 }
 

@@ -24,30 +24,49 @@ const maxParallelSKUs = 1000
 // because their components must exist.
 func (im *Import) Apply(ctx context.Context) {
 	defer im.storeOutcomes(context.WithoutCancel(ctx))
-	key := im.undo.key
-	_ = router.Retry(ctx, func() error {
+	router.RetryWhileProgressing(ctx, func() (remaining int) {
+		im.sendPendingCommands(ctx, im.undo.key)
 		for i := range im.steps {
 			if s := &im.steps[i]; router.IsTransient(s.err) {
-				s.err = nil
+				remaining += s.pendingCommandCount()
 			}
 		}
-		im.recordCounts(ctx, key)
-		for _, bundles := range []bool{false, true} {
-			_ = router.InParallel(maxParallelSKUs, len(im.steps), func(i int) error {
-				s := &im.steps[i]
-				isBundle := s.put != nil && len(s.put.Components) > 0
-				if s.err == nil && isBundle == bundles {
-					s.err = im.applyPutAndRestock(ctx, s, im.File.Rows[i].SKU, key)
-				}
-				return nil
-			})
-			if i := slices.IndexFunc(im.steps, func(s step) bool { return router.IsTransient(s.err) }); i >= 0 {
-				im.failPendingPuts(im.steps[i].err)
-				return im.steps[i].err
-			}
-		}
-		return nil
+		return remaining
 	})
+}
+
+// sendPendingCommands makes one attempt for each step that has not succeeded or been rejected.
+func (im *Import) sendPendingCommands(ctx context.Context, key string) {
+	for i := range im.steps {
+		if s := &im.steps[i]; router.IsTransient(s.err) {
+			s.err = nil
+		}
+	}
+	im.recordCounts(ctx, key)
+	for _, bundles := range []bool{false, true} {
+		_ = router.InParallel(maxParallelSKUs, len(im.steps), func(i int) error {
+			s := &im.steps[i]
+			isBundle := s.put != nil && len(s.put.Components) > 0
+			if s.err == nil && isBundle == bundles {
+				s.err = im.applyPutAndRestock(ctx, s, im.File.Rows[i].SKU, key)
+			}
+			return nil
+		})
+		if i := slices.IndexFunc(im.steps, func(s step) bool { return router.IsTransient(s.err) }); i >= 0 {
+			im.failPendingPuts(im.steps[i].err)
+			return
+		}
+	}
+}
+
+// pendingCommandCount returns the number of the step's commands that have not been applied.
+func (s *step) pendingCommandCount() (count int) {
+	for _, isPending := range []bool{s.count != nil, s.put != nil, s.restock != nil} {
+		if isPending {
+			count++
+		}
+	}
+	return count
 }
 
 // failPendingPuts marks all remaining PUTs as failed with a transient error, which defers them to the next attempt.

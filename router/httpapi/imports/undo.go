@@ -49,7 +49,7 @@ func (im *Import) undoJob() *bulk.ImportJob {
 	}
 	var plans []bulk.RowPlan
 	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil && (s.put != nil || s.count != nil || s.restock != nil) {
+		if s := &im.steps[i]; s.err == nil && s.pendingCommandCount() > 0 {
 			plans = append(plans, s.rowPlan(im.File.Rows[i].SKU))
 			im.undo.steps = append(im.undo.steps, s)
 		}
