@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -29,6 +30,21 @@ func (d Delivery) Key() string {
 
 // UndoKey returns the idempotency key of the adjustment that reverts the restock.
 func (d Delivery) UndoKey() string { return "undo\n" + d.Key() }
+
+// WasDeliveryUndone reports whether the undo of an import has reverted the restock of a SKU that had the given
+// idempotency key.
+func (r *skuOps) WasDeliveryUndone(ctx context.Context, sku, key string) (undone bool, err error) {
+	if r.members.Cluster().Format < format.Version6 { // Imports cannot be undone yet.
+		return false, nil
+	}
+	skuAt := func(int) allocator.SKU { return allocator.SKU(sku) }
+	err = r.queryAnchors(ctx, 1, skuAt, func(ctx context.Context, group anchorGroup) error {
+		undos, err := r.readFingerprints(ctx, group, domainAdjust, Delivery{Reference: key}.UndoKey())
+		undone = err == nil && undos[0] != 0
+		return err
+	})
+	return undone, err
+}
 
 // DeliveryStatus is the state of the current revision of a delivery.
 type DeliveryStatus struct {

@@ -54,6 +54,8 @@ type SKUChangeResult struct {
 	Created  bool
 	Replayed bool     // The idempotency key was used before, and this is the stored result.
 	At       api.Time // The log time at which the command was applied or replayed.
+	// Shortfall is the SKU's shortfall after the undo of a count, or after an adjustment that may cause one.
+	Shortfall int64
 
 	internalPolicyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
 }
@@ -340,6 +342,7 @@ func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.
 	return SKUChangeResult{
 		SKUVersion: api.SKUVersion{SKU: sku, Version: res.PublicVersion()},
 		Created:    res.CreatedSKU, Replayed: res.Replayed, At: api.Time(res.At), internalPolicyVersion: res.PolicyVersion,
+		Shortfall: int64(res.Stock.Shortfall),
 	}, err
 }
 

@@ -37,10 +37,12 @@ An undo does not override later activity:
   - Reservations and sales are never removed.
   - A SKU that was deleted and created again is not changed.
 
+If buyers have taken units that the undo removes, those units become a
+shortfall. Pre-orders that are ready stay ready, and the command names their
+SKUs.
+
 The undo of an import deletes the SKUs that the import created. A SKU that has
-reservations, sales or later stock changes is paused instead. If buyers have
-taken units that the import added to an existing SKU, those units become a
-shortfall.
+reservations, sales or later stock changes is paused instead.
 
 You can also undo a change that was interrupted. A bulk change with
 --sold-before or --delete cannot be undone.
@@ -122,10 +124,7 @@ func showUndoPreview(w io.Writer, r *api.BulkResult) {
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "It would delete %s that the import created.\n", formatCountWithNoun(r.Deleted, "SKU"))
 	}
-	if r.Shortfall > 0 {
-		fmt.Fprintf(w, "It would leave a shortfall of %s, because buyers have taken imported units.\n",
-			formatCountWithNoun(r.Shortfall, "unit"))
-	}
+	showShortfall(w, r, "It would leave")
 	showBulkProblems(w, r)
 	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
 		fmt.Fprintln(w, "Nothing would go on sale.")
@@ -155,7 +154,22 @@ func showUndoResult(w io.Writer, r *api.BulkResult) {
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "Deleted %s that the import had created.\n", formatCountWithNoun(r.Deleted, "SKU"))
 	}
+	showShortfall(w, r, "The undo left")
 	showBulkProblems(w, r)
+}
+
+// showShortfall prints the shortfall that an undo leaves, and the SKUs whose ready pre-orders may lack their units.
+// subject starts the first sentence.
+func showShortfall(w io.Writer, r *api.BulkResult, subject string) {
+	if r.Shortfall > 0 {
+		fmt.Fprintf(w, "%s a shortfall of %s, because buyers have taken units that the change added.\n",
+			subject, formatCountWithNoun(r.Shortfall, "unit"))
+	}
+	if len(r.ReadyPreorderSKUs) > 0 {
+		fmt.Fprintf(w, "The pre-orders of these SKUs stay ready, although their units may be missing: %s\n",
+			strings.Join(r.ReadyPreorderSKUs, ", "))
+		fmt.Fprintln(w, "To list the ready pre-orders of a SKU, run: stockade sku preorders SKU")
+	}
 }
 
 // importUndo collects what the responses to the requests of one import say about its undo.

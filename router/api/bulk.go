@@ -116,9 +116,13 @@ type BulkResult struct {
 	Rejected []BulkRejection `json:"rejected,omitempty"`
 	// Deleted is the number of SKUs in Changed that the undo of an import deleted, because the import had created them.
 	Deleted int `json:"deleted,omitzero"`
-	// Shortfall is the number of reserved or sold units that would be missing after the undo of an import, because the
-	// import added them. It is set only in a dry run.
+	// Shortfall is the number of reserved or sold units that are missing after an undo, because the undone change had
+	// added them.
 	Shortfall int64 `json:"shortfall,omitzero"`
+	// ReadyPreorderSKUs lists up to 100 SKUs that an undo leaves with a shortfall, and that have ready pre-orders. Those
+	// pre-orders stay ready, although their units may be missing. List them with preorders=ready. If the pre-orders
+	// could not be read, the list includes SKUs that have none.
+	ReadyPreorderSKUs []string `json:"ready_preorder_skus,omitempty"`
 	// GoesOnSale describes the units that an undo would put on sale. It is set only in the dry run of an undo.
 	GoesOnSale *GoesOnSale `json:"goes_on_sale,omitzero"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The

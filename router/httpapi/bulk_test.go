@@ -123,7 +123,7 @@ func TestBulkRules(t *testing.T) {
 	}
 }
 
-// TestBulkDelta checks that a retried stock change is applied once, and that its undo removes no sold units.
+// TestBulkDelta checks that a retried stock change is applied once, and that its undo turns sold units into a shortfall.
 func TestBulkDelta(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	const body, key = `{"skus":["T-2-xl","T-4","T-4","none"],"delta":2}`, "Idempotency-Key: truck"
@@ -133,8 +133,8 @@ func TestBulkDelta(t *testing.T) {
 		t.Errorf("the change returned %+v and its retry %+v, want 2 changed and 1 rejected in both, and 3 of T-4", done, again)
 	}
 	h.sellUnits("T-2-xl", 1, "ann")
-	for _, want := range [][3]int{{1, 0, 1}, {0, 1, 1}} {
-		if got := h.undoBulk(done); got != want || h.stockLevels("T-4").OnHand != 1 || h.stockLevels("T-2-xl").OnHand != 2 {
+	for _, want := range [][3]int{{2, 0, 0}, {0, 2, 0}} {
+		if got := h.undoBulk(done); got != want || h.stockLevels("T-4").OnHand != 1 || h.stockLevels("T-2-xl").Short != 1 {
 			t.Errorf("undo: %v, want %v", got, want)
 		}
 	}

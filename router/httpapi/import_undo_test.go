@@ -44,7 +44,8 @@ func (h *harness) previewAndUndo(change api.BulkResult, changed, same, rejected 
 	h.wantCounts("dry run", bulkCounts(preview), changed, same, rejected)
 	result := h.postBulk("/undo?list_rejected=1", body)
 	h.wantCounts("undo", bulkCounts(result), changed, same, rejected)
-	if fmt.Sprint(preview.Deleted, preview.Rejected) != fmt.Sprint(result.Deleted, result.Rejected) {
+	effects := func(r api.BulkResult) string { return fmt.Sprint(r.Deleted, r.Rejected, r.Shortfall, r.ReadyPreorderSKUs) }
+	if effects(preview) != effects(result) {
 		h.t.Errorf("the undo returned %+v, but its dry run returned %+v", result, preview)
 	}
 	return preview

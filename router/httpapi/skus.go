@@ -69,7 +69,25 @@ func deleteSKU(c *call, _ *struct{}) error {
 // restockSKU handles POST /v1/skus/{sku}/restock.
 func restockSKU(c *call, body *api.RestockRequest) error {
 	c.record.auditDetail = body
-	return c.readBackAndWriteSKU(c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	result, err := c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	if err == nil && result.Replayed {
+		err = c.rejectIfRestockWasUndone()
+	}
+	return c.readBackAndWriteSKU(result, err)
+}
+
+// rejectIfRestockWasUndone returns an error if the request has replayed the restock of an import that was undone. The
+// replay would acknowledge units that the SKU does not have.
+func (c *call) rejectIfRestockWasUndone() error {
+	undone, err := c.Router.WasDeliveryUndone(c.ctx, c.pathArgs[0], c.idempotencyKey)
+	if !undone {
+		return err
+	}
+	return &problems.Error{
+		Code: allocator.CodeKeyReused.String(),
+		Detail: "the restock with this Idempotency-Key was undone together with an import. Nothing was changed. " +
+			"To add the units, use a new key",
+	}
 }
 
 // adjustStock handles POST /v1/skus/{sku}/adjust.

@@ -5,7 +5,7 @@
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
-import {confirmUndo} from './undo.js';
+import {confirmUndo, describeShortfall} from './undo.js';
 import {ALLOW_SHORTFALL, inConsoleWords} from './wording.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
@@ -45,9 +45,9 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const sentence = typeof done === 'function' ? done : (skus) => `${skus} ${done}.`;
   const said = [
     r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
-    r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
+    describeShortfall(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
-  say(said.filter(Boolean).join(' '), r.refused > 0, r.id && r.changed ? () => undo(r.id, said[0]) : null);
+  say(said.filter(Boolean).join(' '), r.refused > 0 || r.shortfall > 0, r.id && r.changed ? () => undo(r.id, said[0]) : null);
 }
 
 // undo shows what undoing a change would do, and does it after a confirmation.

@@ -87,13 +87,13 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 	return nil
 }
 
+// opposite returns the adjustment that reverts the movement at the given time.
+func (a deltaAction) opposite(at api.Time) oppositeMovement {
+	return oppositeMovement{key: "undo " + a.jobID, originalDelta: a.delta, originalAt: at, undoStartedAt: a.undoStartedAt}
+}
+
 func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
-	opposite := oppositeMovement{
-		key:           "undo " + a.jobID,
-		request:       api.AdjustRequest{Delta: -a.delta},
-		undoStartedAt: a.undoStartedAt,
-	}
-	err := opposite.send(ctx, a.router, t)
+	err := a.opposite(t.step.At).send(ctx, a.router, t.sku, &t.commandEffects)
 	if err == nil {
 		t.step.State = stepReverted
 	}
@@ -101,40 +101,7 @@ func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
 }
 
 func (a deltaAction) forecastRevert(f *forecast, s *step) error {
-	if err := f.checkNotReplacedSince(s.At); err != nil {
-		return err
-	}
-	if a.delta > f.availableInStock() {
-		return unitsUnavailableError(f.sku())
-	}
-	f.addUnits(-a.delta)
-	return nil
-}
-
-// oppositeMovement is the adjustment that undoes a step's stock movement.
-type oppositeMovement struct {
-	key           string // The idempotency key.
-	request       api.AdjustRequest
-	undoStartedAt api.Time
-}
-
-// send applies the adjustment with the time of the original movement. A count that is reported afterward then includes
-// either both movements or neither.
-func (m *oppositeMovement) send(ctx context.Context, r *router.Router, t *skuTask) error {
-	m.request.Reason = "undone"
-	m.request.HappenedAt = t.step.At
-	result, err := r.UndoMovement(ctx, t.sku, m.key, &m.request, m.undoStartedAt)
-	t.sentRevert = t.sentRevert || !result.Replayed && !isRejection(err)
-	t.shardAcks = result.Effect
-	switch {
-	case hasCode(err, allocator.CodePreconditionFailed):
-		return countedAfterChangeError(t.sku)
-	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurgedError("an earlier undo", t.sku, inventoryCountAdvice)
-	case hasCode(err, allocator.CodeTooFewAvailableToRemove):
-		return unitsUnavailableError(t.sku)
-	}
-	return err
+	return a.opposite(s.At).forecast(f)
 }
 
 // send restocks a SKU if delta is positive, and adjusts it otherwise.

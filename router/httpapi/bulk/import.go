@@ -32,6 +32,8 @@ type importedRow struct {
 
 	Delivered        int64 `json:"delivered,omitzero"` // The restocked units. For an existing SKU, step.At is their time.
 	DeliveryRevision int   `json:"revision,omitzero"`  // See router.Delivery.
+	// DeliveredAt is the time of the restock of a created SKU. Earlier releases do not store it.
+	DeliveredAt api.Time `json:"delivered_at,omitzero"`
 
 	Counts       bool                 `json:"counts,omitzero"` // The row records an inventory count.
 	CountsBefore allocator.CountState `json:"counts_before,omitzero"`
@@ -181,6 +183,7 @@ func (s *step) keepAppliedParts(outcome RowOutcome) {
 	s.At = outcome.RestockedAt
 	if s.Row.Creates {
 		s.At = outcome.PutAt
+		s.Row.DeliveredAt = outcome.RestockedAt
 	}
 	if s.isEmpty() {
 		*s = step{SKUIndex: s.SKUIndex}

@@ -14,7 +14,7 @@ import (
 //
 //	Part of a row  Its undo                                   Unless
 //	creation       deletes the SKU                            the SKU has been used, in which case it is paused
-//	delivery       removes the units, even into a shortfall   the SKU has been counted since
+//	delivery       removes the units, even into a shortfall   the SKU has been counted since, or is deleted
 //	count          restores the stock, with later movements   the SKU has been counted since
 //	policy         restores the previous values               one of the same fields has been edited since
 type importReverter struct {
@@ -27,6 +27,16 @@ func (r importReverter) key() string { return r.job.header.Fingerprint }
 
 func (r importReverter) delivery(s *step) router.Delivery {
 	return router.Delivery{Reference: r.job.header.Reference, Revision: s.Row.DeliveryRevision}
+}
+
+// oppositeOfDelivery returns the adjustment that reverts the restock of a row.
+func (r importReverter) oppositeOfDelivery(s *step) oppositeMovement {
+	return oppositeMovement{
+		key:           r.delivery(s).UndoKey(),
+		originalDelta: s.Row.Delivered,
+		originalAt:    cmp.Or(s.Row.DeliveredAt, s.At),
+		undoStartedAt: r.job.undoStartedAt,
+	}
 }
 
 func (r importReverter) policyEdit() editAction {
@@ -122,7 +132,7 @@ func (r importReverter) revert(ctx context.Context, t *skuTask) error {
 
 func (r importReverter) forecastRevert(f *forecast, s *step) error {
 	if s.Row.Creates {
-		return forecastDeleteOrKeep(f, s)
+		return r.forecastDeleteOrKeep(f, s)
 	}
 	stockErr := r.forecastStock(f, s)
 	if s.After == "" {
@@ -134,10 +144,7 @@ func (r importReverter) forecastRevert(f *forecast, s *step) error {
 func (r importReverter) forecastStock(f *forecast, s *step) error {
 	switch anchor := f.stock.Anchor; {
 	case s.Row.Delivered != 0:
-		if err := f.checkNotReplacedSince(s.At); err != nil {
-			return err
-		}
-		f.addUnits(-s.Row.Delivered)
+		return r.oppositeOfDelivery(s).forecast(f)
 	case s.Row.Counts:
 		needed, err := r.countNeedsRevert(anchor, s)
 		if !needed {
@@ -148,18 +155,11 @@ func (r importReverter) forecastStock(f *forecast, s *step) error {
 	return nil
 }
 
-// revertDelivery removes the delivered units. Those that buyers have already taken become a shortfall. A rejection
-// would instead leave the others on sale, although they do not exist.
 func (r importReverter) revertDelivery(ctx context.Context, t *skuTask) error {
 	if t.step.Row.Delivered == 0 {
 		return nil
 	}
-	opposite := oppositeMovement{
-		key:           r.delivery(&t.step).UndoKey(),
-		request:       api.AdjustRequest{Delta: -t.step.Row.Delivered, AllowNegative: true},
-		undoStartedAt: r.job.undoStartedAt,
-	}
-	err := opposite.send(ctx, r.router, t)
+	err := r.oppositeOfDelivery(&t.step).send(ctx, r.router, t.sku, &t.commandEffects)
 	if err == nil {
 		t.step.Row.Delivered = 0
 	}
@@ -173,9 +173,13 @@ func (r importReverter) revertCount(ctx context.Context, t *skuTask) error {
 	err := retryWithFreshSKU(ctx, r.router, t, func(sku *allocator.BucketReport) error {
 		needed, err := r.countNeedsRevert(sku, &t.step)
 		if !needed {
+			if err == nil && t.sentRevert { // The response to the undo was lost.
+				t.shortfall = int64(sku.Shortfall())
+			}
 			return err
 		}
-		if addsUnits := t.step.Row.CountsBefore.Correction > sku.Counts.Correction; addsUnits {
+		addedUnits := int64(t.step.Row.CountsBefore.Correction - sku.Counts.Correction)
+		if addedUnits > 0 {
 			// revert tries again after a rejection, because the previous safety stock may need the added units.
 			if err := r.revertPolicy(ctx, t); err != nil && reasonFor(t.sku, err).retryable {
 				return err
@@ -183,7 +187,7 @@ func (r importReverter) revertCount(ctx context.Context, t *skuTask) error {
 		}
 		t.sentRevert = true
 		result, err := r.router.UndoCount(ctx, t.sku, r.router.CountUndoFor(t.sku, r.key(), t.step.Row.CountsBefore))
-		t.shardAcks = result.Effect
+		t.recordStockChange(&result, addedUnits)
 		return err
 	})
 	if err == nil {
@@ -270,11 +274,26 @@ func (r importReverter) deleteOrKeep(ctx context.Context, t *skuTask) error {
 	if err == nil || hasCode(err, allocator.CodeSKUNotFound) {
 		return nil
 	}
-	t.step.Row.Kept = t.step.Row.Kept || !reasonFor(t.sku, err).retryable
-	return notDeletableError(t.sku, err)
+	if reasonFor(t.sku, err).retryable {
+		return err
+	}
+	return cmp.Or(r.keep(ctx, t), notDeletableError(t.sku, err))
 }
 
-func forecastDeleteOrKeep(f *forecast, s *step) error {
+// keep reverts the delivery of a created SKU that the undo may not delete. It returns only temporary errors, because the
+// reason for keeping the SKU already tells the user to check its stock.
+func (r importReverter) keep(ctx context.Context, t *skuTask) error {
+	if t.step.Row.Kept { // If the first undo has left the units, the user may have removed them since.
+		return nil
+	}
+	if err := r.revertDelivery(ctx, t); err != nil && reasonFor(t.sku, err).retryable {
+		return err
+	}
+	t.step.Row.Kept = true
+	return nil
+}
+
+func (r importReverter) forecastDeleteOrKeep(f *forecast, s *step) error {
 	switch {
 	case wasCreatedAgain(f.stock.Anchor, s):
 		return nil
@@ -284,6 +303,11 @@ func forecastDeleteOrKeep(f *forecast, s *step) error {
 	f.setPaused(true)
 	err := checkUnused(f.stock, f.containingBundle, s)
 	f.deleted = err == nil
+	if !f.deleted && !s.Row.Kept && s.Row.Delivered != 0 {
+		opposite := r.oppositeOfDelivery(s)
+		opposite.originalAt = max(opposite.originalAt, api.Time(f.stock.Anchor.Created)) // A planned row has an earlier time.
+		_ = opposite.forecast(f)                                                         // Like keep, ignore a rejection.
+	}
 	return err
 }
 
@@ -301,11 +325,11 @@ func checkUnused(stock *router.Stock, bundle string, s *step) error {
 	hasShippedOrWaiting := func(b allocator.BucketReport) bool { return b.Shipped != 0 || b.WaitlistEntries > 0 }
 	switch {
 	case levels.Reserved+levels.Committed > 0 || slices.ContainsFunc(stock.Cut, hasShippedOrWaiting):
-		return keptError(sku, "has reservations, sales or a waitlist")
+		return keptError(sku, s, "has reservations, sales or a waitlist")
 	case levels.Booked != s.Row.InitialUnits+s.Row.Delivered || stock.Anchor.Counts.Chain != 0:
-		return keptError(sku, "was restocked, adjusted or counted after the import")
+		return keptError(sku, s, "was restocked, adjusted or counted after the import")
 	case bundle != "":
-		return keptError(sku, "is a component of the bundle "+bundle)
+		return keptError(sku, s, "is a component of the bundle "+bundle)
 	}
 	return nil
 }

@@ -57,8 +57,8 @@ type legacyOutcome struct {
 	changed       bool
 	needsUndoData bool // The SKU belongs in an undoChunk.
 	data          undoData
-	shardAcks     api.Effect
 	err           error
+	commandEffects
 }
 
 func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (*legacyChange, error) {
@@ -172,10 +172,13 @@ func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
 		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
 			return c.revert(ctx, sku, chunks[sku], o)
 		})
+		short := make(shortfalls)
 		for i, sku := range round {
 			outcomes[i].needsUndoData = !chunks[sku].Undone
 			outcomes[i].data = undoData{}
+			short.set(sku, outcomes[i].shortfall)
 		}
+		short.reportReverted(ctx, c.router, progress)
 		c.storeUndoChunks(undoChunk{Undone: true}, round, outcomes)
 	}
 	return nil
@@ -187,7 +190,7 @@ func (c *legacyChange) PreviewUndo(ctx context.Context, progress *Progress) erro
 	skus := slices.Sorted(maps.Keys(chunks))
 	preview := newUndoPreview(c.router, skus, progress)
 	for round := range slices.Chunk(skus, skusPerRound) {
-		err := preview.addRound(ctx, round, func(i int, f *forecast) error { return chunks[round[i]].forecastRevert(f) })
+		err := preview.addRound(ctx, round, func(i int, f *forecast) error { return c.forecastRevert(f, chunks[round[i]]) })
 		if err != nil {
 			return err
 		}
@@ -196,7 +199,7 @@ func (c *legacyChange) PreviewUndo(ctx context.Context, progress *Progress) erro
 }
 
 // forecastRevert applies to a forecast what the undo would do. f is nil if the SKU does not exist.
-func (p *undoChunk) forecastRevert(f *forecast) error {
+func (c *legacyChange) forecastRevert(f *forecast, p *undoChunk) error {
 	switch {
 	case p.Undone:
 		return nil
@@ -208,14 +211,27 @@ func (p *undoChunk) forecastRevert(f *forecast) error {
 		return err
 	}
 	switch {
+	case p.Delta > f.availableInStock() && !c.mayLeaveShortfall():
+		return unitsUnavailableError(f.sku())
 	case p.Delta != 0:
-		return deltaAction{delta: p.Delta}.forecastRevert(f, &step{At: p.At})
+		return deltaAction{delta: p.Delta}.opposite(p.At).forecast(f)
 	case p.Paused == nil:
 		return p.forecastRules(f)
 	case anchor.Policy.Paused == *p.Paused:
 		f.setPaused(!*p.Paused)
 	}
 	return nil
+}
+
+// mayLeaveShortfall reports whether the cluster's format supports oppositeMovement.
+func (c *legacyChange) mayLeaveShortfall() bool {
+	return c.router.ClusterConfig().Format >= format.Version6
+}
+
+// unitsUnavailableError returns the error for added units that an undo cannot remove before format 6.
+func unitsUnavailableError(sku string) error {
+	return codedError(allocator.CodeTooFewAvailableToRemove, "SKU "+sku+" has fewer available units than this change "+
+		"added, so the undo leaves its stock as it is. Repeat the undo when the units are available, or count the SKU")
 }
 
 func (p *undoChunk) forecastRules(f *forecast) error {
@@ -258,18 +274,15 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 		return c.setPaused(ctx, sku, !*p.Paused, o)
 	case p.Delta == 0:
 		return c.patchPolicy(ctx, sku, p.Before, p.Rules, o)
+	case c.mayLeaveShortfall():
+		action := deltaAction{jobID: c.id, delta: p.Delta, undoStartedAt: api.TimeOf(c.router.LogTime())}
+		err := action.opposite(p.At).send(ctx, c.router, sku, &o.commandEffects)
+		o.changed = o.sentRevert
+		return err
 	}
 	opposite := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
 	if c.router.ClusterConfig().Format >= format.Version5 {
 		opposite.HappenedAt = p.At // A later count with counted_at then includes the adjustment.
-	}
-	if c.router.ClusterConfig().Format >= format.Version6 { // The ledger can also detect a count with booked.
-		result, err := c.router.UndoMovement(ctx, sku, "undo "+c.id, &opposite, api.TimeOf(c.router.LogTime()))
-		o.changed = o.changed || !result.Replayed
-		if hasCode(err, allocator.CodePreconditionFailed) {
-			return countedAfterChangeError(sku)
-		}
-		return err
 	}
 	result, err := c.router.Adjust(ctx, sku, "undo "+c.id, &opposite)
 	if err == nil && !result.Replayed {

@@ -56,15 +56,6 @@ func (f *forecast) setPolicy(policy api.PatchSKURequest) error {
 	return nil
 }
 
-// checkNotReplacedSince returns an error if the SKU was counted or created after a stock movement at the given time.
-func (f *forecast) checkNotReplacedSince(movement api.Time) error {
-	anchor := f.stock.Anchor
-	if at := allocator.Millis(movement); max(anchor.Counts.TimedAt, anchor.Counts.UntimedAt) >= at || anchor.Created > at {
-		return countedAfterChangeError(f.sku())
-	}
-	return nil
-}
-
 // freeUnits returns the units on hand that are neither reserved, committed nor safety stock. It is negative if units
 // are backordered or missing.
 func (f *forecast) freeUnits() int64 {
@@ -72,6 +63,9 @@ func (f *forecast) freeUnits() int64 {
 	releasedSafetyStock := int64(anchor.Policy.SafetyStock) - f.policy.SafetyStock
 	return int64(f.stock.AvailableOrInTransit()-anchor.NotInWarehouse) + f.addedUnits + releasedSafetyStock
 }
+
+// addedShortfall returns the removed units that buyers have already taken.
+func (f *forecast) addedShortfall() int64 { return max(0, min(-f.addedUnits, -f.freeUnits())) }
 
 func (f *forecast) availableInStock() int64 { return max(0, f.freeUnits()) }
 
@@ -122,6 +116,7 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 	if err != nil {
 		return err
 	}
+	short := make(shortfalls)
 	for i, sku := range skus {
 		f := forecasts[sku]
 		if err := revert(i, f); err != nil {
@@ -131,8 +126,10 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 		}
 		if f != nil && f.changed {
 			p.addEffects(f)
+			short.set(sku, f.addedShortfall())
 		}
 	}
+	short.report(ctx, p.router, p.progress)
 	return nil
 }
 
@@ -146,8 +143,6 @@ func (p *undoPreview) addEffects(after *forecast) {
 		delete(p.bundles, after.sku())
 	case p.bundles[after.sku()] != nil:
 		p.bundles[after.sku()] = after.policy.Components
-	case after.addedUnits < 0:
-		result.Shortfall += max(0, min(0, before.freeUnits())-after.freeUnits())
 	}
 	policy := &after.stock.Anchor.Policy
 	if policy.IsBundle || policy.Untracked {

@@ -102,12 +102,6 @@ func countSupersededError(sku string) error {
 		"import, so the undo leaves its stock as it is. Check the stock, and correct it if necessary")
 }
 
-// unitsUnavailableError returns the error for added units that are no longer available.
-func unitsUnavailableError(sku string) error {
-	return codedError(allocator.CodeTooFewAvailableToRemove, "SKU "+sku+" has fewer available units than this change "+
-		"added, so the undo leaves its stock as it is. Repeat the undo when the units are available, or count the SKU")
-}
-
 // outcomePurgedError returns the error for a command whose idempotency key may have been purged.
 func outcomePurgedError(request, sku, advice string) error {
 	return codedError(allocator.CodeKeyExpired, "it is no longer known whether "+request+" was applied to SKU "+sku+
@@ -115,9 +109,12 @@ func outcomePurgedError(request, sku, advice string) error {
 }
 
 // keptError returns the error for a SKU that an import has created, and that its undo may not delete.
-func keptError(sku, cause string) error {
-	return preconditionError("SKU " + sku + " " + cause + ", so the undo pauses it instead of deleting it. Its stock " +
-		"still includes the imported units. Check the stock before you resume the sale")
+func keptError(sku string, s *step, cause string) error {
+	detail := "SKU " + sku + " " + cause + ", so the undo pauses it instead of deleting it. "
+	if s.Row.InitialUnits != 0 {
+		detail += "Its stock still includes the imported units. "
+	}
+	return preconditionError(detail + "Check the stock before you resume the sale")
 }
 
 // resumedAfterUndoError returns the error for a SKU that an earlier undo has kept, and that is no longer paused.

@@ -40,15 +40,27 @@ var (
 
 // skuTask is one attempt's work on one SKU.
 type skuTask struct {
-	sku        string
-	index      int
-	step       step       // The step that a transition reads and updates.
-	err        error      // Why the attempt gave up on the SKU. A retry may succeed.
-	rejection  error      // Why a part of the step cannot be reverted. Unlike err, it lets the step be stored.
-	shardAcks  api.Effect // Whether all shards have acknowledged the SKU's new policy.
-	sentRevert bool       // This attempt has sent the command that reverts the SKU.
+	sku       string
+	index     int
+	step      step  // The step that a transition reads and updates.
+	err       error // Why the attempt gave up on the SKU. A retry may succeed.
+	rejection error // Why a part of the step cannot be reverted. Unlike err, it lets the step be stored.
+	commandEffects
 
 	skuAtPlanTime *allocator.BucketReport // The SKU as this attempt read it for its plan, until the plan is applied.
+}
+
+// commandEffects is what the result needs to know about the commands that one attempt has sent for a SKU.
+type commandEffects struct {
+	shardAcks  api.Effect // Whether all shards have acknowledged the SKU's new policy.
+	sentRevert bool       // The attempt has sent the command that reverts the SKU.
+	shortfall  int64      // The units that the undo has removed although buyers had taken them.
+}
+
+// recordStockChange records the result of a command that reverts a change of the stock by adding the given units.
+func (e *commandEffects) recordStockChange(result *router.SKUChangeResult, addedUnits int64) {
+	e.shardAcks = result.Effect
+	e.shortfall = max(0, min(-addedUnits, result.Shortfall))
 }
 
 // transition moves a task's step to its next state. It is called again after a temporary error.

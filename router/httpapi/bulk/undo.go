@@ -59,9 +59,12 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 	progress.Begin(skusOf(tasks))
 	for _, round := range splitIntoRounds(tasks, bundles) {
 		j.runTransition(ctx, round, stepChanged, j.actionReverter(ctx, round).revert)
+		short := make(shortfalls)
 		for _, t := range round {
 			j.reportReverted(t, progress)
+			short.set(t.sku, t.shortfall)
 		}
+		short.reportReverted(ctx, j.router, progress)
 		progress.OnRound()
 	}
 	return nil

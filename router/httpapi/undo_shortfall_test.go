@@ -1,0 +1,96 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+// TestUndoLeavesShortfall adds 20 units to two SKUs in each way that can be undone. The units fill a pre-order of one
+// SKU, and a buyer reserves some of the other.
+func TestUndoLeavesShortfall(t *testing.T) {
+	const delta = `{"skus":["kite","mug"],"delta":20}`
+	for name, addUnits := range map[string]func(*harness) api.BulkResult{
+		"bulk change": func(h *harness) api.BulkResult { return h.postBulk("", delta, jobKey) },
+		"delivery":    func(h *harness) api.BulkResult { return h.importForUndo(asDelivery, "sku,qty\nkite,20\nmug,20\n") },
+		"count":       func(h *harness) api.BulkResult { return h.importForUndo(asCount, "sku,on_hand\nkite,20\nmug,30\n") },
+		"bulk change from format 5": func(h *harness) api.BulkResult {
+			h.enableAuditLog()
+			h.members.cluster.Format = format.Version5
+			defer h.upgrade()
+			return h.postBulk("", delta, jobKey)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newUpgradedHarness(t)
+			h.do("PUT", "/v1/skus/kite", `{"on_hand":0,"backorder_limit":4}`).wantStatus(http.StatusCreated)
+			h.do("POST", "/v1/skus/kite/ship", `{"sold_before":"2000-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+			h.sellUnits("kite", 4, "ann")
+			change := addUnits(h)
+			h.holdUnits("mug", 12)
+
+			preview := h.previewAndUndo(change, 2, 0, 0)
+			if preview.Shortfall != 6 || !slices.Equal(preview.ReadyPreorderSKUs, []string{"kite"}) {
+				t.Errorf("the dry run returned %+v, want a shortfall of 6 and the ready pre-orders of kite", preview)
+			}
+			if mug := h.stockLevels("mug"); mug.OnHand != 10 || mug.Available != 0 || mug.Short != 2 {
+				t.Errorf("mug has %+v, want 10 on hand, none available and a shortfall of 2", mug)
+			}
+		})
+	}
+}
+
+// TestUndoReportsNoShortfallThatItsPolicyCovers undoes a row whose safety stock needs the counted units.
+func TestUndoReportsNoShortfallThatItsPolicyCovers(t *testing.T) {
+	h := newUpgradedHarness(t)
+	done := h.importForUndo("existing=policy,count&booked=now", "sku,on_hand,safety_stock\nmug,30,25\n")
+	if preview := h.previewAndUndo(done, 1, 0, 0); preview.Shortfall != 0 {
+		t.Errorf("the dry run returned %+v, want no shortfall", preview)
+	}
+}
+
+// TestUndoRecognizesUndoOfEarlierRelease continues an undo that removed the units without allowing a shortfall, and that
+// was interrupted before it stored the outcome.
+func TestUndoRecognizesUndoOfEarlierRelease(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.postBulk("", `{"skus":["mug"],"delta":3}`, jobKey)
+	now := api.Time(h.shards.LogTime)
+	earlier := &api.AdjustRequest{Delta: -3, Reason: "undone", HappenedAt: now}
+	if _, err := h.router.UndoMovement(t.Context(), "mug", "undo job", earlier, now); err != nil {
+		t.Fatal(err)
+	}
+	h.wantCounts("undo", h.undoBulk(keyedJob), 0, 1, 0)
+	h.wantMug("after the undo", 10, false, 0)
+}
+
+func TestRestockWithKeyOfUndoneDelivery(t *testing.T) {
+	h := newUpgradedHarness(t)
+	done := h.importForUndo(asDelivery, "sku,qty\nmug,6\n")
+	restock := func() *testResponse {
+		return h.do("POST", "/v1/skus/mug/restock", `{"quantity":6,"reference":"DN-1"}`, "Idempotency-Key: DN-1")
+	}
+	restock().wantStatus(http.StatusOK)
+	h.wantMug("after the replay", 16, false, 0)
+	h.undoBulk(done)
+	restock().wantProblem(http.StatusUnprocessableEntity, allocator.CodeKeyReused.String())
+	h.wantMug("after the rejected restock", 10, false, 0)
+}
+
+func TestUndoRevertsDeliveryOfKeptSKU(t *testing.T) {
+	h := newUpgradedHarness(t)
+	done := h.importForUndo(asDelivery, "sku,qty\nnew,60\n")
+	held := h.holdUnits("new", 2)
+	if preview := h.previewAndUndo(done, 0, 0, 1); preview.Shortfall != 2 {
+		t.Errorf("the dry run returned %+v, want a shortfall of 2", preview)
+	}
+	h.importForUndo(asDelivery, "sku,qty\nnew,6\n")
+	h.do("POST", "/v1/reservations/"+held.ID+"/cancel", "").wantStatus(http.StatusOK)
+	h.previewAndUndo(done, 0, 0, 1)
+	if got := h.stockLevels("new"); got.OnHand != 6 || got.Short != 0 {
+		t.Errorf("the SKU has %+v, want the 6 units of the corrected delivery", got)
+	}
+}
