@@ -79,8 +79,7 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResul
 // PutSKUWithoutWaiting is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
 func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
-	policy := policyOf(&req.PatchSKURequest)
-	if err := r.requireFormatOfPut(req, &policy); err != nil {
+	if err := r.RequireFormatOfPut(req); err != nil {
 		return SKUChangeResult{}, err
 	}
 	metadata, err := encodeMetadata(&req.PatchSKURequest)
@@ -93,7 +92,7 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 	cmd := &allocator.PutSKU{
 		Key:         r.hasher.commandKey(domainPut, req.SKU, req.Key),
 		SKU:         allocator.SKU(req.SKU),
-		Policy:      policy,
+		Policy:      policyOf(&req.PatchSKURequest),
 		HasOnHand:   req.OnHand != nil,
 		IfNoneMatch: req.IfNoneMatch,
 		IfMatch:     req.IfMatch,
@@ -111,8 +110,9 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 	return r.proposeAtAnchor(ctx, req.SKU, cmd)
 }
 
-// requireFormatOfPut returns an *Unavailable if a request uses a feature that the cluster's format does not have.
-func (r *skuOps) requireFormatOfPut(req *PutSKURequest, policy *allocator.Policy) error {
+// RequireFormatOfPut returns an *Unavailable if a request uses a feature that the cluster's format does not have.
+func (r *skuOps) RequireFormatOfPut(req *PutSKURequest) error {
+	policy := policyOf(&req.PatchSKURequest)
 	switch {
 	case policy.Untracked || req.OnHand != nil && *req.OnHand < 0:
 		return r.requireFormat(format.Version6)

@@ -331,7 +331,7 @@ func (im *importer) postRows(ctx context.Context, query map[string]string, rows 
 	results, err := im.postJSONLines(ctx, query, body, len(rows))
 	var ambiguous []int // These are indexes into rows and results.
 	for n, result := range results {
-		im.results[rows[n]] = im.MapRemoteResult(rows[n], result, false)
+		im.results[rows[n]] = imports.WithEarlierAttempt(im.MapRemoteResult(rows[n], result, false), im.results[rows[n]])
 		if im.IsAmbiguousQuantityError(rows[n], result) {
 			ambiguous = append(ambiguous, n)
 		}

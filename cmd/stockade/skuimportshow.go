@@ -78,6 +78,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 		{s.Created, created}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
 		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + formatSaleOpeningRange(s)},
 		{s.Changed, "changed"}, {s.Same, "already up to date"}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
+		{s.PartlyApplied, "of them partly applied"},
 	} {
 		if line.n > 0 {
 			fmt.Fprintf(w, "%d\t%s\n", line.n, line.what)

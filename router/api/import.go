@@ -43,6 +43,9 @@ type ImportResult struct {
 	Outcome ImportOutcome `json:"outcome"`
 	// Problem describes why the row was rejected or skipped.
 	Problem *Problem `json:"problem,omitempty"`
+	// PartlyApplied reports that a rejected row has changed its SKU, because a concurrent change or an outage stopped
+	// the row halfway. Before, After and Rules then describe the applied part.
+	PartlyApplied bool `json:"partly_applied,omitzero"`
 
 	// Before is the on-hand quantity of an existing SKU before the import.
 	Before int64 `json:"before,omitzero"`
@@ -116,6 +119,8 @@ type ImportSummary struct {
 	Skipped int `json:"skipped"`
 	// Refused is the number of rows that were rejected.
 	Refused int `json:"refused"`
+	// PartlyApplied is the number of rows in Refused that have changed their SKUs in part. Changes includes these rows.
+	PartlyApplied int `json:"partly_applied,omitzero"`
 
 	// Units is the total initial stock of all new SKUs.
 	Units int64 `json:"units"`

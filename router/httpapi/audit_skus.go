@@ -40,7 +40,7 @@ func (s *changedSKUs) addWithValues(sku string, before, after any) {
 
 // addImportResult records the SKU of an imported row, if the row has created or changed it.
 func (s *changedSKUs) addImportResult(row *api.ImportResult) {
-	if row.Outcome != api.ImportCreated && row.Outcome != api.ImportChanged {
+	if row.Outcome != api.ImportCreated && row.Outcome != api.ImportChanged && !row.PartlyApplied {
 		return
 	}
 	after := make(map[string]json.RawMessage)
@@ -51,7 +51,7 @@ func (s *changedSKUs) addImportResult(row *api.ImportResult) {
 		after["on_hand"] = strconv.AppendInt(nil, row.After, 10)
 	}
 	var before any
-	if row.Outcome == api.ImportChanged && row.Before != row.After {
+	if row.Outcome != api.ImportCreated && row.Before != row.After {
 		before = map[string]int64{"on_hand": row.Before}
 	}
 	s.addWithValues(row.SKU, before, sortedJSONObject(after))

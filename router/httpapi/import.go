@@ -174,7 +174,11 @@ type importAuditDetail struct {
 
 func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importAuditDetail {
 	l := &importAuditDetail{
-		ID: s.ID, Created: s.Created, Changed: s.Changed, Rejected: s.Refused, RestockReference: im.RestockReference,
+		ID:               s.ID,
+		Created:          s.Created,
+		Changed:          s.Changed + s.PartlyApplied,
+		Rejected:         s.Refused,
+		RestockReference: im.RestockReference,
 	}
 	for i := range results {
 		l.addImportResult(&results[i])

@@ -44,7 +44,9 @@ func (h *harness) previewAndUndo(change api.BulkResult, changed, same, rejected 
 	h.wantCounts("dry run", bulkCounts(preview), changed, same, rejected)
 	result := h.postBulk("/undo?list_rejected=1", body)
 	h.wantCounts("undo", bulkCounts(result), changed, same, rejected)
-	effects := func(r api.BulkResult) string { return fmt.Sprint(r.Deleted, r.Rejected, r.Shortfall, r.ReadyPreorderSKUs) }
+	effects := func(r api.BulkResult) string {
+		return fmt.Sprint(r.Deleted, r.Rejected, r.Shortfall, r.ReadyPreorderSKUs)
+	}
 	if effects(preview) != effects(result) {
 		h.t.Errorf("the undo returned %+v, but its dry run returned %+v", result, preview)
 	}

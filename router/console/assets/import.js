@@ -118,7 +118,7 @@ const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-no
 
 // goods shows some new SKUs, the largest changes, and what is left out.
 function goods(s) {
-  const rest = s.changed - s.changes.length;
+  const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
     ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), s.created > s.new.length ? `New (${SAMPLE_LABELS[n.why] ?? n.why})` : 'New']),
     ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), 'Updated']),
@@ -149,5 +149,6 @@ function fateOf(s) {
 // outcome says how many SKUs there are of each kind.
 function outcome(s, words) {
   const parts = [s.created, s.changed, s.same, s.skipped, s.refused].map((n, i) => [n, words[i]]).filter(([n]) => n);
+  if (s.partly_applied) parts.push([s.partly_applied, 'of them partly applied']);
   return parts.length ? parts.map(([n, what], i) => `${i ? count(n) : units(n, 'SKU')} ${what}`).join(', ') : 'no SKUs to import';
 }

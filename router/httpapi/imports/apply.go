@@ -183,5 +183,6 @@ func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	if row.SkipReason != "" {
 		r.Outcome = api.ImportSkipped
 	}
+	s.addAppliedPart(&r)
 	return r
 }

@@ -138,10 +138,16 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		}
 	}
 	err = router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
-	if err == nil {
-		im.addWarnings(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil {
+			s.err = im.validateSecondCommand(s)
+		}
+	}
+	im.addWarnings(ctx)
+	return nil
 }
 
 // ignoresStock reports whether the quantities and the stock policies of a row do not apply, because the row and its SKU
@@ -450,7 +456,8 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 		im.assumedBookInventories = append(im.assumedBookInventories, count.Booked)
 	}
 	same := count.Counted >= 0 && count.Counted-count.Booked == current.levels.OnHand-current.levels.Booked
-	// A count with a time is recorded even if its numbers match, unless it is an unedited row of an export.
+	// A count with a time is recorded even if its numbers match, unless it looks like an unedited row of an
+	// export without exported_on_hand. Other unedited rows have no count.
 	if same && (at == 0 || row.CountedAt == 0 && row.CountedFromOnHandColumn && row.Booked != nil) {
 		return nil, nil
 	}

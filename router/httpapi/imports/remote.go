@@ -20,7 +20,7 @@ import (
 // node. Otherwise, pass false.
 func (im *Import) MapRemoteResult(index int, remote api.ImportResult, isNewSKU bool) api.ImportResult {
 	row := im.File.Rows[index]
-	if remote.Problem != nil && remote.Problem.Code == problems.InvalidRequest {
+	if remote.Problem != nil && remote.Problem.Code == problems.InvalidRequest && !remote.PartlyApplied {
 		errs := slices.Clone(remote.Problem.Errors)
 		for i := range errs {
 			switch {

@@ -89,6 +89,10 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 			continue
 		}
 		reason := problemGroupingKey(r.Problem)
+		if r.PartlyApplied {
+			s.PartlyApplied++
+			reason += " partly applied"
+		}
 		n, known := indexByReason[reason]
 		if !known {
 			n = len(lines)
@@ -127,7 +131,7 @@ const maxListedChanges = 10
 func largestChanges(results []api.ImportResult) []api.ImportChange {
 	all := []api.ImportChange{}
 	for i := range results {
-		if r := &results[i]; r.Outcome == api.ImportChanged {
+		if r := &results[i]; r.Outcome == api.ImportChanged || r.PartlyApplied {
 			all = append(all, api.ImportChange{SKU: r.SKU, Before: r.Before, After: r.After, Rules: r.Rules})
 		}
 	}

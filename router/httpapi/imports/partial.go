@@ -1,0 +1,90 @@
+package imports
+
+import (
+	"strings"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// A row can need two commands: a count and then a PUT, or a PUT and then a restock. The import validates the second
+// command before it sends the first. A concurrent change or an outage can still separate them.
+
+// validateSecondCommand returns the error with which the second command of a step would be rejected after the first has
+// been applied. The step must have its planned on-hand level.
+func (im *Import) validateSecondCommand(s *step) error {
+	switch {
+	case s.put == nil:
+		return nil
+	case s.count != nil:
+		return im.validatePutAfterCount(s)
+	case s.restock != nil && s.After > allocator.MaxOnHand:
+		return &router.Rejection{
+			Code:      allocator.CodeQuantityLimitExceeded,
+			SKU:       allocator.SKU(s.put.SKU),
+			Requested: allocator.Quantity(s.restock.Quantity),
+			Available: allocator.Quantity(allocator.MaxOnHand - s.Before),
+			Limit:     allocator.MaxOnHand,
+		}
+	}
+	return nil
+}
+
+// validatePutAfterCount checks the policy of a step against the stock that its count leaves.
+func (im *Import) validatePutAfterCount(s *step) error {
+	sku := allocator.SKU(s.put.SKU)
+	levels := &s.current.levels
+	needed := s.put.SafetyStock - levels.SafetyStock
+	available := max(0, s.After-levels.Reserved-levels.Committed-levels.SafetyStock)
+	switch {
+	case len(s.put.Components) > 0: // A bundle cannot be counted, and no other SKU can become one.
+		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: sku}
+	case needed > available:
+		return &router.Rejection{
+			Code:      allocator.CodeTooFewAvailableToRemove,
+			SKU:       sku,
+			Requested: allocator.Quantity(needed),
+			Available: allocator.Quantity(available),
+		}
+	}
+	return im.Router.RequireFormatOfPut(s.put)
+}
+
+// addAppliedPart adds to the result of a rejected row the command of its step that has taken effect, if there is one.
+func (s *step) addAppliedPart(rejected *api.ImportResult) {
+	switch {
+	case s.applied.Counted:
+		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After})
+	case s.applied.PutAt != 0:
+		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.Before, Rules: s.Rules})
+	}
+}
+
+// markPartlyApplied adds the values of an applied part to the result of a rejected row.
+func markPartlyApplied(rejected, applied *api.ImportResult) {
+	rejected.PartlyApplied = true
+	rejected.Before = applied.Before
+	rejected.After = applied.After
+	rejected.Rules = applied.Rules
+	problem := *rejected.Problem
+	cause := strings.Replace(problem.Detail, " Nothing was changed.", "", 1)
+	problem.Detail = "SKU " + rejected.SKU + " received only a part of its row. The rest failed: " + cause
+	rejected.Problem = &problem
+}
+
+// WithEarlierAttempt returns the result of a row that was sent again, together with the part that an earlier attempt
+// has applied.
+func WithEarlierAttempt(result, earlier api.ImportResult) api.ImportResult {
+	switch {
+	case !earlier.PartlyApplied:
+	case result.Problem != nil && !result.PartlyApplied:
+		markPartlyApplied(&result, &earlier)
+	default:
+		result.Before = earlier.Before
+		if result.Outcome == api.ImportSame {
+			result.Outcome = api.ImportChanged
+		}
+	}
+	return result
+}
