@@ -89,6 +89,29 @@ func TestCountFingerprintHasWrittenTime(t *testing.T) {
 	}
 }
 
+// TestUneditedExportChangesNoStock changes the stock of three SKUs after their export, in ways that their current levels
+// do not distinguish from an edit of the file.
+func TestUneditedExportChangesNoStock(t *testing.T) {
+	for _, query := range []string{"existing=count", "existing=policy,count", "existing=count&booked=now"} {
+		h := newUpgradedHarness(t)
+		h.createSKU("owed", -2)
+		export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
+		h.shards.AdvanceTime(60_000)
+		timedCount := fmt.Sprintf(`{"counted":900,"counted_at":"%s"}`, api.Time(h.shards.LogTime))
+		h.do("POST", "/v1/skus/owed/restock", `{"quantity":6}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
+		h.do("POST", "/v1/skus/mug/count", `{"counted":3,"booked":10}`, "Idempotency-Key: c").wantStatus(http.StatusOK)
+		h.do("POST", "/v1/skus/demo/count", timedCount, "Idempotency-Key: c").wantStatus(http.StatusOK)
+		if s := h.importFile(query, export); s.Same != 3 || s.ID != "" {
+			t.Errorf("the import with %s returned %+v, want 3 unchanged rows and no ID", query, s)
+		}
+		for sku, want := range map[string]int64{"owed": 4, "mug": 3, "demo": 900} {
+			if got := h.stockLevels(sku).OnHand; got != want {
+				t.Errorf("after the import with %s, %s has %d on hand, want %d", query, sku, got, want)
+			}
+		}
+	}
+}
+
 // TestExportTimeDatesCounts reports a restock after the import, although the restock arrived before the export. Only a
 // count with a time includes that restock.
 func TestExportTimeDatesCounts(t *testing.T) {

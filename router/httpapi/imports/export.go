@@ -44,6 +44,7 @@ var ExportColumns = []xlsx.Column{
 	{Heading: "exported_at", Width: 29, IsText: true},
 	{Heading: "tracked", IsText: true},
 	{Heading: "exported_available"}, // An import detects an edit of available by comparing it with this copy.
+	{Heading: "exported_on_hand"},   // An import records no count while on_hand equals this copy.
 }
 
 // ExportHeadings returns the first row of a CSV export. It starts with a byte order mark, so that spreadsheet
@@ -117,6 +118,7 @@ func ExportValues(s *api.SKU, exportedAt api.Time, zone *time.Location) []any {
 		timestamp(exportedAt),
 		strconv.FormatBool(api.IsTracked(s.Tracked)),
 		inStock,
+		s.OnHand,
 	}
 }
 
