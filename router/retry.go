@@ -18,6 +18,11 @@ const (
 	retryInterval    = 500 * time.Millisecond
 )
 
+// timeoutAfterTimeout is the time for a call of RetryEach whose previous attempt has timed out. It allows for several
+// consecutive commits on the slowest supported disks. Other calls keep the default timeout of each operation, so that
+// an outage is reported soon.
+const timeoutAfterTimeout = 15 * time.Second
+
 // IsTransient reports whether a retry may soon succeed after the error. An error that waits for a cluster upgrade
 // is not transient.
 func IsTransient(err error) bool {
@@ -58,20 +63,37 @@ func RetryWhileProgressing(ctx context.Context, try func() (remaining int)) {
 
 // RetryEach calls do concurrently for each index below n, and returns the last error of each index. It repeats the
 // calls whose errors are transient for as long as RetryWhileProgressing allows.
-func RetryEach(ctx context.Context, n int, do func(i int) error) []error {
+func RetryEach(ctx context.Context, n int, do func(ctx context.Context, i int) error) []error {
 	errs := make([]error, n)
 	due := make([]int, n)
 	for i := range due {
 		due[i] = i
 	}
 	RetryWhileProgressing(ctx, func() (remaining int) {
+		patient, cancel := context.WithTimeout(ctx, timeoutAfterTimeout)
+		defer cancel()
 		var calls sync.WaitGroup
 		for _, i := range due {
-			calls.Go(func() { errs[i] = do(i) })
+			calls.Go(func() {
+				if isTimeout(errs[i]) {
+					errs[i] = do(patient, i)
+				} else {
+					errs[i] = do(ctx, i)
+				}
+			})
 		}
 		calls.Wait()
 		due = slices.DeleteFunc(due, func(i int) bool { return !IsTransient(errs[i]) })
 		return len(due)
 	})
 	return errs
+}
+
+// isTimeout reports whether an operation ran out of time, although its shard is not known to be down.
+func isTimeout(err error) bool {
+	if unknown, ok := errors.AsType[*UnknownOutcome](err); ok {
+		return unknown.Reason == shardrpc.ReasonDeadline
+	}
+	unavailable, ok := errors.AsType[*Unavailable](err)
+	return ok && unavailable.Reason == shardrpc.ReasonDeadline
 }

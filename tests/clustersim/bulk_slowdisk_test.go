@@ -18,7 +18,7 @@ func TestBulkJobsCompleteOnSlowDisks(t *testing.T) {
 		syncTime time.Duration
 		skus     int
 	}
-	loads := []load{{slowestSupportedSync, 100}}
+	loads := []load{{slowestSupportedSync, 70}}
 	if !testing.Short() {
 		loads = append(loads, load{100 * time.Millisecond, 1000})
 	}

@@ -120,7 +120,7 @@ func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []s
 	done := c.decidingChunksBySKU()
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, skusPerRound) {
-		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
+		outcomes := runLegacyRound(ctx, round, progress, func(ctx context.Context, sku string, o *legacyOutcome) error {
 			if done[sku] != nil {
 				return nil
 			}
@@ -169,7 +169,7 @@ func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
 	skus := slices.Sorted(maps.Keys(chunks))
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, skusPerRound) {
-		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
+		outcomes := runLegacyRound(ctx, round, progress, func(ctx context.Context, sku string, o *legacyOutcome) error {
 			return c.revert(ctx, sku, chunks[sku], o)
 		})
 		short := make(shortfalls)
@@ -294,10 +294,11 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 
 // runLegacyRound calls do concurrently for some SKUs, and reports the outcomes.
 func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
-	do func(string, *legacyOutcome) error,
+	do func(context.Context, string, *legacyOutcome) error,
 ) []legacyOutcome {
 	outcomes := make([]legacyOutcome, len(skus))
-	for i, err := range router.RetryEach(ctx, len(skus), func(i int) error { return do(skus[i], &outcomes[i]) }) {
+	errs := router.RetryEach(ctx, len(skus), func(ctx context.Context, i int) error { return do(ctx, skus[i], &outcomes[i]) })
+	for i, err := range errs {
 		outcomes[i].err = err
 	}
 	for i, o := range outcomes {

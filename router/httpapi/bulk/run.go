@@ -260,7 +260,8 @@ func (j *job) runTransition(ctx context.Context, round []*skuTask, from stepStat
 			before = append(before, t.step)
 		}
 	}
-	for i, err := range router.RetryEach(ctx, len(due), func(i int) error { return next(ctx, due[i]) }) {
+	errs := router.RetryEach(ctx, len(due), func(ctx context.Context, i int) error { return next(ctx, due[i]) })
+	for i, err := range errs {
 		due[i].err = err
 	}
 	_ = j.appendEntries(ctx, func() *jobEntry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.
