@@ -145,7 +145,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
 			_ = r.ExportedAt.UnmarshalText([]byte(cell))
-		case c.Field == "exported_available":
+		case c.Field == "exported_available" || c.Field == "exported_on_hand":
 			if exported, problem := t.parseInteger(cell); problem == "" {
 				number, _ = strconv.ParseInt(exported, 10, 64)
 				quantities[c.Field] = &number
@@ -242,6 +242,10 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 	if counted == nil && previous == nil {
 		r.Counted = onHand
 		r.CountedFromOnHandColumn = true
+		exported := quantities["exported_on_hand"]
+		if onHand != nil && exported != nil && *onHand == *exported && r.CountedAt == 0 {
+			r.Counted = nil // The row is from an export, and nobody has entered a count.
+		}
 	}
 }
 

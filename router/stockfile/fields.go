@@ -27,6 +27,7 @@ func (k fieldKind) isNumeric() bool {
 //   - place and condition: the location and the state of the row's units
 //   - untracked: a yes/no column in which yes marks the items that never sell out
 //   - exported_available: the value of the column "available" before anyone edited an export
+//   - exported_on_hand: the same for the column "on_hand"
 var fieldsByKind = map[fieldKind][]string{
 	kindQuantity:  {"on_hand", "available", "stock", "counted", "was"},
 	kindDeduction: {"reserved", "unsellable"},
@@ -34,7 +35,7 @@ var fieldsByKind = map[fieldKind][]string{
 		"booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer",
 		"default_ttl_seconds", "max_ttl_seconds", "max_hold_seconds",
 	},
-	kindText:                {"sku", "name", "limit_group", "late_confirm", "exported_at", "exported_available"},
+	kindText:                {"sku", "name", "limit_group", "late_confirm", "exported_at", "exported_available", "exported_on_hand"},
 	kindLocationOrCondition: {"place", "condition"},
 	kindBoolean:             {"watch", "require_token", "buyer_required", "tracked", "untracked"},
 	kindTime:                {"sale_starts_at", "sale_ends_at", "expected_at", "counted_at"},

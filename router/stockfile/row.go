@@ -18,8 +18,8 @@ type Row struct {
 	Booked                *int64   // The book inventory at the time of the export (see api.SKU).
 	CountedAt             api.Time // The time of the count, or zero if the row has none.
 
-	// CountedFromOnHandColumn reports that Counted comes from the on_hand column. In an exported file, that column
-	// still has the old value in rows that were not edited.
+	// CountedFromOnHandColumn reports that Counted comes from the on_hand column. In an export without
+	// exported_on_hand, that column still has the old value in rows that were not edited.
 	CountedFromOnHandColumn bool
 
 	// PolicyFieldsJSON contains the policy fields and the metadata as members of a JSON object. Each starts with a

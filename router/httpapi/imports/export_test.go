@@ -53,8 +53,8 @@ func TestExportCanBeImported(t *testing.T) {
 			t.Errorf("%s: the export time is %v, want %v", name, r.ExportedAt, exportedAt)
 		}
 		var got api.ImportSKU
-		if err := json.Unmarshal(r.AppendJSON(nil, false), &got); err != nil || got.SKU != name || *r.InitialOrRestockUnits != 100 || *r.Counted != 130 || *r.Booked != 120 {
-			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, 130 counted and 120 booked", name, r.AppendJSON(nil, false), err)
+		if err := json.Unmarshal(r.AppendJSON(nil, false), &got); err != nil || got.SKU != name || *r.InitialOrRestockUnits != 100 || r.Counted != nil || *r.Booked != 120 {
+			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, no count and 120 booked", name, r.AppendJSON(nil, false), err)
 		}
 		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
 		want.Tracked = new(true)
