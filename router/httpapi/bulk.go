@@ -70,7 +70,8 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		}
 	}
 	ctx := context.WithoutCancel(c.ctx)
-	id, change, err := c.loadOrCreateBulkChange(ctx)
+	memory := c.newBulkMemory()
+	id, change, err := c.loadOrCreateBulkChange(ctx, memory)
 	if err != nil {
 		return nil, err
 	}
@@ -80,12 +81,18 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.record.startedAt.Add(-time.Minute)) {
 			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
 		}
-		return c.selectSKUs(ctx, body)
+		return c.selectSKUs(ctx, body, memory)
 	})
 	if err != nil {
 		return nil, err
 	}
 	if _, err := c.authorizeSKUs(skus); err != nil { // Another token may have stored the selection.
+		return nil, err
+	}
+	if err := memory.AddRules(api.MergePatch(body.Rules), len(skus)); err != nil {
+		return nil, err
+	}
+	if err := c.claimListedRejections(memory, skus); err != nil {
 		return nil, err
 	}
 	detail := &bulkAuditDetail{Action: bulk.ActionOf(body)}
@@ -108,34 +115,57 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	return progress.Finish(), err
 }
 
+// newBulkMemory returns the account for the memory of a bulk change or an undo. A stop of all sales is never rejected for
+// lack of memory.
+func (c *call) newBulkMemory() *bulk.Memory {
+	if c.route.op == opStopSales {
+		return &bulk.Memory{Claim: func(int64) error { return nil }}
+	}
+	return &bulk.Memory{Claim: c.claimMemory}
+}
+
+// claimListedRejections claims the memory for the list of rejected SKUs, if the client has asked for that list.
+func (c *call) claimListedRejections(memory *bulk.Memory, skus []string) error {
+	if !c.boolParam("list_rejected") {
+		return nil
+	}
+	return memory.AddListedRejections(len(skus))
+}
+
 // loadOrCreateBulkChange returns the change that the request's idempotency key identifies, or a new change if there
 // is no key.
-func (c *call) loadOrCreateBulkChange(ctx context.Context) (id string, change bulk.Change, err error) {
+func (c *call) loadOrCreateBulkChange(ctx context.Context, memory *bulk.Memory) (id string, change bulk.Change, err error) {
 	if c.idempotencyKey == "" {
 		id = bulk.NewID()
-		return id, bulk.New(c.Router, c.History, id), nil
+		return id, bulk.New(c.Router, c.History, id, memory), nil
 	}
-	change, err = bulk.Load(ctx, c.Router, c.History, c.idempotencyKey)
+	change, err = bulk.Load(ctx, c.Router, c.History, c.idempotencyKey, memory)
 	return c.idempotencyKey, change, err
 }
 
 // selectSKUs returns the SKUs that a bulk request lists or matches, sorted and without duplicates.
-func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
+func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest, memory *bulk.Memory) (skus []string, err error) {
 	if body.SKUs != nil {
-		_, err := c.authorizeSKUs(body.SKUs)
-		return slices.Compact(slices.Sorted(slices.Values(body.SKUs))), err
+		if _, err := c.authorizeSKUs(body.SKUs); err != nil {
+			return nil, err
+		}
+		skus = slices.Compact(slices.Sorted(slices.Values(body.SKUs)))
+		return skus, memory.AddSKUs(skus)
 	}
 	s := input.ParseSelection(body.Prefix, body.Search, body.Filter)
 	if err := c.authorizeSKU(s.Prefix); err != nil {
 		return nil, err
 	}
+	claimedCount := 0 // A retry lists the same SKUs again.
 	err = router.Retry(ctx, func() error {
 		skus = nil
 		return c.Router.ForEachSKUPage(ctx, s, func(rows []allocator.SKUSummary) error {
 			for i := range rows {
 				skus = append(skus, string(rows[i].SKU))
 			}
-			return nil
+			unclaimed := skus[min(claimedCount, len(skus)):]
+			claimedCount += len(unclaimed)
+			return memory.AddSKUs(unclaimed)
 		})
 	})
 	return skus, err
@@ -144,7 +174,8 @@ func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest) (skus []st
 // undoBulkChange handles POST /v1/bulk/undo.
 func undoBulkChange(c *call, body *api.UndoRequest) error {
 	ctx := context.WithoutCancel(c.ctx)
-	change, err := bulk.Load(ctx, c.Router, c.History, body.ID)
+	memory := c.newBulkMemory()
+	change, err := bulk.Load(ctx, c.Router, c.History, body.ID, memory)
 	if err != nil {
 		return err
 	}
@@ -153,6 +184,9 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 		return err
 	}
 	if _, err := c.authorizeSKUs(skus); err != nil {
+		return err
+	}
+	if err := c.claimListedRejections(memory, skus); err != nil {
 		return err
 	}
 	// These two fields apply only to the original change.

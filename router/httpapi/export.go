@@ -26,6 +26,10 @@ const csvType = "text/csv"
 // exportPageSize is the number of a report's rows that an export holds in memory.
 const exportPageSize = 1000
 
+// memoryPerExport covers one page of rows with the longest metadata. It makes an export a large claim, so that a slow
+// download does not hold memory that batches of reservations need.
+const memoryPerExport = 10 << 20
+
 // These are the widths of columns, in characters.
 const (
 	skuWidth      = 24
@@ -47,6 +51,9 @@ func (c *call) timeZone() *time.Location {
 // streamWorkbook responds with a workbook that has the rows that write produces. The title names the sheet and the
 // file.
 func (c *call) streamWorkbook(title string, columns []xlsx.Column, write func(*xlsx.Writer) error) error {
+	if err := c.claimMemory(memoryPerExport); err != nil {
+		return err
+	}
 	name := strings.ReplaceAll(strings.ToLower(title), " ", "-") + ".xlsx"
 	return c.streamFile(xlsx.MediaType, name, func(out io.Writer) error {
 		table, err := xlsx.NewWriter(out, title, columns)
@@ -62,6 +69,9 @@ func (c *call) streamWorkbook(title string, columns []xlsx.Column, write func(*x
 
 // exportSKUsAsCSV handles GET /v1/skus for clients that accept CSV.
 func exportSKUsAsCSV(c *call, s router.SKUSelection) error {
+	if err := c.claimMemory(memoryPerExport); err != nil {
+		return err
+	}
 	zone := c.timeZone()
 	return c.streamFile(csvType+"; charset=utf-8", "skus.csv", func(out io.Writer) error {
 		table := csv.NewWriter(out)

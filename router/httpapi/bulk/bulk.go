@@ -89,23 +89,23 @@ func (a *Action) CanBeUndone() bool { return a.SoldBefore == 0 && !a.Delete }
 func NewID() string { return strings.ToLower(rand.Text()[:16]) }
 
 // New returns the change for an ID that has never been used.
-func New(r *router.Router, audit *history.Recorder, id string) Change {
+func New(r *router.Router, audit *history.Recorder, id string, memory *Memory) Change {
 	if r.ClusterConfig().Format < format.Version6 {
 		return &legacyChange{router: r, audit: audit, id: id}
 	}
-	return newJob(r, id)
+	return newJob(r, id, memory)
 }
 
 // Load returns the change with the given ID, including the progress of earlier attempts.
-func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (Change, error) {
+func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id string, memory *Memory) (Change, error) {
 	if r.ClusterConfig().Format < format.Version6 {
-		return loadLegacy(ctx, r, audit, id)
+		return loadLegacy(ctx, r, audit, id, memory)
 	}
-	stored := newJob(r, id)
-	if err := stored.loadNewEntries(ctx); err != nil || stored.entryCount > 0 {
+	stored := newJob(r, id, memory)
+	if err := stored.loadAndClaimEntries(ctx, memory.addEntry); err != nil || stored.entryCount > 0 {
 		return stored, err
 	}
-	legacy, err := loadLegacy(ctx, r, audit, id)
+	legacy, err := loadLegacy(ctx, r, audit, id, memory)
 	if err != nil || len(legacy.chunks) > 0 { // The change is from before the upgrade.
 		return legacy, err
 	}

@@ -32,6 +32,15 @@ func (j *job) readBundlesIfDeleting(ctx context.Context, tasks []*skuTask) (inde
 	return index, err
 }
 
+// readAndClaimBundles is like readBundlesIfDeleting, and also claims the memory for the bundles.
+func (j *job) readAndClaimBundles(ctx context.Context, tasks []*skuTask) (bundleIndex, error) {
+	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	if err != nil {
+		return nil, err
+	}
+	return bundles, j.memory.addBundles(bundles)
+}
+
 // bundleByComponent returns for each component the first bundle, by name, that contains it.
 func (index bundleIndex) bundleByComponent() map[string]string {
 	bundles := make(map[string]string)

@@ -140,7 +140,7 @@ func (im *ImportJob) Start(ctx context.Context, key, reference string) (id strin
 	if len(im.tasks) == 0 || im.CannotUndo() != "" {
 		return "", nil
 	}
-	j := newJob(im.router, NewID())
+	j := newJob(im.router, NewID(), nil)
 	header := &jobHeader{Fingerprint: key, Action: Action{Import: true, Reference: reference}}
 	if err := j.storeSelectionAndHeader(ctx, header, im.skus); err != nil {
 		return "", err

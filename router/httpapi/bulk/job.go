@@ -19,6 +19,7 @@ import (
 // therefore agree on the selection and on the outcome for each SKU.
 type job struct {
 	router     *router.Router
+	memory     *Memory // memory is nil while an import stores its rows, because the import has claimed their memory.
 	id         string
 	entryCount int  // The number of entries that this copy includes.
 	evicted    bool // Shard 0 no longer stores the job's entries.
@@ -87,12 +88,18 @@ var errEvicted = &problems.Error{
 		"Check the SKUs, and use a new bulk change to correct them",
 }
 
-func newJob(r *router.Router, id string) *job {
-	return &job{router: r, id: id, selectionsByAttempt: make(map[string][]string)}
+func newJob(r *router.Router, id string, memory *Memory) *job {
+	return &job{router: r, memory: memory, id: id, selectionsByAttempt: make(map[string][]string)}
 }
 
-// loadNewEntries applies the stored entries that this copy does not include yet.
+// loadNewEntries applies the stored entries that this copy does not include yet. They concern the SKUs for which the
+// request has already claimed memory.
 func (j *job) loadNewEntries(ctx context.Context) error {
+	return j.loadAndClaimEntries(ctx, func(*jobEntry) error { return nil })
+}
+
+// loadAndClaimEntries is like loadNewEntries, but first calls claim for each entry. It stops if that returns an error.
+func (j *job) loadAndClaimEntries(ctx context.Context, claim func(*jobEntry) error) error {
 	for page := (allocator.BulkJobPage{More: true}); page.More; {
 		err := router.Retry(ctx, func() (err error) {
 			page, err = j.router.BulkJob(ctx, j.id, j.entryCount)
@@ -106,6 +113,9 @@ func (j *job) loadNewEntries(ctx context.Context) error {
 			var e jobEntry
 			if err := json.NewDecoder(flate.NewReader(bytes.NewReader(stored.Data))).Decode(&e); err != nil {
 				return fmt.Errorf("decode entry %d of bulk job %q: %w", j.entryCount, j.id, err)
+			}
+			if err := claim(&e); err != nil {
+				return err
 			}
 			j.applyEntry(&e, api.Time(stored.AppendedAt))
 		}

@@ -61,11 +61,16 @@ type legacyOutcome struct {
 	commandEffects
 }
 
-func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (*legacyChange, error) {
+func loadLegacy(
+	ctx context.Context, r *router.Router, audit *history.Recorder, id string, memory *Memory,
+) (*legacyChange, error) {
 	encoded, unreachable := audit.QueryUndoChunks(ctx, id)
 	c := &legacyChange{router: r, audit: audit, id: id, chunks: make([]undoChunk, len(encoded)), unreachableNodes: unreachable}
 	for i := range encoded {
 		if err := json.Unmarshal(encoded[i], &c.chunks[i]); err != nil {
+			return nil, err
+		}
+		if err := memory.AddSKUs(c.chunks[i].SKUs); err != nil {
 			return nil, err
 		}
 	}

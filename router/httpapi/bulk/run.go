@@ -114,7 +114,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 		return err
 	}
 	tasks := j.newTasks(func(*step) bool { return true })
-	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	bundles, err := j.readAndClaimBundles(ctx, tasks)
 	if err != nil {
 		return err
 	}

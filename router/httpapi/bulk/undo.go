@@ -52,7 +52,7 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 		j.runTransition(ctx, round, stepPlanned, j.actionReverter(ctx, nil).cancelPlan)
 	}
 	tasks = slices.DeleteFunc(tasks, func(t *skuTask) bool { return !j.steps[t.index].mayHaveChangedSKU() })
-	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	bundles, err := j.readAndClaimBundles(ctx, tasks)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (j *job) reportReverted(t *skuTask, progress *Progress) {
 // shows otherwise.
 func (j *job) PreviewUndo(ctx context.Context, progress *Progress) error {
 	tasks := j.newTasks((*step).mayHaveChangedSKU)
-	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
+	bundles, err := j.readAndClaimBundles(ctx, tasks)
 	if err != nil {
 		return err
 	}

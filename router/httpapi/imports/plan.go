@@ -110,7 +110,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		return err
 	})
 	// An import that only creates SKUs can continue without the read, because the anchor shards reject existing SKUs.
-	if err != nil && (dryRun || im.updatesExisting()) {
+	if err != nil && (dryRun || im.updatesExisting() || !router.IsTransient(err)) {
 		return err
 	}
 	im.undo.optional = err != nil
@@ -130,6 +130,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		} else {
 			s.err = im.planCreate(s, row)
 		}
+		if err := im.File.UseMemory(s.memoryOfChangedMetadata()); err != nil {
+			return err
+		}
 		if im.RestockReference != "" && s.err == nil {
 			s.err = im.planRestock(s, row, existing[row.SKU])
 		}
@@ -148,6 +151,19 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	}
 	im.addWarnings(ctx)
 	return nil
+}
+
+// copiesOfChangedMetadata is how often the result, the command, the undo data, the response and the audit log entry of a
+// row repeat its SKU's metadata.
+const copiesOfChangedMetadata = 8
+
+// memoryOfChangedMetadata returns the memory for changing the metadata of an existing SKU. The size of the row does not
+// cover it, because a short row is merged with the whole metadata.
+func (s *step) memoryOfChangedMetadata() int {
+	if s.current == nil || !strings.Contains(string(s.Rules), `"metadata":`) {
+		return 0
+	}
+	return copiesOfChangedMetadata * len(s.current.policy.Metadata)
 }
 
 // ignoresStock reports whether the quantities and the stock policies of a row do not apply, because the row and its SKU
