@@ -37,7 +37,8 @@ const (
 	CodeReservationBackordered
 	// CodeReservationShipped means that the reservation cannot be exchanged, because it has no unshipped units.
 	CodeReservationShipped
-	// CodeExchangeExceedsCartLimits means that an exchange would exceed MaxLines, or MaxQuantity in one line.
+	// CodeExchangeExceedsCartLimits means that an exchange would exceed MaxLines, or MaxQuantity or MaxUnitsEverSold
+	// in one line.
 	CodeExchangeExceedsCartLimits
 	// CodeReservationExpired means that the reservation has expired. If the result has Shortages, a retry after a
 	// transfer may succeed.
@@ -73,8 +74,8 @@ const (
 	// CodeWouldBackorder means that a line in NoBackorder would have to be backordered. The router then tries the
 	// next alternative. It is internal.
 	CodeWouldBackorder
-	// CodeQuantityLimitExceeded means that a line exceeds MaxPerReservation, or that added stock would exceed
-	// MaxOnHand.
+	// CodeQuantityLimitExceeded means that a line exceeds MaxPerReservation, that added stock would exceed MaxOnHand,
+	// or that the SKU has reached MaxSKUTotal.
 	CodeQuantityLimitExceeded
 	// CodeTTLLimitExceeded means that the requested TTL exceeds the SKU's MaxTTL.
 	CodeTTLLimitExceeded

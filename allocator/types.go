@@ -53,6 +53,15 @@ const (
 	MaxCommandLen          = 1 << 20                             // Bytes in one encoded command.
 )
 
+// Limits of running totals, from format 7 on. See ledger/totals.go.
+const (
+	// MaxUnitsEverSold limits the current plus the returned units of one line, whose totals are stored in 32 bits.
+	MaxUnitsEverSold = 1<<32 - 1
+	// MaxSKUTotal limits each running total of a SKU, such as its restocked or its shipped units. Every shard gets an
+	// equal share, so that the sum of several totals over all shards still fits a Quantity.
+	MaxSKUTotal = 1_000_000_000_000_000_000
+)
+
 // CartWeight returns how many reservations a cart of the given number of lines counts as, wherever work is bounded by
 // a number of reservations. Every cart that format 5 allows has the weight 1, so old logs keep their meaning.
 func CartWeight(lines int) int { return max(1, (lines+MaxLinesFormat5-1)/MaxLinesFormat5) }
@@ -60,9 +69,9 @@ func CartWeight(lines int) int { return max(1, (lines+MaxLinesFormat5-1)/MaxLine
 // UntrackedAvailable is the number of available units that is reported for a SKU with Policy.Untracked.
 const UntrackedAvailable = 1_000_000_000
 
-// maxQuantityDelta bounds signed quantities. It is far above the stock that a SKU can have, and far below an
-// overflow.
-const maxQuantityDelta = Quantity(1) << 50
+// maxQuantityDelta bounds the signed quantities that decoders accept. It has room for a book inventory, which is the
+// sum of several totals of up to MaxSKUTotal.
+const maxQuantityDelta = Quantity(1) << 62
 
 // MaxLogTime is the highest log time, which is in the year 37,648. The sum of a time and a duration always fits an
 // int64.

@@ -52,6 +52,9 @@ func (s *persistentState) messageKindsForFreedUnits() transferMessageKinds {
 func (s *State) sendSurplusToAnchor(bucketNo uint32, kinds transferMessageKinds) {
 	b := s.stock.at(bucketNo)
 	surplus := b.accounts[accountAvailable] - b.unitsPulledFromAnchor
+	if s.usesRules7() {
+		surplus = min(surplus, allocator.MaxOnHand) // A message cannot carry more. The rest follows in later messages.
+	}
 	if surplus > 0 && s.keepsStockAtAnchor(b) && !s.outboxToAnchor(b).isFull() {
 		s.sendUnits(bucketNo, allocator.AnchorShard(b.sku(), s.cfg.InUse), surplus, kinds)
 	}

@@ -27,7 +27,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		return true
 	}
 	plan := s.planExchange(sale, cmd)
-	if code, rejected := s.validateExchange(&plan); code != allocator.CodeOK {
+	if code, rejected := s.validateExchange(sale, &plan); code != allocator.CodeOK {
 		s.setSaleResult(sale)
 		s.result.Code = code
 		s.rejectChangeLine(code, &plan, rejected)
@@ -92,12 +92,14 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 }
 
 // validateExchange is like validateChange, with two more checks for a sale. The sale can become too large, because
-// its lines are never dropped. Its SKUs can also have been deleted.
-func (s *persistentState) validateExchange(plan *changePlan) (firstCode allocator.Code, rejected *changeLine) {
+// it keeps all its lines and their returned units. Its SKUs can also have been deleted.
+func (s *persistentState) validateExchange(
+	sale *loadedSale, plan *changePlan,
+) (firstCode allocator.Code, rejected *changeLine) {
 	for i := range plan.lines {
 		switch l := &plan.lines[i]; {
 		case l.Quantity == 0:
-		case len(plan.lines) > s.maxLines() || l.newQuantity > allocator.MaxQuantity:
+		case len(plan.lines) > s.maxLines(), l.newQuantity > allocator.MaxQuantity, s.exceedsMaxUnitsEverSold(sale, l):
 			return allocator.CodeExchangeExceedsCartLimits, l
 		case l.hasBucket && s.stock.at(l.bucket).policy.Deleted:
 			return allocator.CodeSKUNotFound, l

@@ -61,7 +61,16 @@ func (w *modelCluster) drawID(prefer ...allocator.Status) allocator.ReservationI
 	return likely[w.pick(len(likely), "id")]
 }
 
+// sometimesMaxQuantity returns q, or occasionally the largest quantity of a command.
+func (w *modelCluster) sometimesMaxQuantity(q allocator.Quantity) allocator.Quantity {
+	if w.pick(12, "largest") == 11 {
+		return allocator.MaxQuantity
+	}
+	return q
+}
+
 func (w *modelCluster) drawLines(atMost int, qty allocator.Quantity) []allocator.Line {
+	qty = w.sometimesMaxQuantity(qty)
 	var lines []allocator.Line
 	for i, sku := range modelSKUs {
 		often := 3 + i/4*9 // but the last one seldom
@@ -128,7 +137,7 @@ func (w *modelCluster) preorder() {
 	if b == nil || b.Available == 0 {
 		return
 	}
-	qty := min(b.Available, max(0, b.Available-b.NotInWarehouse)+allocator.Quantity(1+w.pick(4, "ahead")))
+	qty := min(b.Available, max(0, b.Available-b.NotInWarehouse)+allocator.Quantity(1+w.pick(4, "ahead")), allocator.MaxQuantity)
 	r := w.applyAndCheck(shard, &allocator.Reserve{Key: w.newKey(), Lines: []allocator.Line{{SKU: sku, Quantity: qty}}})
 	if r.Code == allocator.CodeOK && w.pick(4, "buys") > 0 {
 		w.applyAndCheck(shard, &allocator.Confirm{ID: r.Reservation.ID})
@@ -150,7 +159,7 @@ func (w *modelCluster) drawPartOfReservation(id allocator.ReservationID) []alloc
 	var lines []allocator.Line
 	for _, l := range h.Lines {
 		qty := l.Quantity - allocator.Quantity(w.pick(4, "less")) + allocator.Quantity(w.pick(8, "more")/7)
-		if qty > 0 && w.pick(4, "leaveOut") < 3 {
+		if qty > 0 && qty <= allocator.MaxQuantity && w.pick(4, "leaveOut") < 3 {
 			lines = append(lines, allocator.Line{SKU: l.SKU, Quantity: qty})
 		}
 	}
@@ -411,6 +420,7 @@ func (w *modelCluster) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU
 	c.Policy = w.drawPolicy(m.now)
 	if create {
 		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1}).Draw(w.T, "onHand"))
+		c.OnHand = w.sometimesMaxQuantity(c.OnHand)
 		c.Paused = w.pick(16, "beginsPaused") == 15
 	}
 	if b := m.buckets[sku]; w.pick(12, "composed") == 11 || b != nil && b.Policy.IsBundle && w.pick(4, "still") > 0 {
@@ -484,6 +494,7 @@ func (w *modelCluster) updateStockAlerts() {
 
 func (w *modelCluster) restock() {
 	c := &allocator.Restock{Key: w.newKey(), SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(30, "quantity")>>w.pick(4, "small")), Reference: "truck"}
+	c.Quantity = w.sometimesMaxQuantity(c.Quantity)
 	c.At = w.drawEventTime(w.anchor(c.SKU))
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(w.anchor(c.SKU), c)

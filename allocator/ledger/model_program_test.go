@@ -4,8 +4,8 @@ package ledger_test
 // and one model per shard, and a network that loses, duplicates, delays and reorders messages.
 //
 // After every step, the result, the buckets, the reservations, the outboxes and the totals must equal the model's,
-// and all invariants must hold. The units of the whole cluster must add up, both now and in any exact cut of older
-// reports.
+// all invariants must hold, and a snapshot must be readable. The units of the whole cluster must add up, both now and in
+// any exact cut of older reports.
 
 import (
 	"bytes"
@@ -259,6 +259,9 @@ func (w *modelCluster) check(shard int) {
 	m := w.shards[shard]
 	if err := m.real.CheckInvariants(); err != nil {
 		w.Fatalf("shard %d: invariants: %v", shard, err)
+	}
+	if err := readBack(m.real); err != nil {
+		w.Fatalf("shard %d: snapshot: %v", shard, err)
 	}
 	if m.real.LogTime() != m.model.now || m.real.AppliedCommands() != m.model.applied {
 		w.Fatalf("shard %d: now %d, applied %d; want %d, %d", shard, m.real.LogTime(), m.real.AppliedCommands(), m.model.now, m.model.applied)

@@ -122,7 +122,7 @@ func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok
 	switch {
 	case s.stock.at(bucketNo).policy.Deleted:
 		s.rejectWithSKU(allocator.CodeSKUNotFound, cmd.To)
-	case s.rejectIfStockless(bucketNo):
+	case s.rejectIfStockless(bucketNo), s.rejectIfExhausted(bucketNo):
 	case s.outboxes[anchor].isFull():
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.To)
 	default:

@@ -103,8 +103,8 @@ func (r *logGenerator) applyEntry(stamp allocator.Millis, cmds []allocator.Comma
 	if r.rnd.IntN(20) == 0 {
 		b.snapshot = snapshotBytes(r.t, r.state.Freeze())
 	}
-	if err := r.state.CheckInvariants(); err != nil {
-		r.t.Fatalf("invariants at %d: %v", stamp, err)
+	if err := checkOutputs(r.state); err != nil {
+		r.t.Fatalf("the state at %d is invalid: %v", stamp, err)
 	}
 	return b
 }

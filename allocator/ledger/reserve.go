@@ -136,7 +136,7 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan) a
 		return allocator.CodeInsufficientStock
 	case line.requireInStock && line.Quantity > b.availableInStock() && line.Quantity <= b.accounts[accountAvailable]:
 		return allocator.CodeWouldBackorder
-	case b.policy.MaxPerReservation != 0 && line.oldQuantity+line.Quantity > b.policy.MaxPerReservation:
+	case b.policy.MaxPerReservation != 0 && line.oldQuantity+line.Quantity > b.policy.MaxPerReservation, s.isExhausted(b):
 		return allocator.CodeQuantityLimitExceeded
 	case cmd.TTL > maxInitialTTL(&b.policy):
 		return allocator.CodeTTLLimitExceeded
@@ -188,6 +188,9 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 	switch code {
 	case allocator.CodeQuantityLimitExceeded:
 		result.Limit, result.Requested = b.policy.MaxPerReservation, line.oldQuantity+line.Quantity
+		if s.isExhausted(b) {
+			result.Limit = 0
+		}
 	case allocator.CodeTTLLimitExceeded:
 		result.Limit, result.Requested = allocator.Quantity(maxInitialTTL(&b.policy)), allocator.Quantity(cmd.TTL)
 	case allocator.CodeBuyerLimitExceeded:

@@ -228,7 +228,8 @@ func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis,
 	if s.shippedByCutoff(bucketNo, soldAt, progress) {
 		return allocator.Quantity(units)
 	}
-	return allocator.Quantity(progress.Shipped) - allocator.Quantity(progress.ReturnedAfterShipment)
+	// Before format 7, both totals could wrap around. Their difference in 32 bits is correct even then.
+	return allocator.Quantity(progress.Shipped - progress.ReturnedAfterShipment)
 }
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.

@@ -12,10 +12,11 @@ func (s *State) findAnchoredSKUOrReject(sku allocator.SKU) (bucketNo uint32, ok 
 	return 0, false
 }
 
-// findAnchoredStockOrReject is like findAnchoredSKUOrReject, but also rejects a SKU that has no stock of its own.
+// findAnchoredStockOrReject is like findAnchoredSKUOrReject, but also rejects a SKU that has no stock of its own, or
+// whose bucket is exhausted.
 func (s *State) findAnchoredStockOrReject(sku allocator.SKU) (bucketNo uint32, ok bool) {
 	bucketNo, ok = s.findAnchoredSKUOrReject(sku)
-	return bucketNo, ok && !s.rejectIfStockless(bucketNo)
+	return bucketNo, ok && !s.rejectIfStockless(bucketNo) && !s.rejectIfExhausted(bucketNo)
 }
 
 // rejectIfStockless rejects the command if a SKU is untracked or a bundle, and reports whether it did.

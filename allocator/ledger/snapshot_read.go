@@ -357,7 +357,8 @@ func (r snapshotReader) readWaitlist(s *State) {
 	l := waitlist{bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), minEntryUnits: 1<<32 - 1}
 	sorted := len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket
 	r.Check(sorted, "waitlists out of order")
-	for n := r.U64AtMost(MaxWaitlistEntries*allocator.MaxShards, "waitlist length"); n > 0 && r.Err == nil; n-- {
+	// MaxWaitlistEntries is no bound here, because an entry stays on the list if a full outbox dropped its removal.
+	for n := r.U64AtMost(container.MaxIndexValue, "waitlist length"); n > 0 && r.Err == nil; n-- {
 		t := waitlistEntry{ticket: r.readTicket(s)}
 		if r.Version > 3 {
 			t.blockedUntil = r.readTime("wait queue end time")

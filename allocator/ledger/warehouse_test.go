@@ -20,6 +20,7 @@ package ledger_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -255,10 +256,10 @@ func (h *warehouse) check() {
 
 func (h *warehouse) checkStockLevels() {
 	for i, s := range h.shards {
-		if h.rnd.IntN(8) > 0 { // The invariant check is slow.
+		if h.rnd.IntN(8) > 0 { // These checks are slow, because the state has large carts.
 			break
 		}
-		if err := s.CheckInvariants(); err != nil {
+		if err := errors.Join(s.CheckInvariants(), readBack(s)); err != nil {
 			h.failf("", "shard %d: %v", i, err)
 		}
 	}

@@ -9,6 +9,9 @@ import (
 
 // LineProgress tracks the shipped, returned and backordered units of one reservation line. A line without such units
 // has no LineProgress, so that an ordinary sale needs no memory for it.
+//
+// Shipped, Returned and ReturnedAfterShipment can have wrapped around before format 7. Replaying the log reproduces such
+// values, so a snapshot must keep them unchanged.
 type LineProgress struct {
 	RecordIndex uint8  // The index of the reservation in its page.
 	Flags       uint8  // The OrderFlag bits, and the bit for ShippedBySoldBefore.

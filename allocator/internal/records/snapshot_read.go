@@ -177,7 +177,7 @@ func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list 
 			r.Check(m.CountsAsSoldAt >= 0 && m.CountsAsSoldAt <= PreorderStillWaiting, "bad move")
 		}
 		at, duplicate := list.Search(m.RecordIndex, int(m.LineIndex))
-		r.Check(!duplicate && at == len(list) && int(m.LineIndex) < lineCount(m.RecordIndex) && m.ReturnedAfterShipment <= m.Returned, "bad move")
+		r.Check(!duplicate && at == len(list) && int(m.LineIndex) < lineCount(m.RecordIndex), "bad move")
 		list = append(list, m)
 	}
 	return list
