@@ -23,14 +23,15 @@ func newFrameWriter(w io.Writer) *frameWriter {
 
 // Write implements io.Writer.
 func (f *frameWriter) Write(p []byte) (int, error) {
+	const fullFrameLen = frameHeaderLen + dataFramePayloadSize
 	total := len(p)
 	for len(p) > 0 {
-		if len(f.buf) == cap(f.buf) {
+		if len(f.buf) == fullFrameLen {
 			if err := f.flush(frameKindData); err != nil {
 				return total - len(p), err
 			}
 		}
-		n := min(len(p), cap(f.buf)-len(f.buf))
+		n := min(len(p), fullFrameLen-len(f.buf))
 		f.buf = append(f.buf, p[:n]...)
 		p = p[n:]
 	}

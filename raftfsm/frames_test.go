@@ -52,6 +52,21 @@ func TestFramesRoundTrip(t *testing.T) {
 	}
 }
 
+// TestFramesAfterLongestMetaRecord checks that the buffer of a large frame does not make later frames too large.
+func TestFramesAfterLongestMetaRecord(t *testing.T) {
+	var out bytes.Buffer
+	w := newFrameWriter(&out)
+	data := make([]byte, 2*maxFramePayload)
+	recordErr := w.writeMetaRecord(MetaRecord{Revision: 1, Content: string(make([]byte, MaxMetaRecordLen))})
+	_, dataErr := w.Write(data)
+	if err := errors.Join(recordErr, dataErr, w.finish()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := decodeFrames(&out); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("read %d bytes and the error %v, want the %d bytes that were written", len(got), err, len(data))
+	}
+}
+
 func TestFramesOutOfOrderAreDetected(t *testing.T) {
 	b := encodeFrames(t, make([]byte, 3*dataFramePayloadSize))
 	const size = frameHeaderLen + dataFramePayloadSize
