@@ -75,9 +75,14 @@ func writeReleaseFixture(t *testing.T, r *release) {
 		return errors.New("all records are still retained")
 	})
 	for _, run := range driver.runs {
-		// After the retention period, only format 5 recognizes retries, and not those of a cart change.
+		// After the retention period, retries are recognized only from format 5 on, and never for a cart change
+		// or for a reservation that was not confirmed.
 		run.Keyed = slices.DeleteFunc(run.Keyed, func(c recordedCall) bool {
-			return r.format < format.Version5 || strings.HasSuffix(c.Path, "/change")
+			if r.format < format.Version5 || strings.HasSuffix(c.Path, "/change") {
+				return true
+			}
+			read := recordedCall{Method: http.MethodGet, Path: "/v1/reservations/" + c.field("id")}
+			return c.Path == "/v1/reservations" && driver.send(read).field("status") != string(api.StatusConfirmed)
 		})
 	}
 
@@ -94,8 +99,12 @@ func writeReleaseFixture(t *testing.T, r *release) {
 
 	// The log tail contains every step of every scenario, followed by a state hash.
 	driver.advance(r.format)
+	var reads []recordedCall
+	if r.format == format.Version6 {
+		reads = overflowLineTotals(driver)
+	}
 	passCheckpoint(t, node, filler)
-	manifest := releaseManifest{Calls: recordResponses(driver), Runs: driver.runs}
+	manifest := releaseManifest{Calls: append(reads, recordResponses(driver)...), Runs: driver.runs}
 	expectSameResponses(driver, manifest.Calls, nil) // This fails if stock was in transit during the recording.
 	dir := t.TempDir()
 	backup := exec.Command(node.program, "backup", "--to", filepath.Join(dir, fixtureBackup), "--ops-url", "http://"+node.Ops)
@@ -115,6 +124,41 @@ func writeReleaseFixture(t *testing.T, r *release) {
 		noError(t, archive.AddFS(os.DirFS(dir)))
 		return archive.Close()
 	}))
+}
+
+// overflowLineTotals makes the returned total of one order wrap around, and the shipped total of another. It returns
+// the responses to reads of both orders. The release cannot load a snapshot of this state.
+func overflowLineTotals(driver *scenarioDriver) (reads []recordedCall) {
+	const units = `"lines":[{"sku":"@stamp","quantity":999999999}]`
+	r := &scenarioRun{Scenario: "overflow", Prefix: "overflow-", Values: map[string]string{}, driver: driver}
+	r.create("@stamp", `{"tracked":false}`)
+	sell := func() {
+		r.reserve(`"sku":"@stamp","quantity":1000000000`)
+		r.confirm()
+	}
+	replace := func(from api.ReturnFrom) {
+		if from == api.FromShipped {
+			r.post("/v1/reservations/$id/ship", "{"+units+"}")
+		}
+		r.post("/v1/reservations/$id/return", "{"+units+`,"from":"`+string(from)+`"}`)
+		r.post("/v1/reservations/$id/exchange", "{"+units+"}")
+	}
+
+	sell()
+	replace(api.FromShipped)
+	for range 4 {
+		replace(api.FromUnshipped)
+	}
+	reads = append(reads, r.mustSucceed("GET /v1/reservations/$id", "", ""))
+
+	sell()
+	for range 4 {
+		replace(api.FromShipped)
+	}
+	r.post("/v1/reservations/$id/ship", "{"+units+"}")
+	// The release rejects this return. The state hash in the log includes that result.
+	r.request("POST /v1/reservations/$id/return", "@rejected", "{"+units+`,"from":"shipped"}`)
+	return append(reads, r.mustSucceed("GET /v1/reservations/$id", "", ""))
 }
 
 // reserveFiller creates reservations that expire at once, and returns their IDs. They give each shard enough log

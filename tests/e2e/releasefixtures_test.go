@@ -81,8 +81,10 @@ func TestReleaseFixtures(t *testing.T) {
 				defer backup.Close()
 				_, err = node.Restore(t.Context(), backup)
 				noError(t, err)
-				// The backups of these releases do not contain the data for undoing a bulk change.
-				runs := slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool { return run.Scenario == bulkScenario })
+				// A bulk job cannot be undone after a backup with several active shards was restored.
+				runs := slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool {
+					return run.Scenario == bulkScenario || run.Scenario == importScenario
+				})
 				driver := node.serve(t, runs)
 				// The restored cluster uses the newest format, in which a replay shows the current lines of a sale.
 				reads := slices.DeleteFunc(manifest.Calls, func(c recordedCall) bool { return c.Method != http.MethodGet })

@@ -28,6 +28,7 @@ var releases = []*release{
 	{commit: "37099e1", format: 3},
 	{commit: "3bb0ae7", format: 4},
 	{commit: "123f7c7d", format: 5},
+	{commit: "c6dbdf9e", format: 6},
 }
 
 var firstRelease = releases[0]

@@ -55,6 +55,8 @@ type recordedCall struct {
 	Body     json.RawMessage `json:"body,omitempty"`
 	Status   int             `json:"status"`
 	Response json.RawMessage `json:"response,omitempty"`
+
+	header http.Header // of the response
 }
 
 // scenarioPrefix starts the name of every SKU of a scenario.
@@ -129,6 +131,7 @@ func (d *scenarioDriver) send(c recordedCall) recordedCall {
 		got, err := apitest.CallWith(d.client, c.Method, address, c.Path, c.Key, body)
 		c.Status = got.Status
 		c.Response = got.Body
+		c.header = got.Header
 		switch got.Status {
 		case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return fmt.Errorf("%d %s", got.Status, got.Body)

@@ -1,6 +1,10 @@
 package e2e
 
 import (
+	"fmt"
+	"strings"
+
+	"stockade/allocator"
 	"stockade/raftfsm/format"
 )
 
@@ -218,9 +222,90 @@ var scenarios = []scenario{
 			r.expect("@b", stockTotals{OnHand: 2})
 		},
 	}},
+	{"untracked SKU, negative stock and loss", format.Version6, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@wrap", `{"tracked":false}`)
+			r.create("@vase", `{"on_hand":-2}`)
+			r.post("/v1/skus/@vase/restock", `{"quantity":7}`)
+			r.reserve(`"lines":[{"sku":"@vase","quantity":4},{"sku":"@wrap","quantity":900}]`)
+			r.expect("@vase", stockTotals{OnHand: 5, Reserved: 4})
+		},
+		func(r *scenarioRun) {
+			r.confirm()
+			r.post("/v1/skus/@vase/adjust", `{"delta":-3,"allow_negative":true,"reason":"broken"}`)
+			r.expectField("/v1/skus/@vase", "short", "2")
+			r.expectField("/v1/skus/@wrap?consistency=strong", "committed", "900")
+			r.expect("@vase", stockTotals{OnHand: 2, Committed: 4})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@vase","quantity":3},{"sku":"@wrap","quantity":100}]}`)
+			r.expectField("/v1/skus/@vase", "short", "0")
+			r.expectField("/v1/skus/@wrap?consistency=strong", "committed", "800")
+			r.expect("@vase", stockTotals{OnHand: 2, Committed: 1})
+		},
+	}},
+	{"canceled shipment and return to another SKU", format.Version6, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@desk", `{"on_hand":10}`)
+			r.create("@used", `{"on_hand":0}`)
+			r.reserve(`"sku":"@desk","quantity":4`)
+			r.Values["sold"] = r.confirm().field("ended_at")
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@desk","quantity":4}],"happened_at":"$sold"}`)
+			r.expect("@desk", stockTotals{OnHand: 6})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/cancel-shipment", `{"lines":[{"sku":"@desk","quantity":1}],"happened_at":"$sold"}`)
+			r.expect("@desk", stockTotals{OnHand: 7, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/return",
+				`{"lines":[{"sku":"@desk","quantity":2,"restock_sku":"@used"}],"from":"shipped","happened_at":"$sold"}`)
+			r.expect("@used", stockTotals{OnHand: 2})
+		},
+	}},
+	{"large cart", format.Version6, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/skus/import", "", largeCartRows(`"on_hand":3`))
+			r.reserve(`"lines":` + largeCartRows(`"quantity":2`))
+			r.expect("@part-33", stockTotals{OnHand: 3, Reserved: 2})
+		},
+		func(r *scenarioRun) {
+			r.confirm()
+			r.post("/v1/reservations/$id/ship", `{"lines":`+largeCartRows(`"quantity":1`)+`}`)
+			r.expect("@part-33", stockTotals{OnHand: 2, Committed: 1})
+		},
+	}},
+	{importScenario, format.Version6, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@pen", `{"on_hand":4}`)
+			rows := `[{"sku":"@pen","on_hand":9},{"sku":"@ink","on_hand":5}]`
+			r.Values["import"] = r.mustSucceed("POST /v1/skus/import?existing=count&booked=now", "", rows).header.Get("Import-Id")
+			r.expect("@pen", stockTotals{OnHand: 9})
+		},
+		func(r *scenarioRun) {
+			r.expectField("/v1/skus/@ink", "on_hand", "5")
+			r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"$import"}`)
+			r.create("@ink", `{"on_hand":1}`) // The undo has deleted the imported SKU.
+			r.expect("@pen", stockTotals{OnHand: 4})
+			r.expect("@ink", stockTotals{OnHand: 1})
+		},
+	}},
 }
 
-const bulkScenario = "bulk change and undo"
+// These scenarios undo a bulk job.
+const (
+	bulkScenario   = "bulk change and undo"
+	importScenario = "import and undo"
+)
+
+// largeCartRows returns a JSON array with one SKU more than a cart of format 5 can have. Each object has the given fields.
+func largeCartRows(fields string) string {
+	var rows []string
+	for i := range allocator.MaxLinesFormat5 + 1 {
+		rows = append(rows, fmt.Sprintf(`{"sku":"@part-%02d",%s}`, i+1, fields))
+	}
+	return "[" + strings.Join(rows, ",") + "]"
+}
 
 // longestScenario returns the largest number of steps in a scenario.
 func longestScenario() (steps int) {

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -67,7 +68,7 @@ func upgradeFrom(t *testing.T, from *release) {
 
 	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.processes...) })
 	u.format = format.Newest
-	u.shop.finalized = true
+	u.shop.format = format.Newest
 	u.check()
 	u.restart(u.nodes[2], "") // The node replays a log that has entries of both formats.
 	u.scenarios.finish()
@@ -85,8 +86,8 @@ func upgradeFrom(t *testing.T, from *release) {
 	late.stop(t)
 	late.program = old
 	late.start(t)
-	reason := fmt.Sprintf("uses format %d, and this version of Stockade knows formats up to %d", format.Newest, from.format)
-	if code := late.wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !strings.Contains(late.logTail(), reason) {
+	reason := regexp.MustCompile(fmt.Sprintf("uses format %d, .* formats up to %d", format.Newest, from.format))
+	if code := late.wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(late.logTail()) {
 		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, late.logTail())
 	}
 }
@@ -118,7 +119,7 @@ func startReleased(t *testing.T, from *release) *upgradeRun {
 	begin(u.nodes...)
 	u.router = newRouter(t, "r1", "--join", u.nodes[0].Gossip)
 	begin(u.router)
-	u.shop = &replayShop{t: t, processes: append([]*process{u.router}, u.nodes...)}
+	u.shop = &replayShop{t: t, format: from.format, processes: append([]*process{u.router}, u.nodes...)}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
 	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
 	for _, p := range u.shop.processes {
@@ -268,7 +269,7 @@ type replayShop struct {
 	requests  []keyedRequest
 	soldIDs   []string // reservation IDs
 
-	finalized bool // whether the cluster uses the newest format
+	format format.Version // the format that the cluster uses
 }
 
 // keyedRequest is a request with an idempotency key, and its first response.
@@ -342,7 +343,7 @@ func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 	var now map[string]any
 	resp.Decode(s.t, &now)
 	want := maps.Clone(q.firstResponse)
-	if now["status_now"] == string(api.StatusConfirmed) && s.finalized {
+	if now["status_now"] == string(api.StatusConfirmed) && s.format >= format.Version6 {
 		// Since format 6, the replay of a reserve request shows what remains of the sale.
 		delete(want, "lines")
 		delete(now, "lines")
