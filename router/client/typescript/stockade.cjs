@@ -931,7 +931,7 @@ class Stockade extends Client {
 
   /** @param {Given} request */
   shipSku(...request) {
-    return this.send('POST', '/v1/skus/{sku}/ship', about('sku', request), ['sku', 'version'])
+    return this.send('POST', '/v1/skus/{sku}/ship', keyed(about('sku', request)), ['sku', 'version'])
   }
 
   /** @param {api.JoinWaitlistRequest} request */

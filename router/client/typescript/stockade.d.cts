@@ -263,10 +263,16 @@ export interface BulkResult {
    */
   deleted?: number
   /**
-   * The number of reserved or sold units that would be missing after the undo of an import, because the import added
-   * them. Present only in a dry run, if there are any.
+   * The number of reserved or sold units that are missing after an undo, because the undone change had added them.
+   * Absent if there are none.
    */
   shortfall?: number
+  /**
+   * Up to 100 SKUs that an undo leaves with a shortfall, and that have ready pre-orders. Those pre-orders stay ready,
+   * although their units may be missing. List them with `GET /v1/reservations?preorders=ready`. If the pre-orders could
+   * not be read, the list includes SKUs that have none.
+   */
+  ready_preorder_skus?: string[]
   /** What an undo would put on sale. Present only in the dry run of an undo. */
   goes_on_sale?: GoesOnSale
   /**
@@ -1506,6 +1512,11 @@ export interface ShipSkuRequest {
   sold_before: string
   /** When the units left the warehouse. The default is now. */
   happened_at?: string | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
 }
 
 export interface JoinWaitlistRequest {
@@ -2680,7 +2691,8 @@ export class Stockade {
    * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
    * shipment of each order.
    *
-   * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
+   * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
+   * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
    */
   shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -2696,7 +2708,8 @@ export class Stockade {
    * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
    * shipment of each order.
    *
-   * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
+   * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
+   * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
    */
   shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
@@ -3322,16 +3335,14 @@ export class Stockade {
    *
    * - The bulk change updated a policy field, and someone changed that field again afterward.
    * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-   * - The bulk change added units that buyers have since reserved or bought.
    * - The bulk change added or removed units, and the SKU has been counted since.
    * - The SKU was deleted and created again.
    *
-   * The undo of an import follows the same rules, with these differences:
+   * An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
+   * response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.
    *
-   * - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is paused
-   *   instead, and counts as rejected.
-   * - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
-   *   shortfall.
+   * The undo of an import also deletes the SKUs that the import created. A SKU that has reservations, sales or later
+   * stock changes is paused instead, and counts as rejected. The units of its delivery are still removed.
    *
    * You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
    * complete if `refused` is zero.

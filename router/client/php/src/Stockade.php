@@ -28,7 +28,7 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, goes_on_sale?: GoesOnSale, pending_shards?: list<int>}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type Component array{sku: string, quantity: int}
@@ -652,7 +652,8 @@ class Stockade extends Client
      * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
      * shipment of each order.
      *
-     * **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
+     * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
+     * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -660,13 +661,17 @@ class Stockade extends Client
      * @param string $sold_before Units that were sold before this time are marked as shipped. Units that were sold at
      *     or after this time stay on hand.
      * @param string|null $happened_at When the units left the warehouse. The default is now.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
      */
     public function shipSku(
         string $sku,
         string $sold_before,
         ?string $happened_at = null,
+        ?string $key = null,
     ): array {
+        $key ??= self::newKey();
         return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1479,16 +1484,14 @@ class Stockade extends Client
      *
      * - The bulk change updated a policy field, and someone changed that field again afterward.
      * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-     * - The bulk change added units that buyers have since reserved or bought.
      * - The bulk change added or removed units, and the SKU has been counted since.
      * - The SKU was deleted and created again.
      *
-     * The undo of an import follows the same rules, with these differences:
+     * An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
+     * response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.
      *
-     * - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is
-     *   paused instead, and counts as rejected.
-     * - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
-     *   shortfall.
+     * The undo of an import also deletes the SKUs that the import created. A SKU that has reservations, sales or later
+     * stock changes is paused instead, and counts as rejected. The units of its delivery are still removed.
      *
      * You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
      * complete if `refused` is zero.

@@ -318,8 +318,13 @@ class BulkResult(TypedDict):
     there are none.
     """
     shortfall: NotRequired[int]
-    """The number of reserved or sold units that would be missing after the undo of an import, because the import added
-    them. Present only in a dry run, if there are any.
+    """The number of reserved or sold units that are missing after an undo, because the undone change had added them.
+    Absent if there are none.
+    """
+    ready_preorder_skus: NotRequired[list[str]]
+    """Up to 100 SKUs that an undo leaves with a shortfall, and that have ready pre-orders. Those pre-orders stay ready,
+    although their units may be missing. List them with `GET /v1/reservations?preorders=ready`. If the pre-orders could
+    not be read, the list includes SKUs that have none.
     """
     goes_on_sale: NotRequired[GoesOnSale]
     """What an undo would put on sale. Present only in the dry run of an undo."""
@@ -1472,6 +1477,10 @@ class ShipSkuOptions(TypedDict):
     """
     happened_at: NotRequired[str]
     """When the units left the warehouse. The default is now."""
+    key: NotRequired[str]
+    """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
+    generates one for its own retries.
+    """
 
 
 class ShipSkuRequest(ShipSkuOptions):
@@ -2526,7 +2535,8 @@ class Stockade(Client):
         The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
         shipment of each order.
 
-        **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
+        **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
+        `sold_before` is a new request. No key is needed if `sold_before` is in the past.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -2535,8 +2545,10 @@ class Stockade(Client):
             sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"])
+        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -3199,16 +3211,14 @@ class Stockade(Client):
 
         - The bulk change updated a policy field, and someone changed that field again afterward.
         - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-        - The bulk change added units that buyers have since reserved or bought.
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
-        The undo of an import follows the same rules, with these differences:
+        An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
+        response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.
 
-        - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is
-          paused instead, and counts as rejected.
-        - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
-          shortfall.
+        The undo of an import also deletes the SKUs that the import created. A SKU that has reservations, sales or later
+        stock changes is paused instead, and counts as rejected. The units of its delivery are still removed.
 
         You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
         complete if `refused` is zero.
@@ -3822,7 +3832,8 @@ class AsyncStockade(AsyncClient):
         The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
         shipment of each order.
 
-        **Idempotency.** No key is needed. If `sold_before` is in the past, a retry with the same value changes nothing.
+        **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
+        `sold_before` is a new request. No key is needed if `sold_before` is in the past.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3831,8 +3842,10 @@ class AsyncStockade(AsyncClient):
             sold_before: Units that were sold before this time are marked as shipped. Units that were sold at or after
                 this time stay on hand.
             happened_at: When the units left the warehouse. The default is now.
+            key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
+                client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"])
+        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"], keyed=True)
 
     async def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -4495,16 +4508,14 @@ class AsyncStockade(AsyncClient):
 
         - The bulk change updated a policy field, and someone changed that field again afterward.
         - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-        - The bulk change added units that buyers have since reserved or bought.
         - The bulk change added or removed units, and the SKU has been counted since.
         - The SKU was deleted and created again.
 
-        The undo of an import follows the same rules, with these differences:
+        An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
+        response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.
 
-        - It deletes the SKUs that the import created. A SKU that has reservations, sales or later stock changes is
-          paused instead, and counts as rejected.
-        - It removes the units of a delivery or a count even if buyers have taken some of them. Those units become a
-          shortfall.
+        The undo of an import also deletes the SKUs that the import created. A SKU that has reservations, sales or later
+        stock changes is paused instead, and counts as rejected. The units of its delivery are still removed.
 
         You can also undo a change that was interrupted or is still running. The undo stops that change. The undo is
         complete if `refused` is zero.
