@@ -23,6 +23,9 @@ import "stockade/allocator"
 
 // The rules of format 7 differ from those of format 6 as follows:
 //
+//   - The running totals of a line and of a bucket are limited (totals.go).
+//   - A return of shipped units succeeds even if the line's shipped total has wrapped around (legacy.go).
+//   - A large surplus goes to the anchor in several messages (anchor_stock.go).
 //   - A shipment by time can have an idempotency key (ship.go).
 //   - The key of a return's restock survives the deletion of its SKU (idempotency.go).
 //   - A command that takes units can be proposed only to obtain its rejection (reserve.go).
