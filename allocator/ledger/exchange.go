@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+
 	"stockade/allocator"
 	"stockade/allocator/internal/records"
 )
@@ -46,7 +48,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 // selectUnitsRemovedByExchange selects the unshipped units that an exchange removes from each line. If the request is
 // invalid, it sets a rejection and returns false.
 func (s *State) selectUnitsRemovedByExchange(sale *loadedSale, requested []allocator.Line) bool {
-	if !sale.hasUnshippedUnits() {
+	if !cmp.Or(s.misreadSaleBeforeRules7(sale), sale).hasUnshippedUnits() {
 		s.result.Code = allocator.CodeReservationShipped
 		return false
 	}

@@ -62,23 +62,23 @@ func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool
 	return true
 }
 
-// rejectReturnOfWrappedLineBeforeRules7 repeats a rejection of the rules of formats 5 and 6, and reports whether it
-// did. Under those rules, exchanges could make the shipped total of a line wrap around. A return then saw 2^32 fewer
-// shipped units than the line had.
-func (s *State) rejectReturnOfWrappedLineBeforeRules7(sale *loadedSale, cmd *allocator.Return) bool {
+// misreadSaleBeforeRules7 returns a copy of a sale's lines as the rules of formats 5 and 6 saw them. Under those rules,
+// exchanges could make the shipped total of a line wrap around. The line then seemed to have 2^32 fewer shipped units
+// than it had. The result is nil if no total has wrapped around, or if the shard uses newer rules.
+func (s *State) misreadSaleBeforeRules7(sale *loadedSale) *loadedSale {
 	hasWrapped := func(l saleLine) bool {
 		return l.progress.Shipped < l.progress.ReturnedAfterShipment && !s.stock.shippedByCutoff(l.bucket, sale.soldAt, l.progress)
 	}
 	if s.usesRules7() || !slices.ContainsFunc(sale.lines, hasWrapped) {
-		return false
+		return nil
 	}
-	misread := loadedSale{lines: slices.Clone(sale.lines)}
+	misread := &loadedSale{lines: slices.Clone(sale.lines)}
 	for i, l := range misread.lines {
 		if hasWrapped(l) {
 			misread.lines[i].shipped -= 1 << 32
 		}
 	}
-	return !s.selectFromReturnableUnits(&misread, cmd)
+	return misread
 }
 
 // backorderedLine identifies a reservation line that has backordered units.

@@ -35,7 +35,10 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 // rejection and returns false if the return names more units than a line has. It does the same if a line has both
 // kinds of units and the return does not say which kind it means.
 func (s *State) selectReturnedUnits(sale *loadedSale, cmd *allocator.Return) bool {
-	return !s.rejectReturnOfWrappedLineBeforeRules7(sale, cmd) && s.selectFromReturnableUnits(sale, cmd)
+	if misread := s.misreadSaleBeforeRules7(sale); misread != nil && !s.selectFromReturnableUnits(misread, cmd) {
+		return false
+	}
+	return s.selectFromReturnableUnits(sale, cmd)
 }
 
 // selectFromReturnableUnits implements selectReturnedUnits for the shipped units that the lines of sale state.

@@ -99,6 +99,17 @@ func TestWrappedShippedTotalIsRestored(t *testing.T) {
 	o.restart()
 }
 
+// TestExchangeOfWrappedLineKeepsItsResult adds a unit to an order that has shipped completely. The release with format 6
+// accepted that exchange if the shipped total had wrapped around, and its log must keep that result.
+func TestExchangeOfWrappedLineKeepsItsResult(t *testing.T) {
+	o := newLargeOrder(t, allocator.Rules6)
+	o.shipAndReplace(4)
+	o.mustApply(&allocator.Ship{ID: o.id})
+	added := []allocator.Line{{SKU: o.createSKU("nut", 1, unrestrictedPolicy()), Quantity: 1}}
+	o.mustApply(&allocator.Exchange{Key: o.nextKey(), ID: o.id, Lines: added})
+	o.restart()
+}
+
 func TestExhaustedSKUOnlyCompletesItsOrders(t *testing.T) {
 	const limit = allocator.MaxSKUTotal / 2 // The fixture has two shards.
 	s := newFixture(t)
