@@ -271,6 +271,9 @@ type Restock struct {
 	// MayDiscard makes the command succeed without effect if the SKU does not exist or has no stock of its own. It
 	// requires FollowsReturn.
 	MayDiscard bool
+	// ReturnedAfter is a lower bound for the time of a return that was replayed, and is zero otherwise. The shard rejects
+	// the command with CodeReturnPeriodOver if it may have purged Key since then. It requires FollowsReturn.
+	ReturnedAfter Millis
 }
 
 // Adjust changes a SKU's stock by Delta. It is applied at the SKU's anchor. A negative Delta can remove only

@@ -288,6 +288,7 @@ func (c *Restock) codeFields(x *coder) {
 		c.FollowsReturn = x.hasZeroPrefixedPart(c.FollowsReturn)
 		if c.FollowsReturn {
 			x.boolFlags(&c.MayDiscard)
+			codeNumber(x, &c.ReturnedAfter, 0, MaxLogTime)
 		}
 		x.trailingTime(&c.KeyTime)
 		x.check(c.At|c.KeyTime != 0 || c.FollowsReturn, "empty part")

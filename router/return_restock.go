@@ -108,13 +108,16 @@ func (p *proposal) returnAndRestock() {
 	resp := p.router.proposeAdmitted(shardrpc.Proposal{
 		Shard: p.Shard, Command: command, Deadline: p.Deadline, Abandoned: p.Abandoned, Span: p.Span,
 	})
-	switch _, err := decodeResponse(resp); {
+	returned, err := decodeResponse(resp)
+	switch {
 	case targetErr != nil && isRejectedWith(err, allocator.CodePreconditionFailed):
 		p.fail(targetErr)
 		return
 	case err != nil:
 		p.finish(resp)
 		return
+	case returned.Replayed:
+		setReturnedAfter(restocks, returned.Reservation.Created)
 	}
 	if err := p.proposeRestocks(restocks); err != nil {
 		p.fail(err)
@@ -131,8 +134,19 @@ func replayOnlyReturn(encoded []byte) []byte {
 	return encodeCommand(command)
 }
 
+// setReturnedAfter prepares the restocks of a replayed return. Later sales and shipments can keep the key of the return
+// beyond the return window, while another shard has already purged the key of a restock. reservedAt is the creation time
+// of the reservation, or zero if the reservation was purged.
+func setReturnedAfter(restocks []returnRestock, reservedAt allocator.Millis) {
+	for i := range restocks {
+		earliestReport := restocks[i].At - allocator.Millis(maxClientClockSkew.Milliseconds())
+		restocks[i].ReturnedAfter = max(earliestReport, reservedAt, 1)
+	}
+}
+
 // proposeRestocks performs the second step. It returns an *UnknownOutcome if a retry can complete any restock, and
-// otherwise a *Rejection that lists all SKUs whose restocks were rejected.
+// otherwise a *Rejection that lists all SKUs whose restocks were rejected. It lists no SKUs after the return window,
+// because an earlier attempt has normally restocked them.
 func (p *proposal) proposeRestocks(restocks []returnRestock) error {
 	rejections := make([]*Rejection, len(restocks))
 	err := InParallel(maxConcurrentReturnRestocks, len(restocks), func(i int) error {
@@ -154,7 +168,7 @@ func (p *proposal) proposeRestocks(restocks []returnRestock) error {
 		return err
 	}
 	for i := range restocks {
-		if rejections[i] != nil {
+		if rejections[i] != nil && rejections[i].Code != allocator.CodeReturnPeriodOver {
 			first.NotRestocked = append(first.NotRestocked, string(restocks[i].SKU))
 		}
 	}

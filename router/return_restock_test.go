@@ -163,6 +163,48 @@ func TestRetriedReturnAfterSKUWasReplaced(t *testing.T) {
 	}
 }
 
+// TestRetriedReturnAfterReturnWindow retries a return whose key a later shipment has kept for longer than the key of its
+// restock, which is on another shard.
+func TestRetriedReturnAfterReturnWindow(t *testing.T) {
+	const shards, hour = 3, 3_600_000
+	c := newFakeCluster(t, shards)
+	r := c.routerWithFormat(t, format.Newest)
+	for shard := range allocator.ShardID(shards) {
+		c.MustApply(shard, allocator.SetReturnWindow{Window: 24 * hour}.AppendTo(nil))
+	}
+	mustCreateSKU(t, r, "vase", 2)
+	id := mustReserve(t, r, singleRequest("vase", 2, "")).Reservation.ID
+	target := "outlet"
+	for allocator.AnchorShard(allocator.SKU(target), shards) == id.Shard {
+		target += "x"
+	}
+	mustCreateSKU(t, r, target, 0)
+	action := shippedReturn("k", api.Line{SKU: "vase", Quantity: 1, RestockSKU: target})
+	action.HappenedAt = api.Time(c.LogTime)
+	for _, step := range []struct {
+		delay  allocator.Millis
+		action api.Action
+	}{
+		{0, api.Action{Op: api.ActionConfirm}},
+		{0, api.Action{Op: api.ActionShip, IdempotencyKey: "k", Lines: []api.Line{{SKU: "vase", Quantity: 1}}}},
+		{0, action},
+		{23 * hour, api.Action{Op: api.ActionShip}},
+		{0, action},
+	} {
+		c.AdvanceTime(step.delay)
+		if _, err := r.act(t.Context(), id, step.action); err != nil {
+			t.Fatalf("%+v returned %v, want success", step.action, err)
+		}
+	}
+
+	c.AdvanceTime(2 * hour)
+	_, err := r.act(t.Context(), id, action)
+	if rejection, ok := errors.AsType[*Rejection](err); !ok || rejection.Code != allocator.CodeReturnPeriodOver || rejection.NotRestocked != nil {
+		t.Errorf("the late retry returned %#v, want CodeReturnPeriodOver without a list of SKUs", err)
+	}
+	expectAvailable(t, r, "after the late retry", map[string]allocator.Quantity{target: 1})
+}
+
 func mustDelete(t *testing.T, r *Router, sku string) {
 	t.Helper()
 	mustPause(t, r, sku)

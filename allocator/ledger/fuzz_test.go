@@ -102,7 +102,7 @@ func sampleCommands() []allocator.Command {
 		&allocator.Restock{SKU: "a", Quantity: 1, KeyTime: 9}, &allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9},
 		&allocator.Adjust{SKU: "a", Delta: 1, KeyTime: 9}, &allocator.Adjust{SKU: "a", Delta: 1, At: 8, KeyTime: 9, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
 		&allocator.Restock{SKU: "a", Quantity: 1, FollowsReturn: true},
-		&allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9, FollowsReturn: true, MayDiscard: true},
+		&allocator.Restock{SKU: "a", Quantity: 1, At: 8, KeyTime: 9, FollowsReturn: true, MayDiscard: true, ReturnedAfter: 7},
 		&allocator.Return{ID: id, AllowPurged: true, ReplayOnly: true},
 		&allocator.ShipSoldBefore{SKU: "a", Before: 7, Key: allocator.Key{3}},
 		&allocator.ShipSoldBefore{SKU: "a", Before: 7, At: 8, Key: allocator.Key{3}},

@@ -27,7 +27,8 @@ import "stockade/allocator"
 //   - A return of shipped units succeeds even if the line's shipped total has wrapped around (legacy.go).
 //   - A large surplus goes to the anchor in several messages (anchor_stock.go).
 //   - A shipment by time can have an idempotency key (ship.go).
-//   - The key of a return's restock survives the deletion of its SKU (idempotency.go).
+//   - The key of a return's restock survives the deletion of its SKU (idempotency.go). The restock is rejected if its
+//     key may have been purged (sku.go).
 //   - A command that takes units can be proposed only to obtain its rejection (reserve.go).
 //   - A repeated count that is dated in the future keeps the time of its first arrival (future_count.go).
 

@@ -228,6 +228,10 @@ func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
 }
 
 func (s *State) restock(cmd *allocator.Restock) {
+	if cmd.ReturnedAfter != 0 && cmd.ReturnedAfter <= s.records.Receipts.PurgedSalesUntil {
+		s.result.Code = allocator.CodeReturnPeriodOver
+		return
+	}
 	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
 	if !ok && cmd.MayDiscard {
 		s.resetResult() // The success uses up the key, so that a retry cannot restock a later SKU of the same name.

@@ -88,7 +88,8 @@ type ReceiptTable struct {
 	// purgedBelowPage is a page number. A sale in a lower page that has no receipt is past its return window. The
 	// value is zero until the first receipt page is purged.
 	purgedBelowPage uint64
-	// PurgedSalesUntil is an upper bound for the time of all sales that have neither a record nor a receipt.
+	// PurgedSalesUntil is an upper bound for the time of all sales and operations whose receipts were purged, and of
+	// all sales that never had a receipt.
 	PurgedSalesUntil allocator.Millis
 	epoch            uint64
 	count            int
