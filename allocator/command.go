@@ -354,6 +354,8 @@ type MoveStock struct {
 	BackAt     Millis
 	ReplayOnly bool   // See InventoryCount.ReplayOnly.
 	KeyTime    Millis // See Reserve.KeyTime. Since format 6.
+	// OnlyAllocated limits Quantity to the units that SKU still has from the allocations of To. Since format 7.
+	OnlyAllocated bool
 
 	// EndsAllocation ends the allocation that SKU received from To and that is due at BackAt, regardless of
 	// Quantity. ClusterAvailable then contains the unsold units of SKU in all shards. Policy.Deleted is set if To

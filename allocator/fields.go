@@ -359,7 +359,7 @@ func (c *MoveStock) codeFields(x *coder) {
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.moveBackTime(&c.BackAt)
 	hasKeyTime := c.KeyTime != 0
-	x.boolFlags(&c.EndsAllocation, &c.ReplayOnly, &hasKeyTime)
+	x.boolFlags(&c.EndsAllocation, &c.ReplayOnly, &hasKeyTime, &c.OnlyAllocated)
 	if hasKeyTime {
 		codeNumber(x, &c.KeyTime, 1, MaxLogTime)
 	}

@@ -55,7 +55,7 @@ func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.hasFormat6Fiel
 
 // RequiredRules implements VersionedCommand.
 func (c *MoveStock) RequiredRules() RulesVersion {
-	return rules6If(c.KeyTime != 0 || c.Policy.Untracked)
+	return max(rules6If(c.KeyTime != 0 || c.Policy.Untracked), rules7If(c.OnlyAllocated))
 }
 
 // RequiredRules implements VersionedCommand.

@@ -6,6 +6,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/raftfsm/format"
+	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
@@ -35,4 +36,26 @@ func TestDeleteWithLostResponse(t *testing.T) {
 			t.Errorf("with recreate=%t, reading the SKU returned %v, want only a recreated SKU to exist", recreate, err)
 		}
 	}
+}
+
+// TestDeleteMovesAllocationBackOnce deletes a SKU that has units of its own and an allocation. Another request moves the
+// allocated units back after the delete has read them.
+func TestDeleteMovesAllocationBackOnce(t *testing.T) {
+	const day = 24 * 3_600_000
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "lamp", 3)
+	mustCreateSKU(t, r, "outlet", 10)
+	allocation := &api.MoveRequest{ToSKU: "outlet", Quantity: 3, BackAt: api.Time(c.LogTime + day)}
+	if _, err := r.Move(t.Context(), "lamp", "", allocation); err != nil {
+		t.Fatal(err)
+	}
+	c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+		if allocator.CommandKind(p.Command) == allocator.KindMoveStock {
+			c.MustApply(0, allocator.MoveStock{SKU: "outlet", To: "lamp", Quantity: 3}.AppendTo(nil))
+		}
+		return fakeshards.NoFault
+	})
+	mustDelete(t, r, "outlet")
+	expectAvailable(t, r, "after the delete", map[string]allocator.Quantity{"lamp": 3})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -87,6 +88,8 @@ func (r *skuOps) returnAllocations(ctx context.Context, stock *Stock) error {
 			To:       l.SourceSKU,
 			Policy:   source.Policy,
 			Quantity: units,
+			// Another delete, or the end of the allocation, may move the units back first.
+			OnlyAllocated: r.members.Cluster().Format >= format.Version7,
 		}
 		if _, rejected := errors.AsType[*Rejection](err); rejected || source.Policy.IsBundle || source.Policy.Untracked {
 			// The source SKU was deleted, so the units have nowhere to return to.

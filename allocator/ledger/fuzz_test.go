@@ -111,6 +111,7 @@ func sampleCommands() []allocator.Command {
 		&allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, RejectOnly: true},
 		&allocator.Exchange{Key: allocator.Key{3}, ID: id, Lines: lines, RejectOnly: true},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
+		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, OnlyAllocated: true},
 		&allocator.CancelShipment{Key: allocator.Key{3}, ID: id},
 		&allocator.CancelShipment{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, ID: id, Lines: lines, At: 6},
 		&allocator.Adjust{SKU: "a", Delta: -5, AllowNegative: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},

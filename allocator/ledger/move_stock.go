@@ -59,6 +59,16 @@ func (l *allocationList) add(added allocation) {
 	*l = slices.Insert(*l, end, added)
 }
 
+// unitsFrom returns the total of a bucket's allocations from sourceSKU.
+func (l allocationList) unitsFrom(bucketNo uint32, sourceSKU allocator.SKU) (units allocator.Quantity) {
+	for i, end := l.rangeForBucket(bucketNo); i < end; i++ {
+		if l[i].sourceSKU == sourceSKU {
+			units += l[i].units
+		}
+	}
+	return units
+}
+
 // deductMovedBack reduces the allocations from sourceSKU by units that a client has already moved back to that SKU.
 func (l *allocationList) deductMovedBack(bucketNo uint32, sourceSKU allocator.SKU, units allocator.Quantity) {
 	for i, end := l.rangeForBucket(bucketNo); i < end; i++ {
@@ -101,12 +111,19 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 		s.endAllocation(bucketNo, cmd)
 		return
 	}
-	to, ok := s.resolveMoveTarget(cmd)
-	if !ok || s.rejectIfNotEnoughInStock(bucketNo, cmd.Quantity) {
+	units := cmd.Quantity
+	if cmd.OnlyAllocated {
+		units = min(units, s.allocations.unitsFrom(bucketNo, cmd.To))
+	}
+	if units == 0 {
 		return
 	}
-	s.moveUnitsToSKU(bucketNo, to, cmd.Quantity, cmd.BackAt)
-	s.allocations.deductMovedBack(bucketNo, cmd.To, cmd.Quantity)
+	to, ok := s.resolveMoveTarget(cmd)
+	if !ok || s.rejectIfNotEnoughInStock(bucketNo, units) {
+		return
+	}
+	s.moveUnitsToSKU(bucketNo, to, units, cmd.BackAt)
+	s.allocations.deductMovedBack(bucketNo, cmd.To, units)
 	s.setPolicyVersionResult(bucketNo)
 }
 

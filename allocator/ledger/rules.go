@@ -30,6 +30,7 @@ import "stockade/allocator"
 //   - The key of a return's restock survives the deletion of its SKU (idempotency.go). The restock is rejected if its
 //     key may have been purged (sku.go).
 //   - A command that takes units can be proposed only to obtain its rejection (reserve.go).
+//   - A move can be limited to the units of allocations (move_stock.go).
 //   - A repeated count that is dated in the future keeps the time of its first arrival (future_count.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
