@@ -112,10 +112,10 @@ func (t errorTranslator) findFlagName(e api.FieldError, matches func(flag string
 }
 
 // retryFlags returns the flags with which a second run of the command sends the same request. These are the
-// generated idempotency key and the time of an inventory count or stock movement, which may have been given as "now".
+// generated idempotency key and the times of an inventory count or stock movement, which may have been given as "now".
 func (t errorTranslator) retryFlags() string {
 	flags := "--idempotency-key " + t.generatedIdempotencyKey
-	for _, name := range []string{"counted-at", "happened-at"} {
+	for _, name := range []string{"counted-at", "happened-at", "sold-before"} {
 		if f := t.flags.Lookup(name); f != nil && f.Value.String() != "" {
 			flags += " --" + name + " " + f.Value.String()
 		}

@@ -54,6 +54,16 @@ func TestUnknownOutcomeErrorContainsRetryKey(t *testing.T) {
 	r.ExpectCodeAndStderr(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
 }
 
+// TestFutureCutoffIsSentWithKey checks that a shipment by time can be retried without shipping later sales.
+func TestFutureCutoffIsSentWithKey(t *testing.T) {
+	var sent string
+	url := serveProblem(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{SafeToRetry: true}), &sent)
+	for _, command := range []string{"ship", "bulk"} {
+		r := runCLI(t, "sku", command, "demo", "--sold-before", "2999-01-01T00:00:00Z", "--ops-url", url)
+		r.ExpectCodeAndStderr(t, exitError, "--idempotency-key "+sent+" --sold-before 2999-01-01T00:00:00")
+	}
+}
+
 // TestRetryAdviceIsStable protects the text that the CLI and nodes of different releases must agree on.
 func TestRetryAdviceIsStable(t *testing.T) {
 	const released = "Send the same request again, with the same Idempotency-Key if it had one"

@@ -256,6 +256,7 @@ a shortfall. Incoming stock covers the shortfall first.`,
 
 func newSKUShipCommand() *cobra.Command {
 	var body api.ShipSKURequest
+	var key string
 	cmd := withAPIFlags(&cobra.Command{
 		Use:   "ship SKU --sold-before TIME",
 		Short: "Mark all units sold before a given time as shipped",
@@ -267,11 +268,15 @@ shipments. It cannot be undone.`,
 	})
 	addTimeFlag(cmd, &body.SoldBefore, "sold-before", `cutoff time, in RFC 3339 format or "now"`)
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
+	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.SoldBefore == 0 {
 			return usageErrorf(cmd, `--sold-before is required: pass a time such as 2026-11-27T18:00:00+01:00, or "now"`)
 		}
-		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/ship"), Body: body}, showSKU)
+		return fetchAndPrint(cmd, admin.Request{
+			Method: http.MethodPost, Path: skuPath(args[0], "/ship"),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+		}, showSKU)
 	}
 	return markDestructive(cmd)
 }

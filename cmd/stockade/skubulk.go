@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -117,7 +118,8 @@ func newSKUBulkCommand() *cobra.Command {
 				return err
 			}
 		}
-		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
+		hasPastCutoff := body.SoldBefore != 0 && !body.SoldBefore.Time().After(time.Now())
+		if hasPastCutoff && !cmd.Flags().Changed("idempotency-key") {
 			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 		}
 		return runBulkJob(cmd, "/v1/bulk", &body, key, func(w io.Writer, r *api.BulkResult) { showBulkResult(w, r, &body) })
