@@ -27,6 +27,9 @@ func (c *cartSearch) provesSupplyOutdated(rejection *Rejection) bool {
 	if rejection.Code == allocator.CodeWouldSucceed {
 		return true
 	}
+	if c.attempt.isFinal { // The shard has stored the rejection, so another attempt would only replay it.
+		return false
+	}
 	// The shard checks the stock only if every SKU is on sale. Other candidates may have gone on sale at the same time.
 	expectedNotForSale := c.attempt.rejectOnly && c.anyLineNotForSale(c.attempt.unfilled)
 	return rejection.Code == allocator.CodeInsufficientStock && expectedNotForSale && !c.hasRestarted

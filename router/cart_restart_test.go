@@ -94,6 +94,21 @@ func TestRestockDuringCartSearch(t *testing.T) {
 	}
 }
 
+// TestStoredRejectionEndsCartSearch opens a sale just before the last attempt of a change, whose SKU is sold out.
+func TestStoredRejectionEndsCartSearch(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	opening := c.LogTime + 1000
+	mustCreateSKU(t, r, "pen", 1)
+	mustCreateSKU(t, r, "ink", 0, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(opening) })
+	id := mustReserve(t, r, singleRequest("pen", 1, "")).Reservation.ID
+	c.beforeSecondProposal(func() { c.LogTime = opening })
+	res, err := r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: "k", Lines: []api.Line{upToFive("ink")}})
+	if !isRejectedWith(err, allocator.CodeInsufficientStock) || res.Replayed {
+		t.Errorf("the change returned %v with Replayed=%t, want insufficient stock that is not a replay", err, res.Replayed)
+	}
+}
+
 // TestCartSearchEndsIfReadsOverlookUnits checks that a search accepts the closest cart instead of restarting forever.
 func TestCartSearchEndsIfReadsOverlookUnits(t *testing.T) {
 	c := newFakeCluster(t, 1)
