@@ -347,6 +347,7 @@ func (c *DeleteSKU) codeFields(x *coder) {
 
 func (c *ReportStockLevel) codeFields(x *coder) {
 	x.sku(&c.SKU)
+	c.Unsold = min(c.Unsold, 2*MaxOnHand) // Returns can raise the stock further, which changes no alert level.
 	codeNumber(x, &c.Unsold, 0, 2*MaxOnHand)
 }
 
@@ -527,6 +528,7 @@ func (x *coder) linesUsing(buf, list *[]Line) {
 func (x *coder) clusterAvailable(l *ClusterAvailable) {
 	if x.hasTrailingPart(l.SKU != "") {
 		x.sku(&l.SKU)
+		l.Units = min(l.Units, MaxOnHand) // Returns can raise the stock further.
 		codeNumber(x, &l.Units, 0, MaxOnHand)
 	}
 }

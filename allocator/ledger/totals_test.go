@@ -187,3 +187,16 @@ func TestSurplusAboveMaxOnHandReachesAnchor(t *testing.T) {
 		t.Errorf("decoding the messages returned %v, and %d units stayed, want no error and no units", err, s.Available(sku))
 	}
 }
+
+// TestLeaderCanReportAnyStock checks the commands in which a leader states the units of all shards.
+func TestLeaderCanReportAnyStock(t *testing.T) {
+	const units = 3 * allocator.MaxOnHand
+	for _, cmd := range []allocator.Command{
+		&allocator.ReportStockLevel{SKU: "bolt", Unsold: units},
+		&allocator.InventoryCount{SKU: "bolt", ClusterAvailable: allocator.ClusterAvailable{SKU: "bolt", Units: units}},
+	} {
+		if _, err := allocator.DecodeCommand(cmd.AppendTo(nil)); err != nil {
+			t.Errorf("decoding %T returned %v, want no error", cmd, err)
+		}
+	}
+}
