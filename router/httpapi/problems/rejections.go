@@ -204,7 +204,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation size limit reached",
-			What:   "A reservation can have at most 2,000 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each. Before the cluster is upgraded to format version 6, the limit is 32 SKUs.",
+			What:   "A reservation can have at most 2,000 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each. The current and the returned units of one SKU must not exceed 4,294,967,295 together. Before the cluster is upgraded to format version 6, the limit is 32 SKUs.",
 			Do:     "Create a new reservation for the additional units, and use /return for the units that the buyer no longer wants.",
 		},
 	},
@@ -397,7 +397,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Quantity limit exceeded",
-			What:   "The reservation would exceed the SKU's max_per_reservation, or added stock would bring the SKU above 1,000,000,000,000 units.",
+			What:   "The reservation would exceed the SKU's max_per_reservation, or added stock would bring the SKU above 1,000,000,000,000 units. A SKU also returns this error once it has reached its lifetime limit of units, until you delete it and create it again.",
 			Do:     "Use a smaller quantity. The limit field contains the maximum for the reservation or the SKU.",
 		},
 	},
