@@ -27,11 +27,11 @@ import (
 )
 
 // TestUpgradeFromRelease upgrades a cluster with six active shards while it sells, as docs/operations/upgrades.md
-// describes. It starts from the latest release, and from the first one because users may skip versions. The checks
-// after each restart are described at [upgrade.check].
+// describes. It starts from every release, because users may skip versions. The checks after each restart are described
+// at [upgrade.check].
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	for _, from := range []*release{firstRelease, releases[len(releases)-1]} {
+	for _, from := range releases {
 		t.Run(from.commit, func(t *testing.T) {
 			t.Parallel()
 			upgradeFrom(t, from)
