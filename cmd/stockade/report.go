@@ -74,7 +74,7 @@ func withReportFlags(cmd *cobra.Command, defaultSince string, newRequest func(ma
 			}
 			query[name] = at
 		}
-		return download(cmd, newRequest(query), xlsx.MediaType, args[0])
+		return download(cmd, newRequest(query), xlsx.MediaType, args[0], checkWorkbookEnd)
 	}
 	return cmd
 }

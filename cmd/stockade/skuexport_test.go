@@ -1,8 +1,9 @@
 package main
 
 import (
+	"archive/zip"
 	"bytes"
-	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"stockade/router/api"
 )
 
 // TestExportFromOlderNode checks that the JSON response of a node without workbooks is not saved as a workbook.
@@ -27,33 +30,73 @@ func TestExportFromOlderNode(t *testing.T) {
 	}
 }
 
-// TestExportBehindHTTP10Proxy cuts a response at every byte, and ends it as an HTTP/1.0 proxy does. Only the whole
-// export may be saved.
+// serveExport starts a node that lists the given SKUs and reports total as their number. It ends the export normally,
+// as an HTTP/1.0 proxy does even if the export is truncated. If total is nil, the node is too old to count SKUs.
+func serveExport(t *testing.T, export []byte, total *int, skus ...string) *httptest.Server {
+	t.Helper()
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if mediaType := r.Header.Get("Accept"); mediaType != "" {
+			w.Header().Set("Content-Type", mediaType)
+			_ = http.NewResponseController(w).Flush() // The response then has no Content-Length.
+			_, _ = w.Write(export)
+			return
+		}
+		page := api.SKUPage{Total: total}
+		for _, sku := range skus {
+			page.Data = append(page.Data, api.SKUSummary{SKU: sku})
+		}
+		if err := json.NewEncoder(w).Encode(page); err != nil {
+			t.Error(err)
+		}
+	}))
+}
+
+// TestExportBehindHTTP10Proxy cuts an export at every byte. Only the whole export may be saved.
 func TestExportBehindHTTP10Proxy(t *testing.T) {
-	const table = "sku\nmug\n"
-	var whole bytes.Buffer
-	encoder := gzip.NewWriter(&whole)
-	_, err := encoder.Write([]byte(table))
-	if err := errors.Join(err, encoder.Close()); err != nil {
+	table := []byte("sku,name\n\"=\"\"10\"\"\",\"two\nlines\"\n\"=\"\"20\"\"\",Mug\n")
+	var workbook bytes.Buffer
+	archive := zip.NewWriter(&workbook)
+	_, err := archive.Create("a")
+	if err := errors.Join(err, archive.Close()); err != nil {
 		t.Fatal(err)
 	}
-	for length := range whole.Len() + 1 {
-		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "text/csv")
-			w.Header().Set("Content-Encoding", "gzip")
-			_ = http.NewResponseController(w).Flush() // The response then has no Content-Length.
-			_, _ = w.Write(whole.Bytes()[:length])
-		}))
-		file := filepath.Join(t.TempDir(), "skus.csv")
-		got := runCLI(t, "sku", "export", file, "--ops-url", proxy.URL)
-		proxy.Close()
-		saved, err := os.ReadFile(file)
-		if length == whole.Len() {
-			if got.ExitCode != exitOK || string(saved) != table {
-				t.Errorf("the whole export gave exit code %d and the file %q, want %d and %q", got.ExitCode, saved, exitOK, table)
+	for _, tc := range []struct {
+		file  string
+		whole []byte
+		total *int
+	}{
+		{"skus.csv", table, new(2)},
+		{"older-node.csv", table, nil},
+		{"skus.xlsx", workbook.Bytes(), nil},
+	} {
+		for length := range len(tc.whole) + 1 {
+			node := serveExport(t, tc.whole[:length], tc.total, "10", "20")
+			file := filepath.Join(t.TempDir(), tc.file)
+			got := runCLI(t, "sku", "export", file, "--ops-url", node.URL)
+			node.Close()
+			saved, err := os.ReadFile(file)
+			if length == len(tc.whole) {
+				if got.ExitCode != exitOK || !bytes.Equal(saved, tc.whole) {
+					t.Errorf("%s: got %q and the file %q, want the whole export", tc.file, got.Stderr, saved)
+				}
+			} else if err == nil || got.ExitCode != exitError || !strings.Contains(got.Stderr, "the export is incomplete") {
+				t.Errorf("%s: %d bytes gave exit code %d and %q, want an incomplete export and no file",
+					tc.file, length, got.ExitCode, got.Stderr)
 			}
-		} else if err == nil || got.ExitCode != exitError || !strings.Contains(got.Stderr, "the export is incomplete") {
-			t.Errorf("%d bytes gave exit code %d and %q, want an incomplete export and no file", length, got.ExitCode, got.Stderr)
 		}
+	}
+}
+
+// TestExportWhileSelectionChanges checks that a complete export is saved although the list of SKUs differs from it.
+func TestExportWhileSelectionChanges(t *testing.T) {
+	const table = "sku\ncap\nmug\n"
+	for change, node := range map[string]*httptest.Server{
+		"a SKU was deleted": serveExport(t, []byte(table), new(3), "cap", "mug"),
+		"a SKU was created": serveExport(t, []byte(table), new(2), "cap", "mug", "tee"),
+	} {
+		if got := runCLI(t, "sku", "export", "--ops-url", node.URL); got.ExitCode != exitOK || got.Stdout != table {
+			t.Errorf("%s: got %q and %q, want the export", change, got.Stdout, got.Stderr)
+		}
+		node.Close()
 	}
 }
