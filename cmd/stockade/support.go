@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -133,10 +134,27 @@ func (b *supportBundle) addNodeFiles(ctx context.Context, urls []string) {
 			b.addFile(dir+"metrics.txt", body, err)
 			// With debug=1, the dump omits function arguments, which could contain private data.
 			body, err = b.get(ctx, nodeURL, "/debug/pprof/goroutine", map[string]string{"debug": "1"})
-			b.addFile(dir+"goroutines.txt", body, err)
+			b.addFile(dir+"goroutines.txt", body, cmp.Or(err, checkGoroutineDump(string(body))))
 		}
 		return
 	}
+}
+
+// checkGoroutineDump returns an error if a dump is truncated. The first line of a dump has the number of goroutines.
+// Each stack starts with the number of goroutines that share it, and ends with an empty line.
+func checkGoroutineDump(dump string) error {
+	heading, stacks, _ := strings.Cut(dump, "\n")
+	total, err := strconv.Atoi(strings.TrimPrefix(heading, "goroutine profile: total "))
+	listed := 0
+	for stack := range strings.SplitSeq(stacks, "\n\n") {
+		number, _, _ := strings.Cut(stack, " ")
+		goroutines, _ := strconv.Atoi(number)
+		listed += goroutines
+	}
+	if err != nil || listed != total || !strings.HasSuffix(stacks, "\n\n") {
+		return errors.New("the response ended early")
+	}
+	return nil
 }
 
 // addLocalMachineFiles adds this machine's Stockade logs to the bundle. If dataDir is set, it also adds a summary of

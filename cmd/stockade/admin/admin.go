@@ -127,9 +127,12 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = response.Close() }()
-	body, err := io.ReadAll(io.LimitReader(response, maxResponseBytes))
+	body, err := io.ReadAll(io.LimitReader(response, maxResponseBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the response from %s: %w", c, err)
+	}
+	if len(body) > maxResponseBytes {
+		return nil, fmt.Errorf("cannot read the response from %s, because it exceeds %d MiB", c, maxResponseBytes>>20)
 	}
 	if _, empty := response.(noContentBody); empty {
 		return nil, nil

@@ -21,3 +21,14 @@ func TestRedirectCannotTurnWriteIntoGet(t *testing.T) {
 		t.Errorf("Do returned %v, want an error about the redirect", err)
 	}
 }
+
+// TestOversizedResponseIsNotTruncated uses a path whose format has no end mark.
+func TestOversizedResponseIsNotTruncated(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(make([]byte, maxResponseBytes+1))
+	}))
+	defer s.Close()
+	if body, err := New(s.URL, s.Client()).Do(t.Context(), Request{Method: http.MethodGet, Path: "/metrics"}); err == nil {
+		t.Errorf("Do returned %d bytes, want an error", len(body))
+	}
+}
