@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
+
+	"stockade/shard/shardrpc"
 )
 
 // request is a message to the Store of a node. It either writes a batch or runs a query. Only one field is set.
@@ -119,7 +121,11 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 // QueryRows returns the rows of a SKU by source, merged from all nodes. It also lists the nodes that did not
 // respond.
 func (r *Recorder) QueryRows(ctx context.Context, query RowQuery) (rows map[string][]Row, unreachable []string) {
-	all, unreachable := r.queryAllNodes(ctx, request{Rows: &query})
+	return decodeAndMergeRows(r.callAllNodes(ctx, request{Rows: &query}))
+}
+
+func decodeAndMergeRows(encoded []encodedResponse) (rows map[string][]Row, unreachable []string) {
+	all, unreachable := decodeResponses(encoded)
 	rowsByNode := make([]map[string][]Row, len(all))
 	for i := range all {
 		rowsByNode[i] = all[i].Rows
@@ -170,33 +176,55 @@ func (r *Recorder) EraseBuyer(ctx context.Context, buyer string) (unreachable []
 // queryAllNodes sends a request to all nodes in parallel. The responses are in the order of the node IDs, so that
 // every reader breaks ties between copies in the same way. A nil Recorder returns nothing.
 func (r *Recorder) queryAllNodes(ctx context.Context, q request) (all []response, unreachable []string) {
+	return decodeResponses(r.callAllNodes(ctx, q))
+}
+
+// encodedResponse is the result of a request to one node.
+type encodedResponse struct {
+	node shardrpc.NodeID
+	body []byte
+	err  error
+}
+
+// callAllNodes is like queryAllNodes, but leaves the responses encoded.
+func (r *Recorder) callAllNodes(ctx context.Context, q request) []encodedResponse {
 	if r == nil {
-		return nil, nil
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*requestTimeout)
 	defer cancel()
 	encoded := encodeMessage(q)
 	nodes := r.cfg.Nodes()
-	ids := slices.Sorted(maps.Keys(nodes))
-	responses := make([]response, len(ids))
-	errs := make([]error, len(ids))
+	responses := make([]encodedResponse, len(nodes))
 	var requests sync.WaitGroup
-	for i, id := range ids {
+	for i, id := range slices.Sorted(maps.Keys(nodes)) {
 		requests.Go(func() {
 			body, err := nodes[id].CallSalesHistory(ctx, encoded)
-			if err == nil {
-				err = decodeMessage(body, &responses[i])
-			}
-			errs[i] = err
+			responses[i] = encodedResponse{node: id, body: body, err: err}
 		})
 	}
 	requests.Wait()
-	for i, id := range ids {
-		if errs[i] != nil {
-			unreachable = append(unreachable, string(id))
+	return responses
+}
+
+// decodeResponses returns the valid responses in their order, and the nodes of the others.
+func decodeResponses(encoded []encodedResponse) (all []response, unreachable []string) {
+	for _, e := range encoded {
+		var decoded response
+		if e.err != nil || decodeMessage(e.body, &decoded) != nil {
+			unreachable = append(unreachable, string(e.node))
 		} else {
-			all = append(all, responses[i])
+			all = append(all, decoded)
 		}
 	}
 	return all, unreachable
+}
+
+// uncompressedBytes returns the size of the JSON in the responses.
+func uncompressedBytes(encoded []encodedResponse) (total int64) {
+	for _, e := range encoded {
+		size, _ := s2.DecodedLen(e.body) // An invalid response is never decoded.
+		total += int64(size)
+	}
+	return total
 }

@@ -11,10 +11,30 @@ import (
 	"stockade/router/api"
 )
 
+// The memory of a timeline depends on the SKU's activity, so it is known only when the nodes have responded.
+const (
+	// memoryPerResponseByte covers the JSON of a node's response, its decoded rows and their merged copy.
+	memoryPerResponseByte = 12
+	// memoryPerTimelineRow covers an api.HistoryRow while it is built, summed and sent.
+	memoryPerTimelineRow = 1 << 10
+)
+
 // QueryTimeline returns the sales and stock levels of a SKU in a time range, merged from all nodes. now is the
 // SKU's current state. It also lists the nodes that did not respond.
-func (r *Recorder) QueryTimeline(ctx context.Context, query RowQuery, now api.SKU) (data []api.HistoryRow, unreachable []string) {
-	rows, unreachable := r.QueryRows(ctx, query)
+//
+// It calls claimMemory with the total memory that it is about to use, and fails only with the error of that function.
+func (r *Recorder) QueryTimeline(
+	ctx context.Context, query RowQuery, now api.SKU, claimMemory func(totalBytes int64) error,
+) (data []api.HistoryRow, unreachable []string, err error) {
+	responses := r.callAllNodes(ctx, request{Rows: &query})
+	memory := memoryPerResponseByte * uncompressedBytes(responses)
+	if err := claimMemory(memory); err != nil {
+		return nil, nil, err
+	}
+	rows, unreachable := decodeAndMergeRows(responses)
+	if err := claimMemory(memory + memoryPerTimelineRow*countIntervals(rows)); err != nil {
+		return nil, nil, err
+	}
 	lacksStockReading := func(b api.Bucket) bool {
 		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
 	}
@@ -23,7 +43,18 @@ func (r *Recorder) QueryTimeline(ctx context.Context, query RowQuery, now api.SK
 		later, _ := r.QueryRows(ctx, RowQuery{SKU: query.SKU, From: query.To, To: end, Step: time.Hour, SkipFlush: query.SkipFlush})
 		now = rewindSKU(now, later)
 	}
-	return BuildTimeline(rows, &now), unreachable
+	return BuildTimeline(rows, &now), unreachable, nil
+}
+
+// countIntervals returns the number of intervals for which any source has a row.
+func countIntervals(rows map[string][]Row) int64 {
+	starts := make(map[int64]bool)
+	for _, series := range rows {
+		for i := range series {
+			starts[series[i].At] = true
+		}
+	}
+	return int64(len(starts))
 }
 
 // rewindSKU returns the state that a SKU had before the given rows. The rows must extend to the present.

@@ -86,7 +86,10 @@ func getSalesHistory(c *call) error {
 	if seconds <= maxHistoryRows {
 		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
 	}
-	rows, unreachable := c.History.QueryTimeline(c.ctx, rowQuery, current)
+	rows, unreachable, err := c.History.QueryTimeline(c.ctx, rowQuery, current, c.claimMemory)
+	if err != nil {
+		return err
+	}
 	entries, _ := c.History.QueryAuditLog(c.ctx, history.AuditQuery{
 		From:          timeRange.From,
 		Before:        history.AuditCursorAt(timeRange.To * 1000),

@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"net/http"
 	"testing"
+	"time"
 
 	"stockade/router/api"
+	"stockade/router/httpapi/budget"
+	"stockade/router/httpapi/problems"
 )
 
 // TestHistoryChoosesStep checks the step of a request that specifies none.
@@ -37,4 +40,20 @@ func TestHistoryRejectsTooSmallStep(t *testing.T) {
 		target := "/v1/skus/demo/history?step=1&since=2026-01-01T00:00:00Z&until=" + until
 		h.do("GET", target, "").wantStatus(http.StatusBadRequest)
 	}
+}
+
+// TestHistoryClaimsTheMemoryOfItsRows reads histories from a node that has room for about 200 rows.
+func TestHistoryClaimsTheMemoryOfItsRows(t *testing.T) {
+	h := newHarness(t)
+	flush := h.enableAuditLog()
+	admin := h.admin.(*portHandler)
+	admin.BodyBudget = budget.New(2 << 20)
+	const target = "/v1/skus/demo/history"
+	h.do("GET", target, "").wantStatus(http.StatusOK)
+	for second := range time.Duration(1000) {
+		admin.History.CountResponse("demo", codeOK, time.Now().Add(-second*time.Second))
+	}
+	flush()
+	h.do("GET", target, "").wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+	h.do("GET", target+"?since="+time.Now().Add(-time.Minute).UTC().Format(time.RFC3339), "").wantStatus(http.StatusOK)
 }

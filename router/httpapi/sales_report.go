@@ -87,7 +87,8 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 	}
 	for _, window := range sale.SellOutCandidateQueries(current.Available) {
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
-		rows, _ := c.History.QueryTimeline(c.ctx, window, *current)
+		// A window covers only one interval of the report, so it claims no memory.
+		rows, _, _ := c.History.QueryTimeline(c.ctx, window, *current, func(int64) error { return nil })
 		s.SoldOutAt = firstSoldOutAt(rows)
 		if s.SoldOutAt != 0 {
 			break
