@@ -13,6 +13,10 @@ import (
 // bundle, so a batch then never expands to more lines than it could list itself.
 const maxSearchedCandidates = api.MaxBatchLines / allocator.MaxCandidates
 
+// maxLinesWithoutTurn is the size of the largest reservation that an item may keep while it waits for its turn. A batch
+// could list about as many lines in each of its items.
+const maxLinesWithoutTurn = 2 * allocator.MaxCandidates
+
 // batchSearches makes the cart searches of one batch take turns, which bounds their memory. The zero value is ready to
 // use.
 type batchSearches struct {
@@ -54,13 +58,32 @@ func (b *batchSearches) release(n int) {
 	}
 }
 
-// beginSearchTurn waits until an item of a batch may plan its cart. It returns false if the request has ended instead.
-// The wait takes at most half of the remaining time, which leaves the rest for the search.
-func (p *proposal) beginSearchTurn() bool {
-	if p.batchSearches == nil || p.searchSlots.Load() > 0 {
+// needsSearchTurn reports whether the request is an item of a batch that does not have its turn.
+func (p *proposal) needsSearchTurn() bool { return p.batchSearches != nil && p.searchSlots.Load() == 0 }
+
+// mustDiscardUntilTurn reports whether a rejection is too large to keep without a turn. The rejection of a change or an
+// exchange lists the whole reservation, however short the item is.
+func (p *proposal) mustDiscardUntilTurn(rejection *Rejection) bool {
+	isRepeatable := p.search.needsFinalAttempt() && !p.search.attempt.isFinal
+	return isRepeatable && p.needsSearchTurn() && len(rejection.Reservation.Lines) > maxLinesWithoutTurn
+}
+
+// repeatAttemptInTurn waits for the item's turn, and then repeats the attempt whose rejection was discarded. It runs on
+// its own goroutine, which ends by the request's deadline.
+func (p *proposal) repeatAttemptInTurn(heldLines int) {
+	if p.beginSearchTurn(heldLines) {
+		p.proposeAttempt(p.search.attempt)
+	}
+}
+
+// beginSearchTurn waits until an item of a batch may plan its cart. heldLines is the size of the reservation that the
+// item changes. It returns false if the request has ended instead. The wait takes at most half of the remaining time,
+// which leaves the rest for the search.
+func (p *proposal) beginSearchTurn(heldLines int) bool {
+	if !p.needsSearchTurn() {
 		return true
 	}
-	candidates := 0
+	candidates := heldLines / allocator.MaxCandidates
 	for i := range p.search.lines {
 		candidates += len(p.search.lines[i].candidates)
 	}

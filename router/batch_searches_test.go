@@ -1,12 +1,17 @@
 package router
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
 
+	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // TestSearchWaitsForFreeSlots checks that the searches of a batch never exceed their limit together, and that a search
@@ -48,6 +53,55 @@ func TestAllItemsOfBatchGetTheirTurn(t *testing.T) {
 		for i := range outcomes {
 			if outcomes[i].Err != nil {
 				t.Fatalf("item %d returned %v, want a reservation", i, outcomes[i].Err)
+			}
+		}
+	})
+}
+
+// TestChangesOfLargeReservationTakeTurns sends short items that each need the lines of a large reservation for their
+// search. It holds the attempts with the second candidate, to count the searches that are active at once.
+func TestChangesOfLargeReservationTakeTurns(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const heldLines = 10 * allocator.MaxCandidates
+		const items = 250
+		c := newFakeCluster(t, 1)
+		r := c.routerWithFormat(t, format.Newest)
+		var lines []api.Line
+		for i := range heldLines {
+			lines = append(lines, api.Line{SKU: fmt.Sprint("part-", i), Quantity: 1})
+			mustCreateSKU(t, r, lines[i].SKU, 1)
+		}
+		mustCreateSKU(t, r, "empty", 0)
+		mustCreateSKU(t, r, "stocked", items)
+		id := r.IDSalt().Format(mustReserve(t, r, cartRequest("large", lines...)).Reservation.ID)
+		var batch []api.Action
+		for i := range items {
+			batch = append(batch, api.Action{
+				Op: api.ActionChange, ID: id, IdempotencyKey: fmt.Sprint(i), Lines: []api.Line{anyOf(1, "empty", "stocked")},
+			})
+		}
+		active := 0
+		c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+			if !bytes.Contains(p.Command, []byte("stocked")) {
+				return fakeshards.NoFault
+			}
+			active++
+			return fakeshards.HoldProposal
+		})
+		time.AfterFunc(100*time.Millisecond, func() {
+			c.InjectFaults(fakeshards.AlwaysFault(fakeshards.NoFault))
+			if active == 0 || active*heldLines > api.MaxBatchLines {
+				t.Errorf("%d searches keep %d lines each, want at most %d lines in total", active, heldLines, api.MaxBatchLines)
+			}
+			c.ApplyHeldProposals()
+		})
+		outcomes, err := collectOutcomes(t.Context(), r.ActBatchAsync, batch)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range outcomes {
+			if outcomes[i].Err != nil {
+				t.Fatalf("item %d returned %v, want a changed reservation", i, outcomes[i].Err)
 			}
 		}
 	})

@@ -37,6 +37,8 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 	// A shard whose sales are stopped never gets to the checks that follow the pause.
 	c.supply.salesStopped = res.Code <= allocator.CodeSKUPaused && p.router.members.Cluster().Sales.Generation.Stopped()
 	switch {
+	case p.mustDiscardUntilTurn(rejection):
+		go p.repeatAttemptInTurn(len(rejection.Reservation.Lines))
 	case c.recordRejection(rejection):
 		go p.replan(resp, rejection)
 	case c.needsFinalAttempt() && !c.attempt.isFinal:
@@ -92,7 +94,7 @@ func (p *proposal) startCartSearch() bool {
 // replan reads the supply after a rejection, and proposes the best cart that it allows. It blocks, so it runs on its
 // own goroutine, which ends by the request's deadline.
 func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
-	if !p.beginSearchTurn() {
+	if !p.beginSearchTurn(len(rejection.Reservation.Lines)) {
 		return
 	}
 	c := p.search
