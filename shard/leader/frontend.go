@@ -207,11 +207,11 @@ func (f *Frontend) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
 		return
 	}
 	r := &queuedRequest{Proposal: p}
-	if err := allocator.DecodeResult(result, &r.lastResult); err != nil {
+	needs, policyUnchecked, err := r.recordShortage(result)
+	if err != nil {
 		f.respond(p, f.notApplied(shardrpc.ReasonInvalid))
 		return
 	}
-	needs, policyUnchecked := waitqueue.NeedsAfterShortage(p.Command, &r.lastResult)
 	_, isReservation := attemptKey(p)
 	term.queues.add(r, waitqueue.Arrival{
 		Needs:              needs,

@@ -175,13 +175,13 @@ func (pl *puller) respondToDequeued(r *queuedRequest, resp shardrpc.Response) {
 // onLogResult responds to a queued request with the result from the log. If the log found too few units after all,
 // the request waits again instead.
 func (pl *puller) onLogResult(id waitqueue.EntryID, r *queuedRequest, resp shardrpc.Response) {
-	hasShortages := resp.Outcome == shardrpc.Applied && allocator.ResultHasShortages(resp.Result)
-	if hasShortages && allocator.DecodeResult(resp.Result, &r.lastResult) == nil {
-		needs, policyUnchecked := waitqueue.NeedsAfterShortage(r.Command, &r.lastResult)
-		if pl.queues.requeue(id, needs, policyUnchecked) {
-			return
+	if resp.Outcome == shardrpc.Applied && allocator.ResultHasShortages(resp.Result) {
+		if needs, policyUnchecked, err := r.recordShortage(resp.Result); err == nil {
+			if pl.queues.requeue(id, needs, policyUnchecked) {
+				return
+			}
+			resp = pl.notApplied(shardrpc.ReasonNotLeader) // The command took no units, and the next leader can pull them.
 		}
-		resp = pl.notApplied(shardrpc.ReasonNotLeader) // The command took no units, and the next leader can pull them.
 	}
 	pl.queues.update(func(s *waitqueue.Scheduler) { s.OnFinalLogResult(id) })
 	pl.respondToDequeued(r, resp)
@@ -200,7 +200,7 @@ func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
 		pl.Replica.Read(func(s *ledger.State) { outcome = preview.Predict(s, now) })
 	}
 	if waitqueue.CanRejectWithoutLog(outcome, isReserve) {
-		pl.rejectForShortage(r, a)
+		pl.rejectForShortage(r, r.lastResult, a)
 		return
 	}
 	command := r.Command
@@ -216,39 +216,39 @@ func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
 // onRecheckResult handles the log's result for a request that rejectOrRecheck proposed. If the request is still
 // short of the same SKU, it is rejected. If it is now short of a different SKU, it is queued again.
 func (pl *puller) onRecheckResult(r *queuedRequest, a waitqueue.Action, resp shardrpc.Response) {
-	if resp.Outcome != shardrpc.Applied || allocator.DecodeResult(resp.Result, &r.lastResult) != nil {
+	var result allocator.Result
+	if resp.Outcome != shardrpc.Applied || allocator.DecodeResult(resp.Result, &result) != nil {
 		pl.respondToDequeued(r, resp)
 		return
 	}
 	if !allocator.ResultHasShortages(resp.Result) {
-		if r.lastResult.Code == allocator.CodeInsufficientStock { // a change of a reservation
-			pl.rejectOutOfStock(r.needs, r.lastResult, r.Deadline, func(resp shardrpc.Response) { pl.respondToDequeued(r, resp) })
+		if result.Code == allocator.CodeInsufficientStock { // a change of a reservation
+			pl.rejectOutOfStock(r.needs, result, r.Deadline, func(resp shardrpc.Response) { pl.respondToDequeued(r, resp) })
 		} else {
 			pl.respondToDequeued(r, resp)
 		}
 		return
 	}
-	if slices.ContainsFunc(r.lastResult.Shortages, func(s allocator.Shortage) bool { return s.SKU == a.SKU }) {
-		pl.rejectForShortage(r, a)
+	if slices.ContainsFunc(result.Shortages, func(s allocator.Shortage) bool { return s.SKU == a.SKU }) {
+		pl.rejectForShortage(r, result, a)
 		return
 	}
 	pl.queues.recordQueueExit(r)
 	pl.enqueueAfterShortage(r.Proposal, resp.Result)
 }
 
-// rejectForShortage rejects a queued request as out of stock.
-func (pl *puller) rejectForShortage(r *queuedRequest, a waitqueue.Action) {
+// rejectForShortage rejects a queued request as out of stock. result is its latest result from the log, if any.
+func (pl *puller) rejectForShortage(r *queuedRequest, result allocator.Result, a waitqueue.Action) {
 	pl.Metrics.outOfStockRejections.Inc()
 	pl.queues.markScarce(a.SKU)
-	pl.rejectOutOfStock(r.needs, pl.shortageResult(r, a), r.Deadline, func(resp shardrpc.Response) {
+	pl.rejectOutOfStock(r.needs, pl.shortageResult(result, a), r.Deadline, func(resp shardrpc.Response) {
 		pl.respondToDequeued(r, resp)
 	})
 }
 
 // shortageResult builds the result for an ActionRejectOutOfStock. It replaces this shard's local shortage with the quantities
 // of the whole cluster.
-func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator.Result {
-	res := r.lastResult
+func (pl *puller) shortageResult(res allocator.Result, a waitqueue.Action) allocator.Result {
 	if res.Code == allocator.CodeOK { // The request was never proposed.
 		res.Code = allocator.CodeInsufficientStock
 		res.At = pl.Replica.Now()

@@ -15,10 +15,21 @@ import (
 // queuedRequest is a client's proposal that is waiting for units.
 type queuedRequest struct {
 	*shardrpc.Proposal
-	lastResult allocator.Result // the result of the latest log entry; zero if the request has not been proposed
+	lastResult allocator.Result // see recordShortage; zero if the request has not been proposed
 	queuedAt   time.Time
 	needs      []waitqueue.Need // what the request needed when it was queued
 	waitSpan   *trace.Span      // nil if the request is not traced
+}
+
+// recordShortage stores an encoded result that has shortages, and returns the units that the request must wait for. It
+// keeps no lines of a reservation, because a batch of short commands could queue many copies of a large one.
+func (r *queuedRequest) recordShortage(encoded []byte) (needs []waitqueue.Need, policyUnchecked bool, err error) {
+	if err := allocator.DecodeResult(encoded, &r.lastResult); err != nil {
+		return nil, false, err
+	}
+	needs, policyUnchecked = waitqueue.NeedsAfterShortage(r.Command, &r.lastResult)
+	r.lastResult.Reservation = allocator.Reservation{} // rejectOrRecheck gets it from the log again.
+	return needs, policyUnchecked, nil
 }
 
 // waitQueues holds the requests that wait for units in this shard. It makes a waitqueue.Scheduler safe for
