@@ -324,3 +324,17 @@ func TestBulkChangesFromFormat5(t *testing.T) {
 	h.do("POST", "/v1/skus/demo/count", `{"counted":1000,"booked":999}`, "Idempotency-Key: c").wantStatus(http.StatusOK)
 	h.wantCounts("undo after a count", h.undoBulk(counted), 0, 0, 1)
 }
+
+// TestBulkShipmentKeepsItsCutoff continues an interrupted change whose cutoff is in the future, after another sale.
+func TestBulkShipmentKeepsItsCutoff(t *testing.T) {
+	h := newUpgradedHarness(t)
+	const body = `{"skus":["mug"],"sold_before":"2099-01-01T00:00:00Z"}`
+	h.sellUnits("mug", 2, "ann")
+	h.shards.AdvanceTime(1000)
+	resume := h.startStalledBulkChange(body, allocator.KindAppendBulkEntry, outcomeEntry)
+	h.sellUnits("mug", 3, "ann")
+	h.shards.AdvanceTime(1000)
+	h.wantCounts("retry", bulkCounts(h.postBulk("", body, jobKey)), 1, 0, 0)
+	resume().wantStatus(http.StatusOK)
+	h.wantMug("after both attempts", 8, false, 0)
+}

@@ -45,7 +45,7 @@ type undoableAction interface {
 func (j *job) actionRunner(ctx context.Context, round []*skuTask) actionRunner {
 	switch a := &j.header.Action; {
 	case a.SoldBefore != 0:
-		return shipAction{j.router, a.SoldBefore}
+		return shipAction{j.router, min(a.SoldBefore, j.startedAt)}
 	case a.Delete:
 		return deleteAction{j.newDeleter(ctx, round)}
 	default:
@@ -82,7 +82,7 @@ func (j *job) undoableAction() undoableAction {
 // shipAction marks the units that were sold before a time as shipped.
 type shipAction struct {
 	router     *router.Router
-	soldBefore api.Time
+	soldBefore api.Time // It is not in the future, because a repeated command would then include newer sales.
 }
 
 func (shipAction) plan(_ context.Context, t *skuTask) error {

@@ -28,6 +28,7 @@ type job struct {
 	header              *jobHeader          // header is nil until the job has started.
 	skus                []string            // The selection, sorted.
 	steps               []step              // The step of each SKU in skus.
+	startedAt           api.Time            // The time at which the header was stored.
 	undoStartedAt       api.Time            // The time of the first undo, or zero.
 
 	// writeErr is the error with which an entry could not be stored. The attempt changes no further SKUs after that.
@@ -131,6 +132,7 @@ func (j *job) applyEntry(e *jobEntry, at api.Time) {
 	}
 	if e.Header != nil {
 		j.header = e.Header
+		j.startedAt = at
 		j.skus = j.selectionsByAttempt[e.AttemptID]
 		j.steps = make([]step, len(j.skus))
 		for i := range j.steps {

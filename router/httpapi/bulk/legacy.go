@@ -123,13 +123,15 @@ func (*legacyChange) IsFinished() bool { return false }
 func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
 	template := undoChunk{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: requestFingerprint(*req)}
 	done := c.decidingChunksBySKU()
+	repeatable := *req // With a cutoff in the future, a repeated command would include newer sales.
+	repeatable.SoldBefore = min(req.SoldBefore, api.TimeOf(c.router.LogTime()))
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, skusPerRound) {
 		outcomes := runLegacyRound(ctx, round, progress, func(ctx context.Context, sku string, o *legacyOutcome) error {
 			if done[sku] != nil {
 				return nil
 			}
-			return c.applyToSKU(ctx, sku, req, o)
+			return c.applyToSKU(ctx, sku, &repeatable, o)
 		})
 		c.storeUndoChunks(template, round, outcomes)
 	}
