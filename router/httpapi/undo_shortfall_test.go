@@ -40,6 +40,12 @@ func TestUndoLeavesShortfall(t *testing.T) {
 			if mug := h.stockLevels("mug"); mug.OnHand != 10 || mug.Available != 0 || mug.Short != 2 {
 				t.Errorf("mug has %+v, want 10 on hand, none available and a shortfall of 2", mug)
 			}
+
+			h.do("POST", "/v1/skus/mug/restock", `{"quantity":1}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
+			repeated := h.previewAndUndo(change, 0, 2, 0)
+			if repeated.Shortfall != 5 || !slices.Equal(repeated.ReadyPreorderSKUs, []string{"kite"}) {
+				t.Errorf("the repeated dry run returned %+v, want the remaining shortfall of 5 and kite again", repeated)
+			}
 		})
 	}
 }

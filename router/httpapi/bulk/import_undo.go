@@ -173,7 +173,7 @@ func (r importReverter) revertCount(ctx context.Context, t *skuTask) error {
 	err := retryWithFreshSKU(ctx, r.router, t, func(sku *allocator.BucketReport) error {
 		needed, err := r.countNeedsRevert(sku, &t.step)
 		if !needed {
-			if err == nil && t.sentRevert { // The response to the undo was lost.
+			if err == nil { // An earlier attempt has reverted the count, but its result was lost.
 				t.shortfall = int64(sku.Shortfall())
 			}
 			return err

@@ -78,6 +78,10 @@ type step struct {
 	At          api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
 	Row         importedRow      `json:"row,omitzero"`    // What an import does besides changing policy fields.
 
+	// Shortfall is the number of units that the undo has removed although buyers had taken them. It is stored so that a
+	// repeated undo reports it again.
+	Shortfall int64 `json:"shortfall,omitzero"`
+
 	Code   string `json:"code,omitempty"`   // The error code of a rejection.
 	Detail string `json:"detail,omitempty"` // Its message.
 }

@@ -22,9 +22,10 @@ func TestStoredNames(t *testing.T) {
 		Header: &jobHeader{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"}},
 		Steps: []step{
 			{SKUIndex: 1, State: stepPlanned, PlanVersion: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
-			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged}, {State: stepReverted}, {State: stepPending},
+			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged},
+			{State: stepReverted, Shortfall: 1}, {State: stepPending},
 			{Row: importedRow{
-				Creates: true, InitialUnits: 1, Kept: true, Delivered: 2, DeliveryRevision: 3, Counts: true,
+				Creates: true, InitialUnits: 1, Kept: true, Delivered: 2, DeliveryRevision: 3, DeliveredAt: 9, Counts: true,
 				CountsBefore: allocator.CountState{Chain: 4, Correction: 5, TimedAt: 6, UntimedAt: 7, PreviousTimedAt: 8},
 			}},
 		},
@@ -33,8 +34,9 @@ func TestStoredNames(t *testing.T) {
 		`"delta":2,"sold_before":"1970-01-01T00:00:00.003Z","delete":true,"import":true,"reference":"r"},"steps":[{"i":1,"state":"planned",` +
 		`"version":2,"born":3,"before":{"low_at":null},"after":{"low_at":1},"at":"1970-01-01T00:00:00.004Z"},` +
 		`{"i":0,"state":"rejected","code":"c","detail":"d"},{"i":0,"state":"changed"},{"i":0,"state":"same"},` +
-		`{"i":0,"state":"reverted"},{"i":0},{"i":0,"row":{"creates":true,"initial":1,"kept":true,"delivered":2,` +
-		`"revision":3,"counts":true,"counts_before":{"Chain":4,"Correction":5,"Timed":6,"Untimed":7,"Previous":8}}}],` +
+		`{"i":0,"state":"reverted","shortfall":1},{"i":0},{"i":0,"row":{"creates":true,"initial":1,"kept":true,"delivered":2,` +
+		`"revision":3,"delivered_at":"1970-01-01T00:00:00.009Z","counts":true,` +
+		`"counts_before":{"Chain":4,"Correction":5,"Timed":6,"Untimed":7,"Previous":8}}}],` +
 		`"undo":true}` + "\n"
 	if got, err := io.ReadAll(flate.NewReader(bytes.NewReader(e.encode()))); string(got) != wantEntry {
 		t.Errorf("the entry is stored as\n%s(%v), want\n%s", got, err, wantEntry)

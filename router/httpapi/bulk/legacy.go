@@ -38,8 +38,9 @@ type undoChunk struct {
 
 // undoData is what an undo needs to know about a SKU.
 type undoData struct {
-	Before  api.MergePatch `json:"was,omitzero"`     // The previous values of the policy fields.
-	Version uint64         `json:"version,omitzero"` // The version that the pause or resume created.
+	Before    api.MergePatch `json:"was,omitzero"`       // The previous values of the policy fields.
+	Version   uint64         `json:"version,omitzero"`   // The version that the pause or resume created.
+	Shortfall int64          `json:"shortfall,omitzero"` // See step.Shortfall.
 }
 
 // legacyChange is a Change whose undo data is in the audit log.
@@ -182,10 +183,10 @@ func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
 		short := make(shortfalls)
 		for i, sku := range round {
 			outcomes[i].needsUndoData = !chunks[sku].Undone
-			outcomes[i].data = undoData{}
-			short.set(sku, outcomes[i].shortfall)
+			outcomes[i].data = undoData{Shortfall: outcomes[i].shortfall}
+			short.set(sku, max(outcomes[i].shortfall, chunks[sku].Shortfall))
 		}
-		short.reportReverted(ctx, c.router, progress)
+		short.reportRemaining(ctx, c.router, progress)
 		c.storeUndoChunks(undoChunk{Undone: true}, round, outcomes)
 	}
 	return nil
@@ -208,6 +209,9 @@ func (c *legacyChange) PreviewUndo(ctx context.Context, progress *Progress) erro
 // forecastRevert applies to a forecast what the undo would do. f is nil if the SKU does not exist.
 func (c *legacyChange) forecastRevert(f *forecast, p *undoChunk) error {
 	switch {
+	case p.Undone && f != nil:
+		f.earlierShortfall = p.Shortfall
+		return nil
 	case p.Undone:
 		return nil
 	case f == nil:

@@ -16,6 +16,7 @@ var errSKUNotFound = &router.Rejection{Code: allocator.CodeSKUNotFound}
 type forecast struct {
 	stock            *router.Stock // The current state.
 	containingBundle string        // A bundle that contains the SKU after the undo, or "".
+	earlierShortfall int64         // The shortfall that an earlier attempt of the undo has caused.
 
 	policy     api.PatchSKURequest
 	paused     bool
@@ -64,8 +65,11 @@ func (f *forecast) freeUnits() int64 {
 	return int64(f.stock.AvailableOrInTransit()-anchor.NotInWarehouse) + f.addedUnits + releasedSafetyStock
 }
 
-// addedShortfall returns the removed units that buyers have already taken.
-func (f *forecast) addedShortfall() int64 { return max(0, min(-f.addedUnits, -f.freeUnits())) }
+// shortfall returns the units that are missing after the undo, because it removes them or has already removed them.
+func (f *forecast) shortfall() int64 {
+	stillMissing := min(f.earlierShortfall, f.stock.TotalLevels().Short)
+	return max(0, min(stillMissing-f.addedUnits, -f.freeUnits()))
+}
 
 func (f *forecast) availableInStock() int64 { return max(0, f.freeUnits()) }
 
@@ -126,7 +130,9 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 		}
 		if f != nil && f.changed {
 			p.addEffects(f)
-			short.set(sku, f.addedShortfall())
+		}
+		if f != nil && !f.deleted {
+			short.set(sku, f.shortfall())
 		}
 	}
 	short.report(ctx, p.router, p.progress)

@@ -17,23 +17,24 @@ const maxListedPreorderSKUs = 100
 // without such units.
 type shortfalls map[allocator.SKU]int64
 
-// set stores the shortfall of a SKU.
+// set stores the shortfall of a SKU, if it has one.
 func (s shortfalls) set(sku string, units int64) {
 	if units > 0 {
 		s[allocator.SKU(sku)] = units
-	} else {
-		delete(s, allocator.SKU(sku))
 	}
 }
 
-// reportReverted adds the shortfalls that the commands of an undo have returned to the result. It first reads the SKUs
-// again, because restoring a lower safety stock afterward covers a shortfall.
-func (s shortfalls) reportReverted(ctx context.Context, r *router.Router, progress *Progress) {
-	// If the read fails, the result overstates the shortfall at worst.
-	_ = r.ForEachStock(ctx, slices.Collect(maps.Keys(s)), func(stock *router.Stock) {
-		s.set(string(stock.Anchor.SKU), min(s[stock.Anchor.SKU], stock.TotalLevels().Short))
+// reportRemaining adds what is left of the shortfalls to the result. A restock, a canceled reservation or a lower safety
+// stock may have covered a shortfall since the undo caused it.
+func (s shortfalls) reportRemaining(ctx context.Context, r *router.Router, progress *Progress) {
+	remaining := make(shortfalls)
+	err := r.ForEachStock(ctx, slices.Collect(maps.Keys(s)), func(stock *router.Stock) {
+		remaining.set(string(stock.Anchor.SKU), min(s[stock.Anchor.SKU], stock.TotalLevels().Short))
 	})
-	s.report(ctx, r, progress)
+	if err != nil { // The result then overstates the shortfall at worst.
+		remaining = s
+	}
+	remaining.report(ctx, r, progress)
 }
 
 // report adds the shortfalls to the result, and names their SKUs that have ready pre-orders. Such pre-orders stay

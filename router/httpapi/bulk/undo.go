@@ -58,16 +58,26 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 	}
 	progress.Begin(skusOf(tasks))
 	for _, round := range splitIntoRounds(tasks, bundles) {
-		j.runTransition(ctx, round, stepChanged, j.actionReverter(ctx, round).revert)
+		j.runTransition(ctx, round, stepChanged, withStoredShortfall(j.actionReverter(ctx, round).revert))
 		short := make(shortfalls)
 		for _, t := range round {
 			j.reportReverted(t, progress)
-			short.set(t.sku, t.shortfall)
+			short.set(t.sku, max(t.shortfall, j.steps[t.index].Shortfall))
 		}
-		short.reportReverted(ctx, j.router, progress)
+		short.reportRemaining(ctx, j.router, progress)
 		progress.OnRound()
 	}
 	return nil
+}
+
+// withStoredShortfall returns a transition that also records in the step which shortfall the undo has caused.
+func withStoredShortfall(revert transition) transition {
+	return func(ctx context.Context, t *skuTask) error {
+		earlier := t.step.Shortfall
+		err := revert(ctx, t)
+		t.step.Shortfall = max(earlier, t.shortfall)
+		return err
+	}
 }
 
 // storeUndoStart stores that the undo has started, unless an earlier undo has done so.
@@ -121,7 +131,11 @@ func (j *job) PreviewUndo(ctx context.Context, progress *Progress) error {
 	reverter := j.actionReverter(ctx, nil)
 	for _, round := range splitIntoRounds(tasks, bundles) {
 		err := preview.addRound(ctx, skusOf(round), func(i int, f *forecast) error {
-			switch s := &j.steps[round[i].index]; {
+			s := &j.steps[round[i].index]
+			if f != nil {
+				f.earlierShortfall = s.Shortfall
+			}
+			switch {
 			case s.State == stepReverted, f == nil && s.Row.Creates:
 				return nil
 			case f == nil:
