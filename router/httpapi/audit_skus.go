@@ -6,6 +6,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/history"
+	"stockade/router/httpapi/problems"
 )
 
 // maxLoggedSKUs is the number of SKUs that a log line or an audit log entry names, for a request that changes many.
@@ -14,8 +15,9 @@ const maxLoggedSKUs = 100
 // changedSKUs collects the SKUs that a request has changed. It is embedded in the audit detail, which names the first
 // SKUs. The audit log stores the complete list separately, to filter its entries by SKU.
 type changedSKUs struct {
-	SKUs          []string `json:"skus,omitempty"`
-	UnlistedCount int      `json:"more_skus,omitzero"`
+	SKUs                []string `json:"skus,omitempty"`
+	UnlistedCount       int      `json:"more_skus,omitzero"`
+	UnknownOutcomeCount int      `json:"outcome_unknown,omitzero"` // The SKUs that may or may not have been changed.
 
 	changes []history.SKUChange
 }
@@ -28,6 +30,12 @@ func (s *changedSKUs) skuChanges() []history.SKUChange { return s.changes }
 // add records that a SKU was changed, for a request whose detail says how.
 func (s *changedSKUs) add(sku string) { s.addWithValues(sku, nil, nil) }
 
+// addWithUnknownOutcome records that a SKU may have been changed.
+func (s *changedSKUs) addWithUnknownOutcome(sku string) {
+	s.UnknownOutcomeCount++
+	s.add(sku)
+}
+
 // addWithValues records the old and the new values of a SKU's changed fields. Each is a JSON object, or nil.
 func (s *changedSKUs) addWithValues(sku string, before, after any) {
 	s.changes = append(s.changes, history.SKUChange{SKU: sku, Before: jsonOrNil(before), After: jsonOrNil(after)})
@@ -38,11 +46,18 @@ func (s *changedSKUs) addWithValues(sku string, before, after any) {
 	}
 }
 
-// addImportResult records the SKU of an imported row, if the row has created or changed it.
+// addImportResult records the SKU of an imported row, if the row has created or changed it, or may have.
 func (s *changedSKUs) addImportResult(row *api.ImportResult) {
-	if row.Outcome != api.ImportCreated && row.Outcome != api.ImportChanged && !row.PartlyApplied {
-		return
+	switch {
+	case row.Outcome == api.ImportCreated || row.Outcome == api.ImportChanged || row.PartlyApplied:
+		s.addImportedValues(row)
+	case row.Problem != nil && row.Problem.Code == problems.UnknownOutcome:
+		s.addWithUnknownOutcome(row.SKU)
 	}
+}
+
+// addImportedValues records the values that an imported row has changed.
+func (s *changedSKUs) addImportedValues(row *api.ImportResult) {
 	after := make(map[string]json.RawMessage)
 	if row.Rules != "" {
 		_ = json.Unmarshal([]byte(row.Rules), &after) // The import has built this object.

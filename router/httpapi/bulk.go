@@ -209,7 +209,11 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 // has asked for them.
 func (c *call) newBulkProgress(detail *bulkAuditDetail) *bulk.Progress {
 	c.record.auditDetail = detail
-	progress := &bulk.Progress{OnChange: detail.addChange, ListsRejected: c.boolParam("list_rejected")}
+	progress := &bulk.Progress{
+		OnChange:         detail.addChange,
+		OnUnknownOutcome: detail.addWithUnknownOutcome,
+		ListsRejected:    c.boolParam("list_rejected"),
+	}
 	progress.OnRound = func() {
 		detail.Changed = progress.Result.Changed
 		detail.Deleted = progress.Result.Deleted

@@ -25,7 +25,11 @@ const done = {
 
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 
-const rejectedNote = (detail) => (detail?.refused ? `, ${count(detail.refused)} rejected` : '');
+function rejectedNote(detail) {
+  if (!detail?.refused) return '';
+  const unknown = detail.outcome_unknown ? ` (${count(detail.outcome_unknown)} timed out, outcome unknown)` : '';
+  return `, ${count(detail.refused)} rejected${unknown}`;
+}
 
 const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 const (
@@ -19,7 +20,9 @@ type Progress struct {
 	Result api.BulkResult
 	// OnChange is called for each SKU that was changed. It gets the old and the new values of the policy fields, if any.
 	OnChange func(sku string, before, after api.MergePatch)
-	OnRound  func() // OnRound is called at the start and after each round.
+	// OnUnknownOutcome is called for each SKU that may or may not have been changed.
+	OnUnknownOutcome func(sku string)
+	OnRound          func() // OnRound is called at the start and after each round.
 
 	ListsRejected bool // The final result lists the rejected SKUs.
 	rejected      []api.BulkRejection
@@ -61,6 +64,9 @@ func (p *Progress) addError(sku string, err error) {
 	why := reasonFor(sku, err)
 	if why.retryable {
 		p.Result.Retryable++
+	}
+	if why.code == problems.UnknownOutcome {
+		p.OnUnknownOutcome(sku)
 	}
 	p.addRejected(sku, why.code, why.detail)
 }

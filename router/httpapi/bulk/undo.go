@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 // UndoScope implements Change.
@@ -104,8 +105,10 @@ func (j *job) reportReverted(t *skuTask, progress *Progress) {
 	progress.addPendingShards(t.shardAcks)
 	switch s := &j.steps[t.index]; {
 	case s.State == stepPlanned || s.State == stepChanged:
-		progress.addError(t.sku, j.unfinishedError(t))
-		if t.rejection != nil && t.sentRevert { // A part of the step was reverted.
+		err := j.unfinishedError(t)
+		progress.addError(t.sku, err)
+		isPartlyReverted := t.rejection != nil && t.sentRevert
+		if isPartlyReverted && reasonFor(t.sku, err).code != problems.UnknownOutcome { // addError has reported the others.
 			progress.OnChange(t.sku, "", "")
 		}
 	case !t.sentRevert:

@@ -1,7 +1,9 @@
 package imports
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
@@ -29,10 +31,20 @@ func (im *Import) Apply(ctx context.Context) {
 		for i := range im.steps {
 			if s := &im.steps[i]; router.IsTransient(s.err) {
 				remaining += s.pendingCommandCount()
+				s.keepUnknownOutcome()
 			}
 		}
 		return remaining
 	})
+}
+
+// keepUnknownOutcome replaces a transient error with that of an earlier attempt whose outcome is unknown. The later error
+// would claim that nothing was changed.
+func (s *step) keepUnknownOutcome() {
+	if _, unknown := errors.AsType[*router.UnknownOutcome](s.err); unknown {
+		s.unknownOutcome = s.err
+	}
+	s.err = cmp.Or(s.unknownOutcome, s.err)
 }
 
 // sendPendingCommands makes one attempt for each step that has not succeeded or been rejected.

@@ -88,6 +88,8 @@ type step struct {
 	current  *currentSKU     // The SKU before the import, or nil for a new SKU.
 	applied  bulk.RowOutcome // The commands that have taken effect.
 	err      error           // The reason why the row is rejected or skipped.
+	// unknownOutcome is the error of an attempt that may have applied a command, or nil.
+	unknownOutcome error
 }
 
 // currentSKU is the state of an existing SKU before the import.
