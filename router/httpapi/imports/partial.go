@@ -1,6 +1,7 @@
 package imports
 
 import (
+	"cmp"
 	"strings"
 
 	"stockade/allocator"
@@ -82,6 +83,7 @@ func WithEarlierAttempt(result, earlier api.ImportResult) api.ImportResult {
 		markPartlyApplied(&result, &earlier)
 	default:
 		result.Before = earlier.Before
+		result.Rules = cmp.Or(result.Rules, earlier.Rules)
 		if result.Outcome == api.ImportSame {
 			result.Outcome = api.ImportChanged
 		}

@@ -18,3 +18,10 @@ func TestRetryKeepsAppliedPart(t *testing.T) {
 		}
 	}
 }
+
+func TestRetryKeepsAppliedPolicy(t *testing.T) {
+	earlier := api.ImportResult{Outcome: api.ImportRefused, Problem: new(api.Problem), PartlyApplied: true, Rules: `{"low_at":2}`}
+	if got := WithEarlierAttempt(api.ImportResult{Outcome: api.ImportChanged, After: 9}, earlier); got.Rules != earlier.Rules {
+		t.Errorf("WithEarlierAttempt returned %+v, want the policy change %s of the earlier attempt", got, earlier.Rules)
+	}
+}
