@@ -25,8 +25,13 @@ func TestImports(t *testing.T) {
 		step{"questions", b.checkImportQuestions},
 		step{"caption", b.checkCaptionQuestion},
 		step{"subtotal", b.checkSubtotalQuestion},
+		step{"not for sale", b.checkNotForSaleQuestion},
+		step{"still tracked", b.checkStillTrackedWarning},
+		step{"partly applied", b.checkPartlyAppliedRow},
 		step{"next file", b.checkFileChosenDuringImport},
 		step{"undo", b.checkImportUndo},
+		step{"undo with shortfall", b.checkUndoWithShortfall},
+		step{"undo during outage", b.checkUndoDuringOutage},
 		step{"exports", b.checkExports},
 	)
 }
@@ -291,6 +296,72 @@ func (b *browser) checkSubtotalQuestion() {
 	}
 }
 
+// checkNotForSaleQuestion answers the question about a draft in both ways. A change of the file settings must replace
+// the answer.
+func (b *browser) checkNotForSaleQuestion() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("drafts.csv", "SKU,Qty,Status\nVEST-1,4,active\nVEST-2,6,draft\n")
+	b.waitForText("Answer the question above")
+	b.checkViewModes("import-not-for-sale")
+	b.click(`.questions input[value="keep:draft"]`)
+	b.waitForText("Import 2 SKUs")
+	b.click(`.questions input[value=draft]`)
+	b.waitForText("Import 1 SKU")
+	b.clickContaining(".reading input[type=checkbox]", "draft")
+	b.waitForText("Answer the question above")
+	if questions := eval[int](b, `document.querySelectorAll('.questions fieldset').length`); questions != 1 {
+		b.t.Errorf("the page shows %d questions, want only the unanswered one", questions)
+	}
+	b.click(`.questions input[value=draft]`)
+	b.clickButton("Import 1 SKU")
+	b.waitForMessage("1 SKU created, 1 skipped")
+	if units, _ := b.describeSKUs("VEST-"); units != "1=4" {
+		b.t.Errorf("the import created VEST-%s, want only the 4 units of VEST-1", units)
+	}
+}
+
+// checkStillTrackedWarning previews a row that has a quantity although it is marked as not tracked.
+func (b *browser) checkStillTrackedWarning() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("unmanaged.csv", "SKU,Qty,Manage stock\nSOCK-1,4,no\nSOCK-2,6,yes\n")
+	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('tracked')`)
+	b.screenshotViewport("light-import-still-tracked")
+	b.clickButton("Import 2 SKUs")
+	b.waitForMessage("2 SKUs created")
+	if units, _ := b.describeSKUs("SOCK-"); units != "1=4 2=6" {
+		b.t.Errorf("the import created SOCK-%s, want 4 and 6 units", units)
+	}
+}
+
+// editNextResponse changes the next response to a path that contains a text. edit is a JavaScript function that gets
+// the last JSON line of the response, and returns the fields to replace.
+func (b *browser) editNextResponse(pathPart, edit string) {
+	b.t.Helper()
+	eval[any](b, fmt.Sprintf(`{ const send = fetch; window.fetch = async (path, how) => {
+		if (!path.includes(%q)) return send(path, how);
+		window.fetch = send;
+		const text = await (await send(path, how)).text();
+		const result = JSON.parse(text.trim().split('\n').at(-1));
+		return new Response(JSON.stringify({...result, ...(%s)(result)}) + '\n');
+	} } 0`, pathPart, edit))
+}
+
+// checkPartlyAppliedRow shows the result of a row that a concurrent change has stopped after its count.
+func (b *browser) checkPartlyAppliedRow() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/comb", `{"on_hand":4}`, nil)
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("comb.csv", "sku,on_hand\ncomb,9\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("booked", "on")
+	b.editNextResponse("plan=", `() => ({changed: 0, refused: 1, partly_applied: 1, reasons: [
+		{outcome: 'refused', count: 1, lines: '2', detail: 'SKU comb received only a part of its row.'}]})`)
+	b.clickButton("Import 1 SKU")
+	b.waitForMessage("1 SKU rejected, 1 of them partly applied")
+	b.waitForText("4 → 9")
+	b.expectButtons([]string{"Undo import"}, nil)
+	b.screenshotViewport("light-import-partly-applied")
+}
+
 // importOneNewSKU applies a preview that creates one SKU, and waits for the result.
 func (b *browser) importOneNewSKU() {
 	b.t.Helper()
@@ -338,7 +409,7 @@ func (b *browser) checkImportUndo() {
 	b.checkViewModes("undo-import")
 	b.clickButton("Undo change")
 	b.waitForRejected("OOPS-3")
-	b.waitForMessage("The import was undone for 2 SKUs. 1 SKU was not changed and is now selected.")
+	b.waitForMessage("The import was undone for 2 SKUs. 1 SKU was not fully reverted and is now selected.")
 	b.waitForSKUCount("search=oops", 1)
 
 	b.callAPI("PUT", b.adminURL+"/v1/skus/crate", `{"on_hand":4}`, nil)
@@ -351,4 +422,35 @@ func (b *browser) checkImportUndo() {
 	if units, _ := b.describeSKUs("crate"); units != "=4" {
 		b.t.Errorf("after the undo, the stock is crate%s, want 4", units)
 	}
+}
+
+// checkUndoWithShortfall undoes a delivery that has made a pre-order ready.
+func (b *browser) checkUndoWithShortfall() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/kite", `{"on_hand":0,"backorder_limit":3}`, nil)
+	var order struct{ ID string }
+	b.callAPI("POST", b.dataURL+"/v1/reservations", `{"sku":"kite","quantity":2}`, &order)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+order.ID+"/confirm", "", nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-8", "sku,qty\nkite,10\n", nil)
+	b.waitFor(`fetch('v1/reservations?preorders=ready').then((response) => response.json()).then(({data}) => data.length)`)
+	b.visit("/#/diary?search=DN-8", `document.querySelectorAll('.diary tbody tr').length === 1`)
+	b.clickButton("Undo")
+	b.waitForText("This will leave a shortfall of 2 units.")
+	b.waitForText("The pre-orders of these SKUs will stay ready to ship")
+	b.checkViewModes("undo-shortfall")
+	b.clickButton("Undo change")
+	b.waitForMessage("The undo left a shortfall of 2 units. Pre-orders of kite are still ready to ship")
+	b.screenshotViewport("light-undone-shortfall")
+}
+
+// checkUndoDuringOutage checks that the page still offers the undo of an import after a temporary error.
+func (b *browser) checkUndoDuringOutage() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("late.csv", "sku,qty\nLATE-1,5\n")
+	b.importOneNewSKU()
+	b.editNextResponse("undo?list_rejected", `() => ({changed: 0, deleted: 0, refused: 1, retryable: 1,
+		rejected: [{sku: 'LATE-1', code: 'overloaded', detail: 'Try again.'}]})`)
+	b.clickButton("Undo import")
+	b.clickButton("Undo change")
+	b.waitForMessage("LATE-1 was not fully reverted")
+	b.expectButtons([]string{"Undo import"}, nil)
 }

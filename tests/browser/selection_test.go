@@ -25,7 +25,7 @@ func (b *browser) selectShownSKUs() {
 // waitForRejected waits until exactly the given SKUs are selected, and each is listed with a reason.
 func (b *browser) waitForRejected(skus ...string) {
 	b.t.Helper()
-	b.waitForText(fmt.Sprintf("%d selected (%[1]d could not be changed", len(skus)))
+	b.waitForText(fmt.Sprintf("%d selected (%[1]d rejected", len(skus)))
 	got := eval[[]string](b, `[...document.querySelectorAll('.selected-sku')]
 		.filter((item) => item.querySelector('.bad').innerText).map((item) => item.querySelector('a').textContent)`)
 	if strings.Join(got, " ") != strings.Join(skus, " ") {

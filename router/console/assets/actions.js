@@ -35,12 +35,13 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 
 // tell says what became of a change. A page that lists the rejected SKUs itself cancels the event 'changed'.
 // done is either the words after the changed SKUs, such as 'paused', or a function that returns the whole sentence from
-// their description and their number. wereSelected says that the user had selected the SKUs.
-export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, wereSelected = false) {
+// their description and their number. wereSelected says that the user had selected the SKUs. missed says what did not
+// happen to the rejected SKUs.
+export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed'} = {}) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
-  const rejection = isListed ? `${was} not changed and ${is} ${wereSelected ? 'still' : 'now'} selected` : 'could not be changed';
+  const rejection = isListed ? `${was} not ${missed} and ${is} ${wereSelected ? 'still' : 'now'} selected` : `could not be ${missed}`;
   const reasons = isListed ? [] : r.reasons.map((why) => inConsoleWords(why.detail));
   const sentence = typeof done === 'function' ? done : (skus) => `${skus} ${done}.`;
   const said = [
@@ -53,8 +54,8 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
 // undo shows what undoing a change would do, and does it after a confirmation.
 export function undo(id, description, done = 'reverted') {
   const apply = () => begin('v1/bulk/undo', {id}, null, (result) => {
-    dispatchEvent(new CustomEvent('undone', {detail: id}));
-    tell(result, done);
+    if (!result.retryable) dispatchEvent(new CustomEvent('undone', {detail: id})); // A retry needs the undo button.
+    tell(result, done, {missed: 'fully reverted'}); // The undo may have paused a rejected SKU, or removed its units.
   });
   return confirmUndo(id, description, apply).catch((error) => say(error.message, true));
 }
@@ -64,7 +65,7 @@ export const undoImport = (id, description) => undo(id, description, (skus) => `
 
 const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, (result) => {
   target.onDone?.();
-  tell(result, done, Boolean(target.onDone));
+  tell(result, done, {wereSelected: Boolean(target.onDone)});
 });
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several

@@ -17,8 +17,16 @@ const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal',
 
 const sheetsOf = (r) => r.parts?.find((p) => p.parameter === 'sheet' && p.asked)?.options.map((o) => o.value) ?? []; // with a new one it asks again
 const formOf = (r) => `reading ${JSON.stringify([...r.columns.map((c) => c.heading), ...sheetsOf(r)])}`;
-const listed = (text) => [...text.matchAll(/"((?:[^"]|"")*)"|[^,]+/g)].map((m) => m[1]?.replaceAll('""', '"') ?? m[0]).filter((v) => v !== 'none');
-const joined = (values) => ['none', ...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(','); // these, and no others
+const parseList = (text = '') => [...text.matchAll(/"((?:[^"]|"")*)"|[^,]+/g)].map((m) => m[1]?.replaceAll('""', '"') ?? m[0]);
+const formatList = (values) => [...new Set(values)].map((v) => (/[,"]/.test(v) ? `"${v.replaceAll('"', '""')}"` : v)).join(',');
+const listed = (text) => parseList(text).filter((v) => v !== 'none');
+const joined = (values) => formatList(['none', ...values]); // these, and no others
+
+// replaceInList returns a list with the values of added instead of those of removed. Each argument is a list too.
+function replaceInList(list, removed, added) {
+  const removedValues = parseList(removed);
+  return formatList([...parseList(list).filter((v) => !removedValues.includes(v)), ...parseList(added)]);
+}
 
 // reading shows one. changed is called when something else was chosen.
 export function reading(/** @type {() => void} */ changed) {
@@ -31,9 +39,12 @@ export function reading(/** @type {() => void} */ changed) {
   const choose = (name, value) => { chosen[name] = value; changed(); };
   const pairs = () => [...new Set(chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean))];
   const questions = importQuestions((parameter, value, previous) => {
+    if (parameter === 'skip') {
+      choose(parameter, replaceInList(chosen.skip, previous, value));
+      return;
+    }
     const otherMappings = parameter === 'columns' ? pairs().filter((p) => !`,${previous},`.includes(`,${p},`)) : [];
-    const otherSkips = parameter === 'skip' && chosen.skip ? [chosen.skip.replace(previous ?? '', '').replace(/,$/, '')] : [];
-    choose(parameter, [...otherMappings, ...otherSkips, value].filter(Boolean).join(','));
+    choose(parameter, [...otherMappings, value].join(','));
   });
 
   // point says what a column is for. The others keep what they are for, unless only one can be for that.
@@ -50,8 +61,12 @@ export function reading(/** @type {() => void} */ changed) {
     if (name === 'heading') return el('input', {name, type: 'number', min: 0, max: 1000, value, onchange: (e) => choose(name, e.target.value)});
     if (name === 'skip') {
       const out = listed(value);
+      const toggle = (label, isSkipped) => {
+        questions.forget(name); // The new list replaces any earlier answer.
+        choose(name, joined(isSkipped ? [...out, label] : out.filter((v) => v !== label)));
+      };
       return el('span.choices', {}, ...options.map((o, i) => el('label', {}, el('input', {name: `skip${i}`, type: 'checkbox', checked: out.includes(o.value),
-        onchange: (e) => choose(name, joined(e.target.checked ? [...out, o.value] : out.filter((v) => v !== o.value)))}), ` ${o.value}: ${o.result}`)));
+        onchange: (e) => toggle(o.value, e.target.checked)}), ` ${o.value}: ${o.result}`)));
     }
     const said = (o) => [VALUES[o.value] ?? (name === 'columns' ? o.value.replace(/^\w+=$/, 'Yes/no column (ignore)').replace(/\w+=/g, '').replaceAll(',', ' + ') : o.value), o.result].filter(Boolean).join(': ');
     const all = p.asked || !value || options.some((o) => o.value === value) ? options : [{value}, ...options];

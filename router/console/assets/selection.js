@@ -71,7 +71,7 @@ export function skuSelection(onChange, fallbackFocus) {
     const rejected = [...named.values()].filter((entry) => entry.reason).length;
     const outside = named.size - rows.filter((row) => named.has(row.sku)).length;
     const remarks = [
-      rejected > 0 && `${count(rejected)} could not be changed`,
+      rejected > 0 && `${count(rejected)} rejected`,
       outside > 0 && `${count(outside)} not in this list`,
     ].filter(Boolean);
     return remarks.length > 0 ? `(${remarks.join(', ')})` : '';

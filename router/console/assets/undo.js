@@ -72,7 +72,7 @@ function rejectionNotice({refused, rejected = []}) {
   if (refused === 0) return null;
   const items = rejected.slice(0, MAX_LISTED_REJECTIONS)
     .map(({sku, detail}) => (detail.includes(`SKU ${sku}`) ? '' : `${sku}: `) + inConsoleWords(detail));
-  return listNotice(`${units(refused, 'SKU')} can’t be reverted.`, items, refused);
+  return listNotice(`${units(refused, 'SKU')} can’t be fully reverted.`, items, refused);
 }
 
 // listNotice returns a warning that lists a line for some of total SKUs.
