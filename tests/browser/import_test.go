@@ -320,17 +320,18 @@ func (b *browser) checkNotForSaleQuestion() {
 	}
 }
 
-// checkStillTrackedWarning previews a row that has a quantity although it is marked as not tracked.
+// checkStillTrackedWarning previews a row that has a quantity although it is marked as not tracked, and then
+// confirms the mark.
 func (b *browser) checkStillTrackedWarning() {
 	b.visit("/#/skus", skuListReady)
 	b.uploadFile("unmanaged.csv", "SKU,Qty,Manage stock\nSOCK-1,4,no\nSOCK-2,6,yes\n")
-	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('tracked')`)
-	b.screenshotViewport("light-import-still-tracked")
+	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('so they are tracked')`)
+	b.checkViewModes("import-still-tracked")
+	b.clickButton("Create them untracked")
+	b.waitForText("They never sell out")
 	b.clickButton("Import 2 SKUs")
 	b.waitForMessage("2 SKUs created")
-	if units, _ := b.describeSKUs("SOCK-"); units != "1=4 2=6" {
-		b.t.Errorf("the import created SOCK-%s, want 4 and 6 units", units)
-	}
+	b.waitFor(`fetch('v1/skus/SOCK-1').then((response) => response.json()).then((sku) => sku.tracked === false)`)
 }
 
 // editNextResponse changes the next response to a path that contains a text. edit is a JavaScript function that gets

@@ -59,7 +59,7 @@ export function importer(/** @type {() => void} */ done) {
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
     read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some((r) => /specify \w+=/.test(r.detail)));
-    found.replaceChildren(...(s ? goods(s) : [el('p.notice.critical', {}, error.message.replace(/^(?=[a-z])/, 'The file '))]));
+    found.replaceChildren(...(s ? goods(s, read.setMappings) : [el('p.notice.critical', {}, error.message.replace(/^(?=[a-z])/, 'The file '))]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : s ? fateOf(s) : '');
@@ -83,7 +83,7 @@ export function importer(/** @type {() => void} */ done) {
       throw new Error(`Nothing was imported. ${error.message}`);
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
-    say(`${result}.`, false, s.id ? () => undoImport(s.id, description) : null);
+    say(`${result}.`, s.partly_applied > 0, s.id ? () => undoImport(s.id, description) : null);
     done();
     if (turn !== latest) return; // the page already shows the preview of something else
     read.keep();
@@ -116,8 +116,22 @@ function initialStock({units: stock, rules}) {
 // ASKED_WARNINGS come with a question, which the page shows instead.
 const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale'];
 
-// goods shows some new SKUs, the largest changes, and what is left out.
-function goods(s) {
+// UNTRACKED_ADVICE matches the end of a warning that names the column mappings which confirm its marks.
+const UNTRACKED_ADVICE = / To create them untracked, specify columns=(.*)\.$/;
+
+// warningItem shows a warning. If setMappings is set, a button replaces the advice to map a tracking column. File settings
+// already shows that mapping, so the user could not select it there.
+function warningItem(detail, setMappings) {
+  const mappings = UNTRACKED_ADVICE.exec(detail)?.[1];
+  const item = el('li', {}, inConsoleWords(detail.replace(UNTRACKED_ADVICE, '')));
+  if (mappings && setMappings) {
+    item.append(' ', el('button', {type: 'button', onclick: () => setMappings(mappings)}, 'Create them untracked'));
+  }
+  return item;
+}
+
+// goods shows some new SKUs, the largest changes, and what is left out. Only a preview has setMappings.
+function goods(s, setMappings) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
     ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), s.created > s.new.length ? `New (${SAMPLE_LABELS[n.why] ?? n.why})` : 'New']),
@@ -128,9 +142,9 @@ function goods(s) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.short && `Total shortfall of the new SKUs: ${units(s.short)}.`, s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code)).map((w) => inConsoleWords(w.detail)), s.cannot_undo].filter(Boolean);
+  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code)).map((w) => w.detail), s.cannot_undo].filter(Boolean);
   return [
-    warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((w) => el('li', {}, w))),
+    warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((detail) => warningItem(detail, setMappings))),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
     s.reasons.length && el(s.refused ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...s.reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${inConsoleWords(r.detail)}`))),

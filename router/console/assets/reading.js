@@ -91,6 +91,7 @@ export function reading(/** @type {() => void} */ changed) {
 
   return {
     element, questions,
+    setMappings: (mappings) => choose('columns', mappings),
     parameters: () => ({time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...Object.fromEntries(Object.entries(chosen).filter(([, v]) => v))}),
     reset() { questions.reset(); [chosen, form, kept, element.open] = [{}, '', false, false]; },
 
