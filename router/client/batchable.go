@@ -41,6 +41,7 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 			}
 			if a.needsOwnRequest {
 				item = nil
+				k.hasLargeResponse = a.reservation != nil // The batch has truncated the reservation.
 				k.mayHaveTakenEffect = k.mayHaveTakenEffect || a.reservation != nil || a.result.fromProxy
 			}
 			s = a.slot
@@ -63,7 +64,7 @@ func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, r
 	if err != nil {
 		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
 	}
-	isLarge := write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
+	isLarge := k.hasLargeResponse || write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
 	if isLarge && k.waitForUnits == 0 {
 		select {
 		case k.client.largeRequestSlots <- struct{}{}:

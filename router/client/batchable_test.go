@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -95,4 +96,38 @@ func TestTruncatedBatchResultIsReplayed(t *testing.T) {
 		}
 		running.Wait()
 	})
+}
+
+// TestReplaysOfTruncatedResultsTakeTurns confirms a burst of large carts by their IDs. Each replay has a large response.
+func TestReplaysOfTruncatedResultsTakeTurns(t *testing.T) {
+	var mu sync.Mutex
+	ownRequestsByTime := make(map[time.Time]int)
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		reply := replyReserved(q)
+		if q.path == actionsBatchPath {
+			for _, result := range reply.body.(api.BatchAnswer).Results {
+				result.Reservation.Truncated = true
+			}
+			return reply
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		ownRequestsByTime[time.Now()]++
+		return reply
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		allowOneBatchInFlight(c)
+		var running sync.WaitGroup
+		for i := range 5 * maxLargeRequestsInFlight {
+			running.Go(func() {
+				if _, err := c.Confirm(t.Context(), fmt.Sprint("r-", i)); err != nil {
+					t.Errorf("Confirm returned %v, want success", err)
+				}
+			})
+		}
+		running.Wait()
+	})
+	if most := slices.Max(slices.Collect(maps.Values(ownRequestsByTime))); most != maxLargeRequestsInFlight {
+		t.Errorf("%d replays were in flight at once, want %d", most, maxLargeRequestsInFlight)
+	}
 }

@@ -22,6 +22,7 @@ type call struct {
 	attempts           int
 	unsendableAttempts int  // The number of consecutive attempts with outcomeUnsendable.
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
+	hasLargeResponse   bool // The reservation is too large for the response to a batch.
 	lastResult         attemptResult
 }
 
