@@ -35,6 +35,13 @@ func (c *cartSearch) provesSupplyOutdated(rejection *Rejection) bool {
 	return rejection.Code == allocator.CodeInsufficientStock && expectedNotForSale && !c.hasRestarted
 }
 
+// leavesPauseToRead reports whether the next read, and not the rejection, decides if a SKU is paused. Otherwise, a resume
+// between the two would make the other candidates seem to be on sale before the rejected one. It applies only to the first
+// read, because the home shard can keep a pause for longer than the anchor.
+func (c *cartSearch) leavesPauseToRead(rejection *Rejection) bool {
+	return rejection.Code == allocator.CodeSKUPaused && c.replans == 0 && c.hasFlexibleLine() && !c.attempt.isFinal
+}
+
 // anyLineNotForSale reports whether any of the lines with the given indexes has no candidate that is on sale.
 func (c *cartSearch) anyLineNotForSale(indexes []int) bool {
 	isNotForSale := func(i int) bool { return !slices.ContainsFunc(c.lines[i].candidates, c.supply.isOnSale) }

@@ -60,6 +60,23 @@ func TestSaleOpensDuringCartSearch(t *testing.T) {
 	}
 }
 
+// TestResumeDuringCartSearch resumes all candidates after the first attempt of a request, before the router reads them.
+func TestResumeDuringCartSearch(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	for sku, units := range map[string]int64{"many": 100, "few": 1} {
+		mustCreateSKU(t, r, sku, units)
+		mustPause(t, r, sku)
+	}
+	c.AlterBucketReport = func(report *allocator.BucketReport) {
+		c.MustApply(0, allocator.SetPaused{SKU: report.SKU}.AppendTo(nil))
+		report.Policy.Paused = false
+	}
+	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", upToFive("many", "few")))); got != "[{many 5}]" {
+		t.Errorf("the cart got %s, want 5 units of its preferred SKU", got)
+	}
+}
+
 // TestCartSearchBeforeRouterLearnsOfResume checks that a router that considers sales stopped finds all available units.
 func TestCartSearchBeforeRouterLearnsOfResume(t *testing.T) {
 	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)

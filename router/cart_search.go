@@ -146,6 +146,8 @@ func (c *cartSearch) recordRejection(rejection *Rejection) (replan bool) {
 			c.waitUntil = time.Time{}
 		}
 		return true
+	case c.leavesPauseToRead(rejection):
+		return true
 	}
 	c.supply.lowerByRejection(rejection)
 	return !c.attempt.isFinal && !c.confirmsUnfilledLine(&c.attempt, rejection)
