@@ -121,7 +121,8 @@ type Note struct {
 	// Detail contains additional information about the change, such as the reason for an adjustment.
 	Detail json.RawMessage `json:"detail,omitempty"`
 	// Unknown reports whether the request timed out, so that the change may not have been applied. Retries with
-	// the same idempotency key that also timed out are not listed separately.
+	// the same idempotency key that also timed out are not listed separately. In a list for one SKU, it is also true
+	// if only the change of that SKU timed out.
 	Unknown bool `json:"unknown,omitzero"`
 	// SKUUncertain reports whether the entry may not concern the SKU that you asked for. The request changed more
 	// than 100 SKUs, and their complete list is not available.

@@ -29,9 +29,10 @@ const (
 // SKUChange contains the fields of one SKU that a request has changed. Before and After are JSON objects, or nil if
 // they are unknown.
 type SKUChange struct {
-	SKU    string          `json:"-"`
-	Before json.RawMessage `json:"b,omitempty"`
-	After  json.RawMessage `json:"a,omitempty"`
+	SKU            string          `json:"-"`
+	Before         json.RawMessage `json:"b,omitempty"`
+	After          json.RawMessage `json:"a,omitempty"`
+	OutcomeUnknown bool            `json:"u,omitzero"` // The command for the SKU timed out, and may not have been applied.
 }
 
 // SKULookup is what the SKU list of a record says about the SKU of a query.

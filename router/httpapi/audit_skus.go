@@ -33,14 +33,19 @@ func (s *changedSKUs) add(sku string) { s.addWithValues(sku, nil, nil) }
 // addWithUnknownOutcome records that a SKU may have been changed.
 func (s *changedSKUs) addWithUnknownOutcome(sku string) {
 	s.UnknownOutcomeCount++
-	s.add(sku)
+	s.record(history.SKUChange{SKU: sku, OutcomeUnknown: true})
 }
 
 // addWithValues records the old and the new values of a SKU's changed fields. Each is a JSON object, or nil.
 func (s *changedSKUs) addWithValues(sku string, before, after any) {
-	s.changes = append(s.changes, history.SKUChange{SKU: sku, Before: jsonOrNil(before), After: jsonOrNil(after)})
+	s.record(history.SKUChange{SKU: sku, Before: jsonOrNil(before), After: jsonOrNil(after)})
+}
+
+// record adds a change to the complete list, and names its SKU in the audit detail if that has room.
+func (s *changedSKUs) record(change history.SKUChange) {
+	s.changes = append(s.changes, change)
 	if len(s.SKUs) < maxLoggedSKUs {
-		s.SKUs = append(s.SKUs, sku)
+		s.SKUs = append(s.SKUs, change.SKU)
 	} else {
 		s.UnlistedCount++
 	}

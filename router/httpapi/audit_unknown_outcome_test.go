@@ -51,6 +51,9 @@ func TestAuditLogListsSKUWithUnknownOutcome(t *testing.T) {
 				if len(log.Data) != 1 {
 					t.Fatalf("the audit log of the SKU is %+v, want one entry", log.Data)
 				}
+				if !log.Data[0].Unknown {
+					t.Errorf("the entry is %+v, want it to have an unknown outcome", log.Data[0])
+				}
 				for _, want := range []string{`"outcome_unknown":1`, `"id":"` + id + `"`} {
 					if detail := string(log.Data[0].Detail); !strings.Contains(detail, want) {
 						t.Errorf("the entry has the detail %s, want it to contain %s", detail, want)

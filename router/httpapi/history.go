@@ -178,6 +178,7 @@ func toAPIAuditEntry(n *history.AuditRecord, sku string) api.Note {
 	if n.SKULookup != nil {
 		d.Before = n.SKULookup.Before
 		d.After = n.SKULookup.After
+		d.Unknown = d.Unknown || n.SKULookup.OutcomeUnknown
 	}
 	if d.Target == nil {
 		d.Target = map[string]string{}

@@ -632,8 +632,8 @@ export interface Note {
   /** Additional information about the change, such as the reason for an adjustment. */
   detail?: Record<string, unknown>
   /**
-   * `true` if the request timed out, so its outcome is unknown. Repeated timeouts with the same idempotency key produce
-   * only one entry.
+   * `true` if the request timed out, so its outcome is unknown. In a list for one SKU, also `true` if only the change
+   * of that SKU timed out. Repeated timeouts with the same idempotency key produce only one entry.
    */
   unknown?: boolean
   /**

@@ -679,8 +679,8 @@ class Note(TypedDict):
     detail: NotRequired[dict[str, Any]]
     """Additional information about the change, such as the reason for an adjustment."""
     unknown: NotRequired[bool]
-    """`true` if the request timed out, so its outcome is unknown. Repeated timeouts with the same idempotency key
-    produce only one entry.
+    """`true` if the request timed out, so its outcome is unknown. In a list for one SKU, also `true` if only the change
+    of that SKU timed out. Repeated timeouts with the same idempotency key produce only one entry.
     """
     sku_uncertain: NotRequired[bool]
     """`true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
