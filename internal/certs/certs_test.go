@@ -299,6 +299,7 @@ func TestInvalidHandshakesAreRejected(t *testing.T) {
 				go func() { _, _ = c.Write(sent) }()
 				_, _ = io.Copy(io.Discard, c) // until it is closed
 				_ = c.Close()
+				synctest.Wait() // The port closes the connection before it reports the rejection.
 				p.mu.Lock()
 				if len(p.rejections) != i+1 || errors.Is(p.rejections[i], ErrNoHandshake) {
 					t.Errorf("port %d, %q: got rejections %v, want %d, the last for an invalid handshake", kind, sent[:9], p.rejections, i+1)
