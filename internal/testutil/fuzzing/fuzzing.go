@@ -4,12 +4,21 @@ package fuzzing
 
 import (
 	"runtime"
+	"sync"
 	"testing"
 )
+
+// emptyPools empties every sync.Pool, which takes two garbage collections. A pooled JSON encoder remembers the size of
+// its last document, so an earlier test could otherwise make it allocate that much during a measurement.
+var emptyPools = sync.OnceFunc(func() {
+	runtime.GC()
+	runtime.GC()
+})
 
 // AllocatedBytes returns the number of bytes that are allocated on the heap while f runs. This includes memory that is
 // freed again, and the allocations of other goroutines.
 func AllocatedBytes(f func()) uint64 {
+	emptyPools()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
