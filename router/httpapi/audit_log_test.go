@@ -208,8 +208,12 @@ func TestImportedRowsKeepTheirValues(t *testing.T) {
 	} {
 		changed.addImportResult(&row)
 	}
-	got := fmt.Sprintf("%s", changed.changes)
-	if want := `[{new  {"on_hand":0}} {counted {"on_hand":5} {"on_hand":0}} {limited  {"max_per_buyer":2}}]`; got != want {
-		t.Errorf("got the changes %s, want %s", got, want)
+	var got []string
+	for _, change := range changed.changes {
+		got = append(got, fmt.Sprintf("%s: %s -> %s", change.SKU, change.Before, change.After))
+	}
+	want := []string{`new:  -> {"on_hand":0}`, `counted: {"on_hand":5} -> {"on_hand":0}`, `limited:  -> {"max_per_buyer":2}`}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the changes %q, want %q", got, want)
 	}
 }
