@@ -51,14 +51,14 @@ func (k conflictCase) createConflict(t *testing.T, c *testCluster) (follower, le
 
 	leader = c.waitForLeader(0)
 	o := leader.replica(0)
-	for i := 0; o.group.Raft.AppliedIndex() < last-k.extraEntries; i++ {
+	for i := 0; o.group.Raft.LastIndex() < last-k.extraEntries; i++ {
 		c.createLargeSKU(leader, 0, fmt.Sprintf("sku-%d", i))
 	}
 	must(t, o.group.Raft.Snapshot().Error())
 	c.createSKU(leader, 0, "last")
-	if first, err := leader.wal.Log(0).FirstIndex(); err != nil || o.group.Raft.AppliedIndex() != last-k.extraEntries+1 || first < last-lost {
+	if first, err := leader.wal.Log(0).FirstIndex(); err != nil || o.group.Raft.LastIndex() != last-k.extraEntries+1 || first < last-lost {
 		t.Fatalf("the leader has entries %d to %d (error %v), want a snapshot within the follower's entries, which end at %d",
-			first, o.group.Raft.AppliedIndex(), err, last)
+			first, o.group.Raft.LastIndex(), err, last)
 	}
 	c.net.Isolate(string(follower.ID()), false)
 	return follower, leader
