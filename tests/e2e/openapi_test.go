@@ -150,12 +150,19 @@ func (c *openAPIChecker) checkBulkChanges() {
 	c.expect(400, "invalid-request", "GET /v1/sales?since=x", "", "")
 	c.expect(200, "", "POST /v1/stock", "", `{"skus":["imported-1"]}`)
 	c.expect(400, "invalid-request", "POST /v1/stock", "", `{}`)
+	var sales api.Sales
+	c.expect(200, "", "POST /v1/cluster/stop-sales", "", "")
+	c.expect(200, "", "POST /v1/cluster/resume-sales", "", "").Decode(c.t, &sales)
+	headers := map[string][]string{ // A stop uses its key only together with If-Match.
+		"stop":   {"Idempotency-Key: stop", fmt.Sprintf(`If-Match: "%d"`, sales.Version)},
+		"resume": {"Idempotency-Key: resume"},
+	}
 	for _, what := range []string{"stop", "resume"} {
-		c.expect(200, "", "POST /v1/cluster/"+what+"-sales", "", "", "Idempotency-Key: "+what)
+		c.expect(200, "", "POST /v1/cluster/"+what+"-sales", "", "", headers[what]...)
 		c.expect(400, "invalid-request", "POST /v1/cluster/"+what+"-sales?x=1", "", "")
 	}
 	for _, what := range []string{"stop", "resume"} {
-		c.expect(409, "cluster-change-refused", "POST /v1/cluster/"+what+"-sales", "", "", "Idempotency-Key: "+what)
+		c.expect(409, "cluster-change-refused", "POST /v1/cluster/"+what+"-sales", "", "", headers[what]...)
 		c.expect(412, "precondition-failed", "POST /v1/cluster/"+what+"-sales", "", "", `If-Match: "1"`)
 		c.expect(200, "", "POST /v1/cluster/"+what+"-sales", "", "")
 	}
