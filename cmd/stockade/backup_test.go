@@ -113,6 +113,13 @@ func TestDamagedBackupDoesNotCount(t *testing.T) {
 	}
 }
 
+// TestBackupThatEndsInItsHeader checks that a download that ends early is not reported as corrupt data.
+func TestBackupThatEndsInItsHeader(t *testing.T) {
+	node := serveBackup(t, emptyBackup(t, "0123456789abcdef")[:40], false)
+	r := runCLI(t, "backup", "--to", t.TempDir(), "--ops-url", node)
+	r.ExpectCodeAndStderr(t, exitError, "sent an incomplete backup (the download ended early", "run the command again")
+}
+
 // TestScheduledBackupRereadsToken checks that each scheduled backup reads the token file again, because a schedule
 // can outlive a token.
 func TestScheduledBackupRereadsToken(t *testing.T) {

@@ -54,7 +54,7 @@ func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownlo
 		return d, nil
 	}
 	d.close()
-	if d.transportErr != nil {
+	if d.transportErr != nil || errors.Is(err, raftfsm.ErrSnapshotDamaged) { // The response began like a backup.
 		return nil, d.incompleteError(err)
 	}
 	return nil, &downloadError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}
@@ -70,10 +70,18 @@ func (d *backupDownload) Read(p []byte) (int, error) {
 	return n, d.incompleteError(err)
 }
 
+// errDownloadDamaged replaces the errors of the backup reader, which suggest that the cluster's data is corrupt.
+var errDownloadDamaged = errors.New("the download ended early or was damaged")
+
 // incompleteError describes why the backup could not be read. It prefers a transport error to err, which is then only
 // a consequence.
 func (d *backupDownload) incompleteError(err error) error {
-	return &downloadError{fmt.Errorf("%s sent an incomplete backup: %w", d.nodeClient, cmp.Or(d.transportErr, err))}
+	if errors.Is(err, raftfsm.ErrBackupDamaged) {
+		err = errDownloadDamaged
+	}
+	const advice = "run the command again, and if it still fails, check the node's log and any proxy in between"
+	cause := cmp.Or(d.transportErr, err)
+	return &downloadError{fmt.Errorf("%s sent an incomplete backup (%w): %s", d.nodeClient, cause, advice)}
 }
 
 func (d *backupDownload) close() {

@@ -100,3 +100,13 @@ func TestExportWhileSelectionChanges(t *testing.T) {
 		node.Close()
 	}
 }
+
+// TestExportWithTruncatedSKUList cuts the response with which the command counts the SKUs before it exports them.
+func TestExportWithTruncatedSKUList(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"data":[{"sku":`)
+	}))
+	defer node.Close()
+	got := runCLI(t, "sku", "export", "--ops-url", node.URL)
+	got.ExpectCodeAndStderr(t, exitError, "the response is incomplete: run the command again")
+}

@@ -137,7 +137,7 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 	if _, empty := response.(noContentBody); empty {
 		return nil, nil
 	}
-	return body, checkIsJSONObject(r.Path, body)
+	return body, checkIsJSONObject(r, body)
 }
 
 // Stream sends a request and returns the response body as a stream, without a timeout. The caller must close the

@@ -13,15 +13,22 @@ import (
 var errResponseNotFromStockade = errors.New("the outcome is unknown, because the response does not come from Stockade " +
 	"(check that --ops-url is the admin port)")
 
+var errResponseIncomplete = errors.New("the response is incomplete: run the command again, " +
+	"and if it still fails, check --ops-url and any proxy in between")
+
 // noContentBody marks the body of a response with status 204, which is the only response that may be empty.
 type noContentBody struct{ io.ReadCloser }
 
 // checkIsJSONObject returns an error if a successful response of the API is not a JSON object, such as the login page
 // of a proxy. Paths outside the API, such as /metrics, have other formats.
-func checkIsJSONObject(path string, body []byte) error {
+func checkIsJSONObject(r Request, body []byte) error {
 	body = bytes.TrimSpace(body)
-	if !strings.HasPrefix(path, "/v1/") || bytes.HasPrefix(body, []byte("{")) && json.Valid(body) {
+	startsAsObject := bytes.HasPrefix(body, []byte("{"))
+	if !strings.HasPrefix(r.Path, "/v1/") || startsAsObject && json.Valid(body) {
 		return nil
+	}
+	if r.Method == http.MethodGet && (startsAsObject || len(body) == 0) { // A read has no outcome that could be unknown.
+		return errResponseIncomplete
 	}
 	return fmt.Errorf("%w: %.200q", errResponseNotFromStockade, body)
 }
