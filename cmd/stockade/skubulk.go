@@ -207,6 +207,9 @@ func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func
 	if r.Retryable > 0 {
 		return fmt.Errorf("%d of %d SKUs failed with a temporary error; to continue, %s", r.Retryable, r.Total, retry)
 	}
+	if path == undoPath {
+		return fmt.Errorf("%d of %d SKUs were not fully reverted", r.Refused, r.Total)
+	}
 	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
 }
 
@@ -218,7 +221,7 @@ func showBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	case req.Delete:
 		fmt.Fprintf(w, "%d of %d SKUs deleted, %d rejected\n", r.Changed, r.Total, r.Refused)
 	default:
-		showBulkCounts(w, r)
+		fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
 	}
 	showBulkProblems(w, r)
 	tooFewUnits := func(reason api.BulkReason) bool { return reason.Code == allocator.CodeTooFewAvailableToRemove.String() }
@@ -228,10 +231,6 @@ func showBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	if r.ID != "" && r.Changed > 0 {
 		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
 	}
-}
-
-func showBulkCounts(w io.Writer, r *api.BulkResult) {
-	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
 }
 
 // showBulkProblems prints why SKUs were rejected, and which shards have not applied the change yet.

@@ -119,7 +119,7 @@ func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
 
 // showUndoPreview prints what an undo would do.
 func showUndoPreview(w io.Writer, r *api.BulkResult) {
-	fmt.Fprintf(w, "The undo would change %d of %d SKUs, leave %d as they are, and reject %d.\n",
+	fmt.Fprintf(w, "The undo would revert %d of %d SKUs, leave %d as they are, and not fully revert %d.\n",
 		r.Changed, r.Total, r.Same, r.Refused)
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "It would delete %s that the import created.\n", formatCountWithNoun(r.Deleted, "SKU"))
@@ -150,7 +150,9 @@ func showUndoResult(w io.Writer, r *api.BulkResult) {
 		fmt.Fprintln(w, "The change did not modify any SKU, so there is nothing to undo")
 		return
 	}
-	showBulkCounts(w, r)
+	// The undo may have paused a rejected SKU, or removed its units.
+	fmt.Fprintf(w, "%d of %d SKUs reverted, %d already up to date, %d not fully reverted\n",
+		r.Changed, r.Total, r.Same, r.Refused)
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "Deleted %s that the import had created.\n", formatCountWithNoun(r.Deleted, "SKU"))
 	}

@@ -114,6 +114,9 @@ func keptError(sku string, s *step, cause string) error {
 	if s.Row.InitialUnits != 0 {
 		detail += "Its stock still includes the imported units. "
 	}
+	if s.Row.Delivered != 0 && !s.Row.Kept {
+		detail += "The undo also removes the delivered units, unless the SKU was counted since. "
+	}
 	return preconditionError(detail + "Check the stock before you resume the sale")
 }
 
