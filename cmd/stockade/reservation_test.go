@@ -66,6 +66,20 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku import "+testfile.Write(t, "copy.csv", strings.Replace(export, "postage", "voucher", 1)), "1 created")
 	expect(exitOK, "sku get voucher --strong", "stock not tracked")
 
+	expect(exitOK, "sku put fan --on-hand 100", "on hand 100")
+	export = expect(exitOK, "sku export --prefix fan", "fan,100,100,")
+	unedited := testfile.Write(t, "fan.csv", export)
+	typo := testfile.Write(t, "typo.csv", strings.Replace(export, "fan,100,100,", "fan,100,1000,", 1))
+	expect(exitOK, "sku import --delivery D-1 "+unedited, "No units were added")
+	expect(exitOK, "sku import --existing policy "+typo, "specify --existing policy,count")
+	expect(exitOK, "sku import --existing count "+typo, "100 → 1000 on hand")
+	expect(exitOK, "sku import --existing count "+unedited, `1 unchanged (see the warnings below) Warning: 1 SKU ("fan"): No count`)
+
+	delivery := expect(exitOK, "sku import --delivery D-2 "+testfile.Write(t, "note.csv", "sku,qty\nrug,10\n"), "1 created")
+	expect(exitOK, "sku restock rug 1", "on hand 11")
+	_, importID, _ := strings.Cut(delivery, "stockade sku undo ")
+	expect(exitError, "sku undo "+importID, "0 of 1 SKUs reverted, 0 already up to date, 1 not fully reverted")
+
 	// A token with a SKU prefix may not read the cluster's status, which has the addresses of the data ports.
 	cart.Lines = cart.Lines[:1]
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k2", cart).Decode(t, &order)

@@ -71,13 +71,17 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	if s.Short > 0 {
 		created += " and a shortfall of " + formatCountWithNoun(s.Short, "unit")
 	}
+	same := "already up to date"
+	if slices.ContainsFunc(s.Warnings, mayLeaveStockOutOfDate) {
+		same = "unchanged (see the warnings below)"
+	}
 	for _, line := range []struct {
 		n    int
 		what string
 	}{
 		{s.Created, created}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
 		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + formatSaleOpeningRange(s)},
-		{s.Changed, "changed"}, {s.Same, "already up to date"}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
+		{s.Changed, "changed"}, {s.Same, same}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
 		{s.PartlyApplied, "of them partly applied"},
 	} {
 		if line.n > 0 {
@@ -105,6 +109,11 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintf(w, "These SKUs differ only by case: %s\n", strings.Join(s.Similar, ", "))
 	}
 	showImportUndo(w, s)
+}
+
+// mayLeaveStockOutOfDate reports whether a warning is about a quantity that the import did not use.
+func mayLeaveStockOutOfDate(warning api.ImportWarning) bool {
+	return warning.Code == api.ImportWarningQuantityNotApplied || warning.Code == api.ImportWarningAvailableEdited
 }
 
 func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {

@@ -21,7 +21,7 @@ const (
 	ImportCreated ImportOutcome = "created"
 	// ImportChanged means that the row updated an existing SKU.
 	ImportChanged ImportOutcome = "changed"
-	// ImportSame means that the SKU already matched the row.
+	// ImportSame means that the row did not change its SKU.
 	ImportSame ImportOutcome = "same"
 	// ImportSkipped means that the row does not describe a SKU, for example because it is a total.
 	ImportSkipped ImportOutcome = "skipped"
@@ -36,8 +36,8 @@ type ImportResult struct {
 	Line int `json:"line"`
 	// SKU is the SKU in the row.
 	SKU string `json:"sku,omitempty"`
-	// Status is an HTTP status for the row. It is 201 if the SKU was created, and 200 if an existing SKU now
-	// matches the row. Otherwise, it is the status of Problem.
+	// Status is an HTTP status for the row. It is 201 if the SKU was created, and 200 if the row of an existing
+	// SKU was accepted. Otherwise, it is the status of Problem.
 	Status int `json:"status"`
 	// Outcome describes what happened to the row.
 	Outcome ImportOutcome `json:"outcome"`
@@ -92,6 +92,9 @@ const (
 	// ImportWarningAvailableEdited means that the column "available" of an export was edited, which has no effect
 	// on an existing SKU.
 	ImportWarningAvailableEdited = "available-edited"
+	// ImportWarningQuantityNotApplied means that the quantity of a row was not used, although it differs from the stock
+	// of its SKU or would have added to it.
+	ImportWarningQuantityNotApplied = "quantity-not-applied"
 	// ImportWarningSimilarSKU means that a new SKU differs from an existing SKU only in case.
 	ImportWarningSimilarSKU = "similar-sku"
 )
@@ -113,7 +116,7 @@ type ImportSummary struct {
 	Created int `json:"created"`
 	// Changed is the number of existing SKUs that were updated.
 	Changed int `json:"changed"`
-	// Same is the number of existing SKUs that already matched the file.
+	// Same is the number of existing SKUs that the file did not change.
 	Same int `json:"same"`
 	// Skipped is the number of rows that are not SKUs, such as totals.
 	Skipped int `json:"skipped"`
@@ -189,7 +192,7 @@ type ImportReason struct {
 	Outcome ImportOutcome `json:"outcome"`
 	// Code is the error code.
 	Code string `json:"code"`
-	// Detail is the error message of the first row in the group.
+	// Detail is the error message of the first row in the group. It names that line if the messages differ.
 	Detail string `json:"detail"`
 	// Count is the number of rows in the group.
 	Count int `json:"count"`

@@ -50,7 +50,7 @@ func TestImportPlan(t *testing.T) {
 	}
 	h.do("GET", "/v1/skus/cup", "").wantProblem(http.StatusNotFound, "sku-not-found")
 	first := plan.Reasons[0]
-	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `Column Bestand is "1.200", which could mean 1.2 or 1200`) {
+	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `For example, line 4: Column Bestand is "1.200", which could mean 1.2 or 1200`) {
 		t.Errorf("the reasons are %+v, want the ambiguous numbers in lines 4 and 6 first", plan.Reasons)
 	}
 	done := h.importFile("plan="+plan.Plan, file)

@@ -160,3 +160,68 @@ func TestImportWarnsAboutWithdrawnItems(t *testing.T) {
 		}
 	}
 }
+
+// TestImportWarnsAboutUnappliedQuantities corrects a mistyped count in the ways that do not change the stock.
+func TestImportWarnsAboutUnappliedQuantities(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 100)
+	export := string(h.do("GET", "/v1/skus?prefix=tea", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
+	edited := func(cells string) string { return strings.Replace(export, "tea,100,100,", "tea,"+cells+",", 1) }
+	for _, step := range []struct {
+		query, file, warning string
+		onHand               int64
+	}{
+		{"existing=count", export, "", 100},
+		{"existing=policy", edited("100,90"), "updates only policies", 100},
+		{"delivery=1", export, "No units were added", 100},
+		{"delivery=1&columns=stock=available", edited("100,5"), "No units were added", 100},
+		{"existing=count", edited("100,1000"), "", 1000},
+		{"existing=count", edited("100,1000"), "", 1000},
+		{"existing=count", export, "unedited rows", 1000},
+		{"existing=policy", export, "", 1000},
+		{"existing=count&booked=now", "sku,on_hand\ntea,80\n", "", 80},
+		{"existing=count", edited("100,90"), "newer counts", 80},
+		{"delivery=2&columns=stock=on_hand", edited("100,5"), "", 85},
+		{"delivery=3&columns=exported_on_hand=", export, "", 185},
+	} {
+		h.shards.AdvanceTime(5000)
+		s := h.importFile(step.query, step.file)
+		isExpected := len(s.Warnings) == 0
+		if step.warning != "" {
+			isExpected = warningCodes(s) == "quantity-not-applied:" &&
+				strings.HasPrefix(s.Warnings[0].Detail, `1 SKU ("tea"): `) && strings.Contains(s.Warnings[0].Detail, step.warning)
+		}
+		if onHand := h.stockLevels("tea").OnHand; !isExpected || s.Refused != 0 || onHand != step.onHand {
+			t.Errorf("%s left %d units with the warnings %+v and the reasons %+v, want %d units and the warning %q",
+				step.query, onHand, s.Warnings, s.Reasons, step.onHand, step.warning)
+		}
+	}
+}
+
+// TestTrackingMessagesNameTheirSKUs checks files in which only some marks of items as not tracked are followed.
+func TestTrackingMessagesNameTheirSKUs(t *testing.T) {
+	h := newUpgradedHarness(t)
+	s := h.importFile("", "SKU,Qty,Manage stock\ncap,3,yes\ngift,0,no\ncard,,no\nodd,4,no\n")
+	if len(s.Warnings) != 2 || !strings.HasPrefix(s.Warnings[0].Detail, `2 SKUs ("gift", "card"): `) ||
+		!strings.HasPrefix(s.Warnings[1].Detail, `1 SKU ("odd"): `) {
+		t.Errorf("the warnings are %+v, want one for gift and card, and one for odd", s.Warnings)
+	}
+	s = h.importFile("", "sku,quantity,tracked\nlamp,500,yes\npostage,,no\nvase,5,no\n")
+	if len(s.Reasons) != 1 || !strings.Contains(s.Reasons[0].Detail, `also marks "vase", which has stock`) {
+		t.Errorf("the reasons are %+v, want one that names vase as the cause", s.Reasons)
+	}
+}
+
+// TestGroupedReasonAttributesItsValues checks that a summary does not present the values of one row as those of all.
+func TestGroupedReasonAttributesItsValues(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.importFile("delivery=7", "sku,qty\ncap,1\njug,1\n")
+	for rows, want := range map[string]string{
+		"cap,10\njug,10\n": "Each SKU was already restocked",
+		"cap,10\njug,2\n":  "For example, line 2: SKU cap was already restocked",
+	} {
+		if s := h.importFile("delivery=7", "sku,qty\n"+rows); len(s.Reasons) != 1 || !strings.HasPrefix(s.Reasons[0].Detail, want) {
+			t.Errorf("the reasons for %q are %+v, want one that starts with %q", rows, s.Reasons, want)
+		}
+	}
+}

@@ -183,6 +183,10 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 	r.table = t
 	r.PolicyFieldsJSON = strings.Join(members, "")
 	r.setQuantities(quantities)
+	if t.restocksExportedLevel(quantities) {
+		r.RestockIsUnedited = true
+		r.InitialOrRestockUnits = new(int64(0))
+	}
 	r.AvailableWasEdited = !t.isJSON && availableWasEdited(quantities)
 }
 
@@ -238,15 +242,27 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 	}
 	r.previousOnHand = cmp.Or(previous, onHand)
 	r.Booked = quantities["booked"]
+	r.ExportedOnHand = quantities["exported_on_hand"]
 	r.Counted = counted
 	if counted == nil && previous == nil {
 		r.Counted = onHand
 		r.CountedFromOnHandColumn = true
-		exported := quantities["exported_on_hand"]
-		if onHand != nil && exported != nil && *onHand == *exported && r.CountedAt == 0 {
+		if onHand != nil && r.ExportedOnHand != nil && *onHand == *r.ExportedOnHand && r.CountedAt == 0 {
 			r.Counted = nil // The row is from an export, and nobody has entered a count.
 		}
 	}
+}
+
+// restocksExportedLevel reports whether the quantity of a restock row is a cell of an export that nobody has edited. It
+// returns false for the exports of earlier releases, which lack exported_on_hand.
+func (t *table) restocksExportedLevel(quantities map[string]*int64) bool {
+	units := quantities["stock"] // A restock maps its quantity column to this field, whatever the heading.
+	if !t.IsRestock || units == nil || *units == 0 || quantities["exported_on_hand"] == nil {
+		return false
+	}
+	field, _ := matchHeading(t.columnFor("stock").Heading)
+	exported := quantities["exported_"+field]
+	return exported != nil && *units == *exported
 }
 
 // availableWasEdited reports whether the available units of an exported row differ from those that were exported. The

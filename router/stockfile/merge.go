@@ -123,6 +123,8 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.trackingMarks |= other.trackingMarks
 	r.trackingColumn = cmp.Or(r.trackingColumn, other.trackingColumn)
 	r.AvailableWasEdited = r.AvailableWasEdited || other.AvailableWasEdited
+	r.RestockIsUnedited = r.RestockIsUnedited || other.RestockIsUnedited
+	r.ExportedOnHand = addOptional(r.ExportedOnHand, other.ExportedOnHand)
 	r.NewSKUWarnings = append(r.NewSKUWarnings, other.NewSKUWarnings...)
 	r.NotForSaleWarning = cmp.Or(r.NotForSaleWarning, other.NotForSaleWarning)
 	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.

@@ -33,6 +33,12 @@ type Row struct {
 	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
 	ExportedAt api.Time
 
+	// ExportedOnHand is the stock on hand at the time of the export, or nil if it is unknown.
+	ExportedOnHand *int64
+
+	// RestockIsUnedited reports that the row restocks nothing, because its quantity is the stock level of an export.
+	RestockIsUnedited bool
+
 	// Untracked reports that the file marks the item as one that never sells out. Unlike the policy field tracked, the
 	// mark applies only where it can: a SKU that is already tracked stays so, and uses the row's quantities.
 	Untracked bool
@@ -72,6 +78,10 @@ type Row struct {
 
 	withdrawals []withdrawal // The cells that say that the item is not for sale.
 	parent      *Row         // The product of which the row is a variant, if that product is an item of its own in the file.
+
+	statusCells map[*column]string // The status cells of a parent, which also apply to its variants.
+
+	stillTrackedWarning *api.ImportWarning // The reason why the mark of the row as not tracked is not followed.
 
 	inheritsTracking        bool // A tracking cell was filled in from the row's product.
 	trackingMarks           trackingMarks
@@ -173,7 +183,11 @@ func (r *Row) MissingColumnError(field, detail string) api.FieldError {
 // MissingQuantityError returns the error for a row that has no quantity, which a new SKU and a restock both need.
 func (r *Row) MissingQuantityError() api.FieldError {
 	if i := r.table.quantityColumnIndex(); i >= 0 {
-		return r.table.cellError(r.table.columns[i], "must contain a quantity")
+		detail := "must contain a quantity"
+		if r.stillTrackedWarning != nil {
+			detail += ", because the SKU is tracked. " + strings.TrimSuffix(r.stillTrackedWarning.Detail, ".")
+		}
+		return r.table.cellError(r.table.columns[i], detail)
 	}
 	advice := "specify columns=on_hand=HEADING"
 	if options := r.table.quantityOptions; options != nil {

@@ -182,6 +182,12 @@ func (t *table) resolveTracking() {
 	hasStock := func(r *Row) bool { return r.InitialOrRestockUnits != nil && *r.InitialOrRestockUnits > 0 }
 	// A column that marks every item of a stock list has probably never been filled in.
 	marksHaveStock := slices.ContainsFunc(marked, hasStock)
+	othersHaveQuantities := hasQuantities
+	if marksHaveStock {
+		example := quoteCell(marked[slices.IndexFunc(marked, hasStock)].SKU)
+		othersHaveQuantities = newWarning(api.ImportWarningStillTracked, c,
+			subject+", but it also marks "+example+", which has stock"+advice+".")
+	}
 	isEmpty := c.isMapped() && !c.anyCell(func(string) bool { return true })
 	isUnmaintained := len(marked) == len(rows) && (isEmpty || (marksHaveStock && len(rows) > 1))
 	// "Tracked" could also refer to the shipping method, and "none" to the tracking of lots and serial numbers.
@@ -194,8 +200,10 @@ func (t *table) resolveTracking() {
 		case t.isOwnTrackingColumn(r.trackingColumn), r.trackingColumn.headingMatchRank == rankUserMapped,
 			r.trackingColumn.isQuantity():
 			return nil
-		case r.trackingMarks&markedLimited != 0, isUnmaintained, isVague && marksHaveStock:
+		case r.trackingMarks&markedLimited != 0:
 			return hasQuantities
+		case isUnmaintained, isVague && marksHaveStock:
+			return othersHaveQuantities
 		case r.trackingMarks&markedLimitedByParent != 0:
 			return hasLimitedParent
 		}
@@ -211,6 +219,7 @@ func (t *table) resolveTracking() {
 			}
 			continue
 		}
+		r.stillTrackedWarning = warning
 		r.NewSKUWarnings = append(r.NewSKUWarnings, warning)
 		if warning == hasLimitedParent && r.InitialOrRestockUnits == nil { // The units belong to the parent.
 			r.InitialOrRestockUnits = new(int64(0))

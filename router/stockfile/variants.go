@@ -59,6 +59,9 @@ func (t *table) inheritProductCells() {
 		}
 		r := t.Rows[variant]
 		for _, c := range inherited {
+			if r.parent != nil && c.mayWithdrawItem {
+				r.parent.setStatusCell(c, c.cells[product])
+			}
 			if c.cells[variant] != "" || (c.Field == "tracked" && t.Rows[product].untrackedMarkIsCanceled) {
 				continue
 			}
@@ -66,6 +69,14 @@ func (t *table) inheritProductCells() {
 			r.inheritsTracking = r.inheritsTracking || (c.Field == "tracked" && c.cells[product] != "")
 		}
 	}
+}
+
+// setStatusCell records a status cell of a parent.
+func (r *Row) setStatusCell(c *column, cell string) {
+	if r.statusCells == nil {
+		r.statusCells = make(map[*column]string)
+	}
+	r.statusCells[c] = cell
 }
 
 // findProductRows returns the index of each row's product, or -1 for a row that is not a variant. It also sets the
@@ -112,7 +123,7 @@ func firstRowByCell(c *column) map[string]int {
 // jsonProduct is a JSON object that contains its variants. It does not become a row.
 type jsonProduct struct {
 	members []jsonMember // The members that its variants may inherit.
-	row     *Row         // The parent of the variants' rows. It has only tracking marks.
+	row     *Row         // The parent of the variants' rows. It has only tracking marks and status cells.
 }
 
 // newJSONProduct reads the status and the tracking of an object that has variants.
@@ -142,8 +153,15 @@ func (t *table) newJSONProduct(object string) *jsonProduct {
 func (p *jsonProduct) passOn(t *table, variant *Row, cells []string, columnIndexes map[string]int) {
 	variant.parent = p.row
 	for _, member := range p.members {
-		if i, hasColumn := columnIndexes[strings.ToLower(member.name)]; hasColumn && cells[i] == "" {
-			cells[i] = jsonToCell(member.value, kindBoolean)
+		i, hasColumn := columnIndexes[strings.ToLower(member.name)]
+		if !hasColumn {
+			continue
+		}
+		cell := jsonToCell(member.value, kindBoolean)
+		if cells[i] != "" {
+			p.row.setStatusCell(t.columns[i], cell)
+		} else {
+			cells[i] = cell
 			variant.inheritsTracking = variant.inheritsTracking || t.columns[i].Field == "tracked"
 		}
 	}

@@ -77,7 +77,7 @@ func (c *column) withdrawingLabel() func(cell string) string {
 	yesWithdraws := hasOnlyBooleans && (withdrawnHeading.MatchString(name) || (!c.isMapped() && isUnsellable(c.Heading)))
 	return func(cell string) string {
 		switch {
-		case noWithdraws && cell != "" && !isTrue(cell), yesWithdraws && isTrue(cell):
+		case noWithdraws && cell != "" && isFlagCell(cell) && !isTrue(cell), yesWithdraws && isTrue(cell):
 			return c.Heading + ": " + cell
 		case withdrawnStatus.MatchString(normalizeForMatching(cell)):
 			return cell
@@ -86,13 +86,20 @@ func (c *column) withdrawingLabel() func(cell string) string {
 	}
 }
 
-// labelWithdrawnRows records the labels with which the status columns withdraw each row.
+// labelWithdrawnRows records the labels with which the status columns withdraw each row. A withdrawn parent
+// withdraws its variants too, whatever their own cells say.
 func (t *table) labelWithdrawnRows() {
 	for _, c := range filter(t.columns, func(c *column) bool { return c.mayWithdrawItem }) {
 		labelOf := c.withdrawingLabel()
 		for i, r := range t.Rows {
-			if label := labelOf(c.cells[i]); label != "" {
-				r.withdrawals = append(r.withdrawals, withdrawal{label: label, column: c})
+			labels := []string{labelOf(c.cells[i])}
+			if r.parent != nil {
+				labels = append(labels, labelOf(r.parent.statusCells[c]))
+			}
+			for _, label := range slices.Compact(labels) {
+				if label != "" {
+					r.withdrawals = append(r.withdrawals, withdrawal{label: label, column: c})
+				}
 			}
 		}
 	}

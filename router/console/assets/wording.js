@@ -63,11 +63,12 @@ const PHRASES = [
   [/(Column |\/)booked is missing, so the time/g, 'The time'],
   [/, which has this column\. Otherwise, give the time .*? booked=now/g,
     '. Otherwise, fill in “Counted at”, or select “No stock was received or shipped since the count”'],
+  [': specify existing=policy,count.', '.'],
   [/specify \w+=.*?(?=\. |\.?$)/g, 'select an option under “File settings”'],
   [/Import with existing=.*/,
     'To change its stock, choose an inventory count or a restock under “Import quantities as”. ' +
     'To change its settings, select “Update policies and names of existing SKUs”.'],
-  [/^booked is (.*) Read the SKU's current book inventory.*/, 'Column booked is $1 Export the SKU, and count again.'],
+  [/(^|: )booked is (.*) Read the SKU's current book inventory.*/, '$1Column booked is $2 Export the SKU, and count again.'],
   ['Omit tracked to keep the current value', 'Leave that column empty to keep the current value'],
   ['edit on_hand instead', 'edit the column on_hand instead'],
   [/The import no longer matches its plan.*/,

@@ -266,6 +266,9 @@ func (im *Import) previewCountsWithTime(ctx context.Context) error {
 	}
 	for i, s := range steps {
 		s.After = after[i]
+		if s.hasSupersededCount() {
+			s.Warning = supersededCountWarning
+		}
 		if s.After == s.Before && s.put == nil {
 			s.Outcome = api.ImportSame
 		}

@@ -80,7 +80,7 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 	}
 	// These slices have one element for each of s.Reasons.
 	var lines [][]int
-	var firstSKUs []string
+	var sharedDetails []string // The detail that is true for all rows of the reason, or "" if there is none.
 	indexByReason := make(map[string]int)
 	for i := range results {
 		r := &results[i]
@@ -93,25 +93,28 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 			s.PartlyApplied++
 			reason += " partly applied"
 		}
+		detail := detailWithAllErrors(r.Problem)
+		generalized := generalizeDetailToEachSKU(detail, r.SKU)
 		n, known := indexByReason[reason]
 		if !known {
 			n = len(lines)
 			indexByReason[reason] = n
-			firstSKUs = append(firstSKUs, r.SKU)
+			sharedDetails = append(sharedDetails, generalized)
 			lines = append(lines, nil)
-			s.Reasons = append(s.Reasons, api.ImportReason{
-				Outcome: r.Outcome, Code: r.Problem.Code, Detail: detailWithAllErrors(r.Problem),
-			})
+			s.Reasons = append(s.Reasons, api.ImportReason{Outcome: r.Outcome, Code: r.Problem.Code, Detail: detail})
+		}
+		if generalized != sharedDetails[n] {
+			sharedDetails[n] = ""
 		}
 		s.Reasons[n].Count++
 		lines[n] = append(lines[n], im.File.Rows[i].LineNumbers...)
 	}
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
-		r.Lines = formatLineRanges(lines[i])
 		if r.Count > 1 { // The detail is that of the first row.
-			r.Detail = generalizeDetailToEachSKU(r.Detail, firstSKUs[i])
+			r.Detail = cmp.Or(sharedDetails[i], fmt.Sprintf("For example, line %d: %s", lines[i][0], r.Detail))
 		}
+		r.Lines = formatLineRanges(lines[i])
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
 	// If no row needs the missing column, the answer cannot matter. With existing=policy,count, the rows are accepted

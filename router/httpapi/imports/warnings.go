@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -44,6 +45,9 @@ func (im *Import) addWarnings(ctx context.Context) {
 func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (warnings []*api.ImportWarning) {
 	if result.Warning != nil {
 		warnings = append(warnings, result.Warning)
+	}
+	if warning := im.unappliedQuantityWarning(row, result); warning != nil {
+		warnings = append(warnings, warning)
 	}
 	changesStock := result.Outcome == api.ImportChanged && result.Before != result.After
 	if result.Outcome == api.ImportCreated || changesStock {
@@ -85,22 +89,25 @@ func stillTrackedWarning(row *stockfile.Row) *api.ImportWarning {
 	return &api.ImportWarning{
 		Code:   api.ImportWarningStillTracked,
 		Column: row.TrackingColumn(),
-		Detail: fmt.Sprintf("Column %q marks SKU %s as not tracked, but it exists and stays tracked. "+
-			"To change that, delete the SKU and import it again.", row.TrackingColumn(), row.SKU),
+		Detail: fmt.Sprintf("Column %q marks SKUs as not tracked, but they exist and stay tracked. "+
+			"To change that, delete the SKUs and import them again.", row.TrackingColumn()),
 	}
 }
 
 // summarizeWarnings adds the distinct warnings of all rows to a summary. It also adds the question of each doubt that
 // affects the result, because the other doubts cannot matter.
 func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportResult) {
-	seen := make(map[api.ImportWarning]bool)
+	skusByWarning := make(map[api.ImportWarning][]string)
 	countByCode := make(map[string]int)
 	for i := range results {
 		for _, warning := range im.warningsOfRow(im.File.Rows[i], &results[i]) {
-			if seen[*warning] {
+			skus, sku := skusByWarning[*warning], im.File.Rows[i].SKU
+			if len(skus) == 0 || skus[len(skus)-1] != sku { // A row can have the same warning twice.
+				skusByWarning[*warning] = append(skus, sku)
+			}
+			if len(skus) > 0 {
 				continue
 			}
-			seen[*warning] = true
 			countByCode[warning.Code]++
 			if countByCode[warning.Code] <= maxWarningsPerCode {
 				s.Warnings = append(s.Warnings, *warning)
@@ -109,6 +116,9 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportRe
 	}
 	for i := range slices.Backward(s.Warnings) { // The last warning with each code says how many are not listed.
 		warning := &s.Warnings[i]
+		if slices.Contains(codesThatListSKUs, warning.Code) {
+			warning.Detail = formatAffectedSKUs(skusByWarning[*warning]) + ": " + warning.Detail
+		}
 		if omitted := countByCode[warning.Code] - maxWarningsPerCode; omitted > 0 {
 			warning.Detail += fmt.Sprintf(" Further SKUs with this warning: %d.", omitted)
 		}
@@ -116,10 +126,31 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportRe
 	}
 	s.Reading.Parts = slices.Clone(s.Reading.Parts)
 	for _, doubt := range im.File.Doubts {
-		if seen[*doubt.Warning] {
+		if skusByWarning[*doubt.Warning] != nil {
 			s.Reading.Parts = append(s.Reading.Parts, doubt.Question)
 		}
 	}
+}
+
+// codesThatListSKUs are the codes of the warnings that a summary introduces with the affected SKUs.
+var codesThatListSKUs = []string{
+	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
+}
+
+// formatAffectedSKUs returns the number of SKUs and the first names, such as `2 SKUs ("cap", "mug")`.
+func formatAffectedSKUs(skus []string) string {
+	const maxNames = 5
+	if len(skus) == 1 {
+		return fmt.Sprintf("1 SKU (%q)", skus[0])
+	}
+	var names []string
+	for _, sku := range skus[:min(len(skus), maxNames)] {
+		names = append(names, strconv.Quote(sku))
+	}
+	if len(skus) > maxNames {
+		names = append(names, "…")
+	}
+	return fmt.Sprintf("%d SKUs (%s)", len(skus), strings.Join(names, ", "))
 }
 
 // errEnoughSKUsCompared stops the listing of SKUs at maxSKUsComparedByCase.

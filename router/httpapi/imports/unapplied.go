@@ -1,0 +1,60 @@
+package imports
+
+import (
+	"stockade/router/api"
+	"stockade/router/stockfile"
+)
+
+// An import can accept a row without using its quantity. These warnings give the reasons, so that nobody takes such a
+// row as proof that the stock matches the file.
+var (
+	uneditedCountWarning = &api.ImportWarning{
+		Code: api.ImportWarningQuantityNotApplied,
+		Detail: "No count was recorded for these unedited rows, although the stock has changed since the export. " +
+			"To count them, add the column counted_at with the time of the count. If an earlier import was wrong, undo it.",
+	}
+	supersededCountWarning = &api.ImportWarning{
+		Code: api.ImportWarningQuantityNotApplied,
+		Detail: "These counts were not applied, because Stockade has newer counts. If your counts are more recent, " +
+			"enter their time in the column counted_at, or enter them in a new export.",
+	}
+	ignoredCountWarning = &api.ImportWarning{
+		Code: api.ImportWarningQuantityNotApplied,
+		Detail: "The column on_hand was edited, but this import updates only policies. " +
+			"To change the stock, import the file as an inventory count: specify existing=policy,count.",
+	}
+	uneditedRestockWarning = &api.ImportWarning{
+		Code: api.ImportWarningQuantityNotApplied,
+		Detail: "No units were added, because these quantities are the unedited stock levels of an export. " +
+			"To add stock, import a file that has only the SKUs and the received quantities.",
+	}
+)
+
+// unappliedQuantityWarning returns the warning for an accepted row of an export whose quantity is not used, or nil. It
+// needs only the row and its result, because the CLI does not send the exported quantities to the node.
+func (im *Import) unappliedQuantityWarning(row *stockfile.Row, result *api.ImportResult) *api.ImportWarning {
+	switch {
+	case result.Problem != nil || row.ExportedOnHand == nil:
+		return nil
+	case row.RestockIsUnedited:
+		return uneditedRestockWarning
+	case im.RestockReference != "" || !keepsStockOfExistingSKU(result):
+		return nil
+	case im.RecordsInventoryCounts && row.Counted == nil && *row.ExportedOnHand != result.Before:
+		return uneditedCountWarning
+	case !im.RecordsInventoryCounts && hasEditedCount(row) && *row.Counted != result.Before:
+		return ignoredCountWarning
+	}
+	return nil
+}
+
+// hasEditedCount reports whether a row of an export has a count that differs from its exported stock.
+func hasEditedCount(row *stockfile.Row) bool {
+	return row.Counted != nil && *row.Counted != *row.ExportedOnHand
+}
+
+// hasSupersededCount reports whether a step's count differs from the stock, but is ignored in favor of a newer one. The
+// step must have a count with a time, and its planned on-hand level.
+func (s *step) hasSupersededCount() bool {
+	return s.count.CountedAt < api.Time(s.current.counts.TimedAt) && s.After == s.Before && s.count.Counted != s.Before
+}
