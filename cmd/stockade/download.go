@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -81,8 +82,8 @@ type tailWriter []byte
 
 // Write implements io.Writer.
 func (w *tailWriter) Write(p []byte) (int, error) {
-	all := append(*w, p...)
-	*w = append(all[:0], all[max(0, len(all)-zipEndRecordBytes):]...)
+	*w = append(*w, p...)
+	*w = slices.Delete(*w, 0, max(0, len(*w)-zipEndRecordBytes))
 	return len(p), nil
 }
 

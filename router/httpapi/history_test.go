@@ -50,8 +50,8 @@ func TestHistoryClaimsTheMemoryOfItsRows(t *testing.T) {
 	admin.BodyBudget = budget.New(2 << 20)
 	const target = "/v1/skus/demo/history"
 	h.do("GET", target, "").wantStatus(http.StatusOK)
-	for second := range time.Duration(1000) {
-		admin.History.CountResponse("demo", codeOK, time.Now().Add(-second*time.Second))
+	for second := range 1000 {
+		admin.History.CountResponse("demo", codeOK, time.Now().Add(-time.Duration(second)*time.Second))
 	}
 	flush()
 	h.do("GET", target, "").wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
