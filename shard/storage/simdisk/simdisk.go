@@ -1,10 +1,10 @@
 // Package simdisk simulates a disk for tests. The disk loses unsynced data in a power failure, and its fsyncs take
 // virtual time. A test can also make it fail, stall or fill up.
 //
-// The disk holds the segments of the write-ahead log, where a node stores everything that it acknowledges. The
-// files are real, and play the role of the page cache, so other readers see what a process would see. For each
-// sector that was written since the last fsync, the simulation remembers the previous content, which is what the
-// disk itself holds.
+// The disk holds the event history and the segments of the write-ahead log, where a node stores everything that it
+// acknowledges. The files are real, and play the role of the page cache, so other readers see what a process would
+// see. For each sector that was written since the last fsync, the simulation remembers the previous content, which
+// is what the disk itself holds.
 package simdisk
 
 import (
@@ -226,6 +226,31 @@ func (d *Disk) Remove(path string) error {
 	return d.real.Remove(path)
 }
 
+// Rename implements wal.Files. The new name is durable immediately, but unsynced content is not.
+func (d *Disk) Rename(from, to string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.poweredOff {
+		return ErrIO
+	}
+	if err := d.real.Rename(from, to); err != nil {
+		return err
+	}
+	delete(d.unsynced, to)
+	if p := d.unsynced[from]; p != nil {
+		d.unsynced[to] = p
+		delete(d.unsynced, from)
+	}
+	return nil
+}
+
+// Space implements wal.Files. It always reports an empty disk, so that tests do not depend on the real one. SetFull
+// therefore simulates a disk that fills up without warning.
+func (d *Disk) Space(string) (free, total uint64, err error) {
+	const size = 1 << 40
+	return size, size, nil
+}
+
 // NoteExternalSyncs implements wal.Files. It takes the time of that many fsyncs, but never stalls or fails.
 func (d *Disk) NoteExternalSyncs(count int) {
 	for range count {
@@ -272,6 +297,20 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 		err = ErrFull
 	}
 	return n, err
+}
+
+// Truncate implements wal.File. The new size is durable immediately.
+func (f *file) Truncate(size int64) error {
+	d := f.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.poweredOff {
+		return ErrIO
+	}
+	if p := d.unsynced[f.path]; p != nil {
+		maps.DeleteFunc(p.sectors, func(at int64, _ *unsyncedSector) bool { return at >= size })
+	}
+	return f.File.Truncate(size)
 }
 
 // markDirty saves the on-disk content of the sectors that are about to be written, and marks them as dirty.

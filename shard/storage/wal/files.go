@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/shirou/gopsutil/v4/disk"
+
 	"stockade/internal/platform"
 )
 
-// Files is the file system that holds the segments. Tests replace it with a disk that loses unsynced data.
-// Implementations are safe for concurrent use.
+// Files is the file system that holds the segments of the log and of the event history. Tests replace it with a disk
+// that loses unsynced data. Implementations are safe for concurrent use.
 type Files interface {
 	// List returns the names of the files in a directory.
 	List(dir string) ([]string, error)
@@ -21,6 +23,10 @@ type Files interface {
 	Open(path string) (File, error)
 	// Remove removes a file.
 	Remove(path string) error
+	// Rename renames a file within its directory, and fsyncs the directory. It replaces an existing file atomically.
+	Rename(from, to string) error
+	// Space returns the free and the total bytes of the file system that contains dir.
+	Space(dir string) (free, total uint64, err error)
 	// NoteExternalSyncs is called after fsyncs of the votes file, which bolt accesses directly. A simulated disk blocks
 	// for the time that they would take.
 	NoteExternalSyncs(count int)
@@ -34,6 +40,7 @@ type File interface {
 	// Sync blocks until all earlier writes are durable.
 	Sync() error
 	Size() (int64, error)
+	Truncate(size int64) error
 }
 
 // OS implements Files with the operating system's file system.
@@ -79,6 +86,23 @@ func (OS) Open(path string) (File, error) {
 
 // Remove implements Files.
 func (OS) Remove(path string) error { return os.Remove(path) }
+
+// Rename implements Files.
+func (OS) Rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return platform.SyncDir(filepath.Dir(to))
+}
+
+// Space implements Files.
+func (OS) Space(dir string) (free, total uint64, err error) {
+	usage, err := disk.Usage(dir)
+	if err != nil {
+		return 0, 0, err
+	}
+	return usage.Free, usage.Total, nil
+}
 
 // NoteExternalSyncs implements Files. It does nothing.
 func (OS) NoteExternalSyncs(int) {}
