@@ -46,9 +46,11 @@ const FullPageBytes = 16 << 10
 // Log is a bounded buffer of a replica's most recent events. Only one goroutine may call Add and Reset, which do
 // nothing on a nil Log. Any number of goroutines may read concurrently.
 type Log struct {
-	maxBytes int // The capacity of the chunks to retain.
+	maxBytes   int                // The capacity of the chunks to retain.
+	onNewChunk func(index uint64) // See OnNewChunk.
 
 	mu         sync.Mutex
+	startIndex uint64 // See StartOver.
 	firstIndex uint64 // The events of all entries from this index on are retained.
 	nextIndex  uint64 // The index after the last applied entry.
 	chunks     []chunk
@@ -71,26 +73,38 @@ func NewLog(size int) *Log {
 	return &Log{maxBytes: size, firstIndex: 1, nextIndex: 1}
 }
 
+// OnNewChunk makes Add call f after it has started a chunk with the entry at an index. The previous chunk is retained
+// at least until f returns. Call OnNewChunk before the first Add.
+func (l *Log) OnNewChunk(f func(index uint64)) { l.onNewChunk = f }
+
 // Add records that the entry at an index was applied, and stores a copy of its encoded events.
 func (l *Log) Add(index uint64, events []byte) {
 	if l == nil {
 		return
 	}
+	if startedChunk := l.add(index, events); startedChunk && l.onNewChunk != nil {
+		l.onNewChunk(index)
+	}
+}
+
+func (l *Log) add(index uint64, events []byte) (startedChunk bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.nextIndex = index + 1
 	if len(events) == 0 {
-		return
+		return false
 	}
 	size := entryHeaderLen + len(events)
 	if n := len(l.chunks); n == 0 || cap(l.chunks[n-1].entries)-len(l.chunks[n-1].entries) < size {
 		l.addChunk(index, max(size, chunkSize))
+		startedChunk = true
 	}
 	last := &l.chunks[len(l.chunks)-1]
 	last.entries = AppendEntry(last.entries, Position{Index: index}, events)
 	for buyer := range allocator.ErasedBuyers(events) {
 		l.eraseBuyer(buyer)
 	}
+	return startedChunk
 }
 
 // addChunk appends an empty chunk, and evicts the oldest chunks that no longer fit. The caller holds mu.
@@ -136,6 +150,32 @@ func (l *Log) Reset(next uint64) {
 	l.nextIndex = next
 	l.chunks = nil
 	l.bytes = 0
+}
+
+// StartOver is like Reset, but also declares that the events before the index next do not lead to the new state. The
+// event history then discards them too. Call it when the state is replaced by a backup.
+func (l *Log) StartOver(next uint64) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	l.startIndex = next
+	l.mu.Unlock()
+	l.Reset(next)
+}
+
+// StartIndex returns the argument of the last call of StartOver, or zero.
+func (l *Log) StartIndex() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.startIndex
+}
+
+// Retained returns the range of entries whose events are retained.
+func (l *Log) Retained() Range {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return Range{First: l.firstIndex, Next: l.nextIndex}
 }
 
 // EntriesFrom returns a page of encoded entries starting at a position, and the position after them. Pass the
