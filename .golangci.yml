@@ -169,9 +169,9 @@ linters:
       - path: ^internal/testutil/
         linters: [revive]
         text: ^argument-limit  # Shared test helpers follow the rule for tests.
-      - path: ^router/history/
+      - path: ^(router/history|shard/storage/eventstore)/
         linters: [staticcheck]
-        text: S2 is superseded  # The sales history is stored and sent in this format.
+        text: S2 is superseded  # The sales history and the event history are stored in this format.
       - linters: [revive]
         text: stutters  # A name may repeat its package's name.
       - path: ^cmd/
