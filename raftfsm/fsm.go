@@ -38,6 +38,9 @@ type FSMConfig struct {
 	Metrics      *Metrics
 	// Events receives the events of each applied entry. Optional.
 	Events *events.Log
+	// SyncEvents makes the events of all applied entries durable. It is called before a snapshot is completed, because
+	// a restart does not apply the snapshot's entries again. It must return even if the disk fails. Optional.
+	SyncEvents func()
 	// OnApplied is called with the last applied index after each applied batch and each restored snapshot. It runs
 	// on Raft's goroutine and must not block. Optional.
 	OnApplied func(index uint64)
@@ -234,8 +237,7 @@ func (f *FSM) applyEntryData(log *raft.Log) (response any, err error) {
 	case log.Data[0] == kindMetaRecord:
 		return f.applyMetaRecord(log.Data)
 	case log.Data[0] == kindRestore:
-		f.cfg.Events.Reset(log.Index) // A restore replaces the state.
-		return f.applyRestore(log.Data)
+		return f.applyRestore(log.Index, log.Data)
 	case f.restore.backupID != 0:
 		return errRestoring, nil
 	}
@@ -394,7 +396,12 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	case f.restore.backupID != 0:
 		return nil, fmt.Errorf("take snapshot: %w", errRestoring)
 	}
-	s := &fsmSnapshot{metrics: f.cfg.Metrics, view: f.state.Freeze(), header: f.snapshotHeader(clusterFormat)}
+	s := &fsmSnapshot{
+		metrics:    f.cfg.Metrics,
+		view:       f.state.Freeze(),
+		header:     f.snapshotHeader(clusterFormat),
+		syncEvents: f.cfg.SyncEvents,
+	}
 	f.cfg.Metrics.freezeSeconds.Observe(time.Since(start).Seconds())
 	return s, nil
 }
@@ -458,9 +465,10 @@ func (f *FSM) installState(h SnapshotHeader, state *ledger.State) error {
 // fsmSnapshot is a frozen state that Raft writes to disk on a separate goroutine, while entries continue to be
 // applied.
 type fsmSnapshot struct {
-	metrics *Metrics
-	view    *ledger.View
-	header  SnapshotHeader
+	metrics    *Metrics
+	view       *ledger.View
+	header     SnapshotHeader
+	syncEvents func()
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -468,6 +476,9 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	start := time.Now()
 	if _, err := WriteSnapshot(sink, s.header, s.view); err != nil {
 		return errors.Join(err, sink.Cancel())
+	}
+	if s.syncEvents != nil {
+		s.syncEvents()
 	}
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("close snapshot: %w", err)

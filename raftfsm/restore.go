@@ -143,7 +143,7 @@ func (f *FSM) RestoreState() RestoreState {
 
 // applyRestore applies a restore entry that checkEntry has verified. A rejected step is reported in the result. An
 // error means that the entry is malformed despite its valid checksum. The caller holds mu.
-func (f *FSM) applyRestore(b []byte) (restoreStepResult, error) {
+func (f *FSM) applyRestore(index uint64, b []byte) (restoreStepResult, error) {
 	if len(b) < restoreHeaderLen {
 		return restoreStepResult{}, fmt.Errorf("%w: %d bytes is shorter than the %d-byte header",
 			ErrEntryDamaged, len(b), restoreHeaderLen)
@@ -154,6 +154,9 @@ func (f *FSM) applyRestore(b []byte) (restoreStepResult, error) {
 		f.state = state
 		f.syncActiveShards()
 		f.cfg.Clock.Observe(state.LogTime(), false)
+	}
+	if err == nil && b[6] == restoreStepLoadSnapshot {
+		f.cfg.Events.StartOver(index + 1) // A reader with an earlier position would miss the restored state.
 	}
 	f.closedForRestore.Store(f.restore.backupID != 0)
 	return restoreStepResult{err}, nil

@@ -16,6 +16,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/raftgroup"
+	"stockade/shard/storage/eventstore"
 	"stockade/shard/storage/wal"
 	"stockade/shard/transport/peerport"
 )
@@ -32,8 +33,9 @@ type Config struct {
 	clusterconfig.Config        // The identity of the node and its cluster.
 	Listen               string // The address that the peer port listens on.
 
-	Timing  Timing
-	Storage Storage
+	Timing       Timing
+	Storage      Storage
+	EventHistory eventstore.Limits
 
 	// ReturnWindow applies until a return window is set for the whole cluster.
 	ReturnWindow time.Duration
@@ -57,7 +59,7 @@ type Config struct {
 	// Listen may then differ from the address in their configuration.
 	GossipsAddress bool
 	Network        peerport.Network      // Defaults to TCP.
-	Files          wal.Files             // Stores the WAL segments. Defaults to real files.
+	Files          wal.Files             // Stores the WAL segments and the event history. Defaults to real files.
 	Clock          raftfsm.Clock         // Defaults to the system clock.
 	Logger         *slog.Logger          // Defaults to slog.Default().
 	Metrics        prometheus.Registerer // For this node only. If nil, no metrics are registered.
@@ -104,6 +106,7 @@ func DefaultConfig() Config {
 			Retention:    time.Duration(allocator.DefaultRetention) * time.Millisecond,
 			NewestFormat: format.Newest,
 		},
+		EventHistory: eventstore.DefaultLimits(),
 		ReturnWindow: 60 * 24 * time.Hour,
 		Timing: Timing{
 			Election: 500 * time.Millisecond,

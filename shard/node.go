@@ -25,6 +25,7 @@ import (
 	"stockade/shard/levels"
 	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/eventstore"
 	"stockade/shard/storage/wal"
 	"stockade/shard/transport/peerhttp"
 	"stockade/shard/transport/peernet"
@@ -52,6 +53,7 @@ type Node struct {
 	levels         *levels.Table
 
 	wal            *wal.WAL
+	eventStore     *eventstore.Store
 	replicas       replicaSet
 	metrics        *metrics
 	memoryPressure *memoryPressure
@@ -87,6 +89,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = raftfsm.SystemClock{}
+	}
+	if cfg.Files == nil {
+		cfg.Files = wal.OS{}
 	}
 	cfg.Address = cmp.Or(cfg.Address, cfg.Listen)
 	cfg.Logger = cfg.Logger.With("node", string(cfg.NodeID))
@@ -135,7 +140,8 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	// 4. Connect to the other members.
 	n.connectPeers()
-	// 5. Open the shared write-ahead log, and then the replicas.
+	// 5. Open the shared write-ahead log, and then the replicas. On a full disk, the event history makes room first.
+	n.openEventStore(ctx)
 	if err := n.openWAL(); err != nil {
 		return err
 	}
@@ -298,6 +304,24 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 	return n.port.Dial(ctx, string(node), addr)
 }
 
+// openEventStore starts to keep the event histories of the node's replicas within their limits.
+func (n *Node) openEventStore(ctx context.Context) {
+	n.eventStore = eventstore.New(eventstore.Config{
+		Limits:  n.cfg.EventHistory,
+		DataDir: n.cfg.DataDir,
+		Files:   n.cfg.Files,
+		Now:     n.cfg.Clock.Wall,
+		Log:     n.log,
+		Metrics: n.cfg.Metrics,
+	})
+	var dirs []string
+	for shard := range n.Cluster().Shards {
+		dirs = append(dirs, clusterconfig.EventHistoryDir(n.cfg.DataDir, shard))
+	}
+	n.eventStore.FreeReserve(ctx, dirs)
+	n.tasks.run(n.eventStore.Run)
+}
+
 // openWAL opens the write-ahead log that all replicas share. If the node was bootstrapped before and the log is
 // missing, the log was lost and the replicas must be rebuilt.
 func (n *Node) openWAL() (err error) {
@@ -344,6 +368,7 @@ func (n *Node) openReplicas() error {
 func (n *Node) newReplicaEnv() *replicaEnv {
 	return &replicaEnv{
 		cfg: n.cfg, cluster: n.Cluster, memory: n.memoryPressure, reachability: &n.reachability, disks: n.disks,
+		eventStore:      n.eventStore,
 		onConfigApplied: n.clusterManager.wake,
 		groupConfig: raftgroup.Config{
 			Self:                  raft.ServerID(n.clusterConfig.Self().ServerID()),

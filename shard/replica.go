@@ -15,6 +15,7 @@ import (
 	"stockade/shard/leader"
 	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/eventstore"
 )
 
 // replica is this node's copy of one shard. It combines a member of the shard's Raft group, the state machine and
@@ -31,6 +32,7 @@ type replica struct {
 	group      *raftgroup.Group
 	fsm        *raftfsm.FSM
 	events     *events.Log
+	history    *eventstore.History // Contains events and the older events on disk.
 	logTime    *logTimeSync
 	proposer   *raftfsm.Proposer
 	leadership *leadership
@@ -57,6 +59,7 @@ type replicaEnv struct {
 	memory         *memoryPressure
 	reachability   *reachability
 	disks          *diskMonitor
+	eventStore     *eventstore.Store
 	fetchStatuses  func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 	// onLeaderReady is called when a local replica becomes the ready leader of its shard.
 	onLeaderReady func(shard allocator.ShardID, term uint64)
@@ -102,6 +105,9 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 		}
 		err = r.createFSM(metrics)
 	}
+	if err == nil {
+		err = r.createHistory()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("shard %d: %w", shard, err)
 	}
@@ -121,10 +127,26 @@ func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 		Clock:           r.logTime.clock,
 		Metrics:         metrics,
 		Events:          r.events,
+		SyncEvents:      func() { _ = r.history.Sync() }, // A failure leaves a hole, which must not prevent snapshots.
 		OnApplied:       r.onApplied,
 		OnMetaRecord:    func(raftfsm.MetaRecord) { r.env.onConfigApplied() },
 		ActiveShards:    activeShardsInRecord,
 		Fatal:           func(err error) { r.env.groupConfig.Fatal(&stateMachineError{r.shard, err}) },
+	})
+	return err
+}
+
+// createHistory creates the replica's event history. The history is written only once the shard applies the rules of
+// format 7, because an older release cannot erase buyers from it.
+func (r *replica) createHistory() error {
+	lastIndex, err := r.env.groupConfig.WAL.Log(int(r.shard)).LastIndex()
+	r.history = r.env.eventStore.NewHistory(eventstore.HistoryConfig{
+		Shard:       r.shard,
+		Dir:         clusterconfig.EventHistoryDir(r.env.cfg.DataDir, int(r.shard)),
+		Buffer:      r.events,
+		Enabled:     func() bool { return r.fsm.Progress().Rules >= allocator.Rules7 },
+		ReplayUntil: lastIndex,
+		Log:         r.log,
 	})
 	return err
 }
@@ -149,6 +171,7 @@ func (r *replica) onApplied(uint64) {
 
 // start joins the Raft group and starts the replica's goroutines.
 func (r *replica) start() (err error) {
+	r.history.Start()
 	notifications := make(chan bool, 1)
 	r.tasks.run(func(ctx context.Context) { r.leadership.watchNotifications(ctx, notifications) })
 	if err = r.group.Start(r.fsm, notifications); err == nil {
@@ -277,6 +300,7 @@ func (r *replica) close(ctx context.Context) error {
 		go func() {
 			r.group.Shutdown()
 			r.tasks.running.Wait()
+			r.history.Close()
 			close(r.stopped)
 		}()
 	}

@@ -44,6 +44,11 @@ func ReplicaDir(dataDir string, shard int) string {
 	return filepath.Join(dataDir, ShardsDir, fmt.Sprintf("%04d", shard))
 }
 
+// EventHistoryDir returns the directory of a replica's event history within a data directory.
+func EventHistoryDir(dataDir string, shard int) string {
+	return filepath.Join(ReplicaDir(dataDir, shard), "events")
+}
+
 // identity is the content of node.json. The file is written before any other data in the directory, and is updated
 // when the node joins a cluster.
 type identity struct {
