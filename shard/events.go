@@ -8,6 +8,7 @@ import (
 	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/eventstore"
 )
 
 const (
@@ -45,15 +46,15 @@ func (srv rpcServer) ReadEvents(
 		resp.Next, err = r.emitStateAsEvents(ctx, emit)
 		return resp, err
 	}
-	entries, next, err := r.events.EntriesFrom(req.From)
-	if errors.Is(err, events.ErrNotRetained) {
+	page, err := r.history.Read(req.From)
+	if missing, ok := errors.AsType[*eventstore.MissingError](err); ok {
 		resp.NotRetained = true
-		resp.Next = next
+		resp.Next = missing.Next
 		return resp, nil
 	}
-	resp.Next = next
-	if len(entries) > 0 {
-		err = emit(entries)
+	resp.Next = page.Next
+	if len(page.Entries) > 0 {
+		err = emit(page.Entries)
 	}
 	return resp, err
 }
