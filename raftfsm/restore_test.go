@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 	"stockade/raftfsm/outcome"
@@ -175,5 +176,31 @@ func TestStopIsFoundInOlderBackup(t *testing.T) {
 		if err != nil || h.SalesStopped != generation.Stopped() {
 			t.Errorf("generation %d: SalesStopped is %t with the error %v, want %t", generation, h.SalesStopped, err, generation.Stopped())
 		}
+	}
+}
+
+// TestOnlyLoadedBackupDiscardsEvents checks that a rejected restore keeps the events, and that a restore which loads a
+// backup invalidates earlier positions.
+func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {
+	var snapshot bytes.Buffer
+	header, view := fsmWithReservations(t, 3).Freeze()
+	if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
+		t.Fatal(err)
+	}
+	buffer := events.NewLog(1 << 20)
+	m := newTestFSM(t, func(cfg *FSMConfig) { cfg.Events = buffer })
+	restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, format.Newest, 1, millis(time.Now())}
+	if err := errors.Join(restore.CloseShard(), restore.Load(&snapshot)); err != nil {
+		t.Fatal(err)
+	}
+	want := m.Progress().Index + 1
+	if err := restore.OpenShard(); err != nil {
+		t.Fatal(err)
+	}
+	if err := restore.CloseShard(); !errors.Is(err, ErrShardNotEmpty) {
+		t.Fatalf("the second restore returned %v, want ErrShardNotEmpty", err)
+	}
+	if start, first := buffer.StartIndex(), buffer.Retained().First; start != want || first != want {
+		t.Errorf("the events start at %d and are retained from %d, want %d for both", start, first, want)
 	}
 }

@@ -18,6 +18,8 @@ const (
 	// maxBlockEntriesBytes limits the uncompressed entries of a block. A typical block has 64 KiB, but the events of
 	// one log entry are never divided.
 	maxBlockEntriesBytes = 256 << 20
+	// maxCompressionRatio limits the memory that a payload can claim before it is decoded.
+	maxCompressionRatio = 1024
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -33,6 +35,9 @@ type block struct {
 // appendBlock appends a block with the entries of a range to b.
 func appendBlock(b []byte, r events.Range, unixMillis int64, entries []byte) []byte {
 	payload := s2.Encode(nil, entries)
+	if len(entries) > maxCompressionRatio*len(payload) {
+		payload = s2.EncodeSnappy(nil, entries) // This subset of S2 compresses to no less than a 22nd.
+	}
 	start := len(b)
 	b = append(b, blockMagic...)
 	b = append(b, byte(format.Version7))
@@ -99,7 +104,7 @@ func (b block) matchesChecksum() bool {
 func (b block) decode() (entries []byte, ok bool) {
 	payload := b.encoded[blockHeaderLen:]
 	length, err := s2.DecodedLen(payload)
-	if err != nil || length > maxBlockEntriesBytes || !b.matchesChecksum() {
+	if err != nil || length > min(maxBlockEntriesBytes, maxCompressionRatio*len(payload)) || !b.matchesChecksum() {
 		return nil, false
 	}
 	entries, err = s2.Decode(nil, payload)

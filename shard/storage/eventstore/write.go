@@ -36,18 +36,23 @@ func notify(wake chan<- struct{}) {
 func (h *History) runWriter() {
 	ticker := time.NewTicker(writeInterval)
 	defer ticker.Stop()
+	wake := h.wake
 	for {
 		var request writeRequest
 		select {
 		case <-h.stopping.Done():
 			return
 		case <-ticker.C:
-		case <-h.wake:
+			wake = h.wake
+		case <-wake:
 		case request = <-h.requests:
 		}
 		err := h.change(h.stopping, func() error { return h.writeBuffer(request.durable) })
 		if h.stopping.Err() == nil {
 			h.reportWrite(err)
+		}
+		if err != nil {
+			wake = nil // Retrying for every chunk would take CPU time from sales.
 		}
 		if request.result != nil {
 			request.result <- err

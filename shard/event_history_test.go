@@ -1,0 +1,86 @@
+package shard
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/events"
+	"stockade/raftfsm/format"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+	"stockade/shard/storage/simdisk"
+)
+
+// eventPositions returns the positions of the events of shard 0 from a position on, as a node serves them.
+func eventPositions(t *testing.T, n *Node, from events.Position) (all []events.Position) {
+	t.Helper()
+	for {
+		next, err := n.Dispatcher().ReadEvents(t.Context(), shardrpc.EventsRequest{From: from}, func(entries []byte) error {
+			for e, err := range events.Decode(entries, from) {
+				must(t, err)
+				all = append(all, e.Position)
+			}
+			return nil
+		})
+		must(t, err)
+		if next == from {
+			return all
+		}
+		from = next
+	}
+}
+
+// TestEventsSurvivePowerFailureAfterSnapshot checks that a snapshot makes the events that it includes durable.
+func TestEventsSurvivePowerFailureAfterSnapshot(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		defer c.stopAll()
+		n := c.waitForLeader(0)
+		for i := range 10 {
+			c.createSKU(n, 0, "sku-"+strconv.Itoa(i))
+			if i == 5 {
+				must(t, n.replica(0).group.Raft.Snapshot().Error())
+			}
+		}
+		start := events.Position{Index: 1}
+		want := eventPositions(t, n, start)
+		<-time.After(2 * time.Second) // The last events are written, but not fsynced.
+
+		disk, oldDir := c.disks["n1"], c.config("n1").DataDir
+		disk.PowerOff()
+		_ = n.Close(t.Context()) // It fails without a disk.
+		delete(c.nodes, "n1")
+		c.dir = t.TempDir()
+		copyDir(t, oldDir, filepath.Join(c.dir, "n1"))
+		_, err := disk.ApplyPowerFailure(oldDir, filepath.Join(c.dir, "n1"), simdisk.KeepNothing)
+		must(t, err)
+		c.disks["n1"] = simdisk.New(2, func() time.Duration { return 0 })
+		c.startAll()
+		if got := eventPositions(t, c.waitForLeader(0), start); len(want) < 10 || !slices.Equal(got, want) {
+			t.Errorf("the events after the restart are at %v, want %v", got, want)
+		}
+	})
+}
+
+// TestNoEventHistoryBeforeFormat7 checks that a rollback cannot leave buyer IDs that the older release cannot erase.
+func TestNoEventHistoryBeforeFormat7(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.NewestFormat = format.Version6 })
+		c.startAll()
+		n := c.waitForLeader(0)
+		c.createSKU(n, 0, "sku")
+		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		c.stopAll()
+		if _, err := os.Stat(clusterconfig.EventHistoryDir(n.cfg.DataDir, 0)); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("looking for the event history returned %v, want that it does not exist", err)
+		}
+	})
+}

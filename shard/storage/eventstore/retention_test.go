@@ -1,0 +1,144 @@
+package eventstore
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/storage/simdisk"
+)
+
+func TestAgeLimit(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n, dir := startNode(t, newDisk(1), DefaultLimits()), t.TempDir()
+		r := n.open(dir, 1, 0)
+		skipDays := func(days time.Duration) {
+			n.skip.Add(int64(days * 24 * time.Hour))
+			passTime(2 * retentionInterval)
+		}
+		r.apply(101)
+		skipDays(6)
+		r.apply(301)
+		r.expectEntries(1, 301)
+		skipDays(1)
+		r.expectMissing(100, true, 101)
+		r.expectEntries(101, 301)
+		skipDays(6)
+		if got := bytesIn(t, dir); got != 0 {
+			t.Errorf("the files of an idle replica have %d bytes after the age limit, want none", got)
+		}
+		r.Close()
+		r = n.open(dir, 301, 0)
+		r.expectHoles()
+		r.expectMissing(300, true, 301)
+		if got := filesIn(t, dir, "*"); len(got) != 1 {
+			t.Errorf("the directory has %d files, want only the one that records the expiry", len(got))
+		}
+	})
+}
+
+// TestSizeLimitCoversAllReplicas checks that the oldest segments of the node are deleted, whichever replica has them.
+func TestSizeLimitCoversAllReplicas(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const limit = 600 << 10
+		n := startNode(t, newDisk(1), Limits{MaxAge: time.Hour, MaxBytes: limit})
+		dirs := []string{t.TempDir(), t.TempDir()}
+		earlier, later := n.open(dirs[0], 1, 0), n.open(dirs[1], 1, 0)
+		earlier.apply(501)
+		later.apply(501)
+		passTime(retentionInterval)
+		if got := bytesIn(t, dirs...); got > limit || got < limit*9/10 {
+			t.Errorf("the files have %d bytes, want slightly less than %d", got, limit)
+		}
+		later.expectEntries(1, 501)
+		oldest := earlier.Oldest().Index
+		earlier.expectMissing(1, true, oldest)
+		earlier.expectEntries(oldest, 501)
+		earlier.expectHoles()
+		if testutil.ToFloat64(n.metrics.deletedForSize) == 0 {
+			t.Error("no early deletion was counted, want some")
+		}
+	})
+}
+
+func TestTurningOffDeletesHistory(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		r := startNode(t, newDisk(1), testLimits).open(dir, 1, 0)
+		r.apply(101)
+		r.Close()
+		r = startNode(t, newDisk(1), Limits{MaxAge: time.Hour}).open(dir, 101, 0)
+		r.apply(401)
+		r.expectMissing(150, true, r.buffer.Retained().First)
+		if got := bytesIn(t, dir); got != 0 {
+			t.Errorf("the files have %d bytes, want none", got)
+		}
+	})
+}
+
+// smallDisk is a disk of 1 GiB on which the history can grow to room bytes before it takes from the reserve.
+type smallDisk struct {
+	*simdisk.Disk
+	used func() int64
+	room atomic.Int64
+}
+
+func (d *smallDisk) Space(string) (free, total uint64, err error) {
+	const size = 1 << 30
+	return uint64(reserveBytes(size) + d.room.Load() - d.used()), size, nil
+}
+
+func TestReserve(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var n *testNode
+		disk, dir := &smallDisk{Disk: newDisk(1)}, t.TempDir()
+		disk.used = func() int64 {
+			_, _, used := findOldest(n.all())
+			return used
+		}
+		disk.room.Store(300 << 10)
+		n = startNode(t, disk, testLimits)
+		r := n.open(dir, 1, 0)
+		r.apply(801)
+		passTime(retentionInterval)
+		if got := bytesIn(t, dir); got > 300<<10 || got < 250<<10 || testutil.ToFloat64(n.metrics.deletedForSpace) == 0 {
+			t.Errorf("the files have %d bytes, want slightly less than 300 KiB, and counted deletions", got)
+		}
+		r.expectEntries(r.Oldest().Index, 801)
+
+		disk.room.Store(-1)
+		r.apply(1101)
+		if got := bytesIn(t, dir); got != 0 || !n.lowOnSpace.Load() {
+			t.Errorf("the files have %d bytes without any room, want none and a paused history", got)
+		}
+		r.expectHoles()
+
+		disk.room.Store(1 << 20)
+		first := r.buffer.Retained().First
+		passTime(3 * retentionInterval)
+		r.apply(1401)
+		r.expectEntries(first, 1401)
+	})
+}
+
+func TestFreeReserveAtStartup(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		r := startNode(t, newDisk(1), testLimits).open(dir, 1, 0)
+		r.apply(501)
+		r.Close()
+		disk := &smallDisk{Disk: newDisk(1), used: func() int64 { return bytesIn(t, dir) }}
+		disk.room.Store(200 << 10)
+		n := startNode(t, disk, testLimits)
+		n.FreeReserve(t.Context(), []string{dir, dir + "-missing"})
+		if got := bytesIn(t, dir); got > 200<<10 || got < 150<<10 {
+			t.Errorf("the files have %d bytes, want slightly less than 200 KiB", got)
+		}
+		r = n.open(dir, 501, 0)
+		r.expectHoles()
+		r.expectEntries(r.Oldest().Index, 501)
+	})
+}
