@@ -141,7 +141,6 @@ func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 func (r *replica) createHistory() error {
 	lastIndex, err := r.env.groupConfig.WAL.Log(int(r.shard)).LastIndex()
 	r.history = r.env.eventStore.NewHistory(eventstore.HistoryConfig{
-		Shard:       r.shard,
 		Dir:         clusterconfig.EventHistoryDir(r.env.cfg.DataDir, int(r.shard)),
 		Buffer:      r.events,
 		Enabled:     func() bool { return r.fsm.Progress().Rules >= allocator.Rules7 },

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"stockade/allocator"
 	"stockade/raftfsm/events"
 )
 
@@ -20,7 +19,6 @@ var ErrNotWriting = errors.New("the event history is not being written")
 
 // HistoryConfig configures a History.
 type HistoryConfig struct {
-	Shard  allocator.ShardID
 	Dir    string      // The directory of the files. The first write creates it.
 	Buffer *events.Log // The source of new events.
 	// Enabled reports whether the shard's format allows a history. It must not wait for the state machine.

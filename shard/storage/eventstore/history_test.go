@@ -124,14 +124,16 @@ func TestBackfillRejectsExpiredAndMalformedEvents(t *testing.T) {
 	})
 }
 
-// TestCorruptBlockIsHole corrupts the second block of each segment, before and after the segment was verified.
+// TestCorruptBlockIsHole corrupts the second block of a segment, before and after the segment was verified.
 func TestCorruptBlockIsHole(t *testing.T) {
 	for _, verified := range []bool{false, true} {
 		for _, offsetInBlock := range []int{0, 5, 9, blockHeaderLen + 100} {
 			simtime.Test(t, func(t *testing.T) {
 				n, dir := startNode(t, newDisk(1), DefaultLimits()), t.TempDir()
-				r := n.open(dir, 1, 0)
-				r.apply(51)
+				r := n.open(dir, 51, 0)
+				for first := uint64(1); first < 51; first += 10 {
+					must(t, r.Backfill(t.Context(), events.Range{First: first, Next: first + 10}, time.Now(), entriesOf(first, first+10)))
+				}
 				r.Close()
 				r = n.open(dir, 51, 0)
 				if verified {

@@ -1,7 +1,6 @@
 package eventstore
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,11 +17,11 @@ type metrics struct {
 
 var (
 	bytesDesc = prometheus.NewDesc("stockade_event_history_bytes",
-		"Size of the replica's event history on disk.", []string{"shard"}, nil)
+		"Size of the node's event history on disk.", nil, nil)
 	ageDesc = prometheus.NewDesc("stockade_event_history_age_seconds",
-		"Age of the oldest event in the replica's event history on disk, or 0 if there is none.", []string{"shard"}, nil)
+		"Age of the oldest event in the node's event history on disk, or 0 if there is none.", nil, nil)
 	holesDesc = prometheus.NewDesc("stockade_event_history_holes",
-		"Ranges of events after its oldest event that the replica lacks. Other replicas normally fill them.", []string{"shard"}, nil)
+		"Ranges of events that the node's replicas lack, not counting those before a replica's oldest event. Other replicas normally fill them.", nil, nil)
 	pausedDesc = prometheus.NewDesc("stockade_event_history_paused",
 		"1 if the node stores no event history because its disk is low on space, otherwise 0.", nil, nil)
 )
@@ -62,17 +61,18 @@ func (m *metrics) Collect(values chan<- prometheus.Metric) {
 	if m.store.lowOnSpace.Load() {
 		paused = 1
 	}
-	values <- prometheus.MustNewConstMetric(pausedDesc, prometheus.GaugeValue, paused)
+	var bytes int64
+	var age time.Duration
+	holes := 0
 	for _, h := range m.store.all() {
-		shard := strconv.Itoa(int(h.cfg.Shard))
-		u := h.usage()
-		var age time.Duration
-		if u.bytes > 0 {
-			age = max(0, m.store.cfg.Now().Sub(time.UnixMilli(u.oldestMillis)))
+		if u := h.usage(); u.bytes > 0 {
+			bytes += u.bytes
+			age = max(age, m.store.cfg.Now().Sub(time.UnixMilli(u.oldestMillis)))
 		}
-		holes := h.missing(events.Range{First: h.Oldest().Index, Next: h.cfg.Buffer.Retained().First})
-		values <- prometheus.MustNewConstMetric(bytesDesc, prometheus.GaugeValue, float64(u.bytes), shard)
-		values <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, age.Seconds(), shard)
-		values <- prometheus.MustNewConstMetric(holesDesc, prometheus.GaugeValue, float64(len(holes)), shard)
+		holes += len(h.missing(events.Range{First: h.Oldest().Index, Next: h.cfg.Buffer.Retained().First}))
 	}
+	values <- prometheus.MustNewConstMetric(bytesDesc, prometheus.GaugeValue, float64(bytes))
+	values <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, age.Seconds())
+	values <- prometheus.MustNewConstMetric(holesDesc, prometheus.GaugeValue, float64(holes))
+	values <- prometheus.MustNewConstMetric(pausedDesc, prometheus.GaugeValue, paused)
 }

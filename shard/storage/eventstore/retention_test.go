@@ -1,10 +1,12 @@
 package eventstore
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/internal/testutil/simtime"
@@ -140,5 +142,27 @@ func TestFreeReserveAtStartup(t *testing.T) {
 		r = n.open(dir, 501, 0)
 		r.expectHoles()
 		r.expectEntries(r.Oldest().Index, 501)
+	})
+}
+
+func TestGauges(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
+		r := n.open(dir, 50, 0)
+		r.apply(100)
+		r.buffer.Reset(200)
+		r.apply(250)
+		n.skip.Add(int64(time.Hour))
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(n.metrics)
+		families, err := registry.Gather()
+		must(t, err)
+		got := make(map[string]float64)
+		for _, f := range families {
+			got[strings.TrimPrefix(f.GetName(), "stockade_event_history_")] = f.GetMetric()[0].GetGauge().GetValue()
+		}
+		if got["bytes"] != float64(bytesIn(t, dir)) || int(got["age_seconds"]/60) != 60 || got["holes"] != 1 || got["paused"] != 0 {
+			t.Errorf("the gauges are %v, want %d bytes, an age of one hour and one hole", got, bytesIn(t, dir))
+		}
 	})
 }
