@@ -134,6 +134,8 @@ func buildNodeConfig(s settings.Values) (shard.Config, error) {
 	cfg.ReturnWindow = s.Duration("returns-for")
 	entries := uint64(s.Int("snapshot-entries"))
 	cfg.Storage.SnapshotAfter, cfg.Storage.Trailing = entries, entries
+	cfg.EventHistory.MaxAge = s.Duration("event-history-age")
+	cfg.EventHistory.MaxBytes = s.Size("event-history-size")
 	cfg.NodeID = shardrpc.NodeID(s.Text("id"))
 	cfg.InitialPeers, cfg.Zone = s.Members("initial-cluster"), s.Text("zone")
 	cfg.DataAddr, cfg.AdminAddr = s.Text("http-advertise"), s.Text("ops-advertise")

@@ -272,6 +272,16 @@ func TestSnapshotEntries(t *testing.T) {
 	}
 }
 
+func TestEventHistorySettings(t *testing.T) {
+	for size, want := range map[string]int64{"0": 0, "500MiB": 500 << 20, "1.5 GB": 1.5e9, "8Gi": 8 << 30} {
+		s := nodeSettings(t, "--event-history-age", "2d", "--event-history-size", size, "--data-dir", t.TempDir())
+		cfg, err := buildNodeConfig(s)
+		if got := cfg.EventHistory; err != nil || got.MaxAge != 48*time.Hour || got.MaxBytes != want {
+			t.Errorf("the limits for 2d and %s are %+v, %v; want 48 hours and %d bytes", size, got, err, want)
+		}
+	}
+}
+
 // TestDefaultPeerAddrFromInitialCluster checks that without --peer, a node listens on its address in
 // --initial-cluster.
 func TestDefaultPeerAddrFromInitialCluster(t *testing.T) {

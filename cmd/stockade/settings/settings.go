@@ -74,6 +74,12 @@ const (
 	// restart would take too long, because it replays all entries since the last snapshot.
 	minSnapshotEntries = 100
 	maxSnapshotEntries = 1_000_000
+	// Below these minimums, the event history would start new files so often that their fsyncs would slow down sales.
+	// Above maxEventHistoryBytes, the number of files would slow down a restart.
+	minEventHistoryAge   = 10 * time.Minute
+	maxEventHistoryAge   = 365 * 24 * time.Hour
+	minEventHistoryBytes = 64 << 20
+	maxEventHistoryBytes = 256 << 30
 )
 
 // devDefaultShards is the default number of shards for "stockade dev". All nodes share one disk there, and fewer shards
@@ -107,7 +113,7 @@ var All = []Setting{
 	{Name: "zone", Scope: ForNode | ForRouter, Kind: identifierKind("ZONE"),
 		Help: "failure domain of this node, such as a rack or availability zone. Replicas are spread across zones. Routers accept this setting but ignore it"},
 	{Name: "data-dir", Scope: forDevAndNode | ForDoctor, Kind: textKind("DIR"),
-		Help: "directory for the node's identity, write-ahead log and snapshots. Required for a node. Without it, stockade dev uses a temporary directory"},
+		Help: "directory for the node's identity, write-ahead log, snapshots and event history. Required for a node. Without it, stockade dev uses a temporary directory"},
 	{Name: "shards", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devDefaultShards,
 		Help: "total number of shards. Fixed when the cluster is created"},
 	{Name: "in-use", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: "1",
@@ -120,6 +126,12 @@ var All = []Setting{
 	{Name: "snapshot-entries", Scope: forDevAndNode, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
 		Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),
 		Help:    "number of new log entries that triggers a shard snapshot (checked every 30 to 60 s). The same number of entries stays in the log after a snapshot, so that slow replicas can catch up"},
+	{Name: "event-history-age", Scope: forDevAndNode, Kind: durationKind(minEventHistoryAge, maxEventHistoryAge),
+		Default: formatDuration(shard.DefaultConfig().EventHistory.MaxAge),
+		Help:    "how long the node keeps events on disk, from 10m to 365d. Events contain buyer IDs"},
+	{Name: "event-history-size", Scope: forDevAndNode, Kind: optionalSizeKind(minEventHistoryBytes, maxEventHistoryBytes),
+		Default: formatSize(shard.DefaultConfig().EventHistory.MaxBytes),
+		Help:    "disk space for the events of all shards on the node, from 64MiB to 256GiB. Above this size, the node deletes its oldest events. Use 0 to keep events only in memory"},
 	{Name: "id", Scope: ForNode | ForRouter, Kind: identifierKind("ID"),
 		Help: "permanent node ID. Required on the first start and verified on later starts. A router defaults to its hostname plus a random suffix"},
 	{Name: "initial-cluster", Scope: ForNode | ForRouter, Kind: memberListKind, isList: true,

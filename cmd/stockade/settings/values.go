@@ -50,6 +50,9 @@ func (s Values) Int(name string) int { return mustParse(s, name, strconv.Atoi) }
 // Duration returns the value of a duration setting.
 func (s Values) Duration(name string) time.Duration { return mustParse(s, name, parseDuration) }
 
+// Size returns the value of a size setting in bytes.
+func (s Values) Size(name string) int64 { return mustParse(s, name, parseSize) }
+
 // List returns the items of a comma-separated setting.
 func (s Values) List(name string) []string { return splitList(s.Text(name)) }
 
