@@ -164,6 +164,23 @@ groups:
           summary: A node's disk is almost full
           description: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space. The node exits if the disk fills up."
           runbook: docs/runbooks/StockadeDiskFilling.md
+      - alert: StockadeEventHistoryShortened
+        expr: max by (cluster, instance) (increase(stockade_event_history_early_deletions_total{reason="disk"}[1h])) > 0 or max by (cluster, instance) (stockade_event_history_paused) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: Low disk space is shortening a node's event history
+          description: "{{ $labels.instance }} is giving up events to keep its disk from filling. Consumers have less time to recover from an outage."
+          runbook: docs/runbooks/StockadeEventHistoryShortened.md
+      - alert: StockadeEventHistoryIncomplete
+        # The offset ignores a hole until the node has had 15 minutes to fill it.
+        expr: |-
+          max by (cluster, instance) (increase(stockade_event_history_write_failures_total[15m])) > 0
+          or max by (cluster, instance) (min_over_time(stockade_event_history_holes[15m]) and stockade_event_history_holes offset 15m > 0) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A node's event history is incomplete
+          description: "{{ $labels.instance }} has failed to store events, or cannot copy missing events from other replicas. Sales are not affected."
+          runbook: docs/runbooks/StockadeEventHistoryIncomplete.md
       - alert: StockadeMemoryFilling
         expr: stockade_memory_used_ratio > 0.7
         for: 1m

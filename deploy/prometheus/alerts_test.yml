@@ -369,6 +369,68 @@ tests:
       - alertname: StockadeDiskFilling
         eval_time: 4m
         exp_alerts: []
+  - name: StockadeEventHistoryShortened fires after a deletion
+    interval: 1m
+    input_series:
+      - {series: 'stockade_event_history_early_deletions_total{instance="n1:8401",reason="disk"}', values: "0 0 1x5"}
+      - {series: 'stockade_event_history_paused{instance="n1:8401"}', values: "0x7"}
+    alert_rule_test:
+      - alertname: StockadeEventHistoryShortened
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {"instance": "n1:8401", "severity": "warning"}
+            exp_annotations: {"summary": "Low disk space is shortening a node's event history", "description": "n1:8401 is giving up events to keep its disk from filling. Consumers have less time to recover from an outage.", "runbook": "docs/runbooks/StockadeEventHistoryShortened.md"}
+  - name: StockadeEventHistoryShortened fires while the history is paused
+    interval: 1m
+    input_series:
+      - {series: 'stockade_event_history_paused{instance="n1:8401"}', values: "1x7"}
+    alert_rule_test:
+      - alertname: StockadeEventHistoryShortened
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {"instance": "n1:8401", "severity": "warning"}
+            exp_annotations: {"summary": "Low disk space is shortening a node's event history", "description": "n1:8401 is giving up events to keep its disk from filling. Consumers have less time to recover from an outage.", "runbook": "docs/runbooks/StockadeEventHistoryShortened.md"}
+  - name: StockadeEventHistoryShortened is quiet at the size limit
+    interval: 1m
+    input_series:
+      - {series: 'stockade_event_history_early_deletions_total{instance="n1:8401",reason="size"}', values: "0+1x7"}
+      - {series: 'stockade_event_history_early_deletions_total{instance="n1:8401",reason="disk"}', values: "0x7"}
+      - {series: 'stockade_event_history_paused{instance="n1:8401"}', values: "0x7"}
+    alert_rule_test:
+      - alertname: StockadeEventHistoryShortened
+        eval_time: 5m
+        exp_alerts: []
+  - name: StockadeEventHistoryIncomplete fires after a failed write
+    interval: 1m
+    input_series:
+      - {series: 'stockade_event_history_write_failures_total{instance="n1:8401"}', values: "0 0 1x5"}
+    alert_rule_test:
+      - alertname: StockadeEventHistoryIncomplete
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {"instance": "n1:8401", "severity": "warning"}
+            exp_annotations: {"summary": "A node's event history is incomplete", "description": "n1:8401 has failed to store events, or cannot copy missing events from other replicas. Sales are not affected.", "runbook": "docs/runbooks/StockadeEventHistoryIncomplete.md"}
+  - name: StockadeEventHistoryIncomplete fires for a lasting hole
+    interval: 1m
+    input_series:
+      - {series: 'stockade_event_history_holes{instance="n1:8401"}', values: "1x20"}
+      - {series: 'stockade_event_history_write_failures_total{instance="n1:8401"}', values: "0x20"}
+    alert_rule_test:
+      - alertname: StockadeEventHistoryIncomplete
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {"instance": "n1:8401", "severity": "warning"}
+            exp_annotations: {"summary": "A node's event history is incomplete", "description": "n1:8401 has failed to store events, or cannot copy missing events from other replicas. Sales are not affected.", "runbook": "docs/runbooks/StockadeEventHistoryIncomplete.md"}
+  - name: StockadeEventHistoryIncomplete is quiet for a filled or new hole
+    interval: 1m
+    input_series:
+      - {series: 'stockade_event_history_holes{instance="n1:8401"}', values: "1x10 0x10"}
+      - {series: 'stockade_event_history_holes{instance="n2:8401"}', values: "_x10 1x10"}
+      - {series: 'stockade_event_history_write_failures_total{instance="n1:8401"}', values: "0x20"}
+    alert_rule_test:
+      - alertname: StockadeEventHistoryIncomplete
+        eval_time: 16m
+        exp_alerts: []
   - name: StockadeMemoryFilling fires
     interval: 15s
     input_series:
