@@ -52,8 +52,9 @@ func (l *Log) replaceChunk(old chunk, entries []byte) bool {
 	defer l.mu.Unlock()
 	for i, c := range l.chunks {
 		if &c.entries[0] == &old.entries[0] {
-			l.chunks[i].entries = append(entries, c.entries[len(old.entries):]...)
-			l.bytes += cap(l.chunks[i].entries) - cap(c.entries)
+			entries = append(entries, c.entries[len(old.entries):]...)
+			l.chunks[i].entries = entries
+			l.bytes += cap(entries) - cap(c.entries)
 			return true
 		}
 	}

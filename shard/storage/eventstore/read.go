@@ -50,11 +50,11 @@ func (h *History) Read(at events.Position) (Page, error) {
 			return page.followedBy(more), nil
 		}
 		more, err = h.readFiles(page.Next.Index)
-		if err != nil && page.Next == at {
-			return Page{}, h.explainMissing(at, err)
+		if errors.Is(err, errNotStored) && page.Next != at {
+			break // The next call reports the hole.
 		}
 		if err != nil {
-			break // The next call returns the error.
+			return Page{}, h.explainMissing(at, err)
 		}
 		page = page.followedBy(more)
 	}

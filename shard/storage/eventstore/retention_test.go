@@ -17,8 +17,8 @@ func TestAgeLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), DefaultLimits()), t.TempDir()
 		r := n.open(dir, 1, 0)
-		skipDays := func(days time.Duration) {
-			n.skip.Add(int64(days * 24 * time.Hour))
+		skipDays := func(days int64) {
+			n.skip.Add(days * int64(24*time.Hour))
 			passTime(2 * retentionInterval)
 		}
 		r.apply(101)
