@@ -77,7 +77,11 @@ var alertModels = map[string]alertModel{
 		// The alert names the instance until the node exits, and the node afterward.
 		return expectIf(p.hasFault(at, instance, faultFullDisk, faultDown), mayFire)
 	}},
-	"StockadeMemoryFilling": {time.Minute, firesDuring(faultLowMemory)},
+	"StockadeEventHistoryShortened": {0, func(p *alertChecker, at time.Time, instance string) alertExpectation {
+		return max(firesDuring(faultLowDisk)(p, at, instance), mayFireAfter(time.Hour, faultLowDisk, faultFullDisk)(p, at, instance))
+	}},
+	"StockadeEventHistoryIncomplete": {0, mayFireAfter(15*time.Minute, faultFullDisk)},
+	"StockadeMemoryFilling":          {time.Minute, firesDuring(faultLowMemory)},
 	"StockadeNoneMayFail": {5 * time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		return expectIf(p.unavailableNodes(at) > 0, mustFire)
 	}},
@@ -108,6 +112,19 @@ var alertModels = map[string]alertModel{
 func firesDuring(kinds ...string) func(*alertChecker, time.Time, string) alertExpectation {
 	return func(c *alertChecker, at time.Time, instance string) alertExpectation {
 		return expectIf(c.hasFault(at, instance, kinds...), mustFire)
+	}
+}
+
+// mayFireAfter returns the expectation of an alert that may fire during one of the given faults, and for some time
+// afterward.
+func mayFireAfter(window time.Duration, kinds ...string) func(*alertChecker, time.Time, string) alertExpectation {
+	return func(c *alertChecker, at time.Time, instance string) alertExpectation {
+		for back := time.Duration(0); back <= window; back += scrapeInterval {
+			if c.hasFault(at.Add(-back), instance, kinds...) {
+				return mayFire
+			}
+		}
+		return mustNotFire
 	}
 }
 
@@ -285,6 +302,7 @@ func (c *alertChecker) check(t *testing.T) {
 // perInstanceAlerts contains the alerts that have an instance label.
 var perInstanceAlerts = map[string]bool{
 	"StockadeDown": true, "StockadeCutOff": true, "StockadeDiskFilling": true, "StockadeMemoryFilling": true, "StockadeRestarts": true,
+	"StockadeEventHistoryShortened": true, "StockadeEventHistoryIncomplete": true,
 }
 
 // checkAlert compares one alert of one instance with its expectation, at every scrape between from and to.
