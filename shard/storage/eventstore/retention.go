@@ -28,27 +28,30 @@ func (s *Store) hasExpired(unixMillis int64) bool {
 	return s.cfg.Now().Sub(time.UnixMilli(unixMillis)) >= s.cfg.MaxAge
 }
 
-// reserveBytes returns the free space that the history leaves to the write-ahead log and snapshots. A fifth of the
-// disk is twice the share at which a disk counts as almost full. The maximum keeps the history on a large disk that
-// other programs share.
-func reserveBytes(diskBytes uint64) int64 {
-	const minReserve, maxReserve = 256 << 20, 16 << 30
-	return int64(min(max(diskBytes/5, minReserve), maxReserve))
+// These are the bounds of the free space that the history leaves to the write-ahead log and snapshots.
+const (
+	minReserveBytes = 256 << 20
+	maxReserveBytes = 16 << 30
+)
+
+// reserveBytes returns the free space that a history of the given size must leave. The history takes at most half of
+// the space that is available to it. The size of the disk does not matter, because other programs may use most of it.
+func reserveBytes(historyBytes int64) int64 {
+	return min(max(historyBytes, minReserveBytes), maxReserveBytes)
 }
 
-// bytesBelowReserve returns how much space must be freed to restore the reserve. It returns zero if the file system
-// does not report its space.
-func (s *Store) bytesBelowReserve() int64 {
+// freeBytes returns the free space. If the file system does not report its space, freeBytes assumes enough.
+func (s *Store) freeBytes() int64 {
 	free, total, err := s.cfg.Files.Space(s.cfg.DataDir)
 	if err != nil || total == 0 {
-		return 0
+		return maxReserveBytes
 	}
-	return reserveBytes(total) - int64(free)
+	return int64(min(free, maxReserveBytes))
 }
 
 // enforceLimits deletes the oldest segments of the histories until the limits hold and the reserve is free.
 func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
-	neededBytes := s.bytesBelowReserve()
+	freeBytes := s.freeBytes()
 	for {
 		oldest, u, totalBytes := findOldest(histories)
 		if oldest == nil {
@@ -58,7 +61,7 @@ func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 		case !s.isTurnedOn() || s.hasExpired(u.firstSegmentMillis):
 		case totalBytes > s.cfg.MaxBytes:
 			s.metrics.deletedForSize.Inc()
-		case neededBytes > 0:
+		case freeBytes < reserveBytes(totalBytes):
 			s.metrics.deletedForSpace.Inc()
 		default:
 			s.setLowOnSpace(false)
@@ -71,9 +74,9 @@ func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 		if err != nil {
 			oldest.reportWrite(err)
 		}
-		neededBytes -= u.bytes - oldest.usage().bytes
+		freeBytes += u.bytes - oldest.usage().bytes
 	}
-	s.setLowOnSpace(neededBytes > 0 && s.isTurnedOn())
+	s.setLowOnSpace(freeBytes < minReserveBytes && s.isTurnedOn())
 }
 
 // findOldest returns the history with the oldest segment and its usage, or nil if there are no segments. It also
@@ -98,10 +101,10 @@ func (s *Store) setLowOnSpace(low bool) {
 	}
 }
 
-// FreeReserve deletes the oldest segments in the given directories if the reserve is not free. Call it at startup
+// FreeReserve deletes the oldest segments in the given directories if the disk is almost full. Call it at startup
 // before any history is started, so that a node whose disk is full can open its write-ahead log.
 func (s *Store) FreeReserve(ctx context.Context, dirs []string) {
-	if s.bytesBelowReserve() <= 0 {
+	if s.freeBytes() >= minReserveBytes {
 		return
 	}
 	var histories []*History

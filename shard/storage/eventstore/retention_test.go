@@ -81,7 +81,7 @@ func TestTurningOffDeletesHistory(t *testing.T) {
 	})
 }
 
-// smallDisk is a disk of 1 GiB on which the history can grow to room bytes before it takes from the reserve.
+// smallDisk is a disk of 100 GiB on which the history can grow to room bytes before it takes from the reserve.
 type smallDisk struct {
 	*simdisk.Disk
 	used func() int64
@@ -89,8 +89,8 @@ type smallDisk struct {
 }
 
 func (d *smallDisk) Space(string) (free, total uint64, err error) {
-	const size = 1 << 30
-	return uint64(reserveBytes(size) + d.room.Load() - d.used()), size, nil
+	const size = 100 << 30
+	return uint64(minReserveBytes + d.room.Load() - d.used()), size, nil
 }
 
 func TestReserve(t *testing.T) {
@@ -124,6 +124,25 @@ func TestReserve(t *testing.T) {
 		r.apply(1401)
 		r.expectEntries(first, 1401)
 	})
+}
+
+// TestMostlyFullDiskKeepsHistory checks that other programs' files on a large disk do not displace a small history.
+func TestMostlyFullDiskKeepsHistory(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		disk := &smallDisk{Disk: newDisk(1), used: func() int64 { return 0 }}
+		disk.room.Store(2 << 30)
+		r := startNode(t, disk, testLimits).open(t.TempDir(), 1, 0)
+		r.apply(301)
+		r.expectEntries(1, 301)
+	})
+}
+
+func TestReserveGrowsWithHistory(t *testing.T) {
+	for history, want := range map[int64]int64{0: 256 << 20, 3 << 30: 3 << 30, 100 << 30: 16 << 30} {
+		if got := reserveBytes(history); got != want {
+			t.Errorf("reserveBytes(%d) = %d, want %d", history, got, want)
+		}
+	}
 }
 
 func TestFreeReserveAtStartup(t *testing.T) {
