@@ -213,6 +213,7 @@ type watchedDisk struct {
 	*simdisk.Disk
 	beforeChange func()
 	bytesRead    atomic.Int64
+	readTime     time.Duration
 }
 
 func (d *watchedDisk) Create(path string, size int64) error {
@@ -242,6 +243,7 @@ type watchedFile struct {
 
 func (f watchedFile) ReadAt(b []byte, at int64) (int, error) {
 	f.disk.bytesRead.Add(int64(len(b)))
+	passTime(f.disk.readTime)
 	return f.File.ReadAt(b, at)
 }
 

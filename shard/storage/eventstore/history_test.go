@@ -60,6 +60,31 @@ func TestStartupDoesNotReadSealedSegments(t *testing.T) {
 	})
 }
 
+// TestConcurrentReadersShareVerification checks that consumers who reconnect after a restart do not each load a whole
+// segment into memory.
+func TestConcurrentReadersShareVerification(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		disk := &watchedDisk{Disk: newDisk(1), beforeChange: func() {}, readTime: time.Millisecond}
+		n, dir := startNode(t, disk, DefaultLimits()), t.TempDir()
+		r := n.open(dir, 2001, 0)
+		r.fillHoles(time.Now())
+		r.Close()
+		r = n.open(dir, 2001, 0)
+		var readers sync.WaitGroup
+		for i := range uint64(10) {
+			readers.Go(func() {
+				if _, err := r.Read(events.Position{Index: 1 + 100*i}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		readers.Wait()
+		if got, size := disk.bytesRead.Load(), bytesIn(t, dir); got > 2*size {
+			t.Errorf("the readers read %d bytes, want the segment's %d bytes once and a page each", got, size)
+		}
+	})
+}
+
 func TestOlderFormatWritesNothing(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), filepath.Join(t.TempDir(), "events")

@@ -1,8 +1,10 @@
 package eventstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -104,22 +106,34 @@ func (h *History) readFiles(index uint64) (Page, error) {
 	if index < h.firstUnexpired() {
 		return Page{}, errNotStored
 	}
-	h.names.RLock()
-	defer h.names.RUnlock()
 	for _, s := range h.segmentsWith(index) {
 		page, err := h.readSegment(s, index)
 		if err != nil {
-			// Decoding every block is slow, so it is reserved for segments that have already failed a read.
-			if err := h.verify(s, block.isDecodable); err != nil {
-				return Page{}, err
-			}
-			page, err = h.readSegment(s, index)
+			page, err = h.verifyAndRead(s, index)
 		}
 		if !errors.Is(err, errNotStored) {
 			return page, err
 		}
 	}
 	return Page{}, errNotStored
+}
+
+// verifyAndRead is like readSegment, but verifies the segment if necessary. Decoding every block is slow, so it is
+// reserved for a segment that fails a read although its checksums were verified.
+func (h *History) verifyAndRead(s *segment, index uint64) (Page, error) {
+	_ = h.store.verifying.acquire(context.Background()) // It cannot fail without a deadline.
+	defer h.store.verifying.release()
+	page, err := h.readSegment(s, index) // Another reader may have verified the segment in the meantime.
+	for _, isIntact := range []func(block) bool{block.matchesChecksum, block.isDecodable} {
+		if err == nil || !h.current(s).has(index) {
+			break
+		}
+		if err := h.verify(s, isIntact); err != nil {
+			return Page{}, err
+		}
+		page, err = h.readSegment(s, index)
+	}
+	return page, err
 }
 
 // segmentsWith returns the segments that store an entry, as far as is known.
@@ -141,16 +155,13 @@ func (h *History) current(s *segment) *segment {
 	return s.clone()
 }
 
-// readSegment returns a page from a segment. It returns errNotStored if the block of the entry is corrupt. The caller
-// holds names for reading.
+// readSegment returns a page from a segment. It returns errNotStored if the segment has not been verified, if its file
+// is missing, or if the block of the entry is corrupt.
 func (h *History) readSegment(s *segment, index uint64) (Page, error) {
-	if h.current(s).marks == nil {
-		if err := h.verify(s, block.matchesChecksum); err != nil {
-			return Page{}, err
-		}
-	}
+	h.names.RLock()
+	defer h.names.RUnlock()
 	s = h.current(s)
-	if !s.has(index) {
+	if s.marks == nil || !s.has(index) {
 		return Page{}, errNotStored
 	}
 	offset, length := s.locate(index)
@@ -159,6 +170,9 @@ func (h *History) readSegment(s *segment, index uint64) (Page, error) {
 		_, _ = f.ReadAt(data, offset) // The checksums reveal the parts that could not be read.
 		return nil
 	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return Page{}, errNotStored
+	}
 	if err != nil {
 		return Page{}, err
 	}
@@ -191,9 +205,10 @@ func decodePage(data []byte, index uint64) (Page, error) {
 	return page, nil
 }
 
-// verify reads a whole segment to locate its blocks. The blocks that are not intact become holes. The caller holds
-// names for reading.
+// verify reads a whole segment to locate its blocks. The blocks that are not intact become holes.
 func (h *History) verify(s *segment, isIntact func(block) bool) error {
+	h.names.RLock()
+	defer h.names.RUnlock()
 	before := h.current(s)
 	data, err := h.readFile(before.name)
 	if err != nil {
@@ -201,7 +216,8 @@ func (h *History) verify(s *segment, isIntact func(block) bool) error {
 	}
 	verified := before.withContent(data, isIntact)
 	h.mu.Lock()
-	unchanged := s.size == before.size // Otherwise, a block was appended, and the next read verifies again.
+	// The result is obsolete if a block was appended or the segment was deleted.
+	unchanged := s.size == before.size && slices.Contains(h.segments, s)
 	if unchanged {
 		s.stored = verified.stored
 		s.marks = verified.marks

@@ -39,6 +39,9 @@ type Store struct {
 	metrics    *metrics
 	wake       chan struct{} // Asks Run to check the limits.
 	lowOnSpace atomic.Bool   // The reserve is not free even without any history.
+	// verifying is held while a reader verifies a segment. That takes the memory for the whole file, so many readers
+	// could otherwise fill the node's memory. It is acquired before any lock of a history.
+	verifying semaphore
 
 	mu        sync.Mutex
 	histories []*History
@@ -46,7 +49,7 @@ type Store struct {
 
 // New returns a store without histories. The caller must call Run.
 func New(cfg Config) *Store {
-	s := &Store{cfg: cfg, wake: make(chan struct{}, 1)}
+	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), verifying: make(semaphore, 1)}
 	s.metrics = newMetrics(cfg.Metrics, s)
 	return s
 }
