@@ -64,8 +64,12 @@ func (h *History) Read(at events.Position) (Page, error) {
 }
 
 // ReadForBackfill is like Read, but its page never spans segments, so that Time is accurate for all its events. The
-// size of the page does not show whether more events follow.
+// size of the page does not show whether more events follow. It does not return expired events from the buffer,
+// because the receiver would keep them for another retention period.
 func (h *History) ReadForBackfill(at events.Position) (Page, error) {
+	if first := h.firstUnexpired(); at.Index < first {
+		return Page{}, &MissingError{Expired: true, Next: events.Position{Index: h.nextAvailable(first)}}
+	}
 	page, err := h.readFiles(at.Index)
 	if err == nil {
 		return page, nil

@@ -1,6 +1,7 @@
 package eventstore
 
 import (
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/events"
 	"stockade/shard/storage/simdisk"
 )
 
@@ -38,6 +40,24 @@ func TestAgeLimit(t *testing.T) {
 		r.expectMissing(300, true, 301)
 		if got := filesIn(t, dir, "*"); len(got) != 1 {
 			t.Errorf("the directory has %d files, want only the one that records the expiry", len(got))
+		}
+	})
+}
+
+// TestExpiredEventsAreNotOfferedForBackfill checks that a new replica cannot keep an idle replica's buffered events
+// for another retention period.
+func TestExpiredEventsAreNotOfferedForBackfill(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := startNode(t, newDisk(1), testLimits)
+		r := n.open(t.TempDir(), 1, 0)
+		r.apply(12)
+		n.skip.Add(int64(testLimits.MaxAge))
+		passTime(2 * retentionInterval)
+		r.expectEntries(1, 12)
+		_, err := r.ReadForBackfill(events.Position{Index: 1})
+		want := MissingError{Expired: true, Next: events.Position{Index: 12}}
+		if got, ok := errors.AsType[*MissingError](err); !ok || *got != want {
+			t.Errorf("ReadForBackfill returned the error %v, want %v", err, &want)
 		}
 	})
 }
