@@ -70,6 +70,25 @@ func TestEventsSurvivePowerFailureAfterSnapshot(t *testing.T) {
 	})
 }
 
+// TestEventsSurviveRestartWithEmptyLog checks that startup keeps the events of entries that only a snapshot includes.
+func TestEventsSurviveRestartWithEmptyLog(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
+		c.startAll()
+		defer c.stopAll()
+		n := c.waitForLeader(0)
+		c.createSKU(n, 0, "sku")
+		start := events.Position{Index: 1}
+		want := eventPositions(t, n, start)
+		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		c.stop("n1")
+		c.start("n1")
+		if got := eventPositions(t, c.waitForLeader(0), start); len(want) == 0 || !slices.Equal(got, want) {
+			t.Errorf("the events after the restart are at %v, want %v", got, want)
+		}
+	})
+}
+
 // TestNoEventHistoryBeforeFormat7 checks that a rollback cannot leave buyer IDs that the older release cannot erase.
 func TestNoEventHistoryBeforeFormat7(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

@@ -144,7 +144,7 @@ func (r *replica) createHistory() error {
 		Dir:         clusterconfig.EventHistoryDir(r.env.cfg.DataDir, int(r.shard)),
 		Buffer:      r.events,
 		Enabled:     func() bool { return r.fsm.Progress().Rules >= allocator.Rules7 },
-		ReplayUntil: lastIndex,
+		ReplayUntil: max(lastIndex, r.group.SnapshotIndex()),
 		Log:         r.log,
 	})
 	return err

@@ -23,6 +23,9 @@ func (g *Group) IsLeader() bool { return g.Raft.State() == raft.Leader }
 // empty if no leader is known.
 func (g *Group) Leader() (shardrpc.NodeID, time.Time) { return g.leader.get() }
 
+// SnapshotIndex returns the last index that the latest snapshot includes, or zero. It may be called before Start.
+func (g *Group) SnapshotIndex() uint64 { return g.snapshots.LastEntry().Index }
+
 // IsRebuilding reports whether this replica withholds its votes because it may lack acknowledged entries.
 func (g *Group) IsRebuilding() bool { return g.transport.filter.votes.isWithheld() }
 

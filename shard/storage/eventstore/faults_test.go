@@ -76,7 +76,7 @@ func TestPowerFailureAtEveryWrite(t *testing.T) {
 			killedDir := copyOf(t, dir)
 			successor, err := disk.SuccessorAfterKill(dir, killedDir)
 			must(t, err)
-			startNode(t, successor, testLimits).open(killedDir, p.snapshotNext, 0)
+			startNode(t, successor, testLimits).open(killedDir, p.snapshotNext, powerTestEnd-1)
 			successor.PowerOff()
 			checkRecovery(t, afterPowerFailure(t, successor, killedDir, simdisk.KeepNothing), p)
 		})

@@ -108,7 +108,7 @@ func (n *testNode) open(dir string, next, replayUntil uint64) *testReplica {
 		Dir:         dir,
 		Buffer:      r.buffer,
 		Enabled:     func() bool { return !n.older.Load() },
-		ReplayUntil: replayUntil,
+		ReplayUntil: max(replayUntil, next-1),
 		Log:         n.cfg.Log,
 	})
 	r.Start()

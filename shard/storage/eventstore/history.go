@@ -23,8 +23,8 @@ type HistoryConfig struct {
 	Buffer *events.Log // The source of new events.
 	// Enabled reports whether the shard's format allows a history. It must not wait for the state machine.
 	Enabled func() bool
-	// ReplayUntil is the last index of the Raft log at startup. Up to this index, Buffer.Add waits for the history,
-	// because a replay is faster than any disk.
+	// ReplayUntil is the last index of the Raft log or snapshot at startup. Up to this index, Buffer.Add waits for the
+	// history, because a replay is faster than any disk. Stored events after this index are discarded.
 	ReplayUntil uint64
 	Log         *slog.Logger
 }

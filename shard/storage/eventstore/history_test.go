@@ -85,6 +85,33 @@ func TestConcurrentReadersShareVerification(t *testing.T) {
 	})
 }
 
+// TestEntriesAfterEndOfLogAreDiscarded restarts a replica whose disk has lost the end of the Raft log, but not of the
+// history. The lost indexes are then used for other entries.
+func TestEntriesAfterEndOfLogAreDiscarded(t *testing.T) {
+	for _, sealed := range []bool{false, true} {
+		simtime.Test(t, func(t *testing.T) {
+			n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
+			r := n.open(dir, 1, 0)
+			r.apply(71)
+			if sealed {
+				r.Close()
+			}
+			r = n.open(copyOf(t, dir), 21, 25)
+			r.applyAtOnce(26)
+			want := entriesOf(1, 26)
+			for index := uint64(26); index < 71; index++ {
+				r.buffer.Add(index, eventsOf(1))
+				want = events.AppendEntry(want, events.Position{Index: index}, eventsOf(1))
+			}
+			must(t, r.Sync())
+			r.buffer.Reset(71) // All reads must come from the files.
+			if got, next, err := r.readFrom(1); !bytes.Equal(got, want) {
+				t.Errorf("sealed=%t: the events before %d (%v) differ from those of the new entries", sealed, next, err)
+			}
+		})
+	}
+}
+
 func TestOlderFormatWritesNothing(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), filepath.Join(t.TempDir(), "events")

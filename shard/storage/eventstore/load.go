@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"stockade/raftfsm/events"
 	"stockade/shard/storage/wal"
 )
 
@@ -37,7 +38,7 @@ func (h *History) load() error {
 	h.expiredBefore = h.savedExpiry
 	h.mu.Unlock()
 	for _, s := range segments {
-		if !s.isSealed() {
+		if s.name != s.sealedName() {
 			h.reportWrite(h.sealAfterCrash(s))
 		}
 	}
@@ -45,18 +46,21 @@ func (h *History) load() error {
 	return nil
 }
 
-// loadSegment reads the size of a sealed segment, or the blocks of an open segment up to the first torn one.
+// loadSegment reads the size of a sealed segment, or the blocks of an open segment up to the first torn one. It omits
+// the blocks that reach past the end of the Raft log, because other entries may take their indexes.
 func (h *History) loadSegment(s *segment) error {
-	if s.isSealed() {
+	isInLog := func(r events.Range) bool { return r.Next-1 <= h.cfg.ReplayUntil }
+	if s.isSealed() && isInLog(s.Range) {
 		return h.withFile(s.name, func(f wal.File) (err error) {
 			s.size, err = f.Size()
 			return err
 		})
 	}
+	*s = segment{number: s.number, name: s.name}
 	data, err := h.readFile(s.name)
 	for b := range parseBlocks(data) {
 		follows := int64(b.offset) == s.size && (s.size == 0 || b.First == s.Next)
-		if !follows || !b.matchesChecksum() {
+		if !follows || !isInLog(b.Range) || !b.matchesChecksum() {
 			break
 		}
 		s.extend(b.Range, b.unixMillis, len(b.encoded))
@@ -64,8 +68,8 @@ func (h *History) loadSegment(s *segment) error {
 	return err
 }
 
-// sealAfterCrash cuts the torn tail of an open segment, and seals the segment. The fsync is necessary because a killed
-// process leaves its writes in the page cache.
+// sealAfterCrash cuts the blocks that loadSegment has omitted, and seals the segment. The fsync is necessary because a
+// killed process leaves its writes in the page cache.
 func (h *History) sealAfterCrash(s *segment) error {
 	if s.size == 0 {
 		return h.deleteSegments(func(other *segment) bool { return other == s })

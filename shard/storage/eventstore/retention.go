@@ -3,6 +3,7 @@ package eventstore
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"stockade/raftfsm/events"
@@ -109,7 +110,13 @@ func (s *Store) FreeReserve(ctx context.Context, dirs []string) {
 	}
 	var histories []*History
 	for _, dir := range dirs {
-		h := s.NewHistory(HistoryConfig{Dir: dir, Buffer: events.NewLog(0), Enabled: func() bool { return true }, Log: s.cfg.Log})
+		h := s.NewHistory(HistoryConfig{
+			Dir:         dir,
+			Buffer:      events.NewLog(0),
+			Enabled:     func() bool { return true },
+			ReplayUntil: math.MaxUint64, // The end of the log is not known yet.
+			Log:         s.cfg.Log,
+		})
 		h.reportWrite(h.ExpireBefore(ctx, 0)) // This loads the files.
 		histories = append(histories, h)
 	}
