@@ -319,7 +319,8 @@ func (n *Node) openEventStore(ctx context.Context) {
 		dirs = append(dirs, clusterconfig.EventHistoryDir(n.cfg.DataDir, shard))
 	}
 	n.eventStore.FreeReserve(ctx, dirs)
-	n.tasks.run(n.eventStore.Run)
+	// Close does not wait for this goroutine, which hangs with the disk. It changes no files once the replicas are closed.
+	go n.eventStore.Run(n.tasks.ctx)
 }
 
 // openWAL opens the write-ahead log that all replicas share. If the node was bootstrapped before and the log is

@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,5 +63,38 @@ func TestCloseReportsHungDisk(t *testing.T) {
 			t.Errorf("the second Close returned %v, want DeadlineExceeded", err)
 		}
 		assertContains(t, err.Error(), "shard 0 did not shut down", "the disk has not responded for 3s", "check the disk")
+	})
+}
+
+// hungSpaceDisk is a disk that does not report its space while hung is set, until released is closed.
+type hungSpaceDisk struct {
+	wal.Files
+	hung     atomic.Bool
+	released chan struct{}
+}
+
+func (d *hungSpaceDisk) Space(dir string) (free, total uint64, err error) {
+	if d.hung.Load() {
+		<-d.released
+	}
+	return d.Files.Space(dir)
+}
+
+// TestCloseDoesNotWaitForEventRetention closes a node while the check of the event history's limits hangs.
+func TestCloseDoesNotWaitForEventRetention(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		disk := &hungSpaceDisk{Files: c.disks["n1"], released: make(chan struct{})}
+		c.configureNode = func(cfg *Config) { cfg.Files = disk }
+		c.startAll()
+		c.waitForLeader(0)
+		disk.hung.Store(true)
+		<-time.After(2 * time.Second)
+		release := time.AfterFunc(time.Hour, func() { close(disk.released) })
+		c.stopAll()
+		if !release.Stop() {
+			t.Fatal("Close waited until the disk responded, want it to return")
+		}
+		close(disk.released)
 	})
 }
