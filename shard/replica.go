@@ -68,7 +68,7 @@ type replicaEnv struct {
 }
 
 // nodeEventBufferBytes is the memory for recent events that the active shards on a node share. It holds about 30
-// seconds of events at 10,000 changes per second.
+// seconds of events at 10,000 changes per second. A longer stall of the event history leaves a hole.
 const nodeEventBufferBytes = 32 << 20
 
 // shardEventBufferBytes returns the size of one shard's event buffer. An inactive shard gets the share that it
