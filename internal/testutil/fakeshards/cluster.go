@@ -32,8 +32,11 @@ type Cluster struct {
 	chooseFault func(p *shardrpc.Proposal) Fault
 	// AlterBucketReport, if set, modifies each bucket report before a node returns it.
 	AlterBucketReport func(*allocator.BucketReport)
-	down              map[shardrpc.NodeID]bool
-	heldProposals     []func() // The proposals that wait for ApplyHeldProposals.
+	// InterceptEventRead, if set, is called before each read of events, without Mu. If it returns a response, the node
+	// returns that response and no events.
+	InterceptEventRead func(shardrpc.EventsRequest) *shardrpc.EventsResponse
+	down               map[shardrpc.NodeID]bool
+	heldProposals      []func() // The proposals that wait for ApplyHeldProposals.
 	// HoldShardMessages stops the automatic delivery of messages between shards.
 	HoldShardMessages      bool
 	WaitingRequestsByShard map[allocator.ShardID]int // The number of waiting requests that each shard reports.
@@ -426,13 +429,18 @@ func (n *node) SearchReservations(_ context.Context, r shardrpc.SearchRequest) (
 func (n *node) ReadEvents(
 	_ context.Context, r shardrpc.EventsRequest, visit func([]byte) error,
 ) (a shardrpc.EventsResponse, err error) {
+	if intercept := n.cluster.InterceptEventRead; intercept != nil {
+		if response := intercept(r); response != nil {
+			return *response, nil
+		}
+	}
 	n.cluster.Mu.Lock()
 	var pages [][]byte
 	if r.From == (events.Position{}) {
+		_, a.Next, err = n.cluster.events[r.Shard].EntriesFrom(events.EndOfLog)
 		for some := range n.cluster.Ledgers[r.Shard].Freeze().CurrentStateEvents() {
-			pages = append(pages, events.AppendEntry(nil, events.Position{Index: n.cluster.logIndex}, some))
+			pages = append(pages, events.AppendEntry(nil, events.Position{Index: a.Next.Index - 1}, some))
 		}
-		a.Next.Index = n.cluster.logIndex + 1
 	} else {
 		var page []byte
 		page, a.Next, err = n.cluster.events[r.Shard].EntriesFrom(r.From)
