@@ -2,10 +2,7 @@ package router
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,7 +11,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
-	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
@@ -24,190 +20,132 @@ const (
 	eventPollInterval = 50 * time.Millisecond
 	// maxEventReaders bounds the memory of the readers, each of which needs a few hundred kilobytes.
 	maxEventReaders = 256
-	// SnapshotCursor is the cursor that starts a stream with a snapshot of the current state, followed by all
-	// changes.
-	SnapshotCursor = "0"
+	// reservedEventReaders is the number of additional readers that only exporters can use.
+	reservedEventReaders = 32
+	// eventStallTimeout is how long a shard may be unreadable before the stream ends, so that its client tries another
+	// node. It is longer than a failover takes.
+	eventStallTimeout = 5 * time.Second
+	// maxUpToDateEventAge is how old unsent events may be for a stream to count as up to date.
+	maxUpToDateEventAge = 2 * time.Second
 )
 
 // eventFeed serves the event stream of all shards. Readers at the same position share one read from the shard and
 // one encoding of the events.
 type eventFeed struct {
 	*core
-	readers atomic.Int64
+	readers         atomic.Int64 // The readers that count toward maxEventReaders.
+	reservedReaders atomic.Int64 // The readers that count toward reservedEventReaders.
 
 	mu        sync.Mutex
 	pages     map[pageKey]*EventPage
 	pageOrder []pageKey // The keys of the cached pages, the oldest first.
 }
 
-type pageKey struct {
-	shard allocator.ShardID
-	from  events.Position
+// EventStreamRequest describes a stream of events.
+type EventStreamRequest struct {
+	After            string // The cursor at which the stream starts. If it is empty, the stream starts now.
+	UsesReservedSlot bool   // The stream may use a slot that is reserved for exporters.
 }
 
-// EventPage contains consecutive events of one shard.
-type EventPage struct {
-	pageKey
-	Events []events.Event
-	next   events.Position // The position after the last event.
-	size   int             // The size of the events in bytes, as the shard sent them.
-	readAt time.Time       // When the read began. The page may lack later events.
-	err    error
-	ready  chan struct{} // It is closed once the other fields are set.
-
-	encodeOnce    sync.Once
-	encodedEvents [][]byte
+// EventBatch contains the next events of a stream, and the state of the stream after them.
+type EventBatch struct {
+	Cursor *EventCursor
+	Pages  []*EventPage
+	// BehindSince is the time from which events remain to be sent. It is zero if the stream is up to date.
+	BehindSince time.Time
+	IsStalled   bool // A shard is unreadable.
+	IsCutOff    bool // No shard is known to be readable, so the batch has nothing to send.
+	// NeedsCheckpoint is true if the client must receive the cursor now, although no event carries it.
+	NeedsCheckpoint bool
 }
 
-// Shard returns the shard whose events the page contains.
-func (p *EventPage) Shard() allocator.ShardID { return p.shard }
-
-// Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
-// result.
-func (p *EventPage) Encoded(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {
-	p.encodeOnce.Do(func() {
-		for i := range p.Events {
-			p.encodedEvents = append(p.encodedEvents, encode(p.shard, &p.Events[i]))
-		}
-	})
-	return p.encodedEvents
-}
-
-// appendEntries decodes entries of a shard's event log and appends their events to the page.
-func (p *EventPage) appendEntries(entries []byte) error {
-	p.size += len(entries)
-	for e, err := range events.Decode(entries, p.from) {
-		if err != nil {
-			return err
-		}
-		p.Events = append(p.Events, e)
-	}
-	return nil
-}
-
-// EventCursor holds a reader's position in the event stream of each shard.
-type EventCursor struct {
-	// A checksum of the cluster ID, to detect a cursor from another cluster.
-	ClusterChecksum uint32
-	positions       []events.Position
-}
-
-// Advance moves the cursor past an event of a page. Events of the initial snapshot have no position, so a reader
-// that disconnects during a shard's snapshot receives that snapshot again.
-func (c *EventCursor) Advance(p *EventPage, e *events.Event) {
-	if p.from != (events.Position{}) {
-		c.positions[p.shard] = events.Position{Index: e.Position.Index, NumberInEntry: e.Position.NumberInEntry + 1}
-	}
-}
-
-// IsPastSnapshot reports whether the reader has received the initial snapshot of every shard, or needs none.
-func (c *EventCursor) IsPastSnapshot() bool { return !slices.Contains(c.positions, events.Position{}) }
-
-// AppendText appends the cursor in the form that Router.StreamEvents accepts. It never fails.
-func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
-	var buf [512]byte
-	raw := binary.LittleEndian.AppendUint32(append(buf[:0], eventCursorVersion), c.ClusterChecksum)
-	for _, at := range c.positions {
-		raw = binary.AppendUvarint(binary.AppendUvarint(raw, at.Index), uint64(at.NumberInEntry))
-	}
-	return base64.RawURLEncoding.AppendEncode(b, raw), nil
-}
-
-const eventCursorVersion = 1
-
-// parseCursor decodes a cursor. It returns events.ErrNotRetained for a cursor from another cluster.
-func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
-	c := &EventCursor{
-		ClusterChecksum: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)),
-		positions:       make([]events.Position, f.shardCount),
-	}
-	switch text {
-	case SnapshotCursor:
-		return c, nil
-	case "":
-		for i := range c.positions {
-			c.positions[i] = events.EndOfLog
-		}
-		return c, nil
-	}
-	invalid := invalidField(api.FieldError{Parameter: "after", Detail: "must be the cursor of an earlier event, or " + SnapshotCursor})
-	raw, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(raw) < 5 || raw[0] != eventCursorVersion {
-		return nil, invalid
-	}
-	if binary.LittleEndian.Uint32(raw[1:]) != c.ClusterChecksum {
-		return nil, events.ErrNotRetained
-	}
-	raw = raw[5:]
-	for i := range c.positions {
-		index, n := binary.Uvarint(raw)
-		number, m := binary.Uvarint(raw[max(n, 0):])
-		if n <= 0 || m <= 0 || number > 1<<32-1 {
-			return nil, invalid
-		}
-		c.positions[i], raw = events.Position{Index: index, NumberInEntry: uint32(number)}, raw[n+m:]
-	}
-	if len(raw) > 0 {
-		return nil, invalid
-	}
-	return c, nil
-}
-
-// StreamEvents streams the events of all shards until ctx ends, in order within each shard. It starts at the cursor
-// after, or at the current position if after is empty.
+// StreamEvents streams the events of all shards until ctx ends, in order within each shard.
 //
 // It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
 // cursor past each event, and can end the stream by returning an error.
 //
-// It returns events.ErrNotRetained if the events after the cursor are no longer retained. An unavailable shard
-// contributes no events until it recovers.
-func (f *eventFeed) StreamEvents(ctx context.Context, after string, deliver func(*EventCursor, []*EventPage) error) error {
-	cursor, err := f.parseCursor(after)
+// It returns an *EventGap if events after the cursor are no longer retained. It returns an *Unavailable once a shard
+// has been unreadable for eventStallTimeout. Until then, it delivers the events of the other shards.
+func (f *eventFeed) StreamEvents(ctx context.Context, request EventStreamRequest, deliver func(*EventBatch) error) error {
+	cursor, err := f.parseCursor(request.After)
 	if err != nil {
 		return err
 	}
-	defer f.readers.Add(-1)
-	if f.readers.Add(1) > maxEventReaders {
+	switch {
+	case request.UsesReservedSlot && takeSlot(&f.reservedReaders, reservedEventReaders):
+		defer f.reservedReaders.Add(-1)
+	case takeSlot(&f.readers, maxEventReaders):
+		defer f.readers.Add(-1)
+	default:
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	}
-	r := &eventReader{eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver}
+	r := &eventReader{
+		eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver,
+		startedAt: time.Now(), shards: make([]shardProgress, f.shardCount),
+	}
 	if err := r.resolveStartPositions(); err != nil {
 		return err
 	}
-	for {
-		due, err := r.deliverNewEvents()
-		for shard := range cursor.positions {
-			if err == nil && cursor.positions[shard] == (events.Position{}) {
-				err = r.deliverSnapshot(allocator.ShardID(shard))
-			}
-		}
-		if err != nil {
-			return err
-		}
-		if wait := time.Until(due); wait > 0 && !sleep.For(ctx, wait) {
-			return ctx.Err()
-		}
+	return r.run()
+}
+
+// takeSlot increments taken unless it has reached limit, and reports whether it did.
+func takeSlot(taken *atomic.Int64, limit int64) bool {
+	if taken.Add(1) > limit {
+		taken.Add(-1)
+		return false
 	}
+	return true
 }
 
 // eventReader holds the state of one call to StreamEvents.
 type eventReader struct {
 	*eventFeed
-	ctx     context.Context
-	cursor  *EventCursor
-	deliver func(*EventCursor, []*EventPage) error
+	ctx       context.Context
+	cursor    *EventCursor
+	deliver   func(*EventBatch) error
+	startedAt time.Time
+	shards    []shardProgress
+
+	hasBegun   bool  // deliver has received a batch that was not cut off.
+	deliverErr error // The error with which deliver has ended the stream.
+}
+
+// shardProgress is the outcome of a reader's last read from a shard.
+type shardProgress struct {
+	isReadable   bool      // The shard responded.
+	hasMore      bool      // The page was full, so more events may follow immediately.
+	lastEventAt  time.Time // The time of the last event in a full page.
+	failure      error     // The error of the read.
+	failingSince time.Time // The first of the consecutive failures.
+
+	isInSnapshot bool            // The shard's snapshot is being sent, so its changes must wait.
+	read         chan *EventPage // The result of the read in progress, or nil.
+}
+
+func (s *shardProgress) recordSuccess() {
+	s.isReadable = true
+	s.failure = nil
+	s.failingSince = time.Time{}
+}
+
+func (s *shardProgress) recordFailure(err error) {
+	if s.failure == nil {
+		s.failingSince = time.Now()
+	}
+	s.isReadable = false
+	s.failure = err
 }
 
 // resolveStartPositions replaces each events.EndOfLog in the cursor with the shard's current position.
 func (r *eventReader) resolveStartPositions() error {
 	ctx, cancel := context.WithTimeout(r.ctx, shardrpc.DefaultTimeout)
 	defer cancel()
-	for shard := range r.cursor.positions {
-		for r.cursor.positions[shard] == events.EndOfLog {
-			request := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.EndOfLog}
-			next, err := r.dispatcher.ReadEvents(ctx, request, nil)
+	for shard := range r.cursor.shards {
+		for r.cursor.shards[shard].position == events.EndOfLog {
+			next, err := r.readEndOfLog(ctx, allocator.ShardID(shard))
 			if err == nil {
-				r.cursor.positions[shard] = next
+				r.cursor.shards[shard].position = next
 			} else if !sleep.For(ctx, eventPollInterval) {
 				return asUnavailable(err)
 			}
@@ -216,111 +154,179 @@ func (r *eventReader) resolveStartPositions() error {
 	return nil
 }
 
+// readEndOfLog returns the position of the next event that the shard's leader will emit.
+func (f *eventFeed) readEndOfLog(ctx context.Context, shard allocator.ShardID) (events.Position, error) {
+	return f.dispatcher.ReadEvents(ctx, shardrpc.EventsRequest{Shard: shard, From: events.EndOfLog}, nil)
+}
+
+// run delivers events and snapshots until the stream ends.
+func (r *eventReader) run() error {
+	for {
+		due, err := r.deliverNewEvents()
+		if err == nil {
+			err = r.deliverDueSnapshots()
+		}
+		if err == nil {
+			err = r.stallError(eventStallTimeout)
+		}
+		if err != nil {
+			// The cursor may have moved without an event. A client that does not know this would stop at the same
+			// point after every reconnect, and never get the error as a response.
+			if r.hasBegun {
+				_ = r.send(EventBatch{NeedsCheckpoint: true})
+			}
+			return err
+		}
+		if wait := time.Until(due); wait > 0 && !sleep.For(r.ctx, wait) {
+			if err := r.stallError(0); err != nil {
+				return err
+			}
+			return r.ctx.Err()
+		}
+	}
+}
+
+// stallError returns an *Unavailable if a shard has been unreadable for at least the given time.
+func (r *eventReader) stallError(limit time.Duration) error {
+	for shard, s := range r.shards {
+		if s.failure == nil || time.Since(s.failingSince) < limit {
+			continue
+		}
+		if unavailable, ok := errors.AsType[*Unavailable](asUnavailable(s.failure)); ok {
+			return unavailable
+		}
+		return shardUnavailable(allocator.ShardID(shard), shardrpc.ReasonNotReady, s.failingSince)
+	}
+	return nil
+}
+
+// send adds the state of the stream to a batch, and delivers it. After deliver has failed, send returns that error.
+func (r *eventReader) send(batch EventBatch) error {
+	if r.deliverErr != nil {
+		return r.deliverErr
+	}
+	batch.Cursor = r.cursor
+	batch.BehindSince = r.behindSince()
+	batch.IsStalled = slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.failure != nil })
+	batch.IsCutOff = !slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.isReadable })
+	r.hasBegun = r.hasBegun || !batch.IsCutOff
+	r.deliverErr = r.deliver(&batch)
+	return r.deliverErr
+}
+
+// behindSince returns the time from which events remain to be sent, or zero if the stream is up to date.
+func (r *eventReader) behindSince() time.Time {
+	var times []time.Time
+	for shard, s := range r.shards {
+		if r.cursor.shards[shard].awaitsSnapshot() {
+			times = append(times, r.startedAt)
+		}
+		if s.hasMore && time.Since(s.lastEventAt) > maxUpToDateEventAge {
+			times = append(times, s.lastEventAt)
+		}
+		if s.failure != nil {
+			times = append(times, s.failingSince)
+		}
+		if outage, ok := errors.AsType[*shardrpc.UnavailableError](s.failure); ok && !outage.Since.IsZero() {
+			times = append(times, outage.Since)
+		}
+	}
+	if len(times) == 0 {
+		return time.Time{}
+	}
+	return slices.MinFunc(times, time.Time.Compare)
+}
+
 // deliverNewEvents delivers one page of new events per shard, and returns when to poll again. The interval counts
 // from the oldest read, so that a page that another reader read earlier does not delay the events after it.
 func (r *eventReader) deliverNewEvents() (due time.Time, err error) {
 	oldestRead := time.Now()
-	behind := false
-	pages := make([]*EventPage, len(r.cursor.positions))
-	var reading sync.WaitGroup
-	for shard, at := range r.cursor.positions {
-		if at != (events.Position{}) {
-			reading.Go(func() { pages[shard] = r.readPage(r.ctx, pageKey{allocator.ShardID(shard), at}) })
+	r.startReads()
+	var pages []*EventPage
+	hasGap := false
+	for shard := range r.shards {
+		s := &r.shards[shard]
+		// The read of a failing shard can take a second, so the other shards do not wait for it.
+		if s.read == nil || s.failure != nil && len(s.read) == 0 {
+			continue
 		}
-	}
-	reading.Wait()
-	var newPages []*EventPage
-	for _, p := range pages {
+		p := <-s.read
+		s.read = nil
 		switch {
-		case p == nil || p.err != nil && !errors.Is(p.err, events.ErrNotRetained):
+		case errors.Is(p.err, events.ErrNotRetained):
+			s.recordFailure(p.err)
+			s.isReadable = true // The shard has responded, so this node is not cut off.
+			hasGap = true
 		case p.err != nil:
-			return due, p.err
+			s.recordFailure(p.err)
 		default:
-			newPages = append(newPages, p)
-			behind = behind || p.size >= events.FullPageBytes
+			r.recordPage(p)
+			pages = append(pages, p)
 			if p.readAt.Before(oldestRead) {
 				oldestRead = p.readAt
 			}
 		}
 	}
-	if err := r.deliver(r.cursor, newPages); err != nil {
+	if hasGap {
+		return due, r.gapAt(r.cursor)
+	}
+	if err := r.sendChanges(pages); err != nil {
 		return due, err
 	}
-	for _, p := range newPages {
-		r.cursor.positions[p.shard] = p.next
-	}
-	if behind {
+	if r.hasMoreEvents() {
 		return oldestRead, nil
 	}
 	return oldestRead.Add(eventPollInterval), nil
 }
 
-// deliverSnapshot delivers the current state of a shard as events. Meanwhile, it keeps delivering new events from
-// the shards whose snapshots are complete.
-func (r *eventReader) deliverSnapshot(shard allocator.ShardID) error {
-	var deliverErr error
-	last := time.Now()
-	next, err := r.dispatcher.ReadEvents(r.ctx, shardrpc.EventsRequest{Shard: shard}, func(entries []byte) error {
-		p := &EventPage{pageKey: pageKey{shard: shard}}
-		deliverErr = p.appendEntries(entries)
-		if deliverErr == nil {
-			deliverErr = r.deliver(r.cursor, []*EventPage{p})
+// startReads starts a read for each shard that can deliver changes and has no read in progress. Each goroutine ends
+// with its read, which the dispatcher limits in time.
+func (r *eventReader) startReads() {
+	for shard, at := range r.cursor.shards {
+		s := &r.shards[shard]
+		if at.startsWithSnapshot() || s.isInSnapshot || s.read != nil {
+			continue
 		}
-		if deliverErr == nil && time.Since(last) > eventPollInterval {
-			_, deliverErr = r.deliverNewEvents()
-			last = time.Now()
-		}
-		return deliverErr
-	})
-	if err == nil {
-		r.cursor.positions[shard] = next
+		read := make(chan *EventPage, 1)
+		s.read = read
+		go func() { read <- r.readPageAt(allocator.ShardID(shard), at) }()
 	}
-	// Any other error means that the shard is unavailable. The caller tries again.
-	return deliverErr
 }
 
-// readPage returns the events that follow a position, from the cache if another reader has requested them.
-func (f *eventFeed) readPage(ctx context.Context, key pageKey) *EventPage {
-	f.mu.Lock()
-	p, ok := f.pages[key]
-	if !ok {
-		p = &EventPage{pageKey: key, readAt: time.Now(), ready: make(chan struct{})}
-		f.cachePage(p)
-	}
-	f.mu.Unlock()
-	if ok {
-		select {
-		case <-p.ready:
-			return p
-		case <-ctx.Done():
-			return &EventPage{err: ctx.Err()}
-		}
-	}
-	p.next, p.err = f.dispatcher.ReadEvents(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.appendEntries)
-	close(p.ready)
-	if p.err != nil || p.next == key.from { // Do not cache a failed or empty read.
-		f.mu.Lock()
-		if f.pages[key] == p {
-			delete(f.pages, key)
-			f.pageOrder = slices.DeleteFunc(f.pageOrder, func(k pageKey) bool { return k == key })
-		}
-		f.mu.Unlock()
+// readPageAt returns the next page of a shard. If the cursor allows it, the page starts after a gap.
+func (r *eventReader) readPageAt(shard allocator.ShardID, at shardCursor) *EventPage {
+	p := r.readPage(r.ctx, pageKey{shard, at.position})
+	for at.tasks&skipGap != 0 && errors.Is(p.err, events.ErrNotRetained) && p.from.Before(p.next) {
+		p = r.readPage(r.ctx, pageKey{shard, p.next})
 	}
 	return p
 }
 
-// cachedPagesPerShard is large enough for readers that poll at different moments.
-const cachedPagesPerShard = 2
+// recordPage moves the cursor to the start of a page that was read, and records the shard's progress.
+func (r *eventReader) recordPage(p *EventPage) {
+	at := &r.cursor.shards[p.shard]
+	at.position = p.from
+	at.tasks &^= skipGap // A later gap must be reported again.
+	s := &r.shards[p.shard]
+	s.recordSuccess()
+	s.hasMore = p.size >= events.FullPageBytes && len(p.Events) > 0
+	if s.hasMore {
+		s.lastEventAt = time.UnixMilli(int64(p.Events[len(p.Events)-1].At))
+	}
+}
 
-// cachePage adds a page to the cache, and evicts the oldest page if the cache is full. The caller must hold mu.
-func (f *eventFeed) cachePage(p *EventPage) {
-	if f.pages == nil {
-		f.pages = make(map[pageKey]*EventPage)
+// sendChanges delivers pages, and moves the cursor to their ends.
+func (r *eventReader) sendChanges(pages []*EventPage) error {
+	if err := r.send(EventBatch{Pages: pages}); err != nil {
+		return err
 	}
-	f.pages[p.pageKey] = p
-	f.pageOrder = append(f.pageOrder, p.pageKey)
-	if len(f.pageOrder) > cachedPagesPerShard*f.shardCount {
-		delete(f.pages, f.pageOrder[0])
-		f.pageOrder = f.pageOrder[1:]
+	for _, p := range pages {
+		r.cursor.shards[p.shard].position = p.next
 	}
+	return nil
+}
+
+// hasMoreEvents reports whether a readable shard may have events that can be read without waiting.
+func (r *eventReader) hasMoreEvents() bool {
+	return slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.failure == nil && s.hasMore })
 }

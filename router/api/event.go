@@ -1,5 +1,9 @@
 package api
 
+// HeaderReservedStream is the request header with which an event stream claims one of the slots that each node reserves
+// for exporters. Its value is "true".
+const HeaderReservedStream = "X-Reserved-Stream"
+
 // EventType identifies the kind of an [Event].
 type EventType string
 
@@ -71,7 +75,7 @@ const (
 	EventSKU EventType = "sku.present"
 )
 
-// Event describes a change to a reservation, or to the stock or policy of a SKU. An Event with only a Cursor
+// Event describes a change to a reservation, or to the stock or policy of a SKU. An Event without a Type
 // is a checkpoint, which reports the position of the stream.
 type Event struct {
 	// Cursor is the position in the stream after this event. Use it to resume the stream. It is empty in
@@ -89,6 +93,12 @@ type Event struct {
 	// Truncated reports whether the lists of lines in Data were cut to the first 32 SKUs, to keep the event
 	// within 60 KiB. It is never set in a stream that was requested with the parameter full=true.
 	Truncated bool `json:"truncated,omitzero"`
+	// BehindSince is set in a checkpoint if the stream is not up to date. Events from this time on may not have been
+	// sent yet.
+	BehindSince Time `json:"behind_since,omitzero"`
+	// Stalled is set in a checkpoint if the stream cannot read a shard. That shard's unsent events can be older than
+	// BehindSince.
+	Stalled bool `json:"stalled,omitzero"`
 }
 
 // EventData contains the subject of an event, in its state after the change. The type of the event determines

@@ -3,7 +3,9 @@ package httpapi
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,8 +20,10 @@ const (
 	sseMediaType = "text/event-stream"
 	ndjsonType   = "application/x-ndjson"
 
-	// eventHeartbeatInterval is how often an idle stream sends its cursor, which also shows that it is alive.
-	eventHeartbeatInterval = 15 * time.Second
+	// checkpointInterval is how often a stream sends a checkpoint, which also shows that the stream is alive.
+	checkpointInterval = 15 * time.Second
+	// lagCheckpointInterval replaces checkpointInterval until the stream has reported that it is up to date.
+	lagCheckpointInterval = time.Second
 	// eventWriteTimeout is how long a client may read nothing before it is disconnected. It can then resume from
 	// its cursor.
 	eventWriteTimeout = time.Minute
@@ -61,6 +65,9 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventSKUSnapshot:         api.EventSKU,
 }
 
+// EventTypes returns the names of all event types in alphabetical order.
+func EventTypes() []api.EventType { return slices.Sorted(maps.Values(eventTypes)) }
+
 // streamEvents handles GET /v1/events.
 func streamEvents(c *call) error {
 	if err := c.validationError(); err != nil {
@@ -77,10 +84,15 @@ func streamEvents(c *call) error {
 		useSSE:               strings.Contains(c.r.Header.Get("Accept"), sseMediaType),
 		wantsFullEvents:      c.boolParam("full"),
 		isFirstReleaseClient: isFirstReleaseGoClient(c.r.Header),
+		lastCheckpoint:       time.Now(),
 	}
-	err := c.Router.StreamEvents(c.ctx, after, w.writePages)
+	request := router.EventStreamRequest{After: after, UsesReservedSlot: c.r.Header.Get(api.HeaderReservedStream) == "true"}
+	err := c.Router.StreamEvents(c.ctx, request, w.writeBatch)
 	if c.status != 0 {
 		return nil // The response has begun. The client gets the error when it reconnects.
+	}
+	if errors.Is(err, errStreamClosed) {
+		err = &problems.Error{Code: problems.NotReady, Detail: "the stream was closed before it started. Retry on another node"}
 	}
 	if err != nil && w.useSSE && isBrowserEventSource(c.r.Header) {
 		p := problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: c.operationName()})
@@ -115,7 +127,7 @@ func (w *eventWriter) writeProblemEvent(p *api.Problem) error {
 	return w.flush()
 }
 
-// errStreamClosed is returned by writePages to end the stream.
+// errStreamClosed is returned by writeBatch to end the stream.
 var errStreamClosed = errors.New("event stream closed")
 
 // eventWriter writes a stream of events.
@@ -126,13 +138,13 @@ type eventWriter struct {
 	useSSE               bool          // The format is server-sent events instead of NDJSON.
 	wantsFullEvents      bool          // Large events are not truncated.
 	isFirstReleaseClient bool          // See isFirstReleaseGoClient.
-	wasPastSnapshot      bool          // At the last heartbeat, the initial snapshot was complete.
-	lastWrite            time.Time
+	isReportedUpToDate   bool          // The last checkpoint said that the stream is up to date.
+	lastCheckpoint       time.Time     // When the last checkpoint was sent, or when the stream was opened.
 }
 
-// writePages sends the events of the pages that the client may see, and advances the cursor. If there is nothing to
-// send, it sends a heartbeat when one is due or when the initial snapshot has just ended.
-func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.EventPage) error {
+// writeBatch sends the events of a batch that the client may see, and advances the cursor. It then sends a checkpoint
+// if one is due.
+func (w *eventWriter) writeBatch(batch *router.EventBatch) error {
 	select {
 	case <-w.ShuttingDown:
 		return errStreamClosed
@@ -141,13 +153,17 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 	if !w.isStillAuthorized() {
 		return errStreamClosed
 	}
+	if batch.IsCutOff {
+		return nil // A checkpoint would tell the client that this node works.
+	}
 	if w.status == 0 {
 		w.writeHeader()
 	}
 	if w.isHeadRequest {
 		return errStreamClosed
 	}
-	for _, p := range pages {
+	cursor := batch.Cursor
+	for _, p := range batch.Pages {
 		texts := p.Encoded(func(shard allocator.ShardID, e *events.Event) []byte {
 			return w.encodeEvent(cursor.ClusterChecksum, shard, e)
 		})
@@ -169,12 +185,24 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 			}
 		}
 	}
-	caughtUp := cursor.IsPastSnapshot()
-	if len(w.out) == 0 && (caughtUp != w.wasPastSnapshot || time.Since(w.lastWrite) >= eventHeartbeatInterval) {
-		w.wasPastSnapshot = caughtUp
-		w.appendHeartbeat(cursor)
+	if w.isCheckpointDue(batch) {
+		w.appendCheckpoint(batch)
 	}
 	return w.flush()
+}
+
+// isCheckpointDue reports whether a checkpoint must follow the events of a batch, which are in the output buffer.
+func (w *eventWriter) isCheckpointDue(batch *router.EventBatch) bool {
+	isUpToDate := batch.BehindSince.IsZero()
+	switch {
+	case batch.NeedsCheckpoint:
+		return true
+	case isUpToDate && w.isReportedUpToDate:
+		return time.Since(w.lastCheckpoint) >= checkpointInterval
+	case isUpToDate && len(w.out) == 0:
+		return true
+	}
+	return time.Since(w.lastCheckpoint) >= lagCheckpointInterval
 }
 
 // writeHeader sends the status and the headers of the stream.
@@ -205,24 +233,25 @@ func (w *eventWriter) appendEvent(cursor *router.EventCursor, e *events.Event, t
 	w.out = append(w.out, "\n\n"...)
 }
 
-// appendHeartbeat adds a heartbeat, which contains only the cursor, to the output buffer. A browser fires no event for
-// it.
-func (w *eventWriter) appendHeartbeat(cursor *router.EventCursor) {
+// appendCheckpoint adds a checkpoint to the output buffer. With server-sent events, it contains only the cursor, and a
+// browser fires no event for it.
+func (w *eventWriter) appendCheckpoint(batch *router.EventBatch) {
+	w.lastCheckpoint = time.Now()
+	w.isReportedUpToDate = batch.BehindSince.IsZero()
 	if w.useSSE {
-		w.out, _ = cursor.AppendText(append(w.out, "id: "...))
+		w.out, _ = batch.Cursor.AppendText(append(w.out, "id: "...))
 		w.out = append(w.out, "\n\n"...)
 		return
 	}
-	w.out, _ = cursor.AppendText(append(w.out, `{"cursor":"`...))
-	w.out = append(w.out, "\"}\n"...)
+	checkpoint := api.Event{Cursor: batch.Cursor.String(), BehindSince: api.TimeOf(batch.BehindSince), Stalled: batch.IsStalled}
+	w.out = append(appendJSON(w.out, &checkpoint), '\n')
 }
 
 func (w *eventWriter) flush() error {
 	if len(w.out) == 0 {
 		return nil
 	}
-	w.lastWrite = time.Now()
-	err := w.connection.SetWriteDeadline(w.lastWrite.Add(eventWriteTimeout))
+	err := w.connection.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
 	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}

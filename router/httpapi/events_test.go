@@ -16,9 +16,8 @@ import (
 
 // currentEventCursor returns the cursor of the current end of the event stream.
 func (h *harness) currentEventCursor() (cursor string) {
-	_ = h.router.StreamEvents(h.t.Context(), "", func(now *router.EventCursor, _ []*router.EventPage) error {
-		text, _ := now.AppendText(nil)
-		cursor = string(text)
+	_ = h.router.StreamEvents(h.t.Context(), router.EventStreamRequest{}, func(batch *router.EventBatch) error {
+		cursor = batch.Cursor.String()
 		return errStreamClosed
 	})
 	return cursor
@@ -78,7 +77,7 @@ func TestEventFormatsAndFilters(t *testing.T) {
 		t.Errorf("the server-sent events are %s, want id, event and data fields for the restock", a.body)
 	}
 	p := h.do("GET", "/v1/events?after=x", "", headers["boss"]).wantProblem(http.StatusBadRequest, "invalid-request")
-	if p.Detail != "The parameter after must be the cursor of an earlier event, or 0." {
+	if p.Detail != "The parameter after must be the cursor of an earlier event, 0 or oldest." {
 		t.Errorf("an invalid cursor returned %+v, want an error about the parameter after", p)
 	}
 }

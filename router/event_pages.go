@@ -1,0 +1,116 @@
+package router
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm/events"
+	"stockade/shard/shardrpc"
+)
+
+type pageKey struct {
+	shard allocator.ShardID
+	from  events.Position
+}
+
+// EventPage contains consecutive events of one shard.
+type EventPage struct {
+	pageKey
+	Events []events.Event
+	next   events.Position // The position after the last event, or after the gap if err is ErrNotRetained.
+	size   int             // The size of the events in bytes, as the shard sent them.
+	readAt time.Time       // When the read began. The page may lack later events.
+	err    error
+	ready  chan struct{} // It is closed once the other fields are set.
+
+	encodeOnce    sync.Once
+	encodedEvents [][]byte
+}
+
+// Shard returns the shard whose events the page contains.
+func (p *EventPage) Shard() allocator.ShardID { return p.shard }
+
+// Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
+// result.
+func (p *EventPage) Encoded(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {
+	p.encodeOnce.Do(func() {
+		for i := range p.Events {
+			p.encodedEvents = append(p.encodedEvents, encode(p.shard, &p.Events[i]))
+		}
+	})
+	return p.encodedEvents
+}
+
+// appendEntries decodes entries of a shard's event log and appends their events to the page.
+func (p *EventPage) appendEntries(entries []byte) error {
+	p.size += len(entries)
+	for e, err := range events.Decode(entries, p.from) {
+		if err != nil {
+			return err
+		}
+		p.Events = append(p.Events, e)
+	}
+	return nil
+}
+
+// throughIndex returns the page without the events of log entries after index.
+func (p *EventPage) throughIndex(index uint64) *EventPage {
+	end := events.Position{Index: index + 1}
+	if !end.Before(p.next) {
+		return p
+	}
+	kept := p.Events
+	if i := slices.IndexFunc(kept, func(e events.Event) bool { return e.Position.Index > index }); i >= 0 {
+		kept = kept[:i]
+	}
+	return &EventPage{pageKey: p.pageKey, Events: kept, next: end}
+}
+
+// readPage returns the events that follow a position, from the cache if another reader has requested them.
+func (f *eventFeed) readPage(ctx context.Context, key pageKey) *EventPage {
+	f.mu.Lock()
+	p, ok := f.pages[key]
+	if !ok {
+		p = &EventPage{pageKey: key, readAt: time.Now(), ready: make(chan struct{})}
+		f.cachePage(p)
+	}
+	f.mu.Unlock()
+	if ok {
+		select {
+		case <-p.ready:
+			return p
+		case <-ctx.Done():
+			return &EventPage{err: ctx.Err()}
+		}
+	}
+	p.next, p.err = f.dispatcher.ReadEvents(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.appendEntries)
+	close(p.ready)
+	if p.err != nil || p.next == key.from { // Do not cache a failed or empty read.
+		f.mu.Lock()
+		if f.pages[key] == p {
+			delete(f.pages, key)
+			f.pageOrder = slices.DeleteFunc(f.pageOrder, func(k pageKey) bool { return k == key })
+		}
+		f.mu.Unlock()
+	}
+	return p
+}
+
+// cachedPagesPerShard is large enough for readers that poll at different moments.
+const cachedPagesPerShard = 2
+
+// cachePage adds a page to the cache, and evicts the oldest page if the cache is full. The caller must hold mu.
+func (f *eventFeed) cachePage(p *EventPage) {
+	if f.pages == nil {
+		f.pages = make(map[pageKey]*EventPage)
+	}
+	f.pages[p.pageKey] = p
+	f.pageOrder = append(f.pageOrder, p.pageKey)
+	if len(f.pageOrder) > cachedPagesPerShard*f.shardCount {
+		delete(f.pages, f.pageOrder[0])
+		f.pageOrder = f.pageOrder[1:]
+	}
+}
