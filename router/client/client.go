@@ -62,6 +62,12 @@ type Config struct {
 	// TruncateEvents makes [Client.Watch] and [Client.Events] yield events of at most 60 KiB. The event of a very
 	// large cart then has only its first lines, and has Truncated set. By default, events have all of their lines.
 	TruncateEvents bool
+	// ReservedStream lets [Client.Watch] and [Client.Events] use the few slots that each node reserves for exporters,
+	// so that other streams cannot lock them out. Set it only for a consumer that must not miss events.
+	ReservedStream bool
+	// SpoolDir makes [Client.Watch] and [Client.Events] download every snapshot to a private file in this directory
+	// before they yield it. By default, they do so only after a snapshot was interrupted, and use [os.TempDir].
+	SpoolDir string
 	// DisableBatching gives each call its own request. Set it if a proxy or a tracing library must see each call.
 	DisableBatching bool
 }
@@ -74,6 +80,8 @@ type Client struct {
 	http               *http.Client
 	authorization      []string // The Authorization header, or nil if there is no token.
 	truncateEvents     bool
+	reservedStream     bool
+	spoolDir           string
 	nodes              *nodeList
 	retryBudget        *retryBudget
 	disableBatching    bool
@@ -104,6 +112,7 @@ func New(cfg Config) (*Client, error) {
 	c := &Client{
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
 		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
+		reservedStream: cfg.ReservedStream, spoolDir: cfg.SpoolDir,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,
 

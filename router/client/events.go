@@ -22,8 +22,11 @@ const (
 	// Present is the cursor that starts a stream with a snapshot of the current state, followed by all later
 	// changes.
 	Present = "0"
+	// Oldest is the cursor that starts a stream with the oldest retained event.
+	Oldest = "oldest"
 
-	// EventsCompacted means that the events after a cursor are no longer retained. Start again from [Present].
+	// EventsCompacted means that some events after a cursor are no longer retained. Start again from the problem's
+	// RecoveryCursor, or from [Present] if that is empty.
 	EventsCompacted Code = "events-compacted"
 
 	// streamIdleTimeout is how long a stream may be silent before the client abandons it. It is three times the
@@ -37,11 +40,19 @@ const (
 	maxStreamErrorBytes = 64 << 10
 )
 
-var errEventTooLarge = fmt.Errorf("an event exceeds %d bytes", maxEventBytes)
+var (
+	errEventTooLarge = fmt.Errorf("an event exceeds %d bytes", maxEventBytes)
+	errConsumerDone  = errors.New("the consumer has ended the stream")
+)
+
+// lineConsumer receives a line of the stream, both decoded and as text. The text is valid only during the call. The
+// consumer returns false to end the stream.
+type lineConsumer func(e *api.Event, text []byte) bool
 
 // Watch returns an iterator over the cluster's events. If after is empty, the stream starts now. If after is
-// [Present], it starts with a snapshot. Otherwise, it resumes after the event with that cursor. Events
-// have all of their lines, unless [Config.TruncateEvents] is set.
+// [Present], it starts with a snapshot. If after is [Oldest], it starts with the oldest retained event.
+// Otherwise, it resumes after the event with that cursor. Events have all of their lines, unless
+// [Config.TruncateEvents] is set.
 //
 // If a node fails, Watch continues on another node without losing or duplicating changes. The iterator ends
 // by yielding an empty event and an error in these cases:
@@ -61,40 +72,67 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 }
 
 // Events is like [Client.Watch], but also yields checkpoints. A checkpoint has a Cursor and no Type. The
-// stream starts with a checkpoint, and has one about every 15 seconds while it is idle.
+// stream has one about every 15 seconds.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
-		extraQuery := "&full=true"
-		if c.truncateEvents {
-			extraQuery = ""
-		}
-		initialCursor := after
-		var n *node
+		hasBegun := false
+		mustSpool := c.spoolDir != ""
+		n := c.nodes.pick(time.Now(), nil)
 		for failures := 0; ; failures++ {
-			cursorBefore := after
-			n = c.nodes.pick(time.Now(), n)
-			more, err := c.readEvents(ctx, n, &after, extraQuery, yield)
-			if rejectsFullEvents(err) {
-				more, err = c.readEvents(ctx, n, &after, "", yield)
+			hasWorked := false
+			consume := func(e *api.Event) bool {
+				hasWorked = true
+				after = e.Cursor
+				mustSpool = mustSpool || isSnapshotEvent(e) // This applies if the snapshot is interrupted.
+				return yield(*e, nil)
 			}
-			if !more {
+			var err error
+			if mustSpool {
+				err = c.readEventsThroughSpool(ctx, n, after, consume)
+			} else {
+				err = c.readFullEvents(ctx, n, after, func(e *api.Event, _ []byte) bool { return consume(e) })
+			}
+			if errors.Is(err, errConsumerDone) {
 				return
 			}
-			unreachable := after == initialCursor && failures+1 >= c.nodes.size()
+			if hasWorked {
+				hasBegun = true
+				failures = 0
+			}
+			unreachable := !hasBegun && failures+1 >= c.nodes.size()
 			if isFinalStreamError(err) || unreachable || ctx.Err() != nil {
 				yield(api.Event{}, errors.Join(err, ctx.Err()))
 				return
-			}
-			if after != cursorBefore {
-				failures = 0
-				n = nil // The stream made progress, so the reconnect is a first attempt, which avoids fallback nodes.
 			}
 			if !sleep(ctx, backoff(failures)) {
 				yield(api.Event{}, ctx.Err())
 				return
 			}
+			n = c.nextStreamNode(n, hasWorked)
 		}
 	}
+}
+
+// nextStreamNode chooses a node after the stream from last has ended. It avoids last, which may be cut off from the
+// cluster. If the stream had worked, the reconnect counts as a first attempt, which also avoids fallback nodes.
+func (c *Client) nextStreamNode(last *node, hadWorked bool) *node {
+	if hadWorked {
+		if n := c.nodes.pick(time.Now(), nil); n != last {
+			return n
+		}
+	}
+	return c.nodes.pick(time.Now(), last)
+}
+
+// readFullEvents is like readEvents, but asks for full events unless the client is configured to truncate them.
+func (c *Client) readFullEvents(ctx context.Context, n *node, after string, consume lineConsumer) error {
+	query := "after=" + url.QueryEscape(after)
+	if !c.truncateEvents {
+		if err := c.readEvents(ctx, n, query+"&full=true", consume); !rejectsFullEvents(err) {
+			return err
+		}
+	}
+	return c.readEvents(ctx, n, query, consume)
 }
 
 // rejectsFullEvents reports whether err comes from a node that predates the parameter full. Such a node has no large
@@ -110,22 +148,22 @@ func isFinalStreamError(err error) bool {
 	return ok && e.Final || errors.Is(err, errEventTooLarge)
 }
 
-// readEvents yields the events from one node until the stream fails, and advances the cursor in after. It appends
-// extraQuery to the query of its request. more is false if yield has returned false.
-func (c *Client) readEvents(
-	ctx context.Context, n *node, after *string, extraQuery string, yield func(api.Event, error) bool,
-) (more bool, err error) {
+// readEvents passes the lines of one node's stream to consume, and returns the reason why the stream ended. That is
+// errConsumerDone if consume has returned false.
+func (c *Client) readEvents(ctx context.Context, n *node, query string, consume lineConsumer) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
 	defer idleTimer.Stop()
-	target := n.baseURL + "/v1/events?after=" + url.QueryEscape(*after) + extraQuery
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
 	if err != nil {
-		return true, err
+		return err
 	}
 	// Without this header, nodes omit some events for the sake of older clients.
 	req.Header.Set("Accept", "application/x-ndjson")
+	if c.reservedStream {
+		req.Header.Set(api.HeaderReservedStream, "true")
+	}
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
@@ -137,34 +175,35 @@ func (c *Client) readEvents(
 	if err != nil {
 		c.nodes.recordFailure(n, time.Now())
 		c.triggerDiscovery()
-		return true, err
+		return err
 	}
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
-		return true, streamRequestError(n, res)
+		return streamRequestError(n, res)
 	}
 	c.nodes.recordSuccess(n)
 	lines := bufio.NewReaderSize(res.Body, streamBufferBytes)
 	for {
+		// The timer runs only during reads, because the caller may take any time to process an event.
+		idleTimer.Reset(streamIdleTimeout)
 		line, err := readLine(lines)
+		idleTimer.Stop()
 		if err != nil {
 			if errors.Is(context.Cause(ctx), errUnresponsive) {
 				c.nodes.pauseUnresponsive(n, time.Now())
 			}
-			return true, fmt.Errorf("read events from %s: %w", n.baseURL, err)
+			return fmt.Errorf("read events from %s: %w", n.baseURL, err)
 		}
-		idleTimer.Reset(streamIdleTimeout)
 		var e api.Event
 		if err := json.Unmarshal(bytes.TrimSpace(line), &e); err != nil {
-			return true, fmt.Errorf("read events from %s: %w", n.baseURL, err)
+			return fmt.Errorf("read events from %s: %w", n.baseURL, err)
 		}
 		if !hasRequiredFields(&e) {
-			return true, fmt.Errorf("read events from %s: unexpected line %.200q: %w", n.baseURL, line, errMissingFields)
+			return fmt.Errorf("read events from %s: unexpected line %.200q: %w", n.baseURL, line, errMissingFields)
 		}
-		if !yield(e, nil) {
-			return false, nil
+		if !consume(&e, line) {
+			return errConsumerDone
 		}
-		*after = e.Cursor
 	}
 }
 

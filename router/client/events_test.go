@@ -1,13 +1,20 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -72,4 +79,105 @@ func TestEventsFromOlderNode(t *testing.T) {
 			t.Errorf("the client requested %q, want %q", got, want)
 		}
 	})
+}
+
+// TestStreamLeavesNodeThatEndsIt checks every position of the round robin, which other calls advance too.
+func TestStreamLeavesNodeThatEndsIt(t *testing.T) {
+	for otherCalls := range threeNodes {
+		f := &fakeNodes{reply: func(*fakeRequest) fakeReply {
+			return fakeReply{status: http.StatusOK, body: `{"cursor":"c1"}` + "\n"}
+		}}
+		runInVirtualTime(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
+			for _, err := range c.Events(t.Context(), "c1") {
+				if err != nil {
+					t.Fatalf("Events yielded the error %v, want it to keep reconnecting", err)
+				}
+				for range otherCalls {
+					c.nodes.pick(time.Now(), nil)
+				}
+				if len(f.requests()) == 6 {
+					break
+				}
+			}
+			for i, q := range f.requests()[1:] {
+				if q.host == f.requests()[i].host {
+					t.Errorf("the client reconnected to %s, want another node", q.host)
+				}
+			}
+		})
+	}
+}
+
+// snapshotNode serves a snapshot of snapshotEvents events, and closes the connection if a line is not read within
+// writeTimeout.
+type snapshotNode struct {
+	writeTimeout time.Duration
+	snapshots    int // The number of snapshots that have begun.
+}
+
+const snapshotEvents = 30
+
+// RoundTrip implements http.RoundTripper. Its goroutine ends when the response is closed.
+func (n *snapshotNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	var lines []string
+	if r.URL.Query().Get("after") == Present {
+		n.snapshots++
+		padding := strings.Repeat(" ", spoolBufferBytes/10)
+		for i := range snapshotEvents {
+			lines = append(lines, fmt.Sprintf(`{"cursor":"0","id":"%d","type":"sku.present"}%s`, i, padding))
+			lines = append(lines, `{"cursor":"0","behind_since":"2026-01-01T00:00:00.000Z"}`)
+		}
+	}
+	lines = append(lines, `{"cursor":"end"}`)
+	body, out := io.Pipe()
+	context.AfterFunc(r.Context(), func() { out.Close() })
+	go func() {
+		for _, line := range lines {
+			timeout := time.AfterFunc(n.writeTimeout, func() { out.Close() })
+			out.Write([]byte(line + "\n"))
+			timeout.Stop()
+		}
+	}()
+	return &http.Response{StatusCode: http.StatusOK, Body: body}, nil
+}
+
+// TestSlowConsumerFinishesSnapshot takes longer for each event than the client's idle timeout.
+func TestSlowConsumerFinishesSnapshot(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	for name, test := range map[string]struct {
+		writeTimeout  time.Duration
+		spoolDir      string
+		wantSnapshots int
+	}{
+		"patient node":              {24 * time.Hour, "", 1},
+		"node that disconnects":     {time.Minute, "", 2},
+		"spool for every snapshot":  {time.Minute, dir, 1},
+		"spool that cannot be used": {24 * time.Hour, filepath.Join(dir, "missing"), 1},
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			node := &snapshotNode{writeTimeout: test.writeTimeout}
+			c, err := New(Config{Nodes: []string{"n1:1"}, FixedNodes: true, HTTP: &http.Client{Transport: node}, SpoolDir: test.spoolDir})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			received := make(map[string]bool)
+			for e, err := range c.Events(t.Context(), Present) {
+				if err != nil || e.Cursor == "end" || node.snapshots > test.wantSnapshots {
+					break
+				}
+				if e.Type != "" {
+					received[e.ID] = true
+					time.Sleep(time.Hour)
+				}
+				if files, _ := os.ReadDir(dir); len(files) > 0 {
+					t.Fatalf("%s: the spool has the name %s, want none", name, files[0].Name())
+				}
+			}
+			if len(received) != snapshotEvents || node.snapshots != test.wantSnapshots {
+				t.Errorf("%s: received %d events in %d snapshots, want %d in %d", name, len(received), node.snapshots, snapshotEvents, test.wantSnapshots)
+			}
+		})
+	}
 }

@@ -103,3 +103,16 @@ test('a call is not resent alone after its deadline', async (context) => {
     assert.rejects(async () => calls[1], { message: /timed out/, unknown: true }),
   ])
 })
+
+test('no timer can end a stream while its consumer processes an event', async ({ mock }) => {
+  const timers = new Set()
+  mock.method(globalThis, 'setTimeout', (/** @type {() => void} */ callback) => {
+    timers.add(callback)
+    return callback
+  })
+  mock.method(globalThis, 'clearTimeout', (/** @type {() => void} */ callback) => timers.delete(callback))
+  mock.method(globalThis, 'fetch', () => Promise.resolve(new Response('{"cursor":"c1"}\n')))
+  const events = new Stockade('stockade.invalid').events()
+  await events.next()
+  assert.equal(timers.size, 0, 'the number of timers')
+})

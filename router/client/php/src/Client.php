@@ -23,6 +23,8 @@ abstract class Client
     private const FAILOVER_GRACE = 0.4;
     /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
     private const SILENCE = 45;
+    /** A snapshot counts as complete after this many seconds without one of its events. */
+    private const MAX_SNAPSHOT_PAUSE = 5.0;
     /** The statuses with which a node asks for a retry of a request that it did not execute. */
     private const RETRY_LATER_STATUSES = [408, 429, 503];
     /** These actions are idempotent, and accept no key. */
@@ -344,9 +346,11 @@ abstract class Client
      */
     final protected function follow(string $method, string $path, array $given): \Generator
     {
+        $hasSeenSnapshot = false;
         for ($failures = 0, $began = false;; $failures++) {
             $node = $this->current;
-            foreach ($this->streamInFull($method, $path, $given) as $event) {
+            $events = $this->streamInFull($method, $path, $given);
+            foreach ($hasSeenSnapshot ? self::spoolSnapshot($events) : $events as $event) {
                 if ($event instanceof StockadeError) {
                     $refused = ($event->problem['status'] ?? 500) < 500;
                     if (!$refused) {
@@ -358,6 +362,7 @@ abstract class Client
                     break;
                 }
                 [$began, $failures] = [true, 0];
+                $hasSeenSnapshot = $hasSeenSnapshot || self::isSnapshotEvent($event);
                 yield $event;
                 $given['after'] = $event['cursor'];
             }
@@ -594,6 +599,61 @@ abstract class Client
             }
             yield $event;
         }
+    }
+
+    private static function isSnapshotEvent(mixed $event): bool
+    {
+        return is_array($event) && in_array($event['type'] ?? null, ['reservation.present', 'sku.present'], true);
+    }
+
+    /**
+     * Yields the lines of a stream, but downloads a snapshot before it yields the first event. Nodes and proxies close
+     * the connection of a slow reader, so the snapshot would otherwise restart every time.
+     */
+    private static function spoolSnapshot(\Generator $events): \Generator
+    {
+        for (; $events->valid(); $events->next()) {
+            $spool = self::isSnapshotEvent($events->current()) ? tmpfile() : false;
+            if ($spool !== false) {
+                // The events contain buyer IDs, which must not outlive a crash. Windows removes the file on closing.
+                if (PHP_OS_FAMILY !== 'Windows') {
+                    unlink(stream_get_meta_data($spool)['uri'] ?? '');
+                }
+                $lines = self::downloadSnapshot($events, $spool);
+                rewind($spool);
+                for (; $lines > 0; $lines--) {
+                    yield json_decode((string) fgets($spool), true, flags: JSON_THROW_ON_ERROR);
+                }
+                fclose($spool);
+            }
+            yield $events->current();
+        }
+    }
+
+    /**
+     * Writes the lines of a stream to a file until the snapshot ends or a write fails, and returns their number. The
+     * current element of the stream is then the first one that is not in the file.
+     *
+     * @param resource $spool
+     */
+    private static function downloadSnapshot(\Generator $events, mixed $spool): int
+    {
+        $lastSnapshotEventAt = microtime(true);
+        for ($lines = 0; is_array($event = $events->current()); $events->next()) {
+            if (self::isSnapshotEvent($event)) {
+                $lastSnapshotEventAt = microtime(true);
+            }
+            $isUpToDate = !isset($event['type']) && !isset($event['behind_since']);
+            if ($isUpToDate || microtime(true) - $lastSnapshotEventAt > self::MAX_SNAPSHOT_PAUSE) {
+                break;
+            }
+            $line = json_encode($event, JSON_PRESERVE_ZERO_FRACTION) . "\n";
+            if (@fwrite($spool, $line) !== strlen($line)) {
+                break;
+            }
+            $lines++;
+        }
+        return $lines;
     }
 
     /** Yields the lines of a stream, followed by a StockadeError that describes why the stream ended. */

@@ -25,6 +25,7 @@ from .keys import new_key
 from .legacy import Connections as Connections
 from .process import PerProcess
 from .protocol import Answer, StockadeError, compose, parse_document
+from .spool import is_snapshot_event, spool_snapshot
 from .transport import NETWORK_ERRORS, Exchange, Transport
 
 if TYPE_CHECKING:
@@ -97,12 +98,15 @@ class Client:
     def _read(self, stream: Stream, method: str, path: str, given: Mapping[str, Any]) -> Iterator[Any]:
         """Reads the event stream, and resumes from the last cursor when a node fails."""
         after, began, failures = given.get("after"), False, 0
+        has_seen_snapshot = False
         while not stream.over:
             at = self._transport.failover.current
             try:
                 fields = {**given, "after": after} if after else given
-                for event in self._read_in_full(stream, at, method, path, fields):
+                events = self._read_in_full(stream, at, method, path, fields)
+                for event in spool_snapshot(events) if has_seen_snapshot else events:
                     began, failures = True, 0
+                    has_seen_snapshot = has_seen_snapshot or is_snapshot_event(event)
                     yield event
                     after = event["cursor"]
             except (*NETWORK_ERRORS, StockadeError) as error:

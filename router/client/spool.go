@@ -1,0 +1,131 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"stockade/router/api"
+)
+
+const (
+	// maxSnapshotPause is how long after its last event a snapshot counts as complete. Normally a checkpoint marks the
+	// end, but nodes of older releases send none while the stream is busy.
+	maxSnapshotPause = 5 * time.Second
+	// spoolBufferBytes is the size from which a spool moves its lines from memory to its file.
+	spoolBufferBytes = 1 << 20
+)
+
+func isSnapshotEvent(e *api.Event) bool {
+	return e.Type == api.EventReservation || e.Type == api.EventSKU
+}
+
+// readEventsThroughSpool is like readFullEvents, but downloads a snapshot before it passes the first event to consume.
+// Nodes and proxies close the connection of a slow reader, so the snapshot would otherwise restart every time.
+func (c *Client) readEventsThroughSpool(ctx context.Context, n *node, after string, consume func(*api.Event) bool) error {
+	s := &spool{dir: c.spoolDir}
+	defer s.clear()
+	var lastSnapshotEventAt time.Time
+	var replayErr error
+	err := c.readFullEvents(ctx, n, after, func(e *api.Event, text []byte) bool {
+		if isSnapshotEvent(e) {
+			lastSnapshotEventAt = time.Now()
+		} else if e.Type == "" && e.BehindSince == 0 {
+			lastSnapshotEventAt = time.Time{}
+		}
+		if time.Since(lastSnapshotEventAt) <= maxSnapshotPause && !s.hasFailed {
+			s.add(text)
+			return true
+		}
+		replayErr = s.replay(ctx, consume)
+		return replayErr == nil && consume(e)
+	})
+	if replayErr == nil {
+		replayErr = s.replay(ctx, consume)
+	}
+	if replayErr != nil {
+		return replayErr
+	}
+	return err
+}
+
+// spool holds lines of a stream, in a file followed by a buffer. The lines contain buyer IDs, so only its owner can
+// read the file.
+type spool struct {
+	dir       string
+	file      *os.File
+	fileBytes int64 // The length of the complete writes to file.
+	isLinked  bool  // The file still has a name.
+	buffer    bytes.Buffer
+	hasFailed bool // The file could not be written. The spool keeps its lines, but must not get any more.
+}
+
+// add appends a line.
+func (s *spool) add(line []byte) {
+	s.buffer.Write(line)
+	if s.buffer.Len() >= spoolBufferBytes {
+		s.hasFailed = s.flush() != nil
+	}
+}
+
+// flush moves the buffer to the file.
+func (s *spool) flush() (err error) {
+	if s.file == nil {
+		s.file, err = os.CreateTemp(s.dir, ".stockade-snapshot-*")
+		if err != nil {
+			return err
+		}
+		// Without a name, the file disappears even after a crash. Windows cannot remove an open file.
+		s.isLinked = os.Remove(s.file.Name()) != nil
+	}
+	if _, err := s.file.Write(s.buffer.Bytes()); err != nil {
+		return err
+	}
+	s.fileBytes += int64(s.buffer.Len())
+	s.buffer.Reset()
+	return nil
+}
+
+// replay passes all lines to consume, and clears the spool. It returns errConsumerDone if consume returns false.
+func (s *spool) replay(ctx context.Context, consume func(*api.Event) bool) error {
+	if s.fileBytes == 0 && s.buffer.Len() == 0 {
+		return nil
+	}
+	defer s.clear()
+	lines := bufio.NewReaderSize(io.MultiReader(io.NewSectionReader(s.file, 0, s.fileBytes), &s.buffer), streamBufferBytes)
+	for ctx.Err() == nil {
+		line, err := readLine(lines)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		var e api.Event
+		if err == nil {
+			err = json.Unmarshal(line, &e)
+		}
+		if err != nil {
+			return fmt.Errorf("read the snapshot from its temporary file: %w", err)
+		}
+		if !consume(&e) {
+			return errConsumerDone
+		}
+	}
+	return ctx.Err()
+}
+
+// clear discards all lines, and removes the file.
+func (s *spool) clear() {
+	if s.file != nil {
+		_ = s.file.Close() // The data is no longer needed.
+		if s.isLinked {
+			_ = os.Remove(s.file.Name())
+		}
+	}
+	*s = spool{dir: s.dir, hasFailed: s.hasFailed}
+}
