@@ -47,6 +47,9 @@ type Problem struct {
 	Shards []ShardReadiness `json:"shards,omitempty"`
 	// Reading describes how Stockade interpreted a stock file that it rejected.
 	Reading *ImportReading `json:"reading,omitempty"`
+	// RecoveryCursor is set for the code "events-compacted". A stream that starts at this cursor skips the gap, sends
+	// all events that are still retained, and then sends a snapshot. It is empty before format version 7.
+	RecoveryCursor string `json:"recovery_cursor,omitempty"`
 }
 
 // FieldError describes one invalid part of a request. Exactly one of Pointer, Header and Parameter is set.

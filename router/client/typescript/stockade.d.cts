@@ -387,7 +387,7 @@ export interface ErasedBuyer {
 }
 
 /**
- * A change to a reservation, a SKU or a buyer. In the event stream, an object with only `cursor` is not an event and
+ * A change to a reservation, a SKU or a buyer. In the event stream, an object without a `type` is a checkpoint, which
  * only reports the stream's position.
  */
 export interface Event {
@@ -415,6 +415,13 @@ export interface Event {
    * complete events, request the stream with `full=true`.
    */
   truncated?: boolean
+  /** Present in a checkpoint if the stream is not up to date. Events from this time on may not have been sent yet. */
+  behind_since?: string
+  /**
+   * `true` in a checkpoint if the stream cannot read a shard. That shard's unsent events can be older than
+   * `behind_since`.
+   */
+  stalled?: boolean
 }
 
 /** The payload of an event. The event type determines which fields are present. */
@@ -704,6 +711,11 @@ export interface Problem {
   shards?: ShardReadiness[]
   /** For a rejected stock file, how Stockade interpreted the file. */
   reading?: ImportReading
+  /**
+   * For `events-compacted`, the cursor to pass as `after`. The stream then skips the gap, sends all events that are
+   * still retained, and then sends a snapshot of the current state. Absent before format version 7.
+   */
+  recovery_cursor?: string
 }
 
 /** A stable, machine-readable error code. `GET /problems/{code}` explains each code. */
@@ -1590,7 +1602,8 @@ export interface CreatePurchaseTokenRequest {
 export interface EventsRequest {
   /**
    * The cursor after which the stream starts. Use `0` to receive the current state first, as `reservation.present` and
-   * `sku.present` events. By default, the stream starts with the next change.
+   * `sku.present` events. Use `oldest` to start with the oldest retained event. By default, the stream starts with the
+   * next change.
    */
   after?: string | undefined
   /** Sends only the events of this SKU and of reservations that contain it. */

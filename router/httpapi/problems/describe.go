@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/raftfsm/events"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -92,6 +91,7 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		shippingErr    router.NoShipmentsReported
 		componentErr   *router.ComponentInUse
 		fileErr        *StockFileError
+		gapErr         *router.EventGap
 	)
 	switch {
 	case errors.As(err, &fileErr):
@@ -115,8 +115,8 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		coded = &Error{Code: NodeOrShardNotFound, Detail: changeErr.Reason}
 	case errors.As(err, &changeErr):
 		coded = &Error{Code: ClusterChangeRejected, Detail: changeErr.Reason}
-	case errors.Is(err, events.ErrNotRetained):
-		coded = &Error{Code: EventsCompacted, Detail: "the events after this cursor are no longer retained. Restart the stream with after=" + router.SnapshotCursor + " to get a snapshot of the current state, followed by new events"}
+	case errors.As(err, &gapErr):
+		return eventGapProblem(gapErr)
 	case errors.As(err, &coded):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return unknownOutcomeProblem(nil, o)
@@ -124,6 +124,17 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		return NewInternalError()
 	}
 	return New(coded.Code, strings.ToUpper(coded.Detail[:1])+coded.Detail[1:]+".")
+}
+
+// eventGapProblem describes a cursor whose events are no longer retained.
+func eventGapProblem(gap *router.EventGap) *api.Problem {
+	advice := "Restart the stream with recovery_cursor as after, to get the remaining events and then a snapshot of the current state."
+	if gap.RecoveryCursor == "" {
+		advice = "Restart the stream with after=" + router.SnapshotCursor + " to get a snapshot of the current state, followed by new events."
+	}
+	p := New(EventsCompacted, "Some events after this cursor are no longer retained. "+advice)
+	p.RecoveryCursor = gap.RecoveryCursor
+	return p
 }
 
 // New returns a problem with the given code and detail, and with the status and title of that code.

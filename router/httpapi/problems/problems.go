@@ -154,9 +154,9 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: EventsCompacted, Status: http.StatusGone,
 		Title: "Events no longer retained",
-		What:  "The events after this cursor are no longer retained. Nodes keep only recent events: several minutes' worth, or about 30 seconds' worth during a large flash sale. This error also occurs if the cursor is from another cluster or from before a restore.",
+		What:  "Some events after this cursor are no longer retained, because the event history has reached its age or size limit. This error also occurs if the cursor is from another cluster or from before a restore.",
 		Done:  "No events were returned.",
-		Do:    "Restart the stream with after=0. It sends a snapshot of the current state, followed by new events.",
+		Do:    "Restart the stream with the error's recovery_cursor as after. It sends the events that are still retained, a snapshot of the current state, and then new events. If the error has no recovery_cursor, use after=0, which starts with the snapshot.",
 	}},
 	{Explanation: api.Explanation{
 		Code: MethodNotAllowed, Status: http.StatusMethodNotAllowed,

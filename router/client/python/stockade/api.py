@@ -436,8 +436,8 @@ class ErasedBuyer(TypedDict):
 
 
 class Event(TypedDict):
-    """A change to a reservation, a SKU or a buyer. In the event stream, an object with only `cursor` is not an event
-    and only reports the stream's position.
+    """A change to a reservation, a SKU or a buyer. In the event stream, an object without a `type` is a checkpoint,
+    which only reports the stream's position.
     """
 
     cursor: NotRequired[str]
@@ -459,6 +459,12 @@ class Event(TypedDict):
     truncated: NotRequired[bool]
     """`true` if the lists of lines in `data` were cut to the first 32 SKUs, to keep the event within 60 KiB. To receive
     complete events, request the stream with `full=true`.
+    """
+    behind_since: NotRequired[str]
+    """Present in a checkpoint if the stream is not up to date. Events from this time on may not have been sent yet."""
+    stalled: NotRequired[bool]
+    """`true` in a checkpoint if the stream cannot read a shard. That shard's unsent events can be older than
+    `behind_since`.
     """
 
 
@@ -746,6 +752,10 @@ class Problem(TypedDict):
     """The readiness of each shard. Present only for `GET /readyz?verbose=1`."""
     reading: NotRequired[ImportReading]
     """For a rejected stock file, how Stockade interpreted the file."""
+    recovery_cursor: NotRequired[str]
+    """For `events-compacted`, the cursor to pass as `after`. The stream then skips the gap, sends all events that are
+    still retained, and then sends a snapshot of the current state. Absent before format version 7.
+    """
 
 
 class PurchaseToken(TypedDict):
@@ -1563,7 +1573,8 @@ class CreatePurchaseTokenRequest(TypedDict):
 class EventsRequest(TypedDict):
     after: NotRequired[str]
     """The cursor after which the stream starts. Use `0` to receive the current state first, as `reservation.present`
-    and `sku.present` events. By default, the stream starts with the next change.
+    and `sku.present` events. Use `oldest` to start with the oldest retained event. By default, the stream starts with
+    the next change.
     """
     sku: NotRequired[str]
     """Sends only the events of this SKU and of reservations that contain it."""
@@ -2690,7 +2701,8 @@ class Stockade(Client):
 
         Args:
             after: The cursor after which the stream starts. Use `0` to receive the current state first, as
-                `reservation.present` and `sku.present` events. By default, the stream starts with the next change.
+                `reservation.present` and `sku.present` events. Use `oldest` to start with the oldest retained event. By
+                default, the stream starts with the next change.
             sku: Sends only the events of this SKU and of reservations that contain it.
         """
         return self._follow("GET", "/v1/events", {**request})
@@ -3987,7 +3999,8 @@ class AsyncStockade(AsyncClient):
 
         Args:
             after: The cursor after which the stream starts. Use `0` to receive the current state first, as
-                `reservation.present` and `sku.present` events. By default, the stream starts with the next change.
+                `reservation.present` and `sku.present` events. Use `oldest` to start with the oldest retained event. By
+                default, the stream starts with the next change.
             sku: Sends only the events of this SKU and of reservations that contain it.
         """
         return self._follow("GET", "/v1/events", {**request})
